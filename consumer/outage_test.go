@@ -148,6 +148,32 @@ func commitBeyondTheCut(t *testing.T, since int) {
 	}
 }
 
+// TestTruncationBehindItsRecords: one poll has the first records after the cut, and only
+// then the error that tells of the cut. That is one truncation, and the next commit must
+// carry the leader epoch that the error names.
+func TestTruncationBehindItsRecords(t *testing.T) {
+	cl, _ := fake(t)
+	topic, group := cl.topic(t, 1), unique(t, "g")
+	cl.produce(t, topic, 0, 0, 10, 0)
+	c, ev := start(t, cl.config(group, topic), func(context.Context, Record) Outcome { return Done })
+	eventually(t, "all is committed", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Committed == 10 })
+	poll := kgo.Fetches{{Topics: []kgo.FetchTopic{{Topic: topic, Partitions: []kgo.FetchPartition{
+		{HighWatermark: 6, Records: []*kgo.Record{{Topic: topic, Offset: 5, LeaderEpoch: 1}}},
+		{Err: &kgo.ErrDataLoss{Topic: topic, ConsumedTo: 10, ResetTo: 5, ResetToEpoch: 0}},
+	}}}}}
+	if err := c.onLoop(ctxOf(t), func(l *loop) {
+		l.intake(polled{poll, make(chan seeks, 1)}, nowMs())
+		if a := l.order[0].a; a.Position() != 5 || a.EffectEpoch() != 0 {
+			t.Errorf("goes on at offset %d after epoch %d, want 5 after 0", a.Position(), a.EffectEpoch())
+		}
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if got := ev.of(EventTruncated); len(got) != 1 {
+		t.Errorf("truncations reported: %v", got)
+	}
+}
+
 // TestOnAssignedIsAskedAgain: the effect store does not answer when the partition is
 // assigned. Until it does, the commit metadata must tell who holds the partition and why.
 // Then the partition must start by itself.

@@ -86,12 +86,13 @@ func (l *loop) intake(p polled, now int64) {
 	move := seeks{}
 	l.total.lastPollMs = now
 	l.polls++
+	// Errors come first. The client reports a truncation at the end of a poll, behind the
+	// records that it has fetched since from where the log was cut.
+	p.fetches.EachError(func(topic string, partition int32, err error) {
+		l.fetchError(l.parts[types.TopicPartition{Topic: topic, Partition: partition}], topic, partition, err, now)
+	})
 	p.fetches.EachPartition(func(ftp kgo.FetchTopicPartition) {
 		pt := l.parts[types.TopicPartition{Topic: ftp.Topic, Partition: ftp.Partition}]
-		if ftp.Err != nil {
-			l.fetchError(pt, ftp.Topic, ftp.Partition, ftp.Err, now)
-			pt = l.parts[types.TopicPartition{Topic: ftp.Topic, Partition: ftp.Partition}]
-		}
 		if pt == nil {
 			return
 		}
