@@ -29,23 +29,24 @@ const noReplica int32 = -1
 // Fetch keeps in until it calls done, so in must not change. The returned FetchOp can end
 // the wait; it is nil if Fetch has already answered.
 func (m *Manager) Fetch(in *FetchInput, done func([]FetchResult)) *FetchOp {
-	op := &FetchOp{m: m, in: in, done: done}
-	results, bytes, urgent := op.read()
+	results := make([]FetchResult, len(in.Partitions))
+	bytes, urgent := m.read(in, results)
 	if urgent || in.MaxWaitMs <= 0 || len(in.Partitions) == 0 || bytes >= int(in.MinBytes) {
 		done(results)
 		return nil
 	}
 	release(results)
+	op := &FetchOp{m: m, in: in, results: results, done: done}
 	return op.park()
 }
 
-// FetchOp is a Fetch request. It waits while there is too little data to answer.
+// FetchOp is a Fetch request that waits, because there is too little data to answer.
 type FetchOp struct {
 	m     *Manager
 	in    *FetchInput
-	parts []fetchTarget // set while waiting
-	tail  bool          // reads to the log end
-	gone  atomic.Bool   // the client is gone
+	parts []fetchTarget
+	tail  bool        // reads to the log end
+	gone  atomic.Bool // the client is gone
 	// results is allocated once. A second read overwrites the released results of the
 	// first.
 	results []FetchResult
@@ -87,19 +88,14 @@ func (in *FetchInput) visibleEnd(l *log.Log) int64 {
 
 // read reads every partition in request order, within the byte limit. urgent means that
 // the answer must not wait, however little it contains.
-func (op *FetchOp) read() (results []FetchResult, bytes int, urgent bool) {
-	in := op.in
-	if op.results == nil {
-		op.results = make([]FetchResult, len(in.Partitions))
-	}
-	results = op.results
+func (m *Manager) read(in *FetchInput, results []FetchResult) (bytes int, urgent bool) {
 	budget := int(in.MaxBytes)
 	if in.ReplicaID == consumerReplica {
-		in.nowMs = op.m.opts.NowMs() // one look at the clock for all partitions
+		in.nowMs = m.opts.NowMs() // one look at the clock for all partitions
 	}
 	for i := range in.Partitions {
 		res := &results[i]
-		op.readPartition(&in.Partitions[i], res, budget, bytes == 0)
+		m.readPartition(in, &in.Partitions[i], res, budget, bytes == 0)
 		n := res.Records.SizeBytes()
 		bytes += n
 		budget = max(0, budget-n)
@@ -107,16 +103,16 @@ func (op *FetchOp) read() (results []FetchResult, bytes int, urgent bool) {
 			urgent = true
 		}
 	}
-	return results, bytes, urgent
+	return bytes, urgent
 }
 
-func (op *FetchOp) readPartition(fp *FetchPartition, res *FetchResult, budget int, minOne bool) {
+func (m *Manager) readPartition(in *FetchInput, fp *FetchPartition, res *FetchResult, budget int, minOne bool) {
 	res.reset(fp)
 	code := fp.Code
 	if code == kerrors.None {
 		var p *Partition
-		if p, code = op.m.lookup(fp.TP, kerrors.InconsistentTopicID); code == kerrors.None {
-			code = p.read(op.in, fp, res, min(budget, int(fp.MaxBytes)), minOne)
+		if p, code = m.lookup(fp.TP, kerrors.InconsistentTopicID); code == kerrors.None {
+			code = p.read(in, fp, res, min(budget, int(fp.MaxBytes)), minOne)
 		}
 	}
 	if code == kerrors.None {
@@ -125,8 +121,8 @@ func (op *FetchOp) readPartition(fp *FetchPartition, res *FetchResult, budget in
 	res.Records.Release()
 	res.reset(fp)
 	res.ErrorCode = int16(code)
-	if op.in.Version >= leaderHintFetch {
-		if h := op.m.hintFor(fp.TP, code, true); h != nil {
+	if in.Version >= leaderHintFetch {
+		if h := m.hintFor(fp.TP, code, true); h != nil {
 			res.CurrentLeader = &wire.LeaderIDEpoch{LeaderID: h.LeaderID, LeaderEpoch: h.LeaderEpoch}
 		}
 	}
@@ -359,8 +355,8 @@ func (op *FetchOp) Finish(purgatory.Reason) {
 }
 
 func (op *FetchOp) respond() {
-	results, _, _ := op.read()
-	op.done(results)
+	op.m.read(op.in, op.results)
+	op.done(op.results)
 }
 
 func release(results []FetchResult) {
