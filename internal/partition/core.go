@@ -35,6 +35,8 @@ type Config struct {
 	LagTimeMaxMs int64 // replica.lag.time.max.ms
 	MinISR       int   // min.insync.replicas, before the cap by the replication factor
 	Strict       bool  // durability=strict: only durable bytes count
+	// StallTimeMaxMs is replica.stall.time.max.ms. With 0, no follower counts as stalled.
+	StallTimeMaxMs int64
 	// Brokers looks up a broker in the newest image. If nil, every broker is unknown.
 	Brokers func(id int32) Broker
 }
@@ -51,6 +53,9 @@ type State struct {
 	// Recovering is LeaderRecoveryState 1: the leader was elected uncleanly. In Tidemark
 	// such a leader has nothing to recover, and its next AlterPartition reports that.
 	Recovering bool
+	// Fsynced is a leader's promise, kept by the controller, that every committed record is
+	// fsynced on all replicas that may be elected. They are then complete after a crash too.
+	Fsynced bool
 }
 
 // Effects describes what one input changed. The caller must act on it.
@@ -88,6 +93,7 @@ type Core struct {
 	committed  []int32 // the ISR that the controller confirmed
 	maximal    []int32 // committed and a pending addition; a pending removal still counts (see advance)
 	recovering bool    // as last confirmed by the controller
+	fsynced    bool    // State.Fsynced, as last confirmed by the controller
 	pending    *pendingAlter
 	nextToken  int64
 
@@ -97,6 +103,7 @@ type Core struct {
 	logEnd   int64
 	durable  int64
 	hw       int64
+	leaderHW int64 // what a follower last heard from the leader of this epoch
 }
 
 // New returns the Core of a replica without a role. highWatermark is the checkpointed
@@ -104,7 +111,7 @@ type Core struct {
 func New(cfg Config, highWatermark int64) *Core {
 	return &Core{
 		cfg: cfg, leader: NoLeader, leaderEpoch: -1, partitionEpoch: -1,
-		epochStart: UnknownOffset, hw: highWatermark,
+		epochStart: UnknownOffset, hw: highWatermark, leaderHW: UnknownOffset,
 	}
 }
 

@@ -1,6 +1,7 @@
 // Package partition decides for one partition replica: who leads, which replicas are in
-// sync, where the high watermark is, and whether an append may be accepted. It is the
-// logic of Partition.scala and Replica.java in Apache Kafka 4.3, without any I/O.
+// sync, where the high watermark is, whether an append may be accepted, and what a follower
+// does with its leader's answers. It is the logic of Partition.scala, Replica.java and
+// AbstractFetcherThread.scala in Apache Kafka 4.3, without any I/O.
 //
 // Core holds the state. Inputs are method calls, with the time as nowMs. Each returns
 // Effects for the caller to carry out. View is an immutable copy of the state, which
@@ -17,6 +18,7 @@
 //     effective min ISR. Kafka 4.x has no exception to this.
 //   - At most one AlterPartition is in flight. Until its outcome is known, the maximal
 //     ISR is the union of the committed and the proposed ISR.
+//   - A follower removes records only where its leader's epochs say so (see NextFetch).
 //   - A state change with an older partition epoch changes nothing.
 //
 // A Core has no locks. The caller makes one call at a time.

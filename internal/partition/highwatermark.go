@@ -10,7 +10,7 @@ func (c *Core) LocalAppended(nowMs, logEnd int64) Effects {
 	return c.advance(nowMs)
 }
 
-// LocalDurable records that the leader's log is durable below offset durable.
+// LocalDurable records that the log is durable below offset durable.
 func (c *Core) LocalDurable(nowMs, durable int64) Effects {
 	if durable > c.durable {
 		c.durable = durable
@@ -24,10 +24,10 @@ func (c *Core) LogStartMoved(logStart int64) Effects {
 	return c.raise(min(c.logStart, c.logEnd))
 }
 
-// position returns the offset up to which the leader itself has the log, for the high
+// position returns the offset up to which this replica has the log, for the high
 // watermark.
 func (c *Core) position() int64 {
-	if c.cfg.Strict {
+	if c.strict() {
 		return min(c.durable, c.logEnd)
 	}
 	return c.logEnd
@@ -54,13 +54,16 @@ func (c *Core) position() int64 {
 //
 // With too few committed in-sync replicas the high watermark does not move at all.
 func (c *Core) advance(nowMs int64) Effects {
+	if c.role == RoleFollower {
+		return c.follow()
+	}
 	if c.role != RoleLeader || len(c.committed) < c.minISR() {
 		return c.effects()
 	}
 	hw := c.position()
 	for i := range c.remotes {
 		r := &c.remotes[i]
-		if p := r.position(c.cfg.Strict); p < hw && (slices.Contains(c.maximal, r.id) || c.joining(r, nowMs)) {
+		if p := r.position(c.strict()); p < hw && (slices.Contains(c.maximal, r.id) || c.joining(r, nowMs)) {
 			hw = p
 		}
 	}
@@ -69,7 +72,7 @@ func (c *Core) advance(nowMs int64) Effects {
 
 // joining reports whether a follower outside the ISR is caught up and may enter it.
 func (c *Core) joining(r *remote, nowMs int64) bool {
-	return r.caughtUp(c.logEnd, nowMs, c.cfg.LagTimeMaxMs) && c.eligible(r)
+	return c.caughtUp(r, nowMs) && !r.stalled && c.eligible(r)
 }
 
 func (c *Core) raise(hw int64) Effects {

@@ -16,6 +16,8 @@ type AlterPartition struct {
 	// Recovered reports LeaderRecoveryState 0. It is always true, because a leader needs
 	// no recovery here.
 	Recovered bool
+	// Fsynced is the new value of State.Fsynced.
+	Fsynced bool
 }
 
 // ISRMember is a replica in the proposed ISR. BrokerEpoch is the one that the replica
@@ -47,7 +49,7 @@ func (c *Core) expand(r *remote) *AlterPartition {
 	if c.pending != nil || slices.Contains(c.committed, r.id) || !c.eligible(r) {
 		return nil
 	}
-	if r.logEnd < c.hw || r.logEnd < c.epochStart {
+	if r.position(c.strict()) < max(c.hw, c.epochStart) {
 		return nil
 	}
 	isr := append(slices.Clone(c.committed), r.id)
@@ -55,20 +57,25 @@ func (c *Core) expand(r *remote) *AlterPartition {
 	return c.propose(isr)
 }
 
-// Tick proposes to remove followers that have been behind for longer than the lag limit.
-// Call it every replica.lag.time.max.ms / 2.
+// Tick proposes to remove followers that have been behind for longer than the lag limit,
+// and stalled ones as long as min ISR others remain. It also keeps State.Fsynced up to date.
+// Call it several times within each of the two limits.
 func (c *Core) Tick(nowMs int64) Effects {
-	fx := c.effects()
-	if c.role != RoleLeader || c.pending != nil {
+	if c.role != RoleLeader {
+		return c.effects()
+	}
+	c.findStalled(nowMs)
+	fx := c.advance(nowMs) // a follower that was about to join may no longer count
+	if c.pending != nil {
 		return fx
 	}
-	isr := make([]int32, 0, len(c.committed))
-	for _, id := range c.committed {
-		if id == c.cfg.NodeID || c.inSync(id, nowMs) {
-			isr = append(isr, id)
+	isr := slices.DeleteFunc(slices.Clone(c.committed), func(id int32) bool { return id != c.cfg.NodeID && !c.inSync(id, nowMs) })
+	for i := range c.remotes {
+		if r := &c.remotes[i]; r.stalled && len(isr) > c.minISR() {
+			isr = slices.DeleteFunc(isr, func(id int32) bool { return id == r.id })
 		}
 	}
-	if len(isr) < len(c.committed) {
+	if len(isr) < len(c.committed) || c.claimsFsynced() != c.fsynced {
 		fx.Alter = c.propose(isr) // until this is confirmed, the maximal ISR keeps the removed replicas
 	}
 	return fx
@@ -76,13 +83,14 @@ func (c *Core) Tick(nowMs int64) Effects {
 
 func (c *Core) inSync(id int32, nowMs int64) bool {
 	i := slices.IndexFunc(c.remotes, func(r remote) bool { return r.id == id })
-	return i >= 0 && c.remotes[i].caughtUp(c.logEnd, nowMs, c.cfg.LagTimeMaxMs)
+	return i >= 0 && c.caughtUp(&c.remotes[i], nowMs)
 }
 
 func (c *Core) propose(isr []int32) *AlterPartition {
 	c.nextToken++
 	a := AlterPartition{
 		Token: c.nextToken, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch, Recovered: true,
+		Fsynced: c.claimsFsynced(),
 	}
 	for _, id := range isr {
 		a.ISR = append(a.ISR, ISRMember{ID: id, BrokerEpoch: c.memberEpoch(id)})
@@ -138,7 +146,7 @@ func (c *Core) confirm(nowMs int64, res AlterResult) Effects {
 	if res.LeaderEpoch != c.leaderEpoch || res.PartitionEpoch < c.partitionEpoch {
 		return c.effects()
 	}
-	c.partitionEpoch = res.PartitionEpoch
+	c.partitionEpoch, c.fsynced = res.PartitionEpoch, c.pending.sent.Fsynced
 	c.commitISR(res.ISR, res.Recovering)
 	return c.advance(nowMs)
 }

@@ -21,10 +21,19 @@ type remote struct {
 	lastFetchMs        int64
 	lastCaughtUpMs     int64
 	brokerEpoch        int64
+
+	// syncing is a log end with which the follower was caught up as of syncingMs. In strict
+	// durability that counts only when it is fsynced.
+	syncing, syncingMs int64
+
+	// See findStalled.
+	awaited, stalled bool
+	awaitedSinceMs   int64
 }
 
 func (r *remote) reset(nowMs, leaderEnd int64, newLeader, inSync bool) {
-	r.lastCaughtUpMs = 0
+	r.moved()
+	r.lastCaughtUpMs, r.syncing, r.syncingMs = 0, 0, 0
 	if inSync {
 		r.lastCaughtUpMs = nowMs
 	}
@@ -39,9 +48,12 @@ func (r *remote) reset(nowMs, leaderEnd int64, newLeader, inSync bool) {
 
 // caughtUp reports whether the follower is at the leader's log end, or was caught up
 // within the lag limit.
-func (r *remote) caughtUp(leaderEnd, nowMs, lagMs int64) bool {
-	return r.logEnd == leaderEnd || nowMs-r.lastCaughtUpMs <= lagMs
+func (c *Core) caughtUp(r *remote, nowMs int64) bool {
+	return r.position(c.strict()) == c.logEnd || nowMs-r.lastCaughtUpMs <= c.cfg.LagTimeMaxMs
 }
+
+// moved notes that the follower does not stand still.
+func (r *remote) moved() { r.awaited, r.stalled = false, false }
 
 // position returns the offset up to which the follower has the log, for the high
 // watermark.
@@ -70,26 +82,59 @@ func (c *Core) ReplicaFetched(nowMs int64, f ReplicaFetch) (Effects, kerrors.Cod
 		return c.effects(), kerrors.NotLeaderOrFollower
 	}
 	b := c.broker(f.ReplicaID)
-	if f.BrokerEpoch != epochUnsent && b.Known && !b.Fenced && b.Epoch > f.BrokerEpoch {
+	if f.BrokerEpoch != epochUnsent && b.Known && b.Epoch > f.BrokerEpoch {
 		return c.effects(), kerrors.NotLeaderOrFollower
 	}
 	r := &c.remotes[i]
-	switch {
-	case f.FetchOffset >= f.LeaderEnd:
-		r.lastCaughtUpMs = max(r.lastCaughtUpMs, nowMs)
-	case f.FetchOffset >= r.lastFetchLeaderEnd:
-		// The follower has reached the leader's log end at its previous fetch.
-		r.lastCaughtUpMs = max(r.lastCaughtUpMs, r.lastFetchMs)
-	}
-	r.logStart, r.logEnd, r.durable = f.LogStart, f.FetchOffset, f.Durable
-	r.lastFetchLeaderEnd = max(f.LeaderEnd, r.lastFetchLeaderEnd)
-	r.lastFetchMs = nowMs
-	r.brokerEpoch = f.BrokerEpoch
+	r.fetched(nowMs, f, c.strict())
 	fx := c.advance(nowMs)
 	if alter := c.expand(r); alter != nil {
 		fx.Alter = alter
 	}
 	return fx, kerrors.None
+}
+
+// fetched notes how far the follower is, and when it last had all that the leader had.
+func (r *remote) fetched(nowMs int64, f ReplicaFetch, strict bool) {
+	before := r.position(strict)
+	r.logStart, r.logEnd, r.durable = f.LogStart, f.FetchOffset, f.Durable
+	position := r.position(strict)
+	if position != before {
+		r.moved()
+	}
+	if position >= r.syncing {
+		r.lastCaughtUpMs = max(r.lastCaughtUpMs, r.syncingMs)
+		switch {
+		case f.FetchOffset >= f.LeaderEnd:
+			r.syncing, r.syncingMs = f.LeaderEnd, nowMs
+		case f.FetchOffset >= r.lastFetchLeaderEnd:
+			// The follower has reached the leader's log end at its previous fetch.
+			r.syncing, r.syncingMs = r.lastFetchLeaderEnd, r.lastFetchMs
+		}
+	}
+	if position >= r.syncing {
+		r.lastCaughtUpMs = max(r.lastCaughtUpMs, r.syncingMs)
+	}
+	r.lastFetchLeaderEnd = max(f.LeaderEnd, r.lastFetchLeaderEnd)
+	r.lastFetchMs = nowMs
+	r.brokerEpoch = f.BrokerEpoch
+}
+
+// Follower is a follower as its leader sees it.
+type Follower struct {
+	ID int32
+	// Position is the offset up to which the follower counts as having the log, or
+	// UnknownOffset if it has not fetched from this leader.
+	Position int64
+}
+
+// Followers returns the other replicas, while leading.
+func (c *Core) Followers() []Follower {
+	out := make([]Follower, len(c.remotes))
+	for i := range c.remotes {
+		out[i] = Follower{ID: c.remotes[i].id, Position: c.remotes[i].position(c.strict())}
+	}
+	return out
 }
 
 // eligible reports whether a follower may enter the ISR: its broker is neither fenced nor

@@ -19,11 +19,19 @@ func (c *Core) BecomeLeader(nowMs int64, st State, log LogEnds) Effects {
 	}
 	wasLeader := c.role == RoleLeader
 	newEpoch := st.LeaderEpoch > c.leaderEpoch
+	// The metadata log may repeat what the controller has answered already. A proposal that
+	// was made since then is still open, so it must stay in the maximal ISR.
+	repeated := wasLeader && !newEpoch && st.PartitionEpoch == c.partitionEpoch
 	c.setLog(log)
 	c.clampHighWatermark()
 	c.setRegistration(st)
-	c.setRemotes(nowMs, st, !wasLeader, newEpoch)
-	c.commitISR(st.ISR, st.Recovering)
+	// One image can hold several elections. If an epoch is missing, another broker may have
+	// led it, and the followers may have truncated what they reported to this one.
+	interrupted := !wasLeader || st.LeaderEpoch > c.leaderEpoch+1
+	c.setRemotes(nowMs, st, interrupted, newEpoch)
+	if !repeated {
+		c.commitISR(st.ISR, st.Recovering)
+	}
 	c.role = RoleLeader
 	fx := Effects{RoleChanged: !wasLeader}
 	if newEpoch {
@@ -52,28 +60,15 @@ func (c *Core) BecomeFollower(st State, log LogEnds) Effects {
 	c.clampHighWatermark()
 	c.setRegistration(st)
 	c.role = RoleFollower
+	if fx.NewEpoch {
+		c.leaderHW = UnknownOffset
+	}
 	c.remotes = nil
 	c.epochStart = UnknownOffset
 	c.leaderEpoch = max(c.leaderEpoch, st.LeaderEpoch)
 	c.commitISR(nil, st.Recovering)
 	fx.HighWatermark = c.hw
 	return fx
-}
-
-// FollowerAppended records the result of this follower's fetch: its new log end and the
-// leader's high watermark.
-func (c *Core) FollowerAppended(log LogEnds, leaderHighWatermark int64) Effects {
-	c.setLog(log)
-	return c.raise(min(leaderHighWatermark, c.logEnd))
-}
-
-// Truncated records that the log was truncated. The high watermark of a follower cannot
-// stay above the new log end.
-func (c *Core) Truncated(log LogEnds) Effects {
-	c.setLog(log)
-	c.durable = min(c.durable, c.logEnd)
-	c.hw = min(c.hw, c.logEnd)
-	return c.effects()
 }
 
 // Resign ends the replica's role because its data directory failed or it is being
@@ -99,6 +94,7 @@ func (c *Core) clampHighWatermark() {
 
 func (c *Core) setRegistration(st State) {
 	c.leader = st.Leader
+	c.fsynced = st.Fsynced
 	c.partitionEpoch = st.PartitionEpoch
 	c.replicas = slices.Clone(st.Replicas)
 	c.adding = slices.Clone(st.Adding)

@@ -13,13 +13,14 @@ import (
 
 // TestScripts runs the scripts in testdata; each is named after what it proves.
 //
-//	new [strict=true] [min-isr=1] [hw=0] [node=1]      a replica of broker 1
+//	new [strict=true] [min-isr=1] [hw=0] [node=1] [stall=0] a replica of broker 1
 //	broker id=2 [epoch=20] [fenced] [stopping] [gone]   what the metadata says
 //	leader epoch=5 pe=1 replicas=1,2,3 isr=1,2,3 [end=] [durable=] [start=] [now=]
 //	follower epoch=6 pe=2 leader=2 replicas=1,2,3 [end=]
 //	append end=10 [now=] | durable at=10 [now=] | fetch id=2 at=10 [durable=] [epoch=] [start=] [now=]
 //	fetched-log end= durable= leader-hw= | truncate end=
-//	tick now= | alter-result [token=] [code=] [epoch=] [pe=] [isr=] | configure [min-isr=] [strict=]
+//	next-fetch epochs=(1,1,3)   the epoch of each record | answer [code=] [start=] [diverging=(epoch,end)]
+//	tick now= | alter-result [token=] [code=] [epoch=] [pe=] [isr=] | configure [min-isr=] [strict|replicated]
 //	admit acks=-1 | acked required=10 [acks=-1] [reign=] | serve [epoch=4] [leader-only] | low | resign
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -34,6 +35,8 @@ type harness struct {
 	brokers map[int32]Broker
 	now     int64
 	log     LogEnds
+	epochs  epochLog
+	asked   FetchPosition
 }
 
 type args struct {
@@ -82,7 +85,7 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 	case "new":
 		h.cfg = Config{
 			NodeID: int32(a.int("node", 1)), LagTimeMaxMs: 1000, MinISR: int(a.int("min-isr", 1)), Strict: d.HasArg("strict"),
-			Brokers: func(id int32) Broker { return h.brokers[id] },
+			StallTimeMaxMs: a.int("stall", 0), Brokers: func(id int32) Broker { return h.brokers[id] },
 		}
 		h.c = New(h.cfg, a.int("hw", 0))
 		h.log = LogEnds{}
@@ -103,6 +106,17 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 		return fmt.Sprintf("done=%t %s\n", done, code.Name())
 	case "serve":
 		return v.Serve(int32(a.int("epoch", -1)), d.HasArg("leader-only")).Name() + "\n"
+	case "next-fetch":
+		h.epochs = a.ids("epochs")
+		var ok bool
+		h.asked, ok = h.c.NextFetch(h.epochs)
+		return fmt.Sprintf("%t %+v owes=%t\n", ok, h.asked, h.c.OwesDurable())
+	case "answer":
+		answer := FetchAnswer{Code: codeNamed(a), LogStart: a.int("start", -1)}
+		if end := a.ids("diverging"); end != nil {
+			answer.Diverging = &EpochEnd{Epoch: end[0], EndOffset: int64(end[1])}
+		}
+		return fmt.Sprintf("%v\n", h.c.Fetched(h.asked, answer, h.epochs))
 	case "low":
 		return fmt.Sprintf("low watermark %d\n", h.c.LowWatermark())
 	}
@@ -114,7 +128,9 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 func (h *harness) input(a args) (fx Effects, note string) {
 	h.log.End = a.int("end", h.log.End)
 	h.log.Start = a.int("start", h.log.Start)
-	h.log.Durable = a.int("durable", h.log.Durable)
+	if a.d.Cmd != "fetch" { // there it is the follower's
+		h.log.Durable = a.int("durable", h.log.Durable)
+	}
 	switch a.d.Cmd {
 	case "leader", "follower":
 		st := State{
@@ -153,6 +169,7 @@ func (h *harness) input(a args) (fx Effects, note string) {
 		}), ""
 	case "configure":
 		h.cfg.MinISR = int(a.int("min-isr", int64(h.cfg.MinISR)))
+		h.cfg.Strict = a.d.HasArg("strict") || h.cfg.Strict && !a.d.HasArg("replicated")
 		return h.c.Configure(h.now, h.cfg), ""
 	case "resign":
 		return h.c.Resign(), ""
@@ -189,6 +206,9 @@ func (h *harness) describe(fx Effects) string {
 	}
 	if fx.Alter != nil {
 		fmt.Fprintf(&b, "alter partition: isr %v leader epoch %d partition epoch %d retry %t\n", fx.Alter.ISR, fx.Alter.LeaderEpoch, fx.Alter.PartitionEpoch, fx.Retry)
+	}
+	if fx.Alter != nil && fx.Alter.Fsynced {
+		b.WriteString("claims that all is fsynced\n")
 	}
 	fmt.Fprintf(&b, "%s hw=%d isr=%v", h.c.role, h.c.HighWatermark(), h.c.committed)
 	if len(h.c.maximal) != len(h.c.committed) {

@@ -88,7 +88,7 @@ func (v *View) Waits(acks int16) bool { return acks == -1 || acks == 1 && v.stri
 //   - acks=0, and acks=1 without strict durability: when it is written.
 //   - acks=1 in strict durability: when the leader has fsynced it.
 //   - acks=-1: when the high watermark has passed it, so that every in-sync replica has
-//     it. In strict durability the high watermark waits for the leader's fsync.
+//     it. In strict durability the high watermark waits for the fsync of each.
 //
 // The code is an error if too few replicas are in sync by then, or if the reign has
 // ended: a new leader may have truncated the append.
@@ -106,4 +106,24 @@ func (v *View) Acked(a Append, log Reached) (done bool, code kerrors.Code) {
 		return true, kerrors.NotEnoughReplicasAfterAppend
 	}
 	return true, kerrors.None
+}
+
+// Offsets are the offsets of a log at which a read may end.
+type Offsets interface {
+	LogEndOffset() int64
+	HighWatermark() int64
+	LastStableOffset() int64
+}
+
+// VisibleEnd returns the first offset that a reader must not see. Consumers have replica id
+// -1 and see only committed records. Followers read on to the log end, even before the
+// leader's fsync, so that all disks work at the same time.
+func VisibleEnd(log Offsets, replicaID int32, readCommitted bool) int64 {
+	switch {
+	case replicaID != -1:
+		return log.LogEndOffset()
+	case readCommitted:
+		return log.LastStableOffset()
+	}
+	return log.HighWatermark()
 }

@@ -77,13 +77,7 @@ func (in *FetchInput) leaderOnly() bool {
 
 // visibleEnd returns the first offset that the reader must not see.
 func (in *FetchInput) visibleEnd(l *log.Log) int64 {
-	switch {
-	case in.ReplicaID != -1:
-		return l.LogEndOffset()
-	case in.ReadCommitted:
-		return l.LastStableOffset()
-	}
-	return l.HighWatermark()
+	return partition.VisibleEnd(l, in.ReplicaID, in.ReadCommitted)
 }
 
 // read reads every partition in request order, within the byte limit. urgent means that
@@ -176,11 +170,9 @@ func (r *FetchResult) next(fp *FetchPartition, maxBytes int) int64 {
 }
 
 func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, maxBytes int, minOne bool) kerrors.Code {
-	if fp.LastFetchedEpoch >= 0 {
-		if diverging, c := divergence(l, fp); c != kerrors.None || diverging != nil {
-			res.DivergingEpoch = diverging
-			return c
-		}
+	if diverging, c := partition.Divergence(l, l.LogStartOffset(), fp.FetchOffset, fp.LastFetchedEpoch); c != kerrors.None || diverging != nil {
+		res.DivergingEpoch = (*wire.EpochEnd)(diverging)
+		return c
 	}
 	if fp.FetchOffset < l.LogStartOffset() || fp.FetchOffset > l.LogEndOffset() {
 		return kerrors.OffsetOutOfRange
@@ -214,20 +206,6 @@ func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, m
 		got.Release()
 	}
 	return kerrors.None
-}
-
-// divergence compares the last epoch that the reader has with the epochs of this log
-// (KIP-320, KIP-595). A reader below the log start gets OFFSET_OUT_OF_RANGE, whether its
-// log diverges or not.
-func divergence(l *log.Log, fp *FetchPartition) (*wire.EpochEnd, kerrors.Code) {
-	epoch, end := l.EndOffsetForEpoch(fp.LastFetchedEpoch)
-	if epoch < 0 || end < 0 || fp.FetchOffset < l.LogStartOffset() {
-		return nil, kerrors.OffsetOutOfRange
-	}
-	if epoch < fp.LastFetchedEpoch || end < fp.FetchOffset {
-		return &wire.EpochEnd{Epoch: epoch, EndOffset: end}, kerrors.None
-	}
-	return nil, kerrors.None
 }
 
 // checkFollower refuses a fetch by a broker that is not a replica. If the broker knows

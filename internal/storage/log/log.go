@@ -232,6 +232,9 @@ func (l *Log) AssignLeaderEpoch(epoch int32) error {
 	return l.storage(l.epochs.assign(epoch, l.end.Load()), "leader epoch")
 }
 
+// LatestEpoch returns the newest leader epoch, even if it has no records, or -1.
+func (l *Log) LatestEpoch() int32 { return l.epochs.LatestEpoch() }
+
 // EpochForOffset returns the leader epoch that wrote offset.
 func (l *Log) EpochForOffset(offset int64) (int32, bool) { return l.epochs.EpochForOffset(offset) }
 

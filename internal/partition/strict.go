@@ -1,0 +1,51 @@
+package partition
+
+import "slices"
+
+// strict reports whether only fsynced records count. That goes on after the setting has
+// changed, for as long as the controller may have the partition marked as fsynced.
+func (c *Core) strict() bool {
+	return c.cfg.Strict || c.fsynced || c.pending != nil && c.pending.sent.Fsynced
+}
+
+// claimsFsynced reports whether the leader can promise that all committed records are
+// fsynced on every replica that may be elected (State.Fsynced).
+//
+// The setting alone does not prove it: records from before the topic became strict may be
+// on no disk. An earlier leader may have committed anything below the start of this epoch,
+// so that counts too. Below min ISR there may be eligible replicas outside the ISR, about
+// which the leader knows nothing. Once the promise is made, the rules for the high
+// watermark and for joining the ISR keep it.
+func (c *Core) claimsFsynced() bool {
+	if !c.cfg.Strict || c.fsynced {
+		return c.cfg.Strict
+	}
+	committed := max(c.hw, c.epochStart)
+	if len(c.remotes) == 0 || len(c.committed) < c.minISR() || c.durable < committed {
+		return false
+	}
+	return !slices.ContainsFunc(c.remotes, func(r remote) bool {
+		return r.durable < committed && slices.Contains(c.maximal, r.id)
+	})
+}
+
+// findStalled marks the followers that have kept records waiting for StallTimeMaxMs without
+// any progress. Strict durability waits for the slowest disk, so one that hangs must not
+// get the whole lag limit. Only records that the leader has fsynced count: if its own disk
+// is as slow, removing a follower gains nothing.
+func (c *Core) findStalled(nowMs int64) {
+	own := c.position()
+	for i := range c.remotes {
+		r := &c.remotes[i]
+		switch {
+		case !c.strict() || c.cfg.StallTimeMaxMs <= 0:
+			r.moved()
+		case max(r.position(true), c.hw) >= own:
+			r.awaited = false
+		case !r.awaited:
+			r.awaited, r.awaitedSinceMs = true, nowMs
+		case nowMs-r.awaitedSinceMs >= c.cfg.StallTimeMaxMs:
+			r.stalled = true
+		}
+	}
+}
