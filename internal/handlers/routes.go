@@ -98,7 +98,7 @@ var routes = []route{
 	{key: kmsg.DeleteGroups, waits: true, broker: on((*Broker).deleteGroups)},
 	{key: kmsg.ElectLeaders, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).ElectLeaders), needs: alterCluster, refuse: form(electLeadersError)},
 	{key: kmsg.IncrementalAlterConfigs, waits: true, broker: on((*Broker).incrementalAlterConfigs), controller: command((*controller.Core).IncrementalAlterConfigs), refuse: form(incrementalAlterConfigsError)},
-	{key: kmsg.AlterPartitionAssignments, unserved: reasonReassign},
+	{key: kmsg.AlterPartitionAssignments, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterPartitionReassignments), needs: alterCluster},
 	{key: kmsg.ListPartitionReassignments, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).ListPartitionReassignments), needs: describeCluster},
 	{key: kmsg.OffsetDelete, waits: true, broker: on((*Broker).offsetDelete)},
 	{key: kmsg.DescribeClientQuotas, broker: on((*Broker).describeClientQuotas), needs: describeConfigs},
@@ -155,7 +155,6 @@ const (
 	reasonTokens     = "delegation tokens come with security"
 	reasonACLs       = "ACLs come with the authorizer"
 	reasonLogDirMove = "moving replicas between log directories comes with multi-broker clusters"
-	reasonReassign   = "reassignment comes with multi-broker clusters"
 	reasonVoters     = "one voter only: votes and voter changes come with multi-node quorums"
 	reasonEnvelope   = "brokers send the forwarded request itself to the controller listener"
 	reasonTelemetry  = "Kafka, too, advertises it only with a telemetry exporter configured"

@@ -85,7 +85,7 @@ func (b *change) populateELR() {
 	if !b.elr {
 		return
 	}
-	if len(b.isr) >= b.minISR {
+	if !b.belowMinISR() {
 		b.targetELR = nil
 		return
 	}
@@ -93,11 +93,16 @@ func (b *change) populateELR() {
 	slices.Sort(candidates)
 	b.targetELR = nil
 	for _, id := range slices.Compact(candidates) {
-		if !slices.Contains(b.isr, id) && !slices.Contains(b.uncleanShutdown, id) {
+		if slices.Contains(b.replicas, id) && !slices.Contains(b.isr, id) && !slices.Contains(b.uncleanShutdown, id) {
 			b.targetELR = append(b.targetELR, id)
 		}
 	}
 }
+
+// belowMinISR reports whether the leader will hold the high watermark back. It must count
+// as the leader does, which caps min.insync.replicas by the replicas of this partition.
+// During a move, the other partitions of the topic may have more or fewer.
+func (b *change) belowMinISR() bool { return len(b.isr) < min(b.minISR, len(b.replicas)) }
 
 // validLeader reports whether a replica is alive and in the ISR. If the ISR is empty, the
 // ELR counts instead.
@@ -137,7 +142,7 @@ func (b *change) pickLeader() (leader int32, unclean bool) {
 // recovery).
 func (b *change) canElectLastKnownLeader() bool {
 	return b.elr && len(b.targetELR) == 0 && len(b.isr) == 0 &&
-		len(b.part.LastKnownELR) == 1 && b.acceptable(b.part.LastKnownELR[0])
+		len(b.part.LastKnownELR) == 1 && slices.Contains(b.replicas, b.part.LastKnownELR[0]) && b.acceptable(b.part.LastKnownELR[0])
 }
 
 func (b *change) elect(rec *recordschema.PartitionChangeRecord) {
@@ -236,7 +241,7 @@ func (b *change) completeReassignment() {
 	if len(b.removing) > 0 && (len(isr) == 0 || len(replicas) == 0) {
 		return
 	}
-	if !containsAll(isr, b.adding) {
+	if !containsAll(isr, withoutAll(b.adding, b.removing)) {
 		return
 	}
 	// When the replication factor shrinks, ending early could leave an ISR that is

@@ -26,7 +26,7 @@ func (w *world) run(a args, out *strings.Builder) recs {
 		"create": w.create, "delete": w.delete, "grow": w.grow,
 		"incremental": w.incremental, "replace-configs": w.replaceConfigs,
 		"alter-partition": w.alterPartition, "elect": w.elect, "assign-dirs": w.assignDirs,
-		"reassignments": w.reassignments, "inject": w.inject,
+		"reassign": w.reassign, "reassignments": w.reassignments, "inject": w.inject,
 		"features": w.features, "quotas": w.quotas, "producer-ids": w.producerIDs, "show": w.show,
 	}[a.d.Cmd]
 	if !ok {
@@ -513,6 +513,25 @@ func (w *world) assignDirs(a args, out *strings.Builder) recs {
 		}
 	}
 	return result(out, r, r.Response.ErrorCode)
+}
+
+func reassignRequest(topic string, partition int32, target []int32) *kmsg.AlterPartitionAssignmentsRequest {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: partition, Replicas: target}},
+	}}
+	return req
+}
+
+// reassign moves a partition, or without a target cancels its move:
+// reassign [topic=foo] [partition=0] [to=1/2] [same-factor]
+func (w *world) reassign(a args, out *strings.Builder) recs {
+	req := reassignRequest(a.str("topic", "foo"), int32(a.int("partition", 0)), parseInts(a.str("to", "")))
+	req.AllowReplicationFactorChange = !a.has("same-factor")
+	r := w.core.AlterPartitionReassignments(req)
+	p := r.Response.Topics[0].Partitions[0]
+	out.WriteString(codeLine(p.ErrorCode, p.ErrorMessage) + "\n")
+	return r.Records
 }
 
 func (w *world) reassignments(a args, out *strings.Builder) recs {

@@ -98,7 +98,7 @@ func (c *Core) growTopic(req *kmsg.CreatePartitionsRequestTopic, seed uint64, ro
 
 // newPartitions places add partitions with the replication factor of partition 0.
 func (c *Core) newPartitions(t *image.Topic, req *kmsg.CreatePartitionsRequestTopic, add int, seed uint64) ([]*image.Partition, *kerrors.Error) {
-	rf := int16(len(t.Partitions[0].Replicas))
+	rf := int16(replicationFactor(t.Partitions[0]))
 	var parts []*image.Partition
 	if req.Assignment != nil {
 		for i, a := range req.Assignment {

@@ -33,7 +33,7 @@ func (p *plan) partition(k partKey) (*image.Partition, bool) {
 func (p *plan) change(k partKey, part *image.Partition, topic string) *change {
 	c := p.c
 	b := &change{
-		part: part, key: k, election: electOnline, minISR: c.effectiveMinISR(topic), elr: c.now().Features.ELREnabled(),
+		part: part, key: k, election: electOnline, minISR: c.minISR(topic), elr: c.now().Features.ELREnabled(),
 		isr: part.ISR, replicas: part.Replicas, adding: part.AddingReplicas, removing: part.RemovingReplicas,
 		recovery: part.LeaderRecoveryState, defaultDir: c.defaultDir,
 	}
@@ -96,13 +96,8 @@ func (c *Core) defaultDir(id int32) types.UUID {
 	return types.ZeroUUID // MIGRATING: the broker's directories are unknown
 }
 
-// effectiveMinISR returns min.insync.replicas, capped by the replication factor.
-func (c *Core) effectiveMinISR(topic string) int {
-	n := max(1, c.now().Configs.Topic(c.opts.Node, topic).Int(configMinISR))
-	if t, ok := c.now().Topics.ByName(topic); ok && len(t.Partitions) > 0 {
-		n = min(n, len(t.Partitions[0].Replicas))
-	}
-	return n
+func (c *Core) minISR(topic string) int {
+	return max(1, c.now().Configs.Topic(c.opts.Node, topic).Int(configMinISR))
 }
 
 func (c *Core) uncleanElectionEnabled(topic string) bool {

@@ -78,6 +78,7 @@ func (m *machine) step() {
 	steps := []func() recs{
 		m.stepRegister, m.stepHeartbeat, m.stepHeartbeat, m.stepHeartbeat, m.stepCreate, m.stepDelete, m.stepGrow,
 		m.stepConfig, m.stepAlter, m.stepAlter, m.stepElect, m.stepTick, m.stepUnregister, m.stepDirs, m.stepFeatures,
+		m.stepReassign,
 	}
 	m.apply(pick(m, steps)())
 }
@@ -265,6 +266,18 @@ func (m *machine) stepAlter() recs {
 	rt.Partitions = append(rt.Partitions, rp)
 	req.Topics = append(req.Topics, rt)
 	return m.core.AlterPartition(req).Records
+}
+
+func (m *machine) stepReassign() recs {
+	t := m.topic()
+	if t == nil {
+		return nil
+	}
+	var target []int32
+	if !m.chance(3) {
+		target = m.replicas()[:m.between(1, 3)]
+	}
+	return m.core.AlterPartitionReassignments(reassignRequest(t.Name, int32(m.between(0, len(t.Partitions)-1)), target)).Records
 }
 
 func (m *machine) stepElect() recs {
