@@ -27,8 +27,8 @@ type TopicRecord struct {
 // for each of Replicas, in the same order. EligibleLeaderReplicas and LastKnownElr are
 // nil if absent.
 //
-// GrownTimeMs is our own field, in a tag that Kafka ignores: the time at which
-// CreatePartitions added the partition, or 0 if the topic was created with it.
+// GrownTimeMs, Fsynced and Restarted are our own fields, in tags that Kafka ignores.
+// image.Partition explains them.
 type PartitionRecord struct {
 	PartitionID            int32
 	TopicID                types.UUID
@@ -44,11 +44,24 @@ type PartitionRecord struct {
 	EligibleLeaderReplicas []int32
 	LastKnownElr           []int32
 	GrownTimeMs            int64
+	Fsynced                bool
+	Restarted              []int32
 	UnknownTags            []RawTag
 }
 
-// grownTimeTag is far above the tags that Kafka uses.
-const grownTimeTag = 10_000
+// Our own tags are far above those that Kafka uses.
+const (
+	grownTimeTag = 10_000
+	fsyncedTag   = 10_001
+	restartedTag = 10_002
+)
+
+// Values of PartitionChangeRecord.Fsynced.
+const (
+	FsyncedCleared   int8 = -1
+	FsyncedUnchanged int8 = 0
+	FsyncedSet       int8 = 1
+)
 
 // PartitionChangeRecord changes some fields of a partition. Create one with
 // NewPartitionChange. A nil slice, LeaderUnchanged or RecoveryStateUnchanged leaves the
@@ -65,6 +78,8 @@ type PartitionChangeRecord struct {
 	EligibleLeaderReplicas []int32
 	LastKnownElr           []int32
 	Directories            []types.UUID
+	Fsynced                int8
+	Restarted              []int32
 	UnknownTags            []RawTag
 }
 
@@ -111,7 +126,10 @@ func (r *PartitionRecord) walk(c *codec, version int16) {
 			tag{1, r.EligibleLeaderReplicas != nil, func() { c.int32s(&r.EligibleLeaderReplicas, true) }},
 			tag{2, r.LastKnownElr != nil, func() { c.int32s(&r.LastKnownElr, true) }})
 	}
-	known = append(known, tag{grownTimeTag, r.GrownTimeMs != 0, func() { c.int64(&r.GrownTimeMs) }})
+	known = append(known,
+		tag{grownTimeTag, r.GrownTimeMs != 0, func() { c.int64(&r.GrownTimeMs) }},
+		tag{fsyncedTag, r.Fsynced, func() { c.bool(&r.Fsynced) }},
+		tag{restartedTag, r.Restarted != nil, func() { c.int32s(&r.Restarted, true) }})
 	c.tags(&r.UnknownTags, known...)
 }
 
@@ -134,6 +152,9 @@ func (r *PartitionChangeRecord) walk(c *codec, version int16) {
 	if version >= 1 {
 		known = append(known, tag{8, r.Directories != nil, func() { c.uuids(&r.Directories, true) }})
 	}
+	known = append(known,
+		tag{fsyncedTag, r.Fsynced != FsyncedUnchanged, func() { c.int8(&r.Fsynced) }},
+		tag{restartedTag, r.Restarted != nil, func() { c.int32s(&r.Restarted, true) }})
 	c.tags(&r.UnknownTags, known...)
 }
 

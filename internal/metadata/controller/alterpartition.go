@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
@@ -63,6 +64,7 @@ func (c *Core) alterPartition(
 	}
 	b.isr = isrIDs(isr)
 	b.recovery = rp.LeaderRecoveryState
+	b.fsynced = apis.FlagFsynced.In(&rp.UnknownTags)
 	next, rec := p.commit(b)
 	if rec != nil && rec.Leader != req.BrokerID && rec.Leader != recordschema.LeaderUnchanged {
 		// The change has completed a reassignment that moved the leader. It takes effect,

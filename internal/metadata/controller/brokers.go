@@ -45,7 +45,7 @@ func (c *Core) RegisterBroker(in RegisterBrokerInput) Result[*kmsg.BrokerRegistr
 		// After a clean shutdown, a broker knows the epoch of its last incarnation. One
 		// that does not may have lost data that it had not flushed.
 		clean := in.Req.Version >= 3 && known && existing.Epoch == in.Req.PreviousBrokerEpoch
-		c.planShutdown(p, in.Req.BrokerID, clean)
+		c.planShutdown(p, in.Req, clean)
 		rec.BrokerEpoch = in.NextOffset
 	}
 	// The registration comes last. If only the records before it were written, the broker
@@ -169,9 +169,10 @@ func (c *Core) finalizedLevel(name string) int16 {
 
 // planShutdown removes the last incarnation of a broker from all ISRs. After an unclean
 // shutdown, it also removes it from the ELRs (KIP-966).
-func (c *Core) planShutdown(p *plan, broker int32, clean bool) {
+func (c *Core) planShutdown(p *plan, req *kmsg.BrokerRegistrationRequest, clean bool) {
+	broker := req.BrokerID
 	if c.now().Features.ELREnabled() && !clean {
-		u := leaderUpdate{remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: broker}
+		u := leaderUpdate{remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: broker, intactDirs: intactDirs(req)}
 		p.updateLeaders(u, c.index.isr[broker])
 		p.updateLeaders(u, c.index.elr[broker])
 		return

@@ -39,10 +39,12 @@ type change struct {
 	recovery                        int8
 	dirs                            map[int32]types.UUID // new directories of replicas
 	defaultDir                      func(broker int32) types.UUID
-	uncleanShutdown                 []int32 // replicas that may have lost data
+	uncleanShutdown                 []int32    // replicas that may have lost data
+	intactDirs                      [][16]byte // where those still have what they had fsynced
+	fsynced                         bool
 
-	// targetELR is the resulting ELR. build sets it.
-	targetELR []int32
+	// The resulting ELR and Restarted. build sets them.
+	targetELR, targetRestarted []int32
 }
 
 // build returns the record, or nil if nothing changes.
@@ -52,7 +54,9 @@ func (b *change) build() *recordschema.PartitionChangeRecord {
 
 	b.completeReassignment()
 	b.populateELR()
+	b.populateRestarted()
 	b.elect(rec)
+	b.recordRestarted(rec)
 	b.bumpEpochForRemovedReplica(rec)
 	b.recordELR(rec)
 	// With ELR the ISR may become empty. Without it, the last member stays in the ISR.
@@ -73,7 +77,8 @@ func (b *change) build() *recordschema.PartitionChangeRecord {
 func isNoOp(r *recordschema.PartitionChangeRecord) bool {
 	return r.ISR == nil && r.EligibleLeaderReplicas == nil && r.LastKnownElr == nil &&
 		r.Leader == recordschema.LeaderUnchanged && r.Replicas == nil && r.RemovingReplicas == nil &&
-		r.AddingReplicas == nil && r.LeaderRecoveryState == recordschema.RecoveryStateUnchanged && r.Directories == nil
+		r.AddingReplicas == nil && r.LeaderRecoveryState == recordschema.RecoveryStateUnchanged && r.Directories == nil &&
+		r.Restarted == nil && r.Fsynced == recordschema.FsyncedUnchanged
 }
 
 // populateELR computes the ELR from the replicas that leave the ISR (KIP-966). While the
@@ -124,6 +129,9 @@ func (b *change) pickLeader() (leader int32, unclean bool) {
 			return id, false
 		}
 	}
+	if i := slices.IndexFunc(b.targetRestarted, b.acceptable); i >= 0 && len(b.isr) == 0 {
+		return b.targetRestarted[i], false
+	}
 	if b.canElectLastKnownLeader() {
 		return b.part.LastKnownELR[0], true
 	}
@@ -137,11 +145,11 @@ func (b *change) pickLeader() (leader int32, unclean bool) {
 	return recordschema.NoLeader, false
 }
 
-// canElectLastKnownLeader reports whether the last leader may be elected again. If ISR
-// and ELR are empty, it is the replica most likely to have all data (KIP-966, balanced
+// canElectLastKnownLeader reports whether the last leader may be elected again. If no
+// replica is known to have all data, it is the one most likely to (KIP-966, balanced
 // recovery).
 func (b *change) canElectLastKnownLeader() bool {
-	return b.elr && len(b.targetELR) == 0 && len(b.isr) == 0 &&
+	return b.elr && len(b.targetELR) == 0 && len(b.targetRestarted) == 0 && len(b.isr) == 0 &&
 		len(b.part.LastKnownELR) == 1 && slices.Contains(b.replicas, b.part.LastKnownELR[0]) && b.acceptable(b.part.LastKnownELR[0])
 }
 
@@ -150,13 +158,17 @@ func (b *change) elect(rec *recordschema.PartitionChangeRecord) {
 	if leader == b.part.Leader {
 		return
 	}
-	if slices.Contains(b.targetELR, leader) {
+	if slices.Contains(b.targetELR, leader) || slices.Contains(b.targetRestarted, leader) {
 		b.isr = []int32{leader}
-		b.targetELR = without(b.targetELR, leader)
+		b.targetELR, b.targetRestarted = without(b.targetELR, leader), without(b.targetRestarted, leader)
+		if !b.belowMinISR() { // the high watermark will move on without the others
+			b.targetELR, b.targetRestarted = nil, nil
+		}
 	}
 	rec.Leader = leader
 	if unclean {
 		rec.ISR = []int32{leader}
+		b.fsynced, b.targetRestarted = false, nil
 		if b.part.LeaderRecoveryState != recordschema.Recovering {
 			rec.LeaderRecoveryState = recordschema.Recovering
 		}

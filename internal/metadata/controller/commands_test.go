@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -59,6 +60,9 @@ func (w *world) register(a args, out *strings.Builder) recs {
 	req.ClusterID = a.str("cluster", "cluster")
 	req.IncarnationID = id(a.str("incarnation", fmt.Sprintf("inc%d", req.BrokerID)))
 	req.PreviousBrokerEpoch = a.int("prev", -1)
+	if a.has("intact") {
+		apis.FlagLogsIntact.Set(&req.UnknownTags)
+	}
 	if rack := a.str("rack", ""); rack != "" {
 		req.Rack = &rack
 	}
@@ -429,6 +433,8 @@ func (w *world) parseAlter(line string, version int16) kmsg.AlterPartitionReques
 			p.LeaderEpoch = int32(n)
 		case "partitionEpoch":
 			p.PartitionEpoch = int32(n)
+		case "fsynced":
+			apis.FlagFsynced.Set(&p.UnknownTags)
 		case "recovery":
 			p.LeaderRecoveryState = int8(n)
 		case "isr":

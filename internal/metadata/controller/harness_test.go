@@ -131,6 +131,9 @@ func formatRecord(rec recordschema.MetadataRecord) string {
 	case *recordschema.PartitionRecord:
 		s := fmt.Sprintf("Partition %s-%d replicas=%s isr=%s leader=%d leaderEpoch=%d partitionEpoch=%d dirs=%s",
 			idName(r.TopicID), r.PartitionID, ints(r.Replicas), ints(r.ISR), r.Leader, r.LeaderEpoch, r.PartitionEpoch, uuids(r.Directories))
+		if r.Fsynced {
+			s += " fsynced restarted=" + ints(r.Restarted)
+		}
 		if r.GrownTimeMs != 0 {
 			s += fmt.Sprintf(" grown at %d ms", r.GrownTimeMs)
 		}
@@ -190,6 +193,12 @@ func formatChange(r *recordschema.PartitionChangeRecord) string {
 	}
 	if r.Replicas != nil {
 		s += " replicas=" + ints(r.Replicas)
+	}
+	if r.Fsynced != recordschema.FsyncedUnchanged {
+		s += fmt.Sprintf(" fsynced=%v", r.Fsynced == recordschema.FsyncedSet)
+	}
+	if r.Restarted != nil {
+		s += " restarted=" + ints(r.Restarted)
 	}
 	if r.Directories != nil {
 		s += " dirs=" + uuids(r.Directories)

@@ -3,6 +3,7 @@ package controller
 import (
 	"bytes"
 	"iter"
+	"slices"
 
 	"github.com/tidwall/btree"
 
@@ -39,7 +40,7 @@ func newKeySet() *keySet {
 // Invariant: its content depends only on the partitions in the image.
 type partitionIndex struct {
 	isr    map[int32]*keySet // by broker in the ISR
-	elr    map[int32]*keySet // by broker in the ELR
+	elr    map[int32]*keySet // by broker in the ELR or in Restarted
 	leader map[int32]*keySet // by leader; NoLeader for partitions without one
 	dirs   map[types.UUID]*keySet
 
@@ -64,7 +65,7 @@ func (ix *partitionIndex) update(k partKey, prev, next *image.Partition) {
 		for _, id := range prev.ISR {
 			removeKey(ix.isr, id, k)
 		}
-		for _, id := range prev.ELR {
+		for _, id := range slices.Concat(prev.ELR, prev.Restarted) {
 			removeKey(ix.elr, id, k)
 		}
 		for _, dir := range prev.Directories {
@@ -80,7 +81,7 @@ func (ix *partitionIndex) update(k partKey, prev, next *image.Partition) {
 	for _, id := range next.ISR {
 		addKey(ix.isr, id, k)
 	}
-	for _, id := range next.ELR {
+	for _, id := range slices.Concat(next.ELR, next.Restarted) {
 		addKey(ix.elr, id, k)
 	}
 	for _, dir := range next.Directories {

@@ -35,7 +35,7 @@ func (p *plan) change(k partKey, part *image.Partition, topic string) *change {
 	b := &change{
 		part: part, key: k, election: electOnline, minISR: c.minISR(topic), elr: c.now().Features.ELREnabled(),
 		isr: part.ISR, replicas: part.Replicas, adding: part.AddingReplicas, removing: part.RemovingReplicas,
-		recovery: part.LeaderRecoveryState, defaultDir: c.defaultDir,
+		recovery: part.LeaderRecoveryState, fsynced: part.Fsynced, defaultDir: c.defaultDir,
 	}
 	b.acceptable = c.acceptableLeader(part, c.isActive)
 	return b
@@ -110,6 +110,8 @@ type leaderUpdate struct {
 	remove  int32 // removed from ISRs and as leader
 	add     int32 // may lead from now on, although the state still shows it as fenced
 	unclean int32 // restarted after an unclean shutdown: removed from ISR and ELR
+
+	intactDirs [][16]byte // where unclean still has what it had fsynced
 }
 
 // updateLeaders adjusts ISR, ELR and leader of each partition in set after a change of
@@ -133,7 +135,7 @@ func (p *plan) updateLeaders(u leaderUpdate, set *keySet) {
 			b.election = electUnclean
 		}
 		if u.unclean != recordschema.NoLeader {
-			b.uncleanShutdown = []int32{u.unclean}
+			b.uncleanShutdown, b.intactDirs = []int32{u.unclean}, u.intactDirs
 		}
 		if slices.Contains(part.ISR, u.remove) || slices.Contains(part.ISR, u.unclean) {
 			b.isr = without(part.ISR, u.remove, u.unclean)

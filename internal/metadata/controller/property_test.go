@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -90,6 +91,9 @@ func (m *machine) register(broker int32, same bool) recs {
 	req.Version = int16(m.between(2, 4))
 	req.BrokerID = broker
 	req.ClusterID = "cluster"
+	if !m.chance(4) {
+		apis.FlagLogsIntact.Set(&req.UnknownTags)
+	}
 	m.incs++
 	req.IncarnationID = id("inc" + strconv.Itoa(m.incs))
 	if b, ok := m.core.Image().Cluster.Broker(req.BrokerID); ok {
@@ -256,6 +260,9 @@ func (m *machine) stepAlter() recs {
 	rp.LeaderEpoch = part.LeaderEpoch + int32(pick(m, []int{0, 0, 0, 0, -1, 1}))
 	rp.PartitionEpoch = part.PartitionEpoch + int32(pick(m, []int{0, 0, 0, 0, -1, 1}))
 	rp.LeaderRecoveryState = int8(pick(m, []int{0, 0, 0, 1}))
+	if !m.chance(4) {
+		apis.FlagFsynced.Set(&rp.UnknownTags)
+	}
 	for _, b := range part.Replicas {
 		if b == part.Leader || m.chance(2) {
 			e := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
@@ -368,6 +375,10 @@ func (m *machine) wrong(im *image.Image, k partKey, p *image.Partition) string {
 		return "ISR or ELR is not a set of replicas"
 	case slices.ContainsFunc(p.ISR, func(b int32) bool { return slices.Contains(p.ELR, b) }):
 		return "ISR and ELR overlap"
+	case !validISR(p.Replicas, slices.Concat(p.ISR, p.ELR, p.Restarted)):
+		return "a restarted replica is in ISR or ELR, or is no replica"
+	case len(p.Restarted) > 0 && !p.Fsynced:
+		return "restarted replicas are trusted without an fsync"
 	case len(p.Directories) != len(p.Replicas):
 		return "directories are not aligned"
 	case p.LeaderEpoch < last[0] || p.PartitionEpoch < last[1]:

@@ -158,7 +158,7 @@ func (d *Delta) noteClearElr(r *recordschema.ClearElrRecord) {
 			continue
 		}
 		for i, p := range t.Partitions {
-			if len(p.ELR) > 0 || len(p.LastKnownELR) > 0 {
+			if p.hasELR() {
 				d.touch(t.ID, int32(i))
 			}
 		}

@@ -66,6 +66,7 @@ func partitionFromRecord(r *recordschema.PartitionRecord) *Partition {
 		AddingReplicas: r.AddingReplicas, RemovingReplicas: r.RemovingReplicas,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
 		LeaderRecoveryState: r.LeaderRecoveryState, GrownTimeMs: r.GrownTimeMs,
+		Fsynced: r.Fsynced, Restarted: r.Restarted,
 	}
 }
 
@@ -128,6 +129,12 @@ func (p *Partition) Merge(r *recordschema.PartitionChangeRecord) (*Partition, er
 	if r.LastKnownElr != nil {
 		next.LastKnownELR = r.LastKnownElr
 	}
+	if r.Restarted != nil {
+		next.Restarted = r.Restarted
+	}
+	if r.Fsynced != recordschema.FsyncedUnchanged {
+		next.Fsynced = r.Fsynced == recordschema.FsyncedSet
+	}
 	if r.LeaderRecoveryState != recordschema.RecoveryStateUnchanged {
 		next.LeaderRecoveryState = r.LeaderRecoveryState
 	}
@@ -174,7 +181,7 @@ func (s *State) replayClearElr(r *recordschema.ClearElrRecord) error {
 
 func (s *State) clearElr(t *Topic) error {
 	for i, p := range t.Partitions {
-		if len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
+		if !p.hasELR() {
 			continue
 		}
 		owned, err := s.ownedTopic(t.ID)
@@ -182,7 +189,7 @@ func (s *State) clearElr(t *Topic) error {
 			return err
 		}
 		next := *p
-		next.ELR, next.LastKnownELR = nil, nil
+		next.ELR, next.LastKnownELR, next.Restarted = nil, nil, nil
 		next.PartitionEpoch++
 		owned.Partitions[i] = &next
 	}

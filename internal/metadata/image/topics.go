@@ -31,6 +31,13 @@ type Partition struct {
 	LeaderRecoveryState int8  // 0 recovered, 1 recovering from an unclean election (KIP-704)
 
 	GrownTimeMs int64 // when CreatePartitions added it; 0 if the topic was created with it
+
+	// Fsynced is true while every member of ISR and ELR has all committed records on its
+	// disk. The leader reports that, for strict partitions with several replicas.
+	Fsynced bool
+	// Restarted are replicas that left ISR or ELR because they crashed, but that still have
+	// all committed records, since those were fsynced.
+	Restarted []int32
 }
 
 // HasReplica reports whether the partition is assigned to broker id.
@@ -42,6 +49,11 @@ func (p *Partition) InISR(id int32) bool { return slices.Contains(p.ISR, id) }
 // Reassigning reports whether a reassignment is in progress.
 func (p *Partition) Reassigning() bool {
 	return len(p.AddingReplicas) > 0 || len(p.RemovingReplicas) > 0
+}
+
+// hasELR reports whether a ClearElrRecord changes the partition.
+func (p *Partition) hasELR() bool {
+	return len(p.ELR) > 0 || len(p.LastKnownELR) > 0 || len(p.Restarted) > 0
 }
 
 // PreferredReplica returns the first assigned replica, or -1 if there is none.

@@ -129,9 +129,13 @@ func (p *Partition) Record(topic types.UUID, id int32) *recordschema.PartitionRe
 		RemovingReplicas: p.RemovingReplicas, AddingReplicas: p.AddingReplicas,
 		Leader: p.Leader, LeaderRecoveryState: p.LeaderRecoveryState,
 		LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Directories: p.Directories, GrownTimeMs: p.GrownTimeMs,
+		Fsynced: p.Fsynced,
 	}
 	if len(p.ELR) > 0 {
 		r.EligibleLeaderReplicas = p.ELR
+	}
+	if len(p.Restarted) > 0 {
+		r.Restarted = p.Restarted
 	}
 	if len(p.LastKnownELR) > 0 {
 		r.LastKnownElr = p.LastKnownELR
