@@ -15,6 +15,7 @@ type Input struct {
 	Aborted           []index.AbortedTxn
 	NowMs             int64
 	DeleteRetentionMs int64
+	KeepTombstones    bool // and markers, however old they are
 }
 
 // Round decides what is left of each batch. It reads the segments three times, always
@@ -181,7 +182,7 @@ func (r *Round) keep(k record.Kept, expired bool) bool {
 // deleted records may still be in this log, so the time must begin again.
 func (r *Round) horizon(b record.Batch) (passed bool, horizonMs int64) {
 	if b.HasDeleteHorizon() && b.LastOffset() < r.in.From {
-		return r.in.NowMs >= b.BaseTimestamp(), record.NoTimestamp
+		return r.in.NowMs >= b.BaseTimestamp() && !r.in.KeepTombstones, record.NoTimestamp
 	}
 	return false, r.in.NowMs + r.in.DeleteRetentionMs
 }

@@ -54,6 +54,7 @@ type View struct {
 	Generation        uint64
 	SegmentBytes      int64
 	DeleteRetentionMs int64
+	KeepTombstones    bool // and markers, however old they are
 }
 
 // Result says what a cleaning did.
@@ -100,6 +101,7 @@ func (c *Cleaner) clean(j *job) (done Result, err error) {
 	}
 	r := &run{pace: pace{c: c, since: time.Now()}, log: l, view: v, single: j.single, round: NewRound(Input{
 		From: p.From, To: p.To, Live: l.LiveProducers(), Aborted: aborted, NowMs: c.o.Now(), DeleteRetentionMs: v.DeleteRetentionMs,
+		KeepTombstones: v.KeepTombstones,
 	})}
 	err = r.all(files, p, c.settings.Load())
 	return r.done, err

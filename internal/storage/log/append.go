@@ -16,7 +16,7 @@ import (
 // Kafka's codes. KAFKA_STORAGE_ERROR is retriable. Records that break a rule are refused
 // with a *record.InvalidError, which lists them.
 func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
-	if err := l.usable(); err != nil {
+	if err := l.appendable(); err != nil {
 		return AppendInfo{}, err
 	}
 	checked, err := record.Check(in.Records, checkOptions(l.cfg.Load(), &in, l.home.m.o.Now()))
@@ -161,13 +161,14 @@ func (l *Log) roll(base int64) error {
 
 // AppendAsFollower appends batches that were fetched from the leader. It leaves out
 // batches of an epoch above leaderEpoch (KAFKA-18723), and a last batch that is cut
-// short.
+// short. It takes a batch above segment.bytes, which may have been lowered since the leader
+// accepted it. After an error, the first batches may be in the log.
 //
 // DeleteRecords may move the leader's log start into a batch. A new follower begins its log
 // there but gets the whole batch. So an empty log moves back to the start of its first
 // batch (Partition.appendRecordsToFollowerOrFutureReplica).
 func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendInfo, error) {
-	if err := l.usable(); err != nil {
+	if err := l.appendable(); err != nil {
 		return AppendInfo{}, err
 	}
 	if end := l.end.Load(); end == l.start.Load() {
@@ -179,11 +180,12 @@ func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendInfo, e
 		}
 	}
 	l.mu.Lock()
+	before := l.appendedBytes.Load()
 	info, err := l.followerLocked(records, leaderEpoch)
-	end := l.end.Load()
+	end, written := l.end.Load(), l.appendedBytes.Load()-before
 	l.mu.Unlock()
-	if err == nil && info.SizeBytes > 0 {
-		l.home.appended(l, info.SizeBytes, end)
+	if written > 0 { // also if a later batch has failed
+		l.home.appended(l, int(written), end)
 	}
 	return info, err
 }
@@ -200,11 +202,10 @@ func (l *Log) followerLocked(records []byte, leaderEpoch int32) (AppendInfo, err
 		return info, err
 	}
 	set := records[:info.SizeBytes]
-	if len(set) > l.cfg.Load().SegmentBytes {
-		// The leader's segments are larger, so append one batch at a time.
-		if record.Batch(set).LengthBytes() == len(set) {
-			return info, kerrors.New(kerrors.RecordListTooLarge, "a batch of %d bytes exceeds segment.bytes of %s", len(set), l.tp)
-		}
+	first := record.Batch(set)
+	if first.LengthBytes() < len(set) && (len(set) > l.cfg.Load().SegmentBytes || spansEpochs(set)) {
+		// Append one batch at a time. The leader's segments may be larger than ours. And if
+		// a write fails, no epoch must be recorded that begins beyond the log end.
 		for b := range batchesOf(set) {
 			if _, err := l.followerLocked(b, leaderEpoch); err != nil {
 				return info, err
@@ -212,12 +213,19 @@ func (l *Log) followerLocked(records []byte, leaderEpoch int32) (AppendInfo, err
 		}
 		return info, nil
 	}
-	for b := range batchesOf(set) {
-		if err := l.epochs.assign(b.PartitionLeaderEpoch(), b.BaseOffset()); err != nil {
-			return info, l.storage(err, "leader epoch")
-		}
+	if err := l.epochs.assign(first.PartitionLeaderEpoch(), first.BaseOffset()); err != nil {
+		return info, l.storage(err, "leader epoch")
 	}
 	return info, l.write(set, &info, update, nowMs)
+}
+
+func spansEpochs(set []byte) bool {
+	for b := range batchesOf(set) {
+		if b.PartitionLeaderEpoch() != record.Batch(set).PartitionLeaderEpoch() {
+			return true
+		}
+	}
+	return false
 }
 
 // survey checks fetched batches for a log that ends at next, and adds them to update. The

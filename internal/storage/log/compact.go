@@ -43,6 +43,11 @@ func (m *Manager) compactedLogs() []cleaner.Log {
 	return out
 }
 
+// KeepTombstones says whether tombstones and transaction markers must outlast
+// delete.retention.ms, because another replica may not have them yet. If it never got them,
+// it would keep the deleted records, and serve them once it leads.
+func (l *Log) KeepTombstones(keep bool) { l.keepTombstones.Store(keep) }
+
 // TopicPartition implements cleaner.Log.
 func (c compacted) TopicPartition() types.TopicPartition { return c.l.tp }
 
@@ -65,6 +70,7 @@ func (c compacted) CleanView() (cleaner.View, error) {
 	v.Files, v.Generation = l.segs.View(), l.segs.Generation()
 	v.Cleaned, v.Decided = l.cleaned.Load(), min(l.LastStableOffset(), l.durable.Load())
 	l.mu.Unlock()
+	v.KeepTombstones = l.keepTombstones.Load() // after Decided, so that it holds for all records below
 	for _, s := range v.Files {
 		seg := cleaner.Segment{BaseOffset: s.BaseOffset(), SizeBytes: s.Size(), FirstMs: -1, NewestMs: -1}
 		if v.Policy.NeedsTimes() && seg.SizeBytes > 0 {

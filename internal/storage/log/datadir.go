@@ -31,6 +31,7 @@ type dataDir struct {
 
 	scannedBytes atomic.Int64 // read by recovery at start
 	stalePoints  atomic.Bool  // a log ended below its recovery point at start
+	lost         atomic.Bool  // see Manager.LostRecords
 	bytes        atomic.Int64 // appended since the last checkpoint
 	shortMs      atomic.Int64 // time of the last message about a shortage; see short
 
@@ -47,6 +48,8 @@ type dataDir struct {
 	// made numbers the partition directories in the order of their creation since the start.
 	// The names of directories 1 to named are fsynced.
 	made, named atomic.Int64
+
+	cuts groupSync // writes the checkpoint that truncations wait for
 
 	checkpointMu sync.Mutex                     // lets one goroutine at a time write the checkpoint files
 	starts       map[types.TopicPartition]int64 // contents of the log start file; nil if unknown

@@ -52,14 +52,22 @@ func (e *epochs) assign(epoch int32, offset int64) error {
 func (e *epochs) truncate(offset int64) error {
 	_, err := e.TruncateFromEnd(offset)
 	e.latest = e.LatestEpoch()
+	return e.written(err)
+}
+
+// written takes the result of writing the file. A shortage is no error yet (see behind).
+func (e *epochs) written(err error) error {
 	e.behind = e.behind || err != nil
+	if vfs.IsShortage(err) {
+		return nil
+	}
 	return err
 }
 
 // settle removes epochs that lie outside [start, end). If the epoch file is missing, it
 // reads the epochs from the batches.
 func (e *epochs) settle(segs *segments.List, start, end int64) error {
-	if err := e.truncate(end); err != nil && !vfs.IsShortage(err) {
+	if err := e.truncate(end); err != nil {
 		return err
 	}
 	e.TruncateFromStart(start)

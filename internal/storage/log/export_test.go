@@ -48,8 +48,6 @@ func (l *Log) Segments() []SegmentInfo {
 
 func (l *Log) SegmentCount() int { return len(l.segs.View()) }
 
-func (l *Log) LatestEpoch() int32 { return l.epochs.LatestEpoch() }
-
 func (l *Log) EpochEntries() []epochcache.Entry { return l.epochs.Entries() }
 
 func (l *Log) Path() string { return l.dir.Path() }

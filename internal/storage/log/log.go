@@ -98,6 +98,8 @@ type Log struct {
 	// rolled is set when a compacted log has a new segment, until the old one is durable and
 	// the cleaner knows.
 	rolled atomic.Bool
+	// keepTombstones: see KeepTombstones.
+	keepTombstones atomic.Bool
 	// dirty is set while the log is on its data directory's list for the next checkpoint.
 	dirty atomic.Bool
 
@@ -117,10 +119,10 @@ type Log struct {
 	flushEnd        int64
 	flushBytes      int64
 
-	// syncMu also guards pointAhead. It is set while the checkpoint may have a recovery
-	// point from before a truncation.
+	// pointAhead is set while the checkpoint may have a recovery point from before a
+	// truncation. Changing it takes syncMu.
 	syncMu     sync.Mutex
-	pointAhead bool
+	pointAhead atomic.Bool
 	files      sync.Mutex
 }
 

@@ -643,6 +643,9 @@ func (d *dataDir) load() error {
 	}
 	scans := make(chan struct{}, d.m.o.Config.RecoveryThreadsPerDataDir)
 	err = each(srcs, d.m.o.Config.RecoveryThreadsPerDataDir+syncsAtOnce, func(src source) error { return d.loadOne(src, scans) })
+	if err == nil {
+		err = d.noteLoss(names, points)
+	}
 	if err != nil || points != nil && !d.stalePoints.Load() {
 		return err
 	}

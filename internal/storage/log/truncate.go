@@ -10,9 +10,9 @@ import (
 // it lies within a batch, the whole batch goes. The log then ends where that batch began,
 // so that the leader can send it again.
 //
-// Append nothing after an error. If the data directory is still online, only the
-// checkpoint was not written, for example because the disk was full. Then call TruncateTo
-// again.
+// If the data directory is still online after an error, the records are gone and only the
+// checkpoint was not written, for example because the disk was full. Appends then write it
+// first, and fail while that fails. Logs that are truncated at the same time share one.
 func (l *Log) TruncateTo(offset int64) error {
 	if offset < 0 {
 		return kerrors.New(kerrors.InvalidRequest, "truncate %s to offset %d", l.tp, offset)
@@ -56,8 +56,10 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 // syncMu is held throughout, so no other fsync or truncation comes in between. mu is free
 // during steps 2 and 3, because they wait for the disk.
 //
-// If step 1 or 2 fails, even for lack of disk space, memory and disk may disagree. Then
-// the data directory goes offline, and the next start finds out what is there.
+// Replicas fill up together, so a full disk is common here. The epoch file and the
+// checkpoint, which need space, can wait for the next append. If anything else in step 1
+// or 2 fails, memory and disk may disagree. Then the data directory goes offline, and the
+// next start finds out what is there.
 func (l *Log) cut(change func() (changed bool, err error)) error {
 	if err := l.usable(); err != nil {
 		return err
@@ -79,15 +81,30 @@ func (l *Log) cut(change func() (changed bool, err error)) error {
 		l.home.offline(err)
 		return l.storage(err, "truncate the log")
 	}
-	l.pointAhead = l.pointAhead || changed
-	if !l.pointAhead {
+	if changed {
+		l.pointAhead.Store(true)
+	}
+	return l.lowerRecoveryPoint()
+}
+
+// lowerRecoveryPoint is the last step of cut. The caller holds l.syncMu.
+func (l *Log) lowerRecoveryPoint() error {
+	if !l.pointAhead.Load() {
 		return nil
 	}
-	if err := l.home.checkpointNow(); err != nil {
+	err := l.home.cuts.do(l.home.checkpointNow)
+	l.pointAhead.Store(err != nil)
+	return err
+}
+
+// appendable is like usable, and also finishes a truncation that failed in its last step.
+func (l *Log) appendable() error {
+	if err := l.usable(); err != nil || !l.pointAhead.Load() {
 		return err
 	}
-	l.pointAhead = false
-	return nil
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
+	return l.lowerRecoveryPoint()
 }
 
 // truncateTo removes the records at and above offset, which lies within the segments. The
@@ -133,7 +150,7 @@ func (l *Log) restartAt(offset int64) error {
 		return err
 	}
 	l.setHighWatermarkLocked(offset)
-	return l.epochs.Flush()
+	return l.epochs.written(l.epochs.Flush())
 }
 
 // discard removes the producer snapshots of segments that left the log, and schedules the
