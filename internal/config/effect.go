@@ -22,20 +22,19 @@ var byName = effect{}
 
 // Effects of settings that are only stored.
 var (
-	needsTxn         = effect{reason: "waits for transactions"}
-	needsShare       = effect{reason: "waits for share groups"}
-	needsStreams     = effect{reason: "waits for streams groups"}
-	needsSecurity    = effect{reason: "waits for SASL and ACLs"}
-	needsTiered      = effect{reason: "waits for tiered storage"}
-	needsQuota       = effect{reason: "waits for quotas on replication and topic changes"}
-	needsCluster     = effect{reason: "waits for clusters of more than one node"}
-	needsTelemetry   = effect{reason: "waits for client metrics"}
-	needsReserving   = effect{reason: "segment files grow as they are written"}
-	needsQuorum      = effect{reason: "waits for quorums of more than one voter"}
-	needsReplication = effect{reason: "waits for replication between nodes"}
-	goRuntime        = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}
-	ownPace          = effect{reason: "has no meaning here, Tidemark does this when there is something to do"}
-	javaOnly         = effect{reason: "has no meaning here, it names Java code or feeds a Java library"}
+	needsTxn       = effect{reason: "waits for transactions"}
+	needsShare     = effect{reason: "waits for share groups"}
+	needsStreams   = effect{reason: "waits for streams groups"}
+	needsSecurity  = effect{reason: "waits for SASL and ACLs"}
+	needsTiered    = effect{reason: "waits for tiered storage"}
+	needsQuota     = effect{reason: "waits for quotas on replication and topic changes"}
+	needsCluster   = effect{reason: "waits for clusters of more than one node"}
+	needsTelemetry = effect{reason: "waits for client metrics"}
+	needsReserving = effect{reason: "segment files grow as they are written"}
+	needsQuorum    = effect{reason: "waits for quorums of more than one voter"}
+	goRuntime      = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}
+	ownPace        = effect{reason: "has no meaning here, Tidemark does this when there is something to do"}
+	javaOnly       = effect{reason: "has no meaning here, it names Java code or feeds a Java library"}
 )
 
 // field is a field of TopicConfig or ServerConfig that gets the value of a setting.

@@ -122,8 +122,15 @@ type QuotasConfig struct {
 
 // ReplicaConfig is the type of ServerConfig.Replica.
 type ReplicaConfig struct {
+	FetchBackoffMs                    int64 // replica.fetch.backoff.ms
+	FetchMaxBytes                     int   // replica.fetch.max.bytes
+	FetchMinBytes                     int   // replica.fetch.min.bytes
+	FetchResponseMaxBytes             int   // replica.fetch.response.max.bytes
+	FetchWaitMaxMs                    int64 // replica.fetch.wait.max.ms
 	HighWatermarkCheckpointIntervalMs int64 // replica.high.watermark.checkpoint.interval.ms
 	LagTimeMaxMs                      int64 // replica.lag.time.max.ms
+	SocketTimeoutMs                   int64 // replica.socket.timeout.ms
+	StallTimeMaxMs                    int64 // replica.stall.time.max.ms
 }
 
 // RequestsConfig is the type of ServerConfig.Requests.

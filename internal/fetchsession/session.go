@@ -12,10 +12,11 @@ type Partition struct {
 	// TP has a topic id from v13 on, and then the name only if it is known. Before v13
 	// the id is zero.
 	TP                 types.TopicIDPartition
-	CurrentLeaderEpoch int32 // -1: none
 	FetchOffset        int64
-	LastFetchedEpoch   int32 // -1: none
 	LogStartOffset     int64 // set by followers
+	DurableOffset      int64 // set by Tidemark's followers; -1: none
+	CurrentLeaderEpoch int32 // -1: none
+	LastFetchedEpoch   int32 // -1: none
 	MaxBytes           int32
 }
 

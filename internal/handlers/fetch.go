@@ -54,12 +54,13 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 	if r.Header.Version >= 15 {
 		replicaID, replicaEpoch = req.ReplicaState.ID, req.ReplicaState.Epoch
 	}
-	session, c := b.beginFetch(im, r.Header.Version, req, replicaID >= 0)
+	follower := replicaID >= 0 && r.Conn.Listener() == b.d.Config.InterBrokerListener
+	session, c := b.beginFetch(im, r.Header.Version, req, follower)
 	if c != kerrors.None {
 		respondFetch(r, &wire.FetchResponse{ErrorCode: int16(c)})
 		return
 	}
-	call := &fetchCall{b: b, r: r, session: session, follower: replicaID >= 0}
+	call := &fetchCall{b: b, r: r, session: session, follower: follower}
 	in := replica.FetchInput{
 		ReplicaID: replicaID, ReplicaEpoch: replicaEpoch, MaxWaitMs: min(req.MaxWaitMillis, maxFetchWaitMs),
 		MinBytes: req.MinBytes, MaxBytes: req.MaxBytes, Version: r.Header.Version,
@@ -74,7 +75,11 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 	}
 	in.MinBytes = min(in.MinBytes, in.MaxBytes)
 	for _, p := range session.Partitions() {
-		in.Partitions = append(in.Partitions, fetchPartition(im, p))
+		fp := fetchPartition(im, p)
+		if replicaID >= 0 && !follower {
+			fp.Code = kerrors.TopicAuthorizationFailed // as Kafka answers a follower without CLUSTER_ACTION
+		}
+		in.Partitions = append(in.Partitions, fp)
 	}
 	if wait := b.d.Replicas.Fetch(&in, call.answer); wait != nil {
 		r.AbandonWithConn(wait)
@@ -117,6 +122,7 @@ func (b *Broker) beginFetch(im *image.Image, version int16, req *kmsg.FetchReque
 				FetchOffset:        p.FetchOffset,
 				LastFetchedEpoch:   max(p.LastFetchedEpoch, -1),
 				LogStartOffset:     p.LogStartOffset,
+				DurableOffset:      wire.DurableOffset(&p.UnknownTags),
 				MaxBytes:           p.PartitionMaxBytes,
 			}
 			if i, twice := at[want.TP]; twice {
@@ -142,7 +148,7 @@ func (b *Broker) beginFetch(im *image.Image, version int16, req *kmsg.FetchReque
 func fetchPartition(im *image.Image, p fetchsession.Partition) replica.FetchPartition {
 	out := replica.FetchPartition{
 		TP: p.TP, CurrentLeaderEpoch: p.CurrentLeaderEpoch, FetchOffset: p.FetchOffset,
-		LastFetchedEpoch: p.LastFetchedEpoch, LogStartOffset: p.LogStartOffset, MaxBytes: p.MaxBytes,
+		LastFetchedEpoch: p.LastFetchedEpoch, LogStartOffset: p.LogStartOffset, DurableOffset: p.DurableOffset, MaxBytes: p.MaxBytes,
 	}
 	if p.TP.Topic == "" && !p.TP.TopicID.IsZero() {
 		out.Code = kerrors.UnknownTopicID

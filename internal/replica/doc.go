@@ -6,6 +6,8 @@
 // Operations that must wait are parked in internal/purgatory. High watermarks are saved
 // with internal/storage/checkpoint, one file in each internal/storage/logdir.
 //
+// Partitions that other brokers lead are copied by one fetcher for each of those brokers.
+//
 // Invariants:
 //   - The high watermark of a strict partition never passes its durable end offset.
 //   - The callback of an operation runs exactly once, when its outcome is final. For

@@ -113,8 +113,12 @@ func (m *Manager) readPartition(in *FetchInput, fp *FetchPartition, res *FetchRe
 		return
 	}
 	res.Records.Release()
+	logStart := res.LogStartOffset
 	res.reset(fp)
 	res.ErrorCode = int16(code)
+	if code == kerrors.OffsetOutOfRange && in.fromFollower() {
+		res.LogStartOffset = logStart // where to start again; Kafka's followers ask with ListOffsets
+	}
 	if in.Version >= leaderHintFetch {
 		if h := m.hintFor(fp.TP, code, true); h != nil {
 			res.CurrentLeader = &wire.LeaderIDEpoch{LeaderID: h.LeaderID, LeaderEpoch: h.LeaderEpoch}
@@ -149,7 +153,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	code := readLog(l, in, fp, res, maxBytes, minOne)
 	switch {
 	case code != kerrors.None || res.DivergingEpoch != nil:
-	case in.fromFollower():
+	case in.fromFollower() && !in.waited: // by now, a newer fetch may have told more
 		code = p.noteFollower(in, fp, end)
 	case in.ReplicaID == consumerReplica:
 		p.readers.note(v.LeaderEpoch, &in.Client, res.next(fp, maxBytes), in.nowMs)
@@ -211,11 +215,18 @@ func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, m
 // checkFollower refuses a fetch by a broker that is not a replica. If the broker knows
 // the leader epoch, it may have newer metadata than this one; the answer then makes it
 // retry.
+//
+// A replica must also name the epoch of its current registration. Clients often share the
+// listener with the brokers, and one that merely sets a replica id must neither read
+// uncommitted records nor move the high watermark.
 func (p *Partition) checkFollower(in *FetchInput, fp *FetchPartition) kerrors.Code {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case p.core.IsReplica(in.ReplicaID) && in.ReplicaID != p.m.opts.NodeID: // a leader does not follow itself
+		if b := p.m.broker(in.ReplicaID); !b.Known || b.Epoch != in.ReplicaEpoch {
+			return kerrors.NotLeaderOrFollower
+		}
 		return kerrors.None
 	case fp.CurrentLeaderEpoch >= 0:
 		return kerrors.UnknownLeaderEpoch
@@ -229,7 +240,7 @@ func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, leaderEnd i
 		var fx partition.Effects
 		fx, code = c.ReplicaFetched(now, partition.ReplicaFetch{
 			ReplicaID: in.ReplicaID, BrokerEpoch: in.ReplicaEpoch, FetchOffset: fp.FetchOffset, LogStart: fp.LogStartOffset,
-			Durable: partition.UnknownOffset, LeaderEnd: leaderEnd,
+			Durable: fp.DurableOffset, LeaderEnd: leaderEnd,
 		})
 		return fx
 	})
@@ -333,6 +344,7 @@ func (op *FetchOp) Finish(purgatory.Reason) {
 }
 
 func (op *FetchOp) respond() {
+	op.in.waited = true
 	op.m.read(op.in, op.results)
 	op.done(op.results)
 }

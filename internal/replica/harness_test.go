@@ -212,7 +212,7 @@ func consumerFetch(maxWaitMs int32, parts ...FetchPartition) *FetchInput {
 }
 
 func fetchPart(tp types.TopicIDPartition, offset int64) FetchPartition {
-	return FetchPartition{TP: tp, CurrentLeaderEpoch: -1, FetchOffset: offset, LastFetchedEpoch: -1, LogStartOffset: -1, MaxBytes: 1 << 20}
+	return FetchPartition{TP: tp, CurrentLeaderEpoch: -1, FetchOffset: offset, LastFetchedEpoch: -1, LogStartOffset: -1, DurableOffset: -1, MaxBytes: 1 << 20}
 }
 
 // values returns the values of the records in a result and releases it.

@@ -26,6 +26,10 @@ type Manager struct {
 	fetches  *purgatory.Purgatory[*Partition]
 	deletes  *purgatory.Purgatory[*Partition]
 	waker    *waker
+	fetchers fetchers
+
+	replicated    chan struct{} // see Replicated
+	setReplicated func()
 
 	checkpoints checkpoints
 	stop        chan struct{}
@@ -43,7 +47,8 @@ type Manager struct {
 // New returns a manager without logs. First pass its OnDurable and OnDirOffline methods
 // to the log manager's options, then pass the log manager to Start.
 func New(opts Options) *Manager {
-	m := &Manager{opts: opts.withDefaults(), stop: make(chan struct{})}
+	m := &Manager{opts: opts.withDefaults(), stop: make(chan struct{}), replicated: make(chan struct{})}
+	m.setReplicated = sync.OnceFunc(func() { close(m.replicated) })
 	m.table.Store(&table{byName: map[string]*hosted{}})
 	m.image.Store(image.Empty())
 	po := purgatory.Options{MaxOperations: m.opts.MaxParked, OnPanic: m.opts.OnPanic}
@@ -69,13 +74,24 @@ func (m *Manager) Start(logs *log.Manager) {
 			m.retryMissing()
 		})
 	})
-	m.background.Go(func() { m.every(m.opts.Config.LagTimeMaxMs/2, m.shrinkISRs) })
+	m.background.Go(func() {
+		select {
+		case <-m.replicated:
+			m.every(min(m.opts.Config.LagTimeMaxMs/2, isrCheckMs), m.shrinkISRs)
+		case <-m.stop:
+		}
+	})
 }
+
+// Replicated returns a channel that is closed when this broker first shares a partition with
+// another one. Until then, nothing needs to wake up to look after replication.
+func (m *Manager) Replicated() <-chan struct{} { return m.replicated }
 
 // Close stops the background work, answers all waiting operations and writes the high
 // watermarks once more. It leaves the logs open for their owner to close.
 func (m *Manager) Close() {
 	close(m.stop)
+	m.fetchers.close()
 	m.background.Wait()
 	m.produces.Close()
 	m.fetches.Close()

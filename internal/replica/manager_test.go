@@ -465,6 +465,13 @@ func TestMinISRAndTimeout(t *testing.T) {
 		func(res []ProduceResult) { ch <- res })
 	in := consumerFetch(0, fetchPart(tpID("t", id, 1), 2))
 	in.ReplicaID, in.Partitions[0].LogStartOffset = 2, 0
+	r.apply(&recordschema.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 22})
+	for _, in.ReplicaEpoch = range []int64{-1, 21, 23} {
+		if res := r.fetchAll(in)[0]; res.Code() != kerrors.NotLeaderOrFollower {
+			t.Fatalf("fetch with broker epoch %d: %v", in.ReplicaEpoch, res.Code())
+		}
+	}
+	in.ReplicaEpoch = 22
 	if res := r.fetchAll(in)[0]; res.ErrorCode != 0 {
 		t.Fatalf("follower fetch: %v", res.Code())
 	}

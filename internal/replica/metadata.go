@@ -93,6 +93,7 @@ func (m *Manager) deleteAll(gone []image.LocalPartition) {
 	}
 	m.table.Store(edit.table())
 	m.parallel(len(removed), func(i int) { m.deletePartition(removed[i]) })
+	m.follow(removed)
 }
 
 func (m *Manager) deletePartition(p *Partition) {
@@ -141,11 +142,12 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 		p.durable()
 		m.announce(p)
 	}
+	m.follow(parts)
 }
 
 // become gives a partition the role that the metadata assigns to this broker.
 func (m *Manager) become(p *Partition, reg *image.Partition) {
-	st := stateOf(reg)
+	st := StateOf(reg)
 	v := p.view.Load()
 	if v.deleted || v.log != nil && (v.log.Dir().IsOffline() || st.PartitionEpoch < v.PartitionEpoch) {
 		return // a partition that never got a log is tried again
@@ -161,30 +163,39 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	}
 	p.leadership.Lock()
 	defer p.leadership.Unlock()
-	leads := st.Leader == m.opts.NodeID
-	if leads && st.LeaderEpoch > v.LeaderEpoch {
-		// Record the epoch before anything is appended in it. Do it outside p.mu, because
-		// the flusher must not wait for this write. On a full disk, the log tries
-		// again with every append and refuses the append while that fails. A failed data
-		// directory goes offline by itself.
+	// Every replica keeps them, because any may be the leader when the missing one returns.
+	l.KeepTombstones(len(st.ISR) < len(st.Replicas))
+	if len(st.Replicas) > 1 {
+		m.setReplicated()
+	}
+	if fx := p.takeRole(l, st); fx.NewEpoch && st.Leader == m.opts.NodeID {
+		// Record the epoch before leadership lets anything be appended in it. Do it outside
+		// p.mu, because the flusher must not wait for this write. On a full disk, the log
+		// tries again with every append and refuses the append while that fails. A failed
+		// data directory goes offline by itself.
 		if err := l.AssignLeaderEpoch(st.LeaderEpoch); err != nil {
 			m.opts.Logger.Error("cannot record the leader epoch", "partition", p.tp.TopicPartition().String(), "epoch", st.LeaderEpoch, "err", err)
 		}
 	}
+	m.waker.wake(p)
+}
+
+// takeRole gives a registration to the core. The caller holds p.leadership exclusively.
+func (p *Partition) takeRole(l *log.Log, st partition.State) (fx partition.Effects) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if v.log == nil {
+	if p.view.Load().log == nil {
 		p.core = partition.New(p.coreConfig(p.cfg), l.HighWatermark())
 	}
-	var fx partition.Effects
-	if leads {
-		fx = p.core.BecomeLeader(m.opts.NowMs(), st, logEnds(l))
+	if st.Leader == p.m.opts.NodeID {
+		fx = p.core.BecomeLeader(p.m.opts.NowMs(), st, logEnds(l))
 	} else {
 		fx = p.core.BecomeFollower(st, logEnds(l))
+		p.listener.Store(nil) // what that coordinator waits for may be truncated now
 	}
 	p.view.Store(&view{View: p.core.View(), log: l})
 	p.settle(l, fx)
-	m.waker.wake(p)
+	return fx
 }
 
 // retryMissing creates the logs that could not be created before.
@@ -234,11 +245,12 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	return m.logs.Create(tp, p.tp.TopicID, p.cfg)
 }
 
-func stateOf(reg *image.Partition) partition.State {
+// StateOf returns what the core of a partition needs of its registration.
+func StateOf(reg *image.Partition) partition.State {
 	return partition.State{
 		Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch, PartitionEpoch: reg.PartitionEpoch,
 		Replicas: reg.Replicas, ISR: reg.ISR, Adding: reg.AddingReplicas, Removing: reg.RemovingReplicas,
-		Recovering: reg.LeaderRecoveryState != 0,
+		Recovering: reg.LeaderRecoveryState != 0, Fsynced: reg.Fsynced,
 	}
 }
 

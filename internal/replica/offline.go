@@ -14,6 +14,9 @@ type topicConfig = config.TopicConfig
 // to another node.
 const proposeBackoff = 50 * time.Millisecond
 
+// isrCheckMs is how often leaders look for followers that lag or stall.
+const isrCheckMs = 250
+
 // OnDirOffline is called by the log manager when a data directory fails. The partitions
 // in it answer KAFKA_STORAGE_ERROR from now on, and their waiting operations are
 // answered. Other partitions continue. OnDirOffline takes no lock that an append holds,
@@ -47,6 +50,11 @@ func (m *Manager) propose(p *Partition, a partition.AlterPartition, retry bool) 
 		return
 	}
 	send := func() {
+		select {
+		case <-m.stop:
+			return
+		default:
+		}
 		m.opts.Controller.AlterPartition(p.tp, a, func(res partition.AlterResult) {
 			p.step(func(c *partition.Core, now int64) partition.Effects {
 				return c.AlterPartitionResult(now, res)

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"context"
 	"log/slog"
+	"net"
 	"runtime"
 	"time"
 
@@ -46,6 +48,12 @@ type Options struct {
 	Config      config.ReplicaConfig
 	// Controller receives ISR proposals. It is nil if there are no other replicas.
 	Controller AlterPartitionSender
+	// Listener is the name of the listener on which followers reach their leaders, and Dial
+	// connects to it. BrokerEpoch returns the epoch of this broker's registration. They are
+	// needed once another broker leads a partition of this one.
+	Listener    string
+	Dial        func(ctx context.Context, addr string) (net.Conn, error)
+	BrokerEpoch func() int64
 	// Leadership follows the partitions of internal topics. It may be nil.
 	Leadership LeadershipListener
 	// OnDirFailed is called when a data directory fails, to report it with the broker

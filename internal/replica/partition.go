@@ -17,8 +17,8 @@ import (
 // Take locks in this order:
 //
 //  1. Manager.applyMu lets one metadata change run at a time.
-//  2. leadership protects the leader epoch. An append or read holds it shared, from the
-//     check of the epoch until it is done with the log. A change of role or epoch holds
+//  2. leadership protects the leader epoch. An append, truncation or read holds it shared,
+//     from the check of the epoch until it is done with the log. A change of role or epoch holds
 //     it exclusively and so waits for them. Without it, an append could pass its check in
 //     epoch 5, and write its batch after this broker had begun epoch 6, or after it had
 //     become a follower and truncated.
@@ -58,6 +58,7 @@ type Partition struct {
 	queued      atomic.Bool // true while in the waker's queue
 
 	readers readers
+	fetcher atomic.Pointer[fetcher] // nil unless it follows a leader
 
 	// announceMu is held while a LeadershipListener is called. It guards announced, the
 	// leader epoch that the listener knows of, or -1.
@@ -83,7 +84,7 @@ func newPartition(m *Manager, tp types.TopicIDPartition, cfg config.TopicConfig,
 func (p *Partition) coreConfig(cfg config.TopicConfig) partition.Config {
 	return partition.Config{
 		NodeID: p.m.opts.NodeID, LagTimeMaxMs: p.m.opts.Config.LagTimeMaxMs, MinISR: max(cfg.MinInsyncReplicas, 1),
-		Strict: cfg.Durability == config.Strict, Brokers: p.m.broker,
+		Strict: cfg.Durability == config.Strict, StallTimeMaxMs: p.m.opts.Config.StallTimeMaxMs, Brokers: p.m.broker,
 	}
 }
 
@@ -110,7 +111,8 @@ func (p *Partition) settle(l *log.Log, fx partition.Effects) bool {
 		return false
 	}
 	hw := l.SetHighWatermark(fx.HighWatermark)
-	if lis := p.listener.Load(); lis != nil {
+	// A follower's high watermark may cover other records than the coordinator wrote there.
+	if lis := p.listener.Load(); lis != nil && p.view.Load().Role == partition.RoleLeader {
 		(*lis).OnHighWatermark(p.tp.TopicPartition(), hw)
 	}
 	return true
@@ -154,6 +156,9 @@ func (p *Partition) durable() {
 		return c.LocalDurable(now, l.DurableEndOffset())
 	})
 	p.m.waker.wake(p) // acks=1 waits for durability, not for the high watermark
+	if f := p.fetcher.Load(); f != nil {
+		signal(f.synced)
+	}
 }
 
 // check returns the error for a replica that cannot serve at all. It asks the data

@@ -59,6 +59,7 @@ type FetchInput struct {
 	MaxBytes      int32 // already capped by fetch.max.bytes for consumers
 	Version       int16
 	ReadCommitted bool
+	waited        bool // this is the read after a wait
 	RackID        string
 	Client        Client // of a consumer
 	Partitions    []FetchPartition
@@ -76,8 +77,9 @@ type FetchPartition struct {
 	Code               kerrors.Code
 	CurrentLeaderEpoch int32 // -1: not checked
 	FetchOffset        int64
-	LastFetchedEpoch   int32 // -1: no divergence check
 	LogStartOffset     int64 // a follower's own; -1 for consumers
+	DurableOffset      int64 // how far a follower has fsynced; -1 if it does not say
+	LastFetchedEpoch   int32 // -1: no divergence check
 	MaxBytes           int32
 }
 

@@ -2,61 +2,136 @@ package server
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// alterPartitionTimeout limits one request. If it fails, the partition sends its
-// proposal again.
-const alterPartitionTimeout = 10 * time.Second
+// Limits of one request about partitions to the controller. If it fails, they are sent
+// again.
+const (
+	partitionRequestTimeout = 10 * time.Second
+	maxPartitionsPerRequest = 2000
+)
 
 // isrSender sends changes of the in-sync replicas to the active controller
-// (AlterPartition, KIP-497).
-type isrSender struct{ s *Server }
+// (AlterPartition, KIP-497). One request is in flight at a time, and the next one carries
+// what was proposed meanwhile. A follower that dies changes thousands of partitions at
+// once, and the controller answers each request only after a commit.
+//
+// A partition makes one proposal at a time, which bounds the queue.
+type isrSender struct {
+	nodeID int32
+	epoch  func() int64
+	send   func(context.Context, kmsg.Request) (kmsg.Response, error)
 
-// AlterPartition implements replica.AlterPartitionSender.
-func (i *isrSender) AlterPartition(tp types.TopicIDPartition, a partition.AlterPartition, done func(partition.AlterResult)) {
-	req := kmsg.NewPtrAlterPartitionRequest()
-	req.BrokerID, req.BrokerEpoch = i.s.cfg.NodeID, i.s.broker.Epoch()
-	p := kmsg.NewAlterPartitionRequestTopicPartition()
-	p.Partition, p.LeaderEpoch, p.PartitionEpoch = tp.Partition, a.LeaderEpoch, a.PartitionEpoch
-	for _, m := range a.ISR {
-		e := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
-		e.BrokerID, e.BrokerEpoch = m.ID, m.BrokerEpoch
-		p.NewEpochISR = append(p.NewEpochISR, e)
-	}
-	t := kmsg.NewAlterPartitionRequestTopic()
-	t.TopicID, t.Partitions = tp.TopicID, append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), alterPartitionTimeout)
-		defer cancel()
-		resp, err := i.s.channel.Send(ctx, req)
-		done(alterResult(a.Token, resp, err))
-	}()
+	mu      sync.Mutex
+	queue   []proposal
+	sending bool // a goroutine empties the queue
 }
 
-func alterResult(token int64, resp kmsg.Response, err error) partition.AlterResult {
-	out := partition.AlterResult{Token: token}
+type proposal struct {
+	partition.AlterPartition
+	key  proposalKey
+	done func(partition.AlterResult)
+}
+
+type proposalKey struct {
+	topicID   types.UUID
+	partition int32
+}
+
+// AlterPartition implements replica.AlterPartitionSender.
+func (s *isrSender) AlterPartition(tp types.TopicIDPartition, a partition.AlterPartition, done func(partition.AlterResult)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue = append(s.queue, proposal{a, proposalKey{tp.TopicID, tp.Partition}, done})
+	if !s.sending {
+		s.sending = true
+		go s.drain()
+	}
+}
+
+func (s *isrSender) drain() {
+	for batch := s.take(); len(batch) > 0; batch = s.take() {
+		ctx, cancel := context.WithTimeout(context.Background(), partitionRequestTimeout)
+		results, otherwise := alterResults(s.send(ctx, s.request(batch)))
+		cancel()
+		for _, p := range batch {
+			res, ok := results[p.key]
+			if !ok {
+				res.Code = otherwise
+			}
+			res.Token = p.Token
+			p.done(res)
+		}
+	}
+}
+
+// take returns the proposals of the next request. After new metadata, a partition may propose
+// again while its old proposal is still here. A request can name it only once.
+func (s *isrSender) take() (batch []proposal) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var later []proposal
+	taken := map[proposalKey]bool{}
+	for _, p := range s.queue {
+		if taken[p.key] || len(batch) == maxPartitionsPerRequest {
+			later = append(later, p)
+			continue
+		}
+		taken[p.key], batch = true, append(batch, p)
+	}
+	s.queue, s.sending = later, len(batch) > 0
+	return batch
+}
+
+func (s *isrSender) request(batch []proposal) *kmsg.AlterPartitionRequest {
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.BrokerID, req.BrokerEpoch = s.nodeID, s.epoch()
+	topics := map[types.UUID]int{}
+	for _, a := range batch {
+		p := kmsg.NewAlterPartitionRequestTopicPartition()
+		p.Partition, p.LeaderEpoch, p.PartitionEpoch = a.key.partition, a.LeaderEpoch, a.PartitionEpoch
+		for _, m := range a.ISR {
+			p.NewEpochISR = append(p.NewEpochISR, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: m.ID, BrokerEpoch: m.BrokerEpoch})
+		}
+		if a.Fsynced {
+			apis.FlagFsynced.Set(&p.UnknownTags)
+		}
+		i, ok := topics[a.key.topicID]
+		if !ok {
+			i, topics[a.key.topicID] = len(req.Topics), len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{TopicID: a.key.topicID})
+		}
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
+	}
+	return req
+}
+
+// alterResults returns the answers, and the code for partitions that got none.
+func alterResults(resp kmsg.Response, err error) (results map[proposalKey]partition.AlterResult, otherwise kerrors.Code) {
 	if err != nil {
-		out.Code = kerrors.CodeOf(err)
-		return out
+		return nil, kerrors.CodeOf(err)
 	}
 	r := resp.(*kmsg.AlterPartitionResponse)
-	if r.ErrorCode != 0 || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		out.Code = kerrors.Code(r.ErrorCode)
-		if out.Code == kerrors.None {
-			out.Code = kerrors.UnknownServerError
-		}
-		return out
+	if r.ErrorCode != 0 {
+		return nil, kerrors.Code(r.ErrorCode)
 	}
-	p := r.Topics[0].Partitions[0]
-	out.Code, out.LeaderEpoch, out.PartitionEpoch = kerrors.Code(p.ErrorCode), p.LeaderEpoch, p.PartitionEpoch
-	out.ISR, out.Recovering = p.ISR, p.LeaderRecoveryState == 1
-	return out
+	results = map[proposalKey]partition.AlterResult{}
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			results[proposalKey{t.TopidID, p.Partition}] = partition.AlterResult{
+				Code: kerrors.Code(p.ErrorCode), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+				ISR: p.ISR, Recovering: p.LeaderRecoveryState == 1,
+			}
+		}
+	}
+	return results, kerrors.UnknownServerError
 }

@@ -35,7 +35,12 @@ func (s *Server) openLogs(context.Context) error {
 	}
 	s.replicas = replica.New(replica.Options{
 		NodeID: s.cfg.NodeID, Dirs: s.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(s.dirs.Failed)), TopicConfig: s.topicConfig,
-		Config: s.cfg.Replica, Controller: &isrSender{s: s}, Logger: s.log, OnPanic: s.contained("purgatory"),
+		Config: s.cfg.Replica, Logger: s.log, OnPanic: s.contained("purgatory"),
+		Controller: &isrSender{nodeID: s.cfg.NodeID, epoch: s.broker.Epoch, send: s.channel.Send},
+		Listener:   s.cfg.InterBrokerListener, BrokerEpoch: s.broker.Epoch,
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		},
 		OnDirFailed: func(id types.UUID, _ error) { s.broker.DirOffline(id) },
 	})
 	var err error

@@ -1,0 +1,88 @@
+package replica
+
+import (
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/storage/log"
+)
+
+// leaderAnswer is one partition of a leader's Fetch response.
+type leaderAnswer struct {
+	partition.FetchAnswer
+	highWatermark int64
+	records       []byte
+}
+
+// nextFetch returns what to ask of the leader, and whether the leader waits for an fsync of
+// this replica. Both come from one look at the core, so an fsync that ends now is either
+// reported or still owed.
+func (p *Partition) nextFetch() (at partition.FetchPosition, owes, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.view.Load()
+	if v.check() != kerrors.None {
+		return at, false, false
+	}
+	at, ok = p.core.NextFetch(v.log)
+	return at, p.core.OwesDurable(), ok
+}
+
+func (p *Partition) owesDurable() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.core.OwesDurable()
+}
+
+// fetched does to the log what the core makes of the answer to the fetch at asked. The core
+// learns the log's offsets after an error too, because a part of the work may be done.
+func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (partition.Action, error) {
+	p.leadership.RLock()
+	defer p.leadership.RUnlock()
+	l := p.view.Load().log
+	p.mu.Lock()
+	next := p.core.Fetched(asked, a.FetchAnswer, l)
+	p.mu.Unlock()
+	var err error
+	switch next.Action {
+	case partition.Ignore:
+	case partition.BackOff:
+		err = kerrors.New(a.Code, "the leader cannot continue this log at offset %d after epoch %d", asked.Offset, asked.LastEpoch)
+	case partition.AppendRecords:
+		if len(a.records) > 0 {
+			_, err = l.AppendAsFollower(a.records, asked.LeaderEpoch)
+		}
+		p.step(func(c *partition.Core, _ int64) partition.Effects {
+			return c.FollowerAppended(logEnds(l), a.highWatermark)
+		})
+	case partition.Truncate, partition.Restart:
+		err = p.cut(l, asked, next)
+		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(l)) })
+	}
+	return next.Action, err
+}
+
+func (p *Partition) cut(l *log.Log, asked partition.FetchPosition, to partition.Step) error {
+	logger := p.m.opts.Logger.With("partition", p.tp.TopicPartition().String(), "leader", asked.Leader, "logEnd", asked.Offset, "offset", to.Offset)
+	if to.Action == partition.Restart {
+		logger.Info("the leader does not have the records that come next; starting again at its log start")
+		return l.TruncateFullyAndStartAt(to.Offset)
+	}
+	if to.Offset < asked.Offset {
+		logger.Info("removing records that the leader does not have")
+	}
+	return l.TruncateTo(to.Offset)
+}
+
+// followLogStart raises the log start to that of the leader of leaderEpoch, as far as the
+// high watermark allows.
+func (p *Partition) followLogStart(leaderEpoch int32, leaderStart int64) error {
+	p.leadership.RLock()
+	defer p.leadership.RUnlock()
+	v := p.view.Load()
+	if v.readable(leaderEpoch, false) != kerrors.None {
+		return nil
+	}
+	err := v.log.IncrementLogStartOffset(min(leaderStart, v.log.HighWatermark()))
+	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(v.log.LogStartOffset()) })
+	return err
+}

@@ -1,0 +1,35 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// durableTag is the tagged field in a partition of a Fetch request in which a follower tells
+// how far its log is fsynced, as an int64. Kafka does not know it and skips it.
+const durableTag = 10_010
+
+// SetDurableOffset reports a follower's durable end.
+func SetDurableOffset(tags *kmsg.Tags, offset int64) {
+	tags.Set(durableTag, binary.BigEndian.AppendUint64(nil, uint64(offset)))
+}
+
+// DurableOffset returns the durable end that a follower reports, or -1 if it reports none.
+// A field that makes no sense counts as 0: nothing is known to be fsynced.
+func DurableOffset(tags *kmsg.Tags) int64 {
+	if tags.Len() == 0 {
+		return -1
+	}
+	offset := int64(-1)
+	tags.Each(func(tag uint32, value []byte) {
+		switch {
+		case tag != durableTag:
+		case len(value) == 8:
+			offset = max(0, int64(binary.BigEndian.Uint64(value)))
+		default:
+			offset = 0
+		}
+	})
+	return offset
+}
