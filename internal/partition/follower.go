@@ -97,6 +97,11 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 		return Step{Action: BackOff}
 	case a.Diverging != nil:
 		return c.diverged(*a.Diverging, log)
+	case c.leaderHW == UnknownOffset && c.logStart < c.logEnd && c.logEnd == a.LogStart:
+		// The logs have not been compared yet, and cannot be: the leader has deleted all
+		// offsets of this one. Its records may never have been committed, so the high
+		// watermark must not pass over them.
+		return Step{Action: Restart, Offset: a.LogStart}
 	}
 	return Step{Action: AppendRecords}
 }
