@@ -125,8 +125,8 @@ func (c *Core) AlterPartitionResult(nowMs int64, res AlterResult) Effects {
 	case kerrors.None:
 		return c.confirm(nowMs, res)
 	case kerrors.OperationNotAttempted, kerrors.IneligibleReplica:
-		// The controller confirms that the partition epoch is right and that it changed
-		// nothing. The committed ISR is therefore still valid.
+		// The controller confirms that the partition epoch is right and that it will never
+		// apply this proposal. The committed ISR is therefore still valid.
 		c.pending = nil
 		c.maximal = c.committed
 		return c.advance(nowMs)

@@ -56,6 +56,13 @@ func (c *Core) alterPartition(
 	}
 	isr := requestedISR(req.Version, rp)
 	if code := c.checkAlterPartition(req.BrokerID, part, rp, isr); code != kerrors.None {
+		if code == kerrors.IneligibleReplica {
+			// The leader takes this answer as final and stops waiting for the replica. But an
+			// earlier copy of the request, which timed out, may still arrive when the replica
+			// is eligible again, and put it into the ISR without the newest records. A new
+			// partition epoch makes that copy invalid.
+			p.raiseEpoch(k, part)
+		}
 		return alterError(rp.Partition, code)
 	}
 	b := p.change(k, part, topic.Name)

@@ -48,14 +48,25 @@ func (p *plan) commit(b *change) (*image.Partition, *recordschema.PartitionChang
 	if rec == nil {
 		return b.part, nil
 	}
-	next, err := b.part.Merge(rec)
+	return p.merge(b.part, rec)
+}
+
+// raiseEpoch plans a change of nothing but the partition epoch.
+func (p *plan) raiseEpoch(k partKey, part *image.Partition) {
+	rec := recordschema.NewPartitionChange()
+	rec.TopicID, rec.PartitionID = k.topic, k.id
+	p.merge(part, rec)
+}
+
+func (p *plan) merge(part *image.Partition, rec *recordschema.PartitionChangeRecord) (*image.Partition, *recordschema.PartitionChangeRecord) {
+	next, err := part.Merge(rec)
 	if err != nil { // build keeps replicas and directories aligned
-		return b.part, nil
+		return part, nil
 	}
 	if p.changed == nil {
 		p.changed = map[partKey]*image.Partition{}
 	}
-	p.changed[b.key] = next
+	p.changed[partKey{rec.TopicID, rec.PartitionID}] = next
 	p.add(rec)
 	return next, rec
 }
