@@ -32,7 +32,7 @@ UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
 # would make the property tests several times slower.
 CORES := $(addprefix ./internal/, \
 	apis config coordinator coordinator/group/... fetchsession kerrors metadata/controller metadata/image \
-	metadata/placement partition record recordschema timeline types wire)
+	metadata/placement partition record recordschema sim timeline types wire)
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
 # How many packages are tested side by side: many tests wait for sessions, restarts

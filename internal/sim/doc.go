@@ -1,0 +1,21 @@
+// Package sim runs whole clusters in one goroutine, with virtual time and seeded faults,
+// and checks after every step that replication keeps its promises.
+//
+// The decisions come from the code that a server runs: the cores of partition and
+// metadata/controller, the metadata records and images, and the cache of leader epochs.
+// What surrounds them in a server is a model here: the network, the disks, the loops that
+// fetch and send heartbeats, and the metadata quorum. So the simulator finds faults in the
+// protocol. It cannot find those in locks, files or raft, which have their own tests.
+//
+// Invariants (check.go):
+//   - A leader epoch has one leader, which is one process.
+//   - An epoch and an offset name one record, with the same predecessors, on all disks.
+//   - A record below a high watermark is on every later leader, and on every replica that
+//     the controller could elect. With strict durability it is fsynced there.
+//   - Consumers see only such records, and acks=all is answered only for them.
+//   - When the faults end, every partition recovers without help.
+//
+// A run is a function of its seed. To watch one:
+//
+//	go test ./internal/sim -run TestSeeds -seed 17 -v
+package sim

@@ -1,0 +1,146 @@
+package sim
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/metadata/controller"
+)
+
+// A fault hits a node, or the cluster, for durationMs. What operators do counts too.
+type fault func(w *world, n *node, durationMs int64)
+
+var faults = []fault{
+	crash((*node).kill), crash((*node).cutPower), crash((*node).loseDisk), cutAllPower, stopCleanly, pause,
+	isolate, cutOneWay, disturbNetwork, stallDisk, delayMetadata, moveController,
+	reassign, electPreferred, changeDurability, deleteRecords,
+}
+
+// injectFaults uses only some kinds of faults in each run. With all of them at once, the
+// cluster would be down most of the time, and rare sequences would never be reached.
+func (w *world) injectFaults() {
+	var kinds []fault
+	for range w.between(2, 8) {
+		kinds = append(kinds, pick(w, faults...))
+	}
+	calmMs := pick[int64](w, 1000, 4000, 10_000)
+	for endMs := w.nowMs + faultsMs; w.nowMs < endMs && w.violation == nil; {
+		w.result.Faults++
+		pick(w, kinds...)(w, pick(w, w.nodes...), w.drawDurationMs())
+		w.runFor(w.between(0, pick(w, 50, calmMs, calmMs)))
+	}
+}
+
+const longestFaultMs = 15_000
+
+func (w *world) drawDurationMs() int64 {
+	return w.between(0, pick[int64](w, 100, 3000, longestFaultMs))
+}
+
+// heal waits until the faults have ended and the cluster has recovered.
+func (w *world) heal() {
+	w.runFor(longestFaultMs)
+	w.awaitRecovery()
+}
+
+func crash(how func(*node)) fault {
+	return func(w *world, n *node, durationMs int64) {
+		how(n)
+		w.after(durationMs, n.start)
+	}
+}
+
+func cutAllPower(w *world, _ *node, _ int64) {
+	for _, n := range w.nodes {
+		n.cutPower()
+		w.after(w.drawDurationMs(), n.start)
+	}
+}
+
+// stopCleanly begins a controlled shutdown, which gives up waiting after durationMs.
+func stopCleanly(w *world, n *node, durationMs int64) {
+	if p := n.process; p != nil && p.broker != nil {
+		w.note("n%d is asked to stop", int64(n.id))
+		p.broker.stopping = true
+		p.after(durationMs, p.broker.stop)
+	}
+}
+
+func pause(w *world, n *node, durationMs int64) {
+	if n.process != nil {
+		w.note("n%d pauses for %d ms", int64(n.id), durationMs)
+		n.process.pausedUntilMs = w.nowMs + durationMs
+	}
+}
+
+func isolate(w *world, n *node, durationMs int64) {
+	w.note("n%d is isolated for %d ms", int64(n.id), durationMs)
+	for _, other := range w.nodes {
+		w.net.cutUntilMs[n.id][other.id] = w.nowMs + durationMs
+		w.net.cutUntilMs[other.id][n.id] = w.nowMs + durationMs
+	}
+}
+
+func cutOneWay(w *world, n *node, durationMs int64) {
+	to := pick(w, w.nodes...)
+	w.note("n%d cannot reach n%d for %d ms", int64(n.id), int64(to.id), durationMs)
+	w.net.cutUntilMs[n.id][to.id] = w.nowMs + durationMs
+}
+
+func disturbNetwork(w *world, _ *node, durationMs int64) {
+	w.note("the network delays and loses messages for %d ms", durationMs)
+	w.net.flakyUntilMs = w.nowMs + durationMs
+}
+
+func stallDisk(w *world, n *node, durationMs int64) {
+	w.note("n%d cannot fsync for %d ms", int64(n.id), durationMs)
+	n.slowDiskUntilMs = w.nowMs + durationMs
+}
+
+func delayMetadata(w *world, n *node, durationMs int64) {
+	w.note("n%d gets its metadata late for %d ms", int64(n.id), durationMs)
+	n.slowMetadataUntilMs = w.nowMs + durationMs
+}
+
+func moveController(w *world, _ *node, _ int64) { w.quorum.elect(pick(w, w.voters...).process) }
+
+// reassign moves a partition to up to three brokers, or cancels its move.
+func reassign(w *world, _ *node, _ int64) {
+	var target []int32
+	for _, i := range w.rng.Perm(len(w.brokers))[:pick(w, 0, 1, 2, 3, 3, 3)] {
+		target = append(target, w.brokers[i].id)
+	}
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
+		{Topic: pick(w, w.topics...).name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: target}}},
+	}
+	administer(w, func(c *controller.Core) controller.Result[*kmsg.AlterPartitionAssignmentsResponse] {
+		return c.AlterPartitionReassignments(req)
+	})
+}
+
+func electPreferred(w *world, _ *node, _ int64) {
+	administer(w, func(c *controller.Core) controller.Result[*kmsg.ElectLeadersResponse] {
+		return c.ElectLeaders(kmsg.NewPtrElectLeadersRequest())
+	})
+}
+
+func changeDurability(w *world, _ *node, _ int64) {
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: w.topics[changingTopic].name,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "durability", Value: new(pick(w, "strict", "replicated"))}},
+	}}}
+	administer(w, func(c *controller.Core) controller.Result[*kmsg.IncrementalAlterConfigsResponse] {
+		return c.IncrementalAlterConfigs(req)
+	})
+}
+
+// deleteRecords lets retention run on one node.
+func deleteRecords(w *world, n *node, _ int64) {
+	for _, t := range w.topics {
+		t.eachReplica(func(r *replica) {
+			if r.id() == n.id {
+				r.deleteBelow(r.log.end() - w.between(0, 30))
+			}
+		})
+	}
+}

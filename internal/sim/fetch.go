@@ -1,0 +1,154 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/partition"
+)
+
+const (
+	fetchWaitMs = 500
+	// owingWaitMs is the wait of a follower that will soon have an fsync to report.
+	owingWaitMs = 30
+)
+
+// fetch is a follower's request.
+type fetch struct {
+	partition.FetchPosition
+	replicaID   int32
+	brokerEpoch int64
+	waitMs      int64
+	answer      func(*fetched)
+}
+
+type fetched struct {
+	partition.FetchAnswer
+	highWatermark int64
+	records       []*record
+}
+
+// fetch sends the follower's next request. Answers to earlier ones may still arrive, and
+// it is up to the core to ignore them.
+func (r *replica) fetch() {
+	at, ok := r.core.NextFetch(r.log)
+	if !ok {
+		return
+	}
+	f := &fetch{FetchPosition: at, replicaID: r.id(), brokerEpoch: r.broker.epoch, waitMs: fetchWaitMs}
+	if r.core.OwesDurable() {
+		f.waitMs = owingWaitMs
+	}
+	r.fetches++
+	number, to := r.fetches, r.w.node(at.Leader).process
+	call(r.broker.process, to, func(answer func(*fetched)) {
+		f.answer = answer
+		if leader := to.broker.replicas[r.topic.index]; leader != nil {
+			leader.serve(f)
+		} else {
+			answer(nil)
+		}
+	}, func(got *fetched) {
+		pauseMs := int64(retryMs)
+		if got != nil && r.follow(at, got) {
+			pauseMs = 0
+		}
+		r.after(pauseMs, func() {
+			if r.fetches == number {
+				r.fetch()
+			}
+		})
+	})
+}
+
+// follow does with an answer what the core says, and reports whether to go on at once.
+func (r *replica) follow(asked partition.FetchPosition, got *fetched) bool {
+	switch step := r.core.Fetched(asked, got.FetchAnswer, r.log); step.Action {
+	case partition.AppendRecords:
+		for _, rec := range got.records {
+			r.append(rec)
+		}
+		r.settle(r.core.FollowerAppended(r.log.ends(), got.highWatermark))
+		r.deleteBelow(got.LogStart)
+	case partition.Truncate:
+		r.note("truncates from %d to %d", r.log.end(), step.Offset)
+		r.w.result.Truncations++
+		r.log.truncate(step.Offset)
+		r.settle(r.core.Truncated(r.log.ends()))
+	case partition.Restart:
+		r.note("gives up its log that ends at %d, and begins at %d", r.log.end(), step.Offset)
+		r.log.restartAt(step.Offset)
+		r.settle(r.core.Truncated(r.log.ends()))
+	case partition.BackOff, partition.Ignore:
+		return false
+	}
+	return true
+}
+
+// serve answers a follower, or lets it wait for records. Like a server it reads again after
+// the wait, so the core hears of such a fetch twice.
+func (r *replica) serve(f *fetch) {
+	if got := r.read(f); got.Code != kerrors.None || got.Diverging != nil || len(got.records) > 0 {
+		f.answer(got)
+		return
+	}
+	r.parked = append(r.parked, f)
+	r.after(f.waitMs, func() {
+		if i := slices.Index(r.parked, f); i >= 0 {
+			r.parked = slices.Delete(r.parked, i, i+1)
+			f.answer(r.read(f))
+		}
+	})
+}
+
+func (r *replica) wakeFetches() {
+	r.parked = slices.DeleteFunc(r.parked, func(f *fetch) bool {
+		ready := f.Offset < r.log.end()
+		if ready {
+			r.after(0, func() { f.answer(r.read(f)) })
+		}
+		return ready
+	})
+}
+
+func (r *replica) read(f *fetch) *fetched {
+	l, view := r.log, r.core.View()
+	got := &fetched{highWatermark: r.core.HighWatermark()}
+	got.LogStart = l.start
+	if got.Code = view.Serve(f.LeaderEpoch, true); got.Code != kerrors.None {
+		return got
+	}
+	if got.Diverging, got.Code = partition.Divergence(l, l.start, f.Offset, f.LastEpoch); got.Code != kerrors.None || got.Diverging != nil {
+		return got
+	}
+	if f.Offset < l.start || f.Offset > l.end() {
+		got.Code = kerrors.OffsetOutOfRange
+		return got
+	}
+	for offset := f.Offset; offset < min(partition.VisibleEnd(r, f.replicaID, false), f.Offset+r.w.shape.fetchRecords); offset++ {
+		got.records = append(got.records, l.at(offset))
+	}
+	r.note("serves n%d from %d", int64(f.replicaID), f.Offset)
+	var fx partition.Effects
+	fx, got.Code = r.core.ReplicaFetched(r.w.nowMs, partition.ReplicaFetch{
+		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, FetchOffset: f.Offset, LogStart: f.LogStart, Durable: f.Durable, LeaderEnd: l.end(),
+	})
+	r.settle(fx)
+	return got
+}
+
+// consume reads the newest record that a consumer may see here.
+func (r *replica) consume() {
+	if rec := r.log.at(partition.VisibleEnd(r, -1, false) - 1); rec != nil {
+		r.topic.checkConsumed(r, rec)
+	}
+}
+
+// LogEndOffset implements partition.Offsets.
+func (r *replica) LogEndOffset() int64 { return r.log.end() }
+
+// HighWatermark implements partition.Offsets.
+func (r *replica) HighWatermark() int64 { return r.core.HighWatermark() }
+
+// LastStableOffset implements partition.Offsets. There are no transactions here.
+func (r *replica) LastStableOffset() int64 { return r.core.HighWatermark() }

@@ -1,0 +1,104 @@
+package sim
+
+import (
+	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/storage/epochcache"
+	"github.com/tidemark-io/tidemark/internal/vfs"
+)
+
+// record is what a leader has appended. Replicas share the pointer, so two records have
+// the same content if they are the same.
+type record struct {
+	epoch  int32
+	offset int64
+	// previous is the record before it in the leader's log, if that had one.
+	previous *record
+	// fsyncedBy has a bit for each node that has ever fsynced it.
+	fsyncedBy uint
+}
+
+// diskLog is the model of a partition's log on one node.
+type diskLog struct {
+	node    *node
+	start   int64
+	records []*record
+	epochs  *epochcache.Cache
+	durable int64
+	// checkpoint is the high watermark that a new process begins with.
+	checkpoint int64
+	// truncations tells an fsync that the records it began with are gone.
+	truncations int
+}
+
+func newDiskLog(n *node) *diskLog {
+	epochs, err := epochcache.New(vfs.NewMem(), "/leader-epoch-checkpoint")
+	n.w.must(err)
+	return &diskLog{node: n, epochs: epochs}
+}
+
+func (l *diskLog) end() int64 { return l.start + int64(len(l.records)) }
+
+func (l *diskLog) ends() partition.LogEnds {
+	return partition.LogEnds{Start: l.start, End: l.end(), Durable: l.durable}
+}
+
+// at returns the record at offset, or nil.
+func (l *diskLog) at(offset int64) *record {
+	if offset < l.start || offset >= l.end() {
+		return nil
+	}
+	return l.records[offset-l.start]
+}
+
+// LatestEpoch implements partition.Epochs.
+func (l *diskLog) LatestEpoch() int32 { return l.epochs.LatestEpoch() }
+
+// EndOffsetForEpoch implements partition.Epochs.
+func (l *diskLog) EndOffsetForEpoch(epoch int32) (int32, int64) {
+	return l.epochs.EndOffsetFor(epoch, l.end())
+}
+
+func (l *diskLog) append(r *record) {
+	l.epochs.AssignNoFlush(r.epoch, r.offset)
+	l.records = append(l.records, r)
+}
+
+func (l *diskLog) fsync(end int64) {
+	for ; l.durable < end; l.durable++ {
+		l.at(l.durable).fsyncedBy |= 1 << l.node.id
+	}
+}
+
+// recover fsyncs what a crash has left, as a real start does.
+func (l *diskLog) recover() {
+	l.truncate(l.end())
+	l.fsync(l.end())
+}
+
+// truncate removes the records and epochs from offset on.
+func (l *diskLog) truncate(offset int64) {
+	if offset < l.start {
+		l.restartAt(offset)
+		return
+	}
+	l.truncations++
+	l.records = l.records[:offset-l.start]
+	l.durable, l.checkpoint = min(l.durable, offset), min(l.checkpoint, offset)
+	_, err := l.epochs.TruncateFromEnd(offset)
+	l.node.w.must(err)
+}
+
+func (l *diskLog) restartAt(offset int64) {
+	l.truncations++
+	l.records, l.start, l.durable, l.checkpoint = nil, offset, offset, offset
+	l.epochs.Clear()
+}
+
+// deleteBelow raises the log start, as retention does.
+func (l *diskLog) deleteBelow(offset int64) {
+	if offset > l.start {
+		l.fsync(offset)
+		l.records, l.start = l.records[offset-l.start:], offset
+		l.epochs.TruncateFromStart(offset)
+	}
+}

@@ -1,0 +1,124 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+)
+
+var (
+	oneSeed = flag.Uint64("seed", 0, "run only this seed, and print its events")
+	seeds   = flag.Uint64("seeds", 200, "run the seeds from 1 to this one")
+)
+
+func TestSeeds(t *testing.T) {
+	if *oneSeed != 0 {
+		if _, err := Run(*oneSeed, t.Output()); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	var sum Result
+	for seed := uint64(1); seed <= *seeds; seed++ {
+		r, err := Run(seed, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum.Add(r)
+	}
+	t.Log(sum)
+	if sum.Acked == 0 || sum.Elections == 0 || sum.Truncations == 0 {
+		t.Error("too little has happened to prove anything")
+	}
+}
+
+// A change to the simulator gives these seeds other events, so each of the faults also has a
+// script in the core that had it.
+func TestSeedsThatOnceFailed(t *testing.T) {
+	for _, seed := range []uint64{
+		64, 158, // a follower kept diverged records below the leader's log start
+		1387, // an ISR proposal was applied after its repetition had been refused
+	} {
+		if _, err := Run(seed, nil); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestSameSeedSameEvents(t *testing.T) {
+	var last Result
+	for seed := range uint64(10) {
+		first, _ := Run(seed, nil)
+		again, _ := Run(seed, nil)
+		if first != again || first.Hash == last.Hash {
+			t.Errorf("seed %d has hash %x, then %x; the seed before has %x", seed, first.Hash, again.Hash, last.Hash)
+		}
+		last = first
+	}
+}
+
+// threeReplicas returns a running cluster with the usual settings. Its controllers are
+// nodes of their own, so that they see every step.
+func threeReplicas() *world {
+	w := newWorld(1, nil)
+	w.form(shape{brokers: 3, replicas: 3, minISR: 2, sessionMs: 9000, lagMs: 30_000, fetchRecords: 100})
+	return w
+}
+
+// orders returns the different orders of ids, which is sorted.
+func orders(ids ...int32) [][]int32 {
+	if len(ids) == 0 {
+		return [][]int32{nil}
+	}
+	var out [][]int32
+	for i, id := range ids {
+		if i > 0 && id == ids[i-1] {
+			continue
+		}
+		for _, rest := range orders(slices.Concat(ids[:i], ids[i+1:])...) {
+			out = append(out, append(rest, id))
+		}
+	}
+	return out
+}
+
+// Each broker loses power and starts again. The steps are shorter than a session, or longer.
+func TestEveryOrderOfPowerCutsAndRestarts(t *testing.T) {
+	for _, order := range orders(1, 1, 2, 2, 3, 3) {
+		for _, stepMs := range []int64{200, 10_000} {
+			w := threeReplicas()
+			for _, id := range order {
+				if n := w.node(id); n.process != nil {
+					n.cutPower()
+				} else {
+					n.start()
+				}
+				w.runFor(stepMs)
+			}
+			if w.awaitRecovery(); w.violation != nil {
+				t.Fatalf("order %v with steps of %d ms: %v", order, stepMs, w.violation)
+			}
+		}
+	}
+}
+
+func TestStrictRecoversFromPowerCutWithAnyTwoReplicas(t *testing.T) {
+	for _, order := range orders(1, 2, 3) {
+		t.Run(fmt.Sprint(order[:2]), func(t *testing.T) {
+			w := threeReplicas()
+			for _, n := range w.nodes {
+				n.cutPower()
+			}
+			for _, n := range slices.Concat(w.voters, []*node{w.node(order[0]), w.node(order[1])}) {
+				n.start()
+				w.runFor(1000)
+			}
+			strict := w.topics[strictTopic]
+			acked := strict.acked
+			if w.await("an acknowledgement", func() bool { return strict.acked > acked }); w.violation != nil {
+				t.Fatal(w.violation)
+			}
+		})
+	}
+}

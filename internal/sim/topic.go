@@ -1,0 +1,73 @@
+package sim
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// Each cluster has these topics, with one partition each.
+const (
+	strictTopic     = iota
+	replicatedTopic // durability=replicated
+	changingTopic   // an operator keeps changing its durability
+	uncleanTopic    // allows unclean elections
+	topicCount
+)
+
+// topic is a partition as its clients and the checks see it.
+type topic struct {
+	w     *world
+	index int
+	name  string
+	id    types.UUID
+	history
+}
+
+func (w *world) createTopics() {
+	for i := range topicCount {
+		t := &topic{w: w, index: i, name: fmt.Sprint("t", i), id: types.UUID{'t', byte(i)}, history: newHistory()}
+		w.topics = append(w.topics, t)
+		rt := kmsg.CreateTopicsRequestTopic{Topic: t.name, NumPartitions: 1, ReplicationFactor: int16(w.shape.replicas)}
+		switch i {
+		case replicatedTopic, changingTopic:
+			rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "durability", Value: new("replicated")}}
+		case uncleanTopic:
+			rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "unclean.leader.election.enable", Value: new("true")}}
+		}
+		administer(w, func(c *controller.Core) controller.Result[*kmsg.CreateTopicsResponse] {
+			req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{rt}}
+			return c.CreateTopics(controller.CreateTopicsInput{Req: req, NewID: func() types.UUID { return t.id }, Random: w.rng.Uint64()})
+		})
+		t.runClients()
+	}
+}
+
+func (t *topic) strictIn(im *image.Image) bool {
+	value, ok := im.Configs.Value(image.ResourceTopic, t.name, "durability")
+	return !ok || value == "strict"
+}
+
+// eachReplica visits the replicas in running processes.
+func (t *topic) eachReplica(do func(*replica)) {
+	for _, n := range t.w.brokers {
+		if p := n.process; p.running() && p.broker.replicas[t.index] != nil {
+			do(p.broker.replicas[t.index])
+		}
+	}
+}
+
+// runClients produces and consumes, in bursts. Clients reach every replica and have any old
+// metadata, so whoever believes that it leads gets records.
+func (t *topic) runClients() {
+	w := t.w
+	t.eachReplica(func(r *replica) {
+		r.produce(pick[int16](w, -1, -1, 1))
+		r.consume()
+	})
+	w.after(w.between(0, pick[int64](w, 5, 100, 1500)), t.runClients)
+}

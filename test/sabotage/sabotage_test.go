@@ -1,0 +1,100 @@
+package sabotage
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// sabotage replaces right by wrong in a file below internal.
+type sabotage struct {
+	name               string
+	file, right, wrong string
+	by                 guard
+	// complaint is a regular expression. A failure for any other reason does not count.
+	complaint string
+}
+
+// guard is a test in a package below internal.
+type guard struct{ pkg, test string }
+
+var simulator = guard{"sim", "TestSeeds"}
+
+var sabotages = []sabotage{
+	{
+		name: "acknowledge before the ISR has the record", file: "partition/view.go",
+		right: "case log.HighWatermark < a.NextOffset:", wrong: "case log.Durable < a.NextOffset:",
+		by: simulator, complaint: `acknowledges offset \d+, which is not committed`,
+	},
+	{
+		name: "count the page cache as fsynced", file: "partition/follower.go",
+		right: "Durable: min(c.durable, c.logEnd)", wrong: "Durable: c.logEnd",
+		by: simulator, complaint: "has not fsynced committed offset",
+	},
+	{
+		name: "serve above the high watermark", file: "partition/view.go",
+		right: "return log.HighWatermark()", wrong: "return log.LogEndOffset()",
+		by: simulator, complaint: `serves offset \d+, which is not committed`,
+	},
+	{
+		name: "lead in an old epoch", file: "metadata/controller/brokers.go",
+		right: "c.planShutdown(p, in.Req, clean)", wrong: "if !known || existing.Fenced { c.planShutdown(p, in.Req, clean) }",
+		by: simulator, complaint: "has two leaders|lacks committed offset",
+	},
+	{
+		name: "forget a pending ISR change", file: "partition/isr.go",
+		right: "c.maximal = isr", wrong: "",
+		by: simulator, complaint: "may be elected but",
+	},
+	{
+		name: "truncate to the high watermark", file: "partition/follower.go",
+		right: "Offset: min(leader.EndOffset, end)", wrong: "Offset: min(leader.EndOffset, end, c.hw)",
+		by: simulator, complaint: "lacks committed offset",
+	},
+	{
+		name: "trust a crashed replica that has not fsynced", file: "metadata/controller/restarted.go",
+		right: "!b.elr || !b.fsynced ||", wrong: "!b.elr ||",
+		by: simulator, complaint: "lacks committed offset",
+	},
+}
+
+func TestSabotageIsCaught(t *testing.T) {
+	for _, s := range sabotages {
+		t.Run(s.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", s.overlay(t), "-vet=off", "-count=1",
+				"-run", "^"+s.by.test+"$", "./internal/"+s.by.pkg)
+			cmd.Dir = testkit.Root()
+			out, err := cmd.CombinedOutput()
+			line := regexp.MustCompile(`\S.*(` + s.complaint + `)`).Find(out)
+			if err == nil || line == nil {
+				t.Fatalf("%s should have failed with %q:\n%s", s.by.test, s.complaint, out)
+			}
+			t.Logf("%s", line)
+		})
+	}
+}
+
+// overlay returns the path of a file for -overlay.
+func (s sabotage) overlay(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(testkit.Root(), "internal", s.file)
+	source, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(string(source), s.right); n != 1 {
+		t.Fatalf("%s has %q %d times instead of once: adapt this sabotage to the new code", s.file, s.right, n)
+	}
+	broken := testkit.WriteFile(t, "broken.go", []byte(strings.Replace(string(source), s.right, s.wrong, 1)))
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {path: broken}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return testkit.WriteFile(t, "overlay.json", overlay)
+}

@@ -1,0 +1,27 @@
+package simulator
+
+import (
+	"flag"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/sim"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+var seconds = flag.Int64("seconds", 2_000_000, "simulated seconds; a core manages about 2,000 in a second")
+
+func TestNewSeeds(t *testing.T) {
+	const enough = 20 // violations
+	var sum sim.Result
+	violations := 0
+	first := testkit.Seed(t) << 20 // so that neighbouring seeds share no run
+	for seed := first; sum.SimulatedMs < *seconds*1000 && violations < enough; seed++ {
+		r, err := sim.Run(seed, nil)
+		if err != nil {
+			violations++
+			t.Errorf("%v\nwatch it with: go test ./internal/sim -run TestSeeds -seed %d", err, seed)
+		}
+		sum.Add(r)
+	}
+	t.Logf("%v, %d violations", sum, violations)
+}
