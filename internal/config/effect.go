@@ -31,7 +31,7 @@ var (
 	needsCluster   = effect{reason: "waits for clusters of more than one node"}
 	needsTelemetry = effect{reason: "waits for client metrics"}
 	needsReserving = effect{reason: "segment files grow as they are written"}
-	needsQuorum    = effect{reason: "waits for quorums of more than one voter"}
+	needsQuorum    = effect{reason: "waits for adding and removing voters"}
 	goRuntime      = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}
 	ownPace        = effect{reason: "has no meaning here, Tidemark does this when there is something to do"}
 	javaOnly       = effect{reason: "has no meaning here, it names Java code or feeds a Java library"}

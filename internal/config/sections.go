@@ -107,11 +107,15 @@ type OffsetsConfig struct {
 
 // QuorumConfig is the type of ServerConfig.Quorum.
 type QuorumConfig struct {
-	ElectionTimeoutMs int64 // controller.quorum.election.timeout.ms
-	SegmentBytes      int   // metadata.log.segment.bytes
-	SegmentMs         int64 // metadata.log.segment.ms
-	RetentionBytes    int64 // metadata.max.retention.bytes
-	RetentionMs       int64 // metadata.max.retention.ms
+	ElectionTimeoutMs     int64 // controller.quorum.election.timeout.ms
+	FetchMaxBytes         int   // controller.quorum.fetch.max.bytes
+	FetchSnapshotMaxBytes int   // controller.quorum.fetch.snapshot.max.bytes
+	RequestTimeoutMs      int64 // controller.quorum.request.timeout.ms
+	RetryBackoffMs        int64 // controller.quorum.retry.backoff.ms
+	SegmentBytes          int   // metadata.log.segment.bytes
+	SegmentMs             int64 // metadata.log.segment.ms
+	RetentionBytes        int64 // metadata.max.retention.bytes
+	RetentionMs           int64 // metadata.max.retention.ms
 }
 
 // QuotasConfig is the type of ServerConfig.Quotas.

@@ -13,6 +13,9 @@ type FetchInput struct {
 	// CurrentLeaderEpoch is the leader epoch the fetcher knows; -1 means not given.
 	CurrentLeaderEpoch int32
 	MaxBytes           int
+	// HighWatermark is the one that the fetcher knows. A leader whose own is higher answers at
+	// once (KIP-1166).
+	HighWatermark int64
 }
 
 // FetchResult answers FetchInput. At most one of Records, Diverging and Snapshot is set.
@@ -20,14 +23,15 @@ type FetchInput struct {
 // KafkaRaftClient.handleFetchRequest. The first batch is returned whole even when it
 // exceeds MaxBytes.
 type FetchResult struct {
-	Records        []byte
-	Diverging      *EpochEnd
-	Snapshot       *SnapshotID
-	HighWatermark  int64
-	LogStartOffset int64
-	LogEndOffset   int64
-	LeaderID       int32
-	LeaderEpoch    int32
+	Records         []byte
+	Diverging       *EpochEnd
+	Snapshot        *SnapshotID
+	HighWatermark   int64
+	LogStartOffset  int64
+	LogEndOffset    int64
+	LeaderID        int32
+	LeaderEpoch     int32
+	LeaderEndpoints []types.Endpoint // empty if not known
 }
 
 // EpochEnd is the offset after the last record of an epoch.
@@ -60,10 +64,11 @@ type Status struct {
 	LogStartOffset int64
 	LogEndOffset   int64 // durable end
 	Voters         []Voter
-	// VoterStates is filled on the leader only.
-	VoterStates []ReplicaState
-	Snapshot    SnapshotID // the newest one
-	Failed      error      // why the node stopped, if it did
+	// VoterStates and ObserverStates are filled on the leader only.
+	VoterStates    []ReplicaState
+	ObserverStates []ReplicaState
+	Snapshot       SnapshotID // the newest one
+	Failed         error      // why the node stopped, if it did
 }
 
 // Proposer is the part of Node that a controller uses.

@@ -16,16 +16,18 @@
 //
 // Invariants:
 //   - A batch counts towards a majority, reaches a listener or is acknowledged only after
-//     it was fsynced. Each Ready needs one fsync (see handleReady).
+//     it was fsynced. Heartbeats do not wait for that (see handleReady).
 //   - quorum-state is durable before the node sends anything of its term.
 //   - A failed fsync is never retried. The node stops, calls Options.OnFatal and
 //     acknowledges nothing more.
 //   - Record offsets have no gaps. Propose fixes a batch's base offset; the batch either
 //     commits there or is lost.
-//   - A start cuts the log at the first torn or corrupt batch. That loses only bytes that
-//     were never acknowledged.
+//   - A start cuts the log at the first torn or corrupt batch. After a crash, that loses
+//     only bytes that were never acknowledged. A voter with peers that finds more missing
+//     refuses to start (see durableMark).
 //
-// Goroutines and locks: one goroutine (run) writes the log and calls the listeners.
+// Goroutines and locks: one goroutine (run) drives raft and calls the listeners, and
+// another (writeLoop) writes the log. An observer has no raft, and does both in the first.
 // Node.mu guards the raft state machine. It is never held during a write or a callback.
 // metaLog.mu guards the index of the log; no other lock is taken while holding it.
 package quorum

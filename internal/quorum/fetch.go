@@ -2,15 +2,24 @@ package quorum
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // maxFetchBytes bounds one answer of ReadLog.
 const maxFetchBytes = 8 << 20
+
+// Status lists at most maxObservers, each until observerSessionMs after its last Fetch
+// (LeaderState.OBSERVER_SESSION_TIMEOUT_MS).
+const (
+	maxObservers      = 4096
+	observerSessionMs = 300_000
+)
 
 // ReadLog serves a Fetch of the metadata log on the leader, with the checks of
 // KafkaRaftClient.validateFetchOffsetAndEpoch. Its errors carry NOT_LEADER_OR_FOLLOWER,
@@ -35,9 +44,9 @@ func (n *Node) ReadLog(in FetchInput) (FetchResult, error) {
 func (n *Node) fetchState() FetchResult {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	out := FetchResult{LeaderID: -1, LeaderEpoch: n.epoch, HighWatermark: n.hw.Load(), LogEndOffset: n.durableEnd.Load()}
+	out := FetchResult{LeaderID: n.leaderID, LeaderEpoch: n.epoch, HighWatermark: n.hw.Load(), LogEndOffset: n.durableEnd.Load()}
 	if v, ok := n.voters.byRaftID(n.leader); ok {
-		out.LeaderID = v.NodeID
+		out.LeaderEndpoints = v.Endpoints
 	}
 	out.LogStartOffset = n.meta.store.StartOffset()
 	return out
@@ -148,24 +157,66 @@ func (n *Node) Status() Status {
 		return st
 	}
 	nowMs := n.opts.NowMs()
-	n.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		v, ok := n.voters.byRaftID(id)
-		if !ok {
+	for _, v := range n.voters.voters {
+		row := stateOf(n.voterSeen, v.NodeID)
+		if v.raftID() == n.id {
+			row.note(f.LogEndOffset, f.HighWatermark, nowMs)
+		}
+		row.DirectoryID = v.DirectoryID
+		st.VoterStates = append(st.VoterStates, row)
+	}
+	n.forgetObserversLocked(nowMs)
+	for _, id := range slices.Sorted(maps.Keys(n.observerSeen)) {
+		st.ObserverStates = append(st.ObserverStates, n.observerSeen[id])
+	}
+	return st
+}
+
+func stateOf(seen map[int32]ReplicaState, nodeID int32) ReplicaState {
+	if s, ok := seen[nodeID]; ok {
+		return s
+	}
+	return ReplicaState{NodeID: nodeID, LogEndOffset: -1, LastFetchTimeMs: -1, LastCaughtUpTimeMs: -1}
+}
+
+// note records that a node was heard. It has caught up if it has all that is committed.
+func (s *ReplicaState) note(endOffset, highWatermark, nowMs int64) {
+	s.LogEndOffset, s.LastFetchTimeMs = endOffset, nowMs
+	if endOffset >= highWatermark {
+		s.LastCaughtUpTimeMs = nowMs
+	}
+}
+
+func (n *Node) noteVoterLocked(id uint64) {
+	v, ok := n.voters.byRaftID(id)
+	if !ok || n.raft.BasicStatus().RaftState != raft.StateLeader {
+		clear(n.voterSeen)
+		return
+	}
+	s, match, end := stateOf(n.voterSeen, v.NodeID), n.matchLocked(id), int64(-1)
+	if p := n.meta.nearest(match); p.index <= match { // else it is behind our oldest entry
+		end = p.end
+	}
+	s.note(end, n.hw.Load(), n.opts.NowMs())
+	n.voterSeen[v.NodeID] = s
+}
+
+// NoteObserver records for Status that a node without a vote has the log up to endOffset.
+func (n *Node) NoteObserver(nodeID int32, dir types.UUID, endOffset int64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	nowMs := n.opts.NowMs()
+	if _, known := n.observerSeen[nodeID]; !known {
+		if n.forgetObserversLocked(nowMs); len(n.observerSeen) >= maxObservers {
 			return
 		}
-		row := ReplicaState{NodeID: v.NodeID, DirectoryID: v.DirectoryID, LogEndOffset: -1, LastFetchTimeMs: -1, LastCaughtUpTimeMs: -1}
-		if id == n.id {
-			row.LogEndOffset, row.LastFetchTimeMs, row.LastCaughtUpTimeMs = f.LogEndOffset, nowMs, nowMs
-		} else {
-			row.LogEndOffset = n.meta.endOf(pr.Match)
-			if t, ok := n.heardMs[id]; ok {
-				row.LastFetchTimeMs = t
-				if row.LogEndOffset >= f.LogEndOffset {
-					row.LastCaughtUpTimeMs = t
-				}
-			}
-		}
-		st.VoterStates = append(st.VoterStates, row)
-	})
-	return st
+	}
+	s := stateOf(n.observerSeen, nodeID)
+	s.DirectoryID = dir
+	s.note(endOffset, n.hw.Load(), nowMs)
+	n.observerSeen[nodeID] = s
+}
+
+func (n *Node) forgetObserversLocked(nowMs int64) {
+	maps.DeleteFunc(n.observerSeen, func(_ int32, s ReplicaState) bool { return nowMs-s.LastFetchTimeMs > observerSessionMs })
 }

@@ -12,6 +12,7 @@ import (
 
 // FormatOptions describe the content of a new metadata log.
 type FormatOptions struct {
+	// Voters is empty if they come from the settings (kraft.version 0), and for an observer.
 	Voters []Voter
 	// Bootstrap are the records for bootstrap.checkpoint, metadata.version first. The
 	// first controller writes them to the log.
@@ -24,14 +25,14 @@ type FormatOptions struct {
 // --initial-controllers does. It leaves existing files alone, so an interrupted Format
 // can be repeated.
 func Format(fsys vfs.FS, dir string, o FormatOptions) error {
-	if len(o.Voters) == 0 {
-		return errors.New("quorum: format needs at least one voter")
-	}
 	logDir := filepath.Join(dir, logDirName)
 	if err := fsys.MkdirAll(logDir); err != nil {
 		return fmt.Errorf("quorum: format: %w", err)
 	}
-	set := &voterSet{voters: o.Voters, version: kraftVersion}
+	var set *voterSet
+	if len(o.Voters) > 0 {
+		set = &voterSet{voters: o.Voters, version: kraftVersion}
+	}
 	first := filepath.Join(logDir, SnapshotID{}.name()+snapshotSuffix)
 	err := writeOnce(fsys, first, o.NowMs, snapshotContent{lastTimestampMs: o.NowMs, voters: set})
 	if err != nil {
@@ -55,6 +56,18 @@ func Format(fsys vfs.FS, dir string, o FormatOptions) error {
 		}
 	}
 	return nil
+}
+
+// IsFormatted reports whether a Format of dir has finished, and its log is still there.
+func IsFormatted(fsys vfs.FS, dir string) (bool, error) {
+	for _, name := range []string{logDirName, bootstrapFile} {
+		if _, err := fsys.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
+			return false, nil
+		} else if err != nil {
+			return false, errorf("%w", err)
+		}
+	}
+	return true, nil
 }
 
 func writeOnce(fsys vfs.FS, path string, nowMs int64, c snapshotContent) error {

@@ -1,9 +1,12 @@
 package quorum
 
 import (
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
@@ -135,4 +138,13 @@ func FuzzQuorumState(f *testing.F) {
 			t.Fatalf("term %d below the log's epoch %d", hs.GetTerm(), lastEpoch)
 		}
 	})
+}
+
+// entry returns the entry at index with its data.
+func (l *metaLog) entry(index uint64) (*raftpb.Entry, error) {
+	ents, err := l.Entries(index, index+1, math.MaxUint64)
+	if err != nil {
+		return nil, err
+	}
+	return ents[0], nil
 }

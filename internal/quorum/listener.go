@@ -53,6 +53,8 @@ type Committed struct {
 type Leadership struct {
 	Epoch    int32
 	LeaderID int32 // -1: none known
+	// Address is HOST:PORT of the leader's controller listener, or "" if none is known.
+	Address string
 	// IsSelf means that this node leads Epoch and may propose. The listener has already
 	// received everything up to and including the epoch's LeaderChange batch.
 	IsSelf bool

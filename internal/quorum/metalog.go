@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"fmt"
-	"math"
 	"sort"
 	"sync"
 
@@ -129,12 +128,21 @@ func (l *metaLog) pointAt(index uint64) point {
 	return point{index, e.end, e.epoch}
 }
 
-// endOf returns the offset after the batch at index. An index outside the known range
+// nearest returns the position after the batch at index. An index outside the known range
 // counts as the nearest known one.
-func (l *metaLog) endOf(index uint64) int64 {
+func (l *metaLog) nearest(index uint64) point {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.pointAt(min(max(index, l.base.index), l.lastIndexLocked())).end
+	return l.pointAt(min(max(index, l.base.index), l.lastIndexLocked()))
+}
+
+func (l *metaLog) endOf(index uint64) int64 { return l.nearest(index).end }
+
+// savedTerm returns the term that is on disk.
+func (l *metaLog) savedTerm() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.hardState.GetTerm()
 }
 
 // boundary returns the batch that ends exactly at offset, if there is one.
@@ -168,10 +176,9 @@ func (l *metaLog) append(ents []*raftpb.Entry) error {
 		return fmt.Errorf("quorum: entry %d does not follow the log [%d, %d]", first, l.base.index, lastIndex)
 	}
 	if first <= lastIndex {
-		if err := l.store.TruncateTo(prev.end); err != nil {
+		if err := l.truncate(prev); err != nil {
 			return err
 		}
-		l.cut(first)
 	}
 	data, metas, err := joinEntries(ents, prev)
 	if err != nil {
@@ -218,8 +225,12 @@ func joinEntries(ents []*raftpb.Entry, prev point) ([]byte, []entryMeta, error) 
 	return data, metas, nil
 }
 
-// cut removes the entries from index on.
-func (l *metaLog) cut(index uint64) {
+// truncate durably removes the entries after p.
+func (l *metaLog) truncate(p point) error {
+	if err := l.store.TruncateTo(p.end); err != nil {
+		return err
+	}
+	index := p.index + 1
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entries = l.entries[:index-l.base.index-1]
@@ -227,6 +238,7 @@ func (l *metaLog) cut(index uint64) {
 		l.tailBytes -= len(l.tail[n-1].GetData())
 		l.tail = l.tail[:n-1]
 	}
+	return nil
 }
 
 func (l *metaLog) extendTail(ents []*raftpb.Entry) {
@@ -369,15 +381,6 @@ func (l *metaLog) readEntries(from point, hi, maxSize uint64) ([]*raftpb.Entry, 
 		}
 	}
 	return out, nil
-}
-
-// entry returns the entry at index with its data.
-func (l *metaLog) entry(index uint64) (*raftpb.Entry, error) {
-	ents, err := l.Entries(index, index+1, math.MaxUint64)
-	if err != nil {
-		return nil, err
-	}
-	return ents[0], nil
 }
 
 // Snapshot implements raft.Storage. The data is only the snapshot's name. The receiver

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"path/filepath"
@@ -22,7 +23,8 @@ const (
 	inboxMessages = 1024
 )
 
-// Node is this process's member of the quorum.
+// Node is this process's member of the quorum: a voter, or an observer that only follows
+// the log.
 type Node struct {
 	opts Options
 	log  *slog.Logger
@@ -37,46 +39,51 @@ type Node struct {
 	// mu guards raft and the fields below that are derived from it. It is not held during
 	// writes or callbacks, but raft may read old entries from disk while it is held.
 	mu      sync.Mutex
-	raft    *raft.RawNode
-	voters  voterSet // the latest of history
+	raft    *raft.RawNode // nil on an observer
+	voters  voterSet      // the latest of history
 	history voterHistory
-	// granted holds the voters that voted for this node in the current term.
-	granted map[uint64]bool
+	// granted holds the last term in which each voter voted for this node.
+	granted map[uint64]uint64
 	// leading is true while Propose is allowed: this node leads epoch, and the listeners
 	// have received its LeaderChange batch.
 	leading    bool
 	epoch      int32
 	leader     uint64 // raft id, 0 none
+	leaderID   int32  // node id, -1 none
 	nextOffset int64  // of the next proposal; valid while leading
-	failed     error
-	closed     bool          // the files are closed
-	changed    chan struct{} // closed and replaced to wake the callers of wait
+	// installed is a snapshot that the writer has installed and the listeners have not seen.
+	installed SnapshotID
+	// voterSeen and observerSeen hold what the other nodes last told this one, by node id.
+	voterSeen, observerSeen map[int32]ReplicaState
+	failed                  error
+	closed                  bool          // the files are closed
+	changed                 chan struct{} // closed and replaced to wake the callers of wait
 
 	hw         atomic.Int64 // high watermark
 	durableEnd atomic.Int64 // offset up to which the log is fsynced
+
 	// Only the loop uses these.
-	applied     uint64 // raft index of the last batch given to the listeners
-	savedLeader int32  // leader id in quorum-state
+	epochStart *raftpb.Entry // the LeaderChange batch of the last epoch that this node led
+	timers     electionTimers
+	// Only the writer uses this.
+	savedLeader int32 // leader id in quorum-state
 
 	inbox   chan inMessage
+	writes  chan *write
 	wake    chan struct{}
-	stop    chan struct{}
+	ctx     context.Context // ends when the node is closed or fails
+	cancel  context.CancelFunc
 	done    chan struct{}
 	started atomic.Bool
-	closing sync.Once
-	fetches sync.WaitGroup // snapshot downloads
-	lastFetch
-}
-
-// lastFetch holds the time of each voter's last message, for DescribeQuorum.
-type lastFetch struct {
-	heardMs map[uint64]int64 // guarded by Node.mu
+	helpers sync.WaitGroup // the writer and snapshot downloads
 }
 
 type inMessage struct {
 	m *raftpb.Message
 	// haveSnapshot is true when the snapshot named by a MsgSnap is already on this disk.
 	haveSnapshot bool
+	// gone is the node id that VoterGone reports, if m is nil.
+	gone int32
 }
 
 // Open reads the metadata log, cuts a torn tail, and returns a node ready for Start.
@@ -86,14 +93,18 @@ func Open(o Options) (*Node, error) {
 	}
 	n := &Node{
 		opts: o, log: o.Logger, fs: o.FS, dir: filepath.Join(o.Dir, logDirName),
-		granted: map[uint64]bool{}, changed: make(chan struct{}),
+		granted: map[uint64]uint64{}, changed: make(chan struct{}),
 		inbox: make(chan inMessage, inboxMessages), wake: make(chan struct{}, 1),
-		stop: make(chan struct{}), done: make(chan struct{}),
-		lastFetch: lastFetch{heardMs: map[uint64]int64{}},
+		writes: make(chan *write, queuedWrites), done: make(chan struct{}), leaderID: -1,
+		voterSeen: map[int32]ReplicaState{}, observerSeen: map[int32]ReplicaState{},
 	}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
 	store, err := n.recover()
 	if err != nil {
 		return nil, err
+	}
+	if n.isObserver() {
+		return n, nil
 	}
 	if err := n.newRaft(); err != nil {
 		return nil, errors.Join(err, store.Close(true))
@@ -108,13 +119,12 @@ func (n *Node) newRaft() (err error) {
 		}
 	}()
 	first, _ := n.meta.FirstIndex()
-	n.applied = first - 1
 	n.raft, err = raft.NewRawNode(&raft.Config{
 		ID: n.id, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks,
-		Storage: n.meta, Applied: n.applied,
+		Storage: n.meta, Applied: first - 1, AsyncStorageWrites: true,
 		MaxSizePerMsg: 1 << 20, MaxCommittedSizePerReady: 4 << 20,
 		MaxUncommittedEntriesSize: maxUncommittedBytes,
-		MaxInflightMsgs:           256, MaxInflightBytes: 64 << 20,
+		MaxInflightMsgs:           256, MaxInflightBytes: 4 << 20, // raft reads as much from disk while it holds mu
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true,
 		StepDownOnRemoval: true,
 		Logger:            raftLogger{n.log},
@@ -138,11 +148,10 @@ func (n *Node) Start(listeners ...Listener) {
 // Close waits for the write in progress and stops the node. It is not needed for safety:
 // a killed node recovers when it is opened again.
 func (n *Node) Close() error {
-	n.closing.Do(func() { close(n.stop) })
+	n.cancel()
 	if n.started.Load() {
 		<-n.done
 	}
-	n.fetches.Wait()
 	n.snaps.writeMu.Lock() // wait for a snapshot being written
 	defer n.snaps.writeMu.Unlock()
 	n.mu.Lock()
@@ -163,24 +172,30 @@ func (n *Node) Close() error {
 // listener learns that there is no leader.
 func (n *Node) run() {
 	defer close(n.done)
-	err := n.protect(func() error { return n.loop() })
-	if err != nil && !errors.Is(err, ErrClosed) {
-		n.log.Error("metadata log failed, the node stops", "err", err)
-	} else {
-		err = ErrClosed
-	}
+	n.fail(n.protect(n.loop))
+	n.helpers.Wait()
 	n.mu.Lock()
-	n.failed = err
-	wasEpoch := n.epoch
-	n.leading, n.leader = false, 0
+	err, wasEpoch := n.failed, n.epoch
+	n.leading, n.leader, n.leaderID = false, 0, -1
 	n.broadcastLocked()
 	n.mu.Unlock()
 	for _, l := range n.listeners {
 		l.OnLeadership(Leadership{Epoch: wasEpoch, LeaderID: -1})
 	}
 	if !errors.Is(err, ErrClosed) {
+		n.log.Error("metadata log failed, the node stops", "err", err)
 		n.opts.OnFatal(err)
 	}
+}
+
+// fail stops the node's goroutines. The first real error is kept as the reason.
+func (n *Node) fail(err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.failed == nil || errors.Is(n.failed, ErrClosed) {
+		n.failed = err
+	}
+	n.cancel()
 }
 
 // protect turns a panic of raft (unreadable storage, a broken invariant) into an error
@@ -198,6 +213,10 @@ func (n *Node) loop() error {
 	if err := n.loadSnapshot(); err != nil {
 		return err
 	}
+	if n.isObserver() {
+		return n.observe()
+	}
+	n.helpers.Go(func() { n.fail(n.protect(n.writeLoop)) })
 	tick, stopTick := n.ticker()
 	defer stopTick()
 	if n.isOnlyVoter() {
@@ -212,13 +231,15 @@ func (n *Node) loop() error {
 			return err
 		}
 		select {
-		case <-n.stop:
+		case <-n.ctx.Done():
 			return ErrClosed
 		case <-n.wake:
 		case <-tick:
-			n.withRaft(func(r *raft.RawNode) { r.Tick() })
+			n.withRaft(n.tick)
 		case in := <-n.inbox:
-			n.receive(in)
+			if err := n.receive(in); err != nil {
+				return err
+			}
 		}
 	}
 }

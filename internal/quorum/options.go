@@ -3,6 +3,8 @@ package quorum
 import (
 	"fmt"
 	"log/slog"
+	"net"
+	"strconv"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/config"
@@ -27,6 +29,14 @@ type Voter struct {
 	Endpoints   []types.Endpoint // controller listeners; the security protocol is not stored
 }
 
+// Address returns HOST:PORT of the voter's first controller listener, or "" if it has none.
+func (v Voter) Address() string {
+	if len(v.Endpoints) == 0 {
+		return ""
+	}
+	return net.JoinHostPort(v.Endpoints[0].Host, strconv.Itoa(int(v.Endpoints[0].Port)))
+}
+
 // Options configure a Node. FS, Dir and NodeID are required.
 type Options struct {
 	FS vfs.FS
@@ -41,9 +51,14 @@ type Options struct {
 	// at the start of its epoch. Nil leaves the recorded ones unchanged.
 	Endpoints []types.Endpoint
 
-	// StaticVoters is the quorum for a log that does not record one: a directory that
-	// Apache Kafka formatted with controller.quorum.voters (kraft.version 0).
+	// StaticVoters is controller.quorum.voters: the quorum of a log that does not record one
+	// (kraft.version 0).
 	StaticVoters []Voter
+	// Fetcher makes this node an observer. It then also needs a Transport, for snapshots.
+	Fetcher Fetcher
+	// BootstrapServers are controllers that an observer asks for the leader, beside the voters
+	// that it knows.
+	BootstrapServers []types.Endpoint
 
 	Config config.QuorumConfig
 
@@ -69,6 +84,9 @@ func (o *Options) fillDefaults() error {
 	}
 	if o.NodeID < 0 {
 		return fmt.Errorf("quorum: node id %d is negative", o.NodeID)
+	}
+	if o.Fetcher != nil && len(o.StaticVoters)+len(o.BootstrapServers) == 0 {
+		return fmt.Errorf("quorum: an observer needs the address of a controller")
 	}
 	if o.NowMs == nil {
 		o.NowMs = func() int64 { return time.Now().UnixMilli() }

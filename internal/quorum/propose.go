@@ -75,7 +75,7 @@ func (n *Node) propose(offset int64, records []recordschema.MetadataRecord, atom
 	})
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):
-		if st := n.raft.BasicStatus(); st.RaftState != raft.StateLeader {
+		if st := n.raft.BasicStatus(); st.RaftState != raft.StateLeader || st.LeadTransferee != raft.None {
 			return 0, ErrNotLeader
 		}
 		return 0, ErrBusy

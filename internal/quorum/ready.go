@@ -1,48 +1,41 @@
 package quorum
 
 import (
-	"errors"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
-	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
-// shortageRetry is the time between two attempts to write while disk space, descriptors
-// or memory are short.
-const shortageRetry = 200 * time.Millisecond
-
 // processReady handles one Ready of raft after another until raft has nothing more to do.
-// Advance tells raft that the work of a Ready is done. Only then does a leader count its
-// own copy of the new entries towards the majority, so Advance must not be called before
-// the fsync. A quorum of one therefore needs two rounds for a proposal: the first
-// persists it, the second delivers it as committed.
 func (n *Node) processReady() error {
 	for {
-		rd, st, ok, err := n.ready()
+		var (
+			rd        raft.Ready
+			st        raft.BasicStatus
+			installed SnapshotID
+			ok        bool
+			err       error
+		)
+		n.withRaft(func(r *raft.RawNode) {
+			installed, n.installed = n.installed, SnapshotID{}
+			if err = n.failed; err == nil && r.HasReady() {
+				rd, st, ok = r.Ready(), r.BasicStatus(), true
+			}
+		})
+		if err == nil && !installed.isBootstrap() {
+			err = n.giveSnapshot(installed) // before the batches that follow it
+		}
 		if err != nil || !ok {
 			return err
 		}
 		if err := n.handleReady(rd, st); err != nil {
 			return err
 		}
-		n.withRaft(func(r *raft.RawNode) { r.Advance(rd) })
 	}
-}
-
-func (n *Node) ready() (rd raft.Ready, st raft.BasicStatus, ok bool, err error) {
-	n.withRaft(func(r *raft.RawNode) {
-		if err = n.failed; err != nil || !r.HasReady() {
-			return
-		}
-		rd, st, ok = r.Ready(), r.BasicStatus(), true
-	})
-	return rd, st, ok, err
 }
 
 // withRaft runs f with mu held. It releases mu even when raft panics.
@@ -52,177 +45,78 @@ func (n *Node) withRaft(f func(*raft.RawNode)) {
 	f(n.raft)
 }
 
-// handleReady does what one Ready asks for. The order of the steps is what makes a crash
-// at any point safe:
+// handleReady does what one Ready asks for. It never waits for the disk, so heartbeats go
+// on during a slow fsync, and a leader's fsync runs beside those of its followers. Raft
+// (with AsyncStorageWrites) gives us three kinds of messages:
 //
-//  1. Tell the listeners if this node lost its leadership. The controller must stop
-//     before it sees batches of another leader at offsets it had used itself.
-//  2. Write and fsync quorum-state. A vote or a new term must survive a crash before
-//     anybody hears of it; otherwise a restarted node could vote twice in one term, and
-//     the term could have two leaders. Entries come after it, so the log never holds an
-//     epoch that quorum-state does not know.
-//  3. Install a snapshot from the leader. Raft's entries in the same Ready follow it.
-//  4. Append the new entries and fsync the log, once for all of them.
-//  5. Send the messages. They may contain "I have everything up to index i" or "you have
-//     my vote", which steps 2 and 4 have just made true. If the node sent them before the
-//     fsync, a majority could count a copy that a power cut then removes.
-//  6. Deliver committed entries to the listeners. A follower can receive an entry and
-//     learn in the same Ready that it is committed, so this too must come after step 4.
+//   - What must be stored goes to the writer, together with the answers that are true only
+//     afterwards: "I have everything up to index i" and "you have my vote".
+//   - Committed entries go to the listeners. Raft passes only those that are on this disk.
+//   - The others are sent at once, unless the term is not on disk yet. A node that lost
+//     power could otherwise win the same term twice, and write different entries each time.
 //
-// The caller then calls Advance. An error in any step stops the node, so no later step
-// runs.
+// If this node has lost its leadership, the listeners learn that first. The controller
+// must stop before it sees batches of another leader at offsets it had used itself.
 func (n *Node) handleReady(rd raft.Ready, st raft.BasicStatus) error {
 	n.noteLeadershipLoss(st)
-	if !raft.IsEmptyHardState(rd.HardState) || rd.SoftState != nil {
-		if err := n.persistHardState(st.HardState, st); err != nil {
-			return err
-		}
-	}
-	if !raft.IsEmptySnap(rd.Snapshot) {
-		if err := n.applySnapshot(rd.Snapshot); err != nil {
-			return err
-		}
-	}
-	if len(rd.Entries) > 0 {
-		if err := n.persistEntries(rd.Entries, st); err != nil {
-			return err
-		}
-	}
-	if err := n.send(rd.Messages); err != nil {
-		return err
-	}
-	return n.commit(rd.CommittedEntries, st)
-}
-
-// persistHardState writes quorum-state if the term, the vote or the leader changed since
-// the last write. The commit index is not stored.
-//
-// Raft does not need the leader in this file, but Kafka does: a Kafka node started on
-// this directory would otherwise lead the same epoch a second time. The only voter of a
-// quorum always wins its election, so it records itself as leader together with its vote.
-// That saves a second write.
-func (n *Node) persistHardState(hs *raftpb.HardState, st raft.BasicStatus) error {
-	n.mu.Lock()
-	voters := n.voters
-	n.mu.Unlock()
-	lead := st.Lead
-	if len(voters.voters) == 1 && hs.GetVote() == n.id {
-		lead = n.id
-	}
-	leader := int32(-1)
-	if v, ok := voters.byRaftID(lead); ok {
-		leader = v.NodeID
-	}
-	n.meta.mu.Lock()
-	old := n.meta.hardState
-	n.meta.mu.Unlock()
-	sameTerm := old != nil && old.GetTerm() == hs.GetTerm()
-	if sameTerm && leader < 0 {
-		leader = n.savedLeader // an epoch has only one leader, even when we lost contact with it
-	}
-	if hs.GetTerm() == 0 || sameTerm && old.GetVote() == hs.GetVote() && leader == n.savedLeader {
-		return nil
-	}
-	err := n.outlast("quorum-state", func() error { return saveHardState(n.fs, n.dir, hs, leader, &voters) })
-	if err != nil {
-		return errorf("persist quorum-state: %w", err)
-	}
-	n.savedLeader = leader
-	n.meta.mu.Lock()
-	n.meta.hardState = hs
-	n.meta.mu.Unlock()
-	return nil
-}
-
-// outlast repeats a write for as long as it fails because disk space, descriptors or
-// memory are short. Meanwhile the node sends, acknowledges and commits nothing. The next
-// attempt cuts off or skips whatever a failed one wrote. A failed fsync is repeated only
-// if it never started: after a real fsync error the kernel may have dropped the dirty
-// pages, and a second fsync would succeed without them.
-func (n *Node) outlast(what string, f func() error) error {
-	for tries := 0; ; tries++ {
-		err := f()
-		if !vfs.IsShortage(err) || errors.Is(err, errFinal) && !vfs.IsNotOpened(err) {
-			if err == nil && tries > 0 {
-				n.log.Info("metadata can be written again", "file", what)
-			}
-			return err
-		}
-		if tries == 0 {
-			n.log.Error("out of disk space, descriptors or memory: metadata cannot be written until there is more", "file", what, "err", err)
-		}
-		t := time.NewTimer(shortageRetry)
-		select {
-		case <-t.C:
-		case <-n.stop:
-			t.Stop()
-			return ErrClosed
-		}
-	}
-}
-
-func (n *Node) persistEntries(ents []*raftpb.Entry, st raft.BasicStatus) error {
-	ents, err := n.materialize(ents, st)
+	entries, err := n.materialize(rd.Entries)
 	if err != nil {
 		return err
 	}
-	if err := n.outlast("metadata log", func() error { return n.meta.append(ents) }); err != nil {
-		return errorf("append to the metadata log: %w", err)
+	w := &write{status: st, snapshot: rd.Snapshot, entries: entries}
+	termSaved := st.GetTerm() <= n.meta.savedTerm()
+	var applied []*raftpb.Message
+	for _, m := range rd.Messages {
+		switch {
+		case m.GetTo() == raft.LocalAppendThread:
+			w.then = append(w.then, m.GetResponses()...)
+		case m.GetTo() == raft.LocalApplyThread:
+			applied = m.GetResponses()
+		case termSaved:
+			n.send(n.fillEntries(m))
+		default:
+			w.then = append(w.then, n.fillEntries(m))
+		}
 	}
-	if err := n.outlast("metadata log", n.sync); err != nil {
-		return errorf("fsync the metadata log: %w", err)
+	if len(w.then) > 0 || rd.SoftState != nil || !termSaved { // entries and votes always have an answer
+		if err := n.enqueue(w); err != nil {
+			return err
+		}
 	}
-	if err := n.learnVoters(ents); err != nil {
+	started, err := n.commit(rd.CommittedEntries, st)
+	if err != nil {
 		return err
 	}
-	n.durableEnd.Store(n.meta.store.EndOffset())
-	n.mu.Lock()
-	n.broadcastLocked()
-	n.mu.Unlock()
+	n.send(applied...)
+	n.noteLeader(st, started)
 	return nil
-}
-
-// sync fsyncs the log and reports how long that took.
-func (n *Node) sync() error {
-	start := time.Now()
-	err := n.meta.store.Sync()
-	if n.opts.OnSync != nil && !vfs.IsNotOpened(err) {
-		n.opts.OnSync(time.Since(start), err)
-	}
-	return err
 }
 
 // materialize replaces the empty entry with which raft starts a term by the LeaderChange
-// batch. Only a leader sees such entries: followers receive the finished batch (see
-// fillEntries).
-func (n *Node) materialize(ents []*raftpb.Entry, st raft.BasicStatus) ([]*raftpb.Entry, error) {
-	for i, e := range ents {
-		if len(e.GetData()) > 0 {
-			continue
-		}
-		base := n.meta.endOf(ents[0].GetIndex() - 1)
-		if i > 0 {
-			base = record.Batch(ents[i-1].GetData()).NextOffset()
-		}
-		b, err := n.leaderChange(base, int32(e.GetTerm()), st)
-		if err != nil {
-			return nil, err
-		}
-		index, term := e.GetIndex(), e.GetTerm()
-		ents = slices.Clone(ents)
-		ents[i] = &raftpb.Entry{Index: &index, Term: &term, Data: b}
+// batch. Only a leader sees such an entry: followers receive the finished batch (see
+// fillEntries). All earlier entries are in the log by now, because the writer stored them
+// before this node's vote for itself.
+func (n *Node) materialize(ents []*raftpb.Entry) ([]*raftpb.Entry, error) {
+	if len(ents) == 0 || len(ents[0].GetData()) > 0 {
+		return ents, nil
 	}
-	return ents, nil
+	e := ents[0]
+	b, err := n.leaderChange(n.meta.endOf(e.GetIndex()-1), int32(e.GetTerm()))
+	if err != nil {
+		return nil, err
+	}
+	n.epochStart = &raftpb.Entry{Index: e.Index, Term: e.Term, Data: b}
+	return append([]*raftpb.Entry{n.epochStart}, ents[1:]...), nil
 }
 
 // leaderChange builds the first batch of an epoch, as
 // LeaderState.appendStartOfEpochControlRecords does.
-func (n *Node) leaderChange(base int64, epoch int32, st raft.BasicStatus) (record.Batch, error) {
+func (n *Node) leaderChange(base int64, epoch int32) (record.Batch, error) {
 	n.mu.Lock()
 	set := n.voters
 	granted := make([]Voter, 0, len(set.voters))
 	for _, v := range set.voters {
-		if v.raftID() == n.id || n.granted[v.raftID()] {
+		if v.raftID() == n.id || n.granted[v.raftID()] == uint64(epoch) {
 			granted = append(granted, v)
 		}
 	}
@@ -241,76 +135,44 @@ func (n *Node) leaderChange(base int64, epoch int32, st raft.BasicStatus) (recor
 	return encodeControl(base, epoch, n.opts.NowMs(), records...)
 }
 
-// learnVoters applies the voter sets in the appended batches. A voter set is in force as
-// soon as it is appended, not when it commits (KIP-853). Those of batches that these ones
-// replace are forgotten.
-func (n *Node) learnVoters(ents []*raftpb.Entry) error {
+// commit gives raft's committed entries to the listeners. It reports whether the
+// LeaderChange batch of this node's own epoch is among them.
+func (n *Node) commit(ents []*raftpb.Entry, st raft.BasicStatus) (started bool, err error) {
+	if len(ents) == 0 {
+		return false, nil
+	}
+	// More may be committed than raft passes at once. But the log may still hold an entry at
+	// that index which the writer is about to replace. One of the current term is safe.
+	var hw int64
+	if p := n.meta.nearest(st.GetCommit()); uint64(p.epoch) == st.GetTerm() {
+		hw = min(p.end, n.durableEnd.Load())
+	}
+	started = st.RaftState == raft.StateLeader && slices.ContainsFunc(ents, func(e *raftpb.Entry) bool {
+		return e.GetTerm() == st.GetTerm() && e.GetIndex() == n.epochStart.GetIndex()
+	})
+	return started, n.publish(ents, hw)
+}
+
+// publish raises the high watermark to hw, or at least to the end of the committed entries,
+// and gives them to the listeners.
+func (n *Node) publish(ents []*raftpb.Entry, hw int64) error {
+	var c Committed
+	for _, e := range ents {
+		b, err := decodeBatch(e.GetData())
+		if err != nil {
+			return err
+		}
+		c.Batches, c.HighWatermark = append(c.Batches, b), max(hw, b.LastOffset+1)
+	}
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.history.truncate(ents[0].GetIndex())
-	for _, e := range ents {
-		b := record.Batch(e.GetData())
-		if !b.IsControl() {
-			continue
-		}
-		records, err := controlRecords(b)
-		if err != nil {
-			return err
-		}
-		n.history.apply(e.GetIndex(), records, true)
+	n.hw.Store(max(n.hw.Load(), c.HighWatermark))
+	n.history.commit(ents[len(ents)-1].GetIndex())
+	n.broadcastLocked()
+	n.mu.Unlock()
+	for _, l := range n.listeners {
+		l.OnCommitted(c)
 	}
-	n.voters = n.history.latest()
 	return nil
-}
-
-// commit raises the high watermark and gives the committed entries to the listeners.
-func (n *Node) commit(ents []*raftpb.Entry, st raft.BasicStatus) error {
-	hw := n.meta.endOf(st.GetCommit())
-	if hw > n.hw.Load() {
-		n.hw.Store(hw)
-		n.mu.Lock()
-		n.history.commit(st.GetCommit())
-		n.broadcastLocked()
-		n.mu.Unlock()
-	}
-	c := Committed{HighWatermark: hw}
-	started := false // the LeaderChange batch of this node's own epoch is among them
-	for _, e := range ents {
-		if e.GetIndex() <= n.applied {
-			continue
-		}
-		b, err := n.batchOf(e)
-		if err != nil {
-			return err
-		}
-		d, err := decodeBatch(b)
-		if err != nil {
-			return err
-		}
-		c.Batches = append(c.Batches, d)
-		n.applied = e.GetIndex()
-		started = started || d.Control && st.RaftState == raft.StateLeader && e.GetTerm() == st.GetTerm()
-	}
-	if len(c.Batches) > 0 {
-		for _, l := range n.listeners {
-			l.OnCommitted(c)
-		}
-	}
-	n.noteLeader(st, started)
-	return nil
-}
-
-// batchOf returns the batch of an entry. Raft keeps the LeaderChange entry empty in
-// memory, so its batch is read from the log.
-func (n *Node) batchOf(e *raftpb.Entry) (record.Batch, error) {
-	if len(e.GetData()) == 0 {
-		stored, err := n.meta.entry(e.GetIndex())
-		if err != nil {
-			return nil, errorf("read entry %d: %w", e.GetIndex(), err)
-		}
-		e = stored
-	}
-	return record.Batch(e.GetData()), nil
 }
 
 // noteLeadershipLoss tells the listeners that this node no longer leads. They must know
@@ -345,8 +207,9 @@ func (n *Node) noteLeader(st raft.BasicStatus, started bool) {
 	n.epoch, n.leader = epoch, lead
 	out := Leadership{Epoch: epoch, LeaderID: -1}
 	if v, ok := n.voters.byRaftID(lead); ok {
-		out.LeaderID = v.NodeID
+		out.LeaderID, out.Address = v.NodeID, v.Address()
 	}
+	n.leaderID = out.LeaderID
 	if started {
 		n.leading = true
 		n.nextOffset = n.meta.last().end

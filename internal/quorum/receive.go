@@ -3,34 +3,66 @@ package quorum
 import (
 	"context"
 	"errors"
+	"math"
 	"path/filepath"
 	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/record"
 )
-
-// snapshotChunkBytes is the size of one FetchSnapshot request.
-const snapshotChunkBytes = 1 << 20
 
 // maxSnapshotBytes bounds the size of a snapshot that another voter offers.
 const maxSnapshotBytes = 16 << 30
 
 // Step accepts a raft message that the Transport received from another voter. It blocks
-// while the inbox is full.
+// while the inbox is full. It refuses a message that no voter of this quorum would send.
 func (n *Node) Step(ctx context.Context, m *raftpb.Message) error {
+	if err := n.checkMessage(m); err != nil {
+		return err
+	}
 	return n.deliver(ctx, inMessage{m: m})
+}
+
+// checkMessage looks at a message before raft does. Once raft has accepted a damaged batch,
+// the node can only stop.
+func (n *Node) checkMessage(m *raftpb.Message) error {
+	n.mu.Lock()
+	voters := n.voters
+	n.mu.Unlock()
+	if _, ok := voters.byRaftID(m.GetFrom()); !ok || m.GetTo() != n.id || m.GetFrom() == n.id {
+		return kerrors.New(kerrors.InconsistentVoterSet, "sender and receiver disagree about the voters: this is node %d, and its voters are %v", n.opts.NodeID, voterNames(voters.voters))
+	}
+	if !slices.Contains(peerMessages, m.GetType()) || m.GetTerm() == 0 || m.GetTerm() > math.MaxInt32 {
+		return kerrors.New(kerrors.InvalidRequest, "raft message %v in term %d", m.GetType(), m.GetTerm())
+	}
+	ents := m.GetEntries()
+	for i, e := range ents {
+		if e.GetIndex() != m.GetIndex()+uint64(i)+1 || e.GetTerm() > m.GetTerm() || e.GetType() != raftpb.EntryNormal || len(e.GetData()) < record.HeaderSize {
+			return kerrors.New(kerrors.CorruptMessage, "entry %d does not fit its raft message", e.GetIndex())
+		}
+	}
+	if len(ents) > 0 {
+		if _, _, err := joinEntries(ents, point{end: record.Batch(ents[0].GetData()).BaseOffset()}); err != nil {
+			return kerrors.New(kerrors.CorruptMessage, "%v", err)
+		}
+	}
+	return nil
+}
+
+// peerMessages are the types of messages that voters send each other.
+var peerMessages = []raftpb.MessageType{
+	raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgSnap,
+	raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgTimeoutNow,
 }
 
 func (n *Node) deliver(ctx context.Context, in inMessage) error {
 	select {
 	case n.inbox <- in:
 		return nil
-	case <-n.done:
-		return ErrClosed
-	case <-n.stop:
+	case <-n.ctx.Done():
 		return ErrClosed
 	case <-ctx.Done():
 		return ctx.Err()
@@ -38,40 +70,45 @@ func (n *Node) deliver(ctx context.Context, in inMessage) error {
 }
 
 // receive passes one message to raft. Only the loop calls it.
-func (n *Node) receive(in inMessage) {
+func (n *Node) receive(in inMessage) error {
 	m := in.m
 	if m.GetType() == raftpb.MsgSnap && !in.haveSnapshot {
 		n.fetchSnapshot(m)
-		return
+		return nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.heardMs[m.GetFrom()] = n.opts.NowMs()
-	term := n.raft.BasicStatus().GetTerm()
-	if err := n.raft.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) {
+	if m == nil {
+		n.voterGoneLocked(in.gone)
+		return nil
+	}
+	term, last := n.raft.BasicStatus().GetTerm(), n.meta.last()
+	// The commit index in a heartbeat is never above what this voter has acknowledged.
+	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= term && m.GetCommit() > last.index {
+		return n.damaged("ends at offset %d, and the leader knows that this node had more", last.end)
+	}
+	if err := n.raft.Step(m); err != nil {
 		n.log.Debug("raft message refused", "type", m.GetType(), "err", err)
 	}
-	if now := n.raft.BasicStatus().GetTerm(); now != term {
-		clear(n.granted)
-	}
 	if m.GetType() == raftpb.MsgVoteResp && !m.GetReject() {
-		n.granted[m.GetFrom()] = true
+		n.granted[m.GetFrom()] = m.GetTerm()
 	}
+	n.noteVoterLocked(m.GetFrom())
+	return nil
 }
 
-// send passes raft's messages to the Transport, with the batch in place of each empty
-// entry.
-func (n *Node) send(msgs []*raftpb.Message) error {
+// send passes raft's messages to the Transport, or back to raft if they are for this node.
+func (n *Node) send(msgs ...*raftpb.Message) {
 	for _, m := range msgs {
+		if m.GetTo() == n.id {
+			n.withRaft(func(r *raft.RawNode) { _ = r.Step(m) }) // raft never refuses its own answers
+			continue
+		}
 		n.mu.Lock()
 		to, ok := n.voters.byRaftID(m.GetTo())
 		n.mu.Unlock()
 		if !ok || n.opts.Transport == nil {
 			continue
-		}
-		m, err := n.fillEntries(m)
-		if err != nil {
-			return err
 		}
 		n.opts.Transport.Send(to, m)
 		if m.GetType() == raftpb.MsgSnap {
@@ -80,27 +117,22 @@ func (n *Node) send(msgs []*raftpb.Message) error {
 			n.withRaft(func(r *raft.RawNode) { r.ReportSnapshot(m.GetTo(), raft.SnapshotFinish) })
 		}
 	}
-	return nil
 }
 
-// fillEntries replaces empty entries with the batches written for them, so that every
-// voter stores the same bytes.
-func (n *Node) fillEntries(m *raftpb.Message) (*raftpb.Message, error) {
-	cloned := false
-	for i, e := range m.GetEntries() {
-		if len(e.GetData()) > 0 {
-			continue
-		}
-		stored, err := n.meta.entry(e.GetIndex())
-		if err != nil {
-			return nil, errorf("read entry %d: %w", e.GetIndex(), err)
-		}
-		if !cloned {
-			m, cloned = cloneMessage(m), true
-		}
-		m.Entries[i] = stored
+// fillEntries replaces raft's empty entry with the batch made for it, so that every voter
+// stores the same bytes.
+func (n *Node) fillEntries(m *raftpb.Message) *raftpb.Message {
+	i := slices.IndexFunc(m.GetEntries(), func(e *raftpb.Entry) bool { return len(e.GetData()) == 0 })
+	if i < 0 {
+		return m
 	}
-	return m, nil
+	m = cloneMessage(m)
+	if m.Entries[i].GetTerm() == n.epochStart.GetTerm() {
+		m.Entries[i] = n.epochStart
+	} else { // the leadership ended before its first batch was made
+		m.Entries = m.Entries[:i]
+	}
+	return m
 }
 
 // cloneMessage copies a message so that fillEntries can change its entries.
@@ -123,30 +155,19 @@ func (n *Node) fetchSnapshot(m *raftpb.Message) {
 	if err != nil || !ok || n.opts.Transport == nil || !n.snaps.writeMu.TryLock() {
 		return
 	}
-	n.fetches.Add(1)
-	go func() {
-		defer n.fetches.Done()
-		defer n.snaps.writeMu.Unlock()
-		ctx, cancel := context.WithCancel(context.Background())
-		defer cancel()
-		go func() {
-			select {
-			case <-n.stop:
-				cancel()
-			case <-ctx.Done():
-			}
-		}()
-		p := point{m.GetSnapshot().GetMetadata().GetIndex(), id.Offset, id.Epoch}
-		if err := n.download(ctx, from, p); err != nil {
+	n.helpers.Go(func() {
+		err := n.download(n.ctx, from, point{m.GetSnapshot().GetMetadata().GetIndex(), id.Offset, id.Epoch})
+		n.snaps.writeMu.Unlock()
+		if err == nil {
+			err = n.deliver(n.ctx, inMessage{m: m, haveSnapshot: true})
+		}
+		if err != nil && n.ctx.Err() == nil {
 			n.log.Warn("fetching a metadata snapshot failed", "snapshot", id.name(), "from", from.NodeID, "err", err)
-			return
 		}
-		if err := n.deliver(ctx, inMessage{m, true}); err != nil {
-			n.log.Debug("snapshot message dropped", "err", err)
-		}
-	}()
+	})
 }
 
+// download copies another node's snapshot to this disk. The caller holds snaps.writeMu.
 func (n *Node) download(ctx context.Context, from Voter, p point) (err error) {
 	id := SnapshotID{p.end, p.epoch}
 	if n.snaps.has(id) {
@@ -160,7 +181,7 @@ func (n *Node) download(ctx context.Context, from Voter, p point) (err error) {
 	total := int64(1)
 	for pos := int64(0); pos < total && err == nil; {
 		var data []byte
-		data, total, err = n.opts.Transport.FetchSnapshot(ctx, from, id, pos, snapshotChunkBytes)
+		data, total, err = n.opts.Transport.FetchSnapshot(ctx, from, id, pos, n.opts.Config.FetchSnapshotMaxBytes)
 		if err == nil && (len(data) == 0 || total > maxSnapshotBytes || pos+int64(len(data)) > total) {
 			err = errorf("answer of %d bytes at position %d of %d", len(data), pos, total)
 		}

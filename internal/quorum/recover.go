@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/recordschema"
 )
 
 // recover opens the partition directory and sets meta, snaps, voters and id.
@@ -56,6 +58,11 @@ func (n *Node) readSnapshotVoters() error {
 }
 
 func (n *Node) recoverLog(store *store, newest SnapshotID) error {
+	if n.hasPeers() {
+		if err := n.checkDurableEnd(store); err != nil {
+			return err
+		}
+	}
 	base, err := n.basePoint(store, newest)
 	if err != nil {
 		return err
@@ -85,7 +92,40 @@ func (n *Node) recoverLog(store *store, newest SnapshotID) error {
 	n.voters = n.history.latest()
 	n.durableEnd.Store(store.EndOffset())
 	n.hw.Store(base.end)
+	if n.isObserver() {
+		n.epoch = n.meta.last().epoch
+		return nil
+	}
 	return n.restoreRaftState()
+}
+
+// hasPeers reports, during Open, whether this node is one of several voters.
+func (n *Node) hasPeers() bool { return !n.isObserver() && len(n.voters.voters) > 1 }
+
+// checkVoters refuses settings that name other voters than the log has had so far. Two
+// majorities of different sets need not overlap, so each could elect a leader.
+func (n *Node) checkVoters(st recordschema.QuorumState) error {
+	had, set := slices.Sorted(slices.Values(st.CurrentVoters)), nodeIDs(n.opts.StaticVoters)
+	if n.voters.version > 0 {
+		had = nodeIDs(n.voters.voters)
+	}
+	switch {
+	case len(n.voters.voters) == 0:
+		return errorf("%s belongs to a node of a larger cluster: start it with the process.roles and controller.quorum.voters that it was formatted with", n.dir)
+	case len(had) > 0 && len(set) > 0 && !slices.Equal(had, set):
+		return errorf("controller.quorum.voters names the nodes %v, but the voters of %s are %v: change the setting back, voters cannot be added or removed yet", set, n.dir, had)
+	case n.hasPeers() && len(n.meta.entries) > 0 && st.LeaderEpoch < n.meta.last().epoch:
+		return n.damaged("is newer than its file %s, so this node has forgotten whom it voted for", quorumStateFile)
+	}
+	return nil
+}
+
+func nodeIDs(voters []Voter) (ids []int32) {
+	for _, v := range voters {
+		ids = append(ids, v.NodeID)
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // reachesSnapshot reports whether the log continues the snapshot: it either contains the
@@ -130,7 +170,7 @@ func (n *Node) basePoint(store *store, newest SnapshotID) (point, error) {
 			return point{}, err
 		}
 		p.index = count
-	} else if len(n.voters.voters) > 1 {
+	} else if n.hasPeers() {
 		return point{}, errorf("%s does not have the raft index of snapshot %s, and the log no longer begins at offset 0, so it cannot be counted. "+
 			"Restore that file, or copy its line for this snapshot from another controller", filepath.Join(n.dir, raftIndexFile), newest.name())
 	}
@@ -165,6 +205,9 @@ func countBatches(store *store, end int64) (uint64, error) {
 func (n *Node) restoreRaftState() error {
 	st, err := loadQuorumState(n.fs, n.dir)
 	if err != nil {
+		return err
+	}
+	if err := n.checkVoters(st); err != nil {
 		return err
 	}
 	dir := n.opts.DirectoryID

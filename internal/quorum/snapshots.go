@@ -296,8 +296,20 @@ func (n *Node) applySnapshot(s *raftpb.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	p := point{s.GetMetadata().GetIndex(), id.Offset, id.Epoch}
-	r, err := n.snaps.open(id)
+	if err := n.restartAt(point{s.GetMetadata().GetIndex(), id.Offset, id.Epoch}); err != nil {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.installed = id
+	return nil
+}
+
+// restartAt empties the log and makes it start after the snapshot at p.
+func (n *Node) restartAt(p point) error {
+	n.snaps.writeMu.Lock() // a snapshot of our own may be deleting old segments
+	defer n.snaps.writeMu.Unlock()
+	r, err := n.snaps.open(SnapshotID{p.end, p.epoch})
 	if err != nil {
 		return err
 	}
@@ -311,12 +323,12 @@ func (n *Node) applySnapshot(s *raftpb.Snapshot) error {
 	n.mu.Lock()
 	n.voters.apply(control, true)
 	n.history = voterHistory{{p.index, n.voters}}
-	n.broadcastLocked()
-	n.mu.Unlock()
 	n.durableEnd.Store(p.end)
 	n.hw.Store(max(n.hw.Load(), p.end))
-	n.applied = p.index
-	return n.giveSnapshot(id)
+	n.broadcastLocked()
+	n.mu.Unlock()
+	// The log no longer continues older snapshots, so nobody could use them.
+	return n.snaps.dropBefore(r.ID)
 }
 
 // ReadSnapshot serves FetchSnapshot. Its errors carry SNAPSHOT_NOT_FOUND,
@@ -336,7 +348,7 @@ func (n *Node) ReadSnapshot(id SnapshotID, position int64, maxBytes int) (Snapsh
 	}
 	var data []byte
 	if err == nil {
-		data = make([]byte, min(size-position, int64(max(maxBytes, 1))))
+		data = make([]byte, min(size-position, int64(max(maxBytes, 1)), maxFetchBytes))
 		_, err = f.ReadAt(data, position)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {

@@ -41,6 +41,7 @@ type store struct {
 	epochs *epochcache.Cache
 
 	mu    sync.Mutex
+	mark  *durableMark
 	start atomic.Int64
 	end   atomic.Int64
 }
@@ -225,8 +226,10 @@ func (s *store) syncLocked() error {
 	err := s.segs.Sync(work)
 	if err != nil {
 		s.segs.PutBack(work)
+		return final(err)
 	}
-	return final(err)
+	s.mark.raise(s.EndOffset())
+	return nil
 }
 
 // Read returns whole batches, starting with the one that holds offset. It returns at least
@@ -270,6 +273,9 @@ func (s *store) TruncateTo(offset int64) error {
 	if offset < s.StartOffset() {
 		return errorf("truncate to offset %d, the log starts at %d", offset, s.StartOffset())
 	}
+	if err := s.mark.lower(offset); err != nil {
+		return err
+	}
 	if offset < s.EndOffset() {
 		s.end.Store(offset)
 		_, gone, err := s.segs.TruncateTo(offset) // raft truncates between batches only
@@ -291,6 +297,9 @@ func (s *store) TruncateTo(offset int64) error {
 func (s *store) ResetTo(offset int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.mark.lower(0); err != nil {
+		return err
+	}
 	s.start.Store(offset)
 	s.end.Store(offset)
 	gone, err := s.segs.RestartAt(offset)
@@ -339,6 +348,7 @@ func (s *store) Close(abandon bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.segs.Close()
+	defer s.mark.close()
 	if abandon {
 		return nil
 	}

@@ -14,3 +14,10 @@ type Transport interface {
 	// position. It also returns the size of the whole snapshot.
 	FetchSnapshot(ctx context.Context, from Voter, id SnapshotID, position int64, maxBytes int) (data []byte, totalBytes int64, err error)
 }
+
+// Fetcher reads the log of a voter for an observer.
+type Fetcher interface {
+	// FetchLog returns what ReadLog returns on the voter. It waits a while if there is
+	// nothing new, and gives up on a voter that does not answer.
+	FetchLog(ctx context.Context, from Voter, in FetchInput) (FetchResult, error)
+}

@@ -1,0 +1,198 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// observer follows the log on a node without a vote (KIP-595). It fetches from the leader
+// into the same files as a voter has, and gives the listeners what is below the leader's high
+// watermark. It needs no raft. The indexes of its entries mean nothing to other nodes.
+type observer struct {
+	*Node
+	delivered point // the last batch that the listeners have
+	leaderHW  int64
+	told      Leadership
+	asked     int // counts the voters that were asked in vain
+}
+
+// errFetch marks a failure that says nothing about this node. Another fetch may succeed.
+var errFetch = errors.New("fetch the metadata log")
+
+// complainEvery is the time between two warnings of an observer that finds no leader.
+const complainEvery = 5 * time.Second
+
+func (n *Node) isObserver() bool { return n.opts.Fetcher != nil }
+
+// observe is the loop of an observer.
+func (n *Node) observe() error {
+	o := observer{Node: n, delivered: n.meta.nearest(0), leaderHW: -1}
+	from, quietSince := o.nextVoter(), time.Now()
+	for n.ctx.Err() == nil {
+		res, err := o.fetch(from)
+		if err == nil {
+			quietSince = time.Now()
+			continue
+		}
+		if !errors.Is(err, errFetch) {
+			return err
+		}
+		if time.Since(quietSince) > complainEvery {
+			quietSince = time.Now()
+			n.log.Warn("this broker gets no metadata; check that a majority of the controllers runs and can be reached", "asked", from.Address(), "err", err)
+		}
+		if leader := (Voter{NodeID: res.LeaderID, Endpoints: res.LeaderEndpoints}); leader.Address() != "" && leader.Address() != from.Address() {
+			from = leader
+		} else {
+			from = o.nextVoter()
+		}
+		select {
+		case <-time.After(time.Duration(max(n.opts.Config.RetryBackoffMs, 1)) * time.Millisecond):
+		case <-n.ctx.Done():
+		}
+	}
+	return ErrClosed
+}
+
+// nextVoter returns each known controller in turn.
+func (o *observer) nextVoter() Voter {
+	known := slices.Concat(o.opts.StaticVoters, o.Status().Voters)
+	for _, e := range o.opts.BootstrapServers {
+		known = append(known, Voter{NodeID: -1, Endpoints: []types.Endpoint{e}})
+	}
+	o.asked++
+	return known[o.asked%len(known)]
+}
+
+// fetch asks a voter for what follows this log, and acts on the answer. The request names the
+// newest epoch that this node knows, so a leader that was deposed refuses it.
+func (o *observer) fetch(from Voter) (FetchResult, error) {
+	last, epoch := o.meta.last(), o.fetchState().LeaderEpoch
+	res, err := o.opts.Fetcher.FetchLog(o.ctx, from, FetchInput{
+		FetchOffset: last.end, LastFetchedEpoch: last.epoch, CurrentLeaderEpoch: epoch,
+		HighWatermark: o.leaderHW, MaxBytes: o.opts.Config.FetchMaxBytes,
+	})
+	if kerrors.CodeOf(err) == kerrors.InconsistentClusterID {
+		return res, errorf("the controller at %s does not belong to cluster %s, for which %s was formatted: correct the address, or format an empty directory with the right --cluster-id",
+			from.Address(), o.opts.ClusterID, o.opts.Dir)
+	}
+	if err != nil {
+		if res.LeaderEpoch > epoch {
+			o.tell(Leadership{Epoch: res.LeaderEpoch, LeaderID: -1})
+		}
+		return res, fmt.Errorf("%w: %w", errFetch, err)
+	}
+	o.tell(Leadership{Epoch: epoch, LeaderID: res.LeaderID, Address: from.Address()})
+	switch {
+	case res.Snapshot != nil:
+		return res, o.installSnapshot(from, *res.Snapshot)
+	case res.Diverging != nil:
+		return res, o.truncate(*res.Diverging)
+	}
+	if err := o.append(last, res.Records); err != nil {
+		return res, err
+	}
+	o.leaderHW = res.HighWatermark // only now is this log known to be a prefix of the leader's
+	return res, o.publishCommitted()
+}
+
+func (o *observer) tell(l Leadership) {
+	if l == o.told {
+		return
+	}
+	o.told = l
+	o.mu.Lock()
+	o.epoch, o.leaderID = l.Epoch, l.LeaderID
+	o.mu.Unlock()
+	for _, listener := range o.listeners {
+		listener.OnLeadership(l)
+	}
+}
+
+func (o *observer) append(last point, batches []byte) error {
+	var ents []*raftpb.Entry
+	for b, err := range record.Batches(batches) {
+		if err != nil {
+			if len(ents) > 0 {
+				break // an answer may end with a part of a batch
+			}
+			return fmt.Errorf("%w: %w", errFetch, err)
+		}
+		index, term := last.index+uint64(len(ents))+1, uint64(b.PartitionLeaderEpoch())
+		ents = append(ents, &raftpb.Entry{Index: &index, Term: &term, Data: b})
+	}
+	if len(ents) == 0 {
+		return nil
+	}
+	if _, _, err := joinEntries(ents, last); err != nil {
+		return fmt.Errorf("%w: %w", errFetch, err)
+	}
+	if err := o.appendEntries(ents); err != nil {
+		return err
+	}
+	return o.makeDurable()
+}
+
+// truncate removes the batches that the leader cannot have: those of a later epoch than the
+// one it names, and those beyond that epoch's end. The next fetch shows whether that was all.
+func (o *observer) truncate(leader EpochEnd) error {
+	p := o.meta.last()
+	for p.epoch > leader.Epoch || p.end > leader.EndOffset {
+		if p.index == o.delivered.index {
+			return errorf("the controllers no longer have metadata that was committed: their epoch %d ends at offset %d, and %s has epoch %d up to offset %d. "+
+				"Were they formatted again, or restored from a backup?", leader.Epoch, leader.EndOffset, o.dir, p.epoch, p.end)
+		}
+		p = o.meta.nearest(p.index - 1)
+	}
+	if err := o.outlast("metadata log", func() error { return o.meta.truncate(p) }); err != nil {
+		return errorf("truncate the metadata log: %w", err)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.durableEnd.Store(p.end)
+	o.history.truncate(p.index + 1)
+	o.voters = o.history.latest()
+	return nil
+}
+
+// installSnapshot replaces the log with the leader's snapshot.
+func (o *observer) installSnapshot(from Voter, id SnapshotID) error {
+	if id.Offset <= o.delivered.end {
+		return fmt.Errorf("%w: the leader offers snapshot %s, and this node is at offset %d already", errFetch, id.name(), o.delivered.end)
+	}
+	p := point{uint64(id.Offset), id.Offset, id.Epoch}
+	o.snaps.writeMu.Lock()
+	err := o.download(o.ctx, from, p)
+	o.snaps.writeMu.Unlock()
+	if err != nil {
+		return fmt.Errorf("%w: %w", errFetch, err)
+	}
+	if err := o.restartAt(p); err != nil {
+		return err
+	}
+	o.delivered = p
+	return o.giveSnapshot(id)
+}
+
+func (o *observer) publishCommitted() error {
+	upTo, ok := o.meta.boundary(min(o.leaderHW, o.meta.last().end))
+	for ok && o.delivered.index < upTo.index {
+		ents, err := o.meta.Entries(o.delivered.index+1, upTo.index+1, scanBytes)
+		if err != nil {
+			return errorf("read the metadata log at offset %d: %w", o.delivered.end, err)
+		}
+		o.delivered = o.meta.nearest(ents[len(ents)-1].GetIndex())
+		if err := o.publish(ents, upTo.end); err != nil {
+			return err
+		}
+	}
+	return nil
+}
