@@ -13,9 +13,16 @@ import (
 	"github.com/tidemark-io/tidemark/internal/server"
 )
 
-// serve runs a server with its start-up screen on standard output and its log
+// node gives the command line the server.
+type node struct{}
+
+func (node) Format(cfg config.ServerConfig, f config.Format) (string, error) {
+	return server.Format(cfg, f)
+}
+
+// Run runs a server with its start-up screen on standard output and its log
 // on standard error.
-func serve(ctx context.Context, cfg config.ServerConfig) error {
+func (node) Run(ctx context.Context, cfg config.ServerConfig) error {
 	return server.Run(ctx, cfg, server.Options{
 		Out:     os.Stdout,
 		Program: os.Args[0],

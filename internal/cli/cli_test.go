@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -22,13 +23,22 @@ import (
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"tidemark": func() {
-			os.Exit(Main(context.Background(), os.Args[1:], Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, fakeServer))
+			os.Exit(Main(context.Background(), os.Args[1:], Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, fakeServer{}))
 		},
 	})
 }
 
 // fakeServer prints its configuration.
-func fakeServer(_ context.Context, c config.ServerConfig) error {
+type fakeServer struct{}
+
+func (fakeServer) Format(_ config.ServerConfig, f config.Format) (string, error) {
+	return cmp.Or(f.ClusterID, "a-new-id"), nil
+}
+
+func (fakeServer) Run(_ context.Context, c config.ServerConfig) error {
+	if !c.Alone {
+		return config.ErrNeedsFormat
+	}
 	if os.Getenv("FAIL_SERVER") != "" {
 		return fmt.Errorf("the directory %s is in use by another process", c.DataDirs[0])
 	}

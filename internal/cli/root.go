@@ -38,15 +38,15 @@ type Streams struct {
 	Err io.Writer
 }
 
-// Main runs the command line and returns the exit code of the process. run starts a
+// Main runs the command line and returns the exit code of the process. node runs a
 // server. It is a parameter, so that the tests of the other commands do not have to link
 // the server.
-func Main(ctx context.Context, args []string, s Streams, run serve.Run) int {
+func Main(ctx context.Context, args []string, s Streams, node serve.Node) int {
 	a := &app.App{
 		In: s.In, Out: s.Out, Err: s.Err, Watched: isTerminal(s.Err), Interactive: isTerminal(s.Err) && isTerminal(s.In),
 		Screen: isTerminal(s.Out) && isTerminal(s.In) && os.Getenv("TERM") != "dumb",
 	}
-	root := newRoot(a, run)
+	root := newRoot(a, node)
 	root.SetArgs(args)
 	root.SetIn(s.In)
 	root.SetOut(s.Out)
@@ -72,7 +72,7 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-func newRoot(a *app.App, run serve.Run) *cobra.Command {
+func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "tidemark",
 		Short: "An event-streaming platform that speaks the Kafka protocol",
@@ -89,8 +89,8 @@ func newRoot(a *app.App, run serve.Run) *cobra.Command {
 	log := &cobra.Command{Use: "log", Short: "Look into log directories"}
 	log.AddCommand(logdump.Command(a))
 	root.AddCommand(
-		serve.Command(a, run), topic.Command(a), produce.Command(a), consume.Command(a), offsets.Command(a),
-		configs.Command(a), log, cluster.Command(a), group.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
+		serve.Command(a, node), topic.Command(a), produce.Command(a), consume.Command(a), offsets.Command(a),
+		configs.Command(a), log, cluster.Command(a, serve.FormatCommand(a, node)), group.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
 	root.InitDefaultCompletionCmd()

@@ -14,7 +14,7 @@ import (
 func (l *loader) build(c *ServerConfig) error {
 	r := Effective(ScopeBroker, c.Static)
 	for _, step := range []func(*ServerConfig, Resolved) error{
-		l.buildIdentity, l.buildDirs, l.buildListeners, l.buildControllerListeners, l.checkRoles, l.checkTogether,
+		l.buildIdentity, l.buildDirs, l.buildListeners, l.buildControllerListeners, l.checkRoles, l.buildQuorum, l.checkTogether,
 	} {
 		if err := step(c, r); err != nil {
 			return err
@@ -145,7 +145,7 @@ func (l *loader) interBroker(c *ServerConfig, r Resolved) (string, error) {
 		return name, nil
 	}
 	if len(c.Advertised) == 1 && l.unset("security.inter.broker.protocol") && len(c.ControllerListeners) > 0 {
-		// A cluster of one has no other broker to talk to, so it needs no name.
+		// There is no choice, so it needs no name.
 		return c.Advertised[0].Listener, nil
 	}
 	return "", l.refuse("inter.broker.listener.name", "is needed: no listener is called %s", name)
@@ -203,10 +203,8 @@ func (l *loader) checkRoles(c *ServerConfig, r Resolved) error {
 		return l.refuse("controller.quorum.voters", "contains this node, %d, which is only a broker", c.NodeID)
 	case !c.IsController && len(voters) == 0 && r.String("controller.quorum.bootstrap.servers") == "":
 		return l.refuse("controller.quorum.voters", "must name the controllers: process.roles has only broker")
-	case len(voters) > 1:
-		return l.refuse("controller.quorum.voters", "names other nodes; only a cluster of one is served yet")
-	case !l.alone():
-		return l.refuse("controller.quorum.bootstrap.servers", "names other nodes, or an address that this node's controller does not listen on; only a cluster of one is served yet: leave it out, with process.roles=broker,controller")
+	case c.IsController && !l.alone() && c.ControllerListeners[0].Port == 0:
+		return l.refuse("listeners", "gives %s no fixed port, so the other nodes cannot find it: write %[1]s://HOST:9093", c.ControllerListeners[0].Listener)
 	}
 	for _, n := range c.ControllerListenerNames {
 		if _, ok := c.ListenerProtocols[n]; !ok {
@@ -219,13 +217,29 @@ func (l *loader) checkRoles(c *ServerConfig, r Resolved) error {
 	return nil
 }
 
+// buildQuorum sets where the controllers are. Nodes reach them on the first of
+// controller.listener.names.
+func (l *loader) buildQuorum(c *ServerConfig, r Resolved) error {
+	listener := c.ControllerListenerNames[0]
+	if p := c.ListenerProtocols[listener]; p != protocolPlaintext {
+		return l.refuse("listener.security.protocol.map", "gives the controllers' listener %s the protocol %s; they serve PLAINTEXT only, so far", listener, ProtocolName(p))
+	}
+	c.Alone = l.alone()
+	c.Voters, _ = ParseVoters(r.String("controller.quorum.voters"))
+	for _, address := range r.List("controller.quorum.bootstrap.servers") {
+		host, port, _ := splitHostPort(address)
+		c.BootstrapServers = append(c.BootstrapServers, types.Endpoint{Listener: listener, Host: host, Port: port})
+	}
+	return nil
+}
+
 // checkTogether calls the function of the same name, and adds to an error where the value
 // was found.
 func (l *loader) checkTogether(c *ServerConfig, r Resolved) error {
 	if beat, session := r.Long("broker.heartbeat.interval.ms"), r.Long("broker.session.timeout.ms"); beat*2 > session {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("broker.heartbeat.interval.ms=%d is more than half of broker.session.timeout.ms=%d: one lost heartbeat fences the broker", beat, session))
 	}
-	if !c.IsBroker {
+	if !c.IsBroker && len(c.Voters)+len(c.BootstrapServers) == 0 {
 		c.Warnings = append(c.Warnings, "process.roles has no broker, and this node is the whole cluster: nobody can read or write records; write process.roles=broker,controller")
 	}
 	return l.locate(checkTogether(r))

@@ -81,8 +81,15 @@ const defaultControllerListener = "CONTROLLER"
 // alone reports whether the settings name no controller except this node. If they do name
 // others, this node belongs to a larger cluster.
 func (l *loader) alone() bool {
+	if !l.hasRole("controller") {
+		return false
+	}
 	voters, err := ParseVoters(l.values["controller.quorum.voters"].value)
 	return err == nil && len(voters) <= 1 && !slices.ContainsFunc(SplitList(l.values["controller.quorum.bootstrap.servers"].value), l.isOther)
+}
+
+func (l *loader) hasRole(role string) bool {
+	return l.unset("process.roles") || slices.Contains(SplitList(l.values["process.roles"].value), role)
 }
 
 // isOther reports whether HOST:PORT is not a controller listener of this node.

@@ -57,21 +57,26 @@ func TestStockFileOfKafka(t *testing.T) {
 }
 
 // TestQuorumOfThisNode: controller.quorum.bootstrap.servers may name this node in any way
-// that leads to its controller listener, and no other node.
+// that leads to its controller listener. Any other address makes it a node of a cluster.
 func TestQuorumOfThisNode(t *testing.T) {
-	for _, tc := range []struct{ listener, servers, want string }{
-		{"CONTROLLER://:9093", "localhost:9093", ""},
-		{"CONTROLLER://:9093", "127.0.0.1:9093,[::1]:9093", ""},
-		{"CONTROLLER://:9093", "BOX:9093", ""},
-		{"CONTROLLER://box.example:9093", "box.example:9093", ""},
-		{"CONTROLLER://127.0.0.1:9093", "localhost:9093", ""},
-		{"CONTROLLER://:9093", "localhost:9094", "names other nodes"},
-		{"CONTROLLER://:9093", "other:9093", "names other nodes"},
-		{"CONTROLLER://:9093", "localhost:9093,other:9093", "names other nodes"},
-		{"CONTROLLER://127.0.0.1:9093", "box:9093", "names other nodes"},
+	for _, tc := range []struct {
+		listener, servers string
+		alone             bool
+	}{
+		{"CONTROLLER://:9093", "localhost:9093", true},
+		{"CONTROLLER://:9093", "127.0.0.1:9093,[::1]:9093", true},
+		{"CONTROLLER://:9093", "BOX:9093", true},
+		{"CONTROLLER://box.example:9093", "box.example:9093", true},
+		{"CONTROLLER://127.0.0.1:9093", "localhost:9093", true},
+		{"CONTROLLER://:9093", "localhost:9094", false},
+		{"CONTROLLER://:9093", "other:9093", false},
+		{"CONTROLLER://:9093", "localhost:9093,other:9093", false},
+		{"CONTROLLER://127.0.0.1:9093", "box:9093", false},
 	} {
-		_, err := load("listeners=PLAINTEXT://127.0.0.1:9092," + tc.listener + "\ncontroller.quorum.bootstrap.servers=" + tc.servers)
-		checkError(t, tc.listener+" and "+tc.servers, err, tc.want)
+		c, err := load("listeners=PLAINTEXT://127.0.0.1:9092," + tc.listener + "\ncontroller.quorum.bootstrap.servers=" + tc.servers)
+		if err != nil || c.Alone != tc.alone {
+			t.Errorf("%s and %s: alone is %v, %v", tc.listener, tc.servers, c.Alone, err)
+		}
 	}
 }
 
@@ -120,13 +125,15 @@ func TestUnsafeSettings(t *testing.T) {
 	checkError(t, "a topic that is not used", err, "")
 }
 
-// TestFilesForOneRole: Kafka's stock broker.properties needs a controller elsewhere, which
-// this release cannot reach. The error says which file works.
+// TestFilesForOneRole: Kafka's stock broker.properties and controller.properties make a
+// cluster of two.
 func TestFilesForOneRole(t *testing.T) {
-	_, err := load("process.roles=broker\nnode.id=2\ncontroller.quorum.bootstrap.servers=localhost:9093\nlisteners=PLAINTEXT://localhost:9092\ncontroller.listener.names=CONTROLLER")
-	checkError(t, "broker.properties", err, "with process.roles=broker,controller")
+	b, err := load("process.roles=broker\nnode.id=2\ncontroller.quorum.bootstrap.servers=localhost:9093\nlisteners=PLAINTEXT://localhost:9092\ncontroller.listener.names=CONTROLLER")
+	if err != nil || b.Alone || len(b.BootstrapServers) != 1 {
+		t.Errorf("broker.properties: %v, controllers %v", err, b.BootstrapServers)
+	}
 	c, err := load("process.roles=controller\nnode.id=1\ncontroller.quorum.bootstrap.servers=localhost:9093\nlisteners=CONTROLLER://:9093\nadvertised.listeners=CONTROLLER://localhost:9093\ncontroller.listener.names=CONTROLLER")
-	if err != nil || !slices.ContainsFunc(c.Warnings, func(w string) bool { return strings.Contains(w, "nobody can read or write") }) {
+	if err != nil || !c.Alone || len(c.Warnings) > 0 {
 		t.Errorf("controller.properties: %v, warnings %q", err, c.Warnings)
 	}
 }

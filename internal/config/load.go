@@ -179,7 +179,7 @@ func (l *loader) checkEach() error {
 	for _, k := range slices.Sorted(maps.Keys(l.values)) {
 		key, known := Lookup(ScopeBroker, k)
 		err := Validate(ScopeBroker, k, l.values[k].value)
-		if err == nil && known && l.alone() {
+		if err == nil && known && l.alone() && l.hasRole("broker") {
 			err = checkReplicas(key, l.values[k].value)
 		}
 		var e *Error

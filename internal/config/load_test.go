@@ -139,7 +139,7 @@ func TestLoadServerRefuses(t *testing.T) {
 		{"process.roles=controller\nlisteners=PLAINTEXT://:1,CONTROLLER://:2", "is no broker"},
 		{"process.roles=driver", "not one of broker, controller"},
 		{"controller.quorum.voters=2@h:1", "does not contain this node"},
-		{"controller.quorum.voters=1@h:1,2@h:2", "only a cluster of one is served yet"},
+		{"controller.quorum.voters=1@h:1,2@h:2", "no fixed port"},
 		{"controller.quorum.voters=1@h", "not ID@HOST:PORT"},
 		{"inter.broker.listener.name=NOPE", "not among the advertised listeners"},
 		{"replica.fetch.wait.max.ms=40000", "replica.socket.timeout.ms"},

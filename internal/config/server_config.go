@@ -27,6 +27,12 @@ type ServerConfig struct {
 	DataDirs     []string // log.dirs, in order
 	MetadataDir  string   // metadata.log.dir, never empty
 
+	Voters           []Voter          // controller.quorum.voters
+	BootstrapServers []types.Endpoint // controller.quorum.bootstrap.servers
+	// Alone means that this node is a controller and the settings name no other. Only such a
+	// node formats its data directories by itself.
+	Alone bool
+
 	Listeners               []types.Endpoint // where to listen; host "" is every interface, port 0 a free port
 	Advertised              []types.Endpoint // what clients are told; host "" is this machine's name, port 0 the bound port
 	InterBrokerListener     string

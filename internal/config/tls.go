@@ -54,7 +54,7 @@ func ProtocolName(id int16) string {
 func (l *loader) buildTLS(c *ServerConfig, r Resolved) error {
 	for _, e := range c.ControllerListeners {
 		if e.SecurityProtocol != protocolPlaintext {
-			return l.refuse("listener.security.protocol.map", "gives the controller's listener %s the protocol %s; it is served in PLAINTEXT only, so far: a cluster of one keeps it on loopback (%s://127.0.0.1:%d, and %s:PLAINTEXT in the map)",
+			return l.refuse("listener.security.protocol.map", "gives the controller's listener %s the protocol %s; it is served in PLAINTEXT only, so far: keep it on a private network, or in a cluster of one on loopback (%s://127.0.0.1:%d, and %s:PLAINTEXT in the map)",
 				e.Listener, ProtocolName(e.SecurityProtocol), e.Listener, e.Port, e.Listener)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
 	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
 // commandTimeout limits how long a request waits for its controller command. The request
@@ -34,7 +35,10 @@ type ControllerDeps struct {
 	// KRaftVersion is the quorum's kraft.version: 1 when its voters have
 	// directory ids (KIP-853).
 	KRaftVersion func() int16
-	Logger       *slog.Logger
+	// Heard is called for each heartbeat of a broker and each request of a voter. closed is the
+	// Done channel of its connection. Heard may be nil.
+	Heard  func(nodeID int32, closed <-chan struct{})
+	Logger *slog.Logger
 }
 
 // Controller answers the requests of the controller listener: registrations and heartbeats
@@ -46,7 +50,14 @@ type Controller struct {
 
 // NewController returns the handler for the controller listener.
 func NewController(d ControllerDeps) *Controller {
-	return &Controller{d: d, door: newDoor(apis.Controller, func(r *route) handler[*Controller] { return r.controller })}
+	if d.Heard == nil {
+		d.Heard = func(int32, <-chan struct{}) {}
+	}
+	c := &Controller{d: d, door: newDoor(apis.Controller, func(r *route) handler[*Controller] { return r.controller })}
+	c.door.open[wire.KeyRaft] = &entry[*Controller]{ // not in routes, which has Kafka's APIs
+		route{needs: clusterAction, decode: decodeRaft}, apis.API{Key: wire.KeyRaft}, on((*Controller).raft),
+	}
+	return c
 }
 
 // command adapts a method of the controller core that needs only the request.
@@ -117,7 +128,8 @@ func (c *Controller) registerBroker(ctx context.Context, _ *network.Request, req
 	})
 }
 
-func (c *Controller) brokerHeartbeat(ctx context.Context, _ *network.Request, req *kmsg.BrokerHeartbeatRequest) kmsg.Response {
+func (c *Controller) brokerHeartbeat(ctx context.Context, r *network.Request, req *kmsg.BrokerHeartbeatRequest) kmsg.Response {
+	c.d.Heard(req.BrokerID, r.Conn.Done())
 	return submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.BrokerHeartbeatResponse] {
 		return core.BrokerHeartbeat(controller.BrokerHeartbeatInput{NowMs: in.NowMs, Req: req, NextOffset: in.NextOffset})
 	})

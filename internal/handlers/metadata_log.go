@@ -50,6 +50,9 @@ func (c *Controller) answerFetch(ctx context.Context, r *network.Request, req *k
 		CurrentLeaderEpoch: p.CurrentLeaderEpoch, MaxBytes: int(req.MaxBytes),
 	}
 	res, err := c.d.Quorum.ReadLog(in)
+	if id := fetcherID(req); id >= 0 && err == nil && res.Diverging == nil && res.Snapshot == nil {
+		c.d.Quorum.NoteObserver(id, p.ReplicaDirectoryID, p.FetchOffset)
+	}
 	known := p.HighWatermark // since v18, the follower's high watermark; do not wait if ours is higher
 	if r.Header.Version < 18 {
 		known = res.HighWatermark
@@ -60,7 +63,20 @@ func (c *Controller) answerFetch(ctx context.Context, r *network.Request, req *k
 		cancel()
 		res, err = c.d.Quorum.ReadLog(in)
 	}
-	respondFetch(r, metadataFetchResponse(req, res, err))
+	resp := metadataFetchResponse(req, res, err)
+	for _, e := range res.LeaderEndpoints { // a broker may know only controller.quorum.bootstrap.servers
+		if e.Listener == r.Conn.Listener() {
+			resp.NodeEndpoints = []wire.NodeEndpoint{{NodeID: res.LeaderID, Host: e.Host, Port: e.Port}}
+		}
+	}
+	respondFetch(r, resp)
+}
+
+func fetcherID(req *kmsg.FetchRequest) int32 {
+	if req.Version >= 15 {
+		return req.ReplicaState.ID
+	}
+	return req.ReplicaID
 }
 
 func metadataFetchResponse(req *kmsg.FetchRequest, res quorum.FetchResult, err error) *wire.FetchResponse {
@@ -152,10 +168,15 @@ func (c *Controller) describeQuorum(_ context.Context, _ *network.Request, req *
 
 func fillQuorum(p *kmsg.DescribeQuorumResponseTopicPartition, st quorum.Status) {
 	p.LeaderID, p.LeaderEpoch, p.HighWatermark = st.LeaderID, st.LeaderEpoch, st.HighWatermark
-	for _, v := range st.VoterStates {
+	p.CurrentVoters, p.Observers = replicaStates(st.VoterStates), replicaStates(st.ObserverStates)
+}
+
+func replicaStates(states []quorum.ReplicaState) (out []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	for _, v := range states {
 		s := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 		s.ReplicaID, s.ReplicaDirectoryID, s.LogEndOffset = v.NodeID, v.DirectoryID, v.LogEndOffset
 		s.LastFetchTimestamp, s.LastCaughtUpTimestamp = v.LastFetchTimeMs, v.LastCaughtUpTimeMs
-		p.CurrentVoters = append(p.CurrentVoters, s)
+		out = append(out, s)
 	}
+	return out
 }

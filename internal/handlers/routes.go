@@ -105,9 +105,9 @@ var routes = []route{
 	{key: kmsg.AlterClientQuotas, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterClientQuotas), needs: alterConfigs, refuse: form(alterClientQuotasError)},
 	{key: kmsg.DescribeUserSCRAMCredentials, unserved: reasonSASL},
 	{key: kmsg.AlterUserSCRAMCredentials, unserved: reasonSASL},
-	{key: kmsg.Vote, unserved: reasonVoters},
-	{key: kmsg.BeginQuorumEpoch, unserved: reasonVoters},
-	{key: kmsg.EndQuorumEpoch, unserved: reasonVoters},
+	{key: kmsg.Vote, unserved: reasonRaft},
+	{key: kmsg.BeginQuorumEpoch, unserved: reasonRaft},
+	{key: kmsg.EndQuorumEpoch, unserved: reasonRaft},
 	{key: kmsg.DescribeQuorum, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).describeQuorum), needs: describeCluster},
 	{key: kmsg.AlterPartition, controller: command((*controller.Core).AlterPartition), needs: clusterAction},
 	{key: kmsg.UpdateFeatures, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UpdateFeatures), needs: alterCluster},
@@ -155,7 +155,8 @@ const (
 	reasonTokens     = "delegation tokens come with security"
 	reasonACLs       = "ACLs come with the authorizer"
 	reasonLogDirMove = "moving replicas between log directories comes with multi-broker clusters"
-	reasonVoters     = "one voter only: votes and voter changes come with multi-node quorums"
+	reasonVoters     = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
+	reasonRaft       = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
 	reasonEnvelope   = "brokers send the forwarded request itself to the controller listener"
 	reasonTelemetry  = "Kafka, too, advertises it only with a telemetry exporter configured"
 	reasonShare      = "share groups come with the share coordinator"

@@ -86,6 +86,7 @@ type Broker struct {
 	ready    bool
 	caughtUp bool // has published an image that includes our registration
 	stopping bool
+	stalled  bool
 	offline  []types.UUID
 	cordoned [][16]byte // nil if the controller was never told about any
 	watches  sync.WaitGroup
@@ -131,6 +132,22 @@ func (b *Broker) ReadyToUnfence() {
 	b.mu.Unlock()
 	b.kickNow()
 }
+
+// SetStalled asks the controller to fence this broker while its disk hangs, so that others
+// lead its partitions, and to unfence it afterwards.
+func (b *Broker) SetStalled(stalled bool) {
+	b.mu.Lock()
+	changed := b.stalled != stalled
+	b.stalled = stalled
+	b.mu.Unlock()
+	if changed {
+		b.kickNow()
+	}
+}
+
+// ControllerMoved sends a heartbeat at once. A new controller notices the end of this process
+// only when it has a connection that can break (see Prober).
+func (b *Broker) ControllerMoved() { b.kickNow() }
 
 // DirOffline sends a heartbeat that reports a failed data directory.
 func (b *Broker) DirOffline(id types.UUID) {
@@ -345,7 +362,7 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	req.BrokerID, req.BrokerEpoch = b.opts.NodeID, b.Epoch()
 	req.CurrentMetadataOffset = b.opts.MetadataOffset()
 	b.mu.Lock()
-	req.WantFence = !b.ready || !b.caughtUp
+	req.WantFence = !b.ready || !b.caughtUp || b.stalled
 	req.WantShutdown = b.stopping
 	req.CordonedLogDirs = b.cordoned
 	for _, d := range b.offline {

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,8 @@ type ChannelOptions struct {
 	// controller address ends it early.
 	RetryBackoffMs int
 	// MaxInFlight limits the requests sent but not answered (5). MaxQueued limits all
-	// requests, sent or not (1000).
+	// requests, sent or not (1000). With MaxInFlight 1, a request that is given up takes its
+	// connection with it.
 	MaxInFlight int
 	MaxQueued   int
 	// MaxResponseBytes limits one response (64 MiB).
@@ -152,6 +154,11 @@ func (c *Channel) Send(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 // field), and the client expects an answer in its version.
 func (c *Channel) Forward(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return c.send(ctx, req, true)
+}
+
+// Try is like Send, but makes only one attempt.
+func (c *Channel) Try(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.attempt(ctx, req, false)
 }
 
 func (c *Channel) send(ctx context.Context, req kmsg.Request, keepVersion bool) (kmsg.Response, error) {
@@ -322,9 +329,8 @@ func (c *Channel) backoff(ctx context.Context) error {
 	return nil
 }
 
-// isNotController reports whether resp has the error NOT_CONTROLLER. It knows the
-// requests that a broker sends for itself. For a forwarded request, only the envelope
-// is checked.
+// isNotController reports whether a node refused the request because it is not the active
+// controller. Where a response has a code for each item, such a refusal is in all of them.
 func isNotController(resp kmsg.Response) bool {
 	var code int16
 	switch r := resp.(type) {
@@ -342,6 +348,38 @@ func isNotController(resp kmsg.Response) bool {
 		code = r.ErrorCode
 	case *kmsg.EnvelopeResponse:
 		code = r.ErrorCode
+	case *kmsg.AlterPartitionAssignmentsResponse:
+		code = r.ErrorCode
+	case *kmsg.ListPartitionReassignmentsResponse:
+		code = r.ErrorCode
+	case *kmsg.UpdateFeaturesResponse:
+		code = r.ErrorCode
+	case *kmsg.UnregisterBrokerResponse:
+		code = r.ErrorCode
+	case *kmsg.CreateTopicsResponse:
+		code = first(r.Topics).ErrorCode
+	case *kmsg.DeleteTopicsResponse:
+		code = first(r.Topics).ErrorCode
+	case *kmsg.CreatePartitionsResponse:
+		code = first(r.Topics).ErrorCode
+	case *kmsg.AlterConfigsResponse:
+		code = first(r.Resources).ErrorCode
+	case *kmsg.IncrementalAlterConfigsResponse:
+		code = first(r.Resources).ErrorCode
+	case *kmsg.AlterClientQuotasResponse:
+		code = first(r.Entries).ErrorCode
+	case *kmsg.ElectLeadersResponse:
+		code = cmp.Or(r.ErrorCode, first(first(r.Topics).Partitions).ErrorCode)
+	case *kmsg.DescribeQuorumResponse:
+		return kerrors.Code(first(first(r.Topics).Partitions).ErrorCode) == kerrors.NotLeaderOrFollower
 	}
 	return kerrors.Code(code) == kerrors.NotController
+}
+
+// first returns the first item, or a zero one.
+func first[T any](items []T) (item T) {
+	if len(items) > 0 {
+		return items[0]
+	}
+	return item
 }

@@ -73,6 +73,7 @@ func newConn(ctx context.Context, nc net.Conn, o ChannelOptions) (*conn, error) 
 			c.versions[k.ApiKey] = k.MaxVersion
 		}
 	}
+	c.versions[wire.KeyRaft] = 0 // never advertised
 	return c, nil
 }
 
@@ -148,6 +149,9 @@ func (c *conn) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 		c.fail(err)
 		return nil, err
 	case <-ctx.Done():
+		if c.opts.MaxInFlight == 1 { // every later request would wait behind this one
+			c.fail(ctx.Err())
+		}
 		return nil, ctx.Err() // the reader drops the response when it comes
 	}
 }

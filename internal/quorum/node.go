@@ -122,7 +122,7 @@ func (n *Node) newRaft() (err error) {
 	n.raft, err = raft.NewRawNode(&raft.Config{
 		ID: n.id, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks,
 		Storage: n.meta, Applied: first - 1, AsyncStorageWrites: true,
-		MaxSizePerMsg: 1 << 20, MaxCommittedSizePerReady: 4 << 20,
+		MaxSizePerMsg: maxAppendBytes, MaxCommittedSizePerReady: 4 << 20,
 		MaxUncommittedEntriesSize: maxUncommittedBytes,
 		MaxInflightMsgs:           256, MaxInflightBytes: 4 << 20, // raft reads as much from disk while it holds mu
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true,

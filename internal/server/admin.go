@@ -80,7 +80,9 @@ func (s *Server) banner() {
 	for _, d := range s.dirs.Dirs {
 		row("data", d.Path)
 	}
-	row("durability", s.durability())
+	if s.cfg.IsBroker {
+		row("durability", s.durability())
+	}
 	if flags, ok := s.clientFlags(); ok {
 		fmt.Fprintf(&b, "\nA first record:\n  echo hello | %[1]s produce first%[2]s\n  %[1]s consume first --count 1%[2]s\n",
 			cmp.Or(s.opts.Program, "tidemark"), flags)

@@ -17,6 +17,12 @@ import (
 func (s *Server) collectMetrics(context.Context) error {
 	s.metrics.CollectSockets("broker", s.clients.Stats)
 	s.metrics.CollectSockets("controller", s.controller.Stats)
+	s.metrics.CollectMetadata(s.metadataSample)
+	s.metrics.CollectCluster(s.brokerSamples)
+	s.metrics.CollectDisks(s.diskSamples)
+	if !s.cfg.IsBroker {
+		return nil
+	}
 	for name, l := range s.tls {
 		s.metrics.CollectTLS(name, l.sample)
 	}
@@ -24,11 +30,8 @@ func (s *Server) collectMetrics(context.Context) error {
 		s.metrics.CollectPurgatory(kind, waiting)
 	}
 	s.metrics.CollectCleaner(s.cleanerSample)
-	s.metrics.CollectMetadata(s.metadataSample)
-	s.metrics.CollectCluster(s.brokerSamples)
 	s.metrics.CollectPartitions(s.partitionSamples)
 	s.metrics.CollectGroups(s.groupSamples)
-	s.metrics.CollectDisks(s.diskSamples)
 	return nil
 }
 

@@ -12,23 +12,28 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
+	"github.com/tidemark-io/tidemark/internal/quorumnet"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// openDirectories locks the data directories and formats them at the first start.
+// openDirectories locks the data directories. A single node formats them at its first start.
 func (s *Server) openDirectories(context.Context) error {
 	set, err := logdir.OpenAll(logdir.Options{
-		FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, Format: true, Random: rand.Reader, Now: time.Now(),
+		FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, Format: s.cfg.Alone, Random: rand.Reader, Now: time.Now(),
 		OnOffline: s.dataDirFailed,
 		OnReport:  func(path string, what error) { s.log.Warn("repaired", "path", path, "what", what) },
 	})
+	if errors.Is(err, logdir.ErrNotFormatted) {
+		return fmt.Errorf("%w; %w", err, config.ErrNeedsFormat)
+	}
 	if err != nil {
 		return err
 	}
@@ -36,7 +41,7 @@ func (s *Server) openDirectories(context.Context) error {
 	for path, err := range set.Failed {
 		s.log.Error("a data directory cannot be used; its partitions are offline", "path", path, "error", err)
 	}
-	if len(s.dataDirs()) == 0 {
+	if s.cfg.IsBroker && len(s.dataDirs()) == 0 {
 		return fmt.Errorf("no data directory is usable: %w", errors.Join(slices.Collect(maps.Values(set.Failed))...))
 	}
 	if s.metadataDir() == nil {
@@ -159,40 +164,53 @@ func (s *Server) controllerEndpoints() []types.Endpoint {
 	return boundEndpoints(s.cfg.ControllerAdvertised, s.cfg.ControllerListeners, s.controller)
 }
 
-// openQuorum opens the metadata log and formats it at the first start.
-func (s *Server) openQuorum(context.Context) error {
+// openQuorum opens the metadata log: as a voter on a controller, otherwise as an observer.
+func (s *Server) openQuorum(context.Context) (err error) {
+	if err := s.ensureMetadataLog(); err != nil {
+		return err
+	}
+	if s.incarnation, err = types.NewUUID(rand.Reader); err != nil {
+		return err
+	}
 	dir := s.metadataDir()
-	voter := quorum.Voter{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.controllerEndpoints()}
-	err := quorum.Format(s.fs, dir.Path, quorum.FormatOptions{
-		Voters:    []quorum.Voter{voter},
-		Bootstrap: controller.BootstrapSnapshotRecords(controller.BootstrapInput{MinISR: s.cfg.TopicDefaults.MinInsyncReplicas}),
-		NowMs:     time.Now().UnixMilli(),
-	})
-	if err != nil {
-		return err
-	}
-	s.node, err = quorum.Open(quorum.Options{
+	s.voters = quorumnet.New(quorumnet.Options{ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Config: s.cfg.Quorum, Logger: s.log})
+	o := quorum.Options{
 		FS: s.fs, Dir: dir.Path, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, ClusterID: s.dirs.ClusterID,
-		Endpoints: s.controllerEndpoints(), Config: s.cfg.Quorum,
+		Endpoints: s.controllerEndpoints(), Config: s.cfg.Quorum, Transport: s.voters,
 		OnFatal: s.die, OnSync: s.metrics.Storage().MetadataSync, Logger: s.log,
-	})
-	if err != nil {
-		return err
 	}
-	bootstrap, err := quorum.ReadBootstrap(s.fs, dir.Path)
-	if err != nil {
+	if !s.cfg.Alone {
+		for _, v := range s.cfg.Voters {
+			o.StaticVoters = append(o.StaticVoters, s.voter(v, types.UUID{}))
+		}
+	}
+	if !s.cfg.IsController {
+		o.Fetcher, o.BootstrapServers = s.voters, s.cfg.BootstrapServers
+	}
+	if s.node, err = quorum.Open(o); err != nil {
 		return err
 	}
 	s.loader = loader.New(loader.Options{Logger: s.log, OnError: s.die})
-	s.shell = quorumcontroller.New(quorumcontroller.Options{
-		Log: s.node, AwaitImage: s.loader.AwaitApplied, Core: s.coreOptions(), Bootstrap: bootstrap,
-		NowMs: monotonicMs(), OnFatal: s.die, Logger: s.log,
-	})
+	s.openChannels()
 	return nil
 }
 
-func (s *Server) coreOptions() controller.Options {
-	return controller.Options{Node: s.cfg.Node, ClusterID: s.dirs.ClusterID, Config: s.cfg.Controller}
+// openController prepares the controller, which is active while this node leads the quorum.
+func (s *Server) openController(context.Context) error {
+	bootstrap, err := quorum.ReadBootstrap(s.fs, s.metadataDir().Path)
+	if err != nil {
+		return err
+	}
+	core := controller.Options{Node: s.cfg.Node, ClusterID: s.dirs.ClusterID, Config: s.cfg.Controller}
+	for _, v := range s.node.Status().Voters {
+		core.Voters = append(core.Voters, v.NodeID)
+	}
+	s.shell = quorumcontroller.New(quorumcontroller.Options{
+		Log: s.node, AwaitImage: s.loader.AwaitApplied, Core: core, Bootstrap: bootstrap,
+		NowMs: monotonicMs(), OnFatal: s.die, Logger: s.log,
+	})
+	s.failover = newFailover(s)
+	return nil
 }
 
 // monotonicMs returns a clock for sessions and timeouts. Adjustments of the system time

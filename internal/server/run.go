@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"maps"
 	rand2 "math/rand/v2"
@@ -10,7 +9,6 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/config"
@@ -30,13 +28,11 @@ import (
 
 // openLogs opens the partitions' logs and recovers them after a crash.
 func (s *Server) openLogs(context.Context) error {
-	if err := s.newBroker(); err != nil { // first, because a data directory may fail during recovery
-		return err
-	}
+	s.newBroker() // first, because a data directory may fail during recovery
 	s.replicas = replica.New(replica.Options{
 		NodeID: s.cfg.NodeID, Dirs: s.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(s.dirs.Failed)), TopicConfig: s.topicConfig,
 		Config: s.cfg.Replica, Logger: s.log, OnPanic: s.contained("purgatory"),
-		Controller: &isrSender{nodeID: s.cfg.NodeID, epoch: s.broker.Epoch, send: s.channel.Send},
+		Controller: &isrSender{nodeID: s.cfg.NodeID, epoch: s.broker.Epoch, send: s.isrChannel.Send},
 		Listener:   s.cfg.InterBrokerListener, BrokerEpoch: s.broker.Epoch,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)
@@ -99,13 +95,27 @@ func (s *Server) topicConfig(im *image.Image, topic string) config.TopicConfig {
 // followMetadata starts the quorum and the publishers, which pass each new metadata
 // image to a part of the node. register adds those of the groups and the replicas.
 func (s *Server) followMetadata(context.Context) error {
-	s.quotas = handlers.NewQuotas(s.cfg.Quotas, monotonicMs())
 	s.snapshots = loader.NewSnapshotGenerator(loader.GeneratorOptions{
 		Log: s.node, Config: s.cfg.Snapshots, Logger: s.log,
 	})
-	s.loader.Start(
-		&controllerFinder{s: s},
-		publisher{"features", s.checkFeatures},
+	publishers := []loader.Publisher{publisher{"features", s.checkFeatures}}
+	listeners := []quorum.Listener{s.loader}
+	if s.cfg.IsBroker {
+		publishers = append(publishers, s.brokerPublishers()...)
+	}
+	if s.cfg.IsController {
+		s.shell.Start()
+		publishers = append(publishers, publisher{"failover", s.failover.meetBrokers})
+		listeners = append(listeners, s.shell, onLeadership(s.failover.newLeader))
+	}
+	s.loader.Start(append(publishers, s.snapshots)...)
+	s.node.Start(append(listeners, onLeadership(s.followController))...)
+	return nil
+}
+
+func (s *Server) brokerPublishers() []loader.Publisher {
+	s.quotas = handlers.NewQuotas(s.cfg.Quotas, monotonicMs())
+	return []loader.Publisher{
 		publisher{"keys", s.followKeys},
 		publisher{"settings", s.followSettings},
 		publisher{"quotas", s.quotas.OnMetadata},
@@ -117,11 +127,7 @@ func (s *Server) followMetadata(context.Context) error {
 				s.metrics.Topics().Exists(t.After.Name)
 			}
 		}},
-		s.snapshots,
-	)
-	s.shell.Start()
-	s.node.Start(s.loader, s.shell)
-	return nil
+	}
 }
 
 // publisher makes a loader.Publisher from a function.
@@ -133,65 +139,27 @@ type publisher struct {
 func (p publisher) Name() string                                                  { return p.name }
 func (p publisher) OnMetadata(d *image.Delta, im *image.Image, _ loader.Manifest) { p.run(d, im) }
 
-// controllerFinder tells the channel where the active controller listens.
-type controllerFinder struct{ s *Server }
-
-func (f *controllerFinder) Name() string { return "controller finder" }
-
-func (f *controllerFinder) OnMetadata(*image.Delta, *image.Image, loader.Manifest) {}
-
-// OnLeadership implements loader.LeaderPublisher. It is separate from OnMetadata
-// because the leader can change, or become known after a restart, without new metadata.
-func (f *controllerFinder) OnLeadership(l quorum.Leadership) {
-	f.s.channel.SetController(f.s.controllerAddr(l))
-}
-
-// controllerAddr returns the address of the quorum's leader, or "" if it is unknown.
-func (s *Server) controllerAddr(l quorum.Leadership) string {
-	if l.LeaderID < 0 {
-		return ""
-	}
-	if l.LeaderID == s.cfg.NodeID {
-		for _, e := range s.cfg.ControllerListeners {
-			return s.controller.Addr(e.Listener).String()
-		}
-	}
-	for _, v := range s.node.Status().Voters {
-		if v.NodeID == l.LeaderID && len(v.Endpoints) > 0 {
-			return net.JoinHostPort(v.Endpoints[0].Host, strconv.Itoa(int(v.Endpoints[0].Port)))
-		}
-	}
-	return ""
-}
-
 func (s *Server) serveController(context.Context) error {
 	s.controllerAPIs.Handler = handlers.NewController(s.controllerDeps())
 	s.controller.Serve()
+	s.registerController()
 	return nil
 }
 
 // newBroker prepares the broker's side of its connection to the controller. The broker
 // registers later, in register.
-func (s *Server) newBroker() error {
-	var err error
-	if s.incarnation, err = types.NewUUID(rand.Reader); err != nil {
-		return err
-	}
-	s.channel = lifecycle.NewChannel(lifecycle.ChannelOptions{
-		ClientID: fmt.Sprintf("broker-%d", s.cfg.NodeID), Config: s.cfg.Lifecycle, Logger: s.log,
-	})
+func (s *Server) newBroker() {
 	var dirs []types.UUID
 	for _, d := range s.dataDirs() {
 		dirs = append(dirs, d.ID)
 	}
 	s.broker = lifecycle.NewBroker(lifecycle.BrokerOptions{
-		Channel: s.channel, ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, IncarnationID: s.incarnation,
+		Channel: s.heartbeats, ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, IncarnationID: s.incarnation,
 		Endpoints: s.brokerEndpoints(), Rack: s.cfg.Rack, LogDirs: dirs, Features: supportedFeatures(),
 		PreviousBrokerEpoch: s.dirs.PreviousBrokerEpoch(s.dataDirs()), Config: s.cfg.Lifecycle,
 		MetadataOffset: func() int64 { return s.loader.Image().Offset }, AwaitMetadata: s.loader.AwaitOffset, Logger: s.log,
 	})
 	s.producers = lifecycle.NewProducerIDs(s.channel, s.cfg.NodeID, s.broker.Epoch)
-	return nil
 }
 
 func supportedFeatures() (out []lifecycle.FeatureRange) {
@@ -212,7 +180,6 @@ func supportedFeatures() (out []lifecycle.FeatureRange) {
 // the replicas differ. It could also not tell which logs belong to deleted topics, and
 // which offsets of groups to keep.
 func (s *Server) register(ctx context.Context) error {
-	s.registerController()
 	s.broker.Start()
 	if err := s.awaitOrDie(ctx, "registration with the controller", s.broker.Registered()); err != nil {
 		return err
@@ -242,10 +209,8 @@ func (s *Server) register(ctx context.Context) error {
 // registerController registers this node's controller in the background. Nothing waits
 // for it, and it retries until the process stops.
 func (s *Server) registerController() {
-	var ctx context.Context
-	ctx, s.stopRegistration = context.WithCancel(context.Background())
 	go func() {
-		_ = lifecycle.RegisterController(ctx, lifecycle.ControllerOptions{
+		_ = lifecycle.RegisterController(s.background, lifecycle.ControllerOptions{
 			Channel: s.channel, NodeID: s.cfg.NodeID, IncarnationID: s.incarnation, Endpoints: s.controllerEndpoints(), Features: supportedFeatures(), Logger: s.log,
 		})
 	}()
@@ -300,7 +265,7 @@ func (s *Server) controllerDeps() handlers.ControllerDeps {
 	return handlers.ControllerDeps{
 		NodeID: s.cfg.NodeID, ClusterID: s.dirs.ClusterID, Config: s.cfg,
 		Image: func() *image.Image { return s.loader.Image() },
-		Shell: s.shell, Quorum: s.node, KRaftVersion: s.kraftVersion, Logger: s.log,
+		Shell: s.shell, Quorum: s.node, Heard: s.failover.heard, KRaftVersion: s.kraftVersion, Logger: s.log,
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
+	"github.com/tidemark-io/tidemark/internal/quorumnet"
 	"github.com/tidemark-io/tidemark/internal/replica"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
@@ -28,10 +29,11 @@ import (
 )
 
 // Time limits of a clean stop. Requests are usually answered much faster, and process
-// managers wait longer than all three together before they kill.
+// managers wait longer than all of them together before they kill.
 const (
 	finishProducesTimeout     = time.Second // do not wait for slow followers; the next leader will
 	controlledShutdownTimeout = 5 * time.Second
+	handOverTimeout           = 2 * time.Second
 	drainTimeout              = 5 * time.Second
 )
 
@@ -51,7 +53,7 @@ type Options struct {
 	fs vfs.FS // set by tests; nil is the operating system's
 }
 
-// Server is a running node.
+// Server is a running node. The parts of a role that it does not have are nil.
 type Server struct {
 	cfg  *config.ServerConfig
 	opts Options
@@ -66,7 +68,11 @@ type Server struct {
 	shell      *quorumcontroller.Shell
 	logs       *log.Manager
 	replicas   *replica.Manager
-	channel    *lifecycle.Channel
+	voters     *quorumnet.Client
+	failover   *failover
+	channel    *lifecycle.Channel // to the controller, for all but the next two
+	heartbeats *lifecycle.Channel
+	isrChannel *lifecycle.Channel
 	broker     *lifecycle.Broker
 	producers  *lifecycle.ProducerIDs
 	groups     *groupservice.Service
@@ -82,8 +88,10 @@ type Server struct {
 	pages                      Pages                   // nil without them
 	starting                   atomic.Pointer[string]  // the step of the start that runs; nil afterwards
 
-	incarnation      types.UUID // of this start, for the controller
-	stopRegistration context.CancelFunc
+	incarnation types.UUID // of this start, for the controller
+	// background ends the work that nothing waits for.
+	background     context.Context
+	stopBackground context.CancelFunc
 
 	fatal chan error // the first failure that the node cannot survive
 }
@@ -116,6 +124,7 @@ func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
 
 func newServer(cfg config.ServerConfig, o Options) *Server {
 	s := &Server{cfg: &cfg, opts: o, log: o.Logger, inForce: cfg, fatal: make(chan error, 1)}
+	s.background, s.stopBackground = context.WithCancel(context.Background())
 	if o.fs == nil {
 		o.fs = vfs.OS()
 	}
@@ -143,24 +152,26 @@ func (s *Server) die(err error) {
 
 // step is one step of the start. Errors contain its name.
 type step struct {
-	name string
-	run  func(context.Context) error
+	name   string
+	run    func(context.Context) error
+	needed bool // by the roles of this node
 }
 
-// start starts the parts of the node in this order:
+// start starts the parts of the node in this order. It leaves out those of a role that the
+// node does not have.
 //
 //  1. Keys and listeners come first because they fail most often. A wrong certificate
 //     or a port in use ends the start before a data directory is created. Connections
 //     wait in the kernel until step 6 or 8. Only the admin listener serves at once, since
 //     recovery may take long, and whoever probes the process must see that it lives.
-//  2. The data directories are locked and, at the first start, formatted.
-//  3. The metadata log is opened. At the first start it is formatted with the
+//  2. The data directories are locked. A single node formats them at its first start.
+//  3. The metadata log is opened. A single node first formats it with the
 //     controller's address, which is known since the listeners are bound.
 //  4. The partitions' logs are opened and, after a crash, recovered. This must be done
 //     before the broker registers, because it then tells the controller which data
 //     directories work.
 //  5. The quorum starts, and with it most of what follows the metadata log. A single node
-//     elects itself here.
+//     elects itself here. In a cluster, step 7 waits for a majority of the voters.
 //  6. The controller listener accepts connections. This broker needs it for the next
 //     step if it is its own controller.
 //  7. The broker registers. Only when it has read its own registration do the replicas and
@@ -182,18 +193,19 @@ func (s *Server) start(ctx context.Context) error {
 }
 
 func (s *Server) steps() []step {
-	return []step{
-		{"open the keys of the listeners", func(context.Context) error { return s.openTLS() }},
-		{"open the listeners", s.openListeners},
-		{"open the data directories", s.openDirectories},
-		{"open the metadata log", s.openQuorum},
-		{"open the logs", s.openLogs},
-		{"follow the metadata", s.followMetadata},
-		{"serve the controller listener", s.serveController},
-		{"register with the controller", s.register},
-		{"serve clients", s.serveClients},
-		{"collect the metrics", s.collectMetrics},
-	}
+	return slices.DeleteFunc([]step{
+		{"open the keys of the listeners", func(context.Context) error { return s.openTLS() }, true},
+		{"open the listeners", s.openListeners, true},
+		{"open the data directories", s.openDirectories, true},
+		{"open the metadata log", s.openQuorum, true},
+		{"prepare the controller", s.openController, s.cfg.IsController},
+		{"open the logs", s.openLogs, s.cfg.IsBroker},
+		{"follow the metadata", s.followMetadata, true},
+		{"serve the controller listener", s.serveController, s.cfg.IsController},
+		{"register with the controller", s.register, s.cfg.IsBroker},
+		{"serve clients", s.serveClients, s.cfg.IsBroker},
+		{"collect the metrics", s.collectMetrics, true},
+	}, func(st step) bool { return !st.needed })
 }
 
 // stop stops the node so that nothing acknowledged is lost and the next start needs no
@@ -206,12 +218,14 @@ func (s *Server) steps() []step {
 //  3. The client listeners close. Requests in flight are answered first.
 //  4. Heartbeats, the groups and the replicas stop. The replicas answer what still
 //     waits and write their high watermarks.
-//  5. The controller stops, and then the loader, which passes metadata to the replicas.
+//  5. If this node leads the quorum, another voter takes over. That comes only now, so that
+//     step 2 is not disturbed. The controller stops, and then the loader, which passes
+//     metadata to the replicas.
 //  6. The partitions' logs are flushed and closed, and the metadata log is closed.
 //  7. The clean-shutdown markers are written. They tell the next start to skip
 //     recovery, so nothing may change a log after them.
 //
-// Steps 1 to 3 have time limits. If one passes, the stop continues, since step 6 flushes
+// Steps 1 to 3 and 5 have time limits. If one passes, the stop continues, since step 6 flushes
 // the logs in any case.
 func (s *Server) stop() error {
 	s.log.Info("stopping")
@@ -219,6 +233,35 @@ func (s *Server) stop() error {
 	if s.pages != nil { // a client of this node that would go on asking
 		s.pages.Close()
 	}
+	if s.cfg.IsBroker {
+		s.stopBroker()
+	}
+	s.stopBackground()
+	for _, c := range s.channels() {
+		c.Close()
+	}
+	s.handOver()
+	err := errors.Join(s.clients.Close(), s.controller.Close())
+	s.voters.Close()
+	if s.cfg.IsController {
+		s.shell.Close()
+	}
+	s.loader.Close()
+	s.snapshots.Wait()
+	var clean []*logdir.Dir
+	var closed error
+	if s.cfg.IsBroker {
+		clean, closed = s.logs.Close(true)
+	}
+	err = errors.Join(err, s.admin.Close(), s.node.Close(), closed, s.markClean(clean))
+	if err == nil {
+		s.log.Info("stopped cleanly")
+	}
+	return err
+}
+
+// stopBroker does steps 1 to 4 of stop.
+func (s *Server) stopBroker() {
 	ctx, cancel := context.WithTimeout(context.Background(), finishProducesTimeout)
 	s.replicas.FinishProduces(ctx)
 	cancel()
@@ -230,22 +273,17 @@ func (s *Server) stop() error {
 	if err := s.clients.Drain(ctx); err != nil {
 		s.log.Warn("some connections had to be cut", "error", err)
 	}
-	epoch := s.broker.Epoch()
 	s.broker.Close()
 	s.groups.Close()
 	s.replicas.Close()
-	s.stopRegistration()
-	s.channel.Close()
-	err := s.controller.Close()
-	s.shell.Close()
-	s.loader.Close()
-	s.snapshots.Wait()
-	clean, closed := s.logs.Close(true)
-	err = errors.Join(err, s.admin.Close(), s.node.Close(), closed, s.markClean(clean, epoch))
-	if err == nil {
-		s.log.Info("stopped cleanly")
+}
+
+func (s *Server) handOver() {
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	defer cancel()
+	if err := s.node.HandOver(ctx); err != nil {
+		s.log.Warn("no other controller took over in time; stopping all the same", "error", err)
 	}
-	return err
 }
 
 // moveLeaderships asks the controller for a controlled shutdown and waits until it
@@ -260,11 +298,11 @@ func (s *Server) moveLeaderships() {
 
 // markClean writes the clean-shutdown marker in each data directory whose logs were all
 // closed without an error. It then releases all data directories.
-func (s *Server) markClean(clean []*logdir.Dir, brokerEpoch int64) error {
+func (s *Server) markClean(clean []*logdir.Dir) error {
 	var errs []error
 	for _, d := range s.dirs.Dirs {
 		if slices.Contains(clean, d) {
-			errs = append(errs, d.CloseClean(brokerEpoch))
+			errs = append(errs, d.CloseClean(s.broker.Epoch()))
 		} else {
 			errs = append(errs, d.Close())
 		}
@@ -275,6 +313,10 @@ func (s *Server) markClean(clean []*logdir.Dir, brokerEpoch int64) error {
 // abandon releases listeners and data directories after a failed start or a fatal
 // error. It writes no clean-shutdown marker, so the next start recovers the logs.
 func (s *Server) abandon() {
+	s.stopBackground()
+	if s.voters != nil {
+		s.voters.Close()
+	}
 	if s.pages != nil {
 		s.pages.Close()
 	}
@@ -306,6 +348,9 @@ func (s *Server) awaitOrDie(ctx context.Context, what string, done <-chan struct
 		return ctx.Err()
 	case <-timeout.C:
 		err := fmt.Errorf("%s took longer than initial.broker.registration.timeout.ms (%d ms)", what, s.cfg.Lifecycle.RegistrationTimeoutMs)
+		if !s.cfg.Alone && s.node.Status().LeaderID < 0 {
+			err = fmt.Errorf("%w: no controller is active; start a majority of the controllers, and check that they can reach each other", err)
+		}
 		if disk := s.diskTrouble(); disk != nil {
 			err = fmt.Errorf("%w: %w", err, disk)
 		}

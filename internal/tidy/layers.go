@@ -26,7 +26,7 @@ var layers = map[string]layer{
 	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,
 	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/authorizer": layer1,
 
-	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2,
+	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,
 	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,
 	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
 

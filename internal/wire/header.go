@@ -65,7 +65,7 @@ func ParseNextRequestHeader(frame []byte, lastClientID string) (RequestHeader, [
 		CorrelationID: int32(binary.BigEndian.Uint32(frame[4:])),
 	}
 	api, ok := apis.ByKey(h.Key)
-	if !ok {
+	if !ok && h.Key != KeyRaft {
 		return h, nil, fmt.Errorf("%w %d", ErrUnknownKey, h.Key)
 	}
 	// The client id has a two-byte length even in header version 2.
@@ -80,7 +80,7 @@ func ParseNextRequestHeader(frame []byte, lastClientID string) (RequestHeader, [
 		}
 		rest = rest[n:]
 	}
-	if api.Flexible(h.Version) {
+	if ok && api.Flexible(h.Version) {
 		k := skimmer{b: rest, flexible: true}
 		if err := k.tagSection(nil); err != nil {
 			return h, nil, fmt.Errorf("request header: %w", err)

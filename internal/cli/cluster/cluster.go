@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,16 +13,32 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// Command returns the cluster command.
-func Command(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "cluster", Short: "Look at the cluster as a whole"}
+// Command returns the cluster command. format is its subcommand that works on a node's files.
+func Command(a *app.App, format *cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{Use: "cluster", Short: "Form a cluster, and look at it as a whole"}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "describe",
 		Short: "Show brokers, controller, metadata quorum and features",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return describe(cmd.Context(), a) },
+	}, format, &cobra.Command{
+		Use:   "new-id",
+		Short: "Print a random id for a cluster or a directory",
+		Args:  cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			id, err := types.NewUUID(rand.Reader)
+			if err != nil {
+				return err
+			}
+			if a.JSON() {
+				return a.Emit(map[string]any{"id": id})
+			}
+			a.Printf("%s\n", id)
+			return nil
+		},
 	})
 	return cmd
 }

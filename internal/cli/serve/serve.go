@@ -16,16 +16,21 @@ import (
 	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
-// Run starts a server and returns when it has stopped. It stops when ctx ends and then
-// returns nil.
-type Run func(ctx context.Context, cfg config.ServerConfig) error
+// Node is what the commands of this package need of the server.
+type Node interface {
+	// Run starts a server and returns when it has stopped. It stops when ctx ends and then
+	// returns nil.
+	Run(ctx context.Context, cfg config.ServerConfig) error
+	// Format prepares the data directories for a cluster.
+	Format(cfg config.ServerConfig, f config.Format) (clusterID string, err error)
+}
 
 // envConfig is the environment variable for the configuration file, if --config is not
 // given.
 const envConfig = config.EnvPrefix + "CONFIG"
 
 // Command returns the server command.
-func Command(_ *app.App, run Run) *cobra.Command {
+func Command(_ *app.App, node Node) *cobra.Command {
 	var file string
 	var check bool
 	var src config.ServerSources
@@ -50,7 +55,11 @@ func Command(_ *app.App, run Run) *cobra.Command {
 			if check {
 				return report(cmd, cfg)
 			}
-			if err := run(cmd.Context(), cfg); err != nil {
+			err = node.Run(cmd.Context(), cfg)
+			if errors.Is(err, config.ErrNeedsFormat) {
+				return app.Failed("%w", err).Fix("if this node or its disk is new, run \"%s\" with the same ID on every node; a controller that has lost its disk needs more, see docs/cluster.md", formatLine(file, src, &cfg))
+			}
+			if err != nil {
 				return explain(err)
 			}
 			return nil
@@ -85,9 +94,9 @@ func report(cmd *cobra.Command, cfg config.ServerConfig) error {
 // checkEmpty refuses a flag that was given an empty value. That happens in scripts when a
 // variable is not set, and the server would use the default, which nobody asked for.
 func checkEmpty(cmd *cobra.Command) error {
-	for _, name := range []string{"config", "data-dir", "listen", "admin", "node-id"} {
+	for _, name := range []string{"config", "data-dir", "listen", "admin", "node-id", "cluster-id", "initial-controllers"} {
 		f := cmd.Flags().Lookup(name)
-		if !f.Changed || f.Value.String() != "" {
+		if f == nil || !f.Changed || f.Value.String() != "" {
 			continue
 		}
 		e := app.Usage("--%s is empty", name)

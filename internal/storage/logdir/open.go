@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -44,6 +45,8 @@ type Options struct {
 	// Format allows a missing or empty directory to be formatted. Without it, such a
 	// directory is refused with ErrNotFormatted.
 	Format bool
+	// IDs are the ids for directories that get formatted, by clean path. Others get a new one.
+	IDs map[string]types.UUID
 	// Random provides the bytes for new ids, for example crypto/rand.Reader.
 	Random io.Reader
 	// Now is written as a comment into new files.
@@ -311,7 +314,7 @@ func (op *opener) finish(d *Dir, format bool) error {
 		if err != nil {
 			return fatalError{fmt.Errorf("new directory id: %w", err)}
 		}
-		d.ID, d.ClusterID, d.NodeID = id, op.set.ClusterID, op.set.NodeID
+		d.ID, d.ClusterID, d.NodeID = cmp.Or(op.o.IDs[filepath.Clean(d.Path)], id), op.set.ClusterID, op.set.NodeID
 		meta := MetaProperties{ClusterID: d.ClusterID, NodeID: d.NodeID, DirectoryID: d.ID}
 		if err := writeMetaProperties(op.o.FS, d.Path, meta, op.o.Now); err != nil {
 			return err

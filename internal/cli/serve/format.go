@@ -1,0 +1,101 @@
+package serve
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/config"
+)
+
+// FormatCommand returns the format command of "tidemark cluster".
+func FormatCommand(a *app.App, node Node) *cobra.Command {
+	var file, controllers string
+	var src config.ServerSources
+	var format config.Format
+	cmd := &cobra.Command{
+		Use:   "format",
+		Short: "Prepare the data directories of a node for a cluster",
+		Long: "Prepare the data directories of a node for a cluster. Run it once on each node, with the settings of its server and\n" +
+			"the same --cluster-id. It deletes nothing, and leaves directories alone that are formatted already.\n\n" +
+			"If controller.quorum.voters names the voters, that is all. With controller.quorum.bootstrap.servers, controllers also\n" +
+			"need --initial-controllers or --standalone, as in kafka-storage.sh. A single node needs no format.",
+		Example: `  tidemark cluster format --config node1.properties
+  tidemark cluster format --config node2.properties --cluster-id MkU3OEVBNTcwNTJENDM2Qg`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkEmpty(cmd); err != nil {
+				return err
+			}
+			cfg, err := load(file, src)
+			if err != nil {
+				return err
+			}
+			if format.InitialControllers, err = config.ParseInitialControllers(controllers); err != nil {
+				return app.Usage("--initial-controllers: %v", err).Fix("\"tidemark cluster new-id\" prints an id for each DIRECTORY")
+			}
+			return runFormat(a, node, cfg, format)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&file, "config", "", "configuration `FILE` of the node")
+	f.StringArrayVar(&src.Set, "set", nil, "setting as `KEY=VALUE`; may be repeated")
+	f.StringVar(&format.ClusterID, "cluster-id", "", "`ID` of the cluster; without it a new one is made, for the first controller")
+	f.BoolVar(&format.Standalone, "standalone", false, "make this node the only voter")
+	f.StringVar(&controllers, "initial-controllers", "", "all voters as a `LIST` of ID@HOST:PORT:DIRECTORY, the same on each of them")
+	f.Bool("no-initial-controllers", false, "name no voters; this is the default, and what brokers need")
+	cmd.MarkFlagsMutuallyExclusive("standalone", "initial-controllers", "no-initial-controllers")
+	_ = cmd.MarkFlagFilename("config", "properties")
+	return cmd
+}
+
+// clusterID matches the ids that we accept. Kafka takes any text, so not all ids in use are UUIDs.
+var clusterID = regexp.MustCompile(`^[A-Za-z0-9._-]{0,128}$`)
+
+func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) error {
+	if !clusterID.MatchString(f.ClusterID) {
+		return app.Usage("--cluster-id %q is not an id", f.ClusterID).Fix("\"tidemark cluster new-id\" prints one")
+	}
+	if err := f.Check(&cfg); err != nil {
+		return app.Usage("%v", err)
+	}
+	id, err := node.Format(cfg, f)
+	if err != nil {
+		return app.Failed("node %d was not formatted: %w", cfg.NodeID, err)
+	}
+	if a.JSON() {
+		return a.Emit(map[string]any{"cluster_id": id, "node_id": cfg.NodeID})
+	}
+	a.Printf("node %d is formatted for cluster %s\n", cfg.NodeID, id)
+	if f.ClusterID == "" {
+		a.Printf("format the other nodes with --cluster-id %s\n", id)
+	}
+	return nil
+}
+
+// formatLine returns the format command for a server that was started with these sources.
+func formatLine(file string, src config.ServerSources, cfg *config.ServerConfig) string {
+	line := "tidemark cluster format"
+	if file != "" {
+		line += " --config " + file
+	}
+	for _, kv := range src.Set {
+		if key, _, _ := strings.Cut(kv, "="); strings.Contains(key, "password") || strings.HasSuffix(key, ".key") {
+			kv = key + "=..."
+		}
+		line += " --set " + kv
+	}
+	if src.Flags.DataDir != "" {
+		line += " --set log.dirs=" + src.Flags.DataDir
+	}
+	if src.Flags.NodeID != "" {
+		line += " --set node.id=" + src.Flags.NodeID
+	}
+	line += " --cluster-id ID"
+	if cfg.IsController && len(cfg.Voters) == 0 {
+		line += " --initial-controllers LIST"
+	}
+	return line
+}

@@ -1,0 +1,67 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// ErrNeedsFormat ends the start of a node of a cluster that finds an empty data directory.
+var ErrNeedsFormat = errors.New("a node of a cluster does not format its directories by itself, because a disk that is not mounted would then start a second, empty cluster")
+
+// Format holds the arguments of "tidemark cluster format". They mean what they mean to
+// kafka-storage.sh format (KIP-853).
+type Format struct {
+	ClusterID string
+	// Standalone makes this node the only voter.
+	Standalone         bool
+	InitialControllers []InitialController
+}
+
+// InitialController is one element of --initial-controllers.
+type InitialController struct {
+	Voter
+	DirectoryID types.UUID // of its metadata directory
+}
+
+// ParseInitialControllers parses ID@HOST:PORT:DIRECTORY, separated by commas.
+func ParseInitialControllers(v string) ([]InitialController, error) {
+	var out []InitialController
+	for _, it := range SplitList(v) {
+		i := strings.LastIndexByte(it, ':')
+		dir, dirErr := types.ParseUUID(it[i+1:])
+		voters, err := ParseVoters(it[:max(i, 0)])
+		if dirErr != nil || dir.Reserved() || err != nil || len(voters) != 1 {
+			return nil, fmt.Errorf("%q is not ID@HOST:PORT:DIRECTORY", it)
+		}
+		if slices.ContainsFunc(out, func(o InitialController) bool { return o.ID == voters[0].ID || o.DirectoryID == dir }) {
+			return nil, fmt.Errorf("%q has the id or the directory of another controller", it)
+		}
+		out = append(out, InitialController{voters[0], dir})
+	}
+	return out, nil
+}
+
+// Check reports whether the arguments fit the node's settings.
+func (f Format) Check(c *ServerConfig) error {
+	listed := len(f.InitialControllers) > 0
+	dynamic := f.Standalone || listed
+	switch {
+	case dynamic && !c.IsController:
+		return errors.New("--standalone and --initial-controllers are for controllers, and process.roles has only broker")
+	case dynamic && len(c.Voters) > 0:
+		return errors.New("controller.quorum.voters names the voters already: leave --standalone and --initial-controllers out")
+	case listed && !slices.ContainsFunc(f.InitialControllers, func(v InitialController) bool { return v.ID == c.NodeID }):
+		return fmt.Errorf("--initial-controllers does not contain this node, %d", c.NodeID)
+	case len(f.InitialControllers) > 1 && c.Alone:
+		return errors.New("--initial-controllers names other nodes, and controller.quorum.bootstrap.servers does not: add them there")
+	case !dynamic && c.IsController && !c.Alone && len(c.Voters) == 0:
+		return errors.New("controller.quorum.bootstrap.servers does not say who the voters are: name all of them with --initial-controllers, or make this node the only one with --standalone")
+	case f.ClusterID == "" && !c.IsController:
+		return errors.New("a broker joins the cluster of its controllers: give their id with --cluster-id")
+	}
+	return nil
+}

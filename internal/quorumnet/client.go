@@ -1,0 +1,163 @@
+package quorumnet
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/lifecycle"
+	"github.com/tidemark-io/tidemark/internal/quorum"
+	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/wire"
+)
+
+const (
+	// queuedMessages bounds the messages that wait for one voter. Raft bounds their bytes.
+	queuedMessages = 1024
+	// requestBytes is the size at which a request takes no more messages.
+	requestBytes = 1 << 20
+)
+
+// Options configure a Client.
+type Options struct {
+	ClusterID   string
+	NodeID      int32
+	DirectoryID types.UUID
+	Config      config.QuorumConfig
+	Logger      *slog.Logger
+}
+
+// Client implements quorum.Transport and quorum.Fetcher.
+type Client struct {
+	opts   Options
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	// fetches is for Fetch and FetchSnapshot. A node runs one of them at a time.
+	fetches *lifecycle.Channel
+
+	mu      sync.Mutex
+	peers   map[int32]*peer
+	senders sync.WaitGroup
+}
+
+// peer is another voter.
+type peer struct {
+	nodeID  int32
+	channel *lifecycle.Channel
+	queue   chan *raftpb.Message
+}
+
+// New returns a client. It connects when it first has something to send.
+func New(o Options) *Client {
+	c := &Client{opts: o, peers: map[int32]*peer{}}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.fetches = c.newChannel(fetchWaitMs)
+	return c
+}
+
+// newChannel returns a channel for requests that the other side may hold for waitMs.
+func (c *Client) newChannel(waitMs int64) *lifecycle.Channel {
+	return lifecycle.NewChannel(lifecycle.ChannelOptions{
+		ClientID: fmt.Sprintf("raft-client-%d", c.opts.NodeID), Logger: c.opts.Logger,
+		Config: config.LifecycleConfig{ControllerSocketTimeoutMs: c.opts.Config.RequestTimeoutMs + waitMs},
+	})
+}
+
+// Close drops what is queued and closes the connections.
+func (c *Client) Close() {
+	c.mu.Lock()
+	c.cancel()
+	c.mu.Unlock()
+	c.fetches.Close()
+	c.senders.Wait()
+}
+
+// Send implements quorum.Transport.
+func (c *Client) Send(to quorum.Voter, m *raftpb.Message) {
+	p := c.peer(to.NodeID)
+	if p == nil {
+		return
+	}
+	p.channel.SetController(to.Address())
+	select {
+	case p.queue <- m:
+	default:
+	}
+}
+
+// peer returns nil after Close.
+func (c *Client) peer(nodeID int32) *peer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.peers[nodeID]
+	if p == nil && c.ctx.Err() == nil {
+		p = &peer{nodeID, c.newChannel(0), make(chan *raftpb.Message, queuedMessages)}
+		c.peers[nodeID] = p
+		c.senders.Go(func() { c.run(p) })
+	}
+	return p
+}
+
+// run sends to one voter. It reports a trouble when it begins and when it ends.
+func (c *Client) run(p *peer) {
+	defer p.channel.Close()
+	trouble := kerrors.None
+	for {
+		var err error
+		select {
+		case m := <-p.queue:
+			err = c.send(p, m)
+		case <-c.ctx.Done():
+		}
+		switch code := kerrors.CodeOf(err); {
+		case c.ctx.Err() != nil:
+			return
+		case code == trouble:
+		case err == nil:
+			c.opts.Logger.Info("a controller takes our messages again", "node", p.nodeID)
+		default:
+			c.opts.Logger.Warn("a controller does not take our messages; trying again", "node", p.nodeID, "err", err)
+		}
+		if trouble = kerrors.CodeOf(err); err != nil {
+			for range len(p.queue) { // they are out of date by now
+				<-p.queue
+			}
+		}
+	}
+}
+
+// send sends m, and in the same request what else is queued.
+func (c *Client) send(p *peer, m *raftpb.Message) error {
+	req := &wire.RaftRequest{ClusterID: c.opts.ClusterID, NodeID: c.opts.NodeID}
+	for size := 0; ; m = <-p.queue {
+		b, err := quorum.EncodeMessage(m)
+		if err != nil {
+			return err
+		}
+		req.Messages, size = append(req.Messages, b), size+len(b)
+		if len(p.queue) == 0 || size >= requestBytes || len(req.Messages) == wire.MaxRaftMessages {
+			break
+		}
+	}
+	r, err := p.channel.Try(c.ctx, req)
+	if err != nil {
+		return err
+	}
+	resp := r.(*wire.RaftResponse)
+	if resp.ErrorMessage != nil {
+		return kerrors.New(kerrors.Code(resp.ErrorCode), "%s", *resp.ErrorMessage)
+	}
+	return errorOf(resp.ErrorCode)
+}
+
+func errorOf(code int16) error {
+	if code == 0 {
+		return nil
+	}
+	return kerrors.Code(code)
+}

@@ -1,0 +1,263 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/vfs"
+)
+
+const testClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
+
+// cluster is several nodes in the test's process. Their ids are 0, 1, and so on.
+type cluster struct {
+	t     *testing.T
+	port  int
+	roles []string
+	set   []string
+	disks []*vfs.Mem
+	nodes []*node
+}
+
+func newCluster(t *testing.T, roles ...string) *cluster {
+	c := &cluster{t: t, port: testkit.FreePorts(t, 2*len(roles)), roles: roles, nodes: make([]*node, len(roles))}
+	for range roles {
+		c.disks = append(c.disks, vfs.NewMem())
+	}
+	t.Cleanup(func() {
+		for _, n := range c.nodes {
+			if n != nil {
+				n.stop()
+			}
+		}
+		for id, n := range c.nodes {
+			if n == nil {
+				continue
+			}
+			if err := <-n.done; err != nil || t.Failed() {
+				t.Errorf("node %d ended with %v:\n%s", id, err, n.logs.find(t, `(?s)(.*)`))
+			}
+		}
+	})
+	return c
+}
+
+func (c *cluster) clientAddr(id int) string { return fmt.Sprintf("127.0.0.1:%d", c.port+2*id) }
+func (c *cluster) voterAddr(id int) string  { return fmt.Sprintf("127.0.0.1:%d", c.port+2*id+1) }
+
+func (c *cluster) staticVoters(ids ...int) string {
+	var voters []string
+	for _, id := range ids {
+		voters = append(voters, fmt.Sprintf("%d@%s", id, c.voterAddr(id)))
+	}
+	return "controller.quorum.voters=" + strings.Join(voters, ",")
+}
+
+func (c *cluster) config(id int) config.ServerConfig {
+	c.t.Helper()
+	var listeners []string
+	if strings.Contains(c.roles[id], "broker") {
+		listeners = append(listeners, "PLAINTEXT://"+c.clientAddr(id))
+	}
+	if strings.Contains(c.roles[id], "controller") {
+		listeners = append(listeners, "CONTROLLER://"+c.voterAddr(id))
+	}
+	cfg, err := config.LoadServer(config.ServerSources{
+		Set:   append([]string{"process.roles=" + c.roles[id], "listeners=" + strings.Join(listeners, ","), "controlled.shutdown.enable=false"}, c.set...),
+		Flags: config.Flags{DataDir: "/data", Admin: "127.0.0.1:0", NodeID: strconv.Itoa(id)},
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return cfg
+}
+
+func (c *cluster) format(f config.Format, ids ...int) {
+	c.t.Helper()
+	f.ClusterID = cmp.Or(f.ClusterID, testClusterID)
+	for _, id := range ids {
+		if _, err := newServer(c.config(id), Options{fs: c.disks[id]}).format(f); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// start starts nodes together and waits until each is ready.
+func (c *cluster) start(ids ...int) {
+	c.t.Helper()
+	for _, id := range ids {
+		c.nodes[id] = runNode(c.config(id), c.disks[id])
+	}
+	for _, id := range ids {
+		admin := c.nodes[id].out.find(c.t, `admin +(http://[^/]+)`)
+		awaitStatus(c.t, admin+"/readyz", http.StatusOK)
+		awaitStatus(c.t, admin+"/metrics", http.StatusOK)
+	}
+}
+
+func (c *cluster) stop(id int) {
+	c.t.Helper()
+	n := c.nodes[id]
+	c.nodes[id] = nil
+	n.end(c.t)
+}
+
+func (c *cluster) refuses(id int, want string) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	if err := Run(ctx, c.config(id), Options{fs: c.disks[id]}); err == nil || !strings.Contains(err.Error(), want) {
+		c.t.Fatalf("node %d ended with %v, want %q", id, err, want)
+	}
+}
+
+// askUntil sends a request to one broker until the answer is good.
+func askUntil[R kmsg.Response](c *cluster, id int, req kmsg.Request, good func(R) bool) {
+	c.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.clientAddr(id)))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer cl.Close()
+	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		resp, err := cl.SeedBrokers()[0].Request(c.t.Context(), req)
+		if err == nil && good(resp.(R)) {
+			return
+		}
+		if time.Now().After(end) {
+			c.t.Fatalf("broker %d still answers %+v, %v", id, resp, err)
+		}
+	}
+}
+
+func (c *cluster) createTopic(via int, name string) {
+	c.t.Helper()
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}
+	askUntil(c, via, req, func(r *kmsg.CreateTopicsResponse) bool {
+		code := kerrors.Code(r.Topics[0].ErrorCode)
+		if code == kerrors.NotController {
+			c.t.Error("NOT_CONTROLLER reached a client")
+		}
+		return code == kerrors.None || code == kerrors.TopicAlreadyExists
+	})
+}
+
+func (c *cluster) awaitMetadata(id, brokers, topics int) {
+	c.t.Helper()
+	askUntil(c, id, kmsg.NewPtrMetadataRequest(), func(r *kmsg.MetadataResponse) bool {
+		return len(r.Brokers) == brokers && len(r.Topics) == topics
+	})
+}
+
+// awaitQuorum waits until the leader knows three voters and the observers, and returns it.
+func (c *cluster) awaitQuorum(via, observers int) (leader int) {
+	c.t.Helper()
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: types.ClusterMetadataTopic, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	askUntil(c, via, req, func(r *kmsg.DescribeQuorumResponse) bool {
+		if len(r.Topics) == 0 {
+			return false
+		}
+		p := r.Topics[0].Partitions[0]
+		leader = int(p.LeaderID)
+		return len(p.CurrentVoters) == 3 && len(p.Observers) == observers
+	})
+	return leader
+}
+
+const combined = "broker,controller"
+
+// TestThreeCombinedNodes stops the active controller twice. Its broker says no goodbye and its
+// session never ends, so only a probe can get it fenced.
+func TestThreeCombinedNodes(t *testing.T) {
+	c := newCluster(t, combined, combined, combined)
+	c.set = []string{c.staticVoters(0, 1, 2), "broker.session.timeout.ms=3600000"}
+	c.format(config.Format{}, 0, 1, 2)
+	c.start(0, 1, 2)
+	for round := range 2 {
+		for id := range 3 {
+			c.awaitMetadata(id, 3, round)
+		}
+		leader := c.awaitQuorum(0, 0)
+		other := (leader + 1) % 3
+		c.stop(leader)
+		c.createTopic(other, fmt.Sprint("t", round))
+		c.awaitMetadata(other, 2, round+1)
+		c.start(leader)
+	}
+}
+
+// TestSeparateRoles (KIP-853): three controllers, and brokers that know one address. The
+// second broker comes when the start of the log is deleted, and needs a snapshot (KIP-630).
+func TestSeparateRoles(t *testing.T) {
+	c := newCluster(t, "controller", "controller", "controller", "broker", "broker")
+	c.set = []string{
+		"metadata.log.max.record.bytes.between.snapshots=500", "metadata.max.retention.bytes=1", "controller.quorum.fetch.snapshot.max.bytes=300",
+		"controller.quorum.bootstrap.servers=" + c.voterAddr(0) + "," + c.voterAddr(1),
+	}
+	var f config.Format
+	for id := range 3 {
+		f.InitialControllers = append(f.InitialControllers, config.InitialController{
+			Voter: config.Voter{ID: int32(id), Host: "127.0.0.1", Port: int32(c.port + 2*id + 1)}, DirectoryID: types.UUID{0: byte(id + 1)},
+		})
+	}
+	c.format(f, 0, 1, 2)
+	c.format(config.Format{}, 3, 4)
+	c.start(0, 1, 2, 3)
+	leader := c.awaitQuorum(3, 1)
+	c.stop(leader)
+	for i := range 20 {
+		c.createTopic(3, fmt.Sprint("t", i))
+	}
+	c.start(leader)
+	c.set = append(c.set, "controller.quorum.bootstrap.servers="+c.voterAddr(leader))
+	c.start(4)
+	c.awaitMetadata(4, 2, 20)
+	c.awaitQuorum(4, 2)
+	c.stop(4)
+	c.start(4)
+
+	c.stop(4)
+	c.disks[4] = vfs.NewMem()
+	c.format(config.Format{ClusterID: "another"}, 4)
+	c.refuses(4, "does not belong to cluster another")
+}
+
+// TestNoSecondCluster: neither an empty disk nor changed settings make a node begin a cluster
+// beside the one that exists.
+func TestNoSecondCluster(t *testing.T) {
+	c := newCluster(t, "controller", "controller", "controller")
+	c.start(2) // a cluster of one
+	c.stop(2)
+	c.set = []string{c.staticVoters(0, 1, 2)}
+	c.refuses(2, "voters cannot be added or removed")
+	c.refuses(0, config.ErrNeedsFormat.Error())
+
+	c.format(config.Format{}, 0, 1)
+	c.start(0, 1)
+	c.stop(0)
+	c.set = []string{c.staticVoters(0, 2)}
+	c.refuses(0, "voters cannot be added or removed")
+	c.set = nil
+	c.refuses(0, "belongs to a node of a larger cluster")
+
+	c.set = []string{c.staticVoters(0, 1, 2)}
+	if err := c.disks[0].RemoveAll("/data/__cluster_metadata-0"); err != nil {
+		t.Fatal(err)
+	}
+	c.refuses(0, config.ErrNeedsFormat.Error())
+}

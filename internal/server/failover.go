@@ -1,0 +1,122 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/lifecycle"
+	"github.com/tidemark-io/tidemark/internal/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/quorum"
+	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// failover lets a controller act as soon as the process of another node has ended. When a
+// connection from that node breaks, it probes the node's listeners (see lifecycle.Prober). If
+// the quorum's leader is gone, an election begins at once. If a broker is gone, it is fenced.
+//
+// This only saves time. A machine that fails as a whole breaks no connection, and the
+// timeouts deal with it.
+type failover struct {
+	s               *Server
+	voters, brokers *lifecycle.Prober
+
+	connections sync.Map                // the Done channels that a goroutine waits for
+	met         map[int32]*image.Broker // used only by meetBrokers
+}
+
+// fenceRetry is the time between two attempts to fence a broker during an election.
+const fenceRetry = 10 * time.Millisecond
+
+func newFailover(s *Server) *failover {
+	return &failover{s: s, voters: lifecycle.NewProber(), brokers: lifecycle.NewProber(), met: map[int32]*image.Broker{}}
+}
+
+// meetBrokers connects once to each other broker whose registration has changed. Every
+// controller does so, because any of them may have to judge the broker later.
+func (f *failover) meetBrokers(_ *image.Delta, im *image.Image) {
+	for b := range im.Cluster.All() {
+		if b.ID != f.s.cfg.NodeID && f.met[b.ID] != b {
+			f.met[b.ID] = b
+			go f.brokers.Meet(f.s.background, b.ID, f.brokerAddress(b))
+		}
+	}
+}
+
+// heard watches a connection on which a node has spoken.
+func (f *failover) heard(nodeID int32, closed <-chan struct{}) {
+	if nodeID == f.s.cfg.NodeID {
+		return
+	}
+	if _, watched := f.connections.LoadOrStore(closed, nil); watched {
+		return
+	}
+	go func() {
+		ctx, addr := f.s.background, f.voterAddress(nodeID)
+		if addr != "" {
+			f.voters.Meet(ctx, nodeID, addr)
+		}
+		<-closed
+		f.connections.Delete(closed)
+		go f.checkBroker(nodeID)
+		if f.voters.Gone(ctx, nodeID, addr) {
+			f.s.node.VoterGone(ctx, nodeID)
+		}
+	}()
+}
+
+// newLeader checks all brokers when this node becomes the active controller. One may have
+// ended while there was none to notice.
+func (f *failover) newLeader(l quorum.Leadership) {
+	if !l.IsSelf {
+		return
+	}
+	for b := range f.s.loader.Image().Cluster.All() {
+		go f.checkBroker(b.ID)
+	}
+}
+
+// checkBroker fences a broker if it is gone. The broker may have been the active controller
+// too, so this node tries for as long as an election can take. Probing only after the election
+// would be too late if the process is started again at once.
+func (f *failover) checkBroker(id int32) {
+	s := f.s
+	b, ok := s.loader.Image().Cluster.Broker(id)
+	if !ok || !f.brokers.Gone(s.background, id, f.brokerAddress(b)) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.background, 3*time.Duration(s.cfg.Quorum.ElectionTimeoutMs)*time.Millisecond)
+	defer cancel()
+	for ; ctx.Err() == nil; time.Sleep(fenceRetry) {
+		fenced, err := quorumcontroller.Submit(ctx, s.shell, "fence a broker that is gone", func(c *controller.Core, _ quorumcontroller.Input) controller.Result[bool] {
+			return c.BrokerGone(id, b.Epoch)
+		})
+		if fenced {
+			s.log.Warn("fenced a broker at once, because nothing listens at its address any more", "broker", id, "address", f.brokerAddress(b))
+		}
+		if err == nil {
+			return
+		}
+	}
+}
+
+// brokerAddress prefers the listener that is meant for other nodes.
+func (f *failover) brokerAddress(b *image.Broker) string {
+	if len(b.Endpoints) == 0 {
+		return ""
+	}
+	i := slices.IndexFunc(b.Endpoints, func(e types.Endpoint) bool { return e.Listener == f.s.cfg.InterBrokerListener })
+	return address(b.Endpoints[max(i, 0)])
+}
+
+func (f *failover) voterAddress(nodeID int32) string {
+	for _, v := range f.s.node.Status().Voters {
+		if v.NodeID == nodeID {
+			return v.Address()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,84 @@
+package server
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/quorum"
+	"github.com/tidemark-io/tidemark/internal/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// Format prepares the data directories of a node of a cluster, and returns the cluster's id.
+// It leaves what is formatted already as it is, so it can be repeated: after an interruption,
+// or for a disk that was added or replaced.
+func Format(cfg config.ServerConfig, f config.Format) (clusterID string, err error) {
+	return newServer(cfg, Options{}).format(f)
+}
+
+func (s *Server) format(f config.Format) (clusterID string, err error) {
+	o := logdir.Options{FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, ClusterID: f.ClusterID, Format: true, Random: rand.Reader, Now: time.Now()}
+	var voters []quorum.Voter
+	var own types.UUID
+	for _, c := range f.InitialControllers {
+		voters = append(voters, s.voter(c.Voter, c.DirectoryID))
+		if c.ID == s.cfg.NodeID {
+			own = c.DirectoryID
+		}
+	}
+	o.IDs = map[string]types.UUID{filepath.Clean(s.cfg.MetadataDir): own}
+	if s.dirs, err = logdir.OpenAll(o); err != nil {
+		return "", err
+	}
+	defer func() {
+		for _, d := range s.dirs.Dirs {
+			if d.CleanStart { // opening has removed the marker
+				err = errors.Join(err, d.CloseClean(d.BrokerEpoch))
+			} else {
+				err = errors.Join(err, d.Close())
+			}
+		}
+	}()
+	if len(s.dirs.Failed) > 0 {
+		return "", errors.Join(slices.Collect(maps.Values(s.dirs.Failed))...)
+	}
+	switch dir := s.metadataDir(); {
+	case !own.IsZero() && own != dir.ID:
+		return "", fmt.Errorf("%s is formatted already and has the directory id %s, but --initial-controllers says %s", dir.Path, dir.ID, own)
+	case len(voters) == 0 && (f.Standalone || s.cfg.Alone):
+		voters = []quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.cfg.ControllerAdvertised}}
+	}
+	return s.dirs.ClusterID, s.formatMetadataLog(voters)
+}
+
+func (s *Server) formatMetadataLog(voters []quorum.Voter) error {
+	return quorum.Format(s.fs, s.metadataDir().Path, quorum.FormatOptions{
+		Voters:    voters,
+		Bootstrap: controller.BootstrapSnapshotRecords(controller.BootstrapInput{MinISR: s.cfg.TopicDefaults.MinInsyncReplicas}),
+		NowMs:     time.Now().UnixMilli(),
+	})
+}
+
+func (s *Server) voter(v config.Voter, dir types.UUID) quorum.Voter {
+	return quorum.Voter{NodeID: v.ID, DirectoryID: dir, Endpoints: []types.Endpoint{{Listener: s.cfg.ControllerListenerNames[0], Host: v.Host, Port: v.Port}}}
+}
+
+// ensureMetadataLog formats the metadata log of a single node, and refuses to for any other.
+func (s *Server) ensureMetadataLog() error {
+	dir := s.metadataDir()
+	if s.cfg.Alone {
+		return s.formatMetadataLog([]quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.controllerEndpoints()}})
+	}
+	ok, err := quorum.IsFormatted(s.fs, dir.Path)
+	if err == nil && !ok {
+		return fmt.Errorf("%s has no metadata log: %w", dir.Path, config.ErrNeedsFormat)
+	}
+	return err
+}
