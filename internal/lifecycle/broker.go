@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -44,7 +45,10 @@ type BrokerOptions struct {
 	// PreviousBrokerEpoch is the broker epoch stored at a clean stop (logdir's
 	// clean-shutdown file), and -1 after any other stop.
 	PreviousBrokerEpoch int64
-	Config              config.LifecycleConfig
+	// LostRecords reports whether the recovery of the logs found fsynced records missing.
+	// The last stop then does not count as clean. It is called after Start, and may be nil.
+	LostRecords func() bool
+	Config      config.LifecycleConfig
 	// MetadataOffset returns the last offset of the newest metadata image that the
 	// broker has published.
 	MetadataOffset func() int64
@@ -335,6 +339,11 @@ func (b *Broker) registration() *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.ClusterID, req.IncarnationID = b.opts.NodeID, b.opts.ClusterID, b.opts.IncarnationID
 	req.Rack, req.PreviousBrokerEpoch = b.opts.Rack, b.opts.PreviousBrokerEpoch
+	if b.opts.LostRecords != nil && b.opts.LostRecords() {
+		req.PreviousBrokerEpoch = -1
+	} else {
+		apis.FlagLogsIntact.Set(&req.UnknownTags)
+	}
 	for _, e := range b.opts.Endpoints {
 		l := kmsg.NewBrokerRegistrationRequestListener()
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Listener, e.Host, uint16(e.Port), e.SecurityProtocol

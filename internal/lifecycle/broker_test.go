@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -111,6 +112,16 @@ func heartbeats(f *fakeController) []*kmsg.BrokerHeartbeatRequest {
 		}
 	}
 	return out
+}
+
+func TestLostRecordsMakeTheLastStopUnclean(t *testing.T) {
+	for lost, wantEpoch := range map[bool]int64{false: 17, true: -1} {
+		b := &Broker{opts: BrokerOptions{PreviousBrokerEpoch: 17, LostRecords: func() bool { return lost }}}
+		reg := b.registration()
+		if intact := apis.FlagLogsIntact.In(&reg.UnknownTags); intact == lost || reg.PreviousBrokerEpoch != wantEpoch {
+			t.Errorf("lost %v: intact %v, previous epoch %d", lost, intact, reg.PreviousBrokerEpoch)
+		}
+	}
 }
 
 func TestBrokerStartsWithoutWaiting(t *testing.T) {

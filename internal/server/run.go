@@ -157,6 +157,7 @@ func (s *Server) newBroker() {
 		Channel: s.heartbeats, ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, IncarnationID: s.incarnation,
 		Endpoints: s.brokerEndpoints(), Rack: s.cfg.Rack, LogDirs: dirs, Features: supportedFeatures(),
 		PreviousBrokerEpoch: s.dirs.PreviousBrokerEpoch(s.dataDirs()), Config: s.cfg.Lifecycle,
+		LostRecords:    func() bool { return s.logs.LostRecords() }, // the logs are opened later
 		MetadataOffset: func() int64 { return s.loader.Image().Offset }, AwaitMetadata: s.loader.AwaitOffset, Logger: s.log,
 	})
 	s.producers = lifecycle.NewProducerIDs(s.channel, s.cfg.NodeID, s.broker.Epoch)
@@ -184,6 +185,7 @@ func (s *Server) register(ctx context.Context) error {
 	if err := s.awaitOrDie(ctx, "registration with the controller", s.broker.Registered()); err != nil {
 		return err
 	}
+	s.logs.ForgetLostRecords()
 	registered := func(br *image.Broker) bool { return br.IncarnationID == s.incarnation }
 	if err := s.awaitOrDie(ctx, "reading the registration", s.seeingItself(ctx, registered)); err != nil {
 		return err
