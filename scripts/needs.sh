@@ -22,6 +22,7 @@ needs=(
   "chromium:chromium:opens the console"
   "strace:strace:makes fsync fail"
   "mkfs.ext4:e2fsprogs:file systems that lose power"
+  "ip:iproute2:networks that lose packets"
   "mount:mount:file systems that lose power"
 )
 

@@ -65,6 +65,12 @@ if [ $# -eq 0 ]; then
     $GO test -count=1 -timeout 30m ./test/faults >"$work/out" 2>&1 || status=1
     report "faults, round $i of $rounds" "$status" $((SECONDS - begin))
   done
+  for i in 1 2 3; do
+    begin=$SECONDS status=0
+    $GO test -count=1 -v -timeout 60m ./test/cluster -soak >"$work/out" 2>&1 || status=1
+    report "cluster, seed $i of 3" "$status" $((SECONDS - begin))
+    grep -o 'checked: .*' "$work/out" || true
+  done
   begin=$SECONDS status=0
   $GO test -count=1 -p 1 -timeout 60m ./test/soak/... >"$work/out" 2>&1 || status=1
   report "test/soak" "$status" $((SECONDS - begin))

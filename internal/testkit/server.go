@@ -3,6 +3,7 @@ package testkit
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -67,16 +68,18 @@ func Binary(t testing.TB) string {
 
 // Server is a tidemark process on loopback.
 type Server struct {
-	T     testing.TB
-	Dir   string   // data directory
-	Port  int      // port for clients, kept across restarts
-	TLS   int      // port of the TLS listener, 0 without one
-	Admin string   // host:port of the admin listener
-	Args  []string // further flags
-	Wrap  []string // command that runs the server, for example strace
-	cmd   *exec.Cmd
-	log   *syncBuffer
-	done  chan struct{}
+	T      testing.TB
+	Dir    string   // data directory
+	Port   int      // port for clients, kept across restarts
+	TLS    int      // port of the TLS listener, 0 without one
+	Admin  string   // host:port of the admin listener
+	Args   []string // further flags
+	Wrap   []string // command that runs the server, for example strace
+	config string   // file with all settings of a cluster's node
+	host   string   // of such a node
+	cmd    *exec.Cmd
+	log    *syncBuffer
+	done   chan struct{}
 }
 
 // StartServer starts tidemark in dir, or in a new data directory if dir is empty, and
@@ -101,19 +104,32 @@ func StartTLSServer(t testing.TB, args ...string) *Server {
 	return s
 }
 
-// launch starts the server for the first time. When the test ends, it is killed, and
-// its log is printed if the test failed.
-func (s *Server) launch() {
-	t := s.T
+// NewNode returns a node of a cluster that is not started yet. Its configuration file must
+// let it serve clients on host and port.
+func NewNode(t testing.TB, config, host string, port int) *Server {
 	t.Helper()
-	s.Admin = fmt.Sprintf("127.0.0.1:%d", FreePort(t))
+	s := &Server{T: t, Port: port, Admin: fmt.Sprintf("%s:%d", host, FreePort(t)), config: config, host: host}
+	s.killAtEnd()
+	return s
+}
+
+// launch starts the server for the first time.
+func (s *Server) launch() {
+	s.T.Helper()
+	s.Admin = fmt.Sprintf("127.0.0.1:%d", FreePort(s.T))
+	s.killAtEnd()
+	s.Start()
+}
+
+// killAtEnd kills the server when the test ends, and prints its log if the test failed.
+func (s *Server) killAtEnd() {
+	t := s.T
 	t.Cleanup(func() {
 		s.Kill()
 		if t.Failed() && s.log != nil {
 			t.Logf("server log:\n%s", tail(s.log.String(), 80))
 		}
 	})
-	s.Start()
 }
 
 // Secure returns host:port of the TLS listener.
@@ -132,7 +148,7 @@ func (s *Server) listen() []string {
 }
 
 // Bootstrap returns host:port for clients.
-func (s *Server) Bootstrap() string { return fmt.Sprintf("127.0.0.1:%d", s.Port) }
+func (s *Server) Bootstrap() string { return fmt.Sprintf("%s:%d", cmp.Or(s.host, "127.0.0.1"), s.Port) }
 
 // Pid returns the process id of the running server.
 func (s *Server) Pid() int { return s.cmd.Process.Pid }
@@ -154,7 +170,19 @@ func (s *Server) Start() {
 
 // TryStart is like Start, but returns an error and does not fail the test.
 func (s *Server) TryStart(within time.Duration) error {
+	if err := s.Spawn(); err != nil {
+		return err
+	}
+	return s.Await(within)
+}
+
+// Spawn starts the process and does not wait. A node of a cluster answers only when enough
+// others run.
+func (s *Server) Spawn() error {
 	args := append(append([]string{"server", "--data-dir", s.Dir, "--admin", s.Admin}, s.listen()...), s.Args...)
+	if s.config != "" {
+		args = []string{"server", "--config", s.config, "--admin", s.Admin}
+	}
 	argv := append(append([]string{}, s.Wrap...), append([]string{Binary(s.T)}, args...)...)
 	s.cmd = exec.Command(argv[0], argv[1:]...)
 	if s.log == nil {
@@ -168,10 +196,15 @@ func (s *Server) TryStart(within time.Duration) error {
 	done := make(chan struct{})
 	s.done = done
 	go func(c *exec.Cmd) { _ = c.Wait(); close(done) }(s.cmd)
+	return nil
+}
+
+// Await waits until the process answers on the client port.
+func (s *Server) Await(within time.Duration) error {
 	deadline := time.Now().Add(within)
 	for time.Now().Before(deadline) {
 		select {
-		case <-done:
+		case <-s.done:
 			return fmt.Errorf("server ended while starting: %v\n%s", s.cmd.ProcessState, tail(s.log.String(), 30))
 		default:
 		}
@@ -217,6 +250,9 @@ func (s *Server) Freeze() {
 		time.Sleep(100 * time.Microsecond)
 	}
 }
+
+// Thaw lets a frozen process go on.
+func (s *Server) Thaw() { _ = s.cmd.Process.Signal(syscall.SIGCONT) }
 
 // frozen reports whether every thread of a process is stopped or waits in the kernel
 // for a disk. A thread that waits there stops before it returns to the program.

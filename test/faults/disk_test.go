@@ -41,11 +41,11 @@ func send(cl *kgo.Client, n int, padding int) error {
 // TestDiskFull fills the disk. Produce must return KAFKA_STORAGE_ERROR, reads must go on,
 // and writes must work again without a restart when there is space.
 func TestDiskFull(t *testing.T) {
-	disk := newLoopFS(t, 96)
-	s := testkit.StartServer(t, filepath.Join(disk.mount, "data"))
+	disk := testkit.NewDisk(t, 96)
+	s := testkit.StartServer(t, filepath.Join(disk.Mount, "data"))
 	newTopic(t, s.Bootstrap(), "full", 1)
 	cl, l := producer(t, s.Bootstrap(), "full"), newLedger()
-	ballast := filepath.Join(disk.mount, "ballast")
+	ballast := filepath.Join(disk.Mount, "ballast")
 	fill(t, ballast)
 	var refused error
 	n := 0
@@ -91,7 +91,7 @@ func fill(t *testing.T, ballast string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t, "fallocate", "-l", strconv.FormatInt((freeKiB-512)*1024, 10), ballast)
+	testkit.Run(t, "fallocate", "-l", strconv.FormatInt((freeKiB-512)*1024, 10), ballast)
 }
 
 // TestFsyncError makes one fsync of a running server fail. The server must not repeat it.

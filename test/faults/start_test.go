@@ -147,9 +147,9 @@ func TestPause(t *testing.T) {
 	stop := load(t, s.Bootstrap(), topic, partitions, l)
 	for range 2 {
 		waitForAcks(t, l, l.count()+200)
-		run(t, "kill", "-STOP", strconv.Itoa(s.Pid()))
+		testkit.Run(t, "kill", "-STOP", strconv.Itoa(s.Pid()))
 		time.Sleep(4500 * time.Millisecond) // longer than the session
-		run(t, "kill", "-CONT", strconv.Itoa(s.Pid()))
+		testkit.Run(t, "kill", "-CONT", strconv.Itoa(s.Pid()))
 		waitForAcks(t, l, l.count()+200)
 	}
 	stop()
@@ -160,9 +160,9 @@ func TestPause(t *testing.T) {
 // TestDiskFullAtStart starts on a full disk after a kill. Records can be read, and writes
 // work again when there is space.
 func TestDiskFullAtStart(t *testing.T) {
-	disk := newLoopFS(t, 96)
+	disk := testkit.NewDisk(t, 96)
 	const topic = "full"
-	s := testkit.StartServer(t, filepath.Join(disk.mount, "data"))
+	s := testkit.StartServer(t, filepath.Join(disk.Mount, "data"))
 	newTopic(t, s.Bootstrap(), topic, 1)
 	cl, l := producer(t, s.Bootstrap(), topic), newLedger()
 	for n := range 50 {
@@ -172,7 +172,7 @@ func TestDiskFullAtStart(t *testing.T) {
 		l.ack(0, n)
 	}
 	s.Kill()
-	ballast := filepath.Join(disk.mount, "ballast")
+	ballast := filepath.Join(disk.Mount, "ballast")
 	_ = exec.Command("dd", "if=/dev/zero", "of="+ballast, "bs=64k").Run() // fills the disk completely
 	if err := s.TryStart(3 * time.Second); err == nil {
 		l.check(t, readAll(t, s.Bootstrap(), topic, 1))

@@ -1,0 +1,93 @@
+package testkit
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// Disk is an ext4 file system on a loop device that can lose its page cache.
+type Disk struct {
+	t     *testing.T
+	image string
+	Mount string
+}
+
+// NewDisk creates and mounts a file system of sizeMiB, and removes it after the test.
+// It needs root.
+func NewDisk(t *testing.T, sizeMiB int) *Disk {
+	t.Helper()
+	needLoopMounts(t)
+	dir := t.TempDir()
+	f := &Disk{t: t, image: filepath.Join(dir, "disk.img"), Mount: filepath.Join(dir, "mnt")}
+	if err := os.Mkdir(f.Mount, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	Run(t, "truncate", "-s", fmt.Sprintf("%dM", sizeMiB), f.image)
+	Run(t, "mkfs.ext4", "-q", "-F", f.image)
+	f.up()
+	t.Cleanup(func() { _ = exec.Command("umount", "-l", f.Mount).Run() })
+	return f
+}
+
+// needLoopMounts skips the test if loop mounts do not work here. CI sets
+// TESTKIT_NEED_ROOT, which turns that into a failure.
+func needLoopMounts(t *testing.T) {
+	t.Helper()
+	why := ""
+	if os.Geteuid() != 0 {
+		why = "root is needed for loop mounts"
+	} else if _, err := exec.LookPath("mkfs.ext4"); err != nil {
+		why = "mkfs.ext4 is missing (apt-get install -y e2fsprogs)"
+	} else if _, err := os.Stat("/dev/loop-control"); err != nil {
+		why = "this kernel has no loop devices"
+	}
+	if why == "" {
+		return
+	}
+	if os.Getenv("TESTKIT_NEED_ROOT") != "" {
+		t.Fatalf("power cuts cannot be tested: %s, and TESTKIT_NEED_ROOT is set", why)
+	}
+	t.Skipf("power cuts left out: %s", why)
+}
+
+// Run runs a command, and ends the test if it fails.
+func Run(t *testing.T, name string, args ...string) {
+	t.Helper()
+	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+		t.Fatalf("%s %v: %v\n%s", name, args, err, out)
+	}
+}
+
+func (f *Disk) up() { f.t.Helper(); Run(f.t, "mount", "-o", "loop", f.image, f.Mount) }
+
+// ioctlShutdown is FS_IOC_SHUTDOWN. The flag drops everything that was not flushed,
+// including the journal.
+const (
+	ioctlShutdown = 0x8004587d
+	noLogFlush    = 2
+)
+
+// Cut simulates a power cut: from now on nothing reaches the disk.
+func (f *Disk) Cut() {
+	f.t.Helper()
+	fd, err := unix.Open(f.Mount, unix.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	if err := unix.IoctlSetPointerInt(fd, ioctlShutdown, noLogFlush); err != nil {
+		f.t.Fatalf("FS_IOC_SHUTDOWN: %v", err)
+	}
+}
+
+// Restore mounts the disk again after a cut.
+func (f *Disk) Restore() {
+	f.t.Helper()
+	Run(f.t, "umount", f.Mount)
+	f.up()
+}

@@ -1,0 +1,322 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// patience is how long a condition may take. It is generous, for overloaded machines.
+const patience = 3 * time.Minute
+
+// layout says where the nodes of a cluster run, and what they keep where.
+type layout struct {
+	network  bool // each in a network namespace
+	disks    diskUse
+	settings string
+}
+
+// diskUse says what is on a node's loop disk.
+type diskUse int
+
+const (
+	noDisk diskUse = iota
+	everything
+	allPartitions
+	somePartitions // the disk is the second of two data directories
+)
+
+// impatient settings let silent faults take seconds. Others are noticed at once.
+const impatient = "broker.session.timeout.ms=4000\nbroker.heartbeat.interval.ms=500\nreplica.lag.time.max.ms=5000\n"
+
+type node struct {
+	*testkit.Server
+	id   int32
+	host host
+	disk *testkit.Disk
+	dirs []string
+}
+
+// cluster is three nodes that are brokers and controllers.
+type cluster struct {
+	t       *testing.T
+	nodes   []*node
+	clients host
+	cl      *kgo.Client
+	admin   *kadm.Client
+}
+
+func newCluster(t *testing.T, l layout) *cluster {
+	t.Helper()
+	hosts := slices.Repeat([]host{{ip: "127.0.0.1"}}, 4)
+	if l.network {
+		hosts = newNetwork(t, 3)
+	}
+	c, port := &cluster{t: t, clients: hosts[0]}, testkit.FreePorts(t, 9)
+	var voters []string
+	for i, h := range hosts[1:] {
+		c.nodes = append(c.nodes, &node{id: int32(i + 1), host: h})
+		voters = append(voters, fmt.Sprintf("%d@%s:%d", i+1, h.ip, port+3*i+1))
+	}
+	for i, n := range c.nodes {
+		n.format(t, l, port+3*i, strings.Join(voters, ","))
+	}
+	c.start(c.nodes...)
+	c.cl = c.client()
+	c.admin = kadm.NewClient(c.cl)
+	return c
+}
+
+// format takes three ports: for clients and brokers, for controllers, and for clients alone.
+func (n *node) format(t *testing.T, l layout, port int, voters string) {
+	t.Helper()
+	home := t.TempDir()
+	metadata := filepath.Join(home, "data")
+	n.dirs = []string{metadata}
+	if l.disks != noDisk {
+		n.disk = testkit.NewDisk(t, 256)
+		n.dirs = []string{filepath.Join(n.disk.Mount, "data")}
+	}
+	if l.disks == everything {
+		metadata = n.dirs[0]
+	}
+	if l.disks == somePartitions {
+		n.dirs = []string{metadata, n.dirs[0]}
+	}
+	file, text := filepath.Join(home, "server.properties"), fmt.Sprintf(`process.roles=broker,controller
+node.id=%d
+controller.quorum.voters=%s
+listeners=PLAINTEXT://%s:%d,CONTROLLER://%[3]s:%[5]d,OUTSIDE://%[3]s:%[6]d
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OUTSIDE:PLAINTEXT
+controller.listener.names=CONTROLLER
+log.dirs=%s
+metadata.log.dir=%s
+min.insync.replicas=2
+offsets.topic.num.partitions=3
+offsets.topic.replication.factor=3
+initial.broker.registration.timeout.ms=180000
+`, n.id, voters, n.host.ip, port, port+1, port+2, strings.Join(n.dirs, ","), metadata)
+	if err := os.WriteFile(file, []byte(text+l.settings), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Run(t, testkit.Binary(t), "cluster", "format", "--config", file, "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg")
+	n.Server = testkit.NewNode(t, file, n.host.ip, port)
+	n.Wrap = n.host.enter
+}
+
+func (c *cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) start(nodes ...*node) {
+	c.t.Helper()
+	for _, n := range nodes {
+		c.must(n.Spawn())
+	}
+	for _, n := range nodes {
+		c.must(n.Await(patience))
+	}
+}
+
+func (c *cluster) others(n *node) []*node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })
+}
+
+func (c *cluster) bootstrap() (addrs []string) {
+	for _, n := range c.nodes {
+		addrs = append(addrs, n.Bootstrap())
+	}
+	return addrs
+}
+
+// client returns a client that tries again soon, so that tests wait for the cluster and not
+// for it.
+func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
+	c.t.Helper()
+	cl, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(c.bootstrap()...), kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(time.Second),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
+		kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second),
+	}, opts...)...)
+	c.must(err)
+	c.t.Cleanup(cl.Close)
+	return cl
+}
+
+// await calls try until it returns nil.
+func (c *cluster) await(what string, try func(context.Context) error) {
+	c.t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(25 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(c.t.Context(), 20*time.Second)
+		err := try(ctx)
+		cancel()
+		if err == nil {
+			return
+		}
+		if c.t.Failed() || time.Now().After(deadline) {
+			c.t.Fatalf("waiting for %s: %v", what, err)
+		}
+	}
+}
+
+func (c *cluster) createTopic(name string, partitions int32, settings ...string) {
+	c.t.Helper()
+	configs := map[string]*string{}
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		configs[key] = &value
+	}
+	c.await("topic "+name, func(ctx context.Context) error {
+		_, _ = c.admin.CreateTopic(ctx, partitions, 3, configs, name) // it may exist from an attempt that timed out
+		for _, n := range c.nodes {
+			if all, err := c.partitions(ctx, n); len(all[name]) == 0 {
+				return fmt.Errorf("node %d does not know it: %w", n.id, err)
+			}
+		}
+		return nil
+	})
+	c.awaitInSync()
+}
+
+// partitions returns the partitions of all topics, as one node sees them.
+func (c *cluster) partitions(ctx context.Context, n *node) (map[string][]kmsg.MetadataResponseTopicPartition, error) {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.cl.SeedBrokers()[n.id-1])
+	if err != nil {
+		return nil, err
+	}
+	all := map[string][]kmsg.MetadataResponseTopicPartition{}
+	for _, t := range resp.Topics {
+		all[*t.Topic] = t.Partitions
+	}
+	return all, nil
+}
+
+// awaitPartitions waits until ok holds for every partition, in the eyes of each witness.
+func (c *cluster) awaitPartitions(what string, witnesses []*node, ok func(topic string, p kmsg.MetadataResponseTopicPartition) bool) {
+	c.t.Helper()
+	for _, n := range witnesses {
+		c.await(what, func(ctx context.Context) error {
+			all, err := c.partitions(ctx, n)
+			for topic, partitions := range all {
+				for _, p := range partitions {
+					if !ok(topic, p) {
+						return fmt.Errorf("node %d sees %s as %+v", n.id, topic, p)
+					}
+				}
+			}
+			return err
+		})
+	}
+}
+
+func (c *cluster) awaitInSync() {
+	c.t.Helper()
+	c.awaitPartitions("all replicas to be in sync", c.nodes, func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) == 3 })
+}
+
+// leader returns the leader of the first partition of a topic.
+func (c *cluster) leader(topic string) (leader *node) {
+	c.t.Helper()
+	c.await("a leader", func(ctx context.Context) error {
+		all, err := c.partitions(ctx, c.nodes[0])
+		if len(all[topic]) == 0 || all[topic][0].Leader < 0 {
+			return fmt.Errorf("%+v: %w", all[topic], err)
+		}
+		leader = c.nodes[all[topic][0].Leader-1]
+		return nil
+	})
+	return leader
+}
+
+func (c *cluster) controller() (active *node) {
+	c.t.Helper()
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	c.await("an active controller", func(ctx context.Context) error {
+		resp, err := req.RequestWith(ctx, c.cl)
+		if err != nil || len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].LeaderID < 1 {
+			return fmt.Errorf("%+v: %w", resp, err)
+		}
+		p := resp.Topics[0].Partitions[0]
+		active = c.nodes[p.LeaderID-1]
+		return kerr.ErrorForCode(p.ErrorCode)
+	})
+	return active
+}
+
+// metric returns the value of a series, or "" if the node does not show it.
+func (n *node) metric(ctx context.Context, series string) string {
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+"/metrics", nil)
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close()
+	page, _ := io.ReadAll(resp.Body)
+	_, rest, _ := strings.Cut(string(page), "\n"+series+" ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
+}
+
+func (c *cluster) awaitMetric(n *node, series, want string) {
+	c.t.Helper()
+	c.await(series, func(ctx context.Context) error {
+		if got := n.metric(ctx, series); got != want {
+			return fmt.Errorf("node %d shows %q, want %q", n.id, got, want)
+		}
+		return nil
+	})
+}
+
+// segments returns the paths of a replica's segments, in order.
+func (n *node) segments(topic string, partition int32) (paths []string) {
+	for _, dir := range n.dirs {
+		found, _ := filepath.Glob(filepath.Join(dir, fmt.Sprintf("%s-%d", topic, partition), "*.log"))
+		paths = append(paths, found...)
+	}
+	return paths
+}
+
+// stored returns the batches of a replica. Replicas may roll their segments at different
+// offsets.
+func (n *node) stored(topic string, partition int32) (all []byte) {
+	for _, path := range n.segments(topic, partition) {
+		b, _ := os.ReadFile(path)
+		all = append(all, b...)
+	}
+	return all
+}
+
+// awaitEqualReplicas waits for followers that are behind. Those that differ stay different.
+func (c *cluster) awaitEqualReplicas(topic string, partitions int32) {
+	c.t.Helper()
+	for p := range partitions {
+		c.await("equal replicas", func(context.Context) error {
+			want := c.nodes[0].stored(topic, p)
+			for _, n := range c.nodes[1:] {
+				if got := n.stored(topic, p); !bytes.Equal(got, want) {
+					return fmt.Errorf("%s-%d differs between node 1 (%d bytes) and node %d (%d bytes)", topic, p, len(want), n.id, len(got))
+				}
+			}
+			return nil
+		})
+	}
+}

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// isolatedEnv is set for the test process that has a network namespace of its own.
+const isolatedEnv = "TESTKIT_OWN_NETWORK"
+
+// TestMain runs the tests again in a new network namespace, if it may. Their bridges and
+// addresses then never touch the machine's network, and go away however the tests end.
+func TestMain(m *testing.M) {
+	if os.Getenv(isolatedEnv) == "" && inNewNetwork("ip", "link", "add", "name", "probe", "type", "bridge").Run() == nil {
+		cmd := inNewNetwork("sh", append([]string{"-c", `ip link set lo up && exec "$0" "$@"`}, os.Args...)...)
+		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), isolatedEnv+"=1"), os.Stdout, os.Stderr
+		if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
+			fmt.Fprintln(os.Stderr, err)
+		}
+		os.Exit(cmd.ProcessState.ExitCode())
+	}
+	os.Exit(m.Run())
+}
+
+func inNewNetwork(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	return cmd
+}
+
+// host is a place in a network: a node's namespace, or that of the test and its clients.
+type host struct {
+	t      *testing.T
+	ip     string
+	device string
+	enter  []string // runs a command there
+}
+
+var networks atomic.Int32
+
+// newNetwork returns hosts on one bridge. The first is where the test runs.
+func newNetwork(t *testing.T, nodes int) []host {
+	t.Helper()
+	if os.Getenv(isolatedEnv) == "" {
+		const why = "network faults need root, network namespaces and ip (apt-get install -y iproute2)"
+		if os.Getenv("TESTKIT_NEED_ROOT") != "" {
+			t.Fatal(why + ", and TESTKIT_NEED_ROOT is set")
+		}
+		t.Skip(why)
+	}
+	n := networks.Add(1)
+	bridge := host{t: t, ip: fmt.Sprintf("10.%d.0.254", n), device: fmt.Sprintf("bridge%d", n)}
+	bridge.run("link", "add", "name", bridge.device, "type", "bridge")
+	hosts := []host{bridge}
+	for id := 1; id <= nodes; id++ {
+		keeper := inNewNetwork("sleep", "infinity") // the namespace outlives the node's processes
+		if err := keeper.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = keeper.Process.Kill(); _ = keeper.Wait() })
+		pid, port := strconv.Itoa(keeper.Process.Pid), fmt.Sprintf("port%d-%d", n, id)
+		bridge.run("link", "add", "name", port, "type", "veth", "peer", "name", "eth0", "netns", pid)
+		bridge.run("link", "set", "dev", port, "master", bridge.device, "up")
+		hosts = append(hosts, host{t: t, ip: fmt.Sprintf("10.%d.0.%d", n, id), device: "eth0", enter: []string{"nsenter", "-t", pid, "-n"}})
+	}
+	for _, h := range hosts {
+		h.run("address", "add", h.ip+"/24", "dev", h.device)
+		h.run("link", "set", "dev", h.device, "up")
+		h.run("link", "set", "dev", "lo", "up")
+	}
+	return hosts
+}
+
+func (h host) run(args ...string) {
+	h.t.Helper()
+	argv := append(append(append([]string{}, h.enter...), "ip"), args...)
+	testkit.Run(h.t, argv[0], argv[1:]...)
+}
+
+// dropTo loses all packets from h to other, until the returned function is called. They go to
+// a hardware address that nobody has, so the sender gets no error.
+func (h host) dropTo(other host) (heal func()) {
+	h.run("neighbour", "replace", other.ip, "lladdr", "02:00:00:00:00:01", "dev", h.device)
+	return func() { h.run("neighbour", "del", other.ip, "dev", h.device) }
+}
