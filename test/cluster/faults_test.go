@@ -165,6 +165,11 @@ func TestNetworkCuts(t *testing.T) {
 		fault{"cut from peers", cutFromPeers(true, true)},
 		fault{"cannot send to peers", cutFromPeers(true, false)},
 		fault{"the controller cannot hear its peers", func(l *load, _ *node) { cutFromPeers(false, true)(l, l.controller()) }},
+		fault{"two do not see each other", func(l *load, _ *node) {
+			two := l.others(l.controller())
+			defer two[0].host.dropTo(two[1].host)()
+			l.awaitAcks()
+		}},
 		fault{"cut from clients", cutFromClients},
 	)
 }
@@ -184,11 +189,18 @@ func cutPower(nodes ...*node) {
 	}
 }
 
-// TestPowerCuts proves fault scenarios D2, D4 and D5.
+// TestPowerCuts proves fault scenarios D2, D4, D5 and D18.
 func TestPowerCuts(t *testing.T) {
 	t.Parallel()
 	newLoad(newCluster(t, layout{disks: everything, settings: impatient})).suffer(20,
 		fault{"power cut", func(l *load, n *node) { cutPower(n); l.awaitAcks(); l.start(n) }},
+		fault{"power cut of a disk that lied", func(l *load, n *node) {
+			cutPower(n)
+			segments := n.segments(loadTopic, 0)
+			l.must(os.Truncate(segments[len(segments)-1], 0))
+			l.awaitAcks()
+			l.start(n)
+		}},
 		fault{"power cut of all", func(l *load, _ *node) { cutPower(l.nodes...); l.start(l.nodes...) }},
 		fault{"power cut while another is paused", func(l *load, n *node) {
 			paused := l.others(n)[0]
