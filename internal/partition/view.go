@@ -67,6 +67,9 @@ func (v *View) Admit(acks int16) kerrors.Code {
 	return kerrors.None
 }
 
+// UnderMinISR reports whether a leader has fewer in-sync replicas than min.insync.replicas.
+func (v *View) UnderMinISR() bool { return !v.enoughISR }
+
 // Append is an append that the leader has written.
 type Append struct {
 	NextOffset int64 // the offset after its last record

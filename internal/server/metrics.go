@@ -93,6 +93,7 @@ func (s *Server) partitionSamples() iter.Seq[telemetry.PartitionSample] {
 
 func (s *Server) partitionSample(tp types.TopicPartition, p *image.Partition) telemetry.PartitionSample {
 	out := telemetry.PartitionSample{Topic: tp.Topic, Partition: tp.Partition, Leader: p.Leader, Replicas: p.Replicas, InSync: len(p.ISR)}
+	out.LeaderEpoch, out.Eligible = p.LeaderEpoch, len(p.ELR)
 	l, ok := s.logs.Get(tp)
 	if !ok {
 		return out
@@ -101,5 +102,11 @@ func (s *Server) partitionSample(tp types.TopicPartition, p *image.Partition) te
 	out.LogStartOffset, out.HighWatermark, out.LastStableOffset = l.LogStartOffset(), l.HighWatermark(), l.LastStableOffset()
 	out.LogEndOffset, out.DurableEndOffset, out.SizeBytes = l.LogEndOffset(), l.DurableEndOffset(), l.SizeBytes()
 	out.NotDurableBytes = l.AckedNotDurableBytes()
+	if r, ok := s.replicas.Replication(tp); ok {
+		out.UnderMinISR = r.UnderMinISR
+		for _, f := range r.Followers {
+			out.Followers = append(out.Followers, telemetry.FollowerSample{ID: f.ID, LagRecords: max(0, out.LogEndOffset-max(f.Position, out.LogStartOffset))})
+		}
+	}
 	return out
 }

@@ -204,6 +204,7 @@ func (s *Server) register(ctx context.Context) error {
 	}
 	s.replicas.SetStraysAside()
 	s.logs.StartRetention()
+	s.reportDisks(s.background)
 	s.broker.ReadyToUnfence()
 	return s.awaitOrDie(ctx, "unfencing by the controller", s.broker.Unfenced())
 }

@@ -152,6 +152,7 @@ func (r *Registry) CollectPartitions(all func() iter.Seq[PartitionSample]) {
 	metrics := []*metric{
 		topicPartitions, currentOffset, oldestOffset, partitionLeader, replicas, inSync, preferred,
 		underReplicated, stableOffset, endOffset, durableOffset, partitionSize, notDurable,
+		leaderEpoch, eligible, underMinISR, followerLag,
 	}
 	r.onScrape(metrics, nil, func(emit func(*metric, float64, ...string)) {
 		var unsafeBytes int64
@@ -182,6 +183,16 @@ func emitPartition(s PartitionSample, emit func(*metric, float64, ...string)) {
 	emit(inSync, float64(s.InSync), s.Topic, partition)
 	emit(preferred, oneIf(len(s.Replicas) > 0 && s.Replicas[0] == s.Leader), s.Topic, partition)
 	emit(underReplicated, oneIf(s.InSync < len(s.Replicas)), s.Topic, partition)
+	if len(s.Replicas) > 1 {
+		emit(leaderEpoch, float64(s.LeaderEpoch), s.Topic, partition)
+		emit(eligible, float64(s.Eligible), s.Topic, partition)
+	}
+	if len(s.Followers) > 0 {
+		emit(underMinISR, oneIf(s.UnderMinISR), s.Topic, partition)
+	}
+	for _, f := range s.Followers {
+		emit(followerLag, float64(f.LagRecords), s.Topic, partition, strconv.Itoa(int(f.ID)))
+	}
 	if !s.HasLog {
 		return
 	}

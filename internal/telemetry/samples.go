@@ -55,9 +55,14 @@ type PartitionSample struct {
 	Topic     string
 	Partition int32
 	// From the metadata.
-	Leader   int32 // -1 if there is none
-	Replicas []int32
-	InSync   int // how many replicas are in sync
+	Leader      int32 // -1 if there is none
+	Replicas    []int32
+	InSync      int // how many replicas are in sync
+	Eligible    int // how many others may be elected (KIP-966)
+	LeaderEpoch int32
+	// From the leader, if that is this node and it has followers.
+	UnderMinISR bool
+	Followers   []FollowerSample
 	// From the partition's log, if this node has a replica.
 	HasLog           bool
 	LogStartOffset   int64
@@ -67,6 +72,12 @@ type PartitionSample struct {
 	DurableEndOffset int64
 	SizeBytes        int64
 	NotDurableBytes  int64 // acknowledged but not fsynced yet; 0 with strict durability
+}
+
+// FollowerSample describes a follower as its leader sees it.
+type FollowerSample struct {
+	ID         int32
+	LagRecords int64
 }
 
 // BrokerSample describes a registered broker at scrape time.

@@ -107,10 +107,15 @@ var (
 	inSync          = define("kafka_topic_partition_in_sync_replica", gauge, "Replicas in sync.", "topic", "partition")
 	preferred       = define("kafka_topic_partition_leader_is_preferred", gauge, "1 if the first replica leads.", "topic", "partition")
 	underReplicated = define("kafka_topic_partition_under_replicated_partition", gauge, "1 if fewer replicas are in sync than assigned.", "topic", "partition")
-	stableOffset    = define("tidemark_partition_last_stable_offset", gauge, "Last stable offset: where read_committed consumers stop.", "topic", "partition")
-	endOffset       = define("tidemark_partition_log_end_offset", gauge, "Log end offset: the next offset to be appended.", "topic", "partition")
-	durableOffset   = define("tidemark_partition_durable_end_offset", gauge, "Offset up to which the log here is fsynced.", "topic", "partition")
-	partitionSize   = define("tidemark_partition_size_bytes", gauge, "Bytes of the log's segments here.", "topic", "partition")
+	leaderEpoch     = define("tidemark_partition_leader_epoch", gauge, "Leader epoch of a partition with several replicas. It rises with each election.", "topic", "partition")
+	eligible        = define("tidemark_partition_eligible_leader_replicas", gauge, "Replicas that are not in sync but have all committed records (ELR), of a partition with several.", "topic", "partition")
+	underMinISR     = define("tidemark_partition_under_min_isr", gauge, "1 if too few replicas are in sync for acks=all. Reported by a leader that has followers.", "topic", "partition")
+	followerLag     = define("tidemark_partition_follower_lag_records", gauge,
+		"Offsets that a follower lacks, or in durability=strict has not fsynced; the whole log until it fetches. Reported by the leader.", "topic", "partition", "follower")
+	stableOffset  = define("tidemark_partition_last_stable_offset", gauge, "Last stable offset: where read_committed consumers stop.", "topic", "partition")
+	endOffset     = define("tidemark_partition_log_end_offset", gauge, "Log end offset: the next offset to be appended.", "topic", "partition")
+	durableOffset = define("tidemark_partition_durable_end_offset", gauge, "Offset up to which the log here is fsynced.", "topic", "partition")
+	partitionSize = define("tidemark_partition_size_bytes", gauge, "Bytes of the log's segments here.", "topic", "partition")
 )
 
 // Metadata.

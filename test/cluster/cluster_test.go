@@ -161,17 +161,22 @@ func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// await calls try until it returns nil.
+// await calls try until it returns nil. It logs long waits, which often point to a timeout
+// that should not have been needed.
 func (c *cluster) await(what string, try func(context.Context) error) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(25 * time.Millisecond) {
+	var last error
+	for begin := time.Now(); ; time.Sleep(25 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 20*time.Second)
 		err := try(ctx)
 		cancel()
 		if err == nil {
+			if waited := time.Since(begin); waited > 10*time.Second {
+				c.t.Logf("waited %v for %s: %v", waited.Round(time.Second), what, last)
+			}
 			return
 		}
-		if c.t.Failed() || time.Now().After(deadline) {
+		if last = err; c.t.Failed() || time.Since(begin) > patience {
 			c.t.Fatalf("waiting for %s: %v", what, err)
 		}
 	}

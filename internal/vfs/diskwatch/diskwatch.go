@@ -178,6 +178,9 @@ func (d *Disk) Err() error {
 	return nil
 }
 
+// Hangs reports whether an fsync has not returned for seconds.
+func (d *Disk) Hangs() bool { return d.Sample().OldestSync >= hangsAfter }
+
 // Sample describes a disk, for metrics.
 type Sample struct {
 	TotalBytes, FreeBytes int64
