@@ -201,7 +201,7 @@ func (s *Server) openController(context.Context) error {
 	if err != nil {
 		return err
 	}
-	core := controller.Options{Node: s.cfg.Node, ClusterID: s.dirs.ClusterID, Config: s.cfg.Controller}
+	core := controller.Options{Node: s.cfg.Node, ClusterID: s.dirs.ClusterID, Config: s.cfg.Controller, IncarnationID: s.incarnation, KRaftVersion: s.kraftVersion()}
 	for _, v := range s.node.Status().Voters {
 		core.Voters = append(core.Voters, v.NodeID)
 	}

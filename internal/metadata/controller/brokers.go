@@ -82,7 +82,7 @@ func (c *Core) checkRegistration(in RegisterBrokerInput, existing *image.Broker)
 		return kerrors.New(kerrors.InconsistentClusterID, "Expected cluster ID %s, but got cluster ID %s", c.opts.ClusterID, req.ClusterID)
 	}
 	if existing != nil && existing.IncarnationID != types.UUID(req.IncarnationID) &&
-		c.hasSession(existing.ID, existing.Epoch, in.NowMs) {
+		c.hasSession(existing.ID, existing.Epoch, in.NowMs) && !c.succeeds(req, existing) {
 		return kerrors.New(kerrors.DuplicateBrokerRegistration, "Another broker is registered with that broker id. If the broker "+
 			"was recently restarted this should self-resolve once the heartbeat manager expires the broker's session.")
 	}
@@ -285,15 +285,7 @@ func (c *Core) moveDirs(id int32, before *image.Broker) {
 func (c *Core) expiresMs(contactMs int64) int64 { return contactMs + c.opts.Config.SessionTimeoutMs }
 
 // hasSession reports whether a broker may still be alive.
-//
-// The broker with this node's id runs in this process, which holds the locks of its data
-// directories. If it has not sent a heartbeat to this core, its last incarnation must
-// have ended. It may therefore register again at once, whereas Kafka makes it wait for
-// the session timeout.
 func (c *Core) hasSession(id int32, epoch, nowMs int64) bool {
-	if id == c.opts.NodeID && !c.localHeard {
-		return false
-	}
 	at, ok := c.contacts[brokerSession{id, epoch}]
 	return ok && nowMs <= c.expiresMs(at)
 }

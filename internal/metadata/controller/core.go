@@ -29,6 +29,8 @@ type Options struct {
 	config.Node
 	ClusterID string
 	Config    config.ControllerConfig
+	// IncarnationID is that of the process in which this core runs.
+	IncarnationID types.UUID
 	// Features are the levels that this controller supports, by feature name. Nil means
 	// SupportedFeatures().
 	Features map[string]image.FeatureRange
@@ -67,7 +69,6 @@ type Core struct {
 
 	// Soft state.
 	contacts      map[brokerSession]int64 // time of the last heartbeat
-	localHeard    bool                    // the broker in this process has sent a heartbeat
 	progress      map[int32]*brokerProgress
 	nextUncleanMs int64
 	nextBalanceMs int64
@@ -81,6 +82,8 @@ type brokerSession struct {
 
 // brokerProgress is what a broker has reported in its heartbeats.
 type brokerProgress struct {
+	// heard is false until this core gets a heartbeat. Until then it only assumes a session.
+	heard bool
 	// metadataOffset is the last offset that the broker has applied, or -1 if unknown.
 	metadataOffset int64
 	// shutdownOffset is set during a controlled shutdown, and -1 otherwise. The broker

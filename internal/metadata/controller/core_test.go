@@ -80,7 +80,7 @@ func (w *world) restart(opts Options) {
 	w.core = New(w.delta.Image(w.next()-1, 1), opts, w.nowMs)
 }
 
-func (w *world) mustRegister(t *testing.T, broker int32, incarnation string) kerrors.Code {
+func (w *world) mustRegister(t *testing.T, broker int32, incarnation string, change ...func(*kmsg.BrokerRegistrationRequest)) kerrors.Code {
 	t.Helper()
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version, req.BrokerID, req.ClusterID, req.IncarnationID = 4, broker, w.opts.ClusterID, id(incarnation)
@@ -89,6 +89,9 @@ func (w *world) mustRegister(t *testing.T, broker int32, incarnation string) ker
 		f := kmsg.NewBrokerRegistrationRequestFeature()
 		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
 		req.Features = append(req.Features, f)
+	}
+	for _, f := range change {
+		f(req)
 	}
 	r := w.core.RegisterBroker(RegisterBrokerInput{NowMs: w.nowMs, Req: req, NextOffset: w.next()})
 	if err := w.append(r.Records); err != nil {
@@ -128,8 +131,11 @@ func TestNewLeaderAssumesSessions(t *testing.T) {
 	if got, want := w.core.NextTickMs(), int64(109_001); got != want {
 		t.Errorf("next tick at %d, want %d", got, want)
 	}
-	w.opts.NodeID = 1
+	w.opts.NodeID, w.opts.IncarnationID = 1, id("second")
 	w.restart(w.opts)
+	if code := w.mustRegister(t, 1, "impostor"); code != kerrors.DuplicateBrokerRegistration {
+		t.Errorf("another process with the controller's node id: %v", code)
+	}
 	if got, want := w.core.NextTickMs(), int64(109_001); got != want {
 		t.Errorf("next tick with a silent broker of this node at %d, want %d", got, want)
 	}

@@ -46,9 +46,8 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	}
 	b, _ := c.now().Cluster.Broker(req.BrokerID)
 	c.contacts[brokerSession{b.ID, b.Epoch}] = in.NowMs
-	c.localHeard = c.localHeard || b.ID == c.opts.NodeID
 	pr := c.progress[b.ID]
-	pr.metadataOffset = req.CurrentMetadataOffset
+	pr.heard, pr.metadataOffset = true, req.CurrentMetadataOffset
 	current := brokerStateOf(b)
 	if current == stateControlledShutdown && pr.shutdownOffset < 0 {
 		// The other brokers must first read the records that removed this broker from its
