@@ -67,7 +67,7 @@ var brokerSecurityRows = []row{
 	{"ssl.cipher.suites", TypeList, "", perBroker, byName, listOf(true), "Cipher suites that are offered, by Java's names. Empty: all that are safe. A list without a suite of TLS 1.3 ends TLS 1.3; with one, all of its suites are offered."},
 	{"ssl.client.auth", TypeString, "none", perBroker, byName, oneOf("required", "requested", "none"), "Whether clients must show a certificate: required, requested or none."},
 	{"ssl.enabled.protocols", TypeList, "TLSv1.2,TLSv1.3", perBroker, byName, listOf(true), "TLS versions that are offered: TLSv1.2, TLSv1.3."},
-	{"ssl.endpoint.identification.algorithm", TypeString, "https", perBroker, needsCluster, free, "How the name in a server certificate is checked; https compares it with the host, empty does not check. A broker would use it towards other brokers; clients have their own."},
+	{"ssl.endpoint.identification.algorithm", TypeString, "https", perBroker, byName, free, "How the name in a server certificate is checked; https compares it with the host, empty does not check. A broker uses it towards other brokers; clients have their own."},
 	{"ssl.engine.factory.class", TypeClass, null, perBroker, javaOnly, free, "Java class that makes TLS engines."},
 	{"ssl.key.password", TypePassword, null, perBroker, byName, free, "Password of the private key. JKS: where it is not ssl.keystore.password."},
 	{"ssl.keymanager.algorithm", TypeString, "SunX509", perBroker, javaOnly, free, "Java key manager algorithm."},

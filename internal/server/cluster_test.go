@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -260,4 +261,30 @@ func TestNoSecondCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.refuses(0, config.ErrNeedsFormat.Error())
+}
+
+// TestReplicationOverTLS: the inter-broker listener asks for a certificate, and a follower shows
+// that of its own listener.
+func TestReplicationOverTLS(t *testing.T) {
+	ca := testkit.NewCA(t)
+	own := ca.Issue(testkit.Leaf{})
+	c := newCluster(t, combined, "broker")
+	c.set = []string{
+		c.staticVoters(0), "default.replication.factor=2", "min.insync.replicas=2",
+		"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "ssl.client.auth=required",
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + testkit.WriteFile(t, "own.pem", own.PEM()),
+		"ssl.truststore.type=PEM", "ssl.truststore.location=" + testkit.WriteFile(t, "ca.pem", ca.PEM()),
+	}
+	c.format(config.Format{}, 0, 1)
+	c.start(0, 1)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.clientAddr(1)), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1),
+		kgo.DialTLSConfig(&tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{own.TLS()}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	defer time.AfterFunc(time.Minute, cl.Close).Stop() // an idempotent producer ignores its context
+	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	rand2 "math/rand/v2"
-	"net"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -34,9 +33,7 @@ func (s *Server) openLogs(context.Context) error {
 		Config: s.cfg.Replica, Logger: s.log, OnPanic: s.contained("purgatory"),
 		Controller: &isrSender{nodeID: s.cfg.NodeID, epoch: s.broker.Epoch, send: s.isrChannel.Send},
 		Listener:   s.cfg.InterBrokerListener, BrokerEpoch: s.broker.Epoch,
-		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
-		},
+		Dial:        s.dialPeer,
 		OnDirFailed: func(id types.UUID, _ error) { s.broker.DirOffline(id) },
 	})
 	var err error

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -214,4 +216,14 @@ func (s *Server) openTLS() error {
 		s.tls[e.Listener] = l
 	}
 	return nil
+}
+
+// dialPeer connects to the inter-broker listener of another broker.
+func (s *Server) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
+	l := s.tls[s.cfg.InterBrokerListener]
+	if l == nil {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	l.look()
+	return (&tls.Dialer{Config: l.current.Load().ToPeers}).DialContext(ctx, "tcp", addr)
 }

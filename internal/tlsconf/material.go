@@ -17,6 +17,9 @@ type ReadFile func(path string) ([]byte, error)
 type Material struct {
 	Config   *tls.Config
 	Warnings []string
+	// ToPeers is set for a listener. With it, this broker connects to the same listener of other
+	// brokers: it shows the listener's certificate, and trusts whom the listener trusts.
+	ToPeers *tls.Config
 	// Leaf is our own certificate, or nil for a client without one. If there are
 	// several, it is the one that expires first.
 	Leaf *x509.Certificate
@@ -42,6 +45,11 @@ func Server(s Settings, read ReadFile, now time.Time) (*Material, error) {
 		return nil, err
 	}
 	m.Config.ClientAuth, m.Config.ClientCAs = s.ClientAuth, pool
+	m.ToPeers = base(s)
+	m.ToPeers.RootCAs, m.ToPeers.GetClientCertificate = pool, ownCertificate(m.Config.Certificates)
+	if !s.CheckHost {
+		checkChainOnly(m.ToPeers)
+	}
 	// A client could resume a session even after its certificate is no longer trusted.
 	// Kafka clients connect rarely, so resumption would save little.
 	m.Config.SessionTicketsDisabled = s.ClientAuth != tls.NoClientCert

@@ -77,7 +77,7 @@ type Lookup func(key string) (value, name string, ok bool)
 
 // ServerKeys are the ssl.* settings of a listener.
 var ServerKeys = []string{
-	"ssl.allow.dn.changes", "ssl.allow.san.changes", "ssl.cipher.suites", "ssl.client.auth", "ssl.enabled.protocols",
+	"ssl.allow.dn.changes", "ssl.allow.san.changes", "ssl.cipher.suites", "ssl.client.auth", "ssl.enabled.protocols", "ssl.endpoint.identification.algorithm",
 	"ssl.key.password", "ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location", "ssl.keystore.password",
 	"ssl.keystore.type", "ssl.protocol", "ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type",
 }
@@ -107,6 +107,7 @@ func ForServer(lookup Lookup) (Settings, error) {
 	p.clientAuth()
 	p.versions()
 	p.suites()
+	p.endpoint()
 	p.s.AllowDNChange, p.s.AllowSANChange = p.isTrue("ssl.allow.dn.changes"), p.isTrue("ssl.allow.san.changes")
 	return p.result()
 }
