@@ -6,8 +6,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
+	"testing/synctest"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -15,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
+	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
 )
 
 // lossyNet connects three nodes. It drops, repeats and delays messages, as chosen by a
@@ -52,6 +55,17 @@ func (p port) FetchSnapshot(_ context.Context, from Voter, id SnapshotID, positi
 	return c.Data, c.TotalBytes, err
 }
 
+func (p port) FetchLog(_ context.Context, from Voter, in FetchInput) (FetchResult, error) {
+	time.Sleep(tickTime / 3)
+	p.net.mu.Lock()
+	n, apart := p.net.nodes[from.NodeID], p.net.cut[from.NodeID] != p.net.cut[p.self] // it may be cut off together with a voter
+	p.net.mu.Unlock()
+	if n == nil || apart {
+		return FetchResult{}, fmt.Errorf("unreachable")
+	}
+	return n.ReadLog(in)
+}
+
 func (w *lossyNet) send(from, to int32, m *raftpb.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -68,8 +82,8 @@ func (w *lossyNet) send(from, to int32, m *raftpb.Message) {
 	}
 }
 
-// flush delivers the delayed messages.
-func (w *lossyNet) flush() {
+// flush delivers the delayed messages, and reports whether there were any.
+func (w *lossyNet) flush() bool {
 	w.mu.Lock()
 	held := w.held
 	w.held = nil
@@ -84,13 +98,17 @@ func (w *lossyNet) flush() {
 			cancel()
 		}
 	}
+	return len(held) > 0
 }
 
+// trio is three voters with the ids 1 to 3. Node 4, if it is opened, is an observer.
 type trio struct {
 	t     *testing.T
 	net   *lossyNet
 	disks map[int32]*vfs.Mem
 	ticks map[int32]chan time.Time
+	// fsyncTime is how long an fsync takes on each node. A change also affects those that run.
+	fsyncTime [5]atomic.Int64
 }
 
 func trioVoters() []Voter {
@@ -100,6 +118,18 @@ func trioVoters() []Voter {
 	}
 	return out
 }
+
+// withTrio runs a test in virtual time, in which a step takes a tick.
+func withTrio(t *testing.T, seed uint64, test func(*testing.T, *trio)) {
+	cryptotest.SetGlobalRandom(t, seed) // raft draws its election jitter there
+	synctest.Test(t, func(t *testing.T) {
+		c := newTrio(t, seed)
+		defer c.close()
+		test(t, c)
+	})
+}
+
+const tickTime = 100 * time.Millisecond
 
 func newTrio(t *testing.T, seed uint64) *trio {
 	c := &trio{
@@ -118,15 +148,28 @@ func newTrio(t *testing.T, seed uint64) *trio {
 	return c
 }
 
-func (c *trio) open(id int32) {
+func (c *trio) options(id int32) Options {
 	c.ticks[id] = make(chan time.Time)
 	cfg := config.Defaults().Quorum
 	cfg.SegmentBytes, cfg.RetentionBytes = 2000, 1
-	n, err := Open(Options{
-		FS: c.disks[id], Dir: testDir, NodeID: id, DirectoryID: types.UUID{0: byte(id)},
+	disk := errfs.Wrap(c.disks[id], errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		for start := time.Now(); op.Kind == errfs.Sync && int64(time.Since(start)) < c.fsyncTime[id].Load(); {
+			time.Sleep(tickTime)
+		}
+		return nil
+	}})
+	o := Options{
+		FS: disk, Dir: testDir, NodeID: id, DirectoryID: types.UUID{0: byte(id)},
 		Config: cfg, Transport: port{c.net, id}, Tick: c.ticks[id],
-		NowMs: func() int64 { return 1_700_000_000_000 },
-	})
+	}
+	if id == 4 {
+		o.Fetcher, o.StaticVoters = port{c.net, id}, trioVoters()
+	}
+	return o
+}
+
+func (c *trio) open(id int32) {
+	n, err := Open(c.options(id))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -152,14 +195,46 @@ func (c *trio) step() {
 			case <-n.done:
 			}
 		}
-		c.net.flush()
+		c.settle()
 	}
+	time.Sleep(tickTime)
+}
+
+// settle delivers messages until the nodes have nothing more to say.
+func (c *trio) settle() {
+	for range 20 {
+		if synctest.Wait(); !c.net.flush() {
+			return
+		}
+	}
+}
+
+func (c *trio) steps(n int) {
+	for range n {
+		c.step()
+	}
+}
+
+// crash cuts the power of a node.
+func (c *trio) crash(id int32, unsyncedPercent int) {
+	n, _ := c.node(id)
+	c.net.mu.Lock()
+	c.net.nodes[id] = nil
+	c.net.mu.Unlock()
+	c.setCut(id, true)
+	c.disks[id] = c.disks[id].CrashClone(vfs.CrashOptions{UnsyncedPercent: unsyncedPercent, Seed: 7})
+	c.fsyncTime[id].Store(0)
+	if err := n.Status().Failed; err != nil {
+		c.t.Errorf("node %d had failed: %v", id, err)
+	}
+	mustClose(c.t, n)
+	c.setCut(id, false)
 }
 
 // until repeats step until cond holds.
 func (c *trio) until(what string, cond func() bool) {
 	c.t.Helper()
-	deadline := time.Now().Add(testPatience)
+	deadline := time.Now().Add(5 * time.Minute)
 	for !cond() {
 		c.step()
 		if time.Now().After(deadline) {
@@ -195,15 +270,22 @@ func (c *trio) awaitLeader() *Node {
 	return n
 }
 
-// propose tries again until some leader accepts the record.
+// propose commits a record. It offers it to each new leader that does not have it.
 func (c *trio) propose(name string) {
-	c.until("propose "+name, func() bool {
+	c.t.Helper()
+	var offeredIn int32
+	c.until("commit "+name, func() bool {
+		synctest.Wait()
 		n := c.leader()
-		if n == nil {
-			return false
+		if n == nil || c.has(n.opts.NodeID, name) {
+			return n != nil
 		}
-		_, err := n.Propose(topics(name), true)
-		return err == nil
+		if epoch := n.Status().LeaderEpoch; epoch > offeredIn {
+			if _, err := n.Propose(topics(name), true); err == nil {
+				offeredIn = epoch
+			}
+		}
+		return false
 	})
 }
 
@@ -225,7 +307,8 @@ func (c *trio) setCut(id int32, cut bool) {
 }
 
 func (c *trio) close() {
-	for id := int32(1); id <= 3; id++ {
+	for id := int32(1); id <= 4; id++ {
+		c.fsyncTime[id].Store(0)
 		if n, _ := c.node(id); n != nil {
 			if err := n.Close(); err != nil {
 				c.t.Error(err)
@@ -238,8 +321,7 @@ func (c *trio) close() {
 func (c *trio) sameLogs() {
 	c.t.Helper()
 	var from int64
-	for id := int32(1); id <= 3; id++ {
-		n, _ := c.node(id)
+	for _, n := range c.net.nodes {
 		from = max(from, n.meta.store.StartOffset())
 	}
 	read := func(id int32) string {
@@ -259,7 +341,7 @@ func (c *trio) sameLogs() {
 		return string(all)
 	}
 	one := read(1)
-	for id := int32(2); id <= 3; id++ {
+	for id := range c.net.nodes {
 		if read(id) != one {
 			c.t.Fatalf("the logs of nodes 1 and %d differ from offset %d on", id, from)
 		}
@@ -272,31 +354,30 @@ func (c *trio) sameLogs() {
 func TestThreeVotersReachTheSameLog(t *testing.T) {
 	for seed := uint64(1); seed <= 4; seed++ {
 		t.Run(fmt.Sprintf("seed%d", seed), func(t *testing.T) {
-			cryptotest.SetGlobalRandom(t, seed) // raft draws its election jitter there
-			c := newTrio(t, seed)
-			defer c.close()
-			c.setLoss(20)
-			for i := range 5 {
-				c.propose(name(i))
-			}
-			c.until("first records", func() bool { return c.has(1, name(4)) || c.has(2, name(4)) || c.has(3, name(4)) })
-			c.cutLeader()
-			c.crashAndSnapshot()
-			c.setLoss(0)
-			c.propose("last")
-			c.until("all have the last record", func() bool { return c.has(1, "last") && c.has(2, "last") && c.has(3, "last") })
-			c.until("equal ends", func() bool {
-				a, _ := c.node(1)
-				b, _ := c.node(2)
-				d, _ := c.node(3)
-				return a.durableEnd.Load() == b.durableEnd.Load() && b.durableEnd.Load() == d.durableEnd.Load()
-			})
-			c.sameLogs()
-			for id := int32(1); id <= 3; id++ {
-				if _, l := c.node(id); len(l.gaps) > 0 {
-					t.Errorf("node %d: %v", id, l.gaps)
+			withTrio(t, seed, func(t *testing.T, c *trio) {
+				c.setLoss(20)
+				for i := range 5 {
+					c.propose(name(i))
 				}
-			}
+				c.until("first records", func() bool { return c.has(1, name(4)) || c.has(2, name(4)) || c.has(3, name(4)) })
+				c.cutLeader()
+				c.crashAndSnapshot()
+				c.setLoss(0)
+				c.propose("last")
+				c.until("all have the last record", func() bool { return c.has(1, "last") && c.has(2, "last") && c.has(3, "last") })
+				c.until("equal ends", func() bool {
+					a, _ := c.node(1)
+					b, _ := c.node(2)
+					d, _ := c.node(3)
+					return a.durableEnd.Load() == b.durableEnd.Load() && b.durableEnd.Load() == d.durableEnd.Load()
+				})
+				c.sameLogs()
+				for id := int32(1); id <= 3; id++ {
+					if _, l := c.node(id); len(l.gaps) > 0 {
+						t.Errorf("node %d: %v", id, l.gaps)
+					}
+				}
+			})
 		})
 	}
 }
@@ -316,15 +397,7 @@ func (c *trio) cutLeader() {
 // logs, and restarts the follower.
 func (c *trio) crashAndSnapshot() {
 	down := c.awaitLeader().opts.NodeID%3 + 1
-	n, _ := c.node(down)
-	c.net.mu.Lock()
-	c.net.nodes[down] = nil
-	c.net.mu.Unlock()
-	left := c.disks[down].CrashClone(vfs.CrashOptions{UnsyncedPercent: 50, Seed: 7})
-	if err := n.Close(); err != nil {
-		c.t.Fatal(err)
-	}
-	c.disks[down] = left
+	c.crash(down, 50)
 	for round := range 3 {
 		for i := range 20 {
 			c.propose(fmt.Sprintf("round%d-%d", round, i))
