@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -75,7 +76,7 @@ const (
 // Cut simulates a power cut: from now on nothing reaches the disk.
 func (f *Disk) Cut() {
 	f.t.Helper()
-	fd, err := unix.Open(f.Mount, unix.O_RDONLY|unix.O_DIRECTORY, 0)
+	fd, err := unix.Open(f.Mount, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -88,6 +89,15 @@ func (f *Disk) Cut() {
 // Restore mounts the disk again after a cut.
 func (f *Disk) Restore() {
 	f.t.Helper()
-	Run(f.t, "umount", f.Mount)
+	// A child that another test is just starting holds our descriptors for a moment.
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		out, err := exec.Command("umount", f.Mount).CombinedOutput()
+		if err == nil {
+			break
+		}
+		if time.Now().After(deadline) {
+			f.t.Fatalf("umount %s: %v\n%s", f.Mount, err, out)
+		}
+	}
 	f.up()
 }
