@@ -110,7 +110,7 @@ var (
 	leaderEpoch     = define("tidemark_partition_leader_epoch", gauge, "Leader epoch of a partition with several replicas. It rises with each election.", "topic", "partition")
 	eligible        = define("tidemark_partition_eligible_leader_replicas", gauge, "Replicas that are not in sync but have all committed records (ELR), of a partition with several.", "topic", "partition")
 	underMinISR     = define("tidemark_partition_under_min_isr", gauge, "1 if too few replicas are in sync for acks=all. Reported by a leader that has followers.", "topic", "partition")
-	followerLag     = define("tidemark_partition_follower_lag_records", gauge,
+	followerLag     = define("tidemark_partition_follower_missing_offsets", gauge,
 		"Offsets that a follower lacks, or in durability=strict has not fsynced; the whole log until it fetches. Reported by the leader.", "topic", "partition", "follower")
 	stableOffset  = define("tidemark_partition_last_stable_offset", gauge, "Last stable offset: where read_committed consumers stop.", "topic", "partition")
 	endOffset     = define("tidemark_partition_log_end_offset", gauge, "Log end offset: the next offset to be appended.", "topic", "partition")
