@@ -66,7 +66,7 @@ func (e *Entry) AppendTo(b []byte) []byte {
 // appendText appends a JSON string.
 func appendText(b []byte, s string) []byte {
 	for i := range len(s) {
-		if !plain(s[i]) {
+		if !plain[s[i]] {
 			quoted, _ := json.Marshal(s) // a string is always valid
 			return append(b, quoted...)
 		}

@@ -1,6 +1,9 @@
 package ledger
 
-import "math"
+import (
+	"math"
+	"strings"
+)
 
 // scan reads the lines that AppendTo writes, several times faster than encoding/json,
 // which takes most of the time when a ledger has millions of lines. It returns false for
@@ -63,7 +66,7 @@ func (s *scanner) field(name string, e *Entry) bool {
 }
 
 func (s *scanner) blanks() {
-	for s.at < len(s.text) && (s.text[s.at] == ' ' || s.text[s.at] == '\t' || s.text[s.at] == '\r' || s.text[s.at] == '\n') {
+	for s.at < len(s.text) && blank[s.text[s.at]] {
 		s.at++
 	}
 }
@@ -81,22 +84,25 @@ func (s *scanner) skip(c byte) bool {
 
 func (s *scanner) done() bool { return s.at == len(s.text) }
 
-// plain reports whether a byte stands for itself within a JSON string.
-func plain(c byte) bool {
-	return c >= ' ' && c < 0x7f && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&'
-}
+var blank = [256]bool{' ': true, '\t': true, '\r': true, '\n': true}
+
+// plain says which bytes stand for themselves within a JSON string.
+var plain = func() (is [256]bool) {
+	for c := ' '; c <= '~'; c++ {
+		is[c] = !strings.ContainsRune(`"\<>&`, c)
+	}
+	return is
+}()
 
 func (s *scanner) word() ([]byte, bool) {
 	if s.at >= len(s.text) || s.text[s.at] != '"' {
 		return nil, false
 	}
-	for end := s.at + 1; end < len(s.text); end++ {
-		if c := s.text[end]; c == '"' {
-			w := s.text[s.at+1 : end]
-			s.at = end + 1
-			return w, true
-		} else if !plain(c) {
-			return nil, false
+	rest := s.text[s.at+1:]
+	for i, c := range rest {
+		if !plain[c] {
+			s.at += i + 2
+			return rest[:i], c == '"'
 		}
 	}
 	return nil, false

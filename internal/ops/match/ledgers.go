@@ -292,6 +292,9 @@ func (l *Ledgers) Settle() (sent, effects bool) {
 			r.Unlisted++
 		}
 	})
+	// The second reading looks every line up, but only asks about ids that the log lacks.
+	// They are usually so few that their table fits into the processor's cache.
+	l.ids.forget(once)
 	l.sinceMs = l.since()
 	return sent, effects
 }
@@ -348,7 +351,7 @@ func (l *Ledgers) timely(atMs int64) bool {
 // SentAgain decides about the ids of the sender's ledger that are not in the log.
 func (l *Ledgers) SentAgain(e *ledger.Entry) {
 	s := l.ids.get([]byte(e.ID))
-	if s == nil || s.state&(once|settled) != 0 || s.state&(acked|unknown) == 0 {
+	if s == nil || s.state&settled != 0 || s.state&(acked|unknown) == 0 {
 		return
 	}
 	if s.state&unknown != 0 {
@@ -385,7 +388,7 @@ func (l *Ledgers) SentAgain(e *ledger.Entry) {
 // EffectAgain decides about the effects whose records are not in the log.
 func (l *Ledgers) EffectAgain(e *ledger.Entry) {
 	s := l.ids.get([]byte(e.ID))
-	if s == nil || s.state&(once|settledDone) != 0 || s.state&done == 0 {
+	if s == nil || s.state&settledDone != 0 || s.state&done == 0 {
 		return
 	}
 	at := l.locate(e.Partition, e.Offset)

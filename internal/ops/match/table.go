@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/maphash"
 	"math"
+	"slices"
 )
 
 // MaxIDs bounds the ids of one comparison. They take about 2.7 GiB.
@@ -93,21 +94,31 @@ func (t *table) add(id []byte, first uint16) (*slot, error) {
 	t.count++
 	t.used[shard]++
 	if t.used[shard]*100 >= len(t.shards[shard])*fullPercent {
-		t.grow(shard)
+		t.shards[shard] = resized(t.shards[shard], len(t.shards[shard])*growPercent/100+1)
 		s = t.get(id)
 	}
 	return s, nil
 }
 
-func (t *table) grow(shard int) {
-	old := t.shards[shard]
-	larger := make([]slot, len(old)*growPercent/100+1)
+// resized returns a shard of n slots with the ids of old.
+func resized(old []slot, n int) []slot {
+	shard := make([]slot, n)
 	for _, s := range old {
 		if s.state != 0 {
-			*seat(larger, s) = s
+			*seat(shard, s) = s
 		}
 	}
-	t.shards[shard] = larger
+	return shard
+}
+
+// forget removes the ids that have the state, and gives their memory back.
+func (t *table) forget(state uint16) {
+	for i, shard := range t.shards {
+		left := slices.DeleteFunc(shard, func(s slot) bool { return s.state == 0 || s.state&state != 0 })
+		t.count -= t.used[i] - len(left)
+		t.used[i] = len(left)
+		t.shards[i] = resized(left, len(left)*growPercent/100+firstSlots)
+	}
 }
 
 // each calls do for every id.
