@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,6 +28,7 @@ type OpenLoopOptions struct {
 // Latencies are the results of OpenLoop, measured from the time when each message was
 // due.
 type Latencies struct {
+	Produce  Histogram // until the message is acknowledged
 	EndToEnd Histogram // until a consumer has the message
 	Sent     int64
 	Received int64
@@ -72,15 +72,15 @@ type openLoop struct {
 	o     OpenLoopOptions
 	begin time.Time
 	total int64
-	lat   Latencies // of the consumer until it ends
+	lat   Latencies // Produce belongs to the producer, the rest to the consumer
 }
 
 func (r *openLoop) produce(c *Conn) error {
 	defer exactTimer()()
 	slots := make(chan struct{}, r.o.InFlight-1)
 	failed := make(chan error, 1)
-	var acked atomic.Int64
-	go func() { failed <- acknowledge(c, slots, &acked) }()
+	underWay := make(chan messages, r.o.InFlight)
+	go func() { failed <- acknowledge(c, slots, func() { r.acked(<-underWay) }) }()
 	value := make([]byte, r.o.RecordBytes)
 	b := record.NewBuilder(record.BuilderOptions{})
 	for sent := int64(0); sent < r.total; {
@@ -105,6 +105,7 @@ func (r *openLoop) produce(c *Conn) error {
 		if err != nil {
 			return err
 		}
+		underWay <- messages{sent, sent + due}
 		if err := c.Write(ProduceFrame(r.o.Topic, r.o.Partition, batch)); err != nil {
 			return err
 		}
@@ -113,6 +114,19 @@ func (r *openLoop) produce(c *Conn) error {
 	close(slots)
 	return <-failed
 }
+
+// messages are those of one request. end is the number of the next message.
+type messages struct{ first, end int64 }
+
+func (r *openLoop) acked(m messages) {
+	now := time.Now()
+	for i := max(m.first, r.skipped()); i < m.end; i++ {
+		r.lat.Produce.Add(now.Sub(r.at(i)))
+	}
+}
+
+// skipped returns how many messages of the beginning do not count.
+func (r *openLoop) skipped() int64 { return int64(r.o.Skip.Seconds() * float64(r.o.PerSecond)) }
 
 // at returns when message i is due.
 func (r *openLoop) at(i int64) time.Time {
@@ -131,7 +145,7 @@ func (r *openLoop) due(sent int64) int64 {
 
 func (r *openLoop) consume(c *Conn) error {
 	next := map[int32]int64{r.o.Partition: 0}
-	skip := int64(r.o.Skip.Seconds() * float64(r.o.PerSecond))
+	skip := r.skipped()
 	for r.lat.Received < r.total {
 		resp := kmsg.NewPtrFetchResponse()
 		if err := c.Do(fetchRequest(r.o.Topic, next, 50<<20, 1<<20, 500), resp); err != nil {

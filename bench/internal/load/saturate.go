@@ -79,7 +79,7 @@ func saturateConn(o *SaturateOptions, index int, more func() bool, acked *atomic
 	// The reader has taken one slot out of the channel while it waits for that response.
 	slots := make(chan struct{}, o.InFlight-1)
 	failed := make(chan error, 1)
-	go func() { failed <- acknowledge(c, slots, acked) }()
+	go func() { failed <- acknowledge(c, slots, func() { acked.Add(1) }) }()
 	for i := 0; more(); i++ {
 		select {
 		case slots <- struct{}{}:
@@ -95,7 +95,7 @@ func saturateConn(o *SaturateOptions, index int, more func() bool, acked *atomic
 }
 
 // acknowledge reads one response for every slot.
-func acknowledge(c *Conn, slots <-chan struct{}, acked *atomic.Int64) error {
+func acknowledge(c *Conn, slots <-chan struct{}, acked func()) error {
 	for range slots {
 		b, err := c.Read()
 		if err != nil {
@@ -104,7 +104,7 @@ func acknowledge(c *Conn, slots <-chan struct{}, acked *atomic.Int64) error {
 		if err := checkProduced(b); err != nil {
 			return err
 		}
-		acked.Add(1)
+		acked()
 	}
 	return nil
 }

@@ -122,7 +122,7 @@ var titles = map[string]string{
 	"P2":   "P2 fetch",
 	"P3":   "P3 CPU of the broker",
 	"P4":   "P4 end to end latency at a fixed rate, open loop",
-	"P4-C": "P4-C end to end latency while a compacted topic is cleaned",
+	"P4-C": "P4-C produce latency while a compacted topic is cleaned",
 	"P6":   "P6 memory",
 	"P7":   "P7 start",
 	"P8":   "P8 ten thousand partitions",

@@ -18,8 +18,8 @@ const (
 	feedKeys  = 10_000
 )
 
-// cleaner is P4-C: latency at a fixed rate while a compacted topic beside it is cleaned.
-// It is compared with the same load on a topic that is not compacted.
+// cleaner is P4-C: produce latency at a fixed rate while a compacted topic beside it is
+// cleaned. It is compared with the same load on a topic that is not compacted.
 func (r *Run) cleaner() error {
 	r.up()
 	for range r.rounds("P4-C", r.o.Pairs) {
@@ -68,7 +68,7 @@ func (r *Run) besideCleaner(p peer.Peer, policy string) error {
 	what := "20000 msg/s of 100 B beside a topic with cleanup.policy=" + policy
 	for _, q := range report.Quantiles {
 		r.add(report.Series{Row: "P4-C", Case: what, Metric: q, Unit: "ms", System: p.Name(), Less: true},
-			lat.EndToEnd.Quantile(quantiles[q]).Seconds()*1e3)
+			lat.Produce.Quantile(quantiles[q]).Seconds()*1e3)
 	}
 	return nil
 }
