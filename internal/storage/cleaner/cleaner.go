@@ -33,6 +33,11 @@ type Cleaner struct {
 	stopped  sync.Once
 	threads  sync.WaitGroup
 
+	// choosing lets one thread at a time choose a log. Two at once would take the same, and
+	// the loser would rest although another data directory is due. It is held while the
+	// logs are read and rolled, and comes before mu.
+	choosing sync.Mutex
+
 	mu      sync.Mutex // guards the fields below
 	started int        // threads
 	busy    map[string]bool
@@ -201,6 +206,8 @@ func (c *Cleaner) fail(j *job, err error) {
 // choose returns the log with the largest dirty share among those that are due. Logs in a
 // data directory where a cleaning is running have to wait.
 func (c *Cleaner) choose() (best job, ok bool) {
+	c.choosing.Lock()
+	defer c.choosing.Unlock()
 	c.mu.Lock()
 	busy, failed := maps.Clone(c.busy), maps.Clone(c.failed)
 	c.mu.Unlock()
@@ -233,9 +240,8 @@ func (c *Cleaner) choose() (best job, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats.DirtiestRatio, c.stats.LateMs, c.stats.LastLook = ratio, lateMs, now
-	if !ok || c.busy[best.log.DirPath()] {
-		return best, false
+	if ok {
+		c.busy[best.log.DirPath()] = true
 	}
-	c.busy[best.log.DirPath()] = true
-	return best, true
+	return best, ok
 }
