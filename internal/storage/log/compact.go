@@ -165,14 +165,16 @@ func (c compacted) beforeReplace(v *cleaner.View, old []*segment.Segment, fresh 
 	return l.producers.RemoveSnapshotsBelow(end)
 }
 
-// SetCleaned implements cleaner.Log.
+// SetCleaned implements cleaner.Log. The offset waits for the next regular checkpoint,
+// because a checkpoint touches every busy log of the data directory. After a crash before
+// that, the same part is only cleaned again.
 func (c compacted) SetCleaned(v *cleaner.View, offset int64) {
 	l := c.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.segs.Generation() == v.Generation {
 		l.cleaned.Store(offset)
-		l.home.checkpointSoon()
+		l.home.checkpointWithin(l.home.m.o.CheckpointMs)
 	}
 }
 

@@ -169,12 +169,11 @@ func (d *dataDir) checkpointNow() error {
 	return d.storage(d.checkpoint(), "checkpoints of "+d.dir.Path)
 }
 
-// checkpointSoon schedules a checkpoint after a log start was raised or a log was
-// cleaned.
-func (d *dataDir) checkpointSoon() {
+// checkpointWithin makes sure that a checkpoint begins after delayMs at the latest.
+func (d *dataDir) checkpointWithin(delayMs int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.due(d.m.o.Uptime() + startDelayMs)
+	d.due(d.m.o.Uptime() + delayMs)
 }
 
 // later calls remove after delayMs.
@@ -314,12 +313,9 @@ func (d *dataDir) tick(uptimeMs int64) int64 {
 // retryCheckpoint schedules another checkpoint after one that failed for a shortage.
 // After any other error the data directory is offline.
 func (d *dataDir) retryCheckpoint(err error) {
-	if err == nil {
-		return
+	if err != nil {
+		d.checkpointWithin(d.m.o.CheckpointMs)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
 }
 
 func splitDue(rs []removal, uptimeMs int64) (wait, ready []removal) {

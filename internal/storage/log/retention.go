@@ -21,7 +21,7 @@ func (l *Log) IncrementLogStartOffset(offset int64) error {
 	if err != nil || !changed {
 		return err
 	}
-	l.home.checkpointSoon()
+	l.home.checkpointWithin(startDelayMs)
 	return nil
 }
 
@@ -76,7 +76,7 @@ func (l *Log) DeleteOldSegments(nowMs int64) (int, error) {
 		}
 	}
 	if n > 0 {
-		l.home.checkpointSoon()
+		l.home.checkpointWithin(startDelayMs)
 	}
 	return n, nil
 }
