@@ -271,31 +271,13 @@ func testCrash(b *bench) {
 	}
 	for crash := range rounds {
 		p := b.publisher()
-		for {
-			if held, err := p.acquire(ctx); err != nil {
-				b.t.Fatal(err)
-			} else if held {
-				break
-			}
-			pause(ctx, 20*time.Millisecond)
-		}
-		cl, err := p.client()
-		if err != nil {
-			b.t.Fatal(err)
-		}
-		from, err := p.recover(ctx, cl)
-		if err != nil {
-			b.t.Fatal(err)
-		}
-		round, err := p.claim(ctx, cl, from)
-		if err != nil || len(round) == 0 {
-			b.t.Fatalf("%d rows, %v", len(round), err)
-		}
+		cl, _, round := b.claimed(p)
 		// The broker got the whole round, the first part of it, or nothing.
 		if sent := round[:len(round)*(2-crash)/2]; len(sent) > 0 {
 			p.send(ctx, cl, sent)
 		}
 		cl.Close()
+		b.leaseOver(p)
 	}
 	b.run(2, 0)
 	b.check(keys, n)

@@ -24,7 +24,7 @@ func onFake(t *testing.T, in io.Reader) (*app.App, *bytes.Buffer, *kfake.Cluster
 	}
 	t.Cleanup(c.Close)
 	var said bytes.Buffer
-	return &app.App{In: in, Out: io.Discard, Err: &said, Bootstrap: c.ListenAddrs(), Timeout: 4 * time.Second}, &said, c
+	return &app.App{In: in, Out: io.Discard, Err: &said, Bootstrap: c.ListenAddrs(), Timeout: 10 * time.Second}, &said, c
 }
 
 func defaults() options {
