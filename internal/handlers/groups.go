@@ -55,11 +55,11 @@ func (b *Broker) findCoordinator(ctx context.Context, r *network.Request, req *k
 	listener := r.Conn.Listener()
 	if r.Header.Version >= 4 {
 		for _, key := range req.CoordinatorKeys {
-			resp.Coordinators = append(resp.Coordinators, b.coordinator(ctx, req.CoordinatorType, key, listener))
+			resp.Coordinators = append(resp.Coordinators, b.coordinator(ctx, r, req.CoordinatorType, key, listener))
 		}
 		return resp
 	}
-	co := b.coordinator(ctx, req.CoordinatorType, req.CoordinatorKey, listener)
+	co := b.coordinator(ctx, r, req.CoordinatorType, req.CoordinatorKey, listener)
 	resp.ErrorCode, resp.ErrorMessage = co.ErrorCode, co.ErrorMessage
 	if co.ErrorCode == 0 { // before version 4 the message is "NONE", and old clients check it
 		resp.ErrorMessage = ptr(kerrors.Code(0).Name())
@@ -68,10 +68,10 @@ func (b *Broker) findCoordinator(ctx context.Context, r *network.Request, req *k
 	return resp
 }
 
-func (b *Broker) coordinator(ctx context.Context, keyType int8, key, listener string) kmsg.FindCoordinatorResponseCoordinator {
+func (b *Broker) coordinator(ctx context.Context, r *network.Request, keyType int8, key, listener string) kmsg.FindCoordinatorResponseCoordinator {
 	co := kmsg.NewFindCoordinatorResponseCoordinator()
 	co.Key, co.NodeID, co.Host, co.Port = key, -1, "", -1
-	n, err := b.coordinatorNode(ctx, keyType, key, listener)
+	n, err := b.coordinatorNode(ctx, r, keyType, key, listener)
 	if err != nil {
 		co.ErrorCode, co.ErrorMessage = code(err), message(err)
 		return co
@@ -80,10 +80,11 @@ func (b *Broker) coordinator(ctx context.Context, keyType int8, key, listener st
 	return co
 }
 
-func (b *Broker) coordinatorNode(ctx context.Context, keyType int8, key, listener string) (node, error) {
+func (b *Broker) coordinatorNode(ctx context.Context, r *network.Request, keyType int8, key, listener string) (node, error) {
 	switch keyType {
 	case 0:
 	case 1:
+		b.warnOfTransactions(r, key)
 		return node{}, kerrors.New(kerrors.UnsupportedVersion, "this release does not serve transactions (transaction.version is 0)")
 	case 2:
 		return node{}, kerrors.New(kerrors.UnsupportedVersion, "this release does not serve share groups (share.version is 0)")

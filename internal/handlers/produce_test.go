@@ -35,3 +35,13 @@ func TestTransactionalClientsAreReported(t *testing.T) {
 		}
 	})
 }
+
+// Real clients never get as far as InitProducerId: they look for their coordinator first.
+func TestLookingForATransactionCoordinatorIsReported(t *testing.T) {
+	var log bytes.Buffer
+	b := NewBroker(BrokerDeps{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	b.coordinator(t.Context(), &network.Request{Header: wire.RequestHeader{ClientID: "payments"}}, 1, "payments-1", "PLAINTEXT")
+	if !strings.Contains(log.String(), "client=payments transactional.id=payments-1") {
+		t.Errorf("the log has %q", &log)
+	}
+}

@@ -187,7 +187,9 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 		return nil, d.storage(err, "create the log of "+tp.String())
 	}
 	m.attach(d, l)
-	d.logger.Info("created a log", "partition", tp.String(), "topicID", topicID.String())
+	if tp.Topic != types.ConsumerOffsetsTopic { // the first group would fill the screen with its 50 logs
+		d.logger.Info("created a log", "partition", tp.String(), "topicID", topicID.String())
+	}
 	return l, nil
 }
 
