@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/console"
+	"github.com/tidemark-io/tidemark/internal/ops/payload"
 	"github.com/tidemark-io/tidemark/internal/server"
 )
 
@@ -34,11 +36,15 @@ func (node) Run(ctx context.Context, cfg config.ServerConfig) error {
 
 // pages returns the console for the admin listener of a server.
 func pages(o server.PagesOptions) server.Pages {
+	registry, registryErr := payload.Registry(o.SchemaRegistry)
 	return console.NewEmbedded(func() (*kgo.Client, error) {
+		if registryErr != nil { // its text may contain a password
+			return nil, errors.New("admin.console.schema.registry is not a valid URL; write special characters of a password as %NN")
+		}
 		bootstrap, err := o.Bootstrap()
 		if err != nil {
 			return nil, err
 		}
 		return kgo.NewClient(append(console.ClientOptions(), kgo.SeedBrokers(bootstrap), kgo.Dialer(o.Dial))...)
-	}, console.Options{AllowChanges: o.AllowChanges, Hosts: o.Hosts, Version: o.Version})
+	}, console.Options{Registry: registry, AllowChanges: o.AllowChanges, Hosts: o.Hosts, Version: o.Version})
 }

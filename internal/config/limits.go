@@ -202,6 +202,18 @@ var hostPorts = limit{words: "HOST:PORT", check: func(v string) error {
 	return nil
 }}
 
+var webAddress = regexp.MustCompile(`^https?://[^/\s]\S*$`)
+
+// webAddresses does not quote a wrong address, which may contain a password.
+var webAddresses = limit{words: "http or https URLs", check: func(v string) error {
+	for _, it := range SplitList(v) {
+		if !webAddress.MatchString(it) {
+			return errors.New("must be addresses such as http://localhost:8081")
+		}
+	}
+	return nil
+}}
+
 var durabilityLimit = limit{words: "strict, replicated, relaxed", check: func(v string) error {
 	_, err := ParseDurability(trim(v))
 	return err

@@ -114,6 +114,7 @@ func TestPartlyInForce(t *testing.T) {
 
 func TestLoadServerRefuses(t *testing.T) {
 	for _, tc := range []struct{ file, want string }{
+		{"admin.console.schema.registry=me:secret@registry:8081", "=[hidden]: must be addresses such as"},
 		{"log.segment.byte=1", "did you mean log.segment.bytes?"},
 		{"log.segment.bytes=1", "at least 1048576 (from server.properties)"},
 		{"segment.bytes=2000000", "it is a topic setting; did you mean log.segment.bytes?"},

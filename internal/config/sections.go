@@ -19,9 +19,10 @@ type Sections struct {
 	Requests       RequestsConfig
 	Snapshots      SnapshotsConfig
 
-	AdminConsole  string  // admin.console
-	AdminListener string  // admin.listener
-	Rack          *string // broker.rack
+	AdminConsole   string   // admin.console
+	SchemaRegistry []string // admin.console.schema.registry
+	AdminListener  string   // admin.listener
+	Rack           *string  // broker.rack
 }
 
 // ClassicGroupsConfig is the type of ServerConfig.ClassicGroups.

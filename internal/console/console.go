@@ -3,9 +3,7 @@ package console
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -37,29 +35,6 @@ type Options struct {
 // broker that is away.
 func ClientOptions() []kgo.Opt {
 	return []kgo.Opt{kgo.ClientID("tidemark-console"), kgo.RetryTimeout(10 * time.Second), kgo.MetadataMinAge(time.Second)}
-}
-
-// Registry returns a client for the schema registry at one of the addresses, or nil if there
-// is none. An address may have a user and a password.
-func Registry(addresses []string) (*sr.Client, error) {
-	if len(addresses) == 0 {
-		return nil, nil
-	}
-	var urls []string
-	opts := []sr.ClientOpt{sr.UserAgent("tidemark")}
-	for _, a := range addresses {
-		u, err := url.Parse(a)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, fmt.Errorf("%q is not an address such as http://localhost:8081", a)
-		}
-		if u.User != nil {
-			password, _ := u.User.Password()
-			opts = append(opts, sr.BasicAuth(u.User.Username(), password))
-			u.User = nil
-		}
-		urls = append(urls, u.String())
-	}
-	return sr.NewClient(append(opts, sr.URLs(urls...))...)
 }
 
 // Console serves the pages. It implements http.Handler.

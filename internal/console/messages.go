@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -108,17 +107,13 @@ func (f finder) time() (time.Time, error) {
 
 // match looks for text in what people see. It ignores upper and lower case.
 func (f finder) match(d *payload.Decoder) func(*kgo.Record) bool {
-	key, text := bytes.ToLower([]byte(f.Key)), bytes.ToLower([]byte(f.Text))
-	has := func(data, wanted []byte) bool {
-		switch {
-		case len(wanted) == 0:
-			return true
-		case len(data) > 5 && data[0] == 0: // the header of a schema registry
-			data = []byte(d.Decode(context.Background(), data).Text)
+	has := func(data []byte, text string) bool {
+		if text != "" {
+			data, _ = d.Plain(context.Background(), data) // what cannot be decoded is searched as it is
 		}
-		return bytes.Contains(bytes.ToLower(data), wanted)
+		return payload.Contains(data, text)
 	}
-	return func(r *kgo.Record) bool { return has(r.Key, key) && has(r.Value, text) }
+	return func(r *kgo.Record) bool { return has(r.Key, f.Key) && has(r.Value, f.Text) }
 }
 
 // message is a record for display.

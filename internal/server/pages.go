@@ -31,6 +31,8 @@ type PagesOptions struct {
 	Hosts        []string
 	AllowChanges bool
 	Version      string
+	// SchemaRegistry has the addresses of a schema registry, if there is one.
+	SchemaRegistry []string
 }
 
 // The values of admin.console.
@@ -51,7 +53,7 @@ func (s *Server) makePages(admin net.Addr) http.Handler {
 	if s.opts.Pages == nil || !s.cfg.IsBroker || mode == consoleNone || mode == consoleLocal && !local {
 		return nil
 	}
-	o := PagesOptions{Bootstrap: s.pagesBootstrap, Dial: s.dialBroker, AllowChanges: mode == consoleChange, Version: s.opts.Version}
+	o := PagesOptions{Bootstrap: s.pagesBootstrap, Dial: s.dialBroker, AllowChanges: mode == consoleChange, Version: s.opts.Version, SchemaRegistry: s.cfg.SchemaRegistry}
 	for _, e := range s.cfg.Advertised {
 		if e.Host != "" {
 			o.Hosts = append(o.Hosts, e.Host)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/console"
+	"github.com/tidemark-io/tidemark/internal/ops/payload"
 )
 
 type options struct {
@@ -51,7 +52,7 @@ func run(ctx context.Context, a *app.App, o options, version string) error {
 		return err
 	}
 	defer cl.Close()
-	registry, err := console.Registry(o.registry)
+	registry, err := payload.Registry(o.registry)
 	if err != nil {
 		return app.Usage("--schema-registry: %v", err)
 	}

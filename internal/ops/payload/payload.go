@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -92,13 +93,40 @@ func (d *Decoder) Decode(ctx context.Context, b []byte) View {
 		return View{Kind: Text, Text: string(b)}
 	}
 	out := View{Kind: Binary}
-	if d.registry != nil && b[0] == 0 && len(b) >= 5 {
+	if d.hasSchema(b) {
 		if out = d.registry.decode(ctx, b); out.Problem == "" {
 			return out
 		}
 	}
 	out.Kind, out.Text = Binary, dump(b)
 	return out
+}
+
+// hasSchema reports whether data starts with a zero byte and the four bytes of a schema's
+// id, and there is a registry to ask for it.
+func (d *Decoder) hasSchema(b []byte) bool { return d.registry != nil && len(b) >= 5 && b[0] == 0 }
+
+// Plain returns data that has a schema as one line of JSON, and all other data as it is. With
+// an error, it also returns the data as it is.
+func (d *Decoder) Plain(ctx context.Context, b []byte) ([]byte, error) {
+	if !d.hasSchema(b) {
+		return b, nil
+	}
+	v := d.registry.decode(ctx, b)
+	if v.Problem != "" {
+		return b, errors.New(v.Problem)
+	}
+	var line bytes.Buffer
+	if err := json.Compact(&line, []byte(v.Text)); err != nil {
+		return b, err
+	}
+	return line.Bytes(), nil
+}
+
+// Contains reports whether data contains a text, in upper or lower case. Decode the data
+// with Plain first.
+func Contains(data []byte, text string) bool {
+	return text == "" || bytes.Contains(bytes.ToLower(data), []byte(strings.ToLower(text)))
 }
 
 func dump(b []byte) string {

@@ -103,6 +103,31 @@ func TestDecode(t *testing.T) {
 	}
 }
 
+func TestPlainChangesOnlyWhatItCanDecode(t *testing.T) {
+	s, err := avro.Parse(home)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ready := make(chan struct{})
+	close(ready)
+	d := &Decoder{&registry{known: map[int]*schema{1: {loaded: ready, kind: Avro, avro: s}}}}
+	const rome = "\x00\x00\x00\x00\x01\x08Rome"
+	for _, c := range []struct {
+		d        *Decoder
+		in, want string
+		fails    bool
+	}{
+		{d, rome, `{"city":"Rome"}`, false},
+		{d, rome[:7], rome[:7], true},
+		{d, `{"a": 1}`, `{"a": 1}`, false},
+		{New(nil), rome, rome, false},
+	} {
+		if got, err := c.d.Plain(t.Context(), []byte(c.in)); string(got) != c.want || (err != nil) != c.fails {
+			t.Errorf("Plain(%q) = %q, %v, want %q", c.in, got, err, c.want)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"a":1}`))
 	f.Add([]byte{0, 0, 0, 0, 1, 2, 'a', 0})
