@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/line"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // conclude returns the error for the exit code. Lines that need attention come first,
@@ -12,14 +13,14 @@ import (
 func conclude(all reading, given string) error {
 	var attention, unknown findings
 	if all.Missing != "" {
-		unknown.add(all.Missing, "cluster")
+		unknown.add(all.Missing, "cluster describe")
 	}
 	for _, v := range all.Groups {
 		if v.Error != "" {
-			unknown.add(v.Group+" was not read", "group describe "+v.Group)
+			unknown.add(v.Group+" was not read", "group describe "+words.Shell(v.Group))
 		}
 		for _, l := range v.Lines {
-			name := fmt.Sprintf("%s %s/%d", l.Group, l.Topic, l.Partition)
+			name := fmt.Sprintf("%s %s/%d", words.Shell(l.Group), l.Topic, l.Partition)
 			switch {
 			case l.Verdict.NeedsAttention():
 				attention.add(name+": "+l.Summary().String(), "why "+name+given)

@@ -167,8 +167,8 @@ func (m *model) entry(e *entry, bar, where int) row {
 		r.add(3, fit(e.item.sum, verdict), plain)
 		r.add(4+verdict, clip(name(e.item.line), where), plain)
 		r.pieces = append(r.pieces, drawBar(e.item.line, m.width-bar-1, bar, e.scale)...)
-	case e.groups:
-		r.add(1, words.Of(e.count, "more group")+" up to date", dim)
+	case len(e.groups) > 0:
+		r.add(1, words.Of(len(e.groups), "group")+" up to date: "+printable(strings.Join(e.groups, ", ")), good)
 	default:
 		r.add(3, fmt.Sprintf("%s: %s", words.Of(e.count, "more partition"), e.folded), dim)
 	}
@@ -292,6 +292,10 @@ func name(l *line.Line) string { return fmt.Sprintf("%s/%d", l.Topic, l.Partitio
 // fit returns as much of a summary as has room, up to a comma.
 func fit(s line.Summary, width int) string {
 	text := s.Text
+	if len([]rune(s.String())) > width && strings.HasSuffix(text, " of them read") {
+		// The bars show what is read, but not how old it is and whether it grows.
+		text = text[:strings.LastIndex(text, ", ")]
+	}
 	for part := range strings.SplitSeq(s.Detail, ", ") {
 		if part == "" || len([]rune(text))+2+len([]rune(part)) > width {
 			break

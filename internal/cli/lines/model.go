@@ -81,9 +81,9 @@ type entry struct {
 	title  *group
 	item   *item
 	folded line.Summary
-	count  int   // partitions or groups behind folded
-	groups bool  // folded stands for groups
-	scale  int64 // of the bar: the most records that wait in a partition of the group
+	count  int      // partitions behind folded
+	groups []string // the names of folded groups
+	scale  int64    // of the bar: the most records that wait in a partition of the group
 }
 
 // refresh computes the rows of the table again, after a reading, or after the user has
@@ -91,19 +91,19 @@ type entry struct {
 // not happen for every key.
 func (m *model) refresh() {
 	m.entries = m.entries[:0]
-	hidden := 0
+	var hidden []string
 	groups := m.groups()
 	for i := range groups {
 		g := &groups[i]
 		if m.group == "" && !m.unfolded && m.filter == "" && g.sum.Level == line.Good && g.view.Error == "" {
-			hidden++
+			hidden = append(hidden, g.view.Group)
 			continue
 		}
 		m.entries = append(m.entries, entry{title: g})
 		m.addPartitions(g)
 	}
-	if hidden > 0 {
-		m.entries = append(m.entries, entry{count: hidden, groups: true})
+	if len(hidden) > 0 {
+		m.entries = append(m.entries, entry{groups: hidden})
 	}
 	m.scroll()
 }

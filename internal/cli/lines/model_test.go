@@ -167,3 +167,10 @@ func BenchmarkRefresh(b *testing.B) {
 		m.refresh()
 	}
 }
+
+func TestTheTrendFitsInto80Columns(t *testing.T) {
+	s := line.Summary{Text: "1,526 not committed, 64 of them read", Detail: "the oldest 2 min old, growing by 3 a second"}
+	if got, want := fit(s, 70), "1,526 not committed, "+s.Detail; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

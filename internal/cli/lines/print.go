@@ -116,6 +116,9 @@ func showLines(a *app.App, lines []line.Line) {
 		t.Row(row...)
 	}
 	a.Print(t)
+	if slices.Contains(titles, ">QUARANTINED") {
+		a.Printf("  QUARANTINED includes redriven records; \"tidemark quarantine list\" has the rest\n")
+	}
 }
 
 // read returns an offset that a broker tells.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // Blocking returns the offset that holds up the partition, and which one it is: "in
@@ -50,13 +52,13 @@ func (l *Line) move(f Finding) string {
 	switch f.Word {
 	case CommitAhead:
 		return fmt.Sprintf("offsets %v to %s are committed and not known to be done: a restart skips them. Stop the group, set its offset back (tidemark group reset %s --topic %s:%d --to %v), then look at who commits early: autocommit, or a reset",
-			l.Effect, minusOne(l.Committed), l.Group, l.Topic, l.Partition, l.Effect)
+			l.Effect, minusOne(l.Committed), words.Shell(l.Group), l.Topic, l.Partition, l.Effect)
 	case Expired:
 		return fmt.Sprintf("offsets %v to %s are gone from the log: a restart finds no place to start from. Decide about the loss, then commit %v or later; raise retention before it happens again",
 			l.Committed, minusOne(l.LogStart), l.LogStart)
 	case BeyondEnd:
 		return fmt.Sprintf("the log ends at %v, below what the group committed or read: it was cut, or the topic was deleted and made again. Records are lost, and new ones may be skipped up to the old place. Find out what was lost, then stop the group and set its offset back (tidemark group reset %s --topic %s:%d --to ...)",
-			l.HighWatermark, l.Group, l.Topic, l.Partition)
+			l.HighWatermark, words.Shell(l.Group), l.Topic, l.Partition)
 	case Unstable:
 		return fmt.Sprintf("a transaction is open from %v on, and consumers with read_committed wait for its end: end it in its producer, or find it (kafka-transactions.sh find-hanging) and abort it", l.LastStable)
 	case Stalled, EffectBehind:
@@ -109,7 +111,7 @@ func (l *Line) silent() bool {
 func (l *Line) unread() string {
 	switch {
 	case l.Left:
-		return fmt.Sprintf("no member of the group reads the topic: subscribe to it again or, if that is meant, delete its commits (tidemark group offsets %s --delete %s)", l.Group, l.Topic)
+		return fmt.Sprintf("no member of the group reads the topic: subscribe to it again or, if that is meant, delete its commits (tidemark group offsets %s --delete %s)", words.Shell(l.Group), l.Topic)
 	case l.Stopped():
 		return "the group has no members: start the consumer"
 	case l.Paused != "":

@@ -91,3 +91,13 @@ func Time(d time.Duration) string {
 	}
 	return fmt.Sprintf("%d days", int(d/day))
 }
+
+// Shell writes a name as an argument of a command that people copy into their shell. Any
+// client can choose the name of a group.
+func Shell(name string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/@"
+	if name != "" && strings.Trim(name, safe) == "" {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}

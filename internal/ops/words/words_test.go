@@ -19,3 +19,11 @@ func TestWords(t *testing.T) {
 		}
 	}
 }
+
+func TestShell(t *testing.T) {
+	for in, want := range map[string]string{"billing-2.eu": "billing-2.eu", "": "''", "a;reboot": "'a;reboot'", "it's": `'it'\''s'`} {
+		if got := Shell(in); got != want {
+			t.Errorf("Shell(%q) = %s, want %s", in, got, want)
+		}
+	}
+}
