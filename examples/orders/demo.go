@@ -274,7 +274,7 @@ func (d *demo) refused(ctx context.Context) error {
 func (d *demo) redriven(ctx context.Context) error {
 	d.provider.setBroken(theOrder, false)
 	d.provider.setRefused(theOrder, false)
-	d.tidemark(ctx, "quarantine", "redrive", quarantine, "--all", "--apply")
+	d.tidemark(ctx, "quarantine", "redrive", quarantine, "--all", "--yes")
 	if err := d.booked(ctx, 0); err != nil {
 		return err
 	}

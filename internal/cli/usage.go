@@ -4,15 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 )
-
-// suggestionDistance is how many letters of a name may be wrong for a suggestion.
-const suggestionDistance = 2
 
 // usageErrors are the beginnings of cobra's errors for a wrong command line.
 var usageErrors = []string{
@@ -54,7 +52,7 @@ func unknownCommand(cmd *cobra.Command, name, text string) error {
 	if quoted := strings.Split(text, `"`); name == "" && len(quoted) > 1 { // the root command fails before it parses its arguments
 		name = quoted[1]
 	}
-	cmd.SuggestionsMinimumDistance = suggestionDistance
+	cmd.SuggestionsMinimumDistance = app.SuggestionDistance
 	return app.Usage("unknown command %q for %q%s", name, cmd.CommandPath(), didYouMean("", cmd.SuggestionsFor(name))).Fix("see \"%s --help\"", cmd.CommandPath())
 }
 
@@ -65,19 +63,16 @@ func didYouMean(prefix string, names []string) string {
 	return "; did you mean " + prefix + strings.Join(names, " or "+prefix) + "?"
 }
 
-// flagsLike returns similar flags. Cobra can only compare names of commands, so the flags
-// are added to a helper command.
+// flagsLike returns similar flags.
 func flagsLike(cmd *cobra.Command, name string) []string {
 	name, _, _ = strings.Cut(name, "=")
-	flags := &cobra.Command{SuggestionsMinimumDistance: suggestionDistance}
-	seen := map[string]bool{}
+	var flags []string
 	for _, m := range longFlag.FindAllStringSubmatch(cmd.Flags().FlagUsages()+cmd.InheritedFlags().FlagUsages(), -1) {
-		if !seen[m[1]] {
-			seen[m[1]] = true
-			flags.AddCommand(&cobra.Command{Use: m[1], Run: func(*cobra.Command, []string) {}})
+		if !slices.Contains(flags, m[1]) {
+			flags = append(flags, m[1])
 		}
 	}
-	return flags.SuggestionsFor(name)
+	return app.Similar(name, flags)
 }
 
 // refuseUnknown makes an unknown subcommand an error. By default cobra prints the help

@@ -68,8 +68,8 @@ func (p *preview) moves(moves []groups.Move) {
 		now := "none"
 		if m.Before != nil {
 			before, now = *m.Before, fmt.Sprint(*m.Before)
-			again, skipped = again+max(0, before-m.After), skipped+max(0, m.After-before)
 		}
+		again, skipped = again+max(0, before-m.After), skipped+max(0, m.After-before)
 		if i >= maxMoves {
 			continue
 		}

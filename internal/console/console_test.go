@@ -241,7 +241,7 @@ func TestOffsetsAreMovedAfterAPreview(t *testing.T) {
 	s := newSite(t, func(o *Options) { o.AllowChanges = true })
 	form := url.Values{"group": {"billing"}, "topic": {"orders"}, "to": {"offset"}, "value": {"2"}}
 	code, body := s.post("/change/offsets", form)
-	if code != 200 || !strings.Contains(body, "2 records read again") || !strings.Contains(body, "first commit") {
+	if code != 200 || !strings.Contains(body, "2 records read again") || !strings.Contains(body, "first commit") || !strings.Contains(body, "will never be read") {
 		t.Errorf("the preview, status %d:\n%s", code, body)
 	}
 	form.Set("apply", "1")

@@ -64,6 +64,16 @@ func (a *App) Bind(root *cobra.Command) {
 	root.PersistentPreRunE = func(*cobra.Command, []string) error { return a.check() }
 }
 
+// BindYes adds --yes to a command that does not make its change without it. The command
+// also understands --execute and --apply, which people know from other tools.
+func BindYes(cmd *cobra.Command, yes *bool, usage string) {
+	cmd.Flags().BoolVarP(yes, "yes", "y", false, usage)
+	for _, name := range []string{"execute", "apply"} {
+		cmd.Flags().BoolVar(yes, name, false, usage)
+		cmd.Flags().Lookup(name).Hidden = true
+	}
+}
+
 func (a *App) check() error {
 	if a.Format != "text" && a.Format != "json" {
 		return Usage("--format is %q; it can be text or json", a.Format)
@@ -78,7 +88,9 @@ func (a *App) check() error {
 func (a *App) JSON() bool { return a.Format == "json" }
 
 // Note writes a message for the user to Err.
-func (a *App) Note(format string, args ...any) { fmt.Fprintf(a.Err, format+"\n", args...) }
+func (a *App) Note(format string, args ...any) {
+	fmt.Fprintln(a.Err, Harmless(fmt.Sprintf(format, args...)))
+}
 
 // Request returns a context that ends after --timeout. Use it for requests to the
 // cluster.
@@ -139,6 +151,8 @@ func (a *App) unreachable(err error) error {
 		fix = "name a port of Kafka with --bootstrap-server HOST:PORT"
 		if a.tls == nil {
 			fix += "; if it speaks TLS, " + useTLS
+		} else {
+			fix += "; if it is a plaintext port, set security.protocol=PLAINTEXT in " + a.CommandConfig
 		}
 	}
 	if strings.Contains(reason, "'HTTP' in ascii") { // franz-go has recognized an HTTP response

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -21,7 +22,7 @@ func NewTable(titles ...string) *Table { return &Table{head: titles} }
 func (t *Table) Row(values ...any) {
 	row := make([]string, len(values))
 	for i, v := range values {
-		row[i] = strings.ReplaceAll(fmt.Sprint(v), "\n", `\n`)
+		row[i] = strings.ReplaceAll(Harmless(fmt.Sprint(v)), "\n", `\n`)
 	}
 	t.rows = append(t.rows, row)
 }
@@ -60,7 +61,42 @@ func (a *App) Print(t *Table) {
 }
 
 // Printf writes text to Out. Do not call it if the output is JSON.
-func (a *App) Printf(format string, args ...any) { fmt.Fprintf(a.Out, format, args...) }
+func (a *App) Printf(format string, args ...any) {
+	fmt.Fprint(a.Out, Harmless(fmt.Sprintf(format, args...)))
+}
+
+// Harmless writes control characters other than newline and tab as \xNN. Any client can put
+// them into a record, the name of a group or its own id, and a terminal would obey them.
+func Harmless(text string) string {
+	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	if !strings.ContainsFunc(text, control) {
+		return text
+	}
+	var b strings.Builder
+	for _, r := range text {
+		if control(r) {
+			fmt.Fprintf(&b, `\x%02x`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+// Data is a key or a value in JSON: a string if it is valid UTF-8, otherwise an object
+// {"base64": "..."}. So null always means that there is none, as in a tombstone.
+type Data []byte
+
+// MarshalJSON implements json.Marshaler.
+func (d Data) MarshalJSON() ([]byte, error) {
+	switch {
+	case d == nil:
+		return []byte("null"), nil
+	case utf8.Valid(d):
+		return json.Marshal(string(d))
+	}
+	return json.Marshal(map[string][]byte{"base64": d})
+}
 
 // Emit writes v to Out as indented JSON.
 func (a *App) Emit(v any) error {

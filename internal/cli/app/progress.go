@@ -37,10 +37,11 @@ func (p *Progress) Done(n int64) {
 	fmt.Fprintf(p.a.Err, "\r%s\x1b[K", progressText(p.what, n, p.total, now.Sub(p.begin)))
 }
 
-// End removes the line from the terminal.
+// End removes the line from the terminal, until Done is called again.
 func (p *Progress) End() {
 	if !p.shown.IsZero() {
 		fmt.Fprint(p.a.Err, "\r\x1b[K")
+		p.shown = time.Time{}
 	}
 }
 

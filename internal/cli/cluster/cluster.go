@@ -52,6 +52,7 @@ type description struct {
 	// QuorumMs is how long its leader took to answer.
 	QuorumMs float64         `json:"quorum_answered_ms,omitempty"`
 	Features []featureLevels `json:"features,omitempty"`
+	Health   *health         `json:"health,omitempty"`
 }
 
 type broker struct {
@@ -93,10 +94,12 @@ func describe(parent context.Context, a *app.App) error {
 		d.QuorumMs = float64(time.Since(asked).Microseconds()) / 1000
 	}
 	d.Features = features(ctx, adm)
+	d.Health = readHealth(parent, a, adm)
 	if a.JSON() {
 		return a.Emit(d)
 	}
 	show(a, d)
+	d.Health.show(a)
 	return nil
 }
 
@@ -131,7 +134,7 @@ func show(a *app.App, d description) {
 		}
 	}
 	for _, f := range d.Features {
-		a.Printf("feature %s=%d (up to %d)\n", f.Name, f.Level, f.Max)
+		a.Printf("feature %s=%d (up to %d)%s\n", f.Name, f.Level, f.Max, f.release())
 	}
 	t := app.NewTable(">BROKER", "ADDRESS", "RACK")
 	for _, b := range d.Brokers {

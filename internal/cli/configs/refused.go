@@ -62,7 +62,20 @@ func Alter(ctx context.Context, a *app.App, r settings.Resource, c settings.Chan
 	if err := settings.Alter(reqCtx, adm.Raw, r, c, false); err != nil {
 		return refused(reqCtx, adm, err, r)
 	}
+	NoteUnused(reqCtx, a, adm, r, c.Set)
 	return report(a, r, c)
+}
+
+// NoteUnused says which of the settings that were just set the cluster only stores. The
+// change has been made, so it is no error if they cannot be read.
+func NoteUnused(ctx context.Context, a *app.App, adm *app.Admin, r settings.Resource, set map[string]string) {
+	if len(set) == 0 {
+		return
+	}
+	entries, _ := settings.Describe(ctx, adm.Raw, r, slices.Sorted(maps.Keys(set))...)
+	for _, n := range settings.Notes(entries) {
+		a.Note("note: %s", n)
+	}
 }
 
 // unchanged explains why the cluster refused a request. Kafka returns the same error code for

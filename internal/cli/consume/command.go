@@ -19,9 +19,22 @@ type options struct {
 	timestamps bool
 	offsets    bool
 	isolation  string
+	group      string
+	regex      bool
+	keyHas     string
+	valueHas   string
+	registry   []string
 }
 
-const layoutHelp = `A layout prints each record with percent verbs and backslash escapes:
+const help = `Read records of topics and print their values, or more.
+
+With --group, the command joins a consumer group, continues at its commits, and
+commits what it has printed. Other consumers of that group do not get those records.
+
+In JSON, a key or value is a string, {"base64": "..."} if it is not UTF-8, or null
+if the record has none.
+
+A layout prints each record with percent verbs and backslash escapes:
   %t topic  %p partition  %o offset  %e leader epoch  %k key  %v value
   %d{go#2006-01-02T15:04:05Z07:00#} timestamp  %h{%k=%v } headers  \n newline
   %K %V lengths of key and value; %k{base64} and %v{hex} encode.`
@@ -30,16 +43,20 @@ const layoutHelp = `A layout prints each record with percent verbs and backslash
 func Command(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
-		Use:   "consume TOPIC",
-		Short: "Read records of a topic",
-		Long:  "Read records of a topic and print their values, or more.\n\n" + layoutHelp,
+		Use:   "consume TOPIC...",
+		Short: "Read or search the records of topics",
+		Long:  help,
 		Example: `  tidemark consume orders --from -10 --exit-at-end
   tidemark consume orders --from 1h --keys --timestamps
   tidemark consume orders --partition 0 --from 4200 --count 1 --format json
+  tidemark consume orders --key-has c7 --value-has refund --exit-at-end
+  tidemark consume orders --group audit
+  tidemark consume --regex 'orders-.*' --schema-registry http://registry:8081
   tidemark consume orders --layout '%p/%o %k: %v\n'`,
-		Args:              cobra.ExactArgs(1),
+		Args:              cobra.MinimumNArgs(1),
+		Annotations:       map[string]string{"topics": "many"},
 		ValidArgsFunction: a.CompleteTopics,
-		RunE:              func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, args[0], o) },
+		RunE:              func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, args, o) },
 	}
 	f := cmd.Flags()
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these partitions, as a comma-separated `LIST`")
@@ -50,12 +67,25 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.keys, "keys", false, "print the key before the value")
 	f.BoolVar(&o.headers, "headers", false, "print headers before the value")
 	f.BoolVar(&o.timestamps, "timestamps", false, "print the timestamp before the value")
-	f.BoolVar(&o.offsets, "offsets", false, "print partition and offset before the value")
+	f.BoolVar(&o.offsets, "offsets", false, "print partition and offset before the value, and the topic if there may be several")
 	f.StringVar(&o.isolation, "isolation", "read_uncommitted", "read_uncommitted, or read_committed to see no open or aborted transactions")
+	f.StringVarP(&o.group, "group", "g", "", "read as a member of this `GROUP`, and commit; --from applies only where it has no commit")
+	f.BoolVar(&o.regex, "regex", false, "each TOPIC is a regular expression for whole names; topics that are created later are not read")
+	f.StringVar(&o.keyHas, "key-has", "", "print only records whose key contains this `TEXT`, in upper or lower case")
+	f.StringVar(&o.valueHas, "value-has", "", "print only records whose value contains this `TEXT`, in upper or lower case")
+	f.StringSliceVar(&o.registry, "schema-registry", nil, "`URL` of a schema registry, to print and search Avro, Protobuf and JSON Schema as JSON")
 	return cmd
 }
 
+func (o *options) searches() bool { return o.keyHas != "" || o.valueHas != "" }
+
 func (o *options) check(a *app.App) error {
+	if o.group != "" && len(o.partitions) > 0 {
+		return app.Usage("a group decides itself which partitions a member reads").Fix("drop --partition or --group")
+	}
+	if o.group != "" && o.searches() {
+		return app.Usage("group %s would lose the records that the search leaves out", o.group).Fix("search without --group")
+	}
 	if o.isolation != "read_uncommitted" && o.isolation != "read_committed" {
 		return app.Usage("--isolation is %q; it can be read_uncommitted or read_committed", o.isolation)
 	}

@@ -1,6 +1,7 @@
-// Package consume implements "tidemark consume", which prints the records of a topic.
+// Package consume implements "tidemark consume", which prints the records of topics.
 //
-// Invariants: the command assigns the partitions itself. So it commits nothing and does
-// not affect any group. The records of a partition are printed in the order of their
-// offsets. With --exit-at-end, it stops at the log end that it found when it started.
+// Invariants: the records of a partition are printed in the order of their offsets. With
+// --exit-at-end, the command stops at the log ends that it found when it started. Without
+// --group, it commits nothing and does not affect any group. With --group, it commits a
+// record only after it has written it to the output.
 package consume

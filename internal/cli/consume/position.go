@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,18 +54,45 @@ func parseFrom(s string, now time.Time) (where, error) {
 // span is the part of a partition to read: from start up to end, end excluded.
 type span struct{ start, end int64 }
 
+type partition struct {
+	topic string
+	id    int32
+}
+
+// matching returns the topics whose whole names match one of the patterns. As in Kafka's
+// consumer, internal topics never do.
+func matching(ctx context.Context, adm *app.Admin, patterns []string) ([]string, error) {
+	all, err := adm.ListTopics(ctx)
+	if err != nil {
+		return nil, app.Explain(err, "", "list topics")
+	}
+	var out []string
+	for _, pattern := range patterns {
+		re, err := regexp.Compile(pattern)
+		if err != nil {
+			return nil, app.Usage("--regex: %v", err).Fix("write .* for any text, as in 'orders-.*'")
+		}
+		re.Longest()
+		found := slices.DeleteFunc(all.Names(), func(name string) bool { return re.FindString(name) != name })
+		if len(found) == 0 {
+			return nil, app.Failed("no topic matches %s", pattern).Fix("the whole name must match, as in 'orders-.*'; see \"tidemark topic list\"")
+		}
+		out = append(out, found...)
+	}
+	return out, nil
+}
+
 // spans finds the offsets to start at and the present log ends.
-func spans(ctx context.Context, adm *app.Admin, topic string, o options, from where) (map[int32]span, error) {
-	logs, err := logbounds.Read(ctx, adm.Raw, topic)
-	if err == nil {
-		err = logs.Topics[topic].Err
+func spans(ctx context.Context, adm *app.Admin, topics []string, o options, from where) (out map[partition]span, err error) {
+	if o.regex {
+		if topics, err = matching(ctx, adm, topics); err != nil {
+			return nil, err
+		}
 	}
+	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
+	logs, err := logbounds.Read(ctx, adm.Raw, topics...)
 	if err != nil {
-		return nil, app.Explain(err, "", "read %s", topic)
-	}
-	ids, err := choose(topic, logs.Topics[topic].Partitions, o.partitions)
-	if err != nil {
-		return nil, err
+		return nil, app.Explain(err, "", "read %s", strings.Join(topics, ", "))
 	}
 	ends := logs.HighWatermark
 	if o.isolation == "read_committed" {
@@ -75,18 +102,27 @@ func spans(ctx context.Context, adm *app.Admin, topic string, o options, from wh
 	if from.kind == "time" {
 		times = logs.At(ctx, adm.Raw, from.n)
 	}
-	out := map[int32]span{}
-	for _, p := range ids {
-		first, err := logs.Find(logs.LogStart, topic, p)
-		last, lastErr := logs.Find(ends, topic, p)
-		at, atErr := kadm.ListedOffset{Offset: -1}, error(nil)
-		if from.kind == "time" {
-			at, atErr = logs.Find(times, topic, p)
+	out = map[partition]span{}
+	for _, topic := range topics {
+		if err := logs.Topics[topic].Err; err != nil {
+			return nil, adm.SuggestTopic(ctx, topic, app.Explain(err, "", "read %s", topic))
 		}
-		if err := cmp.Or(err, lastErr, atErr); err != nil {
-			return nil, app.Explain(err, "", "read %s-%d", topic, p)
+		ids, err := choose(topic, logs.Topics[topic].Partitions, o.partitions)
+		if err != nil {
+			return nil, err
 		}
-		out[p] = span{start: from.resolve(first.Offset, last.Offset, at.Offset), end: last.Offset}
+		for _, p := range ids {
+			first, err := logs.Find(logs.LogStart, topic, p)
+			last, lastErr := logs.Find(ends, topic, p)
+			at, atErr := kadm.ListedOffset{Offset: -1}, error(nil)
+			if from.kind == "time" {
+				at, atErr = logs.Find(times, topic, p)
+			}
+			if err := cmp.Or(err, lastErr, atErr); err != nil {
+				return nil, app.Explain(err, "", "read %s-%d", topic, p)
+			}
+			out[partition{topic, p}] = span{start: from.resolve(first.Offset, last.Offset, at.Offset), end: last.Offset}
+		}
 	}
 	return out, nil
 }
@@ -122,6 +158,3 @@ func choose(topic string, have, wanted []int32) ([]int32, error) {
 	}
 	return slices.Compact(slices.Sorted(slices.Values(wanted))), nil
 }
-
-// String returns the span for messages.
-func (s span) String() string { return fmt.Sprintf("[%d, %d)", s.start, s.end) }

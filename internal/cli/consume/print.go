@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"strconv"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -14,15 +13,17 @@ import (
 
 // printer writes records in the selected format.
 type printer struct {
-	w      *bufio.Writer
-	o      options
-	json   bool
-	layout *kgo.RecordFormatter
-	buf    []byte
+	w       *bufio.Writer
+	o       options
+	json    bool
+	screen  bool // the output is a terminal
+	several bool // records may come from several topics
+	layout  *kgo.RecordFormatter
+	buf     []byte
 }
 
-func newPrinter(a *app.App, o options) (*printer, error) {
-	p := &printer{w: bufio.NewWriterSize(a.Out, 64<<10), o: o, json: a.JSON()}
+func newPrinter(a *app.App, o options, several bool) (*printer, error) {
+	p := &printer{w: bufio.NewWriterSize(a.Out, 64<<10), o: o, json: a.JSON(), screen: a.Screen, several: several}
 	if o.layout != "" {
 		f, err := kgo.NewRecordFormatter(o.layout)
 		if err != nil {
@@ -53,6 +54,9 @@ func (p *printer) print(r *kgo.Record) error {
 		p.buf = append(append(p.buf, line...), '\n')
 	default:
 		p.text(r)
+		if p.screen {
+			p.buf = append(p.buf[:0], app.Harmless(string(p.buf))...)
+		}
 	}
 	if _, err := p.w.Write(p.buf); err != nil {
 		return app.Failed("write the output: %w", err)
@@ -63,6 +67,9 @@ func (p *printer) print(r *kgo.Record) error {
 // text prints the selected columns and the value, separated by tabs.
 func (p *printer) text(r *kgo.Record) {
 	if p.o.offsets {
+		if p.several {
+			p.buf = append(append(p.buf, r.Topic...), '\t')
+		}
 		p.buf = strconv.AppendInt(p.buf, int64(r.Partition), 10)
 		p.buf = append(p.buf, '\t')
 		p.buf = append(strconv.AppendInt(p.buf, r.Offset, 10), '\t')
@@ -92,49 +99,30 @@ func orNull(b []byte) []byte {
 	return b
 }
 
-// jsonRecord is one line of JSON output. Bytes that are not valid UTF-8 are in the
-// _base64 fields.
+// jsonRecord is one line of JSON output.
 type jsonRecord struct {
 	Topic       string       `json:"topic"`
 	Partition   int32        `json:"partition"`
 	Offset      int64        `json:"offset"`
 	LeaderEpoch int32        `json:"leader_epoch"`
 	Timestamp   int64        `json:"timestamp"`
-	Key         *string      `json:"key"`
-	KeyBase64   []byte       `json:"key_base64,omitempty"`
-	Value       *string      `json:"value"`
-	ValueBase64 []byte       `json:"value_base64,omitempty"`
+	Key         app.Data     `json:"key"`
+	Value       app.Data     `json:"value"`
 	Headers     []jsonHeader `json:"headers"`
 }
 
 type jsonHeader struct {
-	Key         string  `json:"key"`
-	Value       *string `json:"value"`
-	ValueBase64 []byte  `json:"value_base64,omitempty"`
+	Key   string   `json:"key"`
+	Value app.Data `json:"value"`
 }
 
 func jsonOf(r *kgo.Record) jsonRecord {
 	out := jsonRecord{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch,
-		Timestamp: r.Timestamp.UnixMilli(), Headers: []jsonHeader{},
+		Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value, Headers: []jsonHeader{},
 	}
-	out.Key, out.KeyBase64 = textOrBase64(r.Key)
-	out.Value, out.ValueBase64 = textOrBase64(r.Value)
 	for _, h := range r.Headers {
-		jh := jsonHeader{Key: h.Key}
-		jh.Value, jh.ValueBase64 = textOrBase64(h.Value)
-		out.Headers = append(out.Headers, jh)
+		out.Headers = append(out.Headers, jsonHeader{h.Key, h.Value})
 	}
 	return out
-}
-
-func textOrBase64(b []byte) (*string, []byte) {
-	if b == nil {
-		return nil, nil
-	}
-	if !utf8.Valid(b) {
-		return nil, b
-	}
-	s := string(b)
-	return &s, nil
 }

@@ -1,21 +1,28 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/payload"
 )
 
 // idleLimit bounds the wait for a record below the log end. There may be none, if the
-// last records were compacted or aborted.
+// last records were compacted or aborted. A longer --timeout replaces it.
 const idleLimit = 10 * time.Second
 
-func run(ctx context.Context, a *app.App, topic string, o options) error {
+// pollLimit bounds a poll with --exit-at-end. No record tells a member that the partitions
+// it was given are at their ends already.
+const pollLimit = 200 * time.Millisecond
+
+func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if err := o.check(a); err != nil {
 		return err
 	}
@@ -23,7 +30,11 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 	if err != nil {
 		return app.Usage("--from is %q: %v", o.from, err)
 	}
-	out, err := newPrinter(a, o)
+	registry, err := payload.Registry(o.registry)
+	if err != nil {
+		return app.Usage("--schema-registry: %v", err)
+	}
+	out, err := newPrinter(a, o, o.regex || len(topics) > 1)
 	if err != nil {
 		return err
 	}
@@ -32,46 +43,42 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 		return err
 	}
 	asking, cancel := a.Request(ctx)
-	todo, err := spans(asking, adm, topic, o, from)
+	todo, err := spans(asking, adm, topics, o, from)
 	cancel()
 	adm.Close()
 	if err != nil {
 		return err
 	}
-	r := &reader{a: a, topic: topic, o: o, out: out, todo: todo}
-	err = r.read(ctx)
-	return errors.Join(err, out.flush())
+	r := &reader{a: a, o: o, out: out, decoder: payload.New(registry), spans: todo, next: map[partition]int64{}}
+	return r.read(ctx)
 }
 
 // reader prints records until it has enough, reaches the end or is interrupted.
 type reader struct {
-	a     *app.App
-	topic string
-	o     options
-	out   *printer
-	todo  map[int32]span // by partition; with --exit-at-end, finished partitions are removed
-	n     int64
+	a       *app.App
+	o       options
+	out     *printer
+	decoder *payload.Decoder
+	spans   map[partition]span // never changed
+	// assigned is nil while the group rebalances. The client's goroutines replace it.
+	assigned atomic.Pointer[assignment]
+	next     map[partition]int64 // the offset after the last record that arrived
+	progress *app.Progress
+	printed  int64
+	warned   bool // about a record that could not be decoded
 }
 
 func (r *reader) read(ctx context.Context) error {
-	assigned := map[int32]kgo.Offset{}
-	for p, s := range r.todo {
-		if r.o.exitAtEnd && s.start >= s.end {
-			delete(r.todo, p)
-			continue
-		}
-		assigned[p] = kgo.NewOffset().At(s.start)
+	assign := r.alone
+	if r.o.group != "" {
+		assign = r.member
 	}
-	if r.o.exitAtEnd && len(assigned) == 0 {
-		return nil
-	}
-	opts := []kgo.Opt{
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{r.topic: assigned}),
+	opts := append(assign(),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.KeepControlRecords(), // they move the position past the end of a transaction
-		kgo.FetchMaxWait(500 * time.Millisecond),
-		kgo.FetchMaxBytes(8 << 20),
-	}
+		kgo.FetchMaxWait(500*time.Millisecond),
+		kgo.FetchMaxBytes(8<<20),
+	)
 	if r.o.isolation == "read_committed" {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
@@ -84,75 +91,128 @@ func (r *reader) read(ctx context.Context) error {
 }
 
 func (r *reader) loop(ctx context.Context, cl *kgo.Client) error {
-	for {
-		poll, cancel := ctx, context.CancelFunc(func() {})
-		if r.o.exitAtEnd {
-			poll, cancel = context.WithTimeout(ctx, idleLimit)
-		}
-		fetches := cl.PollFetches(poll)
-		idle := poll.Err() != nil && ctx.Err() == nil
-		cancel()
-		if ctx.Err() != nil {
-			return nil // interrupted by the user
-		}
-		if err := r.fetchError(fetches, idle); err != nil {
-			return err
-		}
-		done, err := r.take(fetches)
-		if done || err != nil {
-			return err
-		}
-		if err := r.out.flush(); err != nil {
-			return err
-		}
-		if idle {
-			return r.stuck()
-		}
-	}
-}
-
-func (r *reader) fetchError(fetches kgo.Fetches, idle bool) error {
-	for _, e := range fetches.Errors() {
-		if idle && errors.Is(e.Err, context.DeadlineExceeded) {
-			continue
-		}
-		if errors.Is(e.Err, kerr.OffsetOutOfRange) {
-			return app.Explain(kerr.OffsetOutOfRange, "", "read %s-%d from offset %d", e.Topic, e.Partition, r.todo[e.Partition].start)
-		}
-		return app.Explain(e.Err, "", "read %s", r.topic)
-	}
-	return nil
-}
-
-// take prints records and reports whether the command is finished.
-func (r *reader) take(fetches kgo.Fetches) (bool, error) {
-	for it := fetches.RecordIter(); !it.Done(); {
-		rec := it.Next()
-		s, wanted := r.todo[rec.Partition]
-		if !wanted || r.o.exitAtEnd && rec.Offset >= s.end {
-			delete(r.todo, rec.Partition)
-			continue
-		}
-		if !rec.Attrs.IsControl() {
-			if err := r.out.print(rec); err != nil {
-				return true, err
+	total, _ := r.left(r.assigned.Load())
+	r.progress = r.a.Progress("offsets searched", total)
+	defer r.progress.End()
+	for active := time.Now(); ctx.Err() == nil && !r.enough(); {
+		if assigned := r.assigned.Load(); assigned == nil {
+			active = time.Now()
+		} else if r.o.exitAtEnd {
+			switch left, p := r.left(assigned); {
+			case left == 0:
+				return nil
+			case time.Since(active) > max(idleLimit, r.a.Timeout):
+				return r.stuck(p)
+			case r.o.searches():
+				r.progress.Done(total - left)
 			}
-			r.n++
 		}
-		if r.o.count > 0 && r.n >= r.o.count {
-			return true, nil
+		records, err := r.poll(ctx, cl)
+		if err != nil {
+			return err
 		}
-		if r.o.exitAtEnd && rec.Offset+1 >= s.end {
-			delete(r.todo, rec.Partition)
+		if err := r.take(ctx, cl, records); err != nil {
+			return err
 		}
-	}
-	return r.o.exitAtEnd && len(r.todo) == 0, nil
-}
-
-func (r *reader) stuck() error {
-	for p, s := range r.todo {
-		return app.Inconclusive("%s-%d holds no more records that can be read, yet its end was %d", r.topic, p, s.end).
-			Fix("its tail may be compacted, or belong to an open or aborted transaction; see \"tidemark offsets %s --read-committed\"", r.topic)
+		cl.AllowRebalance()
+		if len(records) > 0 {
+			active = time.Now()
+		}
 	}
 	return nil
+}
+
+func (r *reader) enough() bool { return r.o.count > 0 && r.printed >= r.o.count }
+
+// left counts the offsets up to the ends, and returns a partition that has some of them.
+func (r *reader) left(assigned *assignment) (n int64, unfinished partition) {
+	if assigned == nil {
+		return 0, unfinished
+	}
+	for p, start := range *assigned {
+		if rest := r.spans[p].end - max(start, r.next[p]); rest > 0 {
+			n, unfinished = n+rest, p
+		}
+	}
+	return n, unfinished
+}
+
+func (r *reader) poll(ctx context.Context, cl *kgo.Client) ([]*kgo.Record, error) {
+	if r.o.exitAtEnd {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, pollLimit)
+		defer cancel()
+	}
+	fetches := cl.PollFetches(ctx)
+	for _, e := range fetches.Errors() {
+		if !errors.Is(e.Err, ctx.Err()) {
+			return nil, r.explain(e)
+		}
+	}
+	return fetches.Records(), nil
+}
+
+func (r *reader) explain(e kgo.FetchError) error {
+	p := partition{e.Topic, e.Partition}
+	switch {
+	case errors.Is(e.Err, kerr.InconsistentGroupProtocol):
+		return app.Failed("the members of group %s use neither the range nor the roundrobin assignor", r.o.group).Fix("name another group, or read without --group")
+	case e.Topic == "" && r.o.group != "":
+		return app.Explain(e.Err, "", "read as a member of group %s", r.o.group)
+	case !errors.Is(e.Err, kerr.OffsetOutOfRange):
+		return app.Explain(e.Err, "", "read %s", e.Topic)
+	case r.o.group != "":
+		return app.Explain(e.Err, "", "read %s-%d for group %s", p.topic, p.id, r.o.group).
+			Fix("see what is missing with \"tidemark lines %[1]s\", and move on with \"tidemark group reset %[1]s\"", r.o.group)
+	}
+	return app.Explain(e.Err, "", "read %s-%d from offset %d", p.topic, p.id, max(r.spans[p].start, r.next[p]))
+}
+
+// take prints the records that are wanted, and then commits them.
+func (r *reader) take(ctx context.Context, cl *kgo.Client, records []*kgo.Record) error {
+	taken := records[:0]
+	for _, rec := range records {
+		if r.enough() || ctx.Err() != nil {
+			break
+		}
+		p := partition{rec.Topic, rec.Partition}
+		r.next[p] = rec.Offset + 1
+		if r.o.exitAtEnd && rec.Offset >= r.spans[p].end {
+			continue
+		}
+		if err := r.show(ctx, rec); err != nil {
+			return err
+		}
+		taken = append(taken, rec)
+	}
+	if err := r.out.flush(); err != nil {
+		return err
+	}
+	return r.commit(ctx, cl, taken)
+}
+
+// show decodes a record, and prints it unless the search leaves it out.
+func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
+	if rec.Attrs.IsControl() {
+		return nil
+	}
+	var keyErr, valueErr error
+	rec.Key, keyErr = r.decoder.Plain(ctx, rec.Key)
+	rec.Value, valueErr = r.decoder.Plain(ctx, rec.Value)
+	if err := cmp.Or(valueErr, keyErr); err != nil && !r.warned {
+		r.warned = true
+		r.progress.End()
+		r.a.Note("note: %s-%d, offset %d: %v; what cannot be decoded stays as it is", rec.Topic, rec.Partition, rec.Offset, err)
+	}
+	if !payload.Contains(rec.Key, r.o.keyHas) || !payload.Contains(rec.Value, r.o.valueHas) {
+		return nil
+	}
+	r.progress.End()
+	r.printed++
+	return r.out.print(rec)
+}
+
+func (r *reader) stuck(p partition) error {
+	return app.Inconclusive("%s-%d holds no more records that can be read, yet its end was %d", p.topic, p.id, r.spans[p].end).
+		Fix("its tail may be compacted, or belong to an open or aborted transaction; see \"tidemark offsets %s --read-committed\"", p.topic)
 }

@@ -2,9 +2,11 @@ package group
 
 import (
 	"bufio"
+	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
@@ -21,7 +23,7 @@ func deleteCommand(a *app.App) *cobra.Command {
 		Annotations:       map[string]string{"groups": "many"},
 		RunE:              func(cmd *cobra.Command, args []string) error { return remove(cmd, a, args, yes) },
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	app.BindYes(cmd, &yes, "do not ask")
 	return cmd
 }
 
@@ -35,6 +37,9 @@ func remove(cmd *cobra.Command, a *app.App, names []string, yes bool) error {
 	defer cancel()
 	for _, n := range names { // delete all or none, so check every group first
 		v, err := load(ctx, adm, n)
+		if errors.Is(err, kerr.GroupIDNotFound) {
+			return app.Explain(kerr.GroupIDNotFound, "", "delete group %s", n)
+		}
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ func describeCommand(a *app.App) *cobra.Command {
 		Use:   "describe NAME...",
 		Short: "Show state, epochs and where groups stand in each partition",
 		Long: "Show state, epochs and where groups stand in each partition.\n\n" +
-			"COMMITTED is the group's checkpoint, UNCOMMITTED what lies between it and LOG END: read or not, done or not.\n" +
+			"COMMITTED is the group's checkpoint, UNCOMMITTED (lag) what lies between it and LOG END: read or not, done or not.\n" +
 			"POSITION is what a consumer will fetch next; only consumers that report it with their commits have one. What\n" +
 			"is unread and what is unfinished is apart in \"tidemark lines\".",
 		Args:              cobra.MinimumNArgs(1),

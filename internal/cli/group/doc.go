@@ -8,6 +8,6 @@
 // the group.
 //
 // Invariants: the offsets of a group with members are never changed (exit code 4). reset
-// changes nothing without --execute. delete asks first, unless --yes is given. Position,
+// changes nothing without --yes. delete asks first, unless --yes is given. Position,
 // committed offset and log end have separate columns. An unknown number is "-", not 0.
 package group

@@ -33,7 +33,7 @@ func offsetsCommand(a *app.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringArrayVar(&remove, "delete", nil, "delete the commits of `TOPIC[:PARTITION,...]` that no member reads; may be repeated")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	app.BindYes(cmd, &yes, "do not ask")
 	return cmd
 }
 

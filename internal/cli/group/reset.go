@@ -23,10 +23,10 @@ func resetCommand(a *app.App) *cobra.Command {
 	var o resetOptions
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE (--topic TOPIC[:PARTITIONS] | --all-topics)",
-		Short: "Move the commits of a group without members; shows the plan unless --execute is given",
+		Short: "Move the commits of a group without members; shows the plan unless --yes is given",
 		Example: "  tidemark group reset billing --topic orders --to start\n" +
-			"  tidemark group reset billing --topic orders:0,3 --to 2026-11-30T12:00:00Z --execute\n" +
-			"  tidemark group reset billing --all-topics --to -100 --execute",
+			"  tidemark group reset billing --topic orders:0,3 --to 2026-11-30T12:00:00Z --yes\n" +
+			"  tidemark group reset billing --all-topics --to -100 --yes",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteGroups,
 		RunE:              func(cmd *cobra.Command, args []string) error { return reset(cmd.Context(), a, args[0], o) },
@@ -35,10 +35,10 @@ func resetCommand(a *app.App) *cobra.Command {
 	f.StringArrayVar(&o.topics, "topic", nil, "`TOPIC[:PARTITION,...]` to move in; may be repeated")
 	f.BoolVar(&o.allTopics, "all-topics", false, "move in all topics that the group has commits in")
 	f.StringVar(&o.to, "to", "", "`WHERE`: start, end, an offset, +N or -N from the commit, or a time (RFC 3339, @MILLISECONDS, an age such as 90m)")
-	f.BoolVar(&o.execute, "execute", false, "do it")
+	app.BindYes(cmd, &o.execute, "do it")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show what would be done (the default)")
 	_ = cmd.MarkFlagRequired("to")
-	cmd.MarkFlagsMutuallyExclusive("execute", "dry-run")
+	cmd.MarkFlagsMutuallyExclusive("yes", "execute", "apply", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("topic", "all-topics")
 	return cmd
 }
@@ -86,9 +86,9 @@ func reset(parent context.Context, a *app.App, group string, o resetOptions) err
 	case o.execute:
 		a.Note("moved %s of group %s", words.Of(int64(len(moves)), "commit"), group)
 	case isNew:
-		a.Note("there is no group %s yet (see \"tidemark group list\"); nothing was changed: add --execute to make it", group)
+		a.Note("there is no group %s yet (see \"tidemark group list\"); nothing was changed: add --yes to make it", group)
 	default:
-		a.Note("nothing was changed: add --execute to move")
+		a.Note("nothing was changed: add --yes to move")
 	}
 	return nil
 }

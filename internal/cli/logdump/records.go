@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 )
@@ -23,21 +23,19 @@ func joinMarks(marks []string) string {
 // recordInfo is a JSON line about a record. Decoded is set for records of Kafka's
 // internal topics.
 type recordInfo struct {
-	Kind        string       `json:"kind"`
-	Offset      int64        `json:"offset"`
-	Timestamp   int64        `json:"timestamp"`
-	Key         *string      `json:"key"`
-	KeyBase64   []byte       `json:"key_base64,omitempty"`
-	Value       *string      `json:"value"`
-	ValueBase64 []byte       `json:"value_base64,omitempty"`
-	Headers     []headerInfo `json:"headers,omitempty"`
-	Type        string       `json:"type,omitempty"`
-	Decoded     any          `json:"decoded,omitempty"`
+	Kind      string       `json:"kind"`
+	Offset    int64        `json:"offset"`
+	Timestamp int64        `json:"timestamp"`
+	Key       app.Data     `json:"key"`
+	Value     app.Data     `json:"value"`
+	Headers   []headerInfo `json:"headers,omitempty"`
+	Type      string       `json:"type,omitempty"`
+	Decoded   any          `json:"decoded,omitempty"`
 }
 
 type headerInfo struct {
-	Key   string `json:"key"`
-	Value []byte `json:"value_base64"`
+	Key   string   `json:"key"`
+	Value app.Data `json:"value"`
 }
 
 // showRecords decodes the records of a batch, which also checks them. It prints them if
@@ -70,8 +68,7 @@ func (s *scanner) showRecord(r record.Record, name string, decoded any) error {
 		if decoded != nil {
 			info.Decoded = plain{decoded}
 		} else {
-			info.Key, info.KeyBase64 = textOrBase64(r.Key)
-			info.Value, info.ValueBase64 = textOrBase64(r.Value)
+			info.Key, info.Value = r.Key, r.Value
 		}
 		for _, h := range r.Headers {
 			info.Headers = append(info.Headers, headerInfo{h.Key, h.Value})
@@ -104,17 +101,6 @@ func (s *scanner) quote(b []byte) string {
 		return strconv.Quote(string(b[:short])) + "... (" + strconv.Itoa(len(b)) + " B)"
 	}
 	return strconv.Quote(string(b))
-}
-
-func textOrBase64(b []byte) (*string, []byte) {
-	if b == nil {
-		return nil, nil
-	}
-	if !utf8.Valid(b) {
-		return nil, b
-	}
-	t := string(b)
-	return &t, nil
 }
 
 // decode decodes a record of one of Kafka's internal topics. For other records, name is

@@ -198,8 +198,11 @@ func finish(a *app.App, topic string, o options, c *counter, inputErr, flushErr 
 		if err := a.Emit(map[string]any{"topic": topic, "records": c.records, "bytes": c.bytes, "failed": c.failed, "partitions": parts}); err != nil {
 			return err
 		}
-	} else if a.Watched || c.failed > 0 {
-		a.Note("\rwrote %s, %s to %s", words.Of(c.records, "record"), words.Bytes(c.bytes), topic)
+	} else if a.Watched || c.failed > 0 || c.records > 0 && cmp.Or(inputErr, flushErr) != nil {
+		if a.Watched {
+			fmt.Fprint(a.Err, "\r") // over the progress
+		}
+		a.Note("wrote %s, %s to %s", words.Of(c.records, "record"), words.Bytes(c.bytes), topic)
 	}
 	if c.creates && c.records > 0 {
 		a.Note("created topic %s", topic)

@@ -26,13 +26,13 @@ func redriveCommand(a *app.App) *cobra.Command {
 		Use: "redrive TOPIC [PARTITION:OFFSET...]", Short: "Send quarantined records back to the topics they came from",
 		Long: "Appends a copy of each record to the partition it came from, with its key, value and own headers, and a count of how often\n" +
 			"it went back. Consumers tell it from a new event by its event id, which stays. Records that are handled already\n" +
-			"are left out, so the command can be run again after an interruption.\n\nWithout --apply it prints what it would do.",
-		Example: "  tidemark quarantine redrive orders.quarantine 0:17 --apply\n  tidemark quarantine redrive orders.quarantine --all --reason 503 --rate 20 --apply",
+			"are left out, so the command can be run again after an interruption.\n\nWithout --yes it prints what it would do.",
+		Example: "  tidemark quarantine redrive orders.quarantine 0:17 --yes\n  tidemark quarantine redrive orders.quarantine --all --reason 503 --rate 20 --yes",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error { return change(cmd.Context(), a, args[0], args[1:], o) },
 	}
 	o.bind(cmd, "every record that waits, in order")
-	cmd.Flags().BoolVar(&o.apply, "apply", false, "do it; without this the command only says what it would do")
+	app.BindYes(cmd, &o.apply, "do it; without this the command only says what it would do")
 	cmd.Flags().Float64Var(&o.rate, "rate", 100, "records a second")
 	cmd.Flags().IntVar(&o.maxRedrives, "max-redrives", 3, "refuse a record that went back this often already: it goes round in a loop")
 	return cmd
@@ -42,12 +42,12 @@ func dropCommand(a *app.App) *cobra.Command {
 	o := changeOptions{rate: 1000}
 	cmd := &cobra.Command{
 		Use: "drop TOPIC [PARTITION:OFFSET...]", Short: "Give quarantined records up: mark them as handled",
-		Example: "  tidemark quarantine drop orders.quarantine 0:17 --apply",
+		Example: "  tidemark quarantine drop orders.quarantine 0:17 --yes",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error { return change(cmd.Context(), a, args[0], args[1:], o) },
 	}
 	o.bind(cmd, "every record that waits")
-	cmd.Flags().BoolVar(&o.apply, "apply", false, "do it; without this the command only says what it would do")
+	app.BindYes(cmd, &o.apply, "do it; without this the command only says what it would do")
 	return cmd
 }
 
@@ -139,7 +139,7 @@ func report(a *app.App, topic string, steps []quarantine.Step, o changeOptions) 
 		}
 		a.Print(t)
 		if !o.apply && len(steps) > refused {
-			a.Note("nothing was changed; run it again with --apply")
+			a.Note("nothing was changed; run it again with --yes")
 		}
 	}
 	if refused > 0 {

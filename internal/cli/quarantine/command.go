@@ -26,7 +26,7 @@ func Command(a *app.App) *cobra.Command {
 		Short: "List, show, redrive and drop quarantined records",
 		Long: "Works on a quarantine topic of the consumer library. A quarantined record is not a success: it waits here\n" +
 			"until somebody redrives it to where it came from, or drops it. Both only mark it as handled; retention of the\n" +
-			"topic removes it. Nothing is changed without --apply.",
+			"topic removes it. Nothing is changed without --yes.",
 	}
 	cmd.AddCommand(listCommand(a), showCommand(a), redriveCommand(a), dropCommand(a))
 	return cmd

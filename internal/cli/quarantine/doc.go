@@ -1,3 +1,3 @@
 // Package quarantine implements "tidemark quarantine", which lists, shows, redrives and
-// drops quarantined records. It changes nothing without --apply.
+// drops quarantined records. It changes nothing without --yes.
 package quarantine

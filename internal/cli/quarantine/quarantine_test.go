@@ -159,22 +159,22 @@ func story(b *bench) {
 	b.want(1, "redrive "+dlq, "--all")
 	b.want(1, "redrive "+dlq+" 0:1 --all", "not both")
 	b.want(1, "redrive "+dlq+" --all --rate 0", "--rate")
-	// Without --apply nothing changes.
-	b.want(0, "redrive "+dlq+" 0:2", "would be redriven", "orders/0 ", "run it again with --apply")
+	// Without --yes nothing changes.
+	b.want(0, "redrive "+dlq+" 0:2", "would be redriven", "orders/0 ", "run it again with --yes")
 	b.want(0, "list "+dlq, "6 records, 0 handled")
 	// Redrive one from the middle and then the rest. The first must not be sent again.
-	b.want(0, "redrive "+dlq+" 0:2 --apply", "redriven")
+	b.want(0, "redrive "+dlq+" 0:2 --yes", "redriven")
 	b.want(0, "list "+dlq, "6 records, 1 handled", "!0:2 ")
-	b.want(4, "redrive "+dlq+" 0:2 --apply", "handled already")
-	b.want(0, "drop "+dlq+" 0:0 --apply", "dropped")
-	b.want(4, "redrive "+dlq+" --all --apply --rate 1000", "redriven", "went back 3 times already", "no origin", "2 records refused")
+	b.want(4, "redrive "+dlq+" 0:2 --yes", "handled already")
+	b.want(0, "drop "+dlq+" 0:0 --yes", "dropped")
+	b.want(4, "redrive "+dlq+" --all --yes --rate 1000", "redriven", "went back 3 times already", "no origin", "2 records refused")
 	b.want(0, "list "+dlq, "6 records, 4 handled", "0:4", "0:5")
 	got := b.origin(3)
 	if fmt.Sprint(got) != "map[value-1:1 value-2:1 value-3:1]" {
 		b.t.Errorf("origin: %v", got)
 	}
-	b.want(0, "redrive "+dlq+" 0:4 --max-redrives 9 --apply", "redriven")
-	b.want(0, "drop "+dlq+" --all --apply", "dropped")
+	b.want(0, "redrive "+dlq+" 0:4 --max-redrives 9 --yes", "redriven")
+	b.want(0, "drop "+dlq+" --all --yes", "dropped")
 	var listed struct{ Records []quarantine.Entry }
 	if err := json.Unmarshal([]byte(b.want(0, "list "+dlq+" --format json")), &listed); err != nil || len(listed.Records) != 0 {
 		b.t.Errorf("%v %v", listed, err)
@@ -204,13 +204,13 @@ func TestOldMarks(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.want(0, "list "+dlq, "5 records, 2 handled")
-	b.want(0, "redrive "+dlq+" 0:2 --apply", "redriven")
+	b.want(0, "redrive "+dlq+" 0:2 --yes", "redriven")
 	if _, err := adm.DeleteGroup(t.Context(), survey.BookkeepingPrefix+dlq); err != nil {
 		t.Fatal(err)
 	}
 	b.want(0, "list "+dlq, "5 records, 3 handled")
-	b.want(0, "redrive "+dlq+" --all --apply", "0:1", "0:4", "!\n0:0", "!\n0:2", "!\n0:3")
-	b.want(0, "redrive "+dlq+" --all --apply", "no record matches")
+	b.want(0, "redrive "+dlq+" --all --yes", "0:1", "0:4", "!\n0:0", "!\n0:2", "!\n0:3")
+	b.want(0, "redrive "+dlq+" --all --yes", "no record matches")
 }
 
 // TestRedriveLargeRecords checks that a record which is larger than the client's limit
@@ -233,7 +233,7 @@ func TestRedriveLargeRecords(t *testing.T) {
 	if err := large.ProduceSync(t.Context(), &whole).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	b.want(0, "redrive "+dlq+" 0:1 --apply", "redriven")
-	b.want(4, "redrive "+dlq+" 0:0 --apply", "refused: its 2097152 bytes were too large")
-	b.want(0, "drop "+dlq+" 0:0 --apply", "dropped")
+	b.want(0, "redrive "+dlq+" 0:1 --yes", "redriven")
+	b.want(4, "redrive "+dlq+" 0:0 --yes", "refused: its 2097152 bytes were too large")
+	b.want(0, "drop "+dlq+" 0:0 --yes", "dropped")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
 	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -19,6 +20,7 @@ func listCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List topics",
+		Long:  "List topics. RECORDS counts offsets, also those that compaction has emptied.\nSIZE is that of one replica.",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return list(cmd, a, internal) },
 	}
@@ -32,6 +34,9 @@ type listed struct {
 	Partitions  int    `json:"partitions"`
 	Replication int    `json:"replication_factor"`
 	Internal    bool   `json:"internal"`
+	// Records and SizeBytes are nil unless they were read for every partition.
+	Records   *int64 `json:"records"`
+	SizeBytes *int64 `json:"size_bytes"`
 }
 
 func list(cmd *cobra.Command, a *app.App, internal bool) error {
@@ -42,19 +47,29 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 	defer adm.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	topics, err := adm.ListTopicsWithInternal(ctx)
+	cluster, err := watch.Once(ctx, adm.Raw)
 	if err != nil {
 		return app.Explain(err, "", "list topics")
 	}
+	for _, p := range cluster.Problems {
+		a.Note("note: %s", p)
+	}
 	out := []listed{}
-	table := app.NewTable("TOPIC", ">PARTITIONS", ">REPLICAS", "ID")
-	for _, d := range topics.Sorted() {
-		if d.IsInternal && !internal {
+	table := app.NewTable("TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS", ">SIZE")
+	for _, t := range cluster.Topics {
+		if t.Internal && !internal {
 			continue
 		}
-		row := listed{Topic: d.Topic, TopicID: types.UUID(d.ID).String(), Partitions: len(d.Partitions), Replication: d.Partitions.NumReplicas(), Internal: d.IsInternal}
+		row := listed{Topic: t.Name, TopicID: t.ID.String(), Partitions: len(t.Partitions), Replication: t.Replicas, Internal: t.Internal}
+		records, size := "not read", "not read"
+		if !slices.ContainsFunc(t.Partitions, func(p watch.Partition) bool { return p.End < 0 }) {
+			row.Records, records = &t.Records, words.Count(t.Records)
+		}
+		if t.Size >= 0 && !slices.ContainsFunc(t.Partitions, func(p watch.Partition) bool { return p.Size < 0 }) {
+			row.SizeBytes, size = &t.Size, words.Bytes(t.Size)
+		}
 		out = append(out, row)
-		table.Row(row.Topic, row.Partitions, row.Replication, row.TopicID)
+		table.Row(row.Topic, row.Partitions, row.Replication, records, size)
 	}
 	if a.JSON() {
 		return a.Emit(out)
@@ -115,10 +130,10 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 	for _, name := range names {
 		d, ok := topics[name]
 		if !ok {
-			return app.Explain(kerr.UnknownTopicOrPartition, "", "describe topic %s", name)
+			d.Err = kerr.UnknownTopicOrPartition
 		}
 		if d.Err != nil {
-			return app.Explain(d.Err, "", "describe topic %s", name)
+			return adm.SuggestTopic(ctx, name, app.Explain(d.Err, "", "describe topic %s", name))
 		}
 		entries, err := configs.Fetch(ctx, adm, settings.Topic(name))
 		if err != nil {
@@ -220,6 +235,7 @@ func alterCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "alter NAME --set KEY=VALUE --unset KEY",
 		Short:             "Change settings of a topic",
+		Long:              "Change settings of a topic. This is \"tidemark config set\" and \"config unset\" with --topic, in one step.",
 		Example:           "  tidemark topic alter orders --set retention.ms=86400000 --unset segment.bytes",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTopics,

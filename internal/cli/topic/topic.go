@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/configs"
+	"github.com/tidemark-io/tidemark/internal/ops/settings"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -72,13 +74,13 @@ type created struct {
 }
 
 func create(cmd *cobra.Command, a *app.App, name string, o createOptions) error {
-	settings, err := pairs("--config", o.configs)
+	given, err := pairs("--config", o.configs)
 	if err != nil {
 		return err
 	}
-	configs := map[string]*string{}
-	for k, v := range settings {
-		configs[k] = &v
+	values := map[string]*string{}
+	for k, v := range given {
+		values[k] = &v
 	}
 	adm, err := a.Admin(cmd.Context())
 	if err != nil {
@@ -91,7 +93,7 @@ func create(cmd *cobra.Command, a *app.App, name string, o createOptions) error 
 	if o.dryRun {
 		call = adm.ValidateCreateTopics
 	}
-	answers, err := call(ctx, o.partitions, o.replication, configs, name)
+	answers, err := call(ctx, o.partitions, o.replication, values, name)
 	if err != nil {
 		return app.Explain(err, "", "create topic %s", name)
 	}
@@ -99,6 +101,9 @@ func create(cmd *cobra.Command, a *app.App, name string, o createOptions) error 
 	existed := errors.Is(r.Err, kerr.TopicAlreadyExists) && o.ifNotExists
 	if r.Err != nil && !existed {
 		return app.Explain(r.Err, r.ErrMessage, "create topic %s", name)
+	}
+	if !existed && !o.dryRun {
+		configs.NoteUnused(ctx, a, adm, settings.Topic(name), given)
 	}
 	out := created{Topic: name, Partitions: r.NumPartitions, Replication: r.ReplicationFactor, Existed: existed, DryRun: o.dryRun}
 	if r.ID != (kadm.TopicID{}) {
@@ -119,15 +124,15 @@ func create(cmd *cobra.Command, a *app.App, name string, o createOptions) error 
 }
 
 func growCommand(a *app.App) *cobra.Command {
-	var partitions int
+	var partitions int32
 	cmd := &cobra.Command{
 		Use:               "grow NAME --partitions N",
 		Short:             "Add partitions to a topic, up to N in all",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTopics,
-		RunE:              func(cmd *cobra.Command, args []string) error { return grow(cmd, a, args[0], partitions) },
+		RunE:              func(cmd *cobra.Command, args []string) error { return grow(cmd, a, args[0], int(partitions)) },
 	}
-	cmd.Flags().IntVarP(&partitions, "partitions", "p", 0, "number of partitions the topic shall have")
+	cmd.Flags().Int32VarP(&partitions, "partitions", "p", 0, "number of partitions the topic shall have")
 	_ = cmd.MarkFlagRequired("partitions")
 	return cmd
 }
@@ -168,7 +173,7 @@ func deleteCommand(a *app.App) *cobra.Command {
 		Annotations:       map[string]string{"topics": "many"},
 		RunE:              func(cmd *cobra.Command, args []string) error { return remove(cmd, a, args, yes, ifExists) },
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	app.BindYes(cmd, &yes, "do not ask")
 	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "succeed when a topic is not there")
 	return cmd
 }

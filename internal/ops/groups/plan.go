@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,7 +88,7 @@ func (t Target) move(r Position, at func(Position) (int64, error)) (Move, error)
 		if r.Committed == nil {
 			return Move{}, &attempt.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New("it has no commit to move from"), Fix: "give an offset or a time"}
 		}
-		want = *r.Committed + t.n
+		want = *r.Committed + min(t.n, math.MaxInt64-max(0, *r.Committed))
 	case toTime:
 		found, err := at(r)
 		if err != nil { // do not use the log end instead: that would skip records
@@ -114,6 +115,8 @@ func (m Move) Effect() string {
 		default:
 			s = "no change"
 		}
+	} else if m.After > m.LogStart {
+		s += ", " + words.Of(m.After-m.LogStart, "record") + " skipped"
 	}
 	if m.Clamped {
 		s += fmt.Sprintf(" (the log has %d to %d)", m.LogStart, m.LogEnd)

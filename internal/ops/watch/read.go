@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
@@ -48,6 +49,19 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 		s.Groups[i].summarize(s.At)
 	}
 	return s
+}
+
+// Once reads the brokers and topics with their offsets and sizes, for a command that does
+// not keep watching. The snapshot has no groups, quorum or rates.
+func Once(ctx context.Context, cl *kgo.Client) (*Snapshot, error) {
+	w, s := New(cl, Options{}), &Snapshot{}
+	if err := w.readTopics(ctx, s); err != nil {
+		return nil, err
+	}
+	w.readBounds(ctx, s)
+	w.readDirs(ctx, s)
+	s.At = time.Now()
+	return s, nil
 }
 
 // request waits for its turn and returns a context for one request.

@@ -1,0 +1,28 @@
+package app
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestOnlyMissingDataIsNull(t *testing.T) {
+	got, err := json.Marshal([]Data{nil, {}, Data("ä"), {0xff, 0}})
+	if want := `[null,"","ä",{"base64":"/wA="}]`; err != nil || string(got) != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}
+
+func TestClientsCannotControlTheTerminal(t *testing.T) {
+	const name, shown = "ä\x1b[2J\r\u009b", `ä\x1b[2J\x0d\x9b`
+	var out strings.Builder
+	a := &App{Out: &out, Err: &out}
+	table := NewTable("GROUP")
+	table.Row(name)
+	a.Print(table)
+	a.Printf("%s\n", name)
+	a.Note("%s", name)
+	if want := "GROUP\n" + strings.Repeat(shown+"\n", 3); out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}

@@ -1,0 +1,39 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// SuggestionDistance is how many letters of a name may be wrong for a suggestion.
+const SuggestionDistance = 2
+
+const maxSuggestions = 3
+
+// Similar returns a few of the known names that begin with name or are nearly the same.
+func Similar(name string, known []string) []string {
+	// Cobra can only compare names of commands.
+	all := &cobra.Command{SuggestionsMinimumDistance: SuggestionDistance}
+	for _, k := range known {
+		all.AddCommand(&cobra.Command{Use: k, Run: func(*cobra.Command, []string) {}})
+	}
+	found := all.SuggestionsFor(name)
+	return found[:min(len(found), maxSuggestions)]
+}
+
+// SuggestTopic adds the names of similar topics to an error that says that topic does not
+// exist. It returns other errors as they are.
+func (adm *Admin) SuggestTopic(ctx context.Context, topic string, e *Error) *Error {
+	if !errors.Is(e, kerr.UnknownTopicOrPartition) {
+		return e
+	}
+	topics, _ := adm.ListTopics(ctx) // without an answer there is no suggestion
+	if like := Similar(topic, topics.Names()); len(like) > 0 && !topics.Has(topic) {
+		return e.Fix("did you mean %s? Otherwise %s", strings.Join(like, " or "), e.Hint)
+	}
+	return e
+}

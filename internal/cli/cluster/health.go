@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/watch"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// health is what the brokers hold, and what is wrong with it.
+type health struct {
+	Topics     int      `json:"topics"`
+	Partitions int      `json:"partitions"`
+	Dirs       []dir    `json:"data_directories"`
+	Findings   []string `json:"findings"`
+}
+
+type dir struct {
+	Broker    int32  `json:"broker"`
+	Path      string `json:"path"`
+	LogsBytes int64  `json:"logs_bytes"`
+	FreeBytes int64  `json:"free_bytes"` // -1 if the broker does not tell
+	state     string
+}
+
+// readHealth returns nil if the topics cannot be read. It takes only a part of --timeout:
+// people describe a cluster when a broker is away, and should not wait long for that one.
+func readHealth(parent context.Context, a *app.App, adm *app.Admin) *health {
+	ctx, cancel := context.WithTimeout(parent, a.Timeout/3)
+	defer cancel()
+	s, err := watch.Once(ctx, adm.Raw)
+	if err != nil {
+		return nil
+	}
+	h := &health{Topics: len(s.Topics), Dirs: []dir{}, Findings: []string{}}
+	for _, t := range s.Topics {
+		h.Partitions += len(t.Partitions)
+	}
+	for _, b := range s.Cluster.Brokers {
+		for _, d := range b.Dirs {
+			h.Dirs = append(h.Dirs, dir{b.ID, d.Path, d.Size, d.Usable, d.Summary().Text})
+		}
+	}
+	for _, f := range s.Findings(s.At) {
+		text := strings.TrimSpace(f.Kind+" "+f.Name) + ": " + f.Text
+		if f.More > 0 {
+			text += " (and " + words.Count(f.More) + " more)"
+		}
+		h.Findings = append(h.Findings, text)
+	}
+	return h
+}
+
+func (h *health) show(a *app.App) {
+	if h == nil {
+		a.Printf("\ntopics and disks could not be read; give it longer with --timeout\n")
+		return
+	}
+	a.Printf("\n%s with %s, internal ones included\n", words.Of(h.Topics, "topic"), words.Of(h.Partitions, "partition"))
+	for _, d := range h.Dirs {
+		a.Printf("broker %d: %s of logs, %s\n", d.Broker, words.Bytes(d.LogsBytes), d.state)
+	}
+	for _, f := range h.Findings {
+		a.Printf("needs attention: %s\n", f)
+	}
+	if len(h.Findings) == 0 {
+		a.Printf("partitions and disks are all right\n")
+	}
+}
+
+// releases has the first metadata.version of each Kafka release (Kafka's MetadataVersion).
+var releases = map[int16]string{4: "3.3", 8: "3.4", 9: "3.5", 12: "3.6", 15: "3.7", 20: "3.8", 21: "3.9", 22: "4.0", 26: "4.1", 28: "4.2", 30: "4.3", 31: "4.4 or later"}
+
+// release names the Kafka release of a metadata.version. It is empty for other features.
+func (f featureLevels) release() string {
+	for level := f.Level; f.Name == "metadata.version" && level > 0; level-- {
+		if name, ok := releases[level]; ok {
+			return ", as in Kafka " + name
+		}
+	}
+	return ""
+}

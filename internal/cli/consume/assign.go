@@ -1,0 +1,86 @@
+package consume
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+)
+
+// assignment has the partitions that the command reads, and the offsets at which it began.
+type assignment map[partition]int64
+
+// offsets are franz-go's form of an assignment.
+type offsets = map[string]map[int32]kgo.Offset
+
+// alone returns the options of a client that reads all partitions, without a group.
+func (r *reader) alone() []kgo.Opt {
+	all, starts := assignment{}, offsets{}
+	for p, s := range r.spans {
+		if r.o.exitAtEnd && s.start >= s.end {
+			continue
+		}
+		if starts[p.topic] == nil {
+			starts[p.topic] = map[int32]kgo.Offset{}
+		}
+		all[p], starts[p.topic][p.id] = s.start, kgo.NewOffset().At(s.start)
+	}
+	r.assigned.Store(&all)
+	return []kgo.Opt{kgo.ConsumePartitions(starts)}
+}
+
+// member returns the options of a client that gets its partitions from the group.
+func (r *reader) member() []kgo.Opt {
+	topics := map[string]bool{}
+	for p := range r.spans {
+		topics[p.topic] = true
+	}
+	return []kgo.Opt{
+		kgo.ConsumerGroup(r.o.group),
+		kgo.ConsumeTopics(slices.Collect(maps.Keys(topics))...),
+		kgo.DisableAutoCommit(),
+		kgo.BlockRebalanceOnPoll(), // until what was polled is printed and committed
+		// These assignors hand out all partitions at once. A cooperative one first gives a
+		// new member none, which --exit-at-end would take for the end.
+		kgo.Balancers(kgo.RangeBalancer(), kgo.RoundRobinBalancer()),
+		kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) { r.assigned.Store(nil) }),
+		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, got map[string][]int32) {
+			if len(got) == 0 { // then the client does not call resume
+				r.assigned.Store(&assignment{})
+			}
+		}),
+		kgo.AdjustFetchOffsetsFn(r.resume),
+	}
+}
+
+// resume gets the commits of a new assignment, and applies --from where there is none.
+func (r *reader) resume(_ context.Context, commits offsets) (offsets, error) {
+	got := assignment{}
+	for topic, partitions := range commits {
+		for id, commit := range partitions {
+			p := partition{topic, id}
+			if got[p] = commit.EpochOffset().Offset; got[p] < 0 {
+				got[p] = r.spans[p].start // 0 for a partition that was added meanwhile
+				partitions[id] = kgo.NewOffset().At(got[p])
+			}
+		}
+	}
+	r.assigned.Store(&got)
+	return commits, nil
+}
+
+// commit commits printed records, also if the user has just interrupted the command.
+func (r *reader) commit(parent context.Context, cl *kgo.Client, printed []*kgo.Record) error {
+	if r.o.group == "" || len(printed) == 0 {
+		return nil
+	}
+	ctx, cancel := r.a.Request(context.WithoutCancel(parent))
+	defer cancel()
+	if err := cl.CommitRecords(ctx, printed...); err != nil {
+		return app.Explain(err, "", "group %s may get the last records again: commit", r.o.group)
+	}
+	return nil
+}
