@@ -96,7 +96,11 @@ func (m *model) refresh() {
 	for i := range groups {
 		g := &groups[i]
 		if m.group == "" && !m.unfolded && m.filter == "" && g.sum.Level == line.Good && g.view.Error == "" {
-			hidden = append(hidden, g.view.Group)
+			name := g.view.Group
+			if g.sum.Detail != "" {
+				name += " (" + g.sum.Detail + ")"
+			}
+			hidden = append(hidden, name)
 			continue
 		}
 		m.entries = append(m.entries, entry{title: g})

@@ -175,6 +175,9 @@ type Line struct {
 	UnreadAgeMs Offset    `json:"unread_age_ms"`
 	CommitAgeMs Offset    `json:"uncommitted_age_ms"` // age of the record at the committed offset
 	UnstableMs  Offset    `json:"unstable_age_ms"`    // age of the first unstable record
+	// UnchangedMs is for how long the committed offset has been what it is, whether records
+	// wait or not. Only Tidemark tells.
+	UnchangedMs Offset `json:"committed_unchanged_ms"`
 	// StillMs is for how long, at least, the committed offset has not moved although
 	// records wait. It is absent if the offset has just moved, or nothing waits.
 	StillMs Offset `json:"still_ms"`
@@ -361,6 +364,7 @@ func (l *Line) measure(r Reading, o Options) {
 	}
 	l.UnreadAgeMs = since(r.UnreadMs)
 	l.CommitAgeMs = since(r.UncommittedMs)
+	l.UnchangedMs = since(r.CommittedSinceMs)
 	l.UnstableMs = since(r.UnstableMs)
 	if r.Pace != nil {
 		l.StillMs = since(r.Pace.StillSinceMs)

@@ -127,6 +127,9 @@ func (l *Line) unread() string {
 	if l.NoCommit {
 		return "the group has not committed anything here, so a restart begins where its auto.offset.reset says: look whether the consumer gets records and commits them"
 	}
+	if l.State == "" && l.Owner == "" && !l.Position.Present() {
+		return "the offsets were committed without joining the group, so the broker knows no consumer: look whether the program runs"
+	}
 	return "the consumer reads on by itself; if the number keeps growing, the input is faster than the handlers"
 }
 

@@ -115,7 +115,8 @@ type total struct {
 	none         int // partitions with records and without a commit
 	oldestMs     int64
 	leftMs       int64
-	stillMs      int64 // since when no commit has moved in any partition where records wait
+	stillMs      int64  // since when no commit has moved in any partition where records wait
+	unchangedMs  Offset // since when no commit has moved in any partition
 	growing      float64
 	gone         bool // nobody reads
 	members      bool // some group has members, as far as its coordinator tells
@@ -136,6 +137,11 @@ func (t *total) add(l *Line) {
 	}
 	if l.Verdict.Has(Unknown) && t.problem == "" {
 		t.problem = append(append([]string(nil), l.Problems...), l.Unknown...)[0]
+	}
+	if ms, ok := l.UnchangedMs.Get(); ok {
+		if least, known := t.unchangedMs.Get(); !known || ms < least {
+			t.unchangedMs = l.UnchangedMs
+		}
 	}
 	if n == 0 {
 		return
@@ -208,9 +214,9 @@ func (t *total) summary(topic Word) Summary {
 	case Unknown:
 		return Summary{Warning, "not known" + t.where(), t.problem}
 	case Committed:
-		return Summary{Good, "committed up to the end", ""}
+		return Summary{Good, "committed up to the end", t.rest()}
 	case Idle:
-		return Summary{Good, "everything is read, done and committed", ""}
+		return Summary{Good, "everything is read, done and committed", t.rest()}
 	}
 	s := Summary{Note, t.amounts(), t.trend()}
 	switch {
@@ -225,7 +231,9 @@ func (t *total) summary(topic Word) Summary {
 		}
 		s.Text = "no commit for " + words.Time(time.Duration(t.stillMs)*time.Millisecond) + ", " + s.Text
 	case t.growing > 0 && t.oldestMs > DefaultStalledMs:
-		s.Level = Warning
+		if s.Level = Warning; t.lines > 1 || !t.elsewhere {
+			s.Text = "too slow, " + s.Text
+		}
 	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs:
 		s.Level = Good // consumers commit every few seconds
 	}
@@ -272,6 +280,14 @@ func (t *total) amounts() string {
 		return words.Count(t.waiting) + " not read yet"
 	}
 	return words.Count(t.waiting) + " not committed"
+}
+
+// rest tells since when a group that has reached the end has had nothing to do.
+func (t *total) rest() string {
+	if ms, _ := t.unchangedMs.Get(); ms >= noticedMs {
+		return "idle for " + words.Time(time.Duration(ms)*time.Millisecond)
+	}
+	return ""
 }
 
 // trend tells how old the oldest waiting record is, and how long the group will need to

@@ -37,9 +37,11 @@ func TestSummaries(t *testing.T) {
 	}{
 		{"finished", "committed up to the end", Good, []Reading{done}},
 		{"finished and reported", "everything is read, done and committed", Good, []Reading{reading(200, 200, 200, 200)}},
+		{"finished a while ago", "committed up to the end, idle for 3 min", Good, []Reading{since(done, 600_000), since(done, 180_000)}},
+		{"keeping up", "committed up to the end", Good, []Reading{since(done, 600_000), since(done, 2000)}},
 		{"one partition reports", "committed up to the end", Good, []Reading{done, reading(200, 200, 200, 200)}},
 		{"slow", "1,402 not committed, the oldest 3 min old, done in about 116 s", Note, []Reading{slow}},
-		{"slow and falling behind", "1,402 not committed, the oldest 3 min old, growing by 12 a second", Warning, []Reading{growing, done}},
+		{"slow and falling behind", "too slow, 1,402 not committed, the oldest 3 min old, growing by 12 a second", Warning, []Reading{growing, done}},
 		{"stuck", "no progress for 4 min although records wait, 1,002 not committed", Bad, []Reading{stuck}},
 		{"one of three is stuck", "no progress for 4 min in 1 of 3 partitions although records wait, 2,404 not committed", Bad, []Reading{done, slow, stuck}},
 		{"perhaps stuck", "no commit for 20 s, 1,002 not committed, the oldest 4 min old", Warning, []Reading{quick, done}},
@@ -74,4 +76,10 @@ func TestSummaryNeverFails(t *testing.T) {
 			t.Errorf("%s has no sentence", w)
 		}
 	}
+}
+
+// since returns r with a commit that has not moved for ms.
+func since(r Reading, ms int64) Reading {
+	r.CommittedSinceMs = boundary.At(now - ms)
+	return r
 }

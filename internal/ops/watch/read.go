@@ -35,14 +35,14 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 	}
 	w.readGroups(ctx, s)
 	w.readBounds(ctx, s)
+	s.At = time.Now() // of the offsets, so that a slow answer below does not distort the rates
 	w.readDirs(ctx, s)
 	w.readEligible(ctx, s)
 	w.readQuorum(ctx, s)
 	for i := range s.Groups {
 		s.Groups[i].bound(s)
 	}
-	s.At = time.Now()
-	s.Took = s.At.Sub(began)
+	s.Took = time.Since(began)
 	s.compare(prev)
 	w.readAges(ctx, s)
 	for i := range s.Groups {
