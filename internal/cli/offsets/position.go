@@ -64,6 +64,9 @@ func (p *position) write(ctx context.Context, a *app.App, adm *app.Admin, topic 
 	if err := replay.Save(p.save, s); err != nil {
 		return app.Failed("--save: %w", err)
 	}
+	if p.snapshot != "" && len(p.effects) == 0 {
+		a.Note("%s is older than the position: a replay skips what it lacks up to %s", p.snapshot, of)
+	}
 	if a.JSON() {
 		return a.Emit(s)
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/durable"
 )
 
 // Format is the version of the file. Load refuses others.
@@ -54,25 +55,7 @@ func Save(path string, s Saved) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // does nothing after the rename
-	_, err = f.Write(append(text, '\n'))
-	if err == nil {
-		err = f.Sync()
-	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
-		err = os.Chmod(f.Name(), 0o644)
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	return err
+	return durable.WriteFile(path, append(text, '\n'), 0o644)
 }
 
 // Load reads a file that Save has written.

@@ -97,6 +97,9 @@ func Judge(p boundary.Point, takenMs int64, l Log, nowMs int64) Verdict {
 		return is(BeyondEnd, beyond)
 	case gone > 0:
 		return is(Gone, gone)
+	case !epochs && p.LeaderEpoch >= 0 && gone < 0:
+		v.Problem = cmp.Or(v.Problem, "the broker did not tell whether records before the position were replaced")
+		return is(Unknown, 0)
 	}
 	if l.Cleanup == "" {
 		v.Problem = cmp.Or(v.Problem, "cleanup.policy is not known")

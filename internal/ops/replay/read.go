@@ -128,6 +128,9 @@ func Effects(ctx context.Context, cl *kgo.Client, topic, group string, source su
 
 // Check judges a replay of a topic from a position.
 func Check(ctx context.Context, cl *kgo.Client, topic string, b boundary.Boundary) ([]Verdict, error) {
+	if !slices.ContainsFunc(b.Points, func(p boundary.Point) bool { return p.Topic == topic }) {
+		return nil, errors.New("the position is not one of this topic")
+	}
 	logs, err := logbounds.Read(ctx, cl, topic)
 	if err == nil {
 		err = logs.Topics[topic].Err
@@ -145,7 +148,7 @@ func Check(ctx context.Context, cl *kgo.Client, topic string, b boundary.Boundar
 	}
 	var epochs kadm.OffsetsForLeaderEpochs
 	if len(ask) > 0 {
-		epochs, _ = adm.OffsetForLeaderEpoch(ctx, ask) // without it, only replaced records are not noticed
+		epochs, _ = adm.OffsetForLeaderEpoch(ctx, ask) // Judge reports a missing answer
 	}
 	var out []Verdict
 	for _, p := range points(topic, b, logs.Topics[topic].Partitions) {
