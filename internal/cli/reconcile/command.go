@@ -65,7 +65,7 @@ func Command(a *app.App) *cobra.Command {
 	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger: "+sources+" (an outbox); may be repeated")
 	f.StringVar(&o.sentQuery, "sent-query", "", "`SQL` of a database with --sent: columns id, and if known topic, partition, offset, outcome and at_ms; $1 is the topic; default: the outbox of consumer/outbox")
 	f.StringArrayVar(&o.effects, "effects", nil, "`SOURCE` of a consumer's ledger: "+sources+" (an inbox), or a quarantine topic; may be repeated")
-	f.StringVar(&o.effectsQuery, "effects-query", "", "`SQL` of a database with --effects or --keys: columns as in --sent-query, and entity and seq; $1 is the topic, $2 the group; default: the inbox of consumer/effect")
+	f.StringVar(&o.effectsQuery, "effects-query", "", "`SQL` of a database with --effects or --keys: columns as in --sent-query, and entity and seq; $1 is the group; default: the inbox of consumer/effect")
 	f.StringVar(&o.group, "group", "", "the consumer's group: a record that it has passed must have an effect")
 	f.StringVar(&o.from, "from", "", "begin at this `POSITION`: a time, an age such as 2h, a file of \"tidemark offsets --save\", or the directory of an evidence, for its log starts")
 	f.StringVar(&o.id, "id", ledgersource.DefaultID, "where a record has its id: header:NAME, key or json:FIELD")
@@ -89,8 +89,8 @@ func (o *options) check() error {
 		return app.Usage("there is nothing to compare the log with").Fix("name a ledger with --sent or --effects, a topic with --pair, or a cache with --keys")
 	case kinds > 1:
 		return app.Usage("--pair, --keys and the ledgers are separate comparisons; give one of them")
-	case o.show < 0:
-		return app.Usage("--show is %d; it must be at least 0", o.show)
+	case o.show < 1:
+		return app.Usage("--show is %d; it must be at least 1", o.show)
 	}
 	return nil
 }
@@ -133,6 +133,7 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 	if r.From, err = o.start(ctx, a, adm, topic); err != nil {
 		return err
 	}
+	ledgers := ledgersource.Options{Client: adm.Raw, Topic: topic, Group: o.group, ID: id}
 	switch {
 	case o.pair != "":
 		res, err := reconcile.Pair(ctx, r, o.pair)
@@ -141,9 +142,9 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 		}
 		return showPair(a, topic, o.pair, res)
 	case len(o.keys) > 0:
-		cache, err := o.open(adm, "--keys", topic, id, o.keys, o.effectsQuery, ledgersource.Consumer)
+		cache, err := ledgers.OpenAll(ledgersource.Consumer, o.keys, o.effectsQuery)
 		if err != nil {
-			return err
+			return app.Usage("--keys: %v", err)
 		}
 		res, err := reconcile.Keys(ctx, r, cache)
 		if done(); err != nil {
@@ -151,11 +152,11 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 		}
 		return showKeys(a, topic, res)
 	}
-	if r.Sent, err = o.open(adm, "--sent", topic, id, o.sent, o.sentQuery, ledgersource.Sender); err != nil {
-		return err
+	if r.Sent, err = ledgers.OpenAll(ledgersource.Sender, o.sent, o.sentQuery); err != nil {
+		return app.Usage("--sent: %v", err)
 	}
-	if r.Effects, err = o.open(adm, "--effects", topic, id, o.effects, o.effectsQuery, ledgersource.Consumer); err != nil {
-		return err
+	if r.Effects, err = ledgers.OpenAll(ledgersource.Consumer, o.effects, o.effectsQuery); err != nil {
+		return app.Usage("--effects: %v", err)
 	}
 	res, err := reconcile.Ledgers(ctx, r)
 	if done(); err != nil {
@@ -169,18 +170,6 @@ func (o *options) explain(err error, topic string) error {
 		return app.Failed("reconcile %s: %w", topic, err).Fix("say where the id is with --id, or with a column id in the query of a ledger")
 	}
 	return app.Explain(err, "", "reconcile %s", topic)
-}
-
-func (o *options) open(adm *app.Admin, flag, topic string, id ledgersource.ID, specs []string, query string, owner ledgersource.Owner) ([]*ledgersource.Source, error) {
-	var out []*ledgersource.Source
-	for _, spec := range specs {
-		s, err := ledgersource.Open(spec, ledgersource.Options{Owner: owner, Client: adm.Raw, Topic: topic, Group: o.group, Query: query, ID: id})
-		if err != nil {
-			return nil, app.Usage("%s: %v", flag, err)
-		}
-		out = append(out, s)
-	}
-	return out, nil
 }
 
 // start returns the position that --from names, nil without one.

@@ -33,8 +33,11 @@ func showLedgers(a *app.App, o options, r reconcile.Result) error {
 		more += fmt.Sprintf(", %s ids are not in the sender's ledger", words.Count(r.Unlisted))
 	}
 	row(a, "log", r.Records, "records of %s ids%s", words.Count(r.IDs), more)
+	if o.group != "" {
+		row(a, "consumer", r.Passed, "records passed by %s, %s left", o.group, words.Count(r.Records-r.Passed))
+	}
 	if len(o.effects) > 0 {
-		row(a, "effects", r.Done, "done, %s quarantined", words.Count(r.Quarantined))
+		row(a, "effects", r.Done+r.Count(match.NoRecord), "done, %s quarantined", words.Count(r.Quarantined))
 	}
 	showClasses(a, r.Classes)
 	if r.Records > 0 && r.Records == r.NoID {

@@ -2,11 +2,14 @@ package effectsource
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
@@ -54,28 +57,56 @@ func parse(text []byte) (Row, error) {
 
 // fromFile returns a loader for a file with one JSON object per line.
 func fromFile(path string) loader {
-	return func(_ context.Context, _ request, add func(Row) error) error {
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		sc := bufio.NewScanner(f)
-		sc.Buffer(nil, 1<<20)
-		for n := 1; sc.Scan(); n++ {
-			if len(strings.TrimSpace(sc.Text())) == 0 {
-				continue
-			}
-			row, err := parse(sc.Bytes())
-			if err == nil {
-				err = add(row)
-			}
+	return func(ctx context.Context, _ request, add func(Row) error) error {
+		return ReadLines(ctx, path, func(text []byte) error {
+			row, err := parse(text)
 			if err != nil {
-				return fmt.Errorf("%s, line %d: %w", path, n, err)
+				return err
 			}
-		}
-		return sc.Err()
+			return add(row)
+		})
 	}
+}
+
+// Bounds of reading a file.
+const (
+	maxLineBytes = 1 << 20
+	lookEvery    = 10_000 // lines between two looks at the context
+)
+
+// ReadLines calls each for every line of a file of JSON objects. It leaves out empty lines,
+// and an unfinished object at the end: its writer is still at work, or has died.
+func ReadLines(ctx context.Context, path string, each func([]byte) error) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	in := bufio.NewReaderSize(f, maxLineBytes)
+	for n, last := 1, false; !last; n++ {
+		if n%lookEvery == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		text, err := in.ReadSlice('\n')
+		text, last = bytes.TrimSpace(text), errors.Is(err, io.EOF)
+		switch {
+		case errors.Is(err, bufio.ErrBufferFull):
+			return fmt.Errorf("%s, line %d is longer than %d bytes", path, n, maxLineBytes)
+		case err != nil && !last:
+			return err
+		case len(text) == 0 || last && unfinished(text):
+			continue
+		}
+		if err := each(text); err != nil {
+			return fmt.Errorf("%s, line %d: %w", path, n, err)
+		}
+	}
+	return nil
+}
+
+// unfinished reports whether text is only the beginning of a JSON value.
+func unfinished(text []byte) bool {
+	return errors.Is(json.NewDecoder(bytes.NewReader(text)).Decode(new(any)), io.ErrUnexpectedEOF)
 }
 
 // fromSQL returns a loader that runs the user's query.

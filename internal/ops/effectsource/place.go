@@ -2,6 +2,7 @@ package effectsource
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 )
 
@@ -42,4 +43,20 @@ func Locate(spec string) (Place, error) {
 		return Place{Kind: File, Name: spec}, nil
 	}
 	return Place{}, fmt.Errorf("source %q: it can be file:PATH, topic:NAME, sqlite:PATH or postgres://HOST/NAME", spec)
+}
+
+// Absolute returns a spec that names the same place from any working directory.
+func Absolute(spec string) (string, error) {
+	at, err := Locate(spec)
+	switch {
+	case err != nil:
+		return "", err
+	case at.Kind == File:
+		path, err := filepath.Abs(at.Name)
+		return "file:" + path, err
+	case at.Driver == "sqlite":
+		path, err := filepath.Abs(strings.TrimPrefix(spec, "sqlite:"))
+		return "sqlite:" + path, err
+	}
+	return spec, nil
 }

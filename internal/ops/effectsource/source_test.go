@@ -163,7 +163,7 @@ func TestFile(t *testing.T) {
 			c.want(got, err, x.want)
 		})
 	}
-	for _, bad := range []string{"{", `{"topic":"orders","partition":0}`, `{"topic":"orders","partition":0,"offset":-1}`} {
+	for _, bad := range []string{"{\n", `{"topic":"orders","partition":0}`, `{"topic":"orders","partition":0,"offset":-1}`} {
 		c.t = t
 		if _, err := c.marks("", 0, file(t, offsets(0, 0)[0], bad)); err == nil || !strings.Contains(err.Error(), "line 2") {
 			t.Errorf("%s: %v, want an error that names the line", bad, err)

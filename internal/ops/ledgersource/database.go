@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
@@ -27,28 +28,9 @@ func readDatabase(ctx context.Context, at effectsource.Place, o Options, each Ea
 		return err
 	}
 	defer db.Close()
-	query := o.Query
-	switch {
-	case query != "":
-	case o.Owner == Sender:
-		query = outboxQuery
-	default:
-		query = inboxQuery
-		if o.Group == "" {
-			if o.Group, err = onlyGroup(ctx, db); err != nil {
-				return err
-			}
-		}
-	}
-	// PostgreSQL wants exactly the arguments that the query contains, numbered from 1.
-	var args []any
-	if strings.Contains(query, "$1") {
-		args = append(args, o.Topic)
-	}
-	if strings.Contains(query, "$2") {
-		if args = append(args, o.Group); len(args) == 1 {
-			query = strings.ReplaceAll(query, "$2", "$1")
-		}
+	query, args, err := o.statement(ctx, db)
+	if err != nil {
+		return err
 	}
 	rows, err := db.QueryContext(ctx, query, args...)
 	if err != nil {
@@ -56,6 +38,29 @@ func readDatabase(ctx context.Context, at effectsource.Place, o Options, each Ea
 	}
 	defer rows.Close()
 	return eachRow(rows, each)
+}
+
+// statement returns the query and its arguments. In a query for effects, $1 is the group, as
+// in package effectsource, so that the same query serves both packages.
+func (o Options) statement(ctx context.Context, db *sql.DB) (query string, args []any, err error) {
+	name, value := "topic", o.Topic
+	if o.Owner == Consumer {
+		name, value = "group", o.Group
+	}
+	switch {
+	case o.Query == "" && o.Owner == Sender:
+		return outboxQuery, []any{o.Topic}, nil
+	case o.Query == "":
+		if o.Group == "" {
+			o.Group, err = onlyGroup(ctx, db)
+		}
+		return inboxQuery, []any{o.Topic, o.Group}, err
+	case !strings.Contains(o.Query, "$1"): // PostgreSQL refuses arguments that are not used
+		return o.Query, nil, nil
+	case value == "":
+		return "", nil, fmt.Errorf("$1 in the query stands for the %s: name exactly one with --%s", name, name)
+	}
+	return o.Query, []any{value}, nil
 }
 
 // onlyGroup returns the group whose effects the inbox has. Each group applies every event
@@ -86,6 +91,9 @@ func eachRow(rows *sql.Rows, each Each) error {
 		default:
 			into[i] = new(any)
 		}
+	}
+	if !slices.Contains(names, "id") {
+		return fmt.Errorf("the query has no column id, only %s", strings.Join(names, ", "))
 	}
 	for rows.Next() {
 		if err := rows.Scan(into...); err != nil {

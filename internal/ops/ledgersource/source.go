@@ -1,7 +1,6 @@
 package ledgersource
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"os"
@@ -33,7 +32,7 @@ type Options struct {
 	Group string
 	// Query is the SQL query for databases. Its columns are found by name: id, topic,
 	// partition, offset, outcome, entity, seq and at_ms; all but id may be left out. $1 is
-	// the topic and $2 the group, if the query contains them.
+	// the topic for a sender, and the group for a consumer.
 	Query string
 	// ID finds the id of a quarantined record.
 	ID ID
@@ -57,13 +56,27 @@ func Open(spec string, o Options) (*Source, error) {
 	s := &Source{topic: o.Topic}
 	switch at.Kind {
 	case effectsource.File:
-		s.read = func(ctx context.Context, each Each) error { return readFile(ctx, at.Name, each) }
+		s.read = (&file{path: at.Name}).read
 	case effectsource.Topic:
 		s.read = func(ctx context.Context, each Each) error { return readTopic(ctx, at.Name, o, each) }
 	case effectsource.Database:
 		s.read = func(ctx context.Context, each Each) error { return readDatabase(ctx, at, o, each) }
 	}
 	return s, nil
+}
+
+// OpenAll opens several ledgers of one owner, with the same query.
+func (o Options) OpenAll(owner Owner, specs []string, query string) ([]*Source, error) {
+	o.Owner, o.Query = owner, query
+	var out []*Source
+	for _, spec := range specs {
+		s, err := Open(spec, o)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, s)
+	}
+	return out, nil
 }
 
 // Read calls each for every line of the ledger, in its order.
@@ -76,37 +89,32 @@ func (s *Source) Read(ctx context.Context, each Each) error {
 	})
 }
 
-// Bounds of a file.
-const (
-	maxLine   = 1 << 20
-	fileBytes = 256 << 10 // how much is read at once
-	lookEvery = 10_000    // lines between two looks at the context
-)
+// file is a ledger in a file, which may grow between two readings.
+type file struct {
+	path string
+	seen os.FileInfo // at the last reading
+}
 
-func readFile(ctx context.Context, path string, each Each) error {
-	f, err := os.Open(path)
-	if err != nil {
+// read fails if it may not find the lines of the last reading again. A comparison names the
+// lost events in its second reading, and would otherwise report none.
+func (f *file) read(ctx context.Context, each Each) error {
+	info, err := os.Stat(f.path)
+	switch {
+	case err != nil:
 		return err
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("%s is not a regular file, and a ledger may be read twice: save it in one", f.path)
+	case f.seen != nil && (!os.SameFile(f.seen, info) || info.Size() < f.seen.Size()):
+		return fmt.Errorf("%s was replaced or shortened while it was read: use a copy", f.path)
 	}
-	defer f.Close()
-	lines := bufio.NewScanner(f)
-	lines.Buffer(make([]byte, fileBytes), maxLine)
-	for n := 1; lines.Scan(); n++ {
-		if n%lookEvery == 0 && ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if len(lines.Bytes()) == 0 {
-			continue
-		}
-		e, err := ledger.Parse(lines.Bytes())
-		if err == nil {
-			err = each(&e)
-		}
+	f.seen = info
+	return effectsource.ReadLines(ctx, f.path, func(text []byte) error {
+		e, err := ledger.Parse(text)
 		if err != nil {
-			return fmt.Errorf("%s, line %d: %w", path, n, err)
+			return err
 		}
-	}
-	return lines.Err()
+		return each(&e)
+	})
 }
 
 // readTopic reads a topic whose values are lines of a ledger, or a quarantine topic.

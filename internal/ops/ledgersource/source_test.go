@@ -3,7 +3,9 @@ package ledgersource
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -75,7 +77,39 @@ func testDatabase(t *testing.T, db *sql.DB, d effect.Dialect, spec string) {
 	if got := read(t, spec, Options{Owner: Consumer}); !strings.Contains(got[0], "name one with --group") {
 		t.Errorf("an inbox of two groups gave %v", got)
 	}
-	want("a query", Options{Group: "mail", Query: `SELECT event_id AS id, entity, sequence AS seq, 1 AS other FROM tidemark_inbox WHERE scope = $2`}, "e1  /-1:-1 order-1/1")
+	want("a query", Options{Owner: Consumer, Group: "mail", Query: `SELECT event_id AS id, entity, sequence AS seq, 1 AS other FROM tidemark_inbox WHERE scope = $1`}, "e1  /-1:-1 order-1/1")
+	want("no group for $1", Options{Owner: Consumer, Query: `SELECT $1 AS id`}, "error: $1 in the query stands for the group: name exactly one with --group")
+	want("no id", Options{Query: `SELECT 1 AS effect`}, "error: the query has no column id, only effect")
+}
+
+func TestDamagedFiles(t *testing.T) {
+	const first = `{"id":"e1"}` + "\n"
+	for _, c := range []struct{ name, content, want string }{
+		{"no newline at the end", first + `{"id":"e2"}`, "e2  /"},
+		{"the writer is at work", first + `{"id":"e`, "e1  /"},
+		{"torn in the middle", `{"id":"e` + first, "line 1: invalid"},
+		{"not JSON", "e1,e2", "line 1: invalid"},
+		{"a line without end", first + strings.Repeat("x", 2<<20), "line 2 is longer"},
+	} {
+		got := read(t, testkit.WriteFile(t, "sent", []byte(c.content)), Options{})
+		if len(got) == 0 || !strings.Contains(got[len(got)-1], c.want) {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestFileThatCannotBeReadTwiceIsRefused(t *testing.T) {
+	if got := fmt.Sprint(read(t, os.DevNull, Options{})); !strings.Contains(got, "not a regular file") {
+		t.Errorf("a device gave %s", got)
+	}
+	f := file{path: testkit.WriteFile(t, "sent", []byte(`{"id":"e1"}`))}
+	ignore := func(*ledger.Entry) error { return nil }
+	if err := errors.Join(f.read(t.Context(), ignore), os.Truncate(f.path, 0)); err != nil {
+		t.Fatal(err)
+	}
+	if f.read(t.Context(), ignore) == nil {
+		t.Error("a file that was rotated was read again")
+	}
 }
 
 // fill applies events for a group, and puts rows in every status into the outbox.

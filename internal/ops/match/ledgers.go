@@ -88,6 +88,8 @@ type Report struct {
 	IDs      int64 `json:"ids"`
 	NoID     int64 `json:"records_without_id"`
 	Unlisted int64 `json:"not_in_the_senders_ledger"`
+	// Passed counts the records that the consumer will not read again.
+	Passed int64 `json:"passed_by_the_group"`
 	// Done and Quarantined count the consumer's outcomes of ids in the log.
 	Done        int64   `json:"done"`
 	Quarantined int64   `json:"quarantined"`
@@ -212,6 +214,9 @@ func (l *Ledgers) Search(spans map[int32]Span) { l.spans = spans }
 // Record adds a record of the log. atMs is its timestamp.
 func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	l.report.Records++
+	if offset < l.o.Marks[partition] {
+		l.report.Passed++
+	}
 	if _, ok := l.began[partition]; !ok {
 		l.began[partition] = atMs
 	}

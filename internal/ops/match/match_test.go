@@ -219,7 +219,7 @@ func TestExpiredAndCompactedRecordsAreNotLost(t *testing.T) {
 	}
 }
 
-// TestOrderOfAnEntity uses the seed's story: E3 of a key reaches the new partition and is
+// TestOrderOfAnEntity plays a topic that has grown: E3 of a key reaches the new partition and is
 // applied before E2, which waits in the old one.
 func TestOrderOfAnEntity(t *testing.T) {
 	l := NewLedgers(Options{Topic: "orders", Effects: true, NowMs: nowMs})
@@ -269,19 +269,19 @@ func TestPairFindsWhatOneTopicLacks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, want := NewPair("orders", "orders-2", 3), map[Word]int64{}
 		both := int64(0)
-		for i, fate := range rapid.SliceOfN(rapid.SampledFrom([]Word{"", OnlyOld, OnlyNew, Undecided}), 0, 200).Draw(t, "fates") {
-			id, isYoung := fmt.Appendf(nil, "order-%d", i), fate == Undecided
+		for i, fate := range rapid.SliceOfN(rapid.SampledFrom([]Word{"", OnlyOld, OnlyNew, Undecided, "early"}), 0, 200).Draw(t, "fates") {
+			id, age := fmt.Appendf(nil, "order-%d", i), map[Word]Age{Undecided: Young, "early": Early}[fate]
 			for _, side := range rapid.Permutation([]Side{Old, New}).Draw(t, "sides") {
 				if fate == OnlyOld && side == New || fate != "" && fate != OnlyOld && side == Old {
 					continue
 				}
-				if err := p.Record(side, id, int32(side), int64(i), isYoung); err != nil {
+				if err := p.Record(side, id, int32(side), int64(i), age); err != nil {
 					t.Fatal(err)
 				}
 			}
 			if fate == "" {
 				both++
-			} else {
+			} else if age != Early {
 				want[fate]++
 			}
 		}

@@ -9,12 +9,20 @@ const (
 	New
 )
 
-// The state of an id says in which topics it is, and whether it is so young that the other
-// topic may still get it.
+// Age says whether the other topic must have the event of a record.
+type Age uint16
+
+// Ages. They are also bits of the state of an id.
+const (
+	Due   Age = 0
+	Young Age = 1 << 2 // the other topic may still get it
+	Early Age = 1 << 3 // it is from before the comparison begins, and only serves as a partner
+)
+
+// The other bits of the state say in which topics the id is.
 const (
 	inOld uint16 = 1 << iota
 	inNew
-	young
 )
 
 // Pair compares two topics that should have the same events, as when a sender publishes to
@@ -39,9 +47,12 @@ func NewPair(oldTopic, newTopic string, items int) *Pair {
 	return &Pair{ids: newTable(), topics: [2]string{oldTopic, newTopic}, classes: newClasses(items, OnlyOld, OnlyNew, Undecided)}
 }
 
-// Record adds a record of one topic. isYoung means that the other topic may get it later.
-func (p *Pair) Record(side Side, id []byte, partition int32, offset int64, isYoung bool) error {
+// Record adds a record of one topic.
+func (p *Pair) Record(side Side, id []byte, partition int32, offset int64, age Age) error {
 	p.records[side]++
+	if len(id) == 0 && age == Early {
+		return nil
+	}
 	if len(id) == 0 {
 		return ErrNoID
 	}
@@ -50,9 +61,7 @@ func (p *Pair) Record(side Side, id []byte, partition int32, offset int64, isYou
 	if err != nil {
 		return err
 	}
-	if s.state |= bit; isYoung {
-		s.state |= young
-	}
+	s.state |= bit | uint16(age)
 	if _, _, placed := s.position(); !placed {
 		s.put(partition, offset)
 	}
@@ -64,14 +73,17 @@ func (p *Pair) Report() PairReport {
 	r := PairReport{OldRecords: p.records[Old], NewRecords: p.records[New]}
 	p.ids.each(func(s *slot) {
 		side, word := Old, OnlyOld
-		switch s.state &^ young {
+		switch s.state & (inOld | inNew) {
 		case inOld | inNew:
 			r.Both++
 			return
 		case inNew:
 			side, word = New, OnlyNew
 		}
-		if s.state&young != 0 {
+		switch {
+		case Age(s.state)&Early != 0:
+			return
+		case Age(s.state)&Young != 0:
 			word = Undecided
 		}
 		p.classes.spot(word, p.topics[side], s)

@@ -3,7 +3,6 @@ package reconcile
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,9 +16,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/match"
 )
-
-// ErrNoIDs means that no record of a topic has an id.
-var ErrNoIDs = errors.New("no record has an id where it is looked for")
 
 // log is the part of a topic that is searched.
 type log struct {

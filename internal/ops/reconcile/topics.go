@@ -3,11 +3,11 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/match"
@@ -23,23 +23,30 @@ const DefaultGrace = time.Minute
 // where the newer topic does, because that is when events began to go to both.
 func Pair(ctx context.Context, o Options, newer string) (match.PairReport, error) {
 	p := match.NewPair(o.Topic, newer, o.Items)
-	from, err := o.pairFrom(ctx, newer)
+	beginMs, err := o.pairBegin(ctx, newer)
 	if err != nil {
 		return match.PairReport{}, err
 	}
-	grace := o.Grace.Milliseconds()
-	latest := time.Now().UnixMilli() - grace
+	youngMs := time.Now().Add(-o.Grace).UnixMilli()
 	for side, topic := range []string{o.Topic, newer} {
-		log, err := open(ctx, o, topic, from)
+		// The two records of an event have different times, so one may be before the beginning.
+		from, err := replay.Since(ctx, o.Client, topic, max(0, beginMs-o.Grace.Milliseconds()))
+		if err != nil {
+			return match.PairReport{}, fmt.Errorf("topic %s: %w", topic, err)
+		}
+		log, err := open(ctx, o, topic, &from)
 		if err != nil {
 			return match.PairReport{}, err
 		}
 		err = log.each(ctx, o, func(r *kgo.Record) error {
-			at := r.Timestamp.UnixMilli()
-			if match.Side(side) == match.New && at < from.AtMs-grace {
-				return nil // the old topic was not searched that far back
+			age := match.Due
+			switch at := r.Timestamp.UnixMilli(); {
+			case at < beginMs:
+				age = match.Early
+			case at > youngMs:
+				age = match.Young
 			}
-			return p.Record(match.Side(side), o.ID(r), r.Partition, r.Offset, at > latest || at < from.AtMs+grace && from.AtMs > 0)
+			return p.Record(match.Side(side), o.ID(r), r.Partition, r.Offset, age)
 		})
 		if err != nil {
 			return match.PairReport{}, err
@@ -49,14 +56,15 @@ func Pair(ctx context.Context, o Options, newer string) (match.PairReport, error
 	return r, name(ctx, o, r.Classes, o.ID)
 }
 
-// pairFrom returns where the search in the old topic begins.
-func (o *Options) pairFrom(ctx context.Context, newer string) (*boundary.Boundary, error) {
+// pairBegin returns the time from which on both topics must have every event, in Unix
+// milliseconds. It is 0 if the newer topic is empty.
+func (o *Options) pairBegin(ctx context.Context, newer string) (int64, error) {
 	if o.From != nil {
-		return o.From, nil
+		return o.From.AtMs, nil
 	}
 	log, err := open(ctx, *o, newer, nil)
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
 	first := int64(0)
 	for _, span := range log.list() {
@@ -68,17 +76,13 @@ func (o *Options) pairFrom(ctx context.Context, newer string) (*boundary.Boundar
 			continue
 		}
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		if at := r.Timestamp.UnixMilli(); first == 0 || at < first {
 			first = at
 		}
 	}
-	if first == 0 {
-		return &boundary.Boundary{}, nil // the new topic is empty
-	}
-	b, err := replay.Since(ctx, o.Client, o.Topic, first)
-	return &b, err
+	return first, nil
 }
 
 // Keys compares the keys of a topic with those of a cache.
