@@ -34,6 +34,9 @@ func diff(a *app.App, before, after string) error {
 			return app.Failed("%w", err).Fix("name two directories that \"tidemark evidence take\" has written")
 		}
 	}
+	if both[1].Manifest.ToMs < both[0].Manifest.FromMs { // everything written in between would seem lost
+		return app.Usage("%s was taken before %s", after, before).Fix("name the older evidence first")
+	}
 	checks := evidence.Compare(both[0], both[1])
 	if a.JSON() {
 		if err := a.Emit(map[string]any{"before": both[0].Manifest, "after": both[1].Manifest, "checks": checks, "cut": evidence.Cut(checks)}); err != nil {

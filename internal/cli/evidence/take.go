@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,6 +49,7 @@ func takeCommand(a *app.App) *cobra.Command {
 	}
 	o.Bind(cmd)
 	f := cmd.Flags()
+	f.Lookup("effects-query").Usage = "`SQL` of a database with --effects: columns id, topic, partition and offset, $1 is the group; default: the inbox of consumer/effect"
 	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger to copy: file:PATH, topic:NAME, sqlite:PATH or postgres://... (an outbox); may be repeated")
 	f.StringVar(&o.sentQuery, "sent-query", "", "`SQL` of a database with --sent: columns id, topic, partition, offset, outcome and at_ms; default: the outbox of consumer/outbox")
 	f.StringVar(&o.why, "why", "", "the reason, for those who read it later")
@@ -83,7 +85,7 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 	}
 	sum, err := evidence.Save(ctx, dir, e, ledgers)
 	if err != nil {
-		return app.Failed("save the evidence in %s: %w", dir, err)
+		return app.Failed("save the evidence in %s: %w", dir, err).Fix("take it again in a new directory, on a disk that has space")
 	}
 	if a.JSON() {
 		err = a.Emit(map[string]any{"directory": dir, "sha256": sum, "manifest": e.Manifest})
@@ -105,25 +107,18 @@ func (o *options) ledgers(adm *app.Admin) (map[string][]*ledgersource.Source, er
 	if err != nil {
 		return nil, err
 	}
-	group := ""
+	how := ledgersource.Options{Client: adm.Raw, ID: id}
 	if len(o.groups) == 1 {
-		group = o.groups[0]
+		how.Group = o.groups[0]
 	}
-	for _, l := range []struct {
-		flag, file, query string
-		specs             []string
-		owner             ledgersource.Owner
-	}{
-		{"--sent", evidence.SentFile, o.sentQuery, o.sent, ledgersource.Sender},
-		{"--effects", evidence.EffectsFile, o.EffectsQuery, o.Effects, ledgersource.Consumer},
-	} {
-		for _, spec := range l.specs {
-			s, err := ledgersource.Open(spec, ledgersource.Options{Owner: l.owner, Client: adm.Raw, Group: group, Query: l.query, ID: id})
-			if err != nil {
-				return nil, app.Usage("%s: %v", l.flag, err)
-			}
-			out[l.file] = append(out[l.file], s)
-		}
+	if len(o.topics) == 1 {
+		how.Topic = o.topics[0]
+	}
+	if out[evidence.SentFile], err = how.OpenAll(ledgersource.Sender, o.sent, o.sentQuery); err != nil {
+		return nil, app.Usage("--sent: %v", err)
+	}
+	if out[evidence.EffectsFile], err = how.OpenAll(ledgersource.Consumer, o.Effects, o.EffectsQuery); err != nil {
+		return nil, app.Usage("--effects: %v", err)
 	}
 	return out, nil
 }
@@ -167,9 +162,9 @@ func show(a *app.App, dir, sum string, e *evidence.Evidence) {
 	if len(m.Missing) > 0 {
 		var missing []string
 		for _, x := range m.Missing {
-			missing = append(missing, x.What+": "+x.Reason)
+			missing = append(missing, x.What)
 		}
-		row("not read", some(missing))
+		row("not read", some(slices.Compact(missing)))
 	}
 	a.Printf("%s sha256 %s\n", filepath.Join(dir, evidence.ManifestFile), sum)
 }
@@ -180,10 +175,7 @@ func quorumText(q *evidence.Quorum, nowMs int64) string {
 	}
 	text := fmt.Sprintf("leader %d, epoch %d", q.Leader, q.LeaderEpoch)
 	for _, b := range q.Behind(nowMs) {
-		text += fmt.Sprintf("; voter %d does not follow", b.Voter)
-		if b.ForMs >= 0 {
-			text += fmt.Sprintf(", and last had everything %s ago", (time.Duration(b.ForMs) * time.Millisecond).Round(time.Second))
-		}
+		text += "; " + b.String()
 	}
 	return text
 }
@@ -196,7 +188,7 @@ func trouble(p *evidence.Partition) string {
 	}
 	switch {
 	case p.Leader < 0:
-		return "has no leader, in sync {" + app.Ints(p.ISR) + "}" + elr
+		return "has no leader, in sync {" + app.Ints(p.ISR) + "}" + elr + ", replicas {" + app.Ints(p.Replicas) + "}"
 	case p.BelowMinISR():
 		return fmt.Sprintf("is below min ISR %v, in sync {%s}%s", p.MinISR, app.Ints(p.ISR), elr)
 	case len(p.ISR) < len(p.Replicas):

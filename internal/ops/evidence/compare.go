@@ -81,16 +81,13 @@ func (c comparison) cluster() Check {
 
 func (c comparison) nodes() Check {
 	k := Check{Name: "nodes", Good: "same"}
-	has := func(e *Evidence, id int32) bool {
-		return slices.ContainsFunc(e.Cluster.Nodes, func(n Node) bool { return n.ID == id })
-	}
 	for _, n := range c.before.Cluster.Nodes {
-		if !has(c.after, n.ID) {
+		if !c.after.Up(n.ID) {
 			k.add(Finding, "%d is GONE", n.ID)
 		}
 	}
 	for _, n := range c.after.Cluster.Nodes {
-		if has(c.before, n.ID) {
+		if c.before.Up(n.ID) {
 			continue
 		}
 		known := slices.ContainsFunc(c.before.Partitions, func(p Partition) bool { return slices.Contains(p.Replicas, n.ID) })
@@ -124,19 +121,12 @@ func (c comparison) quorum() Check {
 	}
 	behind := is.Behind(c.after.Manifest.ToMs)
 	for _, b := range behind {
-		k.add(Info, "voter %d does not follow%s", b.Voter, b.since())
+		k.add(Info, "%v", b)
 	}
 	if len(behind) == 0 && len(k.Notes) > 0 {
 		k.add(Info, "all voters follow")
 	}
 	return k
-}
-
-func (b Behind) since() string {
-	if b.ForMs < 0 {
-		return ""
-	}
-	return fmt.Sprintf(" since %ds", b.ForMs/1000)
 }
 
 // set formats ids as {1,2,3}.
@@ -163,6 +153,9 @@ func again(was, is *Partition) bool {
 	return !was.TopicID.IsZero() && !is.TopicID.IsZero() && was.TopicID != is.TopicID
 }
 
+// among reports whether a name is one of those that were asked for. None means all.
+func among(asked []string, name string) bool { return len(asked) == 0 || slices.Contains(asked, name) }
+
 func (c comparison) assignment() Check {
 	k := Check{Name: "assignment", Good: "same"}
 	told := map[string]bool{}
@@ -170,16 +163,19 @@ func (c comparison) assignment() Check {
 		was := &c.before.Partitions[i]
 		if is := c.after.Find(was.Topic, was.Partition); !told[was.Topic] && (is == nil || again(was, is)) {
 			told[was.Topic] = true
-			if is == nil {
+			switch {
+			case !among(c.after.Manifest.Topics, was.Topic):
+				k.add(Open, "%s was left out after", was.Topic)
+			case is == nil:
 				k.add(Finding, "%s/%d is GONE", was.Topic, was.Partition)
-			} else {
+			default:
 				k.add(Finding, "%s was DELETED and created again", was.Topic)
 			}
 		}
 	}
 	grown := map[string]int{}
 	for _, p := range c.after.Partitions {
-		if c.before.Find(p.Topic, p.Partition) == nil {
+		if c.before.Find(p.Topic, p.Partition) == nil && among(c.before.Manifest.Topics, p.Topic) {
 			grown[p.Topic]++
 		}
 	}
@@ -203,6 +199,8 @@ func (c comparison) epochs() Check {
 		switch {
 		case is.Leader < 0:
 			k.add(Finding, "%s has NO LEADER", name)
+		case was.Leader < 0:
+			k.add(Info, "%s: %d -> %d, leader none -> %d", name, was.LeaderEpoch, is.LeaderEpoch, is.Leader)
 		case was.LeaderEpoch != is.LeaderEpoch:
 			k.add(Info, "%s: %d -> %d, leader %d -> %d", name, was.LeaderEpoch, is.LeaderEpoch, was.Leader, is.Leader)
 		}
@@ -269,6 +267,9 @@ func (c comparison) lines(do func(name string, was, is *line.Line)) {
 
 func (c comparison) commits() Check {
 	k := Check{Name: "committed", Good: "no group has lost a commit"}
+	if !c.before.Manifest.GroupsListed() {
+		k.add(Open, "not all groups were read before")
+	}
 	for _, g := range c.before.Groups {
 		if g.Error != "" {
 			k.add(Open, "%s was not read before", g.Group)
@@ -282,6 +283,10 @@ func (c comparison) commits() Check {
 	}
 	c.lines(func(name string, was, is *line.Line) {
 		if silent[was.Group] {
+			return
+		}
+		if m := &c.after.Manifest; is == nil && (!m.GroupsListed() || !among(m.Groups, was.Group) || !among(m.Topics, was.Topic)) {
+			k.add(Open, "%s was left out after", name)
 			return
 		}
 		if is == nil || is.NoCommit {

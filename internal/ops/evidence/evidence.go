@@ -33,6 +33,9 @@ type Manifest struct {
 	FromMs int64  `json:"from_ms"`
 	ToMs   int64  `json:"to_ms"`
 	Why    string `json:"why,omitempty"`
+	// Topics and Groups are those that were asked for. None means all.
+	Topics []string `json:"only_topics,omitempty"`
+	Groups []string `json:"only_groups,omitempty"`
 	// Files has the SHA-256 of each file.
 	Files map[string]string `json:"files"`
 	// Missing lists what could not be read.
@@ -67,6 +70,8 @@ type Topic struct {
 	Name     string            `json:"topic"`
 	ID       types.UUID        `json:"topic_id"`
 	Settings map[string]string `json:"settings"`
+	// Inherited are the keys in Settings whose values come from the cluster.
+	Inherited []string `json:"inherited,omitempty"`
 }
 
 // Partition is the state of one partition.
@@ -156,6 +161,30 @@ func (e *Evidence) Find(topic string, partition int32) *Partition {
 	return &e.Partitions[i]
 }
 
+// PartitionsOf returns the partitions of a topic, in their order.
+func (e *Evidence) PartitionsOf(topic string) []*Partition {
+	var out []*Partition
+	for i := range e.Partitions {
+		if e.Partitions[i].Topic == topic {
+			out = append(out, &e.Partitions[i])
+		}
+	}
+	return out
+}
+
+// Topic returns a topic. It has no settings if it was not read.
+func (e *Evidence) Topic(name string) Topic {
+	if i := slices.IndexFunc(e.Topics, func(t Topic) bool { return t.Name == name }); i >= 0 {
+		return e.Topics[i]
+	}
+	return Topic{Name: name}
+}
+
+// Up reports whether the cluster names a broker, which it does only for those that run.
+func (e *Evidence) Up(broker int32) bool {
+	return slices.ContainsFunc(e.Cluster.Nodes, func(n Node) bool { return n.ID == broker })
+}
+
 func order(a, b Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
@@ -177,6 +206,14 @@ func (e *Evidence) boundary(atMs int64, next func(*Partition) Offset) boundary.B
 		b.Points = append(b.Points, boundary.Point{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Partition, Next: next(p), LeaderEpoch: p.LeaderEpoch})
 	}
 	return b
+}
+
+// listOfGroups is missing if a broker did not tell which groups it has.
+const listOfGroups = "groups"
+
+// GroupsListed reports whether every broker that was asked has told which groups it has.
+func (m *Manifest) GroupsListed() bool {
+	return !slices.ContainsFunc(m.Missing, func(x Missing) bool { return x.What == listOfGroups })
 }
 
 func (m *Manifest) miss(what string, err error) {

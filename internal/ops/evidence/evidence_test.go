@@ -87,7 +87,7 @@ func TestCompare(t *testing.T) {
 			before.Cluster.Nodes = before.Cluster.Nodes[:2]
 			after.Cluster.Quorum.Leader, after.Cluster.Quorum.LeaderEpoch = 1, 14
 			after.Cluster.Quorum.Replicas[0].LastFetchMs, after.Cluster.Quorum.Replicas[1].LastCaughtUpMs = 100_000, 59_000
-		}, "nodes info: 3 is back\nquorum info: leader 3 -> 1, epoch 12 -> 14\nquorum info: voter 2 does not follow since 41s\n"},
+		}, "nodes info: 3 is back\nquorum info: leader 3 -> 1, epoch 12 -> 14\nquorum info: voter 2 has not followed for 41s\n"},
 		"a node is gone":    {func(_, after *Evidence) { after.Cluster.Nodes = after.Cluster.Nodes[1:] }, "nodes finding: 1 is GONE\n"},
 		"quorum not read":   {func(_, after *Evidence) { after.Cluster.Quorum = nil }, "quorum unknown: not read after\n"},
 		"another cluster":   {func(_, after *Evidence) { after.Cluster.ID = "d" }, "cluster id finding: OTHER CLUSTER: c -> d\n"},
@@ -101,10 +101,21 @@ func TestCompare(t *testing.T) {
 		"commit beyond the end": {func(_, after *Evidence) { commit(after, 1423, 1422, 1423) }, "committed finding: billing orders/2: BEYOND-END 1\n"},
 		"commit set back":       {func(_, after *Evidence) { commit(after, 1400, 1423, 1423) }, "committed finding: billing orders/2: SET BACK 23, from 1423 to 1400\n"},
 		"commit lost":           {func(_, after *Evidence) { after.Groups = nil }, "committed finding: billing orders/2: the commit 1423 is LOST\n"},
+		"group left out": {func(_, after *Evidence) {
+			after.Groups, after.Manifest.Groups = nil, []string{"mail"}
+		}, "committed unknown: billing orders/2 was left out after\n"},
+		"groups not listed": {func(_, after *Evidence) {
+			after.Groups, after.Manifest.Missing = nil, []Missing{{What: listOfGroups}}
+		}, "committed unknown: billing orders/2 was left out after\n"},
+		"topic left out": {func(_, after *Evidence) {
+			after.Partitions, after.Manifest.Topics = nil, []string{"mail"}
+		}, "assignment unknown: orders was left out after\n"},
+		"voters without replicas": {func(_, after *Evidence) { after.Cluster.Quorum.Replicas = nil }, ""},
+		"two in sync are enough":  {func(_, after *Evidence) { after.Partitions[0].ISR = []int32{3, 1} }, "in sync info: orders/2: {1,2,3} -> {1,3}\n"},
 		"commit not read": {func(_, after *Evidence) {
 			after.Groups[0].Error, after.Groups[0].Lines = "no answer", nil
 		}, "committed unknown: billing was not read after\n"},
-		// The seed's numbers: committed 180, effect 175.
+		// Committed 180, effect 175.
 		"commit ahead of the effect": {func(before, after *Evidence) {
 			commit(before, 170, 200, 170)
 			commit(after, 180, 200, 175)
@@ -145,9 +156,37 @@ func TestEpochsEndWhereTheLogStarts(t *testing.T) {
 		if got := p.EndOf(1); got != boundary.At(50) {
 			t.Errorf("log start %d: epoch 1 ends at %v, want 50: %v", start, got, p.Epochs)
 		}
-		if len(p.Epochs) > 4 {
+		if start == 50 && len(p.Epochs) > 3 {
 			t.Errorf("log start %d: the search went on: %v", start, p.Epochs)
 		}
+	}
+}
+
+// TestEmptyEpochHidesNoCut has an unclean election in epoch 8, and then another leader that
+// has not written yet.
+func TestEmptyEpochHidesNoCut(t *testing.T) {
+	ends := map[int32]int64{9: 1500, 8: 1500, 7: 1400}
+	after := cluster()
+	p := &after.Partitions[0]
+	p.Epochs = nil
+	for asked := int32(9); asked >= 0; {
+		asked = p.addEpoch(asked, ends[asked])
+	}
+	if cut := Cut(Compare(cluster(), after)); cut != 23 {
+		t.Errorf("CUT %d, want 23: %v", cut, p.Epochs)
+	}
+}
+
+func TestManifestMustListEveryFile(t *testing.T) {
+	dir := t.TempDir()
+	if _, err := Save(t.Context(), dir, cluster(), nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, ManifestFile), []byte(`{"format":1}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Load(dir); !errors.Is(err, ErrChanged) {
+		t.Errorf("an empty evidence would pass every check: %v", err)
 	}
 }
 

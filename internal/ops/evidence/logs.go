@@ -138,6 +138,8 @@ func (e *Evidence) readLogs(ctx context.Context, cl *kgo.Client) {
 			switch {
 			case failed == nil:
 				*b.into = boundary.At(at.Offset)
+				// After an election since describe, the offset belongs to the newer epoch.
+				p.LeaderEpoch = max(p.LeaderEpoch, at.LeaderEpoch)
 			case err == nil: // else it is listed above, once
 				e.Manifest.miss(fmt.Sprintf("%s of %s/%d", b.name, p.Topic, p.Partition), failed)
 			}
@@ -271,17 +273,15 @@ func (e *Evidence) readEpochs(ctx context.Context, adm *kadm.Client) {
 // addEpoch adds an answer, and returns the next epoch to ask for, or -1.
 //
 // A broker that has no epoch as old as the one asked for answers with the start of its
-// oldest one. So the list is complete when an answer does not go further back than the
-// previous one, or reaches the log start.
+// oldest one. So the list is complete when an answer reaches the log start. Two answers
+// with the same end prove nothing: a leader may have written no record in its epoch.
 func (p *Partition) addEpoch(epoch int32, end int64) int32 {
 	if epoch < 0 || end < 0 {
 		return -1
 	}
-	if n := len(p.Epochs); n > 0 {
-		if start, _ := p.LogStart.Get(); end <= start || end == p.Epochs[n-1].End {
-			p.Epochs = append(p.Epochs, EpochEnd{-1, end})
-			return -1
-		}
+	if start, _ := p.LogStart.Get(); len(p.Epochs) > 0 && end <= start {
+		p.Epochs = append(p.Epochs, EpochEnd{-1, end})
+		return -1
 	}
 	p.Epochs = append(p.Epochs, EpochEnd{epoch, end})
 	return epoch - 1

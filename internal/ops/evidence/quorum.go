@@ -3,6 +3,8 @@ package evidence
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -73,6 +75,14 @@ type Behind struct {
 	ForMs int64 // since it last had everything; -1 if it never has
 }
 
+// String says for people which voter it is, and for how long.
+func (b Behind) String() string {
+	if b.ForMs < 0 {
+		return fmt.Sprintf("voter %d does not follow", b.Voter)
+	}
+	return fmt.Sprintf("voter %d has not followed for %v", b.Voter, (time.Duration(b.ForMs) * time.Millisecond).Round(time.Second))
+}
+
 // Behind returns the voters that do not follow the leader. nowMs is used if the leader
 // does not report its own time.
 func (q *Quorum) Behind(nowMs int64) []Behind {
@@ -82,9 +92,9 @@ func (q *Quorum) Behind(nowMs int64) []Behind {
 		}
 	}
 	var out []Behind
-	for i := range q.Voters { // voters are the first replicas
-		switch r := q.Replicas[i]; {
-		case r.ID == q.Leader:
+	for _, r := range q.Replicas {
+		switch {
+		case r.ID == q.Leader || !slices.Contains(q.Voters, r.ID):
 		case r.LastCaughtUpMs <= 0 && r.LogEnd < q.HighWatermark:
 			out = append(out, Behind{r.ID, -1})
 		case r.LastCaughtUpMs > 0 && nowMs-r.LastCaughtUpMs > behindMs:

@@ -3,6 +3,7 @@ package evidence
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,7 +14,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
@@ -71,8 +74,13 @@ func Save(ctx context.Context, dir string, e *Evidence, ledgers map[string][]*le
 		}
 	}
 	e.Manifest.Files = s.files
-	sum := s.write(ManifestFile, func(w io.Writer) error { return indented(w, e.Manifest) })
-	return sum, s.err
+	// The manifest comes last and as a whole, so a directory that has one is complete.
+	var manifest bytes.Buffer
+	if err := cmp.Or(s.err, indented(&manifest, e.Manifest)); err != nil {
+		return "", err
+	}
+	sum := sha256.Sum256(manifest.Bytes())
+	return hex.EncodeToString(sum[:]), durable.WriteFile(filepath.Join(dir, ManifestFile), manifest.Bytes(), 0o644)
 }
 
 // saver writes files until one fails.
@@ -82,28 +90,20 @@ type saver struct {
 	err   error
 }
 
-func (s *saver) file(name string, fill func(io.Writer) error) { s.files[name] = s.write(name, fill) }
-
-// write creates a file, syncs it and returns its hash.
-func (s *saver) write(name string, fill func(io.Writer) error) string {
+// file creates a file, syncs it and notes its hash.
+func (s *saver) file(name string, fill func(io.Writer) error) {
 	if s.err != nil {
-		return ""
+		return
 	}
-	sum, err := func() (string, error) {
-		f, err := os.OpenFile(filepath.Join(s.dir, name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
-		if err != nil {
-			return "", err
-		}
-		hash := sha256.New()
-		w := bufio.NewWriterSize(io.MultiWriter(f, hash), 64<<10)
-		err = fill(w)
-		err = errors.Join(err, w.Flush(), f.Sync(), f.Close())
-		return hex.EncodeToString(hash.Sum(nil)), err
-	}()
+	f, err := os.OpenFile(filepath.Join(s.dir, name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 	if err != nil {
-		s.err = fmt.Errorf("write %s: %w", name, err)
+		s.err = err
+		return
 	}
-	return sum
+	hash := sha256.New()
+	w := bufio.NewWriterSize(io.MultiWriter(f, hash), 64<<10)
+	s.err = cmp.Or(fill(w), w.Flush(), f.Sync(), f.Close())
+	s.files[name] = hex.EncodeToString(hash.Sum(nil))
 }
 
 func indented(w io.Writer, v any) error {
@@ -164,18 +164,25 @@ func Load(dir string) (*Evidence, error) {
 	if e.Manifest.Format != Format {
 		return nil, fmt.Errorf("%s has format %d, and this program reads %d", dir, e.Manifest.Format, Format)
 	}
-	for name, want := range e.Manifest.Files {
-		if filepath.Base(name) != name {
-			return nil, fmt.Errorf("%s names the file %q outside its directory", filepath.Join(dir, ManifestFile), name)
+	for _, name := range []string{clusterFile, topicsFile, partitionsFile, groupsFile, producersFile, SentFile, EffectsFile} {
+		want, listed := e.Manifest.Files[name]
+		if !listed && isLedger(name) {
+			continue
 		}
 		if err := e.load(filepath.Join(dir, name), name, want); err != nil {
 			return nil, fmt.Errorf("%s: %w", filepath.Join(dir, name), err)
 		}
 	}
+	slices.SortFunc(e.Partitions, order)
 	return &e, nil
 }
 
+func isLedger(name string) bool { return name == SentFile || name == EffectsFile }
+
 func (e *Evidence) load(path, name, want string) error {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return ErrChanged // a pipe or a device may never end
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -184,7 +191,7 @@ func (e *Evidence) load(path, name, want string) error {
 	hash := sha256.New()
 	var text bytes.Buffer
 	into := io.Writer(&text)
-	if name == SentFile || name == EffectsFile {
+	if isLedger(name) {
 		into = io.Discard
 	}
 	if _, err := io.Copy(io.MultiWriter(hash, into), f); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/line"
@@ -37,7 +38,7 @@ type Options struct {
 // The order matters, because the cluster goes on in the meantime. Commits are read before
 // the log ends, so that no commit can seem to be beyond an end.
 func Take(ctx context.Context, o Options) (*Evidence, error) {
-	e := &Evidence{Manifest: Manifest{Format: Format, Why: o.Why, FromMs: time.Now().UnixMilli(), Missing: []Missing{}}}
+	e := &Evidence{Manifest: Manifest{Format: Format, Why: o.Why, Topics: o.Topics, Groups: o.Groups, FromMs: time.Now().UnixMilli(), Missing: []Missing{}}}
 	adm := kadm.NewClient(o.Client)
 	step := func(do func(context.Context)) {
 		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
@@ -89,7 +90,7 @@ func (e *Evidence) readGroups(ctx context.Context, o Options) {
 	if names == nil {
 		var err error
 		if names, err = o.Surveyor.Names(ctx); err != nil {
-			e.Manifest.miss("groups", err)
+			e.Manifest.miss(listOfGroups, err)
 		}
 	}
 	e.Groups = o.Surveyor.ReadAll(ctx, names, o.Lines)
@@ -165,8 +166,13 @@ func (e *Evidence) readSettings(ctx context.Context, adm *kadm.Client) {
 		}
 		t := topics[r.Name]
 		for _, c := range r.Configs {
-			if t != nil && c.Value != nil && !c.Sensitive && (c.Source.String() == "DYNAMIC_TOPIC_CONFIG" || slices.Contains(keptSettings, c.Key)) {
-				t.Settings[c.Key] = *c.Value
+			own := c.Source == kmsg.ConfigSourceDynamicTopicConfig
+			if t == nil || c.Value == nil || c.Sensitive || !own && !slices.Contains(keptSettings, c.Key) {
+				continue
+			}
+			t.Settings[c.Key] = *c.Value
+			if !own {
+				t.Inherited = append(t.Inherited, c.Key)
 			}
 		}
 	}
