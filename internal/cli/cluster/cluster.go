@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
@@ -90,16 +91,22 @@ func describe(parent context.Context, a *app.App) error {
 	}
 	slices.SortFunc(d.Brokers, func(x, y broker) int { return int(x.ID - y.ID) })
 	asked := time.Now()
-	if d.Quorum, _ = evidence.ReadQuorum(ctx, adm.Raw); d.Quorum != nil { // clusters with ZooKeeper have none
+	if d.Quorum, err = evidence.ReadQuorum(ctx, adm.Raw); d.Quorum != nil { // clusters with ZooKeeper have none
 		d.QuorumMs = float64(time.Since(asked).Microseconds()) / 1000
 	}
+	silent := err != nil && (ctx.Err() != nil || kerr.IsRetriable(err))
 	d.Features = features(ctx, adm)
 	d.Health = readHealth(parent, a, adm)
-	if a.JSON() {
-		return a.Emit(d)
+	if !a.JSON() {
+		show(a, d)
+		d.Health.show(a)
+	} else if err := a.Emit(d); err != nil {
+		return err
 	}
-	show(a, d)
-	d.Health.show(a)
+	if silent {
+		return app.Finding("no leader of the metadata quorum answers, so the brokers in the list may be down: %w", err).
+			Fix("start voters until more than half of them run")
+	}
 	return nil
 }
 
