@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/staged"
@@ -27,6 +28,7 @@ func Command(a *app.App) *cobra.Command {
 			"  dual-publish      publish, stop, drain, reconcile: to a new topic, while senders publish to both\n" +
 			"  retention         check, switch, reconcile: retention.ms or retention.bytes\n" +
 			"  isr               check, switch, reconcile: min.insync.replicas\n" +
+			"  replicas          check, switch, reconcile: more or fewer replicas, or on other brokers\n" +
 			"  unclean-election  check, switch, reconcile: a leader that may lack committed records\n\n" +
 			"The directory of a change has its plan, its journal and an evidence after every step. A change can be\n" +
 			"continued from there after the tool was killed.",
@@ -39,6 +41,7 @@ type planOptions struct {
 	staged.Plan
 	dir, loss    string
 	set, stopIf  []string
+	brokers      []int32
 	quiet, watch time.Duration
 }
 
@@ -48,10 +51,11 @@ func planCommand(a *app.App) *cobra.Command {
 		Use:   "plan KIND TOPIC --why TEXT --loss N",
 		Short: "Write down what is to change, why, and what may be lost",
 		Long: "Makes the directory of a change, and prints its steps and what can be taken back. It changes nothing.\n" +
-			"KIND is partitions, dual-publish, retention, isr or unclean-election; see \"tidemark change --help\".",
+			"KIND is partitions, dual-publish, retention, isr, replicas or unclean-election; see \"tidemark change --help\".",
 		Example: "  tidemark change plan partitions orders --to 6 --why \"billing is behind at noon\" --loss none --group billing\n" +
 			"  tidemark change plan retention orders --set retention.ms=86400000 --why \"the disks are full\" --loss none\n" +
-			"  tidemark change plan unclean-election orders --before evidence-1 --why \"broker 1 is gone for good\" --loss 20",
+			"  tidemark change plan replicas orders --to 3 --brokers 2,3,4 --why \"broker 4 replaces broker 1\" --loss none\n" +
+			"  tidemark change plan unclean-election orders --sent sends.ndjson --why \"broker 1 is gone for good\" --loss 20",
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Kind, o.Topic = staged.Kind(args[0]), args[1]
@@ -61,17 +65,18 @@ func planCommand(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&o.dir, "dir", "", "`DIR` of the change (change-KIND-TOPIC)")
 	f.StringVar(&o.Why, "why", "", "the purpose, in a sentence; required")
-	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, or none; required")
-	f.Int32Var(&o.To, "to", 0, "partitions: the new number")
+	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, none or any; required")
+	f.Int32Var(&o.To, "to", 0, "partitions and replicas: the new number")
+	f.Int32SliceVar(&o.brokers, "brokers", nil, "replicas: `IDS` of the brokers that may have them (all that are up)")
 	f.StringVar(&o.New, "new", "", "dual-publish: the new `TOPIC`")
 	f.StringArrayVar(&o.set, "set", nil, "retention and isr: new setting as `KEY=VALUE`; may be repeated")
-	f.StringVar(&o.Before, "before", "", "unclean-election: `DIR` of an evidence from before the failure")
+	f.StringVar(&o.Before, "before", "", "unclean-election: `DIR` of an evidence from when there was a leader")
 	f.StringSliceVar(&o.Groups, "group", nil, "groups that must not miss anything (all that read the topic)")
 	f.BoolVar(&o.CommitsAreEffects, "commits-are-effects", false, "the groups commit only what is done; for consumers without beacons and ledgers")
 	f.StringArrayVar(&o.Sent, "sent", nil, "`SOURCE` of a sender's ledger, as in \"tidemark reconcile\"")
 	f.StringVar(&o.SentQuery, "sent-query", "", "`SQL` for --sent")
 	f.StringArrayVar(&o.Effects, "effects", nil, "`SOURCE` of a consumer's ledger, as in \"tidemark reconcile\"")
-	f.StringVar(&o.EffectsQuery, "effects-query", "", "`SQL` for --effects")
+	f.StringVar(&o.EffectsQuery, "effects-query", "", "`SQL` for --effects: columns id, topic, partition and offset, $1 is the group")
 	f.StringVar(&o.ID, "id", ledgersource.DefaultID, "where a record has its id: header:NAME, key or json:FIELD")
 	f.StringVar(&o.Outbox, "outbox", "", "`DATABASE` of an outbox whose publisher is held while the senders must be silent: sqlite:PATH or postgres://...")
 	f.StringVar(&o.OutboxScope, "outbox-scope", "", "scope of that outbox")
@@ -87,10 +92,12 @@ func (o *planOptions) complete() error {
 	switch n, err := strconv.ParseInt(o.loss, 10, 64); {
 	case o.loss == "none":
 		o.Loss = 0
+	case o.loss == "any":
+		o.Loss = staged.AnyLoss
 	case o.loss == "" || n < 0:
 		o.Loss = -1
 	case err != nil:
-		return app.Usage("--loss is %q; it can be a number or none", o.loss)
+		return app.Usage("--loss is %q; it can be a number, none or any", o.loss)
 	default:
 		o.Loss = n
 	}
@@ -117,13 +124,44 @@ func (o *planOptions) complete() error {
 	if err := o.Validate(); err != nil {
 		return app.Refused("%v", err).Fix("see \"tidemark change plan --help\"")
 	}
-	var err error
-	if o.Before != "" {
-		o.Before, err = filepath.Abs(o.Before)
-	}
 	if o.dir == "" {
 		o.dir = "change-" + string(o.Kind) + "-" + o.Topic
 	}
+	if err := o.absolute(); err != nil {
+		return app.Usage("%v", err)
+	}
+	return nil
+}
+
+// absolute rewrites the paths of the plan, because it may be run from another directory.
+func (o *planOptions) absolute() (err error) {
+	for _, specs := range [][]string{o.Sent, o.Effects} {
+		for i := range specs {
+			if specs[i], err = effectsource.Absolute(specs[i]); err != nil {
+				return err
+			}
+		}
+	}
+	if o.Outbox != "" {
+		if o.Outbox, err = effectsource.Absolute(o.Outbox); err != nil {
+			return err
+		}
+	}
+	if o.Before != "" {
+		o.Before, err = filepath.Abs(o.Before)
+	}
+	return err
+}
+
+// assign turns --to and --brokers into the replicas of each partition.
+func (o *planOptions) assign(now *evidence.Evidence) (err error) {
+	if len(o.brokers) == 0 {
+		for _, n := range now.Cluster.Nodes {
+			o.brokers = append(o.brokers, n.ID)
+		}
+	}
+	o.Assignment, err = staged.Assign(now.PartitionsOf(o.Topic), o.brokers, int(o.To))
+	o.To = 0 // in a plan it is a number of partitions
 	return err
 }
 
@@ -140,17 +178,15 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 	if err != nil {
 		return app.Explain(err, "", "read %s", o.Topic)
 	}
-	have := 0
-	for _, p := range now.Partitions {
-		if p.Topic == o.Topic {
-			have++
-		}
-	}
-	switch {
+	switch have := len(now.PartitionsOf(o.Topic)); {
 	case have == 0:
 		return app.Failed("there is no topic %s", o.Topic).Fix("see \"tidemark topic list\"")
 	case o.Kind == staged.Partitions && int(o.To) <= have:
 		return app.Refused("%s has %d partitions, and they can only become more", o.Topic, have)
+	case o.Kind == staged.Replicas:
+		if err := o.assign(now); err != nil {
+			return app.Refused("%w", err)
+		}
 	}
 	o.Cluster = now.Cluster.ID
 	if err := change.Create(o.dir, o.Plan); errors.Is(err, evidence.ErrNotEmpty) {

@@ -35,7 +35,7 @@ func runCommand(a *app.App) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, args[0], o) },
 	}
 	f := cmd.Flags()
-	f.DurationVar(&o.wait, "wait", 10*time.Minute, "how long to wait for a step")
+	f.DurationVar(&o.wait, "wait", 10*time.Minute, "how long to wait for a step; 0 is for ever")
 	f.BoolVar(&o.all, "all", false, "do all steps")
 	f.StringVar(&o.resume, "resume", "", "go on after a stop, for this `REASON`")
 	return cmd
@@ -48,8 +48,8 @@ func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(
 		return change.Tools{}, nil, err
 	}
 	o := survey.Options{Ages: true, Timeout: a.Timeout}
-	if len(p.Effects) > 0 && p.EffectsQuery == "" {
-		source, err := effectsource.Open(p.Effects, effectsource.Options{Client: adm.Raw})
+	if len(p.Effects) > 0 && (p.EffectsQuery == "" || !p.CommitsAreEffects) { // then a query needs no offsets
+		source, err := effectsource.Open(p.Effects, effectsource.Options{Client: adm.Raw, Query: p.EffectsQuery})
 		if err != nil {
 			adm.Close()
 			return change.Tools{}, nil, app.Usage("--effects: %v", err)
@@ -80,7 +80,7 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 	case c.State.Over():
 		return app.Refused("%s is over", dir).Fix("see \"tidemark change status %s\"", dir)
 	case c.State.Stopped != "" && o.resume == "":
-		return app.Refused("the change has stopped: %s", c.State.Stopped).Fix("mend it and go on with --resume REASON, or end it with \"tidemark change abort %s\"", dir)
+		return app.Refused("the change has stopped: %s", c.State.Stopped).Fix("mend it and go on with --resume REASON, or end it with \"tidemark change abort %s --why REASON\"", dir)
 	case c.State.Stopped != "":
 		if err := c.Resume(o.resume); err != nil {
 			return app.Failed("%w", err)
@@ -91,16 +91,15 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 		return err
 	}
 	defer closeAll()
+	t.Wait = o.wait
 	if !a.JSON() {
 		t.Say = func(step staged.Name, d staged.Decision) { a.Printf("%-9s  %-7s  %s\n", step, d.Word, d.Text) }
 	}
-	if err := c.Begin(ctx, t); errors.Is(err, change.ErrOtherCluster) {
-		return app.Refused("%w", err)
-	} else if err != nil {
-		return app.Explain(err, "", "save the state before %s", c.State.Step)
+	if err := c.Begin(ctx, t); err != nil {
+		return explain(err, "the state before the change")
 	}
 	for !c.State.Over() {
-		if err := step(ctx, a, c, t, o.wait); err != nil {
+		if err := step(ctx, a, c, t); err != nil {
 			return err
 		}
 		if !o.all {
@@ -114,15 +113,20 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 	return nil
 }
 
+func explain(err error, what string) error {
+	if errors.Is(err, change.ErrOtherCluster) {
+		return app.Refused("%w", err).Fix("name its brokers with -b")
+	}
+	return app.Explain(err, "", "%s", what)
+}
+
 // step does one step and returns the error for the exit code.
-func step(parent context.Context, a *app.App, c *change.Change, t change.Tools, wait time.Duration) error {
-	ctx, cancel := context.WithTimeout(parent, wait)
-	defer cancel()
+func step(ctx context.Context, a *app.App, c *change.Change, t change.Tools) error {
 	name := c.State.Step
 	d, err := c.Step(ctx, t)
 	switch {
 	case err != nil:
-		return app.Explain(err, "", "step %s", name)
+		return explain(err, "step "+string(name))
 	case d.Word == staged.Holds:
 		return nil
 	case a.JSON():
@@ -131,7 +135,8 @@ func step(parent context.Context, a *app.App, c *change.Change, t change.Tools, 
 		}
 	}
 	if d.Word == staged.Halt {
-		return app.Finding("%s stopped: %s", name, d.Text).Fix("it can take back: %s", c.Plan.Undo(c.State.Switched))
+		return app.Finding("%s stopped: %s", name, d.Text).
+			Fix("mend it and go on with --resume REASON, or end it with \"tidemark change abort %s --why REASON\". Can be taken back: %s", c.Dir, c.Plan.Undo(c.State.Switched))
 	}
 	return app.Inconclusive("%s is not done: %s", name, d.Text).Fix("run it again to go on waiting")
 }

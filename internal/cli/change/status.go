@@ -12,7 +12,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/staged"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 func statusCommand(a *app.App) *cobra.Command {
@@ -34,11 +33,7 @@ func status(a *app.App, dir string) error {
 		return a.Emit(view(c))
 	}
 	a.Printf("%s of %s: %s\n", c.Plan.Kind, c.Plan.Topic, c.Plan.Why)
-	loss := "no record may be lost"
-	if c.Plan.Loss > 0 {
-		loss = words.Of(c.Plan.Loss, "record") + " may be lost"
-	}
-	a.Printf("%s\n", loss)
+	a.Printf("%s\n", c.Plan.Allowed())
 	for _, name := range staged.Steps(c.Plan.Kind) {
 		a.Printf("%-9s  %s\n", name, progress(c, name))
 	}
@@ -126,7 +121,7 @@ func abort(ctx context.Context, a *app.App, dir, why string) error {
 	}
 	defer closeAll()
 	if err := c.Abort(ctx, t, why); err != nil {
-		return app.Explain(err, "", "abort the change")
+		return explain(err, "abort the change")
 	}
 	return status(a, dir)
 }

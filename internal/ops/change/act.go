@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/outbox"
@@ -19,34 +21,72 @@ import (
 )
 
 // act changes the cluster. It may run again after a crash, and then finds its own work done.
-func (c *Change) act(ctx context.Context, t Tools, now *evidence.Evidence) error {
-	e := staged.Entry{Step: staged.Switch, Event: staged.Acting}
-	if !c.State.Switched && len(c.Plan.Settings) > 0 {
-		e.Old = map[string]string{}
-		for _, topic := range now.Topics {
-			for key := range c.Plan.Settings {
-				if topic.Name == c.Plan.Topic {
-					e.Old[key] = topic.Settings[key]
-				}
-			}
-		}
-	}
-	if err := c.write(e); err != nil {
+func (c *Change) act(ctx context.Context, t Tools, facts staged.Facts, now *evidence.Evidence) error {
+	if err := c.write(staged.Entry{Step: staged.Switch, Event: staged.Acting, Facts: facts}); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
 	switch c.Plan.Kind {
 	case staged.Partitions:
 		return c.grow(ctx, t, now)
+	case staged.Replicas:
+		return reassign(ctx, t.Client, c.Plan.Topic, c.Plan.Assignment)
 	case staged.Unclean:
 		return c.elect(ctx, t, now)
 	}
-	return alter(ctx, t.Client, c.Plan.Topic, c.Plan.Settings)
+	settings := map[string]*string{}
+	for key, value := range c.Plan.Settings {
+		settings[key] = &value
+	}
+	return alter(ctx, t.Client, c.Plan.Topic, settings)
 }
 
-func alter(ctx context.Context, cl *kgo.Client, topic string, settings map[string]string) error {
+// undo takes back what act did, as far as that is possible.
+func (c *Change) undo(ctx context.Context, t Tools) error {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	m, err := kadm.NewClient(t.Client).BrokerMetadata(ctx)
+	switch {
+	case err != nil:
+		return err
+	case m.Cluster != c.Plan.Cluster:
+		return ErrOtherCluster
+	case c.Plan.Kind == staged.Replicas:
+		return reassign(ctx, t.Client, c.Plan.Topic, make([][]int32, len(c.Plan.Assignment)))
+	case len(c.State.Old) > 0:
+		return alter(ctx, t.Client, c.Plan.Topic, c.State.Old)
+	}
+	return nil
+}
+
+// reassign moves each partition to its replicas. Nil cancels a move that is under way (KIP-455).
+func reassign(ctx context.Context, cl *kgo.Client, topic string, assignment [][]int32) error {
+	moves := map[int32][]int32{}
+	for partition, replicas := range assignment {
+		moves[int32(partition)] = replicas
+	}
+	answers, err := kadm.NewClient(cl).AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{topic: moves})
+	if err != nil {
+		return err
+	}
+	for _, a := range answers.Sorted() {
+		if a.Err != nil && !errors.Is(a.Err, kerr.NoReassignmentInProgress) {
+			return fmt.Errorf("%s/%d: %w %s", a.Topic, a.Partition, a.Err, a.ErrMessage)
+		}
+	}
+	return nil
+}
+
+// alter sets settings of a topic. With nil, the topic inherits the value of the cluster.
+func alter(ctx context.Context, cl *kgo.Client, topic string, settings map[string]*string) error {
 	var changes []kadm.AlterConfig
 	for key, value := range settings {
-		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: kadm.StringPtr(value)})
+		op := kadm.SetConfig
+		if value == nil {
+			op = kadm.DeleteConfig
+		}
+		changes = append(changes, kadm.AlterConfig{Op: op, Name: key, Value: value})
 	}
 	answers, err := kadm.NewClient(cl).AlterTopicConfigs(ctx, changes, topic)
 	if err != nil {
@@ -65,27 +105,13 @@ func alter(ctx context.Context, cl *kgo.Client, topic string, settings map[strin
 // written to them before it came (KAFKA-20030).
 func (c *Change) grow(ctx context.Context, t Tools, now *evidence.Evidence) error {
 	adm := kadm.NewClient(t.Client)
-	have := 0
-	for _, p := range now.Partitions {
-		if p.Topic == c.Plan.Topic {
-			have++
-		}
-	}
-	if have < int(c.Plan.To) {
+	if len(now.PartitionsOf(c.Plan.Topic)) < int(c.Plan.To) {
 		answers, err := adm.UpdatePartitions(ctx, int(c.Plan.To), c.Plan.Topic)
-		if err != nil {
-			return err
-		}
-		if a, err := answers.On(c.Plan.Topic, nil); err != nil || a.Err != nil {
-			return fmt.Errorf("add partitions: %v %w", err, a.Err)
+		if err := cmp.Or(err, answers.Error()); err != nil {
+			return fmt.Errorf("add partitions: %w", err)
 		}
 	}
-	first := int32(0)
-	for _, p := range c.before.Partitions {
-		if p.Topic == c.Plan.Topic {
-			first = max(first, p.Partition+1)
-		}
-	}
+	first := int32(len(c.before.PartitionsOf(c.Plan.Topic)))
 	for _, g := range now.Groups {
 		if members, ok := g.Members.Get(); !ok || members > 0 || len(g.Lines) == 0 {
 			continue
@@ -112,8 +138,8 @@ func (c *Change) grow(ctx context.Context, t Tools, now *evidence.Evidence) erro
 
 func (c *Change) elect(ctx context.Context, t Tools, now *evidence.Evidence) error {
 	set := kadm.TopicsSet{}
-	for _, p := range now.Partitions {
-		if p.Topic == c.Plan.Topic && p.Leader < 0 {
+	for _, p := range now.PartitionsOf(c.Plan.Topic) {
+		if p.Leader < 0 {
 			set.Add(p.Topic, p.Partition)
 		}
 	}
@@ -126,7 +152,7 @@ func (c *Change) elect(ctx context.Context, t Tools, now *evidence.Evidence) err
 	}
 	for _, partitions := range answers {
 		for _, a := range partitions {
-			if a.Err != nil {
+			if a.Err != nil && !errors.Is(a.Err, kerr.ElectionNotNeeded) {
 				return fmt.Errorf("%s/%d: %w %s", a.Topic, a.Partition, a.Err, a.ErrMessage)
 			}
 		}
@@ -156,7 +182,7 @@ func (c *Change) withOutbox(do func(*sql.DB) error) error {
 	case at.Kind != effectsource.Database:
 		return fmt.Errorf("%s is not a database", c.Plan.Outbox)
 	case at.Driver == "sqlite": // Locate opens it for reading only
-		name = "file:" + strings.TrimPrefix(c.Plan.Outbox, "sqlite:") + "?_pragma=busy_timeout(10000)"
+		name = "file:" + strings.TrimPrefix(c.Plan.Outbox, "sqlite:") + "?mode=rw&_pragma=busy_timeout(10000)"
 	}
 	db, err := sql.Open(at.Driver, name)
 	if err != nil {

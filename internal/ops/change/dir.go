@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/staged"
 )
@@ -42,7 +43,10 @@ func Create(dir string, p staged.Plan) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, planFile), append(text, '\n'), 0o600)
+	if err := durable.WriteFile(filepath.Join(dir, planFile), append(text, '\n'), 0o600); err != nil {
+		return err
+	}
+	return durable.WriteFile(filepath.Join(dir, journalFile), nil, 0o644)
 }
 
 // ErrBusy means that another process works on the change.
@@ -64,6 +68,9 @@ func Open(dir string, toRun bool) (*Change, error) {
 	}
 	if c.Plan.Format != staged.Format {
 		return nil, errors.Join(fmt.Errorf("%s has format %d, and this program reads %d", dir, c.Plan.Format, staged.Format), c.Close())
+	}
+	if err := c.Plan.Validate(); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", f.Name(), err), c.Close())
 	}
 	c.State = staged.NewState(c.Plan.Kind)
 	if err := c.replay(toRun); err != nil {
@@ -90,10 +97,13 @@ func (c *Change) replay(toRun bool) error {
 	if err != nil {
 		return err
 	}
-	for i, line := range bytes.Split(text[:max(0, whole-1)], []byte("\n")) {
+	for line := range bytes.Lines(text[:whole]) {
 		var e staged.Entry
 		if err := json.Unmarshal(line, &e); err != nil {
-			return fmt.Errorf("%s, line %d: %w", path, i+1, err)
+			return fmt.Errorf("%s, line %d: %w", path, len(c.Journal)+1, err)
+		}
+		if e.Step != c.State.Step {
+			return fmt.Errorf("%s, line %d is about step %q, but the lines before it end in %q", path, len(c.Journal)+1, e.Step, c.State.Step)
 		}
 		c.Journal = append(c.Journal, e)
 		c.State.Replay(c.Plan.Kind, e)

@@ -25,6 +25,9 @@ type Tools struct {
 	Timeout  time.Duration
 	// Every is the time between two readings (1 s).
 	Every time.Duration
+	// Wait is how long Step waits for its condition, 0 for no limit. It never cuts a reading
+	// or the switch short.
+	Wait time.Duration
 	// Say is called with each new decision.
 	Say func(staged.Name, staged.Decision)
 }
@@ -48,7 +51,11 @@ func take(ctx context.Context, p *staged.Plan, t Tools, groups []string) (*evide
 	if p.New != "" {
 		topics = append(topics, p.New)
 	}
-	return evidence.Take(ctx, evidence.Options{Client: t.Client, Surveyor: t.Surveyor, Lines: t.Lines, Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why})
+	now, err := evidence.Take(ctx, evidence.Options{Client: t.Client, Surveyor: t.Surveyor, Lines: t.Lines, Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why})
+	if err == nil && p.Cluster != "" && now.Cluster.ID != p.Cluster {
+		return nil, ErrOtherCluster
+	}
+	return now, err
 }
 
 // Begin saves the state before the first step, unless that was done already.
@@ -87,8 +94,8 @@ func save(ctx context.Context, dir string, e *evidence.Evidence) error {
 	return err
 }
 
-// Step works on the present step until it is done, must stop, or ctx ends. It returns the
-// last decision.
+// Step works on the present step until it is done, must stop, or has waited too long. It
+// returns the last decision.
 func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 	step := c.State.Step
 	if !c.State.Begun {
@@ -101,7 +108,8 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 			return staged.Decision{}, fmt.Errorf("hold the outbox: %w", err)
 		}
 	}
-	w, acted, last := watcher{c: c, t: t}, false, staged.Decision{}
+	w, last, began := watcher{c: c, t: t}, staged.Decision{}, time.Now()
+	mustAct := step == staged.Switch
 	for {
 		r, err := w.read(ctx)
 		if ctx.Err() != nil && last.Word != "" {
@@ -110,11 +118,16 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 		if err != nil {
 			return last, err
 		}
-		d := staged.Judge(&c.Plan, &c.State, r)
-		if step == staged.Switch && d.Word != staged.Halt && !acted {
-			if acted, err = true, c.act(ctx, t, r.Now); err != nil {
+		judge := staged.Judge
+		if mustAct {
+			judge = staged.Ready
+		}
+		d := judge(&c.Plan, &c.State, r)
+		if mustAct && d.Word == staged.Holds {
+			if err := c.act(ctx, t, d.Facts, r.Now); err != nil {
 				return d, fmt.Errorf("change %s: %w", c.Plan.Topic, err)
 			}
+			mustAct = false
 			continue
 		}
 		if d.Text != last.Text && t.Say != nil {
@@ -122,6 +135,9 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 		}
 		if last = d; d.Word == staged.Holds || d.Word == staged.Halt {
 			return d, c.end(ctx, step, d, r.Now)
+		}
+		if t.Wait > 0 && time.Since(began) >= t.Wait {
+			return d, nil
 		}
 		select {
 		case <-ctx.Done():
@@ -136,14 +152,15 @@ func (c *Change) end(ctx context.Context, step staged.Name, d staged.Decision, n
 	if err := save(ctx, c.evidenceDir(step), now); err != nil {
 		return err
 	}
-	e := staged.Entry{Step: step, Event: staged.Done, Note: d.Text, Barrier: d.Barrier, Predicted: d.Predicted}
 	if d.Word == staged.Halt {
-		e.Event = staged.Stopped
+		return c.write(staged.Entry{Step: step, Event: staged.Stopped, Note: d.Text})
 	}
-	if err := c.write(e); err != nil || !c.State.Over() {
-		return err
+	if step == staged.Reconcile { // after the last entry, no run could make up for it
+		if err := c.release(ctx); err != nil {
+			return fmt.Errorf("release the outbox: %w", err)
+		}
 	}
-	return c.release(ctx)
+	return c.write(staged.Entry{Step: step, Event: staged.Done, Note: d.Text, Facts: d.Facts})
 }
 
 // Resume goes on after a stop condition.
@@ -153,9 +170,9 @@ func (c *Change) Resume(why string) error {
 
 // Abort ends a change, and takes back what can be taken back.
 func (c *Change) Abort(ctx context.Context, t Tools, why string) error {
-	if c.State.Switched && len(c.State.Old) > 0 {
-		if err := alter(ctx, t.Client, c.Plan.Topic, c.State.Old); err != nil {
-			return fmt.Errorf("set the settings of %s back: %w", c.Plan.Topic, err)
+	if c.State.Switched {
+		if err := c.undo(ctx, t); err != nil {
+			return fmt.Errorf("take back the change of %s: %w", c.Plan.Topic, err)
 		}
 	}
 	if err := c.release(ctx); err != nil {

@@ -1,11 +1,14 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/tidemark-io/tidemark/internal/ops/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/match"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
@@ -34,7 +37,7 @@ func (w *watcher) read(ctx context.Context) (*staged.Reading, error) {
 	if err != nil {
 		return nil, err
 	}
-	if w.groups == nil { // a cluster may have thousands of groups that have nothing to do with it
+	if w.groups == nil && now.Manifest.GroupsListed() { // a cluster may have thousands of groups that have nothing to do with it
 		w.groups = []string{}
 		for _, g := range now.Groups {
 			if len(g.Lines) > 0 || g.Error != "" {
@@ -44,10 +47,8 @@ func (w *watcher) read(ctx context.Context) (*staged.Reading, error) {
 	}
 	at := time.Now()
 	ends := ""
-	for _, partition := range now.Partitions {
-		if partition.Topic == p.Topic {
-			ends += fmt.Sprint(partition.HighWatermark, " ")
-		}
+	for _, partition := range now.PartitionsOf(p.Topic) {
+		ends += fmt.Sprint(partition.HighWatermark, " ")
 	}
 	if ends != w.ends || w.stillSince.IsZero() {
 		w.ends, w.stillSince = ends, at
@@ -61,32 +62,79 @@ func (w *watcher) read(ctx context.Context) (*staged.Reading, error) {
 	if !w.badSince.IsZero() {
 		r.BadMs = at.Sub(w.badSince).Milliseconds()
 	}
-	switch {
-	case p.Kind == staged.DualPublish && (w.c.State.Step == staged.Publish && grown(now, p.New) || w.c.State.Step == staged.Reconcile):
-		err = w.pair(ctx, r)
-	case w.c.State.Step == staged.Reconcile && len(p.Sent)+len(p.Effects) > 0:
-		err = w.match(ctx, r)
-	}
-	return r, err
+	return r, w.complete(ctx, r)
 }
 
-// grown reports whether a topic has records.
-func grown(e *evidence.Evidence, topic string) bool {
-	for _, at := range e.Partitions {
-		if end, _ := at.HighWatermark.Get(); at.Topic == topic && end > 0 {
-			return true
+// complete adds what only some steps need.
+func (w *watcher) complete(ctx context.Context, r *staged.Reading) error {
+	p, step := &w.c.Plan, w.c.State.Step
+	_, bySize := p.Limit("retention.bytes")
+	switch {
+	case p.Kind == staged.DualPublish && (step == staged.Publish && staged.HasRecords(r.Now, p.New) || step == staged.Reconcile):
+		return w.pair(ctx, r)
+	case step == staged.Reconcile:
+		return w.match(ctx, r)
+	case p.Kind == staged.Unclean:
+		return w.acked(ctx, r)
+	case bySize:
+		w.sizes(ctx, r)
+	}
+	return nil
+}
+
+// sizes reads how large the log of each leader is.
+func (w *watcher) sizes(ctx context.Context, r *staged.Reading) {
+	ctx, cancel := context.WithTimeout(ctx, w.t.Timeout)
+	defer cancel()
+	partitions, set := r.Now.PartitionsOf(w.c.Plan.Topic), kadm.TopicsSet{}
+	for _, at := range partitions {
+		set.Add(at.Topic, at.Partition)
+	}
+	dirs, _ := kadm.NewClient(w.t.Client).DescribeAllLogDirs(ctx, set) // the step reports a size that it misses
+	r.SizeBytes = map[int32]int64{}
+	for _, at := range partitions {
+		if log, ok := dirs[at.Leader].LookupPartition(at.Topic, at.Partition); ok {
+			r.SizeBytes[at.Partition] = log.Size
 		}
 	}
-	return false
+}
+
+// acked reads from the senders' ledgers how far each partition was acknowledged.
+func (w *watcher) acked(ctx context.Context, r *staged.Reading) error {
+	o, err := w.options()
+	if err != nil {
+		return err
+	}
+	r.Acked = map[int32]int64{}
+	for _, s := range o.Sent {
+		err := s.Read(ctx, func(e *ledger.Entry) error {
+			if cmp.Or(e.Outcome, ledger.Acked) == ledger.Acked && e.Offset >= 0 && r.Now.Find(o.Topic, e.Partition) != nil {
+				r.Acked[e.Partition] = max(r.Acked[e.Partition], e.Offset+1)
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("ledger (sent): %w", err)
+		}
+	}
+	return nil
 }
 
 func (w *watcher) options() (reconcile.Options, error) {
 	p := &w.c.Plan
 	id, err := ledgersource.ParseID(p.ID)
+	if err != nil {
+		return reconcile.Options{}, err
+	}
 	o := reconcile.Options{Client: w.t.Client, Topic: p.Topic, ID: id, Items: 1, Grace: time.Duration(p.QuietMs) * time.Millisecond}
 	if len(p.Groups) == 1 {
 		o.Group = p.Groups[0]
 	}
+	ledgers := ledgersource.Options{Client: w.t.Client, Topic: p.Topic, Group: o.Group, ID: id}
+	if o.Sent, err = ledgers.OpenAll(ledgersource.Sender, p.Sent, p.SentQuery); err != nil {
+		return o, err
+	}
+	o.Effects, err = ledgers.OpenAll(ledgersource.Consumer, p.Effects, p.EffectsQuery)
 	return o, err
 }
 
@@ -113,30 +161,13 @@ func (w *watcher) pair(ctx context.Context, r *staged.Reading) error {
 // match compares the ledgers with the log until nothing is undecided. After that it
 // returns the same result again without reading them.
 func (w *watcher) match(ctx context.Context, r *staged.Reading) error {
-	if w.matched {
+	p := &w.c.Plan
+	if w.matched || len(p.Sent)+len(p.Effects) == 0 {
 		r.Faults = w.faults
 		return nil
 	}
-	p := &w.c.Plan
 	o, err := w.options()
 	if err != nil {
-		return err
-	}
-	open := func(specs []string, query string, owner ledgersource.Owner) ([]*ledgersource.Source, error) {
-		var out []*ledgersource.Source
-		for _, spec := range specs {
-			s, err := ledgersource.Open(spec, ledgersource.Options{Owner: owner, Client: w.t.Client, Topic: p.Topic, Group: o.Group, Query: query, ID: o.ID})
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, s)
-		}
-		return out, nil
-	}
-	if o.Sent, err = open(p.Sent, p.SentQuery, ledgersource.Sender); err != nil {
-		return err
-	}
-	if o.Effects, err = open(p.Effects, p.EffectsQuery, ledgersource.Consumer); err != nil {
 		return err
 	}
 	res, err := reconcile.Ledgers(ctx, o)
@@ -149,7 +180,7 @@ func (w *watcher) match(ctx context.Context, r *staged.Reading) error {
 			text += fmt.Sprintf(" (%s: %s)", c.First[0].ID, c.First[0].Note)
 		}
 		switch {
-		case c.Word == match.Lost && c.Count <= p.Loss:
+		case (c.Word == match.Lost || c.Word == match.NoRecord) && c.Count <= p.Loss:
 		case c.Word.Level() == match.Finding:
 			r.Faults = append(r.Faults, text)
 		case c.Word.Level() == match.Open:

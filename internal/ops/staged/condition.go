@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/line"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // Condition stops a change when a line has this verdict.
@@ -72,6 +74,11 @@ type Reading struct {
 	// Missing is how many events the new topic lacks, and Extra how many the old one does.
 	Missing, Extra int64
 	Compared       bool // Missing and Extra were counted
+	// SizeBytes has the size of each partition, if retention.bytes is to change.
+	SizeBytes map[int32]int64
+	// Acked has the offset after the last record of each partition that a sender's ledger
+	// lists as acknowledged, before an unclean election.
+	Acked map[int32]int64
 }
 
 // patienceMs is how long a partition may be without a leader before a change stops.
@@ -79,10 +86,8 @@ const patienceMs = 15_000
 
 // Bad reports whether a partition of the topic cannot take writes, and why.
 func (p *Plan) Bad(now *evidence.Evidence) string {
-	for i := range now.Partitions {
-		at := &now.Partitions[i]
+	for _, at := range now.PartitionsOf(p.Topic) {
 		switch {
-		case at.Topic != p.Topic:
 		case at.Leader < 0:
 			return fmt.Sprintf("%s/%d has no leader", at.Topic, at.Partition)
 		case at.BelowMinISR():
@@ -92,33 +97,96 @@ func (p *Plan) Bad(now *evidence.Evidence) string {
 	return ""
 }
 
+// cures reports whether partitions that cannot take writes may be the reason for the present
+// step, and so must not hold it up.
+func (p *Plan) cures(s *State) bool {
+	return p.Kind == Unclean || (p.Kind == ISR || p.Kind == Replicas) && s.Step != Reconcile
+}
+
 // stop returns why the change must stop, or "".
 func (p *Plan) stop(s *State, r *Reading) string {
-	if bad := p.Bad(r.Now); bad != "" && r.BadMs >= patienceMs && p.Kind != Unclean {
+	if bad := p.Bad(r.Now); bad != "" && r.BadMs >= patienceMs && !p.cures(s) {
 		return bad
 	}
-	if cut := evidence.Cut(evidence.Compare(r.Before, r.Now)); cut > p.Loss {
-		return fmt.Sprintf("CUT %d: the logs lack committed records, and %d may be lost", cut, p.Loss)
+	if was, is := r.Before.Find(p.Topic, 0), r.Now.Find(p.Topic, 0); was != nil && is != nil && was.TopicID != is.TopicID {
+		return p.Topic + " was deleted and created again"
+	}
+	if n, _ := cut(s, r); n > p.Loss {
+		return fmt.Sprintf("CUT %d: the logs lack committed records, and %s", n, p.Allowed())
+	}
+	for _, at := range s.Barrier.Points {
+		if now := r.Now.Find(at.Topic, at.Partition); now != nil {
+			if n, _ := now.HighWatermark.Minus(at.Next); n > 0 {
+				return fmt.Sprintf("%s/%d got %s after the senders had stopped: one of them still writes", at.Topic, at.Partition, words.Of(n, "record"))
+			}
+		}
 	}
 	if p.Kind == Unclean && !s.Switched {
 		return "" // the trouble of the groups is the reason for the election, so it must not stop it
 	}
-	for _, l := range p.lines(r.Now) {
+	return p.verdict(r.Now)
+}
+
+// cut counts the committed records that the logs have lost since the change began. sure is
+// false if a log was not read.
+func cut(s *State, r *Reading) (n int64, sure bool) {
+	sure = true
+	reached, before := boundary.Boundary{Points: s.Reached}, r.Before.Boundary()
+	for i := range r.Now.Partitions {
+		at := &r.Now.Partitions[i]
+		was, ok := reached.Of(at.Topic, at.Partition)
+		if !ok {
+			was, _ = before.Of(at.Topic, at.Partition)
+		}
+		if high, _ := was.Next.Get(); high == 0 {
+			continue // nothing is known to have been there
+		}
+		if lost, known := was.Next.Minus(at.EndOf(was.LeaderEpoch)); known {
+			n += max(0, lost)
+		} else {
+			sure = false
+		}
+	}
+	return n, sure
+}
+
+// verdict returns the first verdict of a group that stops the change, or "". The loss that
+// a kind of change is known to cause does so only when a group has lost more than allowed.
+func (p *Plan) verdict(now *evidence.Evidence) string {
+	expected := map[Kind]line.Word{Unclean: line.BeyondEnd, Retention: line.Expired}[p.Kind]
+	conditions, lost := slices.Concat(always, p.StopIf), map[string]int64{}
+	for _, l := range p.lines(now) {
 		for _, f := range l.Verdict {
-			for _, c := range slices.Concat(always, p.StopIf) {
-				if c.holds(f, l) && !p.expected(f) {
-					return fmt.Sprintf("%s %s/%d: %v", l.Group, l.Topic, l.Partition, f)
+			if n, ok := f.N.Get(); ok && f.Word == expected {
+				if lost[l.Group] += n; lost[l.Group] <= p.Loss {
+					continue
 				}
+			}
+			if slices.ContainsFunc(conditions, func(c Condition) bool { return c.holds(f, l) }) {
+				return fmt.Sprintf("%s %s/%d: %v", l.Group, l.Topic, l.Partition, f)
 			}
 		}
 	}
 	return ""
 }
 
-// expected reports whether a finding is a loss that the plan allows.
-func (p *Plan) expected(f line.Finding) bool {
-	n, _ := f.N.Get()
-	return p.Kind == Unclean && f.Word == line.BeyondEnd && n <= p.Loss
+// unread says which group may read the topic and has no lines, or returns "".
+func (p *Plan) unread(now *evidence.Evidence) string {
+	lines := p.lines(now)
+	for _, name := range p.Groups {
+		if !slices.ContainsFunc(lines, func(l *line.Line) bool { return l.Group == name }) {
+			return fmt.Sprintf("group %s was not read, or does not read %s", name, p.Topic)
+		}
+	}
+	for _, g := range now.Groups {
+		if g.Error != "" {
+			return fmt.Sprintf("group %s was not read: %s", g.Group, g.Error)
+		}
+	}
+	if !now.Manifest.GroupsListed() {
+		return "not every broker tells which groups it has"
+	}
+	return ""
 }
 
 // lines returns the lines of the plan's groups in its topic.

@@ -25,13 +25,20 @@ type Entry struct {
 	Step  Name   `json:"step"`
 	Event Event  `json:"event"`
 	Note  string `json:"note,omitempty"`
+	Facts
+}
+
+// Facts are what a step has found out, and later steps need.
+type Facts struct {
 	// Barrier has the log ends when the senders had stopped. The consumers must finish
 	// everything below.
 	Barrier []boundary.Point `json:"barrier,omitempty"`
-	// Predicted is how many records an election will lose.
-	Predicted Offset `json:"predicted_loss"`
-	// Old has the settings before the switch.
-	Old map[string]string `json:"old_settings,omitempty"`
+	// Reached says how far the partitions without a leader are known to have been committed,
+	// and Predicted how many of those records an election will lose.
+	Reached   []boundary.Point `json:"reached,omitempty"`
+	Predicted Offset           `json:"predicted_loss,omitzero"`
+	// Old has the settings before the switch, and nil for those that the topic inherited.
+	Old map[string]*string `json:"old_settings,omitempty"`
 }
 
 // State says where a change is. Only Replay changes it.
@@ -44,7 +51,8 @@ type State struct {
 	SinceMs   int64 // when the present step began
 	Barrier   boundary.Boundary
 	Predicted Offset
-	Old       map[string]string
+	Reached   []boundary.Point
+	Old       map[string]*string
 }
 
 // NewState returns the state before the first step.
@@ -59,7 +67,7 @@ func (s *State) Replay(k Kind, e Entry) {
 		s.Barrier = boundary.Boundary{AtMs: e.AtMs, Points: e.Barrier}
 	}
 	if e.Predicted.Present() {
-		s.Predicted = e.Predicted
+		s.Predicted, s.Reached = e.Predicted, e.Reached
 	}
 	if e.Old != nil {
 		s.Old = e.Old
@@ -72,7 +80,12 @@ func (s *State) Replay(k Kind, e Entry) {
 	case Stopped:
 		s.Stopped = e.Note
 	case Resumed:
-		s.Stopped = ""
+		// The senders may have written while the change stood still. Before the switch, they
+		// must stop again. After it, a new barrier would protect nothing.
+		if len(s.Barrier.Points) > 0 && !s.Switched {
+			s.Step, s.Begun = Stop, false
+		}
+		s.Stopped, s.Barrier = "", boundary.Boundary{}
 	case Aborted:
 		s.Aborted = true
 	case Done:

@@ -2,13 +2,13 @@ package staged
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/line"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -28,32 +28,20 @@ const (
 
 // Decision is the result of Judge.
 type Decision struct {
-	Word Word
-	Text string
-	// Barrier and Predicted go into the journal when the step is done.
-	Barrier   []boundary.Point
-	Predicted Offset
+	Word  Word
+	Text  string
+	Facts // for the journal
 }
 
 func is(w Word, format string, args ...any) Decision {
 	return Decision{Word: w, Text: fmt.Sprintf(format, args...)}
 }
 
-// Judge decides about the present step of a change.
+// Judge decides about the present step of a change. In the step Switch, it only says whether
+// the cluster shows the change. Ask Ready before making it.
 func Judge(p *Plan, s *State, r *Reading) Decision {
-	if why := p.stop(s, r); why != "" {
-		return is(Halt, "%s", why)
-	}
-	if s.Step != Stop {
-		for _, at := range s.Barrier.Points {
-			now := r.Now.Find(at.Topic, at.Partition)
-			if now == nil {
-				continue
-			}
-			if n, _ := now.HighWatermark.Minus(at.Next); n > 0 {
-				return is(Halt, "%s/%d got %s after the senders had stopped: one of them still writes", at.Topic, at.Partition, words.Of(n, "record"))
-			}
-		}
+	if d := p.safe(s, r); d.Word != Holds {
+		return d
 	}
 	switch s.Step {
 	case Check:
@@ -65,27 +53,61 @@ func Judge(p *Plan, s *State, r *Reading) Decision {
 	case Drain:
 		return p.drained(s, r)
 	case Switch:
-		return p.switched(s, r)
+		return p.switched(r)
 	}
 	return p.reconciled(s, r)
 }
 
-// partitions returns the partitions of the topic.
-func (p *Plan) partitions(e *evidence.Evidence) []*evidence.Partition {
-	var out []*evidence.Partition
-	for i := range e.Partitions {
-		if e.Partitions[i].Topic == p.Topic {
-			out = append(out, &e.Partitions[i])
+// Ready decides whether the cluster may be changed now. It judges the step before the switch
+// again, because that may be hours ago: by now, another replica may win an election.
+func Ready(p *Plan, s *State, r *Reading) Decision {
+	d := p.safe(s, r)
+	switch {
+	case d.Word != Holds:
+		return d
+	case s.Switched && (p.Kind == Partitions || p.switched(r).Word == Holds):
+		return d // an earlier run was ended in the middle of the switch
+	case p.Kind == Partitions:
+		return p.drained(s, r)
+	}
+	if d = p.check(r); d.Word != Holds || s.Switched || len(p.Settings) == 0 {
+		return d
+	}
+	topic := r.Now.Topic(p.Topic)
+	d.Old = map[string]*string{}
+	for key := range p.Settings {
+		value, ok := topic.Settings[key]
+		switch {
+		case !ok:
+			return is(Open, "the settings of %s were not read, so they could not be set back", p.Topic)
+		case slices.Contains(topic.Inherited, key):
+			d.Old[key] = nil
+		default:
+			d.Old[key] = &value
 		}
 	}
-	return out
+	return d
+}
+
+// safe checks what must hold in every step.
+func (p *Plan) safe(s *State, r *Reading) Decision {
+	if why := p.stop(s, r); why != "" {
+		return is(Halt, "%s", why)
+	}
+	if r.Now.Find(p.Topic, 0) == nil {
+		return is(Open, "%s was not read, or was deleted", p.Topic)
+	}
+	if bad := p.Bad(r.Now); bad != "" && !p.cures(s) {
+		return is(Waits, "%s", bad)
+	}
+	return Decision{Word: Holds}
 }
 
 // silent waits until no sender has written for a while. The log ends prove it. The
 // producers that the partitions remember show who wrote last.
 func (p *Plan) silent(r *Reading) Decision {
 	var barrier []boundary.Point
-	for _, at := range p.partitions(r.Now) {
+	for _, at := range r.Now.PartitionsOf(p.Topic) {
 		if !at.HighWatermark.Present() {
 			return is(Open, "the end of %s/%d is not known", at.Topic, at.Partition)
 		}
@@ -116,13 +138,10 @@ func newest(all []evidence.Producer, topic string) int {
 
 // drained waits until every group has done everything below the barrier.
 func (p *Plan) drained(s *State, r *Reading) Decision {
-	lines := p.lines(r.Now)
-	for _, name := range p.Groups {
-		if !slices.ContainsFunc(lines, func(l *line.Line) bool { return l.Group == name }) {
-			return is(Open, "group %s was not read, or does not read %s", name, p.Topic)
-		}
+	if why := p.unread(r.Now); why != "" {
+		return is(Open, "%s", why)
 	}
-	for _, l := range lines {
+	for _, l := range p.lines(r.Now) {
 		at, ok := s.Barrier.Of(l.Topic, l.Partition)
 		if start, _ := l.LogStart.Get(); !ok || at.Next == boundary.At(start) {
 			continue // there was nothing to do
@@ -137,7 +156,7 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 		case !known && p.CommitsAreEffects:
 			return is(Waits, "%s has no commit, the barrier is %v", where, at.Next)
 		case !known:
-			return is(Open, "%s: its effects are not known. Name them with --effects, or say with --commits-are-effects that the group commits only what is done", where)
+			return is(Open, "%s: its effects are not known. Abort the change, and plan it again with --effects, or with --commits-are-effects if the group commits only what is done", where)
 		case left > 0:
 			text := fmt.Sprintf("%s: %s %v, barrier %v", where, name, reached, at.Next)
 			if l.InFlight != nil && l.InFlight.RetryWait > 0 {
@@ -150,29 +169,36 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 }
 
 // switched waits until the cluster shows the change, and every group reads all partitions.
-func (p *Plan) switched(s *State, r *Reading) Decision {
+func (p *Plan) switched(r *Reading) Decision {
 	switch p.Kind {
 	case Partitions:
 		return p.grown(r)
+	case Replicas:
+		return p.moved(r)
 	case Unclean:
-		if bad := p.Bad(r.Now); strings.Contains(bad, "leader") {
-			return is(Waits, "%s", bad)
+		for _, at := range r.Now.PartitionsOf(p.Topic) {
+			if at.Leader < 0 {
+				return is(Waits, "%s/%d has no leader", at.Topic, at.Partition)
+			}
 		}
 		return is(Holds, "every partition has a leader")
 	}
-	for _, t := range r.Now.Topics {
-		for key, value := range p.Settings {
-			if t.Name == p.Topic && t.Settings[key] != value {
-				return is(Waits, "%s=%s, not yet %s", key, t.Settings[key], value)
-			}
+	var notes []string
+	for _, key := range slices.Sorted(maps.Keys(p.Settings)) {
+		if now := r.Now.Topic(p.Topic).Settings[key]; now != p.Settings[key] {
+			return is(Waits, "%s=%s, not yet %s", key, now, p.Settings[key])
 		}
+		notes = append(notes, fmt.Sprintf("%s is %s, and was %s", key, p.Settings[key], r.Before.Topic(p.Topic).Settings[key]))
 	}
-	return is(Holds, "the settings are in force; before: %v", s.Old)
+	return is(Holds, "%s", strings.Join(notes, "; "))
 }
 
 func (p *Plan) grown(r *Reading) Decision {
-	if n := len(p.partitions(r.Now)); n < int(p.To) {
+	if n := len(r.Now.PartitionsOf(p.Topic)); n < int(p.To) {
 		return is(Waits, "%s has %d partitions, not yet %d", p.Topic, n, p.To)
+	}
+	if why := p.unread(r.Now); why != "" {
+		return is(Open, "%s", why)
 	}
 	owned := map[string]map[int32]bool{}
 	for _, l := range p.lines(r.Now) {
@@ -181,7 +207,7 @@ func (p *Plan) grown(r *Reading) Decision {
 		}
 		owned[l.Group][l.Partition] = l.Owner != "" || l.Committed.Present()
 	}
-	for _, group := range sorted(owned) {
+	for _, group := range slices.Sorted(maps.Keys(owned)) {
 		for partition := range p.To {
 			if !owned[group][partition] {
 				return is(Waits, "%s does not read %s/%d yet", group, p.Topic, partition)
@@ -191,56 +217,37 @@ func (p *Plan) grown(r *Reading) Decision {
 	return is(Holds, "%d partitions, and every group reads all of them", p.To)
 }
 
-func sorted(m map[string]map[int32]bool) []string {
-	var out []string
-	for k := range m {
-		out = append(out, k)
-	}
-	slices.Sort(out)
-	return out
-}
-
 // check finds out what the change would lose.
 func (p *Plan) check(r *Reading) Decision {
 	switch p.Kind {
 	case Unclean:
 		return p.predict(r)
+	case Replicas:
+		return p.movable(r)
 	case ISR:
 		want, _ := strconv.Atoi(p.Settings[minISR])
-		for _, at := range p.partitions(r.Now) {
+		for _, at := range r.Now.PartitionsOf(p.Topic) {
 			if len(at.ISR) < want {
 				return is(Halt, "%s/%d has %d replicas in sync: with %s=%d it would refuse writes at once", at.Topic, at.Partition, len(at.ISR), minISR, want)
 			}
 		}
 		return is(Holds, "every partition has enough replicas in sync")
 	}
-	unread := int64(0)
-	for _, l := range p.lines(r.Now) {
-		n, ok := l.Uncommitted.Get()
-		age, aged := l.CommitAgeMs.Get()
-		keep, err := strconv.ParseInt(p.Settings["retention.ms"], 10, 64)
-		switch {
-		case err != nil || keep < 0:
-		case !ok || n > 0 && !aged:
-			return is(Open, "%s %s/%d: how old its first record without a commit is, is not known", l.Group, l.Topic, l.Partition)
-		case n > 0 && age >= keep:
-			unread += n
-		}
-	}
-	if unread > p.Loss {
-		return is(Halt, "%d records that no group has committed may be deleted at once, and %d may be lost", unread, p.Loss)
-	}
-	return is(Holds, "no group would lose more than %d records", p.Loss)
+	return p.expiring(r)
+}
+
+// HasRecords reports whether a record was ever written to a topic.
+func HasRecords(e *evidence.Evidence, topic string) bool {
+	return slices.ContainsFunc(e.PartitionsOf(topic), func(at *evidence.Partition) bool {
+		end, _ := at.HighWatermark.Get()
+		return end > 0
+	})
 }
 
 // publish waits until the new topic gets everything that the old one gets.
 func (p *Plan) publish(r *Reading) Decision {
-	there := slices.ContainsFunc(r.Now.Partitions, func(at evidence.Partition) bool {
-		end, _ := at.HighWatermark.Get()
-		return at.Topic == p.New && end > 0
-	})
 	switch {
-	case !there:
+	case !HasRecords(r.Now, p.New):
 		return is(Waits, "let the senders publish to %s and %s", p.Topic, p.New)
 	case !r.Compared:
 		return is(Open, "%s and %s were not compared", p.Topic, p.New)
@@ -252,19 +259,27 @@ func (p *Plan) publish(r *Reading) Decision {
 
 // reconciled looks for what is missing after the change.
 func (p *Plan) reconciled(s *State, r *Reading) Decision {
+	gone, sure := cut(s, r)
+	text := "nothing is missing"
+	switch {
+	case s.Predicted.Present():
+		text = fmt.Sprintf("the logs lack %s, the prediction was %v", words.Of(gone, "committed record"), s.Predicted)
+	case gone > 0:
+		text = fmt.Sprintf("the logs lack %s, and %s", words.Of(gone, "committed record"), p.Allowed())
+	case p.Loss > 0:
+		text = "no more is missing than allowed"
+	}
 	switch {
 	case len(r.Faults) > 0:
 		return is(Halt, "%s", strings.Join(r.Faults, ", "))
 	case p.Kind == DualPublish && r.Missing > 0:
 		return is(Halt, "%s lacks %s", p.New, words.Of(r.Missing, "event"))
+	case !sure:
+		return is(Open, "not every log of %s was read", p.Topic)
 	case len(r.Open) > 0:
 		return is(Waits, "%s", strings.Join(r.Open, ", "))
 	case r.NowMs-s.SinceMs < p.WatchMs:
-		return is(Waits, "nothing is missing; the stop conditions are watched for %ds more", (p.WatchMs-(r.NowMs-s.SinceMs))/1000)
-	}
-	text := "nothing is missing"
-	if cut := evidence.Cut(evidence.Compare(r.Before, r.Now)); cut > 0 || s.Predicted.Present() {
-		text = fmt.Sprintf("%d committed records are gone, %v were predicted, %d were allowed", cut, s.Predicted, p.Loss)
+		return is(Waits, "%s; the stop conditions are watched for %ds more", text, (p.WatchMs-(r.NowMs-s.SinceMs))/1000)
 	}
 	if p.Kind == DualPublish {
 		text += fmt.Sprintf("; going back to %s would lose %s", p.Topic, words.Of(r.Extra, "event"))

@@ -3,8 +3,12 @@ package staged
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // Kind is a kind of change.
@@ -20,15 +24,20 @@ const (
 	Retention Kind = "retention"
 	// ISR changes how many replicas must be in sync for a write.
 	ISR Kind = "isr"
+	// Replicas changes how many replicas the partitions have, and on which brokers.
+	Replicas Kind = "replicas"
 	// Unclean makes a replica the leader that may lack committed records.
 	Unclean Kind = "unclean-election"
 )
 
 // Kinds lists all kinds.
-func Kinds() []Kind { return []Kind{Partitions, DualPublish, Retention, ISR, Unclean} }
+func Kinds() []Kind { return []Kind{Partitions, DualPublish, Retention, ISR, Replicas, Unclean} }
 
 // Format is the version of the files of a change.
 const Format = 1
+
+// AnyLoss as the allowed loss accepts every loss, also one that cannot be counted.
+const AnyLoss = math.MaxInt64
 
 // Plan describes a change. It is never modified after it was created.
 type Plan struct {
@@ -42,6 +51,8 @@ type Plan struct {
 	To       int32             `json:"partitions,omitempty"` // of Partitions: the new number
 	New      string            `json:"new_topic,omitempty"`  // of DualPublish
 	Settings map[string]string `json:"settings,omitempty"`   // of Retention and ISR
+	// Assignment has the new replicas of each partition, for Replicas.
+	Assignment [][]int32 `json:"assignment,omitempty"`
 
 	// Groups are the consumers that must not miss anything. None means all that read the
 	// topic.
@@ -77,8 +88,8 @@ type Plan struct {
 func (p *Plan) Validate() error {
 	switch {
 	case !slices.Contains(Kinds(), p.Kind):
-		return fmt.Errorf("there is no change %q; it can be partitions, dual-publish, retention, isr or unclean-election", p.Kind)
-	case p.Why == "":
+		return fmt.Errorf("there is no change %q; it can be partitions, dual-publish, retention, isr, replicas or unclean-election", p.Kind)
+	case strings.TrimSpace(p.Why) == "":
 		return errors.New("the purpose is missing: say it with --why")
 	case p.Loss < 0:
 		return errors.New("the allowed loss is missing: say with --loss how many records may be lost, or none")
@@ -96,7 +107,7 @@ func (p *Plan) Validate() error {
 		if !slices.Contains(allowed[p.Kind], key) {
 			return fmt.Errorf("%s is no setting of a change of %s; those are %v", key, p.Kind, allowed[p.Kind])
 		}
-		if _, err := strconv.ParseInt(value, 10, 64); err != nil {
+		if n, err := strconv.ParseInt(value, 10, 64); err != nil || strconv.FormatInt(n, 10) != value {
 			return fmt.Errorf("%s=%s is not a number", key, value)
 		}
 	}
@@ -104,6 +115,23 @@ func (p *Plan) Validate() error {
 }
 
 const minISR = "min.insync.replicas"
+
+// Limit returns the new value of a setting, unless the plan leaves it alone or lifts the limit.
+func (p *Plan) Limit(key string) (int64, bool) {
+	n, err := strconv.ParseInt(p.Settings[key], 10, 64)
+	return n, err == nil && n >= 0
+}
+
+// Allowed says for people what may be lost.
+func (p *Plan) Allowed() string {
+	switch p.Loss {
+	case 0:
+		return "no record may be lost"
+	case AnyLoss:
+		return "any number of records may be lost"
+	}
+	return words.Of(p.Loss, "record") + " may be lost"
+}
 
 // Name is the name of a step.
 type Name string
@@ -132,7 +160,7 @@ func Steps(k Kind) []Name {
 // Undo says what can be taken back, before and after the switch.
 func (p *Plan) Undo(switched bool) string {
 	switch {
-	case !switched:
+	case !switched && p.Kind != DualPublish: // there the senders switch, not the tool
 		return "everything: nothing has been changed yet"
 	case p.Kind == Partitions:
 		return "nothing: partitions cannot be removed, and new records of a key may already be in a new one"
@@ -140,6 +168,8 @@ func (p *Plan) Undo(switched bool) string {
 		return "the senders can go back to " + p.Topic + ", but consumers there miss what \"tidemark reconcile " + p.Topic + " --pair " + p.New + "\" lists as ONLY NEW"
 	case p.Kind == Retention:
 		return "the settings; records that were deleted in the meantime are gone"
+	case p.Kind == Replicas:
+		return "the moves that are still under way; a partition that has moved goes back only with another change"
 	case p.Kind == ISR:
 		return "everything: the settings can be set back"
 	}

@@ -1,6 +1,7 @@
 package staged
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -67,7 +68,7 @@ func TestJudge(t *testing.T) {
 		{"an end is not known", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].HighWatermark = Offset{} }, Open, "orders/0 is not known"},
 
 		{"all done", Partitions, Drain, nil, Holds, "everything below the barrier is done"},
-		// The seed's case: E2 at offset 100 of P1 is not applied yet, so E3 may not go to P4.
+		// E2 at offset 100 of P1 is not applied yet, so E3 may not go to P4.
 		{"E2 is not applied yet", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[1] = judged(1, 100, 100, 101) }, Waits, "billing orders/1: effect 100, barrier 101"},
 		{"the effects are not known", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[1].Effect = Offset{} }, Open, "its effects are not known"},
 		{"commits count when the plan says so", Partitions, Drain, func(p *Plan, _ *State, r *Reading) {
@@ -88,7 +89,7 @@ func TestJudge(t *testing.T) {
 
 		// Stop conditions, in any step.
 		{"the effect is behind the commit", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[0] = judged(0, 101, 96, 101) }, Halt, "billing orders/0: COMMIT-AHEAD 5"},
-		{"min ISR lost for a moment", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].ISR, r.BadMs = []int32{1}, 1000 }, Holds, ""},
+		{"min ISR lost for a moment", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].ISR, r.BadMs = []int32{1}, 1000 }, Waits, "below min ISR"},
 		{"min ISR lost", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].ISR, r.BadMs = []int32{1}, patienceMs }, Halt, "orders/0 is below min ISR 2"},
 		{"no new leader", Retention, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].Leader, r.BadMs = -1, patienceMs }, Halt, "orders/0 has no leader"},
 		{"a log was cut", Retention, Reconcile, func(_ *Plan, _ *State, r *Reading) {
@@ -101,7 +102,7 @@ func TestJudge(t *testing.T) {
 		}, Halt, "EFFECT-BEHIND 11"},
 
 		{"retention deletes nothing unread", Retention, Check, nil, Holds, "no group would lose"},
-		{"retention deletes unread records", Retention, Check, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[0] = judged(0, 90, 90, 101) }, Halt, "11 records that no group has committed"},
+		{"retention deletes unread records", Retention, Check, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[0] = judged(0, 90, 90, 101) }, Halt, "11 records that billing has not committed"},
 		{"that is allowed", Retention, Check, func(p *Plan, _ *State, r *Reading) {
 			p.Loss, r.Now.Groups[0].Lines[0] = 11, judged(0, 90, 90, 101)
 		}, Holds, ""},
@@ -118,12 +119,43 @@ func TestJudge(t *testing.T) {
 		{"going back would lose", DualPublish, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Extra = 4 }, Holds, "going back to orders would lose 4 events"},
 
 		{"nothing to elect", Unclean, Check, nil, Halt, "every partition of orders has a leader"},
-		{"one leads and loses 20", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); p.Loss = 20 }, Holds, "orders/0: 2 leads and loses 20"},
-		{"that is too much", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); p.Loss = 19 }, Halt, "more than the 19"},
+		{"one leads and loses 20", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); p.Loss = 20 }, Holds, "orders/0: broker 2 would lead and lose at least 20 records"},
+		{"that is too much", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); p.Loss = 19 }, Halt, "plan again with --loss 20"},
 		{"the old end is not known", Unclean, Check, func(_ *Plan, _ *State, r *Reading) {
 			dead(r, 81)
 			r.Before.Partitions[0].HighWatermark = Offset{}
-		}, Open, "--before"},
+		}, Halt, "nobody knows"},
+		{"any loss is accepted", Unclean, Check, func(p *Plan, _ *State, r *Reading) {
+			dead(r, 81)
+			p.Loss, r.Before = AnyLoss, r.Now
+		}, Holds, "at least 20"},
+		{"the sender knows more", Unclean, Check, func(p *Plan, _ *State, r *Reading) {
+			dead(r, 81)
+			p.Loss, r.Before, r.Acked = 28, r.Now, map[int32]int64{0: 109}
+		}, Holds, "at least 28"},
+		{"the loss is measured", Unclean, Reconcile, func(p *Plan, s *State, _ *Reading) {
+			p.Loss, s.Predicted, s.Reached = 8, at(8), []boundary.Point{{Topic: "orders", Next: at(109), LeaderEpoch: 4}}
+		}, Holds, "lack 8 committed records, the prediction was 8"},
+
+		{"a group does not answer", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0] = survey.View{Group: "billing", Error: "late"} }, Open, "billing was not read"},
+		{"a log does not answer", Partitions, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].Epochs = nil }, Open, "not every log"},
+		{"the topic is gone", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions = nil }, Open, "was deleted"},
+		{"the topic is another", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].TopicID[0] = 1 }, Halt, "created again"},
+
+		{"the backlog fits", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, "1100") }, Holds, "no group would lose"},
+		{"the backlog does not fit", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, "500") }, Halt, "6 records that billing"},
+		{"the size is not known", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, "500"); r.SizeBytes = nil }, Open, "size of the log"},
+		{"expired as allowed", Retention, Reconcile, func(p *Plan, _ *State, r *Reading) { expire(r, 2); p.Loss = 6 }, Holds, "than allowed"},
+		{"more has expired", Retention, Reconcile, func(p *Plan, _ *State, r *Reading) { expire(r, 2); p.Loss = 5 }, Halt, "EXPIRED"},
+
+		{"can move", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1, 2) }, Holds, "3 partitions to move"},
+		{"too few replicas", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1) }, Halt, "fewer than min.insync.replicas=2"},
+		{"a broker is down", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1, 4) }, Waits, "broker 4 is not up"},
+		{"still copying", Replicas, Switch, func(p *Plan, _ *State, r *Reading) {
+			moveTo(p, 1, 2, 3)
+			r.Now.Partitions[1].ISR, r.BadMs = []int32{1}, patienceMs
+		}, Waits, "orders/1 moves to"},
+		{"moved", Replicas, Switch, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1, 2, 3) }, Holds, ""},
 	} {
 		p, r := plan(c.kind), &Reading{Before: state(), Now: state(), NowMs: 100_000}
 		s := &State{Step: c.step, SinceMs: 0}
@@ -135,6 +167,65 @@ func TestJudge(t *testing.T) {
 		}
 		if d := Judge(p, s, r); d.Word != c.want || !strings.Contains(d.Text, c.text) {
 			t.Errorf("%s %s, %s: %s %q, want %s %q", c.kind, c.step, c.name, d.Word, d.Text, c.want, c.text)
+		}
+	}
+}
+
+// limitBytes plans retention.bytes while 11 records of 100 bytes wait in partition 0.
+func limitBytes(p *Plan, r *Reading, limit string) {
+	p.Settings = map[string]string{"retention.bytes": limit}
+	r.Now.Groups[0].Lines[0], r.SizeBytes = judged(0, 90, 90, 101), map[int32]int64{0: 10_100}
+}
+
+// expire lets the group lose n records in each partition.
+func expire(r *Reading, n int64) {
+	for i := range r.Now.Groups[0].Lines {
+		r.Now.Groups[0].Lines[i].Verdict = line.Verdict{{Word: line.Expired, N: at(n)}}
+	}
+}
+
+func moveTo(p *Plan, brokers ...int32) { p.Assignment = [][]int32{brokers, brokers, brokers} }
+
+func TestAssignCopiesLittle(t *testing.T) {
+	partitions := []*evidence.Partition{{Replicas: []int32{1, 2}, ISR: []int32{2}}, {Replicas: []int32{2, 1}, ISR: []int32{1, 2}}}
+	for _, c := range []struct {
+		brokers []int32
+		n       int
+		want    string
+	}{
+		{[]int32{1, 2, 3, 4}, 2, "[[1 2] [2 1]]"},
+		{[]int32{1, 2, 3, 4}, 3, "[[1 2 3] [2 1 4]]"},
+		{[]int32{1, 2}, 1, "[[2] [2]]"},
+		{[]int32{2, 3}, 2, "[[2 3] [2 3]]"},
+		{[]int32{2, 2}, 2, "[]"},
+		{[]int32{1}, 0, "[]"},
+	} {
+		if got, err := Assign(partitions, c.brokers, c.n); fmt.Sprint(got) != c.want || (err != nil) != (got == nil) {
+			t.Errorf("%d of %v: %v %v, want %s", c.n, c.brokers, got, err, c.want)
+		}
+	}
+}
+
+// TestSwitchChecksAgain has an election that was checked when it would have lost 15 records.
+func TestSwitchChecksAgain(t *testing.T) {
+	p, r := &Plan{Kind: Unclean, Topic: "orders", Loss: 15}, &Reading{Before: state(), Now: state()}
+	dead(r, 81)
+	for _, switched := range []bool{false, true} {
+		if d := Ready(p, &State{Step: Switch, Predicted: at(15), Switched: switched}, r); d.Word != Halt {
+			t.Errorf("an election that loses 20 may go ahead: %+v", d)
+		}
+	}
+	r.Now = state()
+	if d := Ready(p, &State{Step: Switch, Switched: true}, r); d.Word != Holds {
+		t.Errorf("a run that was killed after the election cannot go on: %+v", d)
+	}
+}
+
+func TestResumeDropsTheBarrier(t *testing.T) {
+	for switched, want := range map[bool]Name{false: Stop, true: Switch} {
+		s := State{Step: Switch, Switched: switched, Barrier: barrier(), Stopped: "a sender still writes"}
+		if s.Replay(Partitions, Entry{Step: Switch, Event: Resumed}); s.Step != want || len(s.Barrier.Points) > 0 {
+			t.Errorf("%+v, want step %s and no barrier", s, want)
 		}
 	}
 }
@@ -195,9 +286,9 @@ func TestReplay(t *testing.T) {
 		{Entry{Step: Stop, Event: Begun, AtMs: 5}, "stop true  false"},
 		{Entry{Step: Stop, Event: Stopped, Note: "CUT 1"}, "stop true CUT 1 false"},
 		{Entry{Step: Stop, Event: Resumed}, "stop true  false"},
-		{Entry{Step: Stop, Event: Done, Barrier: barrier().Points}, "drain false  false"},
+		{Entry{Step: Stop, Event: Done, Facts: Facts{Barrier: barrier().Points}}, "drain false  false"},
 		{Entry{Step: Drain, Event: Done}, "switch false  false"},
-		{Entry{Step: Switch, Event: Acting, Old: map[string]string{"a": "b"}}, "switch false  true"},
+		{Entry{Step: Switch, Event: Acting, Facts: Facts{Old: map[string]*string{"a": nil}}}, "switch false  true"},
 		{Entry{Step: Switch, Event: Done}, "reconcile false  true"},
 		{Entry{Step: Reconcile, Event: Done}, " false  true"},
 	} {
@@ -207,7 +298,7 @@ func TestReplay(t *testing.T) {
 			t.Errorf("entry %d: %q, want %q", i, got, c.want)
 		}
 	}
-	if !s.Over() || len(s.Barrier.Points) != 3 || s.Old["a"] != "b" {
+	if !s.Over() || len(s.Barrier.Points) != 3 || len(s.Old) != 1 {
 		t.Errorf("%+v", s)
 	}
 }

@@ -1,0 +1,144 @@
+package change
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
+	"github.com/tidemark-io/tidemark/internal/ops/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// connect starts a cluster whose topic orders has one partition with five records.
+func connect(t *testing.T, id string) Tools {
+	t.Helper()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, "orders"))
+	must(t, err)
+	t.Cleanup(c.Close)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.MetadataMinAge(10*time.Millisecond))
+	must(t, err)
+	t.Cleanup(cl.Close)
+	for i := range 5 {
+		must(t, cl.ProduceSync(t.Context(), kgo.KeyStringRecord(fmt.Sprint("e", i), "")).FirstErr())
+	}
+	return Tools{Client: cl, Surveyor: survey.New(cl, survey.Options{}), Timeout: time.Minute, Wait: time.Minute, Every: 10 * time.Millisecond}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// planned returns the directory of a change of orders in the cluster "a".
+func planned(t *testing.T, p staged.Plan) string {
+	t.Helper()
+	p.Format, p.Cluster, p.Topic, p.Why, p.QuietMs, p.ID = staged.Format, "a", "orders", "a test", 1, "key"
+	dir := t.TempDir()
+	must(t, Create(dir, p))
+	return dir
+}
+
+// runUntil does the steps before the named one, or until one is not done.
+func runUntil(t *testing.T, dir string, tools Tools, until staged.Name) *Change {
+	t.Helper()
+	c, err := Open(dir, true)
+	must(t, err)
+	defer c.Close()
+	must(t, c.Begin(t.Context(), tools))
+	for d := (staged.Decision{Word: staged.Holds}); d.Word == staged.Holds && c.State.Step != until; {
+		d, err = c.Step(t.Context(), tools)
+		must(t, err)
+	}
+	return c
+}
+
+// TestChangeGoesOnFromEveryTornJournal cuts the journal in the middle of each line, as a kill
+// or a full disk does.
+func TestChangeGoesOnFromEveryTornJournal(t *testing.T) {
+	tools, dir := connect(t, "a"), planned(t, staged.Plan{Kind: staged.Partitions, To: 2})
+	runUntil(t, dir, tools, "")
+	path := filepath.Join(dir, journalFile)
+	whole, err := os.ReadFile(path)
+	must(t, err)
+	at := 0
+	for line := range bytes.Lines(whole) {
+		must(t, os.WriteFile(path, whole[:at+len(line)/2], 0o600))
+		if c := runUntil(t, dir, tools, ""); !c.State.Over() {
+			t.Errorf("torn in %s: %+v", line, c.State)
+		}
+		at += len(line)
+	}
+	must(t, os.WriteFile(path, []byte(`{"step":"drain","event":"done"}`+"\n"), 0o600))
+	if _, err := Open(dir, false); err == nil {
+		t.Error("a journal that skips the step stop was accepted")
+	}
+}
+
+func TestAbortSetsBackOnlyItsOwnCluster(t *testing.T) {
+	tools, other := connect(t, "a"), connect(t, "b")
+	must(t, alter(t.Context(), tools.Client, "orders", map[string]*string{"retention.bytes": kadm.StringPtr("5000")}))
+	dir := planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}})
+	c := runUntil(t, dir, tools, staged.Reconcile)
+	if _, err := c.Step(t.Context(), other); !errors.Is(err, ErrOtherCluster) {
+		t.Errorf("a step in another cluster: %v", err)
+	}
+	if err := c.Abort(t.Context(), other, "a test"); !errors.Is(err, ErrOtherCluster) {
+		t.Errorf("abort in another cluster: %v", err)
+	}
+	must(t, c.Abort(t.Context(), tools, "a test"))
+	now, err := Take(t.Context(), &c.Plan, tools)
+	must(t, err)
+	if got := now.Topic("orders"); got.Settings["retention.bytes"] != "5000" || !slices.Contains(got.Inherited, "retention.ms") {
+		t.Errorf("%+v, want its own retention.bytes and an inherited retention.ms", got)
+	}
+}
+
+func TestChangeStopsAtALateSenderAndIsResumed(t *testing.T) {
+	tools, dir := connect(t, "a"), planned(t, staged.Plan{Kind: staged.Partitions, To: 2})
+	runUntil(t, dir, tools, staged.Switch)
+	must(t, tools.Client.ProduceSync(t.Context(), kgo.StringRecord("late")).FirstErr())
+	c := runUntil(t, dir, tools, "")
+	if !strings.Contains(c.State.Stopped, "still writes") || c.State.Switched {
+		t.Fatalf("%+v", c.State)
+	}
+	must(t, c.Resume("the sender has stopped"))
+	if c = runUntil(t, dir, tools, ""); !c.State.Over() {
+		t.Errorf("%+v", c.State)
+	}
+}
+
+func TestChangeStopsAtAMissingRecord(t *testing.T) {
+	sent := testkit.WriteFile(t, "sent", []byte(`{"id":"e9","partition":0,"offset":4}`))
+	dir := planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Sent: []string{sent}})
+	if c := runUntil(t, dir, connect(t, "a"), ""); !strings.HasPrefix(c.State.Stopped, "LOST 1 (e9") {
+		t.Errorf("%+v", c.State)
+	}
+}
+
+func TestChangeStopsAtEffectsBehindTheCommit(t *testing.T) {
+	tools, commits := connect(t, "a"), kadm.Offsets{}
+	commits.AddOffset("orders", 0, 5, -1)
+	must(t, kadm.NewClient(tools.Client).CommitAllOffsets(t.Context(), "billing", commits))
+	done := testkit.WriteFile(t, "done", []byte(`{"topic":"orders","partition":0,"effect":3}`))
+	effects, err := effectsource.Open([]string{done}, effectsource.Options{Client: tools.Client})
+	must(t, err)
+	tools.Surveyor = survey.New(tools.Client, survey.Options{Effects: effects})
+	dir := planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Groups: []string{"billing"}})
+	if c := runUntil(t, dir, tools, ""); !strings.Contains(c.State.Stopped, "COMMIT-AHEAD 2") || c.State.Switched {
+		t.Errorf("%+v", c.State)
+	}
+}

@@ -1,0 +1,86 @@
+package staged
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// Assign returns n replicas on the given brokers for each partition. It copies as little as
+// possible: replicas stay where they are, and in their order, so the preferred leader stays
+// too. New ones go to the brokers that have the fewest of this topic.
+func Assign(partitions []*evidence.Partition, brokers []int32, n int) ([][]int32, error) {
+	brokers = slices.Compact(slices.Sorted(slices.Values(brokers)))
+	if n < 1 || n > len(brokers) {
+		return nil, fmt.Errorf("--to must be a number of replicas from 1 to %d, for the brokers %v", len(brokers), brokers)
+	}
+	out, load := make([][]int32, len(partitions)), map[int32]int{}
+	for i, at := range partitions {
+		stay := slices.DeleteFunc(slices.Clone(at.Replicas), func(id int32) bool { return !slices.Contains(brokers, id) })
+		for len(stay) > n { // drop one that is not in sync, or else the last
+			drop := slices.IndexFunc(stay, func(id int32) bool { return !slices.Contains(at.ISR, id) })
+			if drop < 0 {
+				drop = len(stay) - 1
+			}
+			stay = slices.Delete(stay, drop, drop+1)
+		}
+		for _, id := range stay {
+			load[id]++
+		}
+		out[i] = stay
+	}
+	for i := range out {
+		for len(out[i]) < n {
+			free := slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return slices.Contains(out[i], id) })
+			id := slices.MinFunc(free, func(a, b int32) int { return cmp.Compare(load[a], load[b]) })
+			out[i] = append(out[i], id)
+			load[id]++
+		}
+	}
+	return out, nil
+}
+
+// movable checks that every move can finish, and leaves enough replicas.
+func (p *Plan) movable(r *Reading) Decision {
+	partitions := r.Now.PartitionsOf(p.Topic)
+	if len(partitions) != len(p.Assignment) {
+		return is(Halt, "%s has %d partitions, and the plan is for %d", p.Topic, len(partitions), len(p.Assignment))
+	}
+	moves, first := 0, ""
+	for i, at := range partitions {
+		want := p.Assignment[i]
+		least, known := at.MinISR.Get()
+		down := slices.IndexFunc(want, func(id int32) bool { return !r.Now.Up(id) })
+		switch {
+		case !known:
+			return is(Open, "%s of %s was not read", minISR, p.Topic)
+		case int64(len(want)) < least:
+			return is(Halt, "%s would have %s, fewer than %s=%d", p.Topic, words.Of(len(want), "replica"), minISR, least)
+		case at.Leader < 0:
+			return is(Waits, "%s/%d has no leader to copy from", at.Topic, at.Partition)
+		case down >= 0:
+			return is(Waits, "broker %d is not up", want[down])
+		case !slices.Equal(at.Replicas, want):
+			moves++
+			first = cmp.Or(first, fmt.Sprintf(", first %s/%d from %v to %v", at.Topic, at.Partition, at.Replicas, want))
+		}
+	}
+	return is(Holds, "%s to move%s", words.Of(moves, "partition"), first)
+}
+
+// moved waits until every partition has its new replicas, and all of them are in sync.
+func (p *Plan) moved(r *Reading) Decision {
+	for i, want := range p.Assignment {
+		at := r.Now.Find(p.Topic, int32(i))
+		if at == nil {
+			return is(Open, "%s/%d was not read", p.Topic, i)
+		}
+		if !slices.Equal(at.Replicas, want) || len(at.ISR) < len(want) {
+			return is(Waits, "%s/%d moves to %v, in sync are %v", at.Topic, at.Partition, want, at.ISR)
+		}
+	}
+	return is(Holds, "every partition has its new replicas, and all are in sync")
+}
