@@ -38,19 +38,22 @@ func main() {
 	brokers := flag.String("bootstrap-server", "127.0.0.1:9092", "HOST:PORT of the brokers, comma separated")
 	dir := flag.String("dir", ".", "directory for sent.ndjson and billing.db")
 	create := flag.Bool("create", false, "create the topic with one partition on the nodes 1 and 2, and end")
+	again := flag.String("again", "", "send the orders with these ids again, separated by white space, and sell no new ones")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	do := serve
-	if *create {
-		do = createTopic
+	var err error
+	if seeds := strings.Split(*brokers, ","); *create {
+		err = createTopic(ctx, seeds)
+	} else {
+		err = serve(ctx, seeds, *dir, strings.Fields(*again))
 	}
-	if err := do(ctx, strings.Split(*brokers, ","), *dir); err != nil {
+	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-func createTopic(ctx context.Context, brokers []string, _ string) error {
+func createTopic(ctx context.Context, brokers []string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
 	if err != nil {
 		return err
@@ -69,7 +72,7 @@ func createTopic(ctx context.Context, brokers []string, _ string) error {
 }
 
 // serve runs the shop and the billing service until ctx ends.
-func serve(ctx context.Context, brokers []string, dir string) error {
+func serve(ctx context.Context, brokers []string, dir string, again []string) error {
 	db, err := effect.OpenSQLite(filepath.Join(dir, "billing.db"))
 	if err != nil {
 		return err
@@ -94,7 +97,13 @@ func serve(ctx context.Context, brokers []string, dir string) error {
 	if err := c.Handle(func(ctx context.Context, r consumer.Record) consumer.Outcome { return book(ctx, db, inbox, r) }); err != nil {
 		return err
 	}
-	sell(ctx, c)
+	if len(again) == 0 {
+		sell(ctx, c)
+	}
+	for _, id := range again {
+		send(ctx, c, id)
+	}
+	<-ctx.Done()
 	end, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	return c.Close(end)
@@ -107,14 +116,18 @@ func sell(ctx context.Context, c *consumer.Consumer) {
 	for range tills {
 		work.Go(func() {
 			for ctx.Err() == nil {
-				id := fmt.Sprintf("order-%06d", n.Add(1))
-				// The ledger has the result. An order without an answer is looked for later.
-				c.Send(ctx, id, &kgo.Record{Topic: topic, Key: []byte(id), Value: []byte(`{"cents":1990}`)})
+				send(ctx, c, fmt.Sprintf("order-%06d", n.Add(1)))
 				time.Sleep(between)
 			}
 		})
 	}
 	work.Wait()
+}
+
+// send sends an order, and waits for the answer even if the shop closes meanwhile. The ledger
+// has the result.
+func send(ctx context.Context, c *consumer.Consumer, id string) {
+	c.Send(context.WithoutCancel(ctx), id, &kgo.Record{Topic: topic, Key: []byte(id), Value: []byte(`{"cents":1990}`)})
 }
 
 // book notes in the inbox that an order is billed. A real service would write the invoice in

@@ -16,23 +16,33 @@ stop() {
   rm -rf "$dir"
 }
 trap stop EXIT
-say() { printf '\n\033[1m%s\033[0m\n' "$*"; }
-run() { # prints a command and runs it; its exit code is part of the story
-  printf '$ tidemark %s\n' "$*"
-  ./tidemark "$@" -b "$boot" 2>&1 || printf '(exit code %d)\n' $?
+say() { if [ -t 1 ]; then printf '\n\033[1m%s\033[0m\n' "$*"; else printf '\n%s\n' "$*"; fi; }
+# run prints a command and runs it. Findings (exit codes 2 and 3) are part of the story.
+run() {
+  local word code=0
+  printf '$ tidemark'
+  for word; do [[ $word == *' '* ]] && printf ' "%s"' "$word" || printf ' %s' "$word"; done
+  echo
+  ./tidemark "$@" 2>errors || code=$?
+  [[ $code == [023] ]] || { cat errors >&2; exit 1; }
 }
-# await WORD COMMAND...: waits until the output has the word.
+# await COMMAND...: waits until the command succeeds.
 await() {
-  local word=$1
-  shift
-  for _ in $(seq 600); do
-    { "$@" || true; } 2>/dev/null | grep -q "$word" && return
-    sleep 0.2
+  local end=$((SECONDS + 120))
+  until "$@" >waited 2>&1; do
+    [ $SECONDS -lt $end ] || { echo "waited in vain for: $*" >&2; tail -n 20 waited service.log >&2; exit 1; }
+    sleep 0.3
   done
-  echo "not seen: $word" >&2
-  tail -n 20 service.log >&2
-  exit 1
 }
+# shows PATTERN ARGS...: whether the output of tidemark has the pattern.
+shows() { [[ $(./tidemark "${@:2}") =~ $1 ]]; }
+lacks() { ! shows "$@"; }
+acked() { grep -c '"acked"' sent.ndjson || true; }
+sold() { [ "$(acked)" -ge "$1" ]; }
+sell() { await sold $(($(acked) + $1)); }
+serve() { ./incident -bootstrap-server "$boot" "$@" >>service.log 2>&1 & service=$!; }
+# count NAME: the number in that line of the report of reconcile.
+count() { sed -nE "s/^ *$1 +([0-9,]+).*/\1/p" report | grep . || echo 0; }
 
 go build -o "$dir/tidemark" ./cmd/tidemark
 go build -o "$dir/incident" ./examples/incident
@@ -41,39 +51,55 @@ export KAFKA_HEAP_OPTS=${KAFKA_HEAP_OPTS:--Xmx300m}
 say "Three nodes of Apache Kafka start."
 boot=$(kafka start -n 3 -p "$port" -d "$dir/kafka" broker.session.timeout.ms=6000 broker.heartbeat.interval.ms=1000 \
   offsets.topic.num.partitions=1 group.initial.rebalance.delay.ms=0 | tail -1)
-./incident -bootstrap-server "$boot" -create
-./incident -bootstrap-server "$boot" >service.log 2>&1 &
-service=$!
-await 'committed' ./tidemark lines billing --once -b "$boot"
+export TIDEMARK_BOOTSTRAP_SERVER=$boot
+ledgers=(--sent sent.ndjson --effects sqlite:billing.db --group billing)
+touch sent.ndjson service.log
+await ./incident -bootstrap-server "$boot" -create
+serve
+sell 50
+await shows '"committed": ?[1-9]' lines billing --once --format json
 
-say "1. Node 2 dies. Node 1 goes on alone, because min.insync.replicas is 1 as by default. Every order is acknowledged."
+say "1. Node 2 dies. Node 1 acknowledges orders alone, because min.insync.replicas is 1. We save the state."
 kafka kill -d kafka 2
-await 'offline replicas' ./tidemark topic describe orders -b "$boot"
-sleep 2
-run evidence take before --why "node 2 died" --group billing --effects sqlite:billing.db --sent sent.ndjson
+await shows 'offline replicas' topic describe orders
+sell 100
+run evidence take before --why "node 2 died" "${ledgers[@]}"
 
-say "2. Node 1 dies too, while orders are under way. Node 2 returns, and lacks the last orders. Nobody leads."
+say "2. Node 1 dies while orders wait for their acknowledgement. Node 2 returns without the last orders."
+kill -STOP "$(cat kafka/1/pid)" # it hangs first, so that every till has an order under way
+sleep 0.5
 kafka kill -d kafka 1
 kafka up -d kafka 2
-await 'no leader' ./tidemark topic describe orders -b "$boot"
+await shows 'no leader' topic describe orders
 
-say "3. An unclean election would bring the topic back. First see what it costs."
-run change plan unclean-election orders --dir elect --before before --loss 1000 --watch 0s --why "sell again"
-run change run elect
-run change run elect
+say "3. We do not wait for node 1, and make node 2 the leader. The tool first says what that costs."
+run change plan unclean-election orders --dir elect --sent sent.ndjson --loss 5000 --why "sell again" | sed -n 1p
+run change run elect | sed -n '1p; /^check  *done/p'
+run change run elect | sed -n '1p; /^switch  *done/p'
 
-say "4. The leader is back, and the shop sells again. Most reports would end here."
-sleep 4
+say "4. The leader is back, node 1 too, and the shop sells again. Most reports would end here."
+kafka up -d kafka 1
+sell 50
+await lacks 'under-replicated|offline' topic describe orders
 kill "$service" && wait "$service" || true
 service=
 run topic describe orders
 
-say "What really happened: the nodes, the log, the consumer and the effects are checked apart."
-run evidence take after --group billing --effects sqlite:billing.db
+say "5. We compare with the state before, and then order by order."
+run evidence take after "${ledgers[@]}" | sed -n 1p
 run evidence diff before after
+run reconcile orders "${ledgers[@]}" --show 1 | tee report
 
-say "The election has lost what was predicted."
-run change run elect
+say "6. The shop sends the missing orders again, with their ids. Billing bills none of them twice."
+./tidemark reconcile orders --sent sent.ndjson --show 100000 >missing 2>/dev/null || true
+serve -again "$(sed -nE 's/^  (order-[0-9]+): .*(does not have it|may still come).*/\1/p' missing)"
+await ./tidemark reconcile orders "${ledgers[@]}"
+run reconcile orders "${ledgers[@]}" --show 1
 
-say "And which orders it concerns: what was sent, what the log has, and what was billed."
-run reconcile orders --sent sent.ndjson --effects sqlite:billing.db --group billing --show 2
+say 'What "the leader is back" in step 4 would have hidden:'
+cat <<END
+  the shop      $(sed -nE 's/^  sent +([0-9,]+) +/sent \1 orders: /p' report)
+  the log       had lost $(count LOST) of the acknowledged orders, and given their offsets to others
+  the consumer  had passed $(count consumer) of the $(count log) records in the log: its lag showed no loss
+  the database  had billed $(count effects) orders, $(count 'NO RECORD') of which no other consumer would ever see
+END

@@ -3,154 +3,144 @@ package incident
 import (
 	"context"
 	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer"
-	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
-	"github.com/tidemark-io/tidemark/internal/ops/match"
-	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/cli"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-const topic = "orders"
+// nodes are three nodes with the ids 1 to 3.
+type nodes interface {
+	Bootstrap() string
+	Kill(node int)
+	Up(node int)
+}
 
-// cluster is Apache Kafka with three nodes and a client.
+var settings = []string{"broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=1000", "offsets.topic.num.partitions=1"}
+
+func TestRecoveryOnApacheKafka(t *testing.T) {
+	recovery(t, testkit.StartKafkaNodes(t, 3, settings...))
+}
+
+// recovery follows docs/operations.md through two failures. Each part begins where the last
+// one has ended.
+func recovery(t *testing.T, n nodes) {
+	t.Chdir(t.TempDir())
+	c := &cluster{t: t, nodes: n}
+	c.until("created|exists", "topic create orders --partitions 1 --replication-factor 3")
+	c.change("shrink", "replicas orders --to 1 --brokers 2 --loss none")
+	c.change("grow", "replicas orders --to 2 --brokers 1,2 --loss none")
+	c.change("strict", "isr orders --set min.insync.replicas=2 --loss none")
+	c.send(100)
+
+	t.Log("The leader dies in the middle of a change. The change stops, and no record is lost.")
+	c.run(0, "", "evidence take healthy --topic orders")
+	c.run(0, "", "change plan partitions orders --dir more --to 2 --quiet 1ms --why test --loss none")
+	c.run(0, "next: drain", "change run more")
+	c.Kill(2)
+	c.until("offline replicas", "topic describe orders")
+	c.run(2, "orders/0 is below min ISR 2", "change run more --all")
+	c.change("lax", "isr orders --set min.insync.replicas=1 --loss none")
+	c.send(20)
+	c.run(0, "under-replicated", "evidence take before --topic orders")
+	c.run(2, `(?s)2 is GONE.*leader 2 -> 1.*has everything that was committed`, "evidence diff healthy before")
+	c.run(0, "120 acknowledged", "reconcile orders --sent sent")
+
+	t.Log("The other replica dies too. An unclean election loses what was predicted.")
+	c.Kill(1)
+	c.Up(2)
+	c.until("no leader", "topic describe orders")
+	c.run(0, "", "change plan unclean-election orders --dir look --before before --why test --loss none")
+	c.run(2, "broker 2 would lead and lose at least 20 records", "change run look --all")
+	c.change("elect", "unclean-election orders --sent sent --loss 20")
+	c.run(0, "lack 20 committed records, the prediction was 20", "change status elect")
+	c.send(50)
+
+	t.Log("Node 3 replaces node 1. Offsets and ids show the same loss.")
+	c.change("replace", "replicas orders --to 2 --brokers 2,3 --loss none")
+	c.run(0, "", "evidence take after --topic orders")
+	c.run(2, `(?s)\{2,1\} -> \{2,3\}.*CUT 20:`, "evidence diff before after")
+	c.run(2, `LOST +20\n  order-101:`, "reconcile orders --sent sent")
+
+	t.Log("One voter of three is no quorum.")
+	c.Kill(2)
+	c.until("no leader of the metadata quorum answers", "cluster describe --timeout 3s")
+}
+
 type cluster struct {
-	*testkit.Kafka
-	cl     *kgo.Client
-	adm    *kadm.Client
+	nodes
+	t      *testing.T
 	sent   int
 	ledger []byte
 }
 
-func start(t *testing.T) *cluster {
-	k := testkit.StartKafkaNodes(t, 3, "broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=1000", "offsets.topic.num.partitions=1")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(k.Bootstrap(), ",")...), kgo.DefaultProduceTopic(topic), kgo.MetadataMinAge(100*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return &cluster{Kafka: k, cl: cl, adm: kadm.NewClient(cl)}
-}
+const patience = 2 * time.Minute
 
-// assign creates the topic with one partition on the given nodes.
-func (c *cluster) assign(t *testing.T, nodes ...int32) {
-	t.Helper()
-	req := kmsg.NewPtrCreateTopicsRequest()
-	rt := kmsg.NewCreateTopicsRequestTopic()
-	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = topic, -1, -1
-	a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-	a.Replicas = nodes
-	rt.ReplicaAssignment = append(rt.ReplicaAssignment, a)
-	req.Topics = append(req.Topics, rt)
-	resp, err := req.RequestWith(t.Context(), c.cl)
-	if err != nil || resp.Topics[0].ErrorCode != 0 {
-		t.Fatalf("create the topic: %v %v", err, resp)
-	}
-}
-
-// send writes n records with ids, and notes them in the ledger. It fails unless all of them
-// are acknowledged.
-func (c *cluster) send(t *testing.T, n int) {
-	t.Helper()
-	for range n {
-		c.sent++
-		r := &kgo.Record{Headers: []kgo.RecordHeader{{Key: consumer.HeaderEventID, Value: fmt.Appendf(nil, "order-%d", c.sent)}}}
-		if err := c.cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
-		e := ledger.Blank()
-		e.ID, e.Topic, e.Partition, e.Offset, e.AtMs = fmt.Sprintf("order-%d", c.sent), topic, 0, r.Offset, r.Timestamp.UnixMilli()
-		c.ledger = e.AppendTo(c.ledger)
-	}
-}
-
-// await waits until the partition is as described.
-func (c *cluster) await(t *testing.T, what string, ok func(kadm.PartitionDetail) bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+func (c *cluster) tidemark(command string) (code int, output string) {
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
-	for ctx.Err() == nil {
-		m, err := c.adm.Metadata(ctx, topic)
-		if err == nil && ok(m.Topics[topic].Partitions[0]) {
+	var out strings.Builder
+	code = cli.Main(ctx, append(strings.Fields(command), "-b", c.Bootstrap()), cli.Streams{Out: &out, Err: &out}, nil)
+	return code, out.String()
+}
+
+// run checks the exit code of a command, and that its output matches a pattern.
+func (c *cluster) run(want int, pattern, command string) {
+	c.t.Helper()
+	code, out := c.tidemark(command)
+	c.t.Logf("tidemark %s\n%s", command, out)
+	if code != want || !regexp.MustCompile(pattern).MatchString(out) {
+		c.t.Fatalf("exit code %d, want %d and %q", code, want, pattern)
+	}
+}
+
+// until repeats a command until its output matches a pattern.
+func (c *cluster) until(pattern, command string) {
+	c.t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+		_, out := c.tidemark(command)
+		if regexp.MustCompile(pattern).MatchString(out) {
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond):
+		if time.Now().After(end) {
+			c.t.Fatalf("tidemark %s does not show %q:\n%s", command, pattern, out)
 		}
 	}
-	t.Fatalf("not seen in time: %s", what)
 }
 
-func (c *cluster) take(t *testing.T) *evidence.Evidence {
-	t.Helper()
-	e, err := evidence.Take(t.Context(), evidence.Options{Client: c.cl, Surveyor: survey.New(c.cl, survey.Options{}), Timeout: 10 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("read in %d ms, missing %v", e.Manifest.ToMs-e.Manifest.FromMs, e.Manifest.Missing)
-	return e
+// change plans a change and does all its steps.
+func (c *cluster) change(dir, plan string) {
+	c.t.Helper()
+	c.until("next: ", "change plan "+plan+" --why test --watch 0s --dir "+dir) // a broker may not know a new topic yet
+	c.run(0, "reconcile +done", "change run --all "+dir)
 }
 
-// TestUncleanElectionLosesWhatWasPredicted makes a replica the leader that lacks committed
-// records. What the log end of that replica promised before is what the new leader lacks.
-func TestUncleanElectionLosesWhatWasPredicted(t *testing.T) {
-	c := start(t)
-	c.assign(t, 1, 2)
-	c.send(t, 100)
-	c.Kill(2)
-	c.await(t, "node 2 left the ISR", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 1 && p.ISR[0] == 1 })
-	c.send(t, 20)
-	before := c.take(t)
-	c.Kill(1)
-	c.Up(2)
-	c.await(t, "no leader", func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
-	during := c.take(t)
-	end, ok := during.Find(topic, 0).LogEnd(2).Get()
-	high, known := before.Find(topic, 0).HighWatermark.Get()
-	if !ok || !known {
-		t.Fatalf("log end of the follower: %v, high watermark %v", during.Find(topic, 0), before.Find(topic, 0))
-	}
-	predicted := high - end
-	set := kadm.TopicsSet{}
-	set.Add(topic, 0)
-	if _, err := c.adm.ElectLeaders(t.Context(), kadm.ElectLiveReplica, set); err != nil {
-		t.Fatal(err)
-	}
-	c.await(t, "node 2 leads", func(p kadm.PartitionDetail) bool { return p.Leader == 2 })
-	c.send(t, 50)
-	after := c.take(t)
-	checks := evidence.Compare(before, after)
-	for _, check := range checks {
-		t.Logf("%s: %v", check.Name, check.Notes)
-	}
-	if cut := evidence.Cut(checks); predicted != 20 || cut != predicted {
-		t.Errorf("%d records were predicted to be lost, and %d are missing; it must be 20", predicted, cut)
-	}
-	// The ids say the same, and which records it concerns.
-	sent, err := ledgersource.Open(testkit.WriteFile(t, "sent", c.ledger), ledgersource.Options{})
+// send writes n records with ids, and notes them in the file "sent". It fails unless all of
+// them are acknowledged.
+func (c *cluster) send(n int) {
+	c.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(c.Bootstrap(), ",")...), kgo.MetadataMinAge(100*time.Millisecond), kgo.RecordDeliveryTimeout(patience))
 	if err != nil {
-		t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	id, err := ledgersource.ParseID(ledgersource.DefaultID)
-	if err != nil {
-		t.Fatal(err)
+	defer cl.Close()
+	for range n {
+		c.sent++
+		id := fmt.Sprint("order-", c.sent)
+		r := &kgo.Record{Topic: "orders", Headers: []kgo.RecordHeader{{Key: consumer.HeaderEventID, Value: []byte(id)}}}
+		if err := cl.ProduceSync(c.t.Context(), r).FirstErr(); err != nil {
+			c.t.Fatal(err)
+		}
+		c.ledger = fmt.Appendf(c.ledger, `{"id":%q,"partition":0,"offset":%d}`+"\n", id, r.Offset)
 	}
-	res, err := reconcile.Ledgers(t.Context(), reconcile.Options{Client: c.cl, Topic: topic, ID: id, Items: 1, Sent: []*ledgersource.Source{sent}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if res.Count(match.Lost) != predicted || len(res.Classes) != 1 || res.Classes[0].First[0].ID != "order-101" {
-		t.Errorf("%+v, want %d lost from order-101 on", res.Report, predicted)
+	if err := os.WriteFile("sent", c.ledger, 0o600); err != nil {
+		c.t.Fatal(err)
 	}
 }
