@@ -142,3 +142,11 @@ func TestChangeStopsAtEffectsBehindTheCommit(t *testing.T) {
 		t.Errorf("%+v", c.State)
 	}
 }
+
+func TestChangeUnderLoadDoesNotWaitForRecordsInHand(t *testing.T) {
+	done := testkit.WriteFile(t, "done", []byte(`{"id":"e0"}`))
+	dir := planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1"}, Effects: []string{done}})
+	if c := runUntil(t, dir, connect(t, "a"), ""); !c.State.Over() {
+		t.Errorf("%+v", c.State)
+	}
+}

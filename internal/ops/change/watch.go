@@ -181,6 +181,7 @@ func (w *watcher) match(ctx context.Context, r *staged.Reading) error {
 		}
 		switch {
 		case (c.Word == match.Lost || c.Word == match.NoRecord) && c.Count <= p.Loss:
+		case c.Word == match.InHand && len(w.c.State.Barrier.Points) == 0: // while senders write, some always are
 		case c.Word.Level() == match.Finding:
 			r.Faults = append(r.Faults, text)
 		case c.Word.Level() == match.Open:

@@ -55,7 +55,7 @@ func (c Condition) holds(f line.Finding, l *line.Line) bool {
 	return n >= c.N && ms >= c.AgeMs
 }
 
-// always are the verdicts that stop every change: records are lost, or would be.
+// always are the verdicts that stop a change without --stop-if: records are lost, or would be.
 var always = []Condition{{Word: line.BeyondEnd}, {Word: line.CommitAhead}, {Word: line.Expired}}
 
 // Reading is the state of the cluster on which Judge bases its decision.
@@ -155,6 +155,11 @@ func cut(s *State, r *Reading) (n int64, sure bool) {
 func (p *Plan) verdict(now *evidence.Evidence) string {
 	expected := map[Kind]line.Word{Unclean: line.BeyondEnd, Retention: line.Expired}[p.Kind]
 	conditions, lost := slices.Concat(always, p.StopIf), map[string]int64{}
+	if p.Kind == Replicas {
+		// Moving replicas does nothing to a group, and after an unclean election the groups
+		// may not be mended before enough replicas are in sync.
+		conditions = p.StopIf
+	}
 	for _, l := range p.lines(now) {
 		for _, f := range l.Verdict {
 			if n, ok := f.N.Get(); ok && f.Word == expected {

@@ -149,6 +149,7 @@ func TestJudge(t *testing.T) {
 		{"more has expired", Retention, Reconcile, func(p *Plan, _ *State, r *Reading) { expire(r, 2); p.Loss = 5 }, Halt, "EXPIRED"},
 
 		{"can move", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1, 2) }, Holds, "3 partitions to move"},
+		{"a group in trouble does not matter", Replicas, Check, func(p *Plan, _ *State, r *Reading) { moveTo(p, 1, 2); expire(r, 1) }, Holds, ""},
 		{"too few replicas", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1) }, Halt, "fewer than min.insync.replicas=2"},
 		{"a broker is down", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1, 4) }, Waits, "broker 4 is not up"},
 		{"still copying", Replicas, Switch, func(p *Plan, _ *State, r *Reading) {
