@@ -37,9 +37,7 @@ func TestDemoLeavesOthersAlone(t *testing.T) {
 
 func demoTest(t *testing.T, addr string) {
 	bin := filepath.Join(t.TempDir(), "orders")
-	if out, err := exec.Command("go", "build", "-o", bin, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	build(t, bin)
 	out, err := exec.Command(bin, "demo", "-bootstrap-server", addr, "-dir", t.TempDir()).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -73,5 +71,16 @@ func demoTest(t *testing.T, addr string) {
 				t.Errorf("phase %d has %q:\n%s", i+1, w, phases[i])
 			}
 		}
+	}
+}
+
+// build compiles the example without cgo, like bin/tidemark, so that the packages which
+// both use are compiled once.
+func build(t *testing.T, bin string) {
+	t.Helper()
+	cmd := exec.Command("go", "build", "-o", bin, ".")
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 }

@@ -41,9 +41,7 @@ func TestKillPostgresKafka(t *testing.T) {
 func killTest(t *testing.T, addr string, s settings) {
 	s.dir, s.brokers = t.TempDir(), []string{addr}
 	bin := filepath.Join(t.TempDir(), "orders")
-	if out, err := exec.Command("go", "build", "-o", bin, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	build(t, bin)
 	shared := []string{"-bootstrap-server", addr, "-dir", s.dir, "-postgres", s.postgres}
 	shopArgs := append([]string{"shop", "-orders", fmt.Sprint(orders), "-pause", "15ms", "-lease", "2s"}, shared...)
 	billingArgs := append([]string{"billing", "-instance", "billing-1", "-latency", "2ms"}, shared...)
