@@ -108,9 +108,9 @@ func (f *file) read(ctx context.Context, each Each) error {
 		return fmt.Errorf("%s was replaced or shortened while it was read: use a copy", f.path)
 	}
 	f.seen = info
-	return effectsource.ReadLines(ctx, f.path, func(text []byte) error {
-		e, err := ledger.Parse(text)
-		if err != nil {
+	var e ledger.Entry // one for all lines, because it escapes to the heap
+	return effectsource.ReadLines(ctx, f.path, func(text []byte) (err error) {
+		if e, err = ledger.Parse(text); err != nil {
 			return err
 		}
 		return each(&e)
