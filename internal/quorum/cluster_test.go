@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -28,6 +29,7 @@ type lossyNet struct {
 	nodes map[int32]*Node
 	tapes map[int32]*tape
 	cut   map[int32]bool // unreachable
+	apart [2]int32       // cannot reach each other
 	loss  int            // percent
 	held  []heldMessage
 }
@@ -69,7 +71,7 @@ func (p port) FetchLog(_ context.Context, from Voter, in FetchInput) (FetchResul
 func (w *lossyNet) send(from, to int32, m *raftpb.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.cut[from] || w.cut[to] || w.rng.IntN(100) < w.loss {
+	if w.cut[from] || w.cut[to] || w.apart == [2]int32{from, to} || w.apart == [2]int32{to, from} || w.rng.IntN(100) < w.loss {
 		return
 	}
 	w.held = append(w.held, heldMessage{to, m})
@@ -153,7 +155,9 @@ func (c *trio) options(id int32) Options {
 	cfg := config.Defaults().Quorum
 	cfg.SegmentBytes, cfg.RetentionBytes = 2000, 1
 	disk := errfs.Wrap(c.disks[id], errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
-		for start := time.Now(); op.Kind == errfs.Sync && int64(time.Since(start)) < c.fsyncTime[id].Load(); {
+		// Snapshots are written under a lock, and virtual time stands still for its waiters.
+		slow := op.Kind == errfs.Sync && (strings.HasSuffix(op.Path, ".log") || strings.Contains(op.Path, quorumStateFile))
+		for start := time.Now(); slow && int64(time.Since(start)) < c.fsyncTime[id].Load(); {
 			time.Sleep(tickTime)
 		}
 		return nil

@@ -27,6 +27,19 @@ func TestIsolatedLeaderStepsDown(t *testing.T) {
 	})
 }
 
+// TestN4_TwoVotersDoNotSeeEachOther: the third one sees both, and stays with its leader.
+func TestN4_TwoVotersDoNotSeeEachOther(t *testing.T) {
+	withTrio(t, 1, func(t *testing.T, c *trio) {
+		st := c.awaitLeader().Status()
+		c.net.mu.Lock()
+		c.net.apart = [2]int32{st.LeaderID, st.LeaderID%3 + 1}
+		c.net.mu.Unlock()
+		c.steps(10 * electionTicks)
+		c.propose("a")
+		c.staysIn(st.LeaderEpoch)
+	})
+}
+
 func (c *trio) staysIn(epoch int32) {
 	c.t.Helper()
 	c.steps(3 * electionTicks)

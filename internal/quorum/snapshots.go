@@ -153,13 +153,16 @@ func (s *snapshots) dropBefore(id SnapshotID) error {
 
 // TakeSnapshot writes the image as a snapshot of the log up to and including im.Offset,
 // which must be committed and the end of a batch. Then it deletes older snapshots and
-// segments as retention allows. It does not rewrite a snapshot that exists.
+// segments as retention allows. It does nothing if this snapshot or a newer one exists.
 func (n *Node) TakeSnapshot(im *image.Image) (SnapshotID, error) {
 	n.snaps.writeMu.Lock()
 	defer n.snaps.writeMu.Unlock()
 	id := SnapshotID{im.Offset + 1, im.Epoch}
 	if st := n.Status(); st.Failed != nil {
 		return id, st.Failed
+	}
+	if n.snaps.newest().Offset > id.Offset { // downloaded; retention must not count on it before raft has installed it
+		return id, nil
 	}
 	p, err := n.snapshotPoint(id)
 	if err != nil || n.snaps.has(id) {
