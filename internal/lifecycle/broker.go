@@ -386,6 +386,9 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 		if !errors.Is(err, ErrClosed) && b.ctx.Err() == nil {
 			b.log.Warn("heartbeat to the controller failed", "err", err)
 		}
+		if ctx.Err() != nil {
+			b.kickNow() // the next one is overdue, and a pause would use up the session
+		}
 		return nil, req
 	}
 	r, ok := resp.(*kmsg.BrokerHeartbeatResponse)
