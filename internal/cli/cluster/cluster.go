@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +21,7 @@ func Command(a *app.App, format *cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Form a cluster, and look at it as a whole"}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "describe",
-		Short: "Show brokers, controller, metadata quorum and features",
+		Short: "Show nodes, metadata quorum, features, and partitions that lack replicas",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return describe(cmd.Context(), a) },
 	}, format, &cobra.Command{
@@ -48,6 +47,10 @@ type description struct {
 	ClusterID  string   `json:"cluster_id"`
 	Controller int32    `json:"controller"`
 	Brokers    []broker `json:"brokers"`
+	// Fenced brokers are registered, but lead nothing and are hidden from clients.
+	Fenced []broker `json:"fenced_brokers,omitempty"`
+	// Partitions is nil if they could not be read.
+	Partitions *partitions `json:"partitions,omitempty"`
 	// Quorum is nil if the cluster does not tell.
 	Quorum *evidence.Quorum `json:"quorum,omitempty"`
 	// QuorumMs is how long its leader took to answer.
@@ -82,6 +85,7 @@ func describe(parent context.Context, a *app.App) error {
 		return app.Explain(err, "", "describe the cluster")
 	}
 	d := description{ClusterID: meta.Cluster, Controller: meta.Controller, Brokers: []broker{}}
+	d.readReplication(ctx, adm)
 	for _, b := range meta.Brokers {
 		row := broker{ID: b.NodeID, Host: b.Host, Port: b.Port}
 		if b.Rack != nil {
@@ -143,13 +147,6 @@ func show(a *app.App, d description) {
 	for _, f := range d.Features {
 		a.Printf("feature %s=%d (up to %d)%s\n", f.Name, f.Level, f.Max, f.release())
 	}
-	t := app.NewTable(">BROKER", "ADDRESS", "RACK")
-	for _, b := range d.Brokers {
-		rack := b.Rack
-		if rack == "" {
-			rack = "-"
-		}
-		t.Row(b.ID, fmt.Sprintf("%s:%d", b.Host, b.Port), rack)
-	}
-	a.Print(t)
+	showNodes(a, d)
+	showPartitions(a, d.Partitions)
 }

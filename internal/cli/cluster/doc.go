@@ -1,4 +1,4 @@
-// Package cluster implements "tidemark cluster", which shows brokers, controller,
-// metadata quorum and feature levels. Values that an older cluster does not return are
-// left out.
+// Package cluster implements "tidemark cluster", which shows nodes, metadata quorum,
+// feature levels and partitions that lack replicas. Values that an older cluster
+// does not return are left out.
 package cluster

@@ -286,3 +286,14 @@ func (p *Partition) addEpoch(epoch int32, end int64) int32 {
 	p.Epochs = append(p.Epochs, EpochEnd{epoch, end})
 	return epoch - 1
 }
+
+// ReadPartitions returns leaders, replicas and min.insync.replicas of all partitions. It reads
+// no log, so it needs only one broker.
+func ReadPartitions(ctx context.Context, cl *kgo.Client) ([]Partition, error) {
+	var e Evidence
+	if err := e.describe(ctx, cl, nil); err != nil {
+		return nil, err
+	}
+	e.readSettings(ctx, kadm.NewClient(cl))
+	return e.Partitions, nil
+}

@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+)
+
+func TestShowsWhatIsMissing(t *testing.T) {
+	partition := func(n, leader int32, elr []int32, isr ...int32) evidence.Partition {
+		return evidence.Partition{Topic: "t", Partition: n, Leader: leader, Replicas: []int32{1, 2, 3}, ISR: isr, ELR: elr, MinISR: boundary.At(2)}
+	}
+	var out strings.Builder
+	show(&app.App{Out: &out}, description{
+		Brokers: []broker{{ID: 1, Host: "a", Port: 1}}, Fenced: []broker{{ID: 2, Host: "b", Port: 1}},
+		Quorum: &evidence.Quorum{
+			Leader: 1, HighWatermark: 10, Voters: []int32{1, 9},
+			Replicas: []evidence.QuorumReplica{{ID: 1, LogEnd: 11}, {ID: 9, LogEnd: -1}, {ID: 2, LogEnd: 4}},
+		},
+		Partitions: summarize([]evidence.Partition{
+			partition(0, 1, nil, 1, 2, 3), partition(1, 1, nil, 1, 3), partition(2, 1, []int32{2}, 1), partition(3, -1, []int32{2, 3}),
+		}),
+	})
+	const want = `
+NODE ADDRESS RACK ROLES METADATA-LAG
+1 a:1 - broker, active controller 0
+2 b:1 - fenced broker 6
+9 - - controller -
+partitions: 4, lacking replicas 3, below min ISR 1, without a leader 1
+PARTITION LEADER ISR BEHIND ELR STATE
+t/3 - - 1,2,3 2,3 no leader
+t/2 1 1 2,3 2 below min ISR
+t/1 1 1,3 2 - serves`
+	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	if !strings.HasSuffix(words(out.String()), words(want)) {
+		t.Errorf("got\n%swant%s", &out, want)
+	}
+}
