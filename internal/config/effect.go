@@ -28,7 +28,7 @@ var (
 	needsSecurity  = effect{reason: "waits for SASL and ACLs"}
 	needsTiered    = effect{reason: "waits for tiered storage"}
 	needsQuota     = effect{reason: "waits for quotas on replication and topic changes"}
-	needsCluster   = effect{reason: "waits for clusters of more than one node"}
+	needsDirMoves  = effect{reason: "waits for moving replicas between data directories"}
 	needsTelemetry = effect{reason: "waits for client metrics"}
 	needsReserving = effect{reason: "segment files grow as they are written"}
 	needsQuorum    = effect{reason: "waits for adding and removing voters"}

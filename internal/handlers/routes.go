@@ -154,7 +154,7 @@ const (
 	reasonSASL       = "SASL and SCRAM come with security"
 	reasonTokens     = "delegation tokens come with security"
 	reasonACLs       = "ACLs come with the authorizer"
-	reasonLogDirMove = "moving replicas between log directories comes with multi-broker clusters"
+	reasonLogDirMove = "moving replicas between the log directories of one broker comes later"
 	reasonVoters     = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
 	reasonRaft       = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
 	reasonEnvelope   = "brokers send the forwarded request itself to the controller listener"

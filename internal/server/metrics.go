@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -58,9 +59,17 @@ func (s *Server) cleanerSample() telemetry.CleanerSample {
 
 func (s *Server) metadataSample() telemetry.MetadataSample {
 	st := s.node.Status()
+	lags := func(states []quorum.ReplicaState) map[int32]int64 {
+		out := map[int32]int64{}
+		for _, r := range states {
+			out[r.NodeID] = max(0, st.HighWatermark-max(0, r.LogEndOffset))
+		}
+		return out
+	}
 	return telemetry.MetadataSample{
 		AppliedOffset: s.loader.Image().Offset, HighWatermark: st.HighWatermark, LogEndOffset: st.LogEndOffset,
 		Epoch: st.LeaderEpoch, LeaderID: st.LeaderID, Active: st.IsLeader,
+		VoterLag: lags(st.VoterStates), ObserverLag: lags(st.ObserverStates),
 	}
 }
 

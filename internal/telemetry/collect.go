@@ -118,7 +118,7 @@ func (r *Registry) CollectCleaner(read func() CleanerSample) {
 
 // CollectMetadata registers a collector for the metadata log and the quorum.
 func (r *Registry) CollectMetadata(read func() MetadataSample) {
-	metrics := []*metric{metadataApplied, metadataCommitted, metadataEnd, controllerEpoch, controllerID, controllerActive}
+	metrics := []*metric{metadataApplied, metadataCommitted, metadataEnd, metadataLag, controllerEpoch, controllerID, controllerActive}
 	r.onScrape(metrics, nil, func(emit func(*metric, float64, ...string)) {
 		s := read()
 		emit(metadataApplied, float64(s.AppliedOffset))
@@ -127,6 +127,12 @@ func (r *Registry) CollectMetadata(read func() MetadataSample) {
 		emit(controllerEpoch, float64(s.Epoch))
 		emit(controllerID, float64(s.LeaderID))
 		emit(controllerActive, oneIf(s.Active))
+		for id, lag := range s.VoterLag {
+			emit(metadataLag, float64(lag), strconv.Itoa(int(id)), "voter")
+		}
+		for id, lag := range s.ObserverLag {
+			emit(metadataLag, float64(lag), strconv.Itoa(int(id)), "observer")
+		}
 	})
 }
 

@@ -96,4 +96,6 @@ type MetadataSample struct {
 	Epoch         int32
 	LeaderID      int32 // -1 if unknown
 	Active        bool  // this node leads
+	// VoterLag and ObserverLag are in records, by node id. Only the leader knows them.
+	VoterLag, ObserverLag map[int32]int64
 }

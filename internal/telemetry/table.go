@@ -123,6 +123,7 @@ var (
 	metadataApplied   = define("tidemark_metadata_applied_offset", gauge, "Last metadata offset this node acts on.")
 	metadataCommitted = define("tidemark_metadata_high_watermark", gauge, "High watermark of the metadata log, as known here.")
 	metadataEnd       = define("tidemark_metadata_log_end_offset", gauge, "Log end offset of the metadata log here.")
+	metadataLag       = define("tidemark_metadata_replica_missing_records", gauge, "Committed metadata records that a node lacks, as the active controller sees it; role is voter or observer. A voter that it has not heard lacks all.", "node", "role")
 	controllerEpoch   = define("tidemark_controller_epoch", gauge, "Leader epoch of the metadata quorum.")
 	controllerID      = define("tidemark_controller_id", gauge, "Node id of the active controller, -1 if unknown.")
 	controllerActive  = define("tidemark_controller_active", gauge, "1 if this node is the active controller.")

@@ -62,7 +62,7 @@ func filled() *Registry {
 	r.CollectPurgatory("fetch", func() int { return 7 })
 	r.CollectPurgatory("produce", func() int { return 0 })
 	r.CollectMetadata(func() MetadataSample {
-		return MetadataSample{AppliedOffset: 41, HighWatermark: 42, LogEndOffset: 43, Epoch: 2, LeaderID: 1, Active: true}
+		return MetadataSample{VoterLag: map[int32]int64{2: 1}, AppliedOffset: 41, HighWatermark: 42, LogEndOffset: 43, Epoch: 2, LeaderID: 1, Active: true}
 	})
 	r.CollectCluster(func() []BrokerSample {
 		return []BrokerSample{{ID: 1, Address: "127.0.0.1:9092"}, {ID: 2, Address: "127.0.0.1:9093", Fenced: true}}
