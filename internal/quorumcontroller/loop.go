@@ -33,6 +33,8 @@ const (
 	// retryMs is the minimum time between two runs of the core's timer. It also delays
 	// the retry when the records of a timer could not be proposed.
 	retryMs = 20
+	// activationRetry is the time between two attempts to write a controller's first records.
+	activationRetry = 500 * time.Millisecond
 	// minISRKey is the setting that must exist for the whole cluster when eligible leader
 	// replicas (ELR) are enabled.
 	minISRKey = "min.insync.replicas"
@@ -193,7 +195,12 @@ func (s *Shell) activate(e imageLoaded) {
 	if len(records) > 0 {
 		if err := s.internal("activate", func(*controller.Core, Input) ([]recordschema.MetadataRecord, bool) { return records, false }); err != nil {
 			s.log.Error("the controller cannot write its first records", "epoch", e.epoch, "err", err)
-			s.renounce()
+			if l.core != nil {
+				// The quorum refuses records during a handover, and this node stays leader if that
+				// fails. If the leadership does end, renounce stops the timer.
+				retry := time.AfterFunc(activationRetry, func() { s.push(e) })
+				l.core, l.cancel = nil, func() { retry.Stop() }
+			}
 			return
 		}
 	}

@@ -388,3 +388,22 @@ func TestPanicFailsTheCommandOnly(t *testing.T) {
 		}
 	})
 }
+
+// TestActivationIsRepeated: a node that still leads the quorum must become the controller, because
+// no other can.
+func TestActivationIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeLog{err: quorum.ErrNotLeader}
+		s := newShell(f)
+		defer s.Close()
+		f.lead(s, 1)
+		synctest.Wait()
+		f.mu.Lock()
+		f.err = nil
+		f.mu.Unlock()
+		time.Sleep(2 * activationRetry)
+		if _, ok := s.Active(); !ok {
+			t.Error("the quorum has a leader and the cluster no controller")
+		}
+	})
+}
