@@ -254,3 +254,28 @@ func TestChannelRequestTimeout(t *testing.T) {
 		}
 	})
 }
+
+// TestUnansweredRequestEndsItsConnection: on the channel for heartbeats, the next one does not
+// wait behind one that was given up.
+func TestUnansweredRequestEndsItsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, hung := newFakeController(t), make(chan struct{})
+		defer close(hung)
+		f.setAnswer(func(req kmsg.Request) kmsg.Response {
+			if req.(*kmsg.AllocateProducerIDsRequest).BrokerID == 0 {
+				<-hung
+			}
+			return allocated(0)
+		})
+		c := NewChannel(ChannelOptions{Dial: f.dial, Config: config.Defaults().Lifecycle, MaxInFlight: 1})
+		defer c.Close()
+		c.SetController("a:1")
+		for i, want := range []error{context.DeadlineExceeded, nil} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if _, err := c.Send(ctx, allocateRequest(int32(i))); !errors.Is(err, want) {
+				t.Errorf("request %d: %v, want %v", i, err, want)
+			}
+			cancel()
+		}
+	})
+}

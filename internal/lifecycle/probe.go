@@ -10,7 +10,9 @@ import (
 )
 
 const (
-	probeTimeout = time.Second
+	probeTimeout = 10 * time.Second
+	// lastMeetPause ends the pauses of Meet, which double from a second on.
+	lastMeetPause = 64 * time.Second
 	// The kernel closes the sockets of a process one by one, so its listener may outlive the
 	// connection that broke. A probe is repeated after these pauses, which double.
 	firstProbePause = 5 * time.Millisecond
@@ -36,10 +38,13 @@ func NewProber() *Prober {
 	return &Prober{dial: (&net.Dialer{Timeout: probeTimeout}).DialContext, reached: map[int32]string{}}
 }
 
-// Meet connects to a node that is running, so that Gone can judge it later.
+// Meet connects to a node that is running, so that Gone can judge it later. It tries for two
+// minutes, because the name of a new node may take a while to resolve.
 func (p *Prober) Meet(ctx context.Context, nodeID int32, addr string) {
-	if p.knows(nodeID, addr) || p.connect(ctx, addr) != nil {
-		return
+	for pause := time.Second; !p.knows(nodeID, addr) && p.connect(ctx, addr) != nil; pause *= 2 {
+		if pause > lastMeetPause || !sleep(ctx, pause) {
+			return
+		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,12 +58,7 @@ func (p *Prober) Gone(ctx context.Context, nodeID int32, addr string) bool {
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			return true
 		}
-		if err != nil && !errors.Is(err, syscall.ECONNRESET) || pause > lastProbePause {
-			return false
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if err != nil && !errors.Is(err, syscall.ECONNRESET) || pause > lastProbePause || !sleep(ctx, pause) {
 			return false
 		}
 	}
@@ -77,4 +77,14 @@ func (p *Prober) connect(ctx context.Context, addr string) error {
 		return err
 	}
 	return c.Close()
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

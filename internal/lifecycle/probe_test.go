@@ -12,11 +12,12 @@ func TestProber(t *testing.T) {
 	refused := syscall.ECONNREFUSED
 	for _, tc := range []struct {
 		name  string
-		dials []error // the first is that of Meet; the last one repeats
+		dials []error // of Meet, then of Gone; the last one repeats
 		gone  bool
 	}{
 		{"killed", []error{nil, refused}, true},
 		{"the listener closes last", []error{nil, nil, syscall.ECONNRESET, refused}, true},
+		{"its name resolved late", []error{&net.DNSError{}, nil, refused}, true},
 		{"only the connection broke", []error{nil}, false},
 		{"the network is silent", []error{nil, context.DeadlineExceeded}, false},
 		{"no route", []error{nil, syscall.EHOSTUNREACH}, false},

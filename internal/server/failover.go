@@ -57,7 +57,7 @@ func (f *failover) heard(nodeID int32, closed <-chan struct{}) {
 	go func() {
 		ctx, addr := f.s.background, f.voterAddress(nodeID)
 		if addr != "" {
-			f.voters.Meet(ctx, nodeID, addr)
+			go f.voters.Meet(ctx, nodeID, addr)
 		}
 		<-closed
 		f.connections.Delete(closed)
