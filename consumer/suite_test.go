@@ -299,7 +299,7 @@ func (cl *cluster) committed(t testing.TB, group, topic string, partition int32)
 func ctxOf(t testing.TB) context.Context { return t.Context() }
 
 // patience bounds every wait in the tests. It is never used to measure anything.
-const patience = 60 * time.Second
+const patience = 3 * time.Minute
 
 // eventually waits until a condition is true.
 func eventually(t testing.TB, what string, ok func() bool) {

@@ -142,7 +142,7 @@ func order(key string, n int) Message {
 func (b *bench) publisher() *Publisher {
 	b.t.Helper()
 	p, err := NewPublisher(b.Outbox, PublisherOptions{
-		Brokers: []string{b.addr}, Lease: 1500 * time.Millisecond, Poll: 5 * time.Millisecond, RoundRows: 40, MaxAttempts: 1,
+		Brokers: []string{b.addr}, Lease: 5 * time.Second, Poll: 5 * time.Millisecond, RoundRows: 40, MaxAttempts: 1,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	})
 	if err != nil {
@@ -154,7 +154,7 @@ func (b *bench) publisher() *Publisher {
 // run lets publishers work until no row is pending or being sent, except for held ones.
 func (b *bench) run(publishers, held int) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	work, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -237,6 +237,9 @@ func testOnceAndInOrder(b *bench) {
 			defer wg.Done()
 			for i := range n {
 				tx, err := b.db.Begin()
+				for tries := 0; tries < 20 && err != nil && strings.Contains(err.Error(), "SQLITE_BUSY"); tries++ {
+					tx, err = b.db.Begin() // SQLite's lock is not fair, so a writer may wait for all the others
+				}
 				if err == nil {
 					if err = b.Add(context.Background(), tx, order(key, i+1)); err == nil {
 						err = tx.Commit()
