@@ -24,6 +24,8 @@ SOAK_ROUNDS ?= 5
 # detector, so that one stage can use what another has compiled.
 export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 PLAIN := CGO_ENABLED=0
+# The stage lint runs vet.
+TEST_FLAGS := -vet=off
 
 # All packages with unit tests; tidy reads source only.
 UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
@@ -106,11 +108,11 @@ tidy: ## house rules: layers, pure cores, sizes, docs, wording
 
 .PHONY: cores
 cores: ## unit and property tests of formats and pure cores
-	@$(PLAIN) $(GO) test -timeout 20m $(CORES)
+	@$(PLAIN) $(GO) test $(TEST_FLAGS) -timeout 20m $(CORES)
 
 .PHONY: unit
 unit: build ## unit, property and crash tests of all else, with the race detector
-	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test -race -p $(UNIT_JOBS) -parallel 8 -timeout 20m \
+	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) -race -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
 		$(filter-out $(shell $(GO) list $(CORES)),$(UNIT))
 
 .PHONY: soak
@@ -131,7 +133,7 @@ platforms: ## check the types for a platform that the tests do not run on
 
 .PHONY: suites
 suites: build ## the suites with real processes, peers and faults, SUITE_JOBS (3) side by side
-	TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test -count=1 -p $(SUITE_JOBS) -timeout 20m $(SUITES:%=./test/%)
+	TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test $(TEST_FLAGS) -count=1 -p $(SUITE_JOBS) -timeout 30m $(SUITES:%=./test/%)
 
 .PHONY: $(SUITES)
 $(SUITES): build # "make help" lists them

@@ -30,7 +30,11 @@ func NeedJava(t testing.TB) {
 // ToolOpts are the JVM options for Kafka's command-line tools in tests. The tools run
 // for a second only, so the optimising compiler and a parallel garbage collector would
 // cost more than they save.
-const ToolOpts = "-Xmx256m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto"
+const ToolOpts = "-Xmx256m " + briefJVM
+
+// briefJVM are the options for a JVM that runs too briefly for its optimizing compiler to
+// pay off. The benchmark does not use them.
+const briefJVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto"
 
 // Kafka is an Apache Kafka cluster on loopback.
 type Kafka struct {
@@ -138,6 +142,7 @@ func (k *Kafka) script(args ...string) (string, error) {
 	}
 	defer f.Close()
 	cmd := exec.Command("bash", append([]string{PeerScript()}, args...)...)
+	cmd.Env = append(os.Environ(), "KAFKA_JVM_OPTS="+briefJVM)
 	cmd.Stdout, cmd.Stderr = f, f
 	err = cmd.Run()
 	b, _ := os.ReadFile(f.Name())
