@@ -174,7 +174,7 @@ func (r *round) run(clean bool) {
 	// every member leaves properly, and a slow machine must not get one expelled.
 	session := 1500 * time.Millisecond
 	if clean {
-		session = patience
+		session = time.Minute
 	}
 	for steps := 0; r.check() < c071Partitions && steps < 40; steps++ {
 		a := r.spawn(drain(), session)
@@ -226,7 +226,7 @@ func (r *round) toTheEnd() {
 	if r.check() == c071Partitions {
 		return
 	}
-	last := r.spawn(5*time.Second, patience)
+	last := r.spawn(5*time.Second, time.Minute)
 	if last == nil {
 		return
 	}

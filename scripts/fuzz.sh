@@ -52,7 +52,7 @@ mapfile -t packages < <(for f in "${files[@]}"; do echo "./$(dirname "${f#./}")"
 # One instrumented binary for each package serves all of its targets.
 for pkg in "${packages[@]}"; do
   bin=$work/$(tr / _ <<<"${pkg#./}").test
-  $GO test -c -fuzz . -o "$bin" "$pkg"
+  $GO test -vet=off -c -fuzz . -o "$bin" "$pkg"
   $GO list "$pkg" >"$bin.path"
   sed -nE 's/^func (Fuzz[A-Za-z0-9_]*)\(.*/\1/p' "$pkg"/*_test.go | sort -u | while read -r name; do
     echo "$pkg $name $bin"
