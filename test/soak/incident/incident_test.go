@@ -29,6 +29,8 @@ func TestRecoveryOnApacheKafka(t *testing.T) {
 	recovery(t, testkit.StartKafkaNodes(t, 3, settings...))
 }
 
+func TestRecoveryOnTidemark(t *testing.T) { recovery(t, startTidemark(t)) }
+
 // recovery follows docs/operations.md through two failures. Each part begins where the last
 // one has ended.
 func recovery(t *testing.T, n nodes) {
