@@ -47,7 +47,7 @@ func (r *run) newMember(id int) (*member, error) {
 		kgo.SeedBrokers(r.o.Bootstrap...), kgo.ClientID(m.name()), kgo.WithContext(m.ctx), kgo.Dialer(m.cable.dial),
 		kgo.ConsumerGroup(r.group), kgo.ConsumeTopics(r.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(250 * time.Millisecond),
-		kgo.SessionTimeout(r.o.Session), kgo.HeartbeatInterval(r.o.Heartbeat),
+		kgo.SessionTimeout(r.o.Session), kgo.HeartbeatInterval(r.o.Heartbeat), kgo.MetadataMinAge(askAgain),
 		kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
 	}

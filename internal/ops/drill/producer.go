@@ -23,10 +23,14 @@ type source struct {
 	drill    *run
 }
 
+// askAgain is how soon the clients of a drill may ask again who leads a partition. With the
+// client's default, every change of a leader would seem to take five seconds.
+const askAgain = 250 * time.Millisecond
+
 func newSource(o Options, topic string, r *run) (*source, error) {
 	cl, err := kgo.NewClient(o.secure(
 		kgo.SeedBrokers(o.Bootstrap...), kgo.ClientID("drill-producer"), kgo.DefaultProduceTopic(topic),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MaxBufferedRecords(100_000),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MaxBufferedRecords(100_000), kgo.MetadataMinAge(askAgain),
 		kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
 	)...)
 	if err != nil {
