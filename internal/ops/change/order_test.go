@@ -131,17 +131,16 @@ func (s *shop) await(what string, ok func() bool) {
 	s.t.Fatalf("not seen: %s", what)
 }
 
-// sold reports whether every event that was sent is applied.
-func (s *shop) sold() bool {
+// finish waits until every event that was sent is applied. The senders stand still meanwhile,
+// or a slow consumer would never catch up.
+func (s *shop) finish() {
 	s.send.Lock()
 	defer s.send.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	total := 0
 	for _, n := range s.next {
 		total += n
 	}
-	return s.done == total
+	s.await("all events", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.done == total })
 }
 
 // TestPlainGrowthBreaksTheOrderOfKeys adds partitions while the old ones have a backlog. New
@@ -155,7 +154,7 @@ func TestPlainGrowthBreaksTheOrderOfKeys(t *testing.T) {
 	}
 	s.await("events in new partitions", func() bool { return s.recent.Load() > 10*keys })
 	s.slow.Unlock()
-	s.await("all events", s.sold)
+	s.finish()
 	if s.late.Load() == 0 {
 		t.Error("no event was applied too late, so the next test proves nothing")
 	}
@@ -207,7 +206,7 @@ func TestChangeKeepsTheOrderOfKeys(t *testing.T) {
 	}
 	s.send.Unlock()
 	s.await("events in new partitions", func() bool { return s.recent.Load() > 10*keys })
-	s.await("all events", s.sold)
+	s.finish()
 	if n := s.late.Load(); n > 0 {
 		t.Errorf("%d events were applied after a later one of their key", n)
 	}
