@@ -53,8 +53,9 @@ type State struct {
 	// Recovering is LeaderRecoveryState 1: the leader was elected uncleanly. In Tidemark
 	// such a leader has nothing to recover, and its next AlterPartition reports that.
 	Recovering bool
-	// Fsynced is a leader's promise, kept by the controller, that every committed record is
-	// fsynced on all replicas that may be elected. They are then complete after a crash too.
+	// Fsynced is a leader's promise, stored by the controller, that every committed record
+	// is fsynced on all replicas that may be elected. They are then complete after a crash
+	// too.
 	Fsynced bool
 }
 

@@ -81,12 +81,12 @@ func (c *Core) NextFetch(log Epochs) (FetchPosition, bool) {
 	}, true
 }
 
-// OwesDurable reports whether the leader waits for an fsync of this follower. Its fetch
-// must then not wait at the leader, or the news of the fsync would wait behind it.
+// OwesDurable reports whether the leader waits for an fsync of this follower. If so, the
+// fetch must not wait at the leader, because only the next fetch can report the fsync.
 func (c *Core) OwesDurable() bool { return c.role == RoleFollower && c.position() < c.logEnd }
 
-// Fetched decides what to do with the answer to the fetch at asked. The role must not
-// change until the step is carried out.
+// Fetched decides what to do with the leader's answer. asked is the position that the fetch
+// named. The role must not change until the step is carried out.
 func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 	switch {
 	case c.role != RoleFollower || asked.LeaderEpoch != c.leaderEpoch || asked.Offset != c.logEnd:
@@ -106,9 +106,9 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 	return Step{Action: AppendRecords}
 }
 
-// diverged finds where to truncate. The logs can agree only as far as the leader's epoch
-// goes in both. If this log lacks that epoch, they may differ further down too, and the
-// next fetch finds that out with an older epoch (KIP-279).
+// diverged finds where to truncate. The leader names an epoch, and the logs can agree only
+// up to the lower of their two end offsets for it. If this log lacks that epoch, they may
+// differ further down too, and the next fetch finds that out with an older epoch (KIP-279).
 func (c *Core) diverged(leader EpochEnd, log Epochs) Step {
 	_, end := log.EndOffsetForEpoch(leader.Epoch)
 	if end < 0 || leader.EndOffset < 0 {
@@ -118,8 +118,8 @@ func (c *Core) diverged(leader EpochEnd, log Epochs) Step {
 }
 
 // outOfRange starts again at the leader's log start if the leader has deleted the records
-// that would come next. So does an empty log that is ahead of the leader after an unclean
-// election: it has no epoch that could diverge.
+// that would come next. It does the same for an empty log that is ahead of the leader after
+// an unclean election, because such a log has no epoch to compare.
 func (c *Core) outOfRange(leaderStart int64) Step {
 	emptyAndAhead := c.logStart == c.logEnd && 0 <= leaderStart && leaderStart < c.logEnd
 	if leaderStart > c.logEnd || emptyAndAhead {

@@ -22,8 +22,8 @@ type remote struct {
 	lastCaughtUpMs     int64
 	brokerEpoch        int64
 
-	// syncing is a log end with which the follower was caught up as of syncingMs. In strict
-	// durability that counts only when it is fsynced.
+	// At offset syncing, the follower has all that the leader had at syncingMs. In strict
+	// durability it counts as caught up only when it has fsynced that far.
 	syncing, syncingMs int64
 
 	// See findStalled.
@@ -52,7 +52,7 @@ func (c *Core) caughtUp(r *remote, nowMs int64) bool {
 	return r.position(c.strict()) == c.logEnd || nowMs-r.lastCaughtUpMs <= c.cfg.LagTimeMaxMs
 }
 
-// moved notes that the follower does not stand still.
+// moved notes that the follower is not stalled.
 func (r *remote) moved() { r.awaited, r.stalled = false, false }
 
 // position returns the offset up to which the follower has the log, for the high

@@ -2,8 +2,9 @@ package partition
 
 import "slices"
 
-// strict reports whether only fsynced records count. That goes on after the setting has
-// changed, for as long as the controller may have the partition marked as fsynced.
+// strict reports whether only fsynced records count. After the topic has stopped being
+// strict, that stays true for as long as the controller may have the partition marked as
+// fsynced.
 func (c *Core) strict() bool {
 	return c.cfg.Strict || c.fsynced || c.pending != nil && c.pending.sent.Fsynced
 }
@@ -13,9 +14,9 @@ func (c *Core) strict() bool {
 //
 // The setting alone does not prove it: records from before the topic became strict may be
 // on no disk. An earlier leader may have committed anything below the start of this epoch,
-// so that counts too. Below min ISR there may be eligible replicas outside the ISR, about
-// which the leader knows nothing. Once the promise is made, the rules for the high
-// watermark and for joining the ISR keep it.
+// so those records must be fsynced too. Below min ISR there may be eligible replicas
+// outside the ISR, about which the leader knows nothing. Once the promise is made, the
+// rules for the high watermark and for joining the ISR keep it.
 func (c *Core) claimsFsynced() bool {
 	if !c.cfg.Strict || c.fsynced {
 		return c.cfg.Strict

@@ -2,7 +2,7 @@
 // partition __cluster_metadata-0, stored in Kafka's own formats.
 //
 // go.etcd.io/raft/v3 decides elections and commits; this package stores and sends what
-// raft asks for. Raft's terms map to Kafka's like this:
+// raft asks for. Raft's concepts map to Kafka's like this:
 //   - A raft entry is one record batch, and its term is the batch's leader epoch. See
 //     metaLog for how indexes map to offsets.
 //   - The empty entry that starts each raft term is Kafka's LeaderChange control batch. A
@@ -23,11 +23,12 @@
 //   - Record offsets have no gaps. Propose fixes a batch's base offset; the batch either
 //     commits there or is lost.
 //   - A start cuts the log at the first torn or corrupt batch. After a crash, that loses
-//     only bytes that were never acknowledged. A voter with peers that finds more missing
-//     refuses to start (see durableMark).
+//     only bytes that were never acknowledged. A voter with peers refuses to start if
+//     fsynced batches are missing (see durableMark).
 //
 // Goroutines and locks: one goroutine (run) drives raft and calls the listeners, and
-// another (writeLoop) writes the log. An observer has no raft, and does both in the first.
-// Node.mu guards the raft state machine. It is never held during a write or a callback.
-// metaLog.mu guards the index of the log; no other lock is taken while holding it.
+// another (writeLoop) writes the log. An observer has no raft, so run both writes the log
+// and calls the listeners. Node.mu guards the raft state machine. It is never held during a
+// write or a callback. metaLog.mu guards the index of the log; no other lock is taken while
+// holding it.
 package quorum

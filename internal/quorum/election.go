@@ -34,8 +34,9 @@ type electionTimers struct {
 // tick advances raft's clock. The caller holds mu.
 //
 // The clock stands still while a new term is being written, since nobody has heard of it
-// yet. A candidate then gives the voters as much time again for their disks. Otherwise no
-// election would ever end where an fsync takes longer than the election timeout.
+// yet. A candidate then waits as long as its own write took, so that the voters can write
+// their votes. Otherwise no election would ever end where an fsync takes longer than the
+// election timeout.
 func (n *Node) tick(r *raft.RawNode) {
 	t, st := &n.timers, r.BasicStatus()
 	switch {
@@ -66,8 +67,8 @@ func (n *Node) voterGoneLocked(nodeID int32) {
 		return
 	}
 	_ = n.raft.ForgetLeader() // cannot fail
-	// All voters get the news at the same moment. They stand in the order of their ids, or
-	// each would vote for itself.
+	// All voters get the news at the same moment. They become candidates in the order of
+	// their ids, or each would vote for itself.
 	n.timers.orphanedIn, n.timers.turn = st.GetTerm(), 0
 	for _, v := range n.voters.voters {
 		if v.NodeID != nodeID && v.NodeID < n.opts.NodeID {
@@ -78,7 +79,8 @@ func (n *Node) voterGoneLocked(nodeID int32) {
 }
 
 // standIfOrphanedLocked asks for pre-votes if the leader is gone and it is this node's turn.
-// It does so at every tick, because the others ignore it until they have the news too.
+// It does so at every tick, because the others ignore it until they too know that the
+// leader is gone.
 func (n *Node) standIfOrphanedLocked() {
 	t, st := &n.timers, n.raft.BasicStatus()
 	if st.Lead != raft.None || st.GetTerm() != t.orphanedIn || t.turn < -electionTicks {

@@ -141,8 +141,9 @@ func (n *Node) commit(ents []*raftpb.Entry, st raft.BasicStatus) (started bool, 
 	if len(ents) == 0 {
 		return false, nil
 	}
-	// More may be committed than raft passes at once. But the log may still hold an entry at
-	// that index which the writer is about to replace. One of the current term is safe.
+	// Raft's commit index may be beyond the entries that it has passed. But the writer may
+	// be about to replace the entry at that index. An entry of the current term is never
+	// replaced.
 	var hw int64
 	if p := n.meta.nearest(st.GetCommit()); uint64(p.epoch) == st.GetTerm() {
 		hw = min(p.end, n.durableEnd.Load())

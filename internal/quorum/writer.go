@@ -24,7 +24,8 @@ type write struct {
 	status   raft.BasicStatus
 	snapshot *raftpb.Snapshot
 	entries  []*raftpb.Entry
-	// then are the messages that may be sent once this write and all before it are durable.
+	// The field then holds the messages that may be sent once this write and all before it
+	// are durable.
 	then []*raftpb.Message
 }
 
@@ -184,8 +185,8 @@ func (n *Node) sync() error {
 }
 
 // learnVoters applies the voter sets in the appended batches. A voter set is in force as
-// soon as it is appended, not when it commits (KIP-853). Those of batches that these ones
-// replace are forgotten.
+// soon as it is appended, not when it commits (KIP-853). If the append replaces batches,
+// their voter sets are forgotten.
 func (n *Node) learnVoters(ents []*raftpb.Entry) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

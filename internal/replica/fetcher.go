@@ -33,10 +33,11 @@ const (
 // one fetch at a time.
 //
 // A fetch is also the acknowledgement of the records before it. In strict durability the
-// leader counts only the durable end that it reports. So while an fsync is open, a fetch must
-// not wait at the leader, where the news could not follow it. The fetcher waits here
-// instead, briefly, and then asks for an immediate answer. A fast disk is thus reported with
-// the very next fetch, and a slow one does not keep the network idle.
+// leader counts only the durable end that the fetch reports. So while an fsync is
+// unfinished, a fetch must not wait at the leader: it would delay the next fetch, which
+// reports the fsync. The fetcher waits here instead, briefly, and then asks for an
+// immediate answer. A fast disk is thus reported with the very next fetch, and a slow one
+// does not keep the network idle.
 type fetcher struct {
 	m      *Manager
 	leader int32
@@ -51,7 +52,7 @@ type fetcher struct {
 	assigned map[*Partition]int32 // with the leader epoch
 	stale    bool                 // parts does not show assigned yet
 
-	// Only run uses the rest.
+	// Only the method run uses the fields below.
 	parts    map[partitionKey]*followed
 	order    []*followed
 	first    int // where in order a request begins
@@ -315,7 +316,7 @@ func (b *backoff) failed(maxMs int64) (report bool) {
 	return report
 }
 
-// passed ends the errors, and returns whether they were reported.
+// passed notes a success, and returns whether the errors before it were reported.
 func (b *backoff) passed() (reported bool) {
 	reported = b.reported
 	*b = backoff{}

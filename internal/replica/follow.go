@@ -33,8 +33,9 @@ func (p *Partition) owesDurable() bool {
 	return p.core.OwesDurable()
 }
 
-// fetched does to the log what the core makes of the answer to the fetch at asked. The core
-// learns the log's offsets after an error too, because a part of the work may be done.
+// fetched gives the leader's answer to the core, and changes the log as the core decides.
+// The core learns the log's offsets after an error too, because a part of the work may be
+// done.
 func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (partition.Action, error) {
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()

@@ -31,8 +31,8 @@ const (
 	// hurryGrace is how long a waiting fetch has left after hurry. A busy leader answers by
 	// then, and the connection stays.
 	hurryGrace = 10 * time.Millisecond
-	// dialTimeout is short, because the kernel tries ever more rarely to reach a host that
-	// is cut off.
+	// dialTimeout is short, because the kernel waits longer and longer between its attempts
+	// to reach a host.
 	dialTimeout = 5 * time.Second
 )
 
@@ -54,9 +54,10 @@ type leaderConn struct {
 	waiting net.Conn // nc, while a fetch may be waiting at the leader
 }
 
-// hurry says whether there are partitions that the current fetch lacks. After an election
-// their producers wait for this follower, so a fetch must not sit at the leader for half a
-// second. The protocol's only way to take it back is to close the connection.
+// hurry tells the connection whether the current fetch lacks newly assigned partitions.
+// After an election their producers wait for this follower, so a fetch must not sit at the
+// leader for half a second. The protocol's only way to take it back is to close the
+// connection.
 func (c *leaderConn) hurry(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

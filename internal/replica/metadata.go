@@ -163,16 +163,17 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	}
 	p.leadership.Lock()
 	defer p.leadership.Unlock()
-	// Every replica keeps them, because any may be the leader when the missing one returns.
+	// While a replica is out of sync, all others keep their tombstones. Any of them may be
+	// the leader when it returns.
 	l.KeepTombstones(len(st.ISR) < len(st.Replicas))
 	if len(st.Replicas) > 1 {
 		m.setReplicated()
 	}
 	if fx := p.takeRole(l, st); fx.NewEpoch && st.Leader == m.opts.NodeID {
-		// Record the epoch before leadership lets anything be appended in it. Do it outside
-		// p.mu, because the flusher must not wait for this write. On a full disk, the log
-		// tries again with every append and refuses the append while that fails. A failed
-		// data directory goes offline by itself.
+		// Record the epoch before p.leadership is released and appends can begin. Do it
+		// outside p.mu, because the flusher must not wait for this write. On a full disk,
+		// the log tries again with every append and refuses the append while that fails. A
+		// failed data directory goes offline by itself.
 		if err := l.AssignLeaderEpoch(st.LeaderEpoch); err != nil {
 			m.opts.Logger.Error("cannot record the leader epoch", "partition", p.tp.TopicPartition().String(), "epoch", st.LeaderEpoch, "err", err)
 		}

@@ -29,8 +29,8 @@ import (
 //  4. The mutex inside the log. SetHighWatermark takes it while mu is held.
 //
 // resign ends the leadership but takes only mu. When a disk fails, an append may hang
-// on it and hold leadership for as long. Waiting for that append would keep the partition
-// from answering KAFKA_STORAGE_ERROR.
+// on it and hold the leadership lock all that time. Waiting for that append would keep the
+// partition from answering KAFKA_STORAGE_ERROR.
 //
 // view is an immutable copy of the core's state. Waiting operations read it without any
 // lock. Code that combines it with offsets of the log, also without a lock, must check
@@ -67,7 +67,7 @@ type Partition struct {
 }
 
 // view is what appends, reads and waiting operations need of a partition. It never changes.
-// A new one is published whenever the core's decisions or the log do.
+// A new one is published whenever the core's decisions change or the log is replaced.
 type view struct {
 	partition.View
 	log     *log.Log // nil if it could not be created yet

@@ -33,9 +33,9 @@ type Cleaner struct {
 	stopped  sync.Once
 	threads  sync.WaitGroup
 
-	// choosing lets one thread at a time choose a log. Two at once would take the same, and
-	// the loser would rest although another data directory is due. It is held while the
-	// logs are read and rolled, and comes before mu.
+	// choosing lets one thread at a time choose a log. Two at once would choose the same
+	// log, and the loser would rest although another data directory is due. It is held
+	// while the logs are read and rolled, and comes before mu.
 	choosing sync.Mutex
 
 	mu      sync.Mutex // guards the fields below
@@ -78,7 +78,7 @@ func New(o Options) *Cleaner {
 }
 
 // Configure changes the settings, and starts threads that are missing. If there are more
-// threads than log.cleaner.threads, the others stay idle.
+// threads than log.cleaner.threads, the extra ones stay idle.
 func (c *Cleaner) Configure(s config.CleanerConfig) {
 	if !s.Enabled {
 		s.Threads = 0

@@ -43,8 +43,8 @@ type Plan struct {
 	DirtyBytes, CleanBytes int64
 	// LateMs is how long ago the oldest dirty record reached max.compaction.lag.ms.
 	LateMs int64
-	// Roll is set if the active segment has such a record. It must be rolled before it can
-	// be cleaned.
+	// Roll is set if the active segment has a record older than that lag. The segment must
+	// be rolled before it can be cleaned.
 	Roll bool
 	// Due is set if the log should be cleaned.
 	Due bool

@@ -170,7 +170,7 @@ func (r *Round) keep(k record.Kept, expired bool) bool {
 
 // horizon reports whether the tombstones or the marker of a batch may be removed now.
 // They may when the batch's delete horizon has passed. The first cleaning of the batch
-// sets that time. If this is the first one, horizonMs is the time to set, and otherwise
+// sets that time. In that cleaning, horizonMs is the time to set. In later ones it is
 // NoTimestamp.
 //
 // The horizon lies delete.retention.ms after the cleaning that removes the records which

@@ -6,14 +6,14 @@ import (
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
-// WriteOut implements commit.Flushable.
+// WriteOut implements flusher.Flushable.
 func (l *Log) WriteOut() {
 	if !l.gone.Load() {
 		l.segs.Active().WriteOut()
 	}
 }
 
-// FlushUpTo implements commit.Flushable. It notes the log end for the next Sync.
+// FlushUpTo implements flusher.Flushable. It notes the log end for the next Sync.
 func (l *Log) FlushUpTo() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -21,7 +21,7 @@ func (l *Log) FlushUpTo() int64 {
 	return l.flushEnd
 }
 
-// Sync implements commit.Flushable. It fsyncs everything below the offset that FlushUpTo
+// Sync implements flusher.Flushable. It fsyncs everything below the offset that FlushUpTo
 // noted, and raises DurableEndOffset to it, unless the log was truncated in between. Log
 // explains why.
 //
@@ -82,7 +82,7 @@ func (l *Log) syncAll(id bool, work segments.Unsynced) error {
 	return l.segs.Sync(work)
 }
 
-// OnDurable implements commit.Flushable.
+// OnDurable implements flusher.Flushable.
 func (l *Log) OnDurable(int64) {
 	if l.gone.Load() {
 		return
@@ -94,7 +94,7 @@ func (l *Log) OnDurable(int64) {
 	}
 }
 
-// OnFailed implements commit.Flushable. It has nothing to do: the data directory is
+// OnFailed implements flusher.Flushable. It has nothing to do: the data directory is
 // already offline, and every call to the log returns that error.
 func (l *Log) OnFailed(error) {}
 

@@ -2,8 +2,9 @@
 // metadata log are both built on it.
 //
 // A List opens and recovers the segments, rolls the active one, finds and reads batches,
-// truncates, and drops the oldest. It knows nothing about producers, leader epochs or high
-// watermarks: its owner does, and the owner decides which offsets may be read.
+// truncates, drops the oldest segments, and replaces those that were compacted. It knows
+// nothing about producers, leader epochs or high watermarks: its owner does, and the owner
+// decides which offsets may be read.
 //
 // Invariants:
 //
@@ -11,8 +12,8 @@
 //     segment, the active one, is appended to.
 //   - A View never changes. Whatever changes the list publishes a new one.
 //   - A segment leaves the list before its files are renamed or removed.
-//   - Names, sealed segments and the active one are fsynced in that order. Recovery relies
-//     on it, because it stops at the first damage.
+//   - The directory, the sealed segments and the active one are fsynced in that order.
+//     Recovery relies on it, because it stops at the first damage.
 //
 // A List has no lock. Its owner makes sure that only one goroutine at a time changes it;
 // each method that needs this says so. Readers need no lock.

@@ -148,9 +148,9 @@ func (l *List) findEnd(from Start) (Opened, error) {
 //     HolesFrom a hole is no loss, because compaction may have removed whole segments.
 //
 // After a crash, cutting there loses no record that was fsynced. Segments are fsynced in
-// order, so if a record behind the damage had been durable, everything before it would be
+// order, so if a record after the damage had been durable, everything before it would be
 // too. Only a disk that spoils what it has stored can make us cut more. Keeping the whole
-// batches behind the damage would be wrong: the log would have a gap that consumers skip
+// batches after the damage would be wrong: the log would have a gap that consumers skip
 // without notice.
 //
 // Settle makes the result durable before anything is served (KAFKA-10101). Otherwise a second
@@ -195,7 +195,7 @@ func (l *List) recover(from Start) (Opened, error) {
 	return out, nil
 }
 
-// cut ends the log before segment i, and deletes that one and all behind it.
+// cut ends the log before segment i, and deletes that one and all later ones.
 func (l *List) cut(i int) error {
 	v := l.View()
 	l.publish(v[:i])

@@ -58,7 +58,7 @@ func (l *List) RestartAt(offset int64) (gone []*segment.Segment, err error) {
 		return nil, err
 	}
 	l.publish(View{fresh})
-	// The oldest goes first. If we are killed in between and the new segment lies behind
+	// The oldest goes first. If we are killed in between and the new segment begins after
 	// the old ones, recovery finds a hole before it and keeps what is left of them.
 	for _, s := range gone {
 		if err := l.retire(s); err != nil {
