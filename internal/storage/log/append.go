@@ -88,7 +88,7 @@ func duplicate(info AppendInfo, v producerstate.Verdict) AppendInfo {
 func (l *Log) write(batches []byte, info *AppendInfo, update *producerstate.Update, nowMs int64) error {
 	cfg := l.cfg.Load()
 	set := segments.Set{Bytes: batches, First: info.FirstOffset, Last: info.LastOffset, MaxTimestampMs: info.MaxTimestampMs}
-	full, err := l.segs.Full(&set, segments.Limits{Bytes: l.rollBytes(cfg), AgeMs: cfg.SegmentMaxAgeMs(), NowMs: nowMs})
+	full, err := l.segs.Full(&set, segments.Limits{Bytes: rollBytes(l.tp.Topic, cfg), AgeMs: cfg.SegmentMaxAgeMs(), NowMs: nowMs})
 	if err == nil && full {
 		err = l.roll(set.First)
 	}
@@ -140,8 +140,8 @@ func (l *Log) completeTxns(done []producerstate.CompletedTxn) error {
 // of these topics is 100 MiB.
 const ownSegmentBytes = 4 << 20
 
-func (l *Log) rollBytes(cfg *config.TopicConfig) int64 {
-	if cfg.CleanupCompact && types.IsInternalTopic(l.tp.Topic) {
+func rollBytes(topic string, cfg *config.TopicConfig) int64 {
+	if cfg.CleanupCompact && types.IsInternalTopic(topic) {
 		return min(ownSegmentBytes, int64(cfg.SegmentBytes))
 	}
 	return int64(cfg.SegmentBytes)

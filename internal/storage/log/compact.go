@@ -16,16 +16,6 @@ type compacted struct{ l *Log }
 
 var _ cleaner.Log = compacted{}
 
-// CleanNow cleans all logs that are due, and returns how many cleanings that took. Before
-// StartRetention it does nothing.
-func (m *Manager) CleanNow() int {
-	n := 0
-	for m.cleaner.CleanNext() {
-		n++
-	}
-	return n
-}
-
 // CleanerStats describes the work of the cleaner.
 func (m *Manager) CleanerStats() cleaner.Stats { return m.cleaner.Stats() }
 

@@ -246,7 +246,14 @@ func (d *dataDir) flushEpochs() error {
 			behind = append(behind, l)
 		}
 	}
-	return each(behind, syncsAtOnce, (*Log).flushEpochs)
+	return each(behind, syncsAtOnce, func(l *Log) error {
+		l.files.Lock() // appends go on
+		defer l.files.Unlock()
+		if l.gone.Load() {
+			return nil // its directory may belong to a new log
+		}
+		return l.epochs.FlushBelow(l.durable.Load())
+	})
 }
 
 func (d *dataDir) writeCheckpoints() error {
@@ -349,4 +356,14 @@ func (d *dataDir) offsets(name string) (map[types.TopicPartition]int64, error) {
 		return nil, nil
 	}
 	return m, err
+}
+
+// lowerRecoveryPoint is the last step of Log.cut. The caller holds l.syncMu.
+func (d *dataDir) lowerRecoveryPoint(l *Log) error {
+	if !l.pointAhead.Load() {
+		return nil
+	}
+	err := d.cuts.do(d.checkpointNow)
+	l.pointAhead.Store(err != nil)
+	return err
 }

@@ -68,3 +68,13 @@ func (l *Log) AbortedTxns(from, upper int64) (found []index.AbortedTxn, err erro
 }
 
 func (l *Log) Config() *config.TopicConfig { return l.cfg.Load() }
+
+// CleanNow cleans all logs that are due, and returns how many cleanings that took. Before
+// StartRetention it does nothing.
+func (m *Manager) CleanNow() int {
+	n := 0
+	for m.cleaner.CleanNext() {
+		n++
+	}
+	return n
+}

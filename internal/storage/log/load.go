@@ -41,7 +41,8 @@ func open(home *dataDir, src source) (*Log, error) {
 		return nil, err
 	}
 	var opened segments.Opened
-	l.segs, opened, err = segments.Open(l.segmentOptions, segments.Start{
+	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
+	l.segs, opened, err = segments.Open(options, segments.Start{
 		Offset: src.logStart, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit,
 	})
 	if err != nil {

@@ -281,14 +281,13 @@ func (l *Log) TopicID() types.UUID { return *l.topicID.Load() }
 func (l *Log) Dir() *logdir.Dir { return l.home.dir }
 
 // segmentOptions returns the options for a segment that is opened or created now.
-func (l *Log) segmentOptions() segment.Options {
-	cfg := l.cfg.Load()
+func (d *dataDir) segmentOptions(dir *segment.Directory, cfg *config.TopicConfig) segment.Options {
 	o := segment.Options{
-		Cache: l.home.m.cache, Directory: l.dir, Logger: l.home.logger, NowMs: l.home.m.o.Now(),
+		Cache: d.m.cache, Directory: dir, Logger: d.logger, NowMs: d.m.o.Now(),
 		IndexIntervalBytes: cfg.IndexIntervalBytes, IndexBytes: cfg.SegmentIndexBytes,
 	}
 	if j := min(cfg.SegmentJitterMs, cfg.SegmentMaxAgeMs()); j > 0 {
-		o.JitterMs = l.home.m.o.Jitter(j)
+		o.JitterMs = d.m.o.Jitter(j)
 	}
 	return o
 }

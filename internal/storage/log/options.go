@@ -33,7 +33,7 @@ type ManagerOptions struct {
 	CheckpointBytes, CheckpointMs int64
 
 	// Cleaner configures the cleaner of compacted logs. Without threads it does not run by
-	// itself; see Manager.CleanNow.
+	// itself.
 	Cleaner config.CleanerConfig
 
 	// Flusher configures the flusher of each data directory. The manager sets

@@ -98,18 +98,6 @@ func (l *Log) OnDurable(int64) {
 // already offline, and every call to the log returns that error.
 func (l *Log) OnFailed(error) {}
 
-// flushEpochs writes the epoch file, so that the recovery point can move up to the durable
-// end. Appends go on meanwhile. A closed or deleted log writes nothing, because its
-// directory may belong to a new log.
-func (l *Log) flushEpochs() error {
-	l.files.Lock()
-	defer l.files.Unlock()
-	if l.gone.Load() {
-		return nil
-	}
-	return l.epochs.FlushBelow(l.durable.Load())
-}
-
 // recoveryPoint returns the offset for the checkpoint file. That is the durable end, or
 // the start of the first epoch that the epoch file lacks if that is lower. Recovery finds
 // an epoch in the batches only if it reads them.

@@ -84,17 +84,7 @@ func (l *Log) cut(change func() (changed bool, err error)) error {
 	if changed {
 		l.pointAhead.Store(true)
 	}
-	return l.lowerRecoveryPoint()
-}
-
-// lowerRecoveryPoint is the last step of cut. The caller holds l.syncMu.
-func (l *Log) lowerRecoveryPoint() error {
-	if !l.pointAhead.Load() {
-		return nil
-	}
-	err := l.home.cuts.do(l.home.checkpointNow)
-	l.pointAhead.Store(err != nil)
-	return err
+	return l.home.lowerRecoveryPoint(l)
 }
 
 // appendable is like usable, and also finishes a truncation that failed in its last step.
@@ -104,7 +94,7 @@ func (l *Log) appendable() error {
 	}
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
-	return l.lowerRecoveryPoint()
+	return l.home.lowerRecoveryPoint(l)
 }
 
 // truncateTo removes the records at and above offset, which lies within the segments. The
