@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} does not answer"
           description: "An fsync has been running for {{ $value | humanizeDuration }}. Producers with acks=all wait for it."
+      - alert: CompactionFails
+        expr: tidemark_cleaner_failed_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} compacted partitions on {{ $labels.instance }} cannot be cleaned and keep growing"
+          description: "The cleaner tries again by itself. The log of the node names the partitions and the reason."
       - alert: DiskFillsUp
         expr: tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.1
         for: 5m

@@ -111,14 +111,17 @@ func (c *Cleaner) Close() {
 // Looking at thousands of logs takes a while.
 const minPause = 200 * time.Millisecond
 
+// maxPause bounds log.cleaner.backoff.ms, which may be more than a Duration holds.
+const maxPause = 365 * 24 * time.Hour
+
 func (c *Cleaner) run(thread int) {
 	for {
 		s := c.settings.Load()
 		if thread < s.Threads && c.CleanNext() {
 			continue
 		}
-		pause := time.Duration(s.BackoffMs) * time.Millisecond
-		if !c.wait(min(minPause, pause), nil) || !c.wait(pause-minPause, c.kick) {
+		pause := time.Duration(min(s.BackoffMs, maxPause.Milliseconds())) * time.Millisecond
+		if !c.wait(minPause, nil) || !c.wait(pause-minPause, c.kick) {
 			return
 		}
 	}
@@ -221,6 +224,7 @@ func (c *Cleaner) choose() (best job, ok bool) {
 		}
 		j := job{log: l, view: v}
 		if f := failed[l.TopicPartition()]; f != nil {
+			delete(failed, l.TopicPartition())
 			if j.single = f.single; now.Before(f.next) {
 				j.part = true
 				j.view.Decided = min(v.Decided, f.readable)
@@ -239,6 +243,9 @@ func (c *Cleaner) choose() (best job, ok bool) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for tp := range failed { // these logs are gone, or not compacted any more
+		delete(c.failed, tp)
+	}
 	c.stats.DirtiestRatio, c.stats.LateMs, c.stats.LastLook = ratio, lateMs, now
 	if ok {
 		c.busy[best.log.DirPath()] = true

@@ -168,6 +168,10 @@ func (r *Round) keep(k record.Kept, expired bool) bool {
 	return !k.Tombstone || !expired
 }
 
+// foreverMs bounds delete.retention.ms, so that neither the horizon overflows nor the
+// timestamps of the records, which are stored as differences to it.
+const foreverMs = 1 << 60
+
 // horizon reports whether the tombstones or the marker of a batch may be removed now.
 // They may when the batch's delete horizon has passed. The first cleaning of the batch
 // sets that time. In that cleaning, horizonMs is the time to set. In later ones it is
@@ -184,7 +188,7 @@ func (r *Round) horizon(b record.Batch) (passed bool, horizonMs int64) {
 	if b.HasDeleteHorizon() && b.LastOffset() < r.in.From {
 		return r.in.NowMs >= b.BaseTimestamp() && !r.in.KeepTombstones, record.NoTimestamp
 	}
-	return false, r.in.NowMs + r.in.DeleteRetentionMs
+	return false, r.in.NowMs + min(r.in.DeleteRetentionMs, foreverMs)
 }
 
 // control handles a transaction marker. It stays as long as the log has a batch of its
