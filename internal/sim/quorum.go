@@ -65,6 +65,17 @@ func (q *quorum) tick() {
 	if q.leader.running() && w.nowMs >= q.core.NextTickMs() {
 		propose(q, q.core.Tick(w.nowMs), nil)
 	}
+	if q.leader.running() && w.shape.probing {
+		q.probe(pick(w, w.brokers...))
+	}
+}
+
+// probe fences a broker that is down, or that only seems so to the controller.
+func (q *quorum) probe(n *node) {
+	b, ok := q.image.Cluster.Broker(n.id)
+	if ok && !b.Fenced && (n.process == nil || !q.w.reaches(q.leader.node, n)) {
+		propose(q, q.core.BrokerGone(b.ID, b.Epoch), nil)
+	}
 }
 
 func (q *quorum) elect(p *process) {

@@ -46,7 +46,9 @@ func (r Result) String() string {
 // invariant. If trace is not nil, it gets a line for each event.
 func Run(seed uint64, trace io.Writer) (Result, error) {
 	w := newWorld(seed, trace)
-	w.form(w.drawShape())
+	s := w.drawShape()
+	s.probing = seed%3 == 0
+	w.form(s)
 	w.injectFaults()
 	w.heal()
 	w.result.SimulatedMs = w.nowMs
@@ -60,6 +62,7 @@ func Run(seed uint64, trace io.Writer) (Result, error) {
 type shape struct {
 	brokers      int
 	combined     bool // the first three brokers are the voters
+	probing      bool // the controller does not always wait for a session to end
 	replicas     int
 	minISR       int
 	sessionMs    int64
