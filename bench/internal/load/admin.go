@@ -14,6 +14,8 @@ type Topic struct {
 	Name       string
 	Partitions int
 	Configs    map[string]string
+	// Replicas are the brokers of every partition, the leader first. Nil means any one.
+	Replicas []int32
 }
 
 const adminTimeoutMs = 120_000
@@ -32,6 +34,12 @@ func CreateTopics(addr string, topics ...Topic) error {
 	for _, t := range topics {
 		rt := kmsg.NewCreateTopicsRequestTopic()
 		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.Name, int32(t.Partitions), 1
+		if t.Replicas != nil {
+			rt.NumPartitions, rt.ReplicationFactor = -1, -1
+			for i := range int32(t.Partitions) {
+				rt.ReplicaAssignment = append(rt.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: t.Replicas})
+			}
+		}
 		for k, v := range t.Configs {
 			cfg := kmsg.NewCreateTopicsRequestTopicConfig()
 			cfg.Name, cfg.Value = k, &v

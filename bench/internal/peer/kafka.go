@@ -21,7 +21,7 @@ const deleteDelayMs = "1000"
 // script for the tests starts it.
 type kafka struct {
 	script, dir string
-	port        int
+	port, node  int
 	tls         *secure // nil means plaintext only
 }
 
@@ -32,7 +32,7 @@ func NewKafka(root, dir string) (Peer, error) {
 			return nil, fmt.Errorf("%s is missing (apt-get install -y openjdk-17-jre-headless maven)", tool)
 		}
 	}
-	k := &kafka{script: filepath.Join(root, "test", "peers", "kafka"), dir: filepath.Join(dir, "kafka"), port: freePort()}
+	k := &kafka{script: filepath.Join(root, "test", "peers", "kafka"), dir: filepath.Join(dir, "kafka"), port: freePort(), node: 1}
 	if out, err := exec.Command("bash", k.script, "install").CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("install: %w: %s", err, bytes.TrimSpace(out))
 	}
@@ -52,11 +52,19 @@ func (k *kafka) Settings() []string {
 // Prepare lets the script write the configuration and format the directory. The script
 // also starts the node once, and Prepare stops it again.
 func (k *kafka) Prepare() error {
-	args := append([]string{"start", "-p", strconv.Itoa(k.port), "-d", k.dir}, k.Settings()...)
+	if err := k.start(1); err != nil {
+		return err
+	}
+	k.Stop()
+	return nil
+}
+
+// start formats and starts this node and those after it.
+func (k *kafka) start(nodes int) error {
+	args := append([]string{"start", "-n", strconv.Itoa(nodes), "-p", strconv.Itoa(k.port), "-d", k.dir}, k.Settings()...)
 	if out, err := k.sh(args...); err != nil {
 		return fmt.Errorf("start: %w\n%s", err, out)
 	}
-	k.Stop()
 	return nil
 }
 
@@ -83,7 +91,7 @@ func (k *kafka) Exec() (time.Time, error) {
 	at := time.Now()
 	failed := make(chan error, 1)
 	go func() {
-		out, err := k.sh("up", "-d", k.dir, "1")
+		out, err := k.sh("up", "-d", k.dir, strconv.Itoa(k.node))
 		if err != nil {
 			err = fmt.Errorf("%w: %s", err, out)
 		}
@@ -104,7 +112,7 @@ func (k *kafka) Exec() (time.Time, error) {
 	return at, nil
 }
 
-func (k *kafka) pidFile() string { return filepath.Join(k.dir, "1", "pid") }
+func (k *kafka) pidFile() string { return filepath.Join(k.dir, strconv.Itoa(k.node), "pid") }
 
 func (k *kafka) PID() int {
 	b, err := os.ReadFile(k.pidFile())

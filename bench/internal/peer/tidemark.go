@@ -45,7 +45,7 @@ func (t *tidemark) Prepare() error { return nil }
 
 func (t *tidemark) Exec() (time.Time, error) {
 	argv := []string{
-		t.binary, "server", "--data-dir", filepath.Join(t.dir, "data"), "--admin", fmt.Sprintf("127.0.0.1:%d", t.admin),
+		t.binary, "server", "--data-dir", filepath.Join(t.dir, "data"), "--admin", t.adminAddr(),
 	}
 	if t.tls == nil {
 		argv = append(argv, "--listen", t.Addr())
@@ -64,10 +64,12 @@ func (t *tidemark) PID() int     { return t.p.pid() }
 func (t *tidemark) Dir() string  { return t.dir }
 func (t *tidemark) Addr() string { return fmt.Sprintf("127.0.0.1:%d", t.port) }
 
+func (t *tidemark) adminAddr() string { return fmt.Sprintf("127.0.0.1:%d", t.admin) }
+
 // Admin returns the address of a Tidemark node's admin listener, which serves pprof.
 func Admin(p Peer) (string, bool) {
-	if t, ok := p.(*tidemark); ok {
-		return fmt.Sprintf("127.0.0.1:%d", t.admin), true
+	if t, ok := p.(interface{ adminAddr() string }); ok {
+		return t.adminAddr(), true
 	}
 	return "", false
 }

@@ -123,6 +123,8 @@ var titles = map[string]string{
 	"P3":   "P3 CPU of the broker",
 	"P4":   "P4 end to end latency at a fixed rate, open loop",
 	"P4-C": "P4-C produce latency while a compacted topic is cleaned",
+	"P5":   "P5 produce with acks=all and three replicas, three nodes on one machine",
+	"P10":  "P10 from kill -9 of a leader to the next acknowledged record",
 	"P6":   "P6 memory",
 	"P7":   "P7 start",
 	"P8":   "P8 ten thousand partitions",

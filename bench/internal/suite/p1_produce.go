@@ -20,6 +20,9 @@ const (
 	// maxWritten ends a measure before there are so many dirty pages that the kernel
 	// slows writers down. Otherwise the measure would show the speed of the disk.
 	maxWritten = 3 << 29
+	// deletionTime is the wait after a measure. Brokers remove deleted logs after a second,
+	// which would disturb the next one.
+	deletionTime = 1300 * time.Millisecond
 )
 
 // produceCase is one point in P1's grid.
@@ -95,9 +98,7 @@ func (r *Run) produceTurn(c produceCase, batch load.Batch) {
 			r.fail(fmt.Sprintf("P1 %v on %s", c, p.Name()), err)
 		}
 	}
-	// Brokers remove deleted logs after a second. Wait, so that this does not disturb the
-	// next measure.
-	time.Sleep(1300 * time.Millisecond)
+	time.Sleep(deletionTime)
 }
 
 // touch writes one record to each partition. The first append to a new log costs Apache

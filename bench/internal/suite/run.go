@@ -85,6 +85,8 @@ var rows = []row{
 	{"P1b", false, 5, (*Run).foreign},
 	{"P4-C", false, 5, (*Run).cleaner},
 	{"C1", false, 5, (*Run).consumers},
+	{"P5", false, 6, (*Run).replicas},
+	{"P10", false, 14, (*Run).failover},
 }
 
 // todo returns the rows of this run.
@@ -278,6 +280,8 @@ func (r *Run) warm(p peer.Peer) error {
 func (r *Run) down() {
 	for _, p := range r.running {
 		p.Kill()
+	}
+	for _, p := range r.running { // only now: the nodes of a Kafka cluster share a directory
 		peer.Remove(p)
 	}
 	r.running = nil
