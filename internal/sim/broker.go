@@ -34,6 +34,7 @@ func startBroker(p *process) *broker {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version, req.ClusterID, req.BrokerID, req.IncarnationID = 4, clusterID, n.id, b.incarnation
 	req.LogDirs = [][16]byte{n.dir}
+	req.Listeners = []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Port: uint16(n.id)}}
 	req.PreviousBrokerEpoch, n.cleanEpoch = n.cleanEpoch, -1
 	if !n.damaged {
 		apis.FlagLogsIntact.Set(&req.UnknownTags)

@@ -48,6 +48,16 @@ var sabotages = []sabotage{
 		by: simulator, complaint: "has two leaders|lacks committed offset",
 	},
 	{
+		name: "switch CheckQuorum off", file: "quorum/node.go",
+		right: "CheckQuorum: true", wrong: "CheckQuorum: false",
+		by: guard{"quorum", "TestIsolatedLeaderStepsDown"}, complaint: "a leader without a majority still leads",
+	},
+	{
+		name: "answer a vote before it is on disk", file: "quorum/ready.go",
+		right: "w.then = append(w.then, m.GetResponses()...)", wrong: "n.send(m.GetResponses()...)",
+		by: guard{"quorum", "TestOneVotePerTerm"}, complaint: "gave 2 votes in one term",
+	},
+	{
 		name: "forget a pending ISR change", file: "partition/isr.go",
 		right: "c.maximal = isr", wrong: "",
 		by: simulator, complaint: "may be elected but",
