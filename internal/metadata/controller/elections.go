@@ -24,7 +24,10 @@ func (c *Core) ElectLeaders(req *kmsg.ElectLeadersRequest) Result[*kmsg.ElectLea
 		return Result[*kmsg.ElectLeadersResponse]{Response: unknownElection(req, resp)}
 	}
 	p := c.newPlan()
-	elect := func(topic string, id int32) *kerrors.Error { return c.electLeader(p, topic, id, req.ElectionType) }
+	var messages messageLimit
+	elect := func(topic string, id int32) *kerrors.Error {
+		return messages.apply(c.electLeader(p, topic, id, req.ElectionType))
+	}
 	if req.Topics == nil {
 		for t := range c.now().Topics.All() {
 			out := kmsg.NewElectLeadersResponseTopic()
@@ -76,7 +79,7 @@ func unknownElection(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersRespo
 func (c *Core) electLeader(p *plan, topicName string, id int32, electionType int8) *kerrors.Error {
 	topic, ok := c.now().Topics.ByName(topicName)
 	if !ok {
-		return kerrors.New(kerrors.UnknownTopicOrPartition, "No such topic as %s", topicName)
+		return kerrors.New(kerrors.UnknownTopicOrPartition, "No such topic as %.249s", topicName)
 	}
 	k := partKey{topic.ID, id}
 	part, ok := p.partition(k)

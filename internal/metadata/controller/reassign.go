@@ -19,13 +19,14 @@ func (c *Core) AlterPartitionReassignments(req *kmsg.AlterPartitionAssignmentsRe
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.Version, resp.AllowReplicationFactorChange = req.Version, req.AllowReplicationFactorChange
 	p := c.newPlan()
+	var messages messageLimit
 	for _, rt := range req.Topics {
 		topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		topic.Topic = rt.Topic
 		for _, rp := range rt.Partitions {
 			err := c.reassign(p, rt.Topic, rp.Partition, rp.Replicas, req.AllowReplicationFactorChange)
 			out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			out.Partition, out.ErrorCode, out.ErrorMessage = rp.Partition, errCode(err), messagePtr(err)
+			out.Partition, out.ErrorCode, out.ErrorMessage = rp.Partition, errCode(err), messagePtr(messages.apply(err))
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		resp.Topics = append(resp.Topics, topic)
@@ -37,7 +38,7 @@ func (c *Core) AlterPartitionReassignments(req *kmsg.AlterPartitionAssignmentsRe
 func (c *Core) reassign(p *plan, name string, id int32, target []int32, mayChangeFactor bool) *kerrors.Error {
 	topic, ok := c.now().Topics.ByName(name)
 	if !ok {
-		return kerrors.New(kerrors.UnknownTopicOrPartition, "Unable to find a topic named %s.", name)
+		return kerrors.New(kerrors.UnknownTopicOrPartition, "Unable to find a topic named %.249s.", name)
 	}
 	k := partKey{topic.ID, id}
 	part, ok := p.partition(k)

@@ -110,6 +110,21 @@ func messagePtr(err *kerrors.Error) *string {
 	return &err.Message
 }
 
+// messageLimit counts the errors of a response that has one for each partition. A request
+// names a partition in four bytes, and the message may repeat the topic's name.
+type messageLimit int
+
+// apply returns err, but without its message once the response has many.
+func (n *messageLimit) apply(err *kerrors.Error) *kerrors.Error {
+	if err == nil {
+		return nil
+	}
+	if *n++; *n > maxPartitionsPerRequest {
+		return &kerrors.Error{Code: err.Code}
+	}
+	return err
+}
+
 // topicCreator holds what the topics of one CreateTopics request share.
 type topicCreator struct {
 	c  *Core
