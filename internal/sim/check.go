@@ -56,7 +56,7 @@ func (t *topic) checkMetadata(im *image.Image) {
 	if before != nil && now.Leader != before.Leader && now.Leader != partition.NoLeader {
 		t.w.result.Elections++
 		clean := slices.Contains(slices.Concat(before.ISR, before.ELR, before.Restarted), now.Leader)
-		if !clean && now.LeaderRecoveryState != 0 && t.mayLose(t.w.node(now.Leader)) {
+		if !clean && now.LeaderRecoveryState != 0 && (t.needsOperator(before) || t.mayLose(t.w.node(now.Leader))) {
 			t.lossEpoch, t.newest = now.LeaderEpoch, nil
 			clear(t.committed)
 		}
@@ -68,6 +68,12 @@ func (t *topic) checkMetadata(im *image.Image) {
 // topic allows any replica, n is the last known leader, so it must have lost them itself.
 func (t *topic) mayLose(n *node) bool {
 	return t.index == uncleanTopic || n.lostDisk > 0 || n.lostCache > 0 && t.index != strictTopic
+}
+
+// needsOperator reports whether lost disks have left no replica that the controller trusts.
+func (t *topic) needsOperator(p *image.Partition) bool {
+	return p != nil && len(p.ISR)+len(p.ELR)+len(p.Restarted)+len(p.LastKnownELR) == 0 &&
+		slices.ContainsFunc(t.w.brokers, func(n *node) bool { return n.lostDisk > 0 })
 }
 
 func (t *topic) checkAppend(l *diskLog, rec *record) {
@@ -171,6 +177,9 @@ func (w *world) awaitRecovery() {
 		acked := t.acked
 		w.await(t.name+" to recover", func() bool {
 			p := t.registration
+			if t.needsOperator(p) {
+				t.electUncleanly()
+			}
 			return t.acked > acked && len(p.ISR) == len(p.Replicas) && !p.Reassigning() &&
 				(len(p.Replicas) == 1 || p.Fsynced == t.strictIn(w.quorum.image))
 		})

@@ -13,7 +13,8 @@
 //   - A record below a high watermark is on every later leader, and on every replica that
 //     the controller could elect. With strict durability it is fsynced there.
 //   - Consumers see only such records, and acks=all is answered only for them.
-//   - When the faults end, every partition recovers without help.
+//   - When the faults end, every partition recovers without help, unless it has lost the
+//     disks of all replicas that were known to be complete.
 //
 // A run is a function of its seed. To watch one:
 //

@@ -71,3 +71,8 @@ func (t *topic) runClients() {
 	})
 	w.after(w.between(0, pick[int64](w, 5, 100, 1500)), t.runClients)
 }
+
+func (t *topic) electUncleanly() {
+	req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: t.name, Partitions: []int32{0}}}}
+	administer(t.w, func(c *controller.Core) controller.Result[*kmsg.ElectLeadersResponse] { return c.ElectLeaders(req) })
+}

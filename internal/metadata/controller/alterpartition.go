@@ -205,6 +205,12 @@ func (c *Core) assignDir(p *plan, broker *image.Broker, k partKey, dir types.UUI
 	}
 	b := p.change(k, part, topic.Name)
 	b.dirs = map[int32]types.UUID{broker.ID: dir}
+	if old, _ := part.Directory(broker.ID); old != dir && !broker.HasOnlineDir(old) && len(part.Replicas) > 1 {
+		// The old directory is gone, so this copy began empty, however the broker stopped.
+		// If it were elected, the other replicas would truncate everything.
+		b.uncleanShutdown = []int32{broker.ID}
+		b.forgetLastLeader = slices.Contains(part.LastKnownELR, broker.ID)
+	}
 	p.commit(b)
 	return kerrors.None
 }

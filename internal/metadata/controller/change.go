@@ -41,6 +41,7 @@ type change struct {
 	defaultDir                      func(broker int32) types.UUID
 	uncleanShutdown                 []int32    // replicas that may have lost data
 	intactDirs                      [][16]byte // where those still have what they had fsynced
+	forgetLastLeader                bool       // it has lost its copy
 	fsynced                         bool
 
 	// The resulting ELR and Restarted. build sets them.
@@ -206,7 +207,7 @@ func (b *change) recordLastKnownLeader(rec *recordschema.PartitionChangeRecord) 
 	switch {
 	case rec.Leader == recordschema.NoLeader && b.part.Leader >= 0 && len(b.part.LastKnownELR) == 0:
 		rec.LastKnownElr = []int32{b.part.Leader}
-	case rec.Leader >= 0 && len(b.part.LastKnownELR) > 0:
+	case rec.Leader >= 0 && len(b.part.LastKnownELR) > 0, b.forgetLastLeader:
 		rec.LastKnownElr = []int32{}
 	}
 }
