@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Looks for what the gate cannot see: property tests with many new cases, minutes
-# for each fuzz target, the faults suite again and again, and test/soak, whose tests
+# for each fuzz target, the faults and cluster suites again and again, and test/soak, whose tests
 # take minutes each. It is no part of the gate, which draws the same cases on every run.
 #
 #   scripts/soak.sh [PACKAGE...]      all of that, or the property tests of these packages

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -193,7 +194,7 @@ func (c *cluster) createTopic(name string, partitions int32, settings ...string)
 		_, _ = c.admin.CreateTopic(ctx, partitions, 3, configs, name) // it may exist from an attempt that timed out
 		for _, n := range c.nodes {
 			if all, err := c.partitions(ctx, n); len(all[name]) == 0 {
-				return fmt.Errorf("node %d does not know it: %w", n.id, err)
+				return cmp.Or(err, fmt.Errorf("node %d does not know it", n.id))
 			}
 		}
 		return nil
@@ -243,7 +244,7 @@ func (c *cluster) leader(topic string) (leader *node) {
 	c.await("a leader", func(ctx context.Context) error {
 		all, err := c.partitions(ctx, c.nodes[0])
 		if len(all[topic]) == 0 || all[topic][0].Leader < 0 {
-			return fmt.Errorf("%+v: %w", all[topic], err)
+			return cmp.Or(err, fmt.Errorf("%+v", all[topic]))
 		}
 		leader = c.nodes[all[topic][0].Leader-1]
 		return nil
@@ -258,7 +259,7 @@ func (c *cluster) controller() (active *node) {
 	c.await("an active controller", func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, c.cl)
 		if err != nil || len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].LeaderID < 1 {
-			return fmt.Errorf("%+v: %w", resp, err)
+			return cmp.Or(err, fmt.Errorf("%+v", resp))
 		}
 		p := resp.Topics[0].Partitions[0]
 		active = c.nodes[p.LeaderID-1]

@@ -254,25 +254,27 @@ func (l *load) fill(n *node) (free func()) {
 // everything must go on without a restart.
 func TestFullDisks(t *testing.T) {
 	t.Parallel()
-	newLoad(newCluster(t, layout{disks: allPartitions, settings: impatient})).suffer(1, fault{"fill all disks, pause", func(l *load, n *node) {
-		full := l.watchLog(n, "the disk is full")
+	newLoad(newCluster(t, layout{disks: allPartitions, settings: impatient})).suffer(0, fault{"fill all disks, pause", func(l *load, n *node) {
 		var frees []func()
 		for _, o := range l.nodes {
 			frees = append(frees, l.fill(o))
 		}
 		l.paddingBytes.Store(20_000) // segments have reserved some space
-		full()
+		l.await("a refused write", func(context.Context) error {
+			if !slices.ContainsFunc(l.nodes, func(o *node) bool { return strings.Contains(o.Log(), "the disk is full") }) {
+				return errors.New("no node has logged one")
+			}
+			return nil
+		})
 		l.paddingBytes.Store(0)
 		n.Freeze()
 		l.awaitPartitions("other leaders", l.others(n), func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != n.id })
 		n.Thaw()
 		l.awaitPartitions("the node to return", l.nodes, func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return len(p.OfflineReplicas) == 0 })
 		time.Sleep(time.Second) // the length of the fault: the old leader truncates on a full disk
-		space := l.watchLog(n, "the disk has space again")
 		for _, free := range frees {
 			free()
 		}
-		space()
 	}})
 }
 

@@ -50,8 +50,9 @@ func (c *cluster) stopFollower(topic string) *node {
 	return n
 }
 
-func clientFetchesAsReplica(c *cluster, _ *kgo.Client) {
+func clientFetchesAsReplica(c *cluster, producer *kgo.Client) {
 	c.createTopic("closed", 1)
+	c.send(producer, "closed", "", nil)
 	leader := c.leader("closed")
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID = 12, c.others(leader)[0].id

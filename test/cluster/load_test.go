@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -172,7 +173,7 @@ func (l *load) check(faults int) {
 		fetched := l.admin.FetchManyOffsets(ctx, slices.Sorted(maps.Keys(l.commits))...)
 		for group, want := range l.commits {
 			if got, _ := fetched[group].Fetched.Lookup(loadTopic, 0); got.At != want {
-				return fmt.Errorf("%s has offset %d, want %d: %w", group, got.At, want, fetched[group].Err)
+				return cmp.Or(fetched[group].Err, fmt.Errorf("%s has offset %d, want %d", group, got.At, want))
 			}
 		}
 		return nil
