@@ -166,7 +166,7 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	// While a replica is out of sync, all others keep their tombstones. Any of them may be
 	// the leader when it returns.
 	l.KeepTombstones(len(st.ISR) < len(st.Replicas))
-	if len(st.Replicas) > 1 {
+	if len(st.Replicas) > 1 || st.Fsynced {
 		m.setReplicated()
 	}
 	if fx := p.takeRole(l, st); fx.NewEpoch && st.Leader == m.opts.NodeID {

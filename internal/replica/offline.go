@@ -68,10 +68,11 @@ func (m *Manager) propose(p *Partition, a partition.AlterPartition, retry bool) 
 	time.AfterFunc(proposeBackoff, send)
 }
 
-// shrinkISRs lets every leader propose to remove the followers that have fallen behind.
+// shrinkISRs lets every leader propose to remove the followers that have fallen behind. One
+// that has no followers any more may still have to take back partition.State.Fsynced.
 func (m *Manager) shrinkISRs() {
 	for _, p := range m.table.Load().all() {
-		if v := p.view.Load(); v.Role == partition.RoleLeader && !v.Solo {
+		if v := p.view.Load(); v.Role == partition.RoleLeader {
 			p.step(func(c *partition.Core, now int64) partition.Effects { return c.Tick(now) })
 		}
 	}

@@ -266,7 +266,11 @@ func (l *Log) RemoveExpiredProducers(nowMs int64) int {
 
 // Reconfigure replaces the topic's configuration. New index sizes and intervals apply
 // from the next segment on.
-func (l *Log) Reconfigure(cfg config.TopicConfig) { l.cfg.Store(&cfg) }
+func (l *Log) Reconfigure(cfg config.TopicConfig) {
+	if old := l.cfg.Swap(&cfg); strict(l, &cfg) && !strict(l, old) && l.durable.Load() < l.end.Load() {
+		l.home.loop.Request(l) // the high watermark now waits for records that asked for no fsync
+	}
+}
 
 // SizeBytes returns the total size of all .log files.
 func (l *Log) SizeBytes() int64 { return l.segs.View().SizeBytes() }
