@@ -13,12 +13,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// dialController serves c on loopback and connects to it.
-func dialController(t *testing.T, c *Controller) *testkit.RawConn {
+// dial serves h on loopback and connects to it.
+func dial(t *testing.T, h network.Handler) *testkit.RawConn {
 	t.Helper()
 	s, err := network.NewServer(network.Options{
-		Listeners: []network.Listener{{Name: "CONTROLLER", Addr: "127.0.0.1:0"}}, Logger: slog.New(slog.DiscardHandler),
-	}, c)
+		Listeners: []network.Listener{{Name: "TEST", Addr: "127.0.0.1:0"}}, Logger: slog.New(slog.DiscardHandler),
+	}, h)
 	if err == nil {
 		err = s.Listen()
 	}
@@ -27,7 +27,7 @@ func dialController(t *testing.T, c *Controller) *testkit.RawConn {
 	}
 	s.Serve()
 	t.Cleanup(func() { s.Close() })
-	return testkit.Dial(t, s.Addr("CONTROLLER").String())
+	return testkit.Dial(t, s.Addr("TEST").String())
 }
 
 // TestClientWithoutTheRight: a request is refused before its handler sees it. There is no
@@ -35,7 +35,7 @@ func dialController(t *testing.T, c *Controller) *testkit.RawConn {
 func TestClientWithoutTheRight(t *testing.T) {
 	c := NewController(ControllerDeps{})
 	c.door.authorize = func(*network.Conn, clusterOperation) bool { return false }
-	conn := dialController(t, c)
+	conn := dial(t, c)
 	if got := testkit.Do(conn, kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewPtrDescribeQuorumResponse()).ErrorCode; got != int16(kerrors.ClusterAuthorizationFailed) {
 		t.Errorf("DescribeQuorum answers %v", kerrors.Code(got))
 	}
@@ -47,7 +47,7 @@ func TestClientWithoutTheRight(t *testing.T) {
 // TestUnknownVersions: ApiVersions answers any version (KIP-511), and other APIs close the
 // connection.
 func TestUnknownVersions(t *testing.T) {
-	conn := dialController(t, NewController(ControllerDeps{
+	conn := dial(t, NewController(ControllerDeps{
 		Image: image.Empty, KRaftVersion: func() int16 { return 0 },
 	}))
 	req := kmsg.NewPtrApiVersionsRequest()
