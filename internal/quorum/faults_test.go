@@ -53,7 +53,7 @@ func (c *trio) agree(confirmed ...string) {
 // disks, network failures and snapshots. What any listener ever saw must be there in the end,
 // and no node may take a power cut for damage.
 func TestNothingCommittedIsLost(t *testing.T) {
-	first := uint64(testkit.Seed(t))
+	first := testkit.Seed(t)
 	for seed := first; seed < first+5; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withTrio(t, seed, func(t *testing.T, c *trio) {
