@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
@@ -260,6 +261,28 @@ func TestFullDiskPasses(t *testing.T) {
 	}
 	full.Off()
 	checkCrash(t, mem, 16, "after the disk was full")
+}
+
+func TestOnlyALongShortageStarves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem, full := vfs.NewMem(), errfs.NoSpace()
+		format(t, mem)
+		n, _ := start(t, smallSegments(errfs.Wrap(mem, errfs.Hooks{Before: full.Before})))
+		defer n.Close()
+		after := func(d time.Duration, want bool) {
+			t.Helper()
+			time.Sleep(d) // virtual time
+			if n.Starved() != want {
+				t.Errorf("Starved() is not %v", want)
+			}
+		}
+		full.Fill()
+		mustPropose(t, n, "a")
+		after(starvedAfter/2, false)
+		after(starvedAfter, true)
+		full.Off()
+		after(2*shortageRetry, false)
+	})
 }
 
 // TestFailedSyncIsReported checks that OnSync also receives the failed fsync that ends

@@ -60,6 +60,7 @@ type Node struct {
 	changed                 chan struct{} // closed and replaced to wake the callers of wait
 
 	hw         atomic.Int64 // high watermark
+	starved    atomic.Bool  // see Starved
 	durableEnd atomic.Int64 // offset up to which the log is fsynced
 
 	// Only the loop uses these.

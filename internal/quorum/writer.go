@@ -147,12 +147,20 @@ func (n *Node) persistHardState(st raft.BasicStatus) error {
 	return nil
 }
 
+// starvedAfter is how long a shortage must last, so that a short one moves no leaders.
+const starvedAfter = 5 * time.Second
+
+// Starved reports whether the node has for seconds lacked the space, descriptors or memory to
+// write metadata. Until that ends, its listeners learn of no change.
+func (n *Node) Starved() bool { return n.starved.Load() }
+
 // outlast repeats a write for as long as it fails because disk space, descriptors or
 // memory are short. Meanwhile the node acknowledges and commits nothing. The next
 // attempt cuts off or skips whatever a failed one wrote. A failed fsync is repeated only
 // if it never started: after a real fsync error the kernel may have dropped the dirty
 // pages, and a second fsync would succeed without them.
 func (n *Node) outlast(what string, f func() error) error {
+	defer n.starved.Store(false)
 	for tries := 0; ; tries++ {
 		err := f()
 		if !vfs.IsShortage(err) || errors.Is(err, errFinal) && !vfs.IsNotOpened(err) {
@@ -164,6 +172,7 @@ func (n *Node) outlast(what string, f func() error) error {
 		if tries == 0 {
 			n.log.Error("out of disk space, descriptors or memory: metadata cannot be written until there is more", "file", what, "err", err)
 		}
+		n.starved.Store(tries >= int(starvedAfter/shortageRetry))
 		t := time.NewTimer(shortageRetry)
 		select {
 		case <-t.C:

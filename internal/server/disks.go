@@ -34,9 +34,10 @@ func (s *Server) reportDisks(ctx context.Context) {
 }
 
 // reportStall has the broker fenced while one of its disks hangs. Its heartbeats would go on,
-// so it would keep partitions for which it can acknowledge nothing.
+// so it would keep partitions for which it can acknowledge nothing. The same goes for a broker
+// that cannot write metadata: it could be elected and never learn it.
 func (s *Server) reportStall(context.Context) {
-	s.broker.SetStalled(slices.ContainsFunc(s.fs.Disks(), (*diskwatch.Disk).Hangs))
+	s.broker.SetStalled(s.node.Starved() || slices.ContainsFunc(s.fs.Disks(), (*diskwatch.Disk).Hangs))
 }
 
 // reportDirs sends AssignReplicasToDirs. It needs no answer: what the metadata does not show

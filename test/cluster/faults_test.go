@@ -278,6 +278,18 @@ func TestFullDisks(t *testing.T) {
 	}})
 }
 
+// TestFullMetadataDisk fills the one disk of a leader. It cannot follow the metadata any more,
+// so the others must take over.
+func TestFullMetadataDisk(t *testing.T) {
+	onlySoak(t)
+	newLoad(newCluster(t, layout{disks: everything, settings: "metadata.max.idle.interval.ms=10\n"})).suffer(0, fault{"fill the disk", func(l *load, n *node) {
+		free := l.fill(n)
+		defer free()
+		l.awaitPartitions("other leaders", l.others(n), func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != n.id })
+		l.awaitAcks()
+	}})
+}
+
 // TestFailedDirectory breaks one of a node's two data directories. The controller must learn
 // which replicas were there, and take exactly those out.
 func TestFailedDirectory(t *testing.T) {
