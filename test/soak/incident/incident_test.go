@@ -16,26 +16,19 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// nodes are three nodes with the ids 1 to 3.
-type nodes interface {
-	Bootstrap() string
-	Kill(node int)
-	Up(node int)
-}
-
 var settings = []string{"broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=1000", "offsets.topic.num.partitions=1"}
 
 func TestRecoveryOnApacheKafka(t *testing.T) {
 	recovery(t, testkit.StartKafkaNodes(t, 3, settings...))
 }
 
-func TestRecoveryOnTidemark(t *testing.T) { recovery(t, startTidemark(t)) }
+func TestRecoveryOnTidemark(t *testing.T) { recovery(t, testkit.StartNodes(t, 3, settings...)) }
 
 // recovery follows docs/operations.md through two failures. Each part begins where the last
 // one has ended.
-func recovery(t *testing.T, n nodes) {
+func recovery(t *testing.T, n testkit.Cluster) {
 	t.Chdir(t.TempDir())
-	c := &cluster{t: t, nodes: n}
+	c := &cluster{t: t, Cluster: n}
 	c.until("created|exists", "topic create orders --partitions 1 --replication-factor 3")
 	c.change("shrink", "replicas orders --to 1 --brokers 2 --loss none")
 	c.change("grow", "replicas orders --to 2 --brokers 1,2 --loss none")
@@ -77,7 +70,7 @@ func recovery(t *testing.T, n nodes) {
 }
 
 type cluster struct {
-	nodes
+	testkit.Cluster
 	t      *testing.T
 	sent   int
 	ledger []byte
