@@ -28,6 +28,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/reconcile"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
 	"github.com/tidemark-io/tidemark/internal/cli/topic"
+	"github.com/tidemark-io/tidemark/internal/cli/txn"
 	"github.com/tidemark-io/tidemark/internal/cli/why"
 )
 
@@ -90,7 +91,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	log.AddCommand(logdump.Command(a))
 	root.AddCommand(
 		serve.Command(a, node), topic.Command(a), produce.Command(a), consume.Command(a), offsets.Command(a),
-		configs.Command(a), log, cluster.Command(a, serve.FormatCommand(a, node)), group.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
+		configs.Command(a), log, cluster.Command(a, serve.FormatCommand(a, node)), group.Command(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
 	root.InitDefaultCompletionCmd()

@@ -111,8 +111,9 @@ var hints = map[*kerr.Error]string{
 	kerr.RequestTimedOut:            "the cluster is up but did not finish in time; look at its log, or whether a disk is full",
 	kerr.LeaderNotAvailable:         "an election is on; try again",
 	kerr.GroupIDNotFound:            "see \"tidemark group list\"",
+	kerr.TransactionalIDNotFound:    "see \"tidemark txn list --ids\"",
 	kerr.GroupAuthorizationFailed:   "ask for the right to do this on the group",
-	kerr.CoordinatorNotAvailable:    "the group's coordinator is being elected; try again",
+	kerr.CoordinatorNotAvailable:    "the coordinator is being elected; try again",
 	kerr.ClusterAuthorizationFailed: "ask for the right to do this on the cluster",
 }
 

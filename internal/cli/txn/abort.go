@@ -1,0 +1,127 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/why"
+	"github.com/tidemark-io/tidemark/internal/ops/txns"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+type abortOptions struct {
+	partition  string
+	offset     int64
+	yes, force bool
+}
+
+func abortCommand(a *app.App) *cobra.Command {
+	var o abortOptions
+	cmd := &cobra.Command{
+		Use:   "abort [ID]",
+		Short: "Abort an open or a hanging transaction; shows the plan unless --yes is given",
+		Long: `With a transactional id, the coordinator aborts the open transaction in all its partitions,
+and fences its producer.
+
+With --partition and --offset, a hanging transaction is aborted in that partition. This is
+refused if the coordinator still owns the transaction, or has committed it.`,
+		Example: "  tidemark txn abort billing-1 --yes\n  tidemark txn abort --partition orders/0 --offset 1742 --yes",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if (len(args) == 0) == (o.partition == "") {
+				return app.Usage("name either a transactional id, or --partition and --offset").Fix("see \"tidemark txn list\"")
+			}
+			return connected(cmd, a, func(ctx context.Context, adm *app.Admin) error {
+				if len(args) == 0 {
+					return o.abortHanging(ctx, a, adm.Raw)
+				}
+				return o.abortOpen(ctx, a, adm.Raw, args[0])
+			})
+		},
+	}
+	cmd.Flags().StringVar(&o.partition, "partition", "", "TOPIC/PARTITION in which the transaction hangs")
+	cmd.Flags().Int64Var(&o.offset, "offset", 0, "first offset of the hanging transaction")
+	cmd.Flags().BoolVar(&o.force, "force", false, "abort a hanging transaction although no coordinator tells how it ended")
+	app.BindYes(cmd, &o.yes, "abort it")
+	cmd.MarkFlagsRequiredTogether("partition", "offset")
+	return cmd
+}
+
+func (o abortOptions) abortOpen(ctx context.Context, a *app.App, cl *kgo.Client, id string) error {
+	d, err := txns.Describe(ctx, cl, id)
+	if err != nil {
+		return app.From(err)
+	}
+	if d.State != "Ongoing" {
+		return app.Refused("%s has no undecided transaction: its state is %s", id, d.State).Fix("see \"tidemark txn list\" for those that hang")
+	}
+	text := "its producer would be fenced, and the transaction aborted in all these partitions"
+	if o.yes {
+		if err := txns.Fence(ctx, cl, d); err != nil {
+			return app.From(err)
+		}
+		text = "its producer is fenced, and what it had not committed is aborted"
+	}
+	return o.report(a, view(d), true, view(d).String()+text)
+}
+
+func (o abortOptions) abortHanging(ctx context.Context, a *app.App, cl *kgo.Client) error {
+	topic, partition, err := why.ParsePartition(o.partition)
+	if err != nil {
+		return app.Usage("--partition: %v", err)
+	}
+	open, err := txns.Find(ctx, cl, kadm.TopicsSet{topic: {partition: {}}})
+	if err != nil {
+		return app.From(err)
+	}
+	i := slices.IndexFunc(open, func(t txns.Open) bool { return t.FirstOffset == o.offset })
+	if i < 0 {
+		return app.Failed("no open transaction begins at offset %d of %s", o.offset, o.partition).Fix("see \"tidemark txn list --topic %s\"", topic)
+	}
+	t, verb := &open[i], "would be"
+	if err := t.Objection(o.force); err != nil {
+		return refusal(t, err)
+	}
+	if o.yes {
+		if err := txns.Abort(ctx, cl, t, o.force); err != nil {
+			return app.From(err)
+		}
+		verb = "is"
+	}
+	text := fmt.Sprintf("the hanging transaction of producer %d in %s %s aborted, from offset %d on", t.ProducerID, o.partition, verb, t.FirstOffset)
+	if t.MustFence() {
+		text += fmt.Sprintf("\nthe producer of %s %s fenced; if it still runs, it has to start again", t.ID, verb)
+	}
+	return o.report(a, t, t.MustFence(), text)
+}
+
+func refusal(t *txns.Open, objection error) error {
+	e := app.Refused("the transaction at offset %d of %s/%d is not aborted: %w", t.FirstOffset, t.Topic, t.Partition, objection)
+	switch {
+	case t.Verdict == txns.Running:
+		return e.Fix("abort it in all its partitions with \"tidemark txn abort %s\"", words.Shell(t.ID))
+	case errors.Is(objection, txns.ErrForgotten):
+		return e.Fix("look at its records; if nobody should get them, add --force")
+	case errors.Is(objection, txns.ErrCommitted):
+		return e.Fix("see \"Hanging transactions\" in docs/transactions.md")
+	}
+	return e.Fix("wait for its markers; if they do not come, see \"tidemark cluster describe\"")
+}
+
+func (o abortOptions) report(a *app.App, transaction any, fences bool, text string) error {
+	if a.JSON() {
+		return a.Emit(map[string]any{"transaction": transaction, "fences_producer": fences, "executed": o.yes})
+	}
+	a.Printf("%s\n", text)
+	if !o.yes {
+		a.Note("nothing was changed: add --yes to abort")
+	}
+	return nil
+}

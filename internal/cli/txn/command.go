@@ -1,0 +1,37 @@
+package txn
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// Command returns the txn command.
+func Command(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "txn", Short: "Look at transactions, find those that hang, and abort them"}
+	cmd.AddCommand(listCommand(a), describeCommand(a), abortCommand(a))
+	return cmd
+}
+
+// connected calls do with a connection to the cluster and the deadline of --timeout.
+func connected(cmd *cobra.Command, a *app.App, do func(context.Context, *app.Admin) error) error {
+	adm, err := a.Admin(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer adm.Close()
+	ctx, cancel := a.Request(cmd.Context())
+	defer cancel()
+	return do(ctx, adm)
+}
+
+func age(sinceMs int64) string {
+	if sinceMs < 0 {
+		return "-"
+	}
+	return words.Time(max(0, time.Since(time.UnixMilli(sinceMs))))
+}

@@ -1,0 +1,65 @@
+package txn
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/txns"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+func describeCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "describe ID",
+		Short:   "Show what the coordinator knows about a transactional id",
+		Example: "  tidemark txn describe billing-1",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return connected(cmd, a, func(ctx context.Context, adm *app.Admin) error {
+				d, err := txns.Describe(ctx, adm.Raw, args[0])
+				if err != nil {
+					return app.From(err)
+				}
+				if a.JSON() {
+					return a.Emit(view(d))
+				}
+				a.Printf("%s", view(d))
+				return nil
+			})
+		},
+	}
+}
+
+type described struct {
+	listed
+	ProducerEpoch int16    `json:"producer_epoch"`
+	TimeoutMs     int32    `json:"timeout_ms"`
+	SinceMs       *int64   `json:"since_ms"` // null if no transaction is open
+	Partitions    []string `json:"partitions"`
+}
+
+func view(d kadm.DescribedTransaction) described {
+	v := described{listed{d.TxnID, d.State, d.ProducerID, d.Coordinator}, d.ProducerEpoch, d.TimeoutMillis, nil, []string{}}
+	for _, t := range d.Topics.Sorted() {
+		v.SinceMs = &d.StartTimestamp
+		for _, p := range t.Partitions {
+			v.Partitions = append(v.Partitions, fmt.Sprintf("%s/%d", t.Topic, p))
+		}
+	}
+	return v
+}
+
+func (v described) String() string {
+	text := fmt.Sprintf("%s: %s\n  producer %d, epoch %d, coordinator %d, timeout %s\n",
+		v.ID, v.State, v.ProducerID, v.ProducerEpoch, v.Coordinator, words.Time(time.Duration(v.TimeoutMs)*time.Millisecond))
+	if v.SinceMs != nil {
+		text += fmt.Sprintf("  open for %s in %s\n", age(*v.SinceMs), strings.Join(v.Partitions, ", "))
+	}
+	return text
+}

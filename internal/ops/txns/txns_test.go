@@ -1,0 +1,94 @@
+package txns
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestWhatMayBeAborted(t *testing.T) {
+	for _, c := range []struct {
+		state         string
+		epoch         int16 // the partition has 5
+		topic         string
+		plain, forced error
+	}{
+		{"Ongoing", 5, "orders", ErrOwned, ErrOwned},
+		{"Ongoing", 9, "orders", ErrOwned, ErrOwned},
+		{"PrepareCommit", 6, "other", ErrOwned, ErrOwned},
+		{"PrepareAbort", 6, "orders", ErrOwned, ErrOwned},
+		{"a state of a later Kafka", 5, "other", ErrOwned, ErrOwned},
+		{"CompleteCommit", 6, "", ErrCommitted, ErrCommitted},
+		{"CompleteCommit", 5, "", ErrForgotten, nil},
+		{"CompleteCommit", 7, "", ErrForgotten, nil},
+		{"CompleteAbort", 7, "", ErrForgotten, nil},
+		{"Ongoing", 6, "other", ErrForgotten, nil},
+		{"Empty", 6, "", ErrForgotten, nil},
+		{"", 0, "", ErrForgotten, nil},
+		{"CompleteAbort", 5, "", nil, nil},
+		{"CompleteAbort", 6, "", nil, nil},
+		{"Empty", 5, "", nil, nil},
+	} {
+		o := Open{Topic: "orders", ProducerEpoch: 5}
+		o.judge(kadm.DescribedTransaction{State: c.state, ProducerEpoch: c.epoch, Topics: kadm.TopicsSet{c.topic: {0: {}}}})
+		if plain, forced := o.Objection(false), o.Objection(true); !errors.Is(plain, c.plain) || !errors.Is(forced, c.forced) {
+			t.Errorf("%+v: %v, and with force %v", c, plain, forced)
+		}
+	}
+}
+
+// leader returns a cluster whose partition orders/0 reports a transaction of a producer
+// that no coordinator knows. Each answer has the next of the first offsets.
+func leader(t *testing.T, firstOffsets ...int64) (*kfake.Cluster, *kgo.Client) {
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(fake.Close)
+	for _, first := range firstOffsets {
+		fake.ControlKey(kmsg.DescribeProducers.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			return &kmsg.DescribeProducersResponse{Topics: []kmsg.DescribeProducersResponseTopic{{
+				Topic: "orders", Partitions: []kmsg.DescribeProducersResponseTopicPartition{{
+					ActiveProducers: []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{{ProducerID: 7, CurrentTxnStartOffset: first}},
+				}},
+			}}}, nil, true
+		})
+	}
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	return fake, cl
+}
+
+var orders = kadm.TopicsSet{"orders": {0: {}}}
+
+func TestOnlyWhatIsStillOpenHangs(t *testing.T) {
+	for second, want := range map[int64]int{10: 1, 12: 0, -1: 0} {
+		_, cl := leader(t, 10, second)
+		if open, err := Find(t.Context(), cl, orders); err != nil || len(open) != want || want > 0 && open[0].Verdict != Hanging {
+			t.Errorf("open from 10, then from %d: %+v, %v", second, open, err)
+		}
+	}
+}
+
+func TestNothingHangsWhileACoordinatorIsSilent(t *testing.T) {
+	fake, cl := leader(t, 10, 10)
+	fake.ControlKey(kmsg.ListTransactions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		return &kmsg.ListTransactionsResponse{Version: req.GetVersion(), ErrorCode: kerr.UnknownServerError.Code}, nil, true
+	})
+	open, err := Find(t.Context(), cl, orders)
+	if err == nil || len(open) != 1 || open[0].Verdict != Unknown {
+		t.Fatalf("%+v, %v", open, err)
+	}
+	if err := Abort(t.Context(), cl, &open[0], true); !errors.Is(err, ErrNotAsked) {
+		t.Errorf("abort: %v", err)
+	}
+}
