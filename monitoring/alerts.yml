@@ -93,13 +93,20 @@ groups:
         annotations:
           summary: "{{ $labels.group }} has read records of {{ $labels.topic }}/{{ $labels.partition }} that the log no longer has"
           description: "The log was truncated, or the topic was created again. Compare before you let the group go on."
-      - alert: TransactionHangs
+      - alert: TransactionOpenForLong
         expr: tidemark_line_verdict{verdict="UNSTABLE"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "an open transaction holds {{ $labels.group }} on {{ $labels.topic }}/{{ $labels.partition }}"
-          description: "Consumers with read_committed wait for its end."
+          description: "Consumers with read_committed wait for its end. `tidemark txn list --topic {{ $labels.topic }}` names it."
+      - alert: TransactionHangs
+        expr: max by (cluster, topic, partition, producer_id) (tidemark_line_transaction{hanging="true"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "a transaction of producer {{ $labels.producer_id }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
+          description: "No timeout ends it. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
       - alert: GroupUnreadable
         expr: tidemark_group_read_failed == 1 or tidemark_survey_ok == 0
         for: 5m

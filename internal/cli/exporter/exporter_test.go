@@ -192,3 +192,17 @@ func TestForeignText(t *testing.T) {
 		}
 	}
 }
+
+func TestSeriesNameTheTransaction(t *testing.T) {
+	l := line.Judge(line.Reading{
+		Group: "g", Topic: "orders", Committed: boundary.At(5), LastStable: boundary.At(5), HighWatermark: boundary.At(9), UnstableMs: boundary.At(0),
+		Transaction: &line.Transaction{ID: "shop", ProducerID: 7, Hanging: true},
+	}, line.Options{NowMs: 90_000})
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) { (&emitter{out, map[string]bool{}}).line(&l) }))
+	series := gather(t, registry)
+	if series["tidemark_line_transaction{group=g,hanging=true,partition=0,producer_id=7,topic=orders,transactional_id=shop}"] != 1 ||
+		series["tidemark_line_unstable_age_seconds{group=g,partition=0,topic=orders}"] != 90 {
+		t.Error(series)
+	}
+}

@@ -41,6 +41,7 @@ var gauges = []struct {
 	{ours("expired_records", "Offsets from the committed one on that retention removed."), func(l *line.Line) boundary.Offset { return l.Expired }, 1},
 	{ours("beyond_end_records", "Offsets that were committed or read beyond the log end: the log was cut."), func(l *line.Line) boundary.Offset { return l.BeyondEnd }, 1},
 	{ours("unstable_records", "Offsets from the last stable one to the high watermark, behind an open transaction."), func(l *line.Line) boundary.Offset { return l.Unstable }, 1},
+	{ours("unstable_age_seconds", "Age of the transaction that holds the last stable offset back; no series if none holds up the group."), func(l *line.Line) boundary.Offset { return l.UnstableMs }, 1e-3},
 	{ours("assignment_generation", "Group generation, or member epoch, of the last beacon."), func(l *line.Line) boundary.Offset { return l.Generation }, 1},
 	{ours("partition_stopped_seconds", "Time without a sign of life before this assignment."), func(l *line.Line) boundary.Offset { return l.StoppedMs }, 1e-3},
 	{ours("beacon_age_seconds", "Age of the last beacon, which is that of the last commit."), func(l *line.Line) boundary.Offset { return l.BeaconAgeMs }, 1e-3},
@@ -63,6 +64,7 @@ var (
 	paused    = desc("tidemark_line_paused", "1 while fetching is held, with the bound that holds it.", append(partitionLabels, "reason")...)
 	left      = ours("left", "1 when the group reads other topics and no longer this one; no series otherwise.")
 	verdict   = desc("tidemark_line_verdict", "1 for each word of the line's verdict; no series for the others.", append(partitionLabels, "verdict")...)
+	heldBy    = desc("tidemark_line_transaction", "1 for the transaction that makes the line UNSTABLE; hanging is true if no coordinator is going to end it.", append(partitionLabels, "transactional_id", "producer_id", "hanging")...)
 	members   = desc("tidemark_group_members", "Members of the group.", "group")
 	unread    = desc("tidemark_group_read_failed", "1 when the group could not be read in this survey.", "group")
 	problems  = ours("readings_failed", "Readings of the line that failed in this survey; no series for none.")
@@ -142,6 +144,9 @@ func (e *emitter) line(l *line.Line) {
 	}
 	for _, f := range l.Verdict {
 		e.gauge(verdict, 1, append(labels[:3:3], string(f.Word))...)
+	}
+	if t := l.Transaction; t != nil && l.Verdict.Has(line.Unstable) {
+		e.gauge(heldBy, 1, append(labels[:3:3], t.ID, strconv.FormatInt(t.ProducerID, 10), strconv.FormatBool(t.Hanging))...)
 	}
 	e.counter(delivered, l.Delivered, labels...)
 	e.counter(effects, l.Succeeded, append(labels[:3:3], "done")...)

@@ -49,6 +49,12 @@ type Reading struct {
 	// position, at the committed offset and at the last stable offset, in Unix
 	// milliseconds. They are absent if there is no such record or it was not read.
 	UnreadMs, UncommittedMs, UnstableMs Offset
+	// OnlyMarkers is true if the offsets from the committed one to the last stable one hold
+	// nothing but transaction markers and aborted records. Many clients never commit past them.
+	OnlyMarkers bool
+	// Transaction holds the last stable offset back. It is nil if there is none, or it was
+	// not looked up.
+	Transaction *Transaction
 
 	// CommittedSinceMs is when Committed became the committed offset, absent if the
 	// coordinator does not report it.
@@ -66,6 +72,30 @@ type Reading struct {
 
 	// Problems describes what could not be read.
 	Problems []string
+}
+
+// Transaction is an open transaction.
+type Transaction struct {
+	ID          string `json:"transactional_id,omitempty"` // "" if no coordinator has named it
+	ProducerID  int64  `json:"producer_id"`
+	FirstOffset int64  `json:"first_offset"`
+	// Hanging is true if no coordinator is going to end it.
+	Hanging bool `json:"hanging"`
+}
+
+// String names the transaction in a sentence. t may be nil.
+func (t *Transaction) String() string {
+	text := "an open transaction"
+	if t == nil {
+		return text
+	}
+	if t.Hanging {
+		text = "a hanging transaction"
+	}
+	if t.ID == "" {
+		return fmt.Sprintf("%s of producer %d", text, t.ProducerID)
+	}
+	return fmt.Sprintf("%s of %q", text, t.ID)
 }
 
 // Fetches describes how a consumer fetches from a leader.
@@ -158,6 +188,9 @@ type Line struct {
 	// Consumers with read_committed cannot see these records until the open transactions
 	// end.
 	Unstable Offset `json:"unstable"`
+	// Transaction and OnlyMarkers are those of the reading.
+	Transaction *Transaction `json:"transaction,omitempty"`
+	OnlyMarkers bool         `json:"only_markers,omitempty"`
 
 	// Delivered, Succeeded and Retried are counts of this assignment.
 	Delivered Offset `json:"delivered"`
@@ -235,7 +268,7 @@ func Judge(r Reading, o Options) Line {
 	l := Line{
 		Group: r.Group, Topic: r.Topic, Partition: r.Partition, State: r.State, Owner: r.Owner, Left: r.Left,
 		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
-		NoCommit: r.NoCommit, Problems: r.Problems,
+		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
 	}
 	l.readBeacon(r, o)
 	l.readFetches(r)
@@ -317,8 +350,8 @@ func (l *Line) readFetches(r Reading) {
 // beacon, and no record was written since. Such a beacon stays valid however old it is,
 // because nothing can have happened.
 func (l *Line) idleAtEnd(b *beacon.Beacon) bool {
-	end, ok := l.LastStable.Or(l.HighWatermark).Get()
-	return ok && b.Position == b.Effect && b.Running+b.Waiting() == 0 && b.Position >= end
+	unread, ok := l.gap(l.LastStable.Or(l.HighWatermark), boundary.At(b.Position)).Get()
+	return ok && b.Position == b.Effect && b.Running+b.Waiting() == 0 && unread == 0
 }
 
 // end returns the offset up to which the consumer reads. Kafka does not report the
@@ -331,30 +364,38 @@ func (l *Line) end() Offset {
 	return l.LastStable.Or(l.HighWatermark)
 }
 
+// gap returns the number of offsets from low to high, or 0 if they are known to hold no
+// record.
+func (l *Line) gap(high, low Offset) Offset {
+	n, ok := high.Minus(low)
+	if !ok {
+		return Offset{}
+	}
+	below, _ := l.Committed.Or(l.LogStart).Minus(low)
+	above, _ := high.Minus(l.LastStable)
+	if l.OnlyMarkers && below <= 0 && above <= 0 {
+		n = 0
+	}
+	return boundary.At(max(0, n))
+}
+
 func (l *Line) measure(r Reading, o Options) {
-	gap := func(high, low Offset) Offset {
-		n, ok := high.Minus(low)
-		if !ok {
-			return Offset{}
-		}
-		return boundary.At(max(0, n))
-	}
 	end := l.end()
-	l.Unread = gap(end, l.Position)
-	l.EffectBehind = gap(l.Position, l.Effect)
-	l.CommitBehind = gap(l.Effect, l.Committed)
-	l.CommitAhead = gap(l.Committed, l.Effect)
-	l.Expired = gap(l.LogStart, l.Committed)
-	l.Uncommitted = gap(end, l.Committed)
+	l.Unread = l.gap(end, l.Position)
+	l.EffectBehind = l.gap(l.Position, l.Effect)
+	l.CommitBehind = l.gap(l.Effect, l.Committed)
+	l.CommitAhead = l.gap(l.Committed, l.Effect)
+	l.Expired = l.gap(l.LogStart, l.Committed)
+	l.Uncommitted = l.gap(end, l.Committed)
 	if l.NoCommit {
-		l.Uncommitted = gap(end, l.LogStart)
+		l.Uncommitted = l.gap(end, l.LogStart)
 	}
-	l.Unstable = gap(l.HighWatermark, l.LastStable)
+	l.Unstable = l.gap(l.HighWatermark, l.LastStable)
 	reached := l.Committed
 	if n, ok := l.Position.Minus(reached); ok && n > 0 {
 		reached = l.Position
 	}
-	l.BeyondEnd = gap(reached, l.HighWatermark)
+	l.BeyondEnd = l.gap(reached, l.HighWatermark)
 	since := func(at Offset) Offset {
 		n, ok := boundary.At(o.NowMs).Minus(at)
 		if !ok {
@@ -366,6 +407,9 @@ func (l *Line) measure(r Reading, o Options) {
 	l.CommitAgeMs = since(r.UncommittedMs)
 	l.UnchangedMs = since(r.CommittedSinceMs)
 	l.UnstableMs = since(r.UnstableMs)
+	if l.OnlyMarkers && l.Uncommitted == boundary.At(0) {
+		return
+	}
 	if r.Pace != nil {
 		l.StillMs = since(r.Pace.StillSinceMs)
 		l.pace(r.Pace)

@@ -80,6 +80,8 @@ func TestVerdicts(t *testing.T) {
 		// Transactions: a marker at the end is not a record, and the last stable offset
 		// counts.
 		{"marker at the end", "IDLE", reading(201, 201, 201, 201)},
+		{"commit before the last marker", "IDLE", with(reading(201, 200, 200, 200), func(r *Reading) { r.OnlyMarkers = true })},
+		{"markers hide no missing effect", "COMMIT-AHEAD 5, EFFECT-BEHIND 5", with(reading(201, 200, 200, 200), func(r *Reading) { r.OnlyMarkers, r.Effect = true, boundary.At(195) })},
 		{"young transaction above", "IDLE", with(reading(200, 200, 200, 200), open(now-59_000))},
 		{"hanging transaction above", "UNSTABLE 30 (2m0s)", with(reading(200, 200, 200, 200), open(now-120_000))},
 		{"transaction of unknown age", "UNSTABLE 30, UNREAD 20", with(reading(200, 180, 180, 180), func(r *Reading) { r.HighWatermark = boundary.At(230) })},

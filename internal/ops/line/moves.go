@@ -60,7 +60,7 @@ func (l *Line) move(f Finding) string {
 		return fmt.Sprintf("the log ends at %v, below what the group committed or read: it was cut, or the topic was deleted and made again. Records are lost, and new ones may be skipped up to the old place. Find out what was lost, then stop the group and set its offset back (tidemark group reset %s --topic %s:%d --to ...)",
 			l.HighWatermark, words.Shell(l.Group), l.Topic, l.Partition)
 	case Unstable:
-		return fmt.Sprintf("a transaction is open from %v on, and consumers with read_committed wait for its end: end it in its producer, or find it (kafka-transactions.sh find-hanging) and abort it", l.LastStable)
+		return l.unstable()
 	case Stalled, EffectBehind:
 		return l.inHand()
 	case Working:
@@ -75,6 +75,18 @@ func (l *Line) move(f Finding) string {
 		return "not known: " + strings.Join(l.Unknown, "; ")
 	}
 	return "nothing has to move: everything is read, done and committed"
+}
+
+func (l *Line) unstable() string {
+	t := l.Transaction
+	text := fmt.Sprintf("consumers with read_committed wait at %v for the end of %s", l.LastStable, t)
+	switch {
+	case t != nil && t.Hanging:
+		return fmt.Sprintf("%s: no coordinator is going to end it (tidemark txn abort --partition %s/%d --offset %d)", text, l.Topic, l.Partition, t.FirstOffset)
+	case t != nil && t.ID != "":
+		return fmt.Sprintf("%s: end it in its producer, wait for its timeout, or abort it (tidemark txn abort %s)", text, words.Shell(t.ID))
+	}
+	return fmt.Sprintf("%s: find out whose it is (tidemark txn list --topic %s)", text, l.Topic)
 }
 
 func (l *Line) inHand() string {

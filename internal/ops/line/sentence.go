@@ -58,8 +58,8 @@ func Summarize(lines []Line) Summary {
 	for i := range lines {
 		if l := &lines[i]; l.topic() == worst {
 			t.affected++
-			if age, _ := l.age(worst).Get(); age > t.ageMs {
-				t.ageMs = age
+			if age, _ := l.age(worst).Get(); age > t.ageMs || t.affected == 1 {
+				t.ageMs, t.transaction = age, l.Transaction
 			}
 		}
 	}
@@ -105,7 +105,8 @@ func (l *Line) age(w Word) Offset {
 // total adds up lines for a summary.
 type total struct {
 	lines, affected int
-	ageMs           int64 // the largest age among the affected lines
+	ageMs           int64        // the largest age among the affected lines
+	transaction     *Transaction // of the line with that age
 
 	waiting, beyond, ahead, expired, unstable int64
 	// read counts what is read and not committed, and unread the rest. Both are only known
@@ -206,7 +207,7 @@ func (t *total) summary(topic Word) Summary {
 	case Stalled:
 		return Summary{Bad, "no progress for " + age + t.where() + " although records wait", t.amounts()}
 	case Unstable:
-		text := words.Of(t.unstable, "record") + " hidden by an open transaction" + t.where()
+		text := words.Of(t.unstable, "record") + " hidden by " + t.transaction.String() + t.where()
 		if t.ageMs == 0 {
 			return Summary{Note, text, ""}
 		}

@@ -218,8 +218,7 @@ func (l *Line) open() Offset {
 	if n, ok := to.Minus(l.Position); ok && n > 0 {
 		to = l.Position
 	}
-	n, _ := to.Minus(from)
-	return boundary.At(max(0, n))
+	return l.gap(to, from)
 }
 
 // empty reports whether there is nothing to read, and nothing was ever committed.
@@ -253,7 +252,7 @@ func (l *Line) known() bool {
 	if !l.Effect.Present() {
 		return false
 	}
-	if n, ok := l.end().Minus(l.Effect); ok && n <= 0 {
+	if n, ok := l.gap(l.end(), l.Effect).Get(); ok && n == 0 {
 		return true
 	}
 	return l.Position.Present()

@@ -3,6 +3,7 @@ package survey
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -17,6 +18,16 @@ type place struct {
 	topic     string
 	partition int32
 	offset    int64
+	// stable is true below the last stable offset, where aborted records are left out.
+	stable bool
+}
+
+// placeOf returns the place at an offset, and up to where to look for its record.
+func placeOf(p Place) (at place, end int64) {
+	if p.Offset < p.Stable {
+		return place{p.Topic, p.Partition, p.Offset, true}, p.Stable
+	}
+	return place{p.Topic, p.Partition, p.Offset, false}, p.End
 }
 
 // Bounds for reading timestamps.
@@ -34,9 +45,24 @@ type dates struct {
 
 	mu    sync.Mutex
 	known map[place]int64 // Unix ms
+	blank map[place]int64 // the offset up to which a place has no record
 }
 
-func (d *dates) at(p place) boundary.Offset {
+func newDates(cl *kgo.Client) *dates {
+	return &dates{cl: cl, known: map[place]int64{}, blank: map[place]int64{}}
+}
+
+// onlyMarkers reports whether the log was read from a place to the last stable offset, and
+// had no record.
+func (d *dates) onlyMarkers(at Place) bool {
+	p, end := placeOf(at)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return p.stable && d.blank[p] == end
+}
+
+func (d *dates) at(at Place) boundary.Offset {
+	p, _ := placeOf(at)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if ms, ok := d.known[p]; ok {
@@ -45,60 +71,69 @@ func (d *dates) at(p place) boundary.Offset {
 	return boundary.Offset{}
 }
 
-// read looks up the places that are not known yet. want contains the log end for each
-// place. Timestamps that cannot be read in time stay absent.
-func (d *dates) read(ctx context.Context, want map[place]int64) {
-	var missing []place
+// read looks up the places that are not known yet. Timestamps that cannot be read in time
+// stay absent.
+func (d *dates) read(ctx context.Context, want []Place) {
+	missing := map[place]int64{}
 	d.mu.Lock()
-	if len(d.known) > maxKnown {
+	if len(d.known)+len(d.blank) > maxKnown {
 		clear(d.known)
+		clear(d.blank)
 	}
-	for p := range want {
-		if _, ok := d.known[p]; !ok && len(missing) < maxPlaces {
-			missing = append(missing, p)
+	for _, at := range want {
+		p, end := placeOf(at)
+		if _, ok := d.known[p]; !ok && d.blank[p] != end {
+			missing[p] = end
 		}
 	}
 	d.mu.Unlock()
+	// The order of a map is random, so every place gets its turn in some survey.
+	maps.DeleteFunc(missing, func(place, int64) bool { return len(missing) > maxPlaces })
 	ctx, cancel := context.WithTimeout(ctx, dateTimeout)
 	defer cancel()
-	for len(missing) > 0 && ctx.Err() == nil { // one place per partition at a time
-		now, later := map[partition]place{}, []place(nil)
-		spans := logread.Spans{}
-		for _, p := range missing {
-			key := partition{topic: p.topic, number: p.partition}
-			if _, taken := now[key]; taken {
-				later = append(later, p)
-				continue
-			}
-			now[key] = p
-			spans.Put(p.topic, p.partition, logread.Span{First: p.offset, End: want[p]})
-		}
-		d.fetch(ctx, spans, now)
-		missing = later
+	for len(missing) > 0 && ctx.Err() == nil {
+		d.fetch(ctx, missing, kgo.ReadUncommitted())
+		d.fetch(ctx, missing, kgo.ReadCommitted())
 	}
 }
 
-// fetch reads the first record of each place.
-func (d *dates) fetch(ctx context.Context, spans logread.Spans, places map[partition]place) {
-	log := logread.New(d.cl, spans, kgo.ReadUncommitted())
+// fetch takes one place of each partition out of missing, and reads its first record.
+func (d *dates) fetch(ctx context.Context, missing map[place]int64, isolation kgo.IsolationLevel) {
+	places, ends, spans := map[partition]place{}, map[place]int64{}, logread.Spans{}
+	for p, end := range missing {
+		key := partition{topic: p.topic, number: p.partition}
+		if _, taken := places[key]; !taken && p.stable == (isolation == kgo.ReadCommitted()) {
+			places[key], ends[p] = p, end
+			spans.Put(p.topic, p.partition, logread.Span{First: p.offset, End: end})
+			delete(missing, p)
+		}
+	}
+	log := logread.New(d.cl, spans, isolation)
 	log.Bytes = dateBytes
+	found := map[place]int64{}
 	for len(log.Left) > 0 {
 		records, err := log.Next(ctx)
 		for _, r := range records {
 			key := partition{topic: r.Topic, number: r.Partition}
-			p, ok := places[key]
-			if !ok {
-				continue
+			if p, ok := places[key]; ok {
+				found[p] = r.Timestamp.UnixMilli()
+				delete(places, key)
+				log.Left.Drop(r.Topic, r.Partition)
 			}
-			delete(places, key)
-			log.Left.Drop(r.Topic, r.Partition)
-			d.mu.Lock()
-			d.known[p] = r.Timestamp.UnixMilli()
-			d.mu.Unlock()
 		}
 		var one *logread.PartitionError
-		if err != nil && !errors.As(err, &one) {
-			return
+		if errors.As(err, &one) {
+			delete(places, partition{topic: one.Topic, number: one.Partition})
+		} else if err != nil {
+			break
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.Copy(d.known, found)
+	for _, p := range places {
+		if _, unread := log.Left[p.topic][p.partition]; !unread {
+			d.blank[p] = ends[p]
 		}
 	}
 }

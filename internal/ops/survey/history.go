@@ -78,6 +78,18 @@ func (h *history) see(readings map[string]map[int32]*line.Reading, nowMs int64) 
 	}
 }
 
+// nothingWaits corrects the last sample of a partition whose uncommitted offsets turned out
+// to hold no record. Otherwise the next record would seem to have waited all that time.
+func (h *history) nothingWaits(r *line.Reading) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	key := partition{r.Group, r.Topic, r.Partition}
+	if s, ok := h.known[key]; ok {
+		s.stillMs = 0
+		h.known[key] = s
+	}
+}
+
 // add takes a new sample into account.
 func (s *sighting) add(now sample, known bool) {
 	switch {

@@ -49,7 +49,7 @@ type Options struct {
 func New(cl *kgo.Client, o Options) *Surveyor {
 	s := &Surveyor{cl: cl, adm: kadm.NewClient(cl), history: &history{known: map[partition]sighting{}}, effects: o.Effects, timeout: o.Timeout}
 	if o.Ages {
-		s.dates = &dates{cl: cl, known: map[place]int64{}}
+		s.dates = newDates(cl)
 	}
 	return s
 }
@@ -192,18 +192,17 @@ func (s *Surveyor) Judge(ctx context.Context, g *Group, o line.Options) []line.L
 	for i, r := range g.Readings {
 		lines[i] = line.Judge(r, o)
 	}
+	s.nameTransactions(ctx, g.Readings, lines, o)
 	return lines
 }
 
 // date sets the timestamps. Which records are needed depends on the line, so the line is
 // first judged without them.
 func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Options) {
-	want := map[place]int64{}
+	var want []Place
 	for i := range readings {
 		l := line.Judge(readings[i], o)
-		for _, at := range places(&l) {
-			want[at], _ = l.HighWatermark.Or(l.LastStable).Get()
-		}
+		want = slices.AppendSeq(want, maps.Values(places(&l)))
 	}
 	s.dates.read(ctx, want)
 	for i := range readings {
@@ -214,6 +213,10 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		}
 		if p, ok := at["committed"]; ok {
 			readings[i].UncommittedMs = s.dates.at(p)
+			if expired, _ := l.Expired.Get(); expired == 0 && s.dates.onlyMarkers(p) {
+				readings[i].OnlyMarkers = true
+				s.history.nothingWaits(&readings[i])
+			}
 		}
 		if p, ok := at["unstable"]; ok {
 			readings[i].UnstableMs = s.dates.at(p)
@@ -222,15 +225,17 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 }
 
 // places returns the offsets of a line whose records have an age to show.
-func places(l *line.Line) map[string]place {
-	out := map[string]place{}
+func places(l *line.Line) map[string]Place {
+	out := map[string]Place{}
+	stable, _ := l.LastStable.Get()
+	end, _ := l.HighWatermark.Or(l.LastStable).Get()
 	add := func(name string, at, gap boundary.Offset) {
 		n, _ := gap.Get()
 		if v, ok := at.Get(); ok && n > 0 {
 			if start, ok := l.LogStart.Get(); ok {
 				v = max(v, start)
 			}
-			out[name] = place{l.Topic, l.Partition, v}
+			out[name] = Place{l.Topic, l.Partition, v, stable, end}
 		}
 	}
 	add("unread", l.Position, l.Unread)

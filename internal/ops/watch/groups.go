@@ -207,7 +207,32 @@ func (g *Group) bound(s *Snapshot) {
 const (
 	maxAges      = 400 // records read for their timestamps in one reading
 	agesPerGroup = 4
+	maxMarkers   = 8 // a commit that is further behind is taken to have records waiting
 )
+
+func (p *Part) place() survey.Place {
+	return survey.Place{Topic: p.Topic, Partition: p.Partition, Offset: max(p.Committed, p.Start), Stable: p.Stable, End: p.End}
+}
+
+// skipMarkers finds the commits that only transaction markers separate from the end.
+func (w *Watcher) skipMarkers(ctx context.Context, s *Snapshot) {
+	near := map[*Part]*Group{}
+	var places []survey.Place
+	for i := range s.Groups {
+		g := &s.Groups[i]
+		for j := range g.Parts {
+			if p := &g.Parts[j]; p.Committed >= max(p.Start, 0) && p.Committed < p.Stable && p.Stable <= min(p.End, p.Committed+maxMarkers) {
+				near[p], places = g, append(places, p.place())
+			}
+		}
+	}
+	w.ages.Read(ctx, places)
+	for p, g := range near {
+		if p.OnlyMarkers = w.ages.OnlyMarkers(p.place()); p.OnlyMarkers {
+			g.Behind -= p.Stable - p.Committed
+		}
+	}
+}
 
 // readAges reads when the first uncommitted records of the groups were written. Of each
 // group it takes the partitions that have waited longest.
@@ -229,7 +254,7 @@ func (w *Watcher) readAges(parent context.Context, s *Snapshot) {
 		}
 		slices.SortFunc(parts, func(a, b *Part) int { return cmp.Or(a.Moved.Compare(b.Moved), cmp.Compare(b.Behind(), a.Behind())) })
 		for _, p := range parts[:min(len(parts), agesPerGroup)] {
-			places[p] = survey.Place{Topic: p.Topic, Partition: p.Partition, Offset: max(p.Committed, p.Start), End: p.End}
+			places[p] = p.place()
 		}
 		if len(places) >= maxAges {
 			break

@@ -43,6 +43,7 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 		s.Groups[i].bound(s)
 	}
 	s.Took = time.Since(began)
+	w.skipMarkers(ctx, s)
 	s.compare(prev)
 	w.readAges(ctx, s)
 	for i := range s.Groups {

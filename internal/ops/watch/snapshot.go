@@ -159,12 +159,17 @@ type Part struct {
 	Done, Incoming float64
 	// Oldest is when the first uncommitted record was written, or zero.
 	Oldest time.Time
+	// OnlyMarkers is true if there is no record from Committed to Stable.
+	OnlyMarkers bool
 }
 
 // Behind returns how many offsets are not committed, 0 if that is unknown.
 func (p *Part) Behind() int64 {
 	if p.End < 0 {
 		return 0
+	}
+	if p.OnlyMarkers {
+		return p.End - p.Stable
 	}
 	return max(0, p.End-max(p.Committed, p.Start, 0))
 }

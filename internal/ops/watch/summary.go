@@ -45,7 +45,7 @@ func known(n int64) line.Offset {
 
 func (p *Part) reading() line.Reading {
 	r := line.Reading{
-		Topic: p.Topic, Partition: p.Partition, Owner: p.Owner, Beacon: p.Beacon,
+		Topic: p.Topic, Partition: p.Partition, Owner: p.Owner, Beacon: p.Beacon, OnlyMarkers: p.OnlyMarkers,
 		LogStart: known(p.Start), LastStable: known(p.Stable), HighWatermark: known(p.End), Committed: known(p.Committed), NoCommit: p.Committed < 0,
 		Pace: &line.Pace{CommittedPerSec: p.Done, AppendedPerSec: p.Incoming, Rated: p.Done+p.Incoming > 0},
 	}

@@ -161,3 +161,24 @@ func TestFindingsAreSortedAndSummedUp(t *testing.T) {
 		t.Errorf("an empty cluster has findings: %+v", f)
 	}
 }
+
+func TestAMarkerAtTheEndIsNoBacklog(t *testing.T) {
+	cl := cluster(t)
+	writer, err := kgo.NewClient(append(cl.Opts(), kgo.TransactionalID("shop"))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	if err := writer.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	produce(t, writer, 1)
+	if err := writer.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+	commit(t, cl, "billing", map[int32]int64{0: 11, 1: 11, 2: 11, 3: 12})
+	w := New(cl, Options{})
+	if g := w.read(t.Context(), w.latest.Load()).Group("billing"); g.Behind != 0 || g.Summary.Level != line.Good {
+		t.Errorf("%d behind: %s", g.Behind, g.Summary)
+	}
+}

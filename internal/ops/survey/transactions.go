@@ -1,0 +1,50 @@
+package survey
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/line"
+	"github.com/tidemark-io/tidemark/internal/ops/txns"
+)
+
+// nameTransactions finds out which transactions hold up the UNSTABLE lines, and judges
+// these lines again. If the cluster does not tell, a line stays as it is.
+//
+// It also corrects their age. A stream processor gives its output the timestamps of its
+// input, so the records of a new transaction may look old.
+func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading, lines []line.Line, o line.Options) {
+	var held kadm.TopicsSet
+	for i := range lines {
+		if lines[i].Verdict.Has(line.Unstable) {
+			held.Add(lines[i].Topic, lines[i].Partition)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, dateTimeout)
+	defer cancel()
+	open, err := txns.Find(ctx, s.cl, held)
+	for i := range readings {
+		r := &readings[i]
+		if !held.Lookup(r.Topic, r.Partition) {
+			continue
+		}
+		stable, _ := r.LastStable.Get()
+		first := slices.IndexFunc(open, func(t txns.Open) bool {
+			return t.Topic == r.Topic && t.Partition == r.Partition && t.FirstOffset <= stable
+		})
+		switch {
+		case first >= 0:
+			t := &open[first]
+			r.Transaction = &line.Transaction{ID: t.ID, ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, Hanging: t.Verdict == txns.Hanging}
+			if t.Verdict == txns.Running || t.Verdict == txns.Ending {
+				r.UnstableMs = boundary.At(t.SinceMs)
+			}
+		case err == nil: // it has ended since the offsets were read
+			r.UnstableMs = boundary.At(o.NowMs)
+		}
+		lines[i] = line.Judge(*r, o)
+	}
+}
