@@ -33,7 +33,7 @@ UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
 # (internal/tidy checks it), so the race detector has nothing to find there and
 # would make the property tests several times slower.
 CORES := $(addprefix ./internal/, \
-	apis config coordinator coordinator/group/... fetchsession kerrors metadata/controller metadata/image \
+	apis config coordinator coordinator/group/... coordinator/txn fetchsession kerrors metadata/controller metadata/image \
 	metadata/placement partition record recordschema sim timeline types wire)
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))

@@ -1,6 +1,10 @@
 package apis
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // Flag is a tagged field of our own that has no content: it is there or not. Its number
 // is far above those of Apache Kafka, which skips it.
@@ -14,6 +18,9 @@ const (
 	// FlagLogsIntact is set on a BrokerRegistration request. The broker says that its
 	// recovery found nothing missing that it had fsynced.
 	FlagLogsIntact Flag = 10_001
+	// FlagEpochEnded is set on a complete transaction in a DescribeTransactions response. Its
+	// end has raised the epoch, so it was the transaction of the epoch before.
+	FlagEpochEnded Flag = 10_002
 )
 
 // Set adds the flag to tags.
@@ -24,4 +31,37 @@ func (f Flag) In(tags *kmsg.Tags) bool {
 	found := false
 	tags.Each(func(key uint32, _ []byte) { found = found || key == uint32(f) })
 	return found
+}
+
+// Number is a tagged field of our own that holds an int64.
+type Number uint32
+
+const (
+	// MarkerSerial is set on a marker of a WriteTxnMarkers request (record.Marker.Serial).
+	MarkerSerial Number = 10_000
+	// MarkerLeaderEpoch is set on a topic of such a marker. The partitions take the marker
+	// only in this leader epoch.
+	MarkerLeaderEpoch Number = 10_001
+	// PreviousEpoch is set on a record of __transaction_state. It is the epoch that goes with
+	// PreviousProducerId.
+	PreviousEpoch Number = 10_002
+	// MetadataOffset is set on such a record too. The coordinator had read the metadata log
+	// this far.
+	MetadataOffset Number = 10_003
+)
+
+// Set adds the field to tags.
+func (n Number) Set(tags *kmsg.Tags, value int64) {
+	tags.Set(uint32(n), binary.BigEndian.AppendUint64(nil, uint64(value)))
+}
+
+// Or returns the value of the field, or missing if tags do not have it.
+func (n Number) Or(tags *kmsg.Tags, missing int64) int64 {
+	value := missing
+	tags.Each(func(key uint32, b []byte) {
+		if key == uint32(n) && len(b) == 8 {
+			value = int64(binary.BigEndian.Uint64(b))
+		}
+	})
+	return value
 }

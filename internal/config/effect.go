@@ -22,7 +22,7 @@ var byName = effect{}
 
 // Effects of settings that are only stored.
 var (
-	needsTxn       = effect{reason: "waits for transactions"}
+	needsTwoPhase  = effect{reason: "waits for InitProducerId version 6, which Apache Kafka 4.3 does not serve either"}
 	needsShare     = effect{reason: "waits for share groups"}
 	needsStreams   = effect{reason: "waits for streams groups"}
 	needsSecurity  = effect{reason: "waits for SASL and ACLs"}

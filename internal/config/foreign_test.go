@@ -121,7 +121,7 @@ func TestUnsafeSettings(t *testing.T) {
 	checkError(t, "authorizer", err, "everybody could do everything")
 	_, err = load(stockServer + "\noffsets.topic.replication.factor=3")
 	checkError(t, "offsets topic", err, "write 1, or leave it out")
-	_, err = load("transaction.state.log.replication.factor=3")
+	_, err = load("share.coordinator.state.topic.replication.factor=3")
 	checkError(t, "a topic that is not used", err, "")
 }
 

@@ -202,7 +202,7 @@ func checkReplicas(k Key, value string) error {
 	if n, _ := strconv.Atoi(trim(value)); n <= 1 || !k.InForce || !slices.Contains(clusterOfOne, k.Name) {
 		return nil
 	}
-	return &Error{Key: k.Name, Value: value, Reason: "this node is the whole cluster, so the topic could not be created and no group could work; write 1, or leave it out"}
+	return &Error{Key: k.Name, Value: value, Reason: "this node is the whole cluster, so the topic could not be created and its coordinator could not work; write 1, or leave it out"}
 }
 
 // locate adds to an *Error where its value was found.

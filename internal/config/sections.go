@@ -18,6 +18,7 @@ type Sections struct {
 	Replica        ReplicaConfig
 	Requests       RequestsConfig
 	Snapshots      SnapshotsConfig
+	Transactions   TransactionsConfig
 
 	AdminConsole   string   // admin.console
 	SchemaRegistry []string // admin.console.schema.registry
@@ -76,6 +77,7 @@ type LogConfig struct {
 	RetentionCheckIntervalMs  int64    // log.retention.check.interval.ms
 	RecoveryThreadsPerDataDir int      // num.recovery.threads.per.data.dir
 	ProducerIDExpirationMs    int64    // producer.id.expiration.ms
+	VerifyTransactions        bool     // transaction.partition.verification.enable
 }
 
 // NetworkConfig is the type of ServerConfig.Network.
@@ -152,6 +154,20 @@ type RequestsConfig struct {
 type SnapshotsConfig struct {
 	MaxBytes      int64 // metadata.log.max.record.bytes.between.snapshots
 	MaxIntervalMs int64 // metadata.log.max.snapshot.interval.ms
+}
+
+// TransactionsConfig is the type of ServerConfig.Transactions.
+type TransactionsConfig struct {
+	DeferMaxMs             int64 // add.partitions.to.txn.retry.backoff.max.ms
+	HangingCheckIntervalMs int64 // transaction.abort.timed.out.transaction.cleanup.interval.ms
+	MaxTimeoutMs           int64 // transaction.max.timeout.ms
+	IDCheckIntervalMs      int64 // transaction.remove.expired.transaction.cleanup.interval.ms
+	LoadBufferSize         int   // transaction.state.log.load.buffer.size
+	TopicMinISR            int   // transaction.state.log.min.isr
+	TopicPartitions        int   // transaction.state.log.num.partitions
+	TopicReplicationFactor int   // transaction.state.log.replication.factor
+	TopicSegmentBytes      int   // transaction.state.log.segment.bytes
+	IDExpirationMs         int64 // transactional.id.expiration.ms
 }
 
 // TopicConfig holds the settings of one topic.

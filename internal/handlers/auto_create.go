@@ -93,29 +93,13 @@ func (b *Broker) startCreation(name string) <-chan struct{} {
 }
 
 // createTopic sends a CreateTopics request to the controller and waits until this broker's
-// metadata contains the topic. Internal topics get their own settings
-// (DefaultAutoTopicCreationManager in Apache Kafka 4.3).
+// metadata contains the topic.
 func (b *Broker) createTopic(name string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 10_000
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
-	if name == types.ConsumerOffsetsTopic {
-		t.NumPartitions = int32(b.d.Config.Offsets.TopicPartitions)
-		t.ReplicationFactor = int16(b.d.Config.Offsets.TopicReplicationFactor)
-		for _, kv := range [][2]string{
-			{"compression.type", "producer"},
-			{"cleanup.policy", "compact"},
-			{"segment.bytes", strconv.Itoa(b.d.Config.Offsets.TopicSegmentBytes)},
-		} {
-			cfg := kmsg.NewCreateTopicsRequestTopicConfig()
-			cfg.Name, cfg.Value = kv[0], ptr(kv[1])
-			t.Configs = append(t.Configs, cfg)
-		}
-	}
-	req.Topics = append(req.Topics, t)
+	req.Topics = append(req.Topics, b.newTopic(name))
 	resp, err := b.d.Controller.Send(ctx, req)
 	if err != nil {
 		b.d.Logger.Warn("a topic could not be created on demand", "topic", name, "error", err)
@@ -130,6 +114,32 @@ func (b *Broker) createTopic(name string) {
 	}
 	// An error means that ctx has ended. The client then looks for the topic again.
 	_ = b.d.AwaitImage(ctx, func(im *image.Image) bool { _, ok := im.Topics.ByName(name); return ok })
+}
+
+// newTopic describes a topic that is created on demand. Internal topics get their own settings
+// (DefaultAutoTopicCreationManager in Apache Kafka 4.3).
+func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	set := func(name, value string) {
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
+	}
+	switch name {
+	case types.ConsumerOffsetsTopic:
+		c := &b.d.Config.Offsets
+		t.NumPartitions, t.ReplicationFactor = int32(c.TopicPartitions), int16(c.TopicReplicationFactor)
+		set("compression.type", "producer")
+		set("cleanup.policy", "compact")
+		set("segment.bytes", strconv.Itoa(c.TopicSegmentBytes))
+	case types.TransactionStateTopic:
+		c := &b.d.Config.Transactions
+		t.NumPartitions, t.ReplicationFactor = int32(c.TopicPartitions), int16(c.TopicReplicationFactor)
+		set("compression.type", "uncompressed")
+		set("cleanup.policy", "compact")
+		set("segment.bytes", strconv.Itoa(c.TopicSegmentBytes))
+		set("min.insync.replicas", strconv.Itoa(c.TopicMinISR))
+		set("unclean.leader.election.enable", "false")
+	}
+	return t
 }
 
 func deref(s *string) string {

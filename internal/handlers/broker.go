@@ -4,12 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
@@ -31,17 +31,18 @@ type ProducerIDs interface {
 
 // BrokerDeps holds what the handlers of broker listeners depend on.
 type BrokerDeps struct {
-	NodeID      int32
-	ClusterID   string
-	Config      *config.ServerConfig
-	Image       func() *image.Image // newest published metadata
-	Replicas    *replica.Manager
-	Sessions    *fetchsession.Cache
-	Controller  Forwarder
-	ProducerIDs ProducerIDs
-	Groups      Groups
-	Quotas      *Quotas
-	NowMs       func() int64
+	NodeID       int32
+	ClusterID    string
+	Config       *config.ServerConfig
+	Image        func() *image.Image // newest published metadata
+	Replicas     *replica.Manager
+	Sessions     *fetchsession.Cache
+	Controller   Forwarder
+	ProducerIDs  ProducerIDs
+	Groups       Groups
+	Transactions *txnservice.Service
+	Quotas       *Quotas
+	NowMs        func() int64
 	// AwaitImage waits until ready returns true for Image. ready must return quickly.
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
 	// KRaftVersion is the quorum's kraft.version.
@@ -57,8 +58,6 @@ type Broker struct {
 	topics topicCreations
 
 	sessionsMu sync.Mutex // guards d.Sessions, a pure core
-
-	warnedAt atomic.Int64 // when warnOfTransactions logged last, in Unix nanoseconds
 }
 
 // NewBroker returns the handler for broker listeners.
@@ -73,7 +72,7 @@ func NewBroker(d BrokerDeps) *Broker {
 }
 
 // Handle implements network.Handler. For requests that wait for the disk, for replicas or
-// for group members (Produce, Fetch, DeleteRecords, JoinGroup, SyncGroup), it returns before
+// for group members (Produce, and those marked "later" in routes), it returns before
 // they are answered, and the connection's next request can start. All others are answered
 // before it returns.
 func (b *Broker) Handle(ctx context.Context, r *network.Request) { b.door.serve(ctx, b, r) }

@@ -11,13 +11,19 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// offsetCommit answers OffsetCommit (8), versions 2 to 10. It refuses offsets of partitions
-// that do not exist and passes the others to the group coordinator.
+// offsetCommit answers OffsetCommit (8), versions 2 to 10.
 //
 // Version notes: v2 to v4 have a retention time; v9 allows members of KIP-848; v10 has topic
 // ids.
 func (b *Broker) offsetCommit(ctx context.Context, r *network.Request, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
-	im, byID := b.d.Image(), r.Header.Version >= 10
+	return b.commitKnown(req, r.Header.Version >= 10, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+		return b.d.Groups.Commit(ctx, known)
+	})
+}
+
+// commitKnown refuses the offsets of partitions that do not exist, and passes the others to commit.
+func (b *Broker) commitKnown(req *kmsg.OffsetCommitRequest, byID bool, commit func(*kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse) *kmsg.OffsetCommitResponse {
+	im := b.d.Image()
 	resp, topics := kmsg.NewPtrOffsetCommitResponse(), byTopic[kmsg.OffsetCommitResponseTopic]{}
 	add := func(name string, id types.UUID, partition int32, c int16) {
 		key := name
@@ -53,7 +59,7 @@ func (b *Broker) offsetCommit(ctx context.Context, r *network.Request, req *kmsg
 	if len(known.Topics) == 0 && len(req.Topics) > 0 {
 		return resp
 	}
-	for _, t := range b.d.Groups.Commit(ctx, &known).Topics {
+	for _, t := range commit(&known).Topics {
 		topic, _ := im.Topics.ByName(t.Topic) // known, because only known topics were passed on
 		for _, p := range t.Partitions {
 			if byID {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -14,9 +14,6 @@ import (
 // Groups is the group coordinator. Its requests and responses always contain topic names;
 // the handlers add or replace topic ids.
 type Groups interface {
-	// PartitionFor returns which of n partitions of the offsets topic holds a group.
-	PartitionFor(group string, n int) int32
-
 	// JoinGroup and SyncGroup wait for the other members and then call done, on any
 	// goroutine.
 	JoinGroup(req *kmsg.JoinGroupRequest, clientID, clientHost string, done func(*kmsg.JoinGroupResponse))
@@ -26,6 +23,7 @@ type Groups interface {
 	ConsumerHeartbeat(ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, clientID, clientHost string) *kmsg.ConsumerGroupHeartbeatResponse
 
 	Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse
+	CommitInTransaction(ctx context.Context, req *kmsg.OffsetCommitRequest, admit func(types.TopicPartition) (runtime.Transaction, error)) *kmsg.OffsetCommitResponse
 	Fetch(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup
 	DeleteOffsets(ctx context.Context, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse
 
@@ -49,17 +47,17 @@ func (b *Broker) joinGroup(_ context.Context, r *network.Request, req *kmsg.Join
 
 // findCoordinator answers FindCoordinator (10), versions 0 to 6. Requests of version 4 and
 // later can have several keys (KIP-699). A group's coordinator is the leader of a partition
-// of __consumer_offsets. The first request for a group creates this topic.
+// of __consumer_offsets, and that of a transactional id leads one of __transaction_state.
 func (b *Broker) findCoordinator(ctx context.Context, r *network.Request, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	listener := r.Conn.Listener()
 	if r.Header.Version >= 4 {
 		for _, key := range req.CoordinatorKeys {
-			resp.Coordinators = append(resp.Coordinators, b.coordinator(ctx, r, req.CoordinatorType, key, listener))
+			resp.Coordinators = append(resp.Coordinators, b.coordinator(ctx, req.CoordinatorType, key, listener))
 		}
 		return resp
 	}
-	co := b.coordinator(ctx, r, req.CoordinatorType, req.CoordinatorKey, listener)
+	co := b.coordinator(ctx, req.CoordinatorType, req.CoordinatorKey, listener)
 	resp.ErrorCode, resp.ErrorMessage = co.ErrorCode, co.ErrorMessage
 	if co.ErrorCode == 0 { // before version 4 the message is "NONE", and old clients check it
 		resp.ErrorMessage = ptr(kerrors.Code(0).Name())
@@ -68,10 +66,10 @@ func (b *Broker) findCoordinator(ctx context.Context, r *network.Request, req *k
 	return resp
 }
 
-func (b *Broker) coordinator(ctx context.Context, r *network.Request, keyType int8, key, listener string) kmsg.FindCoordinatorResponseCoordinator {
+func (b *Broker) coordinator(ctx context.Context, keyType int8, key, listener string) kmsg.FindCoordinatorResponseCoordinator {
 	co := kmsg.NewFindCoordinatorResponseCoordinator()
 	co.Key, co.NodeID, co.Host, co.Port = key, -1, "", -1
-	n, err := b.coordinatorNode(ctx, r, keyType, key, listener)
+	n, err := b.coordinatorNode(ctx, keyType, key, listener)
 	if err != nil {
 		co.ErrorCode, co.ErrorMessage = code(err), message(err)
 		return co
@@ -80,34 +78,40 @@ func (b *Broker) coordinator(ctx context.Context, r *network.Request, keyType in
 	return co
 }
 
-func (b *Broker) coordinatorNode(ctx context.Context, r *network.Request, keyType int8, key, listener string) (node, error) {
+func (b *Broker) coordinatorNode(ctx context.Context, keyType int8, key, listener string) (node, error) {
+	topic := types.ConsumerOffsetsTopic
 	switch keyType {
 	case 0:
 	case 1:
-		b.warnOfTransactions(r, key)
-		return node{}, kerrors.New(kerrors.UnsupportedVersion, "this release does not serve transactions (transaction.version is 0)")
+		topic = types.TransactionStateTopic
 	case 2:
 		return node{}, kerrors.New(kerrors.UnsupportedVersion, "this release does not serve share groups (share.version is 0)")
 	default:
 		return node{}, kerrors.New(kerrors.InvalidRequest, "coordinator type %d is unknown", keyType)
 	}
-	topic, ok := b.d.Image().Topics.ByName(types.ConsumerOffsetsTopic)
-	if !ok {
-		b.ensureTopics(ctx, []string{types.ConsumerOffsetsTopic})
-		if topic, ok = b.d.Image().Topics.ByName(types.ConsumerOffsetsTopic); !ok {
-			return node{}, kerrors.CoordinatorNotAvailable
-		}
+	_, leader, err := b.homeOf(ctx, topic, key)
+	if err != nil {
+		return node{}, err
 	}
-	return leaderOf(b.d.Image(), topic, b.d.Groups.PartitionFor(key, len(topic.Partitions)), listener)
-}
-
-// leaderOf returns the leader of a coordinator's partition, if that broker is alive.
-func leaderOf(im *image.Image, topic *image.Topic, partition int32, listener string) (node, error) {
-	n, ok := aliveEndpoint(im, topic.Partitions[partition].Leader, listener)
+	n, ok := aliveEndpoint(b.d.Image(), leader, listener)
 	if !ok {
 		return node{}, kerrors.CoordinatorNotAvailable
 	}
 	return n, nil
+}
+
+// homeOf returns the partition of an internal topic that holds a key, and its leader. The first
+// call creates the topic.
+func (b *Broker) homeOf(ctx context.Context, name, key string) (tp types.TopicPartition, leader int32, err error) {
+	topic, ok := b.d.Image().Topics.ByName(name)
+	if !ok {
+		b.ensureTopics(ctx, []string{name})
+		if topic, ok = b.d.Image().Topics.ByName(name); !ok {
+			return tp, -1, kerrors.CoordinatorNotAvailable
+		}
+	}
+	p := runtime.PartitionFor(key, len(topic.Partitions))
+	return types.TopicPartition{Topic: name, Partition: p}, topic.Partitions[p].Leader, nil
 }
 
 // syncGroup answers SyncGroup (14), versions 0 to 5. The response waits for the assignment

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -75,8 +74,9 @@ func decodeProduce(r *network.Request) (any, error) {
 // client has no other way to notice (KafkaApis.handleProduceRequest).
 //
 // Version notes: v7 allows zstd; v8 has errors of single records (KIP-467); v10 returns the
-// current leaders and their addresses (KIP-951); v13 has topic ids (KIP-516).
-func (b *Broker) produce(_ context.Context, r *network.Request, decoded any) kmsg.Response {
+// current leaders and their addresses (KIP-951); v11 and v12 belong to transactions (dialectOf);
+// v13 has topic ids (KIP-516).
+func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) kmsg.Response {
 	call := decoded.(*produceCall)
 	call.b = b
 	req, in := &call.req, &call.in
@@ -91,9 +91,6 @@ func (b *Broker) produce(_ context.Context, r *network.Request, decoded any) kms
 			if unauthorized {
 				err = kerrors.TransactionalIDAuthorizationFailed
 			}
-			if err == nil && req.TransactionID != nil {
-				err = kerrors.New(kerrors.InvalidTxnState, "this release does not serve transactions (transaction.version is 0)")
-			}
 			if err != nil {
 				call.order = append(call.order, resultRef{refused: true, index: len(call.refused)})
 				call.refused = append(call.refused, replica.ProduceResult{TP: tp, Err: err, BaseOffset: -1, LogAppendTimeMs: -1, LogStartOffset: -1})
@@ -103,6 +100,9 @@ func (b *Broker) produce(_ context.Context, r *network.Request, decoded any) kms
 			call.order = append(call.order, resultRef{index: len(in.Partitions)})
 			in.Partitions = append(in.Partitions, replica.ProducePartition{TP: tp, Records: p.Records})
 		}
+	}
+	if req.TransactionID != nil {
+		b.admit(ctx, *req.TransactionID, in)
 	}
 	call.sizes = appendSizes(call.sizes[:0], in.Partitions)
 	b.d.Replicas.Produce(in, call.done)
@@ -278,46 +278,6 @@ func (c *produceCall) fillEndpoints(resp *kmsg.ProduceResponse) {
 			}
 		}
 	}
-}
-
-// initProducerID answers InitProducerId (22), versions 0 to 5, for idempotent producers.
-// Until transactions are served, a transactional id is refused with UNSUPPORTED_VERSION.
-// Clients then fail at once with a clear error instead of retrying.
-func (b *Broker) initProducerID(ctx context.Context, r *network.Request, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
-	resp := kmsg.NewPtrInitProducerIDResponse()
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	switch {
-	case req.TransactionalID != nil && *req.TransactionalID == "",
-		(req.ProducerID == -1) != (req.ProducerEpoch == -1): // both or neither (KIP-360)
-		resp.ErrorCode = int16(kerrors.InvalidRequest)
-		return resp
-	case req.TransactionalID != nil:
-		b.warnOfTransactions(r, *req.TransactionalID)
-		resp.ErrorCode = int16(kerrors.UnsupportedVersion)
-		return resp
-	}
-	id, err := b.d.ProducerIDs.Next(ctx)
-	if err != nil {
-		resp.ErrorCode = code(err)
-		return resp
-	}
-	resp.ProducerID, resp.ProducerEpoch = id, 0
-	return resp
-}
-
-// warnEvery is the shortest time between two warnings about transactional clients, which
-// may ask again and again.
-const warnEvery = time.Minute
-
-// warnOfTransactions tells the operator why a transactional client does not work. Some
-// clients only report a timeout.
-func (b *Broker) warnOfTransactions(r *network.Request, id string) {
-	now, last := time.Now().UnixNano(), b.warnedAt.Load()
-	if last != 0 && now-last < int64(warnEvery) || !b.warnedAt.CompareAndSwap(last, now) {
-		return
-	}
-	b.d.Logger.Warn("a client wants transactions, which are not served yet; it is refused with UNSUPPORTED_VERSION",
-		"client", r.Header.ClientID, "transactional.id", id)
 }
 
 // describeProducers answers DescribeProducers (61), version 0 (KIP-664), with the producers

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/network"
 )
@@ -77,11 +78,11 @@ var routes = []route{
 	{key: kmsg.DeleteRecords, broker: later((*Broker).deleteRecords)},
 	{key: kmsg.InitProducerID, waits: true, broker: on((*Broker).initProducerID)},
 	{key: kmsg.OffsetForLeaderEpoch, broker: on((*Broker).offsetForLeaderEpoch)},
-	{key: kmsg.AddPartitionsToTxn, unserved: reasonTxn},
-	{key: kmsg.AddOffsetsToTxn, unserved: reasonTxn},
-	{key: kmsg.EndTxn, unserved: reasonTxn},
-	{key: kmsg.WriteTxnMarkers, unserved: reasonTxn},
-	{key: kmsg.TxnOffsetCommit, unserved: reasonTxn},
+	{key: kmsg.AddPartitionsToTxn, broker: later((*Broker).addPartitionsToTxn)},
+	{key: kmsg.AddOffsetsToTxn, broker: later((*Broker).addOffsetsToTxn)},
+	{key: kmsg.EndTxn, waits: true, broker: on((*Broker).endTxn)},
+	{key: kmsg.WriteTxnMarkers, broker: later((*Broker).writeTxnMarkers), needs: clusterAction, refuse: form(txnservice.AnswerMarkers)},
+	{key: kmsg.TxnOffsetCommit, waits: true, broker: on((*Broker).txnOffsetCommit)},
 	{key: kmsg.DescribeACLs, unserved: reasonACLs},
 	{key: kmsg.CreateACLs, unserved: reasonACLs},
 	{key: kmsg.DeleteACLs, unserved: reasonACLs},
@@ -118,8 +119,8 @@ var routes = []route{
 	{key: kmsg.BrokerRegistration, controller: on((*Controller).registerBroker), needs: clusterAction},
 	{key: kmsg.BrokerHeartbeat, controller: on((*Controller).brokerHeartbeat), needs: clusterAction},
 	{key: kmsg.UnregisterBroker, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UnregisterBroker), needs: alterCluster},
-	{key: kmsg.DescribeTransactions, unserved: reasonTxn},
-	{key: kmsg.ListTransactions, unserved: reasonTxn},
+	{key: kmsg.DescribeTransactions, waits: true, broker: on((*Broker).describeTransactions)},
+	{key: kmsg.ListTransactions, waits: true, broker: on((*Broker).listTransactions)},
 	{key: kmsg.AllocateProducerIDs, controller: command((*controller.Core).AllocateProducerIDs), needs: clusterAction},
 	{key: kmsg.ConsumerGroupHeartbeat, waits: true, broker: on((*Broker).consumerGroupHeartbeat)},
 	{key: kmsg.ConsumerGroupDescribe, waits: true, broker: on((*Broker).consumerGroupDescribe)},
@@ -150,7 +151,6 @@ var routes = []route{
 
 // Reasons why this release does not serve an API of Apache Kafka 4.3.
 const (
-	reasonTxn        = "transactions come with the transaction coordinator; transaction.version stays 0"
 	reasonSASL       = "SASL and SCRAM come with security"
 	reasonTokens     = "delegation tokens come with security"
 	reasonACLs       = "ACLs come with the authorizer"

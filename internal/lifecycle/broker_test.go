@@ -133,7 +133,7 @@ func TestBrokerStartsWithoutWaiting(t *testing.T) {
 		b.ReadyToUnfence()
 		b.Start()
 		defer b.Close()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		<-b.Registered()
 		if b.Epoch() != 5 || !b.Fenced() {
 			t.Fatalf("epoch %d, fenced %v", b.Epoch(), b.Fenced())
@@ -169,7 +169,7 @@ func TestBrokerRetriesRegistration(t *testing.T) {
 		f, m := newFakeController(t), newMetadata()
 		b, c := newTestBroker(f, m, &brain{epoch: 5, refuse: 3})
 		defer c.Close()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		begin := time.Now()
 		b.Start()
 		defer b.Close()
@@ -188,7 +188,7 @@ func TestUnregisteredBrokerRegistersAgain(t *testing.T) {
 		controller := &brain{epoch: 5}
 		b, c := newTestBroker(f, m, controller)
 		defer c.Close()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		m.set(5)
 		b.ReadyToUnfence()
 		b.Start()
@@ -221,7 +221,7 @@ func TestBrokerReportsFailedDirsAtOnce(t *testing.T) {
 		f, m := newFakeController(t), newMetadata()
 		b, c := newTestBroker(f, m, &brain{epoch: 5})
 		defer c.Close()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		m.set(5)
 		b.ReadyToUnfence()
 		b.Start()
@@ -255,7 +255,7 @@ func TestControlledShutdown(t *testing.T) {
 		f, m := newFakeController(t), newMetadata()
 		b, c := newTestBroker(f, m, &brain{epoch: 5, release: 1})
 		defer c.Close()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		m.set(5)
 		b.ReadyToUnfence()
 		b.Start()
@@ -283,7 +283,7 @@ func TestShutdownGivesUpWithItsContext(t *testing.T) {
 		if err := b.Shutdown(t.Context()); err != nil {
 			t.Fatalf("never registered: %v", err)
 		}
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		b.Start()
 		defer b.Close()
 		<-b.Registered()

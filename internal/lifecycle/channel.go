@@ -98,15 +98,15 @@ type Channel struct {
 
 var _ Sender = (*Channel)(nil)
 
-// NewChannel returns a channel whose requests wait for SetController.
+// NewChannel returns a channel whose requests wait for SetAddress.
 func NewChannel(o ChannelOptions) *Channel {
 	o.fillDefaults()
 	return &Channel{opts: o, dialing: make(chan struct{}, 1), moved: make(chan struct{})}
 }
 
-// SetController sets the address of the active controller. With "" none is known, and
+// SetAddress sets where requests go, usually to the active controller. With "",
 // requests wait. Calling it again with the same address costs nothing.
-func (c *Channel) SetController(addr string) {
+func (c *Channel) SetAddress(addr string) {
 	c.mu.Lock()
 	if addr == c.addr {
 		c.mu.Unlock()

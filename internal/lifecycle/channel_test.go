@@ -46,7 +46,7 @@ func TestChannelWaitsForAController(t *testing.T) {
 		}()
 		synctest.Wait()
 		before := time.Now()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
@@ -71,10 +71,10 @@ func TestChannelFollowsTheController(t *testing.T) {
 			}
 			return allocated(7)
 		})
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		go func() {
 			synctest.Wait()
-			c.SetController("b:1")
+			c.SetAddress("b:1")
 		}()
 		r, err := c.Send(t.Context(), allocateRequest(1))
 		if err != nil || r.(*kmsg.AllocateProducerIDsResponse).ProducerIDStart != 7 {
@@ -101,7 +101,7 @@ func TestChannelWaitsNoLongerThanAsked(t *testing.T) {
 			return dial(ctx, addr)
 		}})
 		defer c.Close()
-		c.SetController("silent:1")
+		c.SetAddress("silent:1")
 		start := time.Now()
 		first := make(chan error, 1)
 		go func() {
@@ -114,7 +114,7 @@ func TestChannelWaitsNoLongerThanAsked(t *testing.T) {
 		if _, err := c.Send(ctx, allocateRequest(1)); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != time.Second {
 			t.Errorf("a request with a second to wait ended after %v: %v", time.Since(start), err)
 		}
-		c.SetController("b:1")
+		c.SetAddress("b:1")
 		if err := <-first; err != nil || time.Since(start) != time.Second {
 			t.Errorf("the request reached the new controller after %v: %v", time.Since(start), err)
 		}
@@ -133,7 +133,7 @@ func TestChannelSurvivesCutConnections(t *testing.T) {
 			}
 			return allocated(7)
 		})
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		if _, err := c.Send(t.Context(), allocateRequest(1)); err != nil {
 			t.Fatal(err)
 		}
@@ -156,7 +156,7 @@ func TestChannelPipelinesInOrder(t *testing.T) {
 		})
 		c := f.channel()
 		defer c.Close()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		type got struct {
 			want int32
 			resp kmsg.Response
@@ -189,7 +189,7 @@ func TestChannelNegotiatesVersions(t *testing.T) {
 		f.setAnswer(func(req kmsg.Request) kmsg.Response { return kmsg.NewPtrBrokerHeartbeatResponse() })
 		c := f.channel()
 		defer c.Close()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		if _, err := c.Send(t.Context(), allocateRequest(1)); kerrors.CodeOf(err) != kerrors.UnsupportedVersion {
 			t.Fatalf("an RPC that the controller lacks: %v", err)
 		}
@@ -245,7 +245,7 @@ func TestChannelRequestTimeout(t *testing.T) {
 		c := NewChannel(ChannelOptions{Dial: f.dial, Config: config.LifecycleConfig{ControllerSocketTimeoutMs: 500}})
 		defer c.Close()
 		defer close(hang)
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		if _, err := c.Send(t.Context(), allocateRequest(1)); err != nil {
 			t.Fatal(err)
 		}
@@ -269,7 +269,7 @@ func TestUnansweredRequestEndsItsConnection(t *testing.T) {
 		})
 		c := NewChannel(ChannelOptions{Dial: f.dial, Config: config.Defaults().Lifecycle, MaxInFlight: 1})
 		defer c.Close()
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		for i, want := range []error{context.DeadlineExceeded, nil} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			if _, err := c.Send(ctx, allocateRequest(int32(i))); !errors.Is(err, want) {

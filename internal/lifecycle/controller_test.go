@@ -35,7 +35,7 @@ func TestRegisterControllerTriesUntilItIsKnown(t *testing.T) {
 		if err := RegisterController(ctx, o); err == nil {
 			t.Fatal("registered without a controller")
 		}
-		c.SetController("a:1")
+		c.SetAddress("a:1")
 		if err := RegisterController(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}

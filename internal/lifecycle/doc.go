@@ -2,7 +2,7 @@
 // heartbeats, runs a controlled shutdown and gets blocks of producer ids
 // (BrokerLifecycleManager, NodeToControllerChannelManager and RPCProducerIdManager in
 // Apache Kafka 4.3). It uses Kafka's own RPCs, so the controller may also be Apache
-// Kafka's.
+// Kafka's. Peers uses the same connections to reach other brokers.
 //
 // Invariants:
 //   - A Channel has at most MaxInFlight requests at the controller and MaxQueued in

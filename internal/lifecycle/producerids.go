@@ -47,20 +47,10 @@ func NewProducerIDs(ch Sender, nodeID int32, epoch func() int64) *ProducerIDs {
 // the controller refuses, it returns COORDINATOR_LOAD_IN_PROGRESS, which clients retry.
 func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 	for {
-		p.mu.Lock()
-		if p.block.next == p.block.end {
-			p.block, p.ahead = p.ahead, idBlock{}
-		}
-		if p.block.next < p.block.end {
-			id := p.block.next
-			p.block.next++
-			p.prefetchLocked()
-			p.mu.Unlock()
+		id, arrived := p.take()
+		if arrived == nil {
 			return id, nil
 		}
-		p.fetchLocked()
-		arrived := p.arrived
-		p.mu.Unlock()
 		select {
 		case <-arrived:
 			p.mu.Lock()
@@ -73,6 +63,28 @@ func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 			return 0, kerrors.Wrap(kerrors.CoordinatorLoadInProgress, ctx.Err(), "no producer id in time")
 		}
 	}
+}
+
+// TryNext is like Next, but returns false instead of waiting.
+func (p *ProducerIDs) TryNext() (int64, bool) {
+	id, arrived := p.take()
+	return id, arrived == nil
+}
+
+// take returns an id, or else a channel that is closed when the fetch of a block has ended.
+func (p *ProducerIDs) take() (id int64, arrived <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.block.next == p.block.end {
+		p.block, p.ahead = p.ahead, idBlock{}
+	}
+	if p.block.next == p.block.end {
+		p.fetchLocked()
+		return 0, p.arrived
+	}
+	p.block.next++
+	p.prefetchLocked()
+	return p.block.next - 1, nil
 }
 
 func (p *ProducerIDs) prefetchLocked() {

@@ -100,11 +100,12 @@ type Core struct {
 
 	remotes []remote // all other replicas; empty unless leading
 
-	logStart int64
-	logEnd   int64
-	durable  int64
-	hw       int64
-	leaderHW int64 // what a follower last heard from the leader of this epoch
+	logStart  int64
+	logEnd    int64
+	durable   int64
+	hw        int64
+	markerEnd int64 // the offset after the newest transaction marker
+	leaderHW  int64 // what a follower last heard from the leader of this epoch
 }
 
 // New returns the Core of a replica without a role. highWatermark is the checkpointed

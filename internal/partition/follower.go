@@ -83,7 +83,9 @@ func (c *Core) NextFetch(log Epochs) (FetchPosition, bool) {
 
 // OwesDurable reports whether the leader waits for an fsync of this follower. If so, the
 // fetch must not wait at the leader, because only the next fetch can report the fsync.
-func (c *Core) OwesDurable() bool { return c.role == RoleFollower && c.position() < c.logEnd }
+func (c *Core) OwesDurable() bool {
+	return c.role == RoleFollower && (c.position() < c.logEnd || c.durable < c.markerEnd)
+}
 
 // Fetched decides what to do with the leader's answer. asked is the position that the fetch
 // named. The role must not change until the step is carried out.
@@ -143,7 +145,7 @@ func (c *Core) follow() Effects { return c.raise(min(c.leaderHW, c.position())) 
 // after an unclean election.
 func (c *Core) Truncated(log LogEnds) Effects {
 	c.setLog(log)
-	c.durable = min(c.durable, c.logEnd)
+	c.durable, c.markerEnd = min(c.durable, c.logEnd), min(c.markerEnd, c.logEnd)
 	c.leaderHW = UnknownOffset
 	c.clampHighWatermark()
 	return c.effects()

@@ -50,3 +50,25 @@ func (c *Core) findStalled(nowMs int64) {
 		}
 	}
 }
+
+// MarkerAppended notes that the log has a transaction marker below end. Call it before the
+// input that reports the append.
+//
+// A marker is acknowledged only when it is fsynced, whatever the durability. Its coordinator
+// then forgets it, so a marker that a power cut took would leave the transaction open for good.
+func (c *Core) MarkerAppended(end int64) { c.markerEnd = max(c.markerEnd, end) }
+
+// markersFsynced returns an offset below which all in-sync replicas have fsynced the markers. In
+// strict durability the high watermark says that already.
+func (c *Core) markersFsynced() int64 {
+	if c.cfg.Strict || c.markerEnd == 0 {
+		return 0
+	}
+	end := min(c.markerEnd, c.durable)
+	for i := range c.remotes {
+		if r := &c.remotes[i]; slices.Contains(c.maximal, r.id) {
+			end = min(end, r.position(true))
+		}
+	}
+	return end
+}

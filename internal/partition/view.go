@@ -25,6 +25,8 @@ type View struct {
 	strict     bool // acknowledged means fsynced
 	enoughISR  bool // the committed ISR is large enough to accept acks=-1
 	enoughAcks bool // the maximal ISR is large enough to acknowledge acks=-1
+
+	markersFsynced int64
 }
 
 // View returns the current state.
@@ -34,6 +36,7 @@ func (c *Core) View() View {
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
 		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1,
 		strict: c.cfg.Strict, enoughISR: len(c.committed) >= minISR, enoughAcks: len(c.maximal) >= minISR,
+		markersFsynced: c.markersFsynced(),
 	}
 }
 
@@ -75,6 +78,7 @@ type Append struct {
 	NextOffset int64 // the offset after its last record
 	Reign      int32 // the View's, when it was written
 	Acks       int16
+	Marker     bool // see Core.MarkerAppended
 }
 
 // Reached holds the offsets that the leader's log has reached since.
@@ -104,6 +108,8 @@ func (v *View) Acked(a Append, log Reached) (done bool, code kerrors.Code) {
 	case a.Acks == 1:
 		return log.Durable >= a.NextOffset, kerrors.None
 	case log.HighWatermark < a.NextOffset:
+		return false, kerrors.None
+	case a.Marker && !v.strict && v.markersFsynced < a.NextOffset:
 		return false, kerrors.None
 	case !v.enoughAcks:
 		return true, kerrors.NotEnoughReplicasAfterAppend

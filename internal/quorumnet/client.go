@@ -83,7 +83,7 @@ func (c *Client) Send(to quorum.Voter, m *raftpb.Message) {
 	if p == nil {
 		return
 	}
-	p.channel.SetController(to.Address())
+	p.channel.SetAddress(to.Address())
 	select {
 	case p.queue <- m:
 	default:

@@ -21,7 +21,7 @@ func (c *Client) ask(ctx context.Context, v quorum.Voter, req kmsg.Request) (kms
 	if v.Address() == "" {
 		return nil, fmt.Errorf("the address of controller %d is not known", v.NodeID)
 	}
-	c.fetches.SetController(v.Address())
+	c.fetches.SetAddress(v.Address())
 	return c.fetches.Try(ctx, req)
 }
 

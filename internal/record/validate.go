@@ -100,6 +100,10 @@ func Check(raw []byte, o ValidateOptions) (Checked, error) {
 	if err != nil {
 		return Checked{}, err
 	}
+	if o.Origin == OriginCoordinator && batch.IsControl() {
+		// No setting of the topic may refuse a marker, or its transaction would never end.
+		o.MaxMessageBytes, o.NowMs = 0, batch.MaxTimestamp()
+	}
 	if err := checkEnvelope(batch, &o); err != nil {
 		return Checked{}, err
 	}

@@ -19,25 +19,16 @@ type HighWatermarkListener interface {
 // leads, and returns its offsets. It does not wait for the commit, which the
 // HighWatermarkListener reports. Like acks=-1, it fails if fewer replicas are in sync
 // than min.insync.replicas.
-//
-// If it returns offsets and an error, the batch is in the log: the leader epoch changed
-// just before the append.
 func (m *Manager) AppendCoordinator(in CoordinatorAppend) (firstOffset, lastOffset int64, err error) {
 	p, code := m.local(in.TP)
 	if code != kerrors.None {
 		return -1, -1, code
 	}
-	if epoch := p.view.Load().LeaderEpoch; epoch != in.LeaderEpoch {
-		return -1, -1, kerrors.New(kerrors.NotLeaderOrFollower, "loaded in leader epoch %d, which is now %d", in.LeaderEpoch, epoch)
-	}
-	info, v, err := p.appendAsLeader(-1, log.AppendInput{
-		Records: in.Batch, Origin: record.OriginCoordinator,
+	info, _, err := p.appendAsLeader(-1, log.AppendInput{
+		Records: in.Batch, LeaderEpoch: in.LeaderEpoch, Origin: record.OriginCoordinator, Guard: in.Guard,
 	})
 	if err != nil {
 		return -1, -1, err
-	}
-	if v.LeaderEpoch != in.LeaderEpoch {
-		return info.FirstOffset, info.LastOffset, kerrors.NotLeaderOrFollower
 	}
 	return info.FirstOffset, info.LastOffset, nil
 }

@@ -29,7 +29,7 @@ func (m *Manager) DescribeProducers(in []types.TopicPartition) []DescribeProduce
 }
 
 func producersOf(v *view) []ProducerState {
-	entries := v.log.Producers()
+	entries := v.log.Producers().All()
 	out := make([]ProducerState, 0, len(entries))
 	for i := range entries {
 		e := &entries[i]

@@ -49,10 +49,14 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 	case partition.BackOff:
 		err = kerrors.New(a.Code, "the leader cannot continue this log at offset %d after epoch %d", asked.Offset, asked.LastEpoch)
 	case partition.AppendRecords:
+		var info log.AppendInfo
 		if len(a.records) > 0 {
-			_, err = l.AppendAsFollower(a.records, asked.LeaderEpoch)
+			info, err = l.AppendAsFollower(a.records, asked.LeaderEpoch)
 		}
 		p.step(func(c *partition.Core, _ int64) partition.Effects {
+			if info.Marker {
+				c.MarkerAppended(l.LogEndOffset())
+			}
 			return c.FollowerAppended(logEnds(l), a.highWatermark)
 		})
 	case partition.Truncate, partition.Restart:

@@ -99,18 +99,27 @@ func (c *leaderConn) fetch(ctx context.Context, s fetchsession.Request, maxWait 
 	return resp, nil
 }
 
-func (c *leaderConn) dial(ctx context.Context) error {
-	b, ok := c.m.image.Load().Cluster.Broker(c.leader)
+// AddressOf returns where other brokers reach a broker.
+func (m *Manager) AddressOf(broker int32) (string, error) {
+	b, ok := m.image.Load().Cluster.Broker(broker)
 	if !ok {
-		return fmt.Errorf("broker %d is not registered", c.leader)
+		return "", fmt.Errorf("broker %d is not registered", broker)
 	}
-	e, ok := b.Endpoint(c.m.opts.Listener)
+	e, ok := b.Endpoint(m.opts.Listener)
 	if !ok {
-		return fmt.Errorf("broker %d has no listener %s; inter.broker.listener.name must be the same on all brokers", c.leader, c.m.opts.Listener)
+		return "", fmt.Errorf("broker %d has no listener %s; inter.broker.listener.name must be the same on all brokers", broker, m.opts.Listener)
+	}
+	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), nil
+}
+
+func (c *leaderConn) dial(ctx context.Context) error {
+	addr, err := c.m.AddressOf(c.leader)
+	if err != nil {
+		return err
 	}
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	nc, err := c.m.opts.Dial(dialing, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+	nc, err := c.m.opts.Dial(dialing, addr)
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func New(opts Options) *Manager {
 
 // SetLeadership sets Options.Leadership. It exists because coordinators need the manager
 // before they can be created. Call it before Start.
-func (m *Manager) SetLeadership(l LeadershipListener) { m.opts.Leadership = l }
+func (m *Manager) SetLeadership(l ...LeadershipListener) { m.opts.Leadership = l }
 
 // Start sets the log manager, reads the high watermark checkpoints and starts the
 // background work. Call it once, before ApplyDelta.

@@ -515,7 +515,7 @@ func TestDurabilityModes(t *testing.T) {
 func TestLeadershipListener(t *testing.T) {
 	r := newRig(t, vfs.NewMem())
 	l := &recorder{}
-	r.opts.Leadership = l
+	r.opts.Leadership = []LeadershipListener{l}
 	r.start()
 	defer r.stop(true)
 	id := topicID(1)

@@ -261,7 +261,7 @@ func StateOf(reg *image.Partition) partition.State {
 // current state with announceMu held. The last call to the coordinator therefore always
 // has the newest state.
 func (m *Manager) announce(p *Partition) {
-	if m.opts.Leadership == nil || !types.IsInternalTopic(p.tp.Topic) {
+	if !types.IsInternalTopic(p.tp.Topic) {
 		return
 	}
 	p.announceMu.Lock()
@@ -270,13 +270,15 @@ func (m *Manager) announce(p *Partition) {
 	if v := p.view.Load(); v.leading(-1) == kerrors.None {
 		epoch = v.LeaderEpoch
 	}
-	switch {
-	case epoch == p.announced:
+	if epoch == p.announced {
 		return
-	case epoch < 0:
-		m.opts.Leadership.OnResigned(p.tp.TopicPartition())
-	default:
-		m.opts.Leadership.OnElected(p.tp.TopicPartition(), epoch)
+	}
+	for _, l := range m.opts.Leadership {
+		if epoch < 0 {
+			l.OnResigned(p.tp.TopicPartition())
+		} else {
+			l.OnElected(p.tp.TopicPartition(), epoch)
+		}
 	}
 	p.announced = epoch
 }

@@ -28,7 +28,7 @@ func TestDirectoryFailsWhileMetadataIsApplied(t *testing.T) {
 func failDuring(t *testing.T, change string, step int) (failed bool) {
 	events := &recorder{}
 	r := newRig(t, vfs.NewMem())
-	r.opts.Leadership = events
+	r.opts.Leadership = []LeadershipListener{events}
 	left := 0
 	var late func()
 	r.opts.NowMs = func() int64 {

@@ -54,8 +54,8 @@ type Options struct {
 	Listener    string
 	Dial        func(ctx context.Context, addr string) (net.Conn, error)
 	BrokerEpoch func() int64
-	// Leadership follows the partitions of internal topics. It may be nil.
-	Leadership LeadershipListener
+	// Leadership has the listeners that follow the partitions of internal topics.
+	Leadership []LeadershipListener
 	// OnDirFailed is called when a data directory fails, to report it with the broker
 	// heartbeat. It may be nil.
 	OnDirFailed func(dir types.UUID, err error)

@@ -136,9 +136,14 @@ func (p *Partition) step(input func(c *partition.Core, nowMs int64) partition.Ef
 }
 
 // appended tells the core about the new log end after an append as leader.
-func (p *Partition) appended(l *log.Log) {
+func (p *Partition) appended(l *log.Log, marker bool) {
 	end := l.LogEndOffset()
-	p.step(func(c *partition.Core, now int64) partition.Effects { return c.LocalAppended(now, end) })
+	p.step(func(c *partition.Core, now int64) partition.Effects {
+		if marker {
+			c.MarkerAppended(end)
+		}
+		return c.LocalAppended(now, end)
+	})
 	if p.tailReaders.Load() > 0 {
 		p.m.waker.wake(p)
 	}

@@ -81,7 +81,7 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 		return
 	}
 	input := log.AppendInput{
-		Records: part.Records, Origin: record.OriginClient, ProduceVersion: in.Version,
+		Records: part.Records, LeaderEpoch: -1, Origin: record.OriginClient, ProduceVersion: in.Version, Guard: part.Guard,
 	}
 	info, v, err := p.appendAsLeader(in.Acks, input)
 	if err != nil {
@@ -115,7 +115,8 @@ func saysLogStart(c kerrors.Code) bool {
 }
 
 // target finds the partition. It returns the errors that need no log, in Kafka's order:
-// unknown partition, number and format of the batches, acks, internal topic, leadership.
+// unknown partition, number and format of the batches, acks, internal topic, leadership,
+// admission to the transaction.
 func (op *produceOp) target(in *ProduceInput, part *ProducePartition) (*Partition, error) {
 	tp := part.TP
 	p, code := op.m.lookup(tp, kerrors.UnknownTopicID)
@@ -133,7 +134,7 @@ func (op *produceOp) target(in *ProduceInput, part *ProducePartition) (*Partitio
 	case code != kerrors.None:
 		return nil, code
 	}
-	return p, nil
+	return p, part.Err
 }
 
 // fail records an error together with the details that a response of this version can
@@ -152,13 +153,13 @@ func (r *ProduceResult) fail(m *Manager, err error, version int16) {
 	}
 }
 
-// appendAsLeader appends in the current leader epoch. It returns the view that was
-// current during the append.
+// appendAsLeader appends in the current leader epoch, which must be in.LeaderEpoch unless that
+// is -1. It returns the view that was current during the append.
 func (p *Partition) appendAsLeader(acks int16, in log.AppendInput) (log.AppendInfo, *view, error) {
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
-	if err := p.admit(v, acks); err != nil {
+	if err := p.admit(v, acks, &in); err != nil {
 		return log.AppendInfo{}, v, err
 	}
 	in.LeaderEpoch = v.LeaderEpoch
@@ -167,12 +168,12 @@ func (p *Partition) appendAsLeader(acks int16, in log.AppendInput) (log.AppendIn
 		return info, v, err
 	}
 	if !info.Duplicate {
-		p.appended(v.log)
+		p.appended(v.log, info.Marker)
 	}
 	return info, v, nil
 }
 
-func (p *Partition) admit(v *view, acks int16) error {
+func (p *Partition) admit(v *view, acks int16, in *log.AppendInput) error {
 	code := v.check()
 	if code == kerrors.None {
 		code = v.Admit(acks)
@@ -182,7 +183,9 @@ func (p *Partition) admit(v *view, acks int16) error {
 		return kerrors.New(code, "the in-sync replicas of %s are fewer than min.insync.replicas", p.tp.TopicPartition())
 	case code != kerrors.None:
 		return code
-	case p.m.refusing.Load():
+	case in.LeaderEpoch != -1 && in.LeaderEpoch != v.LeaderEpoch:
+		return kerrors.New(kerrors.NotLeaderOrFollower, "meant for leader epoch %d, which is now %d", in.LeaderEpoch, v.LeaderEpoch)
+	case in.Origin == record.OriginClient && p.m.refusing.Load(): // coordinators go on until their partitions move
 		return kerrors.NotLeaderOrFollower
 	}
 	return nil
@@ -224,7 +227,7 @@ func (op *produceOp) answer() {
 	op.m.producing.Add(-1)
 }
 
-// FinishProduces refuses new appends and waits until all earlier ones are answered, or
+// FinishProduces refuses new appends of clients and waits until all earlier ones are answered, or
 // until ctx ends. A clean stop begins with it.
 //
 // A client sends a batch again after the restart if it was appended but not answered. The

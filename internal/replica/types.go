@@ -21,8 +21,9 @@ type ProduceInput struct {
 // ProducePartition holds the data for one partition. Records must not change until
 // Produce returns. The leader sets offsets and epoch in place.
 type ProducePartition struct {
-	TP      types.TopicIDPartition
-	Records []byte
+	TP        types.TopicIDPartition
+	Records   []byte
+	Admission // for a batch of a transaction
 }
 
 // ProduceResult is the outcome for one partition, in request order.
@@ -210,4 +211,5 @@ type CoordinatorAppend struct {
 	TP          types.TopicPartition
 	LeaderEpoch int32 // the epoch in which the shard was loaded; in any other the append fails with NOT_LEADER_OR_FOLLOWER
 	Batch       record.Batch
+	Guard       Guard // for a batch of a transaction
 }

@@ -31,7 +31,7 @@ func (s *Server) followController(l quorum.Leadership) {
 		s.log.Info("following the active controller", "node", l.LeaderID, "epoch", l.Epoch, "address", addr)
 	}
 	for _, c := range s.channels() {
-		c.SetController(addr)
+		c.SetAddress(addr)
 	}
 	if s.cfg.IsBroker && addr != "" && s.broker.Epoch() >= 0 {
 		s.broker.ControllerMoved()

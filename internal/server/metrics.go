@@ -32,6 +32,7 @@ func (s *Server) collectMetrics(context.Context) error {
 	}
 	s.metrics.CollectCleaner(s.cleanerSample)
 	s.metrics.CollectPartitions(s.partitionSamples)
+	s.metrics.CollectTransactions(s.transactionSample)
 	s.metrics.CollectGroups(s.groupSamples)
 	return nil
 }

@@ -47,7 +47,8 @@ func (s *Server) openLogs(context.Context) error {
 	s.broker.Cordon(s.logs.Cordoned())
 	s.replicas.Start(s.logs)
 	s.groups = s.newGroups()
-	s.replicas.SetLeadership(s.groups)
+	s.openTransactions()
+	s.replicas.SetLeadership(s.groups, s.transactions.Leadership())
 	return nil
 }
 
@@ -252,6 +253,7 @@ func (s *Server) brokerDeps() handlers.BrokerDeps {
 		Controller:   s.channel,
 		ProducerIDs:  s.producers,
 		Groups:       s.groups,
+		Transactions: s.transactions,
 		Quotas:       s.quotas,
 		NowMs:        func() int64 { return time.Now().UnixMilli() },
 		AwaitImage:   s.loader.AwaitImage,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/coordinator/groupservice"
+	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/handlers"
 	"github.com/tidemark-io/tidemark/internal/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/metadata/loader"
@@ -76,6 +77,10 @@ type Server struct {
 	broker     *lifecycle.Broker
 	producers  *lifecycle.ProducerIDs
 	groups     *groupservice.Service
+
+	transactions *txnservice.Service
+	brokers      *lifecycle.Peers
+
 	quotas     *handlers.Quotas
 	clients    *network.Server
 	controller *network.Server
@@ -216,7 +221,7 @@ func (s *Server) steps() []step {
 //  2. The controller moves the leaderships to other brokers. Clients are still served,
 //     so they learn of the new leaders.
 //  3. The client listeners close. Requests in flight are answered first.
-//  4. Heartbeats, the groups and the replicas stop. The replicas answer what still
+//  4. Heartbeats, the coordinators and the replicas stop. The replicas answer what still
 //     waits and write their high watermarks.
 //  5. If this node leads the quorum, another voter takes over. That comes only now, so that
 //     step 2 is not disturbed. The controller stops, and then the loader, which passes
@@ -274,6 +279,8 @@ func (s *Server) stopBroker() {
 		s.log.Warn("some connections had to be cut", "error", err)
 	}
 	s.broker.Close()
+	s.transactions.Close()
+	s.brokers.Close()
 	s.groups.Close()
 	s.replicas.Close()
 }

@@ -216,3 +216,31 @@ func oneIf(b bool) float64 {
 	}
 	return 0
 }
+
+// TransactionSample holds the counts of transactions since the start.
+type TransactionSample struct {
+	Committed, Aborted, TimedOut, Rescued, Torn int64
+	Hanging                                     []HangingTransaction
+}
+
+// HangingTransaction is open in a partition, and no coordinator will end it.
+type HangingTransaction struct {
+	Topic                   string
+	Partition               int32
+	ProducerID, FirstOffset int64
+}
+
+// CollectTransactions registers a collector for transactions.
+func (r *Registry) CollectTransactions(read func() TransactionSample) {
+	r.onScrape([]*metric{txnEnded, txnTimedOut, txnRescued, txnTorn, txnHanging}, nil, func(emit func(*metric, float64, ...string)) {
+		s := read()
+		emit(txnEnded, float64(s.Committed), "commit")
+		emit(txnEnded, float64(s.Aborted), "abort")
+		emit(txnTimedOut, float64(s.TimedOut))
+		emit(txnRescued, float64(s.Rescued))
+		emit(txnTorn, float64(s.Torn))
+		for _, h := range s.Hanging {
+			emit(txnHanging, float64(h.FirstOffset), h.Topic, strconv.Itoa(int(h.Partition)), strconv.FormatInt(h.ProducerID, 10))
+		}
+	})
+}

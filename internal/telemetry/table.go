@@ -75,6 +75,12 @@ var (
 
 // The log cleaner.
 var (
+	txnEnded    = define("tidemark_transactions_total", counter, "Transactions that this broker has completed as their coordinator, by result: commit or abort.", "result")
+	txnTimedOut = define("tidemark_transactions_timed_out_total", counter, "Transactions that were aborted because their producer did not end them in time.")
+	txnRescued  = define("tidemark_transactions_rescued_total", counter, "Hanging transactions that this broker has ended by itself, because their outcome was known.")
+	txnTorn     = define("tidemark_transactions_torn_total", counter, "Markers that were refused because the partition has the other result for that transaction. It should stay 0.")
+	txnHanging  = define("tidemark_hanging_transaction_offset", gauge, "First offset of a transaction that no coordinator will end. Consumers with read_committed stop there.", "topic", "partition", "producer")
+
 	cleanerRatio   = define("tidemark_cleaner_dirtiest_ratio", gauge, "Share of the dirtiest compacted partition that could be cleaned, 0 to 1.")
 	cleanerOverdue = define("tidemark_cleaner_overdue_seconds", gauge, "Longest time by which a record has missed max.compaction.lag.ms.")
 	cleanerLook    = define("tidemark_cleaner_last_look_seconds", gauge, "Time since the cleaner last looked for partitions to clean.")

@@ -53,6 +53,7 @@ func filled() *Registry {
 	r.CollectDisks(func() []DiskSample {
 		return []DiskSample{{Dir: "/data", TotalBytes: 1000, FreeBytes: 400, OldestSync: 7 * time.Second}}
 	})
+	r.CollectTransactions(func() TransactionSample { return TransactionSample{Hanging: []HangingTransaction{{Topic: "t"}}} })
 	r.CollectCleaner(func() CleanerSample {
 		return CleanerSample{
 			DirtiestRatio: 0.25, Overdue: time.Second, SinceLook: 2 * time.Second, Failed: 1, FailedBytes: 77, LongestRun: 3 * time.Second, FullestMap: 0.5,

@@ -28,7 +28,8 @@ var layers = map[string]layer{
 
 	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,
 	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,
-	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
+	"internal/coordinator/txnservice": layer2,
+	"internal/purgatory":              layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
 
 	"internal/handlers": layer3, "internal/server": layer3,
 
@@ -105,7 +106,7 @@ func faceMayImport(dir, imported string, to layer) string {
 // its package comment names. vfs is below all of them and needs no naming.
 var siblings = map[string][]string{
 	"internal/quorum":                {"internal/storage/epochcache", "internal/storage/filecache", "internal/storage/segment", "internal/storage/segments"},
-	"internal/replica":               {"internal/purgatory", "internal/storage/checkpoint", "internal/storage/logdir"},
+	"internal/replica":               {"internal/purgatory", "internal/storage/checkpoint", "internal/storage/logdir", "internal/storage/producerstate"},
 	"internal/storage/epochcache":    {"internal/storage/checkpoint"},
 	"internal/storage/index":         {"internal/storage/filecache"},
 	"internal/storage/log":           {"internal/storage/checkpoint", "internal/storage/flusher", "internal/storage/epochcache", "internal/storage/filecache", "internal/storage/logdir", "internal/storage/producerstate", "internal/storage/segments"},

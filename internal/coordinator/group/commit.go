@@ -17,9 +17,24 @@ const groupIDNotFoundVersion = 9
 // itself. Topic ids are stored in the records. An error concerns the whole request. The
 // commit of a member of a classic group renews its session.
 func (s *Shard) CommitOffsets(now coordinator.Now, req *kmsg.OffsetCommitRequest) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
+	return s.commitOffsets(now, req, false)
+}
+
+// CommitOffsetsInTransaction is like CommitOffsets, for TxnOffsetCommit. The sender is a producer,
+// which may not know the member. It must learn of a stale epoch as ILLEGAL_GENERATION, because it
+// gives up for good on a code that it does not know.
+func (s *Shard) CommitOffsetsInTransaction(now coordinator.Now, req *kmsg.OffsetCommitRequest) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
+	out, err := s.commitOffsets(now, req, true)
+	if code := kerrors.CodeOf(err); code == kerrors.StaleMemberEpoch || code == kerrors.GroupIDNotFound {
+		err = kerrors.IllegalGeneration
+	}
+	return out, err
+}
+
+func (s *Shard) commitOffsets(now coordinator.Now, req *kmsg.OffsetCommitRequest, transactional bool) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
 	var out coordinator.Result[*kmsg.OffsetCommitResponse]
 	nowMs := now.WallMs
-	fence, code := s.checkCommit(now, req)
+	fence, code := s.checkCommit(now, req, transactional)
 	if code != kerrors.None {
 		return out, code
 	}
@@ -39,6 +54,9 @@ func (s *Shard) CommitOffsets(now coordinator.Now, req *kmsg.OffsetCommitRequest
 			rp.Partition = p.Partition
 			o, ok := s.offsetOf(nowMs, expire, t, p)
 			if code := fence(t.TopicID, p.Partition); code != kerrors.None {
+				if transactional {
+					return out, code
+				}
 				rp.ErrorCode = int16(code)
 			} else if ok {
 				tp := types.TopicPartition{Topic: t.Topic, Partition: p.Partition}
@@ -75,17 +93,17 @@ func (s *Shard) offsetOf(nowMs, expire int64, t *kmsg.OffsetCommitRequestTopic, 
 // checkCommit checks whether the group accepts offsets from the sender of req
 // (OffsetMetadataManager.validateOffsetCommit). code concerns the whole request. fence
 // then returns the error code of each partition.
-func (s *Shard) checkCommit(now coordinator.Now, req *kmsg.OffsetCommitRequest) (fence func(types.UUID, int32) kerrors.Code, code kerrors.Code) {
+func (s *Shard) checkCommit(now coordinator.Now, req *kmsg.OffsetCommitRequest, transactional bool) (fence func(types.UUID, int32) kerrors.Code, code kerrors.Code) {
 	open := func(types.UUID, int32) kerrors.Code { return kerrors.None }
 	if g := s.consumerGroup(req.Group, latest); g != nil {
-		fence, code = g.CheckCommit(req.MemberID, req.InstanceID, req.Generation, false, req.Version)
+		fence, code = g.CheckCommit(req.MemberID, req.InstanceID, req.Generation, transactional, req.Version)
 		if fence == nil {
 			fence = open
 		}
 		return fence, code
 	}
 	if g := s.classicGroup(now, req.Group); g != nil {
-		return open, g.CheckCommit(now, req.MemberID, req.InstanceID, req.Generation, false)
+		return open, g.CheckCommit(now, req.MemberID, req.InstanceID, req.Generation, transactional)
 	}
 	_, known := s.group(req.Group, latest)
 	switch {

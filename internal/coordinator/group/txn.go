@@ -13,7 +13,7 @@ const latest = timeline.Latest
 // ends.
 func (s *Shard) addPending(offset, producerID int64, g *groupState, p pendingOffset) {
 	old, _ := s.pending.Get(producerID, latest)
-	s.pending.Set(offset, producerID, append(slices.Clone(old), p))
+	s.pending.Set(offset, producerID, append(old, p)) // older versions are prefixes, so they stay as they are
 	open, _ := g.open.Get(p.tp, latest)
 	if !slices.Contains(open, producerID) {
 		g.open.Set(offset, p.tp, append(slices.Clone(open), producerID))

@@ -79,7 +79,9 @@ func (s *Service) JoinGroup(req *kmsg.JoinGroupRequest, clientID, clientHost str
 	}
 	w := &joinWaiter{once[*kmsg.JoinGroupResponse]{done: done}}
 	r := classic.JoinRequest{JoinGroupRequest: req, ClientID: clientID, ClientHost: clientHost, NewMemberID: newID, To: w}
-	runtime.Write(s.runtime, tp, func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.JoinGroup(s.now(), r), nil },
+	runtime.Write(s.runtime, tp, func(g *group.Shard) (coordinator.Result[struct{}], error) {
+		return g.JoinGroup(s.runtime.Now(), r), nil
+	},
 		func(_ struct{}, err error) {
 			if err != nil && !w.answered {
 				w.answered = true
@@ -147,7 +149,9 @@ func (s *Service) SyncGroup(req *kmsg.SyncGroupRequest, done func(*kmsg.SyncGrou
 		req.GroupAssignment[i].MemberAssignment = bytes.Clone(req.GroupAssignment[i].MemberAssignment)
 	}
 	w := &syncWaiter{once[*kmsg.SyncGroupResponse]{done: done}}
-	runtime.Write(s.runtime, tp, func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.SyncGroup(s.now(), req, w), nil },
+	runtime.Write(s.runtime, tp, func(g *group.Shard) (coordinator.Result[struct{}], error) {
+		return g.SyncGroup(s.runtime.Now(), req, w), nil
+	},
 		func(_ struct{}, err error) {
 			if err != nil && !w.answered {
 				w.answered = true
@@ -162,7 +166,7 @@ func (s *Service) Heartbeat(ctx context.Context, req *kmsg.HeartbeatRequest) *km
 	err := checkGroupID(req.Group)
 	if err == nil {
 		resp, err = write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.HeartbeatResponse], error) {
-			return g.Heartbeat(s.now(), req)
+			return g.Heartbeat(s.runtime.Now(), req)
 		})
 	}
 	if err != nil {
@@ -190,7 +194,7 @@ func (s *Service) LeaveGroup(ctx context.Context, req *kmsg.LeaveGroupRequest) *
 	err := checkGroupID(req.Group)
 	if err == nil {
 		resp, err = write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.LeaveGroupResponse], error) {
-			return g.LeaveGroup(s.now(), req)
+			return g.LeaveGroup(s.runtime.Now(), req)
 		})
 	}
 	if err != nil {
@@ -214,7 +218,7 @@ func (s *Service) LeaveGroup(ctx context.Context, req *kmsg.LeaveGroupRequest) *
 // DescribeGroup answers DescribeGroups for one group.
 func (s *Service) DescribeGroup(ctx context.Context, id string, version int16) kmsg.DescribeGroupsResponseGroup {
 	d, err := read(ctx, s, id, func(g *group.Shard, committed int64) (kmsg.DescribeGroupsResponseGroup, error) {
-		return g.DescribeGroup(s.now(), id, version, committed), nil
+		return g.DescribeGroup(s.runtime.Now(), id, version, committed), nil
 	})
 	if err != nil {
 		d = kmsg.NewDescribeGroupsResponseGroup()
@@ -229,9 +233,9 @@ func (s *Service) DescribeGroup(ctx context.Context, id string, version int16) k
 func (s *Service) ListGroups(ctx context.Context, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := kmsg.NewPtrListGroupsResponse()
 	for _, tp := range s.runtime.Shards() {
-		groups, err := wait(ctx, func(done func([]kmsg.ListGroupsResponseGroup, error)) {
+		groups, err := runtime.Await(ctx, func(done func([]kmsg.ListGroupsResponseGroup, error)) {
 			runtime.Read(s.runtime, tp, func(g *group.Shard, committed int64) ([]kmsg.ListGroupsResponseGroup, error) {
-				return g.ListGroups(s.now(), req, committed), nil
+				return g.ListGroups(s.runtime.Now(), req, committed), nil
 			}, done)
 		})
 		switch code := kerrors.CodeOf(err); code {
@@ -252,5 +256,5 @@ func read[T any](ctx context.Context, s *Service, id string, op func(*group.Shar
 		var none T
 		return none, err
 	}
-	return wait(ctx, func(done func(T, error)) { runtime.Read(s.runtime, tp, op, done) })
+	return runtime.Await(ctx, func(done func(T, error)) { runtime.Read(s.runtime, tp, op, done) })
 }

@@ -5,7 +5,8 @@
 // Purpose: connect internal/coordinator/group, which decides, with
 // internal/coordinator/runtime, which appends and answers. It also runs the work that no
 // request asks for: offsets expire, topics are deleted or gain partitions, and regular
-// expressions are matched against topic names.
+// expressions are matched against topic names. It takes the markers of transactions in the
+// form of internal/replica.
 //
 // Invariants:
 //   - Every call gets an answer, if need be with an error in the response, or returns

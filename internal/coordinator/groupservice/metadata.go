@@ -123,7 +123,7 @@ func (s *Service) onTopicsGrown(d *image.Delta) {
 		}
 	}
 	if len(grown) > 0 {
-		s.everywhere("commit the start of new partitions", func(g *group.Shard) coordinator.Result[int] { return g.OnTopicsGrown(s.now(), grown) })
+		s.everywhere("commit the start of new partitions", func(g *group.Shard) coordinator.Result[int] { return g.OnTopicsGrown(s.runtime.Now(), grown) })
 	}
 }
 

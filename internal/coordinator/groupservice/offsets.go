@@ -1,6 +1,7 @@
 package groupservice
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,6 +10,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/replica"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Commit handles an OffsetCommit request. The caller must set the topic names in every
@@ -16,12 +19,43 @@ import (
 // the request.
 func (s *Service) Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	resp, err := write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
-		return g.CommitOffsets(s.now(), req)
+		return g.CommitOffsets(s.runtime.Now(), req)
 	})
-	if err == nil {
-		return resp
+	if err != nil {
+		return refuseCommit(req, err)
 	}
-	resp = kmsg.NewPtrOffsetCommitResponse()
+	return resp
+}
+
+// CommitInTransaction is like Commit, for offsets that count once a transaction commits. admit
+// lets that transaction into the group's partition, and may wait.
+func (s *Service) CommitInTransaction(ctx context.Context, req *kmsg.OffsetCommitRequest, admit func(types.TopicPartition) (runtime.Transaction, error)) *kmsg.OffsetCommitResponse {
+	tp, err := s.shardOf(req.Group)
+	if err = cmp.Or(checkGroupID(req.Group), err); err != nil {
+		return refuseCommit(req, err)
+	}
+	t, err := admit(tp)
+	if err != nil {
+		return refuseCommit(req, runtime.ClientError(err))
+	}
+	resp, err := runtime.Await(ctx, func(done func(*kmsg.OffsetCommitResponse, error)) {
+		runtime.WriteInTransaction(s.runtime, tp, t, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
+			return g.CommitOffsetsInTransaction(s.runtime.Now(), req)
+		}, done)
+	})
+	if err != nil {
+		return refuseCommit(req, err)
+	}
+	return resp
+}
+
+// WriteMarker commits or drops the offsets of a transaction.
+func (s *Service) WriteMarker(in replica.MarkerAppend, done func(error)) {
+	s.runtime.WriteMarker(in, done)
+}
+
+func refuseCommit(req *kmsg.OffsetCommitRequest, err error) *kmsg.OffsetCommitResponse {
+	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.SetVersion(req.Version)
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetCommitResponseTopic()
@@ -65,7 +99,7 @@ func (s *Service) fetch(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, 
 	if err != nil {
 		return kmsg.OffsetFetchResponseGroup{}, err
 	}
-	return wait(ctx, func(done func(kmsg.OffsetFetchResponseGroup, error)) {
+	return runtime.Await(ctx, func(done func(kmsg.OffsetFetchResponseGroup, error)) {
 		runtime.Read(s.runtime, tp, func(g *group.Shard, committed int64) (kmsg.OffsetFetchResponseGroup, error) {
 			return g.FetchOffsets(req, committed, false), nil
 		}, done)
@@ -75,7 +109,7 @@ func (s *Service) fetch(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, 
 // DeleteOffsets handles an OffsetDelete request.
 func (s *Service) DeleteOffsets(ctx context.Context, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	resp, err := write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetDeleteResponse], error) {
-		return g.DeleteOffsets(s.now(), req)
+		return g.DeleteOffsets(s.runtime.Now(), req)
 	})
 	if err != nil {
 		resp = kmsg.NewPtrOffsetDeleteResponse()
@@ -86,6 +120,6 @@ func (s *Service) DeleteOffsets(ctx context.Context, req *kmsg.OffsetDeleteReque
 
 // DeleteGroup deletes an empty group and its offsets (DeleteGroups).
 func (s *Service) DeleteGroup(ctx context.Context, id string) error {
-	_, err := write(ctx, s, id, func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.DeleteGroup(s.now(), id) })
+	_, err := write(ctx, s, id, func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.DeleteGroup(s.runtime.Now(), id) })
 	return err
 }

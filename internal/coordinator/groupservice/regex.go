@@ -62,7 +62,7 @@ func (s *Service) resolved(t *consumer.RegexTask) {
 	taken := false // needs no lock: the operation returns before done is called
 	runtime.Write(s.runtime, tp, func(g *group.Shard) (coordinator.Result[bool], error) {
 		taken = true
-		return g.RegexResolved(s.now(), t), nil
+		return g.RegexResolved(s.runtime.Now(), t), nil
 	}, func(_ bool, err error) {
 		switch {
 		case err == nil, kerrors.CodeOf(err) == kerrors.NotCoordinator:

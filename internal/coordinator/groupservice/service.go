@@ -42,7 +42,6 @@ type Service struct {
 	runtime *runtime.Runtime[*group.Shard]
 	topics  atomic.Pointer[topics]
 	configs groupConfigs
-	started time.Time
 	// stopping is cancelled by halt when the service closes.
 	stopping context.Context
 	halt     context.CancelFunc
@@ -57,14 +56,11 @@ type Service struct {
 
 // New returns a running service without shards. OnElected adds them.
 func New(o Options) *Service {
-	if o.NowMs == nil {
-		o.NowMs = func() int64 { return time.Now().UnixMilli() }
-	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Service{
-		opts: o, started: time.Now(), resolving: make(chan struct{}, maxResolving), matchPatience: matchPatience,
+		opts: o, resolving: make(chan struct{}, maxResolving), matchPatience: matchPatience,
 	}
 	s.stopping, s.halt = context.WithCancel(context.Background())
 	s.topics.Store(&topics{im: image.Empty()})
@@ -77,19 +73,12 @@ func New(o Options) *Service {
 	o.Group.Metadata = func() consumer.Metadata { return s.topics.Load() }
 	offsets := o.Group.Offsets
 	s.runtime = runtime.New(runtime.Options[*group.Shard]{
-		Topic: types.ConsumerOffsetsTopic, Log: o.Log, NowMs: o.NowMs, TickMs: s.tickMs, LingerMs: int(offsets.AppendLingerMs), WriteTimeout: time.Duration(offsets.CommitTimeoutMs) * time.Millisecond,
+		Topic: types.ConsumerOffsetsTopic, Log: o.Log, NowMs: o.NowMs, LingerMs: int(offsets.AppendLingerMs), WriteTimeout: time.Duration(offsets.CommitTimeoutMs) * time.Millisecond,
 		LoadBufferBytes: offsets.LoadBufferSize, Codec: record.Codec(offsets.TopicCompressionCodec), Logger: o.Logger,
-		NewShard: func(types.TopicPartition) *group.Shard { return group.NewShard(o.Group) },
+		NewShard: func(types.TopicPartition, int32) *group.Shard { return group.NewShard(o.Group) },
 	})
 	s.wg.Go(s.expireLoop)
 	return s
-}
-
-// tickMs is the monotonic clock that sessions and timeouts use.
-func (s *Service) tickMs() int64 { return time.Since(s.started).Milliseconds() }
-
-func (s *Service) now() coordinator.Now {
-	return coordinator.Now{WallMs: s.opts.NowMs(), TickMs: s.tickMs()}
 }
 
 // OnElected implements replica.LeadershipListener. It loads the shard.
@@ -124,9 +113,6 @@ func (s *Service) background(f func()) {
 	}
 }
 
-// PartitionFor returns which of the n partitions of __consumer_offsets holds a group.
-func (s *Service) PartitionFor(group string, n int) int32 { return runtime.PartitionFor(group, n) }
-
 func (s *Service) shardOf(group string) (types.TopicPartition, error) {
 	n := s.opts.Partitions()
 	if n == 0 {
@@ -148,7 +134,7 @@ func (s *Service) onTopicsDeleted(d *image.Delta) {
 
 // Expire deletes offsets whose retention time has passed.
 func (s *Service) Expire() {
-	s.everywhere("expire offsets", func(g *group.Shard) coordinator.Result[int] { return g.Expire(s.now(), expireBatch) })
+	s.everywhere("expire offsets", func(g *group.Shard) coordinator.Result[int] { return g.Expire(s.runtime.Now(), expireBatch) })
 }
 
 func (s *Service) expireLoop() {
@@ -219,24 +205,7 @@ func write[T any](ctx context.Context, s *Service, id string, op func(*group.Sha
 		var none T
 		return none, err
 	}
-	return wait(ctx, func(done func(T, error)) { runtime.Write(s.runtime, tp, op, done) })
-}
-
-// wait calls start and returns what it passes to done, or an error when ctx ends.
-func wait[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
-	type outcome struct {
-		v   T
-		err error
-	}
-	ch := make(chan outcome, 1)
-	start(func(v T, err error) { ch <- outcome{v, err} })
-	select {
-	case o := <-ch:
-		return o.v, o.err
-	case <-ctx.Done():
-		var none T
-		return none, kerrors.Wrap(kerrors.CoordinatorNotAvailable, ctx.Err(), "the request was given up")
-	}
+	return runtime.Await(ctx, func(done func(T, error)) { runtime.Write(s.runtime, tp, op, done) })
 }
 
 // Samples returns metrics of the groups that this broker coordinates. It leaves out
@@ -244,8 +213,8 @@ func wait[T any](ctx context.Context, start func(done func(T, error))) (T, error
 func (s *Service) Samples(ctx context.Context) []group.Sample {
 	var out []group.Sample
 	for _, tp := range s.runtime.Active() {
-		samples, err := wait(ctx, func(done func([]group.Sample, error)) {
-			runtime.Read(s.runtime, tp, func(g *group.Shard, _ int64) ([]group.Sample, error) { return g.Samples(s.now()), nil }, done)
+		samples, err := runtime.Await(ctx, func(done func([]group.Sample, error)) {
+			runtime.Read(s.runtime, tp, func(g *group.Shard, _ int64) ([]group.Sample, error) { return g.Samples(s.runtime.Now()), nil }, done)
 		})
 		if err == nil {
 			out = append(out, samples...)

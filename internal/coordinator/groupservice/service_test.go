@@ -290,7 +290,7 @@ func TestMoreTombstonesThanABatchTakes(t *testing.T) {
 // sameShard returns another group in the same partition as g.
 func (n *node) sameShard(g string) string {
 	for i := 0; ; i++ {
-		if name := fmt.Sprint("neighbour", i); n.s.PartitionFor(name, partitions) == n.s.PartitionFor(g, partitions) {
+		if name := fmt.Sprint("neighbour", i); runtime.PartitionFor(name, partitions) == runtime.PartitionFor(g, partitions) {
 			return name
 		}
 	}

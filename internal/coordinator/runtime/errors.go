@@ -2,9 +2,9 @@ package runtime
 
 import "github.com/tidemark-io/tidemark/internal/kerrors"
 
-// clientError maps an error of the log to a code that clients of a coordinator
+// ClientError maps an error of the log to a code that clients of a coordinator
 // understand (CoordinatorOperationExceptionHelper).
-func clientError(err error) error {
+func ClientError(err error) error {
 	switch kerrors.CodeOf(err) {
 	case kerrors.UnknownTopicOrPartition, kerrors.NotEnoughReplicas, kerrors.NotEnoughReplicasAfterAppend, kerrors.RequestTimedOut:
 		return kerrors.Wrap(kerrors.CoordinatorNotAvailable, err, "the coordinator's log cannot commit now")

@@ -117,6 +117,15 @@ func (l *memLog) AppendCoordinator(in replica.CoordinatorAppend) (int64, int64, 
 	return first, last, nil
 }
 
+func (l *memLog) AppendMarker(in replica.MarkerAppend) (int64, error) {
+	b, err := in.Marker.Batch(0)
+	if err != nil {
+		return -1, err
+	}
+	offset, _, err := l.AppendCoordinator(replica.CoordinatorAppend{LeaderEpoch: in.LeaderEpoch, Batch: b})
+	return offset, err
+}
+
 func (l *memLog) appendLocked(b record.Batch) (int64, int64) {
 	b.SetBaseOffset(l.end)
 	l.batches = append(l.batches, b)
@@ -156,7 +165,7 @@ type rig struct {
 func newRig(t *testing.T, change func(*Options[*kv])) *rig {
 	t.Helper()
 	g := &rig{t: t, log: newMemLog()}
-	o := Options[*kv]{Topic: tp0.Topic, Log: g.log, LingerMs: -1, WriteTimeout: 5 * time.Second, LoadBufferBytes: 5 << 20, NewShard: func(types.TopicPartition) *kv { return newKV() }}
+	o := Options[*kv]{Topic: tp0.Topic, Log: g.log, LingerMs: -1, WriteTimeout: 5 * time.Second, LoadBufferBytes: 5 << 20, NewShard: func(types.TopicPartition, int32) *kv { return newKV() }}
 	if change != nil {
 		change(&o)
 	}

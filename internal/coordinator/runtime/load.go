@@ -80,7 +80,7 @@ func (s *shard[S]) nextPause() (pause time.Duration) {
 	s.loaded = time.Time{}
 	if s.failures > 0 {
 		pause = min(s.r.opts.LoadRetry<<(s.failures-1), maxLoadPause)
-		s.r.opts.Logger.Error("coordinator shard failed again; its groups are not served until it is loaded", "partition", s.tp.String(), "nextTryIn", pause)
+		s.r.opts.Logger.Error("coordinator shard failed again; its groups or transactions are not served until it is loaded", "partition", s.tp.String(), "nextTryIn", pause)
 	}
 	if pause < maxLoadPause {
 		s.failures++
@@ -111,13 +111,13 @@ func (s *shard[S]) loadRecovering() (records int, out coordinator.Output, err er
 		}
 	}()
 	if records, err = s.loadLog(); err == nil && s.timed != nil {
-		out = s.timed.Loaded(s.now())
+		out = s.timed.Loaded(s.r.Now())
 	}
 	return records, out, err
 }
 
 func (s *shard[S]) loadLog() (records int, err error) {
-	s.core = s.r.opts.NewShard(s.tp)
+	s.core = s.r.opts.NewShard(s.tp, s.epoch)
 	s.timed, _ = any(s.core).(Timed)
 	s.dead = false
 	hw, err := s.listen()

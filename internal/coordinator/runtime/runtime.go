@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"slices"
 	"sync"
@@ -47,6 +48,7 @@ type Log interface {
 	Tail(tp types.TopicPartition) (replica.Tail, error)
 	ReadTail(tp types.TopicPartition, offset, upper int64, maxBytes int) (wire.Payload, error)
 	AppendCoordinator(in replica.CoordinatorAppend) (firstOffset, lastOffset int64, err error)
+	AppendMarker(in replica.MarkerAppend) (offset int64, err error)
 	// Listen sets the high watermark listener of tp and returns the high watermark, or
 	// false if this broker does not lead tp. A nil listener removes the present one.
 	Listen(tp types.TopicPartition, l replica.HighWatermarkListener) (int64, bool)
@@ -58,7 +60,7 @@ type Options[S Shard] struct {
 	Topic string
 	Log   Log
 	// NewShard returns an empty core for a partition.
-	NewShard func(tp types.TopicPartition) S
+	NewShard func(tp types.TopicPartition, leaderEpoch int32) S
 	// NowMs is the wall clock, for record timestamps. Default: the system's.
 	NowMs func() int64
 	// TickMs is a monotonic clock, for timers. Default: the time since New.
@@ -139,21 +141,24 @@ func New[S Shard](opts Options[S]) *Runtime[S] {
 // understand. The result's effects are delivered after done.
 func Write[S Shard, T any](r *Runtime[S], tp types.TopicPartition, op func(S) (coordinator.Result[T], error), done func(T, error)) {
 	var none T
-	r.submit(tp, func(s *shard[S]) {
-		res, err := op(s.core)
+	r.submit(tp, func(s *shard[S]) { decide(s, op, done) }, func(err error) { done(none, err) })
+}
+
+func decide[S Shard, T any](s *shard[S], op func(S) (coordinator.Result[T], error), done func(T, error)) {
+	var none T
+	res, err := op(s.core)
+	if err != nil {
+		done(none, err)
+		return
+	}
+	s.write(res.Records, res.NonAtomic, func(err error) {
 		if err != nil {
 			done(none, err)
-			return
+		} else {
+			done(res.Response, nil)
 		}
-		s.write(res.Records, res.NonAtomic, func(err error) {
-			if err != nil {
-				done(none, err)
-			} else {
-				done(res.Response, nil)
-			}
-			s.deliver(res.Effects, err)
-		})
-	}, func(err error) { done(none, err) })
+		s.deliver(res.Effects, err)
+	})
 }
 
 // Read runs op on the shard of tp and calls done exactly once. Records below committed
@@ -166,6 +171,28 @@ func Read[S Shard, T any](r *Runtime[S], tp types.TopicPartition, op func(core S
 		var none T
 		done(none, err)
 	})
+}
+
+// Await calls start and returns what it passes to done, or an error when ctx ends.
+func Await[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
+	type outcome struct {
+		v   T
+		err error
+	}
+	ch := make(chan outcome, 1)
+	start(func(v T, err error) { ch <- outcome{v, err} })
+	select {
+	case o := <-ch:
+		return o.v, o.err
+	case <-ctx.Done():
+		var none T
+		return none, kerrors.Wrap(kerrors.CoordinatorNotAvailable, ctx.Err(), "the request was given up")
+	}
+}
+
+// Now returns the time to pass to a core.
+func (r *Runtime[S]) Now() coordinator.Now {
+	return coordinator.Now{WallMs: r.opts.NowMs(), TickMs: r.opts.TickMs()}
 }
 
 func (r *Runtime[S]) submit(tp types.TopicPartition, do func(*shard[S]), fail func(error)) {

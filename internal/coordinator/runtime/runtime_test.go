@@ -532,7 +532,7 @@ func TestALateLoadTakesNothing(t *testing.T) {
 	first := true // no data race: begun orders the two loaders
 	g := newRig(t, func(o *Options[*kv]) {
 		o.WriteTimeout = 20 * time.Second
-		o.NewShard = func(types.TopicPartition) *kv {
+		o.NewShard = func(types.TopicPartition, int32) *kv {
 			if first {
 				first = false
 				close(begun)

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/coordinator"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -61,20 +60,21 @@ type shard[S Shard] struct {
 	parkedCount   atomic.Int32
 
 	// owned
-	core      S
-	timed     Timed // core, when it has timers
-	dead      bool  // the core is being discarded and must not write any more
-	next      int64 // offset of the next record
-	committed int64 // high watermark that the core was told last
-	maxBatch  int   // max.message.bytes when the last batch was started
-	broken    bool  // the log differs from the core's state: load again
-	batch     *batch
-	parked    []parkedWrite // in offset order
-	timer     *time.Timer   // for the next deadline, linger or timer of the core
-	wake      time.Time     // when timer must fire; zero: not needed
-	loaded    time.Time     // when the last load succeeded; zero: it failed since
-	failures  int           // consecutive failures, see nextPause
-	takenMs   int64         // when the owner last took the queue, as TickMs
+	core        S
+	timed       Timed // core, when it has timers
+	dead        bool  // the core is being discarded and must not write any more
+	next        int64 // offset of the next record
+	committed   int64 // high watermark that the core was told last
+	maxBatch    int   // max.message.bytes when the last batch was started
+	broken      bool  // the log differs from the core's state: load again
+	batch       *batch
+	transaction *Transaction  // set while WriteInTransaction runs
+	parked      []parkedWrite // in offset order
+	timer       *time.Timer   // for the next deadline, linger or timer of the core
+	wake        time.Time     // when timer must fire; zero: not needed
+	loaded      time.Time     // when the last load succeeded; zero: it failed since
+	failures    int           // consecutive failures, see nextPause
+	takenMs     int64         // when the owner last took the queue, as TickMs
 }
 
 // event is a request. An event without do only makes the owner run, so that it checks
@@ -201,9 +201,14 @@ func (s *shard[S]) work(events []event[S]) (ok bool) {
 	}()
 	s.wake = time.Time{}
 	s.advance()
-	for ; at < len(events) && !s.broken; at++ {
+	for taken := len(events); at < len(events) && !s.broken; at++ {
 		if events[at].do != nil {
 			events[at].do(s)
+		}
+		if at == taken-1 && s.batch != nil {
+			// What was queued meanwhile shares the batch, and so the fsync. Often that is a
+			// request that had waited for one of these records.
+			events = append(events, s.takeQueue()...)
 		}
 	}
 	s.fireTimers()
@@ -224,6 +229,14 @@ func (s *shard[S]) work(events []event[S]) (ok bool) {
 		return false
 	}
 	return true
+}
+
+func (s *shard[S]) takeQueue() []event[S] {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	events := s.queue
+	s.queue = nil
+	return events
 }
 
 // advance tells the core the new high watermark and sends the responses that waited
@@ -259,7 +272,7 @@ func (s *shard[S]) expire() {
 	now := time.Now()
 	n := 0
 	for n < len(s.parked) && !now.Before(s.parked[n].deadline) {
-		s.answerParked(n, clientError(kerrors.RequestTimedOut))
+		s.answerParked(n, ClientError(kerrors.RequestTimedOut))
 		n++
 	}
 	s.setParked(s.parked[n:])
@@ -271,10 +284,6 @@ func (s *shard[S]) setParked(p []parkedWrite) {
 	}
 	s.parked = p
 	s.parkedCount.Store(int32(len(p)))
-}
-
-func (s *shard[S]) now() coordinator.Now {
-	return coordinator.Now{WallMs: s.r.opts.NowMs(), TickMs: s.r.opts.TickMs()}
 }
 
 // wakeIn makes sure that the shard runs again within d.

@@ -74,7 +74,7 @@ func newTimedRig(t *testing.T, loaded ...string) *timedRig {
 	g.r = New(Options[*clockwork]{
 		Topic: tp0.Topic, Log: g.log, LingerMs: -1, WriteTimeout: 5 * time.Second, LoadBufferBytes: 5 << 20,
 		TickMs:   func() int64 { return cmp.Or(g.tick.Load(), time.Since(start).Milliseconds()) },
-		NewShard: func(types.TopicPartition) *clockwork { return &clockwork{kv: newKV(), loaded: loaded} },
+		NewShard: func(types.TopicPartition, int32) *clockwork { return &clockwork{kv: newKV(), loaded: loaded} },
 	})
 	t.Cleanup(g.r.Close)
 	g.r.OnElected(tp0, 1)
@@ -179,7 +179,7 @@ func TestShardThatAlwaysFailsRests(t *testing.T) {
 	var loads atomic.Int32
 	r := New(Options[*clockwork]{
 		Topic: tp0.Topic, Log: newMemLog(), LingerMs: -1, WriteTimeout: 5 * time.Second, LoadBufferBytes: 5 << 20, LoadRetry: time.Hour,
-		NewShard: func(types.TopicPartition) *clockwork {
+		NewShard: func(types.TopicPartition, int32) *clockwork {
 			loads.Add(1)
 			c := &clockwork{kv: newKV(), loaded: []string{"k1"}}
 			c.boom = "k1"

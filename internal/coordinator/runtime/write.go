@@ -40,8 +40,7 @@ const recordOverhead = 5 + 1 + 10 + 5 + 5 + 5 + 1
 //     requests in the batch fail, also those without records, because they may have
 //     read what was reverted. For the same reason, the request whose records did not
 //     fit the batch fails with it.
-//   - The batch is in the log, but the shard cannot rely on it: it has other offsets
-//     than expected, or the leader epoch changed during the append. Reverting would be
+//   - The batch is in the log, but at other offsets than expected. Reverting would be
 //     wrong, since the records may still be committed. The shard discards its state and
 //     loads again.
 //   - The append succeeded, but the high watermark does not reach it within
@@ -54,6 +53,7 @@ const recordOverhead = 5 + 1 + 10 + 5 + 5 + 5 + 1
 type batch struct {
 	base    int64 // offset of its first record
 	builder *record.Builder
+	guard   replica.Guard
 	bytes   int // an upper bound of its size before compression
 	started time.Time
 	done    []func(error)
@@ -77,7 +77,7 @@ func (s *shard[S]) write(records []coordinator.Record, split bool, done func(err
 	if s.batch == nil { // read max.message.bytes again: it can change at any time
 		tail, err := s.r.opts.Log.Tail(s.tp)
 		if err != nil {
-			done(clientError(err))
+			done(ClientError(err))
 			return
 		}
 		s.maxBatch = tail.MaxBatchBytes
@@ -119,7 +119,7 @@ func (s *shard[S]) writeOne(records []coordinator.Record, done func(error)) (val
 	if record.HeaderSize+bytes > s.maxBatch {
 		s.r.opts.Logger.Warn("refused a request whose records do not fit one batch; raise max.message.bytes of the topic to let it in",
 			"partition", s.tp.String(), "bytes", record.HeaderSize+bytes, "maxBytes", s.maxBatch)
-		done(clientError(kerrors.New(kerrors.RecordListTooLarge, "%d bytes of records exceed %d", bytes, s.maxBatch)))
+		done(ClientError(kerrors.New(kerrors.RecordListTooLarge, "%d bytes of records exceed %d", bytes, s.maxBatch)))
 		return true
 	}
 	if s.batch != nil && s.batch.bytes+bytes > s.maxBatch {
@@ -133,12 +133,17 @@ func (s *shard[S]) writeOne(records []coordinator.Record, done func(error)) (val
 }
 
 func (s *shard[S]) apply(records []coordinator.Record, bytes int, done func(error)) {
+	o := record.BuilderOptions{Codec: s.r.opts.Codec, ProducerID: -1}
+	var guard replica.Guard
+	if t := s.transaction; t != nil {
+		o.HasProducer, o.Transactional, o.ProducerID, o.ProducerEpoch, guard = true, true, t.Producer.ID, t.Producer.Epoch, t.Guard
+	}
 	if s.batch == nil {
-		s.batch = &batch{base: s.next, builder: record.NewBuilder(record.BuilderOptions{Codec: s.r.opts.Codec}), bytes: record.HeaderSize, started: time.Now()}
+		s.batch = &batch{base: s.next, builder: record.NewBuilder(o), guard: guard, bytes: record.HeaderSize, started: time.Now()}
 	}
 	now := s.r.opts.NowMs()
 	for _, r := range records {
-		if err := s.core.Replay(s.next, -1, r.Key, r.Value); err != nil {
+		if err := s.core.Replay(s.next, o.ProducerID, r.Key, r.Value); err != nil {
 			// The core cannot read its own record. work recovers and loads it again.
 			panic(err)
 		}
@@ -171,7 +176,7 @@ func (s *shard[S]) flush() error {
 	built, err := b.builder.Build()
 	var first, last int64 = -1, -1
 	if err == nil {
-		first, last, err = s.r.opts.Log.AppendCoordinator(replica.CoordinatorAppend{TP: s.tp, LeaderEpoch: s.epoch, Batch: built})
+		first, last, err = s.r.opts.Log.AppendCoordinator(replica.CoordinatorAppend{TP: s.tp, LeaderEpoch: s.epoch, Batch: built, Guard: b.guard})
 	}
 	if err == nil && first != b.base {
 		s.broken = true
@@ -181,9 +186,7 @@ func (s *shard[S]) flush() error {
 	if err != nil {
 		s.core.Revert(b.base)
 		s.next = b.base
-		// An offset with an error: the batch is in the log after all, see batch.
-		s.broken = first >= 0
-		err = clientError(err)
+		err = ClientError(err)
 		s.failBatch(err)
 		return err
 	}
@@ -224,7 +227,7 @@ func (s *shard[S]) output(out coordinator.Output) {
 // deliver runs effects. err is nil if their records are committed.
 func (s *shard[S]) deliver(effects []coordinator.Effect, err error) {
 	for _, e := range effects {
-		s.output(e.Deliver(s.now(), err))
+		s.output(e.Deliver(s.r.Now(), err))
 	}
 }
 
@@ -244,7 +247,7 @@ func (s *shard[S]) fireTimers() {
 		if at, ok := s.timed.NextTimer(); !ok || at > s.takenMs || s.broken {
 			return
 		}
-		if out, ok := s.timed.FireTimer(s.now()); ok {
+		if out, ok := s.timed.FireTimer(s.r.Now()); ok {
 			s.output(out)
 		}
 	}

@@ -48,7 +48,7 @@ func TestBootstrapEqualsKafka431(t *testing.T) {
 func TestDefaultFeatures(t *testing.T) {
 	got := formatAll(BootstrapRecords(BootstrapInput{MinISR: 2}))
 	want := "BEGIN_TRANSACTION_RECORD\nFeatureLevel metadata.version=30\nFeatureLevel eligible.leader.replicas.version=1\n" +
-		"FeatureLevel group.version=1\nConfig BROKER/\"\" min.insync.replicas=2\nEND_TRANSACTION_RECORD\n"
+		"FeatureLevel group.version=1\nFeatureLevel transaction.version=2\nConfig BROKER/\"\" min.insync.replicas=2\nEND_TRANSACTION_RECORD\n"
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
@@ -59,8 +59,8 @@ func TestDefaultFeatures(t *testing.T) {
 		}
 	}
 	scram := []*recordschema.UserScramCredentialRecord{{Name: "u"}}
-	if n := len(BootstrapSnapshotRecords(BootstrapInput{Scram: scram})); n != 4 {
-		t.Errorf("%d records in the bootstrap snapshot, want 4", n)
+	if n := len(BootstrapSnapshotRecords(BootstrapInput{Scram: scram})); n != 5 {
+		t.Errorf("%d records in the bootstrap snapshot, want 5", n)
 	}
 }
 

@@ -21,13 +21,14 @@ const MetadataVersion int16 = 30
 const metadataVersionELR int16 = 23
 
 // SupportedFeatures returns the levels that this software supports. Features that do not
-// work yet (transactions, share and streams groups) are missing, as Kafka omits features
+// work yet (share and streams groups) are missing, as Kafka omits features
 // whose highest level is 0.
 func SupportedFeatures() map[string]image.FeatureRange {
 	return map[string]image.FeatureRange{
 		image.FeatureMetadataVersion:        {Min: MetadataVersion, Max: MetadataVersion},
 		image.FeatureKRaftVersion:           {Min: 0, Max: 1},
 		image.FeatureGroupVersion:           {Min: 0, Max: 1},
+		image.FeatureTransactionVersion:     {Min: 0, Max: 2},
 		image.FeatureEligibleLeaderReplicas: {Min: 0, Max: 1},
 	}
 }
@@ -37,6 +38,7 @@ func DefaultFeatures() map[string]int16 {
 	return map[string]int16{
 		image.FeatureMetadataVersion:        MetadataVersion,
 		image.FeatureGroupVersion:           1,
+		image.FeatureTransactionVersion:     2,
 		image.FeatureEligibleLeaderReplicas: 1,
 	}
 }
@@ -174,7 +176,7 @@ func invalidUpdate(u kmsg.UpdateFeaturesRequestFeatureUpdate, why string) *kerro
 }
 
 // laterFeatures are known features that support only level 0 here.
-var laterFeatures = []string{"transaction.version", "share.version", "streams.version"}
+var laterFeatures = []string{"share.version", "streams.version"}
 
 func (c *Core) updateFeature(u kmsg.UpdateFeaturesRequestFeatureUpdate, proposed map[string]int16) ([]recordschema.MetadataRecord, *kerrors.Error) {
 	current := c.finalizedLevel(u.Feature)

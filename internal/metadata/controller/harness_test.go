@@ -62,6 +62,7 @@ func newWorld(opts Options, elr bool) *world {
 	w := &world{opts: opts, delta: image.NewState(image.Empty()), nowMs: 0}
 	w.core = New(image.Empty(), opts, 0)
 	features := DefaultFeatures()
+	delete(features, "transaction.version") // no decision of the controller depends on it
 	if !elr {
 		features[image.FeatureEligibleLeaderReplicas] = 0
 	}

@@ -28,7 +28,7 @@ func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
 	end := l.end.Load()
 	l.mu.Unlock()
 	if err == nil && !info.Duplicate {
-		l.home.appended(l, info.SizeBytes, end)
+		l.home.appended(l, info.SizeBytes, end, info.Marker)
 	}
 	return info, err
 }
@@ -47,7 +47,7 @@ func (l *Log) leaderLocked(in *AppendInput, checked record.Checked) (AppendInfo,
 	info := AppendInfo{
 		FirstOffset: v.Batch.BaseOffset(), LastOffset: v.Batch.LastOffset(),
 		LogAppendTimeMs: v.LogAppendTimeMs, LogStartOffset: l.start.Load(),
-		MaxTimestampMs: v.MaxTimestampMs, RecordCount: v.RecordCount, SizeBytes: len(v.Batch),
+		MaxTimestampMs: v.MaxTimestampMs, RecordCount: v.RecordCount, SizeBytes: len(v.Batch), Marker: v.Batch.IsControl(),
 	}
 	var update *producerstate.Update
 	if v.Batch.HasProducerID() {
@@ -55,8 +55,9 @@ func (l *Log) leaderLocked(in *AppendInput, checked record.Checked) (AppendInfo,
 		if err != nil {
 			return AppendInfo{}, kerrors.Wrap(kerrors.InvalidRecord, err, "control batch")
 		}
+		view.Guard = in.Guard
 		if view.Marker != nil {
-			view.Marker.TransactionVersion = in.TransactionVersion
+			view.Marker.TransactionVersion, view.Marker.Serial = in.TransactionVersion, in.MarkerSerial
 		}
 		update = l.producers.Prepare(in.Origin, nowMs)
 		verdict, err := update.Add(view)
@@ -185,7 +186,7 @@ func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendInfo, e
 	end, written := l.end.Load(), l.appendedBytes.Load()-before
 	l.mu.Unlock()
 	if written > 0 { // also if a later batch has failed
-		l.home.appended(l, int(written), end)
+		l.home.appended(l, int(written), end, info.Marker)
 	}
 	return info, err
 }
@@ -265,6 +266,7 @@ func survey(records []byte, tp types.TopicPartition, next int64, leaderEpoch int
 		info.MaxTimestampMs = max(info.MaxTimestampMs, b.MaxTimestamp())
 		info.RecordCount += int(b.Count())
 		info.SizeBytes += len(b)
+		info.Marker = info.Marker || b.IsControl()
 		next = b.NextOffset()
 	}
 	return info, nil

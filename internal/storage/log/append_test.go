@@ -106,7 +106,7 @@ func TestBackfillRetryIsADuplicate(t *testing.T) {
 			}
 			h.now.Add(86_400_000)
 			h.m.removeExpiredProducers()
-			if left := h.log(t).Producers(); len(left) > 0 {
+			if left := h.log(t).Producers().All(); len(left) > 0 {
 				t.Errorf("a producer that wrote nothing for a day is still known: %+v", left)
 			}
 		})

@@ -80,7 +80,7 @@ func (c compacted) CleanView() (cleaner.View, error) {
 // LiveProducers implements cleaner.Log.
 func (c compacted) LiveProducers() []int64 {
 	var ids []int64
-	for _, e := range c.l.Producers() {
+	for _, e := range c.l.Producers().All() {
 		ids = append(ids, e.ProducerID)
 	}
 	return ids

@@ -132,7 +132,7 @@ func TestDamagedIndexes(t *testing.T) {
 		if !strings.Contains(strings.Join(want.Aborted, ""), "{") {
 			t.Fatal("no aborted transaction in the story")
 		}
-		dir, producers := l.Path(), l.Producers()
+		dir, producers := l.Path(), l.Producers().All()
 		if err := h.stop(clean); err != nil {
 			t.Fatal(err)
 		}
@@ -155,7 +155,7 @@ func TestDamagedIndexes(t *testing.T) {
 					if d := cmp.Diff(want, got); d != "" {
 						t.Fatalf("clean=%v %s %s: %s\n%s", clean, what, name, d, h.logged)
 					}
-					if d := cmp.Diff(len(producers), len(h.log(t).Producers())); d != "" {
+					if d := cmp.Diff(len(producers), len(h.log(t).Producers().All())); d != "" {
 						t.Fatalf("clean=%v %s %s: producers %s", clean, what, name, d)
 					}
 					if err := h.stop(true); err != nil {
@@ -250,7 +250,7 @@ func TestProducerStateSurvives(t *testing.T) {
 		if info, err := send(40); err != nil || info.FirstOffset != 40 {
 			t.Fatalf("%+v %v", info, err)
 		}
-		if got := l.Producers(); len(got) != 1 || got[0].LastSequence() != 40 {
+		if got := l.Producers().All(); len(got) != 1 || got[0].LastSequence() != 40 {
 			t.Fatalf("producers %+v", got)
 		}
 		if err := h.stop(true); err != nil {

@@ -107,11 +107,11 @@ func strict(l *Log, cfg *config.TopicConfig) bool {
 }
 
 // appended requests the fsync that the topic's durability calls for, and schedules the
-// next checkpoint.
-func (d *dataDir) appended(l *Log, sizeBytes int, end int64) {
+// next checkpoint. A transaction marker is always fsynced at once, because its coordinator waits.
+func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 	cfg := l.cfg.Load()
 	switch {
-	case strict(l, cfg), end-l.durable.Load() >= cfg.FlushMessages:
+	case strict(l, cfg), marker, end-l.durable.Load() >= cfg.FlushMessages:
 		d.loop.Request(l)
 	case cfg.Durability == config.Replicated, cfg.FlushMs < int64(time.Hour/time.Millisecond):
 		d.loop.Defer(l, time.Duration(min(cfg.FlushMs, 1000))*time.Millisecond, int64(sizeBytes))

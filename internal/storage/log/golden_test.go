@@ -108,7 +108,7 @@ func TestKafkaDirectory(t *testing.T) {
 				t.Fatal(err)
 			}
 			slices.SortFunc(want, func(a, b producerstate.Entry) int { return int(a.ProducerID - b.ProducerID) })
-			for i, p := range l.Producers() {
+			for i, p := range l.Producers().All() {
 				w := &want[i]
 				if p.ProducerID != w.ProducerID || p.Epoch != w.Epoch || p.LastSequence() != w.LastSequence() ||
 					p.LastOffset() != w.LastOffset() || p.LastTimestampMs != w.LastTimestampMs || p.CoordinatorEpoch != w.CoordinatorEpoch {

@@ -7,7 +7,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
-	"github.com/tidemark-io/tidemark/internal/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -245,23 +244,6 @@ func (l *Log) EpochForOffset(offset int64) (int32, bool) { return l.epochs.Epoch
 // is none.
 func (l *Log) EndOffsetForEpoch(epoch int32) (int32, int64) {
 	return l.epochs.EndOffsetFor(epoch, l.end.Load())
-}
-
-// Producers returns the state of every producer that the log remembers.
-func (l *Log) Producers() []producerstate.Entry {
-	l.mu.Lock()
-	all := l.producers.Producers()
-	l.mu.Unlock()
-	return all.Entries()
-}
-
-// RemoveExpiredProducers forgets producers that have written nothing for
-// producer.id.expiration.ms. It returns how many.
-func (l *Log) RemoveExpiredProducers(nowMs int64) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.producers.SetExpirationMs(l.home.m.cfg.Load().ProducerIDExpirationMs)
-	return l.producers.RemoveExpired(nowMs)
 }
 
 // Reconfigure replaces the topic's configuration. New index sizes and intervals apply

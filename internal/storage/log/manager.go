@@ -187,7 +187,7 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 		return nil, d.storage(err, "create the log of "+tp.String())
 	}
 	m.attach(d, l)
-	if tp.Topic != types.ConsumerOffsetsTopic { // the first group would fill the screen with its 50 logs
+	if !types.IsInternalTopic(tp.Topic) { // the first group or transaction would fill the screen with its 50 logs
 		d.logger.Info("created a log", "partition", tp.String(), "topicID", topicID.String())
 	}
 	return l, nil
@@ -434,7 +434,7 @@ func (m *Manager) DeleteOldSegments() int {
 func (m *Manager) removeExpiredProducers() {
 	now := m.o.Now()
 	for _, l := range m.All() {
-		l.RemoveExpiredProducers(now)
+		l.Producers().RemoveExpired(now)
 	}
 }
 

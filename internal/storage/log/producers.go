@@ -207,3 +207,45 @@ func (p *producers) dropStray(offset int64) {
 		p.logger.Warn("an old producer snapshot was not removed", "partition", p.tp.String(), "error", err)
 	}
 }
+
+// Producers gives access to the producers that a log remembers.
+type Producers struct{ l *Log }
+
+// Producers returns the producers of the log.
+func (l *Log) Producers() Producers { return Producers{l} }
+
+// All returns the state of every producer.
+func (p Producers) All() []producerstate.Entry {
+	p.l.mu.Lock()
+	all := p.l.producers.Producers()
+	p.l.mu.Unlock()
+	return all.Entries()
+}
+
+// InTransaction returns the state of those that have a transaction open.
+func (p Producers) InTransaction() []producerstate.Entry {
+	p.l.mu.Lock()
+	defer p.l.mu.Unlock()
+	return p.l.producers.Undecided()
+}
+
+// Guard returns the guard for AppendInput. Verification can be switched off only for
+// producers that add their partitions themselves.
+func (p Producers) Guard(producer record.Producer, sequence int32, implicit bool) (producerstate.Guard, error) {
+	m := p.l.home.m
+	if !implicit && !m.cfg.Load().VerifyTransactions {
+		return producerstate.Unverified, nil
+	}
+	p.l.mu.Lock()
+	defer p.l.mu.Unlock()
+	return p.l.producers.Guard(producer, sequence, implicit, m.o.Now())
+}
+
+// RemoveExpired forgets those that have written nothing for producer.id.expiration.ms. It
+// returns how many.
+func (p Producers) RemoveExpired(nowMs int64) int {
+	p.l.mu.Lock()
+	defer p.l.mu.Unlock()
+	p.l.producers.SetExpirationMs(p.l.home.m.cfg.Load().ProducerIDExpirationMs)
+	return p.l.producers.RemoveExpired(nowMs)
+}

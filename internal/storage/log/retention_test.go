@@ -183,12 +183,12 @@ func TestProducerExpirationChangesAtRunTime(t *testing.T) {
 	if _, err := l.AppendAsLeader(AppendInput{Records: records, ProduceVersion: 9}); err != nil {
 		t.Fatal(err)
 	}
-	if n := l.RemoveExpiredProducers(day0 + 1000); n != 0 {
+	if n := l.Producers().RemoveExpired(day0 + 1000); n != 0 {
 		t.Fatalf("%d producers are forgotten after a second", n)
 	}
 	h.m.Reconfigure(config.LogConfig{ProducerIDExpirationMs: 1000}, inForeground(), config.TopicConfig{})
-	if n := l.RemoveExpiredProducers(day0 + 1000); n != 1 || len(l.Producers()) != 0 {
-		t.Errorf("%d producers are forgotten, %d are left", n, len(l.Producers()))
+	if n := l.Producers().RemoveExpired(day0 + 1000); n != 1 || len(l.Producers().All()) != 0 {
+		t.Errorf("%d producers are forgotten, %d are left", n, len(l.Producers().All()))
 	}
 }
 

@@ -338,7 +338,7 @@ func (s *script) show(what string) string {
 		s.files(&out, "/data")
 		s.files(&out, s.l.Path())
 	case "producers":
-		for _, p := range s.l.Producers() {
+		for _, p := range s.l.Producers().All() {
 			fmt.Fprintf(&out, "producer %d epoch %d last sequence %d last offset %d transaction from %d\n", p.ProducerID, p.Epoch, p.LastSequence(), p.LastOffset(), p.CurrentTxnFirstOffset)
 		}
 	case "epochs":

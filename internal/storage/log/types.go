@@ -2,6 +2,7 @@ package log
 
 import (
 	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
@@ -14,9 +15,11 @@ type AppendInput struct {
 	Origin      record.Origin
 	// ProduceVersion is the version of the Produce request; 0 for other origins.
 	ProduceVersion int16
-	// TransactionVersion is set for a marker: the version in the WriteTxnMarkers request
-	// (KIP-1228).
+	// Guard is set for a batch of a transaction (Producers.Guard).
+	Guard producerstate.Guard
+	// TransactionVersion and MarkerSerial are set for a marker (record.Marker).
 	TransactionVersion int16
+	MarkerSerial       int64
 }
 
 // AppendInfo is the result of an append (LogAppendInfo.java).
@@ -33,6 +36,8 @@ type AppendInfo struct {
 	// Duplicate is set if an idempotent producer had already sent this batch. Nothing was
 	// written then, but the caller still waits for NextOffset before it acknowledges.
 	Duplicate bool
+	// Marker is set if one of the batches is a transaction marker.
+	Marker bool
 }
 
 // NextOffset returns the offset that the high watermark must reach before the append may

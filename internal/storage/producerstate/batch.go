@@ -18,6 +18,7 @@ type Batch struct {
 	LastOffset     int64
 	MaxTimestampMs int64
 	Transactional  bool
+	Guard          Guard // set by a leader
 	// Marker is set on a control batch that ends a transaction. A control batch without a
 	// marker changes nothing; compaction may have removed its record.
 	Control bool
@@ -33,6 +34,8 @@ type Marker struct {
 	// TransactionVersion comes from the coordinator's WriteTxnMarkers request and is not
 	// stored in the log. VersionUnknown is allowed for OriginReplication only.
 	TransactionVersion int16
+	// Serial comes from there too, or is 0 (record.Marker).
+	Serial int64
 }
 
 // VersionUnknown means that the transaction version of a marker is not known (TV_UNKNOWN
@@ -107,8 +110,8 @@ func parseMarker(key, value []byte) (Marker, error) {
 
 // Verdict is the result for a batch that was not rejected.
 type Verdict struct {
-	// Duplicate means that this exact batch (epoch, first and last sequence) is already
-	// in the log. Append nothing, and answer with the fields below.
+	// Duplicate means that this exact batch (epoch, first and last sequence) or marker is
+	// already in the log. Append nothing, and answer with the fields below.
 	Duplicate   bool
 	FirstOffset int64
 	LastOffset  int64

@@ -54,8 +54,25 @@ type Entry struct {
 	// active.
 	appendedMs int64
 
+	marked lastMarker
+
 	batches [WindowBatches]BatchMeta // oldest first
 	count   int8
+}
+
+// lastMarker is what a leader remembers of the last marker that it appended for a producer. No
+// file holds it: a coordinator does not rely on it beyond one leader epoch.
+type lastMarker struct {
+	offset, serial int64
+	commit         bool
+	// ownEpoch is set while the entry has an epoch that only this transaction's markers can
+	// have, which takes transaction version 2.
+	ownEpoch bool
+}
+
+// hasCopyOf reports whether the log has this marker already, or a later one of its coordinator.
+func (e *Entry) hasCopyOf(m *Marker) bool {
+	return m.CoordinatorEpoch == e.CoordinatorEpoch && 0 < m.Serial && m.Serial <= e.marked.serial
 }
 
 func emptyEntry(pid int64) Entry {
@@ -108,7 +125,7 @@ func (e *Entry) duplicateOf(b *Batch) (BatchMeta, bool) {
 // sequences mean nothing in the new one.
 func (e *Entry) setEpoch(epoch int16) {
 	if e.Epoch != epoch {
-		e.Epoch, e.count = epoch, 0
+		e.Epoch, e.count, e.marked.ownEpoch = epoch, 0, false
 	}
 }
 

@@ -41,16 +41,16 @@ func epochError(e *Entry, epoch int16, offset int64, how string) error {
 // at sequence 0. A producer that we do not know may start anywhere, because its earlier
 // records may have been deleted. With transaction version 2 it must start at 0 even then:
 // the coordinator has increased its epoch.
-func checkSequence(e *Entry, b *Batch, v *Verification) error {
+func checkSequence(e *Entry, b *Batch, v *verification) error {
 	known := e.Epoch != NoEpoch
-	if v != nil {
-		if v.SupportsEpochBump && b.BaseSequence != 0 && !known {
+	if v != nil && !known {
+		if v.implicit && b.BaseSequence != 0 {
 			return sequenceError(b, "a transaction version 2 producer without state here must start at 0")
 		}
-		if b.BaseSequence > v.LowestSequence {
+		if b.BaseSequence > v.lowestSequence {
 			return kerrors.New(kerrors.OutOfOrderSequenceNumber,
 				"producer %d at offset %d sends sequence %d, but %d is still waiting to be verified",
-				b.ProducerID, b.BaseOffset, b.BaseSequence, v.LowestSequence)
+				b.ProducerID, b.BaseOffset, b.BaseSequence, v.lowestSequence)
 		}
 	}
 	switch {
@@ -77,8 +77,11 @@ func sequenceError(b *Batch, why string) error {
 
 // applyData checks a data batch and adds it to e. started reports whether it opened a
 // transaction.
-func applyData(e *Entry, b *Batch, origin record.Origin, v *Verification) (started bool, err error) {
+func applyData(e *Entry, b *Batch, origin record.Origin, v *verification) (started bool, err error) {
 	if err := checkEpoch(e, b.ProducerEpoch, VersionUnknown, b.BaseOffset, origin); err != nil {
+		return false, err
+	}
+	if err := checkGuard(e, b, v); err != nil {
 		return false, err
 	}
 	if origin == record.OriginClient {
@@ -119,11 +122,16 @@ func applyMarker(e *Entry, b *Batch, origin record.Origin) (done CompletedTxn, o
 			"marker of producer %d at offset %d comes from coordinator epoch %d, %d is known",
 			b.ProducerID, b.BaseOffset, m.CoordinatorEpoch, e.CoordinatorEpoch)
 	}
+	if m.TransactionVersion >= 2 && e.marked.ownEpoch && b.ProducerEpoch == e.Epoch && m.Commit != e.marked.commit {
+		return done, false, kerrors.New(kerrors.InvalidTxnState,
+			"marker of producer %d with epoch %d at offset %d contradicts the one at offset %d", b.ProducerID, e.Epoch, b.BaseOffset, e.marked.offset)
+	}
 	if e.InTransaction() {
 		ok = true
 		done = CompletedTxn{ProducerID: b.ProducerID, FirstOffset: e.CurrentTxnFirstOffset, LastOffset: b.BaseOffset, Aborted: !m.Commit}
 	}
 	e.setEpoch(b.ProducerEpoch)
+	e.marked = lastMarker{offset: b.BaseOffset, serial: m.Serial, commit: m.Commit, ownEpoch: m.TransactionVersion >= 2}
 	e.CoordinatorEpoch = m.CoordinatorEpoch
 	e.CurrentTxnFirstOffset = NoOffset
 	e.LastTimestampMs = m.TimestampMs

@@ -198,21 +198,25 @@ func runRule(t *testing.T, d *datadriven.TestData, wp **world) string {
 		n := num(t, d, "n", 1)
 		seq := num(t, d, "seq", 0)
 		b := producerstate.Batch{ProducerID: pid, ProducerEpoch: epoch, BaseSequence: int32(seq), MaxTimestampMs: num(t, d, "written", w.nowMs), LastOffset: n, Transactional: d.HasArg("txn")}
+		b.Guard = producerstate.Guard(num(t, d, "guard", 0))
 		b.LastSequence = int32((seq + n - 1) % (1 << 31))
 		return w.answer(b, originOf(t, d, record.OriginClient))
 	case "marker":
 		b := producerstate.Batch{ProducerID: pid, ProducerEpoch: epoch, BaseSequence: -1, LastSequence: -1, LastOffset: 1, Transactional: true, Control: true}
 		b.Marker = &producerstate.Marker{
 			Commit: d.HasArg("commit"), CoordinatorEpoch: int32(num(t, d, "coordinator", 0)),
-			TimestampMs: w.nowMs, TransactionVersion: int16(num(t, d, "tv", 1)),
+			TimestampMs: w.nowMs, TransactionVersion: int16(num(t, d, "tv", 1)), Serial: num(t, d, "serial", 0),
 		}
 		return w.answer(b, originOf(t, d, record.OriginCoordinator))
 	case "verify":
-		v := w.m.BeginVerification(pid, int32(num(t, d, "seq", 0)), epoch, d.HasArg("tv2"), w.nowMs)
-		return fmt.Sprintf("guard %d, lowest sequence %d, epoch %d", v.Guard, v.LowestSequence, v.Epoch)
-	case "clear":
-		w.m.ClearVerification(pid)
-		return "ok"
+		g, err := w.m.Guard(record.Producer{ID: pid, Epoch: epoch}, int32(num(t, d, "seq", 0)), d.HasArg("tv2"), w.nowMs)
+		switch {
+		case err != nil:
+			return err.Error()
+		case !g.Pending():
+			return "open already"
+		}
+		return fmt.Sprint("guard ", g)
 	case "state":
 		return w.show()
 	case "hw":
@@ -222,8 +226,6 @@ func runRule(t *testing.T, d *datadriven.TestData, wp **world) string {
 		return w.show()
 	case "expire":
 		return fmt.Sprintf("%d gone\n%s", w.m.RemoveExpired(num(t, d, "now", 0)), w.show())
-	case "late":
-		return fmt.Sprint(w.m.HasLateTransaction(num(t, d, "now", 0), 900_000))
 	}
 	return runFiles(t, d, w)
 }

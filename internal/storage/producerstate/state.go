@@ -10,10 +10,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/record"
 )
 
-// lateBufferMs is added to the largest allowed transaction timeout. A transaction that is
-// open for longer counts as hanging (LATE_TRANSACTION_BUFFER_MS).
-const lateBufferMs = 5 * 60 * 1000
-
 // txn is a transaction that holds back the last stable offset.
 type txn struct {
 	producerID  int64
@@ -25,8 +21,8 @@ type txn struct {
 // same calls in the same order always give the same state.
 type State struct {
 	producers     btree.Map[int64, *Entry] // copying it costs nothing; see Producers
-	verifications map[int64]*Verification
-	lastGuard     uint64
+	verifications map[int64]*verification
+	lastGuard     Guard
 
 	update Update // the append being prepared; reused to avoid an allocation
 
@@ -38,7 +34,7 @@ type State struct {
 
 // NewState returns the state of an empty log.
 func NewState() *State {
-	return &State{verifications: map[int64]*Verification{}}
+	return &State{verifications: map[int64]*verification{}}
 }
 
 // Update collects the effects of all batches of one append, so that every batch is
@@ -51,6 +47,7 @@ type Update struct {
 	entries []Entry // working copies of the producers in this append
 	started []txn
 	done    []CompletedTxn
+	settled []int64 // producers whose verification ends
 }
 
 // Prepare begins an append at nowMs. The state does not change until Commit; to give up
@@ -58,16 +55,16 @@ type Update struct {
 func (s *State) Prepare(origin record.Origin, nowMs int64) *Update {
 	u := &s.update
 	u.state, u.origin, u.nowMs = s, origin, nowMs
-	u.entries, u.started, u.done = u.entries[:0], u.started[:0], nil
+	u.entries, u.started, u.settled, u.done = u.entries[:0], u.started[:0], u.settled[:0], nil
 	return u
 }
 
 // Add checks the next batch of the append against the state and the batches already
-// added. Batches without a producer id pass. If the verdict is Duplicate (OriginClient
-// only), nothing was added, and the caller writes nothing.
+// added. Batches without a producer id pass. If the verdict is Duplicate, nothing
+// was added, and the caller writes nothing.
 //
-// Errors carry OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE or
-// TRANSACTION_COORDINATOR_FENCED. Drop the Update after an error.
+// Errors carry OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE,
+// TRANSACTION_COORDINATOR_FENCED or that of checkGuard. Drop the Update after an error.
 func (u *Update) Add(b Batch) (Verdict, error) {
 	if b.ProducerID < 0 {
 		return Verdict{}, nil
@@ -79,10 +76,19 @@ func (u *Update) Add(b Batch) (Verdict, error) {
 			return Verdict{Duplicate: true, FirstOffset: d.FirstOffset(), LastOffset: d.LastOffset, TimestampMs: d.TimestampMs}, nil
 		}
 	}
+	if b.Marker != nil {
+		if e, ok := u.state.producers.Get(b.ProducerID); ok && e.hasCopyOf(b.Marker) {
+			return Verdict{Duplicate: true, FirstOffset: e.marked.offset, LastOffset: e.marked.offset}, nil
+		}
+	}
+	v := u.state.verifications[b.ProducerID]
+	if endsVerification(&b, v) {
+		u.settled = append(u.settled, b.ProducerID)
+	}
 	if b.Control {
 		return Verdict{}, u.addMarker(&b)
 	}
-	started, err := applyData(u.working(b.ProducerID), &b, u.origin, u.state.verifications[b.ProducerID])
+	started, err := applyData(u.working(b.ProducerID), &b, u.origin, v)
 	if err != nil {
 		return Verdict{}, err
 	}
@@ -143,6 +149,9 @@ func (s *State) Commit(u *Update) []CompletedTxn {
 		} else {
 			s.producers.Set(e.ProducerID, e.Copy())
 		}
+	}
+	for _, pid := range u.settled {
+		delete(s.verifications, pid)
 	}
 	for _, t := range u.started {
 		s.ongoing = insertTxn(s.ongoing, t)
@@ -264,15 +273,13 @@ func (s *State) OnHighWatermark(hw int64) {
 	s.unreplicated = slices.DeleteFunc(s.unreplicated, func(t txn) bool { return t.lastOffset != NoOffset && t.lastOffset < hw })
 }
 
-// HasLateTransaction reports whether the oldest open transaction had no write for longer
-// than the largest transaction timeout plus five minutes. Its coordinator has probably
-// lost track of it, and it holds back the last stable offset.
-func (s *State) HasLateTransaction(nowMs int64, maxTransactionTimeoutMs int32) bool {
-	if len(s.ongoing) == 0 {
-		return false
+// Undecided returns the entries of the producers with an open transaction, oldest first.
+func (s *State) Undecided() []Entry {
+	out := make([]Entry, len(s.ongoing))
+	for i, t := range s.ongoing {
+		out[i], _ = s.Entry(t.producerID)
 	}
-	e, ok := s.producers.Get(s.ongoing[0].producerID)
-	return ok && nowMs-e.appendedMs > int64(maxTransactionTimeoutMs)+lateBufferMs
+	return out
 }
 
 // EndOffset returns the end of the part of the log that the state covers, exclusive.
@@ -342,7 +349,7 @@ func (s *State) RemoveExpired(nowMs, expirationMs int64) int {
 		s.producers.Delete(pid)
 	}
 	for pid, v := range s.verifications {
-		if nowMs-v.TimestampMs >= expirationMs {
+		if nowMs-v.sinceMs >= expirationMs {
 			delete(s.verifications, pid)
 		}
 	}
@@ -361,8 +368,9 @@ func (s *State) load(e Entry) {
 	}
 }
 
-// clear forgets producers and transactions; pending verifications stay.
+// clear forgets producers, transactions and verifications.
 func (s *State) clear() {
+	clear(s.verifications)
 	s.producers.Clear()
 	s.ongoing, s.unreplicated = nil, nil
 }

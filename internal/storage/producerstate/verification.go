@@ -1,45 +1,77 @@
 package producerstate
 
-// Verification is a pending question to the transaction coordinator: does this producer's
-// transaction include this partition (KIP-890, VerificationStateEntry.java)? While a
-// lower sequence is being retried, it also holds back higher ones.
-//
-// Remember Guard when you ask, and compare it before the append. A marker that was
-// written in between removes the verification, so a late answer no longer matches.
-type Verification struct {
-	Guard             uint64
-	TimestampMs       int64
-	LowestSequence    int32
-	Epoch             int16
-	SupportsEpochBump bool // the client uses transaction version 2
+import (
+	"math"
+
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/record"
+)
+
+// Guard ties the append of a transactional batch to the moment at which it was admitted
+// (KIP-890). The coordinator's answer takes time, and the transaction may end meanwhile. The
+// batch would then open one that nobody ends. So a marker makes the producer's guard invalid,
+// and the append checks it under the log's lock.
+type Guard uint64
+
+const (
+	// Unverified lets every batch pass. Followers use it, and leaders if verification is off.
+	Unverified Guard = 0
+	// alreadyOpen is valid as long as the producer has a transaction open.
+	alreadyOpen Guard = math.MaxUint64
+)
+
+// Pending reports whether the guard may be used only after the coordinator has confirmed that
+// the producer's transaction includes the partition.
+func (g Guard) Pending() bool { return g != Unverified && g != alreadyOpen }
+
+// verification is an open question to the coordinator.
+type verification struct {
+	guard   Guard
+	sinceMs int64
+	epoch   int16
+	// lowestSequence holds back later batches while the first one is being retried.
+	lowestSequence int32
+	implicit       bool // the client uses transaction version 2
 }
 
-// BeginVerification returns the pending verification of a producer, and creates one if
-// there is none. It keeps the lowest sequence of the highest epoch that was asked for.
-func (s *State) BeginVerification(pid int64, sequence int32, epoch int16, supportsEpochBump bool, nowMs int64) Verification {
-	v, ok := s.verifications[pid]
-	if !ok {
+// maxVerifications bounds the open questions, because a client can make up producer ids.
+const maxVerifications = 10_000
+
+// Guard returns the guard for a batch of a transaction. It refuses a fenced producer.
+func (s *State) Guard(p record.Producer, sequence int32, implicit bool, nowMs int64) (Guard, error) {
+	if e, ok := s.producers.Get(p.ID); ok && p.Epoch < e.Epoch {
+		return alreadyOpen, epochError(e, p.Epoch, s.endOffset, "lower than")
+	}
+	if s.InTransaction(p.ID, p.Epoch) {
+		return alreadyOpen, nil
+	}
+	v := s.verifications[p.ID]
+	if v == nil {
+		if len(s.verifications) >= maxVerifications {
+			clear(s.verifications)
+		}
 		s.lastGuard++
-		v = &Verification{Guard: s.lastGuard, TimestampMs: nowMs, LowestSequence: sequence, Epoch: epoch, SupportsEpochBump: supportsEpochBump}
-		s.verifications[pid] = v
+		v = &verification{guard: s.lastGuard, sinceMs: nowMs, epoch: NoEpoch}
+		s.verifications[p.ID] = v
 	}
-	switch {
-	case epoch == v.Epoch && sequence < v.LowestSequence:
-		v.LowestSequence = sequence
-	case epoch > v.Epoch:
-		v.Epoch, v.LowestSequence = epoch, sequence
+	if p.Epoch > v.epoch || p.Epoch == v.epoch && sequence < v.lowestSequence {
+		v.epoch, v.lowestSequence, v.implicit = p.Epoch, sequence, implicit
 	}
-	return *v
+	return v.guard, nil
 }
 
-// VerificationOf returns the pending verification of a producer.
-func (s *State) VerificationOf(pid int64) (Verification, bool) {
-	if v, ok := s.verifications[pid]; ok {
-		return *v, true
+// checkGuard refuses a batch whose admission no longer holds. The error is retriable, because
+// the next attempt asks the coordinator again and gets the true reason.
+func checkGuard(e *Entry, b *Batch, v *verification) error {
+	if b.Guard == Unverified || e.InTransaction() && e.Epoch == b.ProducerEpoch || v != nil && v.guard == b.Guard {
+		return nil
 	}
-	return Verification{}, false
+	return kerrors.New(kerrors.NotEnoughReplicas, "a transaction of producer %d has ended since this batch was admitted", b.ProducerID)
 }
 
-// ClearVerification removes the pending verification of a producer. Call it after the
-// first append of a transaction and when its marker is written.
-func (s *State) ClearVerification(pid int64) { delete(s.verifications, pid) }
+// endsVerification reports whether a batch or marker settles its producer's open question. In
+// transaction version 2 a marker has the epoch of the next transaction, and that one may be
+// waiting for the coordinator already.
+func endsVerification(b *Batch, v *verification) bool {
+	return v != nil && (b.Marker == nil || b.Marker.TransactionVersion < 2 || b.ProducerEpoch != v.epoch)
+}

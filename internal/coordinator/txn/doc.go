@@ -1,0 +1,21 @@
+// Package txn is the pure core of the transaction coordinator: the transactional ids of one
+// partition of __transaction_state (TransactionCoordinator in Apache Kafka 4.3; KIP-98,
+// KIP-360, KIP-890).
+//
+// Each id goes round these states, with one record for each step:
+//
+//	Empty -> Ongoing -> PrepareCommit -> CompleteCommit -> Ongoing ...
+//	                 -> PrepareAbort  -> CompleteAbort  -> Ongoing ...
+//
+// The Prepare record decides the transaction. The markers carry that decision to the
+// partitions, and the Complete record says that all of them have it.
+//
+// Invariants:
+//   - Only Replay changes the state of an id. Timers, markers under way and waiting
+//     requests are soft state.
+//   - No marker leaves before this shard has written the Prepare record itself and has
+//     seen it committed.
+//   - After the Complete record, no copy of a marker has any effect (see delivery).
+//   - A refusal is a response like any other, so it waits until the state that it rests on
+//     is committed. Most refusals end the producer.
+package txn
