@@ -15,6 +15,8 @@
 //   - Consumers see only such records, and acks=all is answered only for them.
 //   - When the faults end, every partition recovers without help, unless it has lost the
 //     disks of all replicas that were known to be complete.
+//   - A transaction ends, with the same result in all its partitions, and that is the one
+//     that its producer was told (transactions.go).
 //
 // A run is a function of its seed. To watch one:
 //

@@ -17,10 +17,10 @@ var faults = []fault{
 
 // injectFaults uses only some kinds of faults in each run. With all of them at once, the
 // cluster would be down most of the time, and rare sequences would never be reached.
-func (w *world) injectFaults() {
+func (w *world) injectFaults(from []fault) {
 	var kinds []fault
 	for range w.between(2, 8) {
-		kinds = append(kinds, pick(w, faults...))
+		kinds = append(kinds, pick(w, from...))
 	}
 	calmMs := pick[int64](w, 1000, 4000, 10_000)
 	for endMs := w.nowMs + faultsMs; w.nowMs < endMs && w.violation == nil; {

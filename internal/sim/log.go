@@ -15,6 +15,8 @@ type record struct {
 	previous *record
 	// fsyncedBy has a bit for each node that has ever fsynced it.
 	fsyncedBy uint
+	// content is nil, a txnBatch or a coordinator.Record.
+	content any
 }
 
 // diskLog is the model of a partition's log on one node.

@@ -32,6 +32,7 @@ type replica struct {
 	fetches  int // counts the fetches sent; only the answer to the last leads to another
 	appends  []waitingAppend
 	parked   []*fetch
+	leads    *leadership // only with transactions
 }
 
 type waitingAppend struct {
@@ -159,12 +160,12 @@ func (r *replica) fsync() {
 	})
 }
 
-func (r *replica) produce(acks int16) {
+func (r *replica) produce(acks int16, content any) {
 	view := r.core.View()
 	if view.Admit(acks) != kerrors.None {
 		return
 	}
-	rec := &record{epoch: view.LeaderEpoch, offset: r.log.end(), previous: r.log.at(r.log.end() - 1)}
+	rec := &record{epoch: view.LeaderEpoch, offset: r.log.end(), previous: r.log.at(r.log.end() - 1), content: content}
 	r.append(rec)
 	r.appends = append(r.appends, waitingAppend{partition.Append{NextOffset: r.log.end(), Reign: view.Reign, Acks: acks}, rec})
 	r.settle(r.core.LocalAppended(r.w.nowMs, r.log.end()))

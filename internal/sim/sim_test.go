@@ -3,6 +3,7 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 )
@@ -12,23 +13,25 @@ var (
 	seeds   = flag.Uint64("seeds", 200, "run the seeds from 1 to this one")
 )
 
-func TestSeeds(t *testing.T) {
+// runSeeds runs the seeds from 1 to last, or only the one of -seed.
+func runSeeds(t *testing.T, run func(uint64, io.Writer) (Result, error), last uint64) (sum Result) {
+	first, trace := uint64(1), io.Writer(nil)
 	if *oneSeed != 0 {
-		if _, err := Run(*oneSeed, t.Output()); err != nil {
-			t.Fatal(err)
-		}
-		return
+		first, last, trace = *oneSeed, *oneSeed, t.Output()
 	}
-	var sum Result
-	for seed := uint64(1); seed <= *seeds; seed++ {
-		r, err := Run(seed, nil)
+	for seed := first; seed <= last; seed++ {
+		r, err := run(seed, trace)
 		if err != nil {
 			t.Fatal(err)
 		}
 		sum.Add(r)
 	}
 	t.Log(sum)
-	if sum.Acked == 0 || sum.Elections == 0 || sum.Truncations == 0 {
+	return sum
+}
+
+func TestSeeds(t *testing.T) {
+	if sum := runSeeds(t, Run, *seeds); *oneSeed == 0 && (sum.Acked == 0 || sum.Elections == 0 || sum.Truncations == 0) {
 		t.Error("too little has happened to prove anything")
 	}
 }

@@ -66,7 +66,7 @@ func (t *topic) eachReplica(do func(*replica)) {
 func (t *topic) runClients() {
 	w := t.w
 	t.eachReplica(func(r *replica) {
-		r.produce(pick[int16](w, -1, -1, 1))
+		r.produce(pick[int16](w, -1, -1, 1), nil)
 		r.consume()
 	})
 	w.after(w.between(0, pick[int64](w, 5, 100, 1500)), t.runClients)

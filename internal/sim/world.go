@@ -19,12 +19,13 @@ const (
 // Result says what happened in a run.
 type Result struct {
 	// Hash covers every event and its time.
-	Hash        uint32
-	SimulatedMs int64
-	Faults      int
-	Acked       int // with acks=all
-	Elections   int
-	Truncations int
+	Hash         uint32
+	SimulatedMs  int64
+	Faults       int
+	Acked        int // with acks=all
+	Elections    int
+	Truncations  int
+	Transactions int
 }
 
 // Add adds the counts of another run.
@@ -34,23 +35,30 @@ func (r *Result) Add(other Result) {
 	r.Acked += other.Acked
 	r.Elections += other.Elections
 	r.Truncations += other.Truncations
+	r.Transactions += other.Transactions
 }
 
 // String returns the counts.
 func (r Result) String() string {
-	return fmt.Sprintf("%d simulated seconds, %d faults, %d elections, %d truncations, %d acknowledged records",
-		r.SimulatedMs/1000, r.Faults, r.Elections, r.Truncations, r.Acked)
+	return fmt.Sprintf("%d simulated seconds, %d faults, %d elections, %d truncations, %d acknowledged records, %d transactions",
+		r.SimulatedMs/1000, r.Faults, r.Elections, r.Truncations, r.Acked, r.Transactions)
 }
 
 // Run simulates the cluster that seed stands for. It returns an error for the first broken
 // invariant. If trace is not nil, it gets a line for each event.
 func Run(seed uint64, trace io.Writer) (Result, error) {
+	return simulate(seed, trace, func(w *world) {
+		w.injectFaults(faults)
+		w.heal()
+	})
+}
+
+func simulate(seed uint64, trace io.Writer, scenario func(*world)) (Result, error) {
 	w := newWorld(seed, trace)
 	s := w.drawShape()
 	s.probing = seed%3 == 0
 	w.form(s)
-	w.injectFaults()
-	w.heal()
+	scenario(w)
 	w.result.SimulatedMs = w.nowMs
 	if w.violation != nil {
 		return w.result, fmt.Errorf("seed %d: %w", seed, w.violation)

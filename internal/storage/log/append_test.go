@@ -69,10 +69,10 @@ func TestJitterStaysWithinTheAgeOfASegment(t *testing.T) {
 	}
 }
 
-// TestBackfillRetryIsADuplicate: an idempotent producer writes records that are two days
+// TestTxnTrap13_BackfillRetryIsADuplicate: an idempotent producer writes records that are two days
 // old, which is longer than producer.id.expiration.ms. The response gets lost, expired
 // producers are removed, and the producer sends the batch again.
-func TestBackfillRetryIsADuplicate(t *testing.T) {
+func TestTxnTrap13_BackfillRetryIsADuplicate(t *testing.T) {
 	for name, meanwhile := range map[string]func(h *host) error{
 		"running":       func(*host) error { return nil },
 		"clean restart": func(h *host) error { return h.stop(true) },
