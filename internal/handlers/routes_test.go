@@ -29,6 +29,8 @@ func asked(key int16) kmsg.Request {
 		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceName: "t"}}
 	case *kmsg.AlterClientQuotasRequest:
 		req.Entries = []kmsg.AlterClientQuotasRequestEntry{{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user"}}}}
+	case *kmsg.WriteTxnMarkersRequest:
+		req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}}}}
 	case *kmsg.ElectLeadersRequest:
 		req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
 	}

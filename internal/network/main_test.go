@@ -108,6 +108,9 @@ func startServer(t testing.TB, o Options, h Handler) (*Server, *watcher) {
 	if o.Observer == nil {
 		o.Observer = w
 	}
+	if o.Handshake == 0 {
+		o.Handshake = testTimeout // this is real time, and a busy machine may take long for a first request
+	}
 	if o.Listeners == nil {
 		o.Listeners = []Listener{{Name: "PLAINTEXT", Addr: "127.0.0.1:0"}}
 	}

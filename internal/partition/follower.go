@@ -65,14 +65,15 @@ type Step struct {
 	Offset int64 // for Truncate and Restart
 }
 
-// NextFetch returns what to ask of the leader, or false if there is nobody to follow.
+// NextFetch returns what to ask of the leader, or false if there is nobody to follow or a
+// transaction marker has to be fsynced first (MarkerAppended).
 //
 // A follower never truncates on its own, for example to its high watermark: that lags
 // behind the leader's, so acknowledged records would go (KIP-101). It names its last epoch
 // in every fetch, and the leader checks it before it counts the fetch. The epoch always
 // comes from the log and not from the last response, which may be empty (KAFKA-15510).
 func (c *Core) NextFetch(log Epochs) (FetchPosition, bool) {
-	if c.role != RoleFollower || c.leader == NoLeader {
+	if c.role != RoleFollower || c.leader == NoLeader || !c.strict() && c.durable < c.markerEnd {
 		return FetchPosition{}, false
 	}
 	return FetchPosition{

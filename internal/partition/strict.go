@@ -56,19 +56,6 @@ func (c *Core) findStalled(nowMs int64) {
 //
 // A marker is acknowledged only when it is fsynced, whatever the durability. Its coordinator
 // then forgets it, so a marker that a power cut took would leave the transaction open for good.
+// Without strict durability the leader counts what a follower has fetched. So a follower does not
+// fetch on until its markers are fsynced, which also keeps it from joining the ISR without them.
 func (c *Core) MarkerAppended(end int64) { c.markerEnd = max(c.markerEnd, end) }
-
-// markersFsynced returns an offset below which all in-sync replicas have fsynced the markers. In
-// strict durability the high watermark says that already.
-func (c *Core) markersFsynced() int64 {
-	if c.cfg.Strict || c.markerEnd == 0 {
-		return 0
-	}
-	end := min(c.markerEnd, c.durable)
-	for i := range c.remotes {
-		if r := &c.remotes[i]; slices.Contains(c.maximal, r.id) {
-			end = min(end, r.position(true))
-		}
-	}
-	return end
-}

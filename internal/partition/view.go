@@ -25,8 +25,6 @@ type View struct {
 	strict     bool // acknowledged means fsynced
 	enoughISR  bool // the committed ISR is large enough to accept acks=-1
 	enoughAcks bool // the maximal ISR is large enough to acknowledge acks=-1
-
-	markersFsynced int64
 }
 
 // View returns the current state.
@@ -36,7 +34,6 @@ func (c *Core) View() View {
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
 		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1,
 		strict: c.cfg.Strict, enoughISR: len(c.committed) >= minISR, enoughAcks: len(c.maximal) >= minISR,
-		markersFsynced: c.markersFsynced(),
 	}
 }
 
@@ -109,7 +106,7 @@ func (v *View) Acked(a Append, log Reached) (done bool, code kerrors.Code) {
 		return log.Durable >= a.NextOffset, kerrors.None
 	case log.HighWatermark < a.NextOffset:
 		return false, kerrors.None
-	case a.Marker && !v.strict && v.markersFsynced < a.NextOffset:
+	case a.Marker && log.Durable < a.NextOffset:
 		return false, kerrors.None
 	case !v.enoughAcks:
 		return true, kerrors.NotEnoughReplicasAfterAppend

@@ -125,7 +125,12 @@ func (f *fetcher) run(ctx context.Context) {
 		adopted := f.adopt()
 		maxWait := f.plan()
 		if len(f.want) == 0 {
-			f.sleep(ctx, max(maxWait, minBackoff))
+			if len(f.owing) > 0 {
+				f.syncWait = maxSyncWait
+				f.awaitSyncs()
+			} else {
+				f.sleep(ctx, max(maxWait, minBackoff))
+			}
 			continue
 		}
 		if adopted {
@@ -190,11 +195,11 @@ func (f *fetcher) plan() time.Duration {
 			}
 		}
 		at, owes, ok := fp.p.nextFetch()
-		if !ok || at.LeaderEpoch != fp.leaderEpoch {
-			continue
-		}
 		if owes {
 			f.owing, maxWait = append(f.owing, fp.p), 0
+		}
+		if !ok || at.LeaderEpoch != fp.leaderEpoch {
+			continue
 		}
 		fp.asked, fp.awaited = at, true
 		f.want = append(f.want, fetchsession.Partition{

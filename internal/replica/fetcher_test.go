@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
@@ -193,5 +194,29 @@ func TestDeposedLeaderReplacesItsRecord(t *testing.T) {
 	}
 	if err := <-produced; kerrors.CodeOf(err) != kerrors.NotLeaderOrFollower || heard.Load() != 0 {
 		t.Errorf("the producer got %v, the coordinator heard of offset %d", err, heard.Load())
+	}
+}
+
+// In relaxed durability nothing else would fsync the marker, and the next fetch acknowledges it.
+func TestTxnTrap03_FollowerFsyncsAMarkerBeforeItFetchesOn(t *testing.T) {
+	l := newFakeLeader(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if op.Kind == errfs.Sync && strings.HasSuffix(op.Path, ".log") {
+			time.Sleep(2 * maxSyncWait)
+		}
+		return nil
+	}}))
+	relaxed := config.DefaultTopicConfig()
+	relaxed.Durability = config.Relaxed
+	l.cfg["t"] = relaxed
+	l.addPartition(0, 2)
+	marker, err := record.Marker{}.Batch(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := l.records(0)
+	p.RecordBatches = marker
+	l.next().answer(p)
+	if f := l.next(); f.offset() != 1 || f.durable() != 1 {
+		t.Errorf("offset %d, durable %d", f.offset(), f.durable())
 	}
 }

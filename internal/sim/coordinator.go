@@ -110,7 +110,7 @@ func (l *leadership) await(a partition.Append, leftMs int64, done func(kerrors.C
 	l.after(pollMs, func() {
 		view := l.core.View()
 		a.Acks, a.Reign = -1, view.Reign
-		switch final, code := view.Acked(a, partition.Reached{HighWatermark: l.core.HighWatermark()}); {
+		switch final, code := view.Acked(a, partition.Reached{Durable: l.log.durable, HighWatermark: l.core.HighWatermark()}); {
 		case l.ended():
 		case final:
 			done(code)
@@ -207,7 +207,6 @@ func (l *leadership) write(b txnBatch, done func(kerrors.Code)) {
 	default:
 		if b.Control {
 			b.Marker.TransactionVersion, b.Marker.Serial = producerstate.VersionUnknown, 0 // not in the log
-			l.core.MarkerAppended(b.LastOffset + 1)
 		}
 		b.Guard = producerstate.Unverified
 		l.produce(-1, b)

@@ -32,15 +32,23 @@ type fetched struct {
 // it is up to the core to ignore them.
 func (r *replica) fetch() {
 	at, ok := r.core.NextFetch(r.log)
+	r.fetches++
+	number := r.fetches
 	if !ok {
+		if r.core.OwesDurable() {
+			r.after(owingWaitMs, func() {
+				if r.fetches == number {
+					r.fetch()
+				}
+			})
+		}
 		return
 	}
 	f := &fetch{FetchPosition: at, replicaID: r.id(), brokerEpoch: r.broker.epoch, waitMs: fetchWaitMs}
 	if r.core.OwesDurable() {
 		f.waitMs = owingWaitMs
 	}
-	r.fetches++
-	number, to := r.fetches, r.w.node(at.Leader).process
+	to := r.w.node(at.Leader).process
 	call(r.broker.process, to, func(answer func(*fetched)) {
 		f.answer = answer
 		if leader := to.broker.replicas[r.topic.index]; leader != nil {

@@ -175,6 +175,9 @@ func (r *replica) append(rec *record) {
 	r.note("appends offset %d of epoch %d", rec.offset, int64(rec.epoch))
 	r.topic.checkAppend(r.log, rec)
 	r.log.append(rec)
+	if b, ok := rec.content.(txnBatch); ok && b.Control {
+		r.core.MarkerAppended(r.log.end())
+	}
 }
 
 func (r *replica) deleteBelow(offset int64) {

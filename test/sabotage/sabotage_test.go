@@ -24,7 +24,10 @@ type sabotage struct {
 // guard is a test in a package below internal.
 type guard struct{ pkg, test string }
 
-var simulator = guard{"sim", "TestSeeds"}
+var (
+	simulator    = guard{"sim", "TestSeeds"}
+	transactions = guard{"sim", "TestTxnTrap07.*"}
+)
 
 var sabotages = []sabotage{
 	{
@@ -71,6 +74,16 @@ var sabotages = []sabotage{
 		name: "trust a crashed replica that has not fsynced", file: "metadata/controller/restarted.go",
 		right: "!b.elr || !b.fsynced ||", wrong: "!b.elr ||",
 		by: simulator, complaint: "lacks committed offset",
+	},
+	{
+		name: "send markers for any Prepare record in the log", file: "coordinator/txn/markers.go",
+		right: "return s.prepare(now, id, st)", wrong: "return s.deliver(now, id, st)",
+		by: transactions, complaint: "that it has not committed",
+	},
+	{
+		name: "write a late copy of a marker", file: "storage/producerstate/state.go",
+		right: "ok && e.hasCopyOf(b.Marker)", wrong: "ok && false",
+		by: transactions, complaint: "is torn|has the wrong result",
 	},
 }
 

@@ -16,10 +16,14 @@ func TestNewSeeds(t *testing.T) {
 	violations := 0
 	first := testkit.Seed(t) << 20 // so that neighbouring seeds share no run
 	for seed := first; sum.SimulatedMs < *seconds*1000 && violations < enough; seed++ {
-		r, err := sim.Run(seed, nil)
+		run, test := sim.Run, "TestSeeds"
+		if seed%4 == 0 {
+			run, test = sim.RunTransactions, "TestTxnTrap07"
+		}
+		r, err := run(seed, nil)
 		if err != nil {
 			violations++
-			t.Errorf("%v\nwatch it with: go test ./internal/sim -run TestSeeds -seed %d", err, seed)
+			t.Errorf("%v\nwatch it with: go test ./internal/sim -run %s -seed %d", err, test, seed)
 		}
 		sum.Add(r)
 	}
