@@ -8,6 +8,7 @@ import (
 	iofs "io/fs"
 	"math"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -240,7 +241,7 @@ func TestTxnIndex(t *testing.T) {
 	if last, err := x.LastOffset(); err != nil || last != 10 {
 		t.Fatal(last, err)
 	}
-	if err := x.Reset(); err != nil {
+	if err := x.Replace(nil); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := fresh().All(); err != nil || len(got) != 0 {
@@ -351,5 +352,24 @@ func BenchmarkLookup(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestCollectFindsEveryRangeOfALargeIndex(t *testing.T) {
+	var x Txn
+	x.Init(filecache.New(vfs.NewMem(), 2), fixed("/x.txnindex"), 0, 0)
+	var all []AbortedTxn
+	for i := range int64(3 * collectEntries) {
+		all = append(all, AbortedTxn{i, 2 * i, 2*i + 1, 2*i + 2})
+	}
+	if err := x.Replace(all); err != nil {
+		t.Fatal(err)
+	}
+	for from := range 2 * len(all) {
+		to := from/2 + collectEntries + 1
+		got, complete, err := x.Collect(nil, int64(from), int64(2*to))
+		if err != nil || complete != (to <= len(all)) || !slices.Equal(got, all[from/2:min(to, len(all))]) {
+			t.Fatalf("from %d: %d entries, complete %v, %v", from, len(got), complete, err)
+		}
 	}
 }

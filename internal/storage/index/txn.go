@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"sort"
 
 	"github.com/tidemark-io/tidemark/internal/storage/filecache"
 )
@@ -115,22 +116,56 @@ func (x *Txn) All() ([]AbortedTxn, error) {
 	return x.read(h)
 }
 
+// Loaded reports whether the index has checked its file.
+func (x *Txn) Loaded() bool { return x.loaded }
+
+// collectEntries is how many entries Collect reads at once.
+const collectEntries = 128
+
 // Collect appends to dst the transactions that overlap [from, upper). complete means that
-// no later segment has another one.
+// no later segment has another one. Every fetch with read_committed calls it, so it reads only the
+// part of the file that matters. Once the index is loaded, Collect changes nothing.
 func (x *Txn) Collect(dst []AbortedTxn, from, upper int64) (_ []AbortedTxn, complete bool, err error) {
-	entries, err := x.All()
+	if last, err := x.LastOffset(); err != nil || x.none || last < from {
+		return dst, false, err
+	}
+	h, err := x.slot.Acquire(false)
 	if err != nil {
 		return dst, false, err
 	}
-	for _, t := range entries {
-		if t.LastOffset >= from && t.FirstOffset < upper {
-			dst = append(dst, t)
+	defer h.Release()
+	count := int(x.size / TxnEntrySize)
+	// An entry that cannot be read counts as a hit, so the search never ends too far on.
+	first := sort.Search(count, func(i int) bool {
+		e, err := x.readEntries(h, i, 1)
+		return err != nil || e[0].LastOffset >= from
+	})
+	for ; first < count; first += collectEntries {
+		entries, err := x.readEntries(h, first, min(collectEntries, count-first))
+		if err != nil {
+			return dst, false, err
 		}
-		if t.LastStableOffset >= upper {
-			return dst, true, nil
+		for _, t := range entries {
+			if t.LastOffset >= from && t.FirstOffset < upper {
+				dst = append(dst, t)
+			}
+			if t.LastStableOffset >= upper {
+				return dst, true, nil
+			}
 		}
 	}
 	return dst, false, nil
+}
+
+func (x *Txn) readEntries(h *filecache.Handle, first, n int) ([]AbortedTxn, error) {
+	b := make([]byte, n*TxnEntrySize)
+	if got, err := h.ReadAt(b, int64(first)*TxnEntrySize); got < len(b) {
+		if errors.Is(err, io.EOF) {
+			err = fmt.Errorf("%w: %s has become shorter", ErrCorrupt, h.Name())
+		}
+		return nil, err
+	}
+	return DecodeTxnEntries(b, x.base)
 }
 
 // TruncateTo removes the transactions that end at or above offset.
@@ -180,14 +215,23 @@ func (x *Txn) cut(keep int, last int64) error {
 	return nil
 }
 
-// Reset empties the index, before it is rebuilt.
-func (x *Txn) Reset() error {
-	err := x.cut(0, -1)
-	if errors.Is(err, fs.ErrNotExist) {
-		x.Create()
-		return nil
+// Replace writes entries over those in the file. It does not empty the file first, because
+// after an error an empty index would pass for a correct one.
+func (x *Txn) Replace(entries []AbortedTxn) error {
+	h, err := x.slot.Acquire(true)
+	if err != nil {
+		return err
 	}
-	return err
+	defer h.Release()
+	var b []byte
+	last := int64(-1)
+	for _, t := range entries {
+		b, last = AppendTxnEntry(b, t), t.LastOffset
+	}
+	if _, err := h.WriteAt(b, 0); err != nil {
+		return err
+	}
+	return x.cut(len(entries), last)
 }
 
 // WriteAgain writes the entries that are in the file again, for a Sync that must not rely on
@@ -197,17 +241,7 @@ func (x *Txn) WriteAgain() error {
 	if err != nil || len(entries) == 0 {
 		return err
 	}
-	h, err := x.slot.Acquire(false)
-	if err != nil {
-		return err
-	}
-	defer h.Release()
-	var b []byte
-	for _, t := range entries {
-		b = AppendTxnEntry(b, t)
-	}
-	_, err = h.WriteAt(b, 0)
-	return err
+	return x.Replace(entries)
 }
 
 // Sync fsyncs the file if there is one. It needs no lock.

@@ -126,9 +126,7 @@ func (p *producers) restoreAborted(seg *segment.Segment, start int64, t producer
 // consumers would get aborted records.
 func (p *producers) rebuildTxns(seg *segment.Segment, start int64, reason error) error {
 	p.logger.Warn("rebuilding a transaction index from the log", "partition", p.tp.String(), "segment", seg.BaseOffset(), "reason", reason)
-	if err := seg.ResetAborted(); err != nil {
-		return err
-	}
+	var aborted []index.AbortedTxn
 	st := producerstate.NewState()
 	stop := errors.New("behind the segment")
 	err := p.segs.Walk(start, func(b record.Batch, s *segment.Segment) error {
@@ -139,16 +137,16 @@ func (p *producers) rebuildTxns(seg *segment.Segment, start int64, reason error)
 			return nil
 		}
 		return p.replay(st, b, 0, func(t producerstate.AbortedTxn) error {
-			if s != seg {
-				return nil
+			if s == seg {
+				aborted = append(aborted, index.AbortedTxn(t))
 			}
-			return seg.AppendAborted(index.AbortedTxn(t))
+			return nil
 		})
 	})
-	if errors.Is(err, stop) {
-		return nil
+	if err != nil && !errors.Is(err, stop) {
+		return err
 	}
-	return err
+	return seg.ReplaceAborted(aborted)
 }
 
 // captureAtRoll copies the producer state at the start of a new segment. The next

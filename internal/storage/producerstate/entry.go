@@ -65,8 +65,8 @@ type Entry struct {
 type lastMarker struct {
 	offset, serial int64
 	commit         bool
-	// ownEpoch is set while the entry has an epoch that only this transaction's markers can
-	// have, which takes transaction version 2.
+	// ownEpoch is set if the marker had transaction version 2 and the producer still has its
+	// epoch. Another marker of that version and epoch then belongs to the same transaction.
 	ownEpoch bool
 }
 

@@ -45,3 +45,19 @@ func TestT10_ProducersThatWriteOnce(t *testing.T) {
 	}
 	write(first, 1, false) // one that was forgotten goes on
 }
+
+// A follower appends many batches at once. With a last stable offset that is too high, a reader
+// would stop looking at this entry and miss the abort of the transaction at offset 2.
+func TestAbortedEntryIgnoresLaterBatchesOfTheSameAppend(t *testing.T) {
+	s := producerstate.NewState()
+	u := s.Prepare(record.OriginReplication, 0)
+	for offset, b := range []producerstate.Batch{{ProducerID: 1}, {ProducerID: 1, Control: true, Marker: &producerstate.Marker{}}, {ProducerID: 1}, {ProducerID: 2}} {
+		b.Transactional, b.BaseOffset, b.LastOffset = true, int64(offset), int64(offset)
+		if _, err := u.Add(b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, _ := s.Aborted(s.Commit(u)[0]); got.LastStableOffset != 2 {
+		t.Errorf("%+v, want last stable offset 2", got)
+	}
+}

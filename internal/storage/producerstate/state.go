@@ -225,7 +225,7 @@ func (s *State) Aborted(c CompletedTxn) (AbortedTxn, bool) {
 	lso := c.LastOffset + 1
 	for _, t := range s.ongoing {
 		if t.producerID != c.ProducerID {
-			lso = t.firstOffset
+			lso = min(lso, t.firstOffset) // a follower's append may have begun t after this marker
 			break
 		}
 	}

@@ -144,12 +144,12 @@ func (s *Segment) RestoreAborted(t index.AbortedTxn) error {
 	return s.txns.Append(t)
 }
 
-// ResetAborted empties the transaction index, to rebuild it.
-func (s *Segment) ResetAborted() error {
+// ReplaceAborted replaces the transaction index. Readers see the old one or the whole new one.
+func (s *Segment) ReplaceAborted(all []index.AbortedTxn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.txnDirty = true
-	return s.txns.Reset()
+	return s.txns.Replace(all)
 }
 
 // Repair removes the bytes that a failed write left after Size.

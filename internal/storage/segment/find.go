@@ -205,6 +205,12 @@ func (s *Segment) OffsetAfter(pos int64) (int64, bool, error) {
 // end in this segment. complete means that later segments have no more of them.
 func (s *Segment) CollectAborted(dst []index.AbortedTxn, from, upper int64) (_ []index.AbortedTxn, complete bool, err error) {
 	s.mu.RLock()
-	defer s.mu.RUnlock()
+	if s.txns.Loaded() {
+		defer s.mu.RUnlock()
+	} else { // Collect loads it
+		s.mu.RUnlock()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+	}
 	return s.txns.Collect(dst, from, upper)
 }
