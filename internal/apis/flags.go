@@ -19,8 +19,11 @@ const (
 	// recovery found nothing missing that it had fsynced.
 	FlagLogsIntact Flag = 10_001
 	// FlagEpochEnded is set on a complete transaction in a DescribeTransactions response. Its
-	// end has raised the epoch, so it was the transaction of the epoch before.
+	// producer has ended it by version 2, so it was the only one of the epoch before.
 	FlagEpochEnded Flag = 10_002
+	// FlagForced is set on a record of __transaction_state. The coordinator has aborted the
+	// transaction without being asked to.
+	FlagForced Flag = 10_004
 )
 
 // Set adds the flag to tags.

@@ -23,8 +23,10 @@ func fencedSince(version int16, r *network.Request, c kerrors.Code) int16 {
 	return int16(c)
 }
 
-// dialectOf returns the dialect of a request. abortable is the first version of its API with
-// TRANSACTION_ABORTABLE. In the version after that, the leader adds the partition.
+// The first versions with TRANSACTION_ABORTABLE. From the next ones on, the leader adds the partition.
+const abortableProduce, abortableOffsetCommit = 11, 4
+
+// dialectOf returns the dialect of a request.
 func dialectOf(version, abortable int16) txnservice.Dialect {
 	switch {
 	case version < abortable:
@@ -132,7 +134,7 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *k
 	committed := b.commitKnown(plain, false, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 		return b.d.Groups.CommitInTransaction(ctx, known, func(tp types.TopicPartition) (runtime.Transaction, error) {
 			p, a := record.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, replica.Admission{}
-			b.d.Transactions.Admit(ctx, req.TransactionalID, p, dialectOf(r.Header.Version, 4), []txnservice.Write{{TP: tp, Admission: &a}})
+			b.d.Transactions.Admit(ctx, req.TransactionalID, p, dialectOf(r.Header.Version, abortableOffsetCommit), []txnservice.Write{{TP: tp, Admission: &a}})
 			return runtime.Transaction{Producer: p, Guard: a.Guard}, a.Err
 		})
 	})
@@ -183,5 +185,5 @@ func (b *Broker) admit(ctx context.Context, id string, in *replica.ProduceInput)
 		producer = p
 		writes = append(writes, txnservice.Write{TP: part.TP.TopicPartition(), Sequence: batch.BaseSequence(), Admission: &part.Admission})
 	}
-	b.d.Transactions.Admit(ctx, id, producer, dialectOf(in.Version, 11), writes)
+	b.d.Transactions.Admit(ctx, id, producer, dialectOf(in.Version, abortableProduce), writes)
 }

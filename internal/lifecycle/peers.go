@@ -2,21 +2,26 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// maxLanes bounds the connections to one broker for one API.
+const maxLanes = 16
+
 // Peers sends requests to other brokers. It is safe for concurrent use.
 //
-// Responses come in the order of the requests, so each API has connections of its own. A
-// request that waits for a transaction to end must not hold up the markers that end it.
+// Responses come in the order of the requests, so one that waits for a sick partition holds up
+// those behind it. A request therefore takes the connection with the fewest others. APIs share
+// none: a request that waits for a transaction to end must never hold up its markers.
 type Peers struct {
 	opts    ChannelOptions
 	address func(broker int32) (string, error)
 
-	mu       sync.Mutex
-	channels map[peerAPI]*Channel // nil after Close
+	mu    sync.Mutex
+	lanes map[peerAPI][]*lane // nil after Close
 }
 
 type peerAPI struct {
@@ -24,9 +29,14 @@ type peerAPI struct {
 	key    int16
 }
 
+type lane struct {
+	*Channel
+	busy int // guarded by Peers.mu
+}
+
 // NewPeers returns Peers that connect when they have something to send.
 func NewPeers(o ChannelOptions, address func(broker int32) (string, error)) *Peers {
-	return &Peers{opts: o, address: address, channels: map[peerAPI]*Channel{}}
+	return &Peers{opts: o, address: address, lanes: map[peerAPI][]*lane{}}
 }
 
 // Try makes one attempt to get a broker's response.
@@ -35,32 +45,58 @@ func (p *Peers) Try(ctx context.Context, broker int32, req kmsg.Request) (kmsg.R
 	if err != nil {
 		return nil, err
 	}
-	c := p.channel(peerAPI{broker, req.Key()})
-	if c == nil {
+	l := p.enter(peerAPI{broker, req.Key()})
+	if l == nil {
 		return nil, ErrClosed
 	}
-	c.SetAddress(addr)
-	// The connection's own limit must come first, so that a dead connection is replaced.
-	ctx, cancel := context.WithTimeout(ctx, 2*p.opts.timeout())
+	defer p.leave(l)
+	l.SetAddress(addr)
+	ctx, cancel := context.WithTimeout(ctx, p.opts.timeout())
 	defer cancel()
-	return c.Try(ctx, req)
+	cn, err := l.connection(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := cn.roundTrip(ctx, req, false)
+	if errors.Is(err, context.DeadlineExceeded) {
+		cn.fail(err) // the next request would wait behind this one
+	}
+	return resp, err
 }
 
-func (p *Peers) channel(to peerAPI) *Channel {
+func (p *Peers) enter(to peerAPI) (best *lane) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.channels != nil && p.channels[to] == nil {
-		p.channels[to] = NewChannel(p.opts)
+	if p.lanes == nil {
+		return nil
 	}
-	return p.channels[to]
+	for _, l := range p.lanes[to] {
+		if best == nil || l.busy < best.busy {
+			best = l
+		}
+	}
+	if best == nil || best.busy > 0 && len(p.lanes[to]) < maxLanes {
+		best = &lane{Channel: NewChannel(p.opts)}
+		p.lanes[to] = append(p.lanes[to], best)
+	}
+	best.busy++
+	return best
+}
+
+func (p *Peers) leave(l *lane) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l.busy--
 }
 
 // Close fails the waiting requests and closes the connections.
 func (p *Peers) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, c := range p.channels {
-		c.Close()
+	for _, lanes := range p.lanes {
+		for _, l := range lanes {
+			l.Close()
+		}
 	}
-	p.channels = nil
+	p.lanes = nil
 }

@@ -149,7 +149,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	}
 	l := v.log
 	end := l.LogEndOffset()
-	res.HighWatermark, res.LogStartOffset, res.LastStableOffset = l.HighWatermark(), l.LogStartOffset(), l.LastStableOffset()
+	res.LogStartOffset, res.LastStableOffset, res.HighWatermark = l.LogStartOffset(), l.LastStableOffset(), l.HighWatermark() // lowest first, because all of them rise
 	code := readLog(l, in, fp, res, maxBytes, minOne)
 	switch {
 	case code != kerrors.None || res.DivergingEpoch != nil:

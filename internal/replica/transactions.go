@@ -61,7 +61,7 @@ func (m *Manager) WriteMarker(in MarkerAppend, done func(error)) {
 		done(err)
 		return
 	}
-	m.produces.TryCompleteOrWatch(&markerOp{p: p, append: a, done: done, err: kerrors.RequestTimedOut}, markerTimeout, p)
+	m.produces.TryCompleteOrWatch(&markerOp{p: p, append: a, done: done, code: kerrors.RequestTimedOut}, markerTimeout, p)
 }
 
 func (m *Manager) appendMarker(in MarkerAppend) (*Partition, partition.Append, error) {
@@ -83,21 +83,25 @@ func (m *Manager) appendMarker(in MarkerAppend) (*Partition, partition.Append, e
 type markerOp struct {
 	p      *Partition
 	append partition.Append
-	err    error
+	code   kerrors.Code
 	done   func(error)
 }
 
 func (op *markerOp) Ready() bool {
 	final, code := op.p.acked(op.append)
 	if final {
-		if op.err = nil; code != kerrors.None {
-			op.err = code
-		}
+		op.code = code
 	}
 	return final
 }
 
-func (op *markerOp) Finish(purgatory.Reason) { op.done(op.err) }
+func (op *markerOp) Finish(purgatory.Reason) {
+	if op.code != kerrors.None {
+		op.done(op.code)
+		return
+	}
+	op.done(nil)
+}
 
 // OpenTransaction is a transaction that has records in a partition, and no marker yet.
 type OpenTransaction struct {

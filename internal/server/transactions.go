@@ -13,7 +13,7 @@ import (
 const (
 	// peerTimeoutMs is a little above the time for which another broker waits for its replicas.
 	peerTimeoutMs = 8000
-	// peerRequests is how many transactions can wait for the same broker at once.
+	// peerRequests is how many transactions can wait on one connection.
 	peerRequests = 100
 )
 

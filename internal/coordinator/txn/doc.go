@@ -16,6 +16,5 @@
 //   - No marker leaves before this shard has written the Prepare record itself and has
 //     seen it committed.
 //   - After the Complete record, no copy of a marker has any effect (see delivery).
-//   - A refusal is a response like any other, so it waits until the state that it rests on
-//     is committed. Most refusals end the producer.
+//   - An answer that ends a producer leaves only if this broker still leads (proofFor).
 package txn

@@ -69,7 +69,7 @@ func (s *Shard) prepare(now coordinator.Now, id string, st State) coordinator.Ou
 		st, _ := s.latest(id)
 		switch {
 		case err != nil:
-			s.timers.Set(timer{finish, id}, now.TickMs+longestPauseMs)
+			s.timers.Set(timer{finish, id}, now.TickMs+writePauseMs)
 		case st.ending() && st.offset < s.committed && s.deliveries[id] == nil:
 			return s.deliver(now, id, st)
 		}
@@ -79,7 +79,7 @@ func (s *Shard) prepare(now coordinator.Now, id string, st State) coordinator.Ou
 
 func (s *Shard) deliver(now coordinator.Now, id string, st State) coordinator.Output {
 	d := &delivery{
-		marker:         record.Marker{Producer: st.Producer, Commit: st.committing(), CoordinatorEpoch: s.env.Epoch, Version: st.Version, Serial: st.offset},
+		marker:         record.Marker{Producer: st.Producer, Commit: st.committing(), CoordinatorEpoch: s.env.Epoch, Version: st.version, Serial: st.offset},
 		metadataOffset: st.metadataOffset, pauseMs: firstPauseMs, overdueAtMs: now.TickMs + overdueMs,
 	}
 	for _, tp := range st.Partitions {
@@ -178,7 +178,7 @@ func (s *Shard) completeIfSettled(now coordinator.Now, id string, d *delivery) c
 	}
 	return s.store(now, id, st, effect(func(now coordinator.Now, err error) coordinator.Output {
 		if err != nil {
-			s.timers.Set(timer{finish, id}, now.TickMs+longestPauseMs)
+			s.timers.Set(timer{finish, id}, now.TickMs+writePauseMs)
 		} else {
 			s.env.Observe(Event{Kind: outcome, ID: id, Producer: d.marker.Producer})
 		}

@@ -16,14 +16,24 @@ type Grant struct {
 	Producer record.Producer
 }
 
-// NoProducerID is the answer while Env.NewProducerID has none. Clients try again.
-const NoProducerID = kerrors.CoordinatorLoadInProgress
+// OutOfProducerIDs is the answer while Env.NewProducerID has none. Clients try again.
+const OutOfProducerIDs = kerrors.CoordinatorLoadInProgress
 
 // Refusal returns the Grant for an error.
 func Refusal(code kerrors.Code) Grant { return Grant{Code: code, Producer: record.NoProducer} }
 
 func refuse(code kerrors.Code) coordinator.Result[Grant] {
-	return coordinator.Result[Grant]{Response: Refusal(code)}
+	return coordinator.With(proofFor(code), Refusal(code))
+}
+
+// proofFor returns a record to commit before an answer that the client takes as final. This
+// broker may be deposed without knowing it, and its state out of date. Only a write finds that
+// out. The record is a tombstone for the empty id, which no producer can have.
+func proofFor(code kerrors.Code) coordinator.Output {
+	if code == kerrors.ConcurrentTransactions || code == OutOfProducerIDs {
+		return coordinator.Output{}
+	}
+	return coordinator.Output{Records: []coordinator.Record{{Key: encodeKey("")}}}
 }
 
 // Init answers InitProducerId. A new instance of the application passes NoProducer and fences
@@ -39,20 +49,20 @@ func (s *Shard) Init(now coordinator.Now, id string, timeoutMs int32, has record
 		return refuse(kerrors.ConcurrentTransactions)
 	case st.Status == Ongoing:
 		if !s.fence(&st) {
-			return refuse(NoProducerID)
+			return refuse(OutOfProducerIDs)
 		}
 		st.previous = has
 		return coordinator.With(s.prepare(now, id, st), Refusal(kerrors.ConcurrentTransactions))
 	}
 	next := State{Producer: st.Producer, Status: Empty, TimeoutMs: timeoutMs, StartedMs: -1, previous: has, nextID: -1}
 	switch {
-	case retry && st.Producer.Epoch <= lastEpoch:
+	case retry && st.Producer.Epoch <= lastEpoch: // it gets the same again
 	case known && st.Producer.Epoch < lastEpoch:
 		next.Producer.Epoch++
 	default:
 		pid, ok := s.env.NewProducerID()
 		if !ok {
-			return refuse(NoProducerID)
+			return refuse(OutOfProducerIDs)
 		}
 		next.Producer = record.Producer{ID: pid}
 	}
@@ -62,14 +72,14 @@ func (s *Shard) Init(now coordinator.Now, id string, timeoutMs int32, has record
 // fence changes st into an abort that the producer did not ask for. The higher epoch in the
 // markers stops what it still sends. fence returns false if it lacks a producer id.
 func (s *Shard) fence(st *State) bool {
-	st.Status, st.Version = PrepareAbort, s.env.Image().Features.Level(image.FeatureTransactionVersion)
+	st.Status, st.forced, st.version = PrepareAbort, true, s.env.Image().Features.Level(image.FeatureTransactionVersion)
 	return s.raiseEpoch(st)
 }
 
 // raiseEpoch returns false if it lacks a producer id.
 func (s *Shard) raiseEpoch(st *State) (ok bool) {
 	st.previous = record.NoProducer
-	if st.Version >= EpochPerTransaction {
+	if st.version >= EpochPerTransaction {
 		st.previous = st.Producer
 		if st.Producer.Epoch >= lastEpoch {
 			if st.nextID, ok = s.env.NewProducerID(); !ok {
@@ -86,7 +96,7 @@ func (s *Shard) authenticate(id string, p record.Producer) (State, kerrors.Code)
 	st, known := s.latest(id)
 	switch {
 	case st.ending() && p == st.successor():
-		// The answer to EndTxn has named it, so it counts although its id may be new.
+		// If the epochs are used up, the client has its new id before the state does.
 	case !known || p.ID != st.Producer.ID:
 		return st, kerrors.InvalidProducerIDMapping
 	case p.Epoch != st.Producer.Epoch || p.Epoch > lastEpoch:
@@ -109,36 +119,41 @@ func (a *Addition) Each(code kerrors.Code) []kerrors.Code {
 	return slices.Repeat([]kerrors.Code{code}, len(a.Partitions))
 }
 
+// judge answers yes for each partition that passes the test, and no for the others.
+func (a *Addition) judge(test func(types.TopicPartition) bool, yes, no kerrors.Code) (codes []kerrors.Code, all bool) {
+	codes, all = a.Each(yes), true
+	for i, tp := range a.Partitions {
+		if !test(tp) {
+			codes[i], all = no, false
+		}
+	}
+	return codes, all
+}
+
 // maxRecordBytes bounds the record of an open transaction. It leaves room below the default of
 // max.message.bytes, because a transaction whose Prepare record does not fit could never end.
 const maxRecordBytes = 900 << 10
 
 // Add answers AddPartitionsToTxn, with a code for each partition. It adds all or none.
-func (s *Shard) Add(now coordinator.Now, a Addition) (res coordinator.Result[[]kerrors.Code]) {
-	res.Response = a.Each(kerrors.OperationNotAttempted)
+func (s *Shard) Add(now coordinator.Now, a Addition) coordinator.Result[[]kerrors.Code] {
+	var nothing coordinator.Output
 	im := s.env.Image()
-	for i, tp := range a.Partitions {
-		if _, ok := partitionOf(im, tp); !ok {
-			res.Response[i] = kerrors.UnknownTopicOrPartition
-		}
-	}
-	if slices.Contains(res.Response, kerrors.UnknownTopicOrPartition) {
-		return res
+	exists := func(tp types.TopicPartition) bool { _, ok := partitionOf(im, tp); return ok }
+	if codes, all := a.judge(exists, kerrors.OperationNotAttempted, kerrors.UnknownTopicOrPartition); !all {
+		return coordinator.With(nothing, codes)
 	}
 	st, code := s.authenticate(a.ID, a.Producer)
 	if code == kerrors.None && st.ending() {
 		code = kerrors.ConcurrentTransactions
 	}
-	if res.Response = a.Each(code); code != kerrors.None {
-		return res
+	if code != kerrors.None {
+		return coordinator.With(proofFor(code), a.Each(code))
 	}
-	for i, tp := range a.Partitions {
-		if !st.has(tp) {
-			res.Response[i] = kerrors.TransactionAbortable
-		}
-	}
-	if a.VerifyOnly || st.Status == Ongoing && !slices.Contains(res.Response, kerrors.TransactionAbortable) {
-		return res
+	switch verdicts, all := a.judge(st.has, kerrors.None, kerrors.TransactionAbortable); {
+	case all && st.Status == Ongoing:
+		return coordinator.With(nothing, verdicts)
+	case a.VerifyOnly:
+		return coordinator.With(proofFor(kerrors.TransactionAbortable), verdicts)
 	}
 	if st.Status != Ongoing {
 		st.Status, st.StartedMs = Ongoing, now.WallMs
@@ -147,8 +162,7 @@ func (s *Shard) Add(now coordinator.Now, a Addition) (res coordinator.Result[[]k
 	st.Partitions = sortedSet(slices.Concat(st.Partitions, a.Partitions))
 	out := s.store(now, a.ID, st)
 	if len(out.Records[0].Value) > maxRecordBytes {
-		res.Response = a.Each(kerrors.TransactionAbortable)
-		return res
+		return coordinator.With(nothing, a.Each(kerrors.TransactionAbortable))
 	}
 	return coordinator.With(out, a.Each(kerrors.None))
 }
@@ -177,7 +191,7 @@ func (s *Shard) End(now coordinator.Now, e Ending) coordinator.Result[Grant] {
 		return refuse(code)
 	case st.ending(): // the next transaction, which has no partitions yet
 		return refuse(kerrors.ConcurrentTransactions)
-	case st.Status == Ongoing:
+	case st.Status == Ongoing: // the usual case
 	case e.Commit || !raises:
 		return refuse(kerrors.InvalidTxnState)
 	default:
@@ -185,19 +199,19 @@ func (s *Shard) End(now coordinator.Now, e Ending) coordinator.Result[Grant] {
 		// keeps it from doing so later.
 		st.StartedMs = now.WallMs
 	}
-	st.Status, st.Version = PrepareAbort, e.Version
+	st.Status, st.forced, st.version = PrepareAbort, false, e.Version
 	if e.Commit {
 		st.Status = PrepareCommit
 	}
 	if raises && !s.raiseEpoch(&st) {
-		return refuse(NoProducerID)
+		return refuse(OutOfProducerIDs)
 	}
 	return coordinator.With(s.prepare(now, e.ID, st), Grant{Producer: st.successor()})
 }
 
 // endedEpochOf reports whether the transaction that ended last was the one of p's epoch.
 func (st *State) endedEpochOf(p record.Producer) bool {
-	if st.Version < EpochPerTransaction {
+	if st.version < EpochPerTransaction || st.forced && p != st.previous {
 		return false
 	}
 	if st.Producer.Epoch == 0 {
@@ -213,5 +227,5 @@ func (st *State) repeatEnd(commit bool) coordinator.Result[Grant] {
 	case st.ending():
 		return refuse(kerrors.ConcurrentTransactions)
 	}
-	return coordinator.Result[Grant]{Response: Grant{Producer: st.Producer}}
+	return coordinator.With(proofFor(kerrors.None), Grant{Producer: st.Producer})
 }

@@ -44,10 +44,13 @@ type State struct {
 	Partitions []types.TopicPartition
 	TimeoutMs  int32
 	StartedMs  int64 // -1 in Empty
-	// Version is the transaction version by whose rules the transaction was ended.
-	Version int16
 
-	// previous is who may ask again for Producer, because it may have missed the answer.
+	// version is the transaction version by whose rules the transaction was ended. If the
+	// coordinator has forced that, it is the cluster's and says nothing about the client.
+	version int16
+	forced  bool
+	// previous is the id and epoch that the running producer had before. It may not have
+	// heard of the new ones. After a new instance has taken over, this is NoProducer.
 	previous record.Producer
 	// nextID replaces the producer id when the transaction is complete. It is -1 unless
 	// the epochs are used up.
@@ -61,6 +64,12 @@ type State struct {
 func (st *State) ending() bool { return st.Status == PrepareCommit || st.Status == PrepareAbort }
 
 func (st *State) committing() bool { return st.Status == PrepareCommit || st.Status == CompleteCommit }
+
+// EndedItsEpoch reports whether the transaction is complete, and is known to have been the only
+// one in the epoch before Producer's.
+func (st *State) EndedItsEpoch() bool {
+	return (st.Status == CompleteCommit || st.Status == CompleteAbort) && st.version >= EpochPerTransaction && !st.forced
+}
 
 // successor returns the producer of the next transaction.
 func (st *State) successor() record.Producer {
@@ -84,11 +93,11 @@ func sortedSet(tps []types.TopicPartition) []types.TopicPartition {
 	return slices.Compact(tps)
 }
 
-// Topics returns Partitions by topic.
-func (st *State) Topics() []kmsg.TxnMetadataValueTopic {
+// ByTopic groups partitions by topic, and lists each of them once.
+func ByTopic(tps []types.TopicPartition) []kmsg.TxnMetadataValueTopic {
 	topics := []kmsg.TxnMetadataValueTopic{}
-	for i, tp := range st.Partitions {
-		if i == 0 || tp.Topic != st.Partitions[i-1].Topic {
+	for i, tp := range sortedSet(slices.Clone(tps)) {
+		if i == 0 || tp.Topic != topics[len(topics)-1].Topic {
 			topics = append(topics, kmsg.TxnMetadataValueTopic{Topic: tp.Topic})
 		}
 		t := &topics[len(topics)-1]
@@ -115,14 +124,17 @@ func decodeKey(b []byte) (id string, known bool, err error) {
 func (st *State) encode() []byte {
 	v := kmsg.TxnMetadataValue{
 		Version: valueVersion, ProducerID: st.Producer.ID, ProducerEpoch: st.Producer.Epoch, TimeoutMillis: st.TimeoutMs, State: st.Status,
-		LastUpdateTimestamp: st.updatedMs, StartTimestamp: st.StartedMs, ClientTransactionVersion: st.Version,
+		LastUpdateTimestamp: st.updatedMs, StartTimestamp: st.StartedMs, ClientTransactionVersion: st.version,
 		PreviousProducerID: st.previous.ID, NextProducerID: st.nextID, NextProducerEpoch: -1,
 	}
 	if st.Status != Empty {
-		v.Topics = st.Topics()
+		v.Topics = ByTopic(st.Partitions)
 	}
 	apis.PreviousEpoch.Set(&v.UnknownTags, int64(st.previous.Epoch))
 	apis.MetadataOffset.Set(&v.UnknownTags, st.metadataOffset)
+	if st.forced {
+		apis.FlagForced.Set(&v.UnknownTags)
+	}
 	return v.AppendTo(make([]byte, 0, 128))
 }
 
@@ -140,9 +152,9 @@ func decodeState(b []byte) (State, error) {
 	}
 	st := State{
 		Producer: record.Producer{ID: v.ProducerID, Epoch: v.ProducerEpoch}, Status: v.State, TimeoutMs: v.TimeoutMillis,
-		StartedMs: v.StartTimestamp, Version: v.ClientTransactionVersion, nextID: v.NextProducerID, updatedMs: v.LastUpdateTimestamp,
+		StartedMs: v.StartTimestamp, version: v.ClientTransactionVersion, nextID: v.NextProducerID, updatedMs: v.LastUpdateTimestamp,
 		previous:       record.Producer{ID: v.PreviousProducerID, Epoch: int16(apis.PreviousEpoch.Or(&v.UnknownTags, -1))},
-		metadataOffset: apis.MetadataOffset.Or(&v.UnknownTags, 0),
+		metadataOffset: apis.MetadataOffset.Or(&v.UnknownTags, 0), forced: apis.FlagForced.In(&v.UnknownTags),
 	}
 	if st.Status == Ongoing || st.ending() {
 		for _, t := range v.Topics {

@@ -10,7 +10,7 @@ import (
 )
 
 var example = State{
-	Producer: record.Producer{ID: 7, Epoch: 3}, Status: PrepareCommit, Partitions: partitions(0, 1), TimeoutMs: 60_000, StartedMs: 1, Version: 2,
+	Producer: record.Producer{ID: 7, Epoch: 3}, Status: PrepareCommit, Partitions: partitions(0, 1), TimeoutMs: 60_000, StartedMs: 1, version: 2,
 	previous: record.Producer{ID: 7, Epoch: 2}, nextID: -1, updatedMs: 2, metadataOffset: 9,
 }
 

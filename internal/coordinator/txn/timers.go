@@ -24,6 +24,9 @@ const (
 	expireIDs // for the whole shard
 )
 
+// writePauseMs is the time between two writes of the same task.
+const writePauseMs = 500
+
 // Loaded sets the timers. Each open transaction gets its full timeout again, because its
 // producer could not end it while there was no coordinator.
 func (s *Shard) Loaded(now coordinator.Now) coordinator.Output {
@@ -73,7 +76,7 @@ func (s *Shard) FireTimer(now coordinator.Now) (out coordinator.Output, fired bo
 func (s *Shard) timeOut(now coordinator.Now, id string) coordinator.Output {
 	st, _ := s.latest(id)
 	if st.Status == Ongoing || st.ending() && s.deliveries[id] == nil {
-		s.timers.Set(timer{timeOut, id}, now.TickMs+longestPauseMs) // the log may refuse the Prepare record
+		s.timers.Set(timer{timeOut, id}, now.TickMs+writePauseMs) // the log may refuse the Prepare record
 	}
 	late := st.Producer
 	if st.Status != Ongoing || !s.fence(&st) {
@@ -99,7 +102,7 @@ func (s *Shard) expireIDs(now coordinator.Now) coordinator.Output {
 	})
 	pauseMs := s.env.Config.IDCheckIntervalMs
 	if len(ids) > expireBatch {
-		ids, pauseMs = ids[:expireBatch], longestPauseMs
+		ids, pauseMs = ids[:expireBatch], writePauseMs
 	}
 	s.timers.Set(timer{task: expireIDs}, now.TickMs+pauseMs)
 	out := coordinator.Output{NonAtomic: true}

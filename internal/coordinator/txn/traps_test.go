@@ -148,3 +148,26 @@ func TestDeferredRequestsGoOnExactlyOnce(t *testing.T) {
 		want(r, name+", later", calls, maxDeferred)
 	}
 }
+
+// An old client may have committed other transactions in the epoch that the timeout has ended.
+func TestTimeoutDoesNotTellTheOutcomeOfAWholeEpoch(t *testing.T) {
+	r := newRig(t)
+	r.begin()
+	r.pass(timeoutMs)
+	r.answerAll()
+	st, _ := r.Describe(id)
+	want(r, "state", st.Status, CompleteAbort)
+	want(r, "known", st.EndedItsEpoch(), false)
+}
+
+// The producer may have gone on with another coordinator.
+func TestFencingWaitsForAWrite(t *testing.T) {
+	r := newRig(t)
+	p := r.begin()
+	p.Epoch++
+	before := len(r.log)
+	for _, code := range []kerrors.Code{r.add(p), r.init(p).Code, r.end(p, true, 2).Code} {
+		want(r, "answer", code, kerrors.ProducerFenced)
+	}
+	want(r, "records", len(r.log)-before, 3)
+}

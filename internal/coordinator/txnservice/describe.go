@@ -52,10 +52,10 @@ func (s *Service) describe(ctx context.Context, id string) (description, error) 
 			return description{}, kerrors.TransactionalIDNotFound
 		}
 		d := description{State: st.Status.String(), TimeoutMillis: st.TimeoutMs, StartTimestamp: st.StartedMs, ProducerID: st.Producer.ID, ProducerEpoch: st.Producer.Epoch}
-		for _, t := range st.Topics() {
+		for _, t := range txn.ByTopic(st.Partitions) {
 			d.Topics = append(d.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic(t))
 		}
-		if st.Version >= txn.EpochPerTransaction && (st.Status == txn.CompleteCommit || st.Status == txn.CompleteAbort) {
+		if st.EndedItsEpoch() {
 			apis.FlagEpochEnded.Set(&d.UnknownTags)
 		}
 		return d, nil

@@ -2,6 +2,7 @@ package txnservice
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -53,14 +54,22 @@ func (s *Service) Admit(ctx context.Context, id string, p record.Producer, d Dia
 	}
 }
 
+// gateTimeout limits the wait for a broker that may be gone. The client's retry finds its successor.
+const gateTimeout = 2 * time.Second
+
 func (s *Service) askCoordinator(ctx context.Context, a txn.Addition) []kerrors.Code {
 	_, leader, err := s.home(a.ID)
 	if err != nil {
 		return a.Each(kerrors.CodeOf(err))
 	}
 	in := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: a.ID, ProducerID: a.Producer.ID, ProducerEpoch: a.Producer.Epoch, VerifyOnly: a.VerifyOnly}
-	for _, tp := range a.Partitions {
-		in.Topics = append(in.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: tp.Topic, Partitions: []int32{tp.Partition}})
+	for _, t := range txn.ByTopic(a.Partitions) {
+		in.Topics = append(in.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(t))
+	}
+	if leader != s.opts.NodeID {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, gateTimeout)
+		defer cancel()
 	}
 	resp, err := call(ctx, s, leader, &kmsg.AddPartitionsToTxnRequest{Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{in}}, s.AddPartitions)
 	if err != nil {

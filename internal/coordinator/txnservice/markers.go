@@ -13,8 +13,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// dispatch sends markers once and gives the answers to their shard. It may lose either, since
-// the shard repeats what stays unanswered.
+// dispatch sends markers once and gives the answers to their shard. It need not handle errors,
+// because the shard repeats every marker that stays unanswered.
 func (s *Service) dispatch(shard types.TopicPartition, d txn.Dispatch) {
 	m := kmsg.WriteTxnMarkersRequestMarker{
 		ProducerID: d.Marker.Producer.ID, ProducerEpoch: d.Marker.Producer.Epoch, Committed: d.Marker.Commit,
@@ -22,9 +22,13 @@ func (s *Service) dispatch(shard types.TopicPartition, d txn.Dispatch) {
 	}
 	apis.MarkerSerial.Set(&m.UnknownTags, d.Marker.Serial)
 	// A request may have only so many tagged fields, so partitions share them where they can.
-	entries := map[txn.Target]int{}
+	type entryKey struct {
+		topic       string
+		leaderEpoch int32
+	}
+	entries := map[entryKey]int{}
 	for _, t := range d.Targets {
-		key := txn.Target{TopicPartition: types.TopicPartition{Topic: t.Topic}, LeaderEpoch: t.LeaderEpoch}
+		key := entryKey{t.Topic, t.LeaderEpoch}
 		if _, ok := entries[key]; !ok {
 			entry := kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: t.Topic}
 			apis.MarkerLeaderEpoch.Set(&entry.UnknownTags, int64(t.LeaderEpoch))

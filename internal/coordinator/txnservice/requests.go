@@ -36,8 +36,8 @@ func (s *Service) End(ctx context.Context, e txn.Ending) txn.Grant {
 func (s *Service) grant(ctx context.Context, id string, op operation[txn.Grant]) txn.Grant {
 	start := func(done func(txn.Grant, error)) { submit(s, id, op, done) }
 	g, err := runtime.Await(ctx, start)
-	if g.Code == txn.NoProducerID {
-		if _, err = s.opts.ProducerIDs.Next(ctx); err == nil {
+	if g.Code == txn.OutOfProducerIDs {
+		if _, err = s.opts.ProducerIDs.Next(ctx); err == nil { // this one id stays unused
 			g, err = runtime.Await(ctx, start)
 		}
 	}
