@@ -130,5 +130,6 @@ var titles = map[string]string{
 	"P8":   "P8 ten thousand partitions",
 	"P9b":  "P9b one consumer group (KIP-848) of 1,000 members and 10,000 partitions",
 	"P12":  "P12 the same work with RabbitMQ",
+	"TX":   "TX transactions of ten records",
 	"C1":   "C1 consumer libraries: a handler of 1 ms, key order, 64 at once",
 }

@@ -84,6 +84,7 @@ var rows = []row{
 	{"P12", false, 5, (*Run).rabbit},
 	{"P1b", false, 5, (*Run).foreign},
 	{"P4-C", false, 5, (*Run).cleaner},
+	{"TX", false, 3, (*Run).transactions},
 	{"C1", false, 5, (*Run).consumers},
 	{"P5", false, 6, (*Run).replicas},
 	{"P10", false, 14, (*Run).failover},
