@@ -137,7 +137,6 @@ func TestBug12_RevokeCommitsFinishedNotPolled(t *testing.T) {
 // (spring-projects/spring-kafka#4258, #4342).
 func TestBug13_TransactionGaps(t *testing.T) {
 	everywhere(t, func(t *testing.T, cl *cluster) {
-		cl.needTransactions(t)
 		topic, group := cl.topic(t, 1), unique(t, "g")
 		cl.transact(t, topic, 20, true)
 		cl.transact(t, topic, 5, false)

@@ -318,7 +318,6 @@ func TestBug08_OffsetAndMapOfOneMoment(t *testing.T) {
 // (confluentinc/parallel-consumer#52, #329, #409).
 func TestBug09_GapsAndMarkers(t *testing.T) {
 	everywhere(t, func(t *testing.T, cl *cluster) {
-		cl.needTransactions(t)
 		topic, group := cl.topic(t, 1), unique(t, "g")
 		cl.transact(t, topic, 3, true)    // 0 m 2 m 4 m
 		cl.transact(t, topic, 2, false)   // aborted: 6 m 8 m

@@ -207,7 +207,6 @@ func TestC068_ContiguousCompletionWithHoles(t *testing.T) {
 			eventually(t, "the extra record arrives", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Effect > final && ln.Committed > final })
 		}
 		t.Run("transactions", func(t *testing.T) {
-			cl.needTransactions(t)
 			topic := cl.topic(t, 1)
 			cl.transact(t, topic, 4, true)
 			run(t, topic, []int64{0, 2, 6, 4}, []int64{2, 4, 4, 8}, 8, func() { cl.produce(t, topic, 0, 0, 1, 0) })

@@ -18,19 +18,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// Features that Tidemark does not have yet. Tests that need them are skipped on Tidemark
-// and run on Apache Kafka.
-const (
-	tidemarkServesGroups       = true
-	tidemarkServesTransactions = false
-)
-
 // cluster is a cluster on which the tests run.
 type cluster struct {
 	name  string
 	seeds []string
-	// transactions tells whether the cluster supports transactions.
-	transactions bool
 	// restart stops and starts the broker. It is nil if that is not possible.
 	restart func()
 }
@@ -154,7 +145,7 @@ func kafka(t testing.TB) *cluster {
 		k := testkit.StartKafka(lasting{t}, "group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=1000",
 			"group.consumer.min.session.timeout.ms=1000", "group.consumer.session.timeout.ms=6000", "group.consumer.heartbeat.interval.ms=1000",
 			"group.consumer.min.heartbeat.interval.ms=500", "log.retention.check.interval.ms=500")
-		kafkaNode = &cluster{name: "kafka", seeds: []string{k.Bootstrap()}, transactions: true, restart: k.Restart}
+		kafkaNode = &cluster{name: "kafka", seeds: []string{k.Bootstrap()}, restart: k.Restart}
 	})
 	if kafkaNode == nil {
 		t.Fatal("Apache Kafka did not start")
@@ -169,7 +160,7 @@ func tidemark(t testing.TB) *cluster {
 		s := testkit.StartServer(lasting{t}, "", "--set", "group.initial.rebalance.delay.ms=0", "--set", "group.min.session.timeout.ms=1000",
 			"--set", "group.consumer.min.session.timeout.ms=1000", "--set", "group.consumer.session.timeout.ms=6000",
 			"--set", "group.consumer.min.heartbeat.interval.ms=500", "--set", "group.consumer.heartbeat.interval.ms=1000")
-		tidemarkNode = &cluster{name: "tidemark", seeds: []string{s.Bootstrap()}, transactions: tidemarkServesTransactions, restart: s.Restart}
+		tidemarkNode = &cluster{name: "tidemark", seeds: []string{s.Bootstrap()}, restart: s.Restart}
 	})
 	if tidemarkNode == nil {
 		t.Fatal("Tidemark did not start")
@@ -181,17 +172,7 @@ func tidemark(t testing.TB) *cluster {
 func everywhere(t *testing.T, fn func(t *testing.T, cl *cluster)) {
 	t.Helper()
 	t.Run("kafka", func(t *testing.T) { fn(t, kafka(t)) })
-	if tidemarkServesGroups {
-		t.Run("tidemark", func(t *testing.T) { fn(t, tidemark(t)) })
-	}
-}
-
-// needTransactions skips the test if the cluster does not support transactions.
-func (cl *cluster) needTransactions(t testing.TB) {
-	t.Helper()
-	if !cl.transactions {
-		t.Skipf("%s does not serve transactions yet: this runs on Apache Kafka only", cl.name)
-	}
+	t.Run("tidemark", func(t *testing.T) { fn(t, tidemark(t)) })
 }
 
 // protocols runs a test with every group protocol.

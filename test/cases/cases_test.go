@@ -22,16 +22,20 @@ var registry = map[string]func(*testing.T, broker){}
 func register(name string, run func(*testing.T, broker)) { registry[name] = run }
 
 // props are the settings for all cases, on top of Kafka's defaults.
-var props = []string{"group.initial.rebalance.delay.ms=0", "num.partitions=3"}
+var props = []string{
+	"group.initial.rebalance.delay.ms=0", "num.partitions=3",
+	"transaction.state.log.num.partitions=3", "transaction.abort.timed.out.transaction.cleanup.interval.ms=100",
+}
+
+func startTidemark(t *testing.T, args ...string) broker {
+	for _, p := range props {
+		args = append(args, "--set", p)
+	}
+	return testkit.StartServer(t, "", args...)
+}
 
 func TestFieldCases(t *testing.T) {
-	t.Run("tidemark", func(t *testing.T) {
-		var args []string
-		for _, p := range props {
-			args = append(args, "--set", p)
-		}
-		runAll(t, testkit.StartServer(t, "", args...))
-	})
+	t.Run("tidemark", func(t *testing.T) { runAll(t, startTidemark(t)) })
 	t.Run("kafka", func(t *testing.T) {
 		if testing.Short() {
 			t.Skip("comparison with Apache Kafka left out: -short")

@@ -18,7 +18,7 @@ import (
 
 // TestApacheKafkaTakesOverOurData moves a node from Tidemark to Apache Kafka and back, on
 // the same data directory. Each of them reads the records and the committed offsets that
-// the other has left, and adds its own.
+// the other has left, ends its open transactions, and adds its own.
 func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	testkit.NeedJava(t)
 	dir := t.TempDir()
@@ -26,17 +26,22 @@ func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	tidemark(t, "", "topic", "create", "orders", "--partitions", "3", "-b", s.Bootstrap())
 	addRecords(t, s.Bootstrap(), "tidemark")
 	committed := commitAll(t, s.Bootstrap())
+	tidemark(t, "", "topic", "create", "payments", "--partitions", "1", "-b", s.Bootstrap())
+	leaveTransactions(t, s.Bootstrap(), "tidemark")
 	s.Stop()
 
 	k := testkit.StartKafkaOn(t, dir)
 	checkRecords(t, k.Bootstrap(), "tidemark")
 	checkCommitted(t, k.Bootstrap(), committed)
 	addRecords(t, k.Bootstrap(), "kafka")
+	finishTransactions(t, k.Bootstrap(), "tidemark", "tidemark-committed", "tidemark-resumed")
+	leaveTransactions(t, k.Bootstrap(), "kafka")
 	k.Stop()
 
 	s.Start()
 	checkRecords(t, s.Bootstrap(), "tidemark", "kafka")
 	checkCommitted(t, s.Bootstrap(), committed)
+	finishTransactions(t, s.Bootstrap(), "kafka", "tidemark-committed", "tidemark-resumed", "kafka-committed", "kafka-resumed")
 }
 
 const perServer = 100

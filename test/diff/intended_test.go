@@ -100,10 +100,6 @@ var intended = []struct {
 	why   string
 	match func(req kmsg.Request, tidemark, kafka string) bool
 }{
-	{"transactions are not served yet, so their coordinator is not found", func(req kmsg.Request, ours, _ string) bool {
-		f, ok := req.(*kmsg.FindCoordinatorRequest)
-		return ok && f.CoordinatorType == 1 && strings.Contains(ours, "ErrorCode=35")
-	}},
 	{"a batch whose length is impossible is refused alone; Kafka refuses the whole request", func(req kmsg.Request, _, kafka string) bool {
 		p, ok := req.(*kmsg.ProduceRequest)
 		return ok && strings.Contains(kafka, "ErrorCode=2") && len(p.Topics) == 1
