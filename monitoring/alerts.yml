@@ -30,6 +30,19 @@ groups:
         annotations:
           summary: "{{ $value }} compacted partitions on {{ $labels.instance }} cannot be cleaned and keep growing"
           description: "The cleaner tries again by itself. The log of the node names the partitions and the reason."
+      - alert: PartitionHasHangingTransaction
+        expr: tidemark_hanging_transaction_offset >= 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "a transaction of producer {{ $labels.producer }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
+          description: "Compaction and consumers with read_committed stop there. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
+      - alert: TransactionTorn
+        expr: increase(tidemark_transactions_torn_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "a partition has another result for a transaction than its coordinator"
+          description: "Consumers may have seen only a part of it. Look at the log of {{ $labels.instance }}."
       - alert: DiskFillsUp
         expr: tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.1
         for: 5m
