@@ -46,6 +46,9 @@ func (l *Line) Summary() Summary { return Summarize([]Line{*l}) }
 // Summarize tells how a group is doing in some partitions. The worst partitions decide what
 // the text is about, and the detail counts all of them.
 func Summarize(lines []Line) Summary {
+	if len(lines) == 0 {
+		return Summary{Note, "nothing committed yet", ""}
+	}
 	t := total{lines: len(lines)}
 	worst := Idle
 	for i := range lines {

@@ -53,6 +53,7 @@ func TestSummaries(t *testing.T) {
 		{"retention", "7 records deleted by retention before the commit, 13 not committed", Bad, []Reading{gone}},
 		{"a reading failed", "not known in 1 of 2 partitions, log end: not leader", Warning, []Reading{done, failed}},
 		{"read and unread apart", "125 not committed, 25 of them read", Note, []Reading{fetching}},
+		{"no partitions yet", "nothing committed yet", Note, nil},
 		{"skipped work", "5 records committed and not done, a restart would skip them", Bad, []Reading{reading(200, 180, 200, 175)}},
 	} {
 		lines := make([]Line, len(c.of))

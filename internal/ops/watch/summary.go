@@ -66,13 +66,9 @@ func (p *Part) reading() line.Reading {
 
 // summarize sets the summary.
 func (g *Group) summarize(at time.Time) {
-	switch {
-	case g.Err != "":
+	g.Summary = line.Summarize(g.Lines(at))
+	if g.Err != "" {
 		g.Summary = line.Summary{Level: line.Warning, Text: g.Err}
-	case len(g.Parts) == 0:
-		g.Summary = line.Summary{Level: line.Note, Text: "nothing committed yet"}
-	default:
-		g.Summary = line.Summarize(g.Lines(at))
 	}
 	// A group without members is probably not used any more, so it is never a warning.
 	if g.Members == 0 {
