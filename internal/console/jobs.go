@@ -37,6 +37,7 @@ type job struct {
 	err   error
 	asked time.Time
 	ended time.Time // zero while it runs
+	shown bool      // a page has got the final result
 }
 
 func newJobs() *jobs {
@@ -72,6 +73,7 @@ func later[T any](j *jobs, key string, run func(ctx context.Context, report func
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	value, _ = found.value.(T)
+	found.shown = !found.ended.IsZero()
 	return value, found.ended.IsZero(), found.err
 }
 
@@ -94,7 +96,8 @@ func (j *jobs) start(key string, run func(context.Context, func(any)) (any, erro
 		}
 	}
 	last := j.known[key]
-	if last != nil && (last.ended.IsZero() || now.Sub(last.ended) < jobFresh) {
+	// A page that asks seldom must get a result too, and not always start the next job.
+	if last != nil && (!last.shown || now.Sub(last.ended) < jobFresh) {
 		last.asked = now
 		return last, nil
 	}

@@ -228,7 +228,13 @@ func (t *tab) shows(texts ...string) {
 	t.t.Helper()
 	body := ""
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(30 * time.Millisecond) {
-		t.eval(`document.readyState === "complete" ? document.body.innerText : ""`, &body)
+		var out struct{ Result struct{ Value string } }
+		question := map[string]any{"expression": `document.readyState === "complete" ? document.body.innerText : ""`}
+		if err := t.b.call(t.session, "Runtime.evaluate", question, &out); err != nil {
+			body = err.Error() // a click has replaced the page while we asked
+			continue
+		}
+		body = out.Result.Value
 		missing := ""
 		for _, text := range texts {
 			if !strings.Contains(body, text) {

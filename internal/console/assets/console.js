@@ -30,8 +30,10 @@ function plan() {
   if (ms > 0) waiting = setTimeout(refresh, ms);
 }
 
-// busy tells that the reader would be disturbed: text is selected, or a form is being filled in.
+// busy tells that the reader would be disturbed: text is selected, a form is being filled in, or
+// live messages are coming in, which a refresh would replace.
 function busy() {
+  if ($("#live")?.ariaPressed === "true") return true;
   return document.hidden || pause.ariaPressed === "true" || String(getSelection()) !== "" || document.activeElement?.closest("form[method=post]");
 }
 
