@@ -70,6 +70,9 @@ func (s *Service) JoinGroup(req *kmsg.JoinGroupRequest, clientID, clientHost str
 		return
 	}
 	tp, err := s.shardOf(req.Group)
+	if err == nil {
+		err = s.checkProtocols(tp, req)
+	}
 	if err != nil {
 		fail(err)
 		return
@@ -88,6 +91,44 @@ func (s *Service) JoinGroup(req *kmsg.JoinGroupRequest, clientID, clientHost str
 				fail(err)
 			}
 		})
+}
+
+// Limits for the protocols of one member, which stay in memory as long as its session.
+const (
+	// Clients offer a handful. The core compares each with all others.
+	maxProtocols = 1000
+	// The chosen protocol of all members has to fit one batch, in Kafka too. The others are
+	// not written, so a member gets the room of several batches.
+	maxProtocolBatches = 8
+	// Up to this size a member is accepted without a look at the topic's settings.
+	smallProtocolsBytes = 1 << 20
+)
+
+// checkProtocols refuses a member that is too large to keep. The error is the one with
+// which Kafka answers SyncGroup if the group does not fit a batch.
+func (s *Service) checkProtocols(tp types.TopicPartition, req *kmsg.JoinGroupRequest) error {
+	if len(req.Protocols) > maxProtocols {
+		s.opts.Logger.Warn("a member cannot join: it offers too many protocols; give it fewer assignors",
+			"group", req.Group, "protocols", len(req.Protocols), "max", maxProtocols)
+		return kerrors.UnknownServerError
+	}
+	var sizeBytes int64
+	for _, p := range req.Protocols {
+		sizeBytes += int64(len(p.Name) + len(p.Metadata))
+	}
+	if sizeBytes <= smallProtocolsBytes {
+		return nil
+	}
+	tail, err := s.opts.Log.Tail(tp)
+	if err != nil {
+		return runtime.ClientError(err)
+	}
+	if maxBytes := maxProtocolBatches * int64(tail.MaxBatchBytes); sizeBytes > maxBytes {
+		s.opts.Logger.Warn("a member cannot join: its metadata is too large; raise max.message.bytes of __consumer_offsets to let it in",
+			"group", req.Group, "bytes", sizeBytes, "maxBytes", maxBytes)
+		return kerrors.UnknownServerError
+	}
+	return nil
 }
 
 // maxMemberIDBytes is the longest string that Kafka's records and requests can hold. Only

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
@@ -377,4 +378,35 @@ func BenchmarkService(b *testing.B) {
 	}
 	wg.Wait()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "heartbeats/s")
+}
+
+func TestJoinMetadataIsBounded(t *testing.T) {
+	n := startNode(t, vfs.NewMem(), 1, topicRecords("t", types.UUID{1}, 0, 2)...)
+	defer n.stop(true)
+	if code := n.commit("g", "t", 0, 1); code != kerrors.None { // waits for the load
+		t.Fatal(code)
+	}
+	batchBytes := config.DefaultTopicConfig().MaxMessageBytes
+	const nameBytes = 4
+	for _, c := range []struct {
+		protocols, eachBytes int
+		want                 kerrors.Code
+	}{
+		{8, batchBytes, kerrors.MemberIDRequired},
+		{8, batchBytes + 1, kerrors.UnknownServerError},
+		{1, 8*batchBytes + 1, kerrors.UnknownServerError},
+		{1000, nameBytes, kerrors.MemberIDRequired},
+		{1001, nameBytes, kerrors.UnknownServerError},
+	} {
+		req := joinRequest("g", "")
+		req.Version, req.Protocols = 9, nil
+		for i := range c.protocols {
+			req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: fmt.Sprintf("%0*d", nameBytes, i), Metadata: make([]byte, c.eachBytes-nameBytes)})
+		}
+		ch := make(chan *kmsg.JoinGroupResponse, 1)
+		n.s.JoinGroup(req, "c", "/h", func(r *kmsg.JoinGroupResponse) { ch <- r })
+		if got := kerrors.Code((<-ch).ErrorCode); got != c.want {
+			t.Errorf("%d protocols of %d bytes: %v, want %v", c.protocols, c.eachBytes, got, c.want)
+		}
+	}
 }
