@@ -99,6 +99,15 @@ func TestConclude(t *testing.T) {
 			t.Errorf("fix %q, want %q", e.Hint, c.fix)
 		}
 	}
+
+	// Healthy lines prove nothing while a broker's groups are missing. A finding still counts.
+	const missing = "broker 2 did not list its groups"
+	if err := conclude(reading{Groups: of(1), Missing: missing}, ""); app.Code(err) != app.ExitInconclusive || !strings.Contains(err.Error(), missing) {
+		t.Errorf("with groups missing: code %d, %v", app.Code(err), err)
+	}
+	if err := conclude(reading{Groups: of(0), Missing: missing}, ""); app.Code(err) != app.ExitFinding {
+		t.Errorf("with a finding and groups missing: code %d, %v", app.Code(err), err)
+	}
 }
 
 // TestGivenHidesPasswords: a hint is logged, so it repeats a database without its
