@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -171,4 +172,30 @@ func TestReadOnlyFileSystem(t *testing.T) {
 	if body := awaitStatus(t, n.out.find(t, `admin +(http://[^/]+)`)+"/readyz", http.StatusServiceUnavailable); !strings.Contains(body, "read-only") {
 		t.Errorf("not ready because of %q", body)
 	}
+}
+
+// TestFailedMetadataSyncIsCounted does without Run, which would close the admin listener
+// right after the failure.
+func TestFailedMetadataSyncIsCounted(t *testing.T) {
+	cfg, err := config.LoadServer(config.ServerSources{Flags: config.Flags{DataDir: "/a", Listen: "127.0.0.1:0", Admin: "127.0.0.1:0"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var broken errfs.Switch
+	out := newScreen()
+	s := newServer(cfg, Options{Out: out, fs: errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: broken.Before})})
+	defer s.abandon()
+	if err := s.start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	admin := out.find(t, `admin +(http://[^/]+)`)
+	awaitSeries(t, admin, `tidemark_fsync_errors_total{log="metadata"} 0`)
+	broken.On(syscall.EIO, func(op errfs.Op) bool {
+		return op.Kind == errfs.Sync && strings.Contains(op.Path, "__cluster_metadata") && strings.HasSuffix(op.Path, ".log")
+	})
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version, req.Topics = 4, []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}}
+	testkit.Dial(t, out.find(t, `clients +(\S+)`)).Send(req)
+	awaitSeries(t, admin, `tidemark_fsync_errors_total{log="metadata"} 1`)
+	awaitSeries(t, admin, `tidemark_fsync_errors_total{log="data"} 0`)
 }

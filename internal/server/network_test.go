@@ -138,3 +138,25 @@ func TestN9_LateRequests(t *testing.T) {
 		t.Errorf("the next batch is at offset %d, want 4", at)
 	}
 }
+
+func TestFetchEndsWhenItsClientLeaves(t *testing.T) {
+	n := startNode(t, t.TempDir())
+	defer n.end(t)
+	addr, admin := n.out.find(t, `clients +(\S+)`), n.out.find(t, `admin +(http://[^/]+)`)
+	oneTopic(t, addr)
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.PartitionMaxBytes = 1 << 20
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.ReplicaID, req.MinBytes = 11, -1, 1
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	c := testkit.Dial(t, addr)
+	awaitOn(t, func() bool { // a Fetch with an error would not wait
+		return testkit.Do(c, req, &kmsg.FetchResponse{Version: req.Version}).Topics[0].Partitions[0].ErrorCode == 0
+	})
+	req.MaxWaitMillis = 3_600_000
+	c.Send(req)
+	awaitSeries(t, admin, `tidemark_purgatory_operations{kind="fetch"} 1`)
+	c.C.Close()
+	awaitSeries(t, admin, `tidemark_purgatory_operations{kind="fetch"} 0`)
+	awaitSeries(t, admin, `tidemark_requests_in_flight{server="broker"} 0`)
+}

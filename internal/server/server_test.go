@@ -332,3 +332,18 @@ func awaitStatus(t *testing.T, url string, want int) string {
 		}
 	}
 }
+
+// awaitSeries waits until /metrics has the line. It gives up well before the minute after
+// which a Fetch ends by itself.
+func awaitSeries(t *testing.T, admin, line string) {
+	t.Helper()
+	for deadline := time.Now().Add(40 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		body := awaitStatus(t, admin+"/metrics", http.StatusOK)
+		if strings.Contains(body, "\n"+line+"\n") {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the metrics lack %s:\n%s", line, body)
+		}
+	}
+}

@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // served reports whether a new connection gets an answer to ApiVersions.
@@ -80,4 +83,28 @@ func TestSettingsChangeAtRunTime(t *testing.T) {
 	if served(n.out.find(t, `clients +(\S+)`)) {
 		t.Error("the limit is forgotten by a restart")
 	}
+}
+
+// TestMaxConnectionsChangesAtRunTime: a client that waits at the limit is served once the
+// limit is raised.
+func TestMaxConnectionsChangesAtRunTime(t *testing.T) {
+	n := startNode(t, t.TempDir(), "max.connections=1")
+	defer n.end(t)
+	addr, admin := n.out.find(t, `clients +(\S+)`), n.out.find(t, `admin +(http://[^/]+)`)
+	first := testkit.Dial(t, addr)
+	testkit.Do(first, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+	second := testkit.Dial(t, addr)
+	waiting := second.Send(kmsg.NewPtrApiVersionsRequest())
+	awaitSeries(t, admin, `tidemark_connections{listener="PLAINTEXT"} 1`)
+
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "max.connections", Value: kmsg.StringPtr("2")}},
+	}}
+	if r := testkit.Do(first, req, kmsg.NewPtrIncrementalAlterConfigsResponse()).Resources[0]; r.ErrorCode != 0 {
+		t.Fatalf("the change is refused with error %d", r.ErrorCode)
+	}
+	awaitSeries(t, admin, `tidemark_connections{listener="PLAINTEXT"} 2`)
+	testkit.Read(second, waiting, kmsg.NewPtrApiVersionsResponse())
 }
