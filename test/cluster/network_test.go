@@ -91,3 +91,12 @@ func (h host) dropTo(other host) (heal func()) {
 	h.run("neighbour", "replace", other.ip, "lladdr", "02:00:00:00:00:01", "dev", h.device)
 	return func() { h.run("neighbour", "del", other.ip, "dev", h.device) }
 }
+
+// mutePort is like dropTo, for the packets that come from one of h's ports.
+func (h host) mutePort(port int, other host) (heal func()) {
+	rule := func(verb string) {
+		h.run("rule", verb, "to", other.ip, "ipproto", "tcp", "sport", strconv.Itoa(port), "blackhole")
+	}
+	rule("add")
+	return func() { rule("del") }
+}
