@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Looks for what the gate cannot see: property tests with many new cases, minutes
-# for each fuzz target, the faults and cluster suites again and again, and test/soak, whose tests
-# take minutes each. It is no part of the gate, which draws the same cases on every run.
+# for each fuzz target, the faults and cluster suites again and again, all of test/frameworks, and test/soak,
+# whose tests take minutes each. It is no part of the gate, which draws the same cases on every run.
 #
 #   scripts/soak.sh [PACKAGE...]      all of that, or the property tests of these packages
 #   SOAK_CHECKS=20000 SOAK_ROUNDS=5   cases of each property, runs of the faults suite
@@ -69,6 +69,13 @@ if [ $# -eq 0 ]; then
     begin=$SECONDS status=0
     $GO test -count=1 -v -timeout 60m ./test/cluster -soak >"$work/out" 2>&1 || status=1
     report "cluster, seed $i of 3" "$status" $((SECONDS - begin))
+    grep -o 'checked: .*' "$work/out" || true
+  done
+  for peer in "" "-kafka -duration=2m"; do
+    begin=$SECONDS status=0
+    # shellcheck disable=SC2086
+    $GO test -count=1 -v -timeout 90m ./test/frameworks -soak $peer >"$work/out" 2>&1 || status=1
+    report "frameworks${peer:+ on Apache Kafka}" "$status" $((SECONDS - begin))
     grep -o 'checked: .*' "$work/out" || true
   done
   begin=$SECONDS status=0

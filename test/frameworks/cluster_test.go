@@ -1,0 +1,159 @@
+package frameworks
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+var (
+	soak     = flag.Bool("soak", false, "more kills, and the slow tests")
+	kafka    = flag.Bool("kafka", false, "test Apache Kafka instead of Tidemark")
+	duration = flag.Duration("duration", 30*time.Minute, "how long TestExactlyOnceWhileNodesAreKilled kills nodes")
+)
+
+// patience is how long a condition may take. It is generous, for overloaded machines.
+const patience = 5 * time.Minute
+
+func needSoak(t *testing.T) {
+	t.Helper()
+	if !*soak {
+		t.Skip("runs with -soak")
+	}
+}
+
+type cluster struct {
+	testkit.Cluster
+	t     *testing.T
+	admin *kadm.Client
+}
+
+func newCluster(t *testing.T, nodes int) *cluster {
+	t.Helper()
+	props := []string{
+		fmt.Sprint("default.replication.factor=", nodes),
+		fmt.Sprint("min.insync.replicas=", (nodes+1)/2),
+		"num.partitions=4",
+		"offsets.topic.num.partitions=3",
+		"transaction.state.log.num.partitions=3",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
+		"group.initial.rebalance.delay.ms=0",
+	}
+	c := &cluster{t: t}
+	if *kafka {
+		c.Cluster = testkit.StartKafkaNodes(t, nodes, props...)
+	} else {
+		c.Cluster = testkit.StartNodes(t, nodes, props...)
+	}
+	c.admin = kadm.NewClient(c.client())
+	t.Cleanup(func() {
+		if t.Failed() {
+			c.logTransactions()
+		}
+	})
+	return c
+}
+
+// logTransactions shows what the coordinators and the partitions take for open.
+func (c *cluster) logTransactions() {
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	transactions, err := c.admin.DescribeTransactions(ctx)
+	c.t.Logf("transactions: %+v, %v", transactions, err)
+	producers, _ := c.admin.DescribeProducers(ctx, nil)
+	producers.EachProducer(func(p kadm.DescribedProducer) {
+		if p.CurrentTxnStartOffset >= 0 {
+			c.t.Logf("open: %+v", p)
+		}
+	})
+}
+
+func (c *cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
+	c.t.Helper()
+	cl, err := kgo.NewClient(append(opts,
+		kgo.SeedBrokers(strings.Split(c.Bootstrap(), ",")...), kgo.MetadataMinAge(200*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 200 * time.Millisecond }))...)
+	c.must(err)
+	c.t.Cleanup(cl.Close)
+	return cl
+}
+
+// await calls try until it returns nil.
+func (c *cluster) await(what string, try func(context.Context) error) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	defer cancel()
+	for {
+		err := try(ctx)
+		if err == nil {
+			return
+		}
+		time.Sleep(50 * time.Millisecond)
+		if c.t.Failed() || ctx.Err() != nil {
+			c.t.Fatalf("waiting for %s: %v", what, err)
+		}
+	}
+}
+
+func (c *cluster) createTopic(name string) {
+	c.t.Helper()
+	c.await("topic "+name, func(ctx context.Context) error {
+		if _, err := c.admin.CreateTopic(ctx, 3, -1, nil, name); !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		return nil
+	})
+}
+
+// awaitOpenTransaction aims a kill. Right after a commit, it would often find nothing to break.
+func (c *cluster) awaitOpenTransaction(topic string) {
+	c.t.Helper()
+	c.await("an open transaction in "+topic, func(ctx context.Context) error {
+		producers, err := c.admin.DescribeProducers(ctx, kadm.TopicsSet{topic: {0: {}, 1: {}, 2: {}}})
+		for _, p := range producers.SortedProducers() {
+			if p.CurrentTxnStartOffset >= 0 {
+				return nil
+			}
+		}
+		return cmp.Or(err, errors.New("there is none"))
+	})
+}
+
+// awaitNoOpenTransaction returns the end offsets of all topics, including the internal ones.
+func (c *cluster) awaitNoOpenTransaction() (ends kadm.ListedOffsets) {
+	c.t.Helper()
+	c.await("all transactions to end", func(ctx context.Context) error {
+		topics, err := c.admin.ListTopicsWithInternal(ctx)
+		if err != nil {
+			return err
+		}
+		stable, stableErr := c.admin.ListCommittedOffsets(ctx, topics.Names()...)
+		ends, err = c.admin.ListEndOffsets(ctx, topics.Names()...)
+		err = cmp.Or(err, stableErr, stable.Error(), ends.Error())
+		ends.Each(func(end kadm.ListedOffset) {
+			if at := stable[end.Topic][end.Partition].Offset; err == nil && at != end.Offset {
+				err = fmt.Errorf("%s-%d is stable up to %d and ends at %d", end.Topic, end.Partition, at, end.Offset)
+			}
+		})
+		return err
+	})
+	return ends
+}
