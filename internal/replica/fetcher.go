@@ -53,7 +53,7 @@ type fetcher struct {
 	stale    bool                 // parts does not show assigned yet
 
 	// Only the method run uses the fields below.
-	parts    map[partitionKey]*followed
+	parts    map[types.PartitionKey]*followed
 	order    []*followed
 	first    int // where in order a request begins
 	session  fetchsession.Client
@@ -62,11 +62,6 @@ type fetcher struct {
 	syncWait time.Duration
 	timer    *time.Timer
 	trouble  backoff // of the connection
-}
-
-type partitionKey struct {
-	topicID   types.UUID
-	partition int32
 }
 
 // followed is a partition that a fetcher copies, in one leader epoch.
@@ -160,9 +155,9 @@ func (f *fetcher) adopt() bool {
 	f.stale = false
 	f.conn.hurry(false)
 	old := f.parts
-	f.parts = make(map[partitionKey]*followed, len(f.assigned))
+	f.parts = make(map[types.PartitionKey]*followed, len(f.assigned))
 	for p, epoch := range f.assigned {
-		key := partitionKey{p.tp.TopicID, p.tp.Partition}
+		key := p.tp.Key()
 		fp := old[key]
 		if fp == nil || fp.p != p || fp.leaderEpoch != epoch {
 			fp = &followed{p: p, leaderEpoch: epoch}

@@ -19,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
@@ -207,8 +208,8 @@ func (c *leaderConn) request(s fetchsession.Request, maxWait time.Duration) *kms
 	return req
 }
 
-func answersOf(resp *kmsg.FetchResponse) iter.Seq2[partitionKey, leaderAnswer] {
-	return func(yield func(partitionKey, leaderAnswer) bool) {
+func answersOf(resp *kmsg.FetchResponse) iter.Seq2[types.PartitionKey, leaderAnswer] {
+	return func(yield func(types.PartitionKey, leaderAnswer) bool) {
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
 				p := &t.Partitions[i]
@@ -217,7 +218,7 @@ func answersOf(resp *kmsg.FetchResponse) iter.Seq2[partitionKey, leaderAnswer] {
 				if d := p.DivergingEpoch; d.Epoch >= 0 {
 					a.Diverging = &partition.EpochEnd{Epoch: d.Epoch, EndOffset: d.EndOffset}
 				}
-				if !yield(partitionKey{t.TopicID, p.Partition}, a) {
+				if !yield(types.PartitionKey{TopicID: t.TopicID, Partition: p.Partition}, a) {
 					return
 				}
 			}

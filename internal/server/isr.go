@@ -38,20 +38,15 @@ type isrSender struct {
 
 type proposal struct {
 	partition.AlterPartition
-	key  proposalKey
+	key  types.PartitionKey
 	done func(partition.AlterResult)
-}
-
-type proposalKey struct {
-	topicID   types.UUID
-	partition int32
 }
 
 // AlterPartition implements replica.AlterPartitionSender.
 func (s *isrSender) AlterPartition(tp types.TopicIDPartition, a partition.AlterPartition, done func(partition.AlterResult)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.queue = append(s.queue, proposal{a, proposalKey{tp.TopicID, tp.Partition}, done})
+	s.queue = append(s.queue, proposal{a, tp.Key(), done})
 	if !s.sending {
 		s.sending = true
 		go s.drain()
@@ -80,7 +75,7 @@ func (s *isrSender) take() (batch []proposal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var later []proposal
-	taken := map[proposalKey]bool{}
+	taken := map[types.PartitionKey]bool{}
 	for _, p := range s.queue {
 		if taken[p.key] || len(batch) == maxPartitionsPerRequest {
 			later = append(later, p)
@@ -98,17 +93,17 @@ func (s *isrSender) request(batch []proposal) *kmsg.AlterPartitionRequest {
 	topics := map[types.UUID]int{}
 	for _, a := range batch {
 		p := kmsg.NewAlterPartitionRequestTopicPartition()
-		p.Partition, p.LeaderEpoch, p.PartitionEpoch = a.key.partition, a.LeaderEpoch, a.PartitionEpoch
+		p.Partition, p.LeaderEpoch, p.PartitionEpoch = a.key.Partition, a.LeaderEpoch, a.PartitionEpoch
 		for _, m := range a.ISR {
 			p.NewEpochISR = append(p.NewEpochISR, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: m.ID, BrokerEpoch: m.BrokerEpoch})
 		}
 		if a.Fsynced {
 			apis.FlagFsynced.Set(&p.UnknownTags)
 		}
-		i, ok := topics[a.key.topicID]
+		i, ok := topics[a.key.TopicID]
 		if !ok {
-			i, topics[a.key.topicID] = len(req.Topics), len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{TopicID: a.key.topicID})
+			i, topics[a.key.TopicID] = len(req.Topics), len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{TopicID: a.key.TopicID})
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
@@ -116,7 +111,7 @@ func (s *isrSender) request(batch []proposal) *kmsg.AlterPartitionRequest {
 }
 
 // alterResults returns the answers, and the code for partitions that got none.
-func alterResults(resp kmsg.Response, err error) (results map[proposalKey]partition.AlterResult, otherwise kerrors.Code) {
+func alterResults(resp kmsg.Response, err error) (results map[types.PartitionKey]partition.AlterResult, otherwise kerrors.Code) {
 	if err != nil {
 		return nil, kerrors.CodeOf(err)
 	}
@@ -124,10 +119,10 @@ func alterResults(resp kmsg.Response, err error) (results map[proposalKey]partit
 	if r.ErrorCode != 0 {
 		return nil, kerrors.Code(r.ErrorCode)
 	}
-	results = map[proposalKey]partition.AlterResult{}
+	results = map[types.PartitionKey]partition.AlterResult{}
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			results[proposalKey{t.TopidID, p.Partition}] = partition.AlterResult{
+			results[types.PartitionKey{TopicID: t.TopidID, Partition: p.Partition}] = partition.AlterResult{
 				Code: kerrors.Code(p.ErrorCode), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 				ISR: p.ISR, Recovering: p.LeaderRecoveryState == 1,
 			}

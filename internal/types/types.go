@@ -108,6 +108,15 @@ type TopicIDPartition struct {
 	Partition int32
 }
 
+// PartitionKey identifies a partition where the name of its topic is not at hand.
+type PartitionKey struct {
+	TopicID   UUID
+	Partition int32
+}
+
+// Key returns the partition without the name of its topic.
+func (tp TopicIDPartition) Key() PartitionKey { return PartitionKey{tp.TopicID, tp.Partition} }
+
 // TopicPartition returns the partition without the topic id.
 func (t TopicIDPartition) TopicPartition() TopicPartition {
 	return TopicPartition{Topic: t.Topic, Partition: t.Partition}

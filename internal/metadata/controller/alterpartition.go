@@ -49,7 +49,7 @@ func alterError(id int32, code kerrors.Code) kmsg.AlterPartitionResponseTopicPar
 func (c *Core) alterPartition(
 	p *plan, req *kmsg.AlterPartitionRequest, topic *image.Topic, rp *kmsg.AlterPartitionRequestTopicPartition,
 ) kmsg.AlterPartitionResponseTopicPartition {
-	k := partKey{topic.ID, rp.Partition}
+	k := types.PartitionKey{TopicID: topic.ID, Partition: rp.Partition}
 	part, ok := p.partition(k)
 	if !ok {
 		return alterError(rp.Partition, kerrors.UnknownTopicOrPartition)
@@ -175,7 +175,7 @@ func (c *Core) AssignReplicasToDirs(req *kmsg.AssignReplicasToDirsRequest) Resul
 			for _, rp := range rt.Partitions {
 				out := kmsg.NewAssignReplicasToDirsResponseDirectoryTopicPartition()
 				out.Partition = rp.Partition
-				k := partKey{rt.TopicID, rp.Partition}
+				k := types.PartitionKey{TopicID: rt.TopicID, Partition: rp.Partition}
 				code := c.assignDir(p, broker, k, rd.ID)
 				out.ErrorCode = int16(code)
 				if code == kerrors.None && !broker.HasOnlineDir(rd.ID) {
@@ -191,8 +191,8 @@ func (c *Core) AssignReplicasToDirs(req *kmsg.AssignReplicasToDirsRequest) Resul
 	return Result[*kmsg.AssignReplicasToDirsResponse]{Records: p.records, Response: resp}
 }
 
-func (c *Core) assignDir(p *plan, broker *image.Broker, k partKey, dir types.UUID) kerrors.Code {
-	topic, ok := c.now().Topics.ByID(k.topic)
+func (c *Core) assignDir(p *plan, broker *image.Broker, k types.PartitionKey, dir types.UUID) kerrors.Code {
+	topic, ok := c.now().Topics.ByID(k.TopicID)
 	if !ok {
 		return kerrors.UnknownTopicID
 	}

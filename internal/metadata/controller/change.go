@@ -26,7 +26,7 @@ const (
 // KIP-966). Set the target fields and call build.
 type change struct {
 	part *image.Partition
-	key  partKey
+	key  types.PartitionKey
 
 	// acceptable reports whether a replica could lead: its broker is active and its
 	// directory is online.
@@ -51,7 +51,7 @@ type change struct {
 // build returns the record, or nil if nothing changes.
 func (b *change) build() *recordschema.PartitionChangeRecord {
 	rec := recordschema.NewPartitionChange()
-	rec.TopicID, rec.PartitionID = b.key.topic, b.key.id
+	rec.TopicID, rec.PartitionID = b.key.TopicID, b.key.Partition
 
 	b.completeReassignment()
 	b.populateELR()

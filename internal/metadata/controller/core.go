@@ -103,7 +103,7 @@ func New(im *image.Image, opts Options, nowMs int64) *Core {
 	for t := range im.Topics.All() {
 		c.addName(t.Name)
 		for i, p := range t.Partitions {
-			c.index.update(partKey{t.ID, int32(i)}, nil, p)
+			c.index.update(types.PartitionKey{TopicID: t.ID, Partition: int32(i)}, nil, p)
 		}
 	}
 	for b := range im.Cluster.All() {
@@ -200,22 +200,22 @@ func (c *Core) after(rec recordschema.MetadataRecord, offset int64, b beforeRepl
 		c.addName(r.Name)
 	case *recordschema.PartitionRecord:
 		next, _ := im.Topics.Partition(r.TopicID, r.PartitionID)
-		c.index.update(partKey{r.TopicID, r.PartitionID}, b.partition, next)
+		c.index.update(types.PartitionKey{TopicID: r.TopicID, Partition: r.PartitionID}, b.partition, next)
 	case *recordschema.PartitionChangeRecord:
 		next, _ := im.Topics.Partition(r.TopicID, r.PartitionID)
-		c.index.update(partKey{r.TopicID, r.PartitionID}, b.partition, next)
+		c.index.update(types.PartitionKey{TopicID: r.TopicID, Partition: r.PartitionID}, b.partition, next)
 	case *recordschema.RemoveTopicRecord:
 		for _, t := range b.topics {
 			c.removeName(t.Name)
 			for i, p := range t.Partitions {
-				c.index.update(partKey{t.ID, int32(i)}, p, nil)
+				c.index.update(types.PartitionKey{TopicID: t.ID, Partition: int32(i)}, p, nil)
 			}
 		}
 	case *recordschema.ClearElrRecord:
 		for _, t := range b.topics {
 			for i, p := range t.Partitions {
 				next, _ := im.Topics.Partition(t.ID, int32(i))
-				c.index.update(partKey{t.ID, int32(i)}, p, next)
+				c.index.update(types.PartitionKey{TopicID: t.ID, Partition: int32(i)}, p, next)
 			}
 		}
 	default:

@@ -6,6 +6,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Election types in ElectLeaders requests (ElectionType).
@@ -81,7 +82,7 @@ func (c *Core) electLeader(p *plan, topicName string, id int32, electionType int
 	if !ok {
 		return kerrors.New(kerrors.UnknownTopicOrPartition, "No such topic as %.249s", topicName)
 	}
-	k := partKey{topic.ID, id}
+	k := types.PartitionKey{TopicID: topic.ID, Partition: id}
 	part, ok := p.partition(k)
 	if !ok {
 		return kerrors.New(kerrors.UnknownTopicOrPartition, "No such partition as %s-%d", topicName, id)
@@ -146,9 +147,9 @@ func (c *Core) NextTickMs() int64 {
 // unclean.leader.election.enable allows it.
 func (c *Core) retryUncleanElections() []recordschema.MetadataRecord {
 	p := c.newPlan()
-	c.eachPartition(c.index.leaderless(), p, func(t *image.Topic, k partKey) {
+	c.eachPartition(c.index.leaderless(), p, func(t *image.Topic, k types.PartitionKey) {
 		if c.uncleanElectionEnabled(t.Name) {
-			_ = c.electLeader(p, t.Name, k.id, electionTypeUnclean)
+			_ = c.electLeader(p, t.Name, k.Partition, electionTypeUnclean)
 		}
 	})
 	return p.records
@@ -157,19 +158,19 @@ func (c *Core) retryUncleanElections() []recordschema.MetadataRecord {
 // balanceLeaders elects preferred replicas again where they can lead.
 func (c *Core) balanceLeaders() []recordschema.MetadataRecord {
 	p := c.newPlan()
-	c.eachPartition(c.index.imbalanced, p, func(t *image.Topic, k partKey) {
-		_ = c.electLeader(p, t.Name, k.id, electionTypePreferred)
+	c.eachPartition(c.index.imbalanced, p, func(t *image.Topic, k types.PartitionKey) {
+		_ = c.electLeader(p, t.Name, k.Partition, electionTypePreferred)
 	})
 	return p.records
 }
 
 // eachPartition visits the partitions of a set until the plan has enough records.
-func (c *Core) eachPartition(set *keySet, p *plan, visit func(*image.Topic, partKey)) {
+func (c *Core) eachPartition(set *keySet, p *plan, visit func(*image.Topic, types.PartitionKey)) {
 	for k := range keys(set) {
 		if len(p.records) >= maxElectionsPerTick {
 			return
 		}
-		if t, ok := c.now().Topics.ByID(k.topic); ok {
+		if t, ok := c.now().Topics.ByID(k.TopicID); ok {
 			visit(t, k)
 		}
 	}

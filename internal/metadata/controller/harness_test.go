@@ -320,7 +320,7 @@ func formatIndex(c *Core) string {
 	set := func(name string, s *keySet) {
 		line := name
 		for k := range keys(s) {
-			line += fmt.Sprintf(" %s-%d", idName(k.topic), k.id)
+			line += fmt.Sprintf(" %s-%d", idName(k.TopicID), k.Partition)
 		}
 		if line != name {
 			lines = append(lines, line)

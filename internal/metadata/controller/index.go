@@ -12,22 +12,16 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// partKey identifies a partition.
-type partKey struct {
-	topic types.UUID
-	id    int32
-}
-
-func lessPartKey(a, b partKey) bool {
-	if c := bytes.Compare(a.topic[:], b.topic[:]); c != 0 {
+func lessPartKey(a, b types.PartitionKey) bool {
+	if c := bytes.Compare(a.TopicID[:], b.TopicID[:]); c != 0 {
 		return c < 0
 	}
-	return a.id < b.id
+	return a.Partition < b.Partition
 }
 
 // keySet is an ordered set of partitions. The order of iteration decides the order of the
 // controller's records, so a Go map, with its random order, cannot be used.
-type keySet = btree.BTreeG[partKey]
+type keySet = btree.BTreeG[types.PartitionKey]
 
 func newKeySet() *keySet {
 	return btree.NewBTreeGOptions(lessPartKey, btree.Options{NoLocks: true, Degree: 16})
@@ -57,7 +51,7 @@ func newPartitionIndex() *partitionIndex {
 
 // update replaces a partition's old state by its new one. prev is nil for a new
 // partition, next for a deleted one.
-func (ix *partitionIndex) update(k partKey, prev, next *image.Partition) {
+func (ix *partitionIndex) update(k types.PartitionKey, prev, next *image.Partition) {
 	if prev == next {
 		return
 	}
@@ -98,7 +92,7 @@ func (ix *partitionIndex) update(k partKey, prev, next *image.Partition) {
 	}
 }
 
-func addKey[K comparable](m map[K]*keySet, id K, k partKey) {
+func addKey[K comparable](m map[K]*keySet, id K, k types.PartitionKey) {
 	s := m[id]
 	if s == nil {
 		s = newKeySet()
@@ -107,7 +101,7 @@ func addKey[K comparable](m map[K]*keySet, id K, k partKey) {
 	s.Set(k)
 }
 
-func removeKey[K comparable](m map[K]*keySet, id K, k partKey) {
+func removeKey[K comparable](m map[K]*keySet, id K, k types.PartitionKey) {
 	s := m[id]
 	if s == nil {
 		return
@@ -119,8 +113,8 @@ func removeKey[K comparable](m map[K]*keySet, id K, k partKey) {
 }
 
 // keys yields the partitions of a set in order. A nil set is empty.
-func keys(s *keySet) iter.Seq[partKey] {
-	return func(yield func(partKey) bool) {
+func keys(s *keySet) iter.Seq[types.PartitionKey] {
+	return func(yield func(types.PartitionKey) bool) {
 		if s != nil {
 			s.Scan(yield)
 		}

@@ -14,23 +14,23 @@ import (
 type plan struct {
 	c       *Core
 	records []recordschema.MetadataRecord
-	changed map[partKey]*image.Partition
+	changed map[types.PartitionKey]*image.Partition
 }
 
 func (c *Core) newPlan() *plan { return &plan{c: c} }
 
 func (p *plan) add(r recordschema.MetadataRecord) { p.records = append(p.records, r) }
 
-func (p *plan) partition(k partKey) (*image.Partition, bool) {
+func (p *plan) partition(k types.PartitionKey) (*image.Partition, bool) {
 	if part, ok := p.changed[k]; ok {
 		return part, true
 	}
-	return p.c.now().Topics.Partition(k.topic, k.id)
+	return p.c.now().Topics.Partition(k.TopicID, k.Partition)
 }
 
 // change starts a change of part. Without further settings, it leaves everything as it
 // is.
-func (p *plan) change(k partKey, part *image.Partition, topic string) *change {
+func (p *plan) change(k types.PartitionKey, part *image.Partition, topic string) *change {
 	c := p.c
 	b := &change{
 		part: part, key: k, election: electOnline, minISR: c.minISR(topic), elr: c.now().Features.ELREnabled(),
@@ -52,9 +52,9 @@ func (p *plan) commit(b *change) (*image.Partition, *recordschema.PartitionChang
 }
 
 // raiseEpoch plans a change of nothing but the partition epoch.
-func (p *plan) raiseEpoch(k partKey, part *image.Partition) {
+func (p *plan) raiseEpoch(k types.PartitionKey, part *image.Partition) {
 	rec := recordschema.NewPartitionChange()
-	rec.TopicID, rec.PartitionID = k.topic, k.id
+	rec.TopicID, rec.PartitionID = k.TopicID, k.Partition
 	p.merge(part, rec)
 }
 
@@ -64,9 +64,9 @@ func (p *plan) merge(part *image.Partition, rec *recordschema.PartitionChangeRec
 		return part, nil
 	}
 	if p.changed == nil {
-		p.changed = map[partKey]*image.Partition{}
+		p.changed = map[types.PartitionKey]*image.Partition{}
 	}
-	p.changed[partKey{rec.TopicID, rec.PartitionID}] = next
+	p.changed[types.PartitionKey{TopicID: rec.TopicID, Partition: rec.PartitionID}] = next
 	p.add(rec)
 	return next, rec
 }
@@ -136,7 +136,7 @@ func (p *plan) updateLeaders(u leaderUpdate, set *keySet) {
 		if !ok {
 			continue
 		}
-		topic, ok := p.c.now().Topics.ByID(k.topic)
+		topic, ok := p.c.now().Topics.ByID(k.TopicID)
 		if !ok {
 			continue
 		}

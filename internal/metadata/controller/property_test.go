@@ -29,7 +29,7 @@ type machine struct {
 	pending  int // log offset up to which follower has read
 	incs     int
 	lastIDs  map[types.UUID]bool // every topic id ever used; true while the topic exists
-	epochs   map[partKey][2]int32
+	epochs   map[types.PartitionKey][2]int32
 }
 
 // newMachine starts with three active brokers, so that most commands have something to
@@ -39,7 +39,7 @@ func newMachine(t *rapid.T) *machine {
 	seed := rapid.Uint64().Draw(t, "seed")
 	m := &machine{
 		t: t, rng: rand.New(rand.NewPCG(seed, 1)), follower: image.Empty(),
-		lastIDs: map[types.UUID]bool{}, epochs: map[partKey][2]int32{},
+		lastIDs: map[types.UUID]bool{}, epochs: map[types.PartitionKey][2]int32{},
 	}
 	m.elrEver = m.chance(2)
 	m.world = newWorld(testOptions(1), m.elrEver)
@@ -347,7 +347,7 @@ func (m *machine) checkPartitions() {
 			m.t.Fatalf("topic %s has no partitions", t.Name)
 		}
 		for i, p := range t.Partitions {
-			k := partKey{t.ID, int32(i)}
+			k := types.PartitionKey{TopicID: t.ID, Partition: int32(i)}
 			if why := m.wrong(im, k, p); why != "" {
 				m.t.Fatalf("%s-%d: %s: %+v", t.Name, i, why, *p)
 			}
@@ -364,7 +364,7 @@ func (m *machine) checkPartitions() {
 	}
 }
 
-func (m *machine) wrong(im *image.Image, k partKey, p *image.Partition) string {
+func (m *machine) wrong(im *image.Image, k types.PartitionKey, p *image.Partition) string {
 	last := m.epochs[k]
 	switch {
 	case p.Leader != -1 && !p.InISR(p.Leader):
@@ -401,16 +401,16 @@ func (m *machine) follow() {
 	}
 	m.pending += n
 	next := d.Apply(int64(m.pending-1), 1)
-	changed := map[partKey]bool{}
+	changed := map[types.PartitionKey]bool{}
 	for c := range d.ChangedTopics() {
 		for pc := range c.Partitions() {
-			changed[partKey{c.After.ID, pc.ID}] = true
+			changed[types.PartitionKey{TopicID: c.After.ID, Partition: pc.ID}] = true
 		}
 	}
 	for t := range next.Topics.All() {
 		for i, p := range t.Partitions {
 			before, _ := m.follower.Topics.Partition(t.ID, int32(i))
-			if k := (partKey{t.ID, int32(i)}); changed[k] != (before != p) {
+			if k := (types.PartitionKey{TopicID: t.ID, Partition: int32(i)}); changed[k] != (before != p) {
 				m.t.Fatalf("%s-%d: delta says changed=%v", t.Name, i, changed[k])
 			}
 		}

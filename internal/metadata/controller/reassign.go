@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // AlterPartitionReassignments starts, redirects or cancels moves of partitions to other
@@ -40,7 +41,7 @@ func (c *Core) reassign(p *plan, name string, id int32, target []int32, mayChang
 	if !ok {
 		return kerrors.New(kerrors.UnknownTopicOrPartition, "Unable to find a topic named %.249s.", name)
 	}
-	k := partKey{topic.ID, id}
+	k := types.PartitionKey{TopicID: topic.ID, Partition: id}
 	part, ok := p.partition(k)
 	if !ok {
 		return kerrors.New(kerrors.UnknownTopicOrPartition, "Unable to find partition %s:%d.", name, id)
@@ -93,7 +94,7 @@ func (c *Core) cancelMove(b *change, topic string) *kerrors.Error {
 	}
 	if !c.uncleanElectionEnabled(topic) || !slices.ContainsFunc(b.replicas, b.acceptable) {
 		return kerrors.New(kerrors.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d "+
-			"because it would require an unclean leader election.", topic, b.key.id)
+			"because it would require an unclean leader election.", topic, b.key.Partition)
 	}
 	b.election = electUnclean
 	return nil
@@ -112,8 +113,8 @@ func (c *Core) ListPartitionReassignments(req *kmsg.ListPartitionReassignmentsRe
 	resp.Version = req.Version
 	if req.Topics == nil {
 		for k := range keys(c.index.reassigning) {
-			if t, ok := c.now().Topics.ByID(k.topic); ok {
-				addReassignment(resp, t, k.id)
+			if t, ok := c.now().Topics.ByID(k.TopicID); ok {
+				addReassignment(resp, t, k.Partition)
 			}
 		}
 	}
