@@ -12,7 +12,7 @@ import (
 
 // FormatCommand returns the format command of "tidemark cluster".
 func FormatCommand(a *app.App, node Node) *cobra.Command {
-	var file, controllers string
+	var controllers string
 	var src config.ServerSources
 	var format config.Format
 	cmd := &cobra.Command{
@@ -26,10 +26,7 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
   tidemark cluster format --config node2.properties --cluster-id MkU3OEVBNTcwNTJENDM2Qg`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkEmpty(cmd); err != nil {
-				return err
-			}
-			cfg, err := load(file, src)
+			cfg, err := load(cmd, src)
 			if err != nil {
 				return err
 			}
@@ -39,15 +36,13 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			return runFormat(a, node, cfg, format)
 		},
 	}
+	settingsFlags(cmd, &src)
 	f := cmd.Flags()
-	f.StringVar(&file, "config", "", "configuration `FILE` of the node")
-	f.StringArrayVar(&src.Set, "set", nil, "setting as `KEY=VALUE`; may be repeated")
 	f.StringVar(&format.ClusterID, "cluster-id", "", "`ID` of the cluster; without it a new one is made, for the first controller")
 	f.BoolVar(&format.Standalone, "standalone", false, "make this node the only voter")
 	f.StringVar(&controllers, "initial-controllers", "", "all voters as a `LIST` of ID@HOST:PORT:DIRECTORY, the same on each of them")
 	f.Bool("no-initial-controllers", false, "name no voters; this is the default, and what brokers need")
 	cmd.MarkFlagsMutuallyExclusive("standalone", "initial-controllers", "no-initial-controllers")
-	_ = cmd.MarkFlagFilename("config", "properties")
 	return cmd
 }
 
@@ -76,10 +71,10 @@ func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) 
 }
 
 // formatLine returns the format command for a server that was started with these sources.
-func formatLine(file string, src config.ServerSources, cfg *config.ServerConfig) string {
+func formatLine(src config.ServerSources, cfg *config.ServerConfig) string {
 	line := "tidemark cluster format"
-	if file != "" {
-		line += " --config " + file
+	if src.FileName != "" {
+		line += " --config " + src.FileName
 	}
 	for _, kv := range src.Set {
 		if key, _, _ := strings.Cut(kv, "="); strings.Contains(key, "password") || strings.HasSuffix(key, ".key") {

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -31,7 +32,6 @@ const envConfig = config.EnvPrefix + "CONFIG"
 
 // Command returns the server command.
 func Command(_ *app.App, node Node) *cobra.Command {
-	var file string
 	var check bool
 	var src config.ServerSources
 	cmd := &cobra.Command{
@@ -45,10 +45,7 @@ func Command(_ *app.App, node Node) *cobra.Command {
   tidemark server --config server.properties --check`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkEmpty(cmd); err != nil {
-				return err
-			}
-			cfg, err := load(file, src)
+			cfg, err := load(cmd, src)
 			if err != nil {
 				return err
 			}
@@ -57,7 +54,7 @@ func Command(_ *app.App, node Node) *cobra.Command {
 			}
 			err = node.Run(cmd.Context(), cfg)
 			if errors.Is(err, config.ErrNeedsFormat) {
-				return app.Failed("%w", err).Fix("if this node or its disk is new, run \"%s\" with the same ID on every node; a controller that has lost its disk needs more, see docs/cluster.md", formatLine(file, src, &cfg))
+				return app.Failed("%w", err).Fix("if this node or its disk is new, run \"%s\" with the same ID on every node; a controller that has lost its disk needs more, see docs/cluster.md", formatLine(src, &cfg))
 			}
 			if err != nil {
 				return explain(err)
@@ -65,17 +62,22 @@ func Command(_ *app.App, node Node) *cobra.Command {
 			return nil
 		},
 	}
+	settingsFlags(cmd, &src)
 	f := cmd.Flags()
-	f.StringVar(&file, "config", "", "configuration `FILE` with Kafka's server.properties names")
 	f.StringVar(&src.Flags.DataDir, "data-dir", "", "`DIR` for all data (log.dirs); ./data when nothing says otherwise")
 	f.StringVar(&src.Flags.Listen, "listen", "", "`HOST:PORT` for clients, who are told the same address; port 0 picks a free one, without HOST it is every interface and clients are told this machine's name (default 127.0.0.1:9092)")
 	f.StringVar(&src.Flags.Admin, "admin", "", "`HOST:PORT` for the console, /metrics, /healthz, /readyz and pprof, or none (default 127.0.0.1:9644)")
 	f.StringVar(&src.Flags.NodeID, "node-id", "", "`NUMBER` of this node in the cluster (default 1)")
-	f.StringArrayVar(&src.Set, "set", nil, "setting as `KEY=VALUE`; may be repeated")
 	f.BoolVar(&check, "check", false, "check the configuration and stop")
-	_ = cmd.MarkFlagFilename("config", "properties")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
+}
+
+// settingsFlags adds the flags of every command that reads a node's settings.
+func settingsFlags(cmd *cobra.Command, src *config.ServerSources) {
+	cmd.Flags().StringVar(&src.FileName, "config", "", "configuration `FILE` with Kafka's server.properties names")
+	cmd.Flags().StringArrayVar(&src.Set, "set", nil, "setting as `KEY=VALUE`; may be repeated")
+	_ = cmd.MarkFlagFilename("config", "properties")
 }
 
 // report tells whether a server would start with a configuration, for --check.
@@ -161,13 +163,13 @@ func refusedBy(err error) error {
 }
 
 // load reads the configuration file and the environment and validates everything.
-func load(file string, src config.ServerSources) (config.ServerConfig, error) {
+func load(cmd *cobra.Command, src config.ServerSources) (config.ServerConfig, error) {
+	if err := checkEmpty(cmd); err != nil {
+		return config.ServerConfig{}, err
+	}
 	src.Env = os.Environ()
 	src.HostName, _ = os.Hostname()
-	if file == "" {
-		file = os.Getenv(envConfig)
-	}
-	if file != "" {
+	if file := cmp.Or(src.FileName, os.Getenv(envConfig)); file != "" {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			return config.ServerConfig{}, app.Failed("the configuration cannot be read: %w", err).
