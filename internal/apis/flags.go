@@ -24,6 +24,9 @@ const (
 	// FlagForced is set on a record of __transaction_state. The coordinator has aborted the
 	// transaction without being asked to.
 	FlagForced Flag = 10_004
+	// FlagOthersEligible is set on a partition of an AlterPartition response. The controller
+	// may elect replicas outside the new ISR, so the high watermark must stand still.
+	FlagOthersEligible Flag = 10_005
 )
 
 // Set adds the flag to tags.

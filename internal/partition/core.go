@@ -57,6 +57,9 @@ type State struct {
 	// is fsynced on all replicas that may be elected. They are then complete after a crash
 	// too.
 	Fsynced bool
+	// OthersEligible is true if the controller may elect replicas outside the ISR (see
+	// underMinISR).
+	OthersEligible bool
 }
 
 // Effects describes what one input changed. The caller must act on it.
@@ -98,6 +101,8 @@ type Core struct {
 	pending    *pendingAlter
 	nextToken  int64
 
+	othersEligible bool // State.OthersEligible, as last confirmed by the controller
+
 	remotes []remote // all other replicas; empty unless leading
 
 	logStart  int64
@@ -125,6 +130,11 @@ func (c *Core) IsReplica(id int32) bool { return slices.Contains(c.replicas, id)
 
 // minISR returns min.insync.replicas, capped by the replication factor.
 func (c *Core) minISR() int { return min(c.cfg.MinISR, max(len(c.replicas), 1)) }
+
+// underMinISR reports whether the high watermark must stand still. The controller relies on
+// that while replicas outside the ISR are eligible. Counting is not enough: when
+// min.insync.replicas is raised, the leader may hear of a smaller ISR before the new setting.
+func (c *Core) underMinISR() bool { return len(c.committed) < c.minISR() || c.othersEligible }
 
 // Configure changes the settings. A smaller min ISR can let the high watermark advance,
 // so Configure returns Effects like every other input.

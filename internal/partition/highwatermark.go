@@ -57,7 +57,7 @@ func (c *Core) advance(nowMs int64) Effects {
 	if c.role == RoleFollower {
 		return c.follow()
 	}
-	if c.role != RoleLeader || len(c.committed) < c.minISR() {
+	if c.role != RoleLeader || c.underMinISR() {
 		return c.effects()
 	}
 	hw := c.position()

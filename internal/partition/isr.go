@@ -35,6 +35,7 @@ type AlterResult struct {
 	PartitionEpoch int32
 	ISR            []int32
 	Recovering     bool
+	OthersEligible bool
 }
 
 type pendingAlter struct {
@@ -146,7 +147,7 @@ func (c *Core) confirm(nowMs int64, res AlterResult) Effects {
 	if res.LeaderEpoch != c.leaderEpoch || res.PartitionEpoch < c.partitionEpoch {
 		return c.effects()
 	}
-	c.partitionEpoch, c.fsynced = res.PartitionEpoch, c.pending.sent.Fsynced
+	c.partitionEpoch, c.fsynced, c.othersEligible = res.PartitionEpoch, c.pending.sent.Fsynced, res.OthersEligible
 	c.commitISR(res.ISR, res.Recovering)
 	return c.advance(nowMs)
 }

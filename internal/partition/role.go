@@ -94,7 +94,7 @@ func (c *Core) clampHighWatermark() {
 
 func (c *Core) setRegistration(st State) {
 	c.leader = st.Leader
-	c.fsynced = st.Fsynced
+	c.fsynced, c.othersEligible = st.Fsynced, st.OthersEligible
 	c.partitionEpoch = st.PartitionEpoch
 	c.replicas = slices.Clone(st.Replicas)
 	c.adding = slices.Clone(st.Adding)

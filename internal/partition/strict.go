@@ -22,7 +22,7 @@ func (c *Core) claimsFsynced() bool {
 		return c.cfg.Strict
 	}
 	committed := max(c.hw, c.epochStart)
-	if len(c.remotes) == 0 || len(c.committed) < c.minISR() || c.durable < committed {
+	if len(c.remotes) == 0 || c.underMinISR() || c.durable < committed {
 		return false
 	}
 	return !slices.ContainsFunc(c.remotes, func(r remote) bool {

@@ -29,11 +29,10 @@ type View struct {
 
 // View returns the current state.
 func (c *Core) View() View {
-	minISR := c.minISR()
 	return View{
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
 		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1,
-		strict: c.cfg.Strict, enoughISR: len(c.committed) >= minISR, enoughAcks: len(c.maximal) >= minISR,
+		strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
 	}
 }
 

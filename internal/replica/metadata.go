@@ -251,7 +251,7 @@ func StateOf(reg *image.Partition) partition.State {
 	return partition.State{
 		Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch, PartitionEpoch: reg.PartitionEpoch,
 		Replicas: reg.Replicas, ISR: reg.ISR, Adding: reg.AddingReplicas, Removing: reg.RemovingReplicas,
-		Recovering: reg.LeaderRecoveryState != 0, Fsynced: reg.Fsynced,
+		Recovering: reg.LeaderRecoveryState != 0, Fsynced: reg.Fsynced, OthersEligible: reg.OthersEligible(),
 	}
 }
 

@@ -124,7 +124,7 @@ func alterResults(resp kmsg.Response, err error) (results map[types.PartitionKey
 		for _, p := range t.Partitions {
 			results[types.PartitionKey{TopicID: t.TopidID, Partition: p.Partition}] = partition.AlterResult{
 				Code: kerrors.Code(p.ErrorCode), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-				ISR: p.ISR, Recovering: p.LeaderRecoveryState == 1,
+				ISR: p.ISR, Recovering: p.LeaderRecoveryState == 1, OthersEligible: apis.FlagOthersEligible.In(&p.UnknownTags),
 			}
 		}
 	}

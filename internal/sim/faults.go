@@ -12,7 +12,7 @@ type fault func(w *world, n *node, durationMs int64)
 var faults = []fault{
 	crash((*node).kill), crash((*node).cutPower), crash((*node).loseDisk), cutAllPower, stopCleanly, pause,
 	isolate, cutOneWay, disturbNetwork, stallDisk, delayMetadata, moveController,
-	reassign, electPreferred, changeDurability, deleteRecords,
+	reassign, electPreferred, changeDurability, changeMinISR, deleteRecords,
 }
 
 // injectFaults uses only some kinds of faults in each run. With all of them at once, the
@@ -125,9 +125,18 @@ func electPreferred(w *world, _ *node, _ int64) {
 }
 
 func changeDurability(w *world, _ *node, _ int64) {
+	w.configure("durability", pick(w, "strict", "replicated"))
+}
+
+func changeMinISR(w *world, _ *node, _ int64) {
+	w.configure("min.insync.replicas", pick(w, "1", "2", "3"))
+}
+
+func (w *world) configure(name, value string) {
+	w.note("an operator sets " + name + "=" + value)
 	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: w.topics[changingTopic].name,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "durability", Value: new(pick(w, "strict", "replicated"))}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
 	}}}
 	administer(w, func(c *controller.Core) controller.Result[*kmsg.IncrementalAlterConfigsResponse] {
 		return c.IncrementalAlterConfigs(req)

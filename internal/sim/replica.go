@@ -27,6 +27,7 @@ type replica struct {
 	core         *partition.Core
 	registration *image.Partition
 	strict       bool
+	minISR       int
 
 	fsyncing bool
 	fetches  int // counts the fetches sent; only the answer to the last leads to another
@@ -44,7 +45,7 @@ func newReplica(b *broker, t *topic) *replica {
 	if b.node.logs[t.index] == nil {
 		b.node.logs[t.index] = newDiskLog(b.node)
 	}
-	r := &replica{w: b.w, broker: b, topic: t, log: b.node.logs[t.index], strict: t.strictIn(b.image)}
+	r := &replica{w: b.w, broker: b, topic: t, log: b.node.logs[t.index], strict: t.strictIn(b.image), minISR: t.minISRIn(b.image)}
 	r.core = partition.New(r.config(), r.log.checkpoint)
 	r.after(replicaTickMs, r.tick)
 	return r
@@ -68,7 +69,7 @@ func (r *replica) note(format string, a, b int64) {
 
 func (r *replica) config() partition.Config {
 	return partition.Config{
-		NodeID: r.id(), LagTimeMaxMs: r.w.shape.lagMs, StallTimeMaxMs: stallMs, MinISR: r.w.shape.minISR,
+		NodeID: r.id(), LagTimeMaxMs: r.w.shape.lagMs, StallTimeMaxMs: stallMs, MinISR: r.minISR,
 		Strict: r.strict, Brokers: r.broker.describe,
 	}
 }
@@ -79,11 +80,11 @@ func (r *replica) apply(part *image.Partition) {
 		r.become(partition.State{
 			Leader: part.Leader, LeaderEpoch: part.LeaderEpoch, PartitionEpoch: part.PartitionEpoch,
 			Replicas: part.Replicas, ISR: part.ISR, Adding: part.AddingReplicas, Removing: part.RemovingReplicas,
-			Recovering: part.LeaderRecoveryState != 0, Fsynced: part.Fsynced,
+			Recovering: part.LeaderRecoveryState != 0, Fsynced: part.Fsynced, OthersEligible: part.OthersEligible(),
 		})
 	}
-	if strict := r.topic.strictIn(r.broker.image); strict != r.strict {
-		r.strict = strict
+	if strict, minISR := r.topic.strictIn(r.broker.image), r.topic.minISRIn(r.broker.image); strict != r.strict || minISR != r.minISR {
+		r.strict, r.minISR = strict, minISR
 		r.settle(r.core.Configure(r.w.nowMs, r.config()))
 	}
 }
@@ -219,6 +220,6 @@ func alterResult(token int64, resp *kmsg.AlterPartitionResponse) partition.Alter
 	p := resp.Topics[0].Partitions[0]
 	return partition.AlterResult{
 		Token: token, Code: kerrors.Code(p.ErrorCode), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-		ISR: p.ISR, Recovering: p.LeaderRecoveryState != 0,
+		ISR: p.ISR, Recovering: p.LeaderRecoveryState != 0, OthersEligible: apis.FlagOthersEligible.In(&p.UnknownTags),
 	}
 }

@@ -125,3 +125,34 @@ func TestStrictRecoversFromPowerCutWithAnyTwoReplicas(t *testing.T) {
 		})
 	}
 }
+
+// The leader removes a stalled follower before it has read that it needs all three.
+func TestMinISRRisesWhileMetadataIsLate(t *testing.T) {
+	w := threeReplicas()
+	w.configure("durability", "strict")
+	for range 20 {
+		w.configure("min.insync.replicas", "2")
+		w.heal()
+		leader := w.topics[changingTopic].registration.Leader
+		delayMetadata(w, w.node(leader), longestFaultMs)
+		stallDisk(w, w.node(leader%3+1), longestFaultMs)
+		w.runFor(1000)
+		w.configure("min.insync.replicas", "3")
+		if w.heal(); w.violation != nil {
+			t.Fatal(w.violation)
+		}
+	}
+}
+
+// An operator lowers min.insync.replicas during an outage, in the hope that it helps.
+func TestMinISRChangesWhileThereIsNoLeader(t *testing.T) {
+	w := threeReplicas()
+	for _, n := range w.brokers {
+		isolate(w, n, longestFaultMs)
+	}
+	w.await("the last leader to be fenced", func() bool { return w.topics[changingTopic].registration.Leader < 0 })
+	w.configure("min.insync.replicas", "1")
+	if w.heal(); w.violation != nil {
+		t.Fatal(w.violation)
+	}
+}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,7 +15,7 @@ import (
 const (
 	strictTopic     = iota
 	replicatedTopic // durability=replicated
-	changingTopic   // an operator keeps changing its durability
+	changingTopic   // an operator keeps changing its durability and min.insync.replicas
 	uncleanTopic    // allows unclean elections
 	topicCount
 )
@@ -50,6 +51,14 @@ func (w *world) createTopics() {
 func (t *topic) strictIn(im *image.Image) bool {
 	value, ok := im.Configs.Value(image.ResourceTopic, t.name, "durability")
 	return !ok || value == "strict"
+}
+
+func (t *topic) minISRIn(im *image.Image) int {
+	value, _ := im.Configs.Value(image.ResourceTopic, t.name, "min.insync.replicas")
+	if n, err := strconv.Atoi(value); err == nil {
+		return n
+	}
+	return t.w.shape.minISR
 }
 
 // eachReplica visits the replicas in running processes.

@@ -83,6 +83,9 @@ func (c *Core) alterPartition(
 	out.LeaderID, out.LeaderEpoch, out.PartitionEpoch = next.Leader, next.LeaderEpoch, next.PartitionEpoch
 	out.ISR = slices.Clone(next.ISR)
 	out.LeaderRecoveryState = next.LeaderRecoveryState
+	if next.OthersEligible() {
+		apis.FlagOthersEligible.Set(&out.UnknownTags)
+	}
 	return out
 }
 

@@ -319,10 +319,11 @@ func (c *Core) knownNode(id int32) bool {
 // min.insync.replicas. The ELR was computed with the old value and is no longer valid
 // (KIP-966).
 func (c *Core) clearELRRecords(in []recordschema.MetadataRecord) []recordschema.MetadataRecord {
-	if !c.now().Features.ELREnabled() {
+	if !c.now().Features.ELREnabled() && len(c.index.elr) == 0 {
 		return nil
 	}
 	var out []recordschema.MetadataRecord
+	cleared := map[string]bool{}
 	for _, r := range in {
 		cfg, ok := r.(*recordschema.ConfigRecord)
 		if !ok || cfg.Name != configMinISR {
@@ -332,7 +333,29 @@ func (c *Core) clearELRRecords(in []recordschema.MetadataRecord) []recordschema.
 		if image.ResourceType(cfg.ResourceType) == image.ResourceTopic {
 			rec.TopicName = cfg.ResourceName
 		}
-		out = append(out, rec)
+		out, cleared[rec.TopicName] = append(out, rec), true
+	}
+	if len(out) == 0 {
+		return nil
+	}
+	return append(out, c.restoreLeaderless(cleared)...)
+}
+
+// restoreLeaderless returns records that give the partitions without a leader their lists back.
+// Their high watermark cannot move, so the lists are still true, and without them only an
+// unclean election would be left. cleared has the names of topics, or "" for all.
+func (c *Core) restoreLeaderless(cleared map[string]bool) (out []recordschema.MetadataRecord) {
+	for k := range keys(c.index.leaderless()) {
+		t, ok := c.now().Topics.ByID(k.TopicID)
+		if !ok || !cleared[""] && !cleared[t.Name] {
+			continue
+		}
+		part, rec := t.Partitions[k.Partition], recordschema.NewPartitionChange()
+		rec.TopicID, rec.PartitionID = k.TopicID, k.Partition
+		rec.EligibleLeaderReplicas, rec.LastKnownElr, rec.Restarted = part.ELR, part.LastKnownELR, part.Restarted
+		if !isNoOp(rec) {
+			out = append(out, rec)
+		}
 	}
 	return out
 }

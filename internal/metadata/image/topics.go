@@ -127,3 +127,6 @@ func (t *Topics) remove(topic *Topic) {
 		t.byName.del(topic.Name)
 	}
 }
+
+// OthersEligible reports whether replicas outside the ISR count as having all committed records.
+func (p *Partition) OthersEligible() bool { return len(p.ELR)+len(p.Restarted) > 0 }
