@@ -25,6 +25,7 @@ type history struct {
 	// earlier leaders commit does not count.
 	lossEpoch int32
 	acked     int
+	wasAlone  bool // it has had only one replica
 }
 
 type position struct {
@@ -50,7 +51,7 @@ func (t *topic) checkMetadata(im *image.Image) {
 	before := t.registration
 	now, ok := im.Topics.Partition(t.id, 0)
 	if ok && now != before {
-		t.registration = now
+		t.registration, t.wasAlone = now, t.wasAlone || len(now.Replicas) == 1
 		t.w.note("controller: " + t.name + " " + describe(now))
 	}
 	if before != nil && now.Leader != before.Leader && now.Leader != partition.NoLeader {
@@ -65,9 +66,10 @@ func (t *topic) checkMetadata(im *image.Image) {
 }
 
 // mayLose reports whether an unclean election of n may lose committed records. Unless the
-// topic allows any replica, n is the last known leader, so it must have lost them itself.
+// topic allows any replica, n is the last known leader, so it must have lost them itself. If it
+// has reported the loss of fsynced ones, it may be elected only as the only replica.
 func (t *topic) mayLose(n *node) bool {
-	return t.index == uncleanTopic || n.lostDisk > 0 || n.lostCache > 0 && t.index != strictTopic
+	return t.index == uncleanTopic || n.hasLossToReport(true) || n.lostDisk > 0 && t.wasAlone || n.lostCache > 0 && t.index != strictTopic
 }
 
 // needsOperator reports whether lost disks have left no replica that the controller trusts.

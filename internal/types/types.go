@@ -115,7 +115,7 @@ type PartitionKey struct {
 }
 
 // Key returns the partition without the name of its topic.
-func (tp TopicIDPartition) Key() PartitionKey { return PartitionKey{tp.TopicID, tp.Partition} }
+func (t TopicIDPartition) Key() PartitionKey { return PartitionKey{t.TopicID, t.Partition} }
 
 // TopicPartition returns the partition without the topic id.
 func (t TopicIDPartition) TopicPartition() TopicPartition {

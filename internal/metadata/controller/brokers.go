@@ -175,6 +175,7 @@ func (c *Core) planShutdown(p *plan, req *kmsg.BrokerRegistrationRequest, clean 
 		u := leaderUpdate{remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: broker, intactDirs: intactDirs(req)}
 		p.updateLeaders(u, c.index.isr[broker])
 		p.updateLeaders(u, c.index.elr[broker])
+		p.updateLeaders(u, c.index.leaderless()) // it may be their last known leader
 		return
 	}
 	p.updateLeaders(leaderUpdate{remove: broker, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, c.index.isr[broker])

@@ -205,9 +205,9 @@ func (b *change) recordLastKnownLeader(rec *recordschema.PartitionChangeRecord) 
 		return
 	}
 	switch {
-	case rec.Leader == recordschema.NoLeader && b.part.Leader >= 0 && len(b.part.LastKnownELR) == 0:
+	case rec.Leader == recordschema.NoLeader && b.part.Leader >= 0 && len(b.part.LastKnownELR) == 0 && !b.forgetLastLeader:
 		rec.LastKnownElr = []int32{b.part.Leader}
-	case rec.Leader >= 0 && len(b.part.LastKnownELR) > 0, b.forgetLastLeader:
+	case (rec.Leader >= 0 || b.forgetLastLeader) && len(b.part.LastKnownELR) > 0:
 		rec.LastKnownElr = []int32{}
 	}
 }

@@ -147,6 +147,8 @@ func (p *plan) updateLeaders(u leaderUpdate, set *keySet) {
 		}
 		if u.unclean != recordschema.NoLeader {
 			b.uncleanShutdown, b.intactDirs = []int32{u.unclean}, u.intactDirs
+			// It has lost fsynced records. If it led again, the others would truncate theirs.
+			b.forgetLastLeader = u.intactDirs == nil && len(part.Replicas) > 1 && (part.Leader == u.unclean || slices.Contains(part.LastKnownELR, u.unclean))
 		}
 		if slices.Contains(part.ISR, u.remove) || slices.Contains(part.ISR, u.unclean) {
 			b.isr = without(part.ISR, u.remove, u.unclean)

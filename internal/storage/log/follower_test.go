@@ -110,3 +110,18 @@ func TestLostRecordsAreRememberedUntilReported(t *testing.T) {
 		restart(false)
 	}
 }
+
+// The process ends after it has renamed the directory, and before the next checkpoint.
+func TestDeletedLogIsNotLost(t *testing.T) {
+	mem := vfs.NewMem()
+	h := mustStart(t, mem, crashConfig())
+	_, err := appendValues(h.log(t), day0, "a")
+	if err := errors.Join(err, h.stop(true), mem.Rename(h.dir.Join(testTP.String()), h.dir.Join(retiredName(testTP, deleteSuffix)))); err != nil {
+		t.Fatal(err)
+	}
+	h = mustStart(t, mem, crashConfig())
+	defer func() { _ = h.stop(false) }()
+	if h.m.LostRecords() {
+		t.Error("its records count as lost")
+	}
+}

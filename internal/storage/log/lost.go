@@ -16,7 +16,7 @@ const lostFile = "lost-records"
 
 // LostRecords reports whether a start has found fsynced records missing: a log ended below
 // its recovery point, or was gone. Such a broker must not count as having complete replicas,
-// however it was stopped. A crash in the middle of a truncation or deletion looks the same.
+// however it was stopped. A crash in the middle of a truncation looks the same.
 func (m *Manager) LostRecords() bool {
 	return slices.ContainsFunc(m.dirs, func(d *dataDir) bool { return d.lost.Load() })
 }
@@ -37,8 +37,14 @@ func (m *Manager) ForgetLostRecords() {
 // points the recovery points that the start found.
 func (d *dataDir) noteLoss(names []string, points map[types.TopicPartition]int64) error {
 	lost, marked := d.stalePoints.Load(), slices.Contains(names, lostFile)
+	deleted := map[types.TopicPartition]bool{}
+	for _, name := range names {
+		if tp, suffix, err := ParseDirectoryName(name); err == nil && suffix == deleteSuffix {
+			deleted[tp] = true
+		}
+	}
 	for tp := range d.stale {
-		lost = lost || points[tp] > 0
+		lost = lost || points[tp] > 0 && !deleted[tp]
 	}
 	d.lost.Store(lost || marked)
 	if !lost || marked {
