@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
+	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
 )
 
 const testClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
@@ -29,7 +31,7 @@ type cluster struct {
 	port  int
 	roles []string
 	set   []string
-	disks []*vfs.Mem
+	disks []vfs.FS
 	nodes []*node
 }
 
@@ -147,7 +149,7 @@ func askUntil[R kmsg.Response](c *cluster, id int, req kmsg.Request, good func(R
 func (c *cluster) createTopic(via int, name string) {
 	c.t.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: -1}}
 	askUntil(c, via, req, func(r *kmsg.CreateTopicsResponse) bool {
 		code := kerrors.Code(r.Topics[0].ErrorCode)
 		if code == kerrors.NotController {
@@ -200,6 +202,34 @@ func TestThreeCombinedNodes(t *testing.T) {
 		c.awaitMetadata(other, 2, round+1)
 		c.start(leader)
 	}
+}
+
+// TestElectedWhileDataDiskHangs: the only node that can win the election is stuck in applying
+// metadata to its replicas.
+func TestElectedWhileDataDiskHangs(t *testing.T) {
+	c := newCluster(t, combined, combined, combined)
+	c.set = []string{c.staticVoters(0, 1, 2), "default.replication.factor=3"}
+	var hangs [3]atomic.Bool
+	for id := range c.disks {
+		c.disks[id] = errfs.Wrap(c.disks[id], errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+			if hangs[id].Load() && (op.Kind == errfs.Sync || op.Kind == errfs.SyncDir) && !strings.Contains(op.Path, types.ClusterMetadataTopic) {
+				<-t.Context().Done()
+			}
+			return nil
+		}})
+	}
+	c.format(config.Format{}, 0, 1, 2)
+	c.start(0, 1, 2)
+	c.createTopic(0, "before")
+	leader := c.awaitQuorum(0, 0)
+	stuck, behind := (leader+1)%3, (leader+2)%3
+	c.awaitMetadata(stuck, 3, 1)
+	c.stop(behind)
+	hangs[stuck].Store(true)
+	c.createTopic(leader, "during")
+	c.stop(leader)
+	c.start(behind)
+	c.createTopic(behind, "after")
 }
 
 // TestSeparateRoles (KIP-853): three controllers, and brokers that know one address. The

@@ -16,7 +16,7 @@ const diskReportInterval = 500 * time.Millisecond
 // reportDisks tells the controller what it needs to move leaderships away from a bad disk,
 // until ctx ends. It begins when there is another replica that could take over.
 func (s *Server) reportDisks(ctx context.Context) {
-	for _, report := range []func(context.Context){s.reportStall, s.reportDirs} {
+	for _, report := range []func(context.Context){s.reportStall, s.reportDirs, s.declineQuorum} {
 		go func() {
 			select {
 			case <-s.replicas.Replicated():
@@ -37,7 +37,21 @@ func (s *Server) reportDisks(ctx context.Context) {
 // so it would keep partitions for which it can acknowledge nothing. The same goes for a broker
 // that cannot write metadata: it could be elected and never learn it.
 func (s *Server) reportStall(context.Context) {
-	s.broker.SetStalled(s.node.Starved() || slices.ContainsFunc(s.fs.Disks(), (*diskwatch.Disk).Hangs))
+	s.broker.SetStalled(s.node.Starved() || s.diskHangs())
+}
+
+func (s *Server) diskHangs() bool { return slices.ContainsFunc(s.fs.Disks(), (*diskwatch.Disk).Hangs) }
+
+// declineQuorum hands the quorum over if this node was elected while a disk hangs. A new image
+// waits until the replicas have applied the last one, which may need that disk, and a controller
+// cannot begin without the newest image. Raft does not notice if its own disk is another one.
+func (s *Server) declineQuorum(context.Context) {
+	if !s.cfg.IsController || !s.diskHangs() {
+		return
+	}
+	if _, active := s.shell.Active(); !active {
+		s.handOver()
+	}
 }
 
 // reportDirs sends AssignReplicasToDirs. It needs no answer: what the metadata does not show

@@ -289,7 +289,7 @@ func (s *Server) handOver() {
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
 	if err := s.node.HandOver(ctx); err != nil {
-		s.log.Warn("no other controller took over in time; stopping all the same", "error", err)
+		s.log.Warn("no other controller took over in time", "error", err)
 	}
 }
 
