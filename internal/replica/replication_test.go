@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
@@ -153,5 +155,26 @@ func TestKIP497_ISRExpandAndShrink(t *testing.T) {
 		t.Fatalf("high watermark %d", end.HighWatermark)
 	} else {
 		end.Records.Release()
+	}
+}
+
+// A partition that was strict and had followers is now neither.
+func TestLoneLeaderTakesFsyncedBack(t *testing.T) {
+	r := newRig(t, vfs.NewMem())
+	ctl := &controller{asked: make(chan partition.AlterPartition, 1)}
+	cfg := config.DefaultTopicConfig()
+	cfg.Durability = config.Relaxed
+	r.opts.Controller, r.cfg["t"] = ctl, cfg
+	defer r.start().stop(true)
+	r.apply(&recordschema.TopicRecord{Name: "t", TopicID: topicID(1)}, &recordschema.PartitionRecord{
+		TopicID: topicID(1), Replicas: []int32{self}, ISR: []int32{self}, Leader: self, Fsynced: true, Directories: []types.UUID{types.UnassignedDir},
+	})
+	select {
+	case a := <-ctl.asked:
+		if a.Fsynced {
+			t.Errorf("proposes %+v", a)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the leader goes on waiting for fsyncs")
 	}
 }

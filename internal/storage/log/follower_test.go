@@ -125,3 +125,21 @@ func TestDeletedLogIsNotLost(t *testing.T) {
 		t.Error("its records count as lost")
 	}
 }
+
+func TestLogThatBecomesStrictIsFsynced(t *testing.T) {
+	cfg := crashConfig()
+	cfg.Durability = config.Relaxed
+	h := mustStart(t, vfs.NewMem(), cfg)
+	defer func() { _ = h.stop(false) }()
+	l := h.log(t)
+	if _, err := appendValues(l, day0, "a"); err != nil || l.DurableEndOffset() != 0 {
+		t.Fatalf("error %v, durable up to %d", err, l.DurableEndOffset())
+	}
+	cfg.Durability = config.Strict
+	l.Reconfigure(cfg)
+	for end := time.Now().Add(time.Minute); l.DurableEndOffset() != 1; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the record gets no fsync")
+		}
+	}
+}
