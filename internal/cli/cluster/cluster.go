@@ -100,7 +100,7 @@ func describe(parent context.Context, a *app.App) error {
 	}
 	silent := err != nil && (ctx.Err() != nil || kerr.IsRetriable(err))
 	d.Features = features(ctx, adm)
-	d.Health = readHealth(parent, a, adm)
+	d.Health = readHealth(parent, a, adm, meta.Brokers.NodeIDs())
 	if !a.JSON() {
 		show(a, d)
 		d.Health.show(a)

@@ -9,12 +9,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
-// health is what the brokers hold, and what is wrong with it.
+// health is what the disks hold, and what is wrong with them.
 type health struct {
-	Topics     int      `json:"topics"`
-	Partitions int      `json:"partitions"`
-	Dirs       []dir    `json:"data_directories"`
-	Findings   []string `json:"findings"`
+	Dirs     []dir    `json:"data_directories"`
+	Findings []string `json:"findings"`
 }
 
 type dir struct {
@@ -25,19 +23,12 @@ type dir struct {
 	state     string
 }
 
-// readHealth returns nil if the topics cannot be read. It takes only a part of --timeout:
+// readHealth takes only a part of --timeout:
 // people describe a cluster when a broker is away, and should not wait long for that one.
-func readHealth(parent context.Context, a *app.App, adm *app.Admin) *health {
+func readHealth(parent context.Context, a *app.App, adm *app.Admin, brokers []int32) *health {
 	ctx, cancel := context.WithTimeout(parent, a.Timeout/3)
 	defer cancel()
-	s, err := watch.Once(ctx, adm.Raw)
-	if err != nil {
-		return nil
-	}
-	h := &health{Topics: len(s.Topics), Dirs: []dir{}, Findings: []string{}}
-	for _, t := range s.Topics {
-		h.Partitions += len(t.Partitions)
-	}
+	s, h := watch.Disks(ctx, adm.Raw, brokers), &health{Dirs: []dir{}, Findings: []string{}}
 	for _, b := range s.Cluster.Brokers {
 		for _, d := range b.Dirs {
 			h.Dirs = append(h.Dirs, dir{b.ID, d.Path, d.Size, d.Usable, d.Summary().Text})
@@ -54,11 +45,7 @@ func readHealth(parent context.Context, a *app.App, adm *app.Admin) *health {
 }
 
 func (h *health) show(a *app.App) {
-	if h == nil {
-		a.Printf("\ntopics and disks could not be read; give it longer with --timeout\n")
-		return
-	}
-	a.Printf("\n%s with %s, internal ones included\n", words.Of(h.Topics, "topic"), words.Of(h.Partitions, "partition"))
+	a.Printf("\n")
 	for _, d := range h.Dirs {
 		a.Printf("broker %d: %s of logs, %s\n", d.Broker, words.Bytes(d.LogsBytes), d.state)
 	}
@@ -66,7 +53,7 @@ func (h *health) show(a *app.App) {
 		a.Printf("needs attention: %s\n", f)
 	}
 	if len(h.Findings) == 0 {
-		a.Printf("partitions and disks are all right\n")
+		a.Printf("the disks are all right\n")
 	}
 }
 

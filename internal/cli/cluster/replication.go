@@ -14,12 +14,14 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // shownPartitions bounds the table. JSON has all partitions.
 const shownPartitions = 20
 
 type partitions struct {
+	Topics      int `json:"topics"`
 	Total       int `json:"total"`
 	Leaderless  int `json:"without_leader"`
 	BelowMinISR int `json:"below_min_isr"`
@@ -61,8 +63,10 @@ func (d *description) readReplication(ctx context.Context, adm *app.Admin) {
 
 func summarize(all []evidence.Partition) *partitions {
 	var leaderless, belowMin, others []lacking
+	topics := map[string]bool{}
 	for i := range all {
 		p := &all[i]
+		topics[p.Topic] = true
 		row := lacking{Topic: p.Topic, Partition: p.Partition, Leader: p.Leader, ISR: p.ISR, ELR: p.ELR}
 		row.Behind = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.ISR, id) })
 		switch {
@@ -78,21 +82,22 @@ func summarize(all []evidence.Partition) *partitions {
 		}
 	}
 	return &partitions{
-		Total: len(all), Leaderless: len(leaderless), BelowMinISR: len(belowMin),
+		Topics: len(topics), Total: len(all), Leaderless: len(leaderless), BelowMinISR: len(belowMin),
 		Lacking: append([]lacking{}, slices.Concat(leaderless, belowMin, others)...),
 	}
 }
 
 func showPartitions(a *app.App, p *partitions) {
-	switch {
-	case p == nil:
-		a.Printf("partitions: could not be read\n")
-		return
-	case len(p.Lacking) == 0:
-		a.Printf("partitions: %d, all replicas in sync\n", p.Total)
+	if p == nil {
+		a.Printf("partitions could not be read; give it longer with --timeout\n")
 		return
 	}
-	a.Printf("partitions: %d, lacking replicas %d, below min ISR %d, without a leader %d\n", p.Total, len(p.Lacking), p.BelowMinISR, p.Leaderless)
+	a.Printf("\n%s with %s, internal ones included: ", words.Of(p.Topics, "topic"), words.Of(p.Total, "partition"))
+	if len(p.Lacking) == 0 {
+		a.Printf("all replicas in sync\n")
+		return
+	}
+	a.Printf("lacking replicas %d, below min ISR %d, without a leader %d\n", len(p.Lacking), p.BelowMinISR, p.Leaderless)
 	t := app.NewTable("PARTITION", ">LEADER", "ISR", "BEHIND", "ELR", "STATE")
 	for _, l := range p.Lacking[:min(len(p.Lacking), shownPartitions)] {
 		leader := "-"

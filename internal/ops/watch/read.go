@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -63,6 +64,23 @@ func Once(ctx context.Context, cl *kgo.Client) (*Snapshot, error) {
 	w.readDirs(ctx, s)
 	s.At = time.Now()
 	return s, nil
+}
+
+// Disks reads only the data directories of the brokers with these ids. It asks them side by
+// side, so that one that is down does not use up the time of the others.
+func Disks(ctx context.Context, cl *kgo.Client, brokers []int32) *Snapshot {
+	each := make([]Snapshot, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers {
+		each[i].Cluster.Brokers = []Broker{{ID: id}}
+		asking.Go(func() { New(cl, Options{}).readDirs(ctx, &each[i]) })
+	}
+	asking.Wait()
+	s := &Snapshot{At: time.Now()}
+	for i := range each {
+		s.Cluster.Brokers, s.Problems = append(s.Cluster.Brokers, each[i].Cluster.Brokers...), append(s.Problems, each[i].Problems...)
+	}
+	return s
 }
 
 // request waits for its turn and returns a context for one request.
