@@ -163,7 +163,7 @@ func TestDamagedVoterRefuses(t *testing.T) {
 }
 
 // TestVoterWithAnOldDiskStops: a voter was restored from a backup, or formatted again. Only the
-// leader can know that.
+// leader can know that, so the voter must remember it.
 func TestVoterWithAnOldDiskStops(t *testing.T) {
 	withTrio(t, 1, func(t *testing.T, c *trio) {
 		id := c.awaitLeader().opts.NodeID%3 + 1
@@ -174,6 +174,10 @@ func TestVoterWithAnOldDiskStops(t *testing.T) {
 		c.open(id)
 		n, _ := c.node(id)
 		c.until("the voter stops", func() bool { return errors.Is(n.Status().Failed, ErrDamaged) })
+		c.disks[id] = c.disks[id].CrashClone(vfs.CrashOptions{})
+		if _, err := Open(c.options(id)); !errors.Is(err, ErrDamaged) {
+			t.Fatalf("opened again with %v", err)
+		}
 	})
 }
 

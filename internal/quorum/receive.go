@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
 )
 
 // maxSnapshotBytes bounds the size of a snapshot that another voter offers.
@@ -85,7 +86,7 @@ func (n *Node) receive(in inMessage) error {
 	term, last := n.raft.BasicStatus().GetTerm(), n.meta.last()
 	// The commit index in a heartbeat is never above what this voter has acknowledged.
 	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= term && m.GetCommit() > last.index {
-		return n.damaged("ends at offset %d, and the leader knows that this node had more", last.end)
+		return errors.Join(n.hadMore(last.end), checkpoint.WriteFile(n.fs, filepath.Join(n.dir, lostFile), nil))
 	}
 	if err := n.raft.Step(m); err != nil {
 		n.log.Debug("raft message refused", "type", m.GetType(), "err", err)
