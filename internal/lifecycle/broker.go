@@ -79,6 +79,7 @@ type Broker struct {
 	// again. Apache Kafka's would leave its partitions without a leader until a
 	// restart. Only run uses this field.
 	unregistered bool
+	refusal      kerrors.Code // of the last registration; only run uses it
 	fenced       atomic.Bool
 
 	registered   chan struct{}
@@ -323,8 +324,11 @@ func (b *Broker) register() bool {
 		b.log.Error("registering the broker: answer of another kind")
 		return false
 	}
-	if code := kerrors.Code(r.ErrorCode); code != kerrors.None {
-		b.log.Warn("the controller refused to register the broker, trying again", "err", code)
+	code := kerrors.Code(r.ErrorCode)
+	if code != kerrors.None && code != b.refusal {
+		b.log.Warn("the controller refused to register the broker, trying again", "node", b.opts.NodeID, "err", code)
+	}
+	if b.refusal = code; code != kerrors.None {
 		return false
 	}
 	first := b.epoch.Swap(r.BrokerEpoch) < 0

@@ -2,6 +2,8 @@ package lifecycle
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -293,4 +295,19 @@ func TestShutdownGivesUpWithItsContext(t *testing.T) {
 			t.Fatal("released")
 		}
 	})
+}
+
+func TestRepeatedRefusalIsLoggedOnce(t *testing.T) {
+	f := newFakeController(t)
+	b, c := newTestBroker(f, newMetadata(), &brain{refuse: 3})
+	c.SetAddress("a:1")
+	defer c.Close()
+	var logged strings.Builder
+	b.log = slog.New(slog.NewTextHandler(&logged, nil))
+	for range 3 {
+		b.register()
+	}
+	if strings.Count(logged.String(), "DUPLICATE_BROKER_REGISTRATION") != 1 {
+		t.Error(&logged)
+	}
 }
