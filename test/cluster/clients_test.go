@@ -117,3 +117,13 @@ func (l *load) pipe(topic string, producer, consumer []string) (flows func()) {
 	flows()
 	return flows
 }
+
+func TestExample(t *testing.T) {
+	onlySoak(t)
+	cmd := exec.CommandContext(t.Context(), "bash", "examples/cluster/run.sh")
+	cmd.Dir, cmd.Env = testkit.Root(), append(cmd.Environ(), fmt.Sprint("PORT=", testkit.FreePorts(t, 6)))
+	out, err := cmd.CombinedOutput()
+	if err != nil || !regexp.MustCompile(`(?s)kill -9.*no error.*each once and in order.*fenced broker`).Match(out) {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

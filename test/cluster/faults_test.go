@@ -174,6 +174,24 @@ func TestNetworkCuts(t *testing.T) {
 	)
 }
 
+// TestShortNetworkProblem loses the packets of a node for less than its session.
+// No partition may get another leader.
+func TestShortNetworkProblem(t *testing.T) {
+	onlySoak(t)
+	l := newLoad(newCluster(t, layout{network: true, settings: "broker.session.timeout.ms=180000\n"}))
+	l.suffer(5, fault{"short cut", func(l *load, n *node) {
+		for _, o := range l.others(n) {
+			defer n.host.dropTo(o.host)()
+		}
+		time.Sleep(3 * time.Second) // the length of the fault: voters give their connections up
+	}})
+	for p, epochs := range l.seen {
+		if first, last := epochs[0], epochs[len(epochs)-1]; first != last {
+			t.Errorf("partition %d went from leader epoch %d to %d", p, first, last)
+		}
+	}
+}
+
 // cutPower stops the processes before their disks. An fsync that runs while ext4 shuts down
 // may report success for what it drops.
 func cutPower(nodes ...*node) {
