@@ -177,8 +177,9 @@ func TestTruncationBehindItsRecords(t *testing.T) {
 // TestOnAssignedIsAskedAgain: the effect store does not answer when the partition is
 // assigned. Until it does, the commit metadata must tell who holds the partition and why.
 // Then the partition must start by itself.
-func TestOnAssignedIsAskedAgain(t *testing.T) {
-	cl, _ := fake(t)
+func TestOnAssignedIsAskedAgain(t *testing.T) { everywhere(t, testOnAssignedIsAskedAgain) }
+
+func testOnAssignedIsAskedAgain(t *testing.T, cl *cluster) {
 	topic, group := cl.topic(t, 1), unique(t, "g")
 	cl.produce(t, topic, 0, 0, 10, 0)
 	if err := cl.admin(t).CommitAllOffsets(ctxOf(t), group, offsets(topic, 0, 3)); err != nil {

@@ -392,8 +392,9 @@ func TestPanicIsARetry(t *testing.T) {
 
 // TestCompletionLine checks that the logger shows which records hold up the commit, only
 // for the chosen partition.
-func TestCompletionLine(t *testing.T) {
-	cl, _ := fake(t)
+func TestCompletionLine(t *testing.T) { everywhere(t, testCompletionLine) }
+
+func testCompletionLine(t *testing.T, cl *cluster) {
 	topic, group := cl.topic(t, 2), unique(t, "g")
 	cl.produce(t, topic, 0, 0, 13, 0)
 	cl.produce(t, topic, 1, 0, 13, 0)

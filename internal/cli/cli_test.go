@@ -18,6 +18,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/server"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -49,10 +50,15 @@ func (fakeServer) Run(_ context.Context, c config.ServerConfig) error {
 
 // TestScripts runs the command line in a separate process. $BROKER is a cluster with one
 // broker with id 0, which runs as long as the script. It has a topic "seeded" with three
-// partitions. Every script runs on an in-process cluster and on Tidemark.
+// partitions. Every script runs on an in-process cluster and on Tidemark. In a soak, those of
+// docs/evidence.md also run on Apache Kafka, whose broker has the id 1.
 func TestScripts(t *testing.T) {
+	all, err := filepath.Glob("testdata/script/*.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Run("kfake", func(t *testing.T) {
-		runScripts(t, false, func(e *testscript.Env) (string, error) {
+		runScripts(t, "kfake", all, func(e *testscript.Env) (string, error) {
 			c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "seeded"), kfake.AllowAutoTopicCreation())
 			if err != nil {
 				return "", err
@@ -61,22 +67,29 @@ func TestScripts(t *testing.T) {
 			return c.ListenAddrs()[0], nil
 		})
 	})
-	t.Run("tidemark", func(t *testing.T) { runScripts(t, true, startTidemark) })
+	t.Run("tidemark", func(t *testing.T) { runScripts(t, "tidemark", all, startTidemark) })
+	for _, name := range []string{"change", "evidence", "position", "reconcile"} {
+		t.Run("kafka-"+name, func(t *testing.T) {
+			testkit.NeedSoak(t)
+			addr := testkit.StartKafka(t).Bootstrap()
+			runScripts(t, "kafka", []string{"testdata/script/" + name + ".txtar"}, func(*testscript.Env) (string, error) { return addr, seed(t.Context(), addr) })
+		})
+	}
 }
 
-func runScripts(t *testing.T, tidemark bool, start func(*testscript.Env) (string, error)) {
+func runScripts(t *testing.T, broker string, files []string, start func(*testscript.Env) (string, error)) {
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata/script",
+		Files: files,
 		Setup: func(e *testscript.Env) error {
 			addr, err := start(e)
 			e.Setenv("BROKER", addr)
 			return err
 		},
 		Condition: func(name string) (bool, error) {
-			if name != "tidemark" { // that the broker is Tidemark
+			if name != "tidemark" && name != "kfake" {
 				return false, fmt.Errorf("unknown condition %s", name)
 			}
-			return tidemark, nil
+			return name == broker, nil
 		},
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
@@ -111,13 +124,17 @@ func startTidemark(e *testscript.Env) (string, error) {
 		return "", err
 	}
 	go io.Copy(io.Discard, screen)
+	return addr, seed(ctx, addr)
+}
+
+func seed(ctx context.Context, addr string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer cl.Close()
 	_, err = kadm.NewClient(cl).CreateTopic(ctx, 3, 1, nil, "seeded")
-	return addr, err
+	return err
 }
 
 // clientAddress finds the address for clients in the output of the server.

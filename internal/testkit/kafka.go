@@ -51,6 +51,26 @@ func StartKafka(t testing.TB, props ...string) *Kafka {
 	return StartKafkaNodes(t, 1, props...)
 }
 
+// NeedSoak skips a run on Apache Kafka that takes too long for the gate. scripts/soak.sh
+// asks for these runs.
+func NeedSoak(t testing.TB) {
+	t.Helper()
+	if os.Getenv("TESTKIT_SOAK") == "" {
+		t.Skip("left out: set TESTKIT_SOAK=1 to run this on Apache Kafka as well")
+	}
+}
+
+// OnBoth runs a test of the operator's tools on a new node of Tidemark and, in a soak, on
+// one of Apache Kafka.
+func OnBoth(t *testing.T, run func(t *testing.T, bootstrap string)) {
+	const noDelay = "group.initial.rebalance.delay.ms=0"
+	t.Run("tidemark", func(t *testing.T) { run(t, StartServer(t, "", "--set", noDelay).Bootstrap()) })
+	t.Run("kafka", func(t *testing.T) {
+		NeedSoak(t)
+		run(t, StartKafka(t, noDelay).Bootstrap())
+	})
+}
+
 // portsBetween is the distance between the ports of two nodes. Clients use the first port
 // of a node, and the controller uses the next one.
 const portsBetween = 10

@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/line"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // scrape returns all series, as "name{labels}" -> value.
@@ -43,18 +44,18 @@ func gather(t *testing.T, registry *prometheus.Registry) map[string]float64 {
 	return series
 }
 
-func TestSeries(t *testing.T) {
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cluster.Close()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
+func TestSeries(t *testing.T) { testkit.OnBoth(t, testSeries) }
+
+func testSeries(t *testing.T, broker string) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(broker))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
+	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
 	for range 200 {
 		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Timestamp: time.Now().Add(-time.Hour)}).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -135,7 +136,12 @@ func TestSeries(t *testing.T) {
 	}
 	// If the cluster does not answer, the series disappear and tidemark_survey_ok reports
 	// it.
-	cluster.Close()
+	gone, err := kgo.NewClient(kgo.SeedBrokers("127.0.0.1:1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer gone.Close()
+	c.surveyor = survey.New(gone, survey.Options{})
 	c.share, c.timeout = 0, 200*time.Millisecond
 	series = scrape(t, c)
 	if series["tidemark_survey_ok{}"] != 0 || len(series) != 3 {

@@ -31,7 +31,6 @@ type bench struct {
 	cl     *kgo.Client
 }
 
-// TestFake and TestTidemark run the same test on an in-process cluster and on Tidemark.
 func TestFake(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, dlq, "plain"), kfake.SeedTopics(2, "orders"))
 	if err != nil {
@@ -41,8 +40,10 @@ func TestFake(t *testing.T) {
 	story(newBench(t, c.ListenAddrs()[0]))
 }
 
-func TestTidemark(t *testing.T) {
-	b := newBench(t, testkit.StartServer(t, "").Bootstrap())
+func TestRealBrokers(t *testing.T) { testkit.OnBoth(t, storyAt) }
+
+func storyAt(t *testing.T, broker string) {
+	b := newBench(t, broker)
 	for topic, partitions := range map[string]int32{dlq: 1, "plain": 1, "orders": 2} {
 		if _, err := kadm.NewClient(b.cl).CreateTopic(t.Context(), partitions, 1, nil, topic); err != nil {
 			t.Fatal(err)

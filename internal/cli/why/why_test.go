@@ -22,7 +22,7 @@ import (
 )
 
 // The commands lines and why are tested together, with the same groups, on an in-process
-// cluster and on Tidemark.
+// cluster and on real brokers.
 
 type bench struct {
 	t      *testing.T
@@ -39,7 +39,7 @@ func TestFake(t *testing.T) {
 	story(t, c.ListenAddrs()[0])
 }
 
-func TestTidemark(t *testing.T) { story(t, testkit.StartServer(t, "").Bootstrap()) }
+func TestRealBrokers(t *testing.T) { testkit.OnBoth(t, story) }
 
 func (b *bench) commit(group string, at int64, change func(*beacon.Beacon)) {
 	b.t.Helper()

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 const (
@@ -40,17 +40,15 @@ type shop struct {
 	done int
 }
 
-func openShop(t *testing.T) *shop {
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(oldPartitions, "orders"))
+func openShop(t *testing.T, broker string) *shop {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic("orders"), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond), kgo.MetadataMaxAge(50*time.Millisecond),
+		kgo.ConsumerGroup("billing"), kgo.FetchMaxWait(100*time.Millisecond), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.Close)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.MetadataMinAge(20*time.Millisecond), kgo.MetadataMaxAge(50*time.Millisecond),
-		kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	_, err = kadm.NewClient(cl).CreateTopic(t.Context(), oldPartitions, 1, nil, "orders")
+	must(t, err)
+	cl.AddConsumeTopics("orders")
 	s := &shop{t: t, cl: cl}
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
@@ -131,6 +129,14 @@ func (s *shop) await(what string, ok func() bool) {
 	s.t.Fatalf("not seen: %s", what)
 }
 
+// fallBehind locks slow, and waits until every key has a backlog.
+func (s *shop) fallBehind() {
+	s.slow.Lock()
+	rounds := func() int { s.send.Lock(); defer s.send.Unlock(); return s.next[0] }
+	before := rounds()
+	s.await("a backlog", func() bool { return rounds() > before+2 })
+}
+
 // finish waits until every event that was sent is applied. The senders stand still meanwhile,
 // or a slow consumer would never catch up.
 func (s *shop) finish() {
@@ -145,10 +151,12 @@ func (s *shop) finish() {
 
 // TestPlainGrowthBreaksTheOrderOfKeys adds partitions while the old ones have a backlog. New
 // events of a key overtake those that wait there.
-func TestPlainGrowthBreaksTheOrderOfKeys(t *testing.T) {
-	s := openShop(t)
+func TestPlainGrowthBreaksTheOrderOfKeys(t *testing.T) { testkit.OnBoth(t, growPlainly) }
+
+func growPlainly(t *testing.T, broker string) {
+	s := openShop(t, broker)
 	s.await("events", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.done > 10*keys })
-	s.slow.Lock()
+	s.fallBehind()
 	if _, err := kadm.NewClient(s.cl).UpdatePartitions(t.Context(), newPartitions, "orders"); err != nil {
 		t.Fatal(err)
 	}
@@ -162,8 +170,10 @@ func TestPlainGrowthBreaksTheOrderOfKeys(t *testing.T) {
 
 // TestChangeKeepsTheOrderOfKeys does the same in steps. The senders stop when the change
 // asks for it. The tool is killed after every step, and continues from the directory.
-func TestChangeKeepsTheOrderOfKeys(t *testing.T) {
-	s := openShop(t)
+func TestChangeKeepsTheOrderOfKeys(t *testing.T) { testkit.OnBoth(t, growInSteps) }
+
+func growInSteps(t *testing.T, broker string) {
+	s := openShop(t, broker)
 	s.await("events", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.done > 10*keys })
 	dir := filepath.Join(t.TempDir(), "grow")
 	tools := Tools{Client: s.cl, Surveyor: survey.New(s.cl, survey.Options{}), Timeout: time.Minute, Every: 20 * time.Millisecond}
@@ -178,7 +188,7 @@ func TestChangeKeepsTheOrderOfKeys(t *testing.T) {
 	if err := Create(dir, p); err != nil {
 		t.Fatal(err)
 	}
-	s.slow.Lock() // there is a backlog when the change begins
+	s.fallBehind()
 	for _, name := range staged.Steps(p.Kind) {
 		c, err := Open(dir, true)
 		if err != nil || c.State.Step != name {

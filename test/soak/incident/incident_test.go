@@ -16,7 +16,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-var settings = []string{"broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=1000", "offsets.topic.num.partitions=1"}
+var settings = []string{
+	"broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=1000", "offsets.topic.num.partitions=1",
+	"offsets.topic.replication.factor=3", "group.initial.rebalance.delay.ms=0",
+}
 
 func TestRecoveryOnApacheKafka(t *testing.T) {
 	recovery(t, testkit.StartKafkaNodes(t, 3, settings...))
@@ -29,6 +32,8 @@ func TestRecoveryOnTidemark(t *testing.T) { recovery(t, testkit.StartNodes(t, 3,
 func recovery(t *testing.T, n testkit.Cluster) {
 	t.Chdir(t.TempDir())
 	c := &cluster{t: t, Cluster: n}
+	c.rehearse()
+	c.grow()
 	c.until("created|exists", "topic create orders --partitions 1 --replication-factor 3")
 	c.change("shrink", "replicas orders --to 1 --brokers 2 --loss none")
 	c.change("grow", "replicas orders --to 2 --brokers 1,2 --loss none")
@@ -42,6 +47,8 @@ func recovery(t *testing.T, n testkit.Cluster) {
 	c.Kill(2)
 	c.until("offline replicas", "topic describe orders")
 	c.run(2, "orders/0 is below min ISR 2", "change run more --all")
+	c.run(0, `below min ISR 2, in sync \{1\}, eligible \{2\}`, "evidence take short --topic orders")
+	c.refused()
 	c.change("lax", "isr orders --set min.insync.replicas=1 --loss none")
 	c.send(20)
 	c.run(0, "under-replicated", "evidence take before --topic orders")
@@ -137,5 +144,18 @@ func (c *cluster) send(n int) {
 	}
 	if err := os.WriteFile("sent", c.ledger, 0o600); err != nil {
 		c.t.Fatal(err)
+	}
+}
+
+// refused checks that a sender below min ISR learns that its record is in no log.
+func (c *cluster) refused() {
+	c.t.Helper()
+	sender, err := consumer.Open(consumer.Config{Brokers: strings.Split(c.Bootstrap(), ","), Group: "shop", Topics: []string{"orders"}, SendTimeout: 10 * time.Second})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer sender.Close(c.t.Context())
+	if r := sender.Send(c.t.Context(), "refused", &kgo.Record{Topic: "orders"}); r.Outcome != consumer.SendRejected || r.Append != consumer.AppendNo {
+		c.t.Errorf("below min ISR: %+v", r)
 	}
 }
