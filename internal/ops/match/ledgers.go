@@ -45,6 +45,7 @@ const (
 	quarantined                    //
 	settled                        // reported in the second reading of the sender's ledger
 	settledDone                    // the same for the consumer's
+	underWay                       // a try without an answer is so recent that its record may still come
 )
 
 const outcomes = acked | rejected | unknown
@@ -143,6 +144,9 @@ func (l *Ledgers) Sent(e *ledger.Entry) error {
 	}
 	if s.state = s.state&^outcomes | outcome; outcome == acked {
 		s.put(e.Partition, e.Offset)
+	}
+	if outcome == unknown && l.o.NowMs > 0 && e.AtMs > l.o.NowMs-lateMs {
+		s.state |= underWay
 	}
 	return nil
 }
@@ -362,7 +366,7 @@ func (l *Ledgers) SentAgain(e *ledger.Entry) {
 	if s.state&unknown != 0 {
 		s.state |= settled
 		l.report.Unknown++
-		if l.timely(e.AtMs) && !l.o.Compacted {
+		if l.timely(e.AtMs) && s.state&underWay == 0 && !l.o.Compacted {
 			l.found(NotSent, e.ID, "the sender got no answer, and the log does not have it")
 		} else {
 			l.found(Undecided, e.ID, "the sender got no answer; it may still come, or have been removed")

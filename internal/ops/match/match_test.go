@@ -362,3 +362,13 @@ func TestTableKeepsEveryIDWhileItGrows(t *testing.T) {
 		t.Errorf("%d ids in %d slots", table.count, slots)
 	}
 }
+
+func TestEventThatWasJustSentAgainMayStillCome(t *testing.T) {
+	first := entry("a", ledger.Unknown, Spot{"orders", -1, -1})
+	second := first
+	second.AtMs = nowMs - 1
+	w := world{sent: []ledger.Entry{first, second}}
+	if _, counts := w.run(t, Options{}); counts[Undecided] != 1 || counts[NotSent] != 0 {
+		t.Error(counts)
+	}
+}
