@@ -55,15 +55,20 @@ var ErrBusy = errors.New("another process works on this change")
 // Open reads a change. With toRun it also makes sure that no other process works on it.
 func Open(dir string, toRun bool) (*Change, error) {
 	c := &Change{Dir: dir}
-	f, err := os.Open(filepath.Join(dir, planFile))
+	path := filepath.Join(dir, planFile)
+	text, err := durable.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s is not the directory of a change: %w", dir, err)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
 	}
 	if toRun && syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
 		return nil, errors.Join(ErrBusy, f.Close())
 	}
 	c.lock = f
-	if err := json.NewDecoder(f).Decode(&c.Plan); err != nil {
+	if err := json.Unmarshal(text, &c.Plan); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", f.Name(), err), c.Close())
 	}
 	if c.Plan.Format != staged.Format {
@@ -86,7 +91,7 @@ func (c *Change) Close() error { return c.lock.Close() }
 // replay removes it, so that the next entry starts on a new line.
 func (c *Change) replay(toRun bool) error {
 	path := filepath.Join(c.Dir, journalFile)
-	text, err := os.ReadFile(path)
+	text, err := durable.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

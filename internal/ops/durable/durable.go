@@ -2,9 +2,26 @@ package durable
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
 )
+
+const maxBytes = 64 << 20
+
+// ReadFile reads a small file. It refuses pipes and devices, which may never end, and large
+// files, such as a snapshot that was named in place of its position.
+func ReadFile(path string) ([]byte, error) {
+	switch info, err := os.Stat(path); {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	case info.Size() > maxBytes:
+		return nil, fmt.Errorf("%s is larger than %d MiB", path, maxBytes>>20)
+	}
+	return os.ReadFile(path)
+}
 
 // WriteFile replaces a file as a whole. When it returns, the file is on disk, and so are
 // the names of all other files in its directory.

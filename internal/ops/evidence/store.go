@@ -151,7 +151,7 @@ var ErrChanged = errors.New("the file was changed after the evidence was taken")
 // Load reads an evidence and checks the hashes of its files. Ledgers are only checked.
 func Load(dir string) (*Evidence, error) {
 	var e Evidence
-	text, err := os.ReadFile(filepath.Join(dir, ManifestFile))
+	text, err := durable.ReadFile(filepath.Join(dir, ManifestFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s is not an evidence: it has no %s: %w", dir, ManifestFile, err)
 	}
@@ -189,18 +189,14 @@ func (e *Evidence) load(path, name, want string) error {
 	}
 	defer f.Close()
 	hash := sha256.New()
-	var text bytes.Buffer
-	into := io.Writer(&text)
-	if isLedger(name) {
-		into = io.Discard
-	}
-	if _, err := io.Copy(io.MultiWriter(hash, into), f); err != nil {
+	size, err := io.Copy(hash, f)
+	if err != nil {
 		return err
 	}
 	if hex.EncodeToString(hash.Sum(nil)) != want {
 		return ErrChanged
 	}
-	dec := json.NewDecoder(&text)
+	dec := json.NewDecoder(bufio.NewReader(io.NewSectionReader(f, 0, size)))
 	switch name {
 	case clusterFile:
 		return dec.Decode(&e.Cluster)

@@ -61,7 +61,7 @@ func Save(path string, s Saved) error {
 // Load reads a file that Save has written.
 func Load(path string) (Saved, error) {
 	var s Saved
-	text, err := os.ReadFile(path)
+	text, err := durable.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(text, &s)
 	}
