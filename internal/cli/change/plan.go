@@ -188,6 +188,12 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 			return app.Refused("%w", err)
 		}
 	}
+	if err := o.CanDrain(now); err != nil {
+		return app.Refused("%w", err)
+	}
+	if err := change.TryLedgers(ctx, &o.Plan, t); err != nil {
+		return app.Refused("read a ledger: %w", err).Fix("check --sent and --effects")
+	}
 	o.Cluster = now.Cluster.ID
 	if err := change.Create(o.dir, o.Plan); errors.Is(err, evidence.ErrNotEmpty) {
 		return app.Refused("%s is not empty", o.dir).Fix("name another directory with --dir")

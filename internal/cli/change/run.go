@@ -3,6 +3,8 @@ package change
 import (
 	"context"
 	"errors"
+	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,7 +95,7 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 	defer closeAll()
 	t.Wait = o.wait
 	if !a.JSON() {
-		t.Say = func(step staged.Name, d staged.Decision) { a.Printf("%-9s  %-7s  %s\n", step, d.Word, d.Text) }
+		t.Say = narrator(a)
 	}
 	if err := c.Begin(ctx, t); err != nil {
 		return explain(err, "the state before the change")
@@ -111,6 +113,21 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 	}
 	showNext(a, c)
 	return nil
+}
+
+var numbers = regexp.MustCompile(`\d+`)
+
+// narrator prints decisions. While only their numbers change, as in a countdown, it prints
+// one in ten seconds.
+func narrator(a *app.App) func(staged.Name, staged.Decision) {
+	last, at := "", time.Time{}
+	return func(step staged.Name, d staged.Decision) {
+		text := fmt.Sprintf("%-9s  %-7s  %s", step, d.Word, d.Text)
+		if shape := numbers.ReplaceAllString(text, ""); shape != last || time.Since(at) >= 10*time.Second {
+			a.Printf("%s\n", text)
+			last, at = shape, time.Now()
+		}
+	}
 }
 
 func explain(err error, what string) error {

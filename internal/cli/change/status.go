@@ -81,6 +81,9 @@ func showNext(a *app.App, c *change.Change) {
 		if slices.Contains(staged.Steps(c.Plan.Kind), staged.Stop) {
 			text += "; start the senders again"
 		}
+		if c.Plan.Kind == staged.DualPublish {
+			text += ", and let them publish only to " + c.Plan.New
+		}
 		a.Printf("%s. \"tidemark evidence diff\" compares the directories in %s\n", text, c.Dir)
 		return
 	}

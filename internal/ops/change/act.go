@@ -125,15 +125,21 @@ func (c *Change) grow(ctx context.Context, t Tools, now *evidence.Evidence) erro
 		if len(commits) == 0 {
 			continue
 		}
-		answers, err := adm.CommitOffsets(ctx, g.Group, commits)
-		if err == nil {
-			err = answers.Error()
-		}
-		if err != nil {
+		if err := commitNew(ctx, t, g.Group, commits); err != nil {
 			return fmt.Errorf("commit the start of the new partitions for group %s: %w", g.Group, err)
 		}
 	}
 	return nil
+}
+
+// commitNew commits offsets of partitions that the group's coordinator may not have heard of yet.
+func commitNew(ctx context.Context, t Tools, group string, commits kadm.Offsets) error {
+	for {
+		err := kadm.NewClient(t.Client).CommitAllOffsets(ctx, group, commits)
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) || !t.pause(ctx) {
+			return err
+		}
+	}
 }
 
 func (c *Change) elect(ctx context.Context, t Tools, now *evidence.Evidence) error {

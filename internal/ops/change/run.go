@@ -34,6 +34,16 @@ type Tools struct {
 
 const defaultEvery = time.Second
 
+// pause waits for the next reading. It returns false if ctx ends first.
+func (t Tools) pause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(cmp.Or(t.Every, defaultEvery)):
+		return true
+	}
+}
+
 // ErrOtherCluster means that the change was planned for another cluster.
 var ErrOtherCluster = errors.New("the change was planned for another cluster")
 
@@ -136,13 +146,8 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 		if last = d; d.Word == staged.Holds || d.Word == staged.Halt {
 			return d, c.end(ctx, step, d, r.Now)
 		}
-		if t.Wait > 0 && time.Since(began) >= t.Wait {
+		if t.Wait > 0 && time.Since(began) >= t.Wait || !t.pause(ctx) {
 			return d, nil
-		}
-		select {
-		case <-ctx.Done():
-			return d, nil
-		case <-time.After(cmp.Or(t.Every, defaultEvery)):
 		}
 	}
 }

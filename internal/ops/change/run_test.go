@@ -12,9 +12,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/consumer/effect"
+	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 	"github.com/tidemark-io/tidemark/internal/ops/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
@@ -22,11 +26,14 @@ import (
 )
 
 // connect starts a cluster whose topic orders has one partition with five records.
-func connect(t *testing.T, id string) Tools {
+func connect(t *testing.T, id string, prepare ...func(*kfake.Cluster)) Tools {
 	t.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, "orders"))
 	must(t, err)
 	t.Cleanup(c.Close)
+	for _, do := range prepare {
+		do(c)
+	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.MetadataMinAge(10*time.Millisecond))
 	must(t, err)
 	t.Cleanup(cl.Close)
@@ -148,5 +155,52 @@ func TestChangeUnderLoadDoesNotWaitForRecordsInHand(t *testing.T) {
 	dir := planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1"}, Effects: []string{done}})
 	if c := runUntil(t, dir, connect(t, "a"), ""); !c.State.Over() {
 		t.Errorf("%+v", c.State)
+	}
+}
+
+func TestGrowthWaitsUntilTheCoordinatorKnowsTheNewPartitions(t *testing.T) {
+	var cluster *kfake.Cluster
+	tools, commits := connect(t, "a", func(c *kfake.Cluster) { cluster = c }), kadm.Offsets{}
+	commits.AddOffset("orders", 0, 5, -1)
+	must(t, kadm.NewClient(tools.Client).CommitAllOffsets(t.Context(), "billing", commits))
+	cluster.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		asked, resp := req.(*kmsg.OffsetCommitRequest).Topics[0], req.ResponseKind().(*kmsg.OffsetCommitResponse)
+		resp.Topics = []kmsg.OffsetCommitResponseTopic{{Topic: asked.Topic, TopicID: asked.TopicID, Partitions: []kmsg.OffsetCommitResponseTopicPartition{
+			{Partition: 1, ErrorCode: kerr.UnknownTopicOrPartition.Code},
+		}}}
+		return resp, nil, true
+	})
+	if c := runUntil(t, planned(t, staged.Plan{Kind: staged.Partitions, To: 2, CommitsAreEffects: true}), tools, ""); !c.State.Over() {
+		t.Errorf("%+v", c.State)
+	}
+}
+
+// TestChangeThatWasSetBackIsNotDone plays an abort that is killed, or finds the disk full,
+// before it has written to the journal.
+func TestChangeThatWasSetBackIsNotDone(t *testing.T) {
+	tools, dir := connect(t, "a"), planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1"}})
+	c := runUntil(t, dir, tools, staged.Reconcile)
+	must(t, c.undo(t.Context(), tools))
+	tools.Wait = time.Nanosecond
+	if d, err := c.Step(t.Context(), tools); err != nil || !strings.Contains(d.Text, "not in force") {
+		t.Errorf("%+v %v", d, err)
+	}
+}
+
+func TestOutboxIsHeldFromStopToTheEnd(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "shop.db")
+	db, err := effect.OpenSQLite(path)
+	must(t, err)
+	defer db.Close()
+	_, err = outbox.Open(t.Context(), db, outbox.SQLite, "shop")
+	must(t, err)
+	tools, dir := connect(t, "a"), planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Outbox: "sqlite:" + path, OutboxScope: "shop"})
+	for _, next := range []staged.Name{staged.Drain, staged.Reconcile, ""} {
+		runUntil(t, dir, tools, next)
+		var owner string
+		must(t, db.QueryRowContext(t.Context(), `SELECT owner FROM tidemark_outbox_publisher`).Scan(&owner))
+		if held := strings.Contains(owner, "tidemark change"); held != (next != "") {
+			t.Errorf("before the step %q, the publisher is %q", next, owner)
+		}
 	}
 }

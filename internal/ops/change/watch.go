@@ -3,7 +3,9 @@ package change
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -101,7 +103,7 @@ func (w *watcher) sizes(ctx context.Context, r *staged.Reading) {
 
 // acked reads from the senders' ledgers how far each partition was acknowledged.
 func (w *watcher) acked(ctx context.Context, r *staged.Reading) error {
-	o, err := w.options()
+	o, err := options(&w.c.Plan, w.t)
 	if err != nil {
 		return err
 	}
@@ -120,17 +122,32 @@ func (w *watcher) acked(ctx context.Context, r *staged.Reading) error {
 	return nil
 }
 
-func (w *watcher) options() (reconcile.Options, error) {
-	p := &w.c.Plan
+// TryLedgers reads the first line of each ledger of a plan. Most changes need them only after
+// the switch, which is too late to learn of a wrong path.
+func TryLedgers(ctx context.Context, p *staged.Plan, t Tools) error {
+	o, err := options(p, t)
+	if err != nil {
+		return err
+	}
+	enough := errors.New("the ledger can be read")
+	for _, s := range slices.Concat(o.Sent, o.Effects) {
+		if err := s.Read(ctx, func(*ledger.Entry) error { return enough }); err != nil && !errors.Is(err, enough) {
+			return err
+		}
+	}
+	return nil
+}
+
+func options(p *staged.Plan, t Tools) (reconcile.Options, error) {
 	id, err := ledgersource.ParseID(p.ID)
 	if err != nil {
 		return reconcile.Options{}, err
 	}
-	o := reconcile.Options{Client: w.t.Client, Topic: p.Topic, ID: id, Items: 1, Grace: time.Duration(p.QuietMs) * time.Millisecond}
+	o := reconcile.Options{Client: t.Client, Topic: p.Topic, ID: id, Items: 1, Grace: time.Duration(p.QuietMs) * time.Millisecond}
 	if len(p.Groups) == 1 {
 		o.Group = p.Groups[0]
 	}
-	ledgers := ledgersource.Options{Client: w.t.Client, Topic: p.Topic, Group: o.Group, ID: id}
+	ledgers := ledgersource.Options{Client: t.Client, Topic: p.Topic, Group: o.Group, ID: id}
 	if o.Sent, err = ledgers.OpenAll(ledgersource.Sender, p.Sent, p.SentQuery); err != nil {
 		return o, err
 	}
@@ -139,7 +156,7 @@ func (w *watcher) options() (reconcile.Options, error) {
 }
 
 func (w *watcher) pair(ctx context.Context, r *staged.Reading) error {
-	o, err := w.options()
+	o, err := options(&w.c.Plan, w.t)
 	if err != nil {
 		return err
 	}
@@ -166,7 +183,7 @@ func (w *watcher) match(ctx context.Context, r *staged.Reading) error {
 		r.Faults = w.faults
 		return nil
 	}
-	o, err := w.options()
+	o, err := options(&w.c.Plan, w.t)
 	if err != nil {
 		return err
 	}

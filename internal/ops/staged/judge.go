@@ -1,6 +1,7 @@
 package staged
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -134,6 +135,31 @@ func newest(all []evidence.Producer, topic string) int {
 		}
 	}
 	return at
+}
+
+// CanDrain returns an error if the step Drain could never end. By then the senders would
+// stand still.
+func (p *Plan) CanDrain(now *evidence.Evidence) error {
+	if !slices.Contains(Steps(p.Kind), Drain) {
+		return nil
+	}
+	if why := p.unread(now); why != "" {
+		return errors.New(why)
+	}
+	if p.CommitsAreEffects || len(p.Effects) > 0 {
+		return nil
+	}
+	lines, reports := p.lines(now), map[string]bool{}
+	for _, l := range lines {
+		reports[l.Group] = reports[l.Group] || l.Effect.Present()
+	}
+	for _, l := range lines {
+		if !reports[l.Group] && l.HighWatermark != l.LogStart {
+			return fmt.Errorf("group %s does not report what it has finished: name its ledger with --effects, "+
+				"or add --commits-are-effects if it commits only what is done", l.Group)
+		}
+	}
+	return nil
 }
 
 // drained waits until every group has done everything below the barrier.
@@ -274,6 +300,8 @@ func (p *Plan) reconciled(s *State, r *Reading) Decision {
 		return is(Halt, "%s", strings.Join(r.Faults, ", "))
 	case p.Kind == DualPublish && r.Missing > 0:
 		return is(Halt, "%s lacks %s", p.New, words.Of(r.Missing, "event"))
+	case s.Old != nil && p.switched(r).Word != Holds: // no stop, because the broker that was asked may only be late
+		return is(Waits, "the new settings of %s are not in force. If somebody has set them back, abort the change", p.Topic)
 	case !sure:
 		return is(Open, "not every log of %s was read", p.Topic)
 	case len(r.Open) > 0:

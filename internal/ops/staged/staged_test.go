@@ -68,8 +68,10 @@ func TestJudge(t *testing.T) {
 		{"an end is not known", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].HighWatermark = Offset{} }, Open, "orders/0 is not known"},
 
 		{"all done", Partitions, Drain, nil, Holds, "everything below the barrier is done"},
-		// E2 at offset 100 of P1 is not applied yet, so E3 may not go to P4.
-		{"E2 is not applied yet", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[1] = judged(1, 100, 100, 101) }, Waits, "billing orders/1: effect 100, barrier 101"},
+		// E2 at offset 101 of P1 is not applied yet, so E3 may not go to P4.
+		{"E2 is not applied yet", Partitions, Drain, func(_ *Plan, s *State, r *Reading) {
+			s.Barrier.Points[1].Next, r.Now.Partitions[1].HighWatermark, r.Now.Groups[0].Lines[1] = at(102), at(102), judged(1, 101, 101, 102)
+		}, Waits, "billing orders/1: effect 101, barrier 102"},
 		{"the effects are not known", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[1].Effect = Offset{} }, Open, "its effects are not known"},
 		{"commits count when the plan says so", Partitions, Drain, func(p *Plan, _ *State, r *Reading) {
 			p.CommitsAreEffects, r.Now.Groups[0].Lines[1].Effect = true, Offset{}
@@ -89,6 +91,7 @@ func TestJudge(t *testing.T) {
 
 		// Stop conditions, in any step.
 		{"the effect is behind the commit", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[0] = judged(0, 101, 96, 101) }, Halt, "billing orders/0: COMMIT-AHEAD 5"},
+		{"two of three in sync are enough", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].ISR = []int32{1, 2} }, Holds, ""},
 		{"min ISR lost for a moment", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].ISR, r.BadMs = []int32{1}, 1000 }, Waits, "below min ISR"},
 		{"min ISR lost", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].ISR, r.BadMs = []int32{1}, patienceMs }, Halt, "orders/0 is below min ISR 2"},
 		{"no new leader", Retention, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].Leader, r.BadMs = -1, patienceMs }, Halt, "orders/0 has no leader"},
