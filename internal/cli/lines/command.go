@@ -27,7 +27,7 @@ func Command(a *app.App) *cobra.Command {
 		Use:   "lines [GROUP]",
 		Short: "Show where consumer groups stand: read, done and committed apart",
 		Long: `Shows where consumer groups stand, the worst first, on any Kafka and for any client. In a terminal it is a live table with
-keys; into a file or a pipe it prints plain text.
+keys; into a file or a pipe it prints one reading as plain text, or one after the other with --interval.
 
 What a group has committed is always known. What it has read is known on Tidemark, and what it has done from consumers that
 use the consumer library, or from the place where the effects are stored (--effects).
@@ -60,12 +60,13 @@ else 3 when a reading failed.`,
 				group = args[0]
 			}
 			o.given = given(cmd)
+			o.once = o.once || !a.Screen && !cmd.Flags().Changed("interval")
 			return run(cmd.Context(), a, group, o)
 		},
 	}
 	o.Bind(cmd)
 	cmd.Flags().BoolVar(&o.once, "once", false, "read once, print and end with an exit code")
-	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "time between two readings of the live table")
+	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "time between two readings; with it, output into a pipe goes on too")
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "only these topics")
 	return cmd
 }

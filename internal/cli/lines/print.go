@@ -18,7 +18,7 @@ import (
 // unless whole is true.
 func show(a *app.App, all reading, whole bool) {
 	silent, gap := false, false
-	for i, v := range all.Groups {
+	for i, v := range byUrgency(all.Groups) {
 		var text bytes.Buffer
 		showView(&app.App{Out: &text}, v, whole)
 		long := bytes.Count(text.Bytes(), []byte("\n")) > 1
@@ -37,6 +37,19 @@ func show(a *app.App, all reading, whole bool) {
 	} else if len(all.Groups) == 0 {
 		a.Note("no group has committed an offset")
 	}
+}
+
+// byUrgency returns the groups with the worst first.
+func byUrgency(groups []survey.View) []survey.View {
+	var levels [line.Bad + 1][]survey.View
+	for _, v := range groups {
+		level := line.Warning
+		if v.Error == "" {
+			level = line.Summarize(v.Lines).Level
+		}
+		levels[line.Bad-level] = append(levels[line.Bad-level], v)
+	}
+	return slices.Concat(levels[:]...)
 }
 
 // notReported tells how to get what a consumer does not report.

@@ -119,6 +119,9 @@ func (b *bench) verdicts() {
 	b.commit("foreign", 200, nil)
 	b.want(0, "lines foreign --once", "foreign: committed up to the end", "What is done is not reported")
 	b.want(2, "lines --once", "ahead: 5 records", "foreign: ", "unread: ")
+	if out := b.want(2, "lines"); strings.Index(out, "unread: ") > strings.Index(out, "foreign: ") {
+		b.t.Errorf("a pipe does not get the worst group first:\n%s", out)
+	}
 	b.want(2, "lines --once --topic orders", "orders/0")
 	out := b.want(0, "lines foreign --once --format json", `"effect": null`, `"text": "COMMITTED"`)
 	var parsed struct{ Groups []survey.View }

@@ -433,7 +433,7 @@ func (l *Line) measure(r Reading, o Options) {
 	}
 	still, _ := l.StillMs.Get()
 	moved, ok := since(r.OwnerMovedMs).Get()
-	l.Elsewhere = ok && moved < min(still, o.StalledMs)
+	l.Elsewhere = ok && moved < min(still, o.StalledMs) && still >= min(noticedMs, o.StalledMs)
 }
 
 // pace computes when the group will reach the log end. A difference of a few percent is

@@ -99,7 +99,7 @@ func (l *Line) inHand() string {
 	case f == nil && l.silent():
 		return fmt.Sprintf("the consumer no longer asks for records: it hangs in what it does with the record at %v or a later one, or its process stands still. Look at its log or a thread dump", l.Committed.Or(l.LogStart))
 	case f == nil:
-		return fmt.Sprintf("no commit has moved since then: look at what the consumer does with the record at %v, in its log or a thread dump, and whether it commits at all", l.Committed.Or(l.LogStart))
+		return fmt.Sprintf("no commit has moved since then: look at what the consumer does with the record at %v, in its log or a thread dump, and whether it commits at all. Clients that commit on delivery, as librdkafka does, may hang in the record before it, or in another partition", l.Committed.Or(l.LogStart))
 	case f.Total() == 0:
 		return fmt.Sprintf("the consumer holds no record of the partition, so nobody completes the effects from %v on", l.Effect)
 	case strings.HasPrefix(f.LastError, "quarantine held, the budget"):

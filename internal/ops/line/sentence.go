@@ -172,6 +172,9 @@ func (t *total) add(l *Line) {
 		t.leftMs = max(t.leftMs, left)
 	}
 	t.growing += l.Growing
+	if left > 0 { // many consumers catch up in one partition while the others grow
+		t.growing -= float64(n) * 1000 / float64(left)
+	}
 	still, _ := l.StillMs.Get()
 	if l.Elsewhere {
 		still, t.elsewhere = 0, true

@@ -14,6 +14,10 @@ func TestSummaries(t *testing.T) {
 	slow.Pace = &Pace{CommittedPerSec: 20, AppendedPerSec: 8, Rated: true}
 	growing := slow
 	growing.Pace = &Pace{CommittedPerSec: 8, AppendedPerSec: 20, Rated: true}
+	itsTurn := slow
+	itsTurn.Pace = &Pace{CommittedPerSec: 50, AppendedPerSec: 20, Rated: true}
+	even := since(slow, 3000)
+	even.OwnerMovedMs = ago(2999)
 	stuck := outside(1182, 180)
 	stuck.UncommittedMs, stuck.Pace = ago(250_000), &Pace{StillSinceMs: ago(240_000)}
 	quick := stuck
@@ -42,6 +46,8 @@ func TestSummaries(t *testing.T) {
 		{"one partition reports", "committed up to the end", Good, []Reading{done, reading(200, 200, 200, 200)}},
 		{"slow", "1,402 not committed, the oldest 3 min old, done in about 116 s", Note, []Reading{slow}},
 		{"slow and falling behind", "too slow, 1,402 not committed, the oldest 3 min old, growing by 12 a second", Warning, []Reading{growing, done}},
+		{"catching up in turns", "2,804 not committed, the oldest 3 min old", Note, []Reading{growing, itsTurn}},
+		{"all partitions in one commit", "1,402 not committed, the oldest 3 min old, done in about 116 s", Note, []Reading{even}},
 		{"stuck", "no progress for 4 min although records wait, 1,002 not committed", Bad, []Reading{stuck}},
 		{"one of three is stuck", "no progress for 4 min in 1 of 3 partitions although records wait, 2,404 not committed", Bad, []Reading{done, slow, stuck}},
 		{"perhaps stuck", "no commit for 20 s, 1,002 not committed, the oldest 4 min old", Warning, []Reading{quick, done}},
