@@ -15,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/ops/line"
 	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
 // site is a console for a fake cluster with topic orders (2 partitions, 30 records) and
@@ -284,4 +286,26 @@ func TestQuarantinedRecordsAreComparedAndSentBack(t *testing.T) {
 	}
 	s.wants("/quarantine?name=orders.quarantine", 200, "Nothing waits in orders.quarantine")
 	s.wants("/topic?name=orders&text=broken", 200, fmt.Sprintf(`data-key="1:%d"`, original.Offset+1))
+}
+
+func TestOverviewNamesGroupsThatAreUpToDate(t *testing.T) {
+	s := newSite(t, func(o *Options) {
+		ends := kadm.Offsets{}
+		ends.AddOffset("orders", 0, 15, -1)
+		ends.AddOffset("orders", 1, 15, -1)
+		if err := kadm.NewClient(o.Client).CommitAllOffsets(t.Context(), "mail", ends); err != nil {
+			t.Fatal(err)
+		}
+	})
+	s.wants("/", 200, "mail</a> is up to date: committed up to the end")
+}
+
+func TestHeadlineCountsEveryColouredCard(t *testing.T) {
+	var cards []watch.Finding
+	for _, level := range []line.Level{line.Bad, line.Warning, line.Note} {
+		cards = append(cards, watch.Finding{Summary: line.Summary{Level: level}})
+	}
+	if text, level := headline(cards); text != "2 things need attention" || level != line.Bad {
+		t.Error(text, level)
+	}
 }

@@ -20,21 +20,28 @@ func (c *Console) overview(*http.Request) (page, error) {
 		Findings   []watch.Finding
 		Busiest    []*watch.Topic
 		Behind     []groupRow
+		Fine       []groupRow // the first groups that are up to date
+		AllFine    int
+		Topics     int
 		Partitions int
 		Active     int // topics that somebody writes to
-		AllBehind  int // groups with something left to commit
+		AllBehind  int // groups with something left to commit that are not up to date
 		Size       int64
 		Rate       float64
 	}{Findings: s.Findings(now), Size: -1}
 	d.Headline, d.Level = headline(d.Findings)
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		d.Partitions += len(t.Partitions)
 		if t.Size >= 0 {
 			d.Size = max(0, d.Size) + t.Size
 		}
+		if t.Internal {
+			continue
+		}
+		d.Topics++
+		d.Partitions += len(t.Partitions)
 		d.Rate += t.Rate
-		if !t.Internal && t.Rate > 0 {
+		if t.Rate > 0 {
 			d.Busiest = append(d.Busiest, t)
 		}
 	}
@@ -42,11 +49,14 @@ func (c *Console) overview(*http.Request) (page, error) {
 	slices.SortFunc(d.Busiest, func(a, b *watch.Topic) int { return cmp.Compare(b.Rate, a.Rate) })
 	d.Busiest = d.Busiest[:min(len(d.Busiest), 5)]
 	for _, g := range groupRows(s) {
-		if g.Behind > 0 {
+		if g.Summary.Level == line.Good {
+			d.Fine = append(d.Fine, g)
+		} else if g.Behind > 0 {
 			d.Behind = append(d.Behind, g)
 		}
 	}
-	d.AllBehind = len(d.Behind)
+	d.AllBehind, d.AllFine = len(d.Behind), len(d.Fine)
+	d.Fine = d.Fine[:min(len(d.Fine), 3)]
 	slices.SortFunc(d.Behind, func(a, b groupRow) int { return cmp.Compare(b.Behind, a.Behind) })
 	d.Behind = d.Behind[:min(len(d.Behind), 5)]
 	return page{Template: "overview", Title: "Overview", Nav: "overview", Refresh: refreshNormally, Data: d}, nil
@@ -60,7 +70,8 @@ func headline(findings []watch.Finding) (string, line.Level) {
 	}
 	switch {
 	case count[line.Bad] > 0:
-		return words.Of(count[line.Bad], "thing") + verb(count[line.Bad], " needs", " need") + " attention now", line.Bad
+		n := count[line.Bad] + count[line.Warning]
+		return words.Of(n, "thing") + verb(n, " needs", " need") + " attention", line.Bad
 	case count[line.Warning] > 0:
 		return words.Of(count[line.Warning], "thing") + verb(count[line.Warning], " is", " are") + " worth a look", line.Warning
 	}

@@ -25,8 +25,10 @@ type Snapshot struct {
 	Cluster Cluster
 	Topics  []Topic // by name
 	Groups  []Group // by name
-	// Rates are the records per second of the whole cluster, the oldest first.
+	// Rates are the records per second of all topics but the internal ones, the oldest first.
 	Rates []float32
+
+	watched time.Duration // since the first reading
 }
 
 // Cluster describes the nodes.

@@ -182,3 +182,15 @@ func TestAMarkerAtTheEndIsNoBacklog(t *testing.T) {
 		t.Errorf("%d behind: %s", g.Behind, g.Summary)
 	}
 }
+
+func TestOneRecordBetweenTwoQuickReadingsDoesNotDecideTheRate(t *testing.T) {
+	var prev *Snapshot
+	for _, at := range []struct{ ms, end int64 }{{0, 0}, {10, 1}, {3000, 30}} {
+		s := &Snapshot{At: time.UnixMilli(at.ms), Topics: []Topic{{Name: "orders", ends: at.end}}}
+		s.compare(prev)
+		prev = s
+	}
+	if len(prev.Rates) != 1 || prev.Rates[0] < 9 || prev.Rates[0] > 11 {
+		t.Errorf("30 records in 3 s give the rates %v", prev.Rates)
+	}
+}
