@@ -218,10 +218,10 @@ func leader(id int32) any {
 // state returns the worst problem of a partition, or "ok".
 func state(p partition) string {
 	switch {
+	case p.Leader < 0: // its error would promise an election, which may never come
+		return "no leader"
 	case p.Error != "":
 		return p.Error
-	case p.Leader < 0:
-		return "no leader"
 	case len(p.Offline) > 0:
 		return "offline replicas " + app.Ints(p.Offline)
 	case len(p.ISR) < len(p.Replicas):

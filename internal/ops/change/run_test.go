@@ -204,3 +204,18 @@ func TestOutboxIsHeldFromStopToTheEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestComparisonWaitsForALeader(t *testing.T) {
+	var cluster *kfake.Cluster
+	tools, sent := connect(t, "a", func(c *kfake.Cluster) { cluster = c }), testkit.WriteFile(t, "sent", []byte(`{"id":"e0"}`))
+	c := runUntil(t, planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Sent: []string{sent}}), tools, staged.Reconcile)
+	cluster.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) { // the first request of a comparison
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders", ErrorCode: kerr.LeaderNotAvailable.Code}}
+		return resp, nil, true
+	})
+	w, r := watcher{c: c, t: tools}, &staged.Reading{}
+	if err := w.complete(t.Context(), r); err != nil || len(r.Open) != 1 || w.matched {
+		t.Errorf("%+v %v", r, err)
+	}
+}

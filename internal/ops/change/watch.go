@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/ops/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
@@ -73,14 +74,24 @@ func (w *watcher) complete(ctx context.Context, r *staged.Reading) error {
 	_, bySize := p.Limit("retention.bytes")
 	switch {
 	case p.Kind == staged.DualPublish && (step == staged.Publish && staged.HasRecords(r.Now, p.New) || step == staged.Reconcile):
-		return w.pair(ctx, r)
+		return orLater(r, w.pair(ctx, r))
 	case step == staged.Reconcile:
-		return w.match(ctx, r)
+		return orLater(r, w.match(ctx, r))
 	case p.Kind == staged.Unclean:
 		return w.acked(ctx, r)
 	case bySize:
 		w.sizes(ctx, r)
 	}
+	return nil
+}
+
+// orLater leaves a comparison open if its error may pass. Right after an election, not every
+// broker knows the new leader.
+func orLater(r *staged.Reading, err error) error {
+	if !kerr.IsRetriable(err) {
+		return err
+	}
+	r.Open = append(r.Open, "the ids are not compared yet: "+err.Error())
 	return nil
 }
 

@@ -77,6 +77,9 @@ const (
 // ReadLines calls each for every line of a file of JSON objects. It leaves out empty lines,
 // and an unfinished object at the end: its writer is still at work, or has died.
 func ReadLines(ctx context.Context, path string, each func([]byte) error) error {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe may wait for ever
+		return fmt.Errorf("%s is not a regular file: save its lines in one", path)
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err

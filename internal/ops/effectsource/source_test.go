@@ -440,3 +440,9 @@ func querySQL(t *testing.T, db *sql.DB, d effect.Dialect, spec string) {
 		}
 	}
 }
+
+func TestOnlyRegularFilesAreRead(t *testing.T) {
+	if err := ReadLines(t.Context(), "/dev/null", nil); err == nil {
+		t.Error("a device was read")
+	}
+}

@@ -317,6 +317,8 @@ func (c comparison) effects() Check {
 		back, known := was.Effect.Minus(is.Effect)
 		ahead, _ := is.CommitAhead.Get()
 		switch {
+		case !known && len(was.Problems)+len(is.Problems) > 0:
+			k.add(Open, "%s: a reading failed, so its effects cannot be compared", name)
 		case !known && !unknown[was.Group]:
 			unknown[was.Group] = true
 			k.add(Open, "%s: where its effects stood is not known: name them with --effects", was.Group)

@@ -120,6 +120,9 @@ func TestCompare(t *testing.T) {
 			commit(before, 170, 200, 170)
 			commit(after, 180, 200, 175)
 		}, "effects finding: billing orders/2: COMMIT-AHEAD 5\n"},
+		"effects named, but no leader": {func(before, _ *Evidence) {
+			before.Groups[0].Lines[0].Effect, before.Groups[0].Lines[0].Problems = Offset{}, []string{"no leader"}
+		}, "effects unknown: billing orders/2: a reading failed, so its effects cannot be compared\n"},
 		"effects undone": {func(_, after *Evidence) { commit(after, 1423, 1423, 1420) }, "effects finding: billing orders/2: SET BACK 3, from 1423 to 1420\n"},
 		"effects unknown": {func(before, _ *Evidence) { before.Groups[0].Lines[0].Effect = Offset{} },
 			"effects unknown: billing: where its effects stood is not known: name them with --effects\n"},

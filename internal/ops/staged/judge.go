@@ -183,6 +183,7 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 			return is(Waits, "%s has no commit, the barrier is %v", where, at.Next)
 		case !known:
 			return is(Open, "%s: its effects are not known. Abort the change, and plan it again with --effects, or with --commits-are-effects if the group commits only what is done", where)
+		case l.OnlyMarkers && reached == l.Committed && l.LastStable == at.Next: // no record is left, only the end of a transaction
 		case left > 0:
 			text := fmt.Sprintf("%s: %s %v, barrier %v", where, name, reached, at.Next)
 			if l.InFlight != nil && l.InFlight.RetryWait > 0 {

@@ -76,6 +76,10 @@ func TestJudge(t *testing.T) {
 		{"commits count when the plan says so", Partitions, Drain, func(p *Plan, _ *State, r *Reading) {
 			p.CommitsAreEffects, r.Now.Groups[0].Lines[1].Effect = true, Offset{}
 		}, Holds, ""},
+		{"only a transaction marker is left", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) {
+			r.Now.Groups[0].Lines[1] = judged(1, 100, 100, 101)
+			r.Now.Groups[0].Lines[1].OnlyMarkers = true
+		}, Holds, ""},
 		{"a group is missing", Partitions, Drain, func(p *Plan, _ *State, _ *Reading) { p.Groups = []string{"billing", "mail"} }, Open, "group mail was not read"},
 		{"somebody writes again", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[2].HighWatermark = at(103) }, Halt, "orders/2 got 2 records after the senders had stopped"},
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -136,11 +137,14 @@ func (o *Offsets) bounds(readings map[string]map[int32]*line.Reading) {
 		for topic, partitions := range readings {
 			for partition, r := range partitions {
 				at, failed := o.Logs.Find(list.listed, topic, partition)
-				if cause := cmp.Or(o.LogsErr, failed); cause != nil {
+				switch cause := cmp.Or(o.LogsErr, failed); {
+				case cause == nil:
+					*list.field(r) = boundary.At(at.Offset)
+				case errors.Is(cause, kerr.LeaderNotAvailable): // its text promises an election, which may never come
+					r.Problems = slices.Compact(append(r.Problems, "the partition has no leader"))
+				default:
 					r.Problems = append(r.Problems, list.name+": "+cause.Error())
-					continue
 				}
-				*list.field(r) = boundary.At(at.Offset)
 			}
 		}
 	}

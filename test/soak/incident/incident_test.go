@@ -58,7 +58,7 @@ func recovery(t *testing.T, n testkit.Cluster) {
 	t.Log("The other replica dies too. An unclean election loses what was predicted.")
 	c.Kill(1)
 	c.Up(2)
-	c.until("no leader", "topic describe orders")
+	c.until("no leader\n", "topic describe orders")
 	c.run(0, "", "change plan unclean-election orders --dir look --before before --why test --loss none")
 	c.run(2, "broker 2 would lead and lose at least 20 records", "change run look --all")
 	c.change("elect", "unclean-election orders --sent sent --loss 20")
