@@ -89,7 +89,10 @@ func (p *preview) moves(moves []groups.Move) {
 
 // split divides the log of a partition at an offset.
 func split(m groups.Move, offset int64) []segment {
-	length := float64(max(1, m.LogEnd-m.LogStart))
+	length := float64(m.LogEnd - m.LogStart)
+	if length <= 0 {
+		return nil
+	}
 	x := 100 * float64(min(max(offset, m.LogStart), m.LogEnd)-m.LogStart) / length
 	return []segment{{"committed", 0, x}, {"waiting", x, 100 - x}}
 }

@@ -101,8 +101,10 @@ func (c *Console) ask(ctx context.Context, name string) (liveGroup, error) {
 // rows makes the list of partitions, the worst first.
 func (d *groupPage) rows(r *http.Request, lines []line.Line) {
 	most, longest := int64(0), int64(0)
+	d.Behind = 0 // the lines may be newer than the snapshot, and the page must not show two totals
 	for _, l := range lines {
 		n, _ := l.Waiting().Get()
+		d.Behind += n
 		length, _ := l.HighWatermark.Minus(l.LogStart)
 		most, longest = max(most, n), max(longest, length)
 	}

@@ -95,7 +95,7 @@ var functions = template.FuncMap{
 	},
 	"ago": func(now, at time.Time) string {
 		if now.Sub(at) < time.Second {
-			return "now"
+			return "just now"
 		}
 		return words.Time(now.Sub(at)) + " ago"
 	},

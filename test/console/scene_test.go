@@ -97,7 +97,7 @@ func (s *scene) services() {
 	s.t.Helper()
 	seen := 0
 	s.reader("search", func(int) bool { return true })
-	s.reader("billing", func(int) bool { time.Sleep(400 * time.Millisecond); return true })
+	s.reader("billing", func(int) bool { time.Sleep(600 * time.Millisecond); return true })
 	s.reader("shipping", func(n int) bool { seen += n; return seen < 600 })
 }
 

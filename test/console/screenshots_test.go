@@ -42,7 +42,7 @@ func TestPictures(t *testing.T) {
 		width, height    int
 		scheme           string
 	}{
-		{"overview", "/", "Busiest", 1280, 860, "light"},
+		{"overview", "/", "Busiest", 1280, 800, "light"},
 		{"overview-dark", "/", "Busiest", 1280, 860, "dark"},
 		{"overview-phone", "/", "Busiest", 390, 844, "light"},
 		{"topics", "/topics", "orders", 1280, 620, "light"},
@@ -51,13 +51,13 @@ func TestPictures(t *testing.T) {
 		{"settings", "/topic?name=orders&tab=settings", "retention", 1280, 700, "light"},
 		{"groups", "/groups", "billing", 1280, 620, "light"},
 		{"groups-phone", "/groups", "billing", 390, 844, "light"},
-		{"group", "/group?name=shipping", "shipping-1", 1280, 900, "light"},
-		{"group-slow", "/group?name=billing", "billing-1", 1280, 900, "dark"},
-		{"group-phone", "/group?name=shipping", "shipping-1", 390, 844, "light"},
-		{"why", "/why?group=shipping&topic=orders&partition=1", "What would", 1280, 700, "light"},
+		{"group", "/group?name=shipping", "coordinated by", 1280, 850, "light"},
+		{"group-slow", "/group?name=billing", "coordinated by", 1280, 900, "dark"},
+		{"group-phone", "/group?name=shipping", "coordinated by", 390, 844, "light"},
+		{"why", "/why?group=shipping&topic=orders&partition=0", "What would", 1280, 700, "light"},
 		{"quarantine", "/quarantine?name=orders.quarantine", "503", 1280, 620, "light"},
 		{"compare", "/quarantine?name=orders.quarantine", "503", 1280, 760, "dark"},
-		{"preview", "/group?name=reports", "Move the commits", 1280, 760, "light"},
+		{"preview", "/group?name=reports", "Move the commits", 1280, 680, "light"},
 		{"cluster", "/cluster", "quorum", 1280, 900, "light"},
 		{"cluster-wide", "/cluster", "quorum", 1920, 1000, "dark"},
 	} {

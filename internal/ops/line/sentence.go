@@ -277,7 +277,7 @@ func (t *total) amounts() string {
 	switch {
 	case t.waiting == 0:
 		return "nothing waits"
-	case t.lines == 1 && t.none == 1 && t.read == 0:
+	case t.lines == 1 && t.none == 1 && t.read == 0 && (t.gone || t.stillMs < noticedMs):
 		return words.Of(t.waiting, "record") + " and no commit yet"
 	case t.positions && t.unread == 0:
 		return words.Count(t.waiting) + " read and not committed"

@@ -103,7 +103,7 @@ func (w *Watcher) readTopics(parent context.Context, s *Snapshot) error {
 	if err != nil {
 		return err
 	}
-	s.Cluster = Cluster{ID: meta.Cluster, Controller: meta.Controller}
+	s.Cluster = Cluster{ID: meta.Cluster}
 	for _, b := range meta.Brokers {
 		row := Broker{ID: b.NodeID, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
 		if b.Rack != nil {

@@ -33,11 +33,10 @@ type Snapshot struct {
 
 // Cluster describes the nodes.
 type Cluster struct {
-	ID         string
-	Controller int32
-	Brokers    []Broker // by id
-	Quorum     *Quorum  // nil if the cluster did not describe it
-	Features   []Feature
+	ID       string
+	Brokers  []Broker // by id
+	Quorum   *Quorum  // nil if the cluster did not describe it
+	Features []Feature
 }
 
 // Broker is one broker with the replicas it holds.
