@@ -51,7 +51,7 @@ func TestPictures(t *testing.T) {
 		{"settings", "/topic?name=orders&tab=settings", "retention", 1280, 700, "light"},
 		{"groups", "/groups", "billing", 1280, 620, "light"},
 		{"groups-phone", "/groups", "billing", 390, 844, "light"},
-		{"group", "/group?name=shipping", "coordinated by", 1280, 850, "light"},
+		{"group", "/group?name=shipping", "coordinated by", 1280, 880, "light"},
 		{"group-slow", "/group?name=billing", "coordinated by", 1280, 900, "dark"},
 		{"group-phone", "/group?name=shipping", "coordinated by", 390, 844, "light"},
 		{"why", "/why?group=shipping&topic=orders&partition=0", "What would", 1280, 700, "light"},
