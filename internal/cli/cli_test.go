@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -70,8 +71,7 @@ func TestScripts(t *testing.T) {
 	t.Run("tidemark", func(t *testing.T) { runScripts(t, "tidemark", all, startTidemark) })
 	for _, name := range []string{"change", "evidence", "position", "reconcile"} {
 		t.Run("kafka-"+name, func(t *testing.T) {
-			testkit.NeedSoak(t)
-			addr := testkit.StartKafka(t).Bootstrap()
+			addr := testkit.SoakKafka(t)
 			runScripts(t, "kafka", []string{"testdata/script/" + name + ".txtar"}, func(*testscript.Env) (string, error) { return addr, seed(t.Context(), addr) })
 		})
 	}
@@ -93,7 +93,7 @@ func runScripts(t *testing.T, broker string, files []string, start func(*testscr
 		},
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
-		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"code": expectCode},
+		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"code": expectCode, "until": until},
 	})
 }
 
@@ -163,4 +163,17 @@ func expectCode(ts *testscript.TestScript, neg bool, args []string) {
 	if fmt.Sprint(got) != args[0] {
 		ts.Fatalf("exit code %d, want %s", got, args[0])
 	}
+}
+
+// until repeats a command until it prints a text, because a broker of Apache Kafka shows a
+// change only some time after it was made. Usage: until TEXT tidemark ARGS...
+func until(ts *testscript.TestScript, _ bool, args []string) {
+	for range 300 {
+		_ = ts.Exec(args[1], args[2:]...) // the text decides
+		if strings.Contains(ts.ReadFile("stdout"), args[0]) {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	ts.Fatalf("never printed: %s", args[0])
 }

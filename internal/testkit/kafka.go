@@ -8,6 +8,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // PeerScript returns the script that installs and runs Apache Kafka.
@@ -51,24 +55,36 @@ func StartKafka(t testing.TB, props ...string) *Kafka {
 	return StartKafkaNodes(t, 1, props...)
 }
 
-// NeedSoak skips a run on Apache Kafka that takes too long for the gate. scripts/soak.sh
-// asks for these runs.
-func NeedSoak(t testing.TB) {
+const noRebalanceDelay = "group.initial.rebalance.delay.ms=0"
+
+// SoakKafka starts Apache Kafka for a run that takes too long for the gate, and returns its
+// address once it coordinates groups. It skips the test unless scripts/soak.sh asks for it.
+func SoakKafka(t testing.TB) string {
 	t.Helper()
 	if os.Getenv("TESTKIT_SOAK") == "" {
 		t.Skip("left out: set TESTKIT_SOAK=1 to run this on Apache Kafka as well")
 	}
+	bootstrap := StartKafka(t, noRebalanceDelay, "offsets.topic.num.partitions=1").Bootstrap()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for range 600 { // the first question makes Kafka create __consumer_offsets
+		if _, err = kadm.NewClient(cl).FetchOffsets(t.Context(), "nobody"); err == nil {
+			return bootstrap
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	t.Fatalf("Apache Kafka has no group coordinator: %v", err)
+	return ""
 }
 
 // OnBoth runs a test of the operator's tools on a new node of Tidemark and, in a soak, on
 // one of Apache Kafka.
 func OnBoth(t *testing.T, run func(t *testing.T, bootstrap string)) {
-	const noDelay = "group.initial.rebalance.delay.ms=0"
-	t.Run("tidemark", func(t *testing.T) { run(t, StartServer(t, "", "--set", noDelay).Bootstrap()) })
-	t.Run("kafka", func(t *testing.T) {
-		NeedSoak(t)
-		run(t, StartKafka(t, noDelay).Bootstrap())
-	})
+	t.Run("tidemark", func(t *testing.T) { run(t, StartServer(t, "", "--set", noRebalanceDelay).Bootstrap()) })
+	t.Run("kafka", func(t *testing.T) { run(t, SoakKafka(t)) })
 }
 
 // portsBetween is the distance between the ports of two nodes. Clients use the first port
