@@ -125,7 +125,7 @@ func (l *Line) unread() string {
 	case l.Left:
 		return fmt.Sprintf("no member of the group reads the topic: subscribe to it again or, if that is meant, delete its commits (tidemark group offsets %s --delete %s)", words.Shell(l.Group), l.Topic)
 	case l.Stopped():
-		return "the group has no members: start the consumer"
+		return "the group has no members: start the consumer. If it runs, it may hang and have lost its membership"
 	case l.Paused != "":
 		return fmt.Sprintf("fetching is paused (%s): it goes on when what is in flight gets less", l.Paused)
 	case l.State == "PreparingRebalance" || l.State == "CompletingRebalance":

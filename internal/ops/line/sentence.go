@@ -306,6 +306,7 @@ func (t *total) trend() string {
 	}
 	switch {
 	case t.gone, t.stillMs >= noticedMs:
+	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs: // the rise and fall between two commits
 	case t.leftMs > 0:
 		parts = append(parts, "done in about "+words.Time(time.Duration(t.leftMs)*time.Millisecond))
 	case t.growing >= 1:

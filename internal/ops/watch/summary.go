@@ -70,8 +70,9 @@ func (g *Group) summarize(at time.Time) {
 	if g.Err != "" {
 		g.Summary = line.Summary{Level: line.Warning, Text: g.Err}
 	}
-	// A group without members is probably not used any more, so it is never a warning.
-	if g.Members == 0 {
+	// A group without members is probably not used any more, so what retention did to it is
+	// no alarm. But "nobody is reading" stays a warning: a consumer that hangs loses its membership.
+	if g.Members == 0 && g.Summary.Level == line.Bad {
 		g.Summary.Level = min(g.Summary.Level, line.Note)
 	}
 }

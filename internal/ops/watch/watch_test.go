@@ -134,6 +134,8 @@ func TestGroupsAreSummedUpInWords(t *testing.T) {
 		{"finished", 1, part(9, 0, 9), line.Good, "committed up to the end"},
 		{"stuck", 1, stuck, line.Bad, "no progress for 4 min although records wait"},
 		{"stopped", 0, part(2, 0, 7), line.Note, "5 not"},
+		{"stuck and dropped from the group", 0, stuck, line.Warning, "nobody is reading"},
+		{"abandoned", 0, part(1, 4, 9), line.Note, "deleted by retention"},
 		{"expired", 1, part(1, 4, 9), line.Bad, "3 records deleted by retention"},
 		{"cut", 1, part(9, 0, 5), line.Bad, "beyond the end"},
 	} {
