@@ -59,6 +59,9 @@ func (b *Broker) initProducerID(ctx context.Context, r *network.Request, req *km
 // addPartitionsToTxn answers AddPartitionsToTxn (24), versions 0 to 5. Clients send versions 0
 // to 3, for one transaction. Brokers send the later ones, and their requests wait side by side.
 func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *kmsg.AddPartitionsToTxnRequest) {
+	if closeIfTooMany(b.d.Image(), r, partitionsToAdd(req)) {
+		return
+	}
 	if r.Header.Version >= 4 {
 		if !b.door.authorize(r.Conn, clusterAction) {
 			b.door.respond(r, b.door.refuse(req, kerrors.ClusterAuthorizationFailed))
@@ -82,6 +85,20 @@ func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *
 		}
 		b.door.respond(r, resp)
 	})
+}
+
+// partitionsToAdd also counts each transaction, because even an empty one is work for its shard.
+func partitionsToAdd(req *kmsg.AddPartitionsToTxnRequest) int {
+	named := len(req.Transactions)
+	for _, t := range req.Topics {
+		named += len(t.Partitions)
+	}
+	for _, in := range req.Transactions {
+		for _, t := range in.Topics {
+			named += len(t.Partitions)
+		}
+	}
+	return named
 }
 
 // addOffsetsToTxn answers AddOffsetsToTxn (25), versions 0 to 4. It adds the group's partition of
@@ -113,6 +130,15 @@ func (b *Broker) endTxn(ctx context.Context, r *network.Request, req *kmsg.EndTx
 // writeTxnMarkers answers WriteTxnMarkers (27), versions 1 and 2. Version 2 names the transaction
 // version (KIP-1228).
 func (b *Broker) writeTxnMarkers(_ context.Context, r *network.Request, req *kmsg.WriteTxnMarkersRequest) {
+	named := 0
+	for _, m := range req.Markers {
+		for _, t := range m.Topics {
+			named += len(t.Partitions)
+		}
+	}
+	if closeIfTooMany(b.d.Image(), r, named) {
+		return
+	}
 	b.d.Transactions.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { b.door.respond(r, resp) })
 }
 

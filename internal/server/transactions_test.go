@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
@@ -56,5 +58,26 @@ func TestTxnTrap03_MarkerSurvivesPowerCutInEveryDurability(t *testing.T) {
 				return stable["t"][0].Offset == 2
 			})
 		})
+	}
+}
+
+func TestTransactionRequestsWithTooManyPartitionsEndTheConnection(t *testing.T) {
+	requests := func(count int) []kmsg.Request {
+		all := make([]int32, count)
+		return []kmsg.Request{
+			&kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Partitions: all}}}}},
+			&kmsg.AddPartitionsToTxnRequest{Version: 3, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Partitions: all}}},
+			&kmsg.AddPartitionsToTxnRequest{Version: 4, Transactions: make([]kmsg.AddPartitionsToTxnRequestTransaction, count)},
+			&kmsg.AddPartitionsToTxnRequest{Version: 4, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Partitions: all}}}}},
+		}
+	}
+	n := startNodeOn(t, vfs.NewMem(), "/d")
+	defer n.end(t)
+	tooLarge := requests(11_000)
+	for i, req := range requests(9000) {
+		conn := testkit.Dial(t, n.out.find(t, `clients +(\S+)`))
+		testkit.Do(conn, req, req.ResponseKind())
+		conn.Send(tooLarge[i])
+		conn.WantClosed(time.Minute)
 	}
 }

@@ -31,8 +31,22 @@ func (s *Shard) CommitOffsetsInTransaction(now coordinator.Now, req *kmsg.Offset
 	return out, err
 }
 
+// maxCommitKeyBytes bounds the names in the records of one commit. Each record repeats the group
+// and the topic, so a request of a megabyte could take gigabytes before the log refuses it.
+const maxCommitKeyBytes = 32 << 20
+
+func commitKeyBytes(req *kmsg.OffsetCommitRequest) (n int) {
+	for _, t := range req.Topics {
+		n += len(t.Partitions) * (len(req.Group) + len(t.Topic))
+	}
+	return n
+}
+
 func (s *Shard) commitOffsets(now coordinator.Now, req *kmsg.OffsetCommitRequest, transactional bool) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
 	var out coordinator.Result[*kmsg.OffsetCommitResponse]
+	if commitKeyBytes(req) > maxCommitKeyBytes {
+		return out, kerrors.InvalidCommitOffsetSize
+	}
 	nowMs := now.WallMs
 	fence, code := s.checkCommit(now, req, transactional)
 	if code != kerrors.None {

@@ -551,3 +551,12 @@ func FuzzReplay(f *testing.F) {
 }
 
 func wall(ms int64) coordinator.Now { return coordinator.Now{WallMs: ms, TickMs: ms} }
+
+func TestCommitDoesNotMultiplyALongGroupID(t *testing.T) {
+	h, many := newHost(t), make([]commitPart, 2000)
+	h.commit(0, commitReq(9, "g", "top", many...))
+	res, err := h.s.CommitOffsets(wall(0), commitReq(9, strings.Repeat("g", 32_000), "top", many...))
+	if kerrors.CodeOf(err) != kerrors.InvalidCommitOffsetSize || len(res.Records) > 0 {
+		t.Fatalf("%d records and error %v, want only INVALID_COMMIT_OFFSET_SIZE", len(res.Records), err)
+	}
+}

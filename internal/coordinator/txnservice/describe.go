@@ -2,13 +2,12 @@ package txnservice
 
 import (
 	"context"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/coordinator"
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/coordinator/txn"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
@@ -113,22 +112,12 @@ func setOf[T comparable](items []T) map[T]bool {
 	return set
 }
 
-// maxPatternBytes bounds the time and memory that a pattern can take.
-const maxPatternBytes = 1024
-
 // idMatcher returns a function that reports whether pattern matches a whole id (KIP-1152).
 func idMatcher(pattern *string) (func(id string) bool, error) {
 	if pattern == nil || *pattern == "" {
 		return func(string) bool { return true }, nil
 	}
-	if len(*pattern) > maxPatternBytes {
-		return nil, kerrors.InvalidRegularExpression
-	}
-	parsed, err := syntax.Parse(*pattern, syntax.Perl)
-	if err != nil {
-		return nil, kerrors.InvalidRegularExpression
-	}
-	whole, err := regexp.Compile(`^(?:` + parsed.String() + `)$`)
+	whole, err := coordinator.CompileRegex(*pattern)
 	if err != nil {
 		return nil, kerrors.InvalidRegularExpression
 	}

@@ -2,6 +2,7 @@ package txnservice
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -170,5 +171,16 @@ func TestTransactionMayIncludeTheCoordinatorsOwnPartition(t *testing.T) {
 		n.end(p, true, 2)
 		settle()
 		want(n, "committed", n.Stats().Committed, 1)
+	})
+}
+
+func TestListRefusesAShortPatternThatCompilesToAHugeOne(t *testing.T) {
+	onNode(t, func(n *node) {
+		n.init()
+		req := kmsg.NewPtrListTransactionsRequest()
+		req.TransactionalIDPattern = new("i.*")
+		want(n, "listed", len(n.List(n.t.Context(), req).TransactionStates), 1)
+		req.TransactionalIDPattern = new(strings.Repeat("(.*){1000}", 100))
+		want(n, "answer", kerrors.Code(n.List(n.t.Context(), req).ErrorCode), kerrors.InvalidRegularExpression)
 	})
 }

@@ -1,9 +1,6 @@
 package consumer
 
 import (
-	"fmt"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -48,7 +45,7 @@ func (t *RegexTask) Look(expression string, stop func() bool) bool {
 	topics := []string{}
 	// The expression was checked when it arrived. An error is still possible if a newer
 	// version accepted it; then it matches nothing.
-	re, err := compile(expression)
+	re, err := coordinator.CompileRegex(expression)
 	for name := range t.metadata.Names() {
 		if stop() {
 			return false
@@ -66,7 +63,7 @@ func (t *RegexTask) Look(expression string, stop func() bool) bool {
 
 // CheckRegex returns an error if an expression is invalid or exceeds the limits.
 func CheckRegex(expression string) error {
-	if _, err := compile(expression); err != nil {
+	if _, err := coordinator.CompileRegex(expression); err != nil {
 		return kerrors.New(kerrors.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %s.", abridged(expression), err)
 	}
 	return nil
@@ -77,46 +74,6 @@ func abridged(expression string) string {
 		return expression
 	}
 	return strings.ToValidUTF8(expression[:200], "") + "..."
-}
-
-// A short expression, such as (a?){1000} repeated several times, can compile to
-// gigabytes. With these limits, matching one topic name takes at most 0.1 s. A list of
-// hundreds of topic names stays within them.
-const (
-	maxRegexBytes = 16 << 10 // it must also fit the key of a record, which holds 32 KiB
-	maxRegexSize  = 20_000   // approximate number of instructions after compiling
-)
-
-// compile compiles an expression in RE2 syntax. It matches whole topic names only.
-func compile(expression string) (*regexp.Regexp, error) {
-	if len(expression) > maxRegexBytes {
-		return nil, fmt.Errorf("it has %d bytes, more than %d: subscribe to names, or to a shorter expression", len(expression), maxRegexBytes)
-	}
-	// Parse the expression without the anchors first. "a)|(b" is invalid, but would
-	// become valid inside the parentheses below.
-	tree, err := syntax.Parse(expression, syntax.Perl)
-	if err != nil {
-		return nil, err
-	}
-	if size := regexSize(tree); size > maxRegexSize {
-		return nil, fmt.Errorf("it has %d steps once its repetitions are written out, more than %d: use * or + in place of large counts", size, maxRegexSize)
-	}
-	return regexp.Compile(`^(?:` + expression + `)$`)
-}
-
-// regexSize returns approximately how many instructions an expression compiles to.
-func regexSize(re *syntax.Regexp) int {
-	size := 1 + len(re.Rune)
-	if re.Op == syntax.OpCharClass {
-		size = 1
-	}
-	for _, sub := range re.Sub {
-		size += regexSize(sub)
-	}
-	if re.Op == syntax.OpRepeat {
-		size *= max(re.Min, re.Max, 1)
-	}
-	return size
 }
 
 func (g *Group) sortedRegexes() []string {
