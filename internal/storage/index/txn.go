@@ -75,6 +75,21 @@ func (x *Txn) read(h *filecache.Handle) ([]AbortedTxn, error) {
 	return DecodeTxnEntries(b[:n], x.base)
 }
 
+// Reserve creates the file and allocates disk space for n more entries.
+func (x *Txn) Reserve(n int) error {
+	if !x.loaded {
+		if err := x.Load(); err != nil {
+			return err
+		}
+	}
+	h, err := x.slot.Acquire(true)
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	return h.Reserve(x.size, x.size+int64(n)*TxnEntrySize)
+}
+
 // Append writes a transaction whose abort marker was just appended to the log.
 func (x *Txn) Append(t AbortedTxn) error {
 	if !x.loaded {

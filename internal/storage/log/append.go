@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
 // AppendAsLeader validates the records, gives them offsets and appends them. Errors carry
@@ -95,6 +96,13 @@ func (l *Log) write(batches []byte, info *AppendInfo, update *producerstate.Upda
 	}
 	if err != nil {
 		return l.storage(err, "roll a segment")
+	}
+	if update != nil && update.Aborts() > 0 {
+		// Once the marker is written, a full disk would take the directory offline (completeTxns).
+		// Other errors do not count here, because not every file system can reserve.
+		if err := l.segs.Active().ReserveAborted(update.Aborts()); vfs.IsShortage(err) {
+			return l.storage(err, "transaction index")
+		}
 	}
 	if err := l.segs.Append(&set); err != nil {
 		return l.storage(err, "append to the log")

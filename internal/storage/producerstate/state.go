@@ -59,6 +59,16 @@ func (s *State) Prepare(origin record.Origin, nowMs int64) *Update {
 	return u
 }
 
+// Aborts returns how many transactions the append aborts.
+func (u *Update) Aborts() (n int) {
+	for _, c := range u.done {
+		if c.Aborted {
+			n++
+		}
+	}
+	return n
+}
+
 // Add checks the next batch of the append against the state and the batches already
 // added. Batches without a producer id pass. If the verdict is Duplicate, nothing
 // was added, and the caller writes nothing.

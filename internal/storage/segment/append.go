@@ -123,6 +123,13 @@ func (s *Segment) remember(b boundary) {
 	s.recentAt = (s.recentAt + 1) % recentLen
 }
 
+// ReserveAborted allocates disk space for n calls of AppendAborted.
+func (s *Segment) ReserveAborted(n int) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.txns.Reserve(n)
+}
+
 // AppendAborted adds an aborted transaction whose marker was just appended.
 func (s *Segment) AppendAborted(t index.AbortedTxn) error {
 	s.mu.Lock()
