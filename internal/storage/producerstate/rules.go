@@ -43,7 +43,7 @@ func epochError(e *Entry, epoch int16, offset int64, how string) error {
 // the coordinator has increased its epoch.
 func checkSequence(e *Entry, b *Batch, v *verification) error {
 	known := e.Epoch != NoEpoch
-	if v != nil && !known {
+	if v != nil && v.epoch == b.ProducerEpoch && !known {
 		if v.implicit && b.BaseSequence != 0 {
 			return sequenceError(b, "a transaction version 2 producer without state here must start at 0")
 		}
