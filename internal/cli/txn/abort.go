@@ -97,7 +97,7 @@ func (o abortOptions) abortHanging(ctx context.Context, a *app.App, cl *kgo.Clie
 	}
 	text := fmt.Sprintf("the hanging transaction of producer %d in %s %s aborted, from offset %d on", t.ProducerID, o.partition, verb, t.FirstOffset)
 	if t.MustFence() {
-		text += fmt.Sprintf("\nthe producer of %s %s fenced; if it still runs, it has to start again", t.ID, verb)
+		text += fmt.Sprintf("\nthe producer of %s %s fenced; if it still runs, it loses its open transaction and has to start again", t.ID, verb)
 	}
 	return o.report(a, t, t.MustFence(), text)
 }

@@ -31,7 +31,8 @@ const fenceBackoff = 20 * time.Millisecond
 //
 // A coordinator remembers the last transaction of a producer and no more. With transaction
 // version 2 its end raises the epoch by one (KIP-890). Older clients keep their epoch, so
-// a commit with the same epoch may have been that of another transaction.
+// a commit with the same epoch may have been that of another transaction. So may any abort,
+// because a timeout raises their epoch too.
 func (o *Open) Objection(force bool) error {
 	state, raised := o.known.State, int(o.known.ProducerEpoch)-int(o.ProducerEpoch)
 	switch {
@@ -41,7 +42,7 @@ func (o *Open) Objection(force bool) error {
 		return ErrOwned
 	case state == "CompleteCommit" && raised == 1:
 		return ErrCommitted
-	case state == "CompleteAbort" && (raised == 0 || raised == 1), state == "Empty" && raised == 0, force:
+	case state == "Empty" && raised == 0, force:
 		return nil
 	}
 	return ErrForgotten

@@ -112,7 +112,8 @@ func (o *Open) judge(d kadm.DescribedTransaction) {
 	case "", "Empty", "CompleteCommit", "CompleteAbort", "Dead":
 		o.Verdict = Hanging
 	case "Ongoing":
-		if o.Verdict = Hanging; d.Topics.Lookup(o.Topic, o.Partition) {
+		o.Verdict = Hanging
+		if d.Topics.Lookup(o.Topic, o.Partition) {
 			o.Verdict, o.SinceMs = Running, d.StartTimestamp
 		}
 	default:

@@ -30,8 +30,8 @@ func TestWhatMayBeAborted(t *testing.T) {
 		{"Ongoing", 6, "other", ErrForgotten, nil},
 		{"Empty", 6, "", ErrForgotten, nil},
 		{"", 0, "", ErrForgotten, nil},
-		{"CompleteAbort", 5, "", nil, nil},
-		{"CompleteAbort", 6, "", nil, nil},
+		{"CompleteAbort", 5, "", ErrForgotten, nil},
+		{"CompleteAbort", 6, "", ErrForgotten, nil},
 		{"Empty", 5, "", nil, nil},
 	} {
 		o := Open{Topic: "orders", ProducerEpoch: 5}
