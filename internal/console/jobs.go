@@ -37,7 +37,7 @@ type job struct {
 	err   error
 	asked time.Time
 	ended time.Time // zero while it runs
-	shown bool      // a page has got the final result
+	shown bool      // a page has got the final result, or the job was abandoned
 }
 
 func newJobs() *jobs {
@@ -90,6 +90,7 @@ func (j *jobs) start(key string, run func(context.Context, func(any)) (any, erro
 			delete(j.known, k)
 		case old.ended.IsZero() && k != key && now.Sub(old.asked) > jobAbandons:
 			old.cancel()
+			old.shown = true
 		}
 		if old.ended.IsZero() {
 			running++
@@ -97,7 +98,7 @@ func (j *jobs) start(key string, run func(context.Context, func(any)) (any, erro
 	}
 	last := j.known[key]
 	// A page that asks seldom must get a result too, and not always start the next job.
-	if last != nil && (!last.shown || now.Sub(last.ended) < jobFresh) {
+	if last != nil && (last.ended.IsZero() || !last.shown || now.Sub(last.ended) < jobFresh) {
 		last.asked = now
 		return last, nil
 	}
