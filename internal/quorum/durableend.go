@@ -19,7 +19,7 @@ const durableEndBytes = 12 // the offset and its CRC
 
 // lostFile is empty. It remembers that a leader has shown this log to be too short, because the
 // next leader will not know.
-const lostFile = "lost-records"
+const lostFile = "log-too-short"
 
 // durableMark tells a torn tail from lost data. Both look the same in the log. But a voter
 // that has lost what it had acknowledged must not vote again: it could help to elect a leader
