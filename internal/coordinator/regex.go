@@ -17,7 +17,7 @@ const (
 // CompileRegex compiles a client's expression in RE2 syntax. It matches whole names only.
 func CompileRegex(expression string) (*regexp.Regexp, error) {
 	if len(expression) > maxRegexBytes {
-		return nil, fmt.Errorf("it has %d bytes, more than %d: subscribe to names, or to a shorter expression", len(expression), maxRegexBytes)
+		return nil, fmt.Errorf("it has %d bytes, more than %d: use names, or a shorter expression", len(expression), maxRegexBytes)
 	}
 	// Parse the expression without the anchors first. "a)|(b" is invalid, but would
 	// become valid inside the parentheses below.

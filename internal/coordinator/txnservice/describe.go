@@ -3,6 +3,7 @@ package txnservice
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -61,12 +62,17 @@ func (s *Service) describe(ctx context.Context, id string) (description, error) 
 	})
 }
 
+// listTimeout bounds the time that a slow pattern can take on many long ids.
+const listTimeout = 10 * time.Second
+
 // List answers ListTransactions. While a shard is loading the response has only an error,
 // because the list would be incomplete.
 func (s *Service) List(ctx context.Context, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	fail := func(err error) *kmsg.ListTransactionsResponse {
 		return &kmsg.ListTransactionsResponse{ErrorCode: int16(kerrors.CodeOf(err))}
 	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
 	matches, err := idMatcher(req.TransactionalIDPattern)
 	if err != nil {
 		return fail(err)
