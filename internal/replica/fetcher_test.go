@@ -245,8 +245,10 @@ func TestCleanedLeaderLosesItsTail(t *testing.T) {
 	l.logs.StartRetention()
 	l.logs.Reconfigure(config.Defaults().Log, config.Defaults().Cleaner, cfg) // starts the cleaner
 	read := func(at int64) []string { return l.values(&l.fetchAll(consumerFetch(0, fetchPart(tp, at)))[0]) }
-	for end := time.Now().Add(2 * time.Minute); slices.Contains(read(1), "b=old") && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
+	for end := time.Now().Add(2 * time.Minute); slices.Contains(read(1), "b=old"); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the log is not cleaned")
+		}
 	}
 
 	l.changeLeader(tp.TopicID, 0, 2)

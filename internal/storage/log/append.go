@@ -193,6 +193,7 @@ func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendInfo, e
 	info, err := l.followerLocked(records, leaderEpoch)
 	end, written := l.end.Load(), l.appendedBytes.Load()-before
 	l.mu.Unlock()
+	info.Marker = info.Marker && written > 0
 	if written > 0 { // also if a later batch has failed
 		l.home.appended(l, int(written), end, info.Marker)
 	}
