@@ -10,8 +10,11 @@ import (
 var errStopped = errors.New("the cleaner is stopping")
 
 // sliceBytes is how much a cleaning reads and writes between two pauses. That takes about
-// a millisecond.
-const sliceBytes = 256 << 10
+// a quarter of a millisecond.
+const sliceBytes = 64 << 10
+
+// yieldBytes is the same between two calls of yield.
+const yieldBytes = sliceBytes / 2
 
 // limiter keeps all cleanings together below log.cleaner.io.max.bytes.per.second.
 type limiter struct {
@@ -45,6 +48,9 @@ type pace struct {
 // the slice took, so that a cleaning uses half a core and half of the disk's time at
 // most. It fails when the cleaner stops.
 func (p *pace) spend(n int) error {
+	if (p.bytes+n)/yieldBytes > p.bytes/yieldBytes {
+		yield()
+	}
 	p.bytes += n
 	if p.bytes < sliceBytes {
 		return nil

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package cleaner
+
+import "runtime"
+
+func yield() { runtime.Gosched() }
