@@ -172,6 +172,9 @@ func onlyBatch(raw []byte, o *ValidateOptions) (Batch, error) {
 	if o.Origin == OriginClient && o.ProduceVersion < 7 && batch.Codec() == Zstd {
 		return nil, invalid(kerrors.UnsupportedCompressionType, "zstd needs Produce version 7, the request has version %d", o.ProduceVersion)
 	}
+	if len(raw) == len(batch) {
+		return batch, nil
+	}
 	_, err = Parse(raw[len(batch):])
 	switch {
 	case errors.Is(err, ErrShort):

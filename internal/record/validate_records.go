@@ -66,6 +66,18 @@ func (o *ValidateOptions) decompressLimit() int {
 
 // scanRecords checks every record of b and copies the decompressed bytes to tee.
 func scanRecords(b Batch, o *ValidateOptions, tee io.Writer) (finding, error) {
+	f := finding{maxTimestamp: NoTimestamp}
+	check := recordCheck{b: b, o: o, f: &f, appendTimeBatch: b.TimestampType() == LogAppendTime,
+		baseTimestamp: b.BaseTimestamp(), compressed: b.Codec() != None,
+		earliest: satSub(o.NowMs, o.TimestampBeforeMaxMs), latest: satAdd(o.NowMs, o.TimestampAfterMaxMs)}
+	// Most batches without compression have only ordinary records, and need no scanner.
+	first, skipped := int32(0), 0
+	if b.Codec() == None && tee == nil {
+		first, skipped = check.ordinary(b.RecordBytes(), 0, b.Count())
+		if first == b.Count() && skipped == len(b.RecordBytes()) {
+			return f, f.verdict()
+		}
+	}
 	s, packed, err := openRecords(b, o, tee)
 	if err != nil {
 		return finding{}, refusal(err)
@@ -74,12 +86,9 @@ func scanRecords(b Batch, o *ValidateOptions, tee io.Writer) (finding, error) {
 		s.release()
 		packed.release()
 	}()
-	f := finding{maxTimestamp: NoTimestamp}
-	check := recordCheck{b: b, o: o, f: &f, appendTimeBatch: b.TimestampType() == LogAppendTime,
-		baseTimestamp: b.BaseTimestamp(), compressed: b.Codec() != None,
-		earliest: satSub(o.NowMs, o.TimestampBeforeMaxMs), latest: satAdd(o.NowMs, o.TimestampAfterMaxMs)}
+	s.r += skipped
 	var m recordMeta
-	for i, count := int32(0), b.Count(); i < count; i++ {
+	for i, count := first, b.Count(); i < count; i++ {
 		n, used := check.ordinary(s.buf[s.r:s.w], i, count)
 		s.r += used
 		if i += n; i == count {

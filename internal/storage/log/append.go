@@ -20,12 +20,18 @@ func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
 	if err := l.appendable(); err != nil {
 		return AppendInfo{}, err
 	}
-	checked, err := record.Check(in.Records, checkOptions(l.cfg.Load(), &in, l.home.m.o.Now()))
+	cfg, nowMs := l.cfg.Load(), l.home.m.o.Now()
+	checked, err := record.Check(in.Records, checkOptions(cfg, &in, nowMs))
 	if err != nil {
 		return AppendInfo{}, err
 	}
 	l.mu.Lock()
-	info, err := l.leaderLocked(&in, checked)
+	if cfg.MessageTimestampLogAppend {
+		// A time from before the lock could fall from one offset to the next. If the clock is
+		// set back, LogAppendTime follows it, as in Kafka (LogValidator.java).
+		nowMs = l.home.m.o.Now()
+	}
+	info, err := l.leaderLocked(&in, checked, nowMs)
 	end := l.end.Load()
 	l.mu.Unlock()
 	if err == nil && !info.Duplicate {
@@ -35,15 +41,11 @@ func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
 }
 
 // leaderLocked stamps and writes records that passed record.Check. The check looks at
-// every record, so it ran without the lock. The clock is read under the lock; otherwise
-// LogAppendTime could fall from one offset to the next although the clock runs forward. If
-// the clock is set back, LogAppendTime follows it, as in Kafka (LogValidator.java). The
-// caller holds l.mu.
-func (l *Log) leaderLocked(in *AppendInput, checked record.Checked) (AppendInfo, error) {
+// every record, so it ran without the lock. The caller holds l.mu.
+func (l *Log) leaderLocked(in *AppendInput, checked record.Checked, nowMs int64) (AppendInfo, error) {
 	if err := l.usable(); err != nil {
 		return AppendInfo{}, err
 	}
-	nowMs := l.home.m.o.Now()
 	v := checked.Stamp(l.end.Load(), in.LeaderEpoch, nowMs)
 	info := AppendInfo{
 		FirstOffset: v.Batch.BaseOffset(), LastOffset: v.Batch.LastOffset(),

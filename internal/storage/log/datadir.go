@@ -116,7 +116,7 @@ func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 	case cfg.Durability == config.Replicated, cfg.FlushMs < int64(time.Hour/time.Millisecond):
 		d.loop.Defer(l, time.Duration(min(cfg.FlushMs, 1000))*time.Millisecond, int64(sizeBytes))
 	}
-	if !l.dirty.Swap(true) {
+	if !l.dirty.Load() && !l.dirty.Swap(true) {
 		d.mu.Lock()
 		d.dirty = append(d.dirty, l)
 		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
@@ -225,7 +225,7 @@ func (d *dataDir) redirty(logs []*Log, all bool) {
 		if l.gone.Load() || !all && !behind {
 			continue
 		}
-		if !l.dirty.Swap(true) {
+		if !l.dirty.Load() && !l.dirty.Swap(true) {
 			d.dirty = append(d.dirty, l)
 		}
 		if behind {
