@@ -13,7 +13,7 @@ var errStopped = errors.New("the cleaner is stopping")
 // a quarter of a millisecond.
 const sliceBytes = 64 << 10
 
-// yieldBytes is the same between two calls of yield.
+// yieldBytes is how much it reads and writes before it lets other threads run.
 const yieldBytes = sliceBytes / 2
 
 // limiter keeps all cleanings together below log.cleaner.io.max.bytes.per.second.
