@@ -28,10 +28,16 @@ func TestHostileFrames(t *testing.T) {
 	if testing.Short() {
 		total = 5_000
 	}
-	s := testkit.StartServer(t, "")
+	// A mutated frame may be a valid UnregisterBroker or DeleteTopics. So no seed comes near the
+	// node's id or the healthy client's topic.
+	s := testkit.StartServer(t, "", "--set", "node.id=464738213")
 	const topic = "healthy"
 	newTopic(t, s.Bootstrap(), topic, 1)
-	seeds := seedFrames(topic)
+	newTopic(t, s.Bootstrap(), "exposed", 1)
+	if err := send(producer(t, s.Bootstrap(), "exposed"), 0, 100); err != nil {
+		t.Fatal(err)
+	}
+	seeds := seedFrames("exposed")
 	stop, done := make(chan struct{}), make(chan error, 1)
 	go healthyClient(testkit.Dial(t, s.Bootstrap()), topic, stop, done)
 	hostile(s.Bootstrap(), seeds, total/20, 1) // warm pools before memory is measured
@@ -183,7 +189,7 @@ func healthyClient(c *testkit.RawConn, topic string, stop chan struct{}, done ch
 		req := kmsg.NewPtrProduceRequest()
 		req.Version = 9
 		fillRequest(req, topic, append([]byte{}, batch...))
-		req.Topics[0].Topic = topic
+		req.Topics[0].Topic, req.TimeoutMillis = topic, 30_000
 		if _, err = c.C.Write(c.Frame(req, corr)); err != nil {
 			break
 		}

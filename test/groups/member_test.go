@@ -75,11 +75,11 @@ func start(t testing.TB, k kind, c *checker, name, bootstrap, topic, group, inst
 	return p
 }
 
+// lines leaves out a last line without an end: the member was killed while it printed.
 func (p *process) lines(r io.Reader, each func(string)) {
-	sc := bufio.NewScanner(r)
-	sc.Buffer(nil, 1<<20)
-	for sc.Scan() {
-		each(sc.Text())
+	in := bufio.NewReader(r)
+	for line, err := in.ReadString('\n'); err == nil; line, err = in.ReadString('\n') {
+		each(strings.TrimSuffix(line, "\n"))
 	}
 }
 
