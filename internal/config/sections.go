@@ -74,6 +74,7 @@ type LifecycleConfig struct {
 // LogConfig is the type of ServerConfig.Log.
 type LogConfig struct {
 	CordonedDirs              []string // cordoned.log.dirs
+	JournalBytes              int64    // log.journal.bytes
 	RetentionCheckIntervalMs  int64    // log.retention.check.interval.ms
 	RecoveryThreadsPerDataDir int      // num.recovery.threads.per.data.dir
 	ProducerIDExpirationMs    int64    // producer.id.expiration.ms

@@ -18,8 +18,8 @@ const maxKeptDescriptors = 256
 // not have. limit is the process's limit (ulimit -n).
 func clientDescriptors(limit uint64) uint64 { return limit - min(limit/4, maxKeptDescriptors) }
 
-// descriptorLimit returns ulimit -n, which Go has raised to its hard limit at start.
-func descriptorLimit() uint64 {
+// DescriptorLimit returns ulimit -n, which Go has raised to its hard limit at start.
+func DescriptorLimit() uint64 {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
 		return 1 << 62

@@ -77,7 +77,7 @@ func (o *Options) complete() error {
 		seen[l.Name] = true
 	}
 	if o.descriptors == 0 {
-		o.descriptors = descriptorLimit()
+		o.descriptors = DescriptorLimit()
 	}
 	for _, d := range []struct {
 		v    *int

@@ -124,7 +124,7 @@ func (f receivedFetch) answer(partitions ...kmsg.FetchResponseTopicPartition) {
 func TestFetcherWhileAnFsyncIsOpen(t *testing.T) {
 	var disk sync.RWMutex
 	l := newFakeLeader(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
-		if op.Kind == errfs.Sync && strings.HasSuffix(op.Path, ".log") {
+		if op.Kind == errfs.Sync && (strings.HasSuffix(op.Path, ".log") || strings.Contains(op.Path, "journal")) {
 			disk.RLock()
 			defer disk.RUnlock()
 		}
@@ -201,7 +201,7 @@ func TestDeposedLeaderReplacesItsRecord(t *testing.T) {
 // In relaxed durability nothing else would fsync the marker, and the next fetch acknowledges it.
 func TestTxnTrap03_FollowerFsyncsAMarkerBeforeItFetchesOn(t *testing.T) {
 	l := newFakeLeader(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
-		if op.Kind == errfs.Sync && strings.HasSuffix(op.Path, ".log") {
+		if op.Kind == errfs.Sync && (strings.HasSuffix(op.Path, ".log") || strings.Contains(op.Path, "journal")) {
 			time.Sleep(2 * maxSyncWait)
 		}
 		return nil

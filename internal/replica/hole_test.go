@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -45,7 +46,7 @@ func TestFetchAtAHoleAtTheLogEnd(t *testing.T) {
 			r.stop(false)
 			cutFile(t, mem, "/data/t-0/00000000000000000000.log", int64(len(one)))
 			cutFile(t, mem, "/data/t-0/00000000000000000002.log", 0)
-			if err := mem.Remove("/data/" + checkpoint.RecoveryPointFile); err != nil {
+			if err := errors.Join(mem.Remove("/data/"+checkpoint.RecoveryPointFile), mem.RemoveAll("/data/journal.0"), mem.RemoveAll("/data/journal.1")); err != nil {
 				t.Fatal(err)
 			}
 			r.start()

@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/metadata/loader"
+	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/replica"
 	"github.com/tidemark-io/tidemark/internal/storage/flusher"
@@ -40,6 +41,7 @@ func (s *Server) openLogs(context.Context) error {
 	s.logs, err = log.OpenManager(log.ManagerOptions{
 		FS: s.fs, Dirs: s.dataDirs(), Config: s.cfg.Log, Cleaner: s.cfg.Cleaner, Defaults: s.cfg.TopicDefaults, Flusher: flusher.Options{Observer: s.metrics.Storage()},
 		OnDurable: s.replicas.OnDurable, OnDirOffline: s.replicas.OnDirOffline, Logger: s.log,
+		MaxJournaledLogs: max(1, int(min(network.DescriptorLimit(), 1<<20))/16/max(1, len(s.dataDirs()))),
 	})
 	if err != nil {
 		return err

@@ -74,6 +74,7 @@ func TestOneDirectoryFails(t *testing.T) {
 	}
 	segment := filepath.Join(b, fmt.Sprintf("%s-%d", topic, bad[0]), "00000000000000000000.log")
 	tracer := exec.Command("strace", "-f", "-qq", "-o", filepath.Join(t.TempDir(), "trace"), "-P", segment,
+		"-P", filepath.Join(b, "journal.0"), "-P", filepath.Join(b, "journal.1"),
 		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:error=EIO", "-p", strconv.Itoa(s.Pid()))
 	if err := tracer.Start(); err != nil {
 		t.Fatal(err)

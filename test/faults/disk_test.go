@@ -117,6 +117,7 @@ func TestFsyncError(t *testing.T) {
 	}
 	segment := filepath.Join(data, "sync-0", "00000000000000000000.log")
 	tracer := exec.Command("strace", "-f", "-qq", "-o", filepath.Join(t.TempDir(), "trace"), "-P", segment,
+		"-P", filepath.Join(data, "journal.0"), "-P", filepath.Join(data, "journal.1"),
 		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:error=EIO", "-p", strconv.Itoa(s.Pid()))
 	if err := tracer.Start(); err != nil {
 		t.Fatal(err)

@@ -136,6 +136,8 @@ func (l *Log) completeTxns(done []producerstate.CompletedTxn) error {
 				l.home.offline(err)
 				return l.storage(err, "transaction index")
 			}
+			// The index may be a new file. This also keeps the marker out of the journal:
+			// recovery drops the entries of markers that it does not find in the segment.
 			l.segs.NamesChanged()
 		}
 		if err := l.producers.CompleteTxn(c); err != nil {

@@ -58,7 +58,7 @@ func (c compacted) CleanView() (cleaner.View, error) {
 	v.Policy = cleaner.Policy{MinDirtyRatio: cfg.MinCleanableDirtyRatio, MinLagMs: cfg.MinCompactionLagMs, MaxLagMs: cfg.MaxCompactionLagMs}
 	l.mu.Lock()
 	v.Files, v.Generation = l.segs.View(), l.segs.Generation()
-	v.Cleaned, v.Decided = l.cleaned.Load(), min(l.LastStableOffset(), l.durable.Load())
+	v.Cleaned, v.Decided = l.cleaned.Load(), min(l.LastStableOffset(), l.synced.Load())
 	l.mu.Unlock()
 	v.KeepTombstones = l.keepTombstones.Load() // after Decided, so that it holds for all records below
 	for _, s := range v.Files {

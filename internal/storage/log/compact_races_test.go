@@ -62,7 +62,7 @@ func TestReadInEveryGapOfASwap(t *testing.T) {
 	h := mustStart(t, fs, compactConfig(), func(o *ManagerOptions) { o.MaxOpenFiles = 1 })
 	defer func() { _ = h.stop(false) }()
 	h.quiet()
-	j := &journal{l: h.log(t)}
+	j := &history{l: h.log(t)}
 	if err := j.fill(6); err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +91,8 @@ func TestReadInEveryGapOfASwap(t *testing.T) {
 // TestLogChangesDuringCompaction changes the log between the reading of the old segments
 // and their replacement. What the cleaner has written by then may be wrong.
 func TestLogChangesDuringCompaction(t *testing.T) {
-	for name, change := range map[string]func(h *host, j *journal) error{
-		"truncated": func(_ *host, j *journal) error {
+	for name, change := range map[string]func(h *host, j *history) error{
+		"truncated": func(_ *host, j *history) error {
 			const at = 16 // between two rounds of fill
 			j.batches = slices.DeleteFunc(j.batches, func(b record.Batch) bool { return b.BaseOffset() >= at })
 			if err := j.l.TruncateTo(at); err != nil {
@@ -105,19 +105,19 @@ func TestLogChangesDuringCompaction(t *testing.T) {
 			}
 			return j.flush()
 		},
-		"log start raised": func(_ *host, j *journal) error { return j.l.IncrementLogStartOffset(30) },
-		"shortened": func(_ *host, j *journal) error {
+		"log start raised": func(_ *host, j *history) error { return j.l.IncrementLogStartOffset(30) },
+		"shortened": func(_ *host, j *history) error {
 			if err := j.l.IncrementLogStartOffset(30); err != nil {
 				return err
 			}
 			_, err := j.l.DeleteOldSegments(day0)
 			return err
 		},
-		"deleted": func(h *host, _ *journal) error { return h.m.Delete(testTP) },
+		"deleted": func(h *host, _ *history) error { return h.m.Delete(testTP) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var h *host
-			var j *journal
+			var j *history
 			changed := false
 			fs := errfs.Wrap(vfs.NewMem(), errfs.Hooks{After: func(op errfs.Op, _ error) {
 				if op.Kind == errfs.Sync && strings.HasSuffix(op.Path, segment.LogSuffix+segment.CleanedSuffix) && !changed {
@@ -130,7 +130,7 @@ func TestLogChangesDuringCompaction(t *testing.T) {
 			h = mustStart(t, fs, compactConfig())
 			defer func() { _ = h.stop(false) }()
 			h.quiet()
-			j = &journal{l: h.log(t)}
+			j = &history{l: h.log(t)}
 			if err := j.fill(10); err != nil {
 				t.Fatal(err)
 			}
@@ -159,7 +159,7 @@ func TestOnlyWhatIsDecidedIsCleaned(t *testing.T) {
 		want int64
 	}{
 		"above the high watermark":   {func() { j.l.SetHighWatermark(end / 2) }, end / 2},
-		"not fsynced":                {func() { j.l.durable.Store(end / 2) }, end / 2},
+		"not fsynced":                {func() { j.l.synced.Store(end / 2) }, end / 2},
 		"in an open transaction":     {func() { j.l.unstable.Store(end / 2) }, end / 2},
 		"before the settings arrive": {func() { h.m.retains.Store(false) }, 0},
 	} {
@@ -170,7 +170,7 @@ func TestOnlyWhatIsDecidedIsCleaned(t *testing.T) {
 		}
 		j.l.cleaned.Store(0)
 		j.l.SetHighWatermark(end)
-		j.l.durable.Store(end)
+		j.l.synced.Store(end)
 		j.l.unstable.Store(none)
 		h.m.retains.Store(true)
 	}

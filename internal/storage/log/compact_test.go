@@ -134,13 +134,13 @@ func tableOf(l *Log, from int64) (table, error) {
 	}
 }
 
-// journal is a compacted log, and everything that was ever appended to it.
-type journal struct {
+// history is a compacted log, and everything that was ever appended to it.
+type history struct {
 	l       *Log
 	batches []record.Batch
 }
 
-func (j *journal) append(b record.Batch) error {
+func (j *history) append(b record.Batch) error {
 	_, err := j.l.AppendAsFollower(slices.Clone(b), 9)
 	if err == nil {
 		j.batches = append(j.batches, b)
@@ -149,10 +149,10 @@ func (j *journal) append(b record.Batch) error {
 }
 
 // end returns the offset of the next batch.
-func (j *journal) end() int64 { return j.l.LogEndOffset() }
+func (j *history) end() int64 { return j.l.LogEndOffset() }
 
 // flush makes everything durable and commits it.
-func (j *journal) flush() error {
+func (j *history) flush() error {
 	if err := j.l.Flush(); err != nil {
 		return err
 	}
@@ -160,8 +160,8 @@ func (j *journal) flush() error {
 	return nil
 }
 
-// committed returns the table of everything below upper, from the journal.
-func (j *journal) committed(upper int64) table {
+// committed returns the table of everything below upper, from the history.
+func (j *history) committed(upper int64) table {
 	t, open := table{}, map[int64][]record.Batch{}
 	type done struct {
 		at int64
@@ -198,7 +198,7 @@ func (j *journal) committed(upper int64) table {
 }
 
 // check compares what a consumer reads with what was appended.
-func (j *journal) check() error {
+func (j *history) check() error {
 	got, err := tableOf(j.l, j.l.LogStartOffset())
 	if err != nil {
 		return err
@@ -211,7 +211,7 @@ func (j *journal) check() error {
 
 // fill appends n rounds of records from every kind of producer: plain ones, an idempotent
 // one, and transactions that commit or abort. Keys come again, and some are deleted.
-func (j *journal) fill(n int) error {
+func (j *history) fill(n int) error {
 	for i := range n {
 		at := j.end()
 		set := []record.Batch{
@@ -231,12 +231,12 @@ func (j *journal) fill(n int) error {
 	return j.flush()
 }
 
-func mustFill(t testing.TB, n int, tune ...func(*ManagerOptions)) (*host, *vfs.Mem, *journal) {
+func mustFill(t testing.TB, n int, tune ...func(*ManagerOptions)) (*host, *vfs.Mem, *history) {
 	t.Helper()
 	mem := vfs.NewMem()
 	h := mustStart(t, mem, compactConfig(), tune...)
 	h.quiet()
-	j := &journal{l: h.log(t)}
+	j := &history{l: h.log(t)}
 	if err := j.fill(n); err != nil {
 		t.Fatal(err)
 	}
@@ -341,7 +341,7 @@ func TestCompactionErrorAtEveryOperation(t *testing.T) {
 			}})
 			h := mustStart(t, fs, compactConfig())
 			h.quiet()
-			j := &journal{l: h.log(t)}
+			j := &history{l: h.log(t)}
 			if err := j.fill(2); err != nil {
 				t.Fatal(err)
 			}
@@ -362,15 +362,15 @@ func TestCompactionErrorAtEveryOperation(t *testing.T) {
 	}
 }
 
-// survived starts on what a crash left, and compares with the journal.
-func survived(t *testing.T, left vfs.FS, cfg config.TopicConfig, j *journal) error {
+// survived starts on what a crash left, and compares with the history.
+func survived(t *testing.T, left vfs.FS, cfg config.TopicConfig, j *history) error {
 	h, err := start(left, cfg)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = h.stop(false) }()
 	h.quiet()
-	k := &journal{l: h.log(t), batches: j.batches}
+	k := &history{l: h.log(t), batches: j.batches}
 	last := j.batches[len(j.batches)-1].NextOffset()
 	if k.end() != last {
 		return fmt.Errorf("the log ends at %d, want %d\n%s", k.end(), last, h.logged)
@@ -387,7 +387,7 @@ func survived(t *testing.T, left vfs.FS, cfg config.TopicConfig, j *journal) err
 
 // producersKnown sends the last batch of the idempotent producer again, and then the next
 // one.
-func producersKnown(j *journal) error {
+func producersKnown(j *history) error {
 	var last record.Batch
 	for _, b := range j.batches {
 		if b.ProducerID() == 1 {
@@ -408,7 +408,7 @@ func producersKnown(j *journal) error {
 }
 
 // open returns the producers that have a transaction open.
-func (j *journal) open() []int64 {
+func (j *history) open() []int64 {
 	open := map[int64]bool{}
 	for _, b := range j.batches {
 		if b.IsTransactional() {
@@ -425,7 +425,7 @@ func (j *journal) open() []int64 {
 func TestCompactionProperty(t *testing.T) {
 	cfg := compactConfig()
 	rapid.Check(t, func(rt *rapid.T) {
-		mem, j, durable := vfs.NewMem(), &journal{}, int64(0)
+		mem, j, durable := vfs.NewMem(), &history{}, int64(0)
 		var h *host
 		must := func(err error) {
 			if err != nil {

@@ -20,20 +20,22 @@ import (
 // dataDir is a data directory as the manager sees it: its flusher, its checkpoints,
 // and the files that wait for their removal.
 type dataDir struct {
-	m      *Manager
-	dir    *logdir.Dir
-	loop   *flusher.Loop
-	logger *slog.Logger
+	m       *Manager
+	dir     *logdir.Dir
+	loop    *flusher.Loop
+	journal *journaler
+	logger  *slog.Logger
 
 	// err is offlineErr. A test replaces it to do something just after it was called.
 	err    func() error
 	failed atomic.Pointer[error]
 
-	scannedBytes atomic.Int64 // read by recovery at start
-	stalePoints  atomic.Bool  // a log ended below its recovery point at start
-	lost         atomic.Bool  // see Manager.LostRecords
-	bytes        atomic.Int64 // appended since the last checkpoint
-	shortMs      atomic.Int64 // time of the last message about a shortage; see short
+	scannedBytes  atomic.Int64 // read by recovery at start
+	restoredBytes atomic.Int64 // taken from the journal at start
+	stalePoints   atomic.Bool  // a log ended below its recovery point at start
+	lost          atomic.Bool  // see Manager.LostRecords
+	bytes         atomic.Int64 // appended since the last checkpoint
+	shortMs       atomic.Int64 // time of the last message about a shortage; see short
 
 	mu       sync.Mutex
 	dirty    []*Log // appended to since the last checkpoint
@@ -71,6 +73,7 @@ func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 	o := m.o.Flusher
 	o.OnOffline = d.offline
 	d.loop = flusher.New(o)
+	d.journal = newJournaler(d)
 	return d
 }
 
@@ -112,7 +115,7 @@ func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 	cfg := l.cfg.Load()
 	switch {
 	case strict(l, cfg), marker, end-l.durable.Load() >= cfg.FlushMessages:
-		d.loop.Request(l)
+		d.journal.request(l)
 	case cfg.Durability == config.Replicated, cfg.FlushMs < int64(time.Hour/time.Millisecond):
 		d.loop.Defer(l, time.Duration(min(cfg.FlushMs, 1000))*time.Millisecond, int64(sizeBytes))
 	}
@@ -184,8 +187,8 @@ func (d *dataDir) later(delayMs int64, remove func() error) {
 	d.m.wake()
 }
 
-// checkpoint writes the recovery points, the log starts and the cleaner's offsets of all
-// logs.
+// checkpoint empties the journal, and writes the recovery points, the log starts and the
+// cleaner's offsets of all logs.
 func (d *dataDir) checkpoint() error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
@@ -201,7 +204,10 @@ func (d *dataDir) checkpoint() error {
 		l.dirty.Store(false)
 		l.prepareCheckpoint()
 	}
-	err := d.flushEpochs()
+	err := d.journal.empty()
+	if err == nil {
+		err = d.flushEpochs()
+	}
 	if err == nil {
 		err = d.writeCheckpoints()
 	}
@@ -221,14 +227,14 @@ func (d *dataDir) checkpoint() error {
 // durability nothing else does. The caller holds d.mu.
 func (d *dataDir) redirty(logs []*Log, all bool) {
 	for _, l := range logs {
-		behind := l.durable.Load() < l.end.Load()
+		behind := l.synced.Load() < l.end.Load()
 		if l.gone.Load() || !all && !behind {
 			continue
 		}
 		if !l.dirty.Load() && !l.dirty.Swap(true) {
 			d.dirty = append(d.dirty, l)
 		}
-		if behind {
+		if l.durable.Load() < l.end.Load() || l.tailBytes() > 0 {
 			d.loop.Request(l)
 		}
 	}
@@ -358,7 +364,7 @@ func (d *dataDir) offsets(name string) (map[types.TopicPartition]int64, error) {
 	return m, err
 }
 
-// lowerRecoveryPoint is the last step of Log.cut. The caller holds l.syncMu.
+// lowerRecoveryPoint is the last step of Log.cut. The caller holds l.cutMu.
 func (d *dataDir) lowerRecoveryPoint(l *Log) error {
 	if !l.pointAhead.Load() {
 		return nil

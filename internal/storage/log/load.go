@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/storage/journal"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/storage/segments"
@@ -24,6 +25,17 @@ type source struct {
 	// holesFrom is the offset from which on a hole between two segments means lost
 	// records.
 	holesFrom int64
+	journaled []journal.Entry
+}
+
+// tails returns what the journal has for this log, and not for another topic of the same name.
+func (s *source) tails() (tails []segment.Tail) {
+	for _, e := range s.journaled {
+		if e.TopicID == s.topicID || e.TopicID.IsZero() || s.topicID.IsZero() {
+			tails = append(tails, e.Tail)
+		}
+	}
+	return tails
 }
 
 // open loads a log (LogLoader.load). The partition directory exists, but may be empty.
@@ -43,12 +55,16 @@ func open(home *dataDir, src source) (*Log, error) {
 	var opened segments.Opened
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
-		Offset: src.logStart, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit,
+		Offset: src.logStart, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
 	})
 	if err != nil {
 		return nil, err
 	}
 	home.scannedBytes.Add(opened.ScannedBytes)
+	home.restoredBytes.Add(opened.RestoredBytes)
+	if opened.Gap {
+		home.lost.Store(true)
+	}
 	if opened.Lost {
 		l.epochs.Clear()
 	}
@@ -67,6 +83,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	l.start.Store(start)
 	l.end.Store(opened.End)
 	l.durable.Store(opened.End)
+	l.synced.Store(opened.End)
 	l.hw.Store(start)
 	l.updateUnstable()
 	return l, nil

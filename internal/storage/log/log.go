@@ -25,6 +25,7 @@ const none int64 = -1
 //
 //	start <= last stable offset <= hw <= end
 //	start <= durable <= end
+//	synced <= durable
 //
 // The offsets mean:
 //
@@ -33,8 +34,10 @@ const none int64 = -1
 //   - end: the log end offset, which the next record gets. An append stores it last, when
 //     the bytes are in the file and the producer state is up to date. So whatever lies
 //     below end can be read in whole batches.
-//   - durable: every record below it has been fsynced. Sync raises it after a successful
-//     fsync, and raising start past it raises it too. A truncation lowers it.
+//   - durable: every record below it has been fsynced, in its segment or in the journal
+//     (see journaler). Raising start past it raises it too. A truncation lowers it.
+//   - synced: every record below it has been fsynced in its segment. The recovery point and
+//     the cleaner rely on that.
 //   - hw: the high watermark. Records below it are committed and visible to consumers.
 //     The replica package decides it. With strict durability it waits for the fsync and
 //     never passes durable. Otherwise it may, and a power cut can lose committed records
@@ -45,19 +48,20 @@ const none int64 = -1
 //
 // # Locks
 //
-// There are three. Always take them in this order, leaving out those you do not need:
+// There are four. Always take them in this order, leaving out those you do not need:
 //
-//  1. syncMu is held during an fsync and during a truncation, so that nobody cuts a file
-//     that is being fsynced.
-//  2. files is held while the epoch file or producer snapshots are written. That happens
+//  1. cutMu is held during a truncation, until its checkpoint is written.
+//  2. syncMu is held during an fsync, and while a truncation cuts the files. A checkpoint
+//     may take it.
+//  3. files is held while the epoch file or producer snapshots are written. That happens
 //     without mu, because appends must not wait for it. Truncating, closing and deleting
 //     the log take files too: otherwise a late write could bring back state that was cut
 //     off, or end up in the directory of a new partition with the same name.
-//  3. mu is held by everything that changes the log: append, roll, truncate, delete. An
+//  4. mu is held by everything that changes the log: append, roll, truncate, delete. An
 //     append holds it while it writes to the page cache, but fsyncs no records under it.
 //     That is why producers can go on while the disk works.
 //
-// Reads normally take none of the three. They load the offsets and the segments
+// Reads normally take none of them. They load the offsets and the segments
 // atomically; a segments.View is replaced and never changed. A reader may therefore hold
 // an old view whose files are being deleted. List.Read then repeats the read with the new
 // one.
@@ -85,6 +89,7 @@ type Log struct {
 	hw       atomic.Int64
 	unstable atomic.Int64 // none if no transaction is undecided
 	durable  atomic.Int64
+	synced   atomic.Int64
 	// cleaned is the offset up to which compaction has cleaned the log.
 	cleaned atomic.Int64
 
@@ -102,7 +107,7 @@ type Log struct {
 	// dirty is set while the log is on its data directory's list for the next checkpoint.
 	dirty atomic.Bool
 
-	// mu guards all fields down to flushBytes. Reading the segments and the epochs needs
+	// mu guards all fields down to flushing. Reading the segments and the epochs needs
 	// no lock, and made does not change once the log is in use.
 	mu        sync.Mutex
 	segs      *segments.List
@@ -113,16 +118,16 @@ type Log struct {
 	// (dataDir.made). It is 0 if the directory is older than this process.
 	made int64
 
-	// What FlushUpTo noted for the next Sync.
-	flushGeneration uint64
-	flushEnd        int64
-	flushBytes      int64
+	flushing mark // what FlushUpTo noted for the next Sync
 
-	// pointAhead is set while the checkpoint may have a recovery point from before a
-	// truncation. Changing it takes syncMu.
-	syncMu     sync.Mutex
+	cutMu sync.Mutex
+	// pointAhead is set while the recovery point on disk or the journal may be from before a
+	// truncation. Changing it takes cutMu.
 	pointAhead atomic.Bool
-	files      sync.Mutex
+
+	syncMu  sync.Mutex
+	syncErr error // of the first fsync that failed; guarded by syncMu
+	files   sync.Mutex
 }
 
 // usable returns an error if the log is closed or its data directory is offline.
@@ -163,8 +168,11 @@ func (l *Log) AckedNotDurableBytes() int64 {
 	if l.HighWatermark() <= l.DurableEndOffset() {
 		return 0
 	}
-	return max(0, l.appendedBytes.Load()-l.durableBytes.Load())
+	return l.tailBytes()
 }
+
+// tailBytes returns how many of the appended bytes are not durable yet.
+func (l *Log) tailBytes() int64 { return max(0, l.appendedBytes.Load()-l.durableBytes.Load()) }
 
 // HighWatermark returns the offset below which every record is committed.
 func (l *Log) HighWatermark() int64 { return l.hw.Load() }

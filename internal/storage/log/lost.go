@@ -15,8 +15,9 @@ import (
 const lostFile = "lost-records"
 
 // LostRecords reports whether a start has found fsynced records missing: a log ended below
-// its recovery point, or was gone. Such a broker must not count as having complete replicas,
-// however it was stopped. A crash in the middle of a truncation looks the same.
+// its recovery point, or was gone, or the journal could not be used. Such a broker must not
+// count as having complete replicas, however it was stopped.
+// A crash in the middle of a truncation looks the same.
 func (m *Manager) LostRecords() bool {
 	return slices.ContainsFunc(m.dirs, func(d *dataDir) bool { return d.lost.Load() })
 }
@@ -36,7 +37,7 @@ func (m *Manager) ForgetLostRecords() {
 // noteLoss runs when the logs are loaded. names are the files of the data directory, and
 // points the recovery points that the start found.
 func (d *dataDir) noteLoss(names []string, points map[types.TopicPartition]int64) error {
-	lost, marked := d.stalePoints.Load(), slices.Contains(names, lostFile)
+	lost, marked := d.lost.Load() || d.stalePoints.Load(), slices.Contains(names, lostFile)
 	deleted := map[types.TopicPartition]bool{}
 	for _, name := range names {
 		if tp, suffix, err := ParseDirectoryName(name); err == nil && suffix == deleteSuffix {

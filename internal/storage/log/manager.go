@@ -363,7 +363,13 @@ func (m *Manager) retire(tp types.TopicPartition, suffix string) error {
 	if !ok {
 		return nil
 	}
+	if suffix == straySuffix {
+		_ = l.syncJournaled() // no start restores a stray; a failure takes the directory offline
+	}
 	l.abandon()
+	d.mu.Lock()
+	d.stale[tp] = true
+	d.mu.Unlock()
 	to := d.dir.Join(retiredName(tp, suffix))
 	if err := m.o.FS.Rename(l.dir.Path(), to); err != nil {
 		return d.storage(err, "rename the directory of "+tp.String())
@@ -372,10 +378,7 @@ func (m *Manager) retire(tp types.TopicPartition, suffix string) error {
 	// A power cut can undo the rename before it is fsynced. The next start then finds a
 	// log that is not in the metadata and marks it as stray.
 	err := d.synced(d.syncNames(), "sync the rename of "+tp.String())
-	d.mu.Lock()
-	d.stale[tp] = true
-	d.due(m.o.Uptime() + startDelayMs)
-	d.mu.Unlock()
+	d.checkpointWithin(startDelayMs)
 	if suffix == deleteSuffix {
 		d.removeTree(to, d.m.defaults.Load().FileDeleteDelayMs)
 	} else {
@@ -510,6 +513,7 @@ func (m *Manager) Close(clean bool) ([]*logdir.Dir, error) {
 }
 
 func (d *dataDir) close(clean bool) error {
+	d.journal.close()
 	logs := d.m.logsOf(d)
 	if !clean {
 		for _, l := range logs {
@@ -525,6 +529,9 @@ func (d *dataDir) close(clean bool) error {
 		return err
 	}
 	if err := d.err(); err != nil {
+		return err
+	}
+	if err := d.removeJournal(); err != nil {
 		return err
 	}
 	d.checkpointMu.Lock()
@@ -587,9 +594,10 @@ func (m *Manager) loadAll() error {
 		wg.Go(func() { errs[i] = d.load() })
 	}
 	wg.Wait()
-	failed, scanned := 0, int64(0)
+	failed, scanned, restored := 0, int64(0), int64(0)
 	for i, err := range errs {
 		scanned += m.dirs[i].scannedBytes.Load()
+		restored += m.dirs[i].restoredBytes.Load()
 		if err != nil {
 			m.dirs[i].offline(err)
 			failed++
@@ -598,7 +606,7 @@ func (m *Manager) loadAll() error {
 	if failed > 0 && failed == len(m.dirs) {
 		return fmt.Errorf("load logs: %w", errors.Join(errs...))
 	}
-	m.o.Logger.Info("loaded the logs", "logs", len(m.logs), "recoveredBytes", scanned, "tookMs", time.Since(started).Milliseconds())
+	m.o.Logger.Info("loaded the logs", "logs", len(m.logs), "recoveredBytes", scanned, "fromJournalBytes", restored, "tookMs", time.Since(started).Milliseconds())
 	return nil
 }
 
@@ -620,6 +628,10 @@ func (d *dataDir) load() error {
 	if err != nil {
 		return err
 	}
+	journaled, err := d.readJournal()
+	if err != nil {
+		return err
+	}
 	d.markStale(points, starts, cleaned)
 	d.cleaned = cleaned
 	var srcs []source
@@ -631,7 +643,7 @@ func (d *dataDir) load() error {
 		if info.IsDir() {
 			if src, ok := d.classify(name); ok {
 				src.recoveryPoint, src.logStart, src.cleaned = points[src.tp], starts[src.tp], cleaned[src.tp]
-				src.holesFrom = holesFrom(src.tp, points, cleaned)
+				src.holesFrom, src.journaled = holesFrom(src.tp, points, cleaned), journaled[src.tp]
 				srcs = append(srcs, src)
 				delete(d.stale, src.tp)
 			}
@@ -647,6 +659,9 @@ func (d *dataDir) load() error {
 	err = each(srcs, d.m.o.Config.RecoveryThreadsPerDataDir+syncsAtOnce, func(src source) error { return d.loadOne(src, scans) })
 	if err == nil {
 		err = d.noteLoss(names, points)
+	}
+	if err == nil {
+		err = d.removeJournal()
 	}
 	if err != nil || points != nil && !d.stalePoints.Load() {
 		return err

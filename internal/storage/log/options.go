@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"log/slog"
 	"math/rand/v2"
 	"time"
@@ -25,6 +26,9 @@ type ManagerOptions struct {
 
 	// MaxOpenFiles is how many files of idle segments may stay open; default 1024.
 	MaxOpenFiles int
+	// MaxJournaledLogs is how many logs of a data directory may use the journal between two
+	// checkpoints; default 1024. Each keeps a file open until then.
+	MaxJournaledLogs int
 	// ProducerExpirationCheckMs is how often expired producers are removed; default 600000.
 	ProducerExpirationCheckMs int64
 	// A data directory writes its checkpoints after CheckpointBytes were appended to it
@@ -69,6 +73,7 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 	if o.MaxOpenFiles <= 0 {
 		o.MaxOpenFiles = filecache.DefaultMaxOpen
 	}
+	o.MaxJournaledLogs = cmp.Or(o.MaxJournaledLogs, filecache.DefaultMaxOpen)
 	if o.OnDurable == nil {
 		o.OnDurable = func(*Log) {}
 	}

@@ -1,6 +1,8 @@
 package log
 
 import (
+	"time"
+
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/vfs"
@@ -17,8 +19,8 @@ func (l *Log) WriteOut() {
 func (l *Log) FlushUpTo() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.flushGeneration, l.flushEnd, l.flushBytes = l.segs.Generation(), l.end.Load(), l.appendedBytes.Load()
-	return l.flushEnd
+	l.flushing = l.mark()
+	return l.flushing.end
 }
 
 // Sync implements flusher.Flushable. It fsyncs everything below the offset that FlushUpTo
@@ -35,23 +37,61 @@ func (l *Log) Sync() error {
 		return nil
 	}
 	l.mu.Lock()
-	generation, end, bytes := l.flushGeneration, l.flushEnd, l.flushBytes
+	upTo := l.flushing
 	l.mu.Unlock()
 	if err := l.fsync(); err != nil || l.gone.Load() {
 		return err
 	}
+	if l.raiseDurable(upTo) {
+		l.synced.Store(max(l.synced.Load(), upTo.end))
+	}
+	return nil
+}
+
+// mark is the end of a log at one moment.
+type mark struct {
+	generation         uint64
+	end, appendedBytes int64
+}
+
+// mark returns the present end. The caller holds l.mu.
+func (l *Log) mark() mark { return mark{l.segs.Generation(), l.end.Load(), l.appendedBytes.Load()} }
+
+// raiseDurable notes that all below m is on disk. It returns false if the log was truncated
+// since m.
+func (l *Log) raiseDurable(m mark) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if generation == l.segs.Generation() && end > l.durable.Load() {
-		l.durable.Store(end)
-		l.durableBytes.Store(bytes)
+	if m.generation != l.segs.Generation() {
+		return false
 	}
+	l.durable.Store(max(l.durable.Load(), m.end))
+	l.durableBytes.Store(max(l.durableBytes.Load(), m.appendedBytes))
+	return true
+}
+
+// syncJournaled fsyncs the segments, so that the durable records need the journal no longer.
+func (l *Log) syncJournaled() error {
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
+	durable, start := l.durable.Load(), time.Now()
+	err := l.fsync()
+	if o := l.home.m.o.Flusher.Observer; o != nil {
+		o.Synced(time.Since(start), 0, err)
+	}
+	if err != nil || l.gone.Load() {
+		return l.home.synced(err, "sync the log of "+l.tp.String())
+	}
+	l.synced.Store(durable)
 	return nil
 }
 
 // fsync makes durable what the log contained when it was called. If the log is closed or
 // deleted meanwhile, files are missing, and that is no error. The caller holds l.syncMu.
 func (l *Log) fsync() error {
+	if l.syncErr != nil {
+		return l.syncErr // another fsync would succeed without writing anything
+	}
 	l.mu.Lock()
 	id, work := l.newID, l.segs.TakeUnsynced()
 	l.newID = false
@@ -59,6 +99,9 @@ func (l *Log) fsync() error {
 	err := l.syncAll(id, work)
 	if err == nil || l.gone.Load() {
 		return nil
+	}
+	if !vfs.IsNotOpened(err) {
+		l.syncErr = err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,7 +131,7 @@ func (l *Log) OnDurable(int64) {
 		return
 	}
 	l.home.m.o.OnDurable(l)
-	if l.rolled.Load() && l.durable.Load() >= l.segs.Active().BaseOffset() {
+	if l.rolled.Load() && l.synced.Load() >= l.segs.Active().BaseOffset() {
 		l.rolled.Store(false)
 		l.home.m.cleaner.Wake()
 	}
@@ -98,13 +141,13 @@ func (l *Log) OnDurable(int64) {
 // already offline, and every call to the log returns that error.
 func (l *Log) OnFailed(error) {}
 
-// recoveryPoint returns the offset for the checkpoint file. That is the durable end, or
+// recoveryPoint returns the offset for the checkpoint file. That is synced, or
 // the start of the first epoch that the epoch file lacks if that is lower. Recovery finds
 // an epoch in the batches only if it reads them.
 func (l *Log) recoveryPoint() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return min(l.durable.Load(), l.epochs.UnflushedFrom())
+	return min(l.synced.Load(), l.epochs.UnflushedFrom())
 }
 
 // prepareCheckpoint writes index entries that are only in memory, and producer snapshots:
@@ -176,6 +219,7 @@ func (l *Log) close() error {
 		return err
 	}
 	l.durable.Store(l.end.Load())
+	l.synced.Store(l.end.Load())
 	return nil
 }
 

@@ -12,7 +12,8 @@ import (
 //
 // If the data directory is still online after an error, the records are gone and only the
 // checkpoint was not written, for example because the disk was full. Appends then write it
-// first, and fail while that fails. Logs that are truncated at the same time share one.
+// first, and fail while that fails. Until then a crash may bring the records back.
+// Logs that are truncated at the same time share one.
 func (l *Log) TruncateTo(offset int64) error {
 	if offset < 0 {
 		return kerrors.New(kerrors.InvalidRequest, "truncate %s to offset %d", l.tp, offset)
@@ -51,9 +52,9 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 //     have the same epoch, nothing would detect it.
 //  3. The checkpoint is written with the lower recovery point. Recovery trusts everything
 //     below the recovery point. With the old one it would also trust new records that
-//     were never fsynced.
+//     were never fsynced. The checkpoint also drops the removed records from the journal.
 //
-// syncMu is held throughout, so no other fsync or truncation comes in between. mu is free
+// cutMu is held throughout, so no other truncation comes in between. mu is free
 // during steps 2 and 3, because they wait for the disk.
 //
 // Replicas fill up together, so a full disk is common here. The epoch file and the
@@ -64,6 +65,16 @@ func (l *Log) cut(change func() (changed bool, err error)) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
+	l.cutMu.Lock()
+	defer l.cutMu.Unlock()
+	if err := l.cutFiles(change); err != nil {
+		return l.storage(err, "truncate the log")
+	}
+	return l.home.lowerRecoveryPoint(l)
+}
+
+// cutFiles takes the first two steps of cut.
+func (l *Log) cutFiles(change func() (changed bool, err error)) error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	l.files.Lock()
@@ -72,6 +83,10 @@ func (l *Log) cut(change func() (changed bool, err error)) error {
 	if !l.gone.Load() { // otherwise the directory may belong to a new log by now
 		changed, err = change()
 	}
+	if changed {
+		l.durableBytes.Store(l.appendedBytes.Load()) // the tail is cut off, or is fsynced next
+		l.pointAhead.Store(true)
+	}
 	l.mu.Unlock()
 	l.files.Unlock()
 	if err == nil && changed {
@@ -79,12 +94,8 @@ func (l *Log) cut(change func() (changed bool, err error)) error {
 	}
 	if err != nil {
 		l.home.offline(err)
-		return l.storage(err, "truncate the log")
 	}
-	if changed {
-		l.pointAhead.Store(true)
-	}
-	return l.home.lowerRecoveryPoint(l)
+	return err
 }
 
 // appendable is like usable, and also finishes a truncation that failed in its last step.
@@ -92,8 +103,8 @@ func (l *Log) appendable() error {
 	if err := l.usable(); err != nil || !l.pointAhead.Load() {
 		return err
 	}
-	l.syncMu.Lock()
-	defer l.syncMu.Unlock()
+	l.cutMu.Lock()
+	defer l.cutMu.Unlock()
 	return l.home.lowerRecoveryPoint(l)
 }
 
@@ -106,6 +117,7 @@ func (l *Log) truncateTo(offset int64) error {
 		return err
 	}
 	l.discard(gone)
+	l.synced.Store(min(l.synced.Load(), offset))
 	l.durable.Store(min(l.durable.Load(), offset))
 	l.cleaned.Store(min(l.cleaned.Load(), offset))
 	l.end.Store(offset)
@@ -124,6 +136,7 @@ func (l *Log) truncateTo(offset int64) error {
 // restartAt replaces all segments by an empty one at offset. The caller holds l.files and
 // l.mu.
 func (l *Log) restartAt(offset int64) error {
+	l.synced.Store(offset)
 	l.durable.Store(offset)
 	l.cleaned.Store(min(l.cleaned.Load(), offset))
 	l.end.Store(offset)

@@ -61,4 +61,9 @@ func (l *List) Roll(base int64) (bool, error) {
 
 // Append writes s to the active segment. After an error nothing of it is visible. The
 // caller holds the owner's lock.
-func (l *List) Append(s *Set) error { return l.Active().Append(s.Bytes) }
+func (l *List) Append(s *Set) error {
+	err := l.Active().Append(s.Bytes)
+	// Only a full Sync keeps a power cut from bringing back the part that was written.
+	l.newNames = l.newNames || err != nil
+	return err
+}

@@ -27,6 +27,8 @@ type List struct {
 	logger  *slog.Logger
 
 	view atomic.Pointer[View]
+	// syncingMore is set while a Sync has names or sealed segments to cover.
+	syncingMore atomic.Bool
 
 	// The owner's lock guards the fields below.
 
@@ -35,7 +37,7 @@ type List struct {
 	generation uint64
 	// The next Sync makes these durable, and the active segment too.
 	unsynced []*segment.Segment // sealed segments, oldest first
-	newNames bool               // files were created or renamed
+	newNames bool               // files were created, renamed or cut
 
 	// swapped is a segment that Replace has published under the suffix .swap, and replaced
 	// are those whose place it took. CreateCleaned finishes what Replace left undone. These

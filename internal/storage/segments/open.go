@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,8 +24,23 @@ type Start struct {
 	// hole means that records were lost, and the log ends there. Below it, compaction may
 	// have removed whole segments. It is 0 for the metadata log, which is never compacted.
 	HolesFrom int64
-	// Visit is called with the header of each batch that recovery reads. May be nil.
+	// Visit is called with the header of each batch that recovery reads. May be nil if there
+	// are no Tails.
 	Visit func(record.Batch)
+	// Tails are durable copies of batches that the files may lack, in any order.
+	Tails []segment.Tail
+}
+
+// isLoss reports whether a hole that begins at offset means that records are missing.
+func (s *Start) isLoss(offset int64) bool {
+	for _, t := range s.Tails {
+		for b, err := range record.Batches(t.Batches) {
+			if err == nil && b.BaseOffset() == offset {
+				return true
+			}
+		}
+	}
+	return offset >= s.HolesFrom
 }
 
 // Opened is the result of Open.
@@ -34,6 +50,9 @@ type Opened struct {
 	ScannedBytes int64
 	// Lost is set if the log ended below Start.Offset, so that its segments were removed.
 	Lost bool
+	// RestoredBytes came from Start.Tails. Gap is set if the log ends before one of them.
+	RestoredBytes int64
+	Gap           bool
 }
 
 // Open opens the segments in a partition directory, which exists but may be empty. It
@@ -49,10 +68,13 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 		return nil, Opened{}, err
 	}
 	if len(v) == 0 {
-		return l, Opened{End: from.Offset}, l.create(from.Offset)
+		return l, Opened{End: from.Offset, Gap: len(from.Tails) > 0}, l.create(from.Offset)
 	}
 	l.publish(v)
 	opened, err := l.findEnd(from)
+	if err == nil {
+		err = l.restore(&opened, from)
+	}
 	switch {
 	case err != nil:
 	case opened.End < from.Offset:
@@ -161,7 +183,7 @@ func (l *List) recover(from Start) (Opened, error) {
 	out := Opened{End: point}
 	for i := first; i < len(v); i++ {
 		seg := v[i]
-		if i > first && seg.BaseOffset() != out.End && out.End >= from.HolesFrom {
+		if i > first && seg.BaseOffset() != out.End && from.isLoss(out.End) {
 			l.logger.Warn("a hole in the unflushed part of the log; deleting what is behind it",
 				"directory", l.dir.Path(), "endOffset", out.End, "nextSegment", seg.BaseOffset())
 			return out, l.cut(i)
@@ -193,6 +215,37 @@ func (l *List) recover(from Start) (Opened, error) {
 		l.unsettledNames = true
 	}
 	return out, nil
+}
+
+// restore appends what recovery did not find of from.Tails. A tail is copied only when all
+// older segments are durable, so what is missing belongs to the segment that is active now.
+func (l *List) restore(out *Opened, from Start) error {
+	slices.SortFunc(from.Tails, func(a, b segment.Tail) int {
+		return cmp.Or(cmp.Compare(a.BaseOffset, b.BaseOffset), cmp.Compare(a.Position, b.Position))
+	})
+	active := l.Active()
+	size := active.Size()
+	for _, t := range from.Tails {
+		if t.BaseOffset < active.BaseOffset() {
+			continue
+		}
+		err := active.Restore(t, func(b record.Batch) {
+			out.End = b.NextOffset()
+			from.Visit(b)
+		})
+		if out.Gap = errors.Is(err, segment.ErrCorrupt); out.Gap {
+			l.logger.Error("the log ends before its records in the journal: a truncation was interrupted, or data that was on disk is gone",
+				"directory", l.dir.Path(), "endOffset", out.End, "error", err)
+			break
+		}
+		if err != nil {
+			return fmt.Errorf("restore acknowledged records from the journal (keep journal.0 and journal.1, and if the disk is full, free other space): %w", err)
+		}
+	}
+	if out.RestoredBytes = active.Size() - size; out.RestoredBytes > 0 {
+		l.unsettled = append(l.unsettled, unsettled{active, size})
+	}
+	return nil
 }
 
 // cut ends the log before segment i, and deletes that one and all later ones.

@@ -2,6 +2,7 @@ package segments
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/storage/segment"
 )
@@ -19,6 +20,7 @@ type Unsynced struct {
 // back with PutBack. The caller holds the owner's lock.
 func (l *List) TakeUnsynced() Unsynced {
 	u := Unsynced{names: l.newNames, sealed: l.unsynced, active: l.Active()}
+	l.syncingMore.Store(u.names || len(u.sealed) > 0)
 	l.newNames, l.unsynced = false, nil
 	return u
 }
@@ -43,7 +45,24 @@ func (l *List) Sync(u Unsynced) error {
 			return err
 		}
 	}
-	return u.active.Sync()
+	if err := u.active.Sync(); err != nil {
+		return err
+	}
+	// A segment that retention has taken meanwhile was not fsynced. If a power cut brought it
+	// back without its end, recovery would delete the segments after it.
+	if u.active.Retired() || slices.ContainsFunc(u.sealed, (*segment.Segment).Retired) {
+		if err := l.fs.SyncDir(l.dir.Path()); err != nil {
+			return err
+		}
+	}
+	l.syncingMore.Store(false)
+	return nil
+}
+
+// OnlyTailUnsynced reports whether all is durable but the last batches of the active segment.
+// A start can then restore the log from a copy of them. The caller holds the owner's lock.
+func (l *List) OnlyTailUnsynced() bool {
+	return !l.newNames && len(l.unsynced) == 0 && !l.syncingMore.Load()
 }
 
 // NamesChanged notes that a file was created in the partition directory, so that the next
