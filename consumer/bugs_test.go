@@ -128,6 +128,7 @@ func TestBug04_CommitAnswers(t *testing.T) {
 			eventually(t, "5 are committed", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Committed == 5 })
 			refuse.Store(true)
 			cl.produce(t, topic, 0, 5, 5, 0)
+			eventually(t, "10 are finished", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Effect == 10 })
 			eventually(t, "the refusal is reported", func() bool { return ev.count(EventCommitLost)+ev.count(EventCommitDeferred) > 0 })
 			if ln, ok := lineOf(t, c, topic, 0); !ok || ln.Committed != 5 || ln.Effect != 10 {
 				t.Errorf("a refused commit was booked: %+v", ln)
@@ -360,21 +361,28 @@ func TestBug09_Compaction(t *testing.T) {
 	}
 }
 
-// transact writes one-record transactions.
+// transact writes one-record transactions. It waits for the last marker, which a broker writes
+// only after it has answered.
 func (cl *cluster) transact(t testing.TB, topic string, n int, commit bool) {
 	t.Helper()
 	c := cl.client(t, kgo.TransactionalID(unique(t, "tx")))
+	var last *kgo.Record
 	for i := range n {
 		if err := c.BeginTransaction(); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.ProduceSync(ctxOf(t), &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "tx%d", i)}).FirstErr(); err != nil {
+		last = &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "tx%d", i)}
+		if err := c.ProduceSync(ctxOf(t), last).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.EndTransaction(ctxOf(t), kgo.TransactionEndTry(commit)); err != nil {
 			t.Fatal(err)
 		}
 	}
+	eventually(t, "the last marker is written", func() bool {
+		stable, _ := kadm.NewClient(c).ListCommittedOffsets(ctxOf(t), topic)
+		return stable[topic][0].Offset > last.Offset+1
+	})
 }
 
 func offsets(topic string, partition int32, at int64) kadm.Offsets {

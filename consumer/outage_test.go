@@ -57,7 +57,7 @@ func TestTruncatedLog(t *testing.T) {
 	cfg := cl.config(group, topic)
 	cfg.Order = OrderNone
 	c, ev := start(t, cfg, g.handle)
-	eventually(t, "all but 50 are finished", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.CompletedAhead == 49 })
+	eventually(t, "all but 50 are finished", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Effect == 50 && ln.CompletedAhead == 49 })
 	if err := c.onLoop(ctxOf(t), func(l *loop) {
 		p := l.order[0]
 		l.fetchError(p, topic, 0, &kgo.ErrDataLoss{Topic: topic, Partition: 0, ConsumedTo: 100, ResetTo: 80}, nowMs())
@@ -76,6 +76,7 @@ func TestTruncatedLog(t *testing.T) {
 			t.Errorf("%s ran %d times, want %d", v, g.started.of(v), want)
 		}
 	}
+	eventually(t, "the first run of 50 has returned", func() bool { return ev.count(EventStale) > 0 })
 	if ev.count(EventTruncated) != 1 || ev.count(EventStale) != 1 {
 		t.Errorf("truncated %d, stale %d events", ev.count(EventTruncated), ev.count(EventStale))
 	}

@@ -89,6 +89,7 @@ func TestQuarantineBudget(t *testing.T) {
 		return Done
 	})
 	eventually(t, "the outage holds every record back", func() bool { s, _ := c.Stats(ctxOf(t)); return s.QuarantineHeld > 600 })
+	eventually(t, "the append of the free one is answered", func() bool { s, _ := c.Stats(ctxOf(t)); return s.Quarantined > 0 })
 	eventually(t, "each record that is held was reported", func() bool { return ev.count(EventQuarantineHeld) >= 199 })
 	if n := ev.count(EventQuarantineHeld); n != 199 {
 		t.Errorf("the outage reported %d records as held, want each of 199 once", n)
@@ -246,12 +247,12 @@ func TestPoisonHead(t *testing.T) {
 			<-ctx.Done()
 			return Retry(0).Because(context.Cause(ctx))
 		}
-		if sick.Load() && r.Offset%2 == 0 {
+		if sick.Load() && r.Offset > 100 && r.Offset%2 == 0 { // near the head, the last one to be retried would look like poison
 			return Retry(0)
 		}
 		return Done
 	})
-	eventually(t, "the window is full while half of it is not finished", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Paused == "window" })
+	eventually(t, "the window is full while much of it is not finished", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Paused == "window" })
 	if n := ev.count(EventPoison); n > 0 {
 		t.Errorf("a sick downstream was taken for %d poison records", n)
 	}

@@ -75,28 +75,42 @@ func fake(t *testing.T) string {
 
 // onBroker creates the topic on a broker that earlier tests have used too.
 func onBroker(addr string) func(t *testing.T) string {
-	return func(t *testing.T) string {
-		t.Helper()
-		cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer cl.Close()
-		adm := kadm.NewClient(cl)
-		if _, err := adm.DeleteTopic(t.Context(), "orders"); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			t.Fatal(err)
-		}
-		for {
-			_, err := adm.CreateTopic(t.Context(), 3, 1, nil, "orders")
-			if err == nil {
-				return addr
+	return func(t *testing.T) string { createAgain(t, addr, nil); return addr }
+}
+
+// createAgain replaces the topic and waits until the broker leads the new one. A publisher that
+// came earlier would write to the old topic, or find none and take its rows for poison.
+func createAgain(t *testing.T, addr string, settings map[string]*string) {
+	t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MetadataMinAge(10*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	adm := kadm.NewClient(cl)
+	if _, err := adm.DeleteTopic(ctx, "orders"); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		t.Fatal(err)
+	}
+	await := func(what string, ok func() bool) {
+		for ; !ok(); pause(ctx, 20*time.Millisecond) {
+			if ctx.Err() != nil {
+				t.Fatalf("waited in vain until %s", what)
 			}
-			if !errors.Is(err, kerr.TopicAlreadyExists) { // it is still being deleted
-				t.Fatal(err)
-			}
-			pause(t.Context(), 20*time.Millisecond)
 		}
 	}
+	await("the old topic is gone", func() bool {
+		topics, _ := adm.ListTopics(ctx, "orders")
+		return errors.Is(topics["orders"].Err, kerr.UnknownTopicOrPartition)
+	})
+	if _, err := adm.CreateTopic(ctx, 3, 1, settings, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	await("the new topic has leaders", func() bool {
+		listed, err := adm.ListEndOffsets(ctx, "orders")
+		return err == nil && listed.Error() == nil && len(listed["orders"]) == 3
+	})
 }
 
 func sqliteFile(t *testing.T) (*sql.DB, error) {
@@ -329,15 +343,7 @@ func neighbour(key string) []byte {
 // rows must still be published in order, and only that one is poison.
 func testSpoiltBatch(b *bench) {
 	ctx := context.Background()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	defer cl.Close()
-	limit := "2000"
-	if _, err := kadm.NewClient(cl).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "max.message.bytes", Value: &limit}}, "orders"); err != nil {
-		b.t.Fatal(err)
-	}
+	createAgain(b.t, b.addr, map[string]*string{"max.message.bytes": kadm.StringPtr("2000")})
 	for i := range 6 {
 		m := order("a", i+1)
 		if i == 3 {
@@ -445,7 +451,7 @@ func TestTopicCreatedAgain(t *testing.T) {
 		}
 	}
 	publish(order("a", 1))
-	onBroker(b.addr)(t)
+	createAgain(t, b.addr, nil)
 	publish(order("b", 1))
 	b.check([]string{"b"}, 1)
 }

@@ -30,12 +30,13 @@ func alterQuota(t *testing.T, c *testkit.RawConn, clientID, key string, value fl
 // reads nothing more from the connection until the pause is over. Others are not affected.
 func caseC077(t *testing.T, b broker) {
 	topic, other := unique(t, "t"), testkit.Dial(t, b.Bootstrap())
-	createTopic(t, b, topic, 1)
 	c := testkit.Dial(t, b.Bootstrap())
 	c.ClientID = unique(t, "client")
 	for _, key := range []string{"producer_byte_rate", "consumer_byte_rate"} {
 		alterQuota(t, other, c.ClientID, key, 50_000) // 500 kB at once are allowed
 	}
+	// A broker that shows the topic has also read the quotas, which come before it in the log.
+	createTopic(t, b, topic, 1)
 	value := strings.Repeat("v", 180_000) // three of them are too much
 	send := map[string]func(*testkit.RawConn) int32{
 		"produce": func(c *testkit.RawConn) int32 {

@@ -47,6 +47,7 @@ func TestCompactedFilesChangeHands(t *testing.T) {
 	k.Kill(1)
 	handOver(t, ours, theirs, theirID)
 	k.Up(1)
+	awaitLeaders(t, k.Bootstrap(), compactedTopic)
 	wantTable(t, k.Bootstrap(), want, "Apache Kafka with Tidemark's files")
 	writeTable(t, k.Bootstrap(), want, 2)
 	awaitCompaction(t, theirs)
@@ -77,6 +78,22 @@ func newClient(t *testing.T, bootstrap string, opts ...kgo.Opt) *kgo.Client {
 	}
 	t.Cleanup(cl.Close)
 	return cl
+}
+
+// awaitLeaders waits until the topics can be read. After a start, Apache Kafka answers as soon
+// as the controller has unfenced it, and learns only then that it leads again.
+func awaitLeaders(t *testing.T, bootstrap string, topics ...string) {
+	t.Helper()
+	adm := kadm.NewClient(newClient(t, bootstrap, kgo.MetadataMinAge(10*time.Millisecond)))
+	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		ends, err := adm.ListEndOffsets(t.Context(), topics...)
+		if err == nil && ends.Error() == nil {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%v have no leaders: %v, %v", topics, err, ends.Error())
+		}
+	}
 }
 
 // writeTable writes 6 MB of values for 50 keys, and deletes some of them in the end.

@@ -31,6 +31,7 @@ func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	s.Stop()
 
 	k := testkit.StartKafkaOn(t, dir)
+	awaitLeaders(t, k.Bootstrap(), "orders", "payments")
 	checkRecords(t, k.Bootstrap(), "tidemark")
 	checkCommitted(t, k.Bootstrap(), committed)
 	addRecords(t, k.Bootstrap(), "kafka")

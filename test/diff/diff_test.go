@@ -241,7 +241,7 @@ func (b *both) settleConfigs(ours, kafka kmsg.Request) {
 		if !strings.HasPrefix(name, b.ours.run) {
 			continue
 		}
-		for deadline := time.Now().Add(time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 			req := kmsg.NewPtrDescribeConfigsRequest()
 			req.Version = 1
 			res := kmsg.NewDescribeConfigsRequestResource()

@@ -218,6 +218,11 @@ func (c *cluster) transactions() {
 			c.t.Fatal(err)
 		}
 	}
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		if stable, _ := c.adm.ListCommittedOffsets(c.t.Context(), "orders"); stable["orders"][0].Offset == 10 {
+			break // a broker writes the marker only after it has answered
+		}
+	}
 	got, err := c.marks("", 0, file(c.t, offsets(0, 0, 1, 2, 7, 8)...))
 	c.want(got, err, map[int32]int64{0: 10})
 	got, err = c.marks("", 0, file(c.t, offsets(0, 0, 1, 2, 8)...))

@@ -69,7 +69,10 @@ def administer():
     setting = ConfigResource(ConfigResource.Type.TOPIC, topic, incremental_configs=[
         ConfigEntry("retention.ms", "123456", incremental_operation=AlterConfigOpType.SET)])
     done(admin.incremental_alter_configs([setting]))
-    assert done(admin.describe_configs([ConfigResource(ConfigResource.Type.TOPIC, topic)]))["retention.ms"].value == "123456"
+    deadline = time.time() + 30  # the controller answers before the broker has the change
+    while done(admin.describe_configs([ConfigResource(ConfigResource.Type.TOPIC, topic)]))["retention.ms"].value != "123456":
+        assert time.time() < deadline, "retention.ms is not changed"
+        time.sleep(0.01)
 
     produce()
     c = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest"})
