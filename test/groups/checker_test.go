@@ -110,6 +110,11 @@ func (f *feed) finish(t testing.TB, p peer) map[int32]int64 {
 	if err := f.cl.Flush(deadline(t)); err != nil {
 		t.Fatal(err)
 	}
+	return f.ends(t, p)
+}
+
+func (f *feed) ends(t testing.TB, p peer) map[int32]int64 {
+	t.Helper()
 	listed, err := admin(t, p).ListEndOffsets(deadline(t), f.topic)
 	if err != nil || listed.Error() != nil {
 		t.Fatal(err, listed.Error())

@@ -87,6 +87,19 @@ func (s *scenario) flowing(after string) {
 	})
 }
 
+// readPast waits until a record at or after ends is read in every partition.
+func (s *scenario) readPast(ends map[int32]int64) {
+	s.t.Helper()
+	wait(s.t, "the members read new records", func() bool {
+		for part, newest := range s.seen.newestOf() {
+			if newest < ends[int32(part)] {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 // finish stops the feed, waits until everything is read, and ends the members.
 func (s *scenario) finish(f *feed) {
 	s.t.Helper()
@@ -128,6 +141,8 @@ func (s *scenario) staticRestart() {
 	b := start(s.t, s.k, s.seen, "static-b", s.p.bootstrap, s.topic, s.group, "b")
 	s.live = []*process{a, b}
 	wait(s.t, "two static members share the partitions", func() bool { return a.owned() == partitions/2 && b.owned() == partitions/2 })
+	// A cooperative member reads on during a rebalance, and may report its end later than the other.
+	s.readPast(f.ends(s.t, s.p))
 	s.flowing("two static members")
 	b.mu.Lock()
 	noticed, had := len(b.events), maps.Clone(b.has)

@@ -102,7 +102,7 @@ func tool(p peer, name string, args ...string) string {
 
 var (
 	memberID  = regexp.MustCompile(`(reader-[a-z0-9-]*|consumer-[a-z]+-\d+)-[0-9a-f]{8}-[0-9a-f-]{27}`)
-	base64ID  = regexp.MustCompile(`\b[A-Za-z0-9_-]{22,24}\b(==)?`)
+	base64ID  = regexp.MustCompile(`[A-Za-z0-9_-]{22}==|\b[A-Za-z0-9_-]{22,24}\b`)
 	hexUUID   = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	localPort = regexp.MustCompile(`(127\.0\.0\.1|localhost)(:|\s+)\d+`)
 	spaces    = regexp.MustCompile(`[ \t]+`)
@@ -127,6 +127,15 @@ func scrub(out string) string {
 		lines = append(lines, strings.TrimSpace(spaces.ReplaceAllString(line, " ")))
 	}
 	return strings.TrimSpace(strings.Join(lines, "\n"))
+}
+
+// One in 64 member ids of franz-go begins with a dash, where no word begins.
+func TestScrubRemovesEveryMemberID(t *testing.T) {
+	for _, id := range []string{"AWxP-qyOawJvrQEWgIDzdg==", "-WxP-qyOawJvrQEWgIDzdg==", "AWxP-qyOawJvrQEWgIDzdg"} {
+		if got := scrub("held " + id + " 2"); got != "held ID 2" {
+			t.Errorf("%s becomes %q", id, got)
+		}
+	}
 }
 
 // sorted sorts the lines of a table whose order depends on random ids.

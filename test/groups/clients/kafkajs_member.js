@@ -20,7 +20,13 @@ async function main() {
         console.log('record', batch.partition, m.offset)
         next = String(BigInt(m.offset) + 1n)
       }
-      if (next !== undefined) await consumer.commitOffsets([{ topic, partition: batch.partition, offset: next }])
+      try {
+        if (next !== undefined) await consumer.commitOffsets([{ topic, partition: batch.partition, offset: next }])
+      } catch (err) {
+        // KafkaJS joins again after UNKNOWN_MEMBER_ID or a rebalance, but not if the error is
+        // wrapped, as commitOffsets does it. Then it ends.
+        throw err.cause || err
+      }
       await heartbeat()
     },
   })
