@@ -29,13 +29,18 @@ func halfAMinute() context.Context {
 func newTopicWith(t *testing.T, bootstrap, topic string, partitions int32, configs map[string]string) {
 	t.Helper()
 	ad, ctx := admin(t, bootstrap)
+	defer ad.Close()
 	values := map[string]*string{}
 	for k, v := range configs {
 		values[k] = &v
 	}
-	if resp, err := ad.CreateTopic(ctx, partitions, 1, values, topic); err != nil || resp.Err != nil {
+	resp, err := ad.CreateTopic(ctx, partitions, 1, values, topic)
+	if err != nil || resp.Err != nil {
 		t.Fatalf("create %s: %v, %v", topic, err, resp.Err)
 	}
+	// After a second the broker answers even if it has not made the logs yet, and many
+	// clients of this suite do not retry.
+	eventually(t, "the broker has "+topic, func() bool { return listTopics(t, bootstrap)[topic].ID == resp.ID })
 }
 
 // offsets returns the log start and log end of partition 0.

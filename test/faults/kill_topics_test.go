@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -29,11 +30,13 @@ type topicBook struct {
 func (b *topicBook) set(topic, state string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if state == "" {
-		delete(b.state, topic)
-	} else {
-		b.state[topic] = state
-	}
+	b.state[topic] = state
+}
+
+func (b *topicBook) told() map[string]string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.state)
 }
 
 // churn creates topics, writes a record to each, and deletes every second one.
@@ -50,11 +53,10 @@ func (b *topicBook) churn(ctx context.Context, bootstrap string, worker int) err
 		if err != nil || (r.Err != nil && !errors.Is(r.Err, kerr.TopicAlreadyExists)) {
 			continue // no answer, so either is possible
 		}
-		b.set(topic, "made")
 		if n%2 == 1 {
+			b.set(topic, "made")
 			continue
 		}
-		b.set(topic, "")
 		if r, err := ad.DeleteTopic(ctx, topic); err == nil && (r.Err == nil || errors.Is(r.Err, kerr.UnknownTopicOrPartition)) {
 			b.set(topic, "gone")
 		}
@@ -66,6 +68,7 @@ func (b *topicBook) churn(ctx context.Context, bootstrap string, worker int) err
 func listTopics(t *testing.T, bootstrap string) kadm.TopicDetails {
 	t.Helper()
 	ad, ctx := admin(t, bootstrap)
+	defer ad.Close()
 	listed, err := ad.ListTopics(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -73,15 +76,9 @@ func listTopics(t *testing.T, bootstrap string) kadm.TopicDetails {
 	return listed
 }
 
-// check compares the answers with the topics that a restarted server has.
-func (b *topicBook) check(t *testing.T, bootstrap string) {
+// checkTopics compares the answers with the topics that a restarted server has.
+func checkTopics(t *testing.T, bootstrap string, told map[string]string) {
 	t.Helper()
-	b.mu.Lock()
-	told := map[string]string{}
-	for k, v := range b.state {
-		told[k] = v
-	}
-	b.mu.Unlock()
 	listed := listTopics(t, bootstrap)
 	for topic, state := range told {
 		switch d, ok := listed[topic]; {
@@ -119,15 +116,16 @@ func TestKillWhileTopicsChange(t *testing.T) {
 		waitForAcks(t, l, l.count()+100)
 		time.Sleep(time.Duration(rand.IntN(200)) * time.Millisecond) // a random moment, not a wait for a condition
 		s.Kill()
-		before := l.count()
+		before, told := l.count(), b.told() // a later answer may be ahead of the broker's metadata
 		s.Start()
 		waitForAcks(t, l, before+1)
-		b.check(t, s.Bootstrap())
+		checkTopics(t, s.Bootstrap(), told)
 	}
 	cancel()
 	workers.Wait()
 	stop()
-	b.check(t, s.Bootstrap())
+	newTopic(t, s.Bootstrap(), "churn-last", 2) // when the broker has it, it has all earlier changes
+	checkTopics(t, s.Bootstrap(), b.told())
 	l.check(t, readAll(t, s.Bootstrap(), "rolls", 2))
 	var want []string
 	for topic := range listTopics(t, s.Bootstrap()) {

@@ -57,17 +57,7 @@ func (l *ledger) count() (n int) {
 // newTopic creates a topic through the admin client.
 func newTopic(t *testing.T, bootstrap, topic string, partitions int32) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	resp, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, nil, topic)
-	if err != nil || resp.Err != nil {
-		t.Fatalf("create %s: %v, %v", topic, err, resp.Err)
-	}
+	newTopicWith(t, bootstrap, topic, partitions, nil)
 }
 
 // writer produces numbered records until its context ends, with acks=all and an
