@@ -254,10 +254,10 @@ func (t *tab) click(selector string) {
 	t.eval(fmt.Sprintf(`(() => { const e = document.querySelector(%q); if (!e) throw new Error("nothing to click: " + %q); e.click(); })()`, selector, selector), nil)
 }
 
-// fill writes into a field.
+// fill writes into a field. Without the focus, a refresh could replace the form.
 func (t *tab) fill(selector, text string) {
 	t.t.Helper()
-	t.eval(fmt.Sprintf(`(() => { const e = document.querySelector(%q); e.value = %q; e.dispatchEvent(new Event("input", { bubbles: true })); e.dispatchEvent(new Event("change", { bubbles: true })); })()`, selector, text), nil)
+	t.eval(fmt.Sprintf(`(() => { const e = document.querySelector(%q); e.focus(); e.value = %q; e.dispatchEvent(new Event("input", { bubbles: true })); e.dispatchEvent(new Event("change", { bubbles: true })); })()`, selector, text), nil)
 }
 
 // press presses a key.

@@ -125,6 +125,8 @@ func messages(_ *testing.T, s *scene, tab *tab) {
 	tab.shows("source", "shop", "bytes")
 
 	tab.visit("/topic?name=orders", "customer")
+	// A slow search shows messages before it has ended, and the button is disabled until then.
+	tab.eval(`(async () => { while (document.querySelector("#live").disabled) await new Promise((go) => setTimeout(go, 30)); })()`, nil)
 	tab.click("#live")
 	s.write(order(5000))
 	tab.shows(`"order":6000`)
@@ -168,7 +170,8 @@ func changes(_ *testing.T, s *scene, tab *tab) {
 	tab.shows("Change retention.ms of orders", "The cluster accepts this value", "2 h")
 	tab.accessible()
 	tab.click("form.decide button")
-	tab.shows("7200000")
+	tab.shows("Preview") // the form is back; the page before it has the new value too
+	tab.awaits("/topic?name=orders&tab=settings", "7200000")
 
 	s.commit("idle", 20)
 	tab.awaits("/group?name=idle", "Move the commits")
