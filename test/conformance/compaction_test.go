@@ -99,7 +99,7 @@ func awaitLeaders(t *testing.T, bootstrap string, topics ...string) {
 // writeTable writes 6 MB of values for 50 keys, and deletes some of them in the end.
 func writeTable(t *testing.T, bootstrap string, want map[string]string, round int) {
 	t.Helper()
-	cl := newClient(t, bootstrap, kgo.DefaultProduceTopic(compactedTopic))
+	cl := newClient(t, bootstrap, kgo.DefaultProduceTopic(compactedTopic), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	var records []*kgo.Record
 	put := func(key string, value []byte) {
 		records = append(records, &kgo.Record{Key: []byte(key), Value: value})
@@ -129,7 +129,7 @@ func awaitCompaction(t *testing.T, dir string) {
 				size += info.Size()
 			}
 		}
-		if size < 5<<19 {
+		if len(files) > 1 && size < 5<<19 {
 			return
 		}
 		if time.Now().After(end) {
