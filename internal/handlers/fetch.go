@@ -59,17 +59,33 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 	if closeIfTooMany(im, r, named) {
 		return
 	}
-	replicaID, replicaEpoch := req.ReplicaID, int64(-1)
-	if r.Header.Version >= 15 {
-		replicaID, replicaEpoch = req.ReplicaState.ID, req.ReplicaState.Epoch
-	}
-	follower := replicaID >= 0 && r.Conn.Listener() == b.d.Config.InterBrokerListener
+	in := b.fetchInput(r, req)
+	follower := in.ReplicaID >= 0 && r.Conn.Listener() == b.d.Config.InterBrokerListener
 	session, c := b.beginFetch(im, r.Header.Version, req, follower)
 	if c != kerrors.None {
 		respondFetch(r, &wire.FetchResponse{ErrorCode: int16(c)})
 		return
 	}
 	call := &fetchCall{b: b, r: r, session: session, follower: follower}
+	for _, p := range session.Partitions() {
+		fp := fetchPartition(im, p)
+		if in.ReplicaID >= 0 && !follower {
+			fp.Code = kerrors.TopicAuthorizationFailed // as Kafka answers a follower without CLUSTER_ACTION
+		}
+		in.Partitions = append(in.Partitions, fp)
+	}
+	if wait := b.d.Replicas.Fetch(&in, call.answer); wait != nil {
+		r.AbandonWithConn(wait)
+	}
+}
+
+// fetchInput returns what the request asks for, within the broker's limits and without its
+// partitions.
+func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.FetchInput {
+	replicaID, replicaEpoch := req.ReplicaID, int64(-1)
+	if r.Header.Version >= 15 {
+		replicaID, replicaEpoch = req.ReplicaState.ID, req.ReplicaState.Epoch
+	}
 	in := replica.FetchInput{
 		ReplicaID: replicaID, ReplicaEpoch: replicaEpoch, MaxWaitMs: min(req.MaxWaitMillis, maxFetchWaitMs),
 		MinBytes: req.MinBytes, MaxBytes: req.MaxBytes, Version: r.Header.Version,
@@ -83,16 +99,7 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 		}
 	}
 	in.MinBytes = min(in.MinBytes, in.MaxBytes)
-	for _, p := range session.Partitions() {
-		fp := fetchPartition(im, p)
-		if replicaID >= 0 && !follower {
-			fp.Code = kerrors.TopicAuthorizationFailed // as Kafka answers a follower without CLUSTER_ACTION
-		}
-		in.Partitions = append(in.Partitions, fp)
-	}
-	if wait := b.d.Replicas.Fetch(&in, call.answer); wait != nil {
-		r.AbandonWithConn(wait)
-	}
+	return in
 }
 
 // beginFetch starts the request in its fetch session, which returns the partitions to read.

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -70,4 +71,15 @@ func TestFetchOfTooManyPartitions(t *testing.T) {
 	wantCodes(t, resp.Topics[0].Partitions, kerrors.UnknownTopicID)
 	conn.Send(fetchOf(13, "", unknownID, append(most, 0)...))
 	conn.WantClosed(time.Minute)
+}
+
+func TestFetchWaitsAMinuteAtMost(t *testing.T) {
+	b := testBroker(t)
+	for _, tc := range []struct{ askedMs, wantMs int32 }{{500, 500}, {60_001, 60_000}, {math.MaxInt32, 60_000}} {
+		req := fetchOf(13, "", knownID, 0)
+		req.MaxWaitMillis = tc.askedMs
+		if got := b.fetchInput(inVersion(13), req).MaxWaitMs; got != tc.wantMs {
+			t.Errorf("a fetch that asks for %d ms waits for %d, want %d", tc.askedMs, got, tc.wantMs)
+		}
+	}
 }
