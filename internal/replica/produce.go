@@ -252,10 +252,19 @@ func (m *Manager) FinishProduces(ctx context.Context) {
 // this broker may have become a follower, truncated the append and written other records
 // at its offsets.
 func (p *Partition) acked(a partition.Append) (done bool, code kerrors.Code) {
+	return p.ackedBy(a, reached)
+}
+
+func reached(l *log.Log) partition.Reached {
+	return partition.Reached{Durable: l.DurableEndOffset(), HighWatermark: l.HighWatermark()}
+}
+
+// ackedBy lets a test change the partition just before its offsets are read.
+func (p *Partition) ackedBy(a partition.Append, offsets func(*log.Log) partition.Reached) (done bool, code kerrors.Code) {
 	for {
 		v := p.view.Load()
 		if done, code = true, v.check(); code == kerrors.None {
-			done, code = v.Acked(a, partition.Reached{Durable: v.log.DurableEndOffset(), HighWatermark: v.log.HighWatermark()})
+			done, code = v.Acked(a, offsets(v.log))
 		}
 		if p.view.Load() == v {
 			return done, code

@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"sync"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
@@ -22,20 +25,27 @@ func ledPartition(t *testing.T) (*rig, *Partition) {
 // TestDurableEndFromBeforeATruncation truncates the log and begins a new epoch while an
 // fsync is being reported. The old report must not make later records count as durable.
 func TestDurableEndFromBeforeATruncation(t *testing.T) {
-	r, p := ledPartition(t)
-	l := p.view.Load().log
-	p.mu.Lock()
-	reported := make(chan struct{})
-	go func() { r.m.OnDurable(l); close(reported) }()
-	if err := l.TruncateTo(0); err != nil {
-		t.Error(err)
+	r, led := ledPartition(t)
+	l := led.view.Load().log
+	// A second partition on the same log, which the flusher does not know. It looks at the
+	// clock just before it takes its lock, the last moment at which a truncation can come first.
+	var p *Partition
+	opts := r.opts
+	opts.NowMs = func() int64 {
+		if err := l.TruncateTo(0); err != nil {
+			t.Fatal(err)
+		}
+		p.core.BecomeLeader(0, partition.State{Leader: self, LeaderEpoch: 2, PartitionEpoch: 2, Replicas: []int32{self}, ISR: []int32{self}}, logEnds(l))
+		return 0
 	}
-	p.core = partition.New(p.coreConfig(p.cfg), 0)
-	p.core.BecomeLeader(0, partition.State{Leader: self, LeaderEpoch: 2, PartitionEpoch: 2, Replicas: []int32{self}, ISR: []int32{self}}, logEnds(l))
-	p.mu.Unlock()
-	<-reported
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	m := New(opts)
+	defer m.Close()
+	p = newPartition(m, led.tp, config.DefaultTopicConfig(), 0)
+	p.view.Store(&view{log: l})
+	p.durable()
+	if l.LogEndOffset() != 0 {
+		t.Fatal("the log was not truncated during the report")
+	}
 	p.core.LocalAppended(0, 3)
 	if hw := p.core.HighWatermark(); hw != 0 {
 		t.Errorf("the high watermark is %d with nothing durable", hw)
@@ -46,33 +56,17 @@ func TestDurableEndFromBeforeATruncation(t *testing.T) {
 // broker then becomes a follower, and its high watermark rises over other records at the
 // same offsets. The request must not be acknowledged for those.
 func TestAcknowledgementAcrossATruncation(t *testing.T) {
-	_, p := ledPartition(t)
-	l := p.view.Load().log
-	leads := *p.view.Load()
-	follows := leads
-	follows.Role = partition.RoleFollower
-	l.SetHighWatermark(1)
-	changes := make(chan struct{})
-	go func() {
-		defer close(changes)
-		for range 150_000 {
-			v, w := leads, follows
-			l.SetHighWatermark(1)
-			p.view.Store(&v)
-			p.view.Store(&w)
-			l.SetHighWatermark(3)
-		}
-	}()
-	for {
-		select {
-		case <-changes:
-			return
-		default:
-		}
-		if done, code := p.acked(partition.Append{Acks: -1, NextOffset: 2, Reign: leads.Reign}); done && code == kerrors.None {
-			t.Error("a record that was truncated is acknowledged")
-			<-changes
-			return
-		}
+	r, p := ledPartition(t)
+	waiting := partition.Append{Acks: -1, NextOffset: 4, Reign: p.view.Load().Reign}
+	if done, code := p.acked(waiting); done {
+		t.Fatalf("an append above the high watermark is answered with %v", code)
+	}
+	deposed := sync.OnceFunc(func() { r.changeLeader(topicID(1), 0, self+1) })
+	done, code := p.ackedBy(waiting, func(*log.Log) partition.Reached {
+		deposed()
+		return partition.Reached{Durable: 5, HighWatermark: 5}
+	})
+	if !done || code != kerrors.NotLeaderOrFollower {
+		t.Errorf("done %v with %v, want %v", done, code, kerrors.NotLeaderOrFollower)
 	}
 }
