@@ -37,7 +37,7 @@ var ignored = []struct{ name, reason string }{
 	{"offsets.commit.required.acks", "removed in Kafka 4.0"},
 	{"password.encoder.", "removed in Kafka 4.0, with ZooKeeper"},
 	{"port", "removed in Kafka 3.0: set listeners"},
-	{"producer.id.expiration.check.interval.ms", "internal: expiry is checked on each use and by the retention pass"},
+	{"producer.id.expiration.check.interval.ms", "internal: expired producers are removed every 10 minutes, as by default in Kafka"},
 	{"quota.consumer.default", "removed in Kafka 3.0: quotas are set with kafka-configs"},
 	{"quota.producer.default", "removed in Kafka 3.0: quotas are set with kafka-configs"},
 	{"remote.log.index.file.cache.ttl.ms", "internal: waits for tiered storage"},

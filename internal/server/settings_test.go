@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
 // served reports whether a new connection gets an answer to ApiVersions.
@@ -107,4 +109,33 @@ func TestMaxConnectionsChangesAtRunTime(t *testing.T) {
 	}
 	awaitSeries(t, admin, `tidemark_connections{listener="PLAINTEXT"} 2`)
 	testkit.Read(second, waiting, kmsg.NewPtrApiVersionsResponse())
+}
+
+// TestProducerExpirationChangesAtRunTime: a log that is open already gets the new value.
+// The server looks for expired producers only every ten minutes, so the test does it.
+func TestProducerExpirationChangesAtRunTime(t *testing.T) {
+	s, out := serverOn(t, vfs.NewMem(), "/a"), newScreen()
+	s.opts.Out = out
+	if err := s.start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.stop() }()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(out.find(t, `clients +(\S+)`)), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	l, _ := s.logs.Get(types.TopicPartition{Topic: "t"})
+	forgottenInTwoHours := func() bool { return l.Producers().RemoveExpired(time.Now().Add(2*time.Hour).UnixMilli()) > 0 }
+	if forgottenInTwoHours() {
+		t.Fatal("the producer is not kept for the default of a day")
+	}
+	oneHour := []kadm.AlterConfig{{Name: "producer.id.expiration.ms", Value: kmsg.StringPtr("3600000")}}
+	if r, err := kadm.NewClient(cl).AlterBrokerConfigs(t.Context(), oneHour); err != nil || r[0].Err != nil {
+		t.Fatalf("%v, %+v", err, r)
+	}
+	awaitOn(t, forgottenInTwoHours)
 }
