@@ -8,8 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
@@ -211,4 +213,57 @@ func TestSeriesNameTheTransaction(t *testing.T) {
 		series["tidemark_line_unstable_age_seconds{group=g,partition=0,topic=orders}"] != 90 {
 		t.Error(series)
 	}
+}
+
+// TestOneBrokerLoadsGroups: the groups of the other brokers keep their series, and
+// tidemark_survey_ok says that some are missing.
+func TestOneBrokerLoadsGroups(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cluster.Close)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.RetryBackoffFn(func(int) time.Duration { return time.Millisecond }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	hidden, shown := "g", "g"
+	loading := cluster.CoordinatorFor(hidden)
+	for cluster.CoordinatorFor(shown) == loading {
+		shown += "x"
+	}
+	for _, group := range []string{hidden, shown} {
+		offsets := kadm.Offsets{}
+		offsets.AddOffset("orders", 0, 0, -1)
+		if err := kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := &collector{ctx: t.Context(), timeout: time.Minute, pattern: regexp.MustCompile(""), flags: &lines.Flags{}, surveyor: survey.New(cl, survey.Options{})}
+	// On a busy machine, a healthy broker may miss a survey too.
+	await := func(complete bool) {
+		t.Helper()
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+			series := scrape(t, c)
+			has := func(group string) bool {
+				_, ok := series["tidemark_line_committed_offset{group="+group+",partition=0,topic=orders}"]
+				return ok
+			}
+			if has(shown) && has(hidden) == complete && (series["tidemark_survey_ok{}"] == 1) == complete {
+				return
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("all brokers answer: %v; the series are %v", complete, series)
+			}
+		}
+	}
+	await(true)
+	cluster.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+		return resp, nil, cluster.CurrentNode() == loading
+	})
+	await(false)
 }
