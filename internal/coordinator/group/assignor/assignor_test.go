@@ -185,8 +185,15 @@ func TestUniformLargeGroups(t *testing.T) {
 	for i := range members { // the first subscribes to one topic, the last to all
 		in.Members = append(in.Members, Member{ID: fmt.Sprint("m", i), Topics: topics[:i+1]})
 	}
-	out := Uniform(in)
-	for i, a := range out {
+	assign := func() (out []Assignment) {
+		// Every search allocates, so allocations count the work on any machine. Uniform needs
+		// about four for each partition.
+		if n := testing.AllocsPerRun(1, func() { out = Uniform(in) }) / (members * partitions); n > 10 {
+			t.Fatalf("%.0f allocations for each partition", n)
+		}
+		return out
+	}
+	for i, a := range assign() {
 		if a.Count() != partitions {
 			t.Fatalf("member %d has %d partitions", i, a.Count())
 		}
@@ -200,7 +207,7 @@ func TestUniformLargeGroups(t *testing.T) {
 		m.Topics = append(slices.Clone(m.Topics), added)
 	}
 	moved := 0
-	for i, a := range Uniform(in) {
+	for i, a := range assign() {
 		if a.Count() != partitions+1 {
 			t.Fatalf("member %d has %d partitions", i, a.Count())
 		}
