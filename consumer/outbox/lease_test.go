@@ -302,7 +302,7 @@ func TestSearchReachesTheLogEnd(t *testing.T) {
 }
 
 // TestRoundReadsWhatItSends checks that only the messages of the round are read from a
-// table of large ones.
+// table of large ones. The others have headers that fail whoever reads them.
 func TestRoundReadsWhatItSends(t *testing.T) {
 	b, _ := onFake(t)
 	for i := range 5 {
@@ -311,7 +311,12 @@ func TestRoundReadsWhatItSends(t *testing.T) {
 		b.add(m)
 	}
 	p := b.publisher()
+	readable := 0
 	for _, want := range []int{2, 2, 1} {
+		readable += want
+		if _, err := b.db.ExecContext(t.Context(), `UPDATE tidemark_outbox SET headers = CASE WHEN position <= $1 THEN 'null' ELSE 'no JSON' END`, readable); err != nil {
+			t.Fatal(err)
+		}
 		round, err := p.next(t.Context())
 		if err != nil || len(round) != want {
 			t.Fatalf("%d rows, %v, want %d", len(round), err, want)
