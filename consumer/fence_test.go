@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
 
+	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/consumer/internal/commitplan"
 )
 
@@ -167,12 +168,34 @@ type onNewClient func()
 
 func (f onNewClient) OnNewClient(*kgo.Client) { f() }
 
-// TestClockSetBack checks that the loop's time continues when the system clock is set
-// back.
+// TestClockSetBack checks that commits go on when the system clock is set back by an hour,
+// and that their beacons follow that clock. It must not run in parallel with other tests.
 func TestClockSetBack(t *testing.T) {
-	ahead := wallMs() + 3_600_000 // the wall clock before it was set back by an hour
-	if now := (clock{time.Now(), ahead}).nowMs(); now < ahead {
-		t.Errorf("the time went back by %d ms", ahead-now)
+	cl, _ := fake(t)
+	topic, group := cl.topic(t, 1), unique(t, "g")
+	awaitCommit := func(want int64) beacon.Beacon {
+		var at int64
+		var text string
+		eventually(t, fmt.Sprint(want, " are committed"), func() bool {
+			at, text = cl.committed(t, group, topic, 0)
+			return at == want
+		})
+		b, err := beacon.Decode(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	cl.produce(t, topic, 0, 0, 5, 0)
+	c, _ := start(t, cl.config(group, topic), func(context.Context, Record) Outcome { return Done })
+	eventually(t, "the consumer knows of its commit", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Committed == 5 })
+	before := awaitCommit(5)
+
+	clockBehindMs.Store(time.Hour.Milliseconds())
+	defer clockBehindMs.Store(0)
+	cl.produce(t, topic, 0, 5, 5, 0)
+	if after := awaitCommit(10); after.AtMs >= before.AtMs {
+		t.Errorf("the beacon's time went from %d to %d, not back with the clock", before.AtMs, after.AtMs)
 	}
 }
 

@@ -170,7 +170,8 @@ var steady = clock{time.Now(), wallMs()}
 // times that leave the process or come from outside.
 func nowMs() int64 { return steady.nowMs() }
 
-func wallMs() int64 { return time.Now().UnixMilli() }
+// wallMs is a variable because tests cannot set the system clock.
+var wallMs = func() int64 { return time.Now().UnixMilli() }
 
 // resultsBatch bounds how many results the loop takes before it calls step.
 const resultsBatch = 256

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -126,10 +127,15 @@ func (l lasting) TempDir() string {
 // running.
 func (l lasting) Failed() bool { return false }
 
+// clockBehindMs sets the system clock back for all consumers of this process.
+var clockBehindMs atomic.Int64
+
 func TestMain(m *testing.M) {
 	if os.Getenv(childEnv) != "" {
 		os.Exit(childMain())
 	}
+	systemMs := wallMs
+	wallMs = func() int64 { return systemMs() - clockBehindMs.Load() }
 	code := m.Run()
 	for i := len(atEnd) - 1; i >= 0; i-- {
 		atEnd[i]()
