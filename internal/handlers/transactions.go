@@ -59,9 +59,6 @@ func (b *Broker) initProducerID(ctx context.Context, r *network.Request, req *km
 // addPartitionsToTxn answers AddPartitionsToTxn (24), versions 0 to 5. Clients send versions 0
 // to 3, for one transaction. Brokers send the later ones, and their requests wait side by side.
 func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *kmsg.AddPartitionsToTxnRequest) {
-	if closeIfTooMany(b.d.Image(), r, partitionsToAdd(req)) {
-		return
-	}
 	if r.Header.Version >= 4 {
 		if !b.door.authorize(r.Conn, clusterAction) {
 			b.door.respond(r, b.door.refuse(req, kerrors.ClusterAuthorizationFailed))
@@ -130,16 +127,16 @@ func (b *Broker) endTxn(ctx context.Context, r *network.Request, req *kmsg.EndTx
 // writeTxnMarkers answers WriteTxnMarkers (27), versions 1 and 2. Version 2 names the transaction
 // version (KIP-1228).
 func (b *Broker) writeTxnMarkers(_ context.Context, r *network.Request, req *kmsg.WriteTxnMarkersRequest) {
-	named := 0
+	b.d.Transactions.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { b.door.respond(r, resp) })
+}
+
+func partitionsToMark(req *kmsg.WriteTxnMarkersRequest) (named int) {
 	for _, m := range req.Markers {
 		for _, t := range m.Topics {
 			named += len(t.Partitions)
 		}
 	}
-	if closeIfTooMany(b.d.Image(), r, named) {
-		return
-	}
-	b.d.Transactions.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { b.door.respond(r, resp) })
+	return named
 }
 
 // txnOffsetCommit answers TxnOffsetCommit (28), versions 0 to 5. It is an OffsetCommit whose
@@ -176,6 +173,14 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *k
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
+}
+
+// partitionsToCommitInTxn also counts topics without partitions, because the handler copies them.
+func partitionsToCommitInTxn(req *kmsg.TxnOffsetCommitRequest) (named int) {
+	for _, t := range req.Topics {
+		named += max(1, len(t.Partitions))
+	}
+	return named
 }
 
 // describeTransactions answers DescribeTransactions (65), version 0 (KIP-664).

@@ -61,7 +61,7 @@ func TestTxnTrap03_MarkerSurvivesPowerCutInEveryDurability(t *testing.T) {
 	}
 }
 
-func TestTransactionRequestsWithTooManyPartitionsEndTheConnection(t *testing.T) {
+func TestCoordinatorRequestsWithTooManyPartitionsEndTheConnection(t *testing.T) {
 	requests := func(count int) []kmsg.Request {
 		all := make([]int32, count)
 		return []kmsg.Request{
@@ -69,6 +69,9 @@ func TestTransactionRequestsWithTooManyPartitionsEndTheConnection(t *testing.T) 
 			&kmsg.AddPartitionsToTxnRequest{Version: 3, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Partitions: all}}},
 			&kmsg.AddPartitionsToTxnRequest{Version: 4, Transactions: make([]kmsg.AddPartitionsToTxnRequestTransaction, count)},
 			&kmsg.AddPartitionsToTxnRequest{Version: 4, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Partitions: all}}}}},
+			&kmsg.TxnOffsetCommitRequest{Version: 3, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, count)}}},
+			&kmsg.TxnOffsetCommitRequest{Version: 3, Topics: make([]kmsg.TxnOffsetCommitRequestTopic, count)},
+			&kmsg.OffsetCommitRequest{Version: 8, Topics: []kmsg.OffsetCommitRequestTopic{{Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, count)}}},
 		}
 	}
 	n := startNodeOn(t, vfs.NewMem(), "/d")
