@@ -34,6 +34,9 @@ func (s *Shard) dump(asOf int64) map[string]string {
 			}
 		}
 	}
+	for p, o := range s.pendingOffsets.All(asOf) {
+		out[fmt.Sprint("pending/", p)] = fmt.Sprint(o)
+	}
 	for pid, ps := range s.pending.All(asOf) {
 		out[fmt.Sprint("pending/", pid)] = fmt.Sprint(ps)
 	}

@@ -111,7 +111,7 @@ func (s *Shard) replayOffset(offset, producerID int64, key, value []byte) error 
 		g.commit(offset, tp, o)
 		return nil
 	}
-	s.addPending(offset, producerID, g, pendingOffset{group: k.Group, tp: tp, value: o})
+	s.addPending(offset, g, pendingKey{producerID, k.Group, tp}, o)
 	return nil
 }
 

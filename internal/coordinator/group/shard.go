@@ -38,9 +38,10 @@ type Shard struct {
 	cfg    Config
 	reg    *timeline.Registry
 	groups *timeline.Map[string, *groupState]
-	// pending holds the offsets of open transactions by producer id, in log order.
-	pending *timeline.Map[int64, []pendingOffset]
-	next    int64 // offset of the next record
+	// pendingOffsets holds the offsets of open transactions, and pending their keys by producer id.
+	pendingOffsets *timeline.Map[pendingKey, Offset]
+	pending        *timeline.Map[int64, []pendingKey]
+	next           int64 // offset of the next record
 
 	// Soft state: not in the log, and built again when the shard is loaded.
 	timers timers.Set
@@ -89,10 +90,10 @@ func (g *groupState) commit(offset int64, tp types.TopicPartition, o Offset) {
 	g.offsets.Set(offset, tp, o)
 }
 
-type pendingOffset struct {
-	group string
-	tp    types.TopicPartition
-	value Offset
+type pendingKey struct {
+	producerID int64
+	group      string
+	tp         types.TopicPartition
 }
 
 // NewShard returns a shard without groups.
@@ -100,9 +101,10 @@ func NewShard(cfg Config) *Shard {
 	reg := &timeline.Registry{}
 	s := &Shard{
 		cfg: cfg, reg: reg,
-		groups:  timeline.NewMap[string, *groupState](reg),
-		pending: timeline.NewMap[int64, []pendingOffset](reg),
-		live:    map[string]*classic.Group{},
+		groups:         timeline.NewMap[string, *groupState](reg),
+		pendingOffsets: timeline.NewMap[pendingKey, Offset](reg),
+		pending:        timeline.NewMap[int64, []pendingKey](reg),
+		live:           map[string]*classic.Group{},
 	}
 	s.cfg.Classic.Exists = s.exists
 	s.env = consumer.Env{Config: &s.cfg.Consumer, Timers: &s.timers}

@@ -501,8 +501,23 @@ func TestTransactionalOffsets(t *testing.T) {
 	h.applyAs(44, offsetRecord("g", tp, Offset{Offset: 30, LeaderEpoch: -1, ExpireTimeMs: -1}))
 	h.apply(offsetTombstone("g", tp))
 	h.end(44, true)
-	if got := read(true); got.Offset != -1 || got.Code != 0 || h.s.pending.Len() != 0 {
+	if got := read(true); got.Offset != -1 || got.Code != 0 || h.s.pending.Len() != 0 || h.s.pendingOffsets.Len() != 0 {
 		t.Fatalf("after the tombstone: %+v", got)
+	}
+}
+
+// Otherwise a producer could fill the memory by repeating one request until its timeout.
+func TestTransactionKeepsOneOffsetForEachPartition(t *testing.T) {
+	h := newHost(t)
+	for i := range int64(100) {
+		h.applyAs(42, offsetRecord("g", types.TopicPartition{Topic: "t"}, Offset{Offset: i}))
+	}
+	if kept, _ := h.s.pending.Get(42, latest); len(kept) != 1 {
+		t.Errorf("%d offsets are pending, want 1", len(kept))
+	}
+	h.end(42, true)
+	if got := flatten(h.s.FetchOffsets(fetchReq("g", "t", 0), h.next, true))[0]; got.Offset != 99 {
+		t.Errorf("after the commit: %+v, want the last offset", got)
 	}
 }
 

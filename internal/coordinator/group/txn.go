@@ -10,13 +10,16 @@ import (
 const latest = timeline.Latest
 
 // addPending keeps an offset that was committed in a transaction until the transaction
-// ends.
-func (s *Shard) addPending(offset, producerID int64, g *groupState, p pendingOffset) {
-	old, _ := s.pending.Get(producerID, latest)
-	s.pending.Set(offset, producerID, append(old, p)) // older versions are prefixes, so they stay as they are
+// ends. It replaces the transaction's earlier offset for that partition.
+func (s *Shard) addPending(offset int64, g *groupState, p pendingKey, o Offset) {
+	if _, again := s.pendingOffsets.Get(p, latest); !again {
+		old, _ := s.pending.Get(p.producerID, latest)
+		s.pending.Set(offset, p.producerID, append(old, p)) // older versions are prefixes, so they stay as they are
+	}
+	s.pendingOffsets.Set(offset, p, o)
 	open, _ := g.open.Get(p.tp, latest)
-	if !slices.Contains(open, producerID) {
-		g.open.Set(offset, p.tp, append(slices.Clone(open), producerID))
+	if !slices.Contains(open, p.producerID) {
+		g.open.Set(offset, p.tp, append(slices.Clone(open), p.producerID))
 	}
 }
 
@@ -28,14 +31,16 @@ func (s *Shard) dropPending(offset int64, g *groupState, group string, tp types.
 		return
 	}
 	for _, pid := range open {
+		dropped := pendingKey{pid, group, tp}
+		s.pendingOffsets.Delete(offset, dropped)
 		all, _ := s.pending.Get(pid, latest)
-		kept := slices.DeleteFunc(slices.Clone(all), func(p pendingOffset) bool { return p.group == group && p.tp == tp })
+		kept := slices.DeleteFunc(slices.Clone(all), func(p pendingKey) bool { return p == dropped })
 		s.setPending(offset, pid, kept)
 	}
 	g.open.Delete(offset, tp)
 }
 
-func (s *Shard) setPending(offset, producerID int64, all []pendingOffset) {
+func (s *Shard) setPending(offset, producerID int64, all []pendingKey) {
 	if len(all) == 0 {
 		s.pending.Delete(offset, producerID)
 		return
@@ -53,6 +58,8 @@ func (s *Shard) ReplayEndTransaction(offset, producerID int64, commit bool) erro
 		return nil
 	}
 	for _, p := range all {
+		o, _ := s.pendingOffsets.Get(p, latest)
+		s.pendingOffsets.Delete(offset, p)
 		g, ok := s.groups.Get(p.group, latest)
 		if !ok {
 			continue
@@ -68,8 +75,8 @@ func (s *Shard) ReplayEndTransaction(offset, producerID int64, commit bool) erro
 		if !commit {
 			continue
 		}
-		if old, ok := g.offsets.Get(p.tp, latest); !ok || p.value.RecordOffset > old.RecordOffset {
-			g.commit(offset, p.tp, p.value)
+		if old, ok := g.offsets.Get(p.tp, latest); !ok || o.RecordOffset > old.RecordOffset {
+			g.commit(offset, p.tp, o)
 		}
 	}
 	s.pending.Delete(offset, producerID)
