@@ -2,6 +2,8 @@ package cases
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -39,18 +41,23 @@ func (p *txnProducer) matches(pattern, out string) bool {
 	return regexp.MustCompile("(?s)" + strings.ReplaceAll(pattern, "NAME", p.topic)).MatchString(out)
 }
 
-// why waits until "tidemark why" says something. On a slow machine it leaves out what it
-// cannot read in time.
 func (p *txnProducer) why(stalledAfter, pattern string) {
+	p.t.Helper()
+	p.awaitReading(pattern, "why", p.group, p.topic+"/0", "--stalled-after", stalledAfter)
+}
+
+// awaitReading repeats "why" or "lines" until it says something. On a slow machine they leave
+// out what they cannot read in time.
+func (p *txnProducer) awaitReading(pattern string, args ...string) {
 	p.t.Helper()
 	var out []byte
 	for range 10 {
-		out, _ = exec.Command(testkit.Binary(p.t), "why", p.group, p.topic+"/0", "--stalled-after", stalledAfter, "-b", p.c.C.RemoteAddr().String()).CombinedOutput()
+		out, _ = exec.Command(testkit.Binary(p.t), append(args, "-b", p.c.C.RemoteAddr().String())...).CombinedOutput()
 		if p.matches(pattern, string(out)) {
 			return
 		}
 	}
-	p.t.Fatalf("tidemark why: want %s in\n%s", pattern, out)
+	p.t.Fatalf("tidemark %s: want %s in\n%s", args[0], pattern, out)
 }
 
 // hang writes a record that the coordinator knows nothing about, as brokers allowed before
@@ -75,6 +82,7 @@ func caseToolsOnOpenTransaction(t *testing.T, b broker) {
 	p.writeOffset(1) // before the marker
 	p.mustEnd(commits)
 	p.why("1ms", "verdict: COMMITTED\n")
+	p.awaitReading(`"text": ?"COMMITTED"`, "lines", p.group, "--format", "json")
 	p.tidemark("txn list --topic NAME", 0, "no open transactions")
 	p.tidemark("txn abort NAME --yes", 4, "CompleteCommit")
 	p.tidemark("txn describe NAME-unknown", 1, "TRANSACTIONAL_ID_NOT_FOUND.*txn list --ids")
@@ -104,6 +112,7 @@ func caseToolsOnHangingTransaction(t *testing.T, b broker) {
 	wantCode(t, "OffsetCommit", commit(t, p.c, p.group, p.topic, commitMeta{})[0], 0)
 	p.hang()
 	p.why("1ms", `hanging transaction of "NAME".*tidemark txn abort --partition NAME/0 --offset 0`)
+	p.awaitReading(`hanging transaction of "NAME"`, "lines", p.group, "--stalled-after", "1ms")
 	p.tidemark("txn list", 2, `NAME/0 +0 +NAME [^\n]* HANGING`)
 	p.tidemark("txn abort --partition NAME/0 --offset 1 --yes", 1, "no open transaction begins")
 	p.tidemark("txn abort --partition NAME/0 --offset 0", 0, "would be fenced.*nothing was changed")
@@ -122,6 +131,28 @@ func caseToolsOnHangingTransaction(t *testing.T, b broker) {
 	p.write("next")
 	p.mustEnd(commits)
 	p.wantCommitted("next")
+}
+
+func TestBrokersMetricsNameAHangingTransaction(t *testing.T) {
+	s := hasty(t).(*testkit.Server)
+	p := newTxnProducer(t, s, kafka30, "shop")
+	p.write("committed")
+	p.mustEnd(commits)
+	p = p.start(p.id)
+	p.hang()
+	has := func(series string) bool {
+		resp, err := http.Get("http://" + s.Admin + "/metrics")
+		wantEqual(t, "GET /metrics", err, nil)
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		wantEqual(t, "read /metrics", err, nil)
+		return strings.Contains(string(body), "\n"+series+"\n")
+	}
+	hanging := fmt.Sprintf(`tidemark_hanging_transaction_offset{partition="0",producer="%d",topic="shop"} 2`, p.pid)
+	await(t, "the commit is counted", func() bool { return has(`tidemark_transactions_total{result="commit"} 1`) })
+	await(t, "the metrics have "+hanging, func() bool { return has(hanging) })
+	p.tidemark("txn abort --partition NAME/0 --offset 2 --yes", 0, "is aborted")
+	await(t, "the series is gone", func() bool { return !has(hanging) })
 }
 
 // A stream processor that works through old input writes old timestamps. That does not make
