@@ -26,6 +26,13 @@ var (
 // patience is how long a condition may take. It is generous, for overloaded machines.
 const patience = 5 * time.Minute
 
+// lateTimeouts avoids a fault of Apache Kafka 4.3.1. After a kill, a single node acts as
+// coordinator until its old session ends, about 9 s after its start. Its partitions then have no
+// leader for a moment, so it takes them for deleted and drops the markers that wait for them
+// (TransactionMarkerChannelManager). Those transactions hang. With this setting, none times out
+// that early. One that was ending at the moment of the kill can still be hit.
+const lateTimeouts = "transaction.abort.timed.out.transaction.cleanup.interval.ms=15000"
+
 func needSoak(t *testing.T) {
 	t.Helper()
 	if !*soak {
@@ -47,14 +54,13 @@ func newCluster(t *testing.T, nodes int) *cluster {
 		"num.partitions=4",
 		"offsets.topic.num.partitions=3",
 		"transaction.state.log.num.partitions=3",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
 		"group.initial.rebalance.delay.ms=0",
 	}
 	c := &cluster{t: t}
 	if *kafka {
-		c.Cluster = testkit.StartKafkaNodes(t, nodes, props...)
+		c.Cluster = testkit.StartKafkaNodes(t, nodes, append(props, lateTimeouts)...)
 	} else {
-		c.Cluster = testkit.StartNodes(t, nodes, props...)
+		c.Cluster = testkit.StartNodes(t, nodes, append(props, "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000")...)
 	}
 	c.admin = kadm.NewClient(c.client())
 	t.Cleanup(func() {

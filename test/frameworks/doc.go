@@ -5,5 +5,6 @@
 //
 // With -soak there are more kills, the transactional tests of franz-go and librdkafka run, and
 // so does a test of three nodes that takes as long as -duration says. With -kafka the brokers
-// are Apache Kafka's: a test that fails there too is wrong.
+// are Apache Kafka's: a test that fails there too is wrong, unless it has met the fault that
+// lateTimeouts describes.
 package frameworks
