@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 func TestTxnTrap01_NoMarkerBeforePrepareIsCommittedInThisEpoch(t *testing.T) {
@@ -87,6 +88,22 @@ func TestTxnTrap09_OldMetadataDoesNotMakeATopicDeleted(t *testing.T) {
 	r.publish(&recordschema.RemoveTopicRecord{TopicID: topicID})
 	r.pass(longestPauseMs)
 	want(r, "state after the deletion", r.status(), CompleteCommit)
+}
+
+// Apache Kafka 4.3.1 skips such a partition, and the transaction hangs there.
+func TestMarkerWaitsForAPartitionWithoutALeader(t *testing.T) {
+	r := newRig(t)
+	p, one := r.begin(), []int32{1}
+	r.publish(&recordschema.PartitionRecord{TopicID: topicID, Replicas: one, ISR: one, Leader: -1, LeaderEpoch: 1, Directories: make([]types.UUID, 1)})
+	r.end(p, true, 2)
+	r.answerAll()
+	r.pass(overdueMs)
+	want(r, "state", r.status(), PrepareCommit)
+	r.elect(0, 2)
+	r.pass(longestPauseMs)
+	want(r, "markers", len(r.sent), 1)
+	r.answerAll()
+	want(r, "state with a leader", r.status(), CompleteCommit)
 }
 
 func TestTxnTrap10_RetriesWorkWhileEpochsRunOut(t *testing.T) {
