@@ -49,6 +49,9 @@ func (l *Line) Moves() []string {
 }
 
 func (l *Line) move(f Finding) string {
+	if (f.Word == Committed || f.Word == Idle) && l.hidden() {
+		return fmt.Sprintf("everything below %v is committed; consumers with read_committed wait there for a transaction that began a short while ago (tidemark txn list --topic %s)", l.LastStable, l.Topic)
+	}
 	switch f.Word {
 	case CommitAhead:
 		return fmt.Sprintf("offsets %v to %s are committed and not known to be done: a restart skips them. Stop the group, set its offset back (tidemark group reset %s --topic %s:%d --to %v), then look at who commits early: autocommit, or a reset",

@@ -1,6 +1,7 @@
 package line
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
@@ -89,4 +90,11 @@ func TestSummaryNeverFails(t *testing.T) {
 func since(r Reading, ms int64) Reading {
 	r.CommittedSinceMs = boundary.At(now - ms)
 	return r
+}
+
+func TestAdviceNamesAYoungTransaction(t *testing.T) {
+	l := Line{Topic: "orders", Committed: boundary.At(4), LastStable: boundary.At(4), Unstable: boundary.At(2), Verdict: Verdict{{Word: Committed}}}
+	if got := l.Moves(); len(got) != 1 || !strings.Contains(got[0], "tidemark txn list --topic orders") {
+		t.Errorf("%q", got)
+	}
 }
