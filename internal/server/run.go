@@ -20,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/replica"
+	"github.com/tidemark-io/tidemark/internal/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
@@ -37,11 +38,12 @@ func (s *Server) openLogs(context.Context) error {
 		Dial:        s.dialPeer,
 		OnDirFailed: func(id types.UUID, _ error) { s.broker.DirOffline(id) },
 	})
+	descriptors := int(min(network.DescriptorLimit(), 1<<20))
 	var err error
 	s.logs, err = log.OpenManager(log.ManagerOptions{
 		FS: s.fs, Dirs: s.dataDirs(), Config: s.cfg.Log, Cleaner: s.cfg.Cleaner, Defaults: s.cfg.TopicDefaults, Flusher: flusher.Options{Observer: s.metrics.Storage()},
 		OnDurable: s.replicas.OnDurable, OnDirOffline: s.replicas.OnDirOffline, Logger: s.log,
-		MaxJournaledLogs: max(1, int(min(network.DescriptorLimit(), 1<<20))/16/max(1, len(s.dataDirs()))),
+		MaxOpenFiles: min(descriptors/4, filecache.DefaultMaxOpen), MaxJournaledLogs: max(1, descriptors/16/max(1, len(s.dataDirs()))),
 	})
 	if err != nil {
 		return err
@@ -78,7 +80,7 @@ func (s *Server) dataDirs() []*logdir.Dir {
 // it has lost its metadata, or its last directory for partitions. The controller would
 // otherwise go on giving it new partitions.
 func (s *Server) dataDirFailed(d *logdir.Dir, reason error) {
-	s.log.Error("a data directory went offline: its partitions answer KAFKA_STORAGE_ERROR; replace the disk and restart", "path", d.Path, "error", reason)
+	s.log.Error("a data directory went offline: its partitions answer KAFKA_STORAGE_ERROR; mend what the error names, or replace the disk if it is broken, and restart", "path", d.Path, "error", reason)
 	switch {
 	case d == s.metadataDir():
 		s.die(fmt.Errorf("the metadata directory %s failed: %w", d.Path, reason))

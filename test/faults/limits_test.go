@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
@@ -165,6 +166,30 @@ func TestFileLimit(t *testing.T) {
 	stop()
 	l.check(t, readAll(t, s.Bootstrap(), "files", 8))
 	s.Stop()
+}
+
+// A log keeps its file open until it is fsynced, and its first fsync has to open another.
+func TestMorePartitionsThanDescriptors(t *testing.T) {
+	const partitions = 400
+	s := testkit.StartServer(t, "")
+	s.Wrap = []string{"prlimit", "--nofile=256:256"}
+	s.Restart()
+	newTopic(t, s.Bootstrap(), "wide", partitions)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.DisableIdempotentWrite(), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	var records []*kgo.Record
+	for p := range int32(partitions) {
+		records = append(records, &kgo.Record{Topic: "wide", Partition: p})
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // waitForCheckpoint waits until the recovery points have been written once more.

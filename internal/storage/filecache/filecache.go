@@ -73,7 +73,7 @@ func (s *Slot) Init(c *Cache, n Namer, kind uint8) {
 // left, the cache closes idle files and tries once more.
 func (s *Slot) Acquire(create bool) (*Handle, error) {
 	h, err := s.acquire(create)
-	if vfs.IsNotOpened(err) && s.cache.closeIdle() {
+	if vfs.IsNotOpened(err) && s.cache.CloseIdle() {
 		return s.acquire(create)
 	}
 	return h, err
@@ -142,9 +142,9 @@ func (c *Cache) add(h *Handle) {
 	release(victims)
 }
 
-// closeIdle closes idle files until half of the open ones are left. It reports whether it
+// CloseIdle closes idle files until half of the open ones are left. It reports whether it
 // closed any.
-func (c *Cache) closeIdle() bool {
+func (c *Cache) CloseIdle() bool {
 	c.mu.Lock()
 	victims := c.evict(len(c.ring)/2, nil)
 	c.mu.Unlock()

@@ -343,8 +343,11 @@ func splitDue(rs []removal, uptimeMs int64) (wait, ready []removal) {
 }
 
 // removeTree schedules the removal of a deleted partition's directory.
-func (d *dataDir) removeTree(path string, delayMs int64) {
-	d.later(delayMs, func() error {
+func (d *dataDir) removeTree(tp types.TopicPartition, path string) {
+	d.later(d.m.defaults.Load().FileDeleteDelayMs, func() error {
+		// A start takes a recovery point without any directory for a loss. If the checkpoint
+		// fails, go on all the same: a full disk needs the space.
+		d.retryCheckpoint(d.storage(d.forget(tp), "checkpoints of "+d.dir.Path))
 		if err := d.m.o.FS.RemoveAll(path); err != nil {
 			return err
 		}

@@ -143,3 +143,14 @@ func TestLogThatBecomesStrictIsFsynced(t *testing.T) {
 		}
 	}
 }
+
+func TestQuicklyRemovedPartitionIsNoLoss(t *testing.T) {
+	mem := vfs.NewMem()
+	r := newJournalRig(t, mem, func(o *ManagerOptions) { o.Defaults.FileDeleteDelayMs = 0 })
+	r.commit(0)
+	r.must(r.m.Checkpoint())
+	r.remove(0, 0, func() error { return r.m.Delete(testTP) })
+	r.m.dirs[0].tick(day0)
+	_, err := r.check(mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100}))
+	r.must(err)
+}

@@ -242,7 +242,7 @@ func (d *dataDir) setAsideLeftover(tp types.TopicPartition, path string) error {
 	if err := d.m.o.FS.Rename(path, to); err != nil {
 		return err
 	}
-	d.removeTree(to, d.m.defaults.Load().FileDeleteDelayMs)
+	d.removeTree(tp, to)
 	return nil
 }
 
@@ -380,7 +380,7 @@ func (m *Manager) retire(tp types.TopicPartition, suffix string) error {
 	err := d.synced(d.syncNames(), "sync the rename of "+tp.String())
 	d.checkpointWithin(startDelayMs)
 	if suffix == deleteSuffix {
-		d.removeTree(to, d.m.defaults.Load().FileDeleteDelayMs)
+		d.removeTree(tp, to)
 	} else {
 		m.mu.Lock()
 		m.strays = append(m.strays, to)
@@ -710,7 +710,7 @@ func (d *dataDir) classify(name string) (source, bool) {
 		d.logger.Warn("a directory is not a partition; left alone", "error", err)
 	case tp.Topic == types.ClusterMetadataTopic: // belongs to the quorum
 	case suffix == deleteSuffix:
-		d.removeTree(path, d.m.defaults.Load().FileDeleteDelayMs)
+		d.removeTree(tp, path)
 	case suffix != "":
 		d.logger.Warn("a partition directory is out of service and takes space until it is removed by hand", "directory", path)
 		d.m.mu.Lock()

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
@@ -97,6 +98,11 @@ func (l *Log) fsync() error {
 	l.newID = false
 	l.mu.Unlock()
 	err := l.syncAll(id, work)
+	if vfs.IsNotOpened(err) {
+		// Logs that wait for their fsync may hold all descriptors, so give ours back.
+		err = cmp.Or(work.SyncRecords(), err)
+		l.home.m.cache.CloseIdle()
+	}
 	if err == nil || l.gone.Load() {
 		return nil
 	}

@@ -408,25 +408,16 @@ func (s *Segment) FlushIndexes() error {
 
 // Sync fsyncs the .log, the transaction index if it is dirty, and the other indexes if
 // the segment is sealed. It covers at least what was written when it began. Do not retry
-// it after an error; see package commit.
+// it after an error; see package flusher.
 func (s *Segment) Sync() error {
 	if s.deleted.Load() {
 		return nil
 	}
 	s.mu.Lock()
-	h := s.pin
-	s.pin = nil
 	indexes := s.indexDirty && s.sealed.Load()
 	s.mu.Unlock()
-	if h != nil {
-		err := h.Sync()
-		if err == nil {
-			s.reserve(h)
-		}
-		h.Release()
-		if err != nil {
-			return fmt.Errorf("sync %s: %w", s.FilePath(kindLog), err)
-		}
+	if err := s.SyncRecords(); err != nil {
+		return err
 	}
 	if s.sealed.Load() {
 		s.Unreserve()
@@ -436,6 +427,24 @@ func (s *Segment) Sync() error {
 	}
 	_, err := s.SyncAborted()
 	return err
+}
+
+// SyncRecords is the part of Sync that fsyncs the .log. It opens nothing, and afterwards the
+// cache may close the file.
+func (s *Segment) SyncRecords() error {
+	s.mu.Lock()
+	h := s.pin
+	s.pin = nil
+	s.mu.Unlock()
+	if h == nil {
+		return nil
+	}
+	defer h.Release()
+	if err := h.Sync(); err != nil {
+		return fmt.Errorf("sync %s: %w", s.FilePath(kindLog), err)
+	}
+	s.reserve(h)
+	return nil
 }
 
 // WriteOut starts writing to disk what was appended since the last Sync. It does not

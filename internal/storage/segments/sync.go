@@ -32,6 +32,16 @@ func (l *List) PutBack(u Unsynced) {
 	l.unsynced = append(u.sealed, l.unsynced...)
 }
 
+// SyncRecords fsyncs only the .log files, so that they need not stay open. Sync is still due.
+func (u Unsynced) SyncRecords() error {
+	for _, s := range u.sealed {
+		if err := s.SyncRecords(); err != nil {
+			return err
+		}
+	}
+	return u.active.SyncRecords()
+}
+
 // Sync fsyncs the names first, and then the segments from the oldest to the newest. Only
 // one Sync or truncation may run at a time.
 func (l *List) Sync(u Unsynced) error {
