@@ -258,9 +258,9 @@ func (d *dataDir) removeJournal() error {
 
 // logQueue holds logs in the order of their arrival, each at most once.
 type logQueue struct {
-	mu   sync.Mutex
-	logs []*Log
-	has  map[*Log]bool
+	mu          sync.Mutex
+	logs, taken []*Log
+	has         map[*Log]bool
 }
 
 func (q *logQueue) add(l *Log) {
@@ -274,13 +274,14 @@ func (q *logQueue) add(l *Log) {
 	}
 }
 
+// take empties the queue. The result is valid until the next call.
 func (q *logQueue) take() []*Log {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	logs := q.logs
-	q.logs = nil
-	for _, l := range logs {
+	clear(q.taken)
+	q.logs, q.taken = q.taken[:0], q.logs
+	for _, l := range q.taken {
 		delete(q.has, l)
 	}
-	return logs
+	return q.taken
 }
