@@ -81,6 +81,10 @@ func (d *door[H]) serve(ctx context.Context, h H, r *network.Request) {
 		r.Close(err)
 		return
 	}
+	if n := mostRepeats(req); n > maxRepeats {
+		r.Close(fmt.Errorf("%w: %s asks %d times about the same thing; %d are allowed", wire.ErrTooMany, kmsg.NameForKey(r.Header.Key), n, maxRepeats))
+		return
+	}
 	if e.needs != noOperation && !d.authorize(r.Conn, e.needs) {
 		d.respond(r, d.refuse(req.(kmsg.Request), kerrors.ClusterAuthorizationFailed))
 		return
