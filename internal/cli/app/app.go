@@ -101,7 +101,8 @@ func (a *App) Request(ctx context.Context) (context.Context, context.CancelFunc)
 // Client connects to the cluster and checks that a broker answers.
 func (a *App) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append(append(a.Dial(),
-		kgo.RetryTimeout(a.Timeout),
+		// The last try must end before the command does, or its error gives way to "no answer in time".
+		kgo.RetryTimeout(a.Timeout-a.Timeout/4),
 		kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
 	), opts...)
 	cl, err := kgo.NewClient(opts...)
