@@ -22,23 +22,31 @@ export cache
 # Minimizing by count: with Go's default, a minute each, a target of big inputs
 # spends its time on making them smaller (a record batch: 15 inputs a second
 # instead of 6,000).
+#
+# A run by time can end without a result in two ways. Go first runs the inputs that
+# it knows, and passes if the time is over before it has tried a new one. And Go before
+# 1.27 may report the end of the time as a failure (golang/go#75804). In both cases the
+# target runs again for a number of inputs, which no clock can cut short.
 run() {
-  local pkg=$1 name=$2 bin=$3 out try
-  for try in first second; do
+  local pkg=$1 name=$2 bin=$3 limit=$FUZZ_TIME out status known ran
+  for _ in time number; do
     # The deadline is for a target that hangs.
-    if out=$(cd "$pkg" && GOMAXPROCS=1 timeout -k 5 "$((120 + FUZZ_SECONDS))" "$bin" -test.run '^$' -test.fuzz "^$name\$" -test.fuzztime "$FUZZ_TIME" \
-      -test.fuzzminimizetime 200x -test.fuzzcachedir "$cache/$(cat "$bin.path")" -test.parallel 1 2>&1); then
-      printf 'ok   %s %s: %s\n' "$pkg" "$name" "$(sed -nE 's/^fuzz: elapsed: ([^,]*), execs: ([0-9]+) .*new interesting: ([0-9]+) \(total: ([0-9]+)\).*/\2 inputs in \1, \3 new, corpus \4/p' <<<"$out" | tail -1)"
+    out=$(cd "$pkg" && GOMAXPROCS=1 timeout -k 5 "$((600 + FUZZ_SECONDS))" "$bin" -test.run '^$' -test.fuzz "^$name\$" -test.fuzztime "$limit" \
+      -test.fuzzminimizetime 200x -test.fuzzcachedir "$cache/$(cat "$bin.path")" -test.parallel 1 2>&1)
+    status=$?
+    known=$(sed -nE 's|.*baseline coverage: [0-9]+/([0-9]+) .*|\1|p' <<<"$out" | tail -1)
+    ran=$(sed -nE 's/.*, execs: ([0-9]+) .*/\1/p' <<<"$out" | tail -1)
+    if ((status == 0 && ran > known)); then
+      printf 'ok   %s %s: %d known inputs, %d new ones\n' "$pkg" "$name" "$((known))" "$((ran - known))"
       return 0
     fi
-    # Go before 1.27 may report the end of the time as a failure although no
-    # input failed (golang/go#75804): once is its flake, twice is ours.
-    if [ "$try" = first ] && grep -q 'context deadline exceeded' <<<"$out" && ! grep -q 'Failing input written' <<<"$out"; then
-      continue
+    if ((status != 0)) && [[ $out != *'context deadline exceeded'* || $out == *'Failing input written'* ]]; then
+      break
     fi
-    printf 'FAIL %s %s\n%s\n' "$pkg" "$name" "$out"
-    return 1
+    limit=$((known + 3000))x
   done
+  printf 'FAIL %s %s\n%s\n' "$pkg" "$name" "$out"
+  return 1
 }
 export -f run
 
