@@ -29,7 +29,8 @@ func TestRetentionHoldsToWhatItDecidedAbout(t *testing.T) {
 		left      string
 	}{
 		"nothing happens":                {func(*Log) error { return nil }, ""},
-		"a record is acknowledged":       {func(l *Log) error { return acknowledged(l, now, "fresh") }, "2:c 3:fresh"},
+		"a record joins the segment":     {func(l *Log) error { return acknowledged(l, now, "d") }, "2:c 3:d"},
+		"a record starts a new segment":  {func(l *Log) error { return acknowledged(l, now, "longer") }, "2:c 3:longer"},
 		"retention.ms becomes unlimited": {keepAll, "0:a 1:b 2:c"},
 		"the end is cut and written anew": {func(l *Log) error {
 			if err := l.TruncateTo(2); err != nil {
