@@ -1,8 +1,10 @@
 package groupservice
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	goruntime "runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
@@ -141,21 +144,42 @@ func TestMemberIDTooLongForItsRecord(t *testing.T) {
 	}
 }
 
-// TestGroupSettingsAreNeverOld: settings are looked up and cached in one step, so that a
-// heartbeat cannot put old ones into the cache after a change.
+// TestGroupSettingsAreNeverOld: the metadata changes while a heartbeat waits for the
+// cache of settings. The heartbeat must not put the old ones into it.
 func TestGroupSettingsAreNeverOld(t *testing.T) {
-	sessionMs, c := int64(45_000), &groupConfigs{}
-	c.of = func(string) consumer.GroupConfig {
-		if c.mu.TryLock() {
-			t.Error("a change may come between the look and the cache")
+	var n *node
+	n = startNodeWith(t, vfs.NewMem(), 1, func(o *Options) {
+		o.GroupConfig = func(im *image.Image, id string) consumer.GroupConfig {
+			if n.s.configs.mu.TryLock() {
+				n.s.configs.mu.Unlock()
+				t.Error("a change may come between the look and the cache")
+			}
+			c := o.Group.Consumer.Of(id)
+			c.HeartbeatMs = 1000 * im.Offset
+			return c
 		}
-		return consumer.GroupConfig{SessionMs: sessionMs}
+	})
+	defer n.stop(true)
+	n.s.configs.mu.Lock()
+	joined := make(chan *kmsg.ConsumerGroupHeartbeatResponse, 1)
+	go func() { joined <- n.beat("m", 0) }()
+	stacks := make([]byte, 1<<20)
+	for deadline := time.Now().Add(time.Minute); !bytes.Contains(stacks[:goruntime.Stack(stacks, true)], []byte("(*groupConfigs).get(")); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Error("the heartbeat does not ask for settings")
+			break
+		}
 	}
-	for _, sessionMs = range []int64{45_000, 60_000} {
-		c.reset()
-		if got := c.get("g").SessionMs; got != sessionMs {
-			t.Errorf("session of %d ms, want %d", got, sessionMs)
-		}
+	// As if OnMetadata had run and got the lock first: a new image, and an empty cache.
+	n.s.topics.Store(&topics{im: image.NewDelta(n.im).Apply(2, 1)})
+	n.s.configs.mu.Unlock()
+	<-joined
+	if got := n.s.configs.get("g").HeartbeatMs; got != 2000 {
+		t.Errorf("an interval of %d ms is cached, want 2000", got)
+	}
+	n.publish(3)
+	if got := n.s.configs.get("g").HeartbeatMs; got != 3000 {
+		t.Errorf("an interval of %d ms after the next change, want 3000", got)
 	}
 }
 

@@ -71,6 +71,11 @@ var offsetsID = types.UUID{0: 0x42, 15: 7}
 // cluster metadata first.
 func startNode(t testing.TB, fs vfs.FS, epoch int32, more ...recordschema.MetadataRecord) *node {
 	t.Helper()
+	return startNodeWith(t, fs, epoch, func(*Options) {}, more...)
+}
+
+func startNodeWith(t testing.TB, fs vfs.FS, epoch int32, change func(*Options), more ...recordschema.MetadataRecord) *node {
+	t.Helper()
 	n := &node{t: t, im: image.Empty()}
 	n.now.Store(1_000_000)
 	// The cluster's default durability must not apply to internal topics.
@@ -87,9 +92,9 @@ func startNode(t testing.TB, fs vfs.FS, epoch int32, more ...recordschema.Metada
 		t.Fatal(err)
 	}
 	cfg := group.NewConfig(config.Defaults())
-	n.s = New(Options{
-		Log: &refusing{Log: n.m, n: n}, Group: cfg, Partitions: func() int { return partitions }, NowMs: n.now.Load,
-	})
+	o := Options{Log: &refusing{Log: n.m, n: n}, Group: cfg, Partitions: func() int { return partitions }, NowMs: n.now.Load}
+	change(&o)
+	n.s = New(o)
 	n.m.SetLeadership(n.s)
 	n.m.Start(n.logs)
 	recs := []recordschema.MetadataRecord{&recordschema.TopicRecord{Name: types.ConsumerOffsetsTopic, TopicID: offsetsID}}
