@@ -64,7 +64,7 @@ type Broker struct {
 func NewBroker(d BrokerDeps) *Broker {
 	b := &Broker{
 		d:      d,
-		door:   newDoor(apis.Broker, func(r *route) handler[*Broker] { return r.broker }),
+		door:   newDoor(apis.Broker, d.Image, func(r *route) handler[*Broker] { return r.broker }),
 		topics: topicCreations{inFlight: map[string]chan struct{}{}},
 	}
 	b.door.quotas = d.Quotas

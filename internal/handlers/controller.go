@@ -53,7 +53,7 @@ func NewController(d ControllerDeps) *Controller {
 	if d.Heard == nil {
 		d.Heard = func(int32, <-chan struct{}) {}
 	}
-	c := &Controller{d: d, door: newDoor(apis.Controller, func(r *route) handler[*Controller] { return r.controller })}
+	c := &Controller{d: d, door: newDoor(apis.Controller, d.Image, func(r *route) handler[*Controller] { return r.controller })}
 	c.door.open[wire.KeyRaft] = &entry[*Controller]{ // not in routes, which has Kafka's APIs
 		route{needs: clusterAction, decode: decodeRaft}, apis.API{Key: wire.KeyRaft}, on((*Controller).raft),
 	}

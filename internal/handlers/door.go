@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
@@ -35,6 +36,7 @@ type door[H any] struct {
 	// authorize reports whether the client of a connection may do an operation.
 	authorize func(*network.Conn, clusterOperation) bool
 	quotas    *Quotas // nil on the controller listener, where only brokers are clients
+	image     func() *image.Image
 }
 
 // entry is a route as one kind of listener serves it.
@@ -46,9 +48,9 @@ type entry[H any] struct {
 
 // newDoor returns a door for the APIs for which handlerOf returns a handler. There is no
 // authorizer yet, so every client may do everything.
-func newDoor[H any](l apis.Listener, handlerOf func(*route) handler[H]) door[H] {
+func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func(*route) handler[H]) door[H] {
 	d := door[H]{
-		open: map[int16]*entry[H]{}, advertised: Advertised(l),
+		open: map[int16]*entry[H]{}, advertised: Advertised(l), image: current,
 		authorize: func(*network.Conn, clusterOperation) bool { return true },
 	}
 	for _, r := range routes {
@@ -81,8 +83,8 @@ func (d *door[H]) serve(ctx context.Context, h H, r *network.Request) {
 		r.Close(err)
 		return
 	}
-	if n := mostRepeats(req); n > maxRepeats {
-		r.Close(fmt.Errorf("%w: %s asks %d times about the same thing; %d are allowed", wire.ErrTooMany, kmsg.NameForKey(r.Header.Key), n, maxRepeats))
+	if err := checkLimits(req, d.image); err != nil {
+		r.Close(fmt.Errorf("%w: %s %w", wire.ErrTooMany, kmsg.NameForKey(r.Header.Key), err))
 		return
 	}
 	if e.needs != noOperation && !d.authorize(r.Conn, e.needs) {

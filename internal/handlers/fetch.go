@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,21 +20,6 @@ import (
 // minute we therefore send an empty response. A client that is still there asks again.
 const maxFetchWaitMs = 60_000
 
-// maxUnknownPartitions limits how many more partitions a request may name than the cluster
-// has. A client with old metadata may name some that are gone. But answering each one takes
-// about a kilobyte that no memory budget counts, so a million of them would take a gigabyte.
-const maxUnknownPartitions = 10_000
-
-// closeIfTooMany ends the connection of a request that names more than maxUnknownPartitions allows.
-func closeIfTooMany(im *image.Image, r *network.Request, named int) (closed bool) {
-	there := im.Topics.PartitionCount()
-	if named <= there+maxUnknownPartitions {
-		return false
-	}
-	r.Close(fmt.Errorf("%w: %s names %d partitions, where the cluster has %d", wire.ErrTooMany, kmsg.NameForKey(r.Header.Key), named, there))
-	return true
-}
-
 // fetchCall is a Fetch request that is being answered.
 type fetchCall struct {
 	b        *Broker
@@ -52,13 +36,6 @@ type fetchCall struct {
 // v16 returns the current leaders (KIP-951).
 func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchRequest) {
 	im := b.d.Image()
-	named := 0
-	for i := range req.Topics {
-		named += len(req.Topics[i].Partitions)
-	}
-	if closeIfTooMany(im, r, named) {
-		return
-	}
 	in := b.fetchInput(r, req)
 	follower := in.ReplicaID >= 0 && r.Conn.Listener() == b.d.Config.InterBrokerListener
 	session, c := b.beginFetch(im, r.Header.Version, req, follower)

@@ -21,13 +21,6 @@ func (b *Broker) offsetCommit(ctx context.Context, r *network.Request, req *kmsg
 	})
 }
 
-func partitionsToCommit(req *kmsg.OffsetCommitRequest) (named int) {
-	for _, t := range req.Topics {
-		named += len(t.Partitions)
-	}
-	return named
-}
-
 // commitKnown refuses the offsets of partitions that do not exist, and passes the others to commit.
 func (b *Broker) commitKnown(req *kmsg.OffsetCommitRequest, byID bool, commit func(*kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse) *kmsg.OffsetCommitResponse {
 	im := b.d.Image()

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"hash/maphash"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -11,7 +12,7 @@ import (
 const maxRepeats = 8
 
 // mostRepeats returns how often a request names the thing that it names most. It looks only at
-// the APIs whose answer for one name can be large.
+// the APIs whose answer or record for one name can be large.
 func mostRepeats(req any) int {
 	var m mentions
 	switch req := req.(type) {
@@ -21,11 +22,23 @@ func mostRepeats(req any) int {
 		m.addNames(req.Groups...)
 	case *kmsg.DescribeConfigsRequest:
 		for _, r := range req.Resources {
-			m.add(0, r.ResourceName, int32(r.ResourceType))
+			name := r.ResourceName
+			if r.ResourceType == kmsg.ConfigResourceTypeBroker {
+				name = strings.TrimLeft(name, "+-0") // "1", "01" and "+1" are the same broker
+			}
+			m.add(0, name, int32(r.ResourceType))
 		}
 	case *kmsg.DescribeProducersRequest:
 		for _, t := range req.Topics {
 			m.add(0, t.Topic, t.Partitions...)
+		}
+	case *kmsg.OffsetDeleteRequest:
+		for _, t := range req.Topics {
+			var partitions []int32
+			for _, p := range t.Partitions {
+				partitions = append(partitions, p.Partition)
+			}
+			m.add(0, t.Topic, partitions...)
 		}
 	case *kmsg.OffsetFetchRequest:
 		for _, t := range req.Topics {

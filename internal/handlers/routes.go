@@ -55,16 +55,6 @@ func later[H any, Q kmsg.Request](handle func(H, context.Context, *network.Reque
 	}
 }
 
-// limited passes a request to next unless it names too many partitions (see closeIfTooMany).
-func limited[Q kmsg.Request](count func(Q) int, next handler[*Broker]) handler[*Broker] {
-	return func(b *Broker, ctx context.Context, r *network.Request, req any) kmsg.Response {
-		if closeIfTooMany(b.d.Image(), r, count(req.(Q))) {
-			return nil
-		}
-		return next(b, ctx, r, req)
-	}
-}
-
 // routes has one row for each API of Apache Kafka 4.3, ordered by key. To serve another
 // API, write its handler and name it in its row.
 var routes = []route{
@@ -72,7 +62,7 @@ var routes = []route{
 	{key: kmsg.Fetch, broker: later((*Broker).fetch), controller: later((*Controller).fetch)},
 	{key: kmsg.ListOffsets, broker: on((*Broker).listOffsets)},
 	{key: kmsg.Metadata, broker: on((*Broker).metadata)},
-	{key: kmsg.OffsetCommit, waits: true, broker: limited(partitionsToCommit, on((*Broker).offsetCommit))},
+	{key: kmsg.OffsetCommit, waits: true, broker: on((*Broker).offsetCommit)},
 	{key: kmsg.OffsetFetch, waits: true, broker: on((*Broker).offsetFetch)},
 	{key: kmsg.FindCoordinator, broker: on((*Broker).findCoordinator)},
 	{key: kmsg.JoinGroup, broker: later((*Broker).joinGroup)},
@@ -88,11 +78,11 @@ var routes = []route{
 	{key: kmsg.DeleteRecords, broker: later((*Broker).deleteRecords)},
 	{key: kmsg.InitProducerID, waits: true, broker: on((*Broker).initProducerID)},
 	{key: kmsg.OffsetForLeaderEpoch, broker: on((*Broker).offsetForLeaderEpoch)},
-	{key: kmsg.AddPartitionsToTxn, broker: limited(partitionsToAdd, later((*Broker).addPartitionsToTxn))},
+	{key: kmsg.AddPartitionsToTxn, broker: later((*Broker).addPartitionsToTxn)},
 	{key: kmsg.AddOffsetsToTxn, broker: later((*Broker).addOffsetsToTxn)},
 	{key: kmsg.EndTxn, waits: true, broker: on((*Broker).endTxn)},
-	{key: kmsg.WriteTxnMarkers, broker: limited(partitionsToMark, later((*Broker).writeTxnMarkers)), needs: clusterAction, refuse: form(txnservice.AnswerMarkers)},
-	{key: kmsg.TxnOffsetCommit, waits: true, broker: limited(partitionsToCommitInTxn, on((*Broker).txnOffsetCommit))},
+	{key: kmsg.WriteTxnMarkers, broker: later((*Broker).writeTxnMarkers), needs: clusterAction, refuse: form(txnservice.AnswerMarkers)},
+	{key: kmsg.TxnOffsetCommit, waits: true, broker: on((*Broker).txnOffsetCommit)},
 	{key: kmsg.DescribeACLs, unserved: reasonACLs},
 	{key: kmsg.CreateACLs, unserved: reasonACLs},
 	{key: kmsg.DeleteACLs, unserved: reasonACLs},

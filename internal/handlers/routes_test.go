@@ -63,7 +63,7 @@ func TestRoutesCoverKafka(t *testing.T) {
 // contains the error code in every version.
 func TestRefusalCarriesTheError(t *testing.T) {
 	const code = kerrors.NotController
-	d := newDoor(apis.Broker, func(*route) handler[*Broker] { return (*Broker).forwarded })
+	d := newDoor(apis.Broker, nil, func(*route) handler[*Broker] { return (*Broker).forwarded })
 	for _, r := range routes {
 		a, _ := apis.ByKey(int16(r.key))
 		if r.controller == nil && r.needs == noOperation {

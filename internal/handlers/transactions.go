@@ -175,14 +175,6 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *k
 	return resp
 }
 
-// partitionsToCommitInTxn also counts topics without partitions, because the handler copies them.
-func partitionsToCommitInTxn(req *kmsg.TxnOffsetCommitRequest) (named int) {
-	for _, t := range req.Topics {
-		named += max(1, len(t.Partitions))
-	}
-	return named
-}
-
 // describeTransactions answers DescribeTransactions (65), version 0 (KIP-664).
 func (b *Broker) describeTransactions(ctx context.Context, _ *network.Request, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
 	return b.d.Transactions.Describe(ctx, req)

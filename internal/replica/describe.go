@@ -22,7 +22,7 @@ func (m *Manager) DescribeProducers(in []types.TopicPartition) []DescribeProduce
 			}
 		}
 		if res.Code = code; code != kerrors.None {
-			res.Message = fmt.Sprintf("%s: %s", tp, code.Error())
+			res.Message = fmt.Sprintf("%.249s-%d: %s", tp.Topic, tp.Partition, code.Error())
 		}
 	}
 	return results

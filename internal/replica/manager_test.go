@@ -674,3 +674,13 @@ func TestSamePartitionTwice(t *testing.T) {
 		t.Fatal("answered twice")
 	}
 }
+
+// A request names the topic once, but each of its partitions gets a message.
+func TestDescribeProducersCutsLongNames(t *testing.T) {
+	r := newRig(t, vfs.NewMem()).start()
+	defer r.stop(true)
+	got := r.m.DescribeProducers([]types.TopicPartition{{Topic: strings.Repeat("x", 32_000)}})[0]
+	if got.Code != kerrors.UnknownTopicOrPartition || len(got.Message) > 1000 {
+		t.Fatalf("%v with a message of %d bytes", got.Code, len(got.Message))
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
@@ -74,13 +73,5 @@ func TestCoordinatorRequestsWithTooManyPartitionsEndTheConnection(t *testing.T) 
 			&kmsg.OffsetCommitRequest{Version: 8, Topics: []kmsg.OffsetCommitRequestTopic{{Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, count)}}},
 		}
 	}
-	n := startNodeOn(t, vfs.NewMem(), "/d")
-	defer n.end(t)
-	tooLarge := requests(11_000)
-	for i, req := range requests(9000) {
-		conn := testkit.Dial(t, n.out.find(t, `clients +(\S+)`))
-		testkit.Do(conn, req, req.ResponseKind())
-		conn.Send(tooLarge[i])
-		conn.WantClosed(time.Minute)
-	}
+	wantLimit(t, requests(9000), requests(11_000))
 }

@@ -269,7 +269,7 @@ func checkResourceName(r image.Resource) *kerrors.Error {
 			return nil
 		}
 		id, err := strconv.ParseInt(r.Name, 10, 32)
-		if err != nil {
+		if err != nil || len(r.Name) > len("-2147483648") { // each record would repeat the leading zeros
 			return kerrors.New(kerrors.InvalidRequest, "Unable to parse broker name as a base 10 number.")
 		}
 		if id < 0 {
