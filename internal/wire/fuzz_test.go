@@ -2,6 +2,8 @@ package wire
 
 import (
 	"bytes"
+	"encoding/binary"
+	"errors"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -44,20 +46,56 @@ func FuzzDecodeRequest(f *testing.F) {
 			f.Add(a.Key, v, append(filledRequest(a.Key, v, 2, 2).AppendTo(nil), trailing...))
 		}
 	}
-	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
-		h := RequestHeader{Key: key, Version: version}
-		estimate := EstimateHeapBytes(h, body)
-		req, err := DecodeRequest(h, body)
-		if (err == nil) != (estimate > 0) {
-			t.Fatalf("%v: estimate %d, error %v", h, estimate, err)
+	f.Fuzz(checkDecoding)
+}
+
+func checkDecoding(t *testing.T, key, version int16, body []byte) {
+	h := RequestHeader{Key: key, Version: version}
+	estimate := EstimateHeapBytes(h, body)
+	req, err := DecodeRequest(h, body)
+	if (err == nil) != (estimate > 0) {
+		t.Fatalf("%v: estimate %d, error %v", h, estimate, err)
+	}
+	if err != nil {
+		return
+	}
+	if _, err := DecodeRequest(h, req.AppendTo(nil)); err != nil {
+		t.Fatalf("%v: encoded again it is refused: %v", h, err)
+	}
+}
+
+// The limits hold only if kmsg reads a body the way it was stepped over. A fuzzer needs
+// minutes to reach one byte of one version, so this test changes every byte of each.
+func TestSkimAgreesWithDecodingWhateverByteIsChanged(t *testing.T) {
+	for _, a := range apis.All() {
+		for v := a.Min; v <= a.Max; v++ {
+			empty := kmsg.RequestForKey(a.Key)
+			empty.SetVersion(v)
+			for _, body := range [][]byte{empty.AppendTo(nil), filledRequest(a.Key, v, 1, 1).AppendTo(nil)} {
+				for i, was := range body {
+					for _, b := range []byte{0, 1, 2, 0x7f, 0x80, 0xfe, 0xff} {
+						body[i] = b
+						checkDecoding(t, a.Key, v, body)
+					}
+					body[i] = was
+				}
+			}
 		}
-		if err != nil {
-			return
-		}
-		if _, err := DecodeRequest(h, req.AppendTo(nil)); err != nil {
-			t.Fatalf("%v: encoded again it is refused: %v", h, err)
-		}
-	})
+	}
+}
+
+// kmsg takes every marker but -1 for a struct that is there. Here that struct is a cursor
+// with more tags than a request may have.
+func TestOddNullMarkerHidesNothing(t *testing.T) {
+	body := []byte{1, 0, 0, 0, 1, 0xfe, 1, 0, 0, 0, 0}
+	body = binary.AppendUvarint(body, MaxTags+1)
+	for tag := range uint64(MaxTags + 1) {
+		body = append(binary.AppendUvarint(body, tag), 0)
+	}
+	h := RequestHeader{Key: kmsg.DescribeTopicPartitions.Int16()}
+	if _, err := DecodeRequest(h, append(body, 0)); !errors.Is(err, ErrMalformed) {
+		t.Errorf("got %v, want %v", err, ErrMalformed)
+	}
 }
 
 // FuzzSchemas is like FuzzDecodeRequest, for APIs that are not served yet.

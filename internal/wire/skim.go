@@ -74,10 +74,13 @@ func (k *skimmer) value(f *field, nullable bool) error {
 			if len(k.b) < 1 {
 				return short(f)
 			}
-			present := int8(k.b[0]) >= 0
+			marker := int8(k.b[0])
 			k.b = k.b[1:]
-			if !present {
+			if marker == -1 {
 				return nil
+			}
+			if marker < 0 { // null to Kafka, but kmsg would decode a struct that nobody has checked
+				return fmt.Errorf("%w: %s has the null marker %d", ErrMalformed, f.name, marker)
 			}
 			k.heap += f.heapBytes + allocHeapBytes
 		}
