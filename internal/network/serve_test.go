@@ -278,6 +278,8 @@ func TestWaitingRequestsHoldNoFrame(t *testing.T) {
 	req.Version = 12
 	req.UnknownTags.Set(1000, make([]byte, size))
 	f := kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)
+	limit := time.AfterFunc(n*testTimeout, func() { panic("waiting requests hold their frames") })
+	defer limit.Stop()
 	for i := range n {
 		c := dial(t, s)
 		if _, err := c.Write(f); err != nil {
@@ -294,8 +296,6 @@ func TestWaitingRequestsHoldNoFrame(t *testing.T) {
 	req.UnknownTags = kmsg.Tags{}
 	last.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 2))
 	defer (<-held).NoResponse()
-	limit := time.AfterFunc(testTimeout, func() { panic("waiting requests hold their frames") })
-	defer limit.Stop()
 	for s.Stats().RequestMemoryBytes > (n+1)*4096 {
 		runtime.Gosched() // the last Handle is about to return
 	}

@@ -199,7 +199,7 @@ func TestFetchDoesNotWaitAtSegmentEnd(t *testing.T) {
 		return r.m.Fetch(in, func(res []FetchResult) { ch <- res })
 	}
 	if fetch(0) != nil {
-		t.Error("a fetch from an older segment waits")
+		t.Fatal("a fetch from an older segment waits")
 	}
 	if res := <-ch; !cmp.Equal(r.values(&res[0]), []string{"a"}) {
 		t.Errorf("from the older segment: %+v", res)
