@@ -87,6 +87,16 @@ func TestStoppedBeforeSend(t *testing.T) {
 		t.Error("a publisher without the lease settled its round")
 	}
 	b.wantLog("[a/1 a/2]")
+
+	// The process may also stop inside the client, just before it writes a request.
+	c, err := cl.OptValue(kgo.Dialer).(dialer)(t.Context(), "tcp", b.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if n, err := c.Write([]byte{0}); !errors.Is(err, errLate) {
+		t.Errorf("a connection wrote %d bytes after the lease: %v", n, err)
+	}
 }
 
 // TestLateSettle lets the database answer after the lease has run out. That must not

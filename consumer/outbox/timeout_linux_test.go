@@ -4,6 +4,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 )
 
@@ -12,12 +13,20 @@ import (
 func TestSocketGivesUpWithinLease(t *testing.T) {
 	b, _ := onFake(t)
 	p := b.publisher()
-	c, err := new(sender).dial(p.dial, p.o.Lease/2)(t.Context(), "tcp", b.addr)
+	cl, err := p.client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	c, err := cl.OptValue(kgo.Dialer).(dialer)(t.Context(), "tcp", b.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	raw, err := c.(*senderConn).Conn.(*net.TCPConn).SyscallConn()
+	if wrapped, ok := c.(*senderConn); ok {
+		c = wrapped.Conn
+	}
+	raw, err := c.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
