@@ -13,7 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// autoCreateWait limits how long a request waits for a topic that it causes to be created.
+// autoCreateWait limits how long Metadata waits for a topic that it causes to be created.
 // Kafka answers UNKNOWN_TOPIC_OR_PARTITION at once, and the client backs off before it asks
 // again. Waiting a moment avoids this delay.
 const autoCreateWait = time.Second
@@ -43,16 +43,16 @@ func (b *Broker) createMissing(ctx context.Context, version int16, req *kmsg.Met
 			missing = append(missing, *t.Topic)
 		}
 	}
-	b.ensureTopics(ctx, missing)
+	b.ensureTopics(ctx, missing, autoCreateWait)
 }
 
 // ensureTopics creates topics and waits until this broker's metadata contains them, for up
-// to autoCreateWait.
-func (b *Broker) ensureTopics(ctx context.Context, names []string) {
+// to wait.
+func (b *Broker) ensureTopics(ctx context.Context, names []string, wait time.Duration) {
 	if len(names) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, autoCreateWait)
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for _, name := range names {
 		done := b.startCreation(name)

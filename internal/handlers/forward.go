@@ -48,6 +48,8 @@ func patience(ctx context.Context, req kmsg.Request, limit time.Duration) (conte
 // settle waits until this broker's metadata shows the changes that resp reports. It finds
 // topics by name, because old versions of the responses have no ids.
 func (b *Broker) settle(ctx context.Context, before *image.Image, req kmsg.Request, resp kmsg.Response) {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
 	switch resp := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
 		if create, ok := req.(*kmsg.CreateTopicsRequest); ok && create.ValidateOnly {
@@ -83,12 +85,11 @@ func (b *Broker) settle(ctx context.Context, before *image.Image, req kmsg.Reque
 	}
 }
 
-// settleTimeout limits how long settle holds back a response for one topic.
-const settleTimeout = time.Second
+// settleTimeout limits how long a response waits for a change to show in this broker's metadata.
+// A busy disk needs seconds for 50 new partitions, and franz-go gives up on a response after ten.
+const settleTimeout = 8 * time.Second
 
-// settled waits until this broker's metadata is ready, but not longer than settleTimeout.
+// settled waits until this broker's metadata is ready, or ctx ends.
 func (b *Broker) settled(ctx context.Context, ready func(*image.Image) bool) {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
 	_ = b.d.AwaitImage(ctx, ready) // after an error, the client may see older metadata
 }

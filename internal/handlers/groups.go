@@ -52,6 +52,8 @@ func (b *Broker) findCoordinator(ctx context.Context, r *network.Request, req *k
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	listener := r.Conn.Listener()
 	if r.Header.Version >= 4 {
+		ctx, cancel := context.WithTimeout(ctx, settleTimeout) // for all keys together
+		defer cancel()
 		for _, key := range req.CoordinatorKeys {
 			resp.Coordinators = append(resp.Coordinators, b.coordinator(ctx, req.CoordinatorType, key, listener))
 		}
@@ -105,7 +107,7 @@ func (b *Broker) coordinatorNode(ctx context.Context, keyType int8, key, listene
 func (b *Broker) homeOf(ctx context.Context, name, key string) (tp types.TopicPartition, leader int32, err error) {
 	topic, ok := b.d.Image().Topics.ByName(name)
 	if !ok {
-		b.ensureTopics(ctx, []string{name})
+		b.ensureTopics(ctx, []string{name}, settleTimeout)
 		if topic, ok = b.d.Image().Topics.ByName(name); !ok {
 			return tp, -1, kerrors.CoordinatorNotAvailable
 		}

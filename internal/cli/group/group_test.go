@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
@@ -213,4 +215,17 @@ func TestBeacon(t *testing.T) {
 	}
 	b.want(0, []string{"describe", "g"}, "COMMITTED  EFFECT  POSITION  LOG END  UNCOMMITTED", "orders          0          0          6       6         9       10            4")
 	b.want(0, []string{"offsets", "g"}, "tm1 at=")
+}
+
+// A cluster has no coordinator while it creates __consumer_offsets for its first group.
+func TestResetWaitsForTheFirstCoordinator(t *testing.T) {
+	b := newBench(t)
+	for range 3 {
+		b.fake.ControlKey(kmsg.FindCoordinator.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
+			resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: "g", NodeID: -1, ErrorCode: kerr.CoordinatorNotAvailable.Code}}
+			return resp, nil, true
+		})
+	}
+	b.want(0, []string{"reset", "g", "--topic", "orders", "--to", "end", "--yes"}, "orders")
 }

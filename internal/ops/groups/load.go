@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,10 +16,24 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
+// A cluster has no coordinator while it creates __consumer_offsets or elects a leader, and
+// franz-go does not ask again for an admin request.
+const (
+	coordinatorRetries = 20
+	coordinatorBackoff = 250 * time.Millisecond
+)
+
 // Load describes a group of either type. It sends the KIP-848 request first, because the
 // classic request may return a running KIP-848 group as dead (case C034).
 func Load(ctx context.Context, cl *kgo.Client, name string) (View, error) {
 	v, err := askConsumer(ctx, cl, name)
+	for try := 0; try < coordinatorRetries && errors.Is(err, kerr.CoordinatorNotAvailable) && ctx.Err() == nil; try++ {
+		select {
+		case <-time.After(coordinatorBackoff):
+			v, err = askConsumer(ctx, cl, name)
+		case <-ctx.Done():
+		}
+	}
 	if err == nil {
 		return v, nil
 	}
