@@ -83,7 +83,13 @@ func TestSendIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer stop(t, con)
-			if r := con.Send(ctxOf(t), "id", &kgo.Record{Topic: topic, Value: []byte("a")}); r.Outcome != c.want {
+			ctx, cancel := context.WithTimeout(ctxOf(t), patience)
+			defer cancel()
+			r := con.Send(ctx, "id", &kgo.Record{Topic: topic, Value: []byte("a")})
+			if ctx.Err() != nil {
+				t.Error("SendTimeout did not end Send, which waited as long as its context let it")
+			}
+			if r.Outcome != c.want {
 				t.Errorf("%s/%s, want %s: %v", r.Outcome, r.Append, c.want, r.Err)
 			}
 		})
