@@ -271,7 +271,9 @@ func (cl *cluster) produce(t testing.TB, topic string, partition int32, from, n,
 // if there is none.
 func (cl *cluster) committed(t testing.TB, group, topic string, partition int32) (int64, string) {
 	t.Helper()
-	rs, err := cl.admin(t).FetchOffsets(ctxOf(t), group)
+	adm := cl.admin(t)
+	defer adm.Close() // a test that waits calls this thousands of times
+	rs, err := adm.FetchOffsets(ctxOf(t), group)
 	if err != nil {
 		t.Fatal(err)
 	}
