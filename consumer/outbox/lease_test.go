@@ -135,7 +135,11 @@ func TestNothingIsSentAfterSend(t *testing.T) {
 	if err := p.settle(t.Context(), from, results); !errors.Is(err, errUnsettled) {
 		t.Errorf("settle: %v", err)
 	}
-	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); !errors.Is(err, kgo.ErrClientClosed) {
+	// ProduceSync would wait for ever on an open client, which sends only when flushed.
+	answer := make(chan error, 1)
+	cl.Produce(t.Context(), &kgo.Record{Topic: "orders"}, func(_ *kgo.Record, err error) { answer <- err })
+	_ = cl.Flush(t.Context()) // the answer tells
+	if err := <-answer; !errors.Is(err, kgo.ErrClientClosed) {
 		t.Errorf("the client still sends: %v", err)
 	}
 }

@@ -178,9 +178,9 @@ func (b *bench) run(publishers, held int) {
 		go func() { defer wg.Done(); _ = p.Run(work) }()
 	}
 	for {
-		counts, err := b.Counts(ctx)
-		if err != nil {
-			b.t.Fatalf("%v, %v", counts, err)
+		counts, err := b.Counts(b.t.Context())
+		if err != nil || ctx.Err() != nil {
+			b.t.Fatalf("waited in vain for the publishers: the rows are %v, %v", counts, err)
 		}
 		if counts[Pending]+counts[Sending] == int64(held) && counts[Sending] == 0 {
 			break
