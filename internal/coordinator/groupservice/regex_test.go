@@ -99,6 +99,9 @@ func TestSlowRegexIsGivenUp(t *testing.T) {
 	}
 	interval := int32(group.NewConfig(config.Defaults()).Consumer.Of("g").HeartbeatMs)
 	epoch := until("the look does not end", 0, func(r *kmsg.ConsumerGroupHeartbeatResponse) bool {
+		if r.Assignment != nil && len(r.Assignment.Topics) > 0 {
+			t.Fatal("the look was not given up: it found the topic after its time was up")
+		}
 		return r.MemberEpoch > 0 && r.HeartbeatIntervalMillis == interval
 	})
 	if len(n.s.resolving) != 0 {
