@@ -283,7 +283,7 @@ func TestWaitingRequestsHoldNoFrame(t *testing.T) {
 	for i := range n {
 		c := dial(t, s)
 		if _, err := c.Write(f); err != nil {
-			t.Fatal(err)
+			t.Fatalf("the server reads no frame while %d requests wait and hold %d bytes: %v", i, s.Stats().RequestMemoryBytes, err)
 		}
 		r := <-held // the budget has room for one frame at a time
 		defer r.NoResponse()
