@@ -399,14 +399,15 @@ func TestBug20_NewPartitionsStartAtTheirStart(t *testing.T) {
 		if got.distinct() != 0 {
 			t.Fatalf("latest delivered %d old records", got.distinct())
 		}
+		adm := cl.admin(t)
 		grow := func(total int) {
 			t.Helper()
-			resp, err := cl.admin(t).UpdatePartitions(ctxOf(t), total, topic)
+			resp, err := adm.UpdatePartitions(ctxOf(t), total, topic)
 			if err != nil || resp.Error() != nil {
 				t.Fatal(err, resp.Error())
 			}
 			eventually(t, "the new partition has a leader", func() bool {
-				offs, err := cl.admin(t).ListEndOffsets(ctxOf(t), topic)
+				offs, err := adm.ListEndOffsets(ctxOf(t), topic)
 				return err == nil && offs.Error() == nil && len(offs[topic]) == total
 			})
 		}
