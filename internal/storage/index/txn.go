@@ -75,19 +75,19 @@ func (x *Txn) read(h *filecache.Handle) ([]AbortedTxn, error) {
 	return DecodeTxnEntries(b[:n], x.base)
 }
 
-// Reserve creates the file and allocates disk space for n more entries.
-func (x *Txn) Reserve(n int) error {
+// Reserve creates the file and allocates disk space for n more entries. The file stays open until
+// the caller calls release, which it must do after an error too.
+func (x *Txn) Reserve(n int) (release func(), err error) {
 	if !x.loaded {
 		if err := x.Load(); err != nil {
-			return err
+			return func() {}, err
 		}
 	}
 	h, err := x.slot.Acquire(true)
 	if err != nil {
-		return err
+		return func() {}, err
 	}
-	defer h.Release()
-	return h.Reserve(x.size, x.size+int64(n)*TxnEntrySize)
+	return h.Release, h.Reserve(x.size, x.size+int64(n)*TxnEntrySize)
 }
 
 // Append writes a transaction whose abort marker was just appended to the log.

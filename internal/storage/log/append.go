@@ -100,9 +100,11 @@ func (l *Log) write(batches []byte, info *AppendInfo, update *producerstate.Upda
 		return l.storage(err, "roll a segment")
 	}
 	if update != nil && update.Aborts() > 0 {
-		// Once the marker is written, a full disk would take the directory offline (completeTxns).
-		// Other errors do not count here, because not every file system can reserve.
-		if err := l.segs.Active().ReserveAborted(update.Aborts()); vfs.IsShortage(err) {
+		// Once the marker is written, a lack of space or descriptors would take the directory offline
+		// (completeTxns). Other errors do not count here, because not every file system can reserve.
+		release, err := l.segs.Active().ReserveAborted(update.Aborts())
+		defer release()
+		if vfs.IsShortage(err) {
 			return l.storage(err, "transaction index")
 		}
 	}

@@ -38,3 +38,35 @@ func TestAbortOnAFullDiskCanBeRepeated(t *testing.T) {
 		t.Errorf("aborted transactions: %v, %v", got, err)
 	}
 }
+
+// Another log that lacks a descriptor closes idle files. If that hit the transaction index between
+// the marker and its entry, and it could not be opened again, the directory would go offline.
+func TestAbortKeepsItsIndexOpen(t *testing.T) {
+	var aborting, lacking atomic.Bool
+	var h *host
+	h = mustStart(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if op.Kind == errfs.Write && strings.HasSuffix(op.Path, segment.LogSuffix) && aborting.Swap(false) {
+			for h.m.cache.CloseIdle() {
+			}
+			lacking.Store(true)
+		}
+		if op.Kind == errfs.OpenReadWrite && lacking.Load() {
+			return &errfs.Fault{Err: syscall.EMFILE}
+		}
+		return nil
+	}}), testConfig())
+	defer func() { _ = h.stop(false) }()
+	h.quiet()
+	l := h.log(t)
+	if _, err := l.AppendAsFollower(txnBatch(0, 7, 0, ""), 0); err != nil {
+		t.Fatal(err)
+	}
+	aborting.Store(true)
+	_, err := l.AppendAsFollower(txnBatch(1, 7, -1, "abort"), 0)
+	if lacked := lacking.Swap(false); err != nil || !lacked {
+		t.Fatalf("abort: %v; descriptors were lacking: %v", err, lacked)
+	}
+	if got, err := l.AbortedTxns(0, 2); err != nil || len(got) != 1 {
+		t.Errorf("aborted transactions: %v, %v", got, err)
+	}
+}

@@ -123,8 +123,9 @@ func (s *Segment) remember(b boundary) {
 	s.recentAt = (s.recentAt + 1) % recentLen
 }
 
-// ReserveAborted allocates disk space for n calls of AppendAborted.
-func (s *Segment) ReserveAborted(n int) error {
+// ReserveAborted allocates disk space for n calls of AppendAborted, and holds a descriptor for
+// them. Call release afterwards, also after an error.
+func (s *Segment) ReserveAborted(n int) (release func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.txns.Reserve(n)
