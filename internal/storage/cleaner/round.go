@@ -82,14 +82,20 @@ func (r *Round) Learn(b record.Batch) (more bool, err error) {
 	if b.IsControl() {
 		r.txns.marker(b)
 	} else if !r.txns.data(b) && b.LastOffset() >= r.in.From {
-		for rec, err := range b.Records(record.DefaultDecompressLimitBytes) {
-			if err != nil {
-				return false, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
+		// A rewrite that keeps nothing shows the keys. Batch.Records would decode the headers too,
+		// which can take twenty times the memory of the batch.
+		full := false
+		_, err := r.writer.Rewrite(nil, b, record.NoTimestamp, func(rec record.Kept) bool {
+			if !full && rec.Key != nil && rec.Offset >= r.in.From && !r.keys.put(rec.Key, rec.Offset) {
+				r.end, full = rec.Offset, true
 			}
-			if rec.Key != nil && rec.Offset >= r.in.From && !r.keys.put(rec.Key, rec.Offset) {
-				r.end = rec.Offset
-				return false, nil
-			}
+			return false
+		})
+		if err != nil {
+			return false, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
+		}
+		if full {
+			return false, nil
 		}
 	}
 	r.end = max(r.end, b.NextOffset())
