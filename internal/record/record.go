@@ -57,6 +57,32 @@ func (b Batch) Records(limitBytes int) iter.Seq2[Record, error] {
 	}
 }
 
+// FirstAt returns the offset and timestamp of the first record at or after offset from with a
+// timestamp of ts or later. The offset is -1 if there is none. Unlike Records, it holds only a
+// window of the decompressed records. It reads at most limitBytes of them.
+func (b Batch) FirstAt(ts, from int64, limitBytes int) (offset, timestamp int64, err error) {
+	s, packed, err := openRecords(b, &ValidateOptions{DecompressLimitBytes: limitBytes}, nil)
+	if err != nil {
+		return -1, NoTimestamp, err
+	}
+	defer packed.release()
+	defer s.release()
+	var m recordMeta
+	for range b.Count() {
+		if err := s.next(&m); err != nil {
+			return -1, NoTimestamp, err
+		}
+		offset, timestamp = b.BaseOffset()+int64(m.offsetDelta), b.BaseTimestamp()+m.timeDelta
+		if b.TimestampType() == LogAppendTime {
+			timestamp = b.MaxTimestamp()
+		}
+		if timestamp >= ts && offset >= from {
+			return offset, timestamp, nil
+		}
+	}
+	return -1, NoTimestamp, nil
+}
+
 // readRecord parses the first record of section, and also returns the bytes after it.
 func (b Batch) readRecord(section []byte) (Record, []byte, error) {
 	r := fieldReader{b: section}

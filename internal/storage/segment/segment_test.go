@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -304,4 +305,27 @@ func FuzzRecover(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// A request of 50 bytes can cause a lookup, on any number of connections at once.
+func TestLookupByTimeKeepsNoRecords(t *testing.T) {
+	b := record.NewBuilder(record.BuilderOptions{Codec: record.Gzip})
+	value := make([]byte, 1<<20)
+	for i := range int64(32) {
+		b.Append(1000+i, nil, value)
+	}
+	batch, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	found, ok, err := firstAt(batch, 1031, 0)
+	runtime.ReadMemStats(&after)
+	if !ok || err != nil || found.Offset != 31 || found.TimestampMs != 1031 {
+		t.Errorf("found %+v, %v, %v", found, ok, err)
+	}
+	if got := after.TotalAlloc - before.TotalAlloc; got > 16<<20 {
+		t.Errorf("the lookup allocated %d MiB", got>>20)
+	}
 }

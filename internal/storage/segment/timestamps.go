@@ -199,15 +199,14 @@ func lyingTime(e index.TimeEntry) error {
 // firstAt returns the first record of b at or after offset from with a timestamp of ts or
 // later.
 func firstAt(b record.Batch, ts, from int64) (Found, bool, error) {
-	for r, err := range b.Records(decompressLimitBytes) {
-		if err != nil {
-			return Found{}, false, fmt.Errorf("%w: batch at offset %d: %w", ErrCorrupt, b.BaseOffset(), err)
-		}
-		if r.Timestamp >= ts && r.Offset >= from {
-			return Found{Offset: r.Offset, TimestampMs: r.Timestamp, LeaderEpoch: b.PartitionLeaderEpoch()}, true, nil
-		}
+	offset, timestamp, err := b.FirstAt(ts, from, decompressLimitBytes)
+	if err != nil {
+		return Found{}, false, fmt.Errorf("%w: batch at offset %d: %w", ErrCorrupt, b.BaseOffset(), err)
 	}
-	return Found{}, false, nil
+	if offset < 0 {
+		return Found{}, false, nil
+	}
+	return Found{Offset: offset, TimestampMs: timestamp, LeaderEpoch: b.PartitionLeaderEpoch()}, true, nil
 }
 
 // FindMaxTimestamp returns the first record with the segment's largest
