@@ -199,3 +199,23 @@ func TestDecompressRapid(t *testing.T) {
 		}
 	})
 }
+
+// TestLargeBuffersTakeTurns: what cannot be decompressed in a small window holds one of the few
+// turns, and gives it back whether it is valid or not.
+func TestLargeBuffersTakeTurns(t *testing.T) {
+	plain := make([]byte, 12<<20)
+	wide, err := zstd.NewWriter(nil, zstd.WithWindowSize(32<<20), zstd.WithSingleSegment(false), zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for codec, src := range map[Codec][]byte{Snappy: snappy.Encode(nil, plain), Zstd: wide.EncodeAll(plain, nil)} {
+		f, err := newInflater(codec, src, DefaultDecompressLimitBytes)
+		if err != nil || len(largeTurns) != 1 {
+			t.Errorf("%v: %d turns are taken: %v", codec, len(largeTurns), err)
+		}
+		f.release()
+		if _, err := newInflater(codec, src[:len(src)-2], DefaultDecompressLimitBytes); err == nil || len(largeTurns) != 0 {
+			t.Errorf("%v: %d turns are still taken: %v", codec, len(largeTurns), err)
+		}
+	}
+}

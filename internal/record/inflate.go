@@ -44,6 +44,20 @@ type inflater struct {
 	in    []byte // snappy: blocks that are still compressed
 	block []byte // snappy, zstd: decoded bytes; the buffer is reused
 	out   []byte // the unread part of block
+	large bool   // it holds one of largeTurns
+}
+
+// largeTurns limits how many inflaters hold more than zstdStreamWindowBytes at the same time. A
+// batch of 13 KB can need 128 MiB, and no budget for requests counts that. Whoever has a turn
+// only computes and waits for nothing, so the others do not wait for long.
+var largeTurns = make(chan struct{}, 2)
+
+// takeLargeTurn waits for a turn, unless f has one. release gives it back.
+func (f *inflater) takeLargeTurn() {
+	if !f.large {
+		largeTurns <- struct{}{}
+		f.large = true
+	}
 }
 
 var inflaterPool = sync.Pool{New: func() any { return new(inflater) }}
@@ -100,6 +114,10 @@ func (f *inflater) release() {
 	}
 	f.src.Reset(nil)
 	f.in, f.out = nil, nil
+	if f.large {
+		<-largeTurns
+		f.large = false
+	}
 	inflaterPool.Put(f)
 }
 
@@ -195,6 +213,9 @@ func (f *inflater) decodeSnappyBlock(src []byte) error {
 	if n > f.limit {
 		return ErrTooLarge
 	}
+	if n > zstdStreamWindowBytes {
+		f.takeLargeTurn()
+	}
 	if cap(f.block) < n {
 		f.block = make([]byte, n)
 	}
@@ -265,6 +286,7 @@ func (f *inflater) probeZstd(src []byte) error {
 		return err
 	}
 	defer d.Close()
+	f.takeLargeTurn()
 	f.out, err = d.DecodeAll(src, nil)
 	return zstdError(err)
 }
