@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -49,13 +50,24 @@ type Error struct {
 
 // New returns an error with a code and a message for the client.
 func New(c Code, format string, args ...any) *Error {
-	return &Error{Code: c, Message: fmt.Sprintf(format, args...)}
+	return &Error{Code: c, Message: shorten(fmt.Sprintf(format, args...))}
 }
 
 // Wrap returns an error with a code, a message and a cause. errors.Is and errors.As find
 // the cause.
 func Wrap(c Code, cause error, format string, args ...any) *Error {
-	return &Error{Code: c, Message: fmt.Sprintf(format, args...), Cause: cause}
+	return &Error{Code: c, Message: shorten(fmt.Sprintf(format, args...)), Cause: cause}
+}
+
+// maxMessageBytes limits a message. It may repeat a name from a request, and a response with a
+// string of more than 32,767 bytes cannot be decoded.
+const maxMessageBytes = 16_000
+
+func shorten(message string) string {
+	if len(message) <= maxMessageBytes {
+		return message
+	}
+	return strings.ToValidUTF8(message[:maxMessageBytes], "") + "..."
 }
 
 func (e *Error) Error() string {

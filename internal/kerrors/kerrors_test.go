@@ -3,7 +3,10 @@ package kerrors
 import (
 	"errors"
 	"fmt"
+	"math"
+	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -39,5 +42,14 @@ func TestCodeOf(t *testing.T) {
 	}
 	if got := MessageOf(wrapped); got != "directory d1 is offline" {
 		t.Errorf("MessageOf = %q", got)
+	}
+}
+
+func TestMessagesFitAString(t *testing.T) {
+	name := strings.Repeat("€", math.MaxInt16/3)
+	for _, err := range []error{New(InvalidRequest, "no such key: %s", name), Wrap(InvalidRequest, InvalidConfig, "bad key %q", name)} {
+		if m := MessageOf(err); len(m) > math.MaxInt16/2 || !utf8.ValidString(m) {
+			t.Errorf("a message of %d bytes that ends with %q", len(m), m[len(m)-8:])
+		}
 	}
 }
