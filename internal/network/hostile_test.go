@@ -544,3 +544,22 @@ var decodeAndEcho = handlerFunc(func(_ context.Context, r *Request) {
 	}
 	r.RespondPayload(answer(r, r.Body))
 })
+
+// TestFirstRequestWaitsForMemory: the wait for memory is no part of the handshake time.
+func TestFirstRequestWaitsForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := pipeServer(t, Options{RequestMemoryBytes: 8 << 20}, echo)
+		defer s.Close()
+		var others memoryGrant
+		s.memory.tryTake(&others, 8<<20)
+		time.AfterFunc(3*DefaultHandshake, func() { s.memory.release(&others) })
+		c := s.connect()
+		defer c.Close()
+		if _, err := c.Write(frame(1, make([]byte, 1<<20))); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := readResponse(c); err != nil {
+			t.Fatal(err)
+		}
+	})
+}

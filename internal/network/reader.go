@@ -222,7 +222,7 @@ func (c *Conn) frameProgress(got int) {
 		c.inFrame, c.frameGot, c.frameDue = true, 0, now.Add(o.Stall)
 		c.frames++
 		if !c.greeted {
-			c.frameDue = c.acceptedAt.Add(o.Handshake)
+			c.frameDue = c.acceptedAt.Add(o.Handshake + c.waited) // it may have waited for its first buffer
 		}
 	}
 	c.frameDue = c.frameDue.Add(time.Duration(got-c.frameGot) * time.Second / time.Duration(o.MinBytesPerSecond))
