@@ -101,6 +101,32 @@ func (r *Request) AbandonWithConn(w Wait) {
 	}
 }
 
+// BehindWait reports whether an earlier request of the connection has a Wait and no answer yet.
+// The answer to r cannot leave before that one.
+func (r *Request) BehindWait() bool {
+	c := r.Conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	q := &c.queue
+	for i := range q.n {
+		if other := q.ring[(q.head+i)%len(q.ring)]; other != r && other.wait != nil && other.state == slotPending {
+			return true
+		}
+	}
+	return false
+}
+
+// KeepAtMost lowers the memory that stays charged while r waits for its answer, for a handler
+// that keeps only a part of the decoded request. Call it while Handle runs.
+func (r *Request) KeepAtMost(bytes int) {
+	c := r.Conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	freed := max(0, r.heapBytes-bytes)
+	r.heapBytes -= freed
+	c.reqBytes -= freed
+}
+
 // Throttle makes the server read no further request from the connection for d, as the
 // answer to r tells the client (KIP-219). Call it before r is answered. Requests that have
 // been read already are not held up.
