@@ -14,7 +14,8 @@ import (
 const maxUnknownPartitions = 10_000
 
 // maxKeys limits the settings of one resource, the parts of a quota's entity, and the features in
-// a request. The controller compares each with all others, and does nothing else meanwhile.
+// a request. The controller compares each with all others, and does nothing else meanwhile. It
+// also limits the filters of ListGroups, which a shard compares with each of its groups.
 const maxKeys = 1000
 
 // checkLimits returns an error for a request that would cost far more than its size suggests.
@@ -62,6 +63,10 @@ func named(req any) (n int) {
 		return len(req.Resources)
 	case *kmsg.IncrementalAlterConfigsRequest:
 		return len(req.Resources)
+	case *kmsg.CreateTopicsRequest:
+		return len(req.Topics)
+	case *kmsg.DeleteTopicsRequest:
+		return len(req.Topics) + len(req.TopicNames)
 	case *kmsg.CreatePartitionsRequest:
 		return len(req.Topics)
 	case *kmsg.AlterClientQuotasRequest:
@@ -89,6 +94,8 @@ func mostKeys(req any) (n int) {
 		}
 	case *kmsg.UpdateFeaturesRequest:
 		return len(req.FeatureUpdates)
+	case *kmsg.ListGroupsRequest:
+		return max(len(req.StatesFilter), len(req.TypesFilter))
 	}
 	return n
 }

@@ -46,6 +46,7 @@ func (s *Shard) DescribeGroup(now coordinator.Now, id string, version int16, com
 // groups. Filters ignore case.
 func (s *Shard) ListGroups(now coordinator.Now, req *kmsg.ListGroupsRequest, committed int64) []kmsg.ListGroupsResponseGroup {
 	var out []kmsg.ListGroupsResponseGroup
+	states, groupTypes := trimmed(req.StatesFilter), trimmed(req.TypesFilter)
 	for _, id := range s.sortedGroups() {
 		if _, ok := s.group(id, committed); !ok && s.live[id] == nil {
 			continue // not committed yet
@@ -57,13 +58,23 @@ func (s *Shard) ListGroups(now coordinator.Now, req *kmsg.ListGroupsRequest, com
 		} else if c := s.classicGroup(now, id); c != nil {
 			g.ProtocolType, g.GroupState = c.ProtocolType(), c.State().String()
 		}
-		if matches(req.StatesFilter, g.GroupState) && matches(req.TypesFilter, g.GroupType) {
+		if matches(states, g.GroupState) && matches(groupTypes, g.GroupType) {
 			out = append(out, g)
 		}
 	}
 	return out
 }
 
+// trimmed removes the spaces around each entry. There may be megabytes of them, so it is done once
+// and not for each group.
+func trimmed(filter []string) []string {
+	out := make([]string, len(filter))
+	for i, f := range filter {
+		out[i] = strings.TrimSpace(f)
+	}
+	return out
+}
+
 func matches(filter []string, value string) bool {
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
 }
