@@ -219,3 +219,19 @@ func TestLargeBuffersTakeTurns(t *testing.T) {
 		}
 	}
 }
+
+// A frame of a single segment declares no window. Its size is the window then.
+func TestLargeSingleSegment(t *testing.T) {
+	plain := make([]byte, zstdStreamWindowBytes+1)
+	w, err := zstd.NewWriter(nil, zstd.WithSingleSegment(true), zstd.WithEncoderConcurrency(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	src := w.EncodeAll(plain, nil)
+	if got, err := Decompress(nil, Zstd, src, DefaultDecompressLimitBytes); err != nil || !bytes.Equal(got, plain) {
+		t.Errorf("%d bytes, %v", len(got), err)
+	}
+	if _, err := Decompress(nil, Zstd, src, len(plain)-1); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("above the limit: %v", err)
+	}
+}

@@ -277,7 +277,7 @@ func (f *inflater) probeZstd(src []byte) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	if !errors.Is(err, zstd.ErrWindowSizeExceeded) {
+	if !errors.Is(zstdError(err), ErrTooLarge) { // a single segment reports its window as a size
 		return zstdError(err)
 	}
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
