@@ -158,7 +158,11 @@ func (c *Cache) unrank(s *session) {
 	}
 }
 
+// remove empties the session too. A Fetch that waits may still point to it, and no limit would
+// count its partitions any more.
 func (c *Cache) remove(s *session) {
 	c.unrank(s)
 	delete(c.sessions, s.id)
+	s.partitions = nil
+	s.order.Init()
 }

@@ -143,6 +143,10 @@ func (x *Context) filterIncremental(answers []Answer, listed []bool) (int32, []b
 		return s.id, listed, kerrors.InvalidFetchSessionEpoch
 	}
 	for i := range answers {
+		if s.partitions == nil { // the session was removed, and with it what the client knows already
+			listed[i] = true
+			continue
+		}
 		c, ok := s.partitions[keyOf(answers[i].TP)]
 		if !ok || !c.mustSend(&answers[i]) {
 			continue

@@ -319,3 +319,21 @@ func TestSessionsAreBounded(t *testing.T) {
 		t.Errorf("%d sessions with %d partitions, want 1 with 9", c.Len(), c.Partitions())
 	}
 }
+
+// TestRemovedSessionHoldsNothing: a Fetch waits while its session is closed. It must not keep the
+// session's partitions in memory, where no limit counts them, and its client still gets an answer.
+func TestRemovedSessionHoldsNothing(t *testing.T) {
+	c, tp := newCache(10), byName("t", 0)
+	id, _, _ := exchange(t, c, Request{Partitions: asking(tp)}, nil)
+	waiting, code := c.Begin(Request{Version: 12, SessionID: id, Epoch: 1})
+	if code != kerrors.None {
+		t.Fatal(code)
+	}
+	exchange(t, c, Request{SessionID: id, Epoch: finalEpoch}, nil)
+	if s := waiting.session; len(s.partitions) > 0 || s.order.Len() > 0 {
+		t.Errorf("the session still has %d partitions, and %d in its order", len(s.partitions), s.order.Len())
+	}
+	if got, listed, code := waiting.Filter(0, []Answer{answer(tp, 1, 100)}); got != id || !listed[0] || code != kerrors.None {
+		t.Errorf("session %d, listed %v, %v", got, listed, code)
+	}
+}
