@@ -20,11 +20,11 @@ import (
 // minute we therefore send an empty response. A client that is still there asks again.
 const maxFetchWaitMs = 60_000
 
-// maxPipelinedPartitions is the most partitions with which a Fetch waits behind another one of its
-// connection. A session lets a tiny request wait for thousands of partitions, which no budget
-// counts, and a connection may have a hundred requests in flight. A wider Fetch is read at once.
-// Its client does not spin, because the response leaves after that of the earlier Fetch.
-const maxPipelinedPartitions = 10
+// maxWaitingBytes limits what the waiting Fetches of a connection keep together, if there are
+// several. A session lets a tiny request wait for thousands of partitions, which no budget counts,
+// and a connection may have a hundred requests in flight. A Fetch that would pass the limit does
+// not wait. Its client does not spin, because the response leaves after those of the earlier ones.
+const maxWaitingBytes = 1 << 20
 
 // A Fetch that waits keeps about this much, whatever else its request contained.
 const waitingFetchBytes, waitingPartitionBytes = 1 << 10, 400
@@ -60,11 +60,12 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 		}
 		in.Partitions = append(in.Partitions, fp)
 	}
-	if len(in.Partitions) > maxPipelinedPartitions && r.BehindWait() {
+	keptBytes := waitingFetchBytes + len(in.RackID) + waitingPartitionBytes*len(in.Partitions)
+	if others := r.Conn.KeptBytes(); others > 0 && others+keptBytes > maxWaitingBytes {
 		in.MaxWaitMs = 0
 	}
 	if wait := b.d.Replicas.Fetch(&in, call.answer); wait != nil {
-		r.KeepAtMost(waitingFetchBytes + len(in.RackID) + waitingPartitionBytes*len(in.Partitions))
+		r.Keep(keptBytes)
 		r.AbandonWithConn(wait)
 	}
 }

@@ -70,6 +70,7 @@ type Request struct {
 	state     slotState
 	handledAt time.Time
 	wait      Wait
+	keptBytes int
 
 	startedAt time.Time // when Handle began
 	queued    time.Duration
@@ -101,27 +102,26 @@ func (r *Request) AbandonWithConn(w Wait) {
 	}
 }
 
-// BehindWait reports whether an earlier request of the connection has a Wait and no answer yet.
-// The answer to r cannot leave before that one.
-func (r *Request) BehindWait() bool {
-	c := r.Conn
+// KeptBytes adds up what the unanswered requests of the connection have told Keep.
+func (c *Conn) KeptBytes() (bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q := &c.queue
 	for i := range q.n {
-		if other := q.ring[(q.head+i)%len(q.ring)]; other != r && other.wait != nil && other.state == slotPending {
-			return true
+		if r := q.ring[(q.head+i)%len(q.ring)]; r.state == slotPending {
+			bytes += r.keptBytes
 		}
 	}
-	return false
+	return bytes
 }
 
-// KeepAtMost lowers the memory that stays charged while r waits for its answer, for a handler
-// that keeps only a part of the decoded request. Call it while Handle runs.
-func (r *Request) KeepAtMost(bytes int) {
+// Keep says how much memory r holds while it waits for its answer. If more was charged for
+// decoding r, the rest is released. Call it while Handle runs.
+func (r *Request) Keep(bytes int) {
 	c := r.Conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	r.keptBytes = bytes
 	freed := max(0, r.heapBytes-bytes)
 	r.heapBytes -= freed
 	c.reqBytes -= freed

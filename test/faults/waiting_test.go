@@ -27,17 +27,42 @@ func oneRecord(topic string) *kmsg.ProduceRequest {
 	}}
 }
 
-// TestWideFetchesDoNotWaitInRows: with a fetch session, a request of 50 bytes can wait for
-// thousands of partitions. A connection must not have a hundred of those in memory.
-func TestWideFetchesDoNotWaitInRows(t *testing.T) {
+// fetchedBytes reads the response to a Fetch, which must have no error, and returns the size of
+// its records.
+func fetchedBytes(t *testing.T, c *testkit.RawConn, correlationID int32) (n int) {
+	t.Helper()
+	for _, topic := range testkit.Read(c, correlationID, &kmsg.FetchResponse{Version: 12}).Topics {
+		for _, p := range topic.Partitions {
+			if p.ErrorCode != 0 {
+				t.Fatalf("%s-%d: error %d", topic.Topic, p.Partition, p.ErrorCode)
+			}
+			n += len(p.RecordBatches)
+		}
+	}
+	return n
+}
+
+// TestWaitingFetchesOfAConnectionAreBounded: a connection must not have a hundred wide Fetches in
+// memory. The first ones wait, and get the record that is sent last. Those above the limit are
+// answered without it.
+func TestWaitingFetchesOfAConnectionAreBounded(t *testing.T) {
 	s := testkit.StartServer(t, "")
-	newTopic(t, s.Bootstrap(), "busy", 1)
-	newTopic(t, s.Bootstrap(), "idle", 20)
+	newTopic(t, s.Bootstrap(), "wide", 50)
 	c := testkit.Dial(t, s.Bootstrap())
-	first, second := c.Send(patientFetch("busy", 1)), c.Send(patientFetch("idle", 20))
-	c.Send(oneRecord("busy"))
-	testkit.Read(c, first, &kmsg.FetchResponse{Version: 12})
-	testkit.Read(c, second, &kmsg.FetchResponse{Version: 12})
+	var fetches []int32
+	for range 60 {
+		fetches = append(fetches, c.Send(patientFetch("wide", 50)))
+	}
+	c.Send(oneRecord("wide"))
+	waited := 0
+	for _, id := range fetches {
+		if fetchedBytes(t, c, id) > 0 {
+			waited++
+		}
+	}
+	if waited < 40 || waited > 50 {
+		t.Errorf("%d Fetches of 50 partitions waited together, want up to 2,500 partitions", waited)
+	}
 }
 
 // TestWaitingFetchIsChargedForItsPartitionsOnly: decoding this Fetch takes more memory than a
@@ -51,5 +76,7 @@ func TestWaitingFetchIsChargedForItsPartitionsOnly(t *testing.T) {
 	padded.Topics = append(padded.Topics, make([]kmsg.FetchRequestTopic, 900_000)...)
 	fetch := c.Send(padded)
 	c.Send(oneRecord("busy"))
-	testkit.Read(c, fetch, &kmsg.FetchResponse{Version: 12})
+	if fetchedBytes(t, c, fetch) == 0 {
+		t.Error("the Fetch ended without the record")
+	}
 }
