@@ -159,7 +159,8 @@ func (d *Disk) note(err error) error {
 	}
 	d.mu.Unlock()
 	if first {
-		d.log.Error("the disk is full: writes are refused or wait until there is space; free some, delete topics, or lower their retention", "error", err)
+		d.log.Error("the disk is full: writes are refused or wait until there is space; free some, or delete records. "+
+			"Deleting a topic or lowering its retention works only while the metadata log can still be written", "error", err)
 	}
 	return err
 }
