@@ -60,7 +60,7 @@ func Wrap(c Code, cause error, format string, args ...any) *Error {
 }
 
 // maxMessageBytes limits a message. It may repeat a name from a request, and a response with a
-// string of more than 32,767 bytes cannot be decoded.
+// string of more than 32,767 bytes cannot be decoded. Half of that leaves room for what callers add.
 const maxMessageBytes = 16_000
 
 func shorten(message string) string {

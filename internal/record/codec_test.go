@@ -208,7 +208,9 @@ func TestLargeBuffersTakeTurns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for codec, src := range map[Codec][]byte{Snappy: snappy.Encode(nil, plain), Zstd: wide.EncodeAll(plain, nil)} {
+	sections := map[Codec][]byte{Snappy: snappy.Encode(nil, plain), Zstd: wide.EncodeAll(plain, nil)}
+	for _, codec := range []Codec{Snappy, Zstd} {
+		src := sections[codec]
 		f, err := newInflater(codec, src, DefaultDecompressLimitBytes)
 		if err != nil || len(largeTurns) != 1 {
 			t.Errorf("%v: %d turns are taken: %v", codec, len(largeTurns), err)

@@ -11,4 +11,6 @@
 //     the caller's limit. Every length is checked before it is used.
 //   - A batch is copied only if its size must change.
 //   - Validating a batch allocates nothing per record.
+//   - Only two large sections are decompressed at a time (largeTurns), and others wait. So
+//     nobody may open a second section while it reads one.
 package record

@@ -26,6 +26,8 @@ const (
 	// zstdStreamWindowBytes is the largest window of the streaming decoder (RFC 8878
 	// recommends 8 MiB). Frames with a larger window are decoded at once.
 	zstdStreamWindowBytes = 8 << 20
+	// largeBytes is the largest buffer that an inflater may hold without one of largeTurns.
+	largeBytes = zstdStreamWindowBytes
 	// snappyMaxRatio is more than any snappy element can expand: a copy of three bytes
 	// gives 64. A block that claims more is corrupt.
 	snappyMaxRatio = 22
@@ -47,9 +49,10 @@ type inflater struct {
 	large bool   // it holds one of largeTurns
 }
 
-// largeTurns limits how many inflaters hold more than zstdStreamWindowBytes at the same time. A
-// batch of 13 KB can need 128 MiB, and no budget for requests counts that. Whoever has a turn
-// only computes and waits for nothing, so the others do not wait for long.
+// largeTurns limits how many inflaters hold more than largeBytes at the same time. A batch of
+// 13 KB can need 128 MiB, and no budget for requests counts that. Whoever has a turn only
+// computes, so every wait ends. It can be long if many connections send such batches, and a change
+// of their partition's leader then waits too.
 var largeTurns = make(chan struct{}, 2)
 
 // takeLargeTurn waits for a turn, unless f has one. release gives it back.
@@ -68,10 +71,16 @@ func newInflater(codec Codec, src []byte, limit int) (*inflater, error) {
 	f := inflaterPool.Get().(*inflater)
 	f.codec, f.limit, f.in, f.out = codec, max(limit, 0), nil, nil
 	f.src.Reset(src)
+	started := false
+	defer func() {
+		if !started { // also if a decoder panics, which must not cost a turn
+			f.release()
+		}
+	}()
 	if err := f.start(src); err != nil {
-		f.release()
 		return nil, codecError(codec, err)
 	}
+	started = true
 	return f, nil
 }
 
@@ -213,7 +222,7 @@ func (f *inflater) decodeSnappyBlock(src []byte) error {
 	if n > f.limit {
 		return ErrTooLarge
 	}
-	if n > zstdStreamWindowBytes {
+	if n > largeBytes {
 		f.takeLargeTurn()
 	}
 	if cap(f.block) < n {
@@ -277,7 +286,8 @@ func (f *inflater) probeZstd(src []byte) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	if !errors.Is(zstdError(err), ErrTooLarge) { // a single segment reports its window as a size
+	// A frame of a single segment declares no window. The decoder says that its size is exceeded.
+	if !errors.Is(zstdError(err), ErrTooLarge) {
 		return zstdError(err)
 	}
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),

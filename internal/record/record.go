@@ -61,6 +61,9 @@ func (b Batch) Records(limitBytes int) iter.Seq2[Record, error] {
 // timestamp of ts or later. The offset is -1 if there is none. Unlike Records, it holds only a
 // window of the decompressed records. It reads at most limitBytes of them.
 func (b Batch) FirstAt(ts, from int64, limitBytes int) (offset, timestamp int64, err error) {
+	if b.Count() < 0 {
+		return -1, NoTimestamp, corrupt("record count %d", b.Count())
+	}
 	s, packed, err := openRecords(b, &ValidateOptions{DecompressLimitBytes: limitBytes}, nil)
 	if err != nil {
 		return -1, NoTimestamp, err

@@ -24,7 +24,7 @@ var faceExceptions = map[string]map[string]string{
 
 // coreExceptions are forbidden imports that a core has all the same, with the reason.
 var coreExceptions = map[string]map[string]string{
-	"internal/record": {"sync": "pools of codecs: they cost megabytes to make and have no state between uses"},
+	"internal/record": {"sync": "pools of codecs: they cost megabytes to make and have no state between uses; a channel limits the large ones, and changes no result"},
 	"internal/wire":   {"sync": "pools of buffers, and the references that a Payload holds"},
 }
 

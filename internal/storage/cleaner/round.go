@@ -83,7 +83,7 @@ func (r *Round) Learn(b record.Batch) (more bool, err error) {
 		r.txns.marker(b)
 	} else if !r.txns.data(b) && b.LastOffset() >= r.in.From {
 		// A rewrite that keeps nothing shows the keys. Batch.Records would decode the headers too,
-		// which can take twenty times the memory of the batch.
+		// which can take twenty times the memory of the decompressed batch.
 		full := false
 		_, err := r.writer.Rewrite(nil, b, record.NoTimestamp, func(rec record.Kept) bool {
 			if !full && rec.Key != nil && rec.Offset >= r.in.From && !r.keys.put(rec.Key, rec.Offset) {
