@@ -278,14 +278,12 @@ func TestWaitingRequestsHoldNoFrame(t *testing.T) {
 	req.Version = 12
 	req.UnknownTags.Set(1000, make([]byte, size))
 	f := kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)
-	limit := time.AfterFunc(n*testTimeout, func() { panic("waiting requests hold their frames") })
-	defer limit.Stop()
 	for i := range n {
 		c := dial(t, s)
 		if _, err := c.Write(f); err != nil {
 			t.Fatalf("the server reads no frame while %d requests wait and hold %d bytes: %v", i, s.Stats().RequestMemoryBytes, err)
 		}
-		r := <-held // the budget has room for one frame at a time
+		r := awaitValue(t, "memory that waiting requests should have freed", held) // the budget has room for one frame at a time
 		defer r.NoResponse()
 		if i%2 == 0 {
 			c.Close()
@@ -295,13 +293,26 @@ func TestWaitingRequestsHoldNoFrame(t *testing.T) {
 	last := dial(t, s)
 	req.UnknownTags = kmsg.Tags{}
 	last.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 2))
-	defer (<-held).NoResponse()
-	for s.Stats().RequestMemoryBytes > (n+1)*4096 {
-		runtime.Gosched() // the last Handle is about to return
+	defer awaitValue(t, "the small request", held).NoResponse()
+	for end := time.Now().Add(testTimeout); s.Stats().RequestMemoryBytes > (n+1)*4096; runtime.Gosched() {
+		if time.Now().After(end) { // the last Handle has long returned
+			t.Fatalf("waiting requests hold %d bytes", s.Stats().RequestMemoryBytes)
+		}
 	}
 	if got := s.Stats().RequestsInFlight; got != n+1 {
 		t.Errorf("%d requests wait, want %d", got, n+1)
 	}
+}
+
+// awaitValue returns the next value from ch, and fails the test if none comes.
+func awaitValue[T any](t *testing.T, what string, ch <-chan T) (v T) {
+	t.Helper()
+	select {
+	case v = <-ch:
+	case <-time.After(testTimeout):
+		t.Fatalf("waited in vain for %s", what)
+	}
+	return v
 }
 
 // waitFunc is a Wait made from a function.
@@ -338,12 +349,12 @@ func TestWaitEndsWithConnection(t *testing.T) {
 	<-held
 	r := <-held
 	c.Close()
-	if got := <-abandoned; got != "client leaves" {
+	if got := awaitValue(t, "the end of a wait", abandoned); got != "client leaves" {
 		t.Errorf("abandoned %s", got)
 	}
 	w.awaitClosed(t, 1)
 	r.AbandonWithConn(waitFunc(func() { abandoned <- "at once" }))
-	if got := <-abandoned; got != "at once" {
+	if got := awaitValue(t, "the end of a wait", abandoned); got != "at once" {
 		t.Errorf("abandoned %s", got)
 	}
 	r.NoResponse()
@@ -353,7 +364,7 @@ func TestWaitEndsWithConnection(t *testing.T) {
 	r = <-held
 	<-held
 	r.Close(nil)
-	if got := <-abandoned; got != "behind it" {
+	if got := awaitValue(t, "the end of a wait", abandoned); got != "behind it" {
 		t.Errorf("abandoned %s", got)
 	}
 	c.wantEOF()

@@ -3,6 +3,7 @@ package replica
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
@@ -227,7 +228,11 @@ func TestAbandonedFetchEnds(t *testing.T) {
 		t.Fatal("the fetches do not wait")
 	}
 	gone.Abandon()
-	<-ch
+	select {
+	case <-ch:
+	case <-time.After(time.Minute):
+		t.Fatal("an abandoned fetch goes on waiting")
+	}
 	if n := r.m.fetches.Waiting(); n != 1 {
 		t.Errorf("%d fetches wait, want the other one", n)
 	}
