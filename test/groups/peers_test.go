@@ -17,13 +17,14 @@ import (
 )
 
 // patience limits every wait. A group that is not stable by then will not become stable
-// by itself.
-const patience = 90 * time.Second
+// by itself. On a busy machine, a JVM can take over a minute to start.
+const patience = 3 * time.Minute
 
 // props make groups fast on both brokers. They change timeouts, not behaviour.
 var props = []string{
 	"group.initial.rebalance.delay.ms=100", "group.min.session.timeout.ms=500",
 	"group.consumer.min.session.timeout.ms=1000", "group.consumer.session.timeout.ms=4000",
+	fmt.Sprint("group.consumer.max.session.timeout.ms=", staticSession.Milliseconds()),
 	"group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=500",
 	"offsets.topic.num.partitions=4",
 }
@@ -100,9 +101,10 @@ func createTopic(t testing.TB, p peer, topic string, partitions int32) {
 	}
 }
 
-// staticSession is how long a static member may be away. A JVM starts within that time
-// even on a busy machine.
-const staticSession = 45 * time.Second
+// staticSession is how long a static member may be away. It is longer than a test waits for
+// the member, so a slow start cannot end the session. The members in other languages and
+// sarama's have the same value.
+const staticSession = patience + time.Minute
 
 // groupSession sets the session timeout of a KIP-848 group. The broker keeps it, not the
 // client.

@@ -20,7 +20,7 @@ if protocol == "consumer":
     conf["group.protocol"] = "consumer"
 else:
     conf.update({
-        "session.timeout.ms": 45000 if instance else 4000, "heartbeat.interval.ms": 500,
+        "session.timeout.ms": 240000 if instance else 4000, "heartbeat.interval.ms": 500,
         "partition.assignment.strategy": "cooperative-sticky" if protocol == "cooperative" else "range",
     })
 

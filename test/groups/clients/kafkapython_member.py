@@ -32,7 +32,7 @@ class Listener(ConsumerRebalanceListener):
 
 c = KafkaConsumer(
     bootstrap_servers=bootstrap, group_id=group, enable_auto_commit=False, auto_offset_reset="earliest",
-    session_timeout_ms=45000 if instance else 4000, heartbeat_interval_ms=500, fetch_max_wait_ms=100,
+    session_timeout_ms=240000 if instance else 4000, heartbeat_interval_ms=500, fetch_max_wait_ms=100,
     **({"group_instance_id": instance} if instance else {}),
 )
 c.subscribe([topic], listener=Listener())

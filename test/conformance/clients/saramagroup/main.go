@@ -33,7 +33,7 @@ func run(bootstrap, topic, group, instance, strategy string) error {
 	cfg.Consumer.Group.Rebalance.Timeout = 5 * time.Second
 	if instance != "" { // a static member gets time to come back
 		cfg.Consumer.Group.InstanceId = instance
-		cfg.Consumer.Group.Session.Timeout = 45 * time.Second
+		cfg.Consumer.Group.Session.Timeout = 4 * time.Minute
 	}
 	cfg.Consumer.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{sarama.NewBalanceStrategyRange()}
 	if strategy == "sticky" {
