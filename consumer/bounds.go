@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/internal/retry"
 	"github.com/tidemark-io/tidemark/consumer/internal/startpos"
-	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 )
 
 // listTimeout bounds a listing of log bounds.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"sync"
 
-	format "github.com/tidemark-io/tidemark/internal/ops/ledger"
+	format "github.com/tidemark-io/tidemark/internal/client/ledger"
 )
 
 // LedgerTo returns a function for Config.Ledger that writes each result to w as one line of

@@ -14,7 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/consumer/internal/assignment"
 	"github.com/tidemark-io/tidemark/consumer/internal/startpos"
-	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 

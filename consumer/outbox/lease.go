@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 )
 
 type execer interface {

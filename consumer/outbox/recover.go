@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
-	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
-	"github.com/tidemark-io/tidemark/internal/ops/logread"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
 )
 
 // recover finds out whether the rows in status Sending are in the log.

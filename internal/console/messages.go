@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
-	"github.com/tidemark-io/tidemark/internal/ops/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 )
 
 const (

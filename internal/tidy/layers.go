@@ -33,7 +33,7 @@ var layers = map[string]layer{
 
 	"internal/handlers": layer3, "internal/server": layer3,
 
-	"internal/cli": layer4, "internal/ops": layer4, "internal/console": layer4, "consumer": layer4, "examples": layer4,
+	"internal/cli": layer4, "internal/client": layer4, "internal/ops": layer4, "internal/console": layer4, "consumer": layer4, "examples": layer4,
 
 	"cmd": layerMain,
 

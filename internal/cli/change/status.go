@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
-	"github.com/tidemark-io/tidemark/internal/ops/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 )
 
 func statusCommand(a *app.App) *cobra.Command {

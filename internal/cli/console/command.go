@@ -14,7 +14,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/console"
-	"github.com/tidemark-io/tidemark/internal/ops/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 )
 
 type options struct {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 )
 
 // idleLimit bounds the wait for a record below the log end. There may be none, if the

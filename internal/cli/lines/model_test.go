@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/line"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // text returns what the screen shows, without colours. The selected row starts with ">".

@@ -12,9 +12,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/line"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/replay"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // position holds the flags that save a position, or judge a replay from one.

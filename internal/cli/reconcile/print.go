@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/match"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/outbox"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/line"
-	"github.com/tidemark-io/tidemark/internal/ops/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // act changes the cluster. It may run again after a crash, and then finds its own work done.

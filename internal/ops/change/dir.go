@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/staged"
 )
 
 // Names of the files.

@@ -19,8 +19,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/consumer/outbox"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
-	"github.com/tidemark-io/tidemark/internal/ops/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
-	"github.com/tidemark-io/tidemark/internal/ops/match"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
-	"github.com/tidemark-io/tidemark/internal/ops/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 )
 
 // watcher reads the cluster repeatedly. It remembers since when the log ends have not

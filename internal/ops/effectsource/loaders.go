@@ -18,8 +18,8 @@ import (
 	_ "modernc.org/sqlite" // the driver "sqlite"
 
 	"github.com/tidemark-io/tidemark/consumer/quarantine"
-	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
-	"github.com/tidemark-io/tidemark/internal/ops/logread"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
 )
 
 // effectLine is one line of an effects file, or the value of a record in an effects

@@ -16,8 +16,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 )
 
 func TestNotes(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/attempt"
-	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
 )
 
 // Plan reads the offsets of a group and computes the new ones. specs are the topics to move

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
 )
 
 // outboxQuery reads the table of consumer/outbox. Rows that were not sent yet (status 0)

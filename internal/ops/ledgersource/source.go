@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
 )
 
 // Owner is who writes a ledger.

@@ -18,7 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/consumer/quarantine"
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 

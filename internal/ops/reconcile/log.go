@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/logbounds"
-	"github.com/tidemark-io/tidemark/internal/ops/logread"
-	"github.com/tidemark-io/tidemark/internal/ops/match"
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 )
 
 // log is the part of a topic that is searched.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
-	"github.com/tidemark-io/tidemark/internal/ops/match"
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/replay"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )

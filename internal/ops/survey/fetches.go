@@ -3,7 +3,7 @@ package survey
 import (
 	"strings"
 
-	"github.com/tidemark-io/tidemark/internal/ops/line"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/line"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // TestHistory checks what earlier readings show: since when a group makes no progress, and

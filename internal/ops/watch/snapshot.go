@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
-	"github.com/tidemark-io/tidemark/internal/ops/line"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 

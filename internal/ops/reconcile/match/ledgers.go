@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 )
 
 // Options of Ledgers.

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/tidemark-io/tidemark/internal/ops/ledger"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 )
 
 // world is what really happened to a number of events, as three lists.
