@@ -31,7 +31,7 @@ type Input struct {
 // keep decides which records stay, and control decides which transaction markers stay.
 type Round struct {
 	in      Input
-	end     int64             // records from here on are not in the map and stay
+	end     int64             // records from here on are not in the map and stay; To, unless it fills up
 	records int64             // in the dirty part
 	live    map[int64]*newest // by producer id
 	keys    *Keys
@@ -47,7 +47,7 @@ type newest struct{ data, marker int64 }
 
 // NewRound begins a round.
 func NewRound(in Input) *Round {
-	r := &Round{in: in, end: in.From, live: make(map[int64]*newest, len(in.Live))}
+	r := &Round{in: in, end: in.To, live: make(map[int64]*newest, len(in.Live))}
 	for _, id := range in.Live {
 		r.live[id] = &newest{-1, -1}
 	}
@@ -98,7 +98,6 @@ func (r *Round) Learn(b record.Batch) (more bool, err error) {
 			return false, nil
 		}
 	}
-	r.end = max(r.end, b.NextOffset())
 	return true, nil
 }
 

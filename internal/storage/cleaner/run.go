@@ -128,6 +128,9 @@ func (r *run) all(files []*segment.Segment, p Plan, s *config.CleanerConfig) err
 		return err
 	}
 	r.done.MapShare = r.round.keys.share()
+	if r.done.End <= p.From { // the log would be due again at once, and keep all others waiting
+		return fmt.Errorf("the cleaning does not get past offset %d; raise log.cleaner.dedupe.buffer.size", p.From)
+	}
 	return r.rewrite(p)
 }
 

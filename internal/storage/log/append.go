@@ -94,7 +94,7 @@ func (l *Log) write(batches []byte, info *AppendInfo, update *producerstate.Upda
 	set := segments.Set{Bytes: batches, First: info.FirstOffset, Last: info.LastOffset, MaxTimestampMs: info.MaxTimestampMs}
 	full, err := l.segs.Full(&set, segments.Limits{Bytes: rollBytes(l.tp.Topic, cfg), AgeMs: cfg.SegmentMaxAgeMs(), NowMs: nowMs})
 	if err == nil && full {
-		err = l.roll(set.First)
+		err = l.roll(l.end.Load())
 	}
 	if err != nil {
 		return l.storage(err, "roll a segment")
@@ -164,6 +164,9 @@ func rollBytes(topic string, cfg *config.TopicConfig) int64 {
 
 // roll starts a new segment at offset base. After an error nothing has changed, so the
 // append may be tried again. The caller holds l.mu.
+//
+// base is the log end, also if the next batch begins above it because the leader has
+// compacted its log. Recovery takes a hole between two segments for a torn roll.
 func (l *Log) roll(base int64) error {
 	rolled, err := l.segs.Roll(base)
 	if rolled {

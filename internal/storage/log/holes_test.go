@@ -1,9 +1,11 @@
 package log
 
 import (
+	"fmt"
 	"path/filepath"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -13,7 +15,7 @@ import (
 // batchAt returns a batch of one record at offset, as a leader would have written it.
 func batchAt(offset int64, value string) []byte {
 	b := record.NewBuilder(record.BuilderOptions{BaseOffset: offset})
-	b.Append(day0+offset, nil, []byte(value))
+	b.Append(day0, fmt.Appendf(nil, "%020d", offset), []byte(value))
 	out, err := b.Build()
 	if err != nil {
 		panic(err)
@@ -21,8 +23,76 @@ func batchAt(offset int64, value string) []byte {
 	return out
 }
 
+// copyBatches appends a batch at each offset as a follower, and fsyncs them.
+func copyBatches(t *testing.T, l *Log, offsets ...int64) {
+	t.Helper()
+	for _, offset := range offsets {
+		if _, err := l.AppendAsFollower(batchAt(offset, "value"), 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := l.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	l.SetHighWatermark(l.LogEndOffset())
+}
+
+// copyWithHole writes one segment with [0, 5) and one that begins at 10, as Apache Kafka does
+// when it follows a compacted log.
+func copyWithHole(t *testing.T, l *Log) {
+	t.Helper()
+	copyBatches(t, l, 0, 1, 2, 3, 4)
+	l.mu.Lock()
+	err := l.roll(10)
+	l.mu.Unlock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	copyBatches(t, l, 10, 11)
+}
+
+// fiveBatches returns the settings of a compacted topic whose segments hold five batches.
+func fiveBatches() config.TopicConfig {
+	cfg := testConfig()
+	cfg.CleanupCompact, cfg.SegmentBytes = true, 5*len(batchAt(0, "value"))
+	return cfg
+}
+
+func TestCopyOfACompactedLogOutlivesAKill(t *testing.T) {
+	for name, offsets := range map[string][]int64{
+		"gap at a roll": {0, 1, 2, 3, 4, 10, 11},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			h := mustStart(t, mem, fiveBatches())
+			h.quiet()
+			copyBatches(t, h.log(t), offsets...)
+			_ = h.stop(false)
+			h = mustStart(t, mem, fiveBatches())
+			defer h.stop(false)
+			l := h.log(t)
+			if got, err := readAll(l, 0, l.LogEndOffset()); err != nil || len(got) != len(offsets) || h.m.LostRecords() {
+				t.Errorf("of %d fsynced records the log has %v (%v); records count as lost: %v", len(offsets), got, err, h.m.LostRecords())
+			}
+		})
+	}
+}
+
+func TestCleanerPassesAHoleBeforeTheActiveSegment(t *testing.T) {
+	h := mustStart(t, vfs.NewMem(), fiveBatches())
+	defer h.stop(false)
+	l := h.log(t)
+	copyWithHole(t, l)
+	if !h.m.cleaner.CleanNext() || h.m.cleaner.CleanNext() {
+		t.Error("the log was not cleaned exactly once")
+	}
+	if cleaned, failed := l.cleaned.Load(), h.m.CleanerStats().Failed; cleaned != 10 || failed != 0 {
+		t.Errorf("clean up to %d, want 10; %d logs have failed", cleaned, failed)
+	}
+}
+
 // TestHoleBetweenSegmentsAtRecovery: after a crash one segment has [0, 5) and the next
-// one [10, 12). Compaction can leave such a hole, and so can a power cut during a roll.
+// one [10, 12). Apache Kafka can leave such a hole, and so can a power cut during a roll.
 // The hole counts as damage, and ends the log, only above the recovery point and above
 // the cleaner's offset. If both checkpoints are missing, it cannot be decided, and the
 // log keeps everything.
@@ -47,14 +117,7 @@ func TestHoleBetweenSegmentsAtRecovery(t *testing.T) {
 			h := mustStart(t, mem, cfg)
 			h.quiet()
 			l := h.log(t)
-			for _, offset := range []int64{0, 1, 2, 3, 4, 10, 11} {
-				if _, err := l.AppendAsFollower(batchAt(offset, "value"), 0); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if err := l.Flush(); err != nil {
-				t.Fatal(err)
-			}
+			copyWithHole(t, l)
 			if n := l.SegmentCount(); n != 2 {
 				t.Fatalf("%d segments", n)
 			}
