@@ -13,9 +13,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
 
 // Command returns the change command.
@@ -77,7 +76,7 @@ func planCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.SentQuery, "sent-query", "", "`SQL` for --sent")
 	f.StringArrayVar(&o.Effects, "effects", nil, "`SOURCE` of a consumer's ledger, as in \"tidemark reconcile\"")
 	f.StringVar(&o.EffectsQuery, "effects-query", "", "`SQL` for --effects: columns id, topic, partition and offset, $1 is the group")
-	f.StringVar(&o.ID, "id", ledgersource.DefaultID, "where a record has its id: header:NAME, key or json:FIELD")
+	f.StringVar(&o.ID, "id", source.DefaultID, "where a record has its id: header:NAME, key or json:FIELD")
 	f.StringVar(&o.Outbox, "outbox", "", "`DATABASE` of an outbox whose publisher is held while the senders must be silent: sqlite:PATH or postgres://...")
 	f.StringVar(&o.OutboxScope, "outbox-scope", "", "scope of that outbox")
 	f.DurationVar(&o.quiet, "quiet", 30*time.Second, "how long no record may arrive before the senders count as stopped")
@@ -118,7 +117,7 @@ func (o *planOptions) complete() error {
 		}
 		o.StopIf = append(o.StopIf, c)
 	}
-	if _, err := ledgersource.ParseID(o.ID); err != nil {
+	if _, err := source.ParseID(o.ID); err != nil {
 		return app.Usage("--id: %v", err)
 	}
 	if err := o.Validate(); err != nil {
@@ -137,13 +136,13 @@ func (o *planOptions) complete() error {
 func (o *planOptions) absolute() (err error) {
 	for _, specs := range [][]string{o.Sent, o.Effects} {
 		for i := range specs {
-			if specs[i], err = effectsource.Absolute(specs[i]); err != nil {
+			if specs[i], err = source.Absolute(specs[i]); err != nil {
 				return err
 			}
 		}
 	}
 	if o.Outbox != "" {
-		if o.Outbox, err = effectsource.Absolute(o.Outbox); err != nil {
+		if o.Outbox, err = source.Absolute(o.Outbox); err != nil {
 			return err
 		}
 	}

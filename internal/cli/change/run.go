@@ -12,7 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
@@ -51,12 +51,12 @@ func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(
 	}
 	o := survey.Options{Ages: true, Timeout: a.Timeout}
 	if len(p.Effects) > 0 && (p.EffectsQuery == "" || !p.CommitsAreEffects) { // then a query needs no offsets
-		source, err := effectsource.Open(p.Effects, effectsource.Options{Client: adm.Raw, Query: p.EffectsQuery})
+		effects, err := source.OpenEffects(p.Effects, source.EffectsOptions{Client: adm.Raw, Query: p.EffectsQuery})
 		if err != nil {
 			adm.Close()
 			return change.Tools{}, nil, app.Usage("--effects: %v", err)
 		}
-		o.Effects = source
+		o.Effects = effects
 	}
 	return change.Tools{Client: adm.Raw, Surveyor: survey.New(adm.Raw, o), Timeout: a.Timeout}, adm.Close, nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -101,23 +101,23 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 }
 
 // ledgers opens the ledgers to copy, by the names of their files.
-func (o *options) ledgers(adm *app.Admin) (map[string][]*ledgersource.Source, error) {
-	out := map[string][]*ledgersource.Source{}
-	id, err := ledgersource.ParseID(ledgersource.DefaultID)
+func (o *options) ledgers(adm *app.Admin) (map[string][]*source.Ledger, error) {
+	out := map[string][]*source.Ledger{}
+	id, err := source.ParseID(source.DefaultID)
 	if err != nil {
 		return nil, err
 	}
-	how := ledgersource.Options{Client: adm.Raw, ID: id}
+	how := source.LedgerOptions{Client: adm.Raw, ID: id}
 	if len(o.groups) == 1 {
 		how.Group = o.groups[0]
 	}
 	if len(o.topics) == 1 {
 		how.Topic = o.topics[0]
 	}
-	if out[evidence.SentFile], err = how.OpenAll(ledgersource.Sender, o.sent, o.sentQuery); err != nil {
+	if out[evidence.SentFile], err = how.OpenAll(source.Sender, o.sent, o.sentQuery); err != nil {
 		return nil, app.Usage("--sent: %v", err)
 	}
-	if out[evidence.EffectsFile], err = how.OpenAll(ledgersource.Consumer, o.Effects, o.EffectsQuery); err != nil {
+	if out[evidence.EffectsFile], err = how.OpenAll(source.Consumer, o.Effects, o.EffectsQuery); err != nil {
 		return nil, app.Usage("--effects: %v", err)
 	}
 	return out, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -49,11 +49,11 @@ func (f *Flags) Options() line.Options {
 func (f *Flags) Surveyor(adm *app.Admin, timeout time.Duration) (*survey.Surveyor, error) {
 	o := survey.Options{Ages: !f.NoAges, Timeout: timeout}
 	if len(f.Effects) > 0 {
-		source, err := effectsource.Open(f.Effects, effectsource.Options{Client: adm.Raw, Query: f.EffectsQuery})
+		effects, err := source.OpenEffects(f.Effects, source.EffectsOptions{Client: adm.Raw, Query: f.EffectsQuery})
 		if err != nil {
 			return nil, app.Usage("--effects: %v", err)
 		}
-		o.Effects = source
+		o.Effects = effects
 	}
 	return survey.New(adm.Raw, o), nil
 }

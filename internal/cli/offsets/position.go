@@ -10,10 +10,10 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/replay"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -83,11 +83,11 @@ func (p *position) write(ctx context.Context, a *app.App, adm *app.Admin, topic 
 func (p *position) read(ctx context.Context, adm *app.Admin, topic string) (boundary.Boundary, string, error) {
 	switch {
 	case len(p.effects) > 0:
-		source, err := effectsource.Open(p.effects, effectsource.Options{Client: adm.Raw, Query: p.effectsQuery})
+		effects, err := source.OpenEffects(p.effects, source.EffectsOptions{Client: adm.Raw, Query: p.effectsQuery})
 		if err != nil {
 			return boundary.Boundary{}, "", err
 		}
-		b, err := replay.Effects(ctx, adm.Raw, topic, p.group, source)
+		b, err := replay.Effects(ctx, adm.Raw, topic, p.group, effects)
 		return b, "where the effects end", err
 	case p.group != "":
 		b, err := replay.Committed(ctx, adm.Raw, topic, p.group)

@@ -14,11 +14,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/replay"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -68,7 +68,7 @@ func Command(a *app.App) *cobra.Command {
 	f.StringVar(&o.effectsQuery, "effects-query", "", "`SQL` of a database with --effects or --keys: columns as in --sent-query, and entity and seq; $1 is the group; default: the inbox of consumer/effect")
 	f.StringVar(&o.group, "group", "", "the consumer's group: a record that it has passed must have an effect")
 	f.StringVar(&o.from, "from", "", "begin at this `POSITION`: a time, an age such as 2h, a file of \"tidemark offsets --save\", or the directory of an evidence, for its log starts")
-	f.StringVar(&o.id, "id", ledgersource.DefaultID, "where a record has its id: header:NAME, key or json:FIELD")
+	f.StringVar(&o.id, "id", source.DefaultID, "where a record has its id: header:NAME, key or json:FIELD")
 	f.StringVar(&o.pair, "pair", "", "compare with this newer `TOPIC`, to which the same events go")
 	f.StringArrayVar(&o.keys, "keys", nil, "compare with the keys of a cache in this `SOURCE`, whose lines have a key as id")
 	f.IntVar(&o.show, "show", match.MaxItems, "how many events of each kind to name")
@@ -110,7 +110,7 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 	if err := o.check(); err != nil {
 		return err
 	}
-	id, err := ledgersource.ParseID(o.id)
+	id, err := source.ParseID(o.id)
 	if err != nil {
 		return app.Usage("--id: %v", err)
 	}
@@ -133,7 +133,7 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 	if r.From, err = o.start(ctx, a, adm, topic); err != nil {
 		return err
 	}
-	ledgers := ledgersource.Options{Client: adm.Raw, Topic: topic, Group: o.group, ID: id}
+	ledgers := source.LedgerOptions{Client: adm.Raw, Topic: topic, Group: o.group, ID: id}
 	switch {
 	case o.pair != "":
 		res, err := reconcile.Pair(ctx, r, o.pair)
@@ -142,7 +142,7 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 		}
 		return showPair(a, topic, o.pair, res)
 	case len(o.keys) > 0:
-		cache, err := ledgers.OpenAll(ledgersource.Consumer, o.keys, o.effectsQuery)
+		cache, err := ledgers.OpenAll(source.Consumer, o.keys, o.effectsQuery)
 		if err != nil {
 			return app.Usage("--keys: %v", err)
 		}
@@ -152,10 +152,10 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 		}
 		return showKeys(a, topic, res)
 	}
-	if r.Sent, err = ledgers.OpenAll(ledgersource.Sender, o.sent, o.sentQuery); err != nil {
+	if r.Sent, err = ledgers.OpenAll(source.Sender, o.sent, o.sentQuery); err != nil {
 		return app.Usage("--sent: %v", err)
 	}
-	if r.Effects, err = ledgers.OpenAll(ledgersource.Consumer, o.effects, o.effectsQuery); err != nil {
+	if r.Effects, err = ledgers.OpenAll(source.Consumer, o.effects, o.effectsQuery); err != nil {
 		return app.Usage("--effects: %v", err)
 	}
 	res, err := reconcile.Ledgers(ctx, r)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -179,13 +179,13 @@ func (c *Change) withOutbox(do func(*sql.DB) error) error {
 	if c.Plan.Outbox == "" {
 		return nil
 	}
-	at, err := effectsource.Locate(c.Plan.Outbox)
+	at, err := source.Locate(c.Plan.Outbox)
 	if err != nil {
 		return err
 	}
 	name := at.Name
 	switch {
-	case at.Kind != effectsource.Database:
+	case at.Kind != source.Database:
 		return fmt.Errorf("%s is not a database", c.Plan.Outbox)
 	case at.Driver == "sqlite": // Locate opens it for reading only
 		name = "file:" + strings.TrimPrefix(c.Plan.Outbox, "sqlite:") + "?mode=rw&_pragma=busy_timeout(10000)"

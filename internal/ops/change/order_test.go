@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -178,7 +178,7 @@ func growInSteps(t *testing.T, broker string) {
 	dir := filepath.Join(t.TempDir(), "grow")
 	tools := Tools{Client: s.cl, Surveyor: survey.New(s.cl, survey.Options{}), Timeout: time.Minute, Every: 20 * time.Millisecond}
 	p := staged.Plan{
-		Format: staged.Format, Kind: staged.Partitions, Topic: "orders", To: newPartitions, Why: "a test", QuietMs: 300, CommitsAreEffects: true, ID: ledgersource.DefaultID,
+		Format: staged.Format, Kind: staged.Partitions, Topic: "orders", To: newPartitions, Why: "a test", QuietMs: 300, CommitsAreEffects: true, ID: source.DefaultID,
 	}
 	now, err := Take(t.Context(), &p, tools)
 	if err != nil {

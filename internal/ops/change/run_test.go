@@ -20,7 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -141,7 +141,7 @@ func TestChangeStopsAtEffectsBehindTheCommit(t *testing.T) {
 	commits.AddOffset("orders", 0, 5, -1)
 	must(t, kadm.NewClient(tools.Client).CommitAllOffsets(t.Context(), "billing", commits))
 	done := testkit.WriteFile(t, "done", []byte(`{"topic":"orders","partition":0,"effect":3}`))
-	effects, err := effectsource.Open([]string{done}, effectsource.Options{Client: tools.Client})
+	effects, err := source.OpenEffects([]string{done}, source.EffectsOptions{Client: tools.Client})
 	must(t, err)
 	tools.Surveyor = survey.New(tools.Client, survey.Options{Effects: effects})
 	dir := planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Groups: []string{"billing"}})

@@ -13,9 +13,9 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
 
 // watcher reads the cluster repeatedly. It remembers since when the log ends have not
@@ -150,7 +150,7 @@ func TryLedgers(ctx context.Context, p *staged.Plan, t Tools) error {
 }
 
 func options(p *staged.Plan, t Tools) (reconcile.Options, error) {
-	id, err := ledgersource.ParseID(p.ID)
+	id, err := source.ParseID(p.ID)
 	if err != nil {
 		return reconcile.Options{}, err
 	}
@@ -158,11 +158,11 @@ func options(p *staged.Plan, t Tools) (reconcile.Options, error) {
 	if len(p.Groups) == 1 {
 		o.Group = p.Groups[0]
 	}
-	ledgers := ledgersource.Options{Client: t.Client, Topic: p.Topic, Group: o.Group, ID: id}
-	if o.Sent, err = ledgers.OpenAll(ledgersource.Sender, p.Sent, p.SentQuery); err != nil {
+	ledgers := source.LedgerOptions{Client: t.Client, Topic: p.Topic, Group: o.Group, ID: id}
+	if o.Sent, err = ledgers.OpenAll(source.Sender, p.Sent, p.SentQuery); err != nil {
 		return o, err
 	}
-	o.Effects, err = ledgers.OpenAll(ledgersource.Consumer, p.Effects, p.EffectsQuery)
+	o.Effects, err = ledgers.OpenAll(source.Consumer, p.Effects, p.EffectsQuery)
 	return o, err
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -198,8 +198,8 @@ func TestSavedEvidenceIsReadBack(t *testing.T) {
 	if err := Prepare(dir); err != nil {
 		t.Fatal(err)
 	}
-	source := func(path string) *ledgersource.Source {
-		s, err := ledgersource.Open(path, ledgersource.Options{})
+	open := func(path string) *source.Ledger {
+		s, err := source.OpenLedger(path, source.LedgerOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -207,7 +207,7 @@ func TestSavedEvidenceIsReadBack(t *testing.T) {
 	}
 	sent := testkit.WriteFile(t, "sent", []byte(`{"id":"order-1/1","outcome":"acked","payload":"secret"}`+"\n"))
 	want := cluster()
-	sum, err := Save(t.Context(), dir, want, map[string][]*ledgersource.Source{SentFile: {source(sent)}, EffectsFile: {source("/no/such/file")}})
+	sum, err := Save(t.Context(), dir, want, map[string][]*source.Ledger{SentFile: {open(sent)}, EffectsFile: {open("/no/such/file")}})
 	if err != nil || len(sum) != 64 {
 		t.Fatalf("%v, sum %q", err, sum)
 	}

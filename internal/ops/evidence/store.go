@@ -18,7 +18,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
@@ -53,7 +53,7 @@ func Prepare(dir string) error {
 // Save writes an evidence to a prepared directory, together with copies of the ledgers, by
 // the names of their files. A ledger that cannot be read is listed as missing. Save returns
 // the hash of the manifest, which stands for all files.
-func Save(ctx context.Context, dir string, e *Evidence, ledgers map[string][]*ledgersource.Source) (string, error) {
+func Save(ctx context.Context, dir string, e *Evidence, ledgers map[string][]*source.Ledger) (string, error) {
 	s := saver{dir: dir, files: map[string]string{}}
 	s.file(clusterFile, func(w io.Writer) error { return indented(w, e.Cluster) })
 	s.file(topicsFile, lines(e.Topics))
@@ -129,7 +129,7 @@ func lines[T any](all []T) func(io.Writer) error {
 
 // copyLedgers writes the lines of ledgers. failed is the error of a ledger, and err one of
 // the file.
-func copyLedgers(ctx context.Context, w io.Writer, sources []*ledgersource.Source) (failed, err error) {
+func copyLedgers(ctx context.Context, w io.Writer, sources []*source.Ledger) (failed, err error) {
 	var line []byte
 	for _, s := range sources {
 		e := s.Read(ctx, func(e *ledger.Entry) error {

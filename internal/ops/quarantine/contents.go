@@ -13,7 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
@@ -43,7 +43,7 @@ const maxRecords = 100_000
 // Load reads a quarantine topic.
 func Load(ctx context.Context, cl *kgo.Client, topic string) (*Contents, error) {
 	c := &Contents{Topic: topic, marks: map[place]bool{}}
-	err := effectsource.ReadTopic(ctx, cl, topic, func(r *kgo.Record) error {
+	err := source.ReadTopic(ctx, cl, topic, func(r *kgo.Record) error {
 		if partition, offset, ok := format.Marked(r.Headers); ok {
 			c.marks[place{partition, offset}] = true
 			return nil

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
@@ -22,7 +22,7 @@ type Options struct {
 	// does not belong to a time.
 	From *boundary.Boundary
 	// ID finds the id of a record.
-	ID ledgersource.ID
+	ID source.ID
 	// Items is how many events of each class are named.
 	Items int
 	// Grace is how old a record must be before Pair and Keys report that it is missing
@@ -32,7 +32,7 @@ type Options struct {
 	Progress func(what string, n int64)
 
 	// Sent and Effects are the ledgers of the sender and of the consumer.
-	Sent, Effects []*ledgersource.Source
+	Sent, Effects []*source.Ledger
 	// Group is the consumer. Records that it has passed must have an effect. If it is empty,
 	// no missing effect is final.
 	Group string
@@ -85,7 +85,7 @@ func Ledgers(ctx context.Context, o Options) (Result, error) {
 	if err := log.each(ctx, o, func(r *kgo.Record) error { return l.Record(o.ID(r), r.Partition, r.Offset, r.Timestamp.UnixMilli()) }); err != nil {
 		return res, err
 	}
-	again := func(do func(*ledger.Entry)) ledgersource.Each {
+	again := func(do func(*ledger.Entry)) source.Each {
 		return func(e *ledger.Entry) error { do(e); return nil }
 	}
 	sent, effects := l.Settle()
@@ -108,7 +108,7 @@ func (o *Options) progress(what string, n int64) {
 	}
 }
 
-func (o *Options) read(ctx context.Context, what string, sources []*ledgersource.Source, each ledgersource.Each) error {
+func (o *Options) read(ctx context.Context, what string, sources []*source.Ledger, each source.Each) error {
 	n := int64(0)
 	for _, s := range sources {
 		err := s.Read(ctx, func(e *ledger.Entry) error {

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
-	"github.com/tidemark-io/tidemark/internal/ops/ledgersource"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/replay"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
@@ -86,7 +86,7 @@ func (o *Options) pairBegin(ctx context.Context, newer string) (int64, error) {
 }
 
 // Keys compares the keys of a topic with those of a cache.
-func Keys(ctx context.Context, o Options, cache []*ledgersource.Source) (match.KeysReport, error) {
+func Keys(ctx context.Context, o Options, cache []*source.Ledger) (match.KeysReport, error) {
 	policy, err := cleanup(ctx, o.Client, o.Topic)
 	if err != nil {
 		return match.KeysReport{}, err
@@ -121,7 +121,7 @@ func Keys(ctx context.Context, o Options, cache []*ledgersource.Source) (match.K
 }
 
 // name reads the ids of records of which only the position is known.
-func name(ctx context.Context, o Options, classes []match.Class, id ledgersource.ID) error {
+func name(ctx context.Context, o Options, classes []match.Class, id source.ID) error {
 	for i := range classes {
 		for j := range classes[i].First {
 			item := &classes[i].First[j]

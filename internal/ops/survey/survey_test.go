@@ -20,7 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -265,16 +265,16 @@ func (c *cluster) effects() {
 		c.t.Fatal(err)
 	}
 	c.commit("listed", 180, nil)
-	source, err := effectsource.Open([]string{path}, effectsource.Options{Client: c.cl})
+	effects, err := source.OpenEffects([]string{path}, source.EffectsOptions{Client: c.cl})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	l := c.line("listed", source)
+	l := c.line("listed", effects)
 	c.want(l, "COMMIT-AHEAD 5, UNCOMMITTED 20")
 	if l.Effect != boundary.At(175) || l.EffectSource != "effects" {
 		c.t.Errorf("%+v", l)
 	}
-	missing, err := effectsource.Open([]string{path + ".gone"}, effectsource.Options{Client: c.cl})
+	missing, err := source.OpenEffects([]string{path + ".gone"}, source.EffectsOptions{Client: c.cl})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package ledgersource
+package source
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 )
 
 // Owner is who writes a ledger.
@@ -21,8 +20,8 @@ const (
 	Consumer
 )
 
-// Options of Open.
-type Options struct {
+// LedgerOptions of OpenLedger.
+type LedgerOptions struct {
 	Owner Owner
 	// Client reads topics.
 	Client *kgo.Client
@@ -41,36 +40,36 @@ type Options struct {
 // Each is called for every line. The entry is valid until the call returns.
 type Each func(*ledger.Entry) error
 
-// Source is a ledger that can be read, also several times.
-type Source struct {
+// Ledger is a ledger that can be read, also several times.
+type Ledger struct {
 	topic string
 	read  func(context.Context, Each) error
 }
 
-// Open returns the ledger at a place; see effectsource.Locate. It does not read it yet.
-func Open(spec string, o Options) (*Source, error) {
-	at, err := effectsource.Locate(spec)
+// OpenLedger returns the ledger at a place; see Locate. It does not read it yet.
+func OpenLedger(spec string, o LedgerOptions) (*Ledger, error) {
+	at, err := Locate(spec)
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{topic: o.Topic}
+	s := &Ledger{topic: o.Topic}
 	switch at.Kind {
-	case effectsource.File:
-		s.read = (&file{path: at.Name}).read
-	case effectsource.Topic:
+	case File:
+		s.read = (&ledgerFile{path: at.Name}).read
+	case Topic:
 		s.read = func(ctx context.Context, each Each) error { return readTopic(ctx, at.Name, o, each) }
-	case effectsource.Database:
+	case Database:
 		s.read = func(ctx context.Context, each Each) error { return readDatabase(ctx, at, o, each) }
 	}
 	return s, nil
 }
 
 // OpenAll opens several ledgers of one owner, with the same query.
-func (o Options) OpenAll(owner Owner, specs []string, query string) ([]*Source, error) {
+func (o LedgerOptions) OpenAll(owner Owner, specs []string, query string) ([]*Ledger, error) {
 	o.Owner, o.Query = owner, query
-	var out []*Source
+	var out []*Ledger
 	for _, spec := range specs {
-		s, err := Open(spec, o)
+		s, err := OpenLedger(spec, o)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +79,7 @@ func (o Options) OpenAll(owner Owner, specs []string, query string) ([]*Source, 
 }
 
 // Read calls each for every line of the ledger, in its order.
-func (s *Source) Read(ctx context.Context, each Each) error {
+func (s *Ledger) Read(ctx context.Context, each Each) error {
 	return s.read(ctx, func(e *ledger.Entry) error {
 		if s.topic != "" && e.Topic != "" && e.Topic != s.topic {
 			return nil
@@ -89,15 +88,15 @@ func (s *Source) Read(ctx context.Context, each Each) error {
 	})
 }
 
-// file is a ledger in a file, which may grow between two readings.
-type file struct {
+// ledgerFile is a ledger in a file, which may grow between two readings.
+type ledgerFile struct {
 	path string
 	seen os.FileInfo // at the last reading
 }
 
 // read fails if it may not find the lines of the last reading again. A comparison names the
 // lost events in its second reading, and would otherwise report none.
-func (f *file) read(ctx context.Context, each Each) error {
+func (f *ledgerFile) read(ctx context.Context, each Each) error {
 	info, err := os.Stat(f.path)
 	switch {
 	case err != nil:
@@ -109,7 +108,7 @@ func (f *file) read(ctx context.Context, each Each) error {
 	}
 	f.seen = info
 	var e ledger.Entry // one for all lines, because it escapes to the heap
-	return effectsource.ReadLines(ctx, f.path, func(text []byte) (err error) {
+	return ReadLines(ctx, f.path, func(text []byte) (err error) {
 		if e, err = ledger.Parse(text); err != nil {
 			return err
 		}
@@ -118,12 +117,12 @@ func (f *file) read(ctx context.Context, each Each) error {
 }
 
 // readTopic reads a topic whose values are lines of a ledger, or a quarantine topic.
-func readTopic(ctx context.Context, topic string, o Options, each Each) error {
-	return effectsource.ReadTopic(ctx, o.Client, topic, func(r *kgo.Record) error {
+func readTopic(ctx context.Context, topic string, o LedgerOptions, each Each) error {
+	return ReadTopic(ctx, o.Client, topic, func(r *kgo.Record) error {
 		if _, _, ok := quarantine.Marked(r.Headers); ok {
 			return nil // it says what was done with another record
 		}
-		e, err := fromRecord(r, o.ID)
+		e, err := entryOf(r, o.ID)
 		if err == nil {
 			err = each(&e)
 		}
@@ -134,7 +133,7 @@ func readTopic(ctx context.Context, topic string, o Options, each Each) error {
 	})
 }
 
-func fromRecord(r *kgo.Record, id ID) (ledger.Entry, error) {
+func entryOf(r *kgo.Record, id ID) (ledger.Entry, error) {
 	origin, ok, err := quarantine.Parse(r.Headers)
 	if err != nil || !ok {
 		if err == nil {

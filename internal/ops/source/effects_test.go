@@ -1,4 +1,4 @@
-package effectsource
+package source
 
 import (
 	"context"
@@ -100,7 +100,7 @@ func (c *cluster) put(topic string, partition int32, n int) {
 // marks opens the specs and returns the watermarks of both partitions of orders.
 func (c *cluster) marks(query string, committed int64, specs ...string) (kadm.ListedOffsets, error) {
 	c.t.Helper()
-	s, err := Open(specs, Options{Client: c.cl, Query: query})
+	s, err := OpenEffects(specs, EffectsOptions{Client: c.cl, Query: query})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestFile(t *testing.T) {
 			t.Errorf("%s: %v, want an error that names the line", bad, err)
 		}
 	}
-	if _, err := Open([]string{"ftp://x"}, Options{}); err == nil {
+	if _, err := OpenEffects([]string{"ftp://x"}, EffectsOptions{}); err == nil {
 		t.Error("an unknown scheme was taken")
 	}
 }
@@ -260,7 +260,7 @@ func TestOnePartitionCannotBeRead(t *testing.T) {
 	c.put("secret", 0, 10)
 	lines := append(offsets(0, 0, 1, 2), `{"topic":"secret","partition":0,"offset":3}`, `{"topic":"unrelated","partition":0,"offset":3}`)
 	testkit.DenyTopic(t, fake, "secret")
-	s, err := Open([]string{file(t, lines...)}, Options{Client: c.cl})
+	s, err := OpenEffects([]string{file(t, lines...)}, EffectsOptions{Client: c.cl})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -388,7 +388,7 @@ func TestInboxIsReadOn(t *testing.T) {
 			do("INSERT INTO tidemark_inbox (scope, event_id, entity, sequence, topic, part, off, applied_ms) VALUES ('billing', $1, '', 0, 'orders', 0, $1, $1)", o)
 		}
 	}
-	s, err := Open([]string{"sqlite:" + path}, Options{Client: c.cl})
+	s, err := OpenEffects([]string{"sqlite:" + path}, EffectsOptions{Client: c.cl})
 	if err != nil {
 		t.Fatal(err)
 	}

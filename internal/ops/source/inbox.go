@@ -1,4 +1,4 @@
-package effectsource
+package source
 
 import (
 	"context"
@@ -19,9 +19,9 @@ type inbox struct {
 	newest map[string]int64 // by group: when the last effect was written
 }
 
-// inboxQuery returns effects as ranges of offsets, because there are far fewer ranges
+// inboxRangesQuery returns effects as ranges of offsets, because there are far fewer ranges
 // than events. %s is replaced by the first offset to read of each partition.
-const inboxQuery = `SELECT topic, part AS "partition", min(off) AS "offset", max(off) AS "last"
+const inboxRangesQuery = `SELECT topic, part AS "partition", min(off) AS "offset", max(off) AS "last"
 	FROM (SELECT i.topic, i.part, i.off, i.off - dense_rank() OVER (PARTITION BY i.topic, i.part ORDER BY i.off) AS island
 		FROM (VALUES %s) AS w JOIN tidemark_inbox i
 		ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.off >= w.column3) AS x
@@ -63,7 +63,7 @@ func (b *inbox) load(ctx context.Context, r request, add func(Row) error) error 
 	for i, o := range r.want {
 		from[i] = fmt.Sprintf("('%s', %d, %d)", strings.ReplaceAll(o.Topic, "'", "''"), o.Partition, r.from[o.Topic][o.Partition])
 	}
-	query := fmt.Sprintf(inboxQuery, strings.Join(from, ", "))
+	query := fmt.Sprintf(inboxRangesQuery, strings.Join(from, ", "))
 	if version >= 3 {
 		query += closedQuery
 	}

@@ -1,4 +1,4 @@
-package ledgersource
+package source
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
-	"github.com/tidemark-io/tidemark/internal/ops/effectsource"
 )
 
 // outboxQuery reads the table of consumer/outbox. Rows that were not sent yet (status 0)
@@ -22,7 +21,7 @@ const outboxQuery = `SELECT event_id AS id, topic, part AS "partition", off AS "
 const inboxQuery = `SELECT event_id AS id, topic, part AS "partition", off AS "offset", applied_ms AS at_ms
 	FROM tidemark_inbox WHERE scope = $2 AND ($1 = '' OR topic = $1)`
 
-func readDatabase(ctx context.Context, at effectsource.Place, o Options, each Each) error {
+func readDatabase(ctx context.Context, at Place, o LedgerOptions, each Each) error {
 	db, err := sql.Open(at.Driver, at.Name)
 	if err != nil {
 		return err
@@ -41,8 +40,8 @@ func readDatabase(ctx context.Context, at effectsource.Place, o Options, each Ea
 }
 
 // statement returns the query and its arguments. In a query for effects, $1 is the group, as
-// in package effectsource, so that the same query serves both packages.
-func (o Options) statement(ctx context.Context, db *sql.DB) (query string, args []any, err error) {
+// in OpenEffects, so that the same query serves both.
+func (o LedgerOptions) statement(ctx context.Context, db *sql.DB) (query string, args []any, err error) {
 	name, value := "topic", o.Topic
 	if o.Owner == Consumer {
 		name, value = "group", o.Group

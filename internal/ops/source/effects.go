@@ -1,4 +1,4 @@
-package effectsource
+package source
 
 import (
 	"context"
@@ -49,8 +49,8 @@ type request struct {
 // loader calls add for every row of a source that matches the request.
 type loader func(ctx context.Context, r request, add func(Row) error) error
 
-// Source combines one or more places in which effects are stored.
-type Source struct {
+// Effects combines one or more places in which effects are stored.
+type Effects struct {
 	cl    *kgo.Client
 	loads []loader
 	// memory is nil if a user may change the source: a file, or a table that is read by
@@ -58,8 +58,8 @@ type Source struct {
 	memory *memory
 }
 
-// Options of Open.
-type Options struct {
+// EffectsOptions of OpenEffects.
+type EffectsOptions struct {
 	// Client is used to read the log.
 	Client *kgo.Client
 	// Query is the SQL query for databases. It must return the columns topic, partition
@@ -68,10 +68,10 @@ type Options struct {
 	Query string
 }
 
-// Open creates a source from specs of the form "file:PATH", "topic:NAME", "sqlite:PATH"
+// OpenEffects creates a source from specs of the form "file:PATH", "topic:NAME", "sqlite:PATH"
 // or "postgres://...". A path without a scheme is a file.
-func Open(specs []string, o Options) (*Source, error) {
-	s := &Source{cl: o.Client, memory: &memory{groups: map[string]watermarks{}}}
+func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
+	s := &Effects{cl: o.Client, memory: &memory{groups: map[string]watermarks{}}}
 	database := func(driver, dsn string) loader {
 		if o.Query == "" {
 			return (&inbox{driver: driver, dsn: dsn, newest: map[string]int64{}}).load
@@ -131,7 +131,7 @@ func (p *partitionState) next(from int64) int64 { return p.set.after(max(from, p
 // The search starts at the committed offset or at the lowest offset in the source,
 // whichever is lower. Earlier records are assumed to have been processed before the
 // source existed.
-func (s *Source) Watermarks(ctx context.Context, group string, want []kadm.Offset) (kadm.ListedOffsets, error) {
+func (s *Effects) Watermarks(ctx context.Context, group string, want []kadm.Offset) (kadm.ListedOffsets, error) {
 	if s.memory == nil {
 		return s.search(ctx, request{group: group, want: want})
 	}
@@ -152,7 +152,7 @@ func ahead(want []kadm.Offset, found kadm.ListedOffsets) bool {
 	})
 }
 
-func (s *Source) search(ctx context.Context, r request) (kadm.ListedOffsets, error) {
+func (s *Effects) search(ctx context.Context, r request) (kadm.ListedOffsets, error) {
 	known := map[string]map[int32]*partitionState{}
 	for topic, partitions := range r.from {
 		for partition, at := range partitions {
@@ -237,7 +237,7 @@ func addRow(known map[string]map[int32]*partitionState, r Row) error {
 	return nil
 }
 
-func (s *Source) logs(ctx context.Context, want []kadm.Offset) (*logbounds.Bounds, error) {
+func (s *Effects) logs(ctx context.Context, want []kadm.Offset) (*logbounds.Bounds, error) {
 	var topics []string
 	for _, o := range want {
 		if !slices.Contains(topics, o.Topic) {

@@ -1,4 +1,4 @@
-package ledgersource
+package source
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package ledgersource
+package source
 
 import (
 	"context"
@@ -23,9 +23,9 @@ import (
 )
 
 // read returns the lines of a source as "id outcome topic/partition:offset entity/seq".
-func read(t *testing.T, spec string, o Options) []string {
+func read(t *testing.T, spec string, o LedgerOptions) []string {
 	t.Helper()
-	s, err := Open(spec, o)
+	s, err := OpenLedger(spec, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,23 +63,23 @@ func TestDatabases(t *testing.T) {
 func testDatabase(t *testing.T, db *sql.DB, d effect.Dialect, spec string) {
 	t.Cleanup(func() { db.Close() })
 	fill(t, db, d, "billing", "e1", "e2")
-	want := func(name string, o Options, lines ...string) {
+	want := func(name string, o LedgerOptions, lines ...string) {
 		t.Helper()
 		if diff := cmp.Diff(lines, read(t, spec, o)); diff != "" {
 			t.Errorf("%s:\n%s", name, diff)
 		}
 	}
-	want("outbox", Options{Topic: "orders"}, "e1 acked orders/0:5 /-1", "e2 unknown orders/-1:-1 /-1", "e3 rejected orders/-1:-1 /-1")
-	want("outbox, another topic", Options{Topic: "mail"}, "m1 acked mail/1:7 /-1")
-	want("inbox", Options{Owner: Consumer}, "e1  orders/0:1 /-1", "e2  orders/0:2 /-1")
+	want("outbox", LedgerOptions{Topic: "orders"}, "e1 acked orders/0:5 /-1", "e2 unknown orders/-1:-1 /-1", "e3 rejected orders/-1:-1 /-1")
+	want("outbox, another topic", LedgerOptions{Topic: "mail"}, "m1 acked mail/1:7 /-1")
+	want("inbox", LedgerOptions{Owner: Consumer}, "e1  orders/0:1 /-1", "e2  orders/0:2 /-1")
 	fill(t, db, d, "mail", "e1")
-	want("inbox, one group", Options{Owner: Consumer, Group: "mail", Topic: "orders"}, "e1  orders/0:1 /-1")
-	if got := read(t, spec, Options{Owner: Consumer}); !strings.Contains(got[0], "name one with --group") {
+	want("inbox, one group", LedgerOptions{Owner: Consumer, Group: "mail", Topic: "orders"}, "e1  orders/0:1 /-1")
+	if got := read(t, spec, LedgerOptions{Owner: Consumer}); !strings.Contains(got[0], "name one with --group") {
 		t.Errorf("an inbox of two groups gave %v", got)
 	}
-	want("a query", Options{Owner: Consumer, Group: "mail", Query: `SELECT event_id AS id, entity, sequence AS seq, 1 AS other FROM tidemark_inbox WHERE scope = $1`}, "e1  /-1:-1 order-1/1")
-	want("no group for $1", Options{Owner: Consumer, Query: `SELECT $1 AS id`}, "error: $1 in the query stands for the group: name exactly one with --group")
-	want("no id", Options{Query: `SELECT 1 AS effect`}, "error: the query has no column id, only effect")
+	want("a query", LedgerOptions{Owner: Consumer, Group: "mail", Query: `SELECT event_id AS id, entity, sequence AS seq, 1 AS other FROM tidemark_inbox WHERE scope = $1`}, "e1  /-1:-1 order-1/1")
+	want("no group for $1", LedgerOptions{Owner: Consumer, Query: `SELECT $1 AS id`}, "error: $1 in the query stands for the group: name exactly one with --group")
+	want("no id", LedgerOptions{Query: `SELECT 1 AS effect`}, "error: the query has no column id, only effect")
 }
 
 func TestDamagedFiles(t *testing.T) {
@@ -91,7 +91,7 @@ func TestDamagedFiles(t *testing.T) {
 		{"not JSON", "e1,e2", "line 1: invalid"},
 		{"a line without end", first + strings.Repeat("x", 2<<20), "line 2 is longer"},
 	} {
-		got := read(t, testkit.WriteFile(t, "sent", []byte(c.content)), Options{})
+		got := read(t, testkit.WriteFile(t, "sent", []byte(c.content)), LedgerOptions{})
 		if len(got) == 0 || !strings.Contains(got[len(got)-1], c.want) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
@@ -99,7 +99,7 @@ func TestDamagedFiles(t *testing.T) {
 }
 
 func TestFileThatCannotBeReadTwiceIsRefused(t *testing.T) {
-	if got := fmt.Sprint(read(t, os.DevNull, Options{})); !strings.Contains(got, "not a regular file") {
+	if got := fmt.Sprint(read(t, os.DevNull, LedgerOptions{})); !strings.Contains(got, "not a regular file") {
 		t.Errorf("a device gave %s", got)
 	}
 	f := file{path: testkit.WriteFile(t, "sent", []byte(`{"id":"e1"}`))}
@@ -147,7 +147,7 @@ func fill(t *testing.T, db *sql.DB, d effect.Dialect, group string, ids ...strin
 	}
 }
 
-func TestTopics(t *testing.T) {
+func TestLedgersInTopics(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "ledger"))
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +170,7 @@ func TestTopics(t *testing.T) {
 	if err := cl.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	got := read(t, "topic:ledger", Options{Client: cl, Topic: "orders", ID: id})
+	got := read(t, "topic:ledger", LedgerOptions{Client: cl, Topic: "orders", ID: id})
 	if diff := cmp.Diff([]string{"e1  orders/1:4 /-1", "e2 quarantined orders/3:9 /-1"}, got); diff != "" {
 		t.Error(diff)
 	}

@@ -1,4 +1,4 @@
-package effectsource
+package source
 
 import (
 	"bufio"
