@@ -22,6 +22,11 @@ const records = 500
 
 var wantSum = records * (records + 1) / 2
 
+// numbered returns the value of record i; the programs in clients/ write the same. Most clients
+// leave out a compression that saves nothing. With the zeros, every codec shortens even a batch of
+// one record.
+func numbered(i int) string { return fmt.Sprintf("%0200d", i) }
+
 // client produces and consumes numbered records with another library. consume may be nil
 // for libraries that can read only in groups.
 type client struct {
@@ -102,26 +107,25 @@ func newTopic(t *testing.T, bootstrap, topic string) {
 	}
 }
 
-// wantCodec checks that the largest batch on disk has the codec it was sent with. Small ones
-// may have none: clients that send as soon as a connection is free may begin with a single
-// record, and most leave out a compression that saves nothing.
+// wantCodec checks that all records are on disk, in batches with the codec they were sent with.
 func wantCodec(t *testing.T, s *testkit.Server, topic, codec string) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(s.Dir, topic+"-0", "00000000000000000000.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	most, got := int32(0), ""
+	stored := 0
 	for b, err := range record.Batches(data) {
 		if err != nil {
 			t.Fatalf("segment of %s: %v", topic, err)
 		}
-		if b.Count() > most {
-			most, got = b.Count(), allCodecs[b.Codec()]
+		stored += int(b.Count())
+		if got := allCodecs[b.Codec()]; got != codec {
+			t.Errorf("%s: the batch at offset %d, %d records, is stored as %s, was sent as %s", topic, b.BaseOffset(), b.Count(), got, codec)
 		}
 	}
-	if got != codec {
-		t.Errorf("the largest batch of %s, %d records, is stored as %q, was sent as %s", topic, most, got, codec)
+	if stored != records {
+		t.Errorf("%s has %d records, want %d", topic, stored, records)
 	}
 }
 
@@ -140,7 +144,7 @@ func kgoProduce(t *testing.T, bootstrap, topic, codec string) {
 	defer cancel()
 	var recs []*kgo.Record
 	for i := 1; i <= records; i++ {
-		recs = append(recs, kgo.StringRecord(strconv.Itoa(i)))
+		recs = append(recs, kgo.StringRecord(numbered(i)))
 	}
 	if err := cl.ProduceSync(ctx, recs...).FirstErr(); err != nil {
 		t.Fatal(err)
@@ -242,7 +246,7 @@ func kcat(t *testing.T) client {
 	}
 	var numbers strings.Builder
 	for i := 1; i <= records; i++ {
-		fmt.Fprintln(&numbers, i)
+		fmt.Fprintln(&numbers, numbered(i))
 	}
 	return client{"kcat", allCodecs,
 		func(t *testing.T, bootstrap, topic, codec string) {

@@ -9,7 +9,7 @@ const kafka = new Kafka({ kafkaJS: { brokers: [bootstrap], logLevel: logLevel.ER
 async function produce() {
   const producer = kafka.producer({ kafkaJS: { idempotent: true, compression: codec } })
   await producer.connect()
-  await producer.send({ topic, messages: Array.from({ length: Number(count) }, (_, i) => ({ value: String(i + 1), partition: 0 })) })
+  await producer.send({ topic, messages: Array.from({ length: Number(count) }, (_, i) => ({ value: String(i + 1).padStart(200, '0'), partition: 0 })) })
   await producer.disconnect()
 }
 

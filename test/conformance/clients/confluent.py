@@ -19,7 +19,7 @@ def produce():
         "enable.idempotence": True, "linger.ms": 5,
     })
     for i in range(1, count + 1):
-        p.produce(topic, str(i), partition=0, on_delivery=lambda err, _msg: failed.append(err) if err else None)
+        p.produce(topic, str(i).zfill(200), partition=0, on_delivery=lambda err, _msg: failed.append(err) if err else None)
         p.poll(0)
     left = p.flush(30)
     if left or failed:

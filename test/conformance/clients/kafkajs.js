@@ -12,7 +12,7 @@ async function main() {
   if (verb !== 'produce') throw new Error(`unknown verb ${verb}`)
   const producer = kafka.producer({ idempotent: true })
   await producer.connect()
-  const messages = Array.from({ length: Number(count) }, (_, i) => ({ value: String(i + 1), partition: 0 }))
+  const messages = Array.from({ length: Number(count) }, (_, i) => ({ value: String(i + 1).padStart(200, '0'), partition: 0 }))
   await producer.send({ topic, compression: types[codec], messages })
   await producer.disconnect()
   const admin = kafka.admin()

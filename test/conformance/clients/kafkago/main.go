@@ -36,7 +36,7 @@ func run(verb, bootstrap, topic, codec, count string) error {
 		defer w.Close()
 		var msgs []kafka.Message
 		for i := 1; i <= n; i++ {
-			msgs = append(msgs, kafka.Message{Value: []byte(strconv.Itoa(i))})
+			msgs = append(msgs, kafka.Message{Value: fmt.Appendf(nil, "%0200d", i)})
 		}
 		return w.WriteMessages(ctx, msgs...)
 	}

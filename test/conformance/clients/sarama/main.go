@@ -43,7 +43,7 @@ func run(verb, bootstrap, topic, codec, count string) error {
 		defer p.Close()
 		var msgs []*sarama.ProducerMessage
 		for i := 1; i <= n; i++ {
-			msgs = append(msgs, &sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder(strconv.Itoa(i))})
+			msgs = append(msgs, &sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder(fmt.Sprintf("%0200d", i))})
 		}
 		return p.SendMessages(msgs)
 	}
