@@ -24,8 +24,9 @@ var faceExceptions = map[string]map[string]string{
 
 // coreExceptions are forbidden imports that a core has all the same, with the reason.
 var coreExceptions = map[string]map[string]string{
-	"internal/record": {"sync": "pools of codecs: they cost megabytes to make and have no state between uses; a channel limits the large ones, and changes no result"},
-	"internal/wire":   {"sync": "pools of buffers, and the references that a Payload holds"},
+	"internal/record":   {"sync": "pools of codecs: they cost megabytes to make and have no state between uses; a channel limits the large ones, and changes no result"},
+	"internal/wire":     {"sync": "pools of buffers, and the references that a Payload holds"},
+	"internal/textfile": {"os": "opens the file that its caller names; the decoding works on any reader"},
 }
 
 // seedExceptions are test files that may take a seed from the clock, with the reason.

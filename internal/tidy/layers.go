@@ -20,7 +20,7 @@ const (
 var layers = map[string]layer{
 	"internal/kerrors": layer0, "internal/apis": layer0, "internal/wire": layer0, "internal/record": layer0,
 	"internal/recordschema": layer0, "internal/timeline": layer0, "internal/config": layer0, "internal/types": layer0,
-	"internal/tlsconf": layer0,
+	"internal/tlsconf": layer0, "internal/textfile": layer0,
 
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
 	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,
@@ -96,10 +96,10 @@ func mayImport(dir, imported string) string {
 
 // faceMayImport keeps layer 4 on the Kafka protocol.
 func faceMayImport(dir, imported string, to layer) string {
-	if to == layer4 || imported == "internal/types" || faceExceptions[dir][imported] != "" {
+	if to == layer4 || imported == "internal/types" || imported == "internal/textfile" || faceExceptions[dir][imported] != "" {
 		return ""
 	}
-	return "a face speaks only the Kafka protocol: of this module it may import internal/types and other faces"
+	return "a face speaks only the Kafka protocol: of this module it may import internal/types, internal/textfile and other faces"
 }
 
 // siblings are the other engines that an engine may import beside those that
