@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 )
@@ -18,6 +19,11 @@ func (s *Server) checkFeatures(_ *image.Delta, im *image.Image) {
 }
 
 func unsupportedFeatures(f image.Features) error {
+	if level := f.Level(formats.Feature); level > formats.Newest() {
+		return fmt.Errorf("the cluster uses %s=%d, which a newer release of Tidemark has turned on. All data is as it was. "+
+			"Start that release on this node. To return to this one, first lower the level to %d, as docs/upgrade.md describes",
+			formats.Feature, level, formats.Newest())
+	}
 	var used, lower []string
 	supported := controller.SupportedFeatures()
 	for name, level := range f.All() {

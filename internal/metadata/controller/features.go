@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
@@ -30,6 +31,7 @@ func SupportedFeatures() map[string]image.FeatureRange {
 		image.FeatureGroupVersion:           {Min: 0, Max: 1},
 		image.FeatureTransactionVersion:     {Min: 0, Max: 2},
 		image.FeatureEligibleLeaderReplicas: {Min: 0, Max: 1},
+		formats.Feature:                     {Min: 0, Max: formats.Newest()},
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/formats"
 )
 
 // Names of the features that Kafka 4.3 finalizes.
@@ -31,6 +33,11 @@ func (f Features) MetadataVersion() int16 { return f.levels[FeatureMetadataVersi
 
 // ELREnabled reports whether the controller tracks eligible leader replicas (KIP-966).
 func (f Features) ELREnabled() bool { return f.levels[FeatureEligibleLeaderReplicas] >= 1 }
+
+// Allows reports whether the cluster's tidemark.version lets a node write one of our own formats.
+func (f Features) Allows(name formats.Name) bool {
+	return formats.Allows(f.levels[formats.Feature], name)
+}
 
 // All yields the finalized features sorted by name.
 func (f Features) All() iter.Seq2[string, int16] {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 )
@@ -34,6 +35,9 @@ type SnapshotGenerator struct {
 	// Only the loader's goroutine uses these.
 	bytes  int64
 	lastMs int64
+	// level is the highest tidemark.version since the last snapshot. When the level falls, a
+	// snapshot is due: an older release could not replay the record of the higher one.
+	level int16
 
 	mu      sync.Mutex
 	running bool
@@ -70,7 +74,9 @@ func (g *SnapshotGenerator) consider(im *image.Image, m Manifest) {
 	g.bytes += m.Bytes
 	now := g.opts.NowMs()
 	due := g.bytes >= g.opts.Config.MaxBytes || g.opts.Config.MaxIntervalMs > 0 && g.bytes > 0 && now-g.lastMs >= g.opts.Config.MaxIntervalMs
-	if !due || !m.Aligned || !im.Features.Has(image.FeatureMetadataVersion) {
+	level := im.Features.Level(formats.Feature)
+	g.level = max(g.level, level)
+	if !due && level == g.level || !m.Aligned || !im.Features.Has(image.FeatureMetadataVersion) {
 		return
 	}
 	g.mu.Lock()
@@ -79,7 +85,7 @@ func (g *SnapshotGenerator) consider(im *image.Image, m Manifest) {
 		return
 	}
 	g.running = true
-	g.bytes, g.lastMs = 0, now
+	g.bytes, g.lastMs, g.level = 0, now, level
 	g.wg.Add(1)
 	go g.take(im)
 }

@@ -390,6 +390,29 @@ func TestSnapshotGenerator(t *testing.T) {
 	}
 }
 
+func TestLoweringOurFormatsTakesASnapshot(t *testing.T) {
+	f := fakeSnapshots{make(chan int64, 10)}
+	g := NewSnapshotGenerator(GeneratorOptions{Log: f, Config: config.SnapshotsConfig{MaxBytes: 1 << 20}})
+	im := image.Empty()
+	for offset, r := range []recordschema.MetadataRecord{
+		&recordschema.FeatureLevelRecord{Name: image.FeatureMetadataVersion, FeatureLevel: 30},
+		&recordschema.FeatureLevelRecord{Name: "tidemark.version", FeatureLevel: 1},
+		&recordschema.FeatureLevelRecord{Name: "tidemark.version"},
+		&recordschema.NoOpRecord{},
+	} {
+		d := image.NewDelta(im)
+		if err := d.Replay(r, int64(offset)); err != nil {
+			t.Fatal(err)
+		}
+		im = d.Apply(int64(offset), 1)
+		g.OnMetadata(d, im, Manifest{Bytes: 100, Aligned: true})
+		g.Wait()
+	}
+	if n := len(f.taken); n != 1 || <-f.taken != 2 {
+		t.Fatalf("%d snapshots, want one at offset 2", n)
+	}
+}
+
 // TestSnapshotsByTimeAreOff sets metadata.log.max.snapshot.interval.ms=0. Snapshots must
 // then depend on bytes alone.
 func TestSnapshotsByTimeAreOff(t *testing.T) {

@@ -1,0 +1,40 @@
+package formats
+
+// table has one row for each of our own formats. After a change, run
+// "go test ./internal/formats -update" to rewrite docs/formats/versions.md.
+var table = []Format{
+	// The metadata log.
+	{Name: "GrownTime", Where: "tag 10000 of PartitionRecord", Constant: "recordschema.grownTimeTag"},
+	{Name: "Fsynced", Where: "tag 10001 of PartitionRecord and PartitionChangeRecord", Constant: "recordschema.fsyncedTag"},
+	{Name: "Restarted", Where: "tag 10002 of PartitionRecord and PartitionChangeRecord", Constant: "recordschema.restartedTag"},
+
+	// Internal topics.
+	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
+	{Name: "MetadataOffset", Where: "tag 10003 in `__transaction_state`", Constant: "apis.MetadataOffset"},
+	{Name: "Forced", Where: "tag 10004 in `__transaction_state`", Constant: "apis.FlagForced"},
+
+	// Files of a data directory.
+	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "storage/log.journalFiles"},
+	{Name: "LostRecords", Where: "file `lost-records`", Constant: "storage/log.lostFile"},
+	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "vfs/diskwatch.probeFile"},
+
+	// Files of the metadata log.
+	{Name: "RaftIndex", Where: "file `raft-index-checkpoint`", Constant: "quorum.raftIndexFile"},
+	{Name: "DurableEnd", Where: "file `durable-end`", Constant: "quorum.durableEndFile"},
+	{Name: "LogTooShort", Where: "file `log-too-short`", Constant: "quorum.lostFile"},
+	{Name: "CorruptSnapshot", Where: "files `*.checkpoint.corrupt`", Constant: "quorum.corruptSuffix"},
+
+	// Requests between nodes.
+	{Name: "RaftAPI", Where: "API 20000", Constant: "wire.KeyRaft"},
+	{Name: "FollowerDurableEnd", Where: "tag 10010 of Fetch", Constant: "wire.durableTag"},
+	{Name: "ISRFsynced", Where: "tag 10000 of an AlterPartition request", Constant: "apis.FlagFsynced"},
+	{Name: "OthersEligible", Where: "tag 10005 of an AlterPartition response", Constant: "apis.FlagOthersEligible"},
+	{Name: "LogsIntact", Where: "tag 10001 of BrokerRegistration", Constant: "apis.FlagLogsIntact"},
+	{Name: "MarkerSerial", Where: "tag 10000 of WriteTxnMarkers", Constant: "apis.MarkerSerial"},
+	{Name: "MarkerLeaderEpoch", Where: "tag 10001 of WriteTxnMarkers", Constant: "apis.MarkerLeaderEpoch"},
+
+	// Requests of clients.
+	{Name: "Readers", Where: "tag 10001 of ListOffsets", Constant: "types.ReadersTag"},
+	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},
+	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
+}
