@@ -68,15 +68,21 @@ func Binary(t testing.TB) string {
 
 // Server is a tidemark process on loopback.
 type Server struct {
-	T      testing.TB
-	Dir    string   // data directory
-	Port   int      // port for clients, kept across restarts
-	TLS    int      // port of the TLS listener, 0 without one
-	Admin  string   // host:port of the admin listener
-	Args   []string // further flags
-	Wrap   []string // command that runs the server, for example strace
-	config string   // file with all settings of a cluster's node
-	host   string   // of such a node
+	T     testing.TB
+	Dir   string   // data directory
+	Port  int      // port for clients, kept across restarts
+	TLS   int      // port of the TLS listener, 0 without one
+	Admin string   // host:port of the admin listener
+	Args  []string // further flags
+	Wrap  []string // command that runs the server, for example strace
+	// Program is the binary that the next start runs, for example an earlier release. If it
+	// is empty, that is Binary.
+	Program string
+	// LogLines is how much of the log a failed test prints; 80 lines if it is 0.
+	LogLines int
+
+	config string // file with all settings of a cluster's node
+	host   string // of such a node
 	cmd    *exec.Cmd
 	log    *syncBuffer
 	done   chan struct{}
@@ -127,7 +133,7 @@ func (s *Server) killAtEnd() {
 	t.Cleanup(func() {
 		s.Kill()
 		if t.Failed() && s.log != nil {
-			t.Logf("server log:\n%s", tail(s.log.String(), 80))
+			t.Logf("server log:\n%s", tail(s.log.String(), cmp.Or(s.LogLines, 80)))
 		}
 	})
 }
@@ -183,7 +189,11 @@ func (s *Server) Spawn() error {
 	if s.config != "" {
 		args = []string{"server", "--config", s.config, "--admin", s.Admin}
 	}
-	argv := append(append([]string{}, s.Wrap...), append([]string{Binary(s.T)}, args...)...)
+	program := s.Program
+	if program == "" {
+		program = Binary(s.T)
+	}
+	argv := append(append([]string{}, s.Wrap...), append([]string{program}, args...)...)
 	s.cmd = exec.Command(argv[0], argv[1:]...)
 	if s.log == nil {
 		s.log = &syncBuffer{}
@@ -230,6 +240,16 @@ func answers(addr string, deadline time.Time) bool {
 	}
 	_, err = io.ReadFull(c, make([]byte, 8))
 	return err == nil
+}
+
+// Running reports whether the process that was started last has not ended.
+func (s *Server) Running() bool {
+	select {
+	case <-s.done:
+		return false
+	default:
+		return s.done != nil
+	}
 }
 
 // Kill ends the process with SIGKILL and waits for it.
