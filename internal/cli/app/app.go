@@ -24,6 +24,8 @@ type App struct {
 	Err io.Writer
 	// Watched is true if Err is a terminal. Commands then show their progress.
 	Watched bool
+	// Terminal is true if Out is a terminal. Commands then escape the data of records too.
+	Terminal bool
 	// Screen is true if In and Out are a terminal on which a command can draw.
 	Screen bool
 	// Interactive is true if In is a terminal too. Commands may then ask questions.
@@ -87,9 +89,9 @@ func (a *App) check() error {
 // JSON reports whether the output format is JSON.
 func (a *App) JSON() bool { return a.Format == "json" }
 
-// Note writes a message for the user to Err.
+// Note writes a message for the user to Err. It escapes its arguments as Printf does.
 func (a *App) Note(format string, args ...any) {
-	fmt.Fprintln(a.Err, Harmless(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(a.Err, Sprintf(format, args...))
 }
 
 // Request returns a context that ends after --timeout. Use it for requests to the

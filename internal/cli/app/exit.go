@@ -44,7 +44,13 @@ func (e *Error) Fix(format string, args ...any) *Error {
 }
 
 func newError(code int, format string, args []any) *Error {
-	err := fmt.Errorf(format, args...)
+	names := asNames(args)
+	for i, arg := range args {
+		if _, ok := arg.(error); ok { // for %w, and because it may have several lines
+			names[i] = arg
+		}
+	}
+	err := fmt.Errorf(format, names...)
 	return &Error{Code: code, Message: err.Error(), Cause: errors.Unwrap(err)}
 }
 
@@ -80,7 +86,11 @@ func Code(err error) int {
 // Report writes err and its hint to Err.
 func (a *App) Report(err error) {
 	var e *Error
-	a.Note("tidemark: %v", err)
+	first, rest, _ := strings.Cut(err.Error(), "\n")
+	a.Note("tidemark: %s", first)
+	for line := range strings.Lines(rest) { // indented, so that none passes for a line of its own
+		a.Note("  %s", strings.TrimSpace(line))
+	}
 	if errors.As(err, &e) && e.Hint != "" {
 		a.Note("fix: %s", e.Hint)
 	}

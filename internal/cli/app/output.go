@@ -1,11 +1,13 @@
 package app
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // Table collects rows and prints them in columns.
@@ -22,7 +24,7 @@ func NewTable(titles ...string) *Table { return &Table{head: titles} }
 func (t *Table) Row(values ...any) {
 	row := make([]string, len(values))
 	for i, v := range values {
-		row[i] = strings.ReplaceAll(Harmless(fmt.Sprint(v)), "\n", `\n`)
+		row[i] = words.Name(fmt.Sprint(v))
 	}
 	t.rows = append(t.rows, row)
 }
@@ -35,8 +37,8 @@ func (a *App) Print(t *Table) {
 	right := make([]bool, len(t.head))
 	head := make([]string, len(t.head))
 	for i, h := range t.head {
-		head[i] = strings.TrimPrefix(h, ">")
-		right[i] = head[i] != h
+		head[i] = words.Name(strings.TrimPrefix(h, ">"))
+		right[i] = strings.HasPrefix(h, ">")
 	}
 	widths := make([]int, len(head))
 	all := append([][]string{head}, t.rows...)
@@ -60,27 +62,41 @@ func (a *App) Print(t *Table) {
 	fmt.Fprint(a.Out, b.String())
 }
 
-// Printf writes text to Out. Do not call it if the output is JSON.
+// Printf writes text to Out. Do not call it if the output is JSON. Only the format can
+// begin a new line: the arguments are escaped as names, since most come from clients.
 func (a *App) Printf(format string, args ...any) {
-	fmt.Fprint(a.Out, Harmless(fmt.Sprintf(format, args...)))
+	fmt.Fprint(a.Out, Sprintf(format, args...))
 }
 
-// Harmless writes control characters other than newline and tab as \xNN. Any client can put
-// them into a record, the name of a group or its own id, and a terminal would obey them.
-func Harmless(text string) string {
-	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
-	if !strings.ContainsFunc(text, control) {
-		return text
+// PrintLines writes text of several lines to Out. Build it with Sprintf or words.Name, so
+// that no name in it begins a line.
+func (a *App) PrintLines(text string) { fmt.Fprint(a.Out, words.Lines(text)) }
+
+// Sprintf is fmt.Sprintf with words.Name applied to each argument.
+func Sprintf(format string, args ...any) string {
+	if false {
+		_ = fmt.Sprintf(format, args...) // this is how go vet learns to check the callers
 	}
-	var b strings.Builder
-	for _, r := range text {
-		if control(r) {
-			fmt.Fprintf(&b, `\x%02x`, r)
-		} else {
-			b.WriteRune(r)
+	return words.Lines(fmt.Sprintf(format, asNames(args)...))
+}
+
+// name is an argument of a format that is printed with words.Name.
+type name struct{ value any }
+
+// Format implements fmt.Formatter.
+func (n name) Format(f fmt.State, verb rune) {
+	fmt.Fprint(f, words.Name(fmt.Sprintf(fmt.FormatString(f, verb), n.value)))
+}
+
+func asNames(args []any) []any {
+	names := make([]any, len(args))
+	for i, arg := range args {
+		names[i] = name{arg}
+		if width, ok := arg.(int); ok { // for %*s
+			names[i] = width
 		}
 	}
-	return b.String()
+	return names
 }
 
 // Data is a key or a value in JSON: a string if it is valid UTF-8, otherwise an object
@@ -99,11 +115,21 @@ func (d Data) MarshalJSON() ([]byte, error) {
 }
 
 // Emit writes v to Out as indented JSON.
-func (a *App) Emit(v any) error {
-	enc := json.NewEncoder(a.Out)
-	enc.SetIndent("", "  ")
+func (a *App) Emit(v any) error { return a.emit(v, "  ") }
+
+// EmitLine writes v to Out as one line of JSON.
+func (a *App) EmitLine(v any) error { return a.emit(v, "") }
+
+func (a *App) emit(v any, indent string) error {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetIndent("", indent)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
+	err := enc.Encode(v)
+	if err == nil {
+		_, err = a.Out.Write(words.JSON(b.Bytes()))
+	}
+	if err != nil {
 		return Failed("write the result: %w", err)
 	}
 	return nil

@@ -14,7 +14,7 @@ func TestOnlyMissingDataIsNull(t *testing.T) {
 }
 
 func TestClientsCannotControlTheTerminal(t *testing.T) {
-	const name, shown = "ä\x1b[2J\r\u009b", `ä\x1b[2J\x0d\x9b`
+	const name, shown = "ä\x1b[2J\r\u009b\nLOST\u202e", `ä\x1b[2J\x0d\x9b\nLOST\u202e`
 	var out strings.Builder
 	a := &App{Out: &out, Err: &out}
 	table := NewTable("GROUP")
@@ -22,7 +22,11 @@ func TestClientsCannotControlTheTerminal(t *testing.T) {
 	a.Print(table)
 	a.Printf("%s\n", name)
 	a.Note("%s", name)
-	if want := "GROUP\n" + strings.Repeat(shown+"\n", 3); out.String() != want {
+	a.Report(Failed("%s", name))
+	if err := a.EmitLine("\u009b\u202e"); err != nil {
+		t.Fatal(err)
+	}
+	if want := "GROUP\n" + strings.Repeat(shown+"\n", 3) + "tidemark: " + shown + "\n" + `"\u009b\u202e"` + "\n"; out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // printer writes records in the selected format.
@@ -23,7 +24,7 @@ type printer struct {
 }
 
 func newPrinter(a *app.App, o options, several bool) (*printer, error) {
-	p := &printer{w: bufio.NewWriterSize(a.Out, 64<<10), o: o, json: a.JSON(), screen: a.Screen, several: several}
+	p := &printer{w: bufio.NewWriterSize(a.Out, 64<<10), o: o, json: a.JSON(), screen: a.Terminal, several: several}
 	if o.layout != "" {
 		f, err := kgo.NewRecordFormatter(o.layout)
 		if err != nil {
@@ -51,12 +52,12 @@ func (p *printer) print(r *kgo.Record) error {
 		if err != nil {
 			return app.Failed("write the output: %w", err)
 		}
-		p.buf = append(append(p.buf, line...), '\n')
+		p.buf = append(append(p.buf, words.JSON(line)...), '\n')
 	default:
 		p.text(r)
-		if p.screen {
-			p.buf = append(p.buf[:0], app.Harmless(string(p.buf))...)
-		}
+	}
+	if p.screen {
+		p.buf = append(p.buf[:0], words.Lines(string(p.buf))...)
 	}
 	if _, err := p.w.Write(p.buf); err != nil {
 		return app.Failed("write the output: %w", err)

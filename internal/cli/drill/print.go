@@ -94,7 +94,8 @@ func printProtocol(a *app.App, p drill.ProtocolResult) {
 		a.Printf("  note: %s\n", n)
 	}
 	for _, e := range p.Events {
-		a.Printf("  %s, then %s:%s\n", e.Event, words.Of(int64(e.Members), "member"), stops(e))
+		a.Printf("  %s, then %s:", e.Event, words.Of(int64(e.Members), "member"))
+		a.PrintLines(stops(e) + "\n")
 		if still := gaps(e); still != "" {
 			a.Printf("    still for a second or more, writing / reading:%s\n", still)
 		}

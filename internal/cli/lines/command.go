@@ -2,7 +2,6 @@ package lines
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -134,7 +133,7 @@ func follow(ctx context.Context, r *reader) error {
 		case err != nil:
 			return err
 		case r.a.JSON():
-			if err := json.NewEncoder(r.a.Out).Encode(all); err != nil { // one line per reading
+			if err := r.a.EmitLine(all); err != nil {
 				return err
 			}
 		default:

@@ -26,7 +26,7 @@ func show(a *app.App, all reading, whole bool) {
 			a.Printf("\n")
 		}
 		gap = long
-		a.Printf("%s", text.String())
+		a.PrintLines(text.String())
 		silent = silent || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.NotReported != "" })
 	}
 	if silent {

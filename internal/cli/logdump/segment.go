@@ -222,6 +222,6 @@ func (f *file) line(v any) error {
 	if err != nil {
 		return app.Failed("write the output: %w", err)
 	}
-	f.a.Printf("%s\n", data)
+	f.a.Printf("%s\n", words.JSON(data))
 	return nil
 }

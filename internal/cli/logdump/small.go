@@ -161,6 +161,6 @@ func (f *file) dumpText() error {
 	if f.a.JSON() {
 		return f.line(map[string]any{"kind": kindText, "text": string(data)})
 	}
-	f.a.Printf("%s\n", strings.TrimRight(string(data), "\n"))
+	f.a.PrintLines(strings.TrimRight(string(data), "\n") + "\n")
 	return nil
 }

@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -95,9 +94,9 @@ func (o abortOptions) abortHanging(ctx context.Context, a *app.App, cl *kgo.Clie
 		}
 		verb = "is"
 	}
-	text := fmt.Sprintf("the hanging transaction of producer %d in %s %s aborted, from offset %d on", t.ProducerID, o.partition, verb, t.FirstOffset)
+	text := app.Sprintf("the hanging transaction of producer %d in %s %s aborted, from offset %d on", t.ProducerID, o.partition, verb, t.FirstOffset)
 	if t.MustFence() {
-		text += fmt.Sprintf("\nthe producer of %s %s fenced; if it still runs, it loses its open transaction and has to start again", t.ID, verb)
+		text += app.Sprintf("\nthe producer of %s %s fenced; if it still runs, it loses its open transaction and has to start again", t.ID, verb)
 	}
 	return o.report(a, t, t.MustFence(), text)
 }
@@ -119,7 +118,7 @@ func (o abortOptions) report(a *app.App, transaction any, fences bool, text stri
 	if a.JSON() {
 		return a.Emit(map[string]any{"transaction": transaction, "fences_producer": fences, "executed": o.yes})
 	}
-	a.Printf("%s\n", text)
+	a.PrintLines(text + "\n")
 	if !o.yes {
 		a.Note("nothing was changed: add --yes to abort")
 	}

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -29,7 +28,7 @@ func describeCommand(a *app.App) *cobra.Command {
 				if a.JSON() {
 					return a.Emit(view(d))
 				}
-				a.Printf("%s", view(d))
+				a.PrintLines(view(d).String())
 				return nil
 			})
 		},
@@ -49,17 +48,17 @@ func view(d kadm.DescribedTransaction) described {
 	for _, t := range d.Topics.Sorted() {
 		v.SinceMs = &d.StartTimestamp
 		for _, p := range t.Partitions {
-			v.Partitions = append(v.Partitions, fmt.Sprintf("%s/%d", t.Topic, p))
+			v.Partitions = append(v.Partitions, app.Sprintf("%s/%d", t.Topic, p))
 		}
 	}
 	return v
 }
 
 func (v described) String() string {
-	text := fmt.Sprintf("%s: %s\n  producer %d, epoch %d, coordinator %d, timeout %s\n",
+	text := app.Sprintf("%s: %s\n  producer %d, epoch %d, coordinator %d, timeout %s\n",
 		v.ID, v.State, v.ProducerID, v.ProducerEpoch, v.Coordinator, words.Time(time.Duration(v.TimeoutMs)*time.Millisecond))
 	if v.SinceMs != nil {
-		text += fmt.Sprintf("  open for %s in %s\n", age(*v.SinceMs), strings.Join(v.Partitions, ", "))
+		text += app.Sprintf("  open for %s in %s\n", age(*v.SinceMs), strings.Join(v.Partitions, ", "))
 	}
 	return text
 }
