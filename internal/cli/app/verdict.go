@@ -1,0 +1,84 @@
+package app
+
+import (
+	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// Judged is the part of a JSON result that gives its verdict. Embed it.
+type Judged struct {
+	Outcome cover.Outcome `json:"outcome"`
+	Gaps    cover.Gaps    `json:"gaps"`
+}
+
+// JudgedBy returns the JSON form of a verdict. Its list of gaps is never null.
+func JudgedBy(v cover.Verdict) Judged {
+	return Judged{Outcome: v.Outcome(), Gaps: append(cover.Gaps{}, v.Gaps()...)}
+}
+
+// Ending is the result of a command that judges.
+type Ending struct {
+	Verdict cover.Verdict
+	// JSON is written with --format json, and Text is called otherwise. Either may be nil.
+	JSON any
+	Text func()
+	// Finding says what is wrong, and Fix what to do about it. They count if the verdict fails.
+	Finding, Fix string
+}
+
+// End prints a result in the chosen format, and returns the error with which the command
+// ends. That depends on the verdict alone, so text and JSON have the same exit code.
+func (a *App) End(e Ending) error {
+	switch {
+	case a.JSON() && e.JSON != nil:
+		if err := a.Emit(e.JSON); err != nil {
+			return err
+		}
+	case !a.JSON() && e.Text != nil:
+		e.Text()
+	}
+	gaps := e.Verdict.Gaps()
+	switch e.Verdict.Outcome() {
+	case cover.Pass:
+		return nil
+	case cover.Undecided:
+		return Undecided(gaps)
+	}
+	if e.Finding == "" {
+		e.Finding = "the check found a fault"
+	}
+	if len(gaps) > 0 {
+		e.Finding += "; not seen: " + firstGaps(gaps)
+	}
+	return Finding("%s", e.Finding).Fix("%s", e.Fix)
+}
+
+// gapHints tells how to close a gap.
+var gapHints = map[cover.Cause]string{
+	cover.Silent:     "try again when it answers, or give it longer with --timeout",
+	cover.NoLeader:   "try again when it has a leader; see \"tidemark cluster describe\"",
+	cover.Permission: "run it as a user who may see that, with --command-config",
+}
+
+// Undecided returns the error, with exit code 3, of a command that did not see enough to
+// pass or to act.
+func Undecided(gaps cover.Gaps) *Error {
+	e := Inconclusive("%s: not seen: %s", cover.Undecided, firstGaps(gaps))
+	for _, g := range gaps {
+		if hint, ok := gapHints[g.Cause]; ok {
+			return e.Fix("%s", hint)
+		}
+	}
+	return e
+}
+
+// maxGapsNamed keeps a message readable. JSON has all gaps.
+const maxGapsNamed = 8
+
+func firstGaps(gaps cover.Gaps) string {
+	if len(gaps) <= maxGapsNamed {
+		return gaps.String()
+	}
+	return fmt.Sprintf("%s; and %d more", gaps[:maxGapsNamed], len(gaps)-maxGapsNamed)
+}
