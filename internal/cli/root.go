@@ -45,7 +45,7 @@ type Streams struct {
 func Main(ctx context.Context, args []string, s Streams, node serve.Node) int {
 	a := &app.App{
 		In: s.In, Out: s.Out, Err: s.Err, Watched: isTerminal(s.Err), Interactive: isTerminal(s.Err) && isTerminal(s.In),
-		Screen: isTerminal(s.Out) && isTerminal(s.In) && os.Getenv("TERM") != "dumb",
+		Terminal: isTerminal(s.Out), Screen: isTerminal(s.Out) && isTerminal(s.In) && os.Getenv("TERM") != "dumb",
 	}
 	root := newRoot(a, node)
 	root.SetArgs(args)
@@ -95,5 +95,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
 	root.InitDefaultCompletionCmd()
+	root.SetFlagErrorFunc(explainFlag)
+	oneGrammar(root)
 	return root
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 )
 
 type options struct {
@@ -60,7 +61,7 @@ func Command(a *app.App) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these partitions, as a comma-separated `LIST`")
-	f.StringVarP(&o.from, "from", "o", "start", "`WHERE` to start: start, end, an offset, -N for the last N of each partition, or a time (RFC 3339, @MILLISECONDS, or an age such as 90m)")
+	f.StringVarP(&o.from, "from", "o", "start", "`WHERE` to start: start, end, an offset, -N for the last N of each partition, or a time: "+moment.Forms)
 	f.Int64VarP(&o.count, "count", "n", 0, "stop after this many records; 0 does not")
 	f.BoolVarP(&o.exitAtEnd, "exit-at-end", "e", false, "stop where the topic ended when the command started")
 	f.StringVar(&o.layout, "layout", "", "print each record by this layout; see above")

@@ -3,10 +3,8 @@ package consume
 import (
 	"cmp"
 	"context"
-	"errors"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,38 +15,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 )
 
-// where is the parsed value of --from.
-type where struct {
-	kind string // start, end, offset, last, time
-	n    int64  // offset, count, or milliseconds
-}
+// where is the parsed value of --from. A shift counts back from the end.
+type where struct{ moment.Place }
 
 func parseFrom(s string, now time.Time) (where, error) {
-	s = strings.TrimSpace(s)
-	switch s {
-	case "start", "beginning", "earliest":
-		return where{kind: "start"}, nil
-	case "end", "latest":
-		return where{kind: "end"}, nil
+	p, err := moment.ParsePlace(s, now)
+	if p.Kind == moment.Shift && strings.Contains(s, "+") {
+		p.Kind = moment.Offset
 	}
-	if ms, ok := strings.CutPrefix(s, "@"); ok {
-		t, err := moment.Parse(ms, now)
-		if err != nil {
-			return where{}, err
-		}
-		return where{kind: "time", n: t.UnixMilli()}, nil
-	}
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-		if n < 0 || strings.HasPrefix(s, "-") {
-			return where{kind: "last", n: -n}, nil
-		}
-		return where{kind: "offset", n: n}, nil
-	}
-	t, err := moment.Parse(s, now)
-	if err != nil {
-		return where{}, errors.New("write start, end, an offset, -N, or a time (RFC 3339, @MILLISECONDS, or an age such as 90m)")
-	}
-	return where{kind: "time", n: t.UnixMilli()}, nil
+	return where{p}, err
 }
 
 // span is the part of a partition to read: from start up to end, end excluded.
@@ -99,8 +74,8 @@ func spans(ctx context.Context, adm *app.Admin, topics []string, o options, from
 		ends = logs.LastStable
 	}
 	var times kadm.ListedOffsets
-	if from.kind == "time" {
-		times = logs.At(ctx, adm.Raw, from.n)
+	if from.Kind == moment.Time {
+		times = logs.At(ctx, adm.Raw, from.N)
 	}
 	out = map[partition]span{}
 	for _, topic := range topics {
@@ -115,11 +90,14 @@ func spans(ctx context.Context, adm *app.Admin, topics []string, o options, from
 			first, err := logs.Find(logs.LogStart, topic, p)
 			last, lastErr := logs.Find(ends, topic, p)
 			at, atErr := kadm.ListedOffset{Offset: -1}, error(nil)
-			if from.kind == "time" {
+			if from.Kind == moment.Time {
 				at, atErr = logs.Find(times, topic, p)
 			}
 			if err := cmp.Or(err, lastErr, atErr); err != nil {
 				return nil, app.Explain(err, "", "read %s-%d", topic, p)
+			}
+			if err := from.CheckEnd(last.Offset, time.Now()); err != nil {
+				return nil, app.Usage("--from in %s-%d: %v", topic, p, err)
 			}
 			out[partition{topic, p}] = span{start: from.resolve(first.Offset, last.Offset, at.Offset), end: last.Offset}
 		}
@@ -130,14 +108,14 @@ func spans(ctx context.Context, adm *app.Admin, topics []string, o options, from
 // resolve returns the offset to start at. at is the offset for the given time, -1 if
 // there is none.
 func (w where) resolve(first, last, at int64) int64 {
-	switch w.kind {
-	case "end":
+	switch w.Kind {
+	case moment.End:
 		return last
-	case "offset":
-		return w.n
-	case "last":
-		return max(first, last-w.n)
-	case "time":
+	case moment.Offset:
+		return w.N
+	case moment.Shift:
+		return max(first, last+w.N)
+	case moment.Time:
 		if at >= 0 {
 			return at
 		}

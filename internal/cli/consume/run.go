@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 )
 
 // idleLimit bounds the wait for a record below the log end. There may be none, if the
@@ -29,6 +30,9 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	from, err := parseFrom(o.from, time.Now())
 	if err != nil {
 		return app.Usage("--from is %q: %v", o.from, err)
+	}
+	if from.Kind == moment.Time && a.Watched {
+		a.Note("from %s", from.Describe(time.Now()))
 	}
 	registry, err := payload.Registry(o.registry)
 	if err != nil {

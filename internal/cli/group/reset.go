@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -34,7 +35,7 @@ func resetCommand(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.StringArrayVar(&o.topics, "topic", nil, "`TOPIC[:PARTITION,...]` to move in; may be repeated")
 	f.BoolVar(&o.allTopics, "all-topics", false, "move in all topics that the group has commits in")
-	f.StringVar(&o.to, "to", "", "`WHERE`: start, end, an offset, +N or -N from the commit, or a time (RFC 3339, @MILLISECONDS, an age such as 90m)")
+	f.StringVar(&o.to, "to", "", "`WHERE`: start, end, an offset, +N or -N from the commit, or a time: "+moment.Forms)
 	app.BindYes(cmd, &o.execute, "do it")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show what would be done (the default)")
 	_ = cmd.MarkFlagRequired("to")
@@ -76,7 +77,7 @@ func reset(parent context.Context, a *app.App, group string, o resetOptions) err
 			return refused(err)
 		}
 	}
-	if err := showMoves(a, group, moves, o.execute); err != nil {
+	if err := showMoves(a, group, to, moves, o.execute); err != nil {
 		return err
 	}
 	switch {
@@ -93,9 +94,12 @@ func reset(parent context.Context, a *app.App, group string, o resetOptions) err
 	return nil
 }
 
-func showMoves(a *app.App, group string, moves []groups.Move, done bool) error {
+func showMoves(a *app.App, group string, to groups.Target, moves []groups.Move, done bool) error {
 	if a.JSON() {
-		return a.Emit(map[string]any{"group": group, "executed": done, "partitions": moves})
+		return a.Emit(map[string]any{"group": group, "executed": done, "to": to.String(), "partitions": moves})
+	}
+	if to.Kind == moment.Time {
+		a.Printf("to %s\n", to)
 	}
 	t := app.NewTable("TOPIC", ">PARTITION", ">BEFORE", ">AFTER", "EFFECT")
 	for _, m := range moves {

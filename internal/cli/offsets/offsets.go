@@ -41,7 +41,7 @@ func Command(a *app.App) *cobra.Command {
 		RunE:              func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, args[0], at, committed, p) },
 	}
 	p.bind(cmd)
-	cmd.Flags().StringVar(&at, "at", "", "also show the first offset at or after this `TIME`: RFC 3339, milliseconds, or an age such as 90m")
+	cmd.Flags().StringVar(&at, "at", "", "also show the first offset at or after this `TIME`: "+moment.Forms)
 	cmd.Flags().BoolVar(&committed, "read-committed", false, "end at the last stable offset instead of the high watermark")
 	return cmd
 }
@@ -63,11 +63,14 @@ func run(parent context.Context, a *app.App, topic, at string, committed bool, p
 	}
 	var atMs int64
 	if at != "" {
-		t, err := moment.Parse(at, time.Now())
+		t, err := moment.ParseAny(at, time.Now())
 		if err != nil {
 			return app.Usage("--at: %v", err)
 		}
 		atMs = t.UnixMilli()
+		if !a.JSON() {
+			a.Note("at %s", moment.Describe(t, time.Now()))
+		}
 	}
 	adm, err := a.Admin(parent)
 	if err != nil {

@@ -21,42 +21,20 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
-// The kinds of targets.
-const (
-	toStart  = "start"
-	toEnd    = "end"
-	toOffset = "offset"
-	toShift  = "shift"
-	toTime   = "time"
-)
-
-// Target is where a reset moves the commits to.
+// Target is where a reset moves the commits to. A shift counts from the commit.
 type Target struct {
-	kind string
-	n    int64 // offset, shift, or milliseconds
+	moment.Place
+	now time.Time
 }
 
 // ParseTarget parses a target: start, end, an offset, +N or -N from the commit, or a time.
 func ParseTarget(s string, now time.Time) (Target, error) {
-	s = strings.TrimSpace(s)
-	switch s {
-	case "start", "earliest", "beginning":
-		return Target{kind: toStart}, nil
-	case "end", "latest":
-		return Target{kind: toEnd}, nil
-	}
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-		if s[0] == '+' || s[0] == '-' {
-			return Target{toShift, n}, nil
-		}
-		return Target{toOffset, n}, nil
-	}
-	t, err := moment.Parse(strings.TrimPrefix(s, "@"), now)
-	if err != nil {
-		return Target{}, errors.New("write start, end, an offset, +N, -N, or a time (RFC 3339, @MILLISECONDS, or an age such as 90m)")
-	}
-	return Target{toTime, t.UnixMilli()}, nil
+	place, err := moment.ParsePlace(s, now)
+	return Target{place, now}, err
 }
+
+// String writes the target as it was understood, for a plan.
+func (t Target) String() string { return t.Describe(t.now) }
 
 // Move is the change of one partition by a reset.
 type Move struct {
@@ -78,18 +56,22 @@ func (t Target) move(r Position, at func(Position) (int64, error)) (Move, error)
 		return Move{}, &attempt.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New(r.Problem), Fix: "leave it out with --topic"}
 	}
 	m := Move{Topic: r.Topic, Partition: r.Partition, Before: r.Committed, LogStart: *r.LogStart, LogEnd: *r.LogEnd}
-	want := t.n
-	switch t.kind {
-	case toStart:
+	want := t.N
+	switch t.Kind {
+	case moment.Offset:
+		if err := t.CheckEnd(m.LogEnd, t.now); err != nil {
+			return Move{}, &attempt.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: err}
+		}
+	case moment.Start:
 		want = m.LogStart
-	case toEnd:
+	case moment.End:
 		want = m.LogEnd
-	case toShift:
+	case moment.Shift:
 		if r.Committed == nil {
 			return Move{}, &attempt.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New("it has no commit to move from"), Fix: "give an offset or a time"}
 		}
-		want = *r.Committed + min(t.n, math.MaxInt64-max(0, *r.Committed))
-	case toTime:
+		want = *r.Committed + min(t.N, math.MaxInt64-max(0, *r.Committed))
+	case moment.Time:
 		found, err := at(r)
 		if err != nil { // do not use the log end instead: that would skip records
 			return Move{}, attempt.Failed(err, "offset of %s-%d at the time", r.Topic, r.Partition)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 )
 
 // Plan reads the offsets of a group and computes the new ones. specs are the topics to move
@@ -25,8 +26,8 @@ func Plan(ctx context.Context, cl *kgo.Client, v View, specs []string, to Target
 		}
 	}
 	at := func(Position) (int64, error) { return -1, nil }
-	if to.kind == toTime {
-		if at, err = timeIn(ctx, cl, rows, to.n); err != nil {
+	if to.Kind == moment.Time {
+		if at, err = timeIn(ctx, cl, rows, to.N); err != nil {
 			return nil, err
 		}
 	}

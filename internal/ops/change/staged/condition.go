@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -35,7 +35,7 @@ func ParseCondition(s string) (Condition, error) {
 		c.N = n
 		return c, nil
 	}
-	if d, err := time.ParseDuration(rest); err == nil && d > 0 {
+	if d, err := moment.ParseDuration(rest); err == nil && d > 0 {
 		c.AgeMs = d.Milliseconds()
 		return c, nil
 	}
