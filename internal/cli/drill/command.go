@@ -8,12 +8,12 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/drill"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -89,7 +89,7 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 
 // prepare checks that the cluster answers, like the other commands.
 func prepare(ctx context.Context, a *app.App, o *drill.Options) error {
-	o.Bootstrap, o.TLS = a.Bootstrap, a.TLS()
+	o.Bootstrap, o.Client = a.Bootstrap, a.Dial()
 	if a.Watched {
 		o.Progress = progress(a, messages(*o)*len(o.Protocols))
 	}
@@ -237,34 +237,16 @@ func progress(a *app.App, all int) func(format string, args ...any) {
 // verdict returns the error for the exit code. Findings come before anything that could
 // not be measured.
 func verdict(res drill.Result) error {
-	var open []string
-	for _, p := range res.Protocols {
-		for _, e := range p.Events {
-			if !e.Settled {
-				return app.Finding("%s: the group did not settle after the %s", p.Protocol, e.Event)
-			}
-		}
-		if p.Missed > 0 {
-			return app.Finding("%s: %s missed, the first at partition %d offset %d", p.Protocol, words.Of(p.Missed, "record"), p.MissedAt[0].Partition, p.MissedAt[0].Offset)
-		}
-		if p.Lost > 0 {
-			return app.Finding("%s: %s lost after they were acknowledged", p.Protocol, words.Of(p.Lost, "record")).
-				Fix("set min.insync.replicas to 2 and unclean.leader.election.enable to false")
-		}
-		if i := slices.IndexFunc(p.Events, func(e drill.Event) bool {
-			return res.Scenario == drill.Rebalance && p.Protocol == drill.Consumer && e.KeptStopped > 0
-		}); i >= 0 {
-			return app.Finding("consumer: %s stopped without moving at the %s", words.Of(int64(p.Events[i].KeptStopped), "partition"), p.Events[i].Event)
-		}
-		switch {
-		case p.Unsupported:
-			open = append(open, string(p.Protocol)+" is not served by this cluster")
-		case p.ProduceErrors > 0:
-			open = append(open, string(p.Protocol)+": "+words.Of(p.ProduceErrors, "record")+" not acknowledged")
-		}
+	v := cover.Judge(res.Reading(), func(r drill.Result) bool { return r.Fault() != "" })
+	switch v.Outcome() {
+	case cover.Pass:
+		return nil
+	case cover.Undecided:
+		return app.Inconclusive("%s: %v", cover.Undecided, v.Gaps())
 	}
-	if len(open) > 0 {
-		return app.Inconclusive("%s", strings.Join(open, "; "))
+	finding := app.Finding("%s", res.Fault())
+	if slices.ContainsFunc(res.Protocols, func(p drill.ProtocolResult) bool { return p.Lost > 0 }) {
+		return finding.Fix("set min.insync.replicas to 2 and unclean.leader.election.enable to false")
 	}
-	return nil
+	return finding
 }

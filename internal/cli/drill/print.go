@@ -46,6 +46,9 @@ func printGaps(a *app.App, res drill.Result) {
 	t := app.NewTable("PROTOCOL", "EVENT", ">STILL", ">NOT WRITTEN", ">NOT READ", ">COMMITS", ">REFUSED", ">MISSED", ">LOST", ">REPEATED")
 	for _, p := range res.Protocols {
 		for _, e := range p.Events {
+			if len(e.Unseen) > 0 {
+				e.Event += " (not seen)"
+			}
 			still, write, read, refused := 0, 0.0, 0.0, int64(0)
 			for _, g := range e.Gaps {
 				if max(g.WriteMs, g.ReadMs) >= gapMs {
@@ -121,6 +124,9 @@ func timeout(ms int64) string {
 // stops lists every partition that stopped, grouped by its way: "member-1 to member-2: p3
 // 0.41s" or "back to member-1: p4 0.40s".
 func stops(e drill.Event) string {
+	if len(e.Unseen) > 0 {
+		return " not seen: " + e.Unseen.String()
+	}
 	if len(e.Stops) == 0 {
 		return " nothing stopped"
 	}

@@ -122,9 +122,9 @@ func (c *cluster) crash(ctx context.Context, o Options, way commitWay) (CommitCa
 
 // work consumes until doneAtDeath records are done, and then dies like a killed process.
 func (c *cluster) work(ctx context.Context, o Options, way commitWay, name string) error {
-	wire := newCable(o.TLS)
-	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(o.Bootstrap...), kgo.ClientID("drill"), kgo.Dialer(wire.dial), kgo.ConsumerGroup(name), kgo.ConsumeTopics(name),
+	wire := newCable()
+	cl, err := o.client(append([]kgo.Opt{
+		kgo.ClientID("drill"), kgo.WithHooks(wire), kgo.ConsumerGroup(name), kgo.ConsumeTopics(name),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
 	}, way.opts...)...)
 	if err != nil {

@@ -33,10 +33,10 @@ type cluster struct {
 }
 
 func connect(ctx context.Context, o Options) (*cluster, error) {
-	cl, err := kgo.NewClient(o.secure(
-		kgo.SeedBrokers(o.Bootstrap...), kgo.ClientID("drill"), kgo.RetryTimeout(requestTimeout),
+	cl, err := o.client(
+		kgo.ClientID("drill"), kgo.RetryTimeout(requestTimeout),
 		kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
-	)...)
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -217,20 +217,29 @@ func (c *cluster) tryEnds(ctx context.Context, topic string, partitions int) ([]
 	return out, nil
 }
 
-// leader returns the broker that leads the first partition of a topic.
-func (c *cluster) leader(ctx context.Context, topic string) (Broker, error) {
-	m, err := c.adm.Metadata(ctx, topic)
+// leader returns the broker that leads the first partition of a topic, and its leader epoch.
+// It asks the cluster each time, and not the cache of the client.
+func (c *cluster) leader(ctx context.Context, topic string) (Broker, int32, error) {
+	req, t := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
+	t.Topic = &topic
+	req.Topics = append(req.Topics, t)
+	m, err := req.RequestWith(ctx, c.cl)
 	if err != nil {
-		return Broker{}, err
+		return Broker{}, 0, err
 	}
-	p := m.Topics[topic].Partitions[0]
-	for _, b := range m.Brokers {
-		if b.NodeID == p.Leader {
-			return Broker{b.NodeID, b.Host, b.Port}, nil
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			for _, b := range m.Brokers {
+				if p.Partition == 0 && b.NodeID == p.Leader {
+					return Broker{b.NodeID, b.Host, b.Port}, p.LeaderEpoch, nil
+				}
+			}
 		}
 	}
-	return Broker{}, fmt.Errorf("%s/0 has no leader", topic)
+	return Broker{}, 0, fmt.Errorf("%s/0 has %w", topic, errNoLeader)
 }
+
+var errNoLeader = errors.New("no leader")
 
 // cleanUp deletes the drill's topic and group. If the group is not empty yet, it stays
 // and expires later.

@@ -2,7 +2,6 @@ package drill
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"slices"
 	"time"
@@ -50,8 +49,10 @@ const (
 
 // Options configure a drill.
 type Options struct {
-	Bootstrap  []string
-	TLS        *tls.Config // nil: plaintext
+	Bootstrap []string
+	// Client says how every client of the drill dials and logs in.
+	Client []kgo.Opt
+
 	Scenario   Scenario
 	Protocols  []Protocol
 	Members    int           // before the first change; at least 2
@@ -75,12 +76,9 @@ type Options struct {
 	Revive func(context.Context, Broker) error
 }
 
-// secure adds the TLS settings, if there are any.
-func (o Options) secure(opts ...kgo.Opt) []kgo.Opt {
-	if o.TLS != nil {
-		opts = append(opts, kgo.DialTLSConfig(o.TLS))
-	}
-	return opts
+// client returns a client with further options.
+func (o Options) client(opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(o.Bootstrap...)}, o.Client, opts)...)
 }
 
 // Defaults returns options for a small group with the default heartbeat interval of

@@ -28,11 +28,11 @@ type source struct {
 const askAgain = 250 * time.Millisecond
 
 func newSource(o Options, topic string, r *run) (*source, error) {
-	cl, err := kgo.NewClient(o.secure(
-		kgo.SeedBrokers(o.Bootstrap...), kgo.ClientID("drill-producer"), kgo.DefaultProduceTopic(topic),
+	cl, err := o.client(
+		kgo.ClientID("drill-producer"), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MaxBufferedRecords(100_000), kgo.MetadataMinAge(askAgain),
 		kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
-	)...)
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -1,5 +1,13 @@
 package drill
 
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
 // Result is the result of a drill. Times are in milliseconds.
 type Result struct {
 	Scenario   Scenario         `json:"scenario"`
@@ -7,6 +15,44 @@ type Result struct {
 	Partitions int              `json:"partitions"`
 	Rate       float64          `json:"records_per_second_per_partition"`
 	Protocols  []ProtocolResult `json:"protocols"`
+}
+
+// Reading returns the result with what the drill could not measure.
+func (r Result) Reading() cover.Reading[Result] {
+	var gaps cover.Gaps
+	for _, p := range r.Protocols {
+		for _, e := range p.Events {
+			gaps = append(gaps, e.Unseen...)
+		}
+		switch {
+		case p.Unsupported:
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: string(p.Protocol), Why: "it is not served by this cluster"})
+		case p.ProduceErrors > 0:
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: string(p.Protocol), Why: words.Of(p.ProduceErrors, "record") + " not acknowledged"})
+		}
+	}
+	return cover.Of(r, gaps...)
+}
+
+// Fault returns the first thing that went wrong, or "".
+func (r Result) Fault() string {
+	for _, p := range r.Protocols {
+		if i := slices.IndexFunc(p.Events, func(e Event) bool { return !e.Settled }); i >= 0 {
+			return fmt.Sprintf("%s: the group did not settle after the %s", p.Protocol, p.Events[i].Event)
+		}
+		if p.Missed > 0 {
+			first := p.MissedAt[0]
+			return fmt.Sprintf("%s: %s missed, the first at partition %d offset %d", p.Protocol, words.Of(p.Missed, "record"), first.Partition, first.Offset)
+		}
+		if p.Lost > 0 {
+			return fmt.Sprintf("%s: %s lost after they were acknowledged", p.Protocol, words.Of(p.Lost, "record"))
+		}
+		i := slices.IndexFunc(p.Events, func(e Event) bool { return e.KeptStopped > 0 })
+		if i >= 0 && r.Scenario == Rebalance && p.Protocol == Consumer {
+			return fmt.Sprintf("consumer: %s stopped without moving at the %s", words.Of(p.Events[i].KeptStopped, "partition"), p.Events[i].Event)
+		}
+	}
+	return ""
 }
 
 // ProtocolResult is the result for one protocol.
@@ -55,6 +101,8 @@ type Event struct {
 	Repeated int64           `json:"records_repeated"`
 	Stops    []PartitionStop `json:"stops"`
 	Gaps     []Gap           `json:"gaps"`
+	// Unseen says why the event may not have happened. Its numbers then prove nothing.
+	Unseen cover.Gaps `json:"unseen,omitempty"`
 }
 
 // Gap is how long a partition made no progress during an event, even if its owner changed

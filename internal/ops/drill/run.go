@@ -35,6 +35,8 @@ type run struct {
 	// killed is when a broker died in this event. Every partition must get a record after it.
 	killed time.Duration
 	victim Broker
+	// victimEpoch is the leader epoch in which the victim led the first partition.
+	victimEpoch int32
 }
 
 // Run runs the drill for each protocol. If the cluster does not support a protocol,
@@ -126,6 +128,9 @@ func (r *run) events(ctx context.Context, out *ProtocolResult) error {
 			return err
 		}
 		ev := r.report(e.name, began, settled)
+		if e.seen != nil {
+			ev.Unseen = e.seen()
+		}
 		out.Events = append(out.Events, ev)
 		r.o.say("%s: %s: %d of %d partitions stopped, longest %.0f ms", r.protocol, e.name, ev.StoppedPartitions, r.o.Partitions, max(ev.LongestMs, ev.QuietMs))
 	}

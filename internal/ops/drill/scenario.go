@@ -2,21 +2,26 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // event is one step of a scenario.
 type event struct {
 	name string
 	do   func() error
+	// seen, unless it is nil, returns a gap if the cluster shows no trace of the event.
+	seen func() cover.Gaps
 }
 
 // scenario returns the events of the drill.
 func (r *run) scenario(ctx context.Context) []event {
 	switch r.o.Scenario {
 	case ScaleOut:
-		return []event{{fmt.Sprintf("%d join", r.o.Grow), func() error {
+		return []event{{name: fmt.Sprintf("%d join", r.o.Grow), do: func() error {
 			for range r.o.Grow {
 				if err := r.join(); err != nil {
 					return err
@@ -27,20 +32,24 @@ func (r *run) scenario(ctx context.Context) []event {
 	case Restart:
 		var all []event
 		for i := range r.o.Members {
-			all = append(all, event{fmt.Sprintf("restart %d", i+1), r.restart})
+			all = append(all, event{name: fmt.Sprintf("restart %d", i+1), do: r.restart})
 		}
 		return all
 	case KillLeader:
-		all := []event{{"broker dies", func() error { return r.killLeader(ctx) }}}
+		all := []event{{
+			name: "broker dies",
+			do:   func() error { return r.killLeader(ctx) },
+			seen: func() cover.Gaps { return r.deposed(ctx) },
+		}}
 		if r.o.Revive != nil {
-			all = append(all, event{"broker returns", func() error { return r.o.Revive(ctx, r.victim) }})
+			all = append(all, event{name: "broker returns", do: func() error { return r.o.Revive(ctx, r.victim) }})
 		}
 		return all
 	}
 	return []event{
-		{"join", r.join},
-		{"leave", func() error { r.pop(0).leave(); return nil }},
-		{"kill", func() error { r.dead = append(r.dead, r.pop(0)); r.dead[0].kill(); return nil }},
+		{name: "join", do: r.join},
+		{name: "leave", do: func() error { r.pop(0).leave(); return nil }},
+		{name: "kill", do: func() error { r.dead = append(r.dead, r.pop(0)); r.dead[0].kill(); return nil }},
 	}
 }
 
@@ -62,12 +71,12 @@ func (r *run) restart() error {
 
 // killLeader ends the broker that leads the first partition.
 func (r *run) killLeader(ctx context.Context) error {
-	b, err := r.cluster.leader(ctx, r.topic)
+	b, epoch, err := r.cluster.leader(ctx, r.topic)
 	if err != nil {
 		return err
 	}
 	r.o.say("%s: broker %d (%s:%d) leads the first partition and dies now", r.protocol, b.ID, b.Host, b.Port)
-	r.victim = b
+	r.victim, r.victimEpoch = b, epoch
 	if err := r.o.Kill(ctx, b); err != nil {
 		return fmt.Errorf("end broker %d: %w", b.ID, err)
 	}
@@ -75,6 +84,29 @@ func (r *run) killLeader(ctx context.Context) error {
 	defer r.mu.Unlock()
 	r.killed = time.Since(r.start)
 	return nil
+}
+
+// deposed checks that the broker that was to die has lost its leadership, at least for a
+// while. A command can succeed and kill nothing, or another broker. The broker that answers
+// may not have heard of an election yet, so deposed asks for a while.
+func (r *run) deposed(parent context.Context) cover.Gaps {
+	ctx, cancel := context.WithTimeout(parent, applyTimeout)
+	defer cancel()
+	gap := cover.Gap{Cause: cover.Silent, What: fmt.Sprintf("the death of broker %d", r.victim.ID), Why: "no broker tells who leads now"}
+	for ctx.Err() == nil {
+		b, epoch, err := r.cluster.leader(ctx, r.topic)
+		switch {
+		case errors.Is(err, errNoLeader), err == nil && (b.ID != r.victim.ID || epoch > r.victimEpoch):
+			return nil
+		case err == nil:
+			gap.Cause, gap.Why = cover.NotRead, fmt.Sprintf("it still leads the first partition, in the same epoch %d", epoch)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(askAgain):
+		}
+	}
+	return cover.Gaps{gap}
 }
 
 func (r *run) acked(p int32, offset int64, id uint32) {

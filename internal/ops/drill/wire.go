@@ -1,69 +1,63 @@
 package drill
 
 import (
-	"context"
 	"crypto/tls"
-	"errors"
 	"net"
 	"sync"
-)
+	"time"
 
-var errCut = errors.New("connection cut by the drill")
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 // cable holds the network connections of a member. cut closes them all without a
 // LeaveGroup request, so the broker sees the same as after kill -9.
+//
+// It is a hook of the client, so it works with whatever dials and logs in.
 type cable struct {
 	mu    sync.Mutex
 	conns map[net.Conn]struct{}
 	dead  bool
-	tls   *tls.Config // nil: plaintext
 }
 
-func newCable(conf *tls.Config) *cable { return &cable{conns: map[net.Conn]struct{}{}, tls: conf} }
+func newCable() *cable { return &cable{conns: map[net.Conn]struct{}{}} }
 
-func (c *cable) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, network, addr)
+// OnBrokerConnect implements kgo.HookBrokerConnect. The client calls it before it sends a
+// request of the member.
+func (c *cable) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
 	if err != nil {
-		return nil, err
+		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.dead {
-		conn.Close()
-		return nil, errCut
+		pull(conn)
+		return
 	}
 	c.conns[conn] = struct{}{}
-	if c.tls == nil {
-		return &plug{conn, c}, nil
-	}
-	conf := c.tls.Clone()
-	if conf.ServerName == "" {
-		conf.ServerName, _, _ = net.SplitHostPort(addr)
-	}
-	return tls.Client(&plug{conn, c}, conf), nil
 }
 
-// cut closes all connections and prevents new ones.
+// OnBrokerDisconnect implements kgo.HookBrokerDisconnect.
+func (c *cable) OnBrokerDisconnect(_ kgo.BrokerMetadata, conn net.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.conns, conn)
+}
+
+// cut closes all connections, and from now on each new one.
 func (c *cable) cut() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dead = true
 	for conn := range c.conns {
-		conn.Close()
+		pull(conn)
 	}
 	clear(c.conns)
 }
 
-// plug is a connection that removes itself from its cable when it is closed.
-type plug struct {
-	net.Conn
-	cable *cable
-}
-
-func (p *plug) Close() error {
-	p.cable.mu.Lock()
-	delete(p.cable.conns, p.Conn)
-	p.cable.mu.Unlock()
-	return p.Conn.Close()
+// pull closes a connection without the farewell of TLS, which a killed process does not send.
+func pull(conn net.Conn) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	conn.Close()
 }
