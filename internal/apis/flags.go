@@ -27,6 +27,9 @@ const (
 	// FlagOthersEligible is set on a partition of an AlterPartition response. The controller
 	// may elect replicas outside the new ISR, so the high watermark must stand still.
 	FlagOthersEligible Flag = 10_005
+	// FlagHandOver is set on a partition of an AlterPartition request. The leader cannot append,
+	// and asks that another in-sync replica leads.
+	FlagHandOver Flag = 10_006
 )
 
 // Set adds the flag to tags.
@@ -54,6 +57,13 @@ const (
 	// MetadataOffset is set on such a record too. The coordinator had read the metadata log
 	// this far.
 	MetadataOffset Number = 10_003
+	// ReplicaLogEnd is set on a partition of an AssignReplicasToDirs request, by a replica that
+	// has crashed and waits to be elected. It is the end of its log.
+	ReplicaLogEnd Number = 10_004
+	// ReplicaLastEpoch goes with ReplicaLogEnd. It is the leader epoch of the last record, or -1.
+	ReplicaLastEpoch Number = 10_005
+	// ReplicaLeaderEpoch goes with ReplicaLogEnd too. It is the epoch in which nobody leads.
+	ReplicaLeaderEpoch Number = 10_006
 )
 
 // Set adds the field to tags.
