@@ -10,11 +10,14 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 )
 
 // App holds the values of the shared flags and the streams of the process.
@@ -36,7 +39,9 @@ type App struct {
 	Format        string        // --format: text or json
 	Timeout       time.Duration // --timeout, for one request to the cluster
 
-	tls *tls.Config // from --command-config; nil: plaintext
+	tls      *tls.Config // from --command-config; nil: plaintext
+	dialOnce sync.Once
+	dial     *dial.Dialer
 	// addressed tells whether --bootstrap-server was given. It may be nil.
 	addressed func() bool
 }
@@ -111,9 +116,7 @@ func (a *App) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) 
 	if err != nil {
 		return nil, Usage("%v", err)
 	}
-	pingCtx, cancel := a.Request(ctx)
-	defer cancel()
-	if err := cl.Ping(pingCtx); err != nil {
+	if err := a.dialer().FirstContact(ctx, cl); err != nil {
 		cl.Close()
 		return nil, a.unreachable(err)
 	}

@@ -160,8 +160,8 @@ func Explain(err error, message string, format string, args ...any) *Error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return Failed("%s: no answer in time", what).Fix("look whether the cluster is up with \"tidemark cluster describe\", or give it longer with --timeout")
 	}
-	if dial := dialError(err); dial != nil {
-		return Failed("%s: the cluster names a broker that is out of reach: %v", what, dial).
+	if failed := dialError(err); failed != nil {
+		return Failed("%s: the cluster names a broker that is out of reach: %v", what, failed).
 			Fix("brokers tell clients where they are: set advertised.listeners there to an address that is reached from here, or look whether that broker is up")
 	}
 	var auth *kadm.AuthError

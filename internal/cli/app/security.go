@@ -12,6 +12,7 @@ import (
 	"github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
@@ -109,11 +110,13 @@ func (a *App) TLS() *tls.Config { return a.tls }
 
 // Dial returns the options that every client of the cluster needs.
 func (a *App) Dial() []kgo.Opt {
-	opts := []kgo.Opt{kgo.SeedBrokers(a.Bootstrap...), kgo.ClientID("tidemark-cli"), kgo.DialTimeout(min(a.Timeout, 5*time.Second))}
-	if a.tls != nil {
-		opts = append(opts, kgo.DialTLSConfig(a.tls))
-	}
-	return opts
+	return []kgo.Opt{kgo.SeedBrokers(a.Bootstrap...), kgo.ClientID("tidemark-cli"), kgo.Dialer(a.dialer().Dial)}
+}
+
+// dialer returns the dialer that all clients share, with what it knows about silent brokers.
+func (a *App) dialer() *dial.Dialer {
+	a.dialOnce.Do(func() { a.dial = dial.New(a.tls, a.Timeout) })
+	return a.dial
 }
 
 // useTLS is the hint for a listener that speaks TLS.

@@ -1,0 +1,129 @@
+package dial
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// pausable is a listener whose broker can be stopped as by SIGSTOP.
+type pausable struct {
+	net.Listener
+	pause sync.RWMutex
+	asked atomic.Int32
+}
+
+type pausableConn struct {
+	net.Conn
+	l *pausable
+}
+
+func (l *pausable) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	l.asked.Add(1)
+	return pausableConn{c, l}, err
+}
+
+func (c pausableConn) Write(b []byte) (int, error) {
+	c.l.pause.RLock()
+	defer c.l.pause.RUnlock()
+	return c.Conn.Write(b)
+}
+
+func (l *pausable) stop(t *testing.T) (resume func()) {
+	l.pause.Lock()
+	resume = sync.OnceFunc(l.pause.Unlock)
+	t.Cleanup(resume)
+	return resume
+}
+
+// cluster returns a client whose requests would wait for a minute, and the listeners of its brokers.
+func cluster(t *testing.T, brokers int) (*Dialer, *kgo.Client, []*pausable) {
+	var listeners []*pausable
+	fake, err := kfake.NewCluster(kfake.NumBrokers(brokers), kfake.ListenFn(func(network, addr string) (net.Listener, error) {
+		l, err := net.Listen(network, addr)
+		listeners = append(listeners, &pausable{Listener: l})
+		return listeners[len(listeners)-1], err
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(fake.Close)
+	d := New(nil, time.Minute)
+	d.patience = 300 * time.Millisecond
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.Dialer(d.Dial), kgo.RequestTimeoutOverhead(time.Minute),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	return d, cl, listeners
+}
+
+func askAnyBroker(t *testing.T, cl *kgo.Client) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+	defer cancel()
+	for range 12 { // each broker has its turn several times
+		if _, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestTheOthersAnswerWhicheverSeedIsSilent(t *testing.T) {
+	for _, silent := range []int{0, 1, 2} {
+		d, cl, listeners := cluster(t, 3)
+		listeners[silent].stop(t)
+		if err := d.FirstContact(t.Context(), cl); err != nil {
+			t.Fatal(err)
+		}
+		askAnyBroker(t, cl)
+		askAnyBroker(t, cl)
+		if n := listeners[silent].asked.Load(); n > 3 { // as a seed, as a broker, and by the probe
+			t.Errorf("the silent broker %d got %d connections", silent, n)
+		}
+	}
+}
+
+func TestABrokerThatFallsSilentIsLeftOutUntilItAnswers(t *testing.T) {
+	d, cl, listeners := cluster(t, 3)
+	if err := d.FirstContact(t.Context(), cl); err != nil {
+		t.Fatal(err)
+	}
+	askAnyBroker(t, cl)
+	resume := listeners[1].stop(t)
+	askAnyBroker(t, cl)
+	_, err := cl.Broker(1).RetriableRequest(t.Context(), kmsg.NewPtrListGroupsRequest())
+	if silent, ok := errors.AsType[*SilentError](err); !ok || silent.Addr != listeners[1].Addr().String() {
+		t.Fatalf("asking the silent broker gives %v", err)
+	}
+	resume()
+	for limit := time.After(time.Minute); err != nil; {
+		select {
+		case <-limit:
+			t.Fatalf("the broker is back, but: %v", err)
+		case <-time.After(10 * time.Millisecond):
+			_, err = cl.Broker(1).Request(t.Context(), kmsg.NewPtrListGroupsRequest())
+		}
+	}
+}
+
+func TestTheOnlyBrokerIsWaitedFor(t *testing.T) {
+	d, cl, listeners := cluster(t, 1)
+	if err := d.FirstContact(t.Context(), cl); err != nil {
+		t.Fatal(err)
+	}
+	time.AfterFunc(3*d.patience, listeners[0].stop(t))
+	if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.SeedBrokers()[0]); err != nil {
+		t.Fatal(err)
+	}
+}
