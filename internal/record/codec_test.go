@@ -211,12 +211,12 @@ func TestLargeBuffersTakeTurns(t *testing.T) {
 	sections := map[Codec][]byte{Snappy: snappy.Encode(nil, plain), Zstd: wide.EncodeAll(plain, nil)}
 	for _, codec := range []Codec{Snappy, Zstd} {
 		src := sections[codec]
-		f, err := newInflater(codec, src, DefaultDecompressLimitBytes)
+		f, err := newInflater(codec, src, DefaultDecompressLimitBytes, false)
 		if err != nil || len(largeTurns) != 1 {
 			t.Errorf("%v: %d turns are taken: %v", codec, len(largeTurns), err)
 		}
 		f.release()
-		if _, err := newInflater(codec, src[:len(src)-2], DefaultDecompressLimitBytes); err == nil || len(largeTurns) != 0 {
+		if _, err := newInflater(codec, src[:len(src)-2], DefaultDecompressLimitBytes, false); err == nil || len(largeTurns) != 0 {
 			t.Errorf("%v: %d turns are still taken: %v", codec, len(largeTurns), err)
 		}
 	}

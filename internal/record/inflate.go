@@ -47,6 +47,8 @@ type inflater struct {
 	block []byte // snappy, zstd: decoded bytes; the buffer is reused
 	out   []byte // the unread part of block
 	large bool   // it holds one of largeTurns
+	// portable refuses what Java consumers cannot read (portable.go).
+	portable bool
 }
 
 // largeTurns limits how many inflaters hold more than largeBytes at the same time. A batch of
@@ -67,8 +69,9 @@ var inflaterPool = sync.Pool{New: func() any { return new(inflater) }}
 
 // newInflater returns a reader for the decompressed src. If src is bad, Read returns
 // ErrCorrupt or ErrTooLarge.
-func newInflater(codec Codec, src []byte, limit int) (*inflater, error) {
+func newInflater(codec Codec, src []byte, limit int, portable bool) (*inflater, error) {
 	f := inflaterPool.Get().(*inflater)
+	f.portable = portable
 	f.codec, f.limit, f.in, f.out = codec, max(limit, 0), nil, nil
 	f.src.Reset(src)
 	started := false
@@ -85,6 +88,11 @@ func newInflater(codec Codec, src []byte, limit int) (*inflater, error) {
 }
 
 func (f *inflater) start(src []byte) (err error) {
+	if f.portable {
+		if err := checkPortable(f.codec, src); err != nil {
+			return fmt.Errorf("consumers could not read it: %w", err)
+		}
+	}
 	switch f.codec {
 	case None:
 		return nil
@@ -228,7 +236,11 @@ func (f *inflater) decodeSnappyBlock(src []byte) error {
 	if cap(f.block) < n {
 		f.block = make([]byte, n)
 	}
-	f.out, err = snappy.Decode(f.block[:cap(f.block)], src)
+	decode := snappy.Decode // it also reads S2, an extension of snappy
+	if f.portable {
+		decode = snappy.DecodeStrict
+	}
+	f.out, err = decode(f.block[:cap(f.block)], src)
 	return err
 }
 
@@ -334,7 +346,7 @@ func Decompress(dst []byte, codec Codec, src []byte, limitBytes int) ([]byte, er
 		}
 		return append(dst, src...), nil
 	}
-	f, err := newInflater(codec, src, limitBytes)
+	f, err := newInflater(codec, src, limitBytes, false)
 	if err != nil {
 		return dst, err
 	}

@@ -123,7 +123,7 @@ func openRecords(b Batch, o *ValidateOptions, tee io.Writer) (*scanner, *inflate
 		}
 		return newScanner(b.RecordBytes()), nil, nil
 	}
-	f, err := newInflater(b.Codec(), b.RecordBytes(), o.decompressLimit())
+	f, err := newInflater(b.Codec(), b.RecordBytes(), o.decompressLimit(), o.Origin == OriginClient)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -38,6 +38,7 @@ func TestAgainstKafka(t *testing.T) {
 		t.Skip("comparison with Apache Kafka left out: -short")
 	}
 	b := start(t)
+	b.compareCodecs(t)
 	seed := *seedFlag
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano()) % 1_000_000_000
