@@ -122,7 +122,7 @@ func (s *Server) pause(d time.Duration) bool {
 // admit starts an accepted connection, or closes it if a limit is reached.
 func (s *Server) admit(b *boundListener, nc net.Conn) {
 	ip := addrPortOf(nc.RemoteAddr()).Addr()
-	if !b.Protected && s.takesKept(nc) {
+	if takesKept(nc, b.descriptors(s.opts.descriptors)) {
 		s.turnAway(b, nc, ReasonDescriptors)
 		return
 	}

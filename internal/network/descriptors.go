@@ -1,6 +1,7 @@
 package network
 
 import (
+	"math"
 	"net"
 	"syscall"
 )
@@ -18,6 +19,17 @@ const maxKeptDescriptors = 256
 // not have. limit is the process's limit (ulimit -n).
 func clientDescriptors(limit uint64) uint64 { return limit - min(limit/4, maxKeptDescriptors) }
 
+// descriptors returns the lowest descriptor number that a connection of l may not have.
+func (l *Listener) descriptors(limit uint64) uint64 {
+	switch {
+	case !l.Protected:
+		return clientDescriptors(limit)
+	case l.Shared:
+		return limit - (limit-clientDescriptors(limit))/2
+	}
+	return math.MaxUint64
+}
+
 // DescriptorLimit returns ulimit -n, which Go has raised to its hard limit at start.
 func DescriptorLimit() uint64 {
 	var l syscall.Rlimit
@@ -29,7 +41,7 @@ func DescriptorLimit() uint64 {
 
 // takesKept reports whether nc uses one of the descriptors kept for files. The system
 // hands out the lowest free number, so all lower ones are in use.
-func (s *Server) takesKept(nc net.Conn) bool {
+func takesKept(nc net.Conn, firstKept uint64) bool {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {
 		return false
@@ -39,6 +51,6 @@ func (s *Server) takesKept(nc net.Conn) bool {
 		return false
 	}
 	kept := false
-	err = raw.Control(func(fd uintptr) { kept = uint64(fd) >= clientDescriptors(s.opts.descriptors) })
+	err = raw.Control(func(fd uintptr) { kept = uint64(fd) >= firstKept })
 	return err == nil && kept
 }

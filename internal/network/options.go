@@ -50,6 +50,9 @@ type Listener struct {
 	// Protected exempts the listener from Limits.MaxConnections. Brokers and
 	// controllers must reach each other even when clients use all connections.
 	Protected bool
+	// Shared marks a protected listener that clients can use too. It gets only half of
+	// the descriptors that are kept for files.
+	Shared bool
 }
 
 // Limits are the connection limits. All can change while the server runs.

@@ -438,6 +438,9 @@ func TestDescriptorsAreKeptForFiles(t *testing.T) {
 			t.Errorf("of %d descriptors clients get %d, want %d", limit, got, want)
 		}
 	}
+	if got := (&Listener{Protected: true, Shared: true}).descriptors(1024); got != 896 {
+		t.Errorf("of 1024 descriptors the listener between brokers gets %d", got)
+	}
 }
 
 // TestMaxConnectionsWaits: as in Kafka, a client above max.connections is not refused

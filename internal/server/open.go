@@ -104,6 +104,10 @@ func (s *Server) newNetwork(endpoints []types.Endpoint, h network.Handler, prote
 	}
 	for _, e := range endpoints {
 		l := network.Listener{Name: e.Listener, Addr: net.JoinHostPort(e.Host, fmt.Sprint(e.Port)), Protected: protected}
+		// As in Kafka, only if clients have another listener. Otherwise the limits would hold for nobody.
+		if e.Listener == s.cfg.InterBrokerListener && len(endpoints) > 1 {
+			l.Protected, l.Shared = true, true
+		}
 		if t := s.tls[e.Listener]; t != nil {
 			l.TLS = t.config()
 		}
