@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // preview is the page before a change. It shows what would happen, and has a form that sends
@@ -64,7 +64,7 @@ func (c *Console) mayChange(r *http.Request) error {
 
 // refusedBy turns the refusal of the cluster into a page.
 func refusedBy(err error) error {
-	var tried *attempt.Error
+	var tried *cluster.Error
 	if !errors.As(err, &tried) {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -23,21 +23,21 @@ func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
 	back := link("/topic", "name", topic, "tab", "settings")
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
-	entries, err := settings.Describe(ctx, c.o.Client, settings.Topic(topic), name)
+	entries, err := cluster.New(c.o.Client, 0).Settings(ctx, cluster.OfTopic(topic), name)
 	if err != nil {
 		return preview{}, err
 	}
-	i := slices.IndexFunc(entries, func(e settings.Entry) bool { return e.Name == name })
+	i := slices.IndexFunc(entries, func(e cluster.Setting) bool { return e.Name == name })
 	if i < 0 {
 		return preview{}, wrong("Topics have no setting "+name+".", "Choose one from the list.")
 	}
-	before, change := entries[i], settings.Change{Set: map[string]string{name: value}}
+	before, change := entries[i], cluster.Change{Set: map[string]string{name: value}}
 	reset := r.PostFormValue("reset") != ""
 	if reset {
-		change = settings.Change{Unset: []string{name}}
+		change = cluster.Change{Unset: []string{name}}
 		value = inherited(before)
 	}
-	if err := settings.Alter(ctx, c.o.Client, settings.Topic(topic), change, !apply); err != nil {
+	if err := cluster.New(c.o.Client, 0).Alter(ctx, cluster.OfTopic(topic), change, !apply); err != nil {
 		return preview{}, err
 	}
 	p := preview{
@@ -58,7 +58,7 @@ func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
 }
 
 // inherited returns the value that a topic gets when its own is removed.
-func inherited(e settings.Entry) string {
+func inherited(e cluster.Setting) string {
 	for _, s := range e.Synonyms {
 		if s.Source != "DYNAMIC_TOPIC_CONFIG" && s.Value != nil {
 			return *s.Value

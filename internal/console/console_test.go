@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
-	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
@@ -230,7 +230,7 @@ func TestSettingsAreChangedAfterAPreview(t *testing.T) {
 	if code, body := s.post("/change/setting", form); code != 303 {
 		t.Fatalf("status %d:\n%s", code, body)
 	}
-	got, err := settings.Describe(t.Context(), s.cl, settings.Topic("orders"), "retention.ms")
+	got, err := cluster.New(s.cl, 0).Settings(t.Context(), cluster.OfTopic("orders"), "retention.ms")
 	if err != nil || got[0].Text() != "3600000" {
 		t.Errorf("%+v, %v", got, err)
 	}

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
@@ -26,7 +26,7 @@ type topicPage struct {
 
 	Groups list[topicGroup]
 
-	Settings []settings.Entry
+	Settings []cluster.Setting
 	Names    []string // of the settings that can be changed
 	All      bool
 	Notes    []string
@@ -70,9 +70,9 @@ func (c *Console) topic(r *http.Request) (page, error) {
 			}
 		}
 		if !d.All {
-			d.Settings = slices.DeleteFunc(slices.Clone(d.Settings), func(e settings.Entry) bool { return e.Layer() == "default" })
+			d.Settings = slices.DeleteFunc(slices.Clone(d.Settings), func(e cluster.Setting) bool { return e.Layer() == "default" })
 		}
-		d.Notes = settings.Notes(d.Settings)
+		d.Notes = cluster.Notes(d.Settings)
 	default:
 		p.Refresh = 0
 		d.Found, d.Running, err = c.find(d.Finder)
@@ -117,8 +117,8 @@ func (d *topicPage) groups(r *http.Request, s *watch.Snapshot) {
 }
 
 // settings reads the settings of a topic.
-func (c *Console) settings(topic string) ([]settings.Entry, bool, error) {
-	return later(c.jobs, "settings "+topic, func(ctx context.Context, _ func([]settings.Entry)) ([]settings.Entry, error) {
-		return settings.Describe(ctx, c.o.Client, settings.Topic(topic))
+func (c *Console) settings(topic string) ([]cluster.Setting, bool, error) {
+	return later(c.jobs, "settings "+topic, func(ctx context.Context, _ func([]cluster.Setting)) ([]cluster.Setting, error) {
+		return cluster.New(c.o.Client, 0).Settings(ctx, cluster.OfTopic(topic))
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // selector holds the flags that select the resource.
@@ -31,25 +31,25 @@ func (s *selector) bind(cmd *cobra.Command, a *app.App) {
 	})
 }
 
-func (s *selector) resource() (settings.Resource, error) {
-	var found []settings.Resource
+func (s *selector) resource() (cluster.Resource, error) {
+	var found []cluster.Resource
 	if s.topic != "" {
-		found = append(found, settings.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: s.topic})
+		found = append(found, cluster.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: s.topic})
 	}
 	if s.broker >= 0 {
-		found = append(found, settings.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(s.broker))})
+		found = append(found, cluster.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(s.broker))})
 	}
 	if s.cluster {
-		found = append(found, settings.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: ""})
+		found = append(found, cluster.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: ""})
 	}
 	if s.group != "" {
-		found = append(found, settings.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: s.group})
+		found = append(found, cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: s.group})
 	}
 	if s.metrics != "" {
-		found = append(found, settings.Resource{Type: kmsg.ConfigResourceTypeClientMetrics, Name: s.metrics})
+		found = append(found, cluster.Resource{Type: kmsg.ConfigResourceTypeClientMetrics, Name: s.metrics})
 	}
 	if len(found) != 1 {
-		return settings.Resource{}, app.Usage("say whose settings you mean, once").
+		return cluster.Resource{}, app.Usage("say whose settings you mean, once").
 			Fix("use one of --topic NAME, --broker ID, --cluster, --group NAME, --client-metrics NAME")
 	}
 	return found[0], nil
@@ -95,8 +95,8 @@ func describe(cmd *cobra.Command, a *app.App, s *selector, keys []string, all, d
 	if err != nil {
 		return err
 	}
-	notes := settings.Notes(entries)
-	shown := []settings.Entry{}
+	notes := cluster.Notes(entries)
+	shown := []cluster.Setting{}
 	for _, e := range entries {
 		if all || len(keys) > 0 || e.Source != "DEFAULT_CONFIG" {
 			shown = append(shown, e)
@@ -122,7 +122,7 @@ func cmpNil(notes []string) []string {
 	return notes
 }
 
-func absent(keys []string, entries []settings.Entry) string {
+func absent(keys []string, entries []cluster.Setting) string {
 	var missing []string
 	for _, k := range keys {
 		found := false
@@ -136,7 +136,7 @@ func absent(keys []string, entries []settings.Entry) string {
 	return strings.Join(missing, ", ")
 }
 
-func printEntries(a *app.App, r settings.Resource, entries []settings.Entry, docs bool) {
+func printEntries(a *app.App, r cluster.Resource, entries []cluster.Setting, docs bool) {
 	if len(entries) == 0 {
 		a.Note("%s: every setting has its default; see them with --all", r)
 		return
@@ -178,7 +178,7 @@ func setCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return Alter(cmd.Context(), a, r, settings.Change{Set: values})
+			return Alter(cmd.Context(), a, r, cluster.Change{Set: values})
 		},
 	}
 	s.bind(cmd, a)
@@ -197,7 +197,7 @@ func unsetCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return Alter(cmd.Context(), a, r, settings.Change{Set: map[string]string{}, Unset: args})
+			return Alter(cmd.Context(), a, r, cluster.Change{Set: map[string]string{}, Unset: args})
 		},
 	}
 	s.bind(cmd, a)

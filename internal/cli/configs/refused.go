@@ -12,13 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
-	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // Fetch returns the settings of a resource: all, or only those with the given names.
-func Fetch(ctx context.Context, adm *app.Admin, r settings.Resource, names ...string) ([]settings.Entry, error) {
-	entries, err := settings.Describe(ctx, adm.Raw, r, names...)
+func Fetch(ctx context.Context, adm *app.Admin, r cluster.Resource, names ...string) ([]cluster.Setting, error) {
+	entries, err := cluster.New(adm.Raw, 0).Settings(ctx, r, names...)
 	if err != nil {
 		return nil, refused(ctx, adm, err, r)
 	}
@@ -27,7 +26,7 @@ func Fetch(ctx context.Context, adm *app.Admin, r settings.Resource, names ...st
 
 // refused explains the error of a request. If there is no broker with that id, it lists
 // the existing ones.
-func refused(ctx context.Context, adm *app.Admin, err error, r settings.Resource) error {
+func refused(ctx context.Context, adm *app.Admin, err error, r cluster.Resource) error {
 	if answered := new(kerr.Error); errors.As(err, &answered) || r.Type != kmsg.ConfigResourceTypeBroker || r.Name == "" {
 		return unchanged(err, r)
 	}
@@ -43,7 +42,7 @@ func refused(ctx context.Context, adm *app.Admin, err error, r settings.Resource
 		return app.From(err)
 	}
 	what := r.String()
-	if tried := new(attempt.Error); errors.As(err, &tried) {
+	if tried := new(cluster.Error); errors.As(err, &tried) {
 		what = tried.What
 	}
 	return app.Failed("%s: the cluster has no such broker", what).Fix("use one of --broker %s, or --cluster for all of them", strings.Join(ids, ", "))
@@ -51,7 +50,7 @@ func refused(ctx context.Context, adm *app.Admin, err error, r settings.Resource
 
 // Alter sets and unsets settings of a resource in one atomic request and prints the
 // changes.
-func Alter(ctx context.Context, a *app.App, r settings.Resource, c settings.Change) error {
+func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change) error {
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -59,7 +58,7 @@ func Alter(ctx context.Context, a *app.App, r settings.Resource, c settings.Chan
 	defer adm.Close()
 	reqCtx, cancel := a.Request(ctx)
 	defer cancel()
-	if err := settings.Alter(reqCtx, adm.Raw, r, c, false); err != nil {
+	if err := cluster.New(adm.Raw, 0).Alter(reqCtx, r, c, false); err != nil {
 		return refused(reqCtx, adm, err, r)
 	}
 	NoteUnused(reqCtx, a, adm, r, c.Set)
@@ -68,12 +67,12 @@ func Alter(ctx context.Context, a *app.App, r settings.Resource, c settings.Chan
 
 // NoteUnused says which of the settings that were just set the cluster only stores. The
 // change has been made, so it is no error if they cannot be read.
-func NoteUnused(ctx context.Context, a *app.App, adm *app.Admin, r settings.Resource, set map[string]string) {
+func NoteUnused(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resource, set map[string]string) {
 	if len(set) == 0 {
 		return
 	}
-	entries, _ := settings.Describe(ctx, adm.Raw, r, slices.Sorted(maps.Keys(set))...)
-	for _, n := range settings.Notes(entries) {
+	entries, _ := cluster.New(adm.Raw, 0).Settings(ctx, r, slices.Sorted(maps.Keys(set))...)
+	for _, n := range cluster.Notes(entries) {
 		a.Note("note: %s", n)
 	}
 }
@@ -81,7 +80,7 @@ func NoteUnused(ctx context.Context, a *app.App, adm *app.Admin, r settings.Reso
 // unchanged explains why the cluster refused a request. Kafka returns the same error code for
 // every problem with a broker setting. Only the message shows whether the setting needs a
 // restart.
-func unchanged(err error, r settings.Resource) error {
+func unchanged(err error, r cluster.Resource) error {
 	e := app.From(err)
 	switch {
 	case r.Type != kmsg.ConfigResourceTypeBroker || !errors.Is(err, kerr.InvalidRequest):
@@ -92,7 +91,7 @@ func unchanged(err error, r settings.Resource) error {
 	return e.Fix("see the names, the values and what changes at run time with \"tidemark config describe --broker ID --all --docs\"")
 }
 
-func report(a *app.App, r settings.Resource, c settings.Change) error {
+func report(a *app.App, r cluster.Resource, c cluster.Change) error {
 	if a.JSON() {
 		if c.Unset == nil {
 			c.Unset = []string{}

@@ -9,8 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
-	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // TestUnchanged checks that a refused broker setting gets a hint: a setting that needs a
@@ -25,7 +24,7 @@ func TestUnchanged(t *testing.T) {
 		{"log.retention.ms=0: must be -1 (no limit) or at least 1", kmsg.ConfigResourceTypeBroker, "config describe --broker ID --all --docs"},
 		{"Default topic resources are not allowed.", kmsg.ConfigResourceTypeTopic, ""},
 	} {
-		err := unchanged(&attempt.Error{What: "change it", Err: kerr.InvalidRequest, Message: c.message}, settings.Resource{Type: c.kind, Name: "1"})
+		err := unchanged(&cluster.Error{What: "change it", Err: kerr.InvalidRequest, Message: c.message}, cluster.Resource{Type: c.kind, Name: "1"})
 		var e *app.Error
 		if !errors.As(err, &e) || !strings.Contains(e.Hint, c.want) || (c.want == "" && e.Hint != "") {
 			t.Errorf("%v: fix %q, want %q", err, e.Hint, c.want)

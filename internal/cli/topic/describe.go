@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
-	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -135,7 +135,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 		if d.Err != nil {
 			return adm.SuggestTopic(ctx, name, app.Explain(d.Err, "", "describe topic %s", name))
 		}
-		entries, err := configs.Fetch(ctx, adm, settings.Topic(name))
+		entries, err := configs.Fetch(ctx, adm, cluster.OfTopic(name))
 		if err != nil {
 			return err
 		}
@@ -153,7 +153,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 	return nil
 }
 
-func summarize(d kadm.TopicDetail, entries []settings.Entry) description {
+func summarize(d kadm.TopicDetail, entries []cluster.Setting) description {
 	out := description{
 		Topic: d.Topic, TopicID: types.UUID(d.ID).String(), Internal: d.IsInternal, Replication: d.Partitions.NumReplicas(),
 		Settings: map[string]string{}, Partitions: []partition{},
@@ -163,7 +163,7 @@ func summarize(d kadm.TopicDetail, entries []settings.Entry) description {
 			out.Settings[e.Name] = e.Text()
 		}
 	}
-	out.Notes = settings.Notes(entries)
+	out.Notes = cluster.Notes(entries)
 	for _, p := range d.Partitions.Sorted() {
 		row := partition{
 			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
@@ -247,7 +247,7 @@ func alterCommand(a *app.App) *cobra.Command {
 			if len(values)+len(unset) == 0 {
 				return app.Usage("nothing to change").Fix("add --set KEY=VALUE or --unset KEY")
 			}
-			return configs.Alter(cmd.Context(), a, settings.Topic(args[0]), settings.Change{Set: values, Unset: unset})
+			return configs.Alter(cmd.Context(), a, cluster.OfTopic(args[0]), cluster.Change{Set: values, Unset: unset})
 		},
 	}
 	cmd.Flags().StringArrayVar(&set, "set", nil, "setting to give a value, as `KEY=VALUE`; may be repeated")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
-	"github.com/tidemark-io/tidemark/internal/ops/settings"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -103,7 +103,7 @@ func create(cmd *cobra.Command, a *app.App, name string, o createOptions) error 
 		return app.Explain(r.Err, r.ErrMessage, "create topic %s", name)
 	}
 	if !existed && !o.dryRun {
-		configs.NoteUnused(ctx, a, adm, settings.Topic(name), given)
+		configs.NoteUnused(ctx, a, adm, cluster.OfTopic(name), given)
 	}
 	out := created{Topic: name, Partitions: r.NumPartitions, Replication: r.ReplicationFactor, Existed: existed, DryRun: o.dryRun}
 	if r.ID != (kadm.TopicID{}) {

@@ -1,6 +1,4 @@
-// Package settings reads and changes the settings of topics, brokers and other resources of a
-// cluster, for the command line and the console.
-package settings
+package cluster
 
 import (
 	"context"
@@ -10,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // Resource is a topic, a broker or something else that has settings. A broker with an
@@ -23,8 +21,8 @@ type Resource struct {
 	Name string
 }
 
-// Topic returns the resource for a topic.
-func Topic(name string) Resource { return Resource{kmsg.ConfigResourceTypeTopic, name} }
+// OfTopic returns the resource for a topic.
+func OfTopic(name string) Resource { return Resource{kmsg.ConfigResourceTypeTopic, name} }
 
 // String returns the resource for display.
 func (r Resource) String() string {
@@ -39,8 +37,8 @@ func (r Resource) String() string {
 	return strings.ToLower(r.Type.String()) + " " + r.Name
 }
 
-// Entry is a setting as the cluster describes it.
-type Entry struct {
+// Setting is a setting as the cluster describes it.
+type Setting struct {
 	Name      string    `json:"name"`
 	Value     *string   `json:"value"` // null: no value, or secret
 	Type      string    `json:"type"`
@@ -59,7 +57,7 @@ type Synonym struct {
 }
 
 // Text returns the value for display.
-func (e Entry) Text() string {
+func (e Setting) Text() string {
 	switch {
 	case e.Sensitive:
 		return "(secret)"
@@ -76,7 +74,7 @@ var sourceWords = map[string]string{
 }
 
 // Layer returns where the value comes from in one word, such as topic or default.
-func (e Entry) Layer() string {
+func (e Setting) Layer() string {
 	if word, ok := sourceWords[e.Source]; ok {
 		return word
 	}
@@ -91,7 +89,7 @@ const notInForce = "Not in force here: "
 // none ("Not in force here: VALUE: why"). A broker already warns about its own
 // configuration file when it starts. So for settings from that file, there is only a
 // warning if it is about the value.
-func Notes(entries []Entry) []string {
+func Notes(entries []Setting) []string {
 	var notes []string
 	for _, e := range entries {
 		_, why, found := strings.Cut(e.Doc, notInForce)
@@ -107,49 +105,80 @@ func Notes(entries []Entry) []string {
 	return notes
 }
 
-// Describe returns the settings of a resource by name: all, or only those with the given
+// Settings returns the settings of a resource by name: all, or only those with the given
 // names.
-func Describe(ctx context.Context, cl *kgo.Client, r Resource, names ...string) ([]Entry, error) {
+func (r *Reader) Settings(ctx context.Context, of Resource, names ...string) ([]Setting, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms, req.IncludeDocumentation = true, true
 	res := kmsg.NewDescribeConfigsRequestResource()
-	res.ResourceType, res.ResourceName = r.Type, r.Name
+	res.ResourceType, res.ResourceName = of.Type, of.Name
 	if len(names) > 0 {
 		res.ConfigNames = names // nil means all; some clusters do not accept an empty list
 	}
 	req.Resources = append(req.Resources, res)
-	resp, err := req.RequestWith(ctx, requestor(cl, r))
+	resp, err := req.RequestWith(ctx, r.holder(of, r))
 	if err != nil {
-		return nil, attempt.Failed(err, "describe %s", r)
+		return nil, Failed(err, "describe %s", of)
 	}
 	if len(resp.Resources) != 1 {
-		return nil, fmt.Errorf("describe %s: the cluster answered for %d resources", r, len(resp.Resources))
+		return nil, fmt.Errorf("describe %s: the cluster answered for %d resources", of, len(resp.Resources))
 	}
 	got := resp.Resources[0]
-	if err := attempt.Refused(got.ErrorCode, got.ErrorMessage, "describe %s", r); err != nil {
+	if err := Refused(got.ErrorCode, got.ErrorMessage, "describe %s", of); err != nil {
 		return nil, err
 	}
-	var entries []Entry
+	var entries []Setting
 	for _, c := range got.Configs {
-		entries = append(entries, entryOf(c))
+		entries = append(entries, settingOf(c))
 	}
-	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(entries, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
 	return entries, nil
 }
 
-// requestor returns the client for a request. Only the broker itself can answer requests
-// about its settings.
-func requestor(cl *kgo.Client, r Resource) kmsg.Requestor {
-	if r.Type == kmsg.ConfigResourceTypeBroker && r.Name != "" {
-		if id, err := strconv.ParseInt(r.Name, 10, 32); err == nil {
-			return cl.Broker(int(id))
+// TopicSettings returns all settings of topics, by topic.
+func (r *Reader) TopicSettings(ctx context.Context, topics []string) cover.Reading[map[string][]Setting] {
+	found := map[string][]Setting{}
+	var gaps cover.Gaps
+	for some := range slices.Chunk(topics, maxResources) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range some {
+			res := kmsg.NewDescribeConfigsRequestResource()
+			res.ResourceType, res.ResourceName = kmsg.ConfigResourceTypeTopic, name
+			req.Resources = append(req.Resources, res)
+		}
+		resp, err := req.RequestWith(ctx, r)
+		if err != nil {
+			return cover.Of(found, append(gaps, GapOf("settings of topics", err))...)
+		}
+		for _, got := range resp.Resources {
+			if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
+				gaps = append(gaps, GapOf("settings of topic "+got.ResourceName, err))
+				continue
+			}
+			for _, c := range got.Configs {
+				found[got.ResourceName] = append(found[got.ResourceName], settingOf(c))
+			}
 		}
 	}
-	return cl
+	return cover.Of(found, gaps...)
 }
 
-func entryOf(c kmsg.DescribeConfigsResponseResourceConfig) Entry {
-	e := Entry{
+// maxResources bounds the topics whose settings one request asks for.
+const maxResources = 500
+
+// holder returns whom to ask about a resource. Only a broker itself can answer for its
+// settings; for the rest there is anybody.
+func (r *Reader) holder(of Resource, anybody kmsg.Requestor) kmsg.Requestor {
+	if of.Type == kmsg.ConfigResourceTypeBroker && of.Name != "" {
+		if id, err := strconv.ParseInt(of.Name, 10, 32); err == nil {
+			return r.cl.Broker(int(id))
+		}
+	}
+	return anybody
+}
+
+func settingOf(c kmsg.DescribeConfigsResponseResourceConfig) Setting {
+	e := Setting{
 		Name: c.Name, Value: c.Value, Type: strings.ToLower(c.ConfigType.String()), Source: c.Source.String(),
 		ReadOnly: c.ReadOnly, Sensitive: c.IsSensitive, Doc: text(c.Documentation), Synonyms: []Synonym{},
 	}
@@ -175,11 +204,11 @@ type Change struct {
 
 // Alter makes a change in one atomic request. If dry is true, the cluster only validates
 // the change.
-func Alter(ctx context.Context, cl *kgo.Client, r Resource, c Change, dry bool) error {
+func (r *Reader) Alter(ctx context.Context, of Resource, c Change, dry bool) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = dry
 	res := kmsg.NewIncrementalAlterConfigsRequestResource()
-	res.ResourceType, res.ResourceName = r.Type, r.Name
+	res.ResourceType, res.ResourceName = of.Type, of.Name
 	for _, k := range slices.Sorted(maps.Keys(c.Set)) {
 		v := c.Set[k]
 		res.Configs = append(res.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Op: kmsg.IncrementalAlterConfigOpSet, Value: &v})
@@ -188,12 +217,12 @@ func Alter(ctx context.Context, cl *kgo.Client, r Resource, c Change, dry bool) 
 		res.Configs = append(res.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
 	req.Resources = append(req.Resources, res)
-	resp, err := req.RequestWith(ctx, requestor(cl, r))
+	resp, err := req.RequestWith(ctx, r.holder(of, once{r}))
 	if err != nil {
-		return attempt.Failed(err, "change %s", r)
+		return Failed(err, "change %s", of)
 	}
 	for _, got := range resp.Resources {
-		if err := attempt.Refused(got.ErrorCode, got.ErrorMessage, "change %s", r); err != nil {
+		if err := Refused(got.ErrorCode, got.ErrorMessage, "change %s", of); err != nil {
 			return err
 		}
 	}

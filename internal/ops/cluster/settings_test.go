@@ -1,4 +1,4 @@
-package settings
+package cluster
 
 import (
 	"slices"
@@ -22,7 +22,7 @@ func TestNotes(t *testing.T) {
 		{"compact,delete", "DYNAMIC_DEFAULT_BROKER_CONFIG", partly, []string{"k is set but not in force: compact: not yet carried out"}},
 		{"compact", "STATIC_BROKER_CONFIG", partly, []string{"k is set but not in force: compact: not yet carried out"}},
 	} {
-		if got := Notes([]Entry{{Name: "k", Value: &tc.value, Source: tc.source, Doc: tc.doc}}); !slices.Equal(got, tc.want) {
+		if got := Notes([]Setting{{Name: "k", Value: &tc.value, Source: tc.source, Doc: tc.doc}}); !slices.Equal(got, tc.want) {
 			t.Errorf("%+v: %q", tc, got)
 		}
 	}

@@ -1,0 +1,217 @@
+package cluster_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func connect(t *testing.T, seeds ...string) *kgo.Client {
+	t.Helper()
+	cl := must(kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner())))
+	t.Cleanup(cl.Close)
+	return cl
+}
+
+func commit(t *testing.T, cl *kgo.Client, group, topic string, at int64) {
+	t.Helper()
+	offsets := kadm.Offsets{}
+	offsets.AddOffset(topic, 0, at, 0)
+	if err := kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func hasGap(gaps cover.Gaps, cause cover.Cause, what string) bool {
+	return slices.ContainsFunc(gaps, func(g cover.Gap) bool { return g.Cause == cause && strings.Contains(g.String(), what) })
+}
+
+func TestAHealthyNodeIsReadWithoutGaps(t *testing.T) {
+	cl := connect(t, testkit.StartServer(t, "").Bootstrap())
+	ctx, r := t.Context(), cluster.New(cl, time.Minute)
+	must(kadm.NewClient(cl).CreateTopic(ctx, 2, 1, nil, "orders"))
+	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	commit(t, cl, "billing", "orders", 1)
+	first := cluster.TopicPartition{Topic: "orders"}
+
+	layout, gaps := must(r.Partitions(ctx, nil)).Seen()
+	if orders := layout.Topic("orders"); len(gaps) > 0 || len(orders.Partitions) != 2 || orders.Partitions[1].ELR == nil {
+		t.Errorf("layout %+v, gaps %v", layout, gaps)
+	}
+	listed, gaps := must(r.Groups(ctx)).Seen()
+	if len(gaps) > 0 || len(listed) != 1 || listed[0].Name != "billing" {
+		t.Errorf("groups %+v, gaps %v", listed, gaps)
+	}
+	groups, gaps := r.ReadGroups(ctx, []string{"billing", "nobody"}).Seen()
+	if c := groups[0].Commits; len(gaps) > 0 || len(c) != 1 || c[0].TopicPartition != first || c[0].Offset != 1 || c[0].LeaderEpoch != 0 || c[0].SinceMs == 0 {
+		t.Errorf("groups %+v, gaps %v", groups, gaps)
+	}
+	if g := groups[1]; g.Type != "" || len(g.Commits) > 0 {
+		t.Errorf("a group that does not exist: %+v", g)
+	}
+	bounds, gaps := r.Bounds(ctx, "orders", "none").Seen()
+	if end, err := bounds.Find(bounds.HighWatermark, "orders", 0); len(gaps) > 0 || err != nil || end.Offset != 2 {
+		t.Errorf("end %v, %v, gaps %v", end, err, gaps)
+	}
+	epoch := cluster.Epoch{TopicPartition: first}
+	if ends, gaps := r.EpochEnds(ctx, []cluster.Epoch{epoch}).Seen(); len(gaps) > 0 || ends[epoch].End != 2 {
+		t.Errorf("epochs %v, gaps %v", ends, gaps)
+	}
+	if ends, gaps := r.LogEnds(ctx, layout.Brokers[0].ID, []cluster.TopicPartition{first}).Seen(); len(gaps) > 0 || ends[first] != 2 {
+		t.Errorf("log ends %v, gaps %v", ends, gaps)
+	}
+	if dirs, gaps := r.LogDirs(ctx, layout.IDs()).Seen(); len(gaps) > 0 || dirs[0].Sizes[first] == 0 {
+		t.Errorf("directories %v, gaps %v", dirs, gaps)
+	}
+	if q := must(r.Quorum(ctx)); len(q.Voters) != 1 || q.Leader != q.Voters[0] {
+		t.Errorf("quorum %+v", q)
+	}
+	if err := r.Alter(ctx, cluster.OfTopic("orders"), cluster.Change{Set: map[string]string{"retention.ms": "77000"}}, false); err != nil {
+		t.Fatal(err)
+	}
+	settings, gaps := r.TopicSettings(ctx, []string{"orders"}).Seen()
+	if len(gaps) > 0 || !slices.ContainsFunc(settings["orders"], func(s cluster.Setting) bool { return s.Text() == "77000" }) {
+		t.Errorf("settings %v, gaps %v", settings, gaps)
+	}
+	if err := r.Elect(ctx, cluster.Preferred, []cluster.TopicPartition{first}); err != nil {
+		t.Error(err)
+	}
+	if err := r.Reassign(ctx, "orders", [][]int32{{99}}); err == nil {
+		t.Error("replicas were moved to a broker that does not exist")
+	}
+}
+
+// TestASilentBrokerCostsOnlyItsOwnPart lists the silent broker first, and lets it come back.
+func TestASilentBrokerCostsOnlyItsOwnPart(t *testing.T) {
+	fake := must(kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(3, "orders")))
+	t.Cleanup(fake.Close)
+	var names []string
+	writer := connect(t, fake.ListenAddrs()...)
+	for i := range 9 {
+		names = append(names, fmt.Sprint("g", i))
+		commit(t, writer, names[i], "orders", 0)
+	}
+	for p := range int32(3) {
+		if err := fake.MoveTopicPartition("orders", p, p); err != nil {
+			t.Fatal(err)
+		}
+	}
+	resume := make(chan struct{})
+	fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		if fake.CurrentNode() == 0 {
+			fake.SleepControl(func() { <-resume })
+		}
+		return nil, nil, false
+	})
+	ctx, r := t.Context(), cluster.New(connect(t, fake.ListenAddrs()...), 9*time.Second)
+	if _, gaps := must(r.Groups(ctx)).Seen(); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the groups of broker 0") {
+		t.Errorf("gaps of the list: %v", gaps)
+	}
+	groups, _ := r.ReadGroups(ctx, names).Seen()
+	for _, g := range groups {
+		if silent := fake.CoordinatorFor(g.Name) == 0; silent != (g.Err != nil) || !silent && g.Commits[0].Topic != "orders" {
+			t.Errorf("group %+v", g)
+		}
+	}
+	if gaps := r.Bounds(ctx, "orders").Gaps(); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the log of orders/0: broker 0") {
+		t.Errorf("gaps of the bounds: %v", gaps)
+	}
+	close(resume)
+	for tick := time.Tick(10 * time.Millisecond); len(r.Bounds(ctx, "orders").Gaps()) > 0; {
+		<-tick
+	}
+}
+
+func TestGroupsWithoutACoordinatorAreAGap(t *testing.T) {
+	fake := must(kfake.NewCluster(kfake.NumBrokers(1)))
+	t.Cleanup(fake.Close)
+	cl := connect(t, fake.ListenAddrs()...)
+	healthy := must(kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl))
+	for _, c := range []struct {
+		name        string
+		leader      int32
+		topicErr    int16
+		coordinator int16
+		gap         cover.Cause
+	}{
+		{"every partition has a leader", 0, 0, 0, ""},
+		{"a partition has none", -1, 0, 0, cover.NoLeader},
+		{"the topic is hidden, and every group has a coordinator", 0, kerr.TopicAuthorizationFailed.Code, 0, ""},
+		{"the topic is hidden, and a group has none", 0, kerr.TopicAuthorizationFailed.Code, kerr.CoordinatorNotAvailable.Code, cover.NoLeader},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			fake.Control(func(request kmsg.Request) (kmsg.Response, error, bool) {
+				if t.Context().Err() != nil {
+					fake.DropControl()
+					return nil, nil, false
+				}
+				fake.KeepControl()
+				switch req := request.(type) {
+				case *kmsg.MetadataRequest:
+					resp := req.ResponseKind().(*kmsg.MetadataResponse)
+					resp.Brokers = healthy.Brokers
+					resp.Topics = []kmsg.MetadataResponseTopic{{
+						Topic: new("__consumer_offsets"), ErrorCode: c.topicErr,
+						Partitions: []kmsg.MetadataResponseTopicPartition{{Partition: 0}, {Partition: 1, Leader: c.leader}},
+					}}
+					return resp, nil, len(req.Topics) == 1 && *req.Topics[0].Topic == "__consumer_offsets"
+				case *kmsg.FindCoordinatorRequest:
+					resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
+					for _, key := range req.CoordinatorKeys {
+						resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key})
+					}
+					resp.Coordinators[7].ErrorCode = c.coordinator
+					return resp, nil, true
+				}
+				return nil, nil, false
+			})
+			gaps := must(cluster.New(cl, time.Minute).Groups(t.Context())).Gaps()
+			if c.gap == "" && len(gaps) > 0 || c.gap != "" && !hasGap(gaps, c.gap, "__consumer_offsets") {
+				t.Errorf("gaps %v, want %q", gaps, c.gap)
+			}
+		})
+	}
+}
+
+func TestWhatACLsFilterOutIsAGap(t *testing.T) {
+	fake := testkit.StartGuardedFake(t, kfake.SeedTopics(1, "orders", "secret"))
+	cl := connect(t, fake.ListenAddrs()...)
+	ctx, r := t.Context(), cluster.New(cl, time.Minute)
+	if gaps := append(r.HiddenTopics(ctx, nil), must(r.Groups(ctx)).Gaps()...); len(gaps) > 0 {
+		t.Errorf("a user who may see everything: %v", gaps)
+	}
+	testkit.DenyTopic(t, fake, "secret")
+	if layout, gaps := must(r.Layout(ctx, nil)).Seen(); layout.Topic("secret") != nil || !hasGap(gaps, cover.Permission, "secret") {
+		t.Errorf("topics %v, gaps %v", layout.Topics, gaps)
+	}
+	if gaps := r.HiddenTopics(ctx, []string{"orders"}); len(gaps) > 0 {
+		t.Errorf("a topic that the user may describe: %v", gaps)
+	}
+	deny := kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll).Deny("User:ANONYMOUS").DenyHosts("*")
+	must(kadm.NewClient(cl).CreateACLs(ctx, deny))
+	if gaps := must(r.Groups(ctx)).Gaps(); !hasGap(gaps, cover.Permission, "Describe on the cluster") {
+		t.Errorf("without rights on the cluster: %v", gaps)
+	}
+}

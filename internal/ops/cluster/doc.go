@@ -1,0 +1,16 @@
+// Package cluster reads and changes a Kafka cluster for all tools: brokers, partitions, the
+// metadata quorum, log bounds, groups with their commits, and settings.
+//
+// Invariants: what can be read in part comes as a cover.Reading that names its gaps. That
+// includes the answers that a cluster shortens without an error: ListGroups leaves out the
+// groups of a coordinator that has no leader, and under ACLs, ListGroups, Metadata and
+// OffsetFetch leave out what the user may not describe.
+//
+// A broker that accepts connections and never answers costs a Reader one wait. A request that
+// any broker can answer goes to a second one if the first hesitates. Requests for certain
+// brokers go out side by side, and fail at once for a broker that is known to be silent. So the
+// Reader routes requests itself: franz-go would look up leaders and coordinators at whichever
+// broker is next.
+//
+// Locks: Reader.mu guards what a Reader remembers. It is never held during a request.
+package cluster

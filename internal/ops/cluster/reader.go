@@ -1,0 +1,300 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+const (
+	// DefaultTimeout is the time for a reading if New is given none.
+	DefaultTimeout = 10 * time.Second
+	// hesitation is how long a broker has to answer before a second one is asked too. It
+	// doubles with every second broker, so that a large answer is not ordered from all.
+	hesitation = 250 * time.Millisecond
+	// maxAsked bounds how many brokers get one request that any can answer.
+	maxAsked = 8
+	// maxAtOnce bounds how many brokers are asked for their own parts at the same time.
+	maxAtOnce = 64
+	// backoff is the pause before a leader or a coordinator that has moved is looked up again.
+	backoff = 100 * time.Millisecond
+)
+
+// Reader reads a cluster. It remembers which brokers are silent, so a program should keep one.
+// It may be used concurrently.
+type Reader struct {
+	cl       *kgo.Client
+	patience time.Duration // with one broker, for one request
+
+	// Pace is called before each request, unless it is nil. It may wait, to bound their rate.
+	// It must be set before the first request.
+	Pace func(context.Context)
+
+	mu      sync.Mutex
+	brokers []int32                    // of the last metadata
+	quick   int32                      // the broker that last answered first
+	silent  map[int32]bool             // each has a goroutine that waits for its next answer
+	leaders map[string]map[int32]int32 // of the last metadata of each topic
+}
+
+// New returns a reader that uses cl. timeout is the time that a whole reading may take. One
+// broker gets a third of it, so that there is time left for the others.
+func New(cl *kgo.Client, timeout time.Duration) *Reader {
+	return &Reader{
+		cl: cl, patience: cmp.Or(timeout, DefaultTimeout) / 3, quick: -1,
+		silent: map[int32]bool{}, leaders: map[string]map[int32]int32{},
+	}
+}
+
+// Client returns the client below the reader.
+func (r *Reader) Client() *kgo.Client { return r.cl }
+
+// Broker returns the handle of a broker. Requests through it wait as long as their context
+// lets them, which is what a fetch needs.
+func (r *Reader) Broker(id int) *kgo.Broker { return r.cl.Broker(id) }
+
+// SilentError means that a broker has not answered in time.
+type SilentError struct {
+	Broker int32
+	For    time.Duration
+}
+
+// Error implements error.
+func (e *SilentError) Error() string {
+	return fmt.Sprintf("broker %d has not answered for at least %s", e.Broker, words.Time(e.For))
+}
+
+// Ask sends a request that changes nothing to one broker. It returns a *SilentError if the
+// broker takes more than its share of the time, or has done so before and not answered since.
+func (r *Reader) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	r.mu.Lock()
+	silent, patience := r.silent[broker], r.patience
+	if len(r.brokers) == 1 {
+		patience *= 3 // nobody else needs the time
+	}
+	r.mu.Unlock()
+	if silent {
+		return nil, &SilentError{broker, patience}
+	}
+	r.pace(ctx)
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	resp, err := r.send(limited, broker, req)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		r.markSilent(broker)
+		return nil, &SilentError{broker, patience}
+	}
+	return resp, err
+}
+
+func (r *Reader) pace(ctx context.Context) {
+	if r.Pace != nil {
+		r.Pace(ctx)
+	}
+}
+
+// send tries twice, because the broker may have closed a connection that was idle.
+func (r *Reader) send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := r.cl.Broker(int(broker)).Request(ctx, clone(req))
+	if err != nil && ctx.Err() == nil && !Unsupported(err) {
+		return r.cl.Broker(int(broker)).Request(ctx, clone(req))
+	}
+	return resp, err
+}
+
+// clone makes a shallow copy of a request. franz-go writes the version into what it sends.
+func clone(req kmsg.Request) kmsg.Request {
+	original := reflect.ValueOf(req).Elem()
+	twin := reflect.New(original.Type())
+	twin.Elem().Set(original)
+	return twin.Interface().(kmsg.Request)
+}
+
+// markSilent notes that a broker is silent, until it answers, refuses, or the client is closed.
+func (r *Reader) markSilent(broker int32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.silent[broker] {
+		return
+	}
+	r.silent[broker] = true
+	go func() {
+		for waited := true; waited; {
+			ctx, cancel := context.WithTimeout(context.Background(), r.patience)
+			_, err := r.send(ctx, broker, noTopics())
+			waited = err != nil && ctx.Err() != nil
+			cancel()
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.silent, broker)
+	}()
+}
+
+// noTopics returns the cheapest request that shows whether a broker works.
+func noTopics() *kmsg.MetadataRequest {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // nil would mean all topics
+	return req
+}
+
+// Request sends a request that any broker can answer and that changes nothing. It implements
+// kmsg.Requestor.
+func (r *Reader) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if m, ok := req.(*kmsg.MetadataRequest); ok {
+		return r.metadata(ctx, m)
+	}
+	resp, _, err := r.anybody(ctx, req)
+	return resp, err
+}
+
+// metadata asks through the client, which has to learn of new brokers too. The client takes
+// another broker for each request.
+func (r *Reader) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	r.pace(ctx)
+	tries := min(maxAsked, len(r.cl.DiscoveredBrokers())+len(r.cl.SeedBrokers()))
+	answer, _, err := first(ctx, tries, true, func(ctx context.Context, _ int) (kmsg.Response, error) {
+		return r.cl.Request(ctx, clone(req))
+	})
+	if err != nil {
+		return nil, err
+	}
+	resp := answer.(*kmsg.MetadataResponse)
+	r.remember(req, resp)
+	return resp, nil
+}
+
+// anybody returns the first answer, and the broker that gave it.
+func (r *Reader) anybody(ctx context.Context, req kmsg.Request) (kmsg.Response, int32, error) {
+	order, err := r.candidates(ctx)
+	if err != nil {
+		return nil, -1, err
+	}
+	r.pace(ctx)
+	resp, i, err := first(ctx, min(maxAsked, len(order)), false, func(ctx context.Context, i int) (kmsg.Response, error) {
+		return r.send(ctx, order[i], req)
+	})
+	if err != nil {
+		return nil, -1, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.quick = order[i]
+	return resp, order[i], nil
+}
+
+// candidates returns the brokers, those first that are most likely to answer.
+func (r *Reader) candidates(ctx context.Context) ([]int32, error) {
+	r.mu.Lock()
+	known := len(r.brokers) > 0
+	r.mu.Unlock()
+	if !known {
+		if _, err := r.metadata(ctx, noTopics()); err != nil {
+			return nil, err
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.brokers) == 0 {
+		return nil, kerr.BrokerNotAvailable
+	}
+	doubt := func(id int32) int {
+		switch {
+		case r.silent[id]:
+			return 2
+		case id == r.quick:
+			return 0
+		}
+		return 1
+	}
+	return slices.SortedStableFunc(slices.Values(r.brokers), func(a, b int32) int { return cmp.Compare(doubt(a), doubt(b)) }), nil
+}
+
+// first makes up to n tries and returns the first answer with the number of its try. The next
+// try begins when the last has failed or hesitates. If tries retry by themselves, an error is
+// final instead.
+func first(ctx context.Context, n int, retried bool, try func(context.Context, int) (kmsg.Response, error)) (kmsg.Response, int, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		resp kmsg.Response
+		try  int
+		err  error
+	}
+	results := make(chan result, n)
+	next := time.NewTimer(0)
+	defer next.Stop()
+	var firstErr error
+	for begun, ended := 0, 0; ended < n; {
+		select {
+		case <-next.C:
+			if begun == n {
+				continue
+			}
+			go func(i int) {
+				resp, err := try(ctx, i)
+				results <- result{resp, i, err}
+			}(begun)
+			next.Reset(hesitation << (begun / 2))
+			begun++
+		case got := <-results:
+			if got.err == nil || retried || Unsupported(got.err) || errors.Is(got.err, ctx.Err()) {
+				return got.resp, got.try, got.err
+			}
+			ended++
+			firstErr = cmp.Or(firstErr, got.err)
+			next.Reset(0)
+		}
+	}
+	return nil, 0, firstErr
+}
+
+// once sends requests that change something. It finds a broker that answers, and asks only
+// that one. Brokers pass such requests on to the controller.
+type once struct{ r *Reader }
+
+// Request implements kmsg.Requestor.
+func (o once) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	_, broker, err := o.r.anybody(ctx, noTopics())
+	if err != nil {
+		return nil, err
+	}
+	return o.r.cl.Broker(int(broker)).Request(ctx, req)
+}
+
+// Each calls do for each broker, side by side, and returns the results in the same order.
+func Each[T any](brokers []int32, do func(broker int32) T) []T {
+	results := make([]T, len(brokers))
+	var work errgroup.Group
+	work.SetLimit(maxAtOnce)
+	for i, id := range brokers {
+		work.Go(func() error {
+			results[i] = do(id)
+			return nil
+		})
+	}
+	_ = work.Wait() // do returns no error
+	return results
+}
+
+// pause waits before the next try, and reports whether ctx allows one.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
