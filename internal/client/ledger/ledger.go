@@ -12,6 +12,9 @@ const (
 	Unknown  = "unknown"
 )
 
+// Null is the outcome of a row that has NULL there. Its writer has not noted one yet.
+const Null = "null"
+
 // Outcomes of a consumer's line. A line without an outcome means Done.
 const (
 	Done        = "done"
@@ -37,17 +40,24 @@ type Entry struct {
 	Seq       int64  // number of the event among those of its entity
 	AtMs      int64  // when the line was written, in Unix milliseconds
 	Error     string
+	Group     string // whose effect it is
+
+	// A list of effects may close many records with one line: those from Offset to Last, or
+	// all below Effect. AppendTo does not write these two.
+	Last, Effect int64
 }
 
 // Blank returns an entry in which everything is absent.
 func Blank() Entry {
-	return Entry{Partition: Absent, Offset: Absent, Epoch: Absent, Seq: Absent, AtMs: Absent}
+	return Entry{Partition: Absent, Offset: Absent, Epoch: Absent, Seq: Absent, AtMs: Absent, Last: Absent, Effect: Absent}
 }
 
 // AppendTo appends the entry to b as a line, with a newline at the end.
 func (e *Entry) AppendTo(b []byte) []byte {
 	b = appendText(append(b, `{"id":`...), e.ID)
-	for _, f := range []struct{ name, value string }{{"topic", e.Topic}, {"outcome", e.Outcome}, {"append", e.Append}, {"entity", e.Entity}, {"error", e.Error}} {
+	for _, f := range []struct{ name, value string }{
+		{"topic", e.Topic}, {"outcome", e.Outcome}, {"append", e.Append}, {"entity", e.Entity}, {"error", e.Error}, {"group", e.Group},
+	} {
 		if f.value != "" {
 			b = appendText(append(append(append(b, `,"`...), f.name...), `":`...), f.value)
 		}
@@ -72,41 +82,4 @@ func appendText(b []byte, s string) []byte {
 		}
 	}
 	return append(append(append(b, '"'), s...), '"')
-}
-
-// line is an entry as encoding/json reads it.
-type line struct {
-	ID        string `json:"id"`
-	Topic     string `json:"topic"`
-	Partition *int32 `json:"partition"`
-	Offset    *int64 `json:"offset"`
-	Epoch     *int32 `json:"epoch"`
-	Outcome   string `json:"outcome"`
-	Append    string `json:"append"`
-	Entity    string `json:"entity"`
-	Seq       *int64 `json:"seq"`
-	AtMs      *int64 `json:"at_ms"`
-	Error     string `json:"error"`
-}
-
-// Parse reads a line. Unknown names are ignored.
-func Parse(text []byte) (Entry, error) {
-	if e, ok := scan(text); ok {
-		return e, nil
-	}
-	var l line
-	if err := json.Unmarshal(text, &l); err != nil {
-		return Blank(), err
-	}
-	return Entry{
-		ID: l.ID, Topic: l.Topic, Outcome: l.Outcome, Append: l.Append, Entity: l.Entity, Error: l.Error,
-		Partition: or(l.Partition), Offset: or(l.Offset), Epoch: or(l.Epoch), Seq: or(l.Seq), AtMs: or(l.AtMs),
-	}, nil
-}
-
-func or[T int32 | int64](n *T) T {
-	if n == nil {
-		return Absent
-	}
-	return *n
 }

@@ -8,7 +8,7 @@ import (
 // scan reads the lines that AppendTo writes, several times faster than encoding/json,
 // which takes most of the time when a ledger has millions of lines. It returns false for
 // everything that is not as simple: escapes, letters beyond ASCII, null, fractions, nested
-// values, unknown names, and wrong JSON. Parse gives those to encoding/json.
+// values, unknown names, and wrong JSON. Format.Parse gives those to encoding/json.
 func scan(text []byte) (Entry, bool) {
 	e, s := Blank(), scanner{text: text}
 	if !s.skip('{') {
@@ -51,6 +51,8 @@ func (s *scanner) field(name string, e *Entry) bool {
 		return s.words(&e.Entity)
 	case "error":
 		return s.words(&e.Error)
+	case "group":
+		return s.words(&e.Group)
 	case "partition":
 		return s.short(&e.Partition)
 	case "offset":

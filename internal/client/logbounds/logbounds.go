@@ -57,7 +57,7 @@ type Bounds struct {
 // Read reads the bounds of topics. If it returns an error, no bounds are known. Errors of
 // single topics or partitions are in the result.
 func Read(ctx context.Context, cl Client, topics ...string) (*Bounds, error) {
-	found, err := describe(ctx, cl, topics)
+	found, err := Describe(ctx, cl, topics...)
 	if err != nil {
 		return &Bounds{}, err
 	}
@@ -143,8 +143,8 @@ func (b *Bounds) Err() error {
 	return errors.Join(errs...)
 }
 
-// describe reads the ids and partitions of topics.
-func describe(ctx context.Context, cl Client, topics []string) (map[string]Topic, error) {
+// Describe reads the ids and partitions of topics.
+func Describe(ctx context.Context, cl Client, topics ...string) (map[string]Topic, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // nil would mean all topics
 	for _, name := range topics {

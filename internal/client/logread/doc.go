@@ -6,5 +6,6 @@
 // offsets and ends when it has passed the last one.
 //
 // Invariants: Next returns every record that is still in the log once, in the order of
-// its partition. A Reader must be used by one goroutine at a time.
+// its partition. Offsets that retention has taken are noted in Removed, because they may have
+// been records. A Reader must be used by one goroutine at a time.
 package logread

@@ -60,34 +60,67 @@ func (e *PartitionError) Error() string { return fmt.Sprintf("%s/%d: %v", e.Topi
 // Unwrap returns the cause.
 func (e *PartitionError) Unwrap() error { return e.Err }
 
+// Client contains the methods of *kgo.Client that this package needs.
+type Client interface {
+	logbounds.Client
+	kmsg.Requestor
+	Broker(id int) *kgo.Broker
+}
+
 // Reader reads spans. Left is what is still to be read; it may be changed between two
 // calls of Next. Bytes bounds how much of a partition one call reads, in whole batches.
 type Reader struct {
 	Left  Spans
 	Bytes int32
+	// Patience is how long a partition may be without a leader that answers. After that it
+	// ends with a PartitionError. If Patience is 0, only the context ends the wait.
+	Patience time.Duration
+	// Removed is the offsets that were passed because the log began above them.
+	Removed Spans
+	// Aborted is called for the records of aborted transactions that read_committed leaves
+	// out, unless it is nil.
+	Aborted func(*kgo.Record)
 
-	cl        *kgo.Client
+	cl        Client
 	isolation kgo.IsolationLevel
 	unpack    kgo.Decompressor
 	topics    map[[16]byte]string
 	ids       map[string][16]byte
 	leaders   map[string]map[int32]int32 // nil: must be read again
 	cause     error                      // why they must be read again
+	stuck     map[partitionID]trouble
+}
+
+type partitionID struct {
+	topic     string
+	partition int32
+}
+
+// trouble is why a partition has not moved, and since when.
+type trouble struct {
+	since time.Time
+	cause error
 }
 
 // New returns a reader for spans. With read_committed, no span may end above the last
 // stable offset.
-func New(cl *kgo.Client, spans Spans, isolation kgo.IsolationLevel) *Reader {
-	return &Reader{Left: spans, Bytes: partitionBytes, cl: cl, isolation: isolation, unpack: kgo.DefaultDecompressor()}
+func New(cl Client, spans Spans, isolation kgo.IsolationLevel) *Reader {
+	return &Reader{
+		Left: spans, Bytes: partitionBytes, Removed: Spans{},
+		cl: cl, isolation: isolation, unpack: kgo.DefaultDecompressor(), stuck: map[partitionID]trouble{},
+	}
 }
 
 // Next returns the next records. The result may be empty if a part of the log has none.
 // Everything is read when Left is empty.
 //
-// Next waits for elections and unavailable brokers until ctx ends. If it returns a
-// PartitionError, possibly together with records, that partition was removed from Left
-// and the others can still be read.
+// Next waits for elections and unavailable brokers until ctx or Patience ends. If it
+// returns a PartitionError, possibly together with records, that partition was removed from
+// Left and the others can still be read.
 func (r *Reader) Next(ctx context.Context) ([]*kgo.Record, error) {
+	if err := r.giveUp(); err != nil {
+		return nil, err
+	}
 	if r.leaders == nil {
 		if err := r.locate(ctx); err != nil {
 			return nil, err
@@ -95,15 +128,17 @@ func (r *Reader) Next(ctx context.Context) ([]*kgo.Record, error) {
 	}
 	var out []*kgo.Record
 	for broker, req := range r.requests() {
-		answer, err := r.cl.Broker(int(broker)).Request(ctx, req)
-		if err == nil {
-			err = kerr.ErrorForCode(answer.(*kmsg.FetchResponse).ErrorCode)
-		}
+		began := time.Now()
+		answer, err := r.fetch(ctx, broker, req)
 		if err != nil {
-			r.moved(fmt.Errorf("fetch from broker %d: %w", broker, err))
+			for _, t := range req.Topics {
+				for _, p := range t.Partitions {
+					r.moved(t.Topic, p.Partition, began, fmt.Errorf("fetch from broker %d: %w", broker, err))
+				}
+			}
 			continue
 		}
-		records, err := r.takeAll(ctx, answer.(*kmsg.FetchResponse))
+		records, err := r.takeAll(ctx, answer)
 		if out = append(out, records...); err != nil {
 			return out, err
 		}
@@ -118,8 +153,45 @@ func (r *Reader) Next(ctx context.Context) ([]*kgo.Record, error) {
 	return out, nil
 }
 
-// moved makes the next call of Next read the leaders again.
-func (r *Reader) moved(why error) { r.leaders, r.cause = nil, why }
+// patient bounds one request by Patience, beside the time that a fetch may wait for records.
+func (r *Reader) patient(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.Patience == 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, r.Patience+fetchMaxWaitMs*time.Millisecond)
+}
+
+func (r *Reader) fetch(ctx context.Context, broker int32, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	ctx, cancel := r.patient(ctx)
+	defer cancel()
+	resp, err := req.RequestWith(ctx, r.cl.Broker(int(broker)))
+	if err != nil {
+		return nil, err
+	}
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// moved notes that a partition could not be read, and makes the next call of Next read the
+// leaders again.
+func (r *Reader) moved(topic string, partition int32, since time.Time, why error) {
+	r.leaders, r.cause = nil, why
+	if before, ok := r.stuck[partitionID{topic, partition}]; ok {
+		since = before.since
+	}
+	r.stuck[partitionID{topic, partition}] = trouble{since, why}
+}
+
+// giveUp ends one partition that has used up the patience, if there is one.
+func (r *Reader) giveUp() error {
+	for id, t := range r.stuck {
+		if _, wanted := r.Left[id.topic][id.partition]; wanted && r.Patience > 0 && time.Since(t.since) >= r.Patience {
+			delete(r.stuck, id)
+			r.Left.Drop(id.topic, id.partition)
+			return &PartitionError{id.topic, id.partition, t.cause}
+		}
+	}
+	return nil
+}
 
 func (r *Reader) takeAll(ctx context.Context, resp *kmsg.FetchResponse) ([]*kgo.Record, error) {
 	var out []*kgo.Record
@@ -152,6 +224,8 @@ func (r *Reader) locate(ctx context.Context) error {
 		t.Topic = &topic
 		req.Topics = append(req.Topics, t)
 	}
+	ctx, cancel := r.patient(ctx)
+	defer cancel()
 	resp, err := req.RequestWith(ctx, r.cl)
 	if err != nil {
 		return err
@@ -182,7 +256,7 @@ func (r *Reader) requests() map[int32]*kmsg.FetchRequest {
 		for partition, span := range partitions {
 			leader, ok := leaders[topic][partition]
 			if !ok || leader < 0 {
-				r.moved(fmt.Errorf("%s/%d has no leader", topic, partition))
+				r.moved(topic, partition, time.Now(), fmt.Errorf("%s/%d has no leader: %w", topic, partition, kerr.LeaderNotAvailable))
 				continue
 			}
 			req := out[leader]
@@ -221,25 +295,22 @@ func (r *Reader) take(ctx context.Context, topic string, p *kmsg.FetchResponseTo
 	}, p, r.unpack, nil)
 	switch {
 	case errors.Is(got.Err, kerr.OffsetOutOfRange):
-		logs, err := logbounds.Read(ctx, r.cl, topic)
-		if err != nil {
+		var err error
+		if next, err = r.passRemoved(ctx, topic, p.Partition, span); err != nil {
 			return nil, err
-		}
-		start, err := logs.Find(logs.LogStart, topic, p.Partition)
-		if err != nil {
-			return nil, err
-		}
-		if next = start.Offset; next <= span.First {
-			return nil, got.Err // the log was truncated below the span
 		}
 	case kerr.IsRetriable(got.Err):
-		r.moved(fmt.Errorf("%s/%d: %w", topic, p.Partition, got.Err))
+		r.moved(topic, p.Partition, time.Now(), fmt.Errorf("%s/%d: %w", topic, p.Partition, got.Err))
 		return nil, nil
 	case got.Err != nil:
 		return nil, got.Err
 	case empty && r.visibleEnd(p) >= span.End:
 		next = span.End
 	}
+	if r.Aborted != nil && len(p.AbortedTransactions) > 0 {
+		r.tellAborted(topic, p, Span{span.First, min(next, span.End)}, got.Records)
+	}
+	delete(r.stuck, partitionID{topic, p.Partition})
 	r.Left.Drop(topic, p.Partition)
 	r.Left.Put(topic, p.Partition, Span{next, span.End})
 	for i, record := range got.Records {
@@ -248,6 +319,42 @@ func (r *Reader) take(ctx context.Context, topic string, p *kmsg.FetchResponseTo
 		}
 	}
 	return got.Records, nil
+}
+
+// passRemoved returns where the log begins, if that is why a span is out of range.
+func (r *Reader) passRemoved(ctx context.Context, topic string, partition int32, span Span) (int64, error) {
+	ctx, cancel := r.patient(ctx)
+	defer cancel()
+	logs, err := logbounds.Read(ctx, r.cl, topic)
+	if err != nil {
+		return 0, err
+	}
+	start, err := logs.Find(logs.LogStart, topic, partition)
+	if err != nil {
+		return 0, err
+	}
+	if start.Offset <= span.First {
+		return 0, kerr.OffsetOutOfRange // the log was truncated below the span
+	}
+	if before, ok := r.Removed[topic][partition]; ok {
+		span.First = before.First
+	}
+	r.Removed.Put(topic, partition, Span{span.First, min(start.Offset, span.End)})
+	return start.Offset, nil
+}
+
+// tellAborted calls Aborted for the records of a response that are not among the committed ones.
+func (r *Reader) tellAborted(topic string, p *kmsg.FetchResponseTopicPartition, span Span, committed []*kgo.Record) {
+	all, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+		Offset: span.First, IsolationLevel: kgo.ReadUncommitted(), Topic: topic, Partition: p.Partition,
+	}, p, r.unpack, nil)
+	for _, record := range all.Records {
+		if len(committed) > 0 && committed[0].Offset == record.Offset {
+			committed = committed[1:]
+		} else if record.Offset < span.End {
+			r.Aborted(record)
+		}
+	}
 }
 
 // visibleEnd returns the offset up to which the broker returns records.

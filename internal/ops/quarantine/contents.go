@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
@@ -43,7 +44,7 @@ const maxRecords = 100_000
 // Load reads a quarantine topic.
 func Load(ctx context.Context, cl *kgo.Client, topic string) (*Contents, error) {
 	c := &Contents{Topic: topic, marks: map[place]bool{}}
-	err := source.ReadTopic(ctx, cl, topic, func(r *kgo.Record) error {
+	read, err := source.ReadTopic(ctx, cl, cluster.DefaultTimeout, topic, func(r *kgo.Record) error {
 		if partition, offset, ok := format.Marked(r.Headers); ok {
 			c.marks[place{partition, offset}] = true
 			return nil
@@ -54,7 +55,7 @@ func Load(ctx context.Context, cl *kgo.Client, topic string) (*Contents, error) 
 		c.Records = append(c.Records, r)
 		return nil
 	})
-	if err != nil {
+	if err = cmp.Or(err, read.Err()); err != nil {
 		return nil, &Error{"read " + topic, err}
 	}
 	slices.SortFunc(c.Records, func(x, y *kgo.Record) int {

@@ -1,10 +1,10 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,126 +12,219 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
-
-// Row is an entry of a source. It means that the records from Offset to Last are closed
-// or, if Effect is set, that all records below Effect are.
-type Row struct {
-	Topic     string
-	Partition int32
-	Offset    int64
-	Last      int64
-	Effect    *int64
-	// Outcome is the result of the record; see closed.
-	Outcome string
-}
-
-// closed reports whether a record with this outcome is closed. A source without outcomes
-// lists only finished records.
-func closed(outcome string) bool {
-	switch strings.ToLower(outcome) {
-	case "", "done", "applied", "duplicate", "quarantined":
-		return true
-	}
-	return false
-}
 
 // request is what a loader is asked for.
 type request struct {
 	group string
 	want  []kadm.Offset // the group's commits
 	// from contains the known watermarks. Rows below them are not needed.
-	from watermarks
+	from Found
 }
 
-// loader calls add for every row of a source that matches the request.
-type loader func(ctx context.Context, r request, add func(Row) error) error
+// loader adds the rows of a place that match the request.
+type loader func(ctx context.Context, r request, into *closings) error
 
 // Effects combines one or more places in which effects are stored.
 type Effects struct {
-	cl    *kgo.Client
+	o     EffectsOptions
 	loads []loader
 	// memory is nil if a user may change the source: a file, or a table that is read by
 	// the user's query.
 	memory *memory
 }
 
-// EffectsOptions of OpenEffects.
+// EffectsOptions configure OpenEffects.
 type EffectsOptions struct {
 	// Client is used to read the log.
-	Client *kgo.Client
+	Client logread.Client
+	// Timeout is how long a broker or a database may be silent. The default is
+	// cluster.DefaultTimeout.
+	Timeout time.Duration
 	// Query is the SQL query for databases. It must return the columns topic, partition
 	// and offset, or topic, partition and effect. $1 is the group. By default the inbox
 	// of package consumer/effect is read, with the group as scope.
 	Query string
 }
 
-// OpenEffects creates a source from specs of the form "file:PATH", "topic:NAME", "sqlite:PATH"
-// or "postgres://...". A path without a scheme is a file.
+// effectsShape is what a list of effects has: a line closes the records from its offset to
+// its last, or all records below its effect.
+func effectsShape(at Place) shape {
+	fields := []ledger.Field{
+		ledger.FieldTopic, ledger.FieldPartition, ledger.FieldOffset, ledger.FieldLast, ledger.FieldEffect, ledger.FieldOutcome, ledger.FieldGroup,
+	}
+	return shape{ledger.NewFormat(fields, at.names), []ledger.Field{ledger.FieldOffset, ledger.FieldEffect}}
+}
+
+// OpenEffects returns the effects at some places; see Locate. It does not read them yet.
 func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
-	s := &Effects{cl: o.Client, memory: &memory{groups: map[string]watermarks{}}}
-	database := func(driver, dsn string) loader {
-		if o.Query == "" {
-			return (&inbox{driver: driver, dsn: dsn, newest: map[string]int64{}}).load
-		}
-		s.memory = nil
-		return fromSQL(driver, dsn, o.Query)
-	}
-	file := func(path string) loader {
-		s.memory = nil
-		return fromFile(path)
-	}
+	o.Timeout = cmp.Or(o.Timeout, cluster.DefaultTimeout)
+	s := &Effects{o: o, memory: &memory{groups: map[string]Found{}}}
 	for _, spec := range specs {
 		at, err := Locate(spec)
-		if err != nil {
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		switch at.Kind {
-		case File:
-			s.loads = append(s.loads, file(at.Name))
-		case Topic:
-			s.loads = append(s.loads, fromTopic(at.Name, o.Client))
-		case Database:
-			s.loads = append(s.loads, database(at.Driver, at.Name))
+		case at.Kind == Topic:
+			s.loads = append(s.loads, s.fromTopic(at))
+		case at.Kind == File:
+			s.loads, s.memory = append(s.loads, fromFile(at)), nil
+		case o.Query != "":
+			s.loads, s.memory = append(s.loads, fromQuery(database{at, o.Timeout}, o.Query)), nil
+		case at.Driver == driverMySQL:
+			return nil, errNeedsQuery
+		default:
+			s.loads = append(s.loads, (&inbox{db: database{at, o.Timeout}, newest: map[string]int64{}}).load)
 		}
 	}
 	return s, nil
 }
 
+func fromFile(at Place) loader {
+	return func(ctx context.Context, _ request, into *closings) error {
+		_, err := readFile(ctx, at, effectsShape(at), into.add) // an unfinished line closes nothing
+		return err
+	}
+}
+
+func fromQuery(d database, query string) loader {
+	return func(ctx context.Context, r request, into *closings) error {
+		bound, args := d.bind(query, r.group)
+		if len(args) == 0 {
+			return d.entries(ctx, effectsShape(d.at), into.add, bound)
+		}
+		return d.entries(ctx, effectsShape(d.at), into.addOwn, bound, args...)
+	}
+}
+
+// fromTopic returns a loader for a topic of effect lines or a quarantine topic.
+func (s *Effects) fromTopic(at Place) loader {
+	format := effectsShape(at).format
+	return func(ctx context.Context, _ request, into *closings) error {
+		type place struct {
+			partition int32
+			offset    int64
+		}
+		waiting := map[place]*partitionState{}
+		read, err := ReadTopic(ctx, s.o.Client, s.o.Timeout, at.Name, func(r *kgo.Record) error {
+			if partition, offset, ok := quarantine.Marked(r.Headers); ok {
+				delete(waiting, place{partition, offset}) // a mark follows its record
+				return nil
+			}
+			e, quarantined, err := entryOfRecord(r, format, nil)
+			if err != nil {
+				return err
+			}
+			if err := into.add(&e); err != nil || !quarantined || into.foreign(&e) {
+				return err
+			}
+			if len(waiting) == maxRuns {
+				return errors.New("more than 1,048,576 records wait in quarantine")
+			}
+			waiting[place{r.Partition, r.Offset}] = into.of(e.Topic, e.Partition)
+			return nil
+		})
+		for _, p := range waiting {
+			p.quarantined++
+		}
+		return cmp.Or(err, read.Err())
+	}
+}
+
+// closings collects which records the places have closed for a group.
+type closings struct {
+	group      string
+	partitions map[string]map[int32]*partitionState
+}
+
 // partitionState is the content of the source for one partition.
 type partitionState struct {
-	set  runs
-	mark int64 // everything below is closed, -1 if the source has no Effect row
-	low  int64 // lowest offset in the source, -1 if there is none
+	set         runs
+	mark        int64 // everything below is closed, -1 if the source has no line with an effect
+	low         int64 // lowest offset in the source, -1 if there is none
+	unowned     bool  // a line names no group
+	quarantined int64
 }
 
-func (p *partitionState) add(r Row) error {
-	if r.Effect != nil {
-		p.mark = max(p.mark, *r.Effect)
-		return nil
-	}
-	if r.Offset < 0 {
-		return fmt.Errorf("offset %d is negative", r.Offset)
-	}
-	if p.low < 0 || r.Offset < p.low {
-		p.low = r.Offset
-	}
-	return p.set.add(r.Offset, max(r.Offset, r.Last))
-}
-
-// next returns the first offset at or above from that no row closes.
+// next returns the first offset at or above from that no line closes.
 func (p *partitionState) next(from int64) int64 { return p.set.after(max(from, p.mark)) }
 
-// Watermarks returns the first record without an effect for each partition in want.
-// Partitions that do not occur in the source are left out. If the watermark could not be
-// found, the entry has an error.
-//
-// The search starts at the committed offset or at the lowest offset in the source,
-// whichever is lower. Earlier records are assumed to have been processed before the
-// source existed.
+func (c *closings) of(topic string, partition int32) *partitionState {
+	if c.partitions[topic] == nil {
+		c.partitions[topic] = map[int32]*partitionState{}
+	}
+	if c.partitions[topic][partition] == nil {
+		c.partitions[topic][partition] = &partitionState{mark: -1, low: -1}
+	}
+	return c.partitions[topic][partition]
+}
+
+func (c *closings) foreign(e *ledger.Entry) bool {
+	return c.group != "" && e.Group != "" && e.Group != c.group
+}
+
+// addOwn adds a line of a place that was asked for the effects of the group.
+func (c *closings) addOwn(e *ledger.Entry) error {
+	e.Group = cmp.Or(e.Group, c.group)
+	return c.add(e)
+}
+
+func (c *closings) add(e *ledger.Entry) error {
+	topic := strings.TrimSpace(e.Topic)
+	if topic == "" || e.Partition < 0 || e.Offset < 0 && e.Effect < 0 {
+		return errors.New(`an effect needs "topic", "partition" and "offset" (or "effect"), and the numbers must not be negative`)
+	}
+	if c.foreign(e) || !closed(e.Outcome) {
+		return nil
+	}
+	p := c.of(topic, e.Partition)
+	p.unowned = p.unowned || e.Group == "" || c.group == ""
+	if e.Effect >= 0 {
+		p.mark = max(p.mark, e.Effect)
+		return nil
+	}
+	if p.low < 0 || e.Offset < p.low {
+		p.low = e.Offset
+	}
+	if err := p.set.add(e.Offset, max(e.Offset, e.Last)); err != nil {
+		return fmt.Errorf("%s/%d: %w", topic, e.Partition, err)
+	}
+	return nil
+}
+
+// closed reports whether a record with this outcome is closed. A source without outcomes
+// lists only finished records.
+func closed(outcome string) bool {
+	switch strings.ToLower(strings.TrimSpace(outcome)) {
+	case "", ledger.Done, ledger.Applied, ledger.Duplicate, ledger.Quarantined:
+		return true
+	}
+	return false
+}
+
+// Watermarks returns only the watermarks of Search.
 func (s *Effects) Watermarks(ctx context.Context, group string, want []kadm.Offset) (kadm.ListedOffsets, error) {
+	found, err := s.Search(ctx, group, want)
+	marks := kadm.ListedOffsets{}
+	for topic, partitions := range found {
+		marks[topic] = map[int32]kadm.ListedOffset{}
+		for partition, p := range partitions {
+			marks[topic][partition] = kadm.ListedOffset{Topic: topic, Partition: partition, Offset: p.Watermark, Err: p.Err}
+		}
+	}
+	return marks, err
+}
+
+// Search finds out how far the effects of a group are complete in each partition of want, whose
+// offsets are the commits of the group, or -1. Partitions that do not occur in the source are
+// left out, and so are the lines of other groups.
+//
+// The search begins at the commit or at the lowest offset in the source, whichever is lower.
+func (s *Effects) Search(ctx context.Context, group string, want []kadm.Offset) (Found, error) {
 	if s.memory == nil {
 		return s.search(ctx, request{group: group, want: want})
 	}
@@ -145,183 +238,49 @@ func (s *Effects) Watermarks(ctx context.Context, group string, want []kadm.Offs
 }
 
 // ahead reports whether a committed record has no effect.
-func ahead(want []kadm.Offset, found kadm.ListedOffsets) bool {
+func ahead(want []kadm.Offset, found Found) bool {
 	return slices.ContainsFunc(want, func(o kadm.Offset) bool {
-		at, ok := found.Lookup(o.Topic, o.Partition)
-		return ok && at.Err == nil && o.At > at.Offset
+		p, ok := found[o.Topic][o.Partition]
+		return ok && p.Err == nil && o.At > p.Watermark
 	})
 }
 
-func (s *Effects) search(ctx context.Context, r request) (kadm.ListedOffsets, error) {
-	known := map[string]map[int32]*partitionState{}
+func (s *Effects) search(ctx context.Context, r request) (Found, error) {
+	known := &closings{r.group, map[string]map[int32]*partitionState{}}
 	for topic, partitions := range r.from {
-		for partition, at := range partitions {
-			if err := addRow(known, Row{Topic: topic, Partition: partition, Effect: &at}); err != nil {
-				return nil, err
-			}
+		for partition, before := range partitions {
+			p := known.of(topic, partition)
+			p.mark, p.unowned = before.Watermark, !before.Owned
 		}
 	}
 	for _, load := range s.loads {
-		if err := load(ctx, r, func(r Row) error { return addRow(known, r) }); err != nil {
+		if err := load(ctx, r, known); err != nil {
 			return nil, err
 		}
 	}
-	want := slices.DeleteFunc(slices.Clone(r.want), func(o kadm.Offset) bool { return known[o.Topic][o.Partition] == nil })
+	want := slices.DeleteFunc(slices.Clone(r.want), func(o kadm.Offset) bool { return known.partitions[o.Topic][o.Partition] == nil })
 	if len(want) == 0 {
 		return nil, nil
 	}
-	logs, err := s.logs(ctx, want)
+	var topics []string
+	for _, o := range want {
+		topics = append(topics, o.Topic)
+	}
+	slices.Sort(topics)
+	logs, err := readBounds(ctx, s.o.Client, s.o.Timeout, slices.Compact(topics)...)
 	if err != nil {
 		return nil, err
 	}
-	w := walker{known: known, spans: logread.Spans{}, marks: marks{}}
+	w := walks{}
 	for _, o := range want {
-		p := known[o.Topic][o.Partition]
-		from := p.low
-		if o.At >= 0 && (from < 0 || o.At < from) {
-			from = o.At
-		}
-		if p.mark >= 0 { // the source says so, even if the commit is higher
-			from = p.mark
-		}
-		at := p.next(max(from, 0))
-		end, err := logs.Find(logs.LastStable, o.Topic, o.Partition)
-		switch {
-		case err != nil: // we cannot check whether a missing offset is a record
-			w.marks.fail(o.Topic, o.Partition, err)
-		case r.from[o.Topic][o.Partition] > end.Offset:
-			return nil, errSetBack
-		case at >= end.Offset:
-			w.marks.put(o.Topic, o.Partition, at)
-		default:
-			w.spans.Put(o.Topic, o.Partition, logread.Span{First: at, End: end.Offset})
-		}
-	}
-	w.run(ctx, s.cl)
-	return kadm.ListedOffsets(w.marks), nil
-}
-
-// marks are the watermarks that were found, and the errors of the others.
-type marks kadm.ListedOffsets
-
-func (m marks) set(o kadm.ListedOffset) {
-	if m[o.Topic] == nil {
-		m[o.Topic] = map[int32]kadm.ListedOffset{}
-	}
-	m[o.Topic][o.Partition] = o
-}
-
-func (m marks) put(topic string, partition int32, at int64) {
-	m.set(kadm.ListedOffset{Topic: topic, Partition: partition, Offset: at})
-}
-
-func (m marks) fail(topic string, partition int32, err error) {
-	m.set(kadm.ListedOffset{Topic: topic, Partition: partition, Offset: -1, Err: err})
-}
-
-func addRow(known map[string]map[int32]*partitionState, r Row) error {
-	if !closed(r.Outcome) {
-		return nil
-	}
-	if known[r.Topic] == nil {
-		known[r.Topic] = map[int32]*partitionState{}
-	}
-	p := known[r.Topic][r.Partition]
-	if p == nil {
-		p = &partitionState{mark: -1, low: -1}
-		known[r.Topic][r.Partition] = p
-	}
-	if err := p.add(r); err != nil {
-		return fmt.Errorf("%s/%d: %w", r.Topic, r.Partition, err)
-	}
-	return nil
-}
-
-func (s *Effects) logs(ctx context.Context, want []kadm.Offset) (*logbounds.Bounds, error) {
-	var topics []string
-	for _, o := range want {
-		if !slices.Contains(topics, o.Topic) {
-			topics = append(topics, o.Topic)
-		}
-	}
-	return logbounds.Read(ctx, s.cl, topics...)
-}
-
-// Bounds of one search through the log.
-const (
-	walkTimeout = 15 * time.Second
-	walkRecords = 2_000_000
-)
-
-var errWalk = errors.New("the log was not read to its first record without an effect within the bounds")
-
-// walker reads the log of each partition from the first offset that the source does not
-// cover. It stops at the first record without an effect or at the log end.
-type walker struct {
-	known map[string]map[int32]*partitionState
-	spans logread.Spans
-	marks marks
-}
-
-func (w *walker) run(ctx context.Context, cl *kgo.Client) {
-	ctx, cancel := context.WithTimeout(ctx, walkTimeout)
-	defer cancel()
-	log := logread.New(cl, w.spans, kgo.ReadCommitted())
-	for records := 0; len(log.Left) > 0; {
-		before := map[string]map[int32]logread.Span{}
-		for topic, partitions := range log.Left {
-			before[topic] = maps.Clone(partitions)
-		}
-		got, err := log.Next(ctx)
-		records += len(got)
-		for _, r := range got {
-			if _, open := before[r.Topic][r.Partition]; open && r.Offset >= w.known[r.Topic][r.Partition].next(r.Offset) {
-				w.marks.put(r.Topic, r.Partition, r.Offset)
-				delete(before[r.Topic], r.Partition)
-				log.Left.Drop(r.Topic, r.Partition)
+		walk := newWalk(o, known.of(o.Topic, o.Partition), logs)
+		if before, ok := r.from[o.Topic][o.Partition]; ok && walk.Err == nil {
+			if before.Watermark > walk.end {
+				return nil, errSetBack
 			}
+			walk.Begin, walk.Unchecked = before.Begin, before.Unchecked && walk.start < before.Begin
 		}
-		var lost *logread.PartitionError
-		switch {
-		case errors.As(err, &lost):
-			w.marks.fail(lost.Topic, lost.Partition, lost.Err)
-			delete(before[lost.Topic], lost.Partition)
-		case err != nil:
-			w.stop(log.Left, fmt.Errorf("%w: %w", errWalk, err))
-			return
-		case records > walkRecords:
-			w.stop(log.Left, errWalk)
-			return
-		}
-		w.skip(before, log.Left)
+		w[cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = walk
 	}
-}
-
-// skip moves each undecided partition past the offsets that the source covers. If that
-// reaches the end, the watermark is found. open contains the undecided partitions.
-func (w *walker) skip(open map[string]map[int32]logread.Span, left logread.Spans) {
-	for topic, partitions := range open {
-		for partition, span := range partitions {
-			at := span.End
-			if on, ok := left[topic][partition]; ok {
-				at = on.First
-			}
-			at = w.known[topic][partition].next(at)
-			left.Drop(topic, partition)
-			if at >= span.End {
-				w.marks.put(topic, partition, at)
-				continue
-			}
-			left.Put(topic, partition, logread.Span{First: at, End: span.End})
-		}
-	}
-}
-
-// stop sets an error for every undecided partition.
-func (w *walker) stop(left logread.Spans, err error) {
-	for topic, partitions := range left {
-		for partition := range partitions {
-			w.marks.fail(topic, partition, err)
-		}
-	}
+	return w.run(ctx, s.o), nil
 }

@@ -48,6 +48,15 @@ func TestRuns(t *testing.T) {
 			for model[want] {
 				want++
 			}
+			missing := int64(0)
+			for o := from; o < 30; o++ {
+				if !model[o] {
+					missing++
+				}
+			}
+			if got := r.missing(from, 30); got != missing {
+				t.Fatalf("missing(%d, 30) = %d, want %d: %v", from, got, missing, r)
+			}
 			if got := r.after(from); got != want {
 				t.Fatalf("after(%d) = %d, want %d: %v", from, got, want, r)
 			}
@@ -55,15 +64,15 @@ func TestRuns(t *testing.T) {
 	})
 }
 
-// cluster is a cluster with the topic orders, which has two partitions.
-type cluster struct {
+// testCluster is a cluster with the topic orders, which has two partitions.
+type testCluster struct {
 	t    *testing.T
 	addr string
 	cl   *kgo.Client
 	adm  *kadm.Client
 }
 
-func newCluster(t *testing.T) *cluster {
+func newCluster(t *testing.T) *testCluster {
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "effects", "orders.quarantine"))
 	if err != nil {
 		t.Fatal(err)
@@ -72,14 +81,14 @@ func newCluster(t *testing.T) *cluster {
 	return clusterAt(t, fake.ListenAddrs()[0])
 }
 
-func clusterAt(t *testing.T, addr string) *cluster {
-	c := &cluster{t: t, addr: addr}
+func clusterAt(t *testing.T, addr string) *testCluster {
+	c := &testCluster{t: t, addr: addr}
 	c.cl = c.client()
 	c.adm = kadm.NewClient(c.cl)
 	return c
 }
 
-func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
+func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
 	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		c.t.Fatal(err)
@@ -88,7 +97,7 @@ func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-func (c *cluster) put(topic string, partition int32, n int) {
+func (c *testCluster) put(topic string, partition int32, n int) {
 	c.t.Helper()
 	for i := range n {
 		if err := c.cl.ProduceSync(c.t.Context(), &kgo.Record{Topic: topic, Partition: partition, Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
@@ -98,7 +107,7 @@ func (c *cluster) put(topic string, partition int32, n int) {
 }
 
 // marks opens the specs and returns the watermarks of both partitions of orders.
-func (c *cluster) marks(query string, committed int64, specs ...string) (kadm.ListedOffsets, error) {
+func (c *testCluster) marks(query string, committed int64, specs ...string) (kadm.ListedOffsets, error) {
 	c.t.Helper()
 	s, err := OpenEffects(specs, EffectsOptions{Client: c.cl, Query: query})
 	if err != nil {
@@ -107,7 +116,7 @@ func (c *cluster) marks(query string, committed int64, specs ...string) (kadm.Li
 	return s.Watermarks(c.t.Context(), "billing", []kadm.Offset{{Topic: "orders", At: committed}, {Topic: "orders", Partition: 1, At: committed}})
 }
 
-func (c *cluster) want(listed kadm.ListedOffsets, err error, want map[int32]int64) {
+func (c *testCluster) want(listed kadm.ListedOffsets, err error, want map[int32]int64) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
@@ -174,8 +183,8 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// TestGaps checks that offsets without records do not count as missing effects: those
-// below the log start, transaction markers and aborted records.
+// TestGaps checks that offsets without records do not count as missing effects:
+// transaction markers and aborted records. Offsets below the log start do.
 func TestGaps(t *testing.T) {
 	t.Run("LogStart", func(t *testing.T) {
 		c := newCluster(t)
@@ -185,7 +194,9 @@ func TestGaps(t *testing.T) {
 		if _, err := c.adm.DeleteRecords(t.Context(), to); err != nil {
 			t.Fatal(err)
 		}
-		got, err := c.marks("", 3, file(t, offsets(0, 6, 7)...)) // the group committed 3 long ago
+		got, err := c.marks("", 3, file(t, offsets(0, 6, 7)...)) // 3 to 5 may have been records
+		c.want(got, err, map[int32]int64{0: 3})
+		got, err = c.marks("", 3, file(t, offsets(0, 3, 4, 5, 6, 7)...))
 		c.want(got, err, map[int32]int64{0: 8})
 	})
 	t.Run("Kafka", func(t *testing.T) {
@@ -200,7 +211,7 @@ func TestGaps(t *testing.T) {
 
 // transactions writes 0 1 2 marker(3) 4x 5x marker(6) 7 8 marker(9). Those with an x are
 // aborted.
-func (c *cluster) transactions() {
+func (c *testCluster) transactions() {
 	cl := c.client(kgo.TransactionalID("t"))
 	for _, x := range []struct {
 		n      int
@@ -447,7 +458,7 @@ func querySQL(t *testing.T, db *sql.DB, d effect.Dialect, spec string) {
 }
 
 func TestOnlyRegularFilesAreRead(t *testing.T) {
-	if err := ReadLines(t.Context(), "/dev/null", nil); err == nil {
+	if _, err := readFile(t.Context(), Place{Name: "/dev/null"}, shape{}, nil); err == nil {
 		t.Error("a device was read")
 	}
 }

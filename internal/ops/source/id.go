@@ -1,28 +1,28 @@
 package source
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 )
 
-// ID finds the id of the event that a record carries. The result is nil if it has none.
+// ID finds the id of the event that a record carries. The result is empty if it has none.
 type ID func(*kgo.Record) []byte
 
 // DefaultID is the place where consumer.Send and the outbox write the id.
 const DefaultID = "header:" + consumer.HeaderEventID
 
 // ParseID parses "header:NAME", "key" or "json:FIELD". The last one is a field of the JSON
-// object in the value.
+// object in the value, and a dot in it leads into a nested object.
 func ParseID(spec string) (ID, error) {
 	kind, name, _ := strings.Cut(spec, ":")
 	switch {
 	case kind == "header" && name != "":
-		return func(r *kgo.Record) []byte { return header(r, name) }, nil
+		return func(r *kgo.Record) []byte { return headerValue(r, name) }, nil
 	case spec == "key":
 		return func(r *kgo.Record) []byte { return r.Key }, nil
 	case kind == "json" && name != "":
@@ -31,7 +31,7 @@ func ParseID(spec string) (ID, error) {
 	return nil, fmt.Errorf("%q is not a place for an id; write header:NAME, key or json:FIELD", spec)
 }
 
-func header(r *kgo.Record, name string) []byte {
+func headerValue(r *kgo.Record, name string) []byte {
 	for i := range r.Headers {
 		if r.Headers[i].Key == name {
 			return r.Headers[i].Value
@@ -40,18 +40,11 @@ func header(r *kgo.Record, name string) []byte {
 	return nil
 }
 
-// field returns a text without its quotes, and any other value as it is written.
-func field(value []byte, name string) []byte {
-	var object map[string]json.RawMessage
-	if json.Unmarshal(value, &object) != nil {
-		return nil
-	}
-	raw, ok := object[name]
-	if !ok || string(raw) == "null" {
-		return nil
-	}
-	var text string
-	if json.Unmarshal(raw, &text) == nil {
+// field returns a text without its quotes, a number as ledger.Number writes it, and any other
+// value as it is written.
+func field(value []byte, path string) []byte {
+	raw := ledger.Find(value, path)
+	if text, ok := ledger.Scalar(raw); ok {
 		return []byte(text)
 	}
 	return raw

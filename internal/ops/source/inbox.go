@@ -2,18 +2,16 @@ package source
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // inbox reads the table in which package consumer/effect stores applied events.
 type inbox struct {
-	driver, dsn string
+	db database
 
 	mu     sync.Mutex
 	newest map[string]int64 // by group: when the last effect was written
@@ -34,69 +32,65 @@ const closedQuery = ` UNION ALL SELECT topic, part, first_off, last_off FROM tid
 // errSetBack means that remembered watermarks are not valid any more.
 var errSetBack = errors.New("the database or the log was set back")
 
-func (b *inbox) load(ctx context.Context, r request, add func(Row) error) error {
+func (b *inbox) load(ctx context.Context, r request, into *closings) error {
 	if len(r.want) == 0 {
 		return nil
 	}
-	db, err := sql.Open(b.driver, b.dsn)
+	group, err := inboxGroup(ctx, b.db, r.group)
 	if err != nil {
 		return err
 	}
-	defer db.Close()
-	var version int
-	var newest int64
 	// Only read the version. A tool that reads the database must not migrate it.
-	if err := db.QueryRowContext(ctx, `SELECT coalesce(max(version), 0) FROM tidemark_effect_schema`).Scan(&version); err != nil {
+	state, err := b.db.firstRow(ctx, `SELECT (SELECT coalesce(max(version), 0) FROM tidemark_effect_schema),
+		(SELECT coalesce(max(applied_ms), 0) FROM tidemark_inbox WHERE scope = $1)`, group)
+	if err != nil {
 		return fmt.Errorf("version of the inbox: %w", err)
 	}
-	if err := db.QueryRowContext(ctx, `SELECT coalesce(max(applied_ms), 0) FROM tidemark_inbox WHERE scope = $1`, r.group).Scan(&newest); err != nil {
-		return err
+	version, err := strconv.Atoi(state[0])
+	newest, timeErr := strconv.ParseInt(state[1], 10, 64)
+	if err != nil || timeErr != nil {
+		return fmt.Errorf("%s: its tables are not those of the consumer library", b.db.at)
 	}
 	b.mu.Lock()
-	before := b.newest[r.group]
-	b.newest[r.group] = newest
+	before := b.newest[group]
+	b.newest[group] = newest
 	b.mu.Unlock()
 	if newest < before && r.from != nil { // the database was restored from a backup
 		return errSetBack
 	}
 	from := make([]string, len(r.want))
 	for i, o := range r.want {
-		from[i] = fmt.Sprintf("('%s', %d, %d)", strings.ReplaceAll(o.Topic, "'", "''"), o.Partition, r.from[o.Topic][o.Partition])
+		from[i] = fmt.Sprintf("('%s', %d, %d)", strings.ReplaceAll(o.Topic, "'", "''"), o.Partition, r.from[o.Topic][o.Partition].Watermark)
 	}
 	query := fmt.Sprintf(inboxRangesQuery, strings.Join(from, ", "))
 	if version >= 3 {
 		query += closedQuery
 	}
-	return rowsOf(ctx, db, add, query, r.group)
+	return b.db.entries(ctx, effectsShape(b.db.at), into.addOwn, query, group)
 }
-
-// watermarks are offsets by topic and partition. Every record below has its effect.
-type watermarks map[string]map[int32]int64
 
 // memory keeps the watermarks of the last search, so that the next one does not read the
 // inbox and the log from the beginning.
 type memory struct {
 	mu     sync.Mutex
-	groups map[string]watermarks
+	groups map[string]Found
 }
 
-func (m *memory) of(group string) watermarks {
+func (m *memory) of(group string) Found {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.groups[group]
 }
 
-func (m *memory) keep(group string, found kadm.ListedOffsets) {
-	kept := watermarks{}
-	found.Each(func(o kadm.ListedOffset) {
-		if o.Err != nil {
-			return
+func (m *memory) keep(group string, found Found) {
+	kept := Found{}
+	for _, partitions := range found {
+		for _, p := range partitions {
+			if p.Err == nil {
+				kept.put(p)
+			}
 		}
-		if kept[o.Topic] == nil {
-			kept[o.Topic] = map[int32]int64{}
-		}
-		kept[o.Topic][o.Partition] = o.Offset
-	})
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if delete(m.groups, group); len(kept) > 0 {

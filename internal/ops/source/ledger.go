@@ -1,14 +1,21 @@
 package source
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // Owner is who writes a ledger.
@@ -20,18 +27,28 @@ const (
 	Consumer
 )
 
-// LedgerOptions of OpenLedger.
+// LedgerOptions configure OpenLedger.
 type LedgerOptions struct {
 	Owner Owner
 	// Client reads topics.
-	Client *kgo.Client
+	Client logread.Client
+	// Timeout is how long a broker or a database may be silent. The default is
+	// cluster.DefaultTimeout.
+	Timeout time.Duration
 	// Topic leaves out lines about other topics. Lines that name no topic are kept.
 	Topic string
-	// Group selects the effects of one group in the inbox.
+	// Aliases are other names by which the ledger calls Topic.
+	Aliases []string
+	// Others are topics that the ledger also serves, beside those that the cluster has. A line
+	// about any further topic is a gap, because it may be about Topic.
+	Others []string
+	// Group leaves out the effects of other groups. Lines that name no group are kept.
 	Group string
+	// SinceMs is the time from which on lines are needed, or 0 for all.
+	SinceMs int64
 	// Query is the SQL query for databases. Its columns are found by name: id, topic,
-	// partition, offset, outcome, entity, seq and at_ms; all but id may be left out. $1 is
-	// the topic for a sender, and the group for a consumer.
+	// partition, offset, outcome, entity, seq, group and at_ms; all but id may be left out. $1
+	// is the topic for a sender, and the group for a consumer.
 	Query string
 	// ID finds the id of a quarantined record.
 	ID ID
@@ -40,10 +57,12 @@ type LedgerOptions struct {
 // Each is called for every line. The entry is valid until the call returns.
 type Each func(*ledger.Entry) error
 
-// Ledger is a ledger that can be read, also several times.
+// Ledger is a list of events that can be read, also several times.
 type Ledger struct {
-	topic string
-	read  func(context.Context, Each) error
+	at    Place
+	o     LedgerOptions
+	shape shape
+	seen  os.FileInfo // of a file, at the last reading
 }
 
 // OpenLedger returns the ledger at a place; see Locate. It does not read it yet.
@@ -52,16 +71,14 @@ func OpenLedger(spec string, o LedgerOptions) (*Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Ledger{topic: o.Topic}
-	switch at.Kind {
-	case File:
-		s.read = (&ledgerFile{path: at.Name}).read
-	case Topic:
-		s.read = func(ctx context.Context, each Each) error { return readTopic(ctx, at.Name, o, each) }
-	case Database:
-		s.read = func(ctx context.Context, each Each) error { return readDatabase(ctx, at, o, each) }
+	if at.Driver == driverMySQL && o.Query == "" {
+		return nil, errNeedsQuery
 	}
-	return s, nil
+	fields := slices.DeleteFunc(ledger.Fields(), func(f ledger.Field) bool {
+		return f == ledger.FieldLast || f == ledger.FieldEffect || f == ledger.FieldGroup && o.Owner == Sender
+	})
+	o.Timeout = cmp.Or(o.Timeout, cluster.DefaultTimeout)
+	return &Ledger{at: at, o: o, shape: shape{ledger.NewFormat(fields, at.names), []ledger.Field{ledger.FieldID}}}, nil
 }
 
 // OpenAll opens several ledgers of one owner, with the same query.
@@ -69,83 +86,91 @@ func (o LedgerOptions) OpenAll(owner Owner, specs []string, query string) ([]*Le
 	o.Owner, o.Query = owner, query
 	var out []*Ledger
 	for _, spec := range specs {
-		s, err := OpenLedger(spec, o)
+		l, err := OpenLedger(spec, o)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, s)
+		out = append(out, l)
 	}
 	return out, nil
 }
 
-// Read calls each for every line of the ledger, in its order.
-func (s *Ledger) Read(ctx context.Context, each Each) error {
-	return s.read(ctx, func(e *ledger.Entry) error {
-		if s.topic != "" && e.Topic != "" && e.Topic != s.topic {
-			return nil
+// Read is like Scan, but it fails if the place does not answer, and does not tell which lines
+// were left out. What judges a ledger must use Scan.
+func (l *Ledger) Read(ctx context.Context, each Each) error {
+	_, err := l.count(ctx, each)
+	return err
+}
+
+// Scan calls each for every line of the ledger that is about the topic and the group, in its
+// order. That includes lines without an id, because they may have a position.
+func (l *Ledger) Scan(ctx context.Context, each Each) (cover.Reading[Tally], error) {
+	t, err := l.count(ctx, each)
+	if err == nil {
+		return l.cover(ctx, t), nil
+	}
+	gap := cluster.GapOf("the ledger "+l.at.String(), err)
+	if silent, ok := errors.AsType[silentError](err); ok {
+		gap.Cause, gap.Why = cover.Silent, silent.Error()
+	}
+	if gap.Cause == cover.NotRead || ctx.Err() != nil {
+		return cover.Reading[Tally]{}, err
+	}
+	t.Partial = true
+	return cover.Of(t.Tally, gap), nil
+}
+
+func (l *Ledger) count(ctx context.Context, each Each) (*counter, error) {
+	t := &counter{Tally: Tally{Ledger: l.at.String()}, o: &l.o, topics: map[string]int64{}}
+	take := func(e *ledger.Entry) error {
+		if err := e.Clean(); err != nil || !t.wants(e) {
+			return err
 		}
 		return each(e)
-	})
+	}
+	switch l.at.Kind {
+	case File:
+		return t, l.readFile(ctx, t, take)
+	case Topic:
+		return t, l.readTopic(ctx, t, take)
+	}
+	return t, l.readDatabase(ctx, take)
 }
 
-// ledgerFile is a ledger in a file, which may grow between two readings.
-type ledgerFile struct {
-	path string
-	seen os.FileInfo // at the last reading
-}
-
-// read fails if it may not find the lines of the last reading again. A comparison names the
-// lost events in its second reading, and would otherwise report none.
-func (f *ledgerFile) read(ctx context.Context, each Each) error {
-	info, err := os.Stat(f.path)
+// readFile fails if it may not find the lines of the last reading again. A comparison names
+// the lost events in its second reading, and would otherwise report none.
+func (l *Ledger) readFile(ctx context.Context, t *counter, each Each) error {
+	info, err := os.Stat(l.at.Name)
 	switch {
 	case err != nil:
 		return err
-	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is not a regular file, and a ledger may be read twice: save it in one", f.path)
-	case f.seen != nil && (!os.SameFile(f.seen, info) || info.Size() < f.seen.Size()):
-		return fmt.Errorf("%s was replaced or shortened while it was read: use a copy", f.path)
+	case l.seen != nil && (!os.SameFile(l.seen, info) || info.Size() < l.seen.Size()):
+		return fmt.Errorf("%s was replaced or shortened while it was read: use a copy", l.at)
 	}
-	f.seen = info
-	var e ledger.Entry // one for all lines, because it escapes to the heap
-	return ReadLines(ctx, f.path, func(text []byte) (err error) {
-		if e, err = ledger.Parse(text); err != nil {
-			return err
-		}
-		return each(&e)
-	})
+	l.seen = info
+	t.unfinished, err = readFile(ctx, l.at, l.shape, each)
+	return err
 }
 
 // readTopic reads a topic whose values are lines of a ledger, or a quarantine topic.
-func readTopic(ctx context.Context, topic string, o LedgerOptions, each Each) error {
-	return ReadTopic(ctx, o.Client, topic, func(r *kgo.Record) error {
+func (l *Ledger) readTopic(ctx context.Context, t *counter, each Each) error {
+	plain := l.o.Owner == Sender
+	read, err := ReadTopic(ctx, l.o.Client, l.o.Timeout, l.at.Name, func(r *kgo.Record) error {
 		if _, _, ok := quarantine.Marked(r.Headers); ok {
 			return nil // it says what was done with another record
 		}
-		e, err := entryOf(r, o.ID)
-		if err == nil {
-			err = each(&e)
+		e, quarantined, err := entryOfRecord(r, l.shape.format, l.o.ID)
+		if err != nil { // nobody can take a record out of a topic, so it must not stop every reading
+			t.unreadable(fmt.Sprintf("%s/%d offset %d: %v", r.Topic, r.Partition, r.Offset, err))
+			return nil
 		}
-		if err != nil {
-			return fmt.Errorf("%s/%d offset %d: %w", r.Topic, r.Partition, r.Offset, err)
-		}
-		return nil
+		plain = plain || !quarantined
+		return each(&e)
 	})
-}
-
-func entryOf(r *kgo.Record, id ID) (ledger.Entry, error) {
-	origin, ok, err := quarantine.Parse(r.Headers)
-	if err != nil || !ok {
-		if err == nil {
-			return ledger.Parse(r.Value)
-		}
-		return ledger.Blank(), err
+	// A quarantine topic is empty if all went well, and what it has lost shows as missing effects.
+	t.mayBeEmpty = !plain
+	if plain && (read.WholeSinceMs == 0 || read.WholeSinceMs > l.o.SinceMs) {
+		t.removed = read.Removed
 	}
-	e := ledger.Blank()
-	e.Topic, e.Partition, e.Offset, e.Epoch = origin.Topic, origin.Partition, origin.Offset, origin.LeaderEpoch
-	e.Outcome, e.AtMs, e.Error = ledger.Quarantined, origin.QuarantinedMs, origin.Reason
-	if id != nil {
-		e.ID = string(id(r))
-	}
-	return e, nil
+	return cmp.Or(err, read.Err())
 }

@@ -79,7 +79,7 @@ func testDatabase(t *testing.T, db *sql.DB, d effect.Dialect, spec string) {
 	}
 	want("a query", LedgerOptions{Owner: Consumer, Group: "mail", Query: `SELECT event_id AS id, entity, sequence AS seq, 1 AS other FROM tidemark_inbox WHERE scope = $1`}, "e1  /-1:-1 order-1/1")
 	want("no group for $1", LedgerOptions{Owner: Consumer, Query: `SELECT $1 AS id`}, "error: $1 in the query stands for the group: name exactly one with --group")
-	want("no id", LedgerOptions{Query: `SELECT 1 AS effect`}, "error: the query has no column id, only effect")
+	want("no id", LedgerOptions{Query: `SELECT 1 AS effect`}, "error: "+spec+": the query has no column id, only effect")
 }
 
 func TestDamagedFiles(t *testing.T) {
@@ -87,9 +87,9 @@ func TestDamagedFiles(t *testing.T) {
 	for _, c := range []struct{ name, content, want string }{
 		{"no newline at the end", first + `{"id":"e2"}`, "e2  /"},
 		{"the writer is at work", first + `{"id":"e`, "e1  /"},
-		{"torn in the middle", `{"id":"e` + first, "line 1: invalid"},
-		{"not JSON", "e1,e2", "line 1: invalid"},
-		{"a line without end", first + strings.Repeat("x", 2<<20), "line 2 is longer"},
+		{"torn in the middle", `{"id":"e` + first, "line 1: not valid JSON"},
+		{"not JSON", "e1,e2", `line 1: "e1,e2" is no JSON object`},
+		{"a line without end", first + strings.Repeat("x", 2<<20), "line 2: the line is above the limit"},
 	} {
 		got := read(t, testkit.WriteFile(t, "sent", []byte(c.content)), LedgerOptions{})
 		if len(got) == 0 || !strings.Contains(got[len(got)-1], c.want) {
@@ -102,12 +102,16 @@ func TestFileThatCannotBeReadTwiceIsRefused(t *testing.T) {
 	if got := fmt.Sprint(read(t, os.DevNull, LedgerOptions{})); !strings.Contains(got, "not a regular file") {
 		t.Errorf("a device gave %s", got)
 	}
-	f := file{path: testkit.WriteFile(t, "sent", []byte(`{"id":"e1"}`))}
-	ignore := func(*ledger.Entry) error { return nil }
-	if err := errors.Join(f.read(t.Context(), ignore), os.Truncate(f.path, 0)); err != nil {
+	path := testkit.WriteFile(t, "sent", []byte(`{"id":"e1"}`))
+	f, err := OpenLedger(path, LedgerOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if f.read(t.Context(), ignore) == nil {
+	ignore := func(*ledger.Entry) error { return nil }
+	if err := errors.Join(f.Read(t.Context(), ignore), os.Truncate(path, 0)); err != nil {
+		t.Fatal(err)
+	}
+	if f.Read(t.Context(), ignore) == nil {
 		t.Error("a file that was rotated was read again")
 	}
 }
@@ -177,8 +181,8 @@ func TestLedgersInTopics(t *testing.T) {
 }
 
 func TestParseID(t *testing.T) {
-	r := &kgo.Record{Key: []byte("k"), Value: []byte(`{"id":"a\u0041","n":12,"none":null}`), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("v")}}}
-	for spec, want := range map[string]string{"key": "k", "header:h": "v", "header:x": "", "json:id": "aA", "json:n": "12", "json:none": "", "json:other": ""} {
+	r := &kgo.Record{Key: []byte("k"), Value: []byte(`{"id":"a\u0041","n":12,"none":null,"order":{"no":44.0},"a.b":1}`), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("v")}}}
+	for spec, want := range map[string]string{"key": "k", "header:h": "v", "header:x": "", "json:id": "aA", "json:n": "12", "json:order.no": "44", "json:a.b": "1", "json:n.x": "", "json:none": "", "json:other": ""} {
 		id, err := ParseID(spec)
 		if err != nil || string(id(r)) != want {
 			t.Errorf("%s: %v, want %q", spec, err, want)

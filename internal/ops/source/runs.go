@@ -46,3 +46,12 @@ func (r runs) after(from int64) int64 {
 	}
 	return from
 }
+
+// missing returns how many offsets from first up to end, end excluded, are not in the set.
+func (r runs) missing(first, end int64) int64 {
+	n := max(0, end-first)
+	for i := sort.Search(len(r), func(i int) bool { return r[i].last >= first }); n > 0 && i < len(r) && r[i].first < end; i++ {
+		n -= min(r[i].last, end-1) - max(r[i].first, first) + 1
+	}
+	return n
+}
