@@ -9,7 +9,7 @@ const killLeader = "drill kill-leader -p 3 -m 2 --settle 500ms --heartbeat-inter
 
 func TestDrillThatKillsNobodyIsUndecided(t *testing.T) {
 	onOne(t, func(s *site) {
-		s.tm(killLeader+"--kill true").wants(3, "UNDECIDED: the death of broker 1: it still leads").lacks("nothing stopped")
+		s.tm(killLeader+"--kill true").wants(3, "UNDECIDED: .*the death of broker 1: it still leads").lacks("nothing stopped")
 	})
 }
 

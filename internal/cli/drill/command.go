@@ -242,7 +242,7 @@ func verdict(res drill.Result) error {
 	case cover.Pass:
 		return nil
 	case cover.Undecided:
-		return app.Inconclusive("%s: %v", cover.Undecided, v.Gaps())
+		return app.Undecided(v.Gaps())
 	}
 	finding := app.Finding("%s", res.Fault())
 	if slices.ContainsFunc(res.Protocols, func(p drill.ProtocolResult) bool { return p.Lost > 0 }) {

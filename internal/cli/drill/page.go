@@ -105,6 +105,9 @@ func resultPage(res drill.Result) *page {
 			}
 		}
 		for _, e := range proto.Events {
+			if len(e.Unseen) > 0 {
+				s.Facts = append(s.Facts, fact{e.Event + ": not seen", e.Unseen.String(), true})
+			}
 			c := chart{Title: fmt.Sprintf("%s: settled after %s", e.Event, settled(e)), A: "longest time without an acknowledged record", B: "without a processed one"}
 			for _, g := range e.Gaps {
 				c.add(fmt.Sprintf("partition %d", g.Partition), g.WriteMs, g.ReadMs, seconds(g.WriteMs), seconds(g.ReadMs))

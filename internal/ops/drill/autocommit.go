@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -122,11 +123,11 @@ func (c *cluster) crash(ctx context.Context, o Options, way commitWay) (CommitCa
 
 // work consumes until doneAtDeath records are done, and then dies like a killed process.
 func (c *cluster) work(ctx context.Context, o Options, way commitWay, name string) error {
-	wire := newCable()
-	cl, err := o.client(append([]kgo.Opt{
-		kgo.ClientID("drill"), kgo.WithHooks(wire), kgo.ConsumerGroup(name), kgo.ConsumeTopics(name),
+	wire := newCable(c.cl)
+	cl, err := o.client(slices.Concat([]kgo.Opt{
+		kgo.ClientID("drill"), kgo.ConsumerGroup(name), kgo.ConsumeTopics(name),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
-	}, way.opts...)...)
+	}, wire.options(), way.opts)...)
 	if err != nil {
 		return err
 	}

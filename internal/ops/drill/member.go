@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,10 +42,10 @@ type member struct {
 }
 
 func (r *run) newMember(id int) (*member, error) {
-	m := &member{id: id, run: r, cable: newCable(), pending: map[int32]int64{}}
+	m := &member{id: id, run: r, cable: newCable(r.cluster.cl), pending: map[int32]int64{}}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	opts := []kgo.Opt{
-		kgo.ClientID(m.name()), kgo.WithContext(m.ctx), kgo.WithHooks(m.cable),
+		kgo.ClientID(m.name()), kgo.WithContext(m.ctx),
 		kgo.ConsumerGroup(r.group), kgo.ConsumeTopics(r.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(250 * time.Millisecond),
 		kgo.SessionTimeout(r.o.Session), kgo.HeartbeatInterval(r.o.Heartbeat), kgo.MetadataMinAge(askAgain),
@@ -54,7 +55,7 @@ func (r *run) newMember(id int) (*member, error) {
 	if r.o.Static {
 		opts = append(opts, kgo.InstanceID(m.name()))
 	}
-	cl, err := r.o.client(append(opts, balancer(r.protocol)...)...)
+	cl, err := r.o.client(slices.Concat(opts, m.cable.options(), balancer(r.protocol))...)
 	if err != nil {
 		m.stop()
 		return nil, err
