@@ -6,6 +6,7 @@
 #   scripts/soak.sh [PACKAGE...]      all of that, or the property tests of these packages
 #   SOAK_CHECKS=20000 SOAK_ROUNDS=5   cases of each property, runs of the faults suite
 #   SOAK_FUZZ=2m                      how long each fuzz target runs
+#   SOAK_OPERATOR=1h                  how long the random operator of test/cluster works
 #   SOAK_LIMIT=300                    seconds after which a dear property gets no more cases
 #   SOAK_FLAGS="-rapid.steps=100"     more flags for the test binaries
 #   SOAK_BUILD="-race"                more flags for "go test -c"
@@ -27,13 +28,13 @@ properties() {
   awk 'match($0, /^func Test[A-Za-z0-9_]*/) { name = substr($0, 6, RLENGTH - 5) } /rapid\.(Check|MakeCheck)\(/ { print name }' "$1"/*_test.go | sort -u
 }
 
-# report WHAT STATUS SECONDS: one line, and the output where it failed.
+# report WHAT STATUS SECONDS [BYTES]: one line, and the output where it failed.
 report() {
   if [ "$2" = 0 ]; then
     echo "ok   $1 ($3 s)"
   else
     echo "FAIL $1 ($3 s)"
-    head -c 200000 "$work/out"
+    head -c "${4:-200000}" "$work/out"
     failed=1
   fi
 }
@@ -71,6 +72,10 @@ if [ $# -eq 0 ]; then
     report "cluster, seed $i of 3" "$status" $((SECONDS - begin))
     grep -o 'checked: .*' "$work/out" || true
   done
+  begin=$SECONDS status=0
+  $GO test -count=1 -v -timeout 0 ./test/cluster -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}" >"$work/out" 2>&1 || status=1
+  grep -o 'checked: .*' "$work/out" || true
+  report "the random operator" "$status" $((SECONDS - begin)) 5000000
   for peer in "" "-kafka -duration=2m"; do
     begin=$SECONDS status=0
     # shellcheck disable=SC2086

@@ -40,6 +40,7 @@ const (
 	everything
 	allPartitions
 	somePartitions // the disk is the second of two data directories
+	metadataApart  // everything, with the metadata log in a directory of its own
 )
 
 // impatient settings let silent faults take seconds. Others are noticed at once.
@@ -51,6 +52,9 @@ type node struct {
 	host host
 	disk *testkit.Disk
 	dirs []string
+
+	metadataDir string
+	config      string // the path of its server.properties
 }
 
 // cluster is three nodes that are brokers and controllers.
@@ -96,6 +100,9 @@ func (n *node) format(t *testing.T, l layout, port int, voters string) {
 	if l.disks == everything {
 		metadata = n.dirs[0]
 	}
+	if l.disks == metadataApart {
+		metadata = filepath.Join(n.disk.Mount, "metadata")
+	}
 	if l.disks == somePartitions {
 		n.dirs = []string{metadata, n.dirs[0]}
 	}
@@ -115,9 +122,16 @@ initial.broker.registration.timeout.ms=180000
 	if err := os.WriteFile(file, []byte(text+l.settings), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Run(t, testkit.Binary(t), "cluster", "format", "--config", file, "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg")
+	n.config, n.metadataDir = file, metadata
+	n.formatDirs(t)
 	n.Server = testkit.NewNode(t, file, n.host.ip, port)
 	n.Wrap = n.host.enter
+}
+
+// formatDirs formats those of the node's directories that are new.
+func (n *node) formatDirs(t *testing.T) {
+	t.Helper()
+	testkit.Run(t, testkit.Binary(t), "cluster", "format", "--config", n.config, "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg")
 }
 
 func (c *cluster) must(err error) {

@@ -3,6 +3,12 @@
 // be lost, duplicated, reordered or have vanished, no committed offset may have gone back,
 // and all replicas must hold the same bytes.
 //
+// TestRandomOperator lets features meet. In a seeded order it moves partitions, changes topics and
+// replaces disks, with kills and power cuts right after, and compares every replica with a model
+// of what was acknowledged. A new feature adds a row to its steps. For an hour with a new seed:
+//
+//	go test ./test/cluster -v -artifacts -timeout 90m -run TestRandomOperator -operator.for=1h
+//
 // Networks are cut between network namespaces and power on loop disks, which needs root. With
 // -soak, each test adds many faults in a random order, and the slow tests run too.
 package cluster

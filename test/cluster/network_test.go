@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -27,6 +29,8 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(cmd.ProcessState.ExitCode())
 	}
+	// The random operator runs for a fixed time and mostly waits, so it gets a place of its own.
+	_ = flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+1))
 	os.Exit(m.Run())
 }
 

@@ -1,0 +1,297 @@
+package cluster
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+var (
+	operateFor   = flag.Duration("operator.for", 2*time.Minute, "how long the random operator begins new steps")
+	operateSeed  = flag.Uint64("operator.seed", 0, "the seed of the random operator, instead of TESTKIT_SEED")
+	operateSteps = flag.String("operator.steps", "", "a regular expression for the names of the steps that the random operator takes")
+)
+
+// clock is the format of times that are to be found again in the nodes' logs.
+const clock = "15:04:05.000"
+
+// operator does to a cluster under load what people do on its second day, in a seeded order. Most
+// steps are followed at once by a kill or a power cut. When all nodes are back, every replica is
+// compared with a model of what was acknowledged.
+//
+// The seed fixes the steps. What the load has done by then depends on timing.
+type operator struct {
+	*cluster
+	random    *rand.Rand
+	model     model
+	placement map[string][][]int32 // the replicas that were asked for, by topic and partition
+	copies    map[*node]string     // old copies of data directories
+	story     []string
+
+	quiet      sync.RWMutex // a check holds it, and the load shares it
+	writer     *idempotentWriter
+	transactor *transactor
+	reader     *plainClient
+
+	checks, strikes       int
+	commits, transactions atomic.Int64
+}
+
+func TestRandomOperator(t *testing.T) {
+	t.Parallel()
+	seed := *operateSeed
+	if seed == 0 {
+		seed = testkit.Seed(t)
+	}
+	o, until := newOperator(t, seed), time.Now().Add(*operateFor)
+	for deck := []step(nil); time.Now().Before(until); deck = deck[1:] {
+		if len(deck) == 0 {
+			deck = o.shuffledSteps()
+		}
+		o.tell("STEP %s", deck[0].name)
+		if touched := deck[0].run(o); o.random.IntN(5) > 0 {
+			o.strike(touched)
+		}
+		o.check()
+		o.removeStrays()
+		o.linger()
+	}
+	for _, n := range o.nodes {
+		o.tell("STEP node %d leads all its replicas", n.id)
+		o.letLead(n)
+		o.check()
+	}
+	t.Logf("checked: %s, seed %d, %d checks, %d kills and power cuts, %d records, %d transactions, %d commits",
+		t.Name(), seed, o.checks, o.strikes, o.model.writes, o.transactions.Load(), o.commits.Load())
+}
+
+// operatorSettings let the cleaner and retention work within seconds.
+const operatorSettings = impatient + `auto.leader.rebalance.enable=false
+auto.create.topics.enable=false
+transaction.state.log.num.partitions=2
+log.cleaner.backoff.ms=500
+log.retention.check.interval.ms=3000
+log.segment.delete.delay.ms=2000
+`
+
+var internalTopics = []string{"__consumer_offsets", transactionLog}
+
+func newOperator(t *testing.T, seed uint64) *operator {
+	o := &operator{
+		cluster: newCluster(t, layout{disks: metadataApart, settings: operatorSettings}), random: rand.New(rand.NewPCG(seed, 0)),
+		model: model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
+	}
+	for _, n := range o.nodes {
+		n.LogLines = 300
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			o.report(seed)
+		}
+	})
+	o.reader, o.writer, o.transactor = o.plainClient(), &idempotentWriter{worker: o.newWorker()}, o.newTransactor()
+	o.await("a producer id", func(ctx context.Context) error { return o.reader.initProducer(ctx, &o.writer.identity) })
+	o.placement[witnessTopic] = [][]int32{{1, 2, 3}}
+	o.createPlaced(witnessTopic, o.placement[witnessTopic])
+	o.createInternalTopics()
+	for _, kind := range topicKinds {
+		o.create(kind)
+	}
+	o.startLoad()
+	o.awaitHoles()
+	return o
+}
+
+// createInternalTopics has the coordinators' logs made, and lets them be cleaned often.
+func (o *operator) createInternalTopics() {
+	for i, key := range []coordinatorKey{groupKey("first"), transactionKey("first")} {
+		topic := internalTopics[i]
+		o.await(topic, func(ctx context.Context) error {
+			if _, err := o.reader.toCoordinator(ctx, key, kmsg.NewPtrMetadataRequest()); err != nil {
+				return err
+			}
+			all, err := o.partitions(ctx, o.nodes[o.reader.asked])
+			o.placement[topic] = make([][]int32, len(all[topic]))
+			for _, p := range all[topic] {
+				o.placement[topic][p.Partition] = p.Replicas
+			}
+			return err
+		})
+		o.alter(topic, "segment.ms", "3000")
+		o.alter(topic, "min.cleanable.dirty.ratio", "0.1")
+		for index := range o.placement[topic] {
+			o.placement[topic][index] = o.anyReplicas(3) // the controller's choice does not follow the seed
+		}
+	}
+	o.assign()
+}
+
+// awaitHoles waits for the first cleaning, so that the first steps meet a log with holes.
+func (o *operator) awaitHoles() {
+	p := o.model.topics[topicKinds[0].name].partitions[0]
+	o.await("the cleaner", func(context.Context) error {
+		r, err := o.nodes[o.placement[p.topic.name][0][0]-1].readFiles(p.topic.name, 0, 0)
+		if n := len(r.records); err == nil && (n == 0 || r.records[n-1].Offset < int64(n)*3/2) {
+			return fmt.Errorf("%v still has %d records", p, n)
+		}
+		return err
+	})
+}
+
+func (o *operator) shuffledSteps() (deck []step) {
+	wanted, err := regexp.Compile(*operateSteps)
+	o.must(err)
+	for _, s := range steps {
+		if wanted.MatchString(s.name) {
+			deck = append(deck, slices.Repeat([]step{s}, s.weight)...)
+		}
+	}
+	if len(deck) == 0 {
+		o.t.Fatalf("no step matches %q", *operateSteps)
+	}
+	o.random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+	return deck
+}
+
+// strike kills nodes or cuts their power, and starts them again. It hits first and perhaps others.
+func (o *operator) strike(first *node) {
+	o.strikes++
+	rest := o.others(first)
+	o.random.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+	victims := append([]*node{first}, rest[:pick(o.random, 0, 0, 1, 2, 2)]...)
+	if o.random.IntN(2) == 0 {
+		o.tell("cut the power of %v", nodeIDs(victims))
+		cutPower(victims...)
+	} else {
+		o.tell("kill %v", nodeIDs(victims))
+		for _, n := range victims {
+			n.Freeze() // so that none sees the end of another
+		}
+		for _, n := range victims {
+			n.Kill()
+		}
+	}
+	last := pick(o.random, victims...)
+	if o.random.IntN(2) == 0 {
+		o.tell("start them, but node %d only when it is fenced", last.id)
+		o.start(slices.DeleteFunc(victims, func(n *node) bool { return n == last })...)
+		o.awaitFenced(last)
+		o.linger()
+		victims = []*node{last}
+	}
+	o.start(victims...)
+}
+
+func (o *operator) awaitFenced(down *node) {
+	o.t.Helper()
+	o.awaitPartitions(fmt.Sprintf("node %d to be fenced", down.id), o.others(down), func(_ string, p kmsg.MetadataResponseTopicPartition) bool {
+		return !slices.Contains(p.ISR, down.id)
+	})
+}
+
+// linger gives the load, the cleaner and the checkpoints a moment. Nothing depends on its length.
+func (o *operator) linger() { time.Sleep(time.Duration(o.random.IntN(2000)) * time.Millisecond) }
+
+// removeStrays deletes the logs that brokers have set aside, which would fill the disks in a long run.
+func (o *operator) removeStrays() {
+	for _, n := range o.nodes {
+		strays, _ := filepath.Glob(filepath.Join(n.dirs[0], "*-stray"))
+		for _, dir := range strays {
+			o.must(os.RemoveAll(dir))
+		}
+	}
+}
+
+// assign asks for o.placement, and does not wait for the moves.
+func (o *operator) assign() {
+	o.t.Helper()
+	var req kadm.AlterPartitionAssignmentsReq
+	for topic, partitions := range o.placement {
+		for index, replicas := range partitions {
+			req.Assign(topic, int32(index), replicas)
+		}
+	}
+	o.beginMoves(req)
+}
+
+// replan changes the replicas of the partitions in o.placement, in a fixed order.
+func (o *operator) replan(change func(topic string, replicas []int32) []int32) {
+	var changes []string
+	for _, topic := range slices.Sorted(maps.Keys(o.placement)) {
+		for index, was := range o.placement[topic] {
+			if now := change(topic, slices.Clone(was)); !slices.Equal(now, was) {
+				o.placement[topic][index] = now
+				changes = append(changes, fmt.Sprintf("%s-%d %v to %v", topic, index, was, now))
+			}
+		}
+	}
+	o.tell("move %s", strings.Join(changes, ", "))
+	o.assign()
+}
+
+// anyReplicas returns so many brokers in a random order.
+func (o *operator) anyReplicas(count int) (replicas []int32) {
+	for _, i := range o.random.Perm(len(o.nodes))[:count] {
+		replicas = append(replicas, o.nodes[i].id)
+	}
+	return replicas
+}
+
+func (o *operator) anyNode() *node { return pick(o.random, o.nodes...) }
+
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+func nodeIDs(nodes []*node) (ids []int32) {
+	for _, n := range nodes {
+		ids = append(ids, n.id)
+	}
+	return ids
+}
+
+// tell adds a line to the story that a failure prints.
+func (o *operator) tell(format string, args ...any) {
+	o.story = append(o.story, time.Now().Format(clock)+" "+fmt.Sprintf(format, args...))
+	if testing.Verbose() {
+		o.t.Helper()
+		o.t.Log(o.story[len(o.story)-1])
+	}
+}
+
+// violation fails the test from any goroutine. Many follow from the first, so only that one is shown.
+func (o *operator) violation(format string, args ...any) {
+	if o.t.Context().Err() == nil && !o.t.Failed() {
+		o.t.Errorf(time.Now().Format(clock)+" "+format, args...)
+	}
+}
+
+// report prints the seed and the steps; the ends of the nodes' logs follow. With -artifacts, the
+// whole logs and the disks are kept.
+func (o *operator) report(seed uint64) {
+	o.t.Logf("go test ./test/cluster -run TestRandomOperator -artifacts -operator.seed=%d -operator.for=%v -operator.steps=%q takes the same steps:\n%s",
+		seed, *operateFor, *operateSteps, strings.Join(o.story, "\n"))
+	for _, n := range o.nodes {
+		n.Kill()
+		kept := filepath.Join(o.t.ArtifactDir(), fmt.Sprint("node-", n.id))
+		if out, err := exec.Command("cp", "-a", n.disk.Mount, kept).CombinedOutput(); err != nil {
+			o.t.Logf("the disk of node %d is not kept: %v: %s", n.id, err, out)
+		}
+		o.must(os.WriteFile(kept+".log", []byte(n.Log()), 0o644))
+	}
+}
