@@ -25,7 +25,16 @@ type Record struct {
 	// the writes of a previous owner. The numbers start again after the group was deleted
 	// or has expired.
 	GroupGeneration int32
+	// Generation is GroupGeneration plus 1<<32, so it tells a previous owner in the same way.
+	// Release 0.1.0 counted the assignments of one process here. The addend puts every value
+	// above those, which a store may still remember as the highest.
+	//
+	// Deprecated: Use GroupGeneration in a new store.
+	Generation int64
 }
+
+// firstGeneration is the value of Record.Generation in generation 0 of a group.
+const firstGeneration = 1 << 32
 
 // Header returns the value of the last header with that key, or nil.
 func (r *Record) Header(key string) []byte {

@@ -51,7 +51,7 @@ func newWork(r *kgo.Record, p *part) *work {
 	w := &work{sizeBytes: int64(size) + recordOverhead}
 	w.rec = Record{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch, Timestamp: r.Timestamp,
-		Key: keep(r.Key), Value: keep(r.Value), GroupGeneration: p.givenIn,
+		Key: keep(r.Key), Value: keep(r.Value), GroupGeneration: p.givenIn, Generation: firstGeneration + int64(p.givenIn),
 	}
 	if len(r.Headers) > 0 {
 		w.rec.Headers = make([]kgo.RecordHeader, len(r.Headers))

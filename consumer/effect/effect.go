@@ -142,7 +142,8 @@ type Store struct {
 	db *sql.DB
 	o  Options
 	// copies are offsets of duplicates that still have to be written to the database.
-	copies copies
+	// The pointer keeps Store comparable.
+	copies *copies
 }
 
 // Open migrates the schema and returns the store.
@@ -153,7 +154,7 @@ func Open(ctx context.Context, db *sql.DB, d Dialect, o Options) (*Store, error)
 	if o.FirstSequence == 0 {
 		o.FirstSequence = 1
 	}
-	return &Store{db: db, o: o}, nil
+	return &Store{db: db, o: o, copies: &copies{}}, nil
 }
 
 // Apply applies an event within the user's transaction. See ApplyEvent.
