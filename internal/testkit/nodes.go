@@ -19,6 +19,12 @@ type Nodes []*Server
 // StartNodes starts a Tidemark cluster on loopback. Each node is a broker and a controller.
 func StartNodes(t *testing.T, nodes int, props ...string) Nodes {
 	t.Helper()
+	return StartNodesOf(t, Binary(t), nodes, props...)
+}
+
+// StartNodesOf is like StartNodes, with another binary.
+func StartNodesOf(t *testing.T, program string, nodes int, props ...string) Nodes {
+	t.Helper()
 	port := FreePorts(t, 2*nodes)
 	var voters []string
 	for i := range nodes {
@@ -34,8 +40,9 @@ controller.quorum.voters=%s
 log.dirs=%s
 %s
 `, i+1, port+i, port+nodes+i, strings.Join(voters, ","), t.TempDir(), strings.Join(props, "\n")))
-		Run(t, Binary(t), "cluster", "format", "--config", file, "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg")
+		Run(t, program, "cluster", "format", "--config", file, "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg")
 		all = append(all, NewNode(t, file, "127.0.0.1", port+i))
+		all[i].Program = program
 		if err := all[i].Spawn(); err != nil {
 			t.Fatal(err)
 		}

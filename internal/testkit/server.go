@@ -92,10 +92,16 @@ type Server struct {
 // waits until it is ready. The process is killed when the test ends.
 func StartServer(t testing.TB, dir string, args ...string) *Server {
 	t.Helper()
+	return StartServerOf(t, Binary(t), dir, args...)
+}
+
+// StartServerOf is like StartServer, with another binary.
+func StartServerOf(t testing.TB, program, dir string, args ...string) *Server {
+	t.Helper()
 	if dir == "" {
 		dir = t.TempDir()
 	}
-	s := &Server{T: t, Dir: dir, Port: FreePort(t), Args: args}
+	s := &Server{T: t, Dir: dir, Port: FreePort(t), Args: args, Program: program}
 	s.launch()
 	return s
 }

@@ -1,0 +1,158 @@
+package releases
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+var update = flag.String("update", "", "the versions, separated by commas, whose files in testdata are made again")
+
+type release struct{ version, commit string }
+
+// releases has the oldest first.
+var releases = []release{
+	{"0.1.0", "dfe1104b7ce5895875bd9d3a17c0210bb732168b"},
+	{"0.2.0", "993f0a43bec859f4e823a19f5b7544e696ffb3d6"},
+}
+
+// patience is how long a condition may take. It is generous, for overloaded machines.
+const patience = 3 * time.Minute
+
+// TestUpdate lets releases write their files in testdata.
+func TestUpdate(t *testing.T) {
+	if *update == "" {
+		t.Skip("runs with -update")
+	}
+	for version := range strings.SplitSeq(*update, ",") {
+		i := slices.IndexFunc(releases, func(r release) bool { return r.version == version })
+		if i < 0 {
+			t.Fatalf("there is no release %q", version)
+		}
+		r := releases[i]
+		r.store(t)
+		if i == 1 {
+			r.storeOver(t, releases[0])
+		}
+		offered := offeredBy(t, r.source(t), r.binary(t))
+		offered = append(offered, observe(t, r.binary(t), r)...)
+		slices.Sort(offered)
+		must(t, os.WriteFile(r.offersFile(), []byte(strings.Join(slices.Compact(offered), "\n")+"\n"), 0o644))
+	}
+}
+
+// source returns a directory with the release's files.
+func (r release) source(t *testing.T) string {
+	t.Helper()
+	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
+	if out, err := exec.Command("git", "-C", testkit.Root(), "archive", "--output", archive, r.commit).CombinedOutput(); err != nil {
+		t.Fatalf("release %s is built from commit %s, which this checkout lacks (%v: %s). "+
+			"Use a git clone with its history; in a shallow one, run \"git fetch --unshallow\"", r.version, r.commit, err, bytes.TrimSpace(out))
+	}
+	testkit.Run(t, "tar", "-xf", archive, "-C", dir)
+	return dir
+}
+
+// binary builds the release, unless an earlier run has.
+func (r release) binary(t *testing.T) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	path := filepath.Join(cache, "tidemark-releases", r.commit)
+	if _, err := os.Stat(path); err == nil {
+		return path
+	}
+	unfinished := fmt.Sprintf("%s.%d", path, os.Getpid())
+	goTool(t, r.source(t), "build", "-o", unfinished, "./cmd/tidemark")
+	must(t, os.Rename(unfinished, path))
+	return path
+}
+
+// goTool runs the go command with the Makefile's flags, so that it finds what that has compiled.
+func goTool(t *testing.T, dir string, args ...string) []byte {
+	t.Helper()
+	var complaints bytes.Buffer
+	cmd := exec.Command("go", args...)
+	cmd.Dir, cmd.Stderr, cmd.Env = dir, &complaints, append(cmd.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "GOWORK=off")
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("go %v in %s: %v\n%s", args, dir, err, &complaints)
+	}
+	return out
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// await calls try until it returns nil.
+func await(t *testing.T, what string, try func(context.Context) error) {
+	t.Helper()
+	for begin := time.Now(); ; time.Sleep(25 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		err := try(ctx)
+		cancel()
+		if err == nil {
+			return
+		}
+		if t.Failed() || time.Since(begin) > patience {
+			t.Fatalf("waiting for %s: %v", what, err)
+		}
+	}
+}
+
+func patient(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func clientOptions(bootstrap string, more ...kgo.Opt) []kgo.Opt {
+	return append([]kgo.Opt{
+		kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1),
+		kgo.MetadataMinAge(50 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
+		kgo.FetchMaxWait(500 * time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequestTimeoutOverhead(time.Minute),
+	}, more...)
+}
+
+func newClient(t *testing.T, bootstrap string, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	cl, err := kgo.NewClient(clientOptions(bootstrap, opts...)...)
+	must(t, err)
+	t.Cleanup(cl.Close)
+	return cl
+}
+
+// result is how a command has ended.
+type result struct {
+	out, complaints string
+	code            int
+}
+
+func execute(t *testing.T, dir, program string, args ...string) result {
+	t.Helper()
+	var complaints bytes.Buffer
+	cmd := exec.CommandContext(patient(t), program, args...)
+	cmd.Dir, cmd.Stderr = dir, &complaints
+	out, err := cmd.Output()
+	if !errors.As(err, new(*exec.ExitError)) {
+		must(t, err)
+	}
+	return result{string(out), complaints.String(), cmd.ProcessState.ExitCode()}
+}

@@ -1,0 +1,193 @@
+package releases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+const rollingPartitions = 3
+
+// rolling is a cluster under load. An idempotent producer numbers the records of each partition of
+// "source". A member of a group copies them to "copy", exactly once.
+type rolling struct {
+	t     *testing.T
+	nodes testkit.Nodes
+	admin *kadm.Client
+
+	producer      *kgo.Client
+	sent, copied  [rollingPartitions]atomic.Int64
+	stopProducing func()
+	topics        []string // that were created on the way
+}
+
+// TestRollingUpgradeAndBack replaces one node after the other, as docs/upgrade.md says.
+func TestRollingUpgradeAndBack(t *testing.T) {
+	t.Parallel()
+	last := releases[len(releases)-1].binary(t)
+	c := &rolling{t: t, nodes: testkit.StartNodesOf(t, last, 3, "min.insync.replicas=2", "offsets.topic.num.partitions=3",
+		"transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0", "initial.broker.registration.timeout.ms=180000")}
+	c.admin = kadm.NewClient(newClient(t, c.nodes.Bootstrap()))
+	c.create("source")
+	c.create("copy")
+	c.startLoad()
+	c.awaitProgress()
+	for _, program := range []string{testkit.Binary(t), last} {
+		for _, n := range c.nodes {
+			n.Stop()
+			c.awaitProgress()
+			n.Program = program
+			n.Start()
+			c.create(fmt.Sprint("later-", len(c.topics)))
+			c.leadAgain()
+			c.awaitProgress()
+		}
+	}
+	c.stopProducing()
+	must(t, c.producer.Flush(patient(t)))
+	for _, topic := range []string{"source", "copy"} {
+		c.checkNumbers(topic)
+	}
+}
+
+// create returns when every node knows all topics, and sees all replicas in sync.
+func (c *rolling) create(topic string) {
+	c.t.Helper()
+	c.topics = append(c.topics, topic)
+	for _, n := range c.nodes {
+		witness := newClient(c.t, n.Bootstrap())
+		await(c.t, "all replicas to be in sync", func(ctx context.Context) error {
+			_, _ = c.admin.CreateTopic(ctx, rollingPartitions, 3, nil, topic) // it may exist already
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, witness.SeedBrokers()[0])
+			if err != nil {
+				return err
+			}
+			missing := slices.Clone(c.topics)
+			for _, t := range resp.Topics {
+				missing = slices.DeleteFunc(missing, func(name string) bool { return name == *t.Topic })
+				if slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < 3 }) {
+					return fmt.Errorf("%s has %+v", *t.Topic, t.Partitions)
+				}
+			}
+			if len(missing) > 0 {
+				return fmt.Errorf("%s does not know %v", n.Bootstrap(), missing)
+			}
+			return nil
+		})
+		witness.Close()
+	}
+}
+
+// leadAgain gives each node its partitions back, so that both versions lead and coordinate.
+func (c *rolling) leadAgain() {
+	c.t.Helper()
+	await(c.t, "the preferred leaders", func(ctx context.Context) error {
+		_, refused := c.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
+		listed, err := c.admin.ListTopicsWithInternal(ctx)
+		listed.EachPartition(func(p kadm.PartitionDetail) {
+			if p.Leader != p.Replicas[0] {
+				err = errors.Join(refused, fmt.Errorf("%+v", p))
+			}
+		})
+		return err
+	})
+}
+
+func (c *rolling) startLoad() {
+	c.producer = newClient(c.t, c.nodes.Bootstrap(), kgo.StopProducerOnDataLossDetected())
+	producing, stopProducing := context.WithCancel(c.t.Context())
+	var producer, copier sync.WaitGroup
+	c.stopProducing = func() { stopProducing(); producer.Wait() }
+	c.t.Cleanup(func() { c.stopProducing(); copier.Wait() })
+	producer.Go(func() {
+		for p := 0; producing.Err() == nil; p = (p + 1) % rollingPartitions {
+			n := c.sent[p].Add(1) - 1
+			r := &kgo.Record{Topic: "source", Partition: int32(p), Value: strconv.AppendInt(nil, n, 10)}
+			c.producer.Produce(c.t.Context(), r, func(r *kgo.Record, err error) {
+				if (err != nil || r.Offset != n) && c.t.Context().Err() == nil {
+					c.t.Errorf("record %d of partition %d was answered with offset %d, error %v", n, r.Partition, r.Offset, err)
+				}
+			})
+			time.Sleep(10 * time.Millisecond) // the rate of the load
+		}
+	})
+	copier.Go(func() {
+		for ctx := c.t.Context(); ctx.Err() == nil; {
+			if err := c.copyRecords(ctx); ctx.Err() == nil {
+				c.t.Logf("the copier starts again: %v", err)
+			}
+		}
+	})
+}
+
+func (c *rolling) copyRecords(ctx context.Context) error {
+	session, err := kgo.NewGroupTransactSession(clientOptions(c.nodes.Bootstrap(), kgo.WithContext(ctx),
+		kgo.TransactionalID("copier"), kgo.ConsumerGroup("copier"), kgo.InstanceID("copier"), kgo.ConsumeTopics("source"))...)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) { // the rate of the transactions
+		records := session.PollFetches(ctx).Records()
+		if err := session.Begin(); err != nil {
+			return err
+		}
+		var copies []*kgo.Record
+		for _, r := range records {
+			copies = append(copies, &kgo.Record{Topic: "copy", Partition: r.Partition, Value: r.Value})
+		}
+		committed, err := session.End(ctx, session.ProduceSync(ctx, copies...).FirstErr() == nil)
+		if err != nil {
+			return err
+		}
+		for _, r := range records {
+			if committed {
+				c.copied[r.Partition].Store(r.Offset + 1)
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// awaitProgress waits until each partition has copied a record that is sent after the call.
+func (c *rolling) awaitProgress() {
+	c.t.Helper()
+	for p := range rollingPartitions {
+		sent := c.sent[p].Load()
+		await(c.t, "the copier", func(context.Context) error {
+			if copied := c.copied[p].Load(); copied <= sent {
+				return fmt.Errorf("partition %d stands at %d", p, copied)
+			}
+			return nil
+		})
+	}
+}
+
+// checkNumbers expects every number that was sent, once and in order.
+func (c *rolling) checkNumbers(topic string) {
+	c.t.Helper()
+	var total int64
+	for p := range c.sent {
+		total += c.sent[p].Load()
+	}
+	var next [rollingPartitions]int64
+	for _, r := range readUntil(c.t, c.nodes.Bootstrap(), topic, func(got []*kgo.Record) bool { return int64(len(got)) >= total }) {
+		if want := strconv.FormatInt(next[r.Partition], 10); string(r.Value) != want {
+			c.t.Fatalf("%s-%d has %s at offset %d, want %s", topic, r.Partition, r.Value, r.Offset, want)
+		}
+		next[r.Partition]++
+	}
+	c.t.Logf("%s has all %d records", topic, total)
+}
