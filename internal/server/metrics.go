@@ -30,6 +30,7 @@ func (s *Server) collectMetrics(context.Context) error {
 	for kind, waiting := range s.replicas.Waiting() {
 		s.metrics.CollectPurgatory(kind, waiting)
 	}
+	s.metrics.CollectRecovery(s.logs.SetAsideBatches)
 	s.metrics.CollectCleaner(s.cleanerSample)
 	s.metrics.CollectPartitions(s.partitionSamples)
 	s.metrics.CollectTransactions(s.transactionSample)

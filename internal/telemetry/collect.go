@@ -94,6 +94,13 @@ func (r *Registry) CollectPurgatory(kind string, waiting func() int) {
 	})
 }
 
+// CollectRecovery registers a collector for the batches that the start has set aside.
+func (r *Registry) CollectRecovery(setAsideBatches func() int64) {
+	r.onScrape([]*metric{setAside}, nil, func(emit func(*metric, float64, ...string)) {
+		emit(setAside, float64(setAsideBatches()))
+	})
+}
+
 // CollectCleaner registers a collector for the log cleaner.
 func (r *Registry) CollectCleaner(read func() CleanerSample) {
 	metrics := []*metric{

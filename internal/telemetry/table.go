@@ -81,6 +81,8 @@ var (
 	txnTorn     = define("tidemark_transactions_torn_total", counter, "Markers that were refused because the partition has the other result for that transaction. It should stay 0.")
 	txnHanging  = define("tidemark_hanging_transaction_offset", gauge, "First offset of a transaction that no coordinator will end. Consumers with read_committed stop there.", "topic", "partition", "producer")
 
+	setAside = define("tidemark_recovery_set_aside_batches", gauge, "Whole batches that the last start found behind damage, took out of the logs and kept beside them. They may have been acknowledged.")
+
 	cleanerRatio   = define("tidemark_cleaner_dirtiest_ratio", gauge, "Share of the dirtiest compacted partition that could be cleaned, 0 to 1.")
 	cleanerOverdue = define("tidemark_cleaner_overdue_seconds", gauge, "Longest time by which a record has missed max.compaction.lag.ms.")
 	cleanerLook    = define("tidemark_cleaner_last_look_seconds", gauge, "Time since the cleaner last looked for partitions to clean.")

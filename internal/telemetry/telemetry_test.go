@@ -60,6 +60,7 @@ func filled() *Registry {
 			Topics: map[string]CleanedTopic{"orders": {Runs: 2, ReadBytes: 900, WrittenBytes: 100}},
 		}
 	})
+	r.CollectRecovery(func() int64 { return 3 })
 	r.CollectPurgatory("fetch", func() int { return 7 })
 	r.CollectPurgatory("produce", func() int { return 0 })
 	r.CollectMetadata(func() MetadataSample {

@@ -45,3 +45,12 @@ func IsNotOpened(err error) bool {
 func isAny(err error, targets ...syscall.Errno) bool {
 	return slices.ContainsFunc(targets, func(t syscall.Errno) bool { return errors.Is(err, t) })
 }
+
+// Final is for the error of a step that must not be repeated, such as an fsync. The result
+// does not count as a shortage, unless the step never began (IsNotOpened).
+func Final(err error) error {
+	if !IsShortage(err) || IsNotOpened(err) {
+		return err
+	}
+	return errors.New(err.Error())
+}

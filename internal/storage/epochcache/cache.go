@@ -155,6 +155,16 @@ func (c *Cache) TruncateFromEnd(endOffset int64) (changed bool, err error) {
 	return true, c.writeLocked()
 }
 
+// TruncateFromEndNoFlush is like TruncateFromEnd, but leaves the file to Flush. Append nothing
+// before that.
+func (c *Cache) TruncateFromEndNoFlush(endOffset int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.entries.truncateFromEnd(endOffset) {
+		c.changed()
+	}
+}
+
 // TruncateFromStart removes the epochs that ended before startOffset. The epoch that
 // covers startOffset stays and now begins there. The file is written with the next Flush
 // or AssignAll; if a crash comes first, the cache is truncated again after loading.

@@ -59,7 +59,11 @@ func (c compacted) CleanView() (cleaner.View, error) {
 	l.mu.Lock()
 	v.Files, v.Generation = l.segs.View(), l.segs.Generation()
 	v.Cleaned, v.Decided = l.cleaned.Load(), min(l.LastStableOffset(), l.synced.Load())
+	cutting := l.cutting != nil
 	l.mu.Unlock()
+	if cutting {
+		return v, errCutting
+	}
 	v.KeepTombstones = l.keepTombstones.Load() // after Decided, so that it holds for all records below
 	for _, s := range v.Files {
 		seg := cleaner.Segment{BaseOffset: s.BaseOffset(), SizeBytes: s.Size(), FirstMs: -1, NewestMs: -1}
@@ -173,7 +177,7 @@ func (c compacted) RollNow() error {
 	l := c.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+	if err := l.usable(); err != nil || l.cutting != nil {
 		return err
 	}
 	return l.storage(l.roll(l.end.Load()), "roll a segment")

@@ -1,8 +1,6 @@
 package log
 
 import (
-	"errors"
-	"io/fs"
 	"slices"
 	"strings"
 	"testing"
@@ -177,11 +175,10 @@ func TestOldIndexOfTheSameName(t *testing.T) {
 	if err := l.TruncateFullyAndStartAt(0); err != nil {
 		t.Fatal(err)
 	}
-	if got := indexFiles(t, mem, l.Path()); len(got) > 0 {
-		t.Fatalf("after a restart at 0: %v", got)
-	}
-	if _, err := mem.Stat(l.path(segment.FileName(0, segment.IndexSuffix))); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatal(err)
+	for _, name := range indexFiles(t, mem, l.Path()) {
+		if info, err := mem.Stat(l.path(name)); err != nil || info.Size() > 0 {
+			t.Fatalf("after a restart at 0, %s still has entries: %v", name, err)
+		}
 	}
 	_ = h.stop(false)
 }

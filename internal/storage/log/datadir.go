@@ -32,6 +32,7 @@ type dataDir struct {
 
 	scannedBytes  atomic.Int64 // read by recovery at start
 	restoredBytes atomic.Int64 // taken from the journal at start
+	asideBatches  atomic.Int64 // taken out of the logs at start
 	stalePoints   atomic.Bool  // a log ended below its recovery point at start
 	lost          atomic.Bool  // see Manager.LostRecords
 	bytes         atomic.Int64 // appended since the last checkpoint
@@ -266,7 +267,8 @@ func (d *dataDir) writeCheckpoints() error {
 	points := map[types.TopicPartition]int64{}
 	starts := map[types.TopicPartition]int64{}
 	cleaned := map[types.TopicPartition]int64{}
-	for _, l := range d.m.logsOf(d) {
+	logs := d.m.logsOf(d)
+	for _, l := range logs {
 		points[l.tp] = l.recoveryPoint()
 		// Kafka leaves out a log start that equals the base offset of the first segment.
 		// We need it, because the renames that removed the older segments may not be on
@@ -290,7 +292,13 @@ func (d *dataDir) writeCheckpoints() error {
 		}
 		d.cleaned = cleaned
 	}
-	return checkpoint.WriteOffsets(d.m.o.FS, d.dir.Join(checkpoint.RecoveryPointFile), points)
+	if err := checkpoint.WriteOffsets(d.m.o.FS, d.dir.Join(checkpoint.RecoveryPointFile), points); err != nil {
+		return err
+	}
+	for _, l := range logs {
+		l.checkpointed.Store(min(points[l.tp], l.synced.Load()))
+	}
+	return nil
 }
 
 // tick does the work that is due. It returns the uptime at which the next work is due, or

@@ -55,6 +55,23 @@ func (e *epochs) truncate(offset int64) error {
 	return e.written(err)
 }
 
+// drop is like truncate, and leaves the file to catchUp. The file must keep an epoch as long as
+// a power cut can bring its records back.
+func (e *epochs) drop(offset int64) {
+	e.TruncateFromEndNoFlush(offset)
+	e.behind = e.behind || e.LatestEpoch() != e.latest
+	e.latest = e.LatestEpoch()
+}
+
+// catchUp writes the file if it is behind.
+func (e *epochs) catchUp() error {
+	if !e.behind {
+		return nil
+	}
+	e.behind = false
+	return e.written(e.Flush())
+}
+
 // written takes the result of writing the file. A shortage is no error yet (see behind).
 func (e *epochs) written(err error) error {
 	e.behind = e.behind || err != nil

@@ -60,7 +60,10 @@ func fiveBatches() config.TopicConfig {
 
 func TestCopyOfACompactedLogOutlivesAKill(t *testing.T) {
 	for name, offsets := range map[string][]int64{
-		"gap at a roll": {0, 1, 2, 3, 4, 10, 11},
+		"gap at a roll":                {0, 1, 2, 3, 4, 10, 11},
+		"gap wider than a segment":     {0, 1, 1 << 33, 1<<33 + 1},
+		"wide gap before the first":    {1 << 33, 1<<33 + 5},
+		"gaps that add up to one wide": {0, 1 << 30, 1 << 31, 3 << 30, 1 << 32},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
@@ -75,6 +78,39 @@ func TestCopyOfACompactedLogOutlivesAKill(t *testing.T) {
 				t.Errorf("of %d fsynced records the log has %v (%v); records count as lost: %v", len(offsets), got, err, h.m.LostRecords())
 			}
 		})
+	}
+}
+
+func TestFetchedBatchesOnBothSidesOfAWideGap(t *testing.T) {
+	h := mustStart(t, vfs.NewMem(), fiveBatches())
+	defer h.stop(false)
+	l, far := h.log(t), batchAt(1<<33, "value")
+	for _, fetched := range [][]byte{append(batchAt(0, "value"), far...), far} {
+		if _, err := l.AppendAsFollower(fetched, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := readAll(l, 0, l.LogEndOffset()); err != nil || len(got) != 2 {
+		t.Errorf("the log has %v: %v", got, err)
+	}
+}
+
+func TestTruncationIntoAHoleIsNoLoss(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		mem := vfs.NewMem()
+		h := mustStart(t, mem, fiveBatches())
+		l := h.log(t)
+		copyBatches(t, l, 0, 1, 10)
+		if err := l.TruncateTo(5); err != nil {
+			t.Fatal(err)
+		}
+		end := l.LogEndOffset()
+		_ = h.stop(clean)
+		h = mustStart(t, mem, fiveBatches())
+		if again := h.log(t).LogEndOffset(); end != 2 || again != 2 || h.m.LostRecords() {
+			t.Errorf("the log ends at %d, and at %d after a restart, want 2; records count as lost: %v", end, again, h.m.LostRecords())
+		}
+		_ = h.stop(false)
 	}
 }
 
@@ -134,13 +170,18 @@ func TestHoleBetweenSegmentsAtRecovery(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			l = mustStart(t, mem, cfg).log(t)
+			h = mustStart(t, mem, cfg)
+			defer h.stop(false)
+			l = h.log(t)
 			if l.LogEndOffset() != tc.end {
 				t.Fatalf("the log ends at %d, want %d", l.LogEndOffset(), tc.end)
 			}
 			want := map[int64]int{5: 5, 12: 7}[tc.end]
 			if got, err := readAll(l, 0, tc.end); err != nil || len(got) != want {
 				t.Fatalf("%d records, want %d: %v", len(got), want, err)
+			}
+			if aside := h.m.SetAsideBatches(); aside != int64(7-want) || h.m.LostRecords() != (aside > 0) {
+				t.Errorf("%d batches are set aside, want %d; records count as lost: %v", aside, 7-want, h.m.LostRecords())
 			}
 		})
 	}

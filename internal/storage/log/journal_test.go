@@ -130,7 +130,7 @@ func (r *journalRig) check(left vfs.FS) (restoredBytes int64, err error) {
 			return 0, errors.Join(err, fmt.Errorf("partition %d has %d records, want the first %d to %d that were written\n%s", p, len(got), r.promised[p], len(written), h.logged))
 		}
 	}
-	if h.m.LostRecords() && !r.removing {
+	if h.m.LostRecords() && !r.removing && h.m.SetAsideBatches() == 0 {
 		return 0, fmt.Errorf("the start reports lost records:\n%s", h.logged)
 	}
 	return h.m.dirs[0].restoredBytes.Load(), nil
@@ -314,12 +314,13 @@ func TestRetentionTakesASegmentDuringItsFsync(t *testing.T) {
 	}}))
 	r.roll()
 	l := r.logs[0]
-	retain = sync.OnceFunc(func() {
+	retain = func() {
+		retain = func() {}
 		r.must(l.IncrementLogStartOffset(l.SetHighWatermark(r.promised[0])))
 		if n, err := l.DeleteOldSegments(day0); n != 1 {
 			t.Errorf("%d segments were deleted: %v", n, err)
 		}
-	})
+	}
 	r.must(l.Flush())
 	h := mustStart(t, mem.CrashClone(vfs.CrashOptions{}), r.cfg)
 	if got := h.log(t).LogEndOffset(); got != l.DurableEndOffset() {

@@ -56,12 +56,14 @@ func open(home *dataDir, src source) (*Log, error) {
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
 		Offset: src.logStart, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
+		OnLoss: home.markLoss,
 	})
 	if err != nil {
 		return nil, err
 	}
 	home.scannedBytes.Add(opened.ScannedBytes)
 	home.restoredBytes.Add(opened.RestoredBytes)
+	home.noteAside(opened.Aside)
 	if opened.Gap {
 		home.lost.Store(true)
 	}
@@ -80,6 +82,7 @@ func open(home *dataDir, src source) (*Log, error) {
 		return nil, err
 	}
 	l.cleaned.Store(src.cleaned)
+	l.checkpointed.Store(min(src.recoveryPoint, opened.End))
 	l.start.Store(start)
 	l.end.Store(opened.End)
 	l.durable.Store(opened.End)

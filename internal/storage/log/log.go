@@ -92,6 +92,8 @@ type Log struct {
 	synced   atomic.Int64
 	// cleaned is the offset up to which compaction has cleaned the log.
 	cleaned atomic.Int64
+	// checkpointed is at most the recovery point on disk.
+	checkpointed atomic.Int64
 
 	// Bytes appended since the log was opened, and how many of them are durable.
 	appendedBytes, durableBytes atomic.Int64
@@ -118,12 +120,16 @@ type Log struct {
 	// (dataDir.made). It is 0 if the directory is older than this process.
 	made int64
 
+	// cutting is set while the files do not show a truncation yet.
+	cutting *unfinishedCut
+
 	flushing mark // what FlushUpTo noted for the next Sync
 
 	cutMu sync.Mutex
 	// pointAhead is set while the recovery point on disk or the journal may be from before a
 	// truncation. Changing it takes cutMu.
 	pointAhead atomic.Bool
+	retriesCut atomic.Bool // a try to finish a truncation is scheduled
 
 	syncMu  sync.Mutex
 	syncErr error // of the first fsync that failed; guarded by syncMu
@@ -222,6 +228,9 @@ func (l *Log) updateUnstable() {
 	u := none
 	if first, ok := l.producers.FirstUnstableOffset(); ok {
 		u = max(first, l.start.Load())
+	}
+	if l.producers.partial { // any transaction may be open
+		u = l.start.Load()
 	}
 	l.unstable.Store(u)
 }

@@ -1,19 +1,18 @@
 package log
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Suffixes of partition directories that are not in service (LogFileUtils.java).
 const (
 	deleteSuffix = "-delete"
-	straySuffix  = "-stray"
+	straySuffix  = segments.StraySuffix
 	futureSuffix = "-future"
 )
 
@@ -42,14 +41,7 @@ func ParseDirectoryName(name string) (tp types.TopicPartition, suffix string, er
 	return types.TopicPartition{Topic: name[:i], Partition: int32(p)}, suffix, nil
 }
 
-// maxDirectoryName is the longest name that file systems allow.
-const maxDirectoryName = 255
-
-// retiredName returns a new name for a partition directory that goes out of service. A
-// long topic name is cut to fit (LocalLog.logDirNameWithSuffixCappedLength).
+// retiredName returns a new name for a partition directory that goes out of service.
 func retiredName(tp types.TopicPartition, suffix string) string {
-	var id [16]byte
-	rand.Read(id[:]) // never fails (crypto/rand)
-	tail := "-" + strconv.Itoa(int(tp.Partition)) + "." + hex.EncodeToString(id[:]) + suffix
-	return tp.Topic[:min(len(tp.Topic), maxDirectoryName-len(tail))] + tail
+	return segments.RetiredName(tp.String(), suffix)
 }

@@ -30,6 +30,7 @@ type producers struct {
 	sinceSnap int64                   // bytes appended since the newest snapshot
 	strayOf   int64                   // offset of the newest snapshot within a segment, or none
 	atRoll    *producerstate.Snapshot // taken at a roll, to be written by the next checkpoint
+	partial   bool                    // the last reload has failed
 }
 
 // openProducers lists the snapshots. The state stays empty until reload.
@@ -60,8 +61,12 @@ func openProducers(fs vfs.FS, segs *segments.List, tp types.TopicPartition, expi
 }
 
 // reload rebuilds the producer state from the newest snapshot in [start, end] and the
-// batches after it.
+// batches after it. After an error it may be called again.
 func (p *producers) reload(start, end, nowMs int64) error {
+	if p.partial {
+		p.SetEndOffset(none) // otherwise what is there could pass for the state at end
+	}
+	p.partial = true
 	if err := p.TruncateAndReload(start, end, nowMs); err != nil {
 		return err
 	}
@@ -83,6 +88,7 @@ func (p *producers) reload(start, end, nowMs int64) error {
 		}
 	}
 	p.SetEndOffset(end)
+	p.partial = false
 	return nil
 }
 

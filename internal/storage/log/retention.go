@@ -5,6 +5,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
 // IncrementLogStartOffset raises the log start offset, for DeleteRecords. If offset is
@@ -57,8 +58,8 @@ func (l *Log) raiseStart(offset int64) (bool, error) {
 //  1. It copies the state of the log, with mu held (retained).
 //  2. It applies the rule to the segments in that copy, oldest first, without the lock.
 //     The result is a number n: the n oldest segments may go.
-//  3. It takes mu again and deletes them (deleteHead), but only if the copy still
-//     describes the log. If the log was truncated, if the topic got other settings, or if
+//  3. It deletes them (deleteHead), but only if the copy still describes the log
+//     (confirm). If the log was truncated, if the topic got other settings, or if
 //     somebody else deleted segments, it deletes nothing. The next pass decides again.
 //
 // Appends do not matter, because they change only the active segment. That one may be
@@ -167,36 +168,59 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 	}
 	l.files.Lock() // the cleaner may be replacing segments
 	defer l.files.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.deleteHead(r, n, rule.reason)
+	n, err := l.confirm(r, n)
+	if err != nil {
+		return 0, err
+	}
+	return l.deleteHead(n, rule.reason)
 }
 
-// deleteHead deletes the n oldest segments of r if r still describes the log. The caller
-// holds l.files and l.mu.
-func (l *Log) deleteHead(r *retained, n int, reason string) (int, error) {
-	now := l.segs.View()
-	if l.gone.Load() || l.segs.Generation() != r.generation || l.cfg.Load() != r.cfg || !l.segs.Holds(r.segs[:n]) {
+// confirm returns how many of the n oldest segments of r may still go. If that is all of them,
+// it adds a new one. The caller holds l.files.
+func (l *Log) confirm(r *retained, n int) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.gone.Load() || l.cutting != nil || l.segs.Generation() != r.generation || l.cfg.Load() != r.cfg || !l.segs.Holds(r.segs[:n]) {
 		return 0, nil
 	}
 	if n == len(r.segs) && (l.end.Load() != r.end || l.hw.Load() < r.end) {
 		n-- // the active segment got records since; keep it
 	}
-	if n == 0 {
-		return 0, nil
+	if n < len(l.segs.View()) {
+		return n, nil
 	}
-	if n == len(now) {
-		// The active segment goes too, and a log needs one. So create the next one first.
-		if err := l.roll(r.end); err != nil {
-			return 0, err
-		}
+	err := l.roll(r.end)
+	if vfs.IsShortage(err) && n > 1 {
+		return n - 1, nil // that may make room
 	}
-	if _, err := l.raiseStart(l.segs.View()[n].BaseOffset()); err != nil {
-		return 0, err
-	}
-	gone, err := l.segs.DropOldest(n)
-	l.home.logger.Info("deleting segments", "partition", l.tp.String(), "reason", reason,
-		"segments", n, "logStartOffset", l.start.Load())
-	l.discard(gone)
 	return n, err
+}
+
+// deleteHead deletes the n oldest segments, which are sealed. The caller holds l.files.
+//
+// A power cut may undo any rename that was not fsynced. If it brought back one segment and not
+// the next, recovery would end the log at that hole, unless it lies below the recovery point. So
+// segments above that point go one by one, each after an fsync of the directory. The first fsync
+// also covers the name of a new active segment, without which the offsets would begin again.
+func (l *Log) deleteHead(n int, reason string) (deleted int, err error) {
+	for deleted < n && err == nil {
+		if err = l.segs.SyncNames(); err != nil {
+			break
+		}
+		l.mu.Lock()
+		v := l.segs.View()
+		step := min(n-deleted, v.Floor(l.checkpointed.Load()-1)+1)
+		if _, err = l.raiseStart(v[step].BaseOffset()); err == nil {
+			var gone []*segment.Segment
+			gone, err = l.segs.DropOldest(step)
+			l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
+			deleted += step
+		}
+		l.mu.Unlock()
+	}
+	if deleted > 0 {
+		l.home.logger.Info("deleting segments", "partition", l.tp.String(), "reason", reason,
+			"segments", deleted, "logStartOffset", l.start.Load())
+	}
+	return deleted, err
 }

@@ -12,7 +12,7 @@ import (
 // WriteOut implements flusher.Flushable.
 func (l *Log) WriteOut() {
 	if !l.gone.Load() {
-		l.segs.Active().WriteOut()
+		l.segs.WriteOut()
 	}
 }
 
@@ -170,6 +170,10 @@ func (l *Log) prepareCheckpoint() {
 	l.files.Lock()
 	defer l.files.Unlock()
 	l.mu.Lock()
+	if l.cutting != nil {
+		l.mu.Unlock()
+		return
+	}
 	due, inside := l.producers.dueSnapshots()
 	l.mu.Unlock()
 	if len(due) == 0 || l.gone.Load() {
@@ -208,6 +212,9 @@ func (l *Log) close() error {
 	defer l.segs.Close()
 	if err := l.home.err(); err != nil {
 		return err
+	}
+	if l.cutting != nil {
+		return errCutting
 	}
 	if err := l.segs.Finish(); err != nil {
 		return err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/record"
-	"github.com/tidemark-io/tidemark/internal/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/storage/index"
 )
 
@@ -26,7 +25,7 @@ const maxStepsBack = 16
 
 // Recover repairs the segment after a crash. It keeps whole batches up to the first
 // damage, cuts the file there, and rebuilds the indexes. visit is called with every
-// header that was read.
+// header that was read, and beforeCut with what is about to be cut off. Both may be nil.
 //
 // Everything below offset durable was fsynced before the crash, so its records need not
 // be read again. The file has three parts:
@@ -38,7 +37,7 @@ const maxStepsBack = 16
 //
 // Without a matching index entry the full check begins at the start of the file. That is
 // what Kafka always does (LogSegment.recover).
-func (s *Segment) Recover(durable int64, visit func(record.Batch)) (Recovered, error) {
+func (s *Segment) Recover(durable int64, visit func(record.Batch), beforeCut func(Rest) error) (Recovered, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h, err := s.log.Acquire(false)
@@ -59,6 +58,11 @@ func (s *Segment) Recover(durable int64, visit func(record.Batch)) (Recovered, e
 	r, end, err := s.scan(c, from, durable, visit)
 	if err != nil {
 		return r, err
+	}
+	if end < fileSize && beforeCut != nil {
+		if err := beforeCut(Rest{seg: s, r: h, from: end, to: fileSize, next: s.next}); err != nil {
+			return r, err
+		}
 	}
 	if end < fileSize {
 		if err := h.Truncate(end); err != nil {
@@ -216,62 +220,6 @@ func (s *Segment) acceptable(b record.Batch) error {
 		return fmt.Errorf("%w: offsets %d to %d after %d in a segment of base %d", errNotBatch, b.BaseOffset(), b.LastOffset(), s.next, s.base)
 	}
 	return nil
-}
-
-// TruncateTo removes the batch that holds offset and everything after it. It returns the
-// offset that the segment ends at: the base offset of that batch if it began before offset,
-// or else offset.
-func (s *Segment) TruncateTo(offset int64) (end int64, err error) {
-	p, ok, err := s.find(offset)
-	if err != nil {
-		return offset, err
-	}
-	if ok {
-		offset = min(offset, p.base)
-	}
-	h, err := s.log.Acquire(false)
-	if err != nil {
-		return offset, err
-	}
-	defer h.Release()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.truncateIndexes(offset); err != nil {
-		return offset, err
-	}
-	s.sealed.Store(false)
-	s.next = offset
-	s.recent, s.recentAt = nil, 0
-	s.maxTs = index.TimeEntry{TimestampMs: -1, Offset: s.base}
-	s.maxKnown = false
-	if ok {
-		if err := s.cutFile(h, p.pos); err != nil {
-			return offset, err
-		}
-	}
-	last, _ := s.offsets.Last()
-	s.sinceEntry = s.size.Load() - last.Position
-	return offset, nil
-}
-
-func (s *Segment) cutFile(h *filecache.Handle, pos int64) error {
-	s.size.Store(pos) // lower Size before the bytes go, so that readers stop there
-	if pos == 0 {
-		s.firstTs = noFirst
-	}
-	s.keepOpen(h) // the next Sync must cover the new size
-	return h.Truncate(pos)
-}
-
-func (s *Segment) truncateIndexes(offset int64) error {
-	if err := s.offsets.TruncateTo(offset); err != nil {
-		return err
-	}
-	if err := s.times.TruncateTo(offset); err != nil {
-		return err
-	}
-	s.txnDirty = true // see truncateTxns
-	return s.txns.TruncateTo(offset)
 }
 
 // Unseal makes a segment writable again: the newest one of a log that was loaded.

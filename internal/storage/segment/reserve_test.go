@@ -70,7 +70,7 @@ func TestReservationAfterACrashAndAtAClose(t *testing.T) {
 		t.Fatal("nothing is reserved")
 	}
 	again := Open(0, size, false, options(fs, nil))
-	if _, err := again.Recover(0, func(record.Batch) {}); err != nil {
+	if _, err := again.Recover(0, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	if n := fs.ReservedBytes(path); n != 0 {

@@ -447,6 +447,13 @@ func (s *Segment) SyncRecords() error {
 	return nil
 }
 
+// Unsynced reports whether the .log has changed since the last Sync began.
+func (s *Segment) Unsynced() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.pin != nil
+}
+
 // WriteOut starts writing to disk what was appended since the last Sync. It does not
 // wait.
 func (s *Segment) WriteOut() {

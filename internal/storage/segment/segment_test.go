@@ -203,7 +203,7 @@ func TestRecoverReadsOnlyTheTail(t *testing.T) {
 	for _, durable := range []int64{0, 1, 500, 900, 999, 1000} {
 		visited := 0
 		got := Open(0, size, false, options(fs, nil))
-		r, err := got.Recover(durable, func(record.Batch) { visited++ })
+		r, err := got.Recover(durable, func(record.Batch) { visited++ }, nil)
 		if err != nil || r.NextOffset != 1000 || r.TruncatedBytes != 0 {
 			t.Fatalf("durable %d: %+v %v", durable, r, err)
 		}
@@ -236,7 +236,7 @@ func TestTruncate(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := Open(0, s.Size(), false, options(fs, nil))
-	if got, err := r.Recover(0, nil); err != nil || got.NextOffset != 78 || got.TruncatedBytes != 0 {
+	if got, err := r.Recover(0, nil, nil); err != nil || got.NextOffset != 78 || got.TruncatedBytes != 0 {
 		t.Fatal(got, err)
 	}
 }
@@ -281,7 +281,14 @@ func FuzzRecover(f *testing.F) {
 			t.Fatal(err)
 		}
 		s := Open(0, int64(len(b)), false, options(fs, nil))
-		r, err := s.Recover(durable, nil)
+		r, err := s.Recover(durable, nil, func(rest Rest) error {
+			_, err := rest.Search(func(b record.Batch, pos int64) {
+				if err := b.Verify(); err != nil {
+					t.Errorf("the search found a damaged batch at %d: %v", pos, err)
+				}
+			})
+			return err
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

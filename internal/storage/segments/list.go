@@ -39,6 +39,9 @@ type List struct {
 	unsynced []*segment.Segment // sealed segments, oldest first
 	newNames bool               // files were created, renamed or cut
 
+	// cutUnsynced is set while a power cut may bring back a segment that TruncateTo removed.
+	cutUnsynced bool
+
 	// swapped is a segment that Replace has published under the suffix .swap, and replaced
 	// are those whose place it took. CreateCleaned finishes what Replace left undone. These
 	// two fields are guarded by the lock that the owner holds for both methods (see
@@ -49,6 +52,7 @@ type List struct {
 	// Recovery kept these, and Settle has to make them durable.
 	unsettled      []unsettled
 	unsettledNames bool
+	aside          Aside // what recovery did not keep
 }
 
 // View returns the current segments.

@@ -29,18 +29,13 @@ type Start struct {
 	Visit func(record.Batch)
 	// Tails are durable copies of batches that the files may lack, in any order.
 	Tails []segment.Tail
+	// OnLoss is called before whole batches are set aside. May be nil.
+	OnLoss func() error
 }
 
 // isLoss reports whether a hole that begins at offset means that records are missing.
 func (s *Start) isLoss(offset int64) bool {
-	for _, t := range s.Tails {
-		for b, err := range record.Batches(t.Batches) {
-			if err == nil && b.BaseOffset() == offset {
-				return true
-			}
-		}
-	}
-	return offset >= s.HolesFrom
+	return offset >= s.HolesFrom || s.journaled()[offset]
 }
 
 // Opened is the result of Open.
@@ -53,6 +48,8 @@ type Opened struct {
 	// RestoredBytes came from Start.Tails. Gap is set if the log ends before one of them.
 	RestoredBytes int64
 	Gap           bool
+	// Aside is what the log could not keep.
+	Aside Aside
 }
 
 // Open opens the segments in a partition directory, which exists but may be empty. It
@@ -67,14 +64,24 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 	if err != nil {
 		return nil, Opened{}, err
 	}
+	slices.SortFunc(from.Tails, func(a, b segment.Tail) int {
+		return cmp.Or(cmp.Compare(a.BaseOffset, b.BaseOffset), cmp.Compare(a.Position, b.Position))
+	})
 	if len(v) == 0 {
-		return l, Opened{End: from.Offset, Gap: len(from.Tails) > 0}, l.create(from.Offset)
+		if err := l.setTailsAside(from.Offset, &from); err != nil {
+			return nil, Opened{}, err
+		}
+		return l, Opened{End: from.Offset, Gap: len(from.Tails) > 0, Aside: l.aside}, l.create(from.Offset)
 	}
 	l.publish(v)
 	opened, err := l.findEnd(from)
 	if err == nil {
 		err = l.restore(&opened, from)
 	}
+	if err == nil && opened.Gap {
+		err = l.setTailsAside(max(opened.End, from.Offset), &from)
+	}
+	opened.Aside = l.aside
 	switch {
 	case err != nil:
 	case opened.End < from.Offset:
@@ -155,7 +162,7 @@ func (l *List) findEnd(from Start) (Opened, error) {
 }
 
 // recover finds the end of a log that was not closed cleanly. It keeps every batch up to
-// the first damage and deletes what follows.
+// the first damage. Whole batches that follow are set aside (aside.go).
 //
 // The recovery point divides the log. Everything below it was fsynced before the
 // checkpoint was written, so recover keeps the segments below it without reading them.
@@ -168,11 +175,13 @@ func (l *List) findEnd(from Start) (Opened, error) {
 //   - a hole between two segments, at or above Start.HolesFrom. A power cut during a roll
 //     leaves one: the new segment is on disk, the end of the old one is not. Below
 //     HolesFrom a hole is no loss, because compaction may have removed whole segments.
+//     No writer leaves a hole above the recovery point: a segment begins where the last one
+//     ends, even if its first batch has a higher offset.
 //
 // After a crash, cutting there loses no record that was fsynced. Segments are fsynced in
 // order, so if a record after the damage had been durable, everything before it would be
 // too. Only a disk that spoils what it has stored can make us cut more. Keeping the whole
-// batches after the damage would be wrong: the log would have a gap that consumers skip
+// batches after the damage in the log would be wrong: it would have a gap that consumers skip
 // without notice.
 //
 // Settle makes the result durable before anything is served (KAFKA-10101). Otherwise a second
@@ -184,11 +193,11 @@ func (l *List) recover(from Start) (Opened, error) {
 	for i := first; i < len(v); i++ {
 		seg := v[i]
 		if i > first && seg.BaseOffset() != out.End && from.isLoss(out.End) {
-			l.logger.Warn("a hole in the unflushed part of the log; deleting what is behind it",
+			l.logger.Warn("a hole in the unflushed part of the log; the log ends there",
 				"directory", l.dir.Path(), "endOffset", out.End, "nextSegment", seg.BaseOffset())
-			return out, l.cut(i)
+			return out, l.endBefore(i, nil, &from)
 		}
-		r, err := seg.Recover(point, from.Visit)
+		r, err := seg.Recover(point, from.Visit, func(rest segment.Rest) error { return l.endBefore(i+1, &rest, &from) })
 		if err != nil {
 			return out, fmt.Errorf("recover segment %d in %s: %w", seg.BaseOffset(), l.dir.Path(), err)
 		}
@@ -198,7 +207,7 @@ func (l *List) recover(from Start) (Opened, error) {
 			l.logger.Warn("cut the log behind its last whole batch", "directory", l.dir.Path(), "segment", seg.BaseOffset(),
 				"endOffset", out.End, "recoveryPoint", point, "cutBytes", r.TruncatedBytes, "reason", r.Reason)
 			l.unsettled = append(l.unsettled, unsettled{seg, r.Unproven})
-			return out, l.cut(i + 1)
+			return out, nil
 		}
 		if i+1 < len(v) {
 			if err := seg.Seal(); err != nil {
@@ -220,9 +229,6 @@ func (l *List) recover(from Start) (Opened, error) {
 // restore appends what recovery did not find of from.Tails. A tail is copied only when all
 // older segments are durable, so what is missing belongs to the segment that is active now.
 func (l *List) restore(out *Opened, from Start) error {
-	slices.SortFunc(from.Tails, func(a, b segment.Tail) int {
-		return cmp.Or(cmp.Compare(a.BaseOffset, b.BaseOffset), cmp.Compare(a.Position, b.Position))
-	})
 	active := l.Active()
 	size := active.Size()
 	for _, t := range from.Tails {
@@ -248,13 +254,16 @@ func (l *List) restore(out *Opened, from Start) error {
 	return nil
 }
 
-// cut ends the log before segment i, and deletes that one and all later ones.
+// cut ends the log before segment i, and durably deletes that one and all later ones.
 func (l *List) cut(i int) error {
 	v := l.View()
 	l.publish(v[:i])
 	l.Active().Unseal()
 	l.unsettledNames = true
-	return removeAll(v[i:])
+	if err := removeAll(v[i:]); err != nil || i == len(v) {
+		return err
+	}
+	return l.SyncNames()
 }
 
 // startAnew handles a log that ends before its start offset, because segments were lost.
@@ -270,7 +279,7 @@ func (l *List) startAnew(opened *Opened, offset int64) error {
 
 func removeAll(segs []*segment.Segment) error {
 	for _, s := range slices.Backward(segs) { // see TruncateTo
-		if err := errors.Join(s.MarkDeleted(), s.Remove()); err != nil {
+		if err := s.Remove(); err != nil {
 			return err
 		}
 	}

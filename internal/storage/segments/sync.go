@@ -32,6 +32,17 @@ func (l *List) PutBack(u Unsynced) {
 	l.unsynced = append(u.sealed, l.unsynced...)
 }
 
+// WriteOut starts writing the oldest segment that waits for its fsync. A newer one must not
+// reach the disk first: after a power cut, its batches would have to be set aside.
+func (l *List) WriteOut() {
+	v := l.View()
+	i := len(v) - 1
+	for i > 0 && v[i-1].Unsynced() {
+		i--
+	}
+	v[i].WriteOut()
+}
+
 // SyncRecords fsyncs only the .log files, so that they need not stay open. Sync is still due.
 func (u Unsynced) SyncRecords() error {
 	for _, s := range u.sealed {
