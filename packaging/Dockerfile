@@ -2,22 +2,26 @@
 #
 #   docker build -f packaging/Dockerfile -t tidemark .
 #   docker run -p 9092:9092 -v tidemark:/data tidemark
+#
+# It also takes the variables and volumes of Kafka's images; see docs/containers.md.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY . .
-RUN make build && mkdir /data
+# A new volume gets the owner and mode of the directory on which it is mounted. Group 0 may write,
+# since that is the group of any user that the image does not know.
+RUN make build && umask 002 && mkdir /image && cd /image && \
+    mkdir -p data var/lib/kafka/data bitnami/kafka/data tmp/kraft-combined-logs tmp/kafka-logs && chmod 1777 tmp
 
 FROM scratch
 COPY --from=build /src/bin/tidemark /tidemark
-COPY --from=build --chown=65532:65532 /data /data
+COPY --from=build --chown=65532:0 /image/ /
 USER 65532
 VOLUME /data
 EXPOSE 9092 9644
-# Clients outside the container are told the advertised address. If they are on another
-# machine, add "-e TIDEMARK_ADVERTISED_LISTENERS=PLAINTEXT://HOST:9092".
-ENV TIDEMARK_LOG_DIRS=/data \
-    TIDEMARK_LISTENERS=PLAINTEXT://:9092 \
-    TIDEMARK_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092 \
+# With TIDEMARK_CONTAINER, the server keeps its data in /data, listens on every interface and tells
+# clients localhost:9092, unless a setting says otherwise. If clients are on another machine, add
+# "-e TIDEMARK_ADVERTISED_LISTENERS=PLAINTEXT://HOST:9092".
+ENV TIDEMARK_CONTAINER=true \
     TIDEMARK_ADMIN_LISTENER=:9644
 ENTRYPOINT ["/tidemark"]
 CMD ["server"]

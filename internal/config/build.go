@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ func (l *loader) build(c *ServerConfig) error {
 			return err
 		}
 	}
+	l.advertiseHostName(c)
 	c.fill(r)
 	return l.checkLast(c)
 }
@@ -182,6 +182,33 @@ func (l *loader) buildControllerListeners(c *ServerConfig, r Resolved) error {
 	return nil
 }
 
+// advertiseHostName gives a host to the listeners that have none to advertise: the address that they
+// are bound to, or else this machine's canonical name, as in Kafka. Other machines often cannot
+// resolve its short name.
+func (l *loader) advertiseHostName(c *ServerConfig) {
+	if l.src.CanonicalName == nil {
+		return
+	}
+	name, bound := "", slices.Concat(c.Listeners, c.ControllerListeners)
+	for _, list := range [][]types.Endpoint{c.Advertised, c.ControllerAdvertised} {
+		for i, e := range list {
+			if !everywhere(e.Host) {
+				continue
+			}
+			at := slices.IndexFunc(bound, func(b types.Endpoint) bool { return b.Listener == e.Listener })
+			if list[i].Host = bound[at].Host; everywhere(list[i].Host) {
+				if name == "" {
+					name = l.src.CanonicalName()
+				}
+				list[i].Host = name
+			}
+		}
+	}
+}
+
+// everywhere reports whether a listener with this host is bound to all interfaces.
+func everywhere(host string) bool { return host == "" || host == "0.0.0.0" || host == "::" }
+
 func (l *loader) checkRoles(c *ServerConfig, r Resolved) error {
 	voters, err := ParseVoters(r.String("controller.quorum.voters"))
 	if err != nil {
@@ -237,10 +264,10 @@ func (l *loader) buildQuorum(c *ServerConfig, r Resolved) error {
 // was found.
 func (l *loader) checkTogether(c *ServerConfig, r Resolved) error {
 	if beat, session := r.Long("broker.heartbeat.interval.ms"), r.Long("broker.session.timeout.ms"); beat*2 > session {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("broker.heartbeat.interval.ms=%d is more than half of broker.session.timeout.ms=%d: one lost heartbeat fences the broker", beat, session))
+		l.warn("broker.heartbeat.interval.ms=%d is more than half of broker.session.timeout.ms=%d: one lost heartbeat fences the broker", beat, session)
 	}
 	if !c.IsBroker && len(c.Voters)+len(c.BootstrapServers) == 0 {
-		c.Warnings = append(c.Warnings, "process.roles has no broker, and this node is the whole cluster: nobody can read or write records; write process.roles=broker,controller")
+		l.warn("process.roles has no broker, and this node is the whole cluster: nobody can read or write records; write process.roles=broker,controller")
 	}
 	return l.locate(checkTogether(r))
 }

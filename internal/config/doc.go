@@ -14,6 +14,6 @@
 //
 //   - The tables do not change after package initialisation.
 //   - A value that passed Validate can always be converted to its type.
-//   - The package does no I/O and reads no clock. LoadServer gets the contents of the file
-//     and the environment from its caller.
+//   - The package does no I/O and reads no clock. LoadServer gets the environment, the file
+//     and a function that reads other files from its caller.
 package config

@@ -1,37 +1,17 @@
 package config
 
 import (
+	_ "embed"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 )
 
-const docsHead = `# Configuration
-
-Generated from the tables in ` + "`internal/config`" + ` by ` + "`go test ./internal/config -run TestDocs -update`" + `. Do not edit.
-
-Names, types, defaults and limits are those of Apache Kafka 4.3. Settings of Tidemark's own are marked **ours**.
-A setting that is *not in force* is accepted, stored and described, so that a configuration written for Kafka works; nothing acts on it yet,
-and the server says so when it starts.
-
-## Where values come from
-
-Later sources win: built-in default, configuration file (` + "`--config`" + `, Kafka's ` + "`server.properties`" + ` names), environment
-(` + "`TIDEMARK_LOG_SEGMENT_BYTES`" + ` is ` + "`log.segment.bytes`" + `; an empty variable counts as not set), ` + "`--set key=value`" + `, the server's own flags, the cluster-wide dynamic default, the dynamic value
-of one broker, and, for topics and groups, their own value. The variables that Kubernetes makes for services are no settings. Wrong types, settings that contradict each other and
-misspelt names stop the server, all at once, each with the value, the reason and the nearest known name. A file may have other unknown settings, for plug-ins or older
-releases of Kafka: the server ignores them and says so.
-
-` + "`${...}`" + ` in a file is plain text.
-
-## What a cluster of one sets by itself
-
-Without a word about it the server is broker and controller with ` + "`node.id=1`" + `, listens for clients on ` + "`127.0.0.1:9092`" + ` and for the controller on a free
-loopback port, keeps its data in ` + "`./data`" + `, and uses 1 for the replication factors and minimum in-sync replicas of internal topics, whose defaults
-need three brokers. These show up as static values.
-
-`
+// docsHead is the part of the page that is written by hand.
+//
+//go:embed docs_head.txt
+var docsHead string
 
 // WriteDocs writes the reference of all settings in Markdown.
 func WriteDocs(w io.Writer) error {
@@ -46,16 +26,22 @@ func WriteDocs(w io.Writer) error {
 	for _, s := range sections {
 		writeSection(&b, s.title, s.keys)
 	}
-	b.WriteString("## Settings that are ignored\n\nA file for Kafka may have them. The server starts and warns.\n\n| setting | reason |\n|---|---|\n")
-	for _, o := range ignored {
+	writeForeign(&b, "Settings that are ignored", "Other releases of Kafka and its plug-ins have these broker settings. The server starts and warns.", ignored)
+	b.WriteString("\n")
+	writeForeign(&b, "Topic and group settings of other releases", "These are refused, with the reason. Those that are stored already may stay.", slices.Concat(foreignTopic, foreignGroup))
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+func writeForeign(b *strings.Builder, title, intro string, settings []foreign) {
+	fmt.Fprintf(b, "## %s\n\n%s\n\n| setting | reason |\n|---|---|\n", title, intro)
+	for _, o := range settings {
 		name := o.name
 		if strings.HasSuffix(name, ".") {
 			name += "*"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s |\n", name, o.reason)
+		fmt.Fprintf(b, "| `%s` | %s |\n", name, o.reason)
 	}
-	_, err := io.WriteString(w, b.String())
-	return err
 }
 
 func writeSection(b *strings.Builder, title string, keys []Key) {

@@ -1,43 +1,68 @@
 package config
 
 import (
-	"cmp"
-	"net/netip"
 	"slices"
 	"strings"
 )
 
-// ignored lists settings that a configuration file for Kafka may have, and that have no
-// meaning here. The server logs a warning for each and starts anyway. A name that ends
-// with a dot stands for all settings that begin with it.
-var ignored = []struct{ name, reason string }{
+// foreign is a setting of Kafka 2.8 to 4.4, or of a well-known plug-in, that has no row in our tables.
+// A name that ends with a dot stands for all settings that begin with it.
+type foreign struct{ name, reason string }
+
+// ignored lists such broker settings. The server logs a warning for each and starts anyway.
+var ignored = []foreign{
 	{"advertised.host.name", "removed in Kafka 3.0: set advertised.listeners"},
 	{"advertised.port", "removed in Kafka 3.0: set advertised.listeners"},
 	{"allow.everyone.if.no.acl.found", "belongs to an authorizer, and ACLs are not served yet"},
+	{"alter.config.policy.kraft.compatibility.enable", "removed in Kafka 4.0, with ZooKeeper"},
 	{"auto.include.jmx.reporter", "removed in Kafka 4.0"},
 	{"broker.id.generation.enable", "removed in Kafka 4.0: set node.id"},
 	{"confluent.", "belongs to Confluent Server"},
 	{"control.plane.listener.name", "removed in Kafka 4.0: set controller.listener.names"},
+	{"controlled.shutdown.max.retries", "removed in Kafka 4.0, with ZooKeeper"},
+	{"controlled.shutdown.retry.backoff.ms", "removed in Kafka 4.0, with ZooKeeper"},
 	{"controller.performance.always.log.threshold.ms", "internal: the controller reports slow events by metrics"},
 	{"controller.performance.sample.period.ms", "internal: the controller reports slow events by metrics"},
 	{"delegation.token.master.key", "removed in Kafka 4.0: set delegation.token.secret.key"},
 	{"eligible.leader.replicas.enable", "a feature level since Kafka 4.0: eligible.leader.replicas.version"},
+	{"errors.deadletterqueue.auto.create.topics.enable", "Kafka 4.4 adds it; waits for share groups"},
+	{"errors.deadletterqueue.topic.name.prefix", "Kafka 4.4 adds it; waits for share groups"},
+	{"group.consumer.assignor.offload.enable", "internal: assignments are computed by the coordinator itself"},
 	{"group.consumer.regex.refresh.interval.ms", "internal: regular expressions are resolved again every 10 minutes, as by default in Kafka"},
 	{"group.coordinator.new.enable", "removed in Kafka 4.0"},
+	{"group.share.assignor.offload.enable", "internal: waits for share groups"},
+	{"group.share.dlq.manager.class.name", "Kafka 4.4 adds it; waits for share groups"},
+	{"group.share.enable", "removed in Kafka 4.3; waits for share groups"},
 	{"group.share.initialize.retry.interval.ms", "internal: waits for share groups"},
+	{"group.share.max.groups", "removed in Kafka 4.1"},
 	{"group.share.persister.class.name", "internal: names a Java class"},
+	{"group.streams.acceptable.recovery.lag", "Kafka 4.4 adds it; waits for streams groups"},
+	{"group.streams.assignor.offload.enable", "internal: waits for streams groups"},
+	{"group.streams.assignors", "Kafka 4.4 adds it; waits for streams groups"},
+	{"group.streams.max.warmup.replicas", "Kafka 4.4 adds it; waits for streams groups"},
+	{"group.streams.min.task.offset.interval.ms", "Kafka 4.4 adds it; waits for streams groups"},
+	{"group.streams.num.warmup.replicas", "Kafka 4.4 adds it; waits for streams groups"},
+	{"group.streams.rack.aware.assignment.tags", "Kafka 4.4 adds it; waits for streams groups"},
+	{"group.streams.task.offset.interval.ms", "Kafka 4.4 adds it; waits for streams groups"},
+	{"group.streams.topology.description.plugin.class", "Kafka 4.4 adds it; waits for streams groups"},
 	{"host.name", "removed in Kafka 3.0: set listeners"},
 	{"inter.broker.protocol.version", "removed in Kafka 4.0: the feature metadata.version replaces it"},
 	{"internal.metadata.delete.delay.millis", "internal: for Kafka's own tests"},
 	{"internal.metadata.log.segment.bytes", "internal: for Kafka's own tests"},
 	{"internal.metadata.max.batch.size.in.bytes", "internal: for Kafka's own tests"},
+	{"internal.metadata.max.fetch.size.in.bytes", "removed in Kafka 4.3: set controller.quorum.fetch.max.bytes"},
+	{"leader.imbalance.per.broker.percentage", "removed in Kafka 4.0, with ZooKeeper"},
+	{"log.max.id.map.snapshots", "removed in Kafka 3.5"},
 	{"log.message.downconversion.enable", "removed in Kafka 4.0"},
 	{"log.message.format.version", "removed in Kafka 4.0"},
 	{"log.message.timestamp.difference.max.ms", "removed in Kafka 4.0: set log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"},
+	{"log.remote.copy.lag.bytes", "Kafka 4.4 adds it; waits for tiered storage"},
+	{"log.remote.copy.lag.ms", "Kafka 4.4 adds it; waits for tiered storage"},
+	{"metadata.log.segment.min.bytes", "removed in Kafka 4.1"},
+	{"metrics.reporter.", "belongs to a Java class that reports metrics"},
 	{"offsets.commit.required.acks", "removed in Kafka 4.0"},
 	{"password.encoder.", "removed in Kafka 4.0, with ZooKeeper"},
 	{"port", "removed in Kafka 3.0: set listeners"},
-	{"producer.id.expiration.check.interval.ms", "internal: expired producers are removed every 10 minutes, as by default in Kafka"},
 	{"quota.consumer.default", "removed in Kafka 3.0: quotas are set with kafka-configs"},
 	{"quota.producer.default", "removed in Kafka 3.0: quotas are set with kafka-configs"},
 	{"remote.log.index.file.cache.ttl.ms", "internal: waits for tiered storage"},
@@ -45,79 +70,81 @@ var ignored = []struct{ name, reason string }{
 	{"remote.log.manager.task.retry.backoff.ms", "internal: waits for tiered storage"},
 	{"remote.log.manager.task.retry.jitter", "internal: waits for tiered storage"},
 	{"reserved.broker.max.id", "removed in Kafka 4.0"},
+	{"rlmm.config.", "belongs to a plug-in of tiered storage"},
+	{"rsm.config.", "belongs to a plug-in of tiered storage"},
+	{"sasl.mechanism", "belongs to SASL clients; waits for SASL"},
+	{"sasl.oauthbearer.allow.unverified.audience", "Kafka 4.4 adds it; waits for SASL"},
+	{"sasl.oauthbearer.allow.unverified.issuer", "Kafka 4.4 adds it; waits for SASL"},
+	{"sasl.oauthbearer.header.urlencode", "belongs to SASL clients; waits for SASL"},
 	{"server.max.startup.time.ms", "internal: start-up is bounded by initial.broker.registration.timeout.ms"},
 	{"share.coordinator.cold.partition.snapshot.interval.ms", "internal: waits for share groups"},
 	{"share.coordinator.state.topic.prune.interval.ms", "internal: waits for share groups"},
+	{"share.fetch.max.fetch.records", "removed in Kafka 4.1"},
 	{"super.users", "belongs to an authorizer, and ACLs are not served yet"},
 	{"unstable.api.versions.enable", "internal: unstable versions are never advertised"},
 	{"unstable.feature.versions.enable", "internal: unstable feature levels are never offered"},
+	{"unstable.metadata.versions.enable", "removed in Kafka 3.8"},
 	{"zookeeper.", "removed in Kafka 4.0: the controllers keep the metadata"},
 }
 
-// whyIgnored returns why an unknown setting is ignored, or "" if it has to be refused.
-//
-// Only settings in the configuration file are ignored. The file may have been written for
-// Kafka, which accepts any name for the sake of plug-ins. But a name that looks like a
-// known one is a typing error and is refused. The environment and the flags are written
-// for this server, so every unknown name there is a mistake.
-func (l *loader) whyIgnored(key string) string {
-	if !l.values[key].inFile {
-		return ""
-	}
-	for _, o := range ignored {
+// foreignTopic and foreignGroup are refused, as by Kafka 4.3, but with their reasons.
+var foreignTopic = []foreign{
+	{"errors.deadletterqueue.group.enable", "Kafka 4.4 adds it; waits for share groups"},
+	{"message.downconversion.enable", "removed in Kafka 4.0: records are never converted to older formats"},
+	{"message.format.version", "removed in Kafka 4.0: all records have format 2"},
+	{"message.timestamp.difference.max.ms", "removed in Kafka 4.0: set message.timestamp.before.max.ms and message.timestamp.after.max.ms"},
+	{"remote.copy.lag.bytes", "Kafka 4.4 adds it; waits for tiered storage"},
+	{"remote.copy.lag.ms", "Kafka 4.4 adds it; waits for tiered storage"},
+}
+
+var foreignGroup = []foreign{
+	{"consumer.assignor.offload.enable", "internal: assignments are computed by the coordinator itself"},
+	{"errors.deadletterqueue.copy.record.enable", "Kafka 4.4 adds it; waits for share groups"},
+	{"errors.deadletterqueue.topic.name", "Kafka 4.4 adds it; waits for share groups"},
+	{"share.assignor.offload.enable", "internal: waits for share groups"},
+	{"streams.acceptable.recovery.lag", "Kafka 4.4 adds it; waits for streams groups"},
+	{"streams.assignor.name", "Kafka 4.4 adds it; waits for streams groups"},
+	{"streams.assignor.offload.enable", "internal: waits for streams groups"},
+	{"streams.num.warmup.replicas", "Kafka 4.4 adds it; waits for streams groups"},
+	{"streams.rack.aware.assignment.tags", "Kafka 4.4 adds it; waits for streams groups"},
+	{"streams.task.offset.interval.ms", "Kafka 4.4 adds it; waits for streams groups"},
+}
+
+// whyForeign returns why a setting that Kafka has or had means nothing here, or "" if it is not one.
+func whyForeign(scope Scope, key string) string {
+	for _, o := range map[Scope][]foreign{ScopeBroker: ignored, ScopeTopic: foreignTopic, ScopeGroup: foreignGroup}[scope] {
 		if key == o.name || strings.HasSuffix(o.name, ".") && strings.HasPrefix(key, o.name) {
 			return o.reason
 		}
 	}
-	if e := unknown(ScopeBroker, key); e.Nearest == "" && ownerOf(ScopeBroker, key) == "" {
-		return "neither Kafka nor Tidemark has such a setting"
-	}
 	return ""
 }
 
-// defaultControllerListener is the name of the controller's listener if nobody names one.
-const defaultControllerListener = "CONTROLLER"
+// noSuchSetting is the reason for ignoring the setting of a plug-in.
+const noSuchSetting = "neither Kafka nor Tidemark has such a setting"
 
-// alone reports whether the settings name no controller except this node. If they do name
-// others, this node belongs to a larger cluster.
-func (l *loader) alone() bool {
-	if !l.hasRole("controller") {
-		return false
+// ofPlugin reports whether an unknown broker setting may belong to a plug-in, for whose sake Kafka
+// accepts any name. A name that looks like a known one is a typing error instead.
+func ofPlugin(key string) bool {
+	return unknown(ScopeBroker, key).Nearest == "" && ownerOf(ScopeBroker, key) == ""
+}
+
+// oldAddressKeys are natural guesses for the server's address. Whoever writes one for this server must
+// hear that it does not work.
+var oldAddressKeys = []string{"port", "host.name", "advertised.port", "advertised.host.name"}
+
+// whyIgnored returns why an unknown setting is ignored, or "" if it has to be refused. The file and the
+// variables of Kafka's images may have been written for Kafka and its plug-ins. The other sources are
+// written for this server, so a name that Kafka never had is a mistake there.
+func (l *loader) whyIgnored(key string) string {
+	from, why := l.values[key].from, whyForeign(ScopeBroker, key)
+	switch {
+	case from == fromOwn && slices.Contains(oldAddressKeys, key):
+		return ""
+	case why != "":
+		return why
+	case from == fromImage || from == fromFile && ofPlugin(key):
+		return noSuchSetting
 	}
-	voters, err := ParseVoters(l.values["controller.quorum.voters"].value)
-	return err == nil && len(voters) <= 1 && !slices.ContainsFunc(SplitList(l.values["controller.quorum.bootstrap.servers"].value), l.isOther)
-}
-
-func (l *loader) hasRole(role string) bool {
-	return l.unset("process.roles") || slices.Contains(SplitList(l.values["process.roles"].value), role)
-}
-
-// isOther reports whether HOST:PORT is not a controller listener of this node.
-func (l *loader) isOther(address string) bool {
-	host, port, err := splitHostPort(address)
-	if err != nil {
-		return true
-	}
-	names := SplitList(cmp.Or(l.values["controller.listener.names"].value, defaultControllerListener))
-	for _, key := range []string{"listeners", "advertised.listeners"} {
-		for _, listener := range SplitList(l.values[key].value) {
-			name, own, ownPort, err := parseListener(listener)
-			isController := slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
-			if err == nil && isController && ownPort == port && l.sameHost(own, host) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// sameHost reports whether host is the address that a listener of this node is bound to.
-func (l *loader) sameHost(bound, host string) bool {
-	everywhere := bound == "" || bound == "0.0.0.0" || bound == "::"
-	return strings.EqualFold(bound, host) || everywhere && strings.EqualFold(host, l.hostName) || (everywhere || loopback(bound)) && loopback(host)
-}
-
-func loopback(host string) bool {
-	a, err := netip.ParseAddr(host)
-	return strings.EqualFold(host, "localhost") || err == nil && a.IsLoopback()
+	return ""
 }

@@ -119,7 +119,7 @@ func TestUnknownSettings(t *testing.T) {
 func TestUnsafeSettings(t *testing.T) {
 	_, err := load("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:admin")
 	checkError(t, "authorizer", err, "everybody could do everything")
-	_, err = load(stockServer + "\noffsets.topic.replication.factor=3")
+	_, err = load("offsets.topic.replication.factor=3")
 	checkError(t, "offsets topic", err, "write 1, or leave it out")
 	_, err = load("share.coordinator.state.topic.replication.factor=3")
 	checkError(t, "a topic that is not used", err, "")

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,6 +21,11 @@ type Format struct {
 	Standalone         bool
 	InitialControllers []InitialController
 }
+
+var clusterID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
+
+// ValidClusterID reports whether we accept an id. Kafka takes any text, so not all ids in use are UUIDs.
+func ValidClusterID(id string) bool { return clusterID.MatchString(id) }
 
 // InitialController is one element of --initial-controllers.
 type InitialController struct {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -156,4 +157,12 @@ func (k Key) Warning(value string) string {
 		return fmt.Sprintf("%s is set but not in force: %s", k.Name, k.NotInForce)
 	}
 	return ""
+}
+
+// Warning returns a message if a setting that is stored has no effect, and "" otherwise.
+func Warning(scope Scope, name, value string) string {
+	if k, known := Lookup(scope, name); known {
+		return k.Warning(value)
+	}
+	return fmt.Sprintf("%s is ignored: %s", name, cmp.Or(whyForeign(scope, name), noSuchSetting))
 }

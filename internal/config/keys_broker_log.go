@@ -36,6 +36,7 @@ var brokerLogRows = []row{
 	{"num.recovery.threads.per.data.dir", TypeInt, "2", readOnly, into("Log.RecoveryThreadsPerDataDir"), atLeast(1), "Logs that are loaded and recovered at the same time, per data directory."},
 	{"num.replica.alter.log.dirs.threads", TypeInt, null, readOnly, needsDirMoves, free, "Threads that move replicas between data directories."},
 	{"num.replica.fetchers", TypeInt, "1", clusterWide, effect{reason: "a follower runs one fetcher for each leading broker"}, atLeast(1), "Fetchers per leading broker that a follower runs."},
+	{"producer.id.expiration.check.interval.ms", TypeInt, "600000", readOnly | internal, into("ProducerExpirationCheckMs"), atLeast(1), "How often partitions forget the producers that have expired, in ms."},
 	{"producer.id.expiration.ms", TypeInt, "86400000", clusterWide, into("Log.ProducerIDExpirationMs"), atLeast(1), "State of an idempotent producer that writes nothing for this long, in ms, is forgotten."},
 	{"producer.purgatory.purge.interval.requests", TypeInt, "1000", readOnly, goRuntime, free, "Sweep the list of waiting produce requests after so many were added. Tidemark removes each waiting request when it ends."},
 }

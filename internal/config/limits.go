@@ -127,6 +127,29 @@ var noAuthorizer = limit{words: "empty", check: func(v string) error {
 	return nil
 }}
 
+// onlyBuiltIn refuses Java code that guards the cluster in Kafka, and would not run here. harmless are
+// the values that ask for nothing more than Tidemark does.
+func onlyBuiltIn(consequence string, harmless ...string) limit {
+	words := "empty"
+	if len(harmless) > 0 {
+		words = "Kafka's default"
+	}
+	return limit{words: words, check: func(v string) error {
+		if v = trim(v); v == "" || slices.Contains(harmless, v) {
+			return nil
+		}
+		return fmt.Errorf("Tidemark runs no Java code, so %s; remove the line if that is what you want", consequence) //nolint:staticcheck // a name
+	}}
+}
+
+var (
+	noPolicy           = onlyBuiltIn("nothing would enforce this policy")
+	noSecurityProvider = onlyBuiltIn("TLS would not be what this provider makes it", "SunJSSE")
+	noEngineFactory    = onlyBuiltIn("its checks of certificates would not be made", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory")
+	noTrustManager     = onlyBuiltIn("its checks of certificates would not be made", "PKIX", "SunX509", "SunPKIX", "X509", "X.509")
+	noPrincipalBuilder = onlyBuiltIn("the clients that it refuses would be let in", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder")
+)
+
 // codecID is the number of a compression codec in record batches.
 var codecID = limit{words: "0 to 4", check: func(v string) error {
 	if n, err := strconv.Atoi(trim(v)); err != nil || n < 0 || n > 4 {

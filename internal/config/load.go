@@ -1,26 +1,33 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/magiconair/properties"
+	"github.com/tidemark-io/tidemark/internal/textfile"
 )
 
 // ServerSources are the places that a server's settings come from. Later ones win: file,
-// environment, --set, flags.
+// KAFKA_* variables, TIDEMARK_* variables, --set, flags.
 type ServerSources struct {
 	FileName string   // for error messages
 	File     []byte   // contents of server.properties, or nil
-	Env      []string // NAME=VALUE as in os.Environ; only TIDEMARK_* counts
+	Env      []string // NAME=VALUE as in os.Environ
 	Set      []string // key=value, from --set
 	Flags    Flags
 	HostName string // this machine's name
+	// CanonicalName returns the name under which others find this machine. It is called only if a
+	// listener has no host to advertise. If it is nil, such hosts stay empty.
+	CanonicalName func() string
+	// ReadFile reads a small file that a setting or variable leads to. If it is nil, none exists.
+	ReadFile func(path string) ([]byte, error)
 }
 
 // Flags are the server's own flags. Empty means that the flag was not given.
@@ -50,85 +57,131 @@ const (
 	envDataDir = EnvPrefix + "DATA_DIR"
 	envListen  = EnvPrefix + "LISTEN"
 	envAdmin   = EnvPrefix + "ADMIN"
+	// envClusterID lets a node of a cluster format its empty directories.
+	envClusterID = EnvPrefix + "CLUSTER_ID"
+	// envContainer is set by our container image (container.go).
+	envContainer = EnvPrefix + "CONTAINER"
 )
 
 // serviceLink matches the variables that Kubernetes sets in every container for each
-// service of its namespace. If a service is called tidemark or tidemark-something, its
-// variables have our prefix but are no settings.
-var serviceLink = regexp.MustCompile(`^` + EnvPrefix + `(\w+_)?(SERVICE_(HOST|PORT(_\w+)?)=|PORT(_\d+_[A-Z]+)?=[a-z]+://|PORT_\d+_[A-Z]+_(PROTO|PORT|ADDR)=)`)
+// service of its namespace. If a service is called tidemark, kafka or kafka-something, its
+// variables have one of our prefixes but are no settings.
+var serviceLink = regexp.MustCompile(`^(TIDEMARK|KAFKA)_(\w+_)?(SERVICE_(HOST|PORT(_\w+)?)=|PORT(_\d+_[A-Z]+)?=[a-z]+://|PORT_\d+_[A-Z]+_(PROTO|PORT|ADDR)=)`)
 
 // given is a value and where it was found. Error messages name the place.
 type given struct {
 	value  string
-	origin string
-	inFile bool // found in the configuration file
+	origin string // "" if the server derived the value
+	from   kind
 }
+
+// kind is the kind of source of a value. It decides what happens to unknown names.
+type kind int8
+
+const (
+	fromOwn   kind = iota // a TIDEMARK_* variable, --set or a flag
+	fromFile              // the configuration file
+	fromImage             // a variable of one of Kafka's container images
+)
 
 // loader collects the static layer. Each source replaces the values of the ones before
 // it.
 type loader struct {
+	src      ServerSources
+	env      map[string]string
 	values   map[string]given
-	hostName string
-	listen   given // HOST:PORT from --listen or TIDEMARK_LISTEN
+	listen   given    // HOST:PORT from --listen or TIDEMARK_LISTEN
+	byImage  bool     // some settings were given as to one of Kafka's images
+	bitnami  bool     // as to Bitnami's
+	lowered  []string // see ServerConfig.ForBrokers
+	warnings []string
 }
 
 // LoadServer reads, merges and checks all settings of a server. The error is an *Error, or
 // Errors if several settings are wrong by themselves. It names the key, the value, the
 // reason and the place. For an unknown key it suggests the one that looks most like it.
 func LoadServer(src ServerSources) (ServerConfig, error) {
-	l := &loader{values: map[string]given{}, hostName: src.HostName}
-	for _, step := range []func(ServerSources) error{l.readFile, l.readEnv, l.readSet, l.readFlags} {
-		if err := step(src); err != nil {
+	l := &loader{src: src, env: map[string]string{}, values: map[string]given{}}
+	for _, kv := range src.Env {
+		name, value, _ := strings.Cut(kv, "=")
+		l.env[name] = value
+	}
+	for _, step := range []func() error{
+		l.readFile, l.readImageEnv, l.readEnv, l.readSet, l.readFlags, l.expand,
+		l.finishImage, l.containerListeners, l.chooseDirs, l.checkEach, l.derive,
+	} {
+		if err := step(); err != nil {
 			return ServerConfig{}, err
 		}
 	}
-	if err := l.checkEach(); err != nil {
+	l.warnOfLiterals()
+	l.warnOfUnused()
+	c := ServerConfig{Node: Node{Static: l.static()}, lowered: l.lowered}
+	err := l.build(&c)
+	if err == nil {
+		c.FirstStart, err = l.firstStart(&c)
+	}
+	if err != nil {
 		return ServerConfig{}, err
 	}
-	if err := l.derive(); err != nil {
-		return ServerConfig{}, err
-	}
+	c.Warnings = l.warnings
+	return c, nil
+}
+
+func (l *loader) static() Layer {
 	static := Layer{Source: SourceStatic, Values: map[string]string{}}
 	for k, g := range l.values {
 		static.Values[k] = g.value
 	}
-	c := ServerConfig{Node: Node{Static: static}, Warnings: l.warnings()}
-	if err := l.build(&c); err != nil {
-		return ServerConfig{}, err
-	}
-	return c, nil
+	return static
 }
 
 func (l *loader) put(key, value, origin string) {
 	l.values[key] = given{value: value, origin: origin}
 }
 
-func (l *loader) readFile(src ServerSources) error {
-	if src.File == nil {
-		return nil
+func (l *loader) putUnlessSet(key string, g given) {
+	if l.unset(key) {
+		l.values[key] = g
 	}
-	// No expansion: ${...} is plain text, as in Kafka.
-	ld := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := ld.LoadBytes(src.File)
-	if err != nil {
-		return &Error{Key: src.FileName, Reason: "is not a properties file: " + err.Error()}
-	}
-	for _, k := range p.Keys() {
-		v, _ := p.Get(k)
-		l.values[k] = given{value: v, origin: src.FileName, inFile: true}
-	}
-	return nil
 }
 
-func (l *loader) readEnv(src ServerSources) error {
-	for _, kv := range slices.Sorted(slices.Values(src.Env)) {
-		name, value, ok := strings.Cut(kv, "=")
-		if !ok || value == "" || !strings.HasPrefix(name, EnvPrefix) || serviceLink.MatchString(kv) {
+func (l *loader) keys() []string { return slices.Sorted(maps.Keys(l.values)) }
+
+func (l *loader) warn(format string, args ...any) {
+	l.warnings = append(l.warnings, fmt.Sprintf(format, args...))
+}
+
+func (l *loader) read(path string) ([]byte, error) {
+	if l.src.ReadFile == nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+	}
+	return l.src.ReadFile(path)
+}
+
+func (l *loader) readText(path string) (string, error) {
+	raw, err := l.read(path)
+	if err == nil {
+		raw, err = textfile.ReadAll(path, bytes.NewReader(raw))
+	}
+	return string(raw), err
+}
+
+// exists also returns true for a file that may not be read, so that whoever needs it reports that.
+func (l *loader) exists(path string) bool {
+	_, err := l.read(path)
+	return err == nil || errors.Is(err, fs.ErrPermission)
+}
+
+func (l *loader) readEnv() error {
+	for _, name := range slices.Sorted(maps.Keys(l.env)) {
+		value := l.env[name]
+		if value == "" || !strings.HasPrefix(name, EnvPrefix) || serviceLink.MatchString(name+"="+value) {
 			continue
 		}
 		origin := "environment " + name
 		switch name {
-		case envConfig, envBootstrapServer, envCommandConfig:
+		case envConfig, envBootstrapServer, envCommandConfig, envClusterID, envContainer:
 		case envDataDir:
 			l.put("log.dirs", value, origin)
 		case envListen:
@@ -136,15 +189,14 @@ func (l *loader) readEnv(src ServerSources) error {
 		case envAdmin:
 			l.put("admin.listener", value, origin)
 		default:
-			key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, EnvPrefix)), "_", ".")
-			l.put(key, value, origin)
+			l.put(separators.Replace(strings.ToLower(strings.TrimPrefix(name, EnvPrefix))), value, origin)
 		}
 	}
 	return nil
 }
 
-func (l *loader) readSet(src ServerSources) error {
-	for _, kv := range src.Set {
+func (l *loader) readSet() error {
+	for _, kv := range l.src.Set {
 		k, v, ok := strings.Cut(kv, "=")
 		if !ok || trim(k) == "" {
 			return &Error{Key: "--set " + kv, Reason: "must be key=value"}
@@ -154,8 +206,8 @@ func (l *loader) readSet(src ServerSources) error {
 	return nil
 }
 
-func (l *loader) readFlags(src ServerSources) error {
-	f := src.Flags
+func (l *loader) readFlags() error {
+	f := l.src.Flags
 	if f.DataDir != "" {
 		l.put("log.dirs", f.DataDir, "--data-dir")
 	}
@@ -176,33 +228,21 @@ func (l *loader) readFlags(src ServerSources) error {
 // start the server once for every mistake.
 func (l *loader) checkEach() error {
 	var refused Errors
-	for _, k := range slices.Sorted(maps.Keys(l.values)) {
-		key, known := Lookup(ScopeBroker, k)
+	for _, k := range l.keys() {
+		_, known := Lookup(ScopeBroker, k)
+		if !known && (strings.HasPrefix(k, providerPrefix) || l.whyIgnored(k) != "") {
+			continue
+		}
 		err := Validate(ScopeBroker, k, l.values[k].value)
-		if err == nil && known && l.alone() && l.hasRole("broker") {
-			err = checkReplicas(key, l.values[k].value)
+		if err == nil {
+			err = l.checkReplicas(k)
 		}
 		var e *Error
-		if errors.As(l.locate(err), &e) && (known || l.whyIgnored(k) == "") {
+		if errors.As(l.locate(err), &e) {
 			refused = append(refused, e)
 		}
 	}
-	switch len(refused) {
-	case 0:
-		return nil
-	case 1:
-		return refused[0]
-	}
-	return refused
-}
-
-// checkReplicas refuses more replicas of an internal topic than a cluster of one can have.
-// The topic could not be created, and its clients would wait for ever.
-func checkReplicas(k Key, value string) error {
-	if n, _ := strconv.Atoi(trim(value)); n <= 1 || !k.InForce || !slices.Contains(clusterOfOne, k.Name) {
-		return nil
-	}
-	return &Error{Key: k.Name, Value: value, Reason: "this node is the whole cluster, so the topic could not be created and its coordinator could not work; write 1, or leave it out"}
+	return refused.orNil()
 }
 
 // locate adds to an *Error where its value was found.
@@ -226,9 +266,7 @@ func (l *loader) unset(key string) bool {
 }
 
 func (l *loader) orElse(key, value string) {
-	if l.unset(key) {
-		l.put(key, value, "")
-	}
+	l.putUnlessSet(key, given{value: value})
 }
 
 // derive sets the settings that a server needs and that no source has set. The result is
@@ -244,25 +282,11 @@ func (l *loader) derive() error {
 	}
 	l.orElse("process.roles", "broker,controller")
 	l.orElse("controller.listener.names", defaultControllerListener)
-	if l.unset("log.dirs") && l.unset("log.dir") {
-		l.put("log.dirs", "data", "")
-	}
 	if err := l.deriveListeners(); err != nil {
 		return err
 	}
-	if l.alone() {
-		for _, k := range clusterOfOne {
-			l.orElse(k, "1")
-		}
-	}
+	l.lowerReplicas()
 	return nil
-}
-
-// clusterOfOne lists the keys whose defaults need three brokers.
-var clusterOfOne = []string{
-	"offsets.topic.replication.factor",
-	"transaction.state.log.replication.factor", "transaction.state.log.min.isr",
-	"share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr",
 }
 
 // deriveListeners sets the default listeners. --listen replaces the address of the client
@@ -282,6 +306,7 @@ func (l *loader) deriveListeners() error {
 	} else if l.needsOwnController(roles, controllerNames) {
 		own := l.values["listeners"]
 		l.put("listeners", own.value+","+controllerNames[0]+"://127.0.0.1:0", own.origin)
+		l.mapOwnController(controllerNames[0])
 	}
 	if l.listen.origin == "" {
 		return nil
@@ -307,6 +332,23 @@ func (l *loader) needsOwnController(roles, controllerNames []string) bool {
 		name, _, _ := strings.Cut(s, ":")
 		return containsFold(controllerNames, name)
 	})
+}
+
+// mapOwnController gives a protocol to the controller listener that the server has added by itself.
+func (l *loader) mapOwnController(name string) {
+	const key = "listener.security.protocol.map"
+	g, isGiven := l.values[key]
+	if !isGiven {
+		if !slices.Contains(l.listenerNames(), "SSL") {
+			return // protocols does it
+		}
+		g.value = Effective(ScopeBroker).String(key)
+	}
+	if mapped, err := parseProtocolMap(g.value); err == nil && len(mapped) > 0 {
+		if _, ok := mapped[strings.ToUpper(name)]; !ok {
+			l.put(key, g.value+","+name+":PLAINTEXT", g.origin)
+		}
+	}
 }
 
 func containsFold(names []string, name string) bool {
@@ -339,21 +381,14 @@ func (l *loader) replaceListen(host string, port int32, controllerNames []string
 	return nil
 }
 
-// warnings lists the given settings that have no effect yet.
-func (l *loader) warnings() []string {
-	var out []string
-	for _, k := range slices.Sorted(maps.Keys(l.values)) {
-		if l.values[k].origin == "" {
+// warnOfUnused warns of the given settings that have no effect.
+func (l *loader) warnOfUnused() {
+	for _, k := range l.keys() {
+		if l.values[k].origin == "" || strings.HasPrefix(k, providerPrefix) {
 			continue
 		}
-		key, known := Lookup(ScopeBroker, k)
-		if known {
-			if w := key.Warning(l.values[k].value); w != "" {
-				out = append(out, w)
-			}
-		} else if why := l.whyIgnored(k); why != "" {
-			out = append(out, fmt.Sprintf("%s is ignored: %s", k, why))
+		if w := Warning(ScopeBroker, k, l.values[k].value); w != "" {
+			l.warn("%s", w)
 		}
 	}
-	return out
 }

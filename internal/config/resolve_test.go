@@ -185,8 +185,8 @@ func TestValidateTopic(t *testing.T) {
 		{"message.timestamp.type", "createTime", "CreateTime"},
 		{"preallocate", "True", ""},
 		{"preallocate", "yes", "true or false"},
-		{"leader.replication.throttled.replicas", "0:1,2:3", ""},
-		{"leader.replication.throttled.replicas", "*", ""},
+		{"leader.replication.throttled.replicas", "0:1,2:3", "does not throttle"},
+		{"leader.replication.throttled.replicas", "*", "does not throttle"},
 		{"leader.replication.throttled.replicas", "0-1", "PARTITION:BROKER"},
 		{"durability", "replicated", ""},
 		{"durability", "fast", "strict, replicated or relaxed"},
@@ -194,10 +194,10 @@ func TestValidateTopic(t *testing.T) {
 		{"message.format.version", "3.0", "no such topic setting"},
 		{"remote.storage.enable", "true", "not served yet"},
 	} {
-		err := ValidateTopic(map[string]string{tc.key: tc.value})
+		err := ValidateTopic(nil, map[string]string{tc.key: tc.value})
 		checkError(t, tc.key+"="+tc.value, err, tc.want)
 	}
-	err := ValidateTopic(values("min.compaction.lag.ms", "2", "max.compaction.lag.ms", "1"))
+	err := ValidateTopic(nil, values("min.compaction.lag.ms", "2", "max.compaction.lag.ms", "1"))
 	checkError(t, "lags", err, "more than max.compaction.lag.ms")
 }
 
@@ -222,7 +222,7 @@ func TestValidateGroup(t *testing.T) {
 		{"streams.num.standby.replicas", "3", "group.streams.max.standby.replicas"},
 		{"consumer.sesion.timeout.ms", "1", "did you mean consumer.session.timeout.ms"},
 	} {
-		checkError(t, tc.key+"="+tc.value, ValidateGroup(map[string]string{tc.key: tc.value}), tc.want)
+		checkError(t, tc.key+"="+tc.value, ValidateGroup(nil, map[string]string{tc.key: tc.value}), tc.want)
 	}
 }
 
@@ -260,7 +260,7 @@ func TestValidateBroker(t *testing.T) {
 		{broker, "listener.name.internal.ssl.client.auth", "required", "restart"},
 		{broker, "listener.name.internal.scram-sha-256.sasl.jaas.config", "x", ""},
 		{broker, "listener.name.internal.nonsense", "x", "no such broker setting"},
-		{broker, "leader.replication.throttled.rate", "100", ""},
+		{broker, "leader.replication.throttled.rate", "100", "does not throttle"},
 	} {
 		checkError(t, tc.key, ValidateBroker(nil, Layer{tc.layer, values(tc.key, tc.value)}), tc.want)
 	}

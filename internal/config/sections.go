@@ -20,10 +20,11 @@ type Sections struct {
 	Snapshots      SnapshotsConfig
 	Transactions   TransactionsConfig
 
-	AdminConsole   string   // admin.console
-	SchemaRegistry []string // admin.console.schema.registry
-	AdminListener  string   // admin.listener
-	Rack           *string  // broker.rack
+	AdminConsole              string   // admin.console
+	SchemaRegistry            []string // admin.console.schema.registry
+	AdminListener             string   // admin.listener
+	Rack                      *string  // broker.rack
+	ProducerExpirationCheckMs int64    // producer.id.expiration.check.interval.ms
 }
 
 // ClassicGroupsConfig is the type of ServerConfig.ClassicGroups.

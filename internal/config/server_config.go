@@ -30,8 +30,12 @@ type ServerConfig struct {
 	Voters           []Voter          // controller.quorum.voters
 	BootstrapServers []types.Endpoint // controller.quorum.bootstrap.servers
 	// Alone means that this node is a controller and the settings name no other. Only such a
-	// node formats its data directories by itself.
+	// node formats its data directories without being given a cluster id.
 	Alone bool
+	// FirstStart says how the server formats its empty directories. It is nil unless the
+	// environment has a cluster id.
+	FirstStart *Format
+	lowered    []string // the settings of internal topics that are 1 because the node is Alone
 
 	Listeners               []types.Endpoint // where to listen; host "" is every interface, port 0 a free port
 	Advertised              []types.Endpoint // what clients are told; host "" is this machine's name, port 0 the bound port

@@ -193,13 +193,16 @@ func Lookup(scope Scope, name string) (Key, bool) {
 	}
 	k := t.keys[i]
 	k.Name, k.Default, k.Synonyms = name, nil, []string{name, base}
+	if k.InForce && base != "max.connections" && !strings.HasPrefix(base, "ssl.") {
+		k.InForce, k.NotInForce, k.Except = false, "only max.connections and ssl.* can differ between listeners", ""
+	}
 	return k, true
 }
 
 // listenerBase removes the prefix listener.name.NAME. and, for keys that can be set per
 // SASL mechanism, the mechanism (DynamicBrokerConfig.brokerConfigSynonyms).
 func listenerBase(name string) (string, bool) {
-	rest, ok := strings.CutPrefix(name, "listener.name.")
+	rest, ok := strings.CutPrefix(name, listenerPrefix)
 	if !ok {
 		return "", false
 	}

@@ -35,7 +35,7 @@ var kafkaDefault = map[string]string{
 }
 
 // fixedHere lists settings that can change at run time in Kafka, but need a restart here.
-var fixedHere = []string{"listeners", "listener.security.protocol.map", "num.recovery.threads.per.data.dir"}
+var fixedHere = []string{"config.providers", "listeners", "listener.security.protocol.map", "num.recovery.threads.per.data.dir"}
 
 // TestTablesMatchKafka compares every key with DescribeConfigs of Apache Kafka 4.3.1:
 // name, type, default, update mode, and synonyms in order.

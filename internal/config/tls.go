@@ -1,17 +1,19 @@
 package config
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
+const listenerPrefix = "listener.name."
+
 // ListenerPrefix returns the prefix of keys that apply to one listener only.
 func ListenerPrefix(listener string) string {
-	return "listener.name." + strings.ToLower(listener) + "."
+	return listenerPrefix + strings.ToLower(listener) + "."
 }
 
 // ListenerTLS returns the ssl.* settings of a listener. A key with the listener's prefix
@@ -73,28 +75,41 @@ func (l *loader) buildTLS(c *ServerConfig, r Resolved) error {
 		}
 		c.TLS[e.Listener] = s
 	}
-	c.Warnings = append(c.Warnings, l.strayPrefixes(c)...)
-	return nil
+	return l.checkListenerKeys(c)
 }
 
-// strayPrefixes returns warnings about settings for a listener that does not exist, or
-// whose prefix is not in lower case. Kafka ignores both silently.
-func (l *loader) strayPrefixes(c *ServerConfig) []string {
-	var known, out []string
-	for _, e := range slices.Concat(c.Listeners, c.ControllerListeners) {
-		known = append(known, strings.ToLower(e.Listener))
-	}
-	for k := range l.values {
-		rest, ok := strings.CutPrefix(k, "listener.name.")
-		name, _, _ := strings.Cut(rest, ".")
+// checkListenerKeys warns of settings for listeners that reach none. Kafka ignores them silently. It
+// refuses a demand for client certificates that misses a TLS listener only by the case of its name.
+func (l *loader) checkListenerKeys(c *ServerConfig) error {
+	for _, k := range l.keys() {
+		key, known := Lookup(ScopeBroker, k)
+		if !known || !key.InForce || l.values[k].origin == "" {
+			continue
+		}
+		rest, prefixed := strings.CutPrefix(k, listenerPrefix)
+		name, base, _ := strings.Cut(rest, ".")
+		upper := strings.ToUpper(name)
+		settings, secure := c.TLS[upper]
+		why := ""
 		switch {
-		case !ok || slices.Contains(known, name):
-		case slices.Contains(known, strings.ToLower(name)):
-			out = append(out, fmt.Sprintf("%s is set but not in force: the name of the listener is in lower case there, write listener.name.%s.", k, strings.ToLower(name)))
-		default:
-			out = append(out, fmt.Sprintf("%s is set but not in force: no listener is called %s", k, strings.ToUpper(name)))
+		case !prefixed && strings.HasPrefix(k, "ssl.") && len(c.TLS) == 0:
+			why = "no listener has the protocol SSL"
+		case !prefixed:
+		case hasListener(c.ControllerListeners, upper):
+			why = "the listeners of controllers have no settings of their own"
+		case !hasListener(c.Listeners, upper):
+			why = "no listener is called " + upper
+		case name != strings.ToLower(name):
+			why = "the name of the listener is in lower case there, write " + ListenerPrefix(name)
+			if secure && base == "ssl.client.auth" && trim(l.values[k].value) == "required" && settings.ClientAuth != tls.RequireAndVerifyClientCert {
+				return l.refuse(k, "clients would need no certificate: %s", why)
+			}
+		case strings.HasPrefix(base, "ssl.") && !secure:
+			why = upper + " does not have the protocol SSL"
+		}
+		if why != "" {
+			l.warn("%s is set but not in force: %s", k, why)
 		}
 	}
-	slices.Sort(out)
-	return out
+	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,9 +51,16 @@ func (e Errors) Error() string {
 	return b.String()
 }
 
-// pluginPrefixes are the prefixes of keys that Kafka passes to plug-ins without checking
-// them.
-var pluginPrefixes = []string{"rsm.config.", "rlmm.config.", "config.providers.", "metrics.reporter."}
+// orNil returns nil for no errors, and a single one as it is.
+func (e Errors) orNil() error {
+	switch len(e) {
+	case 0:
+		return nil
+	case 1:
+		return e[0]
+	}
+	return e
+}
 
 // Validate checks one setting: the key must exist, and the value must have its type and
 // be within its limits. The error is an *Error. ValidateTopic, ValidateGroup,
@@ -60,9 +68,6 @@ var pluginPrefixes = []string{"rsm.config.", "rlmm.config.", "config.providers."
 func Validate(scope Scope, name, value string) error {
 	k, ok := Lookup(scope, name)
 	if !ok {
-		if scope == ScopeBroker && slices.ContainsFunc(pluginPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
-			return nil
-		}
 		return unknown(scope, name)
 	}
 	if err := k.check(value); err != nil {
@@ -77,6 +82,12 @@ func Validate(scope Scope, name, value string) error {
 
 func unknown(scope Scope, name string) *Error {
 	e := &Error{Key: name, Reason: "there is no such " + scope.String() + " setting", Nearest: Nearest(scope, name)}
+	if why := whyForeign(scope, name); why != "" {
+		return &Error{Key: name, Reason: e.Reason + " here (" + why + ")"}
+	}
+	if _, known := Lookup(scope, keyOfVariable(name)); known { // LOG.DIRS, or KAFKA_LOG_DIRS in a file
+		e.Nearest = keyOfVariable(name)
+	}
 	owner := ownerOf(scope, name)
 	if owner == "" {
 		return e
@@ -205,8 +216,10 @@ func distance(a, b string, bound int) int {
 	return min(prev[len(b)], bound)
 }
 
-func validateEach(scope Scope, values map[string]string) error {
-	for _, name := range slices.Sorted(maps.Keys(values)) {
+// validateEach checks the values that differ from the stored ones. What another release or Apache Kafka
+// has stored must not stand in the way of other changes.
+func validateEach(scope Scope, stored, values map[string]string) error {
+	for _, name := range changed(stored, values) {
 		if err := Validate(scope, name, values[name]); err != nil {
 			return err
 		}
@@ -214,15 +227,27 @@ func validateEach(scope Scope, values map[string]string) error {
 	return nil
 }
 
+// changed returns the keys whose values are new, in order.
+func changed(stored, values map[string]string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(values)), func(name string) bool {
+		old, had := stored[name]
+		return had && old == values[name]
+	})
+}
+
 // ValidateClientMetrics checks the settings of one subscription (KIP-714).
 func ValidateClientMetrics(values map[string]string) error {
-	return validateEach(ScopeClientMetrics, values)
+	return validateEach(ScopeClientMetrics, nil, values)
 }
 
 // ValidateTopic checks the settings of one topic, first each alone, then together with
 // the broker's values (LogConfig.validate of Apache Kafka 4.3).
-func ValidateTopic(overrides map[string]string, brokerLayers ...Layer) error {
-	if err := validateEach(ScopeTopic, overrides); err != nil {
+// stored are its settings before the change.
+func ValidateTopic(stored, overrides map[string]string, brokerLayers ...Layer) error {
+	if err := validateEach(ScopeTopic, stored, overrides); err != nil {
+		return err
+	}
+	if err := refuseThrottles(stored, overrides); err != nil {
 		return err
 	}
 	r := Effective(ScopeTopic, append([]Layer{{Source: SourceTopic, Values: overrides}}, brokerLayers...)...)
@@ -256,8 +281,8 @@ func (k Key) outside(value int64, broker Resolved) string {
 
 // ValidateGroup checks the settings of one group, first each alone, then against the
 // limits that the broker sets.
-func ValidateGroup(overrides map[string]string, brokerLayers ...Layer) error {
-	if err := validateEach(ScopeGroup, overrides); err != nil {
+func ValidateGroup(stored, overrides map[string]string, brokerLayers ...Layer) error {
+	if err := validateEach(ScopeGroup, stored, overrides); err != nil {
 		return err
 	}
 	broker := Effective(ScopeBroker, brokerLayers...)
@@ -279,6 +304,14 @@ func ValidateGroup(overrides map[string]string, brokerLayers ...Layer) error {
 	return nil
 }
 
+// maxPluginKeyBytes limits the name of an unknown broker setting that is stored at run time.
+const maxPluginKeyBytes = 255
+
+// storedForPlugin reports whether an unknown broker setting is accepted at run time.
+func storedForPlugin(name string) bool {
+	return len(name) <= maxPluginKeyBytes && !strings.HasPrefix(name, listenerPrefix) && whyForeign(ScopeBroker, name) == "" && ofPlugin(name)
+}
+
 // ValidateBroker checks a change of dynamic broker settings, of one broker or the cluster
 // (DynamicBrokerConfig.validate of Apache Kafka 4.3). It checks each changed setting
 // alone, and then everything that would be in force together.
@@ -286,19 +319,45 @@ func ValidateGroup(overrides map[string]string, brokerLayers ...Layer) error {
 // proposed is the layer after the change, and existing its values before. others are the
 // remaining layers.
 func ValidateBroker(existing map[string]string, proposed Layer, others ...Layer) error {
-	for _, name := range slices.Sorted(maps.Keys(proposed.Values)) {
+	r := Effective(ScopeBroker, append([]Layer{proposed}, others...)...)
+	for _, name := range changed(existing, proposed.Values) {
 		value := proposed.Values[name]
-		if old, had := existing[name]; had && old == value {
-			continue
-		}
 		if reason := fixedAtRunTime(name, proposed.Source); reason != "" {
 			return &Error{Key: name, Reason: reason}
+		}
+		if _, known := Lookup(ScopeBroker, name); !known && storedForPlugin(name) {
+			continue // the brokers warn of it
+		}
+		if usesProvider(value, r.List("config.providers")) {
+			return &Error{Key: name, Reason: "has a placeholder, and config providers work only at the start: give the value itself"}
 		}
 		if err := Validate(ScopeBroker, name, value); err != nil {
 			return err
 		}
 	}
-	return checkTogether(Effective(ScopeBroker, append([]Layer{proposed}, others...)...))
+	if err := refuseThrottles(existing, proposed.Values); err != nil {
+		return err
+	}
+	return checkTogether(r)
+}
+
+// refuseThrottles refuses a new replication throttle. Nothing would obey it, and Kafka's tool would tell
+// the operator that a move is throttled. A stored throttle may stay, shrink or go.
+func refuseThrottles(stored, values map[string]string) error {
+	for _, name := range changed(stored, values) {
+		value, limits := trim(values[name]), false
+		switch {
+		case strings.HasSuffix(name, "er.replication.throttled.rate"):
+			limits = value != strconv.FormatInt(math.MaxInt64, 10)
+		case strings.HasSuffix(name, "er.replication.throttled.replicas"):
+			limits = slices.ContainsFunc(SplitList(value), func(r string) bool { return r != "" && !slices.Contains(SplitList(stored[name]), r) })
+		}
+		if limits {
+			return &Error{Key: name, Reason: "Tidemark does not throttle replication, so replicas would move at full speed; " +
+				"leave --throttle out, and move a few partitions at a time"}
+		}
+	}
+	return nil
 }
 
 // fixedAtRunTime explains why a broker key cannot change at run time in a layer, or
@@ -306,7 +365,7 @@ func ValidateBroker(existing map[string]string, proposed Layer, others ...Layer)
 func fixedAtRunTime(name string, layer Source) string {
 	k, _ := Lookup(ScopeBroker, name)
 	switch {
-	case k.ReadOnly || tlsconf.NeedsRestart(name):
+	case k.ReadOnly || tlsconf.NeedsRestart(name) || strings.HasPrefix(name, providerPrefix):
 		return "cannot change at run time: set it in the configuration file and restart"
 	case slices.Contains(tlsconf.Reconfigurable, name):
 		return "can change at run time for one listener only: set listener.name.LISTENER." + name

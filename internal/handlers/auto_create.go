@@ -123,15 +123,16 @@ func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 	set := func(name, value string) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
+	settings := b.d.Config.ForBrokers(b.d.Image().Cluster.Len())
 	switch name {
 	case types.ConsumerOffsetsTopic:
-		c := &b.d.Config.Offsets
+		c := &settings.Offsets
 		t.NumPartitions, t.ReplicationFactor = int32(c.TopicPartitions), int16(c.TopicReplicationFactor)
 		set("compression.type", "producer")
 		set("cleanup.policy", "compact")
 		set("segment.bytes", strconv.Itoa(c.TopicSegmentBytes))
 	case types.TransactionStateTopic:
-		c := &b.d.Config.Transactions
+		c := &settings.Transactions
 		t.NumPartitions, t.ReplicationFactor = int32(c.TopicPartitions), int16(c.TopicReplicationFactor)
 		set("compression.type", "uncompressed")
 		set("cleanup.policy", "compact")

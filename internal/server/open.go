@@ -26,8 +26,12 @@ import (
 
 // openDirectories locks the data directories. A single node formats them at its first start.
 func (s *Server) openDirectories(context.Context) error {
+	clusterID, err := s.formatAtFirstStart()
+	if err != nil {
+		return err
+	}
 	set, err := logdir.OpenAll(logdir.Options{
-		FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, Format: s.cfg.Alone, Random: rand.Reader, Now: time.Now(),
+		FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, ClusterID: clusterID, Format: s.cfg.Alone, Random: rand.Reader, Now: time.Now(),
 		OnOffline: s.dataDirFailed,
 		OnReport:  func(path string, what error) { s.log.Warn("repaired", "path", path, "what", what) },
 	})

@@ -43,6 +43,8 @@ func (s *Server) openLogs(context.Context) error {
 	s.logs, err = log.OpenManager(log.ManagerOptions{
 		FS: s.fs, Dirs: s.dataDirs(), Config: s.cfg.Log, Cleaner: s.cfg.Cleaner, Defaults: s.cfg.TopicDefaults, Flusher: flusher.Options{Observer: s.metrics.Storage()},
 		OnDurable: s.replicas.OnDurable, OnDirOffline: s.replicas.OnDirOffline, Logger: s.log,
+		ProducerExpirationCheckMs: s.cfg.ProducerExpirationCheckMs,
+
 		MaxOpenFiles: min(descriptors/4, filecache.DefaultMaxOpen), MaxJournaledLogs: max(1, descriptors/16/max(1, len(s.dataDirs()))),
 	})
 	if err != nil {
@@ -120,6 +122,7 @@ func (s *Server) brokerPublishers() []loader.Publisher {
 	return []loader.Publisher{
 		publisher{"keys", s.followKeys},
 		publisher{"settings", s.followSettings},
+		publisher{"unused settings", s.warnOfUnusedSettings()},
 		publisher{"quotas", s.quotas.OnMetadata},
 		publisher{"metrics", func(d *image.Delta, _ *image.Image) {
 			for t := range d.DeletedTopics() {

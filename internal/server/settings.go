@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strconv"
 	"time"
 
@@ -36,6 +37,40 @@ func (s *Server) followSettings(d *image.Delta, im *image.Image) {
 		s.clients.SetLimits(s.connectionLimits(now))
 	}
 	s.inForce = now
+}
+
+// maxSettingWarnings limits the warnings about one change of the metadata. The first change is all
+// that the cluster has stored.
+const maxSettingWarnings = 20
+
+// warnOfUnusedSettings returns a publisher that warns of settings that were stored at run time and have
+// no effect. The response to the change has no place for a warning.
+func (s *Server) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
+	var before *image.Image
+	return func(d *image.Delta, im *image.Image) {
+		warned := 0
+		for r := range d.ChangedConfigs() {
+			now := im.Configs.Get(r.Type, r.Name)
+			for _, key := range slices.Sorted(maps.Keys(now)) {
+				if before != nil {
+					if old, had := before.Configs.Value(r.Type, r.Name, key); had && old == now[key] {
+						continue
+					}
+				}
+				// Both types have the numbers of Kafka's ConfigResource.Type.
+				scope := config.Scope(r.Type)
+				if w := config.Warning(scope, key, now[key]); w != "" {
+					if warned++; warned <= maxSettingWarnings {
+						s.log.Warn("a stored setting has no effect", "of", scope.String(), "name", r.Name, "setting", w)
+					}
+				}
+			}
+		}
+		if warned > maxSettingWarnings {
+			s.log.Warn("more stored settings have no effect", "count", warned-maxSettingWarnings)
+		}
+		before = im
+	}
 }
 
 // connectionLimits returns the limits for the client listeners. The controller listener

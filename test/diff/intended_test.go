@@ -71,7 +71,7 @@ func (s *side) tidy(req kmsg.Request, resp kmsg.Response) {
 func ownSetting(name string) bool {
 	switch name {
 	case "default.replication.factor", "inter.broker.listener.name", "listeners", "advertised.listeners", "log.dir", "log.dirs", "metadata.log.dir", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
-		"listener.security.protocol.map", "controller.listener.names", "process.roles", "num.recovery.threads.per.data.dir":
+		"listener.security.protocol.map", "controller.listener.names", "process.roles", "num.recovery.threads.per.data.dir", "config.providers":
 		return false
 	}
 	for _, scope := range []config.Scope{config.ScopeBroker, config.ScopeTopic} {

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -46,11 +45,11 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 	return cmd
 }
 
-// clusterID matches the ids that we accept. Kafka takes any text, so not all ids in use are UUIDs.
-var clusterID = regexp.MustCompile(`^[A-Za-z0-9._-]{0,128}$`)
-
 func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) error {
-	if !clusterID.MatchString(f.ClusterID) {
+	if cfg.FirstStart != nil && f.ClusterID == "" {
+		f.ClusterID = cfg.FirstStart.ClusterID
+	}
+	if f.ClusterID != "" && !config.ValidClusterID(f.ClusterID) {
 		return app.Usage("--cluster-id %q is not an id", f.ClusterID).Fix("\"tidemark cluster new-id\" prints one")
 	}
 	if err := f.Check(&cfg); err != nil {

@@ -31,7 +31,7 @@ type Node interface {
 const envConfig = config.EnvPrefix + "CONFIG"
 
 // Command returns the server command.
-func Command(_ *app.App, node Node) *cobra.Command {
+func Command(a *app.App, node Node) *cobra.Command {
 	var check bool
 	var src config.ServerSources
 	cmd := &cobra.Command{
@@ -39,7 +39,8 @@ func Command(_ *app.App, node Node) *cobra.Command {
 		Short: "Run a broker",
 		Long: "Run a broker. Without any configuration it is a cluster of one on 127.0.0.1:9092 with its data in ./data.\n\n" +
 			"Settings have the names of Kafka's server.properties. They come from --config, then the environment\n" +
-			"(TIDEMARK_NUM_PARTITIONS is num.partitions), then --set, then the other flags; later ones win.",
+			"(KAFKA_NUM_PARTITIONS as in Kafka's images, then TIDEMARK_NUM_PARTITIONS), then --set, then the other\n" +
+			"flags; later ones win.",
 		Example: `  tidemark server
   tidemark server --data-dir /var/lib/tidemark --listen 0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://kafka.example:9092
   tidemark server --config server.properties --check`,
@@ -50,7 +51,7 @@ func Command(_ *app.App, node Node) *cobra.Command {
 				return err
 			}
 			if check {
-				return report(cmd, cfg)
+				return report(a, &cfg)
 			}
 			err = node.Run(cmd.Context(), cfg)
 			if errors.Is(err, config.ErrNeedsFormat) {
@@ -68,7 +69,7 @@ func Command(_ *app.App, node Node) *cobra.Command {
 	f.StringVar(&src.Flags.Listen, "listen", "", "`HOST:PORT` for clients, who are told the same address; port 0 picks a free one, without HOST it is every interface and clients are told this machine's name (default 127.0.0.1:9092)")
 	f.StringVar(&src.Flags.Admin, "admin", "", "`HOST:PORT` for the console, /metrics, /healthz, /readyz and pprof, or none (default 127.0.0.1:9644)")
 	f.StringVar(&src.Flags.NodeID, "node-id", "", "`NUMBER` of this node in the cluster (default 1)")
-	f.BoolVar(&check, "check", false, "check the configuration and stop")
+	f.BoolVar(&check, "check", false, "check the configuration, print its directories and listeners, and stop")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
 }
@@ -78,19 +79,6 @@ func settingsFlags(cmd *cobra.Command, src *config.ServerSources) {
 	cmd.Flags().StringVar(&src.FileName, "config", "", "configuration `FILE` with Kafka's server.properties names")
 	cmd.Flags().StringArrayVar(&src.Set, "set", nil, "setting as `KEY=VALUE`; may be repeated")
 	_ = cmd.MarkFlagFilename("config", "properties")
-}
-
-// report tells whether a server would start with a configuration, for --check.
-func report(cmd *cobra.Command, cfg config.ServerConfig) error {
-	notes, err := checkStores(&cfg)
-	if err != nil {
-		return err
-	}
-	cmd.Printf("the configuration is good\n")
-	for _, w := range append(cfg.Warnings, notes...) {
-		cmd.Printf("note: %s\n", w)
-	}
-	return nil
 }
 
 // checkEmpty refuses a flag that was given an empty value. That happens in scripts when a
@@ -132,7 +120,7 @@ func explain(err error) error {
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &listen):
 		return e.Fix("take a port above 1023: --listen HOST:PORT for clients, --admin HOST:PORT (or none) for metrics")
 	case errors.Is(err, fs.ErrPermission):
-		return e.Fix("name a directory that this user may write to with --data-dir DIR")
+		return e.Fix("name a directory that this user may write to with --data-dir DIR; in a container, run as the user that owns the volume")
 	}
 	return e
 }
@@ -169,8 +157,12 @@ func load(cmd *cobra.Command, src config.ServerSources) (config.ServerConfig, er
 	}
 	src.Env = os.Environ()
 	src.HostName, _ = os.Hostname()
+	src.CanonicalName = func() string {
+		return canonicalName(cmd.Context(), net.DefaultResolver, cmp.Or(src.HostName, "localhost"))
+	}
+	src.ReadFile = readSmallFile
 	if file := cmp.Or(src.FileName, os.Getenv(envConfig)); file != "" {
-		data, err := os.ReadFile(file)
+		data, err := readSmallFile(file)
 		if err != nil {
 			return config.ServerConfig{}, app.Failed("the configuration cannot be read: %w", err).
 				Fix("name a file with --config FILE, or leave it out: every setting has a default")

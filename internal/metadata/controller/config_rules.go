@@ -19,13 +19,14 @@ var scopes = map[image.ResourceType]config.Scope{
 // subscriptions (ConfigAdminManager, ClientMetricsConfigs.validate).
 func (c *Core) checkConfigs(r image.Resource, proposed map[string]string) *kerrors.Error {
 	layers := c.now().Configs.BrokerLayers(c.opts.Node)
+	stored := c.now().Configs.Get(r.Type, r.Name)
 	code := kerrors.InvalidConfig
 	var err error
 	switch r.Type {
 	case image.ResourceTopic:
-		err = config.ValidateTopic(proposed, layers...)
+		err = config.ValidateTopic(stored, proposed, layers...)
 	case image.ResourceGroup:
-		err = config.ValidateGroup(proposed, layers...)
+		err = config.ValidateGroup(stored, proposed, layers...)
 	case image.ResourceBroker:
 		code = kerrors.InvalidRequest
 		changed := config.SourceDynamicBroker
@@ -33,7 +34,7 @@ func (c *Core) checkConfigs(r image.Resource, proposed map[string]string) *kerro
 			changed = config.SourceDynamicDefaultBroker
 		}
 		others := slices.DeleteFunc(layers, func(l config.Layer) bool { return l.Source == changed })
-		err = config.ValidateBroker(c.now().Configs.Get(r.Type, r.Name), config.Layer{Source: changed, Values: proposed}, others...)
+		err = config.ValidateBroker(stored, config.Layer{Source: changed, Values: proposed}, others...)
 	case image.ResourceClientMetrics:
 		code, err = kerrors.InvalidRequest, config.ValidateClientMetrics(proposed)
 	default:

@@ -1,0 +1,151 @@
+package serve
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// understood is a configuration as the server would use it, for --check.
+type understood struct {
+	NodeID      int32       `json:"node_id"`
+	Roles       []string    `json:"roles"`
+	ClusterID   string      `json:"cluster_id,omitempty"` // for empty directories
+	Rack        *string     `json:"rack,omitempty"`
+	DataDirs    []directory `json:"data_dirs"`
+	MetadataDir directory   `json:"metadata_dir"`
+	Listeners   []listener  `json:"listeners"`
+	Controllers []string    `json:"controllers"` // empty if the settings name none
+	Admin       string      `json:"admin,omitempty"`
+	Notes       []string    `json:"notes"`
+}
+
+type directory struct {
+	Path  string `json:"path"`
+	State string `json:"state"` // formatted, new, needs_format or unreadable
+}
+
+type listener struct {
+	Name       string `json:"name"`
+	Protocol   string `json:"protocol"`
+	Address    string `json:"address"`
+	Advertised string `json:"advertised,omitempty"`
+	Controller bool   `json:"controller"`
+}
+
+var stateWords = map[string]string{
+	"formatted":    "formatted",
+	"new":          "not formatted: the server starts without data there",
+	"needs_format": `not formatted: run "tidemark cluster format" first`,
+	"unreadable":   "cannot be read by this user",
+}
+
+// report prints what a server would do with a configuration.
+func report(a *app.App, cfg *config.ServerConfig) error {
+	notes, err := checkStores(cfg)
+	if err != nil {
+		return err
+	}
+	u := understand(cfg)
+	u.Notes = append(u.Notes, notes...)
+	if a.JSON() {
+		return a.Emit(u)
+	}
+	if len(u.Notes) == 0 {
+		a.Printf("the configuration is good\n")
+	} else {
+		a.Printf("the configuration is good enough to start with; see the notes\n")
+	}
+	u.print(a)
+	return nil
+}
+
+func understand(cfg *config.ServerConfig) understood {
+	u := understood{
+		NodeID: cfg.NodeID, Rack: cfg.Rack, Admin: cfg.AdminListener, MetadataDir: lookAt(cfg, cfg.MetadataDir),
+		Controllers: []string{}, Notes: append([]string{}, cfg.Warnings...),
+	}
+	if cfg.IsBroker {
+		u.Roles = append(u.Roles, "broker")
+	}
+	if cfg.IsController {
+		u.Roles = append(u.Roles, "controller")
+	}
+	if cfg.FirstStart != nil {
+		u.ClusterID = cfg.FirstStart.ClusterID
+	}
+	for _, path := range cfg.DataDirs {
+		u.DataDirs = append(u.DataDirs, lookAt(cfg, path))
+	}
+	advertised := slices.Concat(cfg.Advertised, cfg.ControllerAdvertised)
+	for i, e := range slices.Concat(cfg.Listeners, cfg.ControllerListeners) {
+		l := listener{Name: e.Listener, Protocol: config.ProtocolName(e.SecurityProtocol), Address: address(e.Host, e.Port), Controller: i >= len(cfg.Listeners)}
+		if at := slices.IndexFunc(advertised, func(o types.Endpoint) bool { return o.Listener == e.Listener }); at >= 0 {
+			l.Advertised = address(advertised[at].Host, advertised[at].Port)
+		}
+		u.Listeners = append(u.Listeners, l)
+	}
+	for _, v := range cfg.Voters {
+		u.Controllers = append(u.Controllers, strconv.Itoa(int(v.ID))+"@"+address(v.Host, v.Port))
+	}
+	for _, e := range cfg.BootstrapServers {
+		u.Controllers = append(u.Controllers, address(e.Host, e.Port))
+	}
+	return u
+}
+
+func address(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
+
+func lookAt(cfg *config.ServerConfig, path string) directory {
+	if abs, err := filepath.Abs(path); err == nil {
+		path = abs
+	}
+	_, err := os.Stat(filepath.Join(path, "meta.properties"))
+	switch {
+	case err == nil:
+		return directory{path, "formatted"}
+	case !os.IsNotExist(err):
+		return directory{path, "unreadable"}
+	case cfg.Alone || cfg.FirstStart != nil:
+		return directory{path, "new"}
+	}
+	return directory{path, "needs_format"}
+}
+
+func (u *understood) print(a *app.App) {
+	line := func(title, text string) { a.Printf("  %-12s %s\n", title, text) }
+	line("node", strconv.Itoa(int(u.NodeID))+" ("+strings.Join(u.Roles, ", ")+")")
+	if u.Rack != nil {
+		line("rack", *u.Rack)
+	}
+	if u.ClusterID != "" {
+		line("cluster", u.ClusterID+" (for empty directories)")
+	}
+	for _, d := range u.DataDirs {
+		line("data", d.Path+" ("+stateWords[d.State]+")")
+	}
+	line("metadata", u.MetadataDir.Path+" ("+stateWords[u.MetadataDir.State]+")")
+	for _, l := range u.Listeners {
+		told := "not advertised"
+		if l.Advertised != "" {
+			told = "advertised as " + l.Advertised
+		}
+		line("listener", l.Name+" on "+l.Address+" ("+l.Protocol+"), "+told)
+	}
+	if len(u.Controllers) > 0 {
+		line("controllers", strings.Join(u.Controllers, ", "))
+	}
+	if u.Admin != "" {
+		line("admin", u.Admin)
+	}
+	for _, note := range u.Notes {
+		a.Printf("note: %s\n", note)
+	}
+}

@@ -1,0 +1,104 @@
+package config
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+)
+
+// This file has the defaults of our own container image. They cannot be variables of the image, since
+// those would win over KAFKA_* and over the file.
+
+// containerDirs are the places where the data may be: our own volume, and those of Kafka's images.
+// packaging/Dockerfile creates them.
+var containerDirs = []string{"/data", "/var/lib/kafka/data", "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"}
+
+// containerFiles are the places where apache/kafka and bitnami/kafka look for a configuration file.
+var containerFiles = []string{"/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties"}
+
+func (l *loader) inContainer() bool { return l.env[envContainer] == "true" }
+
+// mountedFile returns the configuration file that was mounted into the container, if there is one.
+func (l *loader) mountedFile() (name string, raw []byte, err error) {
+	if !l.inContainer() {
+		return "", nil, nil
+	}
+	for _, name := range containerFiles {
+		raw, err := l.read(name)
+		if err == nil {
+			l.byImage = true
+			return name, raw, nil
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return "", nil, &Error{Key: name, Reason: "cannot be read: " + err.Error()}
+		}
+	}
+	return "", nil, nil
+}
+
+// containerListeners serves clients on every interface, and tells them to use the port that is
+// published on their own machine. Listeners that were written for Kafka are advertised as in Kafka.
+func (l *loader) containerListeners() error {
+	if !l.inContainer() || !l.hasRole("broker") {
+		return nil
+	}
+	l.orElse("listeners", "PLAINTEXT://:9092")
+	if l.values["listeners"].from == fromOwn && slices.Contains(l.listenerNames(), "PLAINTEXT") {
+		l.orElse("advertised.listeners", "PLAINTEXT://localhost:9092")
+	}
+	return nil
+}
+
+// chooseDirs sets log.dirs if nobody has. Releases up to 0.2.0 did not read KAFKA_LOG_DIRS, and their
+// image did not obey the file, so it also looks for data in the place that they used.
+func (l *loader) chooseDirs() error {
+	fallback := "data"
+	if l.inContainer() {
+		fallback = l.containerDir()
+	}
+	key := "log.dirs"
+	if l.unset(key) && !l.unset("log.dir") {
+		key = "log.dir"
+	}
+	named := l.values[key]
+	left := !l.anyFormatted(SplitList(named.value)) && l.anyFormatted([]string{fallback})
+	switch {
+	case l.unset(key):
+		l.put(key, fallback, "")
+	case left && fallback == containerDirs[0] && named.from != fromOwn:
+		l.put("log.dirs", fallback, "")
+		l.warn("%s=%s is not in force: the data of this node is in %s; move it there, or empty %[3]s", key, named.value, fallback)
+	case left && named.from == fromImage:
+		l.warn("%s holds the data of a node, which is not used: %s names %s", fallback, named.origin, named.value)
+	}
+	return nil
+}
+
+// containerDir returns the directory that has data, or else the one on which the user has mounted a
+// volume. Docker always mounts one on our own, so that comes last.
+func (l *loader) containerDir() string {
+	mounted := containerDirs[0]
+	table, _ := l.read("/proc/self/mountinfo") // without it, nothing counts as mounted
+	for _, dir := range slices.Backward(containerDirs[1:]) {
+		for line := range strings.Lines(string(table)) {
+			if f := strings.Fields(line); len(f) > 4 && f[4] != "/" && f[4] != "/tmp" && within(dir, f[4]) {
+				mounted = dir
+			}
+		}
+	}
+	at := slices.IndexFunc(containerDirs, func(dir string) bool { return l.anyFormatted([]string{dir}) })
+	if at < 0 {
+		return mounted
+	}
+	if mounted != containerDirs[0] && mounted != containerDirs[at] {
+		l.warn("the volume at %s is not used, because the data of this node is in %s", mounted, containerDirs[at])
+	}
+	return containerDirs[at]
+}
+
+// anyFormatted reports whether one of dirs is a data directory.
+func (l *loader) anyFormatted(dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return l.exists(path.Join(dir, "meta.properties")) })
+}

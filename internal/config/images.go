@@ -1,0 +1,221 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// This file reads the variables of the container images apache/kafka, confluentinc/cp-kafka and
+// bitnami/kafka, and does what their start scripts do. docs/containers.md has the rules.
+
+const (
+	kafkaPrefix   = "KAFKA_"
+	bitnamiPrefix = "KAFKA_CFG_"
+	// imageClusterID is the id that apache/kafka uses if CLUSTER_ID is not set. Compose files with
+	// several nodes rely on it.
+	imageClusterID = "5L6g3nShT-eMCtK--X86sw"
+)
+
+var (
+	// forJava matches the variables that configure the JVM, its logging, or the image's own scripts.
+	forJava = regexp.MustCompile(`^KAFKA_((\w+_)?OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|VERSION|HOME|DEBUG|DATA_DIRS|ENABLE_KRAFT)$`)
+	// forScripts matches the variables that the functions below and in images_tls.go ask for by name.
+	forScripts = regexp.MustCompile(`^KAFKA_((KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|SKIP_KRAFT_STORAGE_INIT|CERTIFICATE_PASSWORD|` +
+		`TLS_(TYPE|TRUSTSTORE_FILE|(\w+_)?CLIENT_AUTH)|SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS))(_FILE)?$`)
+	// separators turns the end of a variable's name into a key.
+	separators = strings.NewReplacer("___", "-", "__", "_", "_", ".")
+)
+
+// bitnamiNames are older names that Bitnami's image still takes.
+var bitnamiNames = map[string]string{
+	"KAFKA_LOGS_DIRS": "log.dirs", "KAFKA_SEGMENT_BYTES": "log.segment.bytes", "KAFKA_MAX_MESSAGE_BYTES": "message.max.bytes",
+}
+
+// keyOfVariable returns the setting that a variable of the images stands for.
+func keyOfVariable(name string) string {
+	rest, ok := strings.CutPrefix(name, bitnamiPrefix)
+	if !ok {
+		rest = strings.TrimPrefix(name, kafkaPrefix)
+	}
+	return separators.Replace(strings.ToLower(rest))
+}
+
+// readImageEnv reads the KAFKA_* variables. An unknown one never stops the start. Kafka ignores it
+// too, and applications use the same prefix for variables of their own.
+func (l *loader) readImageEnv() error {
+	var bitnami, plain, java []string
+	for _, name := range slices.Sorted(maps.Keys(l.env)) {
+		value := l.env[name]
+		switch {
+		case !strings.HasPrefix(name, kafkaPrefix) || serviceLink.MatchString(name+"="+value) || forScripts.MatchString(name):
+		case value == "" && !strings.HasSuffix(name, "_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM"): // there, empty turns the check off
+		case forJava.MatchString(name):
+			java = append(java, name)
+		case strings.HasSuffix(name, "_ID_COMMAND") || strings.HasSuffix(name, "_VOTERS_COMMAND"):
+			return &Error{Key: name, Reason: "is a shell command, and the server runs none; set " + strings.TrimSuffix(name, "_COMMAND") + " to its result"}
+		case strings.HasPrefix(name, bitnamiPrefix):
+			bitnami = append(bitnami, name)
+		default:
+			plain = append(plain, name)
+		}
+	}
+	l.bitnami = len(bitnami) > 0
+	for _, name := range slices.Concat(bitnami, plain) { // the same order as in Bitnami's image
+		l.readImageVariable(name)
+	}
+	if l.byImage && len(java) > 0 {
+		l.warn("%s: no effect, since there is no JVM; metrics are at /metrics on admin.listener", strings.Join(java, ", "))
+	}
+	return nil
+}
+
+func (l *loader) readImageVariable(name string) {
+	key := keyOfVariable(name)
+	if l.bitnami {
+		key = cmp.Or(bitnamiNames[name], key)
+	}
+	_, known := Lookup(ScopeBroker, key)
+	if known || strings.HasPrefix(key, listenerPrefix) || strings.HasPrefix(key, providerPrefix) || whyForeign(ScopeBroker, key) != "" {
+		l.values[key] = given{value: l.env[name], origin: "environment " + name, from: fromImage}
+		l.byImage = true
+		return
+	}
+	hint := ""
+	if near := unknown(ScopeBroker, key).Nearest; near != "" {
+		hint = "; did you mean " + near + "?"
+	}
+	l.warn("%s is ignored: neither Kafka nor Tidemark has the broker setting %s%s", name, key, hint)
+}
+
+// scriptVariable returns the first of some variables that is set. As in Bitnami's image, NAME_FILE
+// may name a file with the value.
+func (l *loader) scriptVariable(names ...string) (given, error) {
+	for _, name := range names {
+		g := given{value: l.env[name], origin: "environment " + name, from: fromImage}
+		if file := l.env[name+"_FILE"]; file != "" {
+			text, err := l.readText(file)
+			if err != nil {
+				return given{}, &Error{Key: name + "_FILE", Value: file, Reason: err.Error()}
+			}
+			g.value = trim(text)
+		}
+		if g.value != "" {
+			return g, nil
+		}
+	}
+	return given{}, nil
+}
+
+// finishImage sets what the images derive from other settings.
+func (l *loader) finishImage() error {
+	if !l.byImage {
+		return nil
+	}
+	if a := l.values["advertised.listeners"]; a.from == fromImage && l.unset("listeners") {
+		a.value = listenerHost.ReplaceAllString(a.value, "://:$2")
+		l.values["listeners"] = a
+	}
+	l.mendListenerNames()
+	if l.bitnami && !l.alone() && l.hasRole("broker") {
+		l.bitnamiReplicas()
+	}
+	if err := l.checkZooKeeper(); err != nil {
+		return err
+	}
+	return l.imageTLS()
+}
+
+var listenerHost = regexp.MustCompile(`://(\[[^\]]*\]|[^:,]*):(\d+)`)
+
+// mendListenerNames finds the listener that a variable means. In its name, the underscore of
+// PLAINTEXT_HOST looks like a dot.
+func (l *loader) mendListenerNames() {
+	dotted := strings.NewReplacer("_", ".", "-", ".")
+	for _, key := range l.keys() {
+		if _, known := Lookup(ScopeBroker, key); known || l.values[key].from != fromImage {
+			continue
+		}
+		for _, name := range l.listenerNames() {
+			rest, ok := strings.CutPrefix(key, ListenerPrefix(dotted.Replace(name)))
+			if _, known := Lookup(ScopeBroker, ListenerPrefix(name)+rest); ok && known {
+				l.putUnlessSet(ListenerPrefix(name)+rest, l.values[key])
+				delete(l.values, key)
+				break
+			}
+		}
+	}
+}
+
+// listenerNames returns the names in listeners, in upper case.
+func (l *loader) listenerNames() (names []string) {
+	for _, s := range SplitList(l.values["listeners"].value) {
+		name, _, _ := strings.Cut(s, ":")
+		names = append(names, strings.ToUpper(name))
+	}
+	return names
+}
+
+// bitnamiReplicas gives the internal topics one replica, as the server.properties in that image does.
+// With Kafka's default, a cluster of two brokers would have no groups.
+func (l *loader) bitnamiReplicas() {
+	for _, t := range internalTopics {
+		if k, _ := Lookup(ScopeBroker, t.replicas); k.InForce && l.unset(t.replicas) {
+			l.put(t.replicas, "1", "")
+			l.warn("%s is 1, as in Bitnami's image; with three brokers or more, set it to 3", t.replicas)
+		}
+		if t.minISR != "" && trim(l.values[t.replicas].value) == "1" {
+			l.orElse(t.minISR, "1")
+		}
+	}
+}
+
+// checkZooKeeper refuses what looks like one of several brokers that found each other through
+// ZooKeeper. Each would become a cluster of its own, and get a part of the records.
+func (l *loader) checkZooKeeper() error {
+	if l.values["zookeeper.connect"].from != fromImage || l.namesControllers() || l.number("broker.id") <= 1 {
+		return nil
+	}
+	return l.refuse("zookeeper.connect", "there is no ZooKeeper, so broker %d would be a cluster of its own; name the controllers in "+
+		"KAFKA_CONTROLLER_QUORUM_VOTERS, or remove this variable if it is the only broker", l.number("broker.id"))
+}
+
+// firstStart returns how the server formats its empty directories, or nil if nobody gave a cluster id.
+func (l *loader) firstStart(c *ServerConfig) (*Format, error) {
+	id := given{value: l.env[envClusterID], origin: "environment " + envClusterID}
+	if id.value == "" {
+		names := []string{"KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"}
+		if l.byImage || l.inContainer() { // elsewhere, this name may belong to anything
+			names = slices.Insert(names, 0, "CLUSTER_ID")
+		}
+		var err error
+		if id, err = l.scriptVariable(names...); err != nil {
+			return nil, err
+		}
+	}
+	if l.values["controller.quorum.voters"].from == fromImage || l.values["controller.quorum.bootstrap.servers"].from == fromImage {
+		id.value = cmp.Or(id.value, imageClusterID)
+	}
+	if id.value == "" || slices.Contains([]string{"true", "yes", "1"}, strings.ToLower(l.env["KAFKA_SKIP_KRAFT_STORAGE_INIT"])) {
+		return nil, nil
+	}
+	f := &Format{ClusterID: trim(id.value)}
+	if !ValidClusterID(f.ClusterID) {
+		return nil, &Error{Key: "cluster id", Value: id.value, Origin: id.origin, Reason: `is not an id; "tidemark cluster new-id" prints one`}
+	}
+	list, err := l.scriptVariable("KAFKA_INITIAL_CONTROLLERS")
+	if err != nil || !c.IsController || len(c.Voters) > 0 {
+		return f, err
+	}
+	if f.InitialControllers, err = ParseInitialControllers(list.value); err != nil {
+		return nil, &Error{Key: "KAFKA_INITIAL_CONTROLLERS", Reason: err.Error()}
+	}
+	if err := f.Check(c); err != nil {
+		l.warn("the server cannot format its directories by itself: %s", strings.ReplaceAll(fmt.Sprint(err), "--initial-controllers", "KAFKA_INITIAL_CONTROLLERS"))
+		return nil, nil
+	}
+	return f, nil
+}
