@@ -26,7 +26,7 @@ func (r *Reader) mayDescribeCluster(ctx context.Context) (bool, error) {
 	}
 	// The cluster does not list the operations. Reading its ACLs needs the same right.
 	if err == nil || Unsupported(err) {
-		_, _, err = r.denials(ctx, kmsg.ACLResourceTypeGroup)
+		_, _, err = r.Denials(ctx, kmsg.ACLResourceTypeGroup)
 	}
 	if denied(err) {
 		return false, nil
@@ -34,9 +34,9 @@ func (r *Reader) mayDescribeCluster(ctx context.Context) (bool, error) {
 	return err == nil, err
 }
 
-// denials returns a name for each ACL that denies somebody the description of resources of a
+// Denials returns a name for each ACL that denies somebody the description of resources of a
 // type. enforced is false if the cluster has no ACLs at all.
-func (r *Reader) denials(ctx context.Context, of kmsg.ACLResourceType) (names []string, enforced bool, err error) {
+func (r *Reader) Denials(ctx context.Context, of kmsg.ACLResourceType) (names []string, enforced bool, err error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = of, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeDeny
@@ -76,7 +76,7 @@ func (r *Reader) HiddenTopics(ctx context.Context, topics []string) cover.Gaps {
 		return l.gaps()
 	}
 	const what = "topics that the user may not describe, if there are any"
-	names, enforced, failed := r.denials(ctx, kmsg.ACLResourceTypeTopic)
+	names, enforced, failed := r.Denials(ctx, kmsg.ACLResourceTypeTopic)
 	if !enforced {
 		return nil
 	}
@@ -105,6 +105,6 @@ func (r *Reader) HiddenTopics(ctx context.Context, topics []string) cover.Gaps {
 // HasACLs reports whether the cluster checks rights, and so may leave things out of its
 // answers. If it cannot be found out, the answer is yes.
 func (r *Reader) HasACLs(ctx context.Context) bool {
-	_, enforced, _ := r.denials(ctx, kmsg.ACLResourceTypeTransactionalId)
+	_, enforced, _ := r.Denials(ctx, kmsg.ACLResourceTypeTransactionalId)
 	return enforced
 }
