@@ -21,6 +21,7 @@ var table = []Format{
 	// Files of the metadata log.
 	{Name: "RaftIndex", Where: "file `raft-index-checkpoint`", Constant: "quorum.raftIndexFile"},
 	{Name: "DurableEnd", Where: "file `durable-end`", Constant: "quorum.durableEndFile"},
+	{Name: "CommittedEnd", Where: "file `committed-end`", Constant: "quorum.committedEndFile"},
 	{Name: "LogTooShort", Where: "file `log-too-short`", Constant: "quorum.lostFile"},
 	{Name: "CorruptSnapshot", Where: "files `*.checkpoint.corrupt`", Constant: "quorum.corruptSuffix"},
 

@@ -68,7 +68,11 @@ type Status struct {
 	VoterStates    []ReplicaState
 	ObserverStates []ReplicaState
 	Snapshot       SnapshotID // the newest one
-	Failed         error      // why the node stopped, if it did
+	// CatchingUp is true while this voter gives no vote, because its log is empty or may be
+	// incomplete. WaitingFor are the voters whose answers it lacks to begin.
+	CatchingUp bool
+	WaitingFor []int32
+	Failed     error // why the node stopped, if it did
 }
 
 // Proposer is the part of Node that a controller uses.

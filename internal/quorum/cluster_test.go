@@ -109,6 +109,8 @@ type trio struct {
 	net   *lossyNet
 	disks map[int32]*vfs.Mem
 	ticks map[int32]chan time.Time
+	// backups are old copies of the disks.
+	backups [5]*vfs.Mem
 	// fsyncTime is how long an fsync takes on each node. A change also affects those that run.
 	fsyncTime [5]atomic.Int64
 }
@@ -141,13 +143,18 @@ func newTrio(t *testing.T, seed uint64) *trio {
 		},
 	}
 	for _, v := range trioVoters() {
-		c.disks[v.NodeID] = vfs.NewMem()
-		if err := Format(c.disks[v.NodeID], testDir, FormatOptions{Voters: trioVoters(), Bootstrap: bootstrapRecords(), NowMs: 1}); err != nil {
-			t.Fatal(err)
-		}
+		c.newDisk(v.NodeID)
 		c.open(v.NodeID)
 	}
+	c.settle() // they find out that the cluster is new
 	return c
+}
+
+func (c *trio) newDisk(id int32) {
+	c.disks[id] = vfs.NewMem()
+	if err := Format(c.disks[id], testDir, FormatOptions{Voters: trioVoters(), Bootstrap: bootstrapRecords(), NowMs: 1}); err != nil {
+		c.t.Fatal(err)
+	}
 }
 
 func (c *trio) options(id int32) Options {
@@ -172,8 +179,12 @@ func (c *trio) options(id int32) Options {
 	return o
 }
 
-func (c *trio) open(id int32) {
-	n, err := Open(c.options(id))
+func (c *trio) open(id int32) { c.openWith(c.options(id)) }
+
+// openWith starts a node. The listeners come before its tape.
+func (c *trio) openWith(o Options, listeners ...Listener) *Node {
+	id := o.NodeID
+	n, err := Open(o)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -181,7 +192,8 @@ func (c *trio) open(id int32) {
 	c.net.mu.Lock()
 	c.net.nodes[id], c.net.tapes[id] = n, l
 	c.net.mu.Unlock()
-	n.Start(l)
+	n.Start(append(listeners, l)...)
+	return n
 }
 
 func (c *trio) node(id int32) (*Node, *tape) {

@@ -25,6 +25,10 @@
 //   - A start cuts the log at the first torn or corrupt batch. After a crash, that loses
 //     only bytes that were never acknowledged. A voter with peers refuses to start if
 //     fsynced batches are missing (see durableMark).
+//   - A voter whose log is empty, or is known to be an old copy, gives no vote until it has
+//     caught up with a leader, unless all voters are empty (see catchup.go).
+//   - A voter stops rather than give up a batch that it knows to be committed (see
+//     committedEndFile).
 //
 // Goroutines and locks: one goroutine (run) drives raft and calls the listeners, and
 // another (writeLoop) writes the log. An observer has no raft, so run both writes the log

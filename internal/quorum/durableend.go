@@ -17,10 +17,6 @@ const durableEndFile = "durable-end"
 
 const durableEndBytes = 12 // the offset and its CRC
 
-// lostFile is empty. It remembers that a leader has shown this log to be too short, because the
-// next leader will not know.
-const lostFile = "log-too-short"
-
 // durableMark tells a torn tail from lost data. Both look the same in the log. But a voter
 // that has lost what it had acknowledged must not vote again: it could help to elect a leader
 // that lacks a committed batch.
@@ -76,11 +72,6 @@ func (m *durableMark) close() {
 
 // checkDurableEnd refuses a log that has lost something, and gives the store its mark.
 func (n *Node) checkDurableEnd(s *store) error {
-	if _, err := n.fs.Stat(filepath.Join(n.dir, lostFile)); err == nil {
-		return n.hadMore(s.EndOffset())
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return errorf("%w", err)
-	}
 	path := filepath.Join(n.dir, durableEndFile)
 	data, err := checkpoint.ReadFile(n.fs, path, maxSmallFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -108,11 +99,7 @@ func (n *Node) checkDurableEnd(s *store) error {
 // ErrDamaged means that a voter has lost data that the others rely on.
 var ErrDamaged = errors.New("this controller must not vote, or metadata that was confirmed could be lost")
 
-func (n *Node) hadMore(end int64) error {
-	return n.damaged("ends at offset %d, and a leader has said that this node had more", end)
-}
-
 func (n *Node) damaged(format string, args ...any) error {
-	return errorf("the metadata log in %s %s: %w. Replace that directory with a copy from the active controller, as docs/cluster.md describes",
+	return errorf("the metadata log in %s %s: %w. Move that directory away, run \"tidemark cluster format\" and start the node; it then copies the metadata from the others (docs/cluster.md)",
 		n.dir, fmt.Sprintf(format, args...), ErrDamaged)
 }

@@ -50,8 +50,8 @@ func (c *trio) agree(confirmed ...string) {
 }
 
 // TestNothingCommittedIsLost runs three voters and an observer through random power cuts, slow
-// disks, network failures and snapshots. What any listener ever saw must be there in the end,
-// and no node may take a power cut for damage.
+// disks, network failures, snapshots, new disks and restored ones. What any listener ever saw must
+// be there in the end, and no node may take a power cut for damage.
 func TestNothingCommittedIsLost(t *testing.T) {
 	first := testkit.Seed(t)
 	for seed := first; seed < first+5; seed++ {
@@ -84,7 +84,7 @@ func TestNothingCommittedIsLost(t *testing.T) {
 }
 
 func (c *trio) randomFault(rng *rand.Rand, id int32) {
-	switch rng.IntN(6) {
+	switch rng.IntN(8) {
 	case 0:
 		c.crash(id, 50*rng.IntN(3))
 		c.open(id)
@@ -101,6 +101,18 @@ func (c *trio) randomFault(rng *rand.Rand, id int32) {
 				c.t.Fatal(err)
 			}
 		}
+	case 5:
+		c.backups[id] = c.disks[id].CrashClone(vfs.CrashOptions{})
+	case 6:
+		if id == 4 || c.catchingUp(id%3+1) || c.catchingUp((id+1)%3+1) {
+			return // three voters survive the loss of one disk
+		}
+		c.crash(id, 0)
+		c.settle() // the last messages of the process
+		if c.newDisk(id); c.backups[id] != nil && rng.IntN(2) == 0 {
+			c.restore(id, c.backups[id])
+		}
+		c.open(id)
 	}
 }
 
@@ -127,7 +139,7 @@ func TestObserverTruncates(t *testing.T) {
 const testLogDir = testDir + "/" + logDirName + "/"
 
 // TestDamagedVoterRefuses damages what a voter has acknowledged. It must refuse every start,
-// until it gets a copy of the leader's directory, as docs/cluster.md describes.
+// until its directory is formatted anew, as docs/cluster.md describes.
 func TestDamagedVoterRefuses(t *testing.T) {
 	const segment = testLogDir + "00000000000000000000.log"
 	for name, damage := range map[string]func(*vfs.Mem) error{
@@ -142,8 +154,7 @@ func TestDamagedVoterRefuses(t *testing.T) {
 	} {
 		withTrio(t, 1, func(t *testing.T, c *trio) {
 			c.propose("confirmed")
-			leader := c.awaitLeader().opts.NodeID
-			id := leader%3 + 1
+			id := c.awaitLeader().opts.NodeID%3 + 1
 			c.crash(id, 100)
 			if err := damage(c.disks[id]); err != nil {
 				t.Fatal(err)
@@ -153,32 +164,11 @@ func TestDamagedVoterRefuses(t *testing.T) {
 					t.Fatalf("%s: opened with %v", name, err)
 				}
 			}
-			c.crash(leader, 100)
-			c.disks[id] = c.disks[leader].CrashClone(vfs.CrashOptions{UnsyncedPercent: 100})
-			c.open(leader)
+			c.newDisk(id)
 			c.open(id)
 			c.agree("confirmed")
 		})
 	}
-}
-
-// TestVoterWithAnOldDiskStops: a voter was restored from a backup, or formatted again. Only the
-// leader can know that, so the voter must remember it.
-func TestVoterWithAnOldDiskStops(t *testing.T) {
-	withTrio(t, 1, func(t *testing.T, c *trio) {
-		id := c.awaitLeader().opts.NodeID%3 + 1
-		backup := c.disks[id].CrashClone(vfs.CrashOptions{})
-		c.propose("a")
-		c.crash(id, 0)
-		c.disks[id] = backup
-		c.open(id)
-		n, _ := c.node(id)
-		c.until("the voter stops", func() bool { return errors.Is(n.Status().Failed, ErrDamaged) })
-		c.disks[id] = c.disks[id].CrashClone(vfs.CrashOptions{})
-		if _, err := Open(c.options(id)); !errors.Is(err, ErrDamaged) {
-			t.Fatalf("opened again with %v", err)
-		}
-	})
 }
 
 func TestDurableEndGolden(t *testing.T) {

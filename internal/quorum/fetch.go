@@ -152,6 +152,7 @@ func (n *Node) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	st.IsLeader, st.Failed = n.leading, n.failed
+	st.CatchingUp, st.WaitingFor = n.catchUp != nil, n.silentLocked()
 	st.Voters = append(st.Voters, n.voters.voters...)
 	if !n.leading {
 		return st

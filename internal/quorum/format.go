@@ -18,6 +18,9 @@ type FormatOptions struct {
 	// first controller writes them to the log.
 	Bootstrap []recordschema.MetadataRecord
 	NowMs     int64
+	// NewCluster is the operator's word that no voter has ever had metadata. This one then votes
+	// without having heard that from all others.
+	NewCluster bool
 }
 
 // Format creates the metadata log under dir with its bootstrap snapshot (KRaftVersion 1
@@ -37,6 +40,11 @@ func Format(fsys vfs.FS, dir string, o FormatOptions) error {
 	err := writeOnce(fsys, first, o.NowMs, snapshotContent{lastTimestampMs: o.NowMs, voters: set})
 	if err != nil {
 		return err
+	}
+	if o.NewCluster {
+		if err := makeFounder(fsys, dir); err != nil {
+			return err
+		}
 	}
 	boot := snapshotContent{records: func(yield func(recordschema.MetadataRecord) bool) {
 		for _, r := range o.Bootstrap {
@@ -58,13 +66,30 @@ func Format(fsys vfs.FS, dir string, o FormatOptions) error {
 	return nil
 }
 
+// makeFounder does what Node.markFounder does, unless dir was formatted before.
+func makeFounder(fsys vfs.FS, dir string) error {
+	logDir := filepath.Join(dir, logDirName)
+	for _, path := range []string{filepath.Join(dir, bootstrapFile), filepath.Join(logDir, quorumStateFile)} {
+		if ok, err := exists(fsys, path); ok || err != nil {
+			return err
+		}
+	}
+	return saveHardState(fsys, logDir, nil, -1, &voterSet{})
+}
+
+func exists(fsys vfs.FS, path string) (bool, error) {
+	_, err := fsys.Stat(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, errorf("%w", err)
+	}
+	return err == nil, nil
+}
+
 // IsFormatted reports whether a Format of dir has finished, and its log is still there.
 func IsFormatted(fsys vfs.FS, dir string) (bool, error) {
 	for _, name := range []string{logDirName, bootstrapFile} {
-		if _, err := fsys.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
-			return false, nil
-		} else if err != nil {
-			return false, errorf("%w", err)
+		if ok, err := exists(fsys, filepath.Join(dir, name)); !ok {
+			return false, err
 		}
 	}
 	return true, nil

@@ -52,7 +52,13 @@ type Node struct {
 	leaderID   int32  // node id, -1 none
 	nextOffset int64  // of the next proposal; valid while leading
 	// installed is a snapshot that the writer has installed and the listeners have not seen.
-	installed SnapshotID
+	installed *SnapshotReader
+	// catchUp is set while this voter may have forgotten votes or batches.
+	catchUp *catchUp
+	// acknowledged is the commit index of the last heartbeat, with the term of that heartbeat.
+	acknowledged point
+	// committed is the last batch that this voter knows to be committed, across restarts.
+	committed point
 	// voterSeen and observerSeen hold what the other nodes last told this one, by node id.
 	voterSeen, observerSeen map[int32]ReplicaState
 	failed                  error
@@ -178,6 +184,7 @@ func (n *Node) run() {
 	n.mu.Lock()
 	err, wasEpoch := n.failed, n.epoch
 	n.leading, n.leader, n.leaderID = false, 0, -1
+	n.setInstalledLocked(nil)
 	n.broadcastLocked()
 	n.mu.Unlock()
 	for _, l := range n.listeners {
@@ -227,6 +234,7 @@ func (n *Node) loop() error {
 			return errorf("campaign: %w", err)
 		}
 	}
+	n.ask()
 	for {
 		if err := n.processReady(); err != nil {
 			return err
@@ -237,6 +245,7 @@ func (n *Node) loop() error {
 		case <-n.wake:
 		case <-tick:
 			n.withRaft(n.tick)
+			n.ask()
 		case in := <-n.inbox:
 			if err := n.receive(in); err != nil {
 				return err

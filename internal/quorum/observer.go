@@ -85,9 +85,7 @@ func (o *observer) fetch(from Voter) (FetchResult, error) {
 			from.Address(), o.opts.ClusterID, o.opts.Dir)
 	}
 	if err != nil {
-		if res.LeaderEpoch > epoch {
-			o.tell(Leadership{Epoch: res.LeaderEpoch, LeaderID: -1})
-		}
+		o.noteRefusal(res, err, epoch)
 		return res, fmt.Errorf("%w: %w", errFetch, err)
 	}
 	o.tell(Leadership{Epoch: epoch, LeaderID: res.LeaderID, Address: from.Address()})
@@ -102,6 +100,20 @@ func (o *observer) fetch(from Voter) (FetchResult, error) {
 	}
 	o.leaderHW = res.HighWatermark // only now is this log known to be a prefix of the leader's
 	return res, o.publishCommitted()
+}
+
+// noteRefusal chooses the epoch of the next fetch. An epoch counts only if it has a leader: a
+// candidate shows its epoch before that is on disk, and may forget it again.
+func (o *observer) noteRefusal(res FetchResult, err error, epoch int32) {
+	switch {
+	case res.LeaderEpoch > epoch && res.LeaderID >= 0:
+		o.tell(Leadership{Epoch: res.LeaderEpoch, LeaderID: -1})
+	case res.LeaderEpoch > epoch:
+		o.tell(Leadership{Epoch: epoch, LeaderID: -1})
+	case kerrors.CodeOf(err) == kerrors.UnknownLeaderEpoch && res.LeaderID >= 0:
+		// Every leader from the log's last epoch on has what this node knows to be committed.
+		o.tell(Leadership{Epoch: o.meta.last().epoch, LeaderID: -1})
+	}
 }
 
 func (o *observer) tell(l Leadership) {
@@ -175,11 +187,12 @@ func (o *observer) installSnapshot(from Voter, id SnapshotID) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errFetch, err)
 	}
-	if err := o.restartAt(p); err != nil {
+	r, err := o.restartAt(p)
+	if err != nil {
 		return err
 	}
 	o.delivered = p
-	return o.giveSnapshot(id)
+	return o.giveSnapshot(r)
 }
 
 func (o *observer) publishCommitted() error {

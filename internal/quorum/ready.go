@@ -16,17 +16,20 @@ func (n *Node) processReady() error {
 		var (
 			rd        raft.Ready
 			st        raft.BasicStatus
-			installed SnapshotID
+			installed *SnapshotReader
 			ok        bool
 			err       error
 		)
 		n.withRaft(func(r *raft.RawNode) {
-			installed, n.installed = n.installed, SnapshotID{}
-			if err = n.failed; err == nil && r.HasReady() {
+			if err = n.failed; err != nil {
+				return
+			}
+			installed, n.installed = n.installed, nil
+			if r.HasReady() {
 				rd, st, ok = r.Ready(), r.BasicStatus(), true
 			}
 		})
-		if err == nil && !installed.isBootstrap() {
+		if installed != nil {
 			err = n.giveSnapshot(installed) // before the batches that follow it
 		}
 		if err != nil || !ok {
@@ -64,6 +67,12 @@ func (n *Node) handleReady(rd raft.Ready, st raft.BasicStatus) error {
 		return err
 	}
 	w := &write{status: st, snapshot: rd.Snapshot, entries: entries}
+	n.mu.Lock()
+	w.catchUp = n.catchUp
+	n.mu.Unlock()
+	if last := len(rd.CommittedEntries) - 1; last >= 0 && n.meta.store.committed != nil {
+		w.committed = n.meta.endOf(rd.CommittedEntries[last].GetIndex())
+	}
 	termSaved := st.GetTerm() <= n.meta.savedTerm()
 	var applied []*raftpb.Message
 	for _, m := range rd.Messages {
@@ -72,13 +81,14 @@ func (n *Node) handleReady(rd raft.Ready, st raft.BasicStatus) error {
 			w.then = append(w.then, m.GetResponses()...)
 		case m.GetTo() == raft.LocalApplyThread:
 			applied = m.GetResponses()
+		case w.catchUp != nil && m.GetType() == raftpb.MsgPreVote: // it does not stand for election
 		case termSaved:
 			n.send(n.fillEntries(m))
 		default:
 			w.then = append(w.then, n.fillEntries(m))
 		}
 	}
-	if len(w.then) > 0 || rd.SoftState != nil || !termSaved { // entries and votes always have an answer
+	if len(w.then) > 0 || rd.SoftState != nil || !termSaved || w.committed > 0 { // entries and votes always have an answer
 		if err := n.enqueue(w); err != nil {
 			return err
 		}
@@ -167,7 +177,11 @@ func (n *Node) publish(ents []*raftpb.Entry, hw int64) error {
 	}
 	n.mu.Lock()
 	n.hw.Store(max(n.hw.Load(), c.HighWatermark))
-	n.history.commit(ents[len(ents)-1].GetIndex())
+	last := ents[len(ents)-1].GetIndex()
+	n.history.commit(last)
+	if last > n.committed.index {
+		n.committed = n.meta.nearest(last)
+	}
 	n.broadcastLocked()
 	n.mu.Unlock()
 	for _, l := range n.listeners {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/record"
-	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
 )
 
 // maxSnapshotBytes bounds the size of a snapshot that another voter offers.
@@ -73,22 +72,24 @@ func (n *Node) deliver(ctx context.Context, in inMessage) error {
 // receive passes one message to raft. Only the loop calls it.
 func (n *Node) receive(in inMessage) error {
 	m := in.m
+	if m == nil {
+		n.withRaft(func(*raft.RawNode) { n.voterGoneLocked(in.gone) })
+		return nil
+	}
+	if admit, err := n.screen(m); !admit {
+		return err
+	}
+	var err error
+	if n.withRaft(func(*raft.RawNode) { err = n.checkHistoryLocked(m) }); err != nil {
+		return err
+	}
 	if m.GetType() == raftpb.MsgSnap && !in.haveSnapshot {
 		n.fetchSnapshot(m)
 		return nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if m == nil {
-		n.voterGoneLocked(in.gone)
-		return nil
-	}
-	term, last := n.raft.BasicStatus().GetTerm(), n.meta.last()
-	// The commit index in a heartbeat is never above what this voter has acknowledged.
-	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= term && m.GetCommit() > last.index {
-		return errors.Join(n.hadMore(last.end), checkpoint.WriteFile(n.fs, filepath.Join(n.dir, lostFile), nil))
-	}
-	if err := n.raft.Step(m); err != nil {
+	if err := n.raft.Step(n.trustedCommit(m)); err != nil {
 		n.log.Debug("raft message refused", "type", m.GetType(), "err", err)
 	}
 	if m.GetType() == raftpb.MsgVoteResp && !m.GetReject() {
@@ -136,7 +137,7 @@ func (n *Node) fillEntries(m *raftpb.Message) *raftpb.Message {
 	return m
 }
 
-// cloneMessage copies a message so that fillEntries can change its entries.
+// cloneMessage copies a message so that its entries or other fields can be replaced.
 func cloneMessage(m *raftpb.Message) *raftpb.Message {
 	return &raftpb.Message{
 		Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index,

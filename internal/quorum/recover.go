@@ -96,7 +96,10 @@ func (n *Node) recoverLog(store *store, newest SnapshotID) error {
 		n.epoch = n.meta.last().epoch
 		return nil
 	}
-	return n.restoreRaftState()
+	if err := n.restoreRaftState(); err != nil || !n.hasPeers() {
+		return err
+	}
+	return errors.Join(n.openCatchUp(), n.openCommittedEnd())
 }
 
 // hasPeers reports, during Open, whether this node is one of several voters.
@@ -249,19 +252,21 @@ func (n *Node) loadSnapshot() error {
 	if id.isBootstrap() {
 		return nil
 	}
-	return n.giveSnapshot(id)
+	r, err := n.snaps.open(id)
+	if err != nil {
+		return err
+	}
+	return n.giveSnapshot(r)
 }
 
-func (n *Node) giveSnapshot(id SnapshotID) error {
+// giveSnapshot passes a snapshot to the listeners, and closes it. They share the open file,
+// because a newer snapshot may delete its name at any time.
+func (n *Node) giveSnapshot(r *SnapshotReader) error {
 	for _, l := range n.listeners {
-		r, err := n.snaps.open(id)
-		if err != nil {
-			return err
-		}
 		l.OnSnapshot(r)
-		if err := r.close(); err != nil {
-			return errorf("close snapshot: %w", err)
-		}
+	}
+	if err := r.close(); err != nil {
+		return errorf("close snapshot: %w", err)
 	}
 	return nil
 }

@@ -299,33 +299,49 @@ func (n *Node) applySnapshot(s *raftpb.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if err := n.restartAt(point{s.GetMetadata().GetIndex(), id.Offset, id.Epoch}); err != nil {
+	r, err := n.restartAt(point{s.GetMetadata().GetIndex(), id.Offset, id.Epoch})
+	if err != nil {
 		return err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.installed = id
+	n.setInstalledLocked(r)
 	return nil
 }
 
-// restartAt empties the log and makes it start after the snapshot at p.
-func (n *Node) restartAt(p point) error {
-	n.snaps.writeMu.Lock() // a snapshot of our own may be deleting old segments
-	defer n.snaps.writeMu.Unlock()
-	r, err := n.snaps.open(SnapshotID{p.end, p.epoch})
-	if err != nil {
+// setInstalledLocked replaces the snapshot that waits for the listeners.
+func (n *Node) setInstalledLocked(r *SnapshotReader) {
+	if n.installed != nil {
+		_ = n.installed.close() // it was only read
+	}
+	n.installed = r
+}
+
+// restartAt empties the log and makes it start after the snapshot at p. It outlasts a shortage,
+// and returns the open snapshot.
+func (n *Node) restartAt(p point) (r *SnapshotReader, err error) {
+	err = n.outlast("metadata log", func() (err error) {
+		n.snaps.writeMu.Lock() // a snapshot of our own may be deleting old segments
+		defer n.snaps.writeMu.Unlock()
+		if r, err = n.snaps.open(SnapshotID{p.end, p.epoch}); err != nil {
+			return err
+		}
+		if err = n.resetTo(p, r); err != nil {
+			_ = r.close() // it was only read
+		}
 		return err
-	}
-	control := r.control
-	if err := r.close(); err != nil {
-		return errorf("close snapshot: %w", err)
-	}
+	})
+	return r, err
+}
+
+func (n *Node) resetTo(p point, r *SnapshotReader) error {
 	if err := n.meta.reset(p); err != nil {
 		return errorf("start the log at the snapshot: %w", err)
 	}
 	n.mu.Lock()
-	n.voters.apply(control, true)
+	n.voters.apply(r.control, true)
 	n.history = voterHistory{{p.index, n.voters}}
+	n.committed = p
 	n.durableEnd.Store(p.end)
 	n.hw.Store(max(n.hw.Load(), p.end))
 	n.broadcastLocked()

@@ -39,6 +39,8 @@ type store struct {
 	logger *slog.Logger
 	segs   *segments.List
 	epochs *epochcache.Cache
+	// committed is committedEndFile. Only the writer changes it.
+	committed *durableMark
 
 	mu    sync.Mutex
 	mark  *durableMark
@@ -293,7 +295,8 @@ func (s *store) TruncateTo(offset int64) error {
 	return s.syncLocked()
 }
 
-// ResetTo durably empties the log. The next batch starts at offset.
+// ResetTo durably empties the log. The next batch starts at offset. After a shortage it may be
+// called again.
 func (s *store) ResetTo(offset int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -303,10 +306,9 @@ func (s *store) ResetTo(offset int64) error {
 	s.start.Store(offset)
 	s.end.Store(offset)
 	gone, err := s.segs.RestartAt(offset)
-	if err != nil {
-		return final(err)
+	if s.remove(gone); err != nil {
+		return err
 	}
-	s.remove(gone)
 	s.epochs.Clear()
 	if err := s.epochs.Flush(); err != nil {
 		return err
@@ -349,6 +351,7 @@ func (s *store) Close(abandon bool) error {
 	defer s.mu.Unlock()
 	defer s.segs.Close()
 	defer s.mark.close()
+	defer s.committed.close()
 	if abandon {
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 // follower opens one of three voters, which never hears from the others by itself.
 func follower(t *testing.T, fsys vfs.FS) (*Node, error) {
 	t.Helper()
-	if err := Format(fsys, testDir, FormatOptions{Voters: trioVoters(), Bootstrap: bootstrapRecords(), NowMs: 1}); err != nil {
+	if err := Format(fsys, testDir, FormatOptions{Voters: trioVoters(), Bootstrap: bootstrapRecords(), NowMs: 1, NewCluster: true}); err != nil {
 		t.Fatal(err)
 	}
 	o := testOptions(fsys)

@@ -27,6 +27,12 @@ type write struct {
 	// The field then holds the messages that may be sent once this write and all before it
 	// are durable.
 	then []*raftpb.Message
+	// committed is the end of the batches that the listeners get, or 0.
+	committed int64
+	// catchUp is what Node.catchUp was for this Ready.
+	catchUp *catchUp
+	// mark writes a small file. A write that has it asks for nothing else.
+	mark func() error
 }
 
 func (n *Node) enqueue(w *write) error {
@@ -52,6 +58,10 @@ func (n *Node) writeLoop() error {
 				return err
 			}
 			for _, w := range group {
+				n.meta.store.committed.raise(w.committed)
+				if err := n.finishCatchUp(w); err != nil {
+					return err
+				}
 				n.send(w.then...)
 			}
 			n.wakeLoop()
@@ -66,6 +76,12 @@ func (n *Node) writeLoop() error {
 func (n *Node) persist(group []*write) error {
 	appended := false
 	for _, w := range group {
+		if w.mark != nil {
+			if err := n.outlast("quorum-state", w.mark); err != nil {
+				return errorf("%w", err)
+			}
+			continue
+		}
 		if err := n.persistHardState(w.status); err != nil {
 			return err
 		}

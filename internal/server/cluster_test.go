@@ -278,8 +278,9 @@ func TestNoSecondCluster(t *testing.T) {
 	c.refuses(2, "voters cannot be added or removed")
 	c.refuses(0, config.ErrNeedsFormat.Error())
 
-	c.format(config.Format{}, 0, 1)
-	c.start(0, 1)
+	c.disks[2] = vfs.NewMem()
+	c.format(config.Format{}, 0, 1, 2)
+	c.start(0, 1, 2)
 	c.stop(0)
 	c.set = []string{c.staticVoters(0, 2)}
 	c.refuses(0, "voters cannot be added or removed")

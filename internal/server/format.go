@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/quorum"
+	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -55,7 +56,22 @@ func (s *Server) format(f config.Format) (clusterID string, err error) {
 	case len(voters) == 0 && (f.Standalone || s.cfg.Alone):
 		voters = []quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.cfg.ControllerAdvertised}}
 	}
+	if !own.IsZero() && len(voters) > 1 {
+		if err := s.distrustNewDisk(); err != nil {
+			return "", err
+		}
+	}
 	return s.dirs.ClusterID, s.formatMetadataLog(voters)
+}
+
+// distrustNewDisk is for a metadata directory that gets its id from --initial-controllers. A
+// replaced disk gets the same id again, so the id does not show that its replicas are gone.
+func (s *Server) distrustNewDisk() error {
+	path := s.metadataDir().Path
+	if formatted, err := quorum.IsFormatted(s.fs, path); formatted || err != nil {
+		return err
+	}
+	return log.MarkIfUnused(s.fs, path)
 }
 
 func (s *Server) formatMetadataLog(voters []quorum.Voter) error {

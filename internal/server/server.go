@@ -355,7 +355,10 @@ func (s *Server) awaitOrDie(ctx context.Context, what string, done <-chan struct
 		return ctx.Err()
 	case <-timeout.C:
 		err := fmt.Errorf("%s took longer than initial.broker.registration.timeout.ms (%d ms)", what, s.cfg.Lifecycle.RegistrationTimeoutMs)
-		if !s.cfg.Alone && s.node.Status().LeaderID < 0 {
+		if st := s.node.Status(); len(st.WaitingFor) > 0 {
+			err = fmt.Errorf("%w: this controller's metadata log is empty or incomplete, and it waits for the controllers %v; "+
+				"a new cluster needs all its controllers, an existing one a majority that has its metadata", err, st.WaitingFor)
+		} else if !s.cfg.Alone && st.LeaderID < 0 {
 			err = fmt.Errorf("%w: no controller is active; start a majority of the controllers, and check that they can reach each other", err)
 		}
 		if disk := s.diskTrouble(); disk != nil {
