@@ -16,6 +16,8 @@ var table = []Format{
 	// Files of a data directory.
 	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "storage/log.journalFiles"},
 	{Name: "LostRecords", Where: "file `lost-records`", Constant: "storage/log.lostFile"},
+	{Name: "DamagedSegment", Where: "files `*.damaged` in a stray directory", Constant: "storage/segments.damagedSuffix"},
+	{Name: "JournalAside", Where: "files `*.journal.log` in a stray directory", Constant: "storage/segments.journalSuffix"},
 	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "vfs/diskwatch.probeFile"},
 
 	// Files of the metadata log.

@@ -23,7 +23,7 @@ var kafkasFiles = []string{
 	"quorum.quorumStateFile", "quorum.snapshotSuffix", "replica.highWatermarkFile",
 	"storage/checkpoint.CleanerFile", "storage/checkpoint.HighWatermarkFile", "storage/checkpoint.LeaderEpochFile",
 	"storage/checkpoint.LogStartFile", "storage/checkpoint.RecoveryPointFile", "storage/checkpoint.TempSuffix",
-	"storage/log.deleteSuffix", "storage/log.futureSuffix", "storage/log.straySuffix",
+	"storage/log.deleteSuffix", "storage/log.futureSuffix", "storage/segments.StraySuffix",
 	"storage/logdir.CleanShutdownFile", "storage/logdir.LockFile", "storage/logdir.MetaPropertiesFile",
 	"storage/logdir.PartitionMetadataFile", "storage/producerstate.SnapshotSuffix",
 	"storage/segment.CleanedSuffix", "storage/segment.DeletedSuffix", "storage/segment.IndexSuffix",
@@ -129,6 +129,9 @@ func formatConstants(d *ast.GenDecl, l layer) (names []string) {
 			value := v.Values[i]
 			if list, ok := value.(*ast.CompositeLit); ok && len(list.Elts) > 0 {
 				value = list.Elts[0]
+			}
+			if sum, ok := value.(*ast.BinaryExpr); ok {
+				value = sum.X
 			}
 			lit, ok := value.(*ast.BasicLit)
 			if !ok {
