@@ -1,6 +1,7 @@
 package quarantine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -8,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -61,6 +64,9 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 	if o.rate <= 0 {
 		return app.Usage("--rate is %v; it must be more than 0", o.rate)
 	}
+	if err := o.check(); err != nil {
+		return err
+	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -73,6 +79,13 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 	records, err := o.choose(c, at)
 	if err != nil {
 		return err
+	}
+	if o.apply && len(c.Unmarked) > 0 { // a record that was dropped could be sent
+		return app.Undecided(c.Unmarked)
+	}
+	verdict := verdictOfNamed(c)
+	if o.all {
+		verdict = o.verdict(c)
 	}
 	todo := quarantine.Change{Redrive: o.redrive, MaxRedrives: o.maxRedrives, Rate: o.rate, Timeout: a.Timeout}
 	steps := c.Plan(records, todo)
@@ -87,11 +100,12 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 		done, err := c.Apply(ctx, cl, steps, todo)
 		progress.End()
 		if err != nil {
-			_ = report(a, topic, steps[:done], o)
+			rest := cover.Of(c, cluster.GapOf("what became of the other records", err))
+			_ = report(a, topic, steps[:done], o, cover.All(verdict, faultless(rest)))
 			return explain(err)
 		}
 	}
-	return report(a, topic, steps, o)
+	return cmp.Or(report(a, topic, steps, o, verdict), end(verdict))
 }
 
 // choose returns the records that the command line names. --all leaves out those that are
@@ -113,7 +127,7 @@ func (o *changeOptions) choose(c *quarantine.Contents, at []string) ([]*kgo.Reco
 	return out, nil
 }
 
-func report(a *app.App, topic string, steps []quarantine.Step, o changeOptions) error {
+func report(a *app.App, topic string, steps []quarantine.Step, o changeOptions, v cover.Verdict) error {
 	refused := 0
 	for i := range steps {
 		if steps[i].Refused() {
@@ -121,7 +135,8 @@ func report(a *app.App, topic string, steps []quarantine.Step, o changeOptions) 
 		}
 	}
 	if a.JSON() {
-		if err := a.Emit(map[string]any{"topic": topic, "applied": o.apply, "records": steps, "refused": refused}); err != nil {
+		judged := app.JudgedBy(v)
+		if err := a.Emit(map[string]any{"topic": topic, "applied": o.apply, "records": steps, "refused": refused, "gaps": judged.Gaps}); err != nil {
 			return err
 		}
 	} else {

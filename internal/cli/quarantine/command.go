@@ -1,6 +1,7 @@
 package quarantine
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -14,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
@@ -26,30 +29,12 @@ func Command(a *app.App) *cobra.Command {
 		Short: "List, show, redrive and drop quarantined records",
 		Long: "Works on a quarantine topic of the consumer library. A quarantined record is not a success: it waits here\n" +
 			"until somebody redrives it to where it came from, or drops it. Both only mark it as handled; retention of the\n" +
-			"topic removes it. Nothing is changed without --yes.",
+			"topic removes it. Nothing is changed without --yes.\n\n" +
+			"The exit code is 3 if a part of the topic could not be read, or if retention has removed records of which it is not\n" +
+			"known whether anybody handled them.",
 	}
 	cmd.AddCommand(listCommand(a), showCommand(a), redriveCommand(a), dropCommand(a))
 	return cmd
-}
-
-// selection holds the flags that select records.
-type selection struct {
-	all    bool
-	origin string
-	reason string
-}
-
-func (s *selection) bind(cmd *cobra.Command, all string) {
-	cmd.Flags().BoolVar(&s.all, "all", false, all)
-	cmd.Flags().StringVar(&s.origin, "origin", "", "only records that came from this `TOPIC`")
-	cmd.Flags().StringVar(&s.reason, "reason", "", "only records whose reason contains this `TEXT`")
-}
-
-func (s *selection) matches(e quarantine.Entry) bool {
-	if s.origin == "" && s.reason == "" {
-		return true
-	}
-	return e.Origin != nil && (s.origin == "" || e.Origin.Topic == s.origin) && strings.Contains(e.Origin.Reason, s.reason)
 }
 
 func listCommand(a *app.App) *cobra.Command {
@@ -65,6 +50,9 @@ func listCommand(a *app.App) *cobra.Command {
 }
 
 func list(ctx context.Context, a *app.App, topic string, s selection) error {
+	if err := s.check(); err != nil {
+		return err
+	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -84,8 +72,14 @@ func list(ctx context.Context, a *app.App, topic string, s selection) error {
 			entries = append(entries, e)
 		}
 	}
+	verdict := s.verdict(c)
 	if a.JSON() {
-		return a.Emit(map[string]any{"topic": topic, "records": entries, "handled": handled})
+		return cmp.Or(a.Emit(struct {
+			Topic   string             `json:"topic"`
+			Records []quarantine.Entry `json:"records"`
+			Handled int                `json:"handled"`
+			app.Judged
+		}{topic, entries, handled, app.JudgedBy(verdict)}), end(verdict))
 	}
 	t := app.NewTable("RECORD", "ORIGIN", "GROUP", ">ATTEMPTS", ">REDRIVES", "AGE", "HANDLED", "KEY", "REASON")
 	for _, e := range entries {
@@ -97,8 +91,12 @@ func list(ctx context.Context, a *app.App, topic string, s selection) error {
 		t.Row(row...)
 	}
 	a.Print(t)
-	a.Note("%s, %d handled", words.Of(int64(len(c.Records)), "record"), handled)
-	return nil
+	count := words.Of(len(c.Records), "record")
+	if len(c.Unread) > 0 {
+		count = "at least " + count
+	}
+	a.Note("%s, %d handled", count, handled)
+	return end(verdict)
 }
 
 func yes(b bool) string {
@@ -151,8 +149,12 @@ func show(ctx context.Context, a *app.App, topic, at string) error {
 	for i, h := range r.Headers {
 		headers[i] = map[string]any{"key": h.Key, "value": text(h.Value)}
 	}
+	verdict := verdictOfNamed(c)
 	if a.JSON() {
-		return a.Emit(map[string]any{"record": e, "timestamp_ms": r.Timestamp.UnixMilli(), "headers": headers, "value": text(r.Value)})
+		judged := app.JudgedBy(verdict)
+		return cmp.Or(a.Emit(map[string]any{
+			"record": e, "timestamp_ms": r.Timestamp.UnixMilli(), "headers": headers, "value": text(r.Value), "outcome": judged.Outcome, "gaps": judged.Gaps,
+		}), end(verdict))
 	}
 	a.Printf("%s %d:%d, handled: %s\n", topic, r.Partition, r.Offset, yes(e.Handled))
 	if o := e.Origin; o != nil {
@@ -166,7 +168,12 @@ func show(ctx context.Context, a *app.App, topic, at string) error {
 		a.Printf("header %s: %v\n", h.Key, text(h.Value))
 	}
 	a.Printf("value: %v\n", text(r.Value))
-	return nil
+	return end(verdict)
+}
+
+// verdictOfNamed is the verdict of a command whose records were named and found.
+func verdictOfNamed(c *quarantine.Contents) cover.Verdict {
+	return faultless(cover.Of(c, c.Unmarked...))
 }
 
 // text returns bytes as a string, or in base64 if they are not valid UTF-8. It returns
@@ -183,10 +190,14 @@ func text(b []byte) any {
 
 // load reads a quarantine topic.
 func load(ctx context.Context, a *app.App, adm *app.Admin, topic string) (*quarantine.Contents, error) {
-	c, err := quarantine.Load(ctx, adm.Raw, topic)
+	reading, err := quarantine.Read(ctx, cluster.New(adm.Raw, a.Timeout), a.Timeout, topic)
 	if err != nil {
+		if gap := cluster.GapOf("the records of "+topic, err); gap.Cause != cover.NotRead {
+			return nil, app.Undecided(cover.Gaps{gap})
+		}
 		return nil, explain(err)
 	}
+	c, _ := reading.Seen() // it has its gaps, by their kinds
 	if c.Foreign() {
 		return nil, app.Failed("%s is not a quarantine topic: none of its %s has an origin", topic, words.Of(int64(len(c.Records)), "record")).
 			Fix("name the QuarantineTopic of the consumers; see \"tidemark topic list\"")
@@ -213,6 +224,9 @@ func pick(c *quarantine.Contents, at []string) ([]*kgo.Record, error) {
 			return nil, app.Usage("%q is not PARTITION:OFFSET, such as 0:17", s)
 		}
 		r := c.Find(int32(partition), offset)
+		if r == nil && len(c.Unread) > 0 {
+			return nil, app.Undecided(c.Unread)
+		}
 		if r == nil {
 			return nil, app.Failed("%s has no record at %s", c.Topic, s).Fix("see \"tidemark quarantine list %s --all\"", c.Topic)
 		}

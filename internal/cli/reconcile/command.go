@@ -12,7 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
@@ -24,13 +25,37 @@ import (
 
 type options struct {
 	sent, effects, keys     []string
+	aliases, others         []string
 	sentQuery, effectsQuery string
 	group, from, id, pair   string
 	show                    int
 	grace                   time.Duration
 }
 
-const sources = "file:PATH, topic:NAME, sqlite:PATH or postgres://..."
+const help = `Reads the ledger of a sender, the log of a topic and the ledger of a consumer, and compares them by the ids of
+the events:
+
+  LOST           acknowledged, and not in the log
+  REFUSED        refused, and in the log all the same
+  RECOVERED      the sender got no answer, and the log has it
+  NOT SENT       the sender got no answer, and the log does not have it: it may be sent again
+  ABORTED        acknowledged in a transaction that was aborted: do not send it again
+  TWICE          the log has it more than once
+  NO EFFECT      the group has passed it, or retention removed it, without an effect
+  IN HAND        no effect yet, and the group has not passed it
+  NO RECORD      done, and not in the log
+  SECOND EFFECT  done more than once
+  DISORDER       done after a later event of the same entity
+  UNDECIDED      it may still come, or be where the search could not see it
+
+--pair compares two topics to which the same events go, and --keys the last record of each key with a cache.
+
+A file may be JSON Lines, a JSON list, CSV with a header, or one id on each line. If its fields have other names, say
+so after the path: export.csv#id=order_no,offset=pos
+
+The exit code is 2 for LOST, REFUSED, NO EFFECT, NO RECORD, SECOND EFFECT, DISORDER, ONLY OLD, STALE KEY and
+MISSING KEY. Otherwise it is 3 for IN HAND and UNDECIDED, and if anything was not compared: lines of a ledger, records
+without an id, records that retention removed, or a partition that does not answer.`
 
 // Command returns the reconcile command.
 func Command(a *app.App) *cobra.Command {
@@ -38,37 +63,25 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reconcile TOPIC",
 		Short: "Compare by id what was sent, what the log has and what was done",
-		Long: "Reads the ledger of a sender, the log of a topic and the ledger of a consumer, and compares them by the ids of\n" +
-			"the events:\n\n" +
-			"  LOST           acknowledged, and not in the log\n" +
-			"  REFUSED        refused, and in the log all the same\n" +
-			"  RECOVERED      the sender got no answer, and the log has it\n" +
-			"  NOT SENT       the sender got no answer, and the log does not have it: it may be sent again\n" +
-			"  TWICE          the log has it more than once\n" +
-			"  NO EFFECT      the group has passed it without an effect, so nobody will deliver it again\n" +
-			"  IN HAND        no effect yet, and the group has not passed it\n" +
-			"  NO RECORD      done, and not in the log\n" +
-			"  SECOND EFFECT  done more than once\n" +
-			"  DISORDER       done after a later event of the same entity\n" +
-			"  UNDECIDED      it may still come, or was removed by retention or compaction\n\n" +
-			"--pair compares two topics to which the same events go, and --keys the last record of each key with a cache.\n\n" +
-			"The exit code is 2 for LOST, REFUSED, NO EFFECT, NO RECORD, SECOND EFFECT, DISORDER, ONLY OLD, STALE KEY and\n" +
-			"MISSING KEY, else 3 for IN HAND and UNDECIDED.",
+		Long:  help,
 		Example: "  tidemark reconcile orders --sent sends.ndjson --effects sqlite:billing.db --effects topic:orders.quarantine --group billing\n" +
 			"  tidemark reconcile orders --sent postgres://shop/orders --from 2h\n" +
+			"  tidemark reconcile orders --sent 'export.csv#id=order_no' --id json:order.no\n" +
 			"  tidemark reconcile orders --pair orders-v2\n  tidemark reconcile prices --keys sqlite:cache.db --effects-query \"SELECT sku AS id FROM prices\"",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTopics,
 		RunE:              func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, args[0], o) },
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger: "+sources+" (an outbox); may be repeated")
+	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger: "+source.Forms+" (an outbox); may be repeated")
 	f.StringVar(&o.sentQuery, "sent-query", "", "`SQL` of a database with --sent: columns id, and if known topic, partition, offset, outcome and at_ms; $1 is the topic; default: the outbox of consumer/outbox")
-	f.StringArrayVar(&o.effects, "effects", nil, "`SOURCE` of a consumer's ledger: "+sources+" (an inbox), or a quarantine topic; may be repeated")
+	f.StringArrayVar(&o.effects, "effects", nil, "`SOURCE` of a consumer's ledger: "+source.Forms+" (an inbox), or a quarantine topic; may be repeated")
 	f.StringVar(&o.effectsQuery, "effects-query", "", "`SQL` of a database with --effects or --keys: columns as in --sent-query, and entity and seq; $1 is the group; default: the inbox of consumer/effect")
 	f.StringVar(&o.group, "group", "", "the consumer's group: a record that it has passed must have an effect")
-	f.StringVar(&o.from, "from", "", "begin at this `POSITION`: a time, an age such as 2h, a file of \"tidemark offsets --save\", or the directory of an evidence, for its log starts")
-	f.StringVar(&o.id, "id", source.DefaultID, "where a record has its id: header:NAME, key or json:FIELD")
+	f.StringVar(&o.from, "from", "", "begin at this `POSITION`: start, for only what the log still has; a time; an age such as 2h; a file of \"tidemark offsets --save\"; or the directory of an evidence, for its log starts")
+	f.StringVar(&o.id, "id", source.DefaultID, "where a record has its id: header:NAME, key or json:FIELD, such as json:order.id")
+	f.StringSliceVar(&o.aliases, "ledger-topic", nil, "another `NAME` by which the ledgers call the topic")
+	f.StringSliceVar(&o.others, "other-topics", nil, "`NAMES` of topics outside of this cluster whose lines the ledgers have too")
 	f.StringVar(&o.pair, "pair", "", "compare with this newer `TOPIC`, to which the same events go")
 	f.StringArrayVar(&o.keys, "keys", nil, "compare with the keys of a cache in this `SOURCE`, whose lines have a key as id")
 	f.IntVar(&o.show, "show", match.MaxItems, "how many events of each kind to name")
@@ -89,6 +102,8 @@ func (o *options) check() error {
 		return app.Usage("there is nothing to compare the log with").Fix("name a ledger with --sent or --effects, a topic with --pair, or a cache with --keys")
 	case kinds > 1:
 		return app.Usage("--pair, --keys and the ledgers are separate comparisons; give one of them")
+	case o.grace < 0:
+		return app.Usage("--grace is %v; it must not be negative", o.grace)
 	case o.show < 1:
 		return app.Usage("--show is %d; it must be at least 1", o.show)
 	}
@@ -114,94 +129,99 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 	if err != nil {
 		return app.Usage("--id: %v", err)
 	}
-	adm, err := a.Admin(ctx)
-	if err != nil {
+	r := reconcile.Options{Topic: topic, Timeout: a.Timeout, ID: id, IDPlace: o.id, Items: o.show, Grace: o.grace, Group: o.group}
+	if err := o.start(&r); err != nil {
 		return err
 	}
-	defer adm.Close()
-	r := reconcile.Options{Client: adm.Raw, Topic: topic, ID: id, Items: o.show, Grace: o.grace, Group: o.group}
+	if r.Client, err = a.Client(ctx); err != nil {
+		return err
+	}
+	defer r.Client.Close()
 	r.Progress = func(what string, n int64) {
 		if collect(); a.Watched {
-			fmt.Fprintf(a.Err, "\r%s: %s\x1b[K", what, words.Count(n))
+			fmt.Fprintf(a.Err, "\r%s: %s\x1b[K", words.Name(what), words.Count(n))
 		}
 	}
-	done := func() { // removes the line from the terminal
-		if a.Watched {
-			fmt.Fprint(a.Err, "\r\x1b[K")
-		}
+	ending, err := o.compare(ctx, a, r)
+	if a.Watched { // removes the line of the progress
+		fmt.Fprint(a.Err, "\r\x1b[K")
 	}
-	if r.From, err = o.start(ctx, a, adm, topic); err != nil {
-		return err
-	}
-	ledgers := source.LedgerOptions{Client: adm.Raw, Topic: topic, Group: o.group, ID: id}
 	switch {
-	case o.pair != "":
-		res, err := reconcile.Pair(ctx, r, o.pair)
-		if done(); err != nil {
-			return o.explain(err, topic)
-		}
-		return showPair(a, topic, o.pair, res)
-	case len(o.keys) > 0:
-		cache, err := ledgers.OpenAll(source.Consumer, o.keys, o.effectsQuery)
-		if err != nil {
-			return app.Usage("--keys: %v", err)
-		}
-		res, err := reconcile.Keys(ctx, r, cache)
-		if done(); err != nil {
-			return o.explain(err, topic)
-		}
-		return showKeys(a, topic, res)
+	case errors.As(err, new(*app.Error)):
+		return err
+	case err != nil:
+		return explain(err, topic)
 	}
-	if r.Sent, err = ledgers.OpenAll(source.Sender, o.sent, o.sentQuery); err != nil {
-		return app.Usage("--sent: %v", err)
-	}
-	if r.Effects, err = ledgers.OpenAll(source.Consumer, o.effects, o.effectsQuery); err != nil {
-		return app.Usage("--effects: %v", err)
-	}
-	res, err := reconcile.Ledgers(ctx, r)
-	if done(); err != nil {
-		return o.explain(err, topic)
-	}
-	return showLedgers(a, o, res)
+	return advise(a.End(ending), ending.Verdict.Gaps())
 }
 
-func (o *options) explain(err error, topic string) error {
-	if errors.Is(err, match.ErrNoID) {
-		return app.Failed("reconcile %s: %w", topic, err).Fix("say where the id is with --id, or with a column id in the query of a ledger")
+// explain returns the error of a comparison that could not begin or go on.
+func explain(err error, topic string) error {
+	if gap := cluster.GapOf("the log of "+topic, err); gap.Cause != cover.NotRead {
+		return app.Undecided(cover.Gaps{gap})
 	}
 	return app.Explain(err, "", "reconcile %s", topic)
 }
 
-// start returns the position that --from names, nil without one.
-func (o *options) start(ctx context.Context, a *app.App, adm *app.Admin, topic string) (*boundary.Boundary, error) {
+func (o *options) compare(ctx context.Context, a *app.App, r reconcile.Options) (_ app.Ending, err error) {
+	ledgers := source.LedgerOptions{
+		Client: cluster.New(r.Client, a.Timeout), Timeout: a.Timeout, ID: r.ID, SinceMs: r.SinceMs,
+		Topic: r.Topic, Aliases: o.aliases, Others: o.others, Group: o.group,
+	}
+	switch {
+	case o.pair != "":
+		res, err := reconcile.Pair(ctx, r, o.pair)
+		return pairEnding(a, r.Topic, o.pair, res), err
+	case len(o.keys) > 0:
+		cache, err := ledgers.OpenAll(source.Consumer, o.keys, o.effectsQuery)
+		if err != nil {
+			return app.Ending{}, app.Usage("--keys: %v", err)
+		}
+		res, err := reconcile.Keys(ctx, r, cache)
+		return keysEnding(a, r.Topic, res), err
+	}
+	if r.Sent, err = ledgers.OpenAll(source.Sender, o.sent, o.sentQuery); err != nil {
+		return app.Ending{}, app.Usage("--sent: %v", err)
+	}
+	if r.Effects, err = ledgers.OpenAll(source.Consumer, o.effects, o.effectsQuery); err != nil {
+		return app.Ending{}, app.Usage("--effects: %v", err)
+	}
+	res, err := reconcile.Ledgers(ctx, r)
+	return ledgersEnding(a, r, res), err
+}
+
+// start sets where the search begins, as --from says.
+func (o *options) start(r *reconcile.Options) error {
 	if o.from == "" {
-		return nil, nil
+		return nil
 	}
 	info, err := os.Stat(o.from)
 	switch {
 	case err != nil:
+		if place, _ := moment.ParsePlace(o.from, time.Now()); place.Kind == moment.Start {
+			r.FromStart = true
+			return nil
+		}
 		at, err := moment.Parse(o.from, time.Now())
 		if err != nil {
-			return nil, app.Usage("--from: there is no file %s, and %v", o.from, err)
+			return app.Usage("--from: there is no file %s, and %v", o.from, err)
 		}
-		ctx, cancel := a.Request(ctx)
-		defer cancel()
-		b, err := replay.Since(ctx, adm.Raw, topic, at.UnixMilli())
-		if err != nil {
-			return nil, app.Explain(err, "", "offsets of %s", topic)
-		}
-		return &b, nil
+		r.SinceMs = at.UnixMilli()
 	case info.IsDir():
 		e, err := evidence.Load(o.from)
 		if err != nil {
-			return nil, app.Failed("--from: %w", err)
+			return app.Failed("--from: %w", err)
 		}
-		b := e.LogStarts()
-		return &b, nil
+		r.From = new(e.LogStarts())
+	default:
+		s, err := replay.Load(o.from)
+		if err != nil {
+			return app.Failed("--from: %w", err)
+		}
+		r.From = &s.Boundary
 	}
-	s, err := replay.Load(o.from)
-	if err != nil {
-		return nil, app.Failed("--from: %w", err)
+	if len(o.keys) > 0 {
+		return app.Usage("--keys compares the last record of every key, so --from can only be start")
 	}
-	return &s.Boundary, nil
+	return nil
 }

@@ -1,12 +1,18 @@
 package reconcile
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -14,36 +20,60 @@ func row(a *app.App, name string, n int64, format string, args ...any) {
 	a.Printf("  %-10s %13s  %s\n", name, words.Count(n), fmt.Sprintf(format, args...))
 }
 
-func showLedgers(a *app.App, o options, r reconcile.Result) error {
-	if a.JSON() {
-		if err := a.Emit(r); err != nil {
-			return err
-		}
-		return conclude(r.Topic, r.Classes)
-	}
-	a.Printf("%s: %s, ids from %s\n", r.Topic, searched(r.Spans), o.id)
-	if len(o.sent) > 0 {
+func ledgersEnding(a *app.App, o reconcile.Options, r reconcile.Result) app.Ending {
+	json := struct {
+		reconcile.Result
+		app.Judged
+		FromMs int64 `json:"from_ms,omitempty"`
+	}{r, app.JudgedBy(r.Verdict), o.SinceMs}
+	return ending(a, r.Topic, r.Classes, r.Verdict, json, func() { showLedgers(a, o, r) })
+}
+
+func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
+	a.Printf("%s: %s, ids from %s\n", r.Topic, searched(r.Spans), o.IDPlace)
+	showTime(a, o.SinceMs)
+	if len(o.Sent) > 0 {
 		row(a, "sent", r.Acked+r.Rejected+r.Unknown, "%s acknowledged, %s refused, %s without an answer", words.Count(r.Acked), words.Count(r.Rejected), words.Count(r.Unknown))
 	}
 	more := ""
 	if r.NoID > 0 {
-		more += fmt.Sprintf(", %s records have no id", words.Count(r.NoID))
+		more += fmt.Sprintf(", %s without an id", words.Of(r.NoID, "record"))
 	}
 	if r.Unlisted > 0 {
 		more += fmt.Sprintf(", %s ids are not in the sender's ledger", words.Count(r.Unlisted))
 	}
 	row(a, "log", r.Records, "records of %s ids%s", words.Count(r.IDs), more)
-	if o.group != "" {
-		row(a, "consumer", r.Passed, "records passed by %s, %s left", o.group, words.Count(r.Records-r.Passed))
+	if r.Removed > 0 {
+		row(a, "removed", r.Removed, "events of the ledgers are below the log start")
 	}
-	if len(o.effects) > 0 {
+	if o.Group != "" {
+		row(a, "consumer", r.Passed, "records passed by %s, %s left", o.Group, words.Count(r.Records-r.Passed))
+	}
+	if len(o.Effects) > 0 {
 		row(a, "effects", r.Done+r.Count(match.NoRecord), "done, %s quarantined", words.Count(r.Quarantined))
 	}
-	showClasses(a, r.Classes)
-	if r.Records > 0 && r.Records == r.NoID {
-		return app.Inconclusive("no record of %s has an id in %s", r.Topic, o.id).Fix("say where it is with --id header:NAME, key or json:FIELD")
+	if r.Earlier > 0 {
+		row(a, "left out", r.Earlier, "lines from before the start of the search")
 	}
-	return conclude(r.Topic, r.Classes)
+	showTallies(a, r.Ledgers)
+}
+
+func showTime(a *app.App, ms int64) {
+	if ms > 0 {
+		a.Printf("  from %s\n", moment.Describe(time.UnixMilli(ms), time.Now()))
+	}
+}
+
+// showTallies tells of the lines that were left out for a good reason. The others are gaps.
+func showTallies(a *app.App, tallies []source.Tally) {
+	for _, t := range tallies {
+		if t.OtherTopics > 0 {
+			row(a, "left out", t.OtherTopics, "lines of %s about other topics", t.Ledger)
+		}
+		if t.OtherGroups > 0 {
+			row(a, "left out", t.OtherGroups, "lines of %s about other groups", t.Ledger)
+		}
+	}
 }
 
 // maxSpans bounds the partitions that are listed.
@@ -52,7 +82,11 @@ const maxSpans = 6
 func searched(spans []reconcile.Span) string {
 	var parts []string
 	for _, s := range spans[:min(len(spans), maxSpans)] {
-		parts = append(parts, fmt.Sprintf("%d: %d to %d", s.Partition, s.First, s.End))
+		part := fmt.Sprintf("%d: %d to %d", s.Partition, s.First, s.End)
+		if s.Unread {
+			part = fmt.Sprintf("%d: not read", s.Partition)
+		}
+		parts = append(parts, part)
 	}
 	text := strings.Join(parts, "; ")
 	if n := len(spans) - maxSpans; n > 0 {
@@ -65,7 +99,7 @@ func showClasses(a *app.App, classes []match.Class) {
 	for _, c := range classes {
 		a.Printf("%-13s %s\n", c.Word, words.Count(c.Count))
 		for _, e := range c.First {
-			a.Printf("  %s: %s\n", e.ID, e.Note)
+			a.Printf("  %s: %s\n", cmp.Or(e.ID, "?"), e.Note)
 		}
 		if left := c.Count - int64(len(c.First)); left > 0 && len(c.First) > 0 {
 			a.Printf("  and %s more\n", words.Count(left))
@@ -73,30 +107,34 @@ func showClasses(a *app.App, classes []match.Class) {
 	}
 }
 
-func showPair(a *app.App, topic, newer string, r match.PairReport) error {
-	if a.JSON() {
-		if err := a.Emit(map[string]any{"old": topic, "new": newer, "result": r}); err != nil {
-			return err
+func pairEnding(a *app.App, topic, newer string, r reconcile.PairResult) app.Ending {
+	json := struct {
+		Old    string               `json:"old"`
+		New    string               `json:"new"`
+		Result reconcile.PairResult `json:"result"`
+		app.Judged
+	}{topic, newer, r, app.JudgedBy(r.Verdict)}
+	return ending(a, topic, r.Classes, r.Verdict, json, func() {
+		showTime(a, r.BeginMs)
+		if r.Earlier > 0 {
+			row(a, "left out", r.Earlier, "older records of %s, at most", topic)
 		}
-		return conclude(topic, r.Classes)
-	}
-	row(a, topic, r.OldRecords, "records")
-	row(a, newer, r.NewRecords, "records; %s events are in both", words.Count(r.Both))
-	showClasses(a, r.Classes)
-	return conclude(topic, r.Classes)
+		row(a, topic, r.OldRecords, "records")
+		row(a, newer, r.NewRecords, "records; %s events are in both", words.Count(r.Both))
+	})
 }
 
-func showKeys(a *app.App, topic string, r match.KeysReport) error {
-	if a.JSON() {
-		if err := a.Emit(map[string]any{"topic": topic, "result": r}); err != nil {
-			return err
-		}
-		return conclude(topic, r.Classes)
-	}
-	row(a, "log", r.Live, "keys with a value, in %s records", words.Count(r.Records))
-	row(a, "cache", r.Cached, "keys")
-	showClasses(a, r.Classes)
-	return conclude(topic, r.Classes)
+func keysEnding(a *app.App, topic string, r reconcile.KeysResult) app.Ending {
+	json := struct {
+		Topic  string               `json:"topic"`
+		Result reconcile.KeysResult `json:"result"`
+		app.Judged
+	}{topic, r, app.JudgedBy(r.Verdict)}
+	return ending(a, topic, r.Classes, r.Verdict, json, func() {
+		row(a, "log", r.Live, "keys with a value, in %s records", words.Count(r.Records))
+		row(a, "cache", r.Cached, "keys")
+		showTallies(a, r.Ledgers)
+	})
 }
 
 // hints says what to do about a class.
@@ -112,26 +150,32 @@ var hints = map[match.Word]string{
 	match.MissingKey:   "load these keys, or build the cache again",
 }
 
-// conclude returns the error for the exit code.
-func conclude(topic string, classes []match.Class) error {
-	for _, level := range []match.Level{match.Finding, match.Open} {
-		var parts []string
-		hint := ""
-		for _, c := range classes {
-			if c.Word.Level() == level {
-				if parts = append(parts, fmt.Sprintf("%s %s", c.Word, words.Count(c.Count))); hint == "" {
-					hint = hints[c.Word]
-				}
-			}
-		}
-		text := topic + ": " + strings.Join(parts, ", ")
-		switch {
-		case len(parts) == 0:
-		case level == match.Finding:
-			return app.Finding("%s", text).Fix("%s", hint)
-		default:
-			return app.Inconclusive("%s", text).Fix("run it again later")
+// ending returns how a comparison ends. counts prints what stands above its classes.
+func ending(a *app.App, topic string, classes []match.Class, v cover.Verdict, json any, counts func()) app.Ending {
+	e := app.Ending{Verdict: v, JSON: json, Text: func() { counts(); showClasses(a, classes) }}
+	var faults []string
+	for _, c := range classes {
+		if c.Word.Level() == match.Finding {
+			faults = append(faults, fmt.Sprintf("%s %s", c.Word, words.Count(c.Count)))
+			e.Fix = cmp.Or(e.Fix, hints[c.Word])
 		}
 	}
-	return nil
+	e.Finding = topic + ": " + strings.Join(faults, ", ")
+	return e
+}
+
+// gapHints says how to close a gap. An undecided event is NotRead, and its gap comes last.
+var gapHints = map[cover.Cause]string{
+	cover.NoID:    "say where records have their id with --id header:NAME, key or json:FIELD, and where lines have it with FILE#id=NAME",
+	cover.Removed: "ask about a later part of the log with --from; \"--from start\" is all that it still has",
+	cover.Unused:  "check the ledger; --ledger-topic gives its name for this topic, and --other-topics those of others that it serves",
+	cover.NotRead: "if the events may still come, run it again later",
+}
+
+// advise adds a hint to an undecided result that has none.
+func advise(err error, gaps cover.Gaps) error {
+	if e, ok := errors.AsType[*app.Error](err); ok && e.Code == app.ExitInconclusive && e.Hint == "" && len(gaps) > 0 {
+		e.Hint = gapHints[gaps[0].Cause]
+	}
+	return err
 }

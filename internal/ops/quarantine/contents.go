@@ -6,16 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // handledGroup returns the name of the group in which earlier versions stored which
@@ -32,6 +33,9 @@ type place struct {
 type Contents struct {
 	Topic   string
 	Records []*kgo.Record // sorted by partition and offset
+	// What the reading lacks: partitions, marks that say which records are handled, and records
+	// that retention has removed.
+	Unread, Unmarked, Removed cover.Gaps
 
 	marks map[place]bool // the handled records
 	// old are the handled records that are only marked by the offsets of handledGroup.
@@ -41,50 +45,98 @@ type Contents struct {
 // maxRecords bounds how many records are loaded.
 const maxRecords = 100_000
 
-// Load reads a quarantine topic.
+// Load reads a quarantine topic. It fails unless it has read all that the topic still has.
 func Load(ctx context.Context, cl *kgo.Client, topic string) (*Contents, error) {
+	reading, err := Read(ctx, cluster.New(cl, cluster.DefaultTimeout), cluster.DefaultTimeout, topic)
+	if err != nil {
+		return nil, err
+	}
+	c, _ := reading.Seen()
+	if gaps := slices.Concat(c.Unread, c.Unmarked); len(gaps) > 0 {
+		return nil, &Error{"read " + topic, errors.New(gaps.String())}
+	}
+	return c, nil
+}
+
+// Read reads a quarantine topic as far as it can. It waits for a broker no longer than timeout.
+func Read(ctx context.Context, r *cluster.Reader, timeout time.Duration, topic string) (cover.Reading[*Contents], error) {
 	c := &Contents{Topic: topic, marks: map[place]bool{}}
-	read, err := source.ReadTopic(ctx, cl, cluster.DefaultTimeout, topic, func(r *kgo.Record) error {
-		if partition, offset, ok := format.Marked(r.Headers); ok {
-			c.marks[place{partition, offset}] = true
-			return nil
-		}
-		if len(c.Records) == maxRecords {
-			return fmt.Errorf("more than %d records: handle some of them first, with retention or \"tidemark topic\"", maxRecords)
-		}
-		c.Records = append(c.Records, r)
-		return nil
-	})
-	if err = cmp.Or(err, read.Err()); err != nil {
-		return nil, &Error{"read " + topic, err}
+	read, err := source.ReadTopic(ctx, r, timeout, topic, c.add)
+	if err != nil {
+		return cover.Reading[*Contents]{}, &Error{"read " + topic, err}
+	}
+	for _, lost := range read.Unread {
+		c.Unread = append(c.Unread, cluster.GapOf(fmt.Sprintf("the records of %s/%d", topic, lost.Partition), lost.Err))
+		// Their marks may be in the part that was not read.
+		c.Records = slices.DeleteFunc(c.Records, func(r *kgo.Record) bool { return r.Partition == lost.Partition })
 	}
 	slices.SortFunc(c.Records, func(x, y *kgo.Record) int {
 		return cmp.Or(cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Offset, y.Offset))
 	})
-	return c, c.loadOld(ctx, cl)
+	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
+	defer cancel()
+	c.readOld(ctx, r)
+	c.countRemoved(read.Removed)
+	return cover.Of(c, slices.Concat(c.Unread, c.Unmarked, c.Removed)...), nil
 }
 
-// loadOld reads the marks of earlier versions.
-func (c *Contents) loadOld(ctx context.Context, cl *kgo.Client) error {
-	committed, err := kadm.NewClient(cl).FetchOffsets(ctx, handledGroup(c.Topic))
-	if errors.Is(err, kerr.GroupIDNotFound) {
+func (c *Contents) add(r *kgo.Record) error {
+	if partition, offset, ok := format.Marked(r.Headers); ok {
+		c.marks[place{partition, offset}] = true
 		return nil
 	}
+	if len(c.Records) == maxRecords {
+		return fmt.Errorf("more than %d records: handle some of them first, with retention or \"tidemark topic\"", maxRecords)
+	}
+	c.Records = append(c.Records, r)
+	return nil
+}
+
+// countRemoved notes the removed offsets, but for those whose marks are still there.
+func (c *Contents) countRemoved(offsets int64) {
+	if len(c.Unread) == 0 {
+		offsets -= int64(len(c.marks))
+		for _, r := range c.Records {
+			if c.handled(r) {
+				offsets++
+			}
+		}
+	}
+	if offsets > 0 {
+		c.Removed = cover.Gaps{{
+			Cause: cover.Removed, What: "at most " + words.Of(offsets, "record") + " of " + c.Topic,
+			Why: "removed by retention, and it is not known whether anybody handled them",
+		}}
+	}
+}
+
+// readOld reads the marks of earlier versions.
+func (c *Contents) readOld(ctx context.Context, reader *cluster.Reader) {
+	if !slices.ContainsFunc(c.Records, func(r *kgo.Record) bool { return !c.handled(r) }) {
+		return
+	}
+	groups, _ := reader.ReadGroups(ctx, []string{handledGroup(c.Topic)}).Seen() // its members do not matter
+	err, commits := groups[0].Err, map[int32]cluster.Commit{}
+	for _, commit := range groups[0].Commits {
+		if commit.Topic == c.Topic {
+			err, commits[commit.Partition] = cmp.Or(err, commit.Err), commit
+		}
+	}
 	if err != nil {
-		return &Error{"group " + handledGroup(c.Topic), err}
+		c.Unmarked = cover.Gaps{cluster.GapOf("which records group "+handledGroup(c.Topic)+" marks as handled", err)}
+		return
 	}
 	for _, r := range c.Records {
-		o, ok := committed.Lookup(c.Topic, r.Partition)
-		if !ok || o.Err != nil || c.handled(r) {
+		o, ok := commits[r.Partition]
+		if !ok || c.handled(r) {
 			continue
 		}
 		b, err := beacon.Decode(o.Metadata)
-		if r.Offset < o.At || err == nil && b.Effect == o.At && b.Done.Contains(r.Offset) {
+		if r.Offset < o.Offset || err == nil && b.Effect == o.Offset && b.Done.Contains(r.Offset) {
 			c.old = append(c.old, r)
 			c.marks[place{r.Partition, r.Offset}] = true
 		}
 	}
-	return nil
 }
 
 func (c *Contents) handled(r *kgo.Record) bool { return c.marks[place{r.Partition, r.Offset}] }

@@ -6,6 +6,8 @@
 // the log end last. So every effect that must be in the ledger is there, and every record
 // that must be in the log is below the end.
 //
-// Invariants: nothing is written to the cluster or to a ledger. A ledger or a partition
-// that cannot be read is an error, never an empty one.
+// Invariants: nothing is written to the cluster or to a ledger. Whatever should have been
+// compared and was not is a gap in the [Judgement], so the verdict cannot pass: a ledger or a
+// partition that does not answer, lines that were not used, records without an id, records
+// that retention removed, and a position that is not one of this log.
 package reconcile

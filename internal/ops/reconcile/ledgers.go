@@ -2,148 +2,115 @@ package reconcile
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
-
-// Options of a comparison.
-type Options struct {
-	Client *kgo.Client
-	Topic  string
-	// From is where the search begins, nil for the log start. Its time is 0 if the position
-	// does not belong to a time.
-	From *boundary.Boundary
-	// ID finds the id of a record.
-	ID source.ID
-	// Items is how many events of each class are named.
-	Items int
-	// Grace is how old a record must be before Pair and Keys report that it is missing
-	// elsewhere.
-	Grace time.Duration
-	// Progress is called now and then with the number of records or lines read so far.
-	Progress func(what string, n int64)
-
-	// Sent and Effects are the ledgers of the sender and of the consumer.
-	Sent, Effects []*source.Ledger
-	// Group is the consumer. Records that it has passed must have an effect. If it is empty,
-	// no missing effect is final.
-	Group string
-}
 
 // Result is what Ledgers found, with the searched part of the log.
 type Result struct {
 	Topic string `json:"topic"`
 	Spans []Span `json:"searched"`
 	match.Report
-}
-
-// Span is the searched part of a partition, End excluded.
-type Span struct {
-	Partition int32 `json:"partition"`
-	First     int64 `json:"first"`
-	End       int64 `json:"end"`
+	// Ledgers says what became of the lines of each ledger.
+	Ledgers []source.Tally `json:"ledgers"`
+	Judgement
 }
 
 // Ledgers compares ledgers with the log of a topic.
 func Ledgers(ctx context.Context, o Options) (Result, error) {
-	res := Result{Topic: o.Topic}
-	policy, err := cleanup(ctx, o.Client, o.Topic)
+	c, res := newComparison(o), Result{Topic: o.Topic}
+	if err := c.checkPosition(ctx); err != nil {
+		return res, err
+	}
+	l := match.NewLedgers(match.Options{
+		Topic: o.Topic, Sent: len(o.Sent) > 0, Effects: len(o.Effects) > 0, Items: o.Items,
+		Compacted: c.policy(ctx).compacted, Marks: c.passed(ctx), FromMs: c.fromMs(), NowMs: time.Now().UnixMilli(),
+	})
+	effects, err := c.read(ctx, "effects", o.Effects, l.Effect)
 	if err != nil {
 		return res, err
 	}
-	marks, err := passed(ctx, o)
+	sent, err := c.read(ctx, "sent", o.Sent, l.Sent)
 	if err != nil {
 		return res, err
 	}
-	m := match.Options{
-		Topic: o.Topic, Sent: len(o.Sent) > 0, Effects: len(o.Effects) > 0, Marks: marks, Compacted: policy.compacted, Items: o.Items, NowMs: time.Now().UnixMilli(),
-	}
-	if o.From != nil {
-		m.FromMs = o.From.AtMs
-	}
-	l := match.NewLedgers(m)
-	if err := o.read(ctx, "effects", o.Effects, l.Effect); err != nil {
+	l.Lacks(match.Lack{Sent: lacking(sent), Effects: lacking(effects)})
+	res.Ledgers = append(sent, effects...)
+	if res.Spans, err = c.search(ctx, l); err != nil {
 		return res, err
 	}
-	if err := o.read(ctx, "sent", o.Sent, l.Sent); err != nil {
+	if err := c.settle(ctx, l); err != nil {
 		return res, err
-	}
-	log, err := open(ctx, o, o.Topic, o.From)
-	if err != nil {
-		return res, err
-	}
-	l.Search(log.spans)
-	res.Spans = log.list()
-	if err := log.each(ctx, o, func(r *kgo.Record) error { return l.Record(o.ID(r), r.Partition, r.Offset, r.Timestamp.UnixMilli()) }); err != nil {
-		return res, err
-	}
-	again := func(do func(*ledger.Entry)) source.Each {
-		return func(e *ledger.Entry) error { do(e); return nil }
-	}
-	sent, effects := l.Settle()
-	if sent {
-		err = o.read(ctx, "sent, again", o.Sent, again(l.SentAgain))
-	}
-	if effects && err == nil {
-		err = o.read(ctx, "effects, again", o.Effects, again(l.EffectAgain))
 	}
 	res.Report = l.Report()
-	return res, err
+	c.cover(&res.Report)
+	res.Judgement = c.judge(res.Classes)
+	return res, nil
 }
 
-// progressEvery is how many records or lines there are between two calls of Progress.
-const progressEvery = 250_000
-
-func (o *Options) progress(what string, n int64) {
-	if o.Progress != nil && n%progressEvery == 0 {
-		o.Progress(what, n)
-	}
-}
-
-func (o *Options) read(ctx context.Context, what string, sources []*source.Ledger, each source.Each) error {
-	n := int64(0)
-	for _, s := range sources {
-		err := s.Read(ctx, func(e *ledger.Entry) error {
-			n++
-			o.progress(what, n)
-			return each(e)
-		})
-		if err != nil {
-			return fmt.Errorf("ledger (%s): %w", what, err)
-		}
-	}
-	return nil
-}
-
-// passed returns the offsets below which the group will not read again, because
-// everything there is committed, or reported as finished in the beacon.
-func passed(ctx context.Context, o Options) (map[int32]int64, error) {
-	if o.Group == "" {
-		return nil, nil
-	}
-	g, err := survey.New(o.Client, survey.Options{}).Read(ctx, o.Group)
+// search gives every record of the log to l.
+func (c *comparison) search(ctx context.Context, l *match.Ledgers) ([]Span, error) {
+	log, err := c.open(ctx, c.Topic, c.start())
 	if err != nil {
-		return nil, fmt.Errorf("group %s: %w", o.Group, err)
+		return nil, err
 	}
-	marks := map[int32]int64{}
-	for _, r := range g.Readings {
-		if r.Topic != o.Topic {
-			continue
+	aborted := func(r *kgo.Record) { l.Aborted(c.ID(r), r.Partition, r.Offset) }
+	err = c.each(ctx, log, aborted, func(r *kgo.Record) error {
+		if r.Attrs.IsTransactional() {
+			l.Transactional()
 		}
-		if at, ok := r.Committed.Get(); ok {
-			marks[r.Partition] = at
-		}
-		if r.Beacon != nil {
-			marks[r.Partition] = max(marks[r.Partition], r.Beacon.Effect)
-		}
+		return l.Record(c.ID(r), r.Partition, r.Offset, r.Timestamp.UnixMilli())
+	})
+	l.Search(log.spans)
+	return log.list(), err
+}
+
+// settle reads the ledgers again if the log lacks some of their events.
+func (c *comparison) settle(ctx context.Context, l *match.Ledgers) (err error) {
+	sent, effects := l.Settle()
+	if sent {
+		err = c.readAgain(ctx, "sent, again", c.Sent, l.SentAgain)
 	}
-	return marks, nil
+	if effects && err == nil {
+		err = c.readAgain(ctx, "effects, again", c.Effects, l.EffectAgain)
+	}
+	return err
+}
+
+// readAgain notes only the gaps of a ledger that broke off. The others are known from the
+// first reading, or are in lines that came after it.
+func (c *comparison) readAgain(ctx context.Context, what string, ledgers []*source.Ledger, do func(*ledger.Entry)) error {
+	known := len(c.gaps)
+	tallies, err := c.read(ctx, what, ledgers, func(e *ledger.Entry) error { do(e); return nil })
+	if lacking(tallies) < match.Any {
+		c.gaps = c.gaps[:known]
+	}
+	return err
+}
+
+// cover notes what the report shows to be missing.
+func (c *comparison) cover(r *match.Report) {
+	c.lacksIDs(r.NoID, r.Records, c.IDPlace)
+	if r.Unaccounted > 0 {
+		c.lacks(cover.Gap{
+			Cause: cover.Removed, What: "at most " + words.Of(r.Unaccounted, "record") + " of " + c.Topic,
+			Why: "removed by retention, and no ledger tells of their effects",
+		})
+	}
+	if r.Removed > 0 && len(c.Effects) == 0 {
+		c.lacks(cover.Gap{Cause: cover.Removed, What: "the records of " + words.Of(r.Removed, "acknowledged event"), Why: "removed by retention"})
+	}
+	switch {
+	case len(c.Sent) > 0 && r.Acked+r.Rejected+r.Unknown == 0:
+		c.lacksAll("every line of the sender's ledger is from before the start of the search")
+	case r.Records+r.Removed+r.Acked+r.Rejected+r.Unknown == 0 && len(r.Classes) == 0:
+		c.lacksAll("the searched part of the log is empty")
+	}
 }

@@ -3,131 +3,238 @@ package reconcile
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
+
+// Span is the searched part of a partition, End excluded.
+type Span struct {
+	Partition int32 `json:"partition"`
+	First     int64 `json:"first"`
+	End       int64 `json:"end"`
+	// Unread means that the partition could not be read, or not all of it.
+	Unread bool `json:"unread,omitempty"`
+}
 
 // log is the part of a topic that is searched.
 type log struct {
-	topic string
-	spans map[int32]match.Span
+	topic  string
+	spans  map[int32]match.Span
+	starts map[int32]int64
 }
 
 // open determines which part of the log to search. That part ends at the last stable
 // offset, because the records of an open transaction may still be aborted.
-func open(ctx context.Context, o Options, topic string, from *boundary.Boundary) (*log, error) {
-	bounds, err := logbounds.Read(ctx, o.Client, topic)
-	if err == nil {
-		err = cmp.Or(bounds.Topics[topic].Err, bounds.Err())
-	}
-	if err != nil {
+func (c *comparison) open(ctx context.Context, topic string, from start) (*log, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
+	defer cancel()
+	bounds, gaps := c.cluster.Bounds(ctx, topic).Seen()
+	if err := bounds.Topics[topic].Err; err != nil { // not even its partitions are known
 		return nil, fmt.Errorf("topic %s: %w", topic, err)
 	}
-	l := &log{topic, map[int32]match.Span{}}
+	c.lacks(gaps...)
+	var times kadm.ListedOffsets
+	if from.sinceMs > 0 {
+		times = bounds.At(ctx, c.cluster, from.sinceMs)
+	}
+	l := &log{topic, map[int32]match.Span{}, map[int32]int64{}}
 	for _, partition := range bounds.Topics[topic].Partitions {
-		start, err := bounds.Find(bounds.LogStart, topic, partition)
+		first, err := bounds.Find(bounds.LogStart, topic, partition)
 		end, endErr := bounds.Find(bounds.LastStable, topic, partition)
 		high, highErr := bounds.Find(bounds.HighWatermark, topic, partition)
-		if err := cmp.Or(err, endErr, highErr); err != nil {
-			return nil, fmt.Errorf("%s/%d: %w", topic, partition, err)
+		if cmp.Or(err, endErr, highErr) != nil {
+			l.spans[partition] = match.Span{Unread: true}
+			continue
 		}
-		span := match.Span{First: start.Offset, End: end.Offset, High: high.Offset, Expired: start.Offset > 0}
-		if from != nil {
-			// A partition that was added later begins at its start.
-			if p, ok := from.Of(topic, partition); ok {
-				at, known := p.Next.Get()
-				span.First = min(max(start.Offset, at), end.Offset)
-				span.Expired = !known || start.Offset > at || from.AtMs == 0 && at > 0
+		span := match.Span{First: first.Offset, End: end.Offset, High: high.Offset, Expired: first.Offset > 0, Removed: first.Offset}
+		switch {
+		case from.logStart:
+			span.Removed = 0
+		case from.sinceMs > 0:
+			span = c.since(span, from.sinceMs, bounds, times, cluster.TopicPartition{Topic: topic, Partition: partition})
+		case from.position != nil:
+			p, _ := from.position.Of(topic, partition) // a partition that was added later begins at 0
+			if at, known := p.Next.Get(); known {
+				span.First, span.Removed = min(max(first.Offset, at), end.Offset), max(0, first.Offset-at)
+				span.Expired = first.Offset > at || from.position.AtMs == 0 && at > 0
 			}
 		}
-		l.spans[partition] = span
+		l.spans[partition], l.starts[partition] = span, first.Offset
 	}
 	return l, nil
+}
+
+// since moves the start of a span to a time. Only an older record that is still in the log
+// proves that no newer one was removed.
+func (c *comparison) since(span match.Span, ms int64, bounds *logbounds.Bounds, times kadm.ListedOffsets, p cluster.TopicPartition) match.Span {
+	at, err := bounds.Find(times, p.Topic, p.Partition)
+	if err != nil {
+		c.lacks(cluster.GapOf("where the search begins in "+p.String(), err))
+		return match.Span{Unread: true}
+	}
+	if at.Offset < 0 { // no record is that new
+		at.Offset, at.Timestamp = span.End, ms+1
+	}
+	if at.Offset > span.First || at.Timestamp <= ms {
+		span.First, span.Removed, span.Expired = min(at.Offset, span.End), 0, false
+	}
+	span.ByTime = true
+	return span
 }
 
 func (l *log) list() []Span {
 	var out []Span
 	for _, p := range slices.Sorted(maps.Keys(l.spans)) {
-		out = append(out, Span{p, l.spans[p].First, l.spans[p].End})
+		out = append(out, Span{p, l.spans[p].First, l.spans[p].End, l.spans[p].Unread})
 	}
 	return out
+}
+
+// unseen returns how many offsets retention has taken from the search, and whether a
+// partition could not be read.
+func (l *log) unseen() (removed int64, unread bool) {
+	for _, span := range l.spans {
+		removed, unread = removed+span.Removed, unread || span.Unread
+	}
+	return removed, unread
+}
+
+// lacksRemoved notes the records that retention has taken from the search.
+func (c *comparison) lacksRemoved(l *log) {
+	if removed, _ := l.unseen(); removed > 0 {
+		c.lacks(cover.Gap{Cause: cover.Removed, What: "at most " + words.Of(removed, "record") + " of " + l.topic, Why: "removed by retention"})
+	}
+}
+
+func (c *comparison) lacksPartition(l *log, partition int32, gap cover.Gap) {
+	span := l.spans[partition]
+	span.Unread = true
+	l.spans[partition] = span
+	c.lacks(gap)
 }
 
 // readBytes is how much of a partition is read at once. Records may be compressed twenty to
 // one, and then take a hundred times as much memory as they did in the answer.
 const readBytes = 128 << 10
 
-// each calls do for every record. The next records are fetched while do works.
-func (l *log) each(ctx context.Context, o Options, do func(*kgo.Record) error) error {
+// batch is the result of one fetch.
+type batch struct {
+	records, aborted []*kgo.Record
+	err              error
+}
+
+// each calls do for every record, and aborted for those of aborted transactions unless it is
+// nil. The next records are fetched meanwhile. A partition that cannot be read is a gap.
+func (c *comparison) each(ctx context.Context, l *log, aborted func(*kgo.Record), do func(*kgo.Record) error) error {
 	spans := logread.Spans{}
 	for partition, span := range l.spans {
 		spans.Put(l.topic, partition, logread.Span{First: span.First, End: span.End})
 	}
+	in := logread.New(c.cluster, spans, kgo.ReadCommitted())
+	in.Bytes, in.Patience = readBytes, c.Timeout
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	type batch struct {
-		records []*kgo.Record
-		err     error
-	}
 	batches := make(chan batch)
-	go func() {
-		defer close(batches)
-		in := logread.New(o.Client, spans, kgo.ReadCommitted())
-		in.Bytes = readBytes
-		for len(in.Left) > 0 {
-			records, err := in.Next(ctx)
-			select {
-			case batches <- batch{records, err}:
-			case <-ctx.Done():
-				return
-			}
-			if err != nil {
-				return
-			}
-		}
-	}()
+	go fetch(ctx, in, aborted != nil, batches)
 	n := int64(0)
 	for b := range batches {
+		for _, r := range b.aborted {
+			aborted(r)
+		}
 		for _, r := range b.records {
 			n++
-			o.progress(l.topic, n)
+			c.progress(l.topic, n)
 			if err := do(r); err != nil {
 				return fmt.Errorf("%s/%d offset %d: %w", r.Topic, r.Partition, r.Offset, err)
 			}
 		}
-		if b.err != nil {
-			return fmt.Errorf("read %s: %w", l.topic, b.err)
+		if lost, ok := errors.AsType[*logread.PartitionError](b.err); ok {
+			c.lacksPartition(l, lost.Partition, cluster.GapOf(fmt.Sprintf("the log of %s/%d", l.topic, lost.Partition), lost.Err))
 		}
+		if b.final() {
+			c.lacksRest(l, in.Left, b.err) // fetch does not use the reader any more
+		}
+	}
+	for partition, span := range in.Removed[l.topic] {
+		c.lacksPartition(l, partition, cover.Gap{
+			Cause: cover.Removed, What: fmt.Sprintf("at most %s of %s/%d", words.Of(span.End-span.First, "record"), l.topic, partition),
+			Why: "removed by retention during the search",
+		})
 	}
 	return ctx.Err()
 }
 
-// policy says which records a topic removes.
-type policy struct{ compacted, deletes bool }
+// final reports whether the reader cannot go on after this batch.
+func (b batch) final() bool {
+	return b.err != nil && !errors.As(b.err, new(*logread.PartitionError))
+}
 
-func cleanup(ctx context.Context, cl *kgo.Client, topic string) (policy, error) {
-	found, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, topic)
-	if err != nil {
-		return policy{}, fmt.Errorf("settings of %s: %w", topic, err)
+func (c *comparison) lacksRest(l *log, left logread.Spans, err error) {
+	for partition := range left[l.topic] {
+		c.lacksPartition(l, partition, cluster.GapOf("the rest of the log of "+l.topic, err))
 	}
-	r, err := found.On(topic, nil)
-	if err = cmp.Or(err, r.Err); err != nil {
-		return policy{}, fmt.Errorf("settings of %s: %w", topic, err)
+}
+
+func fetch(ctx context.Context, in *logread.Reader, withAborted bool, batches chan<- batch) {
+	defer close(batches)
+	var b batch
+	if withAborted {
+		in.Aborted = func(r *kgo.Record) { b.aborted = append(b.aborted, r) }
 	}
-	for _, c := range r.Configs {
-		if c.Key == "cleanup.policy" {
-			return policy{strings.Contains(c.MaybeValue(), "compact"), strings.Contains(c.MaybeValue(), "delete")}, nil
+	for len(in.Left) > 0 && !b.final() {
+		b.aborted = nil
+		b.records, b.err = in.Next(ctx)
+		select {
+		case batches <- b:
+		case <-ctx.Done():
+			return
 		}
 	}
-	return policy{deletes: true}, nil
+}
+
+// record returns the first record at or after an offset of the log, or nil.
+func (c *comparison) record(ctx context.Context, l *log, partition int32, offset int64) (*kgo.Record, error) {
+	spans := logread.Spans{}
+	spans.Put(l.topic, partition, logread.Span{First: offset, End: l.spans[partition].End})
+	in := logread.New(c.cluster, spans, kgo.ReadCommitted())
+	in.Bytes, in.Patience = 1, c.Timeout
+	for len(in.Left) > 0 {
+		records, err := in.Next(ctx)
+		if len(records) > 0 {
+			return records[0], nil
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// name reads the ids of records of which only the position is known. An event keeps an empty
+// id if its record cannot be read any more; its note has the position.
+func (c *comparison) name(ctx context.Context, classes []match.Class, id func(*kgo.Record) []byte, logs ...*log) {
+	for i := range classes {
+		for j := range classes[i].First {
+			item := &classes[i].First[j]
+			k := slices.IndexFunc(logs, func(l *log) bool { return l.topic == item.At.Topic })
+			if item.ID != "" || k < 0 || logs[k].spans[item.At.Partition].Unread {
+				continue
+			}
+			if r, _ := c.record(ctx, logs[k], item.At.Partition, item.At.Offset); r != nil && r.Offset == item.At.Offset {
+				item.ID = string(id(r))
+			}
+		}
+	}
 }

@@ -12,5 +12,6 @@
 //
 // Invariants: the package does no I/O and reads no clock. The result does not depend on the
 // order of the lines of different ids. Two ids are confused with a probability below one in
-// a billion for a hundred million ids.
+// a billion for a hundred million ids. A fault is only reported if nothing that was not seen
+// could explain it; otherwise the event is undecided.
 package match

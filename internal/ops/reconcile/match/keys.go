@@ -19,6 +19,8 @@ type Keys struct {
 	keys    *table
 	topic   string
 	whole   bool
+	lacking int64 // keys that the cache may have beside those that were added
+	unread  bool
 	classes classes
 	report  KeysReport
 }
@@ -41,7 +43,8 @@ func NewKeys(topic string, whole bool, items int) *Keys {
 // Cached adds a key of the cache.
 func (k *Keys) Cached(key []byte) error {
 	if len(key) == 0 {
-		return ErrNoID
+		k.lacking++
+		return nil
 	}
 	s, err := k.keys.add(key, cached)
 	if err == nil {
@@ -49,6 +52,14 @@ func (k *Keys) Cached(key []byte) error {
 	}
 	return err
 }
+
+// Lacks tells how many keys of the cache were left out, and whether a part of the log was.
+// Call it before CachedAgain.
+func (k *Keys) Lacks(keys int64, unread bool) { k.lacking, k.unread = k.lacking+keys, unread }
+
+// Cut tells that the log does not begin at offset 0, so it may lack keys that were not deleted.
+// Call it before CachedAgain.
+func (k *Keys) Cut() { k.whole = false }
 
 // Record adds a record. isFresh means that the cache may not have seen it yet. Records of a
 // key must come in their order.
@@ -114,6 +125,11 @@ func (k *Keys) Report() KeysReport {
 			k.classes.spot(MissingKey, k.topic, s)
 		}
 	})
+	k.classes.doubt(MissingKey, k.lacking, "the key may be among the lines that were not used")
+	if k.unread {
+		k.classes.doubt(MissingKey, Any, "a part of the log was not read")
+		k.classes.doubt(StaleKey, Any, "but a part of the log was not read")
+	}
 	k.report.Classes = k.classes.list()
 	return k.report
 }

@@ -1,9 +1,7 @@
 package match
 
 import (
-	"errors"
 	"fmt"
-	"math"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
@@ -46,15 +44,18 @@ const (
 	settled                        // reported in the second reading of the sender's ledger
 	settledDone                    // the same for the consumer's
 	underWay                       // a try without an answer is so recent that its record may still come
+	ackedTwice                     // the sender's ledger has several acknowledgements
+	rolledBack                     // an aborted transaction has the event
+	counted                        // the acknowledgement is in the report
 )
 
 const outcomes = acked | rejected | unknown
 
 // Ledgers compares the ledger of a sender and that of a consumer with the log of a topic.
 //
-// Call Sent and Effect for every line, then Search once, Record for every record, and
-// Settle. If Settle says that a ledger must be read again, call SentAgain or EffectAgain
-// for every line of it.
+// Call Effect and then Sent for every line, then Search once, Record or Aborted for every
+// record, and Settle. If Settle says that a ledger must be read again, call SentAgain or
+// EffectAgain for every line of it.
 type Ledgers struct {
 	o        Options
 	ids      *table
@@ -64,7 +65,29 @@ type Ledgers struct {
 	classes  classes
 	report   Report
 	sinceMs  int64 // every record since then must have been found
+	lack     Lack
+
+	// Where the searched records are that have no id, that are aborted, or both; and on a
+	// compacted topic, where there are records at all.
+	nameless, aborted, abortedNameless, present offsets
+	transactional                               bool
+
+	namelessLines int64  // of the consumer's ledger
+	namelessAt    []Spot // the positions of the first of them
+
+	firstDone map[int32]int64 // the lowest offset with an effect, by partition
+	oldBelow  map[int32]int64 // the lines show that all offsets below are older than FromMs
+	accounted *table          // the removed offsets that a line tells of
 }
+
+// Lack says how many lines the ledgers may have beside those that were added.
+type Lack struct{ Sent, Effects int64 }
+
+// Any is the lack of a ledger of which it is not known how much is missing.
+const Any = 1 << 40
+
+// maxNameless bounds how many positions of lines without an id are kept.
+const maxNameless = 100_000
 
 // Span is the searched part of a partition, End excluded.
 type Span struct {
@@ -74,6 +97,12 @@ type Span struct {
 	High int64
 	// Expired means that the search should have begun below First, but the log begins there.
 	Expired bool
+	// Removed is how many offsets below First should have been searched. If the search begins
+	// at a time, that is only an upper bound, and ByTime is true.
+	Removed int64
+	ByTime  bool
+	// Unread means that the partition could not be read, or not all of it.
+	Unread bool
 }
 
 // Report is the result of a comparison. The counts are those of different ids, except for
@@ -92,8 +121,14 @@ type Report struct {
 	// Passed counts the records that the consumer will not read again.
 	Passed int64 `json:"passed_by_the_group"`
 	// Done and Quarantined count the consumer's outcomes of ids in the log.
-	Done        int64   `json:"done"`
-	Quarantined int64   `json:"quarantined"`
+	Done        int64 `json:"done"`
+	Quarantined int64 `json:"quarantined"`
+	// Earlier counts the lines that are about records before the start of the search.
+	Earlier int64 `json:"lines_before_the_search"`
+	// Removed counts the events of the ledgers whose records retention has removed. Unaccounted
+	// is an upper bound for further such records, of whose effects no ledger tells.
+	Removed     int64   `json:"removed"`
+	Unaccounted int64   `json:"removed_unaccounted_at_most"`
 	Classes     []Class `json:"classes"`
 }
 
@@ -110,13 +145,17 @@ func (r *Report) Count(w Word) int64 {
 // NewLedgers returns an empty comparison.
 func NewLedgers(o Options) *Ledgers {
 	return &Ledgers{
-		o: o, ids: newTable(), entities: newTable(), began: map[int32]int64{},
-		classes: newClasses(o.Items, Lost, Refused, Recovered, NotSent, Twice, NoEffect, InHand, NoRecord, SecondEffect, Disorder, Undecided),
+		o: o, ids: newTable(), entities: newTable(), accounted: newTable(),
+		began: map[int32]int64{}, firstDone: map[int32]int64{}, oldBelow: map[int32]int64{},
+		classes: newClasses(o.Items, Lost, Refused, Recovered, NotSent, Aborted, Twice, NoEffect, InHand, NoRecord, SecondEffect, Disorder, Undecided),
 	}
 }
 
-// ErrNoID means that a line of a ledger cannot be compared.
-var ErrNoID = errors.New("the line has no id")
+// Lacks tells how many lines of the ledgers were left out. A fault that those lines could
+// explain is then undecided. Lines without an id count by themselves.
+func (l *Ledgers) Lacks(more Lack) {
+	l.lack = Lack{l.lack.Sent + more.Sent, l.lack.Effects + more.Effects}
+}
 
 // Sent adds a line of the sender's ledger. An id may have several: one that got no answer
 // is often sent again. If one of them is acked, that counts, otherwise the last one.
@@ -132,18 +171,32 @@ func (l *Ledgers) Sent(e *ledger.Entry) error {
 	default:
 		return fmt.Errorf("the outcome is %q; it can be acked, rejected or unknown", e.Outcome)
 	}
+	if outcome == acked {
+		l.date(e)
+	}
 	if e.ID == "" {
-		return ErrNoID
+		l.lack.Sent++
+		return nil
 	}
 	if outcome != acked && l.old(e.AtMs, -lateMs) {
+		l.report.Earlier++
 		return nil // if its record is anywhere, then before the searched part
 	}
 	s, err := l.ids.add([]byte(e.ID), used)
-	if err != nil || s.state&acked != 0 {
+	if err != nil {
 		return err
 	}
-	if s.state = s.state&^outcomes | outcome; outcome == acked {
+	if s.state&acked != 0 {
+		if outcome == acked {
+			s.state |= ackedTwice
+		}
+		return nil
+	}
+	if s.state = s.state&^outcomes | outcome; outcome == acked && placed(e) {
 		s.put(e.Partition, e.Offset)
+		if s.state&done != 0 {
+			l.doneAt(e)
+		}
 	}
 	if outcome == unknown && l.o.NowMs > 0 && e.AtMs > l.o.NowMs-lateMs {
 		s.state |= underWay
@@ -157,10 +210,29 @@ func (l *Ledgers) old(atMs, marginMs int64) bool {
 	return l.o.FromMs > 0 && atMs >= 0 && atMs < l.o.FromMs+marginMs
 }
 
+func placed(e *ledger.Entry) bool { return e.Partition >= 0 && e.Offset >= 0 }
+
+// date learns from a line that was written before the search begins. Its record, and all
+// before it, were in the log by then.
+func (l *Ledgers) date(e *ledger.Entry) {
+	if l.old(e.AtMs, 0) && placed(e) && e.Partition <= maxPartition {
+		l.oldBelow[e.Partition] = max(l.oldBelow[e.Partition], e.Offset+1)
+	}
+}
+
+func (l *Ledgers) doneAt(e *ledger.Entry) {
+	if first, ok := l.firstDone[e.Partition]; (!ok || e.Offset < first) && e.Partition <= maxPartition {
+		l.firstDone[e.Partition] = e.Offset
+	}
+}
+
 // Effect adds a line of the consumer's ledger.
 func (l *Ledgers) Effect(e *ledger.Entry) error {
-	if e.ID == "" {
-		return ErrNoID
+	if l.date(e); e.ID == "" {
+		if l.namelessLines++; placed(e) && len(l.namelessAt) < maxNameless {
+			l.namelessAt = append(l.namelessAt, Spot{Partition: e.Partition, Offset: e.Offset})
+		}
+		return nil
 	}
 	var outcome uint16
 	switch strings.ToLower(e.Outcome) {
@@ -182,6 +254,10 @@ func (l *Ledgers) Effect(e *ledger.Entry) error {
 	}
 	if s.state |= outcome; outcome == quarantined {
 		return nil
+	}
+	if placed(e) {
+		s.put(e.Partition, e.Offset)
+		l.doneAt(e)
 	}
 	return l.sequence(e)
 }
@@ -215,9 +291,26 @@ func (l *Ledgers) where(prefix string, partition int32, offset int64) string {
 // empty ones.
 func (l *Ledgers) Search(spans map[int32]Span) { l.spans = spans }
 
+// Transactional tells that the log has records of transactions.
+func (l *Ledgers) Transactional() { l.transactional = true }
+
+// Aborted adds a record of an aborted transaction.
+func (l *Ledgers) Aborted(id []byte, partition int32, offset int64) {
+	l.transactional = true
+	if s := l.ids.get(id); s != nil {
+		s.state |= rolledBack
+		l.aborted.add(partition, offset)
+	} else if len(id) == 0 {
+		l.abortedNameless.add(partition, offset)
+	}
+}
+
 // Record adds a record of the log. atMs is its timestamp.
 func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	l.report.Records++
+	if l.o.Compacted {
+		l.present.add(partition, offset)
+	}
 	if offset < l.o.Marks[partition] {
 		l.report.Passed++
 	}
@@ -226,6 +319,7 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	}
 	if len(id) == 0 {
 		l.report.NoID++
+		l.nameless.add(partition, offset)
 		return nil
 	}
 	s, err := l.ids.add(id, used)
@@ -272,148 +366,16 @@ func (l *Ledgers) noEffect(partition int32, offset int64) Word {
 	return InHand
 }
 
-// Settle ends the search of the log. It returns whether the ledgers must be read again, to
-// decide about the ids that are in no log, and to name them.
-func (l *Ledgers) Settle() (sent, effects bool) {
-	r := &l.report
-	l.ids.each(func(s *slot) {
-		if s.state&once == 0 {
-			sent = sent || s.state&(acked|unknown) != 0
-			effects = effects || s.state&done != 0
-			if s.state&rejected != 0 {
-				r.Rejected++
-			}
-			return
-		}
-		r.IDs++
-		for _, c := range []struct {
-			bit   uint16
-			count *int64
-		}{{acked, &r.Acked}, {rejected, &r.Rejected}, {unknown, &r.Unknown}, {done, &r.Done}} {
-			if s.state&c.bit != 0 {
-				*c.count++
-			}
-		}
-		if s.state&(done|quarantined) == quarantined {
-			r.Quarantined++
-		}
-		if l.o.Sent && s.state&outcomes == 0 {
-			r.Unlisted++
-		}
-	})
-	// The second reading looks every line up, but only asks about ids that the log lacks.
-	// They are usually so few that their table fits into the processor's cache.
-	l.ids.forget(once)
-	l.sinceMs = l.since()
-	return sent, effects
-}
-
-// place says in which part of the log the position in a line of a ledger lies.
-type place int
-
-const (
-	searched place = iota // or above the log end, where it cannot be unless the log was cut
-	earlier               // below the start of the search
-	pending               // in an open transaction
-	missing               // the line has no position
-)
-
-func (l *Ledgers) locate(partition int32, offset int64) place {
-	span, ok := l.spans[partition]
-	switch {
-	case partition < 0 || offset < 0:
-		return missing
-	case ok && offset < span.First:
-		return earlier
-	case ok && offset >= span.End && offset < span.High:
-		return pending
-	}
-	return searched // also if the topic does not have the partition any more
-}
-
-// since returns the time from which on every record must have been found, whatever its
-// partition. Older ones may have been deleted by retention, or are before the start of the
-// search.
-func (l *Ledgers) since() int64 {
-	latest := l.o.FromMs
-	for partition, span := range l.spans {
-		if !span.Expired {
-			continue
-		}
-		began, ok := l.began[partition]
-		if !ok {
-			return math.MaxInt64 / 2 // all records of this partition are gone
-		}
-		latest = max(latest, began)
-	}
-	return latest
-}
-
-// timely reports whether a record of which only the time is known must have been found.
-func (l *Ledgers) timely(atMs int64) bool {
-	if atMs < 0 {
-		return l.sinceMs == 0
-	}
-	return (l.sinceMs == 0 || atMs >= l.sinceMs+lateMs) && (l.o.NowMs == 0 || atMs <= l.o.NowMs-lateMs)
-}
-
-// SentAgain decides about the ids of the sender's ledger that are not in the log.
-func (l *Ledgers) SentAgain(e *ledger.Entry) {
-	s := l.ids.get([]byte(e.ID))
-	if s == nil || s.state&settled != 0 || s.state&(acked|unknown) == 0 {
-		return
-	}
-	if s.state&unknown != 0 {
-		s.state |= settled
-		l.report.Unknown++
-		if l.timely(e.AtMs) && s.state&underWay == 0 && !l.o.Compacted {
-			l.found(NotSent, e.ID, "the sender got no answer, and the log does not have it")
-		} else {
-			l.found(Undecided, e.ID, "the sender got no answer; it may still come, or have been removed")
-		}
-		return
-	}
-	if e.Outcome != ledger.Acked && e.Outcome != "" {
-		return // an earlier try
-	}
-	at := l.locate(e.Partition, e.Offset)
-	if at == earlier || at == missing && l.old(e.AtMs, 0) {
-		return
-	}
-	s.state |= settled
-	l.report.Acked++
-	switch {
-	case l.o.Compacted:
-		l.found(Undecided, e.ID, "acknowledged%s, and compaction may have removed it", l.where(" at ", e.Partition, e.Offset))
-	case at == pending:
-		l.found(Undecided, e.ID, "acknowledged%s, in a transaction that is still open", l.where(" at ", e.Partition, e.Offset))
-	case at == missing && !l.timely(e.AtMs):
-		l.found(Undecided, e.ID, "acknowledged at an unknown position; it may be older than the searched part")
-	default:
-		l.found(Lost, e.ID, "acknowledged%s, and the log does not have it", l.where(" at ", e.Partition, e.Offset))
-	}
-}
-
-// EffectAgain decides about the effects whose records are not in the log.
-func (l *Ledgers) EffectAgain(e *ledger.Entry) {
-	s := l.ids.get([]byte(e.ID))
-	if s == nil || s.state&settledDone != 0 || s.state&done == 0 {
-		return
-	}
-	at := l.locate(e.Partition, e.Offset)
-	if at == earlier || at == missing && l.old(e.AtMs, 0) {
-		return
-	}
-	s.state |= settledDone
-	if l.o.Compacted || at == pending || at == missing && !l.timely(e.AtMs) {
-		l.found(Undecided, e.ID, "applied, and its record may have been removed")
-		return
-	}
-	l.found(NoRecord, e.ID, "applied%s, and the log does not have it", l.where(" from ", e.Partition, e.Offset))
-}
-
 // Report returns the result.
 func (l *Ledgers) Report() Report {
+	unexplained := l.namelessLines
+	for _, at := range l.namelessAt {
+		if l.nameless.has(at.Partition, at.Offset) {
+			unexplained-- // it is the line of a record that has no id either
+		}
+	}
+	l.classes.doubt(NoEffect, l.lack.Effects+unexplained, "its effect may be among the lines that were not used")
+	l.classes.doubt(Refused, l.lack.Sent, "a later try may be among the lines that were not used")
 	l.report.Classes = l.classes.list()
 	return l.report
 }

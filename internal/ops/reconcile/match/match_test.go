@@ -1,6 +1,7 @@
 package match
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -169,12 +170,17 @@ func TestWhatIsOutsideOfTheSearchIsNotLost(t *testing.T) {
 		{"no answer at the start", at("a", ledger.Unknown, 0, from+1), Undecided},
 		{"no answer just now", at("a", ledger.Unknown, 0, nowMs-1), Undecided},
 		{"no answer within", at("a", ledger.Unknown, 0, from+lateMs), NotSent},
+		{"no answer beside an open transaction", at("a", ledger.Unknown, 0, from+lateMs), Undecided},
 	} {
 		l := NewLedgers(Options{Topic: "orders", Sent: true, FromMs: from, NowMs: nowMs})
 		if err := l.Sent(&c.sent); err != nil {
 			t.Fatal(err)
 		}
-		l.Search(map[int32]Span{0: {First: 100, End: 200, High: 210}})
+		span := Span{First: 100, End: 200, High: 200}
+		if strings.Contains(c.name, "open transaction") {
+			span.High = 210
+		}
+		l.Search(map[int32]Span{0: span})
 		if again, _ := l.Settle(); again {
 			l.SentAgain(&c.sent)
 			l.SentAgain(&c.sent) // a line that was written twice counts once
@@ -219,6 +225,47 @@ func TestExpiredAndCompactedRecordsAreNotLost(t *testing.T) {
 	}
 }
 
+// TestWhatCompactionAndAbortsCannotExplainIsLost searches a log of ten offsets, which has records
+// of other events at 0 and 1, and one of the event in an aborted transaction at 2.
+func TestWhatCompactionAndAbortsCannotExplainIsLost(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		compacted bool
+		ackedAt   []int64
+		want      []Word
+	}{
+		{"in a hole of a compacted log", true, []int64{5}, []Word{Undecided}},
+		{"beyond the end of a compacted log", true, []int64{10}, []Word{Lost}},
+		{"where a compacted log has another record", true, []int64{1}, []Word{Lost}},
+		{"aborted", false, []int64{2}, []Word{Aborted}},
+		{"aborted, without a position", false, []int64{-1}, []Word{Aborted}},
+		{"aborted, and lost when it was sent again", false, []int64{2, 10}, []Word{Lost, Aborted}},
+		{"the same without positions", false, []int64{-1, -1}, []Word{Undecided}},
+	} {
+		l := NewLedgers(Options{Topic: "orders", Sent: true, Compacted: c.compacted, NowMs: nowMs})
+		var errs []error
+		for _, offset := range c.ackedAt {
+			errs = append(errs, l.Sent(new(entry("a", ledger.Acked, Spot{"orders", 0, offset}))))
+		}
+		l.Search(map[int32]Span{0: {End: 10, High: 10}})
+		if err := errors.Join(append(errs, l.Record([]byte("b"), 0, 0, 1), l.Record([]byte("c"), 0, 1, 1))...); err != nil {
+			t.Fatal(err)
+		}
+		l.Aborted([]byte("a"), 0, 2)
+		l.Settle()
+		for _, offset := range c.ackedAt {
+			l.SentAgain(new(entry("a", ledger.Acked, Spot{"orders", 0, offset})))
+		}
+		var got []Word
+		for _, k := range l.Report().Classes {
+			got = append(got, k.Word)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
 // TestOrderOfAnEntity plays a topic that has grown: E3 of a key reaches the new partition and is
 // applied before E2, which waits in the old one.
 func TestOrderOfAnEntity(t *testing.T) {
@@ -247,12 +294,11 @@ func TestOrderOfAnEntity(t *testing.T) {
 
 func TestLinesThatCannotBeCompared(t *testing.T) {
 	l := NewLedgers(Options{})
-	for _, c := range []struct{ id, outcome, want string }{{"", "acked", "no id"}, {"a", "maybe", `"maybe"`}} {
+	for _, c := range []struct{ id, outcome, want string }{{"a", "maybe", `"maybe"`}} {
 		e := entry(c.id, c.outcome, Spot{})
 		if err := l.Sent(&e); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("sender: %v, want %q", err, c.want)
 		}
-		e.Outcome = strings.Replace(c.outcome, "acked", "done", 1)
 		if err := l.Effect(&e); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("consumer: %v, want %q", err, c.want)
 		}
@@ -270,7 +316,7 @@ func TestPairFindsWhatOneTopicLacks(t *testing.T) {
 		p, want := NewPair("orders", "orders-2", 3), map[Word]int64{}
 		both := int64(0)
 		for i, fate := range rapid.SliceOfN(rapid.SampledFrom([]Word{"", OnlyOld, OnlyNew, Undecided, "early"}), 0, 200).Draw(t, "fates") {
-			id, age := fmt.Appendf(nil, "order-%d", i), map[Word]Age{Undecided: Young, "early": Early}[fate]
+			id, age := fmt.Appendf(nil, "order-%d", i), map[Word]Age{"": Due, OnlyOld: Due, OnlyNew: Due, Undecided: Young, "early": Early}[fate]
 			for _, side := range rapid.Permutation([]Side{Old, New}).Draw(t, "sides") {
 				if fate == OnlyOld && side == New || fate != "" && fate != OnlyOld && side == Old {
 					continue

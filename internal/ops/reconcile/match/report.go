@@ -20,6 +20,9 @@ const (
 	// NotSent: the sender never got an answer, and the log does not have the record. It can
 	// be sent again without a second copy.
 	NotSent Word = "NOT SENT"
+	// Aborted: the broker acknowledged the record in a transaction that was then aborted. To
+	// send it again would publish what was rolled back.
+	Aborted Word = "ABORTED"
 	// Twice: the log has the event more than once.
 	Twice Word = "TWICE"
 	// NoEffect: the consumer has passed the record, and its ledger has no effect for it.
@@ -142,6 +145,21 @@ func (c *classes) spot(w Word, topic string, s *slot) {
 	if i < c.items {
 		k.First = slices.Insert(k.First, i, Item{Note: at.String(), At: at})
 		k.First = k.First[:min(len(k.First), c.items)]
+	}
+}
+
+// doubt makes the events of a class undecided, if so many unseen things could explain them all.
+func (c *classes) doubt(w Word, unseen int64, why string) {
+	k := c.found[w]
+	if k == nil || k.Count > unseen {
+		return
+	}
+	delete(c.found, w)
+	open := c.of(Undecided)
+	open.Count += k.Count
+	for _, item := range k.First[:min(len(k.First), c.items-len(open.First))] {
+		item.Note += "; " + why
+		open.First = append(open.First, item)
 	}
 }
 

@@ -1,0 +1,62 @@
+package reconcile
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+)
+
+// KeysResult is what Keys found.
+type KeysResult struct {
+	match.KeysReport
+	// Ledgers says what became of the lines of each list of keys.
+	Ledgers []source.Tally `json:"ledgers"`
+	Judgement
+}
+
+// Keys compares the keys of a topic with those of a cache. It reads all of the log, so of the
+// starts in the options only FromStart counts.
+func Keys(ctx context.Context, o Options, cache []*source.Ledger) (res KeysResult, err error) {
+	c := newComparison(o)
+	policy, marks := c.policy(ctx), c.passed(ctx)
+	since := time.Now().Add(-o.Grace).UnixMilli()
+	fresh := func(r *kgo.Record) bool {
+		if mark, ok := marks[r.Partition]; ok {
+			return r.Offset >= mark
+		}
+		return r.Timestamp.UnixMilli() > since
+	}
+	k := match.NewKeys(o.Topic, policy.compacted && !policy.deletes, o.Items)
+	if res.Ledgers, err = c.read(ctx, "keys", cache, func(e *ledger.Entry) error { return k.Cached([]byte(e.ID)) }); err != nil {
+		return res, err
+	}
+	log, err := c.open(ctx, o.Topic, start{logStart: o.FromStart})
+	if err != nil {
+		return res, err
+	}
+	err = c.each(ctx, log, nil, func(r *kgo.Record) error { return k.Record(r.Key, r.Value == nil, r.Partition, r.Offset, fresh(r)) })
+	if err != nil {
+		return res, err
+	}
+	_, unread := log.unseen()
+	k.Lacks(lacking(res.Ledgers), unread)
+	for _, first := range log.starts {
+		if first > 0 {
+			k.Cut()
+		}
+	}
+	if err := c.readAgain(ctx, "keys, again", cache, func(e *ledger.Entry) { k.CachedAgain([]byte(e.ID)) }); err != nil {
+		return res, err
+	}
+	res.KeysReport = k.Report()
+	c.lacksRemoved(log)
+	c.lacksIDs(res.NoKey, res.Records, "the key")
+	c.name(ctx, res.Classes, func(r *kgo.Record) []byte { return r.Key }, log)
+	res.Judgement = c.judge(res.Classes)
+	return res, nil
+}

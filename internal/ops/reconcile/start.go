@@ -1,0 +1,78 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// start says where the search of a log begins; see Options.
+type start struct {
+	position *boundary.Boundary
+	sinceMs  int64
+	logStart bool
+}
+
+func (c *comparison) start() start { return start{c.From, c.SinceMs, c.FromStart} }
+
+// fromMs returns the time at which the search begins, or 0.
+func (c *comparison) fromMs() int64 {
+	if c.From != nil {
+		return c.From.AtMs
+	}
+	return c.SinceMs
+}
+
+// checkPosition makes sure that From is a position in the present log. If it is not, that is a
+// gap, and the whole log is searched, because the position would hide records that came later.
+func (c *comparison) checkPosition(ctx context.Context) error {
+	if c.From == nil {
+		return nil
+	}
+	points := slices.DeleteFunc(slices.Clone(c.From.Points), func(p boundary.Point) bool { return p.Topic != c.Topic })
+	if len(points) == 0 {
+		return fmt.Errorf("the position is not one of %s", c.Topic)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
+	defer cancel()
+	logs, _ := c.cluster.Bounds(ctx, c.Topic).Seen() // open notes what is missing here
+	if logs.Topics[c.Topic].Err != nil {
+		c.From = nil
+		return nil
+	}
+	var epochs []cluster.Epoch
+	for _, p := range points {
+		if p.LeaderEpoch >= 0 && slices.Contains(logs.Topics[c.Topic].Partitions, p.Partition) {
+			epochs = append(epochs, epochOf(p))
+		}
+	}
+	ends, gaps := c.cluster.EpochEnds(ctx, epochs).Seen()
+	for _, p := range points {
+		at, known := p.Next.Get()
+		id, why := logs.Topics[c.Topic].ID, ""
+		end, err := logs.Find(logs.HighWatermark, c.Topic, p.Partition)
+		switch epoch, asked := ends[epochOf(p)]; {
+		case !p.TopicID.IsZero() && !id.IsZero() && p.TopicID != id, !slices.Contains(logs.Topics[c.Topic].Partitions, p.Partition):
+			why = "the topic was deleted and created again"
+		case known && err == nil && at > end.Offset:
+			why = fmt.Sprintf("it is %d in partition %d, whose log ends at %d", at, p.Partition, end.Offset)
+		case known && asked && epoch.End >= 0 && epoch.End < at:
+			why = fmt.Sprintf("it is %d in partition %d, where the records from %d on were replaced", at, p.Partition, epoch.End)
+		default:
+			continue
+		}
+		c.lacks(cover.Gap{Cause: cover.Removed, What: "the log to which the position belongs", Why: why + ", so the whole log was searched"})
+		c.From = nil
+		return nil
+	}
+	c.lacks(gaps...)
+	return nil
+}
+
+func epochOf(p boundary.Point) cluster.Epoch {
+	return cluster.Epoch{TopicPartition: cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}, Epoch: p.LeaderEpoch}
+}
