@@ -3,23 +3,24 @@ package moment
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
 var (
 	// calendar has the groups date, separator, hours and minutes, seconds, fraction and zone.
-	calendar = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(?:([Tt ]) *(\d\d?:\d\d)(?:(:\d\d)([.,]\d+)?)?)? *([A-Za-z+-].*)?$`)
+	calendar = pattern.Lazy(`^(\d{4}-\d\d-\d\d)(?:([Tt ]) *(\d\d?:\d\d)(?:(:\d\d)([.,]\d+)?)?)? *([A-Za-z+-].*)?$`)
 	// zoneOffset has the groups sign, hours and minutes. date(1) and Go add the zone's short name.
-	zoneOffset = regexp.MustCompile(`^(?:UTC|GMT)?([+-])(\d\d?)(?::?([0-5]\d))?(?: [A-Z]{3,5}| [+-]\d+)?$`)
-	zoneName   = regexp.MustCompile(`^[A-Z]\w*(/[\w+-]+){1,2}$`)
+	zoneOffset = pattern.Lazy(`^(?:UTC|GMT)?([+-])(\d\d?)(?::?([0-5]\d))?(?: [A-Z]{3,5}| [+-]\d+)?$`)
+	zoneName   = pattern.Lazy(`^[A-Z]\w*(/[\w+-]+){1,2}$`)
 )
 
 // parseCalendar parses text that matches calendar.
 func parseCalendar(text string, now time.Time) (time.Time, error) {
-	m := calendar.FindStringSubmatch(text)
+	m := calendar().FindStringSubmatch(text)
 	date, separator, clock, seconds, fraction, zone := m[1], m[2], m[3], m[4], m[5], m[6]
 	wall, err := time.Parse(time.DateTime, date+" "+cmp.Or(clock, "00:00")+cmp.Or(seconds, ":00")+fraction)
 	if err != nil {
@@ -48,7 +49,7 @@ func offsetOf(t time.Time) time.Duration {
 
 // inZone returns the time at which the clocks of a zone show what those of UTC show at wall.
 func inZone(wall time.Time, zone string, local *time.Location) (time.Time, error) {
-	if m := zoneOffset.FindStringSubmatch(zone); m != nil {
+	if m := zoneOffset().FindStringSubmatch(zone); m != nil {
 		hours, _ := strconv.Atoi(m[2])
 		minutes, _ := strconv.Atoi(cmp.Or(m[3], "0"))
 		offset := time.Duration(hours)*time.Hour + time.Duration(minutes)*time.Minute
@@ -65,7 +66,7 @@ func inZone(wall time.Time, zone string, local *time.Location) (time.Time, error
 	case "LOCAL":
 		return inLocation(wall, local)
 	}
-	if zoneName.MatchString(zone) {
+	if zoneName().MatchString(zone) {
 		if loc, err := time.LoadLocation(zone); err == nil {
 			return inLocation(wall, loc)
 		}

@@ -3,9 +3,10 @@ package moment
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
 const day = 24 * time.Hour
@@ -21,14 +22,17 @@ var units = map[string]time.Duration{
 	"w": 7 * day, "week": 7 * day, "weeks": 7 * day,
 }
 
-const number = `(\d+\.?\d*|\.\d+)`
+const (
+	number   = `(\d+\.?\d*|\.\d+)`
+	withUnit = number + ` *(\pL+) *`
+)
 
 var (
-	onlyNumber = regexp.MustCompile(`^` + number + `$`)
-	amount     = regexp.MustCompile(number + ` *(\pL+) *`)
-	amounts    = regexp.MustCompile(`^(` + amount.String() + `)+$`)
+	onlyNumber = pattern.Lazy(`^` + number + `$`)
+	amount     = pattern.Lazy(withUnit)
+	amounts    = pattern.Lazy(`^(` + withUnit + `)+$`)
 	// isoDuration is ISO 8601's form, which kafka-consumer-groups takes: P1DT2H.
-	isoDuration = regexp.MustCompile(`^P(\d+W)?(\d+D)?(?:T(\d+H)?(\d+M)?([\d.]+S)?)?$`)
+	isoDuration = pattern.Lazy(`^P(\d+W)?(\d+D)?(?:T(\d+H)?(\d+M)?([\d.]+S)?)?$`)
 )
 
 // ParseDuration parses a duration such as 500ms, 1h30m, 7d, "2 days" or PT5M. A day has 24 hours.
@@ -37,19 +41,19 @@ func ParseDuration(text string) (time.Duration, error) {
 	if !negative {
 		s = strings.TrimPrefix(s, "+")
 	}
-	if iso := isoDuration.FindStringSubmatch(s); iso != nil {
+	if iso := isoDuration().FindStringSubmatch(s); iso != nil {
 		s = strings.ToLower(strings.Join(iso[1:], ""))
 	}
 	switch {
 	case s == "0":
 		return 0, nil
-	case onlyNumber.MatchString(s):
+	case onlyNumber().MatchString(s):
 		return 0, fmt.Errorf("%q has no unit; write %[2]sms, %[2]ss, %[2]sm, %[2]sh or %[2]sd", text, s)
-	case !amounts.MatchString(s):
+	case !amounts().MatchString(s):
 		return 0, fmt.Errorf("%q is not a duration; write one such as 30s, 90m, 1h30m or 7d", text)
 	}
 	var sum time.Duration
-	for _, m := range amount.FindAllStringSubmatch(s, -1) {
+	for _, m := range amount().FindAllStringSubmatch(s, -1) {
 		unit, ok := units[strings.ToLower(m[2])]
 		switch {
 		case m[2] == "M":

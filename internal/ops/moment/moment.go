@@ -2,11 +2,11 @@ package moment
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -27,7 +27,7 @@ const (
 	tooLarge     = 1e14
 )
 
-var digits = regexp.MustCompile(`^\d+$`)
+var digits = pattern.Lazy(`^\d+$`)
 
 // Parse parses a time that has passed, such as one to read from. The zone of now is that of the user.
 func Parse(text string, now time.Time) (time.Time, error) {
@@ -45,11 +45,11 @@ func ParseAny(text string, now time.Time) (time.Time, error) {
 	switch {
 	case strings.EqualFold(s, "now"):
 		return now, nil
-	case digits.MatchString(s):
+	case digits().MatchString(s):
 		return sinceEpoch(s, marked)
-	case calendar.MatchString(s):
+	case calendar().MatchString(s):
 		return parseCalendar(s, now)
-	case !amounts.MatchString(strings.TrimLeft(age, "+-")) && !isoDuration.MatchString(age):
+	case !amounts().MatchString(strings.TrimLeft(age, "+-")) && !isoDuration().MatchString(age):
 		return time.Time{}, fmt.Errorf("%q is not a time; write %s", text, Forms)
 	}
 	d, err := ParseDuration(age)

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
 // Kind is the way in which a Place is named.
@@ -31,7 +32,7 @@ type Place struct {
 }
 
 // wholeNumber allows the commas with which the tools write numbers.
-var wholeNumber = regexp.MustCompile(`^[+-]?(\d+|[1-9]\d{0,2}(,\d{3})+)$`)
+var wholeNumber = pattern.Lazy(`^[+-]?(\d+|[1-9]\d{0,2}(,\d{3})+)$`)
 
 // ParsePlace parses start, end, an offset, +N, -N, or a time that has passed. A number is
 // an offset, and with @ before it a time.
@@ -43,7 +44,7 @@ func ParsePlace(text string, now time.Time) (Place, error) {
 	case "end", "latest":
 		return Place{Kind: End}, nil
 	}
-	if !wholeNumber.MatchString(s) {
+	if !wholeNumber().MatchString(s) {
 		t, err := Parse(s, now)
 		switch {
 		case err == nil:

@@ -1,5 +1,3 @@
-// Package words writes numbers, sizes and times the way people read them, so that the
-// console and the command line say the same.
 package words
 
 import (
