@@ -6,7 +6,7 @@ var faceExceptions = map[string]map[string]string{
 	"internal/cli": {
 		"internal/config": "hands the configuration of a server on",
 	},
-	"internal/cli/app": {
+	"internal/cli/app/clientfile": {
 		"internal/tlsconf": "reads client.properties, by the rules of a listener's keys",
 	},
 	"internal/cli/serve": {

@@ -144,7 +144,7 @@ func Nearest(name string, known []string) string {
 				common++
 			}
 		}
-		d := distance(strings.ToUpper(name), strings.ToUpper(k))
+		d := Distance(strings.ToUpper(name), strings.ToUpper(k))
 		if common > bestWords || common == bestWords && d < bestDistance {
 			best, bestWords, bestDistance = k, common, d
 		}
@@ -152,7 +152,8 @@ func Nearest(name string, known []string) string {
 	return best
 }
 
-func distance(a, b string) int {
+// Distance returns how many bytes must be changed, added or removed to turn a into b.
+func Distance(a, b string) int {
 	prev := make([]int, len(b)+1)
 	for j := range prev {
 		prev[j] = j

@@ -3,20 +3,19 @@ package app
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
 	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 )
 
@@ -39,11 +38,12 @@ type App struct {
 	Format        string        // --format: text or json
 	Timeout       time.Duration // --timeout, for one request to the cluster
 
-	tls      *tls.Config // from --command-config; nil: plaintext
+	// File is what --command-config says.
+	File clientfile.File
+
+	shared   *pflag.FlagSet // the flags above; nil in tests
 	dialOnce sync.Once
 	dial     *dial.Dialer
-	// addressed tells whether --bootstrap-server was given. It may be nil.
-	addressed func() bool
 }
 
 // Default values of the shared flags.
@@ -63,12 +63,17 @@ func (a *App) Bind(root *cobra.Command) {
 	f := root.PersistentFlags()
 	bootstrap := strings.Split(cmp.Or(os.Getenv(envBootstrapServer), DefaultBootstrap), ",")
 	f.StringSliceVarP(&a.Bootstrap, "bootstrap-server", "b", bootstrap, "`HOST:PORT` of any broker of the cluster, comma separated; or set "+envBootstrapServer)
-	a.addressed = func() bool { return f.Changed("bootstrap-server") }
+	a.shared = f
 	f.StringVar(&a.CommandConfig, "command-config", os.Getenv(envCommandConfig),
-		"`FILE` with Kafka's client.properties names: bootstrap.servers, security.protocol=SSL, ssl.truststore.location, ...; or set "+envCommandConfig)
+		"`FILE` with the settings of a Kafka client, in Java's names or librdkafka's: addresses, TLS and login; or set "+envCommandConfig)
 	f.StringVar(&a.Format, "format", "text", "output: text for people, json for scripts")
 	f.DurationVar(&a.Timeout, "timeout", DefaultTimeout, "how long to wait for the cluster")
-	root.PersistentPreRunE = func(*cobra.Command, []string) error { return a.check() }
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		if err := a.check(); err != nil {
+			return err
+		}
+		return a.applySettings(cmd)
+	}
 }
 
 // BindYes adds --yes to a command that does not make its change without it. The command
@@ -140,32 +145,6 @@ func (a *App) Admin(ctx context.Context) (*Admin, error) {
 	// Let the cluster give up first, since its answer says more than none.
 	adm.SetTimeoutMillis(int32(min(max(1, a.Timeout.Milliseconds()*3/4), 1<<30)))
 	return adm, nil
-}
-
-func (a *App) unreachable(err error) error {
-	reason, fix := err.Error(), "start one with \"tidemark server\", or name another with --bootstrap-server HOST:PORT"
-	var op *net.OpError
-	switch why, wayOut := a.tlsReason(err); {
-	case why != "":
-		reason, fix = why, wayOut
-	case errors.As(err, &op):
-		reason = op.Err.Error()
-	case errors.Is(err, context.DeadlineExceeded):
-		reason = fmt.Sprintf("no answer within %v", a.Timeout)
-	case errors.Is(err, io.EOF):
-		reason = "the connection was closed"
-		fix = "name a port of Kafka with --bootstrap-server HOST:PORT"
-		if a.tls == nil {
-			fix += "; if it speaks TLS, " + useTLS
-		} else {
-			fix += "; if it is a plaintext port, set security.protocol=PLAINTEXT in " + a.CommandConfig
-		}
-	}
-	if strings.Contains(reason, "'HTTP' in ascii") { // franz-go has recognized an HTTP response
-		reason = "what listens there speaks HTTP: is it the port of the metrics?"
-	}
-	return Failed("cannot reach a broker at %s: %s", strings.Join(a.Bootstrap, ","), strings.TrimPrefix(reason, "connect: ")).
-		Fix("%s", fix)
 }
 
 // CompleteTopics suggests topic names for shell completion.

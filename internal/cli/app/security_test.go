@@ -16,31 +16,8 @@ import (
 // load loads a client.properties file with this text.
 func load(t *testing.T, text string) (*App, error) {
 	t.Helper()
-	a := &App{Err: io.Discard, Format: "text", Timeout: 5 * time.Second, CommandConfig: testkit.WriteFile(t, "client.properties", []byte(text))}
+	a := &App{Err: io.Discard, Bootstrap: []string{DefaultBootstrap}, Format: "text", Timeout: 5 * time.Second, CommandConfig: testkit.WriteFile(t, "client.properties", []byte(text))}
 	return a, a.check()
-}
-
-// TestCommandConfigRefuses checks that unknown and unsupported settings are refused.
-func TestCommandConfigRefuses(t *testing.T) {
-	for text, want := range map[string]string{
-		"ssl.truststore.locatoin=x":    "did you mean ssl.truststore.location?",
-		"security.protocol=SASL_SSL":   "SASL is not served yet",
-		"sasl.mechanism=PLAIN":         "SASL is not served yet",
-		"security.protocol=TLS":        "must be PLAINTEXT or SSL",
-		"ssl.engine.factory.class=a.B": "names Java code",
-		"security.protocol=SSL\nssl.truststore.location=/no/such\nssl.truststore.type=PEM": "ssl.truststore.location=/no/such: cannot be read",
-		"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.certificates=junk": "has no certificate",
-		"a\\u12=3": "is not a properties file",
-	} {
-		if _, err := load(t, text); err == nil || !strings.Contains(err.Error(), want) || Code(err) != ExitError {
-			t.Errorf("%q: %v, want %q", text, err, want)
-		}
-	}
-	for _, text := range []string{"", "security.protocol=PLAINTEXT\nclient.id=x\nsession.timeout.ms=1"} {
-		if a, err := load(t, text); err != nil || a.TLS() != nil {
-			t.Errorf("%q: %v", text, err)
-		}
-	}
 }
 
 // TestTLSReasons checks that a failed TLS connection is explained, with a hint.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/console"
-	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 )
 
 type options struct {
@@ -41,21 +40,21 @@ func Command(a *app.App, version string) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&o.listen, "listen", "127.0.0.1:9645", "`HOST:PORT` to serve on")
 	f.BoolVar(&o.allowChanges, "allow-changes", false, "let people change settings, reset offsets and send quarantined records back")
-	f.StringSliceVar(&o.registry, "schema-registry", nil, "`URL` of a schema registry, to show Avro, Protobuf and JSON Schema; http://USER:PASSWORD@HOST for one that asks")
+	app.BindRegistry(cmd, &o.registry)
 	f.StringSliceVar(&o.hosts, "host", nil, "`NAME` under which browsers open the pages, beside localhost, this machine's name and IP addresses")
 	return cmd
 }
 
 func run(ctx context.Context, a *app.App, o options, version string) error {
+	registry, err := a.Registry(o.registry)
+	if err != nil {
+		return err
+	}
 	cl, err := a.Client(ctx, console.ClientOptions()...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	registry, err := payload.Registry(o.registry)
-	if err != nil {
-		return app.Usage("--schema-registry: %v", err)
-	}
 	return serve(ctx, a, cl, registry, o, version)
 }
 

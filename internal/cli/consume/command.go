@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -57,7 +58,12 @@ func Command(a *app.App) *cobra.Command {
 		Args:              cobra.MinimumNArgs(1),
 		Annotations:       map[string]string{"topics": "many"},
 		ValidArgsFunction: a.CompleteTopics,
-		RunE:              func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, args, o) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if o.group != "" && !cmd.Flags().Changed("from") {
+				o.from = cmp.Or(a.File.Reset(), o.from)
+			}
+			return run(cmd.Context(), a, args, o)
+		},
 	}
 	f := cmd.Flags()
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these partitions, as a comma-separated `LIST`")
@@ -74,7 +80,8 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.regex, "regex", false, "each TOPIC is a regular expression for whole names; topics that are created later are not read")
 	f.StringVar(&o.keyHas, "key-has", "", "print only records whose key contains this `TEXT`, in upper or lower case")
 	f.StringVar(&o.valueHas, "value-has", "", "print only records whose value contains this `TEXT`, in upper or lower case")
-	f.StringSliceVar(&o.registry, "schema-registry", nil, "`URL` of a schema registry, to print and search Avro, Protobuf and JSON Schema as JSON")
+	app.BindRegistry(cmd, &o.registry)
+	app.BindSetting(cmd, "isolation", "isolation.level")
 	return cmd
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 )
@@ -34,9 +35,9 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if from.Kind == moment.Time && a.Watched {
 		a.Note("from %s", from.Describe(time.Now()))
 	}
-	registry, err := payload.Registry(o.registry)
+	registry, err := a.Registry(o.registry)
 	if err != nil {
-		return app.Usage("--schema-registry: %v", err)
+		return err
 	}
 	out, err := newPrinter(a, o, o.regex || len(topics) > 1)
 	if err != nil {
@@ -83,6 +84,7 @@ func (r *reader) read(ctx context.Context) error {
 		kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.FetchMaxBytes(8<<20),
 	)
+	opts = append(opts, r.a.File.Options(clientfile.Consumer)...)
 	if r.o.isolation == "read_committed" {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}

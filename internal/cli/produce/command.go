@@ -52,6 +52,9 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.tombstones, "tombstones", false, "an empty value is null, which deletes the key of a compacted topic")
 	f.BoolVar(&o.create, "create", true, "let the cluster create the topic when it is not there (auto.create.topics.enable)")
 	f.IntVar(&o.maxRecord, "max-record-bytes", 64<<20, "refuse a longer line or file")
+	app.BindSetting(cmd, "acks", "acks")
+	app.BindSetting(cmd, "compression", "compression.type")
+	app.BindSetting(cmd, "max-record-bytes", "max.request.size")
 	_ = cmd.RegisterFlagCompletionFunc("acks", cobra.FixedCompletions([]string{"all", "leader", "none"}, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("compression", cobra.FixedCompletions([]string{"none", "gzip", "snappy", "lz4", "zstd"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -135,8 +136,11 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 	if err != nil {
 		return err
 	}
+	if setting := a.File.OtherPartitioner(); setting != "" && o.partition < 0 && o.key+o.keySeparator != "" {
+		a.Note("note: %s is passed over: keys get their partitions as from Java's client, unless --partition names one", setting)
+	}
 	c := &counter{partitions: map[int32]int64{}}
-	cl, err := a.Client(ctx, o.clientOptions(topic, c, a.Timeout)...)
+	cl, err := a.Client(ctx, append(a.File.Options(clientfile.Producer), o.clientOptions(topic, c, a.Timeout)...)...)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,111 @@
+package app
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+)
+
+// unreachable explains why the first contact failed.
+func (a *App) unreachable(err error) error {
+	brokers := strings.Join(a.Bootstrap, ",")
+	if reason, fix := a.loginReason(err); reason != "" {
+		return Failed("cannot log in at %s as %s: %s", brokers, a.File.Who, reason).Fix("%s", fix)
+	}
+	reason, fix := err.Error(), "start one with \"tidemark server\", or name another with --bootstrap-server HOST:PORT"
+	var op *net.OpError
+	switch why, wayOut := a.tlsReason(err); {
+	case why != "":
+		reason, fix = why, wayOut
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		reason, fix = "the connection was closed", a.otherProtocols()
+	case errors.As(err, &op):
+		reason = op.Err.Error()
+	case errors.Is(err, context.DeadlineExceeded):
+		reason = fmt.Sprintf("no answer within %v", a.Timeout)
+	}
+	if strings.Contains(reason, "'HTTP' in ascii") { // franz-go has recognized an HTTP response
+		reason = "what listens there speaks HTTP: is it the port of the metrics?"
+	}
+	return Failed("cannot reach a broker at %s: %s", brokers, strings.TrimPrefix(reason, "connect: ")).Fix("%s", fix)
+}
+
+// otherProtocols is the hint for a listener that hangs up, as it does on a protocol that is
+// not its own.
+func (a *App) otherProtocols() string {
+	fix := "name a port of Kafka with --bootstrap-server HOST:PORT"
+	if a.File.TLS == nil {
+		fix += "; if it speaks TLS, " + a.useTLS()
+	} else {
+		fix += "; if it is a plaintext port, set security.protocol=PLAINTEXT in " + a.CommandConfig
+	}
+	if a.File.Login == nil {
+		return fix + "; if it asks for a login, give SASL_SSL or SASL_PLAINTEXT as security.protocol in --command-config, with sasl.mechanism, sasl.username and sasl.password"
+	}
+	return fix + "; if it asks for no login, " + noLogin
+}
+
+const noLogin = "set security.protocol to SSL or PLAINTEXT in --command-config"
+
+// useTLS is the hint for a listener that speaks TLS.
+func (a *App) useTLS() string {
+	if a.File.Login != nil {
+		return "set security.protocol=SASL_SSL in " + a.CommandConfig
+	}
+	return "name a file with security.protocol=SSL by --command-config"
+}
+
+// loginReason explains why a login failed, and how to fix it. The reason is "" if the login
+// was not the problem.
+func (a *App) loginReason(err error) (reason, fix string) {
+	var none *clientfile.LoginError
+	switch {
+	case errors.As(err, &none):
+		return none.Error(), "see the sasl settings in " + a.CommandConfig
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		said := strings.TrimPrefix(err.Error(), kerr.SaslAuthenticationFailed.Error())
+		return "the broker refuses the credentials" + said, "check the credentials and sasl.mechanism in " + a.CommandConfig
+	case errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return "the listener does not offer this mechanism", "set sasl.mechanism in " + a.CommandConfig + " to one of its sasl.enabled.mechanisms"
+	case errors.Is(err, kerr.IllegalSaslState):
+		return "the listener asks for no login", noLogin
+	}
+	return "", ""
+}
+
+// tlsReason explains why a TLS connection failed, and how to fix it. The reason is "" if
+// TLS was not the problem.
+func (a *App) tlsReason(err error) (reason, fix string) {
+	var junk tls.RecordHeaderError
+	var cert *tls.CertificateVerificationError
+	var host x509.HostnameError
+	var alert tls.AlertError
+	switch {
+	case errors.As(err, &junk):
+		return "what listens there does not speak TLS", "if it is a plaintext listener, set security.protocol=PLAINTEXT in --command-config; else name a port that speaks TLS with --bootstrap-server HOST:PORT"
+	case errors.As(err, &host):
+		return "the certificate of the broker is for another host: " + host.Error(), "name the broker as its certificate does with --bootstrap-server HOST:PORT, or give it a certificate for this name"
+	case errors.As(err, &cert):
+		return "the certificate of the broker is not trusted: " + cert.Err.Error(), "name the authority that signed it with ssl.truststore.location in --command-config"
+	case errors.As(err, &alert) || strings.Contains(err.Error(), "remote error: tls: "):
+		_, words, _ := strings.Cut(err.Error(), "remote error: tls: ")
+		fix = "compare ssl.enabled.protocols and ssl.cipher.suites in --command-config with those of the broker"
+		if strings.Contains(words, "certificate") {
+			fix = "show a certificate that the broker trusts with ssl.keystore.location in --command-config"
+		}
+		return "the broker refused the TLS handshake: " + words, fix
+	case a.File.TLS == nil && strings.Contains(err.Error(), "tls"):
+		return "what listens there speaks TLS", a.useTLS()
+	}
+	return "", ""
+}
