@@ -55,7 +55,13 @@ type BrokerOptions struct {
 	// AwaitMetadata waits until the broker has published an image that includes offset
 	// (loader.AwaitOffset).
 	AwaitMetadata func(ctx context.Context, offset int64) error
-	Logger        *slog.Logger
+	// Registration returns the incarnation that the newest image has for this node id, or false if
+	// it has none.
+	Registration func() (types.UUID, bool)
+	// OnReplaced is called when another process has registered with this node id. The heartbeats
+	// have ended then.
+	OnReplaced func()
+	Logger     *slog.Logger
 }
 
 // Broker registers this broker with the controller and keeps its session alive.
@@ -74,10 +80,8 @@ type Broker struct {
 	done   chan struct{}
 	kick   chan struct{} // sends the next heartbeat now
 	epoch  atomic.Int64
-	// unregistered is set when the controller no longer knows this registration,
-	// because an operator removed it (UnregisterBroker). The broker then registers
-	// again. Apache Kafka's would leave its partitions without a leader until a
-	// restart. Only run uses this field.
+	// unregistered is set when the controller no longer knows this registration (see
+	// rejoin). Only run uses this field.
 	unregistered bool
 	refusal      kerrors.Code // of the last registration; only run uses it
 	fenced       atomic.Bool
@@ -234,7 +238,7 @@ func (b *Broker) run() {
 				close(b.released)
 				return
 			}
-			if !b.join() {
+			if !b.rejoin() {
 				return
 			}
 			continue
@@ -256,25 +260,49 @@ func (b *Broker) run() {
 	}
 }
 
-// join registers the broker, retrying until Close. Once the broker has read its
-// registration in the metadata log, it may ask to be unfenced. join returns false if
-// the broker was closed.
+// join registers the broker, retrying until Close. It returns false if the broker was closed.
 func (b *Broker) join() bool {
-	b.mu.Lock()
-	b.caughtUp = false
-	b.mu.Unlock()
 	for !b.register() {
 		if !b.pause(registerRetryMs, false) {
 			return false
 		}
 	}
+	b.joined()
+	return true
+}
+
+// rejoin finds out from the metadata why the controller does not know the registration any more.
+// If an operator has removed it (UnregisterBroker), the broker registers again. Apache Kafka's
+// would leave its partitions without a leader until a restart. But if another process has the id,
+// this one gives up: it would take the id as soon as the other restarts, and lock that one out.
+//
+// rejoin returns false if the broker was replaced or closed. If the metadata does not tell yet, it
+// returns after a pause, and the next heartbeat leads here again.
+func (b *Broker) rejoin() bool {
+	readOwn := b.opts.MetadataOffset() >= b.Epoch() // first, because an older image has a predecessor
+	incarnation, taken := b.opts.Registration()
+	switch {
+	case readOwn && taken && incarnation != b.opts.IncarnationID:
+		b.opts.OnReplaced()
+		return false
+	case readOwn && !taken && b.register():
+		b.joined()
+		return true
+	}
+	return b.pause(registerRetryMs, false)
+}
+
+// joined lets the broker ask to be unfenced once it has read its registration in the metadata log.
+func (b *Broker) joined() {
+	b.mu.Lock()
+	b.caughtUp = false
+	b.mu.Unlock()
 	b.unregistered = false
 	b.watch(b.Epoch(), func() {
 		b.mu.Lock()
 		b.caughtUp = true
 		b.mu.Unlock()
 	})
-	return true
 }
 
 // pause waits for ms. If kickable, a kick ends the wait early. It returns false if the
@@ -401,16 +429,21 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 		return nil, req
 	}
 	if code := kerrors.Code(r.ErrorCode); code != kerrors.None {
-		b.log.Warn("the controller refused the heartbeat", "err", code)
+		if !b.unregistered {
+			b.log.Warn("the controller refused the heartbeat", "err", code)
+		}
 		b.unregistered = code == kerrors.StaleBrokerEpoch
 		return nil, req
 	}
+	b.unregistered = false
 	return r, req
 }
 
 // note applies the answer to a heartbeat. It returns true if the broker may stop.
 func (b *Broker) note(r *kmsg.BrokerHeartbeatResponse, sent *kmsg.BrokerHeartbeatRequest) bool {
-	b.fenced.Store(r.IsFenced)
+	if wasFenced := b.fenced.Swap(r.IsFenced); r.IsFenced && !wasFenced && !sent.WantShutdown {
+		b.log.Warn("this broker is fenced, so it leads no partition", "askedFor", sent.WantFence)
+	}
 	if !r.IsFenced {
 		b.unfencedOnce.Do(func() {
 			b.log.Info("unfenced", "brokerEpoch", b.Epoch())

@@ -22,6 +22,19 @@ type metadata struct {
 	mu      sync.Mutex
 	offset  int64
 	changed chan struct{}
+	holder  types.UUID // the incarnation that is registered; zero for none
+}
+
+func (m *metadata) registration() (types.UUID, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.holder, !m.holder.IsZero()
+}
+
+func (m *metadata) setHolder(incarnation types.UUID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.holder = incarnation
 }
 
 func newMetadata() *metadata { return &metadata{offset: -1, changed: make(chan struct{})} }
@@ -103,6 +116,7 @@ func newTestBroker(f *fakeController, m *metadata, b *brain) (*Broker, *Channel)
 		Endpoints: []types.Endpoint{{Listener: "PLAINTEXT", Host: "h", Port: 9092}},
 		LogDirs:   []types.UUID{{2}, {1}}, Features: []FeatureRange{{"metadata.version", 7, 30}},
 		Config: config.Defaults().Lifecycle, MetadataOffset: m.get, AwaitMetadata: m.await,
+		Registration: m.registration,
 	}), c
 }
 
@@ -214,6 +228,37 @@ func TestUnregisteredBrokerRegistersAgain(t *testing.T) {
 		controller.mu.Unlock()
 		if err := b.Shutdown(t.Context()); err != nil {
 			t.Errorf("a broker that nobody knows cannot stop: %v", err)
+		}
+	})
+}
+
+// The controller would accept its registration, as it does while the successor restarts.
+func TestReplacedBrokerDoesNotTakeItsIDBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, m := newFakeController(t), newMetadata()
+		controller := &brain{epoch: 5}
+		b, c := newTestBroker(f, m, controller)
+		replaced := make(chan struct{})
+		b.opts.OnReplaced = func() { close(replaced) }
+		defer c.Close()
+		c.SetAddress("a:1")
+		m.set(5)
+		m.setHolder(b.opts.IncarnationID)
+		b.ReadyToUnfence()
+		b.Start()
+		defer b.Close()
+		<-b.Unfenced()
+		controller.mu.Lock()
+		controller.epoch = 9
+		controller.mu.Unlock()
+		time.Sleep(time.Minute)
+		if b.Epoch() != 5 {
+			t.Fatal("it has registered before its metadata said who has the id")
+		}
+		m.setHolder(types.UUID{2})
+		<-replaced
+		if b.Epoch() != 5 {
+			t.Error("it has registered although another process has the id")
 		}
 	})
 }

@@ -20,12 +20,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/replica"
-	"github.com/tidemark-io/tidemark/internal/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
+
+// maxOpenFiles bounds the files that the logs keep open, however many descriptors there are. It is
+// enough for the active segments of some thousand busy partitions.
+const maxOpenFiles = 16_384
 
 // openLogs opens the partitions' logs and recovers them after a crash.
 func (s *Server) openLogs(context.Context) error {
@@ -45,7 +48,7 @@ func (s *Server) openLogs(context.Context) error {
 		OnDurable: s.replicas.OnDurable, OnDirOffline: s.replicas.OnDirOffline, Logger: s.log,
 		ProducerExpirationCheckMs: s.cfg.ProducerExpirationCheckMs,
 
-		MaxOpenFiles: min(descriptors/4, filecache.DefaultMaxOpen), MaxJournaledLogs: max(1, descriptors/16/max(1, len(s.dataDirs()))),
+		MaxOpenFiles: min(descriptors/4, maxOpenFiles), MaxJournaledLogs: max(1, descriptors/16/max(1, len(s.dataDirs()))),
 	})
 	if err != nil {
 		return err
@@ -164,8 +167,21 @@ func (s *Server) newBroker() {
 		PreviousBrokerEpoch: s.dirs.PreviousBrokerEpoch(s.dataDirs()), Config: s.cfg.Lifecycle,
 		LostRecords:    func() bool { return s.logs.LostRecords() }, // the logs are opened later
 		MetadataOffset: func() int64 { return s.loader.Image().Offset }, AwaitMetadata: s.loader.AwaitOffset, Logger: s.log,
+		Registration: s.registeredIncarnation,
+		OnReplaced: func() {
+			s.die(fmt.Errorf("another process has registered as broker %d while this one gave no sign of life; "+
+				"start this node again only when the other is gone for good, or give it another node.id", s.cfg.NodeID))
+		},
 	})
 	s.producers = lifecycle.NewProducerIDs(s.channel, s.cfg.NodeID, s.broker.Epoch)
+}
+
+// registeredIncarnation returns the process that the metadata has for this broker's id, if any.
+func (s *Server) registeredIncarnation() (types.UUID, bool) {
+	if b, ok := s.loader.Image().Cluster.Broker(s.cfg.NodeID); ok {
+		return b.IncarnationID, true
+	}
+	return types.UUID{}, false
 }
 
 func supportedFeatures() (out []lifecycle.FeatureRange) {
