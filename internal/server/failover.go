@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
@@ -80,26 +79,24 @@ func (f *failover) newLeader(l quorum.Leadership) {
 }
 
 // checkBroker fences a broker if it is gone. The broker may have been the active controller
-// too, so this node tries for as long as an election can take. Probing only after the election
-// would be too late if the process is started again at once.
+// too, so this node tries for as long as an election can take, and if it wins, for as long as it
+// needs to become active. Probing only after the election would be too late if the process is
+// started again at once.
 func (f *failover) checkBroker(id int32) {
 	s := f.s
 	b, ok := s.loader.Image().Cluster.Broker(id)
 	if !ok || !f.brokers.Gone(s.background, id, f.brokerAddress(b)) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.background, 3*time.Duration(s.cfg.Quorum.ElectionTimeoutMs)*time.Millisecond)
-	defer cancel()
-	for ; ctx.Err() == nil; time.Sleep(fenceRetry) {
-		fenced, err := quorumcontroller.Submit(ctx, s.shell, "fence a broker that is gone", func(c *controller.Core, _ quorumcontroller.Input) controller.Result[bool] {
+	electedBy := time.Now().Add(3 * time.Duration(s.cfg.Quorum.ElectionTimeoutMs) * time.Millisecond)
+	for time.Now().Before(electedBy) || s.node.Status().IsLeader {
+		_, err := quorumcontroller.Submit(s.background, s.shell, "fence a broker that is gone", func(c *controller.Core, _ quorumcontroller.Input) controller.Result[bool] {
 			return c.BrokerGone(id, b.Epoch)
 		})
-		if fenced {
-			s.log.Warn("fenced a broker at once, because nothing listens at its address any more", "broker", id, "address", f.brokerAddress(b))
-		}
-		if err == nil {
+		if err == nil || s.background.Err() != nil {
 			return
 		}
+		time.Sleep(fenceRetry)
 	}
 }
 
