@@ -101,6 +101,15 @@ func (r *Registry) CollectRecovery(setAsideBatches func() int64) {
 	})
 }
 
+// CollectISRChanges registers a collector for the changes of in-sync replicas.
+func (r *Registry) CollectISRChanges(read func() (shrinks, expansions int64)) {
+	r.onScrape([]*metric{isrShrinks, isrExpansions}, nil, func(emit func(*metric, float64, ...string)) {
+		shrinks, expansions := read()
+		emit(isrShrinks, float64(shrinks))
+		emit(isrExpansions, float64(expansions))
+	})
+}
+
 // CollectCleaner registers a collector for the log cleaner.
 func (r *Registry) CollectCleaner(read func() CleanerSample) {
 	metrics := []*metric{

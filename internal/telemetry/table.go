@@ -120,6 +120,8 @@ var (
 	underMinISR     = define("tidemark_partition_under_min_isr", gauge, "1 if too few replicas are in sync for acks=all. Reported by a leader that has followers.", "topic", "partition")
 	followerLag     = define("tidemark_partition_follower_missing_offsets", gauge,
 		"Offsets that a follower lacks, or in durability=strict has not fsynced; the whole log until it fetches. Reported by the leader.", "topic", "partition", "follower")
+	isrShrinks    = define("tidemark_isr_shrinks_total", counter, "Replicas that have left the in-sync replicas of partitions that this broker leads.")
+	isrExpansions = define("tidemark_isr_expansions_total", counter, "Replicas that have joined the in-sync replicas of partitions that this broker leads.")
 	stableOffset  = define("tidemark_partition_last_stable_offset", gauge, "Last stable offset: where read_committed consumers stop.", "topic", "partition")
 	endOffset     = define("tidemark_partition_log_end_offset", gauge, "Log end offset: the next offset to be appended.", "topic", "partition")
 	durableOffset = define("tidemark_partition_durable_end_offset", gauge, "Offset up to which the log here is fsynced.", "topic", "partition")

@@ -61,6 +61,7 @@ func filled() *Registry {
 		}
 	})
 	r.CollectRecovery(func() int64 { return 3 })
+	r.CollectISRChanges(func() (int64, int64) { return 3, 2 })
 	r.CollectPurgatory("fetch", func() int { return 7 })
 	r.CollectPurgatory("produce", func() int { return 0 })
 	r.CollectMetadata(func() MetadataSample {
