@@ -1,6 +1,10 @@
 package partition
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/types"
+)
 
 // Role is the role of this broker for a partition.
 type Role int8
@@ -39,6 +43,8 @@ type Config struct {
 	StallTimeMaxMs int64
 	// Brokers looks up a broker in the newest image. If nil, every broker is unknown.
 	Brokers func(id int32) Broker
+	// Paces is shared by all partitions of a broker. If nil, the partition has its own.
+	Paces PaceKeeper
 }
 
 // State is the registration of the partition in the metadata log.
@@ -47,6 +53,7 @@ type State struct {
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	Replicas       []int32
+	Directories    []types.UUID // of the replicas, in their order; may be nil
 	ISR            []int32
 	Adding         []int32
 	Removing       []int32
@@ -111,6 +118,10 @@ type Core struct {
 	hw        int64
 	markerEnd int64 // the offset after the newest transaction marker
 	leaderHW  int64 // what a follower last heard from the leader of this epoch
+
+	mayMissDeletions bool     // see noteAbsence
+	refusals         refusals // of appends, while leading
+	ownPaces         Paces    // used without Config.Paces
 }
 
 // New returns the Core of a replica without a role. highWatermark is the checkpointed

@@ -18,7 +18,8 @@
 //     effective min ISR. Kafka 4.x has no exception to this.
 //   - At most one AlterPartition is in flight. Until its outcome is known, the maximal
 //     ISR is the union of the committed and the proposed ISR.
-//   - A follower removes records only where its leader's epochs say so (see NextFetch).
+//   - A follower removes records only where its leader's epochs say so (see NextFetch), or
+//     when it is known to lack committed ones (see noteAbsence).
 //   - A state change with an older partition epoch changes nothing.
 //
 // A Core has no locks. The caller makes one call at a time.

@@ -1,6 +1,10 @@
 package partition
 
-import "github.com/tidemark-io/tidemark/internal/kerrors"
+import (
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+)
 
 // Epochs are the leader epochs of a replica's log (KIP-101).
 type Epochs interface {
@@ -35,6 +39,9 @@ type FetchAnswer struct {
 	LogStart int64
 	// Diverging is set if the follower has records or epochs that the leader lacks.
 	Diverging *EpochEnd
+	// Compacted is true if an offset between the follower's log end and the end of the records has
+	// no record any more. It matters only while MayMissDeletions is true.
+	Compacted bool
 }
 
 // Action says what a follower does with an answer.
@@ -52,17 +59,19 @@ const (
 	Restart
 	// BackOff before the next fetch.
 	BackOff
+	// Recopy the log: truncate it at Step.Offset, which is its start, and call Truncated.
+	Recopy
 )
 
 // String returns the action in lower case.
 func (a Action) String() string {
-	return [...]string{"ignore", "append", "truncate", "restart", "back off"}[a]
+	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy"}[a]
 }
 
 // Step is the next thing that a follower does to its log.
 type Step struct {
 	Action Action
-	Offset int64 // for Truncate and Restart
+	Offset int64 // for Truncate, Restart and Recopy
 }
 
 // NextFetch returns what to ask of the leader, or false if there is nobody to follow or a
@@ -105,9 +114,28 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 		// offsets of this one. Its records may never have been committed, so the high
 		// watermark must not pass over them.
 		return Step{Action: Restart, Offset: a.LogStart}
+	case a.Compacted && c.mayMissDeletions:
+		return Step{Action: Recopy, Offset: c.logStart}
 	}
 	return Step{Action: AppendRecords}
 }
+
+// noteAbsence notes whether tombstones or transaction markers may have been dropped that this log
+// never got. The others keep them for a replica that is out of sync. But they keep none for a
+// broker that is no replica for a while, nor for a copy of a disk that somebody restores later.
+//
+// Nothing in a log from before the start shows whether that has happened. Neither does an image that
+// skips some changes: they may have removed the replica and added it again. So such a log goes on
+// only as long as the leader still has every record that it lacks. Otherwise it is copied anew.
+// That endangers no committed record: only those are compacted, so this log is not complete.
+func (c *Core) noteAbsence(st State) {
+	skipped := st.PartitionEpoch > c.partitionEpoch+1 && st.LeaderEpoch > c.leaderEpoch
+	inSync := slices.Contains(st.ISR, c.cfg.NodeID)
+	c.mayMissDeletions = (c.mayMissDeletions || skipped) && !inSync && c.logStart < c.logEnd
+}
+
+// MayMissDeletions reports whether Fetched looks at FetchAnswer.Compacted.
+func (c *Core) MayMissDeletions() bool { return c.mayMissDeletions }
 
 // diverged finds where to truncate. The leader names an epoch, and the logs can agree only
 // up to the lower of their two end offsets for it. If this log lacks that epoch, they may
@@ -148,6 +176,7 @@ func (c *Core) Truncated(log LogEnds) Effects {
 	c.setLog(log)
 	c.durable, c.markerEnd = min(c.durable, c.logEnd), min(c.markerEnd, c.logEnd)
 	c.leaderHW = UnknownOffset
+	c.mayMissDeletions = c.mayMissDeletions && c.logStart < c.logEnd
 	c.clampHighWatermark()
 	return c.effects()
 }

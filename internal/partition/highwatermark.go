@@ -7,6 +7,7 @@ func (c *Core) LocalAppended(nowMs, logEnd int64) Effects {
 	if logEnd > c.logEnd {
 		c.logEnd = logEnd
 	}
+	c.refusals.open = false
 	return c.advance(nowMs)
 }
 

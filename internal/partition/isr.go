@@ -18,6 +18,8 @@ type AlterPartition struct {
 	Recovered bool
 	// Fsynced is the new value of State.Fsynced.
 	Fsynced bool
+	// HandOver asks the controller to take the leader out of the ISR and to elect another member.
+	HandOver bool
 }
 
 // ISRMember is a replica in the proposed ISR. BrokerEpoch is the one that the replica
@@ -59,8 +61,8 @@ func (c *Core) expand(r *remote) *AlterPartition {
 }
 
 // Tick proposes to remove followers that have been behind for longer than the lag limit,
-// and stalled ones as long as min ISR others remain. It also keeps State.Fsynced up to date.
-// Call it several times within each of the two limits.
+// and stalled ones as long as min ISR others remain. It also keeps State.Fsynced up to date,
+// and hands over if appends fail. Call it several times within each of the two limits.
 func (c *Core) Tick(nowMs int64) Effects {
 	if c.role != RoleLeader {
 		return c.effects()
@@ -76,8 +78,16 @@ func (c *Core) Tick(nowMs int64) Effects {
 			isr = slices.DeleteFunc(isr, func(id int32) bool { return id == r.id })
 		}
 	}
-	if len(isr) < len(c.committed) || c.claimsFsynced() != c.fsynced {
+	// The controller keeps others eligible while it doubts that this leader lives. Any proposal
+	// shows that it does.
+	doubted := c.othersEligible && len(c.committed) >= c.minISR()
+	handOver := c.wantsHandOver(nowMs, isr)
+	if len(isr) < len(c.committed) || c.claimsFsynced() != c.fsynced || doubted || handOver {
 		fx.Alter = c.propose(isr) // until this is confirmed, the maximal ISR keeps the removed replicas
+	}
+	if handOver {
+		fx.Alter.HandOver, c.pending.sent.HandOver = true, true
+		c.refusals = refusals{notBeforeMs: nowMs + c.cfg.LagTimeMaxMs, restUntilMs: nowMs + restMs}
 	}
 	return fx
 }

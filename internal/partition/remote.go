@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 const (
@@ -14,6 +15,7 @@ const (
 // remote is the leader's view of one follower (Replica.java).
 type remote struct {
 	id                 int32
+	dir                types.UUID
 	logStart           int64
 	logEnd             int64 // the offset of its last fetch
 	durable            int64 // the durable end it reports; UnknownOffset if it reports none
@@ -52,6 +54,8 @@ func (c *Core) caughtUp(r *remote, nowMs int64) bool {
 	return r.position(c.strict()) == c.logEnd || nowMs-r.lastCaughtUpMs <= c.cfg.LagTimeMaxMs
 }
 
+func (r *remote) disk() Disk { return Disk{Broker: r.id, Dir: r.dir} }
+
 // moved notes that the follower is not stalled.
 func (r *remote) moved() { r.awaited, r.stalled = false, false }
 
@@ -86,7 +90,11 @@ func (c *Core) ReplicaFetched(nowMs int64, f ReplicaFetch) (Effects, kerrors.Cod
 		return c.effects(), kerrors.NotLeaderOrFollower
 	}
 	r := &c.remotes[i]
+	before := r.position(c.strict())
 	r.fetched(nowMs, f, c.strict())
+	if c.watchesStalls() && before != UnknownOffset && r.position(true) > before {
+		c.paces().Moved(r.disk(), nowMs)
+	}
 	fx := c.advance(nowMs)
 	if alter := c.expand(r); alter != nil {
 		fx.Alter = alter

@@ -25,6 +25,7 @@ func (c *Core) BecomeLeader(nowMs int64, st State, log LogEnds) Effects {
 	c.setLog(log)
 	c.clampHighWatermark()
 	c.setRegistration(st)
+	c.mayMissDeletions = false
 	// One image can hold several elections. If an epoch is missing, another broker may have
 	// led it, and the followers may have truncated what they reported to this one.
 	interrupted := !wasLeader || st.LeaderEpoch > c.leaderEpoch+1
@@ -58,8 +59,13 @@ func (c *Core) BecomeFollower(st State, log LogEnds) Effects {
 	fx := Effects{RoleChanged: c.role == RoleLeader, NewEpoch: st.LeaderEpoch > c.leaderEpoch}
 	c.setLog(log)
 	c.clampHighWatermark()
+	c.noteAbsence(st)
 	c.setRegistration(st)
 	c.role = RoleFollower
+	c.refusals.open = false
+	if slices.Contains(st.ISR, c.cfg.NodeID) {
+		c.refusals.restUntilMs = 0 // the leader waits for it
+	}
 	if fx.NewEpoch {
 		c.leaderHW = UnknownOffset
 	}
@@ -116,7 +122,7 @@ func (c *Core) commitISR(isr []int32, recovering bool) {
 func (c *Core) setRemotes(nowMs int64, st State, newLeader, newEpoch bool) {
 	old := c.remotes
 	c.remotes = nil
-	for _, id := range st.Replicas {
+	for n, id := range st.Replicas {
 		if id == c.cfg.NodeID {
 			continue
 		}
@@ -124,6 +130,9 @@ func (c *Core) setRemotes(nowMs int64, st State, newLeader, newEpoch bool) {
 			lastFetchLeaderEnd: UnknownOffset, brokerEpoch: epochNone}
 		if i := slices.IndexFunc(old, func(o remote) bool { return o.id == id }); i >= 0 {
 			r = old[i]
+		}
+		if n < len(st.Directories) {
+			r.dir = st.Directories[n]
 		}
 		if newEpoch {
 			r.reset(nowMs, c.logEnd, newLeader, slices.Contains(st.ISR, id))

@@ -19,8 +19,8 @@ import (
 //	follower epoch=6 pe=2 leader=2 replicas=1,2,3 [end=]
 //	append end=10 [now=] | durable at=10 [now=] | fetch id=2 at=10 [durable=] [epoch=] [start=] [now=]
 //	fetched-log end= durable= leader-hw= | truncate end=
-//	next-fetch epochs=(1,1,3)   the epoch of each record | answer [code=] [start=] [diverging=(epoch,end)]
-//	tick now= | alter-result [token=] [code=] [epoch=] [pe=] [isr=] | configure [min-isr=] [strict|replicated]
+//	next-fetch epochs=(1,1,3)   the epoch of each record | answer [code=] [start=] [diverging=(epoch,end)] [compacted]
+//	refused | tick now= | alter-result [token=] [code=] [epoch=] [pe=] [isr=] | configure [min-isr=] [strict|replicated]
 //	admit acks=-1 | acked required=10 [acks=-1] [reign=] | serve [epoch=4] [leader-only] | low | resign
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -112,7 +112,7 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 		h.asked, ok = h.c.NextFetch(h.epochs)
 		return fmt.Sprintf("%t %+v owes=%t\n", ok, h.asked, h.c.OwesDurable())
 	case "answer":
-		answer := FetchAnswer{Code: codeNamed(a), LogStart: a.int("start", -1)}
+		answer := FetchAnswer{Code: codeNamed(a), LogStart: a.int("start", -1), Compacted: d.HasArg("compacted")}
 		if end := a.ids("diverging"); end != nil {
 			answer.Diverging = &EpochEnd{Epoch: end[0], EndOffset: int64(end[1])}
 		}
@@ -135,7 +135,7 @@ func (h *harness) input(a args) (fx Effects, note string) {
 	case "leader", "follower":
 		st := State{
 			Leader: int32(a.int("leader", int64(h.cfg.NodeID))), LeaderEpoch: int32(a.int("epoch", 0)), PartitionEpoch: int32(a.int("pe", 0)),
-			Replicas: a.ids("replicas"), ISR: a.ids("isr"), Recovering: a.d.HasArg("recovering"),
+			Replicas: a.ids("replicas"), ISR: a.ids("isr"), Recovering: a.d.HasArg("recovering"), OthersEligible: a.d.HasArg("others-eligible"),
 		}
 		if a.d.Cmd == "leader" {
 			return h.c.BecomeLeader(h.now, st, h.log), ""
@@ -160,6 +160,8 @@ func (h *harness) input(a args) (fx Effects, note string) {
 	case "truncate":
 		h.log.Durable = min(h.log.Durable, h.log.End)
 		return h.c.Truncated(h.log), ""
+	case "refused":
+		return h.c.AppendRefused(h.now), ""
 	case "tick":
 		return h.c.Tick(h.now), ""
 	case "alter-result":
@@ -209,6 +211,9 @@ func (h *harness) describe(fx Effects) string {
 	}
 	if fx.Alter != nil && fx.Alter.Fsynced {
 		b.WriteString("claims that all is fsynced\n")
+	}
+	if fx.Alter != nil && fx.Alter.HandOver {
+		b.WriteString("asks to hand over\n")
 	}
 	fmt.Fprintf(&b, "%s hw=%d isr=%v", h.c.role, h.c.HighWatermark(), h.c.committed)
 	if len(h.c.maximal) != len(h.c.committed) {

@@ -30,23 +30,35 @@ func (c *Core) claimsFsynced() bool {
 	})
 }
 
-// findStalled marks the followers that have kept records waiting for StallTimeMaxMs without
-// any progress. Strict durability waits for the slowest disk, so one that hangs must not
-// get the whole lag limit. Only records that the leader has fsynced count: if its own disk
-// is as slow, removing a follower gains nothing.
+func (c *Core) watchesStalls() bool { return c.strict() && c.cfg.StallTimeMaxMs > 0 }
+
+func (c *Core) paces() PaceKeeper {
+	if c.cfg.Paces != nil {
+		return c.cfg.Paces
+	}
+	return &c.ownPaces
+}
+
+// findStalled marks the followers that have kept records waiting without any progress (see
+// Paces.Stalled). Strict durability waits for the slowest disk, so one that hangs must not get
+// the whole lag limit. Only records that the leader has fsynced count: if its own disk is as
+// slow, removing a follower gains nothing.
 func (c *Core) findStalled(nowMs int64) {
 	own := c.position()
 	for i := range c.remotes {
 		r := &c.remotes[i]
 		switch {
-		case !c.strict() || c.cfg.StallTimeMaxMs <= 0:
+		case !c.watchesStalls():
 			r.moved()
 		case max(r.position(true), c.hw) >= own:
 			r.awaited = false
 		case !r.awaited:
 			r.awaited, r.awaitedSinceMs = true, nowMs
-		case nowMs-r.awaitedSinceMs >= c.cfg.StallTimeMaxMs:
-			r.stalled = true
+		case !r.stalled && nowMs-r.awaitedSinceMs >= c.cfg.StallTimeMaxMs:
+			r.stalled = c.paces().Stalled(r.disk(), nowMs, Wait{
+				SinceMs: r.awaitedSinceMs, InSync: slices.Contains(c.committed, r.id),
+				StallTimeMaxMs: c.cfg.StallTimeMaxMs, LagTimeMaxMs: c.cfg.LagTimeMaxMs,
+			})
 		}
 	}
 }

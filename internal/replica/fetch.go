@@ -85,7 +85,7 @@ func (in *FetchInput) visibleEnd(l *log.Log) int64 {
 func (m *Manager) read(in *FetchInput, results []FetchResult) (bytes int, urgent bool) {
 	budget := int(in.MaxBytes)
 	if in.ReplicaID == consumerReplica {
-		in.nowMs = m.opts.NowMs() // one look at the clock for all partitions
+		in.nowMs = m.opts.SteadyMs() // one look at the clock for all partitions
 	}
 	for i := range in.Partitions {
 		res := &results[i]

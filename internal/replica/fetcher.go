@@ -161,6 +161,9 @@ func (f *fetcher) adopt() bool {
 		fp := old[key]
 		if fp == nil || fp.p != p || fp.leaderEpoch != epoch {
 			fp = &followed{p: p, leaderEpoch: epoch}
+			if rest := p.rest(); rest > 0 {
+				fp.trouble.until = time.Now().Add(rest)
+			}
 			f.session.Reset() // to hear the leader's offsets even if they have not changed
 		}
 		f.parts[key] = fp

@@ -41,6 +41,7 @@ func newFakeLeader(t *testing.T, fs vfs.FS) *fakeLeader {
 	l := &fakeLeader{rig: newRig(t, fs), fetches: make(chan receivedFetch)}
 	l.opts.Listener, l.opts.BrokerEpoch = "BROKERS", func() int64 { return 11 }
 	l.opts.Config.SocketTimeoutMs = time.Hour.Milliseconds()
+	l.checkpointMs = time.Hour.Milliseconds() // a checkpoint would fsync what the follower forgets to
 	l.opts.Dial = func(context.Context, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go l.serve(ours)

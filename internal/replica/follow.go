@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
 )
 
@@ -27,6 +30,14 @@ func (p *Partition) nextFetch() (at partition.FetchPosition, owes, ok bool) {
 	return at, p.core.OwesDurable(), ok
 }
 
+// rest returns how long to wait before the first fetch from a new leader.
+func (p *Partition) rest() time.Duration {
+	now := p.m.opts.SteadyMs()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Duration(p.core.RestMs(now)) * time.Millisecond
+}
+
 func (p *Partition) owesDurable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -41,6 +52,9 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 	defer p.leadership.RUnlock()
 	l := p.view.Load().log
 	p.mu.Lock()
+	if p.core.MayMissDeletions() {
+		a.Compacted = lacksRecords(a.records, asked.Offset)
+	}
 	next := p.core.Fetched(asked, a.FetchAnswer, l)
 	p.mu.Unlock()
 	var err error
@@ -59,11 +73,26 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 			}
 			return c.FollowerAppended(logEnds(l), a.highWatermark)
 		})
-	case partition.Truncate, partition.Restart:
+	case partition.Truncate, partition.Restart, partition.Recopy:
 		err = p.cut(l, asked, next)
 		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(l)) })
 	}
 	return next.Action, err
+}
+
+// lacksRecords reports whether compaction has removed a record between offset next and the end of
+// batches. It reads only their headers.
+func lacksRecords(batches []byte, next int64) bool {
+	for b, err := range record.Batches(batches) {
+		if err != nil {
+			break // the answer may end within a batch, and the append refuses a damaged one
+		}
+		if b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta() {
+			return true
+		}
+		next = b.NextOffset()
+	}
+	return false
 }
 
 func (p *Partition) cut(l *log.Log, asked partition.FetchPosition, to partition.Step) error {
@@ -72,7 +101,9 @@ func (p *Partition) cut(l *log.Log, asked partition.FetchPosition, to partition.
 		logger.Info("the leader does not have the records that come next; starting again at its log start")
 		return l.TruncateFullyAndStartAt(to.Offset)
 	}
-	if to.Offset < asked.Offset {
+	if to.Action == partition.Recopy {
+		logger.Info("the leader has compacted records that this replica lacks, and deletions may be among them; copying the whole log again")
+	} else if to.Offset < asked.Offset {
 		logger.Info("removing records that the leader does not have")
 	}
 	return l.TruncateTo(to.Offset)

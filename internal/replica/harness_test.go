@@ -30,6 +30,8 @@ type rig struct {
 	cfg    map[string]config.TopicConfig
 	opts   Options
 	dirs   []string
+
+	checkpointMs int64 // 0 is the default
 }
 
 const self int32 = 1
@@ -65,7 +67,7 @@ func (r *rig) start() *rig {
 	r.m = New(r.opts)
 	logs, err = log.OpenManager(log.ManagerOptions{
 		FS: r.fs, Dirs: r.set.Dirs, OnDurable: r.m.OnDurable, OnDirOffline: r.m.OnDirOffline,
-		Config: config.Defaults().Log, Defaults: config.DefaultTopicConfig(),
+		Config: config.Defaults().Log, Defaults: config.DefaultTopicConfig(), CheckpointMs: r.checkpointMs,
 	})
 	if err != nil {
 		r.t.Fatal(err)

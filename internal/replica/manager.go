@@ -30,6 +30,10 @@ type Manager struct {
 
 	replicated    chan struct{} // see Replicated
 	setReplicated func()
+	leaderless    chan struct{} // see Leaderless
+
+	paces                     paces
+	isrShrinks, isrExpansions atomic.Int64
 
 	checkpoints checkpoints
 	stop        chan struct{}
@@ -47,7 +51,7 @@ type Manager struct {
 // New returns a manager without logs. First pass its OnDurable and OnDirOffline methods
 // to the log manager's options, then pass the log manager to Start.
 func New(opts Options) *Manager {
-	m := &Manager{opts: opts.withDefaults(), stop: make(chan struct{}), replicated: make(chan struct{})}
+	m := &Manager{opts: opts.withDefaults(), stop: make(chan struct{}), replicated: make(chan struct{}), leaderless: make(chan struct{}, 1)}
 	m.setReplicated = sync.OnceFunc(func() { close(m.replicated) })
 	m.table.Store(&table{byName: map[string]*hosted{}})
 	m.image.Store(image.Empty())

@@ -29,6 +29,7 @@ func (m *Manager) ApplyDelta(d *image.Delta, im *image.Image) {
 	changes := d.LocalChanges(m.opts.NodeID)
 	m.deleteAll(changes.Deletes)
 	m.createAll(im, changes)
+	m.noteChanges(changes)
 	m.applyConfigs(d, im)
 	m.applyBrokers(d)
 }
@@ -169,6 +170,10 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	if len(st.Replicas) > 1 || st.Fsynced {
 		m.setReplicated()
 	}
+	if p.fsynced != st.Fsynced {
+		p.fsynced = st.Fsynced
+		l.Reconfigure(p.logConfig(p.cfg))
+	}
 	if fx := p.takeRole(l, st); fx.NewEpoch && st.Leader == m.opts.NodeID {
 		// Record the epoch before p.leadership is released and appends can begin. Do it
 		// outside p.mu, because the flusher must not wait for this write. On a full disk,
@@ -189,7 +194,7 @@ func (p *Partition) takeRole(l *log.Log, st partition.State) (fx partition.Effec
 		p.core = partition.New(p.coreConfig(p.cfg), l.HighWatermark())
 	}
 	if st.Leader == p.m.opts.NodeID {
-		fx = p.core.BecomeLeader(p.m.opts.NowMs(), st, logEnds(l))
+		fx = p.core.BecomeLeader(p.m.opts.SteadyMs(), st, logEnds(l))
 	} else {
 		fx = p.core.BecomeFollower(st, logEnds(l))
 		p.listener.Store(nil) // what that coordinator waits for may be truncated now
@@ -243,14 +248,19 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	if failed {
 		return nil, kerrors.New(kerrors.KafkaStorageError, "%s may be in a directory that is not online (assigned to %s)", tp, assigned)
 	}
-	return m.logs.Create(tp, p.tp.TopicID, p.cfg)
+	l, err := m.logs.Create(tp, p.tp.TopicID, p.cfg)
+	if err == nil && len(reg.Replicas) == 1 {
+		m.opts.Logger.Warn("the only replica of a partition was in a data directory that this broker does not have any more; it begins again empty",
+			"partition", tp.String(), "directoryID", assigned.String())
+	}
+	return l, err
 }
 
 // StateOf returns what the core of a partition needs of its registration.
 func StateOf(reg *image.Partition) partition.State {
 	return partition.State{
 		Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch, PartitionEpoch: reg.PartitionEpoch,
-		Replicas: reg.Replicas, ISR: reg.ISR, Adding: reg.AddingReplicas, Removing: reg.RemovingReplicas,
+		Replicas: reg.Replicas, Directories: reg.Directories, ISR: reg.ISR, Adding: reg.AddingReplicas, Removing: reg.RemovingReplicas,
 		Recovering: reg.LeaderRecoveryState != 0, Fsynced: reg.Fsynced, OthersEligible: reg.OthersEligible(),
 	}
 }
@@ -325,7 +335,7 @@ func (m *Manager) reconfigure(parts []*Partition, cfg topicConfig) {
 			continue
 		}
 		if v := p.view.Load(); v.check() == kerrors.None {
-			v.log.Reconfigure(cfg)
+			v.log.Reconfigure(p.logConfig(cfg))
 		}
 		p.step(func(c *partition.Core, now int64) partition.Effects {
 			p.cfg = cfg

@@ -31,7 +31,7 @@ func failDuring(t *testing.T, change string, step int) (failed bool) {
 	r.opts.Leadership = []LeadershipListener{events}
 	left := 0
 	var late func()
-	r.opts.NowMs = func() int64 {
+	r.opts.SteadyMs = func() int64 {
 		if left--; left == 0 {
 			dir, broken := r.set.Dirs[0], errors.New("injected")
 			failed = true

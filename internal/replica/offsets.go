@@ -78,7 +78,7 @@ func (p *Partition) listOffset(in *ListOffsetsInput, q *ListOffsetsPartition, re
 		return c
 	}
 	if in.Readers {
-		res.Readers = p.readers.all(v.LeaderEpoch, p.m.opts.NowMs())
+		res.Readers = p.readers.all(v.LeaderEpoch, p.m.opts.SteadyMs())
 	}
 	l := v.log
 	client := in.ReplicaID == consumerReplica

@@ -41,8 +41,11 @@ type Options struct {
 	// create a log that may exist there.
 	Dirs       []*logdir.Dir
 	FailedDirs []string
-	// NowMs is the wall clock. Default: the system's.
+	// NowMs is the wall clock, for timestamps. Default: the system's.
 	NowMs func() int64
+	// SteadyMs measures how long followers lag and readers rest. Nobody can set it, and it begins
+	// far above 0, which the cores take for long ago. Default: the system's monotonic clock.
+	SteadyMs func() int64
 	// TopicConfig resolves the configuration of a topic. Required.
 	TopicConfig func(im *image.Image, topic string) config.TopicConfig
 	Config      config.ReplicaConfig
@@ -71,9 +74,16 @@ type Options struct {
 	Logger  *slog.Logger
 }
 
+// steadyStartMs is more than any lag limit that makes sense: about 35 years.
+const steadyStartMs = 1 << 40
+
 func (o Options) withDefaults() Options {
 	if o.NowMs == nil {
 		o.NowMs = func() int64 { return time.Now().UnixMilli() }
+	}
+	if o.SteadyMs == nil {
+		start := time.Now()
+		o.SteadyMs = func() int64 { return steadyStartMs + time.Since(start).Milliseconds() }
 	}
 	if o.MaxParked == 0 {
 		o.MaxParked = 200_000

@@ -43,7 +43,9 @@ type Partition struct {
 	// leader epoch.
 	leadership sync.RWMutex
 
-	missing bool // its log could not be created; only changes of metadata use this
+	// Only changes of metadata use these two.
+	missing bool // its log could not be created
+	fsynced bool // partition.State.Fsynced (see logConfig)
 
 	mu   sync.Mutex // guards core and cfg
 	core *partition.Core
@@ -85,7 +87,18 @@ func (p *Partition) coreConfig(cfg config.TopicConfig) partition.Config {
 	return partition.Config{
 		NodeID: p.m.opts.NodeID, LagTimeMaxMs: p.m.opts.Config.LagTimeMaxMs, MinISR: max(cfg.MinInsyncReplicas, 1),
 		Strict: cfg.Durability == config.Strict, StallTimeMaxMs: p.m.opts.Config.StallTimeMaxMs, Brokers: p.m.broker,
+		Paces: &p.m.paces,
 	}
+}
+
+// logConfig returns the settings for the log. Durability may differ between brokers, for example
+// while it is changed in one file after the other. Once a leader has promised that the partition is
+// fsynced, every acknowledgement waits for this replica's fsync, whatever this broker's setting is.
+func (p *Partition) logConfig(cfg config.TopicConfig) config.TopicConfig {
+	if p.fsynced {
+		cfg.Durability = config.Strict
+	}
+	return cfg
 }
 
 func logEnds(l *log.Log) partition.LogEnds {
@@ -121,7 +134,7 @@ func (p *Partition) settle(l *log.Log, fx partition.Effects) bool {
 // step gives one input to the core and carries out its effects. It only wakes the waker,
 // which completes waiting operations on other goroutines.
 func (p *Partition) step(input func(c *partition.Core, nowMs int64) partition.Effects) {
-	now := p.m.opts.NowMs()
+	now := p.m.opts.SteadyMs()
 	p.mu.Lock()
 	fx := input(p.core, now)
 	advanced := p.settle(p.view.Load().log, fx)

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
 const (
@@ -165,6 +166,9 @@ func (p *Partition) appendAsLeader(acks int16, in log.AppendInput) (log.AppendIn
 	in.LeaderEpoch = v.LeaderEpoch
 	info, err := v.log.AppendAsLeader(in)
 	if err != nil {
+		if vfs.IsShortage(err) {
+			p.step((*partition.Core).AppendRefused)
+		}
 		return info, v, err
 	}
 	if !info.Duplicate {

@@ -108,7 +108,8 @@ func TestKIP497_ISRExpandAndShrink(t *testing.T) {
 	ctl := &controller{asked: make(chan partition.AlterPartition, 10)}
 	var now atomic.Int64
 	now.Store(1_000_000)
-	r.opts.Controller, r.opts.NowMs = ctl, now.Load
+	r.opts.Controller, r.opts.SteadyMs = ctl, now.Load
+	r.opts.NowMs = func() int64 { return 2_000_000 - now.Load() } // somebody sets the wall clock back
 	r.start()
 	defer r.stop(true)
 	id := topicID(1)

@@ -1,7 +1,12 @@
 package replica
 
 import (
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -24,22 +29,91 @@ func (m *Manager) Replication(tp types.TopicPartition) (Replication, bool) {
 	return Replication{UnderMinISR: v.UnderMinISR(), Followers: p.core.Followers()}, v.Role == partition.RoleLeader && !v.Solo
 }
 
-// UnreportedDirs returns at most limit replicas that are in another data directory than the
-// metadata says, by the directory they are in. The controller needs to know that to choose
-// other leaders when a directory fails (KIP-858). Partitions without other replicas are left
-// out, because there is nobody to choose.
-func (m *Manager) UnreportedDirs(limit int) map[types.UUID][]types.TopicIDPartition {
-	im, out := m.image.Load(), map[types.UUID][]types.TopicIDPartition{}
-	for _, p := range m.table.Load().all() {
-		l := p.view.Load().log
-		id, reg := m.assigned(im, p.tp.TopicPartition())
-		if l == nil || reg == nil || id != p.tp.TopicID || len(reg.Replicas) == 1 {
+// ISRChanges returns how often a replica has left, and how often one has joined, the ISR of a
+// partition that this broker leads afterwards.
+func (m *Manager) ISRChanges() (shrinks, expansions int64) {
+	return m.isrShrinks.Load(), m.isrExpansions.Load()
+}
+
+// noteChanges feeds ISRChanges and Leaderless.
+func (m *Manager) noteChanges(changes image.LocalChanges) {
+	for _, lp := range changes.Leaders {
+		if lp.Before == nil {
 			continue
 		}
-		if known, _ := reg.Directory(m.opts.NodeID); known != l.Dir().ID && limit > 0 {
-			out[l.Dir().ID] = append(out[l.Dir().ID], p.tp)
-			limit--
+		for _, id := range lp.Before.ISR {
+			if !lp.After.InISR(id) {
+				m.isrShrinks.Add(1)
+			}
+		}
+		for _, id := range lp.After.ISR {
+			if !lp.Before.InISR(id) && id != m.opts.NodeID {
+				m.isrExpansions.Add(1)
+			}
+		}
+	}
+	if slices.ContainsFunc(changes.Followers, func(lp image.LocalPartition) bool { return m.awaitsElection(lp.After) }) {
+		signal(m.leaderless)
+	}
+}
+
+// awaitsElection reports whether this broker's replica has crashed and could lead a partition that
+// has no leader.
+func (m *Manager) awaitsElection(reg *image.Partition) bool {
+	return reg.Leader == partition.NoLeader && slices.Contains(reg.Restarted, m.opts.NodeID)
+}
+
+// Leaderless returns a channel that gets a value when Reports has a new Candidacy.
+func (m *Manager) Leaderless() <-chan struct{} { return m.leaderless }
+
+// Report is what the controller has to learn about a replica.
+type Report struct {
+	TP  types.TopicIDPartition
+	Dir types.UUID
+	// Candidacy is nil unless the replica waits to be elected.
+	Candidacy *Candidacy
+}
+
+// Candidacy describes the log of a replica that has crashed. The controller compares it with that
+// of another one, because either may come from an old copy of a disk.
+type Candidacy struct {
+	LeaderEpoch int32 // in which nobody leads
+	LastEpoch   int32 // of the last record, or -1
+	LogEnd      int64
+	// Complete are the brokers whose replicas count as having all committed records.
+	Complete []int32
+}
+
+// Reports returns the replicas that wait to be elected, and those that are in another data
+// directory than the metadata says. The controller needs to know the directory to choose other
+// leaders when one fails (KIP-858), and it elects no replica in a directory that is gone. An only
+// replica for which the metadata names no directory is left out, because neither applies to it.
+func (m *Manager) Reports() []Report {
+	var out []Report
+	im := m.image.Load()
+	for _, p := range m.table.Load().all() {
+		v := p.view.Load()
+		id, reg := m.assigned(im, p.tp.TopicPartition())
+		if v.log == nil || reg == nil || id != p.tp.TopicID {
+			continue
+		}
+		r := Report{TP: p.tp, Dir: v.log.Dir().ID}
+		if m.awaitsElection(reg) && v.readable(reg.LeaderEpoch, false) == kerrors.None {
+			r.Candidacy = candidacy(v.log, reg)
+		}
+		known, _ := reg.Directory(m.opts.NodeID)
+		if r.Candidacy != nil || known != r.Dir && (len(reg.Replicas) > 1 || !known.Reserved()) {
+			out = append(out, r)
 		}
 	}
 	return out
+}
+
+// candidacy reads a log that does not change, because it has no leader to follow.
+func candidacy(l *log.Log, reg *image.Partition) *Candidacy {
+	c := &Candidacy{LeaderEpoch: reg.LeaderEpoch, LastEpoch: -1, LogEnd: l.LogEndOffset(), Complete: slices.Concat(reg.ELR, reg.Restarted)}
+	if epoch, ok := l.EpochForOffset(c.LogEnd - 1); ok && c.LogEnd > l.LogStartOffset() {
+		c.LastEpoch = epoch
+	}
+	return c
 }

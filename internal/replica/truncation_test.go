@@ -31,7 +31,7 @@ func TestDurableEndFromBeforeATruncation(t *testing.T) {
 	// clock just before it takes its lock, the last moment at which a truncation can come first.
 	var p *Partition
 	opts := r.opts
-	opts.NowMs = func() int64 {
+	opts.SteadyMs = func() int64 {
 		if err := l.TruncateTo(0); err != nil {
 			t.Fatal(err)
 		}

@@ -7,16 +7,24 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/replica"
 	"github.com/tidemark-io/tidemark/internal/vfs/diskwatch"
 )
 
-// diskReportInterval is how often a broker looks for news about its disks.
-const diskReportInterval = 500 * time.Millisecond
+const (
+	// diskReportInterval is how often a broker looks for news about its disks.
+	diskReportInterval = 500 * time.Millisecond
+	// electionPatience is how long a restarted replica waits for an election before it says so.
+	electionPatience = 10 * time.Second
+)
 
 // reportDisks tells the controller what it needs to move leaderships away from a bad disk,
-// until ctx ends. It begins when there is another replica that could take over.
+// until ctx ends. That begins when there is another replica that could take over. The first report
+// of the replicas is made at once, so that they can lead as soon as the broker is unfenced.
 func (s *Server) reportDisks(ctx context.Context) {
-	for _, report := range []func(context.Context){s.reportStall, s.reportDirs, s.declineQuorum} {
+	go s.keepReportingReplicas(ctx, s.reportReplicas(ctx))
+	for _, report := range []func(context.Context){s.reportStall, s.declineQuorum} {
 		go func() {
 			select {
 			case <-s.replicas.Replicated():
@@ -54,28 +62,75 @@ func (s *Server) declineQuorum(context.Context) {
 	}
 }
 
-// reportDirs sends AssignReplicasToDirs. It needs no answer: what the metadata does not show
-// by the next call is sent again.
-func (s *Server) reportDirs(ctx context.Context) {
-	req := kmsg.NewPtrAssignReplicasToDirsRequest()
-	req.BrokerID, req.BrokerEpoch = s.cfg.NodeID, s.broker.Epoch()
-	for id, replicas := range s.replicas.UnreportedDirs(maxPartitionsPerRequest) {
-		dir := kmsg.AssignReplicasToDirsRequestDirectory{ID: id}
-		for i, tp := range replicas {
-			if i == 0 || tp.TopicID != replicas[i-1].TopicID {
-				dir.Topics = append(dir.Topics, kmsg.AssignReplicasToDirsRequestDirectoryTopic{TopicID: tp.TopicID})
-			}
-			t := &dir.Topics[len(dir.Topics)-1]
-			t.Partitions = append(t.Partitions, kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: tp.Partition})
+// keepReportingReplicas repeats reportReplicas until ctx ends. Without other replicas, nothing new
+// comes up after the start.
+func (s *Server) keepReportingReplicas(ctx context.Context, open []replica.Report) {
+	var waitingSince time.Time
+	for warned := false; ; open = s.reportReplicas(ctx) {
+		i := slices.IndexFunc(open, func(r replica.Report) bool { return r.Candidacy != nil })
+		switch {
+		case i < 0:
+			waitingSince, warned = time.Time{}, false
+		case waitingSince.IsZero():
+			waitingSince = time.Now()
+		case !warned && time.Since(waitingSince) > electionPatience:
+			warned = true
+			s.log.Warn("partitions have no leader: this broker has crashed, and its logs must be compared with those of a second complete replica; "+
+				"start one, or if all are gone for good, run an unclean election",
+				"first", open[i].TP.TopicPartition().String(), "completeReplicas", open[i].Candidacy.Complete)
 		}
-		req.Directories = append(req.Directories, dir)
+		if len(open) == 0 {
+			select {
+			case <-s.replicas.Replicated():
+			case <-ctx.Done():
+			}
+		}
+		select {
+		case <-time.After(diskReportInterval):
+		case <-s.replicas.Leaderless():
+		case <-ctx.Done():
+			return
+		}
 	}
-	if len(req.Directories) == 0 {
-		return
+}
+
+// reportReplicas sends AssignReplicasToDirs, and returns what there was to report. It needs no
+// answer: what the metadata does not show by the next call is sent again.
+func (s *Server) reportReplicas(ctx context.Context) []replica.Report {
+	reports := s.replicas.Reports()
+	for some := range slices.Chunk(reports, maxPartitionsPerRequest) {
+		req := dirsRequest(some)
+		req.BrokerID, req.BrokerEpoch = s.cfg.NodeID, s.broker.Epoch()
+		ctx, cancel := context.WithTimeout(ctx, partitionRequestTimeout)
+		_, err := s.isrChannel.Send(ctx, req)
+		cancel()
+		if err != nil {
+			s.log.Debug("the controller did not take the directories of replicas", "error", err)
+			break
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, partitionRequestTimeout)
-	defer cancel()
-	if _, err := s.isrChannel.Send(ctx, req); err != nil {
-		s.log.Debug("the controller did not take the directories of replicas", "error", err)
+	return reports
+}
+
+func dirsRequest(reports []replica.Report) *kmsg.AssignReplicasToDirsRequest {
+	req := kmsg.NewPtrAssignReplicasToDirsRequest()
+	for _, r := range reports {
+		i := slices.IndexFunc(req.Directories, func(d kmsg.AssignReplicasToDirsRequestDirectory) bool { return d.ID == r.Dir })
+		if i < 0 {
+			i, req.Directories = len(req.Directories), append(req.Directories, kmsg.AssignReplicasToDirsRequestDirectory{ID: r.Dir})
+		}
+		dir := &req.Directories[i]
+		if n := len(dir.Topics); n == 0 || dir.Topics[n-1].TopicID != r.TP.TopicID {
+			dir.Topics = append(dir.Topics, kmsg.AssignReplicasToDirsRequestDirectoryTopic{TopicID: r.TP.TopicID})
+		}
+		p := kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: r.TP.Partition}
+		if c := r.Candidacy; c != nil {
+			apis.ReplicaLeaderEpoch.Set(&p.UnknownTags, int64(c.LeaderEpoch))
+			apis.ReplicaLastEpoch.Set(&p.UnknownTags, int64(c.LastEpoch))
+			apis.ReplicaLogEnd.Set(&p.UnknownTags, c.LogEnd)
+		}
+		t := &dir.Topics[len(dir.Topics)-1]
+		t.Partitions = append(t.Partitions, p)
 	}
+	return req
 }

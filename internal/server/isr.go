@@ -100,6 +100,9 @@ func (s *isrSender) request(batch []proposal) *kmsg.AlterPartitionRequest {
 		if a.Fsynced {
 			apis.FlagFsynced.Set(&p.UnknownTags)
 		}
+		if a.HandOver {
+			apis.FlagHandOver.Set(&p.UnknownTags)
+		}
 		i, ok := topics[a.key.TopicID]
 		if !ok {
 			i, topics[a.key.TopicID] = len(req.Topics), len(req.Topics)

@@ -31,6 +31,7 @@ func (s *Server) collectMetrics(context.Context) error {
 		s.metrics.CollectPurgatory(kind, waiting)
 	}
 	s.metrics.CollectRecovery(s.logs.SetAsideBatches)
+	s.metrics.CollectISRChanges(s.replicas.ISRChanges)
 	s.metrics.CollectCleaner(s.cleanerSample)
 	s.metrics.CollectPartitions(s.partitionSamples)
 	s.metrics.CollectTransactions(s.transactionSample)

@@ -26,6 +26,7 @@ type broker struct {
 	image       *image.Image
 	replicas    [topicCount]*replica
 	stopping    bool
+	paces       partition.Paces
 }
 
 func startBroker(p *process) *broker {
@@ -97,19 +98,27 @@ func (b *broker) stop() {
 	b.w.after(b.w.drawDurationMs(), n.start)
 }
 
-// assignDirs tells the controller about replicas that are on a new disk (KIP-858).
+// assignDirs tells the controller about replicas that are on a new disk (KIP-858), and about the
+// logs of those that wait to be elected.
 func (b *broker) assignDirs() {
 	for _, r := range b.replicas {
 		if r == nil {
 			continue
 		}
-		if dir, _ := r.registration.Directory(b.node.id); dir == b.node.dir {
+		var p kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition
+		if reg := r.registration; reg.Leader == partition.NoLeader && slices.Contains(reg.Restarted, b.node.id) {
+			apis.ReplicaLeaderEpoch.Set(&p.UnknownTags, int64(reg.LeaderEpoch))
+			apis.ReplicaLogEnd.Set(&p.UnknownTags, r.log.end())
+			if last := r.log.at(r.log.end() - 1); last != nil {
+				apis.ReplicaLastEpoch.Set(&p.UnknownTags, int64(last.epoch))
+			}
+		} else if dir, _ := reg.Directory(b.node.id); dir == b.node.dir {
 			continue
 		}
 		req := kmsg.NewPtrAssignReplicasToDirsRequest()
 		req.BrokerID, req.BrokerEpoch = b.node.id, b.epoch
 		req.Directories = []kmsg.AssignReplicasToDirsRequestDirectory{{ID: b.node.dir, Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{
-			{TopicID: r.topic.id, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: 0}}},
+			{TopicID: r.topic.id, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{p}},
 		}}}
 		ask(b.process, func(c *controller.Core) controller.Result[*kmsg.AssignReplicasToDirsResponse] {
 			return c.AssignReplicasToDirs(req)

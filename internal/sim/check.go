@@ -26,6 +26,12 @@ type history struct {
 	lossEpoch int32
 	acked     int
 	wasAlone  bool // it has had only one replica
+
+	// At droppedMs, the replicas dropped their tombstones below droppedBelow.
+	droppedBelow, droppedMs int64
+	// oldCopy has got an old copy of its disk after oldCopyStarts starts, and has not been in sync since.
+	oldCopy       *node
+	oldCopyStarts uint64
 }
 
 type position struct {
@@ -58,8 +64,13 @@ func (t *topic) checkMetadata(im *image.Image) {
 		t.w.result.Elections++
 		clean := slices.Contains(slices.Concat(before.ISR, before.ELR, before.Restarted), now.Leader)
 		if !clean && now.LeaderRecoveryState != 0 && (t.needsOperator(before) || t.mayLose(t.w.node(now.Leader))) {
-			t.lossEpoch, t.newest = now.LeaderEpoch, nil
+			t.lossEpoch, t.newest, t.droppedBelow = now.LeaderEpoch, nil, 0
 			clear(t.committed)
+		}
+	}
+	if n := t.oldCopy; n != nil && now.InISR(n.id) {
+		if b, _ := im.Cluster.Broker(n.id); startsIn(b.IncarnationID) > t.oldCopyStarts {
+			t.oldCopy = nil
 		}
 	}
 	t.checkElectable()
@@ -87,6 +98,14 @@ func (t *topic) checkAppend(l *diskLog, rec *record) {
 	last := l.at(l.end() - 1)
 	if rec.offset != l.end() || last != nil && rec.previous != nil && last != rec.previous {
 		t.violated("the log of n%d differs from its leader's below offset %d", l.node.id, rec.offset)
+	}
+}
+
+// checkContinued makes sure that a follower does not add records to a log that may still have what
+// a dropped tombstone had deleted.
+func (t *topic) checkContinued(l *diskLog, got *fetched) {
+	if got.Compacted && len(l.records) > 0 && l.begunMs < t.droppedMs && l.end() < t.droppedBelow {
+		t.violated("n%d continues a log that has missed tombstones, at offset %d", l.node.id, l.end())
 	}
 }
 
@@ -130,6 +149,7 @@ func (t *topic) checkElectable() {
 		for _, id := range ids {
 			n := t.w.node(id)
 			switch l := n.logs[t.index]; {
+			case n == t.oldCopy: // the controller cannot know; checkLeader sees it if n leads too early
 			case !holds(l, t.newest):
 				if !n.hasLossToReport(fsynced) {
 					t.violated("n%d may be elected but lacks committed offset %d", id, t.newest.offset)

@@ -12,6 +12,9 @@
 //   - An epoch and an offset name one record, with the same predecessors, on all disks.
 //   - A record below a high watermark is on every later leader, and on every replica that
 //     the controller could elect. With strict durability it is fsynced there.
+//   - That still holds for every leader if one replica at a time comes back from an old copy
+//     of its disk (RunOldCopies).
+//   - No replica continues a log that has missed a tombstone.
 //   - Consumers see only such records, and acks=all is answered only for them.
 //   - When the faults end, every partition recovers without help, unless it has lost the
 //     disks of all replicas that were known to be complete.

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
@@ -12,13 +14,20 @@ type fault func(w *world, n *node, durationMs int64)
 var faults = []fault{
 	crash((*node).kill), crash((*node).cutPower), crash((*node).loseDisk), cutAllPower, stopCleanly, pause,
 	isolate, cutOneWay, disturbNetwork, stallDisk, delayMetadata, moveController,
-	reassign, electPreferred, changeDurability, changeMinISR, deleteRecords,
+	reassign, electPreferred, changeDurability, changeMinISR, deleteRecords, fillDisk, dropTombstones,
+}
+
+// oldCopyFaults go with old copies of disks. They leave out what may leave such a copy as the only
+// replica that counts as complete: lost disks and reassignments.
+var oldCopyFaults = []fault{
+	crash((*node).kill), crash((*node).cutPower), cutAllPower, stopCleanly, pause, isolate, disturbNetwork, stallDisk,
+	delayMetadata, moveController, electPreferred, deleteRecords, dropTombstones,
 }
 
 // injectFaults uses only some kinds of faults in each run. With all of them at once, the
 // cluster would be down most of the time, and rare sequences would never be reached.
-func (w *world) injectFaults(from []fault) {
-	var kinds []fault
+func (w *world) injectFaults(from []fault, always ...fault) {
+	kinds := slices.Clone(always)
 	for range w.between(2, 8) {
 		kinds = append(kinds, pick(w, from...))
 	}
@@ -96,6 +105,37 @@ func stallDisk(w *world, n *node, durationMs int64) {
 	n.slowDiskUntilMs = w.nowMs + durationMs
 }
 
+func fillDisk(w *world, n *node, durationMs int64) {
+	w.note("n%d cannot append for %d ms", int64(n.id), durationMs)
+	n.fullDiskUntilMs = w.nowMs + durationMs
+}
+
+// restoreOldCopy takes the strict partition of a node back in time, without a trace on its disk. Half
+// of the time, all nodes lose power at that moment. One such replica at a time must do no harm.
+func restoreOldCopy(w *world, n *node, durationMs int64) {
+	t, l := w.topics[strictTopic], n.logs[strictTopic]
+	if l == nil || t.oldCopy != nil || !t.registration.Fsynced {
+		return
+	}
+	n.cutPower()
+	w.note("n%d gets an old copy of its disk", int64(n.id))
+	l.truncate(w.between(max(l.start, l.end()-pick[int64](w, 2, 50, 1000)), l.end()))
+	t.oldCopy, t.oldCopyStarts, n.cleanEpoch = n, n.starts, -1
+	w.result.OldCopies++
+	if w.after(durationMs, n.start); w.chance(2) {
+		cutAllPower(w, n, durationMs)
+	}
+}
+
+// dropTombstones stands for cleanings of the strict partition that remove its tombstones. They do
+// that only while all replicas are in sync.
+func dropTombstones(w *world, _ *node, _ int64) {
+	if t := w.topics[strictTopic]; t.newest != nil && len(t.registration.ISR) == len(t.registration.Replicas) {
+		w.note("tombstones up to offset %d are dropped", t.newest.offset)
+		t.droppedBelow, t.droppedMs = t.newest.offset+1, w.nowMs
+	}
+}
+
 func delayMetadata(w *world, n *node, durationMs int64) {
 	w.note("n%d gets its metadata late for %d ms", int64(n.id), durationMs)
 	n.slowMetadataUntilMs = w.nowMs + durationMs
@@ -109,13 +149,7 @@ func reassign(w *world, _ *node, _ int64) {
 	for _, i := range w.rng.Perm(len(w.brokers))[:pick(w, 0, 1, 2, 3, 3, 3)] {
 		target = append(target, w.brokers[i].id)
 	}
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
-		{Topic: pick(w, w.topics...).name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: target}}},
-	}
-	administer(w, func(c *controller.Core) controller.Result[*kmsg.AlterPartitionAssignmentsResponse] {
-		return c.AlterPartitionReassignments(req)
-	})
+	pick(w, w.topics...).moveTo(target...)
 }
 
 func electPreferred(w *world, _ *node, _ int64) {

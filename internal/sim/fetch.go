@@ -73,12 +73,16 @@ func (r *replica) fetch() {
 func (r *replica) follow(asked partition.FetchPosition, got *fetched) bool {
 	switch step := r.core.Fetched(asked, got.FetchAnswer, r.log); step.Action {
 	case partition.AppendRecords:
+		if len(got.records) > 0 && r.w.nowMs < r.log.node.fullDiskUntilMs {
+			return false
+		}
+		r.topic.checkContinued(r.log, got)
 		for _, rec := range got.records {
 			r.append(rec)
 		}
 		r.settle(r.core.FollowerAppended(r.log.ends(), got.highWatermark))
 		r.deleteBelow(got.LogStart)
-	case partition.Truncate:
+	case partition.Truncate, partition.Recopy:
 		r.note("truncates from %d to %d", r.log.end(), step.Offset)
 		r.w.result.Truncations++
 		r.log.truncate(step.Offset)
@@ -136,6 +140,7 @@ func (r *replica) read(f *fetch) *fetched {
 	for offset := f.Offset; offset < min(partition.VisibleEnd(r, f.replicaID, false), f.Offset+r.w.shape.fetchRecords); offset++ {
 		got.records = append(got.records, l.at(offset))
 	}
+	got.Compacted = len(got.records) > 0 && f.Offset < r.topic.droppedBelow
 	r.note("serves n%d from %d", int64(f.replicaID), f.Offset)
 	var fx partition.Effects
 	fx, got.Code = r.core.ReplicaFetched(r.w.nowMs, partition.ReplicaFetch{

@@ -30,6 +30,8 @@ type diskLog struct {
 	checkpoint int64
 	// truncations tells an fsync that the records it began with are gone.
 	truncations int
+	// begunMs is when the log, which was empty until then, got a record. Only the checks know it.
+	begunMs int64
 }
 
 func newDiskLog(n *node) *diskLog {
@@ -61,6 +63,9 @@ func (l *diskLog) EndOffsetForEpoch(epoch int32) (int32, int64) {
 }
 
 func (l *diskLog) append(r *record) {
+	if len(l.records) == 0 {
+		l.begunMs = l.node.w.nowMs
+	}
 	l.epochs.AssignNoFlush(r.epoch, r.offset)
 	l.records = append(l.records, r)
 }

@@ -19,7 +19,7 @@ type node struct {
 	cleanEpoch int64 // the broker epoch in the marker of a clean stop, or -1
 	damaged    bool  // fsynced records are missing, and no registration has said so yet
 
-	slowDiskUntilMs, slowMetadataUntilMs int64
+	slowDiskUntilMs, fullDiskUntilMs, slowMetadataUntilMs int64
 
 	// The last incarnations whose page cache, or whose fsynced records, were lost. Only the
 	// checks know these.

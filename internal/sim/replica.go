@@ -70,7 +70,7 @@ func (r *replica) note(format string, a, b int64) {
 func (r *replica) config() partition.Config {
 	return partition.Config{
 		NodeID: r.id(), LagTimeMaxMs: r.w.shape.lagMs, StallTimeMaxMs: stallMs, MinISR: r.minISR,
-		Strict: r.strict, Brokers: r.broker.describe,
+		Strict: r.strict, Brokers: r.broker.describe, Paces: &r.broker.paces,
 	}
 }
 
@@ -94,7 +94,10 @@ func (r *replica) become(st partition.State) {
 	if st.Leader != r.id() {
 		fx := r.core.BecomeFollower(st, r.log.ends())
 		r.settle(fx)
-		if fx.NewEpoch {
+		if restMs := r.core.RestMs(r.w.nowMs); fx.NewEpoch && restMs > 0 {
+			r.fetches++
+			r.after(restMs, r.fetch)
+		} else if fx.NewEpoch {
 			r.fetch()
 		}
 		return
@@ -146,7 +149,7 @@ func (r *replica) fsync() {
 		return
 	}
 	tookMs := r.w.between(1, 30) + max(0, l.node.slowDiskUntilMs-r.w.nowMs)
-	if !r.strict {
+	if !r.strict && !r.registration.Fsynced {
 		tookMs += lazyFsyncMs
 	}
 	end, truncations := l.end(), l.truncations
@@ -164,6 +167,10 @@ func (r *replica) fsync() {
 func (r *replica) produce(acks int16, content any) {
 	view := r.core.View()
 	if view.Admit(acks) != kerrors.None {
+		return
+	}
+	if r.w.nowMs < r.log.node.fullDiskUntilMs {
+		r.settle(r.core.AppendRefused(r.w.nowMs))
 		return
 	}
 	rec := &record{epoch: view.LeaderEpoch, offset: r.log.end(), previous: r.log.at(r.log.end() - 1), content: content}
@@ -197,6 +204,9 @@ func (r *replica) alter(a *partition.AlterPartition) {
 	}
 	if a.Fsynced {
 		apis.FlagFsynced.Set(&p.UnknownTags)
+	}
+	if a.HandOver {
+		apis.FlagHandOver.Set(&p.UnknownTags)
 	}
 	req := &kmsg.AlterPartitionRequest{Version: 3, BrokerID: r.id(), BrokerEpoch: r.broker.epoch, Topics: []kmsg.AlterPartitionRequestTopic{
 		{TopicID: r.topic.id, Partitions: []kmsg.AlterPartitionRequestTopicPartition{p}},

@@ -36,6 +36,12 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+func TestOldCopyOfADiskLosesNothing(t *testing.T) {
+	if sum := runSeeds(t, RunOldCopies, *seeds/4); *oneSeed == 0 && sum.OldCopies == 0 {
+		t.Error("no copy was restored")
+	}
+}
+
 // A change to the simulator gives these seeds other events, so each of the faults also has a
 // script in the core that had it.
 func TestSeedsThatOnceFailed(t *testing.T) {
@@ -154,5 +160,66 @@ func TestMinISRChangesWhileThereIsNoLeader(t *testing.T) {
 	w.configure("min.insync.replicas", "1")
 	if w.heal(); w.violation != nil {
 		t.Fatal(w.violation)
+	}
+}
+
+// Brokers that recover for longer than their sessions last are fenced one after the other, by
+// controllers that have kept their power or not.
+func TestStrictRecoversWithAnyTwoReplicasThatStartLate(t *testing.T) {
+	for _, order := range orders(1, 2, 3) {
+		w := threeReplicas()
+		for _, n := range w.brokers {
+			n.cutPower()
+		}
+		w.runFor(30_000)
+		w.node(order[0]).start()
+		w.node(order[1]).start()
+		strict := w.topics[strictTopic]
+		acked := strict.acked
+		if w.await("an acknowledgement", func() bool { return strict.acked > acked }); w.violation != nil {
+			t.Fatalf("with %v: %v", order[:2], w.violation)
+		}
+	}
+}
+
+// A broker is cut off until it is no replica any more, and gets only the newest image, in which it
+// is one again.
+func TestReplicaThatMissesItsRemovalMissesNoTombstone(t *testing.T) {
+	w := threeReplicas()
+	strict, away := w.topics[strictTopic], w.node(3)
+	isolate(w, away, 60_000)
+	strict.moveTo(1, 2)
+	w.await("the move", func() bool { return len(strict.registration.Replicas) == 2 })
+	w.runFor(5000)
+	dropTombstones(w, nil, 0)
+	strict.moveTo(1, 2, 3)
+	if w.awaitRecovery(); w.violation != nil || away.logs[strictTopic].begunMs <= strict.droppedMs {
+		t.Fatalf("the log was begun at %d ms and tombstones dropped at %d ms: %v", away.logs[strictTopic].begunMs, strict.droppedMs, w.violation)
+	}
+}
+
+func TestLeaderWithAFullDiskHandsOver(t *testing.T) {
+	w := threeReplicas()
+	strict := w.topics[strictTopic]
+	full := w.node(strict.registration.Leader)
+	fillDisk(w, full, 10*patienceMs)
+	w.await("another leader", func() bool { return strict.registration.Leader != full.id })
+	acked := strict.acked
+	if w.await("an acknowledgement", func() bool { return strict.acked > acked }); w.violation != nil {
+		t.Fatal(w.violation)
+	}
+}
+
+func TestLeadersRestWhenAllDisksAreFull(t *testing.T) {
+	w := threeReplicas()
+	for _, n := range w.brokers {
+		fillDisk(w, n, 60_000)
+	}
+	strict := w.topics[strictTopic]
+	before := strict.registration.LeaderEpoch
+	w.runFor(60_000)
+	changes := strict.registration.LeaderEpoch - before
+	if w.awaitRecovery(); w.violation != nil || changes > 8 {
+		t.Fatalf("%d leaders in a minute: %v", changes, w.violation)
 	}
 }

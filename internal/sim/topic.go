@@ -85,3 +85,14 @@ func (t *topic) electUncleanly() {
 	req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: t.name, Partitions: []int32{0}}}}
 	administer(t.w, func(c *controller.Core) controller.Result[*kmsg.ElectLeadersResponse] { return c.ElectLeaders(req) })
 }
+
+// moveTo begins a reassignment, or without a target cancels it.
+func (t *topic) moveTo(target ...int32) {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
+		{Topic: t.name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: target}}},
+	}
+	administer(t.w, func(c *controller.Core) controller.Result[*kmsg.AlterPartitionAssignmentsResponse] {
+		return c.AlterPartitionReassignments(req)
+	})
+}

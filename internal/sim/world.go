@@ -26,6 +26,7 @@ type Result struct {
 	Elections    int
 	Truncations  int
 	Transactions int
+	OldCopies    int
 }
 
 // Add adds the counts of another run.
@@ -36,6 +37,7 @@ func (r *Result) Add(other Result) {
 	r.Elections += other.Elections
 	r.Truncations += other.Truncations
 	r.Transactions += other.Transactions
+	r.OldCopies += other.OldCopies
 }
 
 // String returns the counts.
@@ -50,6 +52,17 @@ func Run(seed uint64, trace io.Writer) (Result, error) {
 	return simulate(seed, trace, func(w *world) {
 		w.injectFaults(faults)
 		w.heal()
+	})
+}
+
+// RunOldCopies is like Run, with an operator who restores old copies of disks. Only a second complete
+// replica can show up such a copy, so clusters with min.insync.replicas=1 get none.
+func RunOldCopies(seed uint64, trace io.Writer) (Result, error) {
+	return simulate(seed, trace, func(w *world) {
+		if w.shape.minISR > 1 {
+			w.injectFaults(oldCopyFaults, restoreOldCopy, restoreOldCopy)
+			w.heal()
+		}
 	})
 }
 

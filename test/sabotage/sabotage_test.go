@@ -47,7 +47,7 @@ var sabotages = []sabotage{
 	},
 	{
 		name: "lead in an old epoch", file: "metadata/controller/brokers.go",
-		right: "c.planShutdown(p, in.Req, clean)", wrong: "if !known || existing.Fenced { c.planShutdown(p, in.Req, clean) }",
+		right: "c.planShutdown(p, in, clean)", wrong: "if !known || existing.Fenced { c.planShutdown(p, in, clean) }",
 		by: simulator, complaint: "has two leaders|lacks committed offset",
 	},
 	{
@@ -74,6 +74,16 @@ var sabotages = []sabotage{
 		name: "trust a crashed replica that has not fsynced", file: "metadata/controller/restarted.go",
 		right: "!b.elr || !b.fsynced ||", wrong: "!b.elr ||",
 		by: simulator, complaint: "lacks committed offset",
+	},
+	{
+		name: "elect a restarted replica on its own word", file: "metadata/controller/restarted.go",
+		right: "return leader, compared > 1", wrong: "return leader, true",
+		by: guard{"sim", "TestOldCopyOfADiskLosesNothing"}, complaint: "without committed offset",
+	},
+	{
+		name: "continue a log that has missed tombstones", file: "partition/follower.go",
+		right: "case a.Compacted && c.mayMissDeletions:", wrong: "case false:",
+		by: guard{"sim", "TestReplicaThatMissesItsRemovalMissesNoTombstone"}, complaint: "has missed tombstones",
 	},
 	{
 		name: "send markers for any Prepare record in the log", file: "coordinator/txn/markers.go",

@@ -72,10 +72,15 @@ func (c *Core) alterPartition(
 	b.isr = isrIDs(isr)
 	b.recovery = rp.LeaderRecoveryState
 	b.fsynced = apis.FlagFsynced.In(&rp.UnknownTags)
+	b.byLeader = true
+	if apis.FlagHandOver.In(&rp.UnknownTags) {
+		b.handOver()
+	}
 	next, rec := p.commit(b)
 	if rec != nil && rec.Leader != req.BrokerID && rec.Leader != recordschema.LeaderUnchanged {
-		// The change has completed a reassignment that moved the leader. It takes effect,
-		// but the answer is an error, so that the old leader fetches the new state.
+		// The leader has handed over, or the change has completed a reassignment that moved
+		// it. It takes effect, but the answer is an error, so that the old leader fetches the
+		// new state.
 		return alterError(rp.Partition, kerrors.NewLeaderElected)
 	}
 	out := kmsg.NewAlterPartitionResponseTopicPartition()
@@ -87,6 +92,15 @@ func (c *Core) alterPartition(
 		apis.FlagOthersEligible.Set(&out.UnknownTags)
 	}
 	return out
+}
+
+// handOver takes a leader that cannot append out of the ISR, so that another member leads. That
+// helps only if the others are enough to acknowledge records without it.
+func (b *change) handOver() {
+	others := without(b.isr, b.part.Leader)
+	if len(others) >= min(b.minISR, len(b.replicas)) && slices.ContainsFunc(others, b.acceptable) {
+		b.isr = others
+	}
 }
 
 // isrMember is one broker of a requested ISR. With epoch -1, its epoch is not checked.
@@ -155,65 +169,4 @@ func validISR(replicas, isr []int32) bool {
 		}
 	}
 	return true
-}
-
-// AssignReplicasToDirs records the directory of each replica on a broker (KIP-858). A
-// replica in an offline directory leaves the ISR.
-func (c *Core) AssignReplicasToDirs(req *kmsg.AssignReplicasToDirsRequest) Result[*kmsg.AssignReplicasToDirsResponse] {
-	resp := kmsg.NewPtrAssignReplicasToDirsResponse()
-	resp.Version = req.Version
-	if err := c.checkBrokerEpoch(req.BrokerID, req.BrokerEpoch); err != nil {
-		resp.ErrorCode = errCode(err)
-		return Result[*kmsg.AssignReplicasToDirsResponse]{Response: resp, Refused: err.Message}
-	}
-	broker, _ := c.now().Cluster.Broker(req.BrokerID)
-	p := c.newPlan()
-	lost := newKeySet()
-	for _, rd := range req.Directories {
-		dir := kmsg.NewAssignReplicasToDirsResponseDirectory()
-		dir.ID = rd.ID
-		for _, rt := range rd.Topics {
-			topic := kmsg.NewAssignReplicasToDirsResponseDirectoryTopic()
-			topic.TopicID = rt.TopicID
-			for _, rp := range rt.Partitions {
-				out := kmsg.NewAssignReplicasToDirsResponseDirectoryTopicPartition()
-				out.Partition = rp.Partition
-				k := types.PartitionKey{TopicID: rt.TopicID, Partition: rp.Partition}
-				code := c.assignDir(p, broker, k, rd.ID)
-				out.ErrorCode = int16(code)
-				if code == kerrors.None && !broker.HasOnlineDir(rd.ID) {
-					lost.Set(k)
-				}
-				topic.Partitions = append(topic.Partitions, out)
-			}
-			dir.Topics = append(dir.Topics, topic)
-		}
-		resp.Directories = append(resp.Directories, dir)
-	}
-	p.updateLeaders(leaderUpdate{remove: req.BrokerID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, lost)
-	return Result[*kmsg.AssignReplicasToDirsResponse]{Records: p.records, Response: resp}
-}
-
-func (c *Core) assignDir(p *plan, broker *image.Broker, k types.PartitionKey, dir types.UUID) kerrors.Code {
-	topic, ok := c.now().Topics.ByID(k.TopicID)
-	if !ok {
-		return kerrors.UnknownTopicID
-	}
-	part, ok := p.partition(k)
-	if !ok {
-		return kerrors.UnknownTopicOrPartition
-	}
-	if !part.HasReplica(broker.ID) {
-		return kerrors.NotLeaderOrFollower
-	}
-	b := p.change(k, part, topic.Name)
-	b.dirs = map[int32]types.UUID{broker.ID: dir}
-	if old, _ := part.Directory(broker.ID); old != dir && !broker.HasOnlineDir(old) && len(part.Replicas) > 1 {
-		// The old directory is gone, so this copy began empty, however the broker stopped.
-		// If it were elected, the other replicas would truncate everything.
-		b.uncleanShutdown = []int32{broker.ID}
-		b.forgetLastLeader = slices.Contains(part.LastKnownELR, broker.ID)
-	}
-	p.commit(b)
-	return kerrors.None
 }

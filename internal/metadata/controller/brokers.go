@@ -45,7 +45,7 @@ func (c *Core) RegisterBroker(in RegisterBrokerInput) Result[*kmsg.BrokerRegistr
 		// After a clean shutdown, a broker knows the epoch of its last incarnation. One
 		// that does not may have lost data that it had not flushed.
 		clean := in.Req.Version >= 3 && known && existing.Epoch == in.Req.PreviousBrokerEpoch
-		c.planShutdown(p, in.Req, clean)
+		c.planShutdown(p, in, clean)
 		rec.BrokerEpoch = in.NextOffset
 	}
 	// The registration comes last. If only the records before it were written, the broker
@@ -169,10 +169,14 @@ func (c *Core) finalizedLevel(name string) int16 {
 
 // planShutdown removes the last incarnation of a broker from all ISRs. After an unclean
 // shutdown, it also removes it from the ELRs (KIP-966).
-func (c *Core) planShutdown(p *plan, req *kmsg.BrokerRegistrationRequest, clean bool) {
-	broker := req.BrokerID
+func (c *Core) planShutdown(p *plan, in RegisterBrokerInput, clean bool) {
+	broker := in.Req.BrokerID
 	if c.now().Features.ELREnabled() && !clean {
-		u := leaderUpdate{remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: broker, intactDirs: intactDirs(req)}
+		last, _ := c.now().Cluster.Broker(broker)
+		u := leaderUpdate{
+			remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: broker,
+			intactDirs: intactDirs(in.Req, last), silent: c.silentAt(in.NowMs),
+		}
 		p.updateLeaders(u, c.index.isr[broker])
 		p.updateLeaders(u, c.index.elr[broker])
 		p.updateLeaders(u, c.index.leaderless()) // it may be their last known leader
@@ -181,10 +185,12 @@ func (c *Core) planShutdown(p *plan, req *kmsg.BrokerRegistrationRequest, clean 
 	p.updateLeaders(leaderUpdate{remove: broker, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, c.index.isr[broker])
 }
 
-// planFenced fences a broker and removes it from ISRs and as leader.
-func (c *Core) planFenced(p *plan, b *image.Broker) {
-	p.updateLeaders(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, c.index.isr[b.ID])
+// planFenced fences a broker and removes it from ISRs and as leader. silent may be nil (see
+// change.holds).
+func (c *Core) planFenced(p *plan, b *image.Broker, reason string, silent func(int32) bool) {
+	p.updateLeaders(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader, silent: silent}, c.index.isr[b.ID])
 	if !b.Fenced {
+		c.progress[b.ID].fencedFor = reason
 		p.add(&recordschema.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: recordschema.FencingFence})
 	}
 }
@@ -317,7 +323,7 @@ func (c *Core) fenceExpired(nowMs int64) ([]recordschema.MetadataRecord, bool) {
 	// Keep the session until the record below is replayed. If the record cannot be
 	// appended, the next tick tries again.
 	p := c.newPlan()
-	c.planFenced(p, b)
+	c.planFenced(p, b, fmt.Sprintf("no heartbeat for %d ms", nowMs-at), c.silentAt(nowMs))
 	return p.records, true
 }
 

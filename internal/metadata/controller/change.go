@@ -25,6 +25,7 @@ const (
 // a target (PartitionChangeBuilder in Apache Kafka 4.3; KIP-631, KIP-704, KIP-858,
 // KIP-966). Set the target fields and call build.
 type change struct {
+	core *Core
 	part *image.Partition
 	key  types.PartitionKey
 
@@ -38,11 +39,13 @@ type change struct {
 	isr, replicas, adding, removing []int32
 	recovery                        int8
 	dirs                            map[int32]types.UUID // new directories of replicas
-	defaultDir                      func(broker int32) types.UUID
-	uncleanShutdown                 []int32    // replicas that may have lost data
-	intactDirs                      [][16]byte // where those still have what they had fsynced
-	forgetLastLeader                bool       // it has lost its copy
+	uncleanShutdown                 []int32              // replicas that may have lost data
+	intactDirs                      [][16]byte           // where those still have what they had fsynced
+	forgetLastLeader                bool                 // it has lost its copy
 	fsynced                         bool
+
+	byLeader bool             // the leader has asked for the change, so it is alive
+	silent   func(int32) bool // see holds; nil if the change has nothing to do with a power cut
 
 	// The resulting ELR and Restarted. build sets them.
 	targetELR, targetRestarted []int32
@@ -91,7 +94,7 @@ func (b *change) populateELR() {
 	if !b.elr {
 		return
 	}
-	if !b.belowMinISR() {
+	if !b.holds() {
 		b.targetELR = nil
 		return
 	}
@@ -130,8 +133,8 @@ func (b *change) pickLeader() (leader int32, unclean bool) {
 			return id, false
 		}
 	}
-	if i := slices.IndexFunc(b.targetRestarted, b.acceptable); i >= 0 && len(b.isr) == 0 {
-		return b.targetRestarted[i], false
+	if id, proven := b.pickRestarted(); proven || id != recordschema.NoLeader && b.election == electUnclean {
+		return id, !proven
 	}
 	if b.canElectLastKnownLeader() {
 		return b.part.LastKnownELR[0], true
@@ -240,7 +243,7 @@ func (b *change) directory(replica int32) types.UUID {
 	if dir, ok := b.part.Directory(replica); ok {
 		return dir
 	}
-	return b.defaultDir(replica)
+	return b.core.defaultDir(replica)
 }
 
 // completeReassignment ends a reassignment when its new replicas have caught up

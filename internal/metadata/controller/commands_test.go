@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -71,6 +72,9 @@ func (w *world) register(a args, out *strings.Builder) recs {
 		req.LogDirs = raw([]types.UUID{id(fmt.Sprintf("dir%d", req.BrokerID))})
 	}
 	features := a.str("features", "metadata.version:1-30,group.version:0-1,eligible.leader.replicas.version:0-1")
+	if a.str("release", "0.2.0") == "current" {
+		features += "," + formats.Feature + ":0-0"
+	}
 	for _, f := range strings.FieldsFunc(features, func(r rune) bool { return r == ',' }) {
 		name, span, _ := strings.Cut(f, ":")
 		lo, hi, _ := strings.Cut(span, "-")
@@ -435,6 +439,8 @@ func (w *world) parseAlter(line string, version int16) kmsg.AlterPartitionReques
 			p.PartitionEpoch = int32(n)
 		case "fsynced":
 			apis.FlagFsynced.Set(&p.UnknownTags)
+		case "hand-over":
+			apis.FlagHandOver.Set(&p.UnknownTags)
 		case "recovery":
 			p.LeaderRecoveryState = int8(n)
 		case "isr":
@@ -506,6 +512,12 @@ func (w *world) assignDirs(a args, out *strings.Builder) recs {
 		p := kmsg.NewAssignReplicasToDirsRequestDirectoryTopicPartition()
 		n, _ := strconv.Atoi(f[2])
 		p.Partition = int32(n)
+		if a.has("end") {
+			part, _ := w.core.Image().Topics.Partition(t.TopicID, p.Partition)
+			apis.ReplicaLogEnd.Set(&p.UnknownTags, a.int("end", 0))
+			apis.ReplicaLastEpoch.Set(&p.UnknownTags, a.int("last-epoch", 0))
+			apis.ReplicaLeaderEpoch.Set(&p.UnknownTags, a.int("leader-epoch", int64(part.LeaderEpoch)))
+		}
 		t.Partitions = append(t.Partitions, p)
 		d.Topics = append(d.Topics, t)
 		req.Directories = append(req.Directories, d)

@@ -48,6 +48,7 @@ const (
 	maxRecordsPerUserOp      = 10_000 // QuorumController.MAX_RECORDS_PER_USER_OP
 	maxElectionsPerTick      = 1_000  // ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE
 	configMinISR             = "min.insync.replicas"
+	configDurability         = "durability"
 	configUncleanElection    = "unclean.leader.election.enable"
 	errExcessivelyLargeBatch = "Unable to perform excessively large batch operation."
 )
@@ -89,6 +90,10 @@ type brokerProgress struct {
 	// shutdownOffset is set during a controlled shutdown, and -1 otherwise. The broker
 	// may stop once all other brokers have read up to it.
 	shutdownOffset int64
+	// logEnds are those of its replicas that wait for an election (see pickRestarted).
+	logEnds map[types.PartitionKey]logEnd
+	// fencedFor is the reason of the last fencing that was planned, for the controller's log.
+	fencedFor string
 }
 
 // New returns a Core that starts from the committed image, when this node becomes leader.
@@ -203,12 +208,18 @@ func (c *Core) after(rec recordschema.MetadataRecord, offset int64, b beforeRepl
 		c.index.update(types.PartitionKey{TopicID: r.TopicID, Partition: r.PartitionID}, b.partition, next)
 	case *recordschema.PartitionChangeRecord:
 		next, _ := im.Topics.Partition(r.TopicID, r.PartitionID)
-		c.index.update(types.PartitionKey{TopicID: r.TopicID, Partition: r.PartitionID}, b.partition, next)
+		k := types.PartitionKey{TopicID: r.TopicID, Partition: r.PartitionID}
+		c.index.update(k, b.partition, next)
+		if b.partition.Leader == recordschema.NoLeader && next.Leader != recordschema.NoLeader {
+			c.forgetLogEnds(k, b.partition)
+		}
 	case *recordschema.RemoveTopicRecord:
 		for _, t := range b.topics {
 			c.removeName(t.Name)
 			for i, p := range t.Partitions {
-				c.index.update(types.PartitionKey{TopicID: t.ID, Partition: int32(i)}, p, nil)
+				k := types.PartitionKey{TopicID: t.ID, Partition: int32(i)}
+				c.index.update(k, p, nil)
+				c.forgetLogEnds(k, p)
 			}
 		}
 	case *recordschema.ClearElrRecord:

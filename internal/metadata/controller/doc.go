@@ -20,8 +20,8 @@
 //     topic id is never used twice.
 //
 // Soft state is lost when the leadership changes, as in Kafka. It holds the time of each
-// broker's last heartbeat, how far it has read the log, and the progress of controlled
-// shutdowns.
+// broker's last heartbeat, how far it has read the log, the progress of controlled
+// shutdowns, and the log ends of replicas that wait for an election.
 //
 // A Core has no locks. One goroutine uses it.
 package controller

@@ -22,7 +22,7 @@ func (c *Core) BrokerGone(id int32, epoch int64) Result[bool] {
 		return Result[bool]{}
 	}
 	p := c.newPlan()
-	c.planFenced(p, b)
+	c.planFenced(p, b, "nothing listens at its address any more", nil)
 	return Result[bool]{Records: p.records, Response: true}
 }
 

@@ -292,6 +292,9 @@ func TestScripts(t *testing.T) {
 			}
 			var b strings.Builder
 			records := w.run(a, &b)
+			if a.has("events") {
+				fmt.Fprintf(&b, "%+v\n", w.core.Events(records))
+			}
 			if err := w.append(records); err != nil {
 				t.Fatalf("%s: %v", d.Pos, err)
 			}

@@ -126,8 +126,10 @@ func (c *Core) lowestActiveOffset() int64 {
 
 func (c *Core) planState(p *plan, b *image.Broker, next brokerState) {
 	switch next {
-	case stateFenced, stateShutdownNow:
-		c.planFenced(p, b)
+	case stateFenced:
+		c.planFenced(p, b, "it asks for that, because a disk hangs or it cannot write metadata", nil)
+	case stateShutdownNow:
+		c.planFenced(p, b, reasonStops, nil)
 	case stateUnfenced:
 		p.add(&recordschema.BrokerRegistrationChangeRecord{
 			BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: recordschema.FencingUnfence,

@@ -33,9 +33,9 @@ func (p *plan) partition(k types.PartitionKey) (*image.Partition, bool) {
 func (p *plan) change(k types.PartitionKey, part *image.Partition, topic string) *change {
 	c := p.c
 	b := &change{
-		part: part, key: k, election: electOnline, minISR: c.minISR(topic), elr: c.now().Features.ELREnabled(),
+		core: c, part: part, key: k, election: electOnline, minISR: c.minISR(topic), elr: c.now().Features.ELREnabled(),
 		isr: part.ISR, replicas: part.Replicas, adding: part.AddingReplicas, removing: part.RemovingReplicas,
-		recovery: part.LeaderRecoveryState, fsynced: part.Fsynced, defaultDir: c.defaultDir,
+		recovery: part.LeaderRecoveryState, fsynced: part.Fsynced,
 	}
 	b.acceptable = c.acceptableLeader(part, c.isActive)
 	return b
@@ -122,7 +122,8 @@ type leaderUpdate struct {
 	add     int32 // may lead from now on, although the state still shows it as fenced
 	unclean int32 // restarted after an unclean shutdown: removed from ISR and ELR
 
-	intactDirs [][16]byte // where unclean still has what it had fsynced
+	intactDirs [][16]byte       // where unclean still has what it had fsynced
+	silent     func(int32) bool // see change.holds
 }
 
 // updateLeaders adjusts ISR, ELR and leader of each partition in set after a change of
@@ -142,6 +143,7 @@ func (p *plan) updateLeaders(u leaderUpdate, set *keySet) {
 		}
 		b := p.change(k, part, topic.Name)
 		b.acceptable = p.c.acceptableLeader(part, alive)
+		b.silent = u.silent
 		if p.c.uncleanElectionEnabled(topic.Name) {
 			b.election = electUnclean
 		}

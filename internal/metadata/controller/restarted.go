@@ -6,7 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/formats"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // KIP-966 distrusts every broker that did not stop cleanly, because its page cache may be
@@ -15,25 +19,82 @@ import (
 //
 // With strict durability that is needless: a member of ISR or ELR has every committed
 // record on its disk. So when such a replica comes back from a crash, the controller
-// keeps it in a third list, Restarted. Like the ELR, the list exists only while the ISR
-// is below min.insync.replicas, because only then does the high watermark stand still.
-// Its members are elected after those of ISR and ELR, since some disks lie about fsync.
+// keeps it in a third list, Restarted. Like the ELR, the list exists only while the high
+// watermark stands still (see change.holds). Its members are elected after those of ISR and
+// ELR, since some disks lie about fsync.
 //
 // The controller does not go by the topic's setting: records from before a change to
 // strict may be on no disk yet. It goes by Partition.Fsynced, which the leader reports.
+//
+// A disk that comes back from a snapshot looks exactly like one that has lost power, and
+// nothing on it can tell the two apart. Only another replica can. So a restarted replica does
+// not lead on its own word while another one counts as complete: two of them report where
+// their logs end, and the one that is further leads (see pickRestarted).
+
+// beginsFsynced reports whether a new partition is marked as fsynced from the start. That is true of
+// one without records, and its leader keeps it true until it takes the mark back. durability is the
+// topic's own setting if the metadata does not have it yet.
+func (c *Core) beginsFsynced(topic, durability string, part *image.Partition) bool {
+	if len(part.Replicas) == 1 || slices.ContainsFunc(part.Replicas, c.predatesComparing) {
+		return false
+	}
+	if durability == "" {
+		durability = c.now().Configs.Topic(c.opts.Node, topic).String(configDurability)
+	}
+	d, err := config.ParseDurability(durability)
+	return err == nil && d == config.Strict || types.IsInternalTopic(topic)
+}
 
 // intactDirs returns the directories in which a registering broker still has all that it
-// had fsynced. A disk that was replaced has a new id, which no partition names.
-func intactDirs(req *kmsg.BrokerRegistrationRequest) [][16]byte {
-	if !apis.FlagLogsIntact.In(&req.UnknownTags) {
+// had fsynced. A disk that was replaced has a new id, which no partition names. A start removes
+// the marker of a clean stop, so one from before the last incarnation is in a copy of the disk.
+func intactDirs(req *kmsg.BrokerRegistrationRequest, last *image.Broker) [][16]byte {
+	oldCopy := last != nil && req.PreviousBrokerEpoch >= 0 && req.PreviousBrokerEpoch < last.Epoch
+	if oldCopy || !apis.FlagLogsIntact.In(&req.UnknownTags) {
 		return nil
 	}
 	return req.LogDirs
 }
 
+// holds reports whether the high watermark will stand still, so that replicas outside the ISR
+// stay complete. Below min.insync.replicas it does anyway. Above, the leader holds it for as long
+// as the metadata has such replicas, and ends that with its next AlterPartition.
+//
+// The controller makes use of that when a replica leaves and all the others are silent. They have
+// probably lost power together, and it would be a pity to drop the first that comes back: it may
+// be the only one with which the second can be compared.
+func (b *change) holds() bool {
+	if b.belowMinISR() {
+		return true
+	}
+	if !b.fsynced || b.byLeader || slices.ContainsFunc(b.isr, b.core.predatesComparing) {
+		return false
+	}
+	return b.part.OthersEligible() || b.silent != nil && !slices.ContainsFunc(b.isr, func(id int32) bool { return !b.silent(id) })
+}
+
+// silentAt returns a function that reports whether a broker has given no sign of life for half a
+// session, or none to this core at all.
+func (c *Core) silentAt(nowMs int64) func(int32) bool {
+	return func(id int32) bool {
+		b, ok := c.now().Cluster.Broker(id)
+		return !ok || !c.progress[id].heard || nowMs-c.contacts[brokerSession{id, b.Epoch}] > c.opts.Config.SessionTimeoutMs/2
+	}
+}
+
+// predatesComparing reports whether a broker runs release 0.2.0 or an older one, or is Kafka's.
+// It reports no log ends, and as a leader it does not end a hold.
+func (c *Core) predatesComparing(id int32) bool {
+	b, ok := c.now().Cluster.Broker(id)
+	if ok {
+		_, ok = b.Features[formats.Feature]
+	}
+	return !ok
+}
+
 // populateRestarted computes Restarted, in the order of the replicas.
 func (b *change) populateRestarted() {
-	if !b.elr || !b.fsynced || !b.belowMinISR() {
+	if !b.elr || !b.fsynced || !b.holds() {
 		return
 	}
 	for _, id := range b.replicas {
@@ -44,6 +105,74 @@ func (b *change) populateRestarted() {
 		}
 		if complete && !slices.Contains(b.isr, id) {
 			b.targetRestarted = append(b.targetRestarted, id)
+		}
+	}
+}
+
+// pickRestarted returns the live member of Restarted whose log is furthest, or NoLeader. The
+// choice is proven if it rests on two logs, or if no other replica counts as complete.
+func (b *change) pickRestarted() (leader int32, proven bool) {
+	live := slices.DeleteFunc(slices.Clone(b.targetRestarted), func(id int32) bool { return !b.acceptable(id) })
+	if len(live) == 0 || len(b.isr) > 0 {
+		return recordschema.NoLeader, false
+	}
+	if len(b.targetELR)+len(b.targetRestarted) == 1 {
+		return live[0], true
+	}
+	leader, compared, furthest := live[0], 0, logEnd{}
+	for _, id := range live {
+		end, ok := b.core.progress[id].logEnds[b.key]
+		if !ok || end.leaderEpoch != b.part.LeaderEpoch {
+			continue
+		}
+		if compared++; compared == 1 || end.after(furthest) {
+			leader, furthest = id, end
+		}
+	}
+	if compared < 2 && len(live) > 1 && slices.ContainsFunc(live, b.core.predatesComparing) {
+		return leader, true // its report will never come
+	}
+	return leader, compared > 1
+}
+
+// logEnd is what a restarted replica has reported about its log. It is soft state: brokers repeat
+// it for as long as the partition has no leader.
+type logEnd struct {
+	leaderEpoch int32 // in which nobody leads, so that no log changes
+	lastEpoch   int32 // of the last record, or -1 if there is none
+	offset      int64
+}
+
+// after reports whether a log has gone further than another. One that retention has emptied has
+// only its offset to show.
+func (e logEnd) after(other logEnd) bool {
+	if e.lastEpoch != other.lastEpoch && e.lastEpoch >= 0 && other.lastEpoch >= 0 {
+		return e.lastEpoch > other.lastEpoch
+	}
+	return e.offset > other.offset
+}
+
+// noteLogEnd keeps the report in tags, if there is one and the partition waits for it.
+func (c *Core) noteLogEnd(broker int32, k types.PartitionKey, part *image.Partition, tags *kmsg.Tags) {
+	end := logEnd{
+		leaderEpoch: int32(apis.ReplicaLeaderEpoch.Or(tags, -1)), lastEpoch: int32(apis.ReplicaLastEpoch.Or(tags, -1)),
+		offset: apis.ReplicaLogEnd.Or(tags, -1),
+	}
+	if end.offset < 0 || end.leaderEpoch != part.LeaderEpoch || part.Leader != recordschema.NoLeader {
+		return
+	}
+	pr := c.progress[broker]
+	if pr.logEnds == nil {
+		pr.logEnds = map[types.PartitionKey]logEnd{}
+	}
+	pr.logEnds[k] = end
+}
+
+// forgetLogEnds drops the reports about a partition that has a leader again, or is gone.
+func (c *Core) forgetLogEnds(k types.PartitionKey, before *image.Partition) {
+	for _, id := range before.Replicas {
+		if pr := c.progress[id]; pr != nil {
+			delete(pr.logEnds, k)
 		}
 	}
 }

@@ -149,6 +149,7 @@ func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopi
 	tc.p.add(&recordschema.TopicRecord{Name: t.Topic, TopicID: id})
 	tc.p.records = append(tc.p.records, configRecords...)
 	for i, part := range parts {
+		part.Fsynced = tc.c.beginsFsynced(t.Topic, overrides[configDurability], part)
 		tc.p.add(part.Record(id, int32(i)))
 	}
 	out := kmsg.NewCreateTopicsResponseTopic()

@@ -1,0 +1,38 @@
+package partition
+
+const (
+	// handOverAfterMs is how long a leader's appends must fail until it asks for another leader.
+	handOverAfterMs = 1000
+	// restMs is how long it then does not fetch. It has all records, so it would be back in the ISR
+	// before the producers have found the new leader, and their first record would wait for it.
+	restMs = 5000
+)
+
+// refusals are appends that the leader's disk did not take.
+type refusals struct {
+	open    bool // no append has succeeded since
+	sinceMs int64
+	// notBeforeMs spaces out the requests to hand over. If all disks are full, no record is
+	// written, so each former leader is soon in sync again and could be the next one.
+	notBeforeMs int64
+	restUntilMs int64
+}
+
+// AppendRefused notes that an append failed for lack of space or descriptors. Unless one succeeds
+// soon, Tick asks the controller to let another replica lead.
+func (c *Core) AppendRefused(nowMs int64) Effects {
+	if c.role == RoleLeader && !c.refusals.open {
+		c.refusals.open, c.refusals.sinceMs = true, nowMs
+	}
+	return c.effects()
+}
+
+// wantsHandOver reports whether the leader cannot append, and the other members of isr are enough
+// to go on without it.
+func (c *Core) wantsHandOver(nowMs int64, isr []int32) bool {
+	r := &c.refusals
+	return r.open && nowMs >= max(r.sinceMs+handOverAfterMs, r.notBeforeMs) && len(isr) > c.minISR()
+}
+
+// RestMs returns how long a follower that has just handed over should wait before it fetches.
+func (c *Core) RestMs(nowMs int64) int64 { return max(0, c.refusals.restUntilMs-nowMs) }
