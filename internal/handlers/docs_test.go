@@ -53,6 +53,15 @@ does not have the API either. Generated from ` + "`internal/handlers`" + `.
 		}
 		fmt.Fprintf(&w, "| %d | %s | %s | %s | %s | %s | %s |\n", a.Key, a.Name, versions, flexible, mark(r.broker != nil, a.Broker), mark(r.controller != nil, a.Controller), r.unserved)
 	}
+	w.WriteString(`
+Some are served in part:
+
+- There is no authorizer, so DescribeAcls, CreateAcls and DeleteAcls answer SECURITY_DISABLED, as Kafka does without one.
+- AlterReplicaLogDirs succeeds for the directory that a replica is in. It moves none, and answers
+  INVALID_REPLICA_ASSIGNMENT for another directory of the broker.
+- AlterClientQuotas refuses controller_mutation_rate and quotas for addresses, which nothing would enforce.
+- The requests that change settings refuse [replication throttles](configuration.md#what-is-refused).
+`)
 	return w.String()
 }
 

@@ -82,6 +82,8 @@ func (b *Broker) settle(ctx context.Context, before *image.Image, req kmsg.Reque
 				b.settled(ctx, func(im *image.Image) bool { _, ok := im.Topics.ByID(old.ID); return !ok })
 			}
 		}
+	default:
+		b.settleSettings(ctx, req, resp)
 	}
 }
 

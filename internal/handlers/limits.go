@@ -67,6 +67,16 @@ func named(req any) (n int) {
 		return len(req.Topics)
 	case *kmsg.DeleteTopicsRequest:
 		return len(req.Topics) + len(req.TopicNames)
+	case *kmsg.CreateACLsRequest:
+		return len(req.Creations)
+	case *kmsg.DeleteACLsRequest:
+		return len(req.Filters)
+	case *kmsg.AlterReplicaLogDirsRequest:
+		for _, d := range req.Dirs {
+			for _, t := range d.Topics {
+				n += len(t.Partitions)
+			}
+		}
 	case *kmsg.CreatePartitionsRequest:
 		return len(req.Topics)
 	case *kmsg.AlterClientQuotasRequest:

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -32,14 +33,23 @@ func (b *Broker) describeClientQuotas(_ context.Context, _ *network.Request, req
 			e.Type, e.Name = p.Type, p.Name
 			out.Entity = append(out.Entity, e)
 		}
-		for _, key := range slices.Sorted(maps.Keys(q.Values)) {
+		for _, key := range slices.SortedFunc(maps.Keys(q.Values), compareQuotaKeys) {
 			v := kmsg.NewDescribeClientQuotasResponseEntryValue()
 			v.Key, v.Value = key, q.Values[key]
 			out.Values = append(out.Values, v)
 		}
 		resp.Entries = append(resp.Entries, out)
 	}
+	slices.SortStableFunc(resp.Entries, func(a, b kmsg.DescribeClientQuotasResponseEntry) int { return len(a.Entity) - len(b.Entity) })
 	return resp
+}
+
+// quotaKeyOrder is the order in which Kafka's hash table holds these keys. The protocol promises none,
+// but the tests of clients expect it.
+var quotaKeyOrder = []string{"consumer_byte_rate", "request_percentage", "producer_byte_rate"}
+
+func compareQuotaKeys(a, b string) int {
+	return cmp.Or(slices.Index(quotaKeyOrder, a)-slices.Index(quotaKeyOrder, b), cmp.Compare(a, b))
 }
 
 // quotaFilter selects quotas by what they apply to.

@@ -69,3 +69,20 @@ func TestDescribeClientQuotas(t *testing.T) {
 		}
 	}
 }
+
+func TestQuotasAreDescribedInKafkasOrder(t *testing.T) {
+	d, user := image.NewDelta(image.Empty()), image.QuotaPart{Type: "user", Name: ptr("alice")}
+	for _, e := range []image.QuotaEntity{{{Type: "client-id", Name: ptr("c")}, user}, {user}} {
+		for _, key := range []string{"request_percentage", "producer_byte_rate", "consumer_byte_rate"} {
+			if err := d.Replay(&recordschema.ClientQuotaRecord{Entity: e.Record(), QuotaKey: key, Value: 1}, 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	im := d.Apply(0, 1)
+	b := &Broker{d: BrokerDeps{Image: func() *image.Image { return im }}}
+	first := b.describeClientQuotas(t.Context(), nil, kmsg.NewPtrDescribeClientQuotasRequest()).Entries[0]
+	if v := first.Values; len(first.Entity) != 1 || v[0].Key != "consumer_byte_rate" || v[1].Key != "request_percentage" {
+		t.Errorf("the first entry is %+v", first)
+	}
+}

@@ -83,12 +83,12 @@ var routes = []route{
 	{key: kmsg.EndTxn, waits: true, broker: on((*Broker).endTxn)},
 	{key: kmsg.WriteTxnMarkers, broker: later((*Broker).writeTxnMarkers), needs: clusterAction, refuse: form(txnservice.AnswerMarkers)},
 	{key: kmsg.TxnOffsetCommit, waits: true, broker: on((*Broker).txnOffsetCommit)},
-	{key: kmsg.DescribeACLs, unserved: reasonACLs},
-	{key: kmsg.CreateACLs, unserved: reasonACLs},
-	{key: kmsg.DeleteACLs, unserved: reasonACLs},
+	{key: kmsg.DescribeACLs, broker: noAuthorizer[*Broker](describeACLsError), controller: noAuthorizer[*Controller](describeACLsError), needs: describeCluster},
+	{key: kmsg.CreateACLs, broker: noAuthorizer[*Broker](createACLsError), controller: noAuthorizer[*Controller](createACLsError), needs: alterCluster, refuse: form(createACLsError)},
+	{key: kmsg.DeleteACLs, broker: noAuthorizer[*Broker](deleteACLsError), controller: noAuthorizer[*Controller](deleteACLsError), needs: alterCluster, refuse: form(deleteACLsError)},
 	{key: kmsg.DescribeConfigs, broker: on((*Broker).describeConfigs), controller: on((*Controller).describeConfigs), refuse: form(describeConfigsError)},
 	{key: kmsg.AlterConfigs, waits: true, broker: on((*Broker).alterConfigs), controller: command((*controller.Core).AlterConfigs), refuse: form(alterConfigsError)},
-	{key: kmsg.AlterReplicaLogDirs, unserved: reasonLogDirMove},
+	{key: kmsg.AlterReplicaLogDirs, broker: on((*Broker).alterReplicaLogDirs), needs: alterCluster, refuse: form(alterReplicaLogDirsError)},
 	{key: kmsg.DescribeLogDirs, broker: on((*Broker).describeLogDirs)},
 	{key: kmsg.SASLAuthenticate, unserved: reasonSASL},
 	{key: kmsg.CreatePartitions, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createPartitions), refuse: form(createPartitionsError)},
@@ -151,14 +151,12 @@ var routes = []route{
 
 // Reasons why this release does not serve an API of Apache Kafka 4.3.
 const (
-	reasonSASL       = "SASL and SCRAM come with security"
-	reasonTokens     = "delegation tokens come with security"
-	reasonACLs       = "ACLs come with the authorizer"
-	reasonLogDirMove = "moving replicas between the log directories of one broker comes later"
-	reasonVoters     = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
-	reasonRaft       = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
-	reasonEnvelope   = "brokers send the forwarded request itself to the controller listener"
-	reasonTelemetry  = "Kafka, too, advertises it only with a telemetry exporter configured"
-	reasonShare      = "share groups come with the share coordinator"
-	reasonStreams    = "streams groups come with the group coordinator"
+	reasonSASL      = "SASL and SCRAM come with security"
+	reasonTokens    = "delegation tokens come with security"
+	reasonVoters    = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
+	reasonRaft      = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
+	reasonEnvelope  = "brokers send the forwarded request itself to the controller listener"
+	reasonTelemetry = "Kafka, too, advertises it only with a telemetry exporter configured"
+	reasonShare     = "share groups come with the share coordinator"
+	reasonStreams   = "streams groups come with the group coordinator"
 )

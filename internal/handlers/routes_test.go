@@ -31,6 +31,12 @@ func asked(key int16) kmsg.Request {
 		req.Entries = []kmsg.AlterClientQuotasRequestEntry{{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user"}}}}
 	case *kmsg.WriteTxnMarkersRequest:
 		req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}}}}
+	case *kmsg.CreateACLsRequest:
+		req.Creations = make([]kmsg.CreateACLsRequestCreation, 1)
+	case *kmsg.DeleteACLsRequest:
+		req.Filters = make([]kmsg.DeleteACLsRequestFilter, 1)
+	case *kmsg.AlterReplicaLogDirsRequest:
+		req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}}}
 	case *kmsg.ElectLeadersRequest:
 		req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
 	}
