@@ -267,8 +267,7 @@ func (d *dataDir) writeCheckpoints() error {
 	points := map[types.TopicPartition]int64{}
 	starts := map[types.TopicPartition]int64{}
 	cleaned := map[types.TopicPartition]int64{}
-	logs := d.m.logsOf(d)
-	for _, l := range logs {
+	for _, l := range d.m.logsOf(d) {
 		points[l.tp] = l.recoveryPoint()
 		// Kafka leaves out a log start that equals the base offset of the first segment.
 		// We need it, because the renames that removed the older segments may not be on
@@ -292,13 +291,7 @@ func (d *dataDir) writeCheckpoints() error {
 		}
 		d.cleaned = cleaned
 	}
-	if err := checkpoint.WriteOffsets(d.m.o.FS, d.dir.Join(checkpoint.RecoveryPointFile), points); err != nil {
-		return err
-	}
-	for _, l := range logs {
-		l.checkpointed.Store(min(points[l.tp], l.synced.Load()))
-	}
-	return nil
+	return checkpoint.WriteOffsets(d.m.o.FS, d.dir.Join(checkpoint.RecoveryPointFile), points)
 }
 
 // tick does the work that is due. It returns the uptime at which the next work is due, or

@@ -82,7 +82,6 @@ func open(home *dataDir, src source) (*Log, error) {
 		return nil, err
 	}
 	l.cleaned.Store(src.cleaned)
-	l.checkpointed.Store(min(src.recoveryPoint, opened.End))
 	l.start.Store(start)
 	l.end.Store(opened.End)
 	l.durable.Store(opened.End)

@@ -92,8 +92,6 @@ type Log struct {
 	synced   atomic.Int64
 	// cleaned is the offset up to which compaction has cleaned the log.
 	cleaned atomic.Int64
-	// checkpointed is at most the recovery point on disk.
-	checkpointed atomic.Int64
 
 	// Bytes appended since the log was opened, and how many of them are durable.
 	appendedBytes, durableBytes atomic.Int64

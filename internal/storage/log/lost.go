@@ -32,7 +32,11 @@ func (m *Manager) ForgetLostRecords() {
 		if !d.lost.Swap(false) {
 			continue
 		}
-		if err := m.o.FS.Remove(d.dir.Join(lostFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := m.o.FS.Remove(d.dir.Join(lostFile))
+		if err == nil {
+			err = d.synced(d.syncNames(), "remove "+lostFile)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			d.logger.Warn("a marker was not removed, so the next start reports lost records again", "error", err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/storage/segments"
-	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
 // IncrementLogStartOffset raises the log start offset, for DeleteRecords. If offset is
@@ -163,64 +162,63 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 		}
 		n++
 	}
-	if n == 0 {
-		return 0, nil
-	}
-	l.files.Lock() // the cleaner may be replacing segments
-	defer l.files.Unlock()
-	n, err := l.confirm(r, n)
-	if err != nil {
-		return 0, err
-	}
-	return l.deleteHead(n, rule.reason)
-}
-
-// confirm returns how many of the n oldest segments of r may still go. If that is all of them,
-// it adds a new one. The caller holds l.files.
-func (l *Log) confirm(r *retained, n int) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.gone.Load() || l.cutting != nil || l.segs.Generation() != r.generation || l.cfg.Load() != r.cfg || !l.segs.Holds(r.segs[:n]) {
-		return 0, nil
-	}
-	if n == len(r.segs) && (l.end.Load() != r.end || l.hw.Load() < r.end) {
-		n-- // the active segment got records since; keep it
-	}
-	if n < len(l.segs.View()) {
-		return n, nil
-	}
-	err := l.roll(r.end)
-	if vfs.IsShortage(err) && n > 1 {
-		return n - 1, nil // that may make room
-	}
-	return n, err
-}
-
-// deleteHead deletes the n oldest segments, which are sealed. The caller holds l.files.
-//
-// A power cut may undo any rename that was not fsynced. If it brought back one segment and not
-// the next, recovery would end the log at that hole, unless it lies below the recovery point. So
-// segments above that point go one by one, each after an fsync of the directory. The first fsync
-// also covers the name of a new active segment, without which the offsets would begin again.
-func (l *Log) deleteHead(n int, reason string) (deleted int, err error) {
-	for deleted < n && err == nil {
-		if err = l.segs.SyncNames(); err != nil {
-			break
-		}
-		l.mu.Lock()
-		v := l.segs.View()
-		step := min(n-deleted, v.Floor(l.checkpointed.Load()-1)+1)
-		if _, err = l.raiseStart(v[step].BaseOffset()); err == nil {
-			var gone []*segment.Segment
-			gone, err = l.segs.DropOldest(step)
-			l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
-			deleted += step
-		}
-		l.mu.Unlock()
-	}
+	deleted, err := l.deleteHead(r, n)
 	if deleted > 0 {
-		l.home.logger.Info("deleting segments", "partition", l.tp.String(), "reason", reason,
+		l.home.logger.Info("deleting segments", "partition", l.tp.String(), "reason", rule.reason,
 			"segments", deleted, "logStartOffset", l.start.Load())
 	}
 	return deleted, err
+}
+
+// deleteHead deletes the n oldest segments of r, as long as r describes the log.
+func (l *Log) deleteHead(r *retained, n int) (deleted int, err error) {
+	for ; deleted < n; deleted++ {
+		if ok, err := l.deleteOldest(r, deleted); !ok || err != nil {
+			return deleted, err
+		}
+	}
+	return deleted, nil
+}
+
+// deleteOldest deletes segment i of r, if that is the oldest one now.
+//
+// A power cut may undo any change of a name that was not fsynced. If it brought back one segment
+// and not the next, deleted keys could return, and recovery might end the log at that hole. If it
+// took away a new active segment, the offsets would begin again. So the names are fsynced first.
+func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
+	l.files.Lock() // the cleaner may be replacing segments
+	defer l.files.Unlock()
+	l.mu.Lock()
+	ok, err := l.confirm(r, i)
+	unsynced := l.segs.NamesUnsynced()
+	l.mu.Unlock()
+	if ok && err == nil && unsynced {
+		err = l.segs.SyncNames()
+	}
+	if !ok || err != nil {
+		return false, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, err := l.raiseStart(l.segs.View()[1].BaseOffset()); err != nil {
+		return false, err
+	}
+	gone, err := l.segs.DropOldest(1)
+	l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
+	return true, err
+}
+
+// confirm reports whether segment i of r is the oldest one and may still go. A log needs an
+// active segment, so confirm adds one if necessary. The caller holds l.files and l.mu.
+func (l *Log) confirm(r *retained, i int) (bool, error) {
+	now := l.segs.View()
+	switch {
+	case l.gone.Load() || l.cutting != nil || l.segs.Generation() != r.generation || l.cfg.Load() != r.cfg || now[0] != r.segs[i]:
+		return false, nil
+	case i+1 == len(r.segs) && (l.end.Load() != r.end || l.hw.Load() < r.end):
+		return false, nil // the active segment got records since
+	case len(now) == 1:
+		return true, l.roll(r.end)
+	}
+	return true, nil
 }

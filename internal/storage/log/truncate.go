@@ -204,7 +204,6 @@ func (l *Log) beginCut(c unfinishedCut) {
 	l.synced.Store(min(l.synced.Load(), c.end))
 	l.durable.Store(min(l.durable.Load(), c.end))
 	l.cleaned.Store(min(l.cleaned.Load(), c.end))
-	l.checkpointed.Store(min(l.checkpointed.Load(), c.end))
 	l.durableBytes.Store(l.appendedBytes.Load()) // the tail is cut off, or is fsynced next
 	l.epochs.drop(c.end)
 	l.cutting = &c

@@ -46,6 +46,13 @@ func (l *List) Roll(base int64) (bool, error) {
 	if old.BaseOffset() >= base {
 		return false, nil
 	}
+	// If a power cut took the name of the first segment and left the second, the log would
+	// look whole, and begin later.
+	if len(l.View()) == 1 && l.NamesUnsynced() {
+		if err := l.SyncNames(); err != nil {
+			return false, err
+		}
+	}
 	next, err := segment.Create(base, l.options())
 	if err != nil {
 		return false, err

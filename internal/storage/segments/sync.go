@@ -83,8 +83,12 @@ func (l *List) Sync(u Unsynced) error {
 // OnlyTailUnsynced reports whether all is durable but the last batches of the active segment.
 // A start can then restore the log from a copy of them. The caller holds the owner's lock.
 func (l *List) OnlyTailUnsynced() bool {
-	return !l.newNames && len(l.unsynced) == 0 && !l.syncingMore.Load()
+	return !l.NamesUnsynced() && len(l.unsynced) == 0
 }
+
+// NamesUnsynced reports whether a power cut may undo a change of the partition directory. The
+// caller holds the owner's lock.
+func (l *List) NamesUnsynced() bool { return l.newNames || l.syncingMore.Load() }
 
 // NamesChanged notes that a file was created in the partition directory, so that the next
 // Sync makes its name durable. The caller holds the owner's lock.

@@ -86,6 +86,7 @@ func (l *List) RestartAt(offset int64) (gone []*segment.Segment, err error) {
 func (l *List) DropOldest(n int) (gone []*segment.Segment, err error) {
 	v := l.View()
 	l.publish(slices.Clone(v[n:]))
+	l.newNames = l.newNames || n > 0
 	return v[:n], l.retire(v[:n]...)
 }
 

@@ -65,6 +65,7 @@ type Op struct {
 	Path      string
 	NewPath   string // of a rename
 	Offset    int64  // of a read or write; the new size of a truncation
+	MayCreate bool   // of an OpenReadWrite
 	SizeBytes int    // of a read or write
 }
 
@@ -116,9 +117,9 @@ func (f *FS) do(op Op, run func() error) error {
 	return err
 }
 
-func (f *FS) open(kind Kind, name string, run func() (vfs.File, error)) (vfs.File, error) {
+func (f *FS) open(op Op, run func() (vfs.File, error)) (vfs.File, error) {
 	var out vfs.File
-	err := f.do(Op{Kind: kind, Path: name}, func() error {
+	err := f.do(op, func() error {
 		in, err := run()
 		if err == nil {
 			out = &file{inner: in, fs: f}
@@ -130,17 +131,17 @@ func (f *FS) open(kind Kind, name string, run func() (vfs.File, error)) (vfs.Fil
 
 // Create implements vfs.FS.
 func (f *FS) Create(name string) (vfs.File, error) {
-	return f.open(Create, name, func() (vfs.File, error) { return f.inner.Create(name) })
+	return f.open(Op{Kind: Create, Path: name}, func() (vfs.File, error) { return f.inner.Create(name) })
 }
 
 // OpenReadWrite implements vfs.FS.
 func (f *FS) OpenReadWrite(name string, create bool) (vfs.File, error) {
-	return f.open(OpenReadWrite, name, func() (vfs.File, error) { return f.inner.OpenReadWrite(name, create) })
+	return f.open(Op{Kind: OpenReadWrite, Path: name, MayCreate: create}, func() (vfs.File, error) { return f.inner.OpenReadWrite(name, create) })
 }
 
 // Open implements vfs.FS.
 func (f *FS) Open(name string) (vfs.File, error) {
-	return f.open(Open, name, func() (vfs.File, error) { return f.inner.Open(name) })
+	return f.open(Op{Kind: Open, Path: name}, func() (vfs.File, error) { return f.inner.Open(name) })
 }
 
 // Remove implements vfs.FS.
