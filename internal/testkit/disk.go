@@ -11,25 +11,48 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk is an ext4 file system on a loop device that can lose its page cache.
+// FileSystem is a kind of file system. The zero value stands for Ext4.
+type FileSystem string
+
+// The file systems of the disk tests. They differ when the disk is full: XFS needs free blocks
+// to create or rename a file.
+const (
+	Ext4 FileSystem = "ext4"
+	XFS  FileSystem = "xfs"
+)
+
+// OnEachFileSystem runs test as a subtest for each kind of file system.
+func OnEachFileSystem(t *testing.T, test func(*testing.T, FileSystem)) {
+	t.Helper()
+	for _, fs := range []FileSystem{Ext4, XFS} {
+		t.Run(string(fs), func(t *testing.T) { test(t, fs) })
+	}
+}
+
+// Disk is a file system on a loop device that can lose its page cache.
 type Disk struct {
 	t     *testing.T
 	image string
 	Mount string
 }
 
-// NewDisk creates and mounts a file system of sizeMiB, and removes it after the test.
+// NewDisk creates and mounts a file system of at least sizeMiB, and removes it after the test.
 // It needs root.
-func NewDisk(t *testing.T, sizeMiB int) *Disk {
+func NewDisk(t *testing.T, fs FileSystem, sizeMiB int) *Disk {
 	t.Helper()
-	needLoopMounts(t)
+	mkfs, force, debian := "mkfs.ext4", "-F", "e2fsprogs"
+	if fs == XFS {
+		mkfs, force, debian = "mkfs.xfs", "-f", "xfsprogs"
+		sizeMiB = max(sizeMiB, 320) // mkfs.xfs refuses much less
+	}
+	needLoopMounts(t, mkfs, debian)
 	dir := t.TempDir()
 	f := &Disk{t: t, image: filepath.Join(dir, "disk.img"), Mount: filepath.Join(dir, "mnt")}
 	if err := os.Mkdir(f.Mount, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	Run(t, "truncate", "-s", fmt.Sprintf("%dM", sizeMiB), f.image)
-	Run(t, "mkfs.ext4", "-q", "-F", f.image)
+	Run(t, mkfs, "-q", force, f.image)
 	f.up()
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", f.Mount).Run() })
 	return f
@@ -37,13 +60,13 @@ func NewDisk(t *testing.T, sizeMiB int) *Disk {
 
 // needLoopMounts skips the test if loop mounts do not work here. CI sets
 // TESTKIT_NEED_ROOT, which turns that into a failure.
-func needLoopMounts(t *testing.T) {
+func needLoopMounts(t *testing.T, mkfs, debian string) {
 	t.Helper()
 	why := ""
 	if os.Geteuid() != 0 {
 		why = "root is needed for loop mounts"
-	} else if _, err := exec.LookPath("mkfs.ext4"); err != nil {
-		why = "mkfs.ext4 is missing (apt-get install -y e2fsprogs)"
+	} else if _, err := exec.LookPath(mkfs); err != nil {
+		why = mkfs + " is missing (apt-get install -y " + debian + ")"
 	} else if _, err := os.Stat("/dev/loop-control"); err != nil {
 		why = "this kernel has no loop devices"
 	}

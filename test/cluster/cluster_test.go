@@ -27,9 +27,10 @@ const patience = 3 * time.Minute
 
 // layout says where the nodes of a cluster run, and what they keep where.
 type layout struct {
-	network  bool // each in a network namespace
-	disks    diskUse
-	settings string
+	network    bool // each in a network namespace
+	disks      diskUse
+	fileSystem testkit.FileSystem // of those disks
+	settings   string
 }
 
 // diskUse says what is on a node's loop disk.
@@ -94,7 +95,7 @@ func (n *node) format(t *testing.T, l layout, port int, voters string) {
 	metadata := filepath.Join(home, "data")
 	n.dirs = []string{metadata}
 	if l.disks != noDisk {
-		n.disk = testkit.NewDisk(t, 256)
+		n.disk = testkit.NewDisk(t, l.fileSystem, 256)
 		n.dirs = []string{filepath.Join(n.disk.Mount, "data")}
 	}
 	if l.disks == everything {

@@ -210,7 +210,12 @@ func cutPower(nodes ...*node) {
 // TestPowerCuts proves fault scenarios D2, D4, D5 and D18.
 func TestPowerCuts(t *testing.T) {
 	t.Parallel()
-	newLoad(newCluster(t, layout{disks: everything, settings: impatient})).suffer(20,
+	testkit.OnEachFileSystem(t, testPowerCuts)
+}
+
+func testPowerCuts(t *testing.T, fs testkit.FileSystem) {
+	t.Parallel()
+	newLoad(newCluster(t, layout{disks: everything, fileSystem: fs, settings: impatient})).suffer(20,
 		fault{"power cut", func(l *load, n *node) { cutPower(n); l.awaitAcks(); l.start(n) }},
 		fault{"power cut of a disk that lied", func(l *load, n *node) {
 			cutPower(n)
@@ -272,7 +277,12 @@ func (l *load) fill(n *node) (free func()) {
 // everything must go on without a restart.
 func TestFullDisks(t *testing.T) {
 	t.Parallel()
-	newLoad(newCluster(t, layout{disks: allPartitions, settings: impatient})).suffer(0, fault{"fill all disks, pause", func(l *load, n *node) {
+	testkit.OnEachFileSystem(t, testFullDisks)
+}
+
+func testFullDisks(t *testing.T, fs testkit.FileSystem) {
+	t.Parallel()
+	newLoad(newCluster(t, layout{disks: allPartitions, fileSystem: fs, settings: impatient})).suffer(0, fault{"fill all disks, pause", func(l *load, n *node) {
 		var frees []func()
 		for _, o := range l.nodes {
 			frees = append(frees, l.fill(o))

@@ -41,7 +41,11 @@ func send(cl *kgo.Client, n int, padding int) error {
 // TestDiskFull fills the disk. Produce must return KAFKA_STORAGE_ERROR, reads must go on,
 // and writes must work again without a restart when there is space.
 func TestDiskFull(t *testing.T) {
-	disk := testkit.NewDisk(t, 96)
+	testkit.OnEachFileSystem(t, testDiskFull)
+}
+
+func testDiskFull(t *testing.T, fs testkit.FileSystem) {
+	disk := testkit.NewDisk(t, fs, 96)
 	s := testkit.StartServer(t, filepath.Join(disk.Mount, "data"))
 	newTopic(t, s.Bootstrap(), "full", 1)
 	cl, l := producer(t, s.Bootstrap(), "full"), newLedger()

@@ -23,14 +23,18 @@ func powerCut(s *testkit.Server, disk *testkit.Disk) {
 	disk.Restore()
 }
 
-// TestPowerCut cuts the power ten times under load. With strict durability no
+// TestPowerCut cuts the power again and again under load. With strict durability no
 // acknowledged record may be lost.
 func TestPowerCut(t *testing.T) {
+	testkit.OnEachFileSystem(t, testPowerCut)
+}
+
+func testPowerCut(t *testing.T, fs testkit.FileSystem) {
 	cuts := 10
-	if testing.Short() {
-		cuts = 2
+	if testing.Short() || fs == testkit.XFS {
+		cuts = 3
 	}
-	disk := testkit.NewDisk(t, 1024)
+	disk := testkit.NewDisk(t, fs, 1024)
 	const topic, partitions = "power", int32(3)
 	s := testkit.StartServer(t, filepath.Join(disk.Mount, "data"))
 	newTopic(t, s.Bootstrap(), topic, partitions)
@@ -59,7 +63,11 @@ func TestPowerCut(t *testing.T) {
 // TestPowerCutAfterFirstStart cuts the power as soon as the first start is ready. The
 // data directory must open again with the same cluster id and directory id.
 func TestPowerCutAfterFirstStart(t *testing.T) {
-	disk := testkit.NewDisk(t, 256)
+	testkit.OnEachFileSystem(t, testPowerCutAfterFirstStart)
+}
+
+func testPowerCutAfterFirstStart(t *testing.T, fs testkit.FileSystem) {
+	disk := testkit.NewDisk(t, fs, 256)
 	s := testkit.StartServer(t, filepath.Join(disk.Mount, "data"))
 	powerCut(s, disk)
 	s.Start()

@@ -160,7 +160,11 @@ func TestPause(t *testing.T) {
 // TestDiskFullAtStart starts on a full disk after a kill. Records can be read, and writes
 // work again when there is space.
 func TestDiskFullAtStart(t *testing.T) {
-	disk := testkit.NewDisk(t, 96)
+	testkit.OnEachFileSystem(t, testDiskFullAtStart)
+}
+
+func testDiskFullAtStart(t *testing.T, fs testkit.FileSystem) {
+	disk := testkit.NewDisk(t, fs, 96)
 	const topic = "full"
 	s := testkit.StartServer(t, filepath.Join(disk.Mount, "data"))
 	newTopic(t, s.Bootstrap(), topic, 1)
