@@ -24,6 +24,8 @@ needs=(
   "mkfs.ext4:e2fsprogs:file systems that lose power"
   "ip:iproute2:networks that lose packets"
   "mount:mount:file systems that lose power"
+  "mariadbd:mariadb-server-core:ledgers in MySQL; this package has the server without a service"
+  "my_print_defaults:mariadb-client-core:makes the data directory of that server"
 )
 
 # Debian keeps the tools of root in directories that others may not search.

@@ -4,11 +4,12 @@ import (
 	"errors"
 	"net/url"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
 // errAddress stands for the errors of the parsers, which quote what they could not read.
@@ -16,13 +17,13 @@ var errAddress = errors.New("it must be SCHEME://USER:PASSWORD@HOST:PORT/DATABAS
 	"database knows and files that exist; write / ? # @ % in a password as %2F %3F %23 %40 %25")
 
 // loginSetting matches the settings of an address in which an @ is in its place.
-var loginSetting = regexp.MustCompile(`[?&](user|password)=[^&]*`)
+var loginSetting = pattern.Lazy(`[?&](user|password)=[^&]*`)
 
 // splitLogin reports whether a password has a character that ends the login early. The rest
 // of it would be taken for a host or a database, and errors name those.
 func splitLogin(spec string) bool {
-	_, rest, _ := strings.Cut(loginSetting.ReplaceAllString(spec, ""), "://")
-	return strings.ContainsAny(rest[:max(0, strings.LastIndexByte(rest, '@'))], "/?#")
+	_, rest, _ := strings.Cut(loginSetting().ReplaceAllString(spec, ""), "://")
+	return strings.ContainsAny(rest[:max(0, strings.LastIndexByte(rest, '@'))], "/?#@")
 }
 
 func checkPostgres(spec string) error {

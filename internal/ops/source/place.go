@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
 // Forms tells people how to name a source.
@@ -80,9 +80,9 @@ func Locate(spec string) (Place, error) {
 }
 
 // choices matches the end of a spec that chooses names and the form.
-var choices = regexp.MustCompile(`#[a-z_]+=[^/]*$`)
+var choices = pattern.Lazy(`#[a-z_]+=[^/]*$`)
 
-func withoutChoices(spec string) string { return choices.ReplaceAllString(spec, "") }
+func withoutChoices(spec string) string { return choices().ReplaceAllString(spec, "") }
 
 func located(kind Kind, spec string) (Place, error) {
 	at := Place{Kind: kind, Name: withoutChoices(spec), names: map[ledger.Field]string{}}
@@ -107,9 +107,9 @@ func located(kind Kind, spec string) (Place, error) {
 }
 
 var (
-	secretSetting = regexp.MustCompile(`(?is)((?:password|pwd)\s*=).*`)
+	secretSetting = pattern.Lazy(`(?is)((?:password|pwd)\s*=).*`)
 	// secretLogin takes all up to the last @, because people forget to encode their passwords.
-	secretLogin = regexp.MustCompile(`(?s)^((?:[\w+:]*://)?[^:/]*:).*@`)
+	secretLogin = pattern.Lazy(`(?s)^((?:[\w+:]*://)?[^:/]*:).*@`)
 )
 
 // Redact returns a spec without its password, to show it or to save it in a report.
@@ -117,8 +117,8 @@ func Redact(spec string) string {
 	if scheme, _, _ := strings.Cut(spec, ":"); scheme == "file" || scheme == "topic" || scheme == "sqlite" {
 		return spec
 	}
-	spec = secretSetting.ReplaceAllString(spec, "${1}xxxxx")
-	if login := secretLogin.FindStringSubmatch(spec); login != nil && !strings.HasPrefix(spec[len(login[1]):], "//") {
+	spec = secretSetting().ReplaceAllString(spec, "${1}xxxxx")
+	if login := secretLogin().FindStringSubmatch(spec); login != nil && !strings.HasPrefix(spec[len(login[1]):], "//") {
 		return login[1] + "xxxxx@" + spec[len(login[0]):]
 	}
 	return spec
@@ -132,7 +132,7 @@ func Absolute(spec string) (string, error) {
 		return "", err
 	case at.Kind == File:
 		path, err := filepath.Abs(at.Name)
-		return "file:" + path + choices.FindString(spec), err
+		return "file:" + path + choices().FindString(spec), err
 	case at.Driver == driverSQLite:
 		path, err := filepath.Abs(strings.TrimPrefix(spec, "sqlite:"))
 		return "sqlite:" + path, err

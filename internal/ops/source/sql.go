@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	_ "modernc.org/sqlite"             // the driver "sqlite"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
 // database runs queries that cannot write.
@@ -251,13 +251,13 @@ func (d database) firstRow(ctx context.Context, query string, args ...any) ([]st
 }
 
 // parameter matches the first parameter, and what may contain its sign without being it.
-var parameter = regexp.MustCompile(`(?s)'[^']*'|"[^"]*"|--[^\n]*|/\*.*?\*/|[$]1\b`)
+var parameter = pattern.Lazy(`(?s)'[^']*'|"[^"]*"|--[^\n]*|/\*.*?\*/|[$]1\b`)
 
 // bind returns a user's query for this database, with value for each $1 in it. There are no
 // arguments if it has none, because PostgreSQL refuses those that are not used.
 func (d database) bind(query, value string) (string, []any) {
 	var args []any
-	query = parameter.ReplaceAllStringFunc(query, func(found string) string {
+	query = parameter().ReplaceAllStringFunc(query, func(found string) string {
 		switch {
 		case found[0] != '$':
 		case d.at.Driver == driverMySQL:

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 	"github.com/tidemark-io/tidemark/internal/textfile"
 )
 
@@ -146,9 +146,9 @@ func (f *textFile) row(h header, columns []ledger.Field, row []string, cells []*
 
 var (
 	// reformatted matches a number that a spreadsheet or a data frame has written in its own way.
-	reformatted = regexp.MustCompile(`^(\d+[.,]0+|\d([.,]\d+)?[eE]\+\d+|\d{1,3}(,\d{3})+|=".*")$`)
+	reformatted = pattern.Lazy(`^(\d+[.,]0+|\d([.,]\d+)?[eE]\+\d+|\d{1,3}(,\d{3})+|=".*")$`)
 	// titleOfIDs matches what people call a column of ids.
-	titleOfIDs = regexp.MustCompile(`^(?i:[a-z_.-]*(id|ids|key|keys|no|number))$`)
+	titleOfIDs = pattern.Lazy(`^(?i:[a-z_.-]*(id|ids|key|keys|no|number))$`)
 )
 
 // doubtID refuses a value that is more likely damage than an id. It would be called lost.
@@ -157,7 +157,7 @@ func doubtID(id string) error {
 	case id == "":
 	case strings.EqualFold(id, "total") || strings.EqualFold(id, "sum"):
 		return fmt.Errorf("%q looks like a sum below the table: remove the row", id)
-	case (id[0] >= '0' && id[0] <= '9' || id[0] == '=') && strings.ContainsAny(id, ".,+=") && reformatted.MatchString(id):
+	case (id[0] >= '0' && id[0] <= '9' || id[0] == '=') && strings.ContainsAny(id, ".,+=") && reformatted().MatchString(id):
 		return fmt.Errorf("the id %q looks like a number that a spreadsheet has rewritten: export the column as text", id)
 	}
 	return nil
@@ -193,7 +193,7 @@ func (f *textFile) plainID(line string, first bool) (string, error) {
 	switch {
 	case strings.ContainsAny(line, delimiters+` |"{`) || line[0] == '#':
 		err = fmt.Errorf("%.80q is no JSON object and no plain id, and no header names a column id: name the column as in %s#id=NAME", line, f.at)
-	case first && titleOfIDs.MatchString(line):
+	case first && titleOfIDs().MatchString(line):
 		err = fmt.Errorf("%q looks like the name of a column: then write %s#id=%s", line, f.at, line)
 	}
 	if err != nil {

@@ -1,0 +1,164 @@
+package source
+
+import (
+	"database/sql"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// shop is a database of somebody who does not use the consumer library.
+type shop struct {
+	t    *testing.T
+	spec string
+	conn *sql.Conn
+	// lock keeps everybody else from reading the table, until unlock.
+	lock   []string
+	unlock string
+}
+
+func (s *shop) connect(driver, name string) *shop {
+	db, err := sql.Open(driver, name)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { db.Close() })
+	if s.conn, err = db.Conn(s.t.Context()); err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { s.conn.Close() })
+	s.do("CREATE TABLE sent (id DECIMAL(25, 1), topic TEXT, part INT, off INT, outcome TEXT, at_ms DOUBLE PRECISION)",
+		"INSERT INTO sent VALUES (44.0, 'orders', 0, 0, 'ACKED', 1766000000000.5), (45, 'orders', 0, 1, NULL, NULL), (46, 'mail', 0, 0, 'acked', NULL)")
+	return s
+}
+
+func (s *shop) do(statements ...string) {
+	s.t.Helper()
+	for _, statement := range statements {
+		if _, err := s.conn.ExecContext(s.t.Context(), statement); err != nil {
+			s.t.Fatalf("%s: %v", statement, err)
+		}
+	}
+}
+
+func TestForeignDatabases(t *testing.T) {
+	t.Run("sqlite", func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "a shop? #1.db")
+		s := &shop{t: t, spec: "sqlite:" + path, lock: []string{"BEGIN EXCLUSIVE"}, unlock: "COMMIT"}
+		s.connect("sqlite", "file:"+url.PathEscape(path)).check()
+	})
+	t.Run("postgres", func(t *testing.T) {
+		s := &shop{t: t, spec: testkit.StartPostgres(t).URL, lock: []string{"BEGIN", "LOCK TABLE sent"}, unlock: "COMMIT"}
+		s.connect("pgx", s.spec).check()
+		got := scan(t, s.spec, LedgerOptions{Query: "SELECT 1 AS id, extract(epoch FROM timestamptz '2025-12-17 19:33:20.0005Z')*1000 AS at_ms"})
+		if want := `{"id":"1","at_ms":1766000000000}`; got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	})
+	t.Run("mysql", func(t *testing.T) {
+		m := testkit.StartMariaDB(t)
+		s := &shop{t: t, spec: fmt.Sprintf("mysql://%s@%s/shop", url.UserPassword("shop", m.Password), m.Addr), lock: []string{"LOCK TABLES sent WRITE"}, unlock: "UNLOCK TABLES"}
+		s.connect("mysql", fmt.Sprintf("shop:%s@tcp(%s)/shop", m.Password, m.Addr)).check()
+		got := scan(t, "mysql://shop:wrongword@"+m.Addr+"/shop", LedgerOptions{Query: "SELECT 1 AS id"})
+		if !strings.Contains(got, "Access denied") || strings.Contains(got, "wrongword") {
+			t.Errorf("a wrong password: %s", got)
+		}
+	})
+}
+
+func (s *shop) check() {
+	t := s.t
+	o := LedgerOptions{Topic: "orders", Timeout: time.Minute, Query: "SELECT * FROM sent WHERE topic = $1 AND topic <> '$1' AND '' <> $1"}
+	want := `{"id":"44","topic":"orders","outcome":"acked","partition":0,"offset":0,"at_ms":1766000000000}` +
+		"\ngap: 1 line of " + Redact(s.spec) + ": the outcome is NULL"
+	for _, write := range []string{"DELETE FROM sent RETURNING id", "DROP TABLE sent", "COMMIT; DELETE FROM sent RETURNING id"} {
+		if got := scan(t, s.spec, LedgerOptions{Query: write, Timeout: time.Minute}); !strings.HasPrefix(got, "error: ") {
+			t.Errorf("%s: %s", write, got)
+		}
+	}
+	if diff := cmp.Diff(want, scan(t, s.spec, o)); diff != "" {
+		t.Error(diff)
+	}
+
+	c := newCluster(t)
+	c.put("orders", 0, 3)
+	marks, err := c.marks("SELECT topic, part, off, CASE WHEN outcome IS NOT NULL THEN 'done' END AS outcome FROM sent", 0, s.spec)
+	c.want(marks, err, map[int32]int64{0: 1}) // a NULL outcome closes nothing here either
+
+	s.do(s.lock...)
+	patient := make(chan string, 1)
+	go func() { patient <- scan(t, s.spec, o) }()
+	hasty := o
+	hasty.Timeout = 300 * time.Millisecond
+	if got := scan(t, s.spec, hasty); !strings.Contains(got, "gap: the ledger "+Redact(s.spec)+": the query got no answer in 300ms") {
+		t.Errorf("a locked table: %s", got)
+	}
+	s.do(s.unlock)
+	if diff := cmp.Diff(want, <-patient); diff != "" {
+		t.Errorf("a reading that waited for the lock:\n%s", diff)
+	}
+}
+
+// scan returns the lines of a ledger and then its gaps, or its error.
+func scan(t *testing.T, spec string, o LedgerOptions) string {
+	l, err := OpenLedger(spec, o)
+	var text []byte
+	var reading cover.Reading[Tally]
+	if err == nil {
+		reading, err = l.Scan(t.Context(), func(e *ledger.Entry) error {
+			text = e.AppendTo(text)
+			return nil
+		})
+	}
+	if err != nil {
+		return "error: " + err.Error()
+	}
+	for _, gap := range reading.Gaps() {
+		text = fmt.Appendf(text, "gap: %s\n", gap)
+	}
+	return strings.TrimSpace(string(text))
+}
+
+func TestNoMessageHasAPassword(t *testing.T) {
+	closed := fmt.Sprint("127.0.0.1:", testkit.FreePort(t))
+	specs := []string{"host=" + closed + " password=kiwi", "shop:kiwi@tcp(" + closed + ")/shop"}
+	for _, scheme := range []string{"postgres", "mysql", "jdbc:mysql", "oracle"} {
+		for _, password := range []string{"kiwi", "kiwi/plum", "12/kiwi", "kiwi@plum", "12?kiwi", "12#kiwi", "kiwi%plum", "kiwi plum"} {
+			specs = append(specs, scheme+"://shop:"+password+"@"+closed+"/shop")
+		}
+		specs = append(specs, scheme+"://"+closed+"/shop?password=kiwi@plum", scheme+"://"+closed+"/shop?sslmode=odd&password=kiwi")
+	}
+	for _, spec := range specs {
+		got := Redact(spec) + "\n" + scan(t, spec, LedgerOptions{Query: "SELECT 1 AS id"})
+		if strings.Contains(got, "kiwi") || strings.Contains(got, "plum") || !strings.Contains(got, "error: ") && !strings.Contains(got, "gap: ") {
+			t.Errorf("%s:\n%s", spec, got)
+		}
+	}
+	for _, spec := range []string{"postgres://shop@db:5432/shop", "mysql://db/shop", "file:a:b@c", "./sent@2026.csv"} {
+		if got := Redact(spec); got != spec {
+			t.Errorf("%s has no password, and became %s", spec, got)
+		}
+	}
+}
+
+func FuzzLocate(f *testing.F) {
+	for _, spec := range []string{"a.csv#id=no,form=csv", "topic:t#id=a.b", "sqlite:a?b", "mysql://u:p@h/d?ssl-mode=REQUIRED", "postgres://u:p@h/d"} {
+		f.Add(spec)
+	}
+	f.Fuzz(func(t *testing.T, spec string) {
+		at, err := Locate(spec)
+		if err == nil && at.Kind == Database && !slices.Contains(sql.Drivers(), at.Driver) {
+			t.Fatalf("%q has the driver %q", spec, at.Driver)
+		}
+	})
+}
