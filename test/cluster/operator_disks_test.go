@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,7 +36,26 @@ func replaceDataDisk(o *operator) *node {
 func replaceOnlyDisk(o *operator) *node {
 	n := o.anyNode()
 	o.replaceDisk(n, n.dirs[0], n.metadataDir)
+	o.votersShort = true
 	return n
+}
+
+// catchingUp is the file that a voter has until it has caught up, and counts again.
+func (n *node) catchingUp() string {
+	return filepath.Join(n.metadataDir, "__cluster_metadata-0", "log-too-short")
+}
+
+func (o *operator) awaitVoters() {
+	o.t.Helper()
+	for _, n := range o.nodes {
+		o.await("all voters to count", func(context.Context) error {
+			if _, err := os.Stat(n.catchingUp()); !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("node %d has not caught up: %v", n.id, err)
+			}
+			return nil
+		})
+	}
+	o.votersShort = false
 }
 
 func (o *operator) replaceDisk(n *node, dirs ...string) {
@@ -45,39 +66,77 @@ func (o *operator) replaceDisk(n *node, dirs ...string) {
 		o.must(os.RemoveAll(dir))
 	}
 	o.dropCopy(n)
-	testkit.Run(o.t, "sync", "--file-system", n.disk.Mount)
+	o.flush(n)
 	n.formatDirs(o.t)
 	o.start(n)
 }
 
-// restoreOldCopy puts a snapshot in the place of a node's data directory. The node gets the one that
-// this step took the last time, or else one that is seconds old. Its metadata log stays.
-func restoreOldCopy(o *operator) *node {
+// carryToNewDisk gives a node a new data directory with the contents of the old one. It also has
+// the partitions that have no other replica.
+func carryToNewDisk(o *operator) *node {
 	n := o.anyNode()
+	o.tell("stop node %d, carry its partitions to a new directory and start", n.id)
+	n.Stop()
+	old := n.dirs[0] + ".old"
+	o.must(os.Rename(n.dirs[0], old))
+	n.formatDirs(o.t)
+	o.must(os.Remove(filepath.Join(old, "meta.properties")))
+	testkit.Run(o.t, "cp", "-a", old+"/.", n.dirs[0])
+	o.must(os.RemoveAll(old))
+	o.dropCopy(n)
+	o.flush(n)
+	o.start(n)
+	return n
+}
+
+func restoreDataDisk(o *operator) *node {
+	n := o.anyNode()
+	o.restore(n, n.dirs[0])
+	o.start(n)
+	return n
+}
+
+// restoreOnlyDisk sets a voter's metadata log back too, and marks it as the manual says.
+func restoreOnlyDisk(o *operator) *node {
+	n := o.anyNode()
+	o.restore(n, n.dirs[0], n.metadataDir)
+	o.must(os.WriteFile(n.catchingUp(), nil, 0o644))
+	o.flush(n)
+	o.start(n)
+	o.votersShort = true
+	return n
+}
+
+// restore kills a node and puts a snapshot in the place of its directories. That is the one which
+// an earlier step has left, or else one that is seconds old.
+func (o *operator) restore(n *node, dirs ...string) {
 	if o.copies[n] == "" {
 		o.spread("table")
 		o.copyDisk(n)
 		o.churn("table")
 	}
 	o.duplicate(n)
-	o.tell("kill node %d, restore its copy and start", n.id)
-	n.Kill()
-	o.must(os.RemoveAll(n.dirs[0]))
-	testkit.Run(o.t, "cp", "-a", o.copies[n], n.dirs[0])
-	testkit.Run(o.t, "sync", "--file-system", n.disk.Mount)
-	o.dropCopy(n)
 	o.copyDisk(pick(o.random, o.others(n)...))
-	o.start(n)
-	return n
+	o.awaitPlacement(o.nodes...)
+	o.tell("kill node %d, restore %v and start", n.id, dirs)
+	n.Kill()
+	for _, dir := range dirs {
+		o.must(copyTree(o.t.Context(), filepath.Join(o.copies[n], filepath.Base(dir)), dir))
+	}
+	o.flush(n)
+	o.dropCopy(n)
 }
 
+// flush keeps a power cut from undoing what the operator has done to a disk.
+func (o *operator) flush(n *node) { testkit.Run(o.t, "sync", "--file-system", n.disk.Mount) }
+
 func (o *operator) copyDisk(n *node) {
-	o.tell("copy the data directory of node %d", n.id)
+	o.tell("copy the disk of node %d", n.id)
 	o.dropCopy(n)
 	o.copies[n] = filepath.Join(filepath.Dir(n.config), "copy")
 	n.Freeze()
 	defer n.Thaw()
-	o.await("a copy", func(ctx context.Context) error { return copyTree(ctx, n.dirs[0], o.copies[n]) })
+	o.await("a copy", func(ctx context.Context) error { return copyTree(ctx, n.disk.Mount, o.copies[n]) })
 }
 
 func (o *operator) dropCopy(n *node) {

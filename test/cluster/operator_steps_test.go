@@ -33,7 +33,13 @@ var steps = []step{
 	{"delete records", 1, deleteRecords},
 	{"change settings", 2, changeSettings},
 	{"restart a node", 1, restartNode},
+	{"work while a node is down", 2, workWhileDown},
+	{"move away and back while a node is down", 1, reassignWhileDown},
 	{"replace a data disk", 1, replaceDataDisk},
+	{"replace the only disk", 1, replaceOnlyDisk},
+	{"restore an old copy of a data disk", 1, restoreDataDisk},
+	{"restore an old copy of the only disk", 1, restoreOnlyDisk},
+	{"carry partitions to a new disk", 1, carryToNewDisk},
 }
 
 // topicKind is a topic of the load, and the values that its settings may take. It is created with
@@ -308,8 +314,8 @@ func workWhileDown(o *operator) *node {
 	return n
 }
 
-// moveAwayAndBack lets a node miss tombstones that nobody keeps for it, since it is no replica then.
-func moveAwayAndBack(o *operator) *node {
+// reassignWhileDown lets a node miss tombstones that nobody keeps for it, since it is no replica then.
+func reassignWhileDown(o *operator) *node {
 	n := o.anyNode()
 	o.spread("table")
 	o.takeDown(n)

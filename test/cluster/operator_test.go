@@ -42,8 +42,10 @@ type operator struct {
 	random    *rand.Rand
 	model     model
 	placement map[string][][]int32 // the replicas that were asked for, by topic and partition
-	copies    map[*node]string     // old copies of data directories
+	copies    map[*node]string     // where old copies of their disks are
 	story     []string
+	// votersShort is set while a voter may not count yet. The others are both needed.
+	votersShort bool
 
 	quiet      sync.RWMutex // a check holds it, and the load shares it
 	writer     *idempotentWriter
@@ -70,6 +72,7 @@ func TestRandomOperator(t *testing.T) {
 			o.strike(touched)
 		}
 		o.check()
+		o.awaitVoters()
 		o.removeStrays()
 		o.linger()
 	}
@@ -82,13 +85,16 @@ func TestRandomOperator(t *testing.T) {
 		t.Name(), seed, o.checks, o.strikes, o.model.writes, o.transactions.Load(), o.commits.Load())
 }
 
-// operatorSettings let the cleaner and retention work within seconds.
+// operatorSettings let the cleaner and retention work within seconds, and keep the metadata log small.
 const operatorSettings = impatient + `auto.leader.rebalance.enable=false
 auto.create.topics.enable=false
 transaction.state.log.num.partitions=2
 log.cleaner.backoff.ms=500
 log.retention.check.interval.ms=3000
 log.segment.delete.delay.ms=2000
+metadata.log.max.record.bytes.between.snapshots=100000
+metadata.log.segment.bytes=8388608
+metadata.max.retention.bytes=1000000
 `
 
 var internalTopics = []string{"__consumer_offsets", transactionLog}
@@ -114,6 +120,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 	for _, kind := range topicKinds {
 		o.create(kind)
 	}
+	o.awaitVoters()
 	o.startLoad()
 	o.awaitHoles()
 	return o
@@ -189,7 +196,7 @@ func (o *operator) strike(first *node) {
 		}
 	}
 	last := pick(o.random, victims...)
-	if o.random.IntN(2) == 0 {
+	if o.random.IntN(2) == 0 && !o.votersShort {
 		o.tell("start them, but node %d only when it is fenced", last.id)
 		o.start(slices.DeleteFunc(victims, func(n *node) bool { return n == last })...)
 		o.awaitFenced(last)
