@@ -22,6 +22,7 @@ needs=(
   "chromium:chromium:opens the console"
   "strace:strace:makes fsync fail"
   "mkfs.ext4:e2fsprogs:file systems that lose power"
+  "mkfs.xfs:xfsprogs:file systems that fill up in another way"
   "ip:iproute2:networks that lose packets"
   "mount:mount:file systems that lose power"
   "mariadbd:mariadb-server-core:ledgers in MySQL; this package has the server without a service"
