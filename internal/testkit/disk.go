@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -31,23 +32,24 @@ func OnEachFileSystem(t *testing.T, test func(*testing.T, FileSystem)) {
 
 // Disk is a file system on a loop device that can lose its page cache.
 type Disk struct {
-	t     *testing.T
-	image string
-	Mount string
+	t       *testing.T
+	image   string
+	options string // of mount
+	Mount   string
 }
 
 // NewDisk creates and mounts a file system of at least sizeMiB, and removes it after the test.
 // It needs root.
 func NewDisk(t *testing.T, fs FileSystem, sizeMiB int) *Disk {
 	t.Helper()
-	mkfs, force, debian := "mkfs.ext4", "-F", "e2fsprogs"
+	mkfs, force, debian, options := "mkfs.ext4", "-F", "e2fsprogs", "loop"
 	if fs == XFS {
-		mkfs, force, debian = "mkfs.xfs", "-f", "xfsprogs"
-		sizeMiB = max(sizeMiB, 320) // mkfs.xfs refuses much less
+		mkfs, force, debian, options = "mkfs.xfs", "-f", "xfsprogs", "loop,nouuid" // Restore may mount a copy
+		sizeMiB = max(sizeMiB, 320)                                                // mkfs.xfs refuses much less
 	}
 	needLoopMounts(t, mkfs, debian)
 	dir := t.TempDir()
-	f := &Disk{t: t, image: filepath.Join(dir, "disk.img"), Mount: filepath.Join(dir, "mnt")}
+	f := &Disk{t: t, options: options, image: filepath.Join(dir, "disk.img"), Mount: filepath.Join(dir, "mnt")}
 	if err := os.Mkdir(f.Mount, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +89,7 @@ func Run(t *testing.T, name string, args ...string) {
 	}
 }
 
-func (f *Disk) up() { f.t.Helper(); Run(f.t, "mount", "-o", "loop", f.image, f.Mount) }
+func (f *Disk) up() { f.t.Helper(); Run(f.t, "mount", "-o", f.options, f.image, f.Mount) }
 
 // ioctlShutdown is FS_IOC_SHUTDOWN. The flag drops everything that was not flushed,
 // including the journal.
@@ -112,15 +114,30 @@ func (f *Disk) Cut() {
 // Restore mounts the disk again after a cut.
 func (f *Disk) Restore() {
 	f.t.Helper()
+	f.down()
+	f.up()
+	if !errors.Is(os.Chmod(f.Mount, 0o755), unix.EIO) {
+		return
+	}
+	// A mount namespace that some other program has made meanwhile keeps the file system alive,
+	// and mount has found that one, which is still shut down. A copy of the image is a new disk.
+	f.down()
+	fresh := f.image + "+"
+	Run(f.t, "cp", "--sparse=always", f.image, fresh)
+	Run(f.t, "mv", fresh, f.image)
+	f.up()
+}
+
+func (f *Disk) down() {
+	f.t.Helper()
 	// A child that another test is just starting holds our descriptors for a moment.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		out, err := exec.Command("umount", f.Mount).CombinedOutput()
 		if err == nil {
-			break
+			return
 		}
 		if time.Now().After(deadline) {
 			f.t.Fatalf("umount %s: %v\n%s", f.Mount, err, out)
 		}
 	}
-	f.up()
 }
