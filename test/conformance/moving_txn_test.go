@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
 
@@ -81,8 +82,9 @@ func finishTransactions(t *testing.T, bootstrap, server string, want ...string) 
 	if got := tidemark(t, "", "consume", "payments", "--exit-at-end", "--isolation", "read_committed", "-b", bootstrap); got != strings.Join(want, "\n")+"\n" {
 		t.Errorf("committed records:\n%swant %v", got, want)
 	}
-	if open, err := txns.Scan(t.Context(), cl, "payments"); len(open) > 0 || err != nil {
-		t.Errorf("still open: %+v, %v", open, err)
+	read, err := txns.Scan(t.Context(), cluster.New(cl, time.Minute), "payments")
+	if open, gaps := read.Seen(); len(open) > 0 || len(gaps) > 0 || err != nil {
+		t.Errorf("still open: %+v, %v, %v", open, gaps, err)
 	}
 }
 

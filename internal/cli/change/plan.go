@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -32,16 +33,16 @@ func Command(a *app.App) *cobra.Command {
 			"The directory of a change has its plan, its journal and an evidence after every step. A change can be\n" +
 			"continued from there after the tool was killed.",
 	}
-	cmd.AddCommand(planCommand(a), runCommand(a), statusCommand(a), abortCommand(a))
+	cmd.AddCommand(planCommand(a), runCommand(a), statusCommand(a), verifyCommand(a), abortCommand(a))
 	return cmd
 }
 
 type planOptions struct {
 	staged.Plan
-	dir, loss    string
-	set, stopIf  []string
-	brokers      []int32
-	quiet, watch time.Duration
+	dir, loss             string
+	set, stopIf           []string
+	brokers               []int32
+	quiet, watch, refresh time.Duration
 }
 
 func planCommand(a *app.App) *cobra.Command {
@@ -69,7 +70,7 @@ func planCommand(a *app.App) *cobra.Command {
 	f.Int32SliceVar(&o.brokers, "brokers", nil, "replicas: `IDS` of the brokers that may have them (all that are up)")
 	f.StringVar(&o.New, "new", "", "dual-publish: the new `TOPIC`")
 	f.StringArrayVar(&o.set, "set", nil, "retention and isr: new setting as `KEY=VALUE`; may be repeated")
-	f.StringVar(&o.Before, "before", "", "unclean-election: `DIR` of an evidence from when there was a leader")
+	f.StringVar(&o.Before, "before", "", "unclean-election: `DIR` of an evidence from when there was a leader; it tells how much is lost at least")
 	f.StringSliceVar(&o.Groups, "group", nil, "groups that must not miss anything (all that read the topic)")
 	f.BoolVar(&o.CommitsAreEffects, "commits-are-effects", false, "the groups commit only what is done; for consumers without beacons and ledgers")
 	f.StringArrayVar(&o.Sent, "sent", nil, "`SOURCE` of a sender's ledger, as in \"tidemark reconcile\"")
@@ -81,6 +82,7 @@ func planCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.OutboxScope, "outbox-scope", "", "scope of that outbox")
 	f.DurationVar(&o.quiet, "quiet", 30*time.Second, "how long no record may arrive before the senders count as stopped")
 	f.DurationVar(&o.watch, "watch", time.Minute, "how long to watch the stop conditions after the switch")
+	f.DurationVar(&o.refresh, "refresh", staged.DefaultRefreshMs*time.Millisecond, "partitions: metadata.max.age.ms of the senders; one that is not restarted needs this long to learn of new partitions")
 	f.StringArrayVar(&o.stopIf, "stop-if", nil, "also stop at this `VERDICT` of \"tidemark lines\", with a number or an age: \"STALLED 5m\"; may be repeated")
 	return cmd
 }
@@ -88,6 +90,9 @@ func planCommand(a *app.App) *cobra.Command {
 // complete turns the flags into a plan.
 func (o *planOptions) complete() error {
 	o.Format, o.AtMs, o.QuietMs, o.WatchMs = staged.Format, time.Now().UnixMilli(), o.quiet.Milliseconds(), o.watch.Milliseconds()
+	if o.Kind == staged.Partitions {
+		o.RefreshMs = cmp.Or(o.refresh.Milliseconds(), 1) // 0 would stand for the default
+	}
 	switch n, err := strconv.ParseInt(o.loss, 10, 64); {
 	case o.loss == "none":
 		o.Loss = 0
@@ -145,6 +150,9 @@ func (o *planOptions) absolute() (err error) {
 		if o.Outbox, err = source.Absolute(o.Outbox); err != nil {
 			return err
 		}
+		if at, _ := source.Locate(o.Outbox); at.Kind != source.Database || at.Driver == "mysql" {
+			return errors.New("--outbox can be sqlite:PATH or postgres://HOST/DATABASE")
+		}
 	}
 	if o.Before != "" {
 		o.Before, err = filepath.Abs(o.Before)
@@ -178,6 +186,8 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 		return app.Explain(err, "", "read %s", o.Topic)
 	}
 	switch have := len(now.PartitionsOf(o.Topic)); {
+	case len(now.GapsOfTopic(o.Topic)) > 0:
+		return app.Undecided(now.GapsOfTopic(o.Topic))
 	case have == 0:
 		return app.Failed("there is no topic %s", o.Topic).Fix("see \"tidemark topic list\"")
 	case o.Kind == staged.Partitions && int(o.To) <= have:
@@ -187,11 +197,10 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 			return app.Refused("%w", err)
 		}
 	}
-	if err := o.CanDrain(now); err != nil {
+	if gaps, err := change.Try(ctx, &o.Plan, t, now); err != nil {
 		return app.Refused("%w", err)
-	}
-	if err := change.TryLedgers(ctx, &o.Plan, t); err != nil {
-		return app.Refused("read a ledger: %w", err).Fix("check --sent and --effects")
+	} else if len(gaps) > 0 {
+		return app.Undecided(gaps)
 	}
 	o.Cluster = now.Cluster.ID
 	if err := change.Create(o.dir, o.Plan); errors.Is(err, evidence.ErrNotEmpty) {

@@ -12,14 +12,18 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
 type runOptions struct {
 	wait   time.Duration
 	all    bool
 	resume string
+	// patient is true if --wait was given. Then the run also waits that long for what it cannot see.
+	patient   bool
+	fromStart []string
 }
 
 func runCommand(a *app.App) *cobra.Command {
@@ -31,17 +35,25 @@ func runCommand(a *app.App) *cobra.Command {
 			"change is done. It can be interrupted at any time, and run again.\n\n" +
 			"A change stops when the logs lack committed records, a group is BEYOND-END, COMMIT-AHEAD or EXPIRED, a partition\n" +
 			"stays without a leader or below min ISR, or a condition of --stop-if holds. It goes on only with --resume.\n\n" +
-			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step still waits.",
+			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step still waits or is\n" +
+			"UNDECIDED: something that it depends on could not be seen. Without --wait, it gives up on that after 15 s.",
 		Example: "  tidemark change run change-partitions-orders --all",
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, args[0], o) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.patient = cmd.Flags().Changed("wait")
+			return run(cmd.Context(), a, args[0], o)
+		},
 	}
 	f := cmd.Flags()
 	f.DurationVar(&o.wait, "wait", 10*time.Minute, "how long to wait for a step; 0 is for ever")
 	f.BoolVar(&o.all, "all", false, "do all steps")
 	f.StringVar(&o.resume, "resume", "", "go on after a stop, for this `REASON`")
+	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions: these running `GROUPS` have auto.offset.reset=earliest, and need no commit in the new partitions")
 	return cmd
 }
+
+// patience is how long a run waits for something that it cannot see. An election takes less.
+const patience = 15 * time.Second
 
 // tools connects to the cluster. The caller must call the returned function.
 func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(), error) {
@@ -49,16 +61,15 @@ func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(
 	if err != nil {
 		return change.Tools{}, nil, err
 	}
-	o := survey.Options{Ages: true, Timeout: a.Timeout}
+	var effects *source.Effects
 	if len(p.Effects) > 0 && (p.EffectsQuery == "" || !p.CommitsAreEffects) { // then a query needs no offsets
-		effects, err := source.OpenEffects(p.Effects, source.EffectsOptions{Client: adm.Raw, Query: p.EffectsQuery})
+		effects, err = source.OpenEffects(p.Effects, source.EffectsOptions{Client: cluster.New(adm.Raw, a.Timeout), Timeout: a.Timeout, Query: p.EffectsQuery})
 		if err != nil {
 			adm.Close()
 			return change.Tools{}, nil, app.Usage("--effects: %v", err)
 		}
-		o.Effects = effects
 	}
-	return change.Tools{Client: adm.Raw, Surveyor: survey.New(adm.Raw, o), Timeout: a.Timeout}, adm.Close, nil
+	return change.NewTools(adm.Raw, a.Timeout, effects), adm.Close, nil
 }
 
 func open(dir string, toRun bool) (*change.Change, error) {
@@ -93,7 +104,10 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 		return err
 	}
 	defer closeAll()
-	t.Wait = o.wait
+	t.Wait, t.FromStart = o.wait, o.fromStart
+	if !o.patient {
+		t.Patience = patience
+	}
 	if !a.JSON() {
 		t.Say = narrator(a)
 	}
@@ -109,7 +123,9 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 		}
 	}
 	if a.JSON() {
-		return a.Emit(view(c))
+		out := view(c)
+		out["outcome"], out["gaps"] = cover.Pass, cover.Gaps{}
+		return a.Emit(out)
 	}
 	showNext(a, c)
 	return nil
@@ -134,6 +150,9 @@ func explain(err error, what string) error {
 	if errors.Is(err, change.ErrOtherCluster) {
 		return app.Refused("%w", err).Fix("name its brokers with -b")
 	}
+	if tried, ok := errors.AsType[*cluster.Error](err); ok {
+		return app.Explain(tried.Err, tried.Message, "%s: %s", what, tried.What)
+	}
 	return app.Explain(err, "", "%s", what)
 }
 
@@ -144,12 +163,20 @@ func step(ctx context.Context, a *app.App, c *change.Change, t change.Tools) err
 	switch {
 	case err != nil:
 		return explain(err, "step "+string(name))
-	case d.Word == staged.Holds:
+	case d.Cleared() != nil:
 		return nil
 	case a.JSON():
-		if err := a.Emit(view(c)); err != nil {
+		out := view(c)
+		out["outcome"], out["gaps"] = cover.Undecided, append(cover.Gaps{}, d.Gaps...)
+		if d.Word == staged.Halt {
+			out["outcome"] = cover.Fail
+		}
+		if err := a.Emit(out); err != nil {
 			return err
 		}
+	}
+	if d.Word == staged.Open {
+		return app.Undecided(d.Gaps)
 	}
 	if d.Word == staged.Halt {
 		return app.Finding("%s stopped: %s", name, d.Text).

@@ -12,6 +12,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 func statusCommand(a *app.App) *cobra.Command {
@@ -44,10 +46,14 @@ func status(a *app.App, dir string) error {
 // view returns a change for scripts. It leaves out the places of ledgers, which may contain
 // passwords.
 func view(c *change.Change) map[string]any {
-	return map[string]any{
+	out := map[string]any{
 		"directory": c.Dir, "kind": c.Plan.Kind, "topic": c.Plan.Topic, "why": c.Plan.Why, "allowed_loss": c.Plan.Loss,
 		"next": c.State.Step, "stopped": c.State.Stopped, "aborted": c.State.Aborted, "can_be_taken_back": c.Plan.Undo(c.State.Switched), "journal": c.Journal,
 	}
+	if c.Plan.Kind == staged.Partitions && c.State.SwitchedAtMs > 0 {
+		out["restart_senders_until_ms"] = c.Plan.RefreshedAtMs(&c.State)
+	}
+	return out
 }
 
 // progress returns the last entry about a step.
@@ -81,10 +87,18 @@ func showNext(a *app.App, c *change.Change) {
 		if slices.Contains(staged.Steps(c.Plan.Kind), staged.Stop) {
 			text += "; start the senders again"
 		}
+		if c.Plan.Kind == staged.Partitions {
+			text += ", as new processes"
+		}
 		if c.Plan.Kind == staged.DualPublish {
 			text += ", and let them publish only to " + c.Plan.New
 		}
 		a.Printf("%s. \"tidemark evidence diff\" compares the directories in %s\n", text, c.Dir)
+		if c.Plan.Kind == staged.Partitions {
+			a.Printf("a sender that was only paused goes on with the old partitions, and breaks the order of keys: restart it, or keep it paused until %s\n",
+				moment.Describe(time.UnixMilli(c.Plan.RefreshedAtMs(&c.State)), time.Now()))
+			a.Printf("after that time, \"tidemark change verify %s\" checks that every key has gone to one partition\n", words.Shell(c.Dir))
+		}
 		return
 	}
 	a.Printf("next: %s", c.State.Step)

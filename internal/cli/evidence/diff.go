@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -13,11 +14,13 @@ func diffCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff BEFORE AFTER",
 		Short: "Check a recovery, from the cluster id down to the effects",
-		Long: "Compares two evidences in the order in which a recovery is checked. It prints all nine checks, also those that\n" +
-			"are in order. It needs no cluster.\n\n" +
+		Long: "Compares two evidences in the order in which a recovery is checked. It prints all ten checks, also those that\n" +
+			"are in order. It needs no cluster. A recovery is complete if nothing was lost in between, all nodes and replicas are\n" +
+			"back, no group needs attention, and no setting protects less than before.\n\n" +
 			"  CUT n         the log of the new leader lacks n records that were committed\n" +
 			"  BEYOND-END n  a group has committed n offsets more than the log has\n" +
 			"  SET BACK n    a commit, or the effects, stand n offsets lower than before\n" +
+			"  WEAKER        a setting, or the number of replicas or voters, protects less than before\n" +
 			"  ?             a value is missing, so the check is open\n\n" +
 			"The exit code is 2 if something was lost or does not work, else 3 if a check is open.",
 		Example: "  tidemark evidence diff before after",
@@ -37,17 +40,22 @@ func diff(a *app.App, before, after string) error {
 	if both[1].Manifest.ToMs < both[0].Manifest.FromMs { // everything written in between would seem lost
 		return app.Usage("%s was taken before %s", after, before).Fix("name the older evidence first")
 	}
-	checks := evidence.Compare(both[0], both[1])
-	if a.JSON() {
-		if err := a.Emit(map[string]any{"before": both[0].Manifest, "after": both[1].Manifest, "checks": checks, "cut": evidence.Cut(checks)}); err != nil {
-			return err
-		}
-	} else {
-		for i := range checks {
-			a.Printf("%d %-13s %s\n", i+1, checks[i].Name, text(&checks[i]))
-		}
-	}
-	return conclude(checks)
+	compared := evidence.Compare(both[0], both[1])
+	checks, _ := compared.Seen()
+	v := evidence.Judge(compared)
+	judged := app.JudgedBy(v)
+	finding, fix := firstFinding(checks)
+	return a.End(app.Ending{
+		Verdict: v, Finding: finding, Fix: fix,
+		JSON: map[string]any{
+			"before": both[0].Manifest, "after": both[1].Manifest, "checks": checks, "cut": evidence.Cut(checks), "outcome": judged.Outcome, "gaps": judged.Gaps,
+		},
+		Text: func() {
+			for i := range checks {
+				a.Printf("%d %-*s %s\n", i+1, 14-len(fmt.Sprint(i+1)), checks[i].Name, text(&checks[i]))
+			}
+		},
+	})
 }
 
 // text returns the notes of a check, the serious ones first.
@@ -70,29 +78,29 @@ func text(c *evidence.Check) string {
 	return some(notes)
 }
 
-// conclude returns the error for the exit code.
-func conclude(checks []evidence.Check) error {
-	for _, level := range []evidence.Level{evidence.Finding, evidence.Open} {
-		first, count := "", 0
-		for i := range checks {
-			for _, n := range checks[i].Notes {
-				if n.Level == level {
-					if count++; count == 1 {
-						first = checks[i].Name + ": " + n.Text
-					}
-				}
+// firstFinding returns the first finding with the number of the others, and what to do about it.
+func firstFinding(checks []evidence.Check) (text, fix string) {
+	count := 0
+	for _, c := range checks {
+		for _, n := range c.Notes {
+			if n.Level != evidence.Finding {
+				continue
+			}
+			if count++; count == 1 {
+				text, fix = c.Name+": "+n.Text, cmp.Or(fixes[c.Name], "see which records are affected with \"tidemark reconcile TOPIC\"")
 			}
 		}
-		if count > 1 {
-			first += fmt.Sprintf(", and %d more", count-1)
-		}
-		switch {
-		case count == 0:
-		case level == evidence.Finding:
-			return app.Finding("%s", first).Fix("see which records are affected with \"tidemark reconcile TOPIC\"")
-		default:
-			return app.Inconclusive("%s", first)
-		}
 	}
-	return nil
+	if count > 1 {
+		text += fmt.Sprintf(", and %d more", count-1)
+	}
+	return text, fix
+}
+
+const bringBack = "bring the nodes and their replicas back, and take a new evidence; see \"tidemark cluster describe\""
+
+// fixes has the advice for the checks that are not about records.
+var fixes = map[string]string{
+	"nodes": bringBack, "quorum": bringBack, "leader epoch": bringBack, "in sync": bringBack,
+	"settings": "set it back with \"tidemark topic alter\", and take a new evidence",
 }

@@ -13,10 +13,11 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // Command returns the evidence command.
@@ -50,7 +51,7 @@ func takeCommand(a *app.App) *cobra.Command {
 	o.Bind(cmd)
 	f := cmd.Flags()
 	f.Lookup("effects-query").Usage = "`SQL` of a database with --effects: columns id, topic, partition and offset, $1 is the group; default: the inbox of consumer/effect"
-	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger to copy: file:PATH, topic:NAME, sqlite:PATH or postgres://... (an outbox); may be repeated")
+	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger to copy: "+source.Forms+"; may be repeated")
 	f.StringVar(&o.sentQuery, "sent-query", "", "`SQL` of a database with --sent: columns id, topic, partition, offset, outcome and at_ms; default: the outbox of consumer/outbox")
 	f.StringVar(&o.why, "why", "", "the reason, for those who read it later")
 	f.StringSliceVar(&o.topics, "topic", nil, "only these topics")
@@ -73,12 +74,13 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 	if err != nil {
 		return err
 	}
-	ledgers, err := o.ledgers(adm)
+	r := cluster.New(adm.Raw, a.Timeout)
+	ledgers, err := o.ledgers(r, a.Timeout)
 	if err != nil {
 		return err
 	}
 	e, err := evidence.Take(ctx, evidence.Options{
-		Client: adm.Raw, Surveyor: surveyor, Lines: o.Options(), Topics: o.topics, Groups: o.groups, Why: o.why, Timeout: a.Timeout,
+		Cluster: r, Surveyor: surveyor, Lines: o.Options(), Topics: o.topics, Groups: o.groups, Why: o.why, Timeout: a.Timeout,
 	})
 	if err != nil {
 		return app.Explain(err, "", "read the cluster")
@@ -87,27 +89,27 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 	if err != nil {
 		return app.Failed("save the evidence in %s: %w", dir, err).Fix("take it again in a new directory, on a disk that has space")
 	}
-	if a.JSON() {
-		err = a.Emit(map[string]any{"directory": dir, "sha256": sum, "manifest": e.Manifest})
-	} else {
-		show(a, dir, sum, e)
-	}
-	if err == nil && len(e.Manifest.Missing) > 0 {
-		m := e.Manifest.Missing[0]
-		return app.Inconclusive("%s not read, the first is %s: %s", words.Of(int64(len(e.Manifest.Missing)), "value"), m.What, m.Reason).
-			Fix("see \"missing\" in %s; the rest is saved", filepath.Join(dir, evidence.ManifestFile))
+	v := cover.Judge(cover.Of(e, e.Manifest.Gaps()...), func(*evidence.Evidence) bool { return false }) // it saves, and "diff" judges
+	judged := app.JudgedBy(v)
+	err = a.End(app.Ending{
+		Verdict: v,
+		JSON:    map[string]any{"directory": dir, "sha256": sum, "manifest": e.Manifest, "outcome": judged.Outcome, "gaps": judged.Gaps},
+		Text:    func() { show(a, dir, sum, e) },
+	})
+	if open, ok := errors.AsType[*app.Error](err); ok && open.Code == app.ExitInconclusive {
+		return open.Fix("see \"missing\" in %s; the rest is saved", filepath.Join(dir, evidence.ManifestFile))
 	}
 	return err
 }
 
 // ledgers opens the ledgers to copy, by the names of their files.
-func (o *options) ledgers(adm *app.Admin) (map[string][]*source.Ledger, error) {
+func (o *options) ledgers(r *cluster.Reader, timeout time.Duration) (map[string][]*source.Ledger, error) {
 	out := map[string][]*source.Ledger{}
 	id, err := source.ParseID(source.DefaultID)
 	if err != nil {
 		return nil, err
 	}
-	how := source.LedgerOptions{Client: adm.Raw, ID: id}
+	how := source.LedgerOptions{Client: r, Timeout: timeout, ID: id}
 	if len(o.groups) == 1 {
 		how.Group = o.groups[0]
 	}
@@ -151,7 +153,9 @@ func show(a *app.App, dir, sum string, e *evidence.Evidence) {
 	for _, g := range e.Groups {
 		groups = append(groups, g.Group+": "+worst(g.Lines))
 	}
-	if len(groups) == 0 {
+	if len(e.GroupGaps()) > 0 {
+		groups = append([]string{"not all were read"}, groups...)
+	} else if len(groups) == 0 {
 		groups = []string{"none"}
 	}
 	row("groups", some(groups))

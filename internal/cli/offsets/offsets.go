@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -30,7 +31,7 @@ func Command(a *app.App) *cobra.Command {
 			"  LATEST ONLY      compacted: enough to restore a state, no history\n" +
 			"  DELETES MISSING  compacted too long ago: keys that were deleted would stay\n" +
 			"  GONE n           retention has deleted the first n offsets\n" +
-			"  REPLACED n       an unclean election has replaced the n records before the position\n" +
+			"  REPLACED n       an unclean election or a restored backup has replaced the n records before the position\n" +
 			"  BEYOND-END n     the log ends n offsets below the position\n" +
 			"  OTHER TOPIC      the topic was deleted and created again\n\n" +
 			"The exit code is 2 if a replay would not be complete, and 3 if a value could not be read.",
@@ -79,13 +80,14 @@ func run(parent context.Context, a *app.App, topic, at string, committed bool, p
 	defer adm.Close()
 	ctx, cancel := a.Request(parent)
 	defer cancel()
+	r := cluster.New(adm.Raw, a.Timeout)
 	switch {
 	case p.save != "":
-		return p.write(ctx, a, adm, topic)
+		return p.write(ctx, a, r, topic)
 	case p.from != "":
-		return p.judge(ctx, a, adm, topic)
+		return p.judge(ctx, a, r, topic)
 	}
-	rows, err := collect(ctx, adm, topic, at != "", atMs, committed)
+	rows, err := collect(ctx, r, topic, at != "", atMs, committed)
 	if err != nil {
 		return app.Explain(err, "", "offsets of %s", topic)
 	}
@@ -94,8 +96,8 @@ func run(parent context.Context, a *app.App, topic, at string, committed bool, p
 
 // collect reads every partition. The row of a partition that could not be read has the
 // error.
-func collect(ctx context.Context, adm *app.Admin, topic string, timed bool, atMs int64, committed bool) ([]row, error) {
-	logs, err := logbounds.Read(ctx, adm.Raw, topic)
+func collect(ctx context.Context, reader *cluster.Reader, topic string, timed bool, atMs int64, committed bool) ([]row, error) {
+	logs, err := logbounds.Read(ctx, reader, topic)
 	if err == nil {
 		err = logs.Topics[topic].Err
 	}
@@ -108,7 +110,7 @@ func collect(ctx context.Context, adm *app.Admin, topic string, timed bool, atMs
 	}
 	var times kadm.ListedOffsets
 	if timed {
-		times = logs.At(ctx, adm.Raw, atMs)
+		times = logs.At(ctx, reader, atMs)
 	}
 	var rows []row
 	for _, p := range slices.Sorted(slices.Values(logs.Topics[topic].Partitions)) {

@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/replay"
@@ -50,12 +53,14 @@ func (p *position) check(timed bool) error {
 }
 
 // write saves a position.
-func (p *position) write(ctx context.Context, a *app.App, adm *app.Admin, topic string) error {
-	b, of, err := p.read(ctx, adm, topic)
+func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, topic string) error {
+	b, of, err := p.read(ctx, r, topic, a.Timeout)
 	if err != nil {
 		return app.Explain(err, "", "position in %s", topic)
 	}
-	s := replay.Saved{Boundary: b, Of: of}
+	anchored := replay.Anchor(ctx, r, topic, b)
+	b, _ = anchored.Seen()
+	s := replay.Saved{Boundary: b, Of: of, Anchored: true}
 	if p.snapshot != "" {
 		if s.Snapshot, err = replay.Identify(p.snapshot); err != nil {
 			return app.Failed("--snapshot: %w", err)
@@ -67,62 +72,67 @@ func (p *position) write(ctx context.Context, a *app.App, adm *app.Admin, topic 
 	if p.snapshot != "" && len(p.effects) == 0 {
 		a.Note("%s is older than the position: a replay skips what it lacks up to %s", p.snapshot, of)
 	}
-	if a.JSON() {
-		return a.Emit(s)
-	}
-	t := app.NewTable(">PARTITION", ">NEXT")
-	for _, at := range b.Points {
-		t.Row(at.Partition, at.Next)
-	}
-	a.Print(t)
-	a.Note("saved %s in %s; \"tidemark offsets %s --from %s\" says whether a replay is complete", of, p.save, topic, p.save)
-	return nil
+	return a.End(app.Ending{
+		Verdict: cover.Judge(anchored, func(boundary.Boundary) bool { return false }), // it saves, and --from judges
+		JSON:    s,
+		Text: func() {
+			t := app.NewTable(">PARTITION", ">NEXT")
+			for _, at := range b.Points {
+				t.Row(at.Partition, at.Next)
+			}
+			a.Print(t)
+			a.Note("saved %s in %s; \"tidemark offsets %s --from %s\" says whether a replay is complete", of, p.save, topic, p.save)
+		},
+	})
 }
 
 // read returns the position to save, and what it is.
-func (p *position) read(ctx context.Context, adm *app.Admin, topic string) (boundary.Boundary, string, error) {
+func (p *position) read(ctx context.Context, r *cluster.Reader, topic string, timeout time.Duration) (boundary.Boundary, string, error) {
 	switch {
 	case len(p.effects) > 0:
-		effects, err := source.OpenEffects(p.effects, source.EffectsOptions{Client: adm.Raw, Query: p.effectsQuery})
+		effects, err := source.OpenEffects(p.effects, source.EffectsOptions{Client: r, Timeout: timeout, Query: p.effectsQuery})
 		if err != nil {
 			return boundary.Boundary{}, "", err
 		}
-		b, err := replay.Effects(ctx, adm.Raw, topic, p.group, effects)
+		b, err := replay.Effects(ctx, r, topic, p.group, effects)
 		return b, "where the effects end", err
 	case p.group != "":
-		b, err := replay.Committed(ctx, adm.Raw, topic, p.group)
+		b, err := replay.Committed(ctx, r, topic, p.group)
 		return b, "the commits of " + p.group, err
 	}
-	b, err := replay.End(ctx, adm.Raw, topic)
-	return b, "the end of " + topic, err
+	b, err := replay.End(ctx, r, topic)
+	return b, replay.EndOf + topic, err
 }
 
 // judge says whether a replay is complete.
-func (p *position) judge(ctx context.Context, a *app.App, adm *app.Admin, topic string) error {
-	b, err := p.start(ctx, adm, topic)
+func (p *position) judge(ctx context.Context, a *app.App, r *cluster.Reader, topic string) error {
+	b, err := p.start(ctx, a, r, topic)
 	if err != nil {
 		return err
 	}
-	verdicts, err := replay.Check(ctx, adm.Raw, topic, b)
+	read, err := replay.Check(ctx, r, topic, b)
 	if err != nil {
 		return app.Explain(err, "", "offsets of %s", topic)
 	}
-	if a.JSON() {
-		if err := a.Emit(map[string]any{"topic": topic, "from_ms": b.AtMs, "partitions": verdicts}); err != nil {
-			return err
+	verdicts, _ := read.Seen()
+	end := app.Ending{Verdict: replay.Conclude(read), Text: func() {
+		t := app.NewTable(">PARTITION", ">FROM", ">START", ">END", "VERDICT")
+		for _, v := range verdicts {
+			t.Row(v.Partition, v.From, v.Start, v.End, text(v))
 		}
-		return conclude(topic, verdicts)
+		a.Print(t)
+	}}
+	judged := app.JudgedBy(end.Verdict)
+	end.JSON = map[string]any{"topic": topic, "from_ms": b.AtMs, "partitions": verdicts, "outcome": judged.Outcome, "gaps": judged.Gaps}
+	if i := slices.IndexFunc(verdicts, func(v replay.Verdict) bool { return v.Word.Lossy() }); i >= 0 {
+		end.Finding = fmt.Sprintf("a replay would not be complete: %s/%d: %s", topic, verdicts[i].Partition, text(verdicts[i]))
+		end.Fix = fmt.Sprintf("start from a newer snapshot, or compare the keys with \"tidemark reconcile %s --keys SOURCE\"", topic)
 	}
-	t := app.NewTable(">PARTITION", ">FROM", ">START", ">END", "VERDICT")
-	for _, v := range verdicts {
-		t.Row(v.Partition, v.From, v.Start, v.End, text(v))
-	}
-	a.Print(t)
-	return conclude(topic, verdicts)
+	return a.End(end)
 }
 
 // start finds out what --from names.
-func (p *position) start(ctx context.Context, adm *app.Admin, topic string) (boundary.Boundary, error) {
+func (p *position) start(ctx context.Context, a *app.App, r *cluster.Reader, topic string) (boundary.Boundary, error) {
 	info, err := os.Stat(p.from)
 	switch {
 	case err != nil:
@@ -130,7 +140,10 @@ func (p *position) start(ctx context.Context, adm *app.Admin, topic string) (bou
 		if err != nil {
 			return boundary.Boundary{}, app.Usage("--from: there is no file %s, and %v", p.from, err)
 		}
-		b, err := replay.Since(ctx, adm.Raw, topic, t.UnixMilli())
+		if !a.JSON() {
+			a.Note("from %s", moment.Describe(t, time.Now()))
+		}
+		b, err := replay.Since(ctx, r, topic, t.UnixMilli())
 		if err != nil {
 			return b, app.Explain(err, "", "offsets of %s", topic)
 		}
@@ -162,6 +175,9 @@ func (p *position) start(ctx context.Context, adm *app.Admin, topic string) (bou
 // text returns a verdict for people.
 func text(v replay.Verdict) string {
 	s := string(v.Word)
+	if v.AtLeast {
+		s += " at least"
+	}
 	if v.N.Present() {
 		s += " " + v.N.String()
 	}
@@ -172,26 +188,4 @@ func text(v replay.Verdict) string {
 		s += ", for " + line.Age(v.LeftMs) + " more"
 	}
 	return s
-}
-
-// conclude returns the error for the exit code.
-func conclude(topic string, verdicts []replay.Verdict) error {
-	var lossy, open *replay.Verdict
-	for i := range verdicts {
-		v := &verdicts[i]
-		if v.Word.Lossy() && lossy == nil {
-			lossy = v
-		}
-		if v.Word == replay.Unknown && open == nil {
-			open = v
-		}
-	}
-	name := func(v *replay.Verdict) string { return fmt.Sprintf("%s/%d: %s", topic, v.Partition, text(*v)) }
-	switch {
-	case lossy != nil:
-		return app.Finding("a replay would not be complete: %s", name(lossy)).Fix("start from a newer snapshot, or compare the keys with \"tidemark reconcile %s --keys SOURCE\"", topic)
-	case open != nil:
-		return app.Inconclusive("%s", name(open))
-	}
-	return nil
 }

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/why"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -76,10 +76,12 @@ func (o abortOptions) abortHanging(ctx context.Context, a *app.App, cl *kgo.Clie
 	if err != nil {
 		return app.Usage("--partition: %v", err)
 	}
-	open, err := txns.Find(ctx, cl, kadm.TopicsSet{topic: {partition: {}}})
-	if err != nil {
-		return app.From(err)
+	r := cluster.New(cl, a.Timeout)
+	seen, gaps := txns.Read(ctx, r, []cluster.TopicPartition{{Topic: topic, Partition: partition}}).Whole()
+	if seen == nil {
+		return app.Undecided(gaps)
 	}
+	open := seen.Data()
 	i := slices.IndexFunc(open, func(t txns.Open) bool { return t.FirstOffset == o.offset })
 	if i < 0 {
 		return app.Failed("no open transaction begins at offset %d of %s", o.offset, o.partition).Fix("see \"tidemark txn list --topic %s\"", topic)
@@ -89,7 +91,7 @@ func (o abortOptions) abortHanging(ctx context.Context, a *app.App, cl *kgo.Clie
 		return refusal(t, err)
 	}
 	if o.yes {
-		if err := txns.Abort(ctx, cl, t, o.force); err != nil {
+		if err := txns.Abort(ctx, r, t, o.force); err != nil {
 			return app.From(err)
 		}
 		verb = "is"

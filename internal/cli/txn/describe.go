@@ -36,7 +36,7 @@ func describeCommand(a *app.App) *cobra.Command {
 }
 
 type described struct {
-	listed
+	txns.Listed
 	ProducerEpoch int16    `json:"producer_epoch"`
 	TimeoutMs     int32    `json:"timeout_ms"`
 	SinceMs       *int64   `json:"since_ms"` // null if no transaction is open
@@ -44,7 +44,8 @@ type described struct {
 }
 
 func view(d kadm.DescribedTransaction) described {
-	v := described{listed{d.TxnID, d.State, d.ProducerID, d.Coordinator}, d.ProducerEpoch, d.TimeoutMillis, nil, []string{}}
+	listed := txns.Listed{ID: d.TxnID, State: d.State, ProducerID: d.ProducerID, Coordinator: d.Coordinator}
+	v := described{listed, d.ProducerEpoch, d.TimeoutMillis, nil, []string{}}
 	for _, t := range d.Topics.Sorted() {
 		v.SinceMs = &d.StartTimestamp
 		for _, p := range t.Partitions {

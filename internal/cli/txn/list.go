@@ -3,14 +3,14 @@ package txn
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
 
@@ -25,15 +25,16 @@ func listCommand(a *app.App) *cobra.Command {
   OPEN     its producer will end it, or the coordinator after the timeout
   ENDING   it is decided, and the coordinator is writing the markers
   HANGING  no coordinator is going to end it (exit code 2)
-  UNKNOWN  a broker could not be asked (exit code 3)`,
+  UNKNOWN  a broker could not be asked, or ACLs may hide its owner (exit code 3)`,
 		Example: "  tidemark txn list\n  tidemark txn list --topic orders\n  tidemark txn list --ids",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return connected(cmd, a, func(ctx context.Context, adm *app.Admin) error {
+				r := cluster.New(adm.Raw, a.Timeout)
 				if ids {
-					return listIDs(ctx, a, adm)
+					return listIDs(ctx, a, r)
 				}
-				return listOpen(ctx, a, adm, topics)
+				return listOpen(ctx, a, r, topics)
 			})
 		},
 	}
@@ -43,60 +44,45 @@ func listCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func listOpen(ctx context.Context, a *app.App, adm *app.Admin, topics []string) error {
-	open, missing := txns.Scan(ctx, adm.Raw, topics...)
-	if len(topics) > 0 && errors.Is(missing, kerr.UnknownTopicOrPartition) {
-		return app.From(missing)
+func listOpen(ctx context.Context, a *app.App, r *cluster.Reader, topics []string) error {
+	read, err := txns.Scan(ctx, r, topics...)
+	if err != nil {
+		return app.From(err)
 	}
+	open, gaps := read.Seen()
 	table := app.NewTable("PARTITION", ">FROM OFFSET", "TRANSACTIONAL ID", ">PRODUCER", ">EPOCH", ">AGE", "VERDICT")
 	for _, o := range open {
 		table.Row(fmt.Sprintf("%s/%d", o.Topic, o.Partition), o.FirstOffset, cmp.Or(o.ID, "-"), o.ProducerID, o.ProducerEpoch, age(o.SinceMs), o.Verdict)
 	}
-	err := show(a, open, table, "no open transactions", missing)
-	i := slices.IndexFunc(open, func(o txns.Open) bool { return o.Verdict == txns.Hanging })
-	if i < 0 {
-		return err
+	end := app.Ending{Verdict: txns.Judge(read), JSON: open, Text: func() { show(a, table, "no open transactions", gaps) }}
+	if i := slices.IndexFunc(open, func(o txns.Open) bool { return o.Verdict == txns.Hanging }); i >= 0 {
+		o := open[i]
+		end.Finding = fmt.Sprintf("a transaction hangs in %s/%d, and consumers with read_committed cannot pass offset %d", o.Topic, o.Partition, o.FirstOffset)
+		end.Fix = fmt.Sprintf("see \"tidemark txn abort --partition %s/%d --offset %d\"", o.Topic, o.Partition, o.FirstOffset)
 	}
-	if err != nil {
-		a.Report(err)
-	}
-	o := open[i]
-	return app.Finding("a transaction hangs in %s/%d, and consumers with read_committed cannot pass offset %d", o.Topic, o.Partition, o.FirstOffset).
-		Fix("see \"tidemark txn abort --partition %s/%d --offset %d\"", o.Topic, o.Partition, o.FirstOffset)
+	return a.End(end)
 }
 
-type listed struct {
-	ID          string `json:"transactional_id"`
-	State       string `json:"state"`
-	ProducerID  int64  `json:"producer_id"`
-	Coordinator int32  `json:"coordinator"`
-}
-
-func listIDs(ctx context.Context, a *app.App, adm *app.Admin) error {
-	all, missing := adm.ListTransactions(ctx, nil, nil)
-	out := []listed{}
+func listIDs(ctx context.Context, a *app.App, r *cluster.Reader) error {
+	read := txns.List(ctx, r, nil)
+	all, gaps := read.Seen()
 	table := app.NewTable("TRANSACTIONAL ID", "STATE", ">PRODUCER", ">COORDINATOR")
-	for _, l := range all.Sorted() {
-		out = append(out, listed{l.TxnID, l.State, l.ProducerID, l.Coordinator})
-		table.Row(l.TxnID, l.State, l.ProducerID, l.Coordinator)
+	for _, l := range all {
+		table.Row(l.ID, l.State, l.ProducerID, l.Coordinator)
 	}
-	return show(a, out, table, "no transactional ids", missing)
+	return a.End(app.Ending{
+		Verdict: cover.Judge(read, func([]txns.Listed) bool { return false }),
+		JSON:    all,
+		Text:    func() { show(a, table, "no transactional ids", gaps) },
+	})
 }
 
-// show prints a list. missing is the reason why it is not complete, or nil.
-func show(a *app.App, rows any, table *app.Table, none string, missing error) error {
+// show prints a list. It calls one empty only if nothing is missing from it.
+func show(a *app.App, table *app.Table, none string, gaps cover.Gaps) {
 	switch {
-	case a.JSON():
-		if err := a.Emit(rows); err != nil {
-			return err
-		}
 	case table.Len() > 0:
 		a.Print(table)
-	case missing == nil:
+	case len(gaps) == 0:
 		a.Note("%s", none)
 	}
-	if missing != nil {
-		return app.Inconclusive("the list is not complete: %w", missing)
-	}
-	return nil
 }

@@ -3,6 +3,7 @@ package boundary
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -57,8 +58,8 @@ func (o Offset) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON reads the output of MarshalJSON.
 func (o *Offset) UnmarshalJSON(b []byte) error {
 	var v *int64
-	if err := json.Unmarshal(b, &v); err != nil {
-		return err
+	if json.Unmarshal(b, &v) != nil {
+		return fmt.Errorf("an offset must be a whole number or null, and is %.40s", b)
 	}
 	*o = Offset{}
 	if v != nil {
@@ -78,6 +79,11 @@ type Point struct {
 	// LeaderEpoch was the leader epoch when Next was read, -1 if unknown. All records before
 	// Next are of this epoch or an older one.
 	LeaderEpoch int32 `json:"leader_epoch"`
+	// Mark is a record before Next, or nil if none was noted.
+	Mark *Mark `json:"mark,omitempty"`
+	// Behind is true if the log may have gone on beyond Next when Next was read. The point is
+	// then older than the time of its boundary.
+	Behind bool `json:"behind,omitempty"`
 }
 
 // Boundary is a position in each of several partitions.
@@ -104,3 +110,17 @@ func (b Boundary) Of(topic string, partition int32) (Point, bool) {
 	}
 	return Point{}, false
 }
+
+// Mark tells a record from another one that may get its offset later, without its key or value.
+//
+// Leader epochs show most replaced records. But a node that is restored from a backup counts
+// its epochs from there, and uses the same numbers a second time.
+type Mark struct {
+	Offset     int64 `json:"offset"`
+	TimeMs     int64 `json:"timestamp_ms"`
+	ProducerID int64 `json:"producer_id"`
+	SizeBytes  int   `json:"size_bytes"`
+}
+
+// Replaces reports whether m is another record at the offset of old.
+func (m Mark) Replaces(old Mark) bool { return m.Offset == old.Offset && m != old }

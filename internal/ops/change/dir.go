@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/textfile"
 )
 
 // Names of the files.
@@ -68,8 +69,8 @@ func Open(dir string, toRun bool) (*Change, error) {
 		return nil, errors.Join(ErrBusy, f.Close())
 	}
 	c.lock = f
-	if err := json.Unmarshal(text, &c.Plan); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", f.Name(), err), c.Close())
+	if err := textfile.DecodeJSON(path, text, &c.Plan); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
 	if c.Plan.Format != staged.Format {
 		return nil, errors.Join(fmt.Errorf("%s has format %d, and this program reads %d", dir, c.Plan.Format, staged.Format), c.Close())
@@ -95,6 +96,10 @@ func (c *Change) replay(toRun bool) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
+	// Lines are appended to it, so it cannot be read in another encoding.
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) || bytes.HasPrefix(text, []byte("\x1f\x8b")) {
+		return fmt.Errorf("%s was saved as UTF-16 or packed: a journal must be plain UTF-8", path)
+	}
 	whole := bytes.LastIndexByte(text, '\n') + 1
 	if err == nil && toRun && whole < len(text) {
 		err = os.Truncate(path, int64(whole))
@@ -102,18 +107,20 @@ func (c *Change) replay(toRun bool) error {
 	if err != nil {
 		return err
 	}
-	for line := range bytes.Lines(text[:whole]) {
+	lines := textfile.NewLines(path, bytes.NewReader(text[:whole]))
+	lines.MaxBytes = len(text) + 1 // a barrier has every partition
+	for lines.Next() {
 		var e staged.Entry
-		if err := json.Unmarshal(line, &e); err != nil {
-			return fmt.Errorf("%s, line %d: %w", path, len(c.Journal)+1, err)
+		if err := textfile.Unmarshal(lines.Bytes(), &e); err != nil {
+			return lines.Wrap(err)
 		}
 		if e.Step != c.State.Step {
-			return fmt.Errorf("%s, line %d is about step %q, but the lines before it end in %q", path, len(c.Journal)+1, e.Step, c.State.Step)
+			return lines.Wrap(fmt.Errorf("it is about step %q, but the lines before it end in %q", e.Step, c.State.Step))
 		}
 		c.Journal = append(c.Journal, e)
 		c.State.Replay(c.Plan.Kind, e)
 	}
-	return nil
+	return lines.Err()
 }
 
 // write adds an entry to the journal, syncs it, and replays it.

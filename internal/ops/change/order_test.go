@@ -14,7 +14,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -176,7 +175,8 @@ func growInSteps(t *testing.T, broker string) {
 	s := openShop(t, broker)
 	s.await("events", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.done > 10*keys })
 	dir := filepath.Join(t.TempDir(), "grow")
-	tools := Tools{Client: s.cl, Surveyor: survey.New(s.cl, survey.Options{}), Timeout: time.Minute, Every: 20 * time.Millisecond}
+	tools := NewTools(s.cl, time.Minute, nil)
+	tools.Every, tools.FromStart = 20*time.Millisecond, []string{"billing"}
 	p := staged.Plan{
 		Format: staged.Format, Kind: staged.Partitions, Topic: "orders", To: newPartitions, Why: "a test", QuietMs: 300, CommitsAreEffects: true, ID: source.DefaultID,
 	}

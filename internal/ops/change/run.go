@@ -7,20 +7,25 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // Tools are what a change needs to read and to change the cluster.
 type Tools struct {
-	Client   *kgo.Client
+	Cluster  *cluster.Reader
 	Surveyor *survey.Surveyor
+	Effects  *source.Effects // those of the surveyor, or nil
 	Lines    line.Options
 	Timeout  time.Duration
 	// Every is the time between two readings (1 s).
@@ -28,8 +33,23 @@ type Tools struct {
 	// Wait is how long Step waits for its condition, 0 for no limit. It never cuts a reading
 	// or the switch short.
 	Wait time.Duration
+	// Patience is how long Step waits for something that it does not see, such as a coordinator
+	// that is being elected. With 0, that is as long as Wait.
+	Patience time.Duration
+	// FromStart are the groups that begin a partition without a commit at its start.
+	FromStart []string
 	// Say is called with each new decision.
 	Say func(staged.Name, staged.Decision)
+}
+
+// NewTools returns the tools for a client. effects may be nil.
+func NewTools(cl *kgo.Client, timeout time.Duration, effects *source.Effects) Tools {
+	timeout = cmp.Or(timeout, cluster.DefaultTimeout)
+	o := survey.Options{Ages: true, Timeout: timeout}
+	if effects != nil {
+		o.Effects = effects
+	}
+	return Tools{Cluster: cluster.New(cl, timeout), Surveyor: survey.New(cl, o), Effects: effects, Timeout: timeout}
 }
 
 const defaultEvery = time.Second
@@ -61,7 +81,9 @@ func take(ctx context.Context, p *staged.Plan, t Tools, groups []string) (*evide
 	if p.New != "" {
 		topics = append(topics, p.New)
 	}
-	now, err := evidence.Take(ctx, evidence.Options{Client: t.Client, Surveyor: t.Surveyor, Lines: t.Lines, Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why})
+	now, err := evidence.Take(ctx, evidence.Options{
+		Cluster: t.Cluster, Surveyor: t.Surveyor, Lines: t.Lines, Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why, NoMarks: true,
+	})
 	if err == nil && p.Cluster != "" && now.Cluster.ID != p.Cluster {
 		return nil, ErrOtherCluster
 	}
@@ -118,10 +140,16 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 			return staged.Decision{}, fmt.Errorf("hold the outbox: %w", err)
 		}
 	}
+	return c.await(ctx, t, step)
+}
+
+// await reads and judges until a step is over. In the step Switch, it changes the cluster as
+// soon as that is cleared.
+func (c *Change) await(ctx context.Context, t Tools, step staged.Name) (staged.Decision, error) {
 	w, last, began := watcher{c: c, t: t}, staged.Decision{}, time.Now()
 	mustAct := step == staged.Switch
-	for {
-		r, err := w.read(ctx)
+	for seen := began; ; {
+		r, err := w.read(ctx, mustAct)
 		if ctx.Err() != nil && last.Word != "" {
 			return last, nil
 		}
@@ -133,23 +161,40 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 			judge = staged.Ready
 		}
 		d := judge(&c.Plan, &c.State, r)
-		if mustAct && d.Word == staged.Holds {
-			if err := c.act(ctx, t, d.Facts, r.Now); err != nil {
+		switch {
+		case d.Cleared() != nil && mustAct:
+			if err := c.act(ctx, t, d.Cleared(), r.Now); err != nil {
 				return d, fmt.Errorf("change %s: %w", c.Plan.Topic, err)
 			}
 			mustAct = false
 			continue
+		case d.Cleared() != nil && !w.listed: // a group may have come since the first reading
+			w.groups = nil
+			continue
+		case d.Word == staged.Waits && step == staged.Switch && !mustAct && c.Plan.Kind == staged.Partitions:
+			if err := c.commitStarts(ctx, t, r.Now); err != nil { // a group may have been stopped for it
+				return d, err
+			}
 		}
 		if d.Text != last.Text && t.Say != nil {
 			t.Say(step, d)
 		}
-		if last = d; d.Word == staged.Holds || d.Word == staged.Halt {
+		if last = d; d.Cleared() != nil || d.Word == staged.Halt {
 			return d, c.end(ctx, step, d, r.Now)
 		}
-		if t.Wait > 0 && time.Since(began) >= t.Wait || !t.pause(ctx) {
+		if d.Word != staged.Open {
+			seen = time.Now()
+		}
+		blind := t.Patience > 0 && (time.Since(seen) >= t.Patience || slices.ContainsFunc(d.Gaps, lasting))
+		if blind || t.Wait > 0 && time.Since(began) >= t.Wait || !t.pause(ctx) {
 			return d, nil
 		}
 	}
+}
+
+// lasting reports whether waiting cannot close a gap.
+func lasting(g cover.Gap) bool {
+	return slices.Contains([]cover.Cause{cover.Permission, cover.Unused, cover.NoID, cover.Removed}, g.Cause)
 }
 
 // end saves the evidence of a step and writes its result into the journal.
@@ -157,7 +202,8 @@ func (c *Change) end(ctx context.Context, step staged.Name, d staged.Decision, n
 	if err := save(ctx, c.evidenceDir(step), now); err != nil {
 		return err
 	}
-	if d.Word == staged.Halt {
+	facts := d.Cleared()
+	if facts == nil {
 		return c.write(staged.Entry{Step: step, Event: staged.Stopped, Note: d.Text})
 	}
 	if step == staged.Reconcile { // after the last entry, no run could make up for it
@@ -165,7 +211,7 @@ func (c *Change) end(ctx context.Context, step staged.Name, d staged.Decision, n
 			return fmt.Errorf("release the outbox: %w", err)
 		}
 	}
-	return c.write(staged.Entry{Step: step, Event: staged.Done, Note: d.Text, Facts: d.Facts})
+	return c.write(staged.Entry{Step: step, Event: staged.Done, Note: d.Text, Facts: facts.Data()})
 }
 
 // Resume goes on after a stop condition.

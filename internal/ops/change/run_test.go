@@ -20,6 +20,8 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -40,7 +42,9 @@ func connect(t *testing.T, id string, prepare ...func(*kfake.Cluster)) Tools {
 	for i := range 5 {
 		must(t, cl.ProduceSync(t.Context(), kgo.KeyStringRecord(fmt.Sprint("e", i), "")).FirstErr())
 	}
-	return Tools{Client: cl, Surveyor: survey.New(cl, survey.Options{}), Timeout: time.Minute, Wait: time.Minute, Every: 10 * time.Millisecond}
+	tools := NewTools(cl, time.Minute, nil)
+	tools.Wait, tools.Every = time.Minute, 10*time.Millisecond
+	return tools
 }
 
 func must(t *testing.T, err error) {
@@ -97,7 +101,7 @@ func TestChangeGoesOnFromEveryTornJournal(t *testing.T) {
 
 func TestAbortSetsBackOnlyItsOwnCluster(t *testing.T) {
 	tools, other := connect(t, "a"), connect(t, "b")
-	must(t, alter(t.Context(), tools.Client, "orders", map[string]*string{"retention.bytes": kadm.StringPtr("5000")}))
+	must(t, tools.Cluster.Alter(t.Context(), cluster.OfTopic("orders"), cluster.Change{Set: map[string]string{"retention.bytes": "5000"}}, false))
 	dir := planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}})
 	c := runUntil(t, dir, tools, staged.Reconcile)
 	if _, err := c.Step(t.Context(), other); !errors.Is(err, ErrOtherCluster) {
@@ -117,7 +121,7 @@ func TestAbortSetsBackOnlyItsOwnCluster(t *testing.T) {
 func TestChangeStopsAtALateSenderAndIsResumed(t *testing.T) {
 	tools, dir := connect(t, "a"), planned(t, staged.Plan{Kind: staged.Partitions, To: 2})
 	runUntil(t, dir, tools, staged.Switch)
-	must(t, tools.Client.ProduceSync(t.Context(), kgo.StringRecord("late")).FirstErr())
+	must(t, tools.Cluster.Client().ProduceSync(t.Context(), kgo.StringRecord("late")).FirstErr())
 	c := runUntil(t, dir, tools, "")
 	if !strings.Contains(c.State.Stopped, "still writes") || c.State.Switched {
 		t.Fatalf("%+v", c.State)
@@ -139,11 +143,11 @@ func TestChangeStopsAtAMissingRecord(t *testing.T) {
 func TestChangeStopsAtEffectsBehindTheCommit(t *testing.T) {
 	tools, commits := connect(t, "a"), kadm.Offsets{}
 	commits.AddOffset("orders", 0, 5, -1)
-	must(t, kadm.NewClient(tools.Client).CommitAllOffsets(t.Context(), "billing", commits))
+	must(t, kadm.NewClient(tools.Cluster.Client()).CommitAllOffsets(t.Context(), "billing", commits))
 	done := testkit.WriteFile(t, "done", []byte(`{"topic":"orders","partition":0,"effect":3}`))
-	effects, err := source.OpenEffects([]string{done}, source.EffectsOptions{Client: tools.Client})
+	effects, err := source.OpenEffects([]string{done}, source.EffectsOptions{Client: tools.Cluster.Client()})
 	must(t, err)
-	tools.Surveyor = survey.New(tools.Client, survey.Options{Effects: effects})
+	tools.Surveyor = survey.New(tools.Cluster.Client(), survey.Options{Effects: effects})
 	dir := planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Groups: []string{"billing"}})
 	if c := runUntil(t, dir, tools, ""); !strings.Contains(c.State.Stopped, "COMMIT-AHEAD 2") || c.State.Switched {
 		t.Errorf("%+v", c.State)
@@ -159,11 +163,11 @@ func TestChangeUnderLoadDoesNotWaitForRecordsInHand(t *testing.T) {
 }
 
 func TestGrowthWaitsUntilTheCoordinatorKnowsTheNewPartitions(t *testing.T) {
-	var cluster *kfake.Cluster
-	tools, commits := connect(t, "a", func(c *kfake.Cluster) { cluster = c }), kadm.Offsets{}
+	var fake *kfake.Cluster
+	tools, commits := connect(t, "a", func(c *kfake.Cluster) { fake = c }), kadm.Offsets{}
 	commits.AddOffset("orders", 0, 5, -1)
-	must(t, kadm.NewClient(tools.Client).CommitAllOffsets(t.Context(), "billing", commits))
-	cluster.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
+	must(t, kadm.NewClient(tools.Cluster.Client()).CommitAllOffsets(t.Context(), "billing", commits))
+	fake.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		asked, resp := req.(*kmsg.OffsetCommitRequest).Topics[0], req.ResponseKind().(*kmsg.OffsetCommitResponse)
 		resp.Topics = []kmsg.OffsetCommitResponseTopic{{Topic: asked.Topic, TopicID: asked.TopicID, Partitions: []kmsg.OffsetCommitResponseTopicPartition{
 			{Partition: 1, ErrorCode: kerr.UnknownTopicOrPartition.Code},
@@ -206,15 +210,15 @@ func TestOutboxIsHeldFromStopToTheEnd(t *testing.T) {
 }
 
 func TestComparisonWaitsForALeader(t *testing.T) {
-	var cluster *kfake.Cluster
-	tools, sent := connect(t, "a", func(c *kfake.Cluster) { cluster = c }), testkit.WriteFile(t, "sent", []byte(`{"id":"e0"}`))
+	var fake *kfake.Cluster
+	tools, sent := connect(t, "a", func(c *kfake.Cluster) { fake = c }), testkit.WriteFile(t, "sent", []byte(`{"id":"e0"}`))
 	c := runUntil(t, planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Sent: []string{sent}}), tools, staged.Reconcile)
-	cluster.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) { // the first request of a comparison
+	fake.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) { // the first request of a comparison
 		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders", ErrorCode: kerr.LeaderNotAvailable.Code}}
 		return resp, nil, true
 	})
-	w, r := watcher{c: c, t: tools}, &staged.Reading{}
+	w, r := watcher{c: c, t: tools}, &staged.Reading{Now: &evidence.Evidence{}}
 	if err := w.complete(t.Context(), r); err != nil || len(r.Open) != 1 || w.matched {
 		t.Errorf("%+v %v", r, err)
 	}

@@ -1,11 +1,13 @@
 package evidence
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -19,13 +21,15 @@ const (
 	Finding Level = "finding" // something was lost, or does not work
 )
 
-// Note is one difference between two evidences, or a value that is missing.
+// Note is a difference between two evidences, a fault in the second, or a value that is missing.
 type Note struct {
 	Level Level `json:"level"`
 	// Cut is how many committed records the log of a partition has lost. Only notes of the
 	// check "log" have it.
 	Cut  int64  `json:"cut,omitempty"`
 	Text string `json:"text"`
+
+	cause cover.Cause // of an open note
 }
 
 // Check is one item of the checklist.
@@ -51,6 +55,13 @@ func (c *Check) add(l Level, format string, args ...any) {
 	c.Notes = append(c.Notes, Note{Level: l, Text: fmt.Sprintf(format, args...)})
 }
 
+// lacks adds an open note for each gap. when is "before" or "after".
+func (c *Check) lacks(when string, gaps cover.Gaps) {
+	for _, g := range gaps {
+		c.Notes = append(c.Notes, Note{Level: Open, Text: fmt.Sprintf("%s, %s: %s", when, g.What, g.Why), cause: g.Cause})
+	}
+}
+
 // Cut returns how many committed records are missing from the logs.
 func Cut(checks []Check) int64 {
 	var n int64
@@ -62,11 +73,28 @@ func Cut(checks []Check) int64 {
 	return n
 }
 
-// Compare checks a recovery. The checks are always the same nine, from the cluster id to
-// the effects. The result of a check is reliable only if those before it have passed.
-func Compare(before, after *Evidence) []Check {
+// Compare checks a recovery: whether something was lost in between, and whether the state
+// afterwards is sound. The checks are always the same ten, from the cluster id to the settings.
+// The result of a check is reliable only if those before it have passed. Each open note is a gap.
+func Compare(before, after *Evidence) cover.Reading[[]Check] {
 	c := comparison{before, after}
-	return []Check{c.cluster(), c.nodes(), c.quorum(), c.assignment(), c.epochs(), c.inSync(), c.logs(), c.commits(), c.effects()}
+	checks := []Check{c.cluster(), c.nodes(), c.quorum(), c.assignment(), c.epochs(), c.inSync(), c.logs(), c.commits(), c.effects(), c.settings()}
+	var gaps cover.Gaps
+	for _, k := range checks {
+		for _, n := range k.Notes {
+			if n.Level == Open {
+				gaps = append(gaps, cover.Gap{Cause: cmp.Or(n.cause, cover.NotRead), What: k.Name, Why: n.Text})
+			}
+		}
+	}
+	return cover.Of(checks, gaps...)
+}
+
+// Judge answers whether a recovery is complete.
+func Judge(compared cover.Reading[[]Check]) cover.Verdict {
+	return cover.Judge(compared, func(checks []Check) bool {
+		return slices.ContainsFunc(checks, func(k Check) bool { return k.Level() == Finding })
+	})
 }
 
 type comparison struct{ before, after *Evidence }
@@ -86,6 +114,13 @@ func (c comparison) nodes() Check {
 			k.add(Finding, "%d is GONE", n.ID)
 		}
 	}
+	c.stillDown(&k)
+	k.lacks("after", c.after.Manifest.lacking(fencedBrokers))
+	for _, g := range c.after.Manifest.lacking(logEnds) {
+		if g.Cause == cover.Silent || g.Cause == cover.NotRead { // the broker is named, and may not work
+			k.lacks("after", cover.Gaps{g})
+		}
+	}
 	for _, n := range c.after.Cluster.Nodes {
 		if c.before.Up(n.ID) {
 			continue
@@ -98,6 +133,28 @@ func (c comparison) nodes() Check {
 		}
 	}
 	return k
+}
+
+// stillDown names the brokers that were down before, and are not back.
+func (c comparison) stillDown(k *Check) {
+	needed := map[int32]bool{}
+	for _, n := range c.after.Cluster.Fenced {
+		needed[n.ID] = len(c.after.Manifest.Topics) > 0 // it may have replicas of the other topics
+	}
+	for _, p := range c.after.Partitions {
+		for _, id := range p.Replicas {
+			needed[id] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(needed)) {
+		switch {
+		case c.after.Up(id) || c.before.Up(id):
+		case needed[id]:
+			k.add(Finding, "%d is DOWN", id)
+		default:
+			k.add(Info, "%d is down, and has no replica", id)
+		}
+	}
 }
 
 func (c comparison) quorum() Check {
@@ -114,14 +171,14 @@ func (c comparison) quorum() Check {
 		k.add(Info, "leader %d -> %d, epoch %d -> %d", was.Leader, is.Leader, was.LeaderEpoch, is.LeaderEpoch)
 	}
 	if was != nil && !slices.Equal(slices.Sorted(slices.Values(was.Voters)), slices.Sorted(slices.Values(is.Voters))) {
-		k.add(Info, "voters %s -> %s", set(was.Voters), set(is.Voters))
+		k.weaker(len(is.Voters) < len(was.Voters), "voters %s -> %s", set(was.Voters), set(is.Voters))
 	}
 	if is.Leader < 0 {
 		k.add(Finding, "NO LEADER")
 	}
 	behind := is.Behind(c.after.Manifest.ToMs)
 	for _, b := range behind {
-		k.add(Info, "%v", b)
+		k.add(Finding, "%v", b)
 	}
 	if len(behind) == 0 && len(k.Notes) > 0 {
 		k.add(Info, "all voters follow")
@@ -149,6 +206,18 @@ func (c comparison) pairs(do func(name string, was, is *Partition)) {
 	}
 }
 
+// afterwards calls do for each partition of the second evidence. was is nil if the partition is new.
+func (c comparison) afterwards(do func(name string, was, is *Partition)) {
+	for i := range c.after.Partitions {
+		is := &c.after.Partitions[i]
+		was := c.before.Find(is.Topic, is.Partition)
+		if was != nil && again(was, is) {
+			was = nil
+		}
+		do(is.Place().String(), was, is)
+	}
+}
+
 func again(was, is *Partition) bool {
 	return !was.TopicID.IsZero() && !is.TopicID.IsZero() && was.TopicID != is.TopicID
 }
@@ -158,6 +227,9 @@ func among(asked []string, name string) bool { return len(asked) == 0 || slices.
 
 func (c comparison) assignment() Check {
 	k := Check{Name: "assignment", Good: "same"}
+	unlisted := c.after.Manifest.lacking(listOfTopics)
+	k.lacks("before", c.before.TopicGaps())
+	k.lacks("after", c.after.TopicGaps())
 	told := map[string]bool{}
 	for i := range c.before.Partitions {
 		was := &c.before.Partitions[i]
@@ -166,6 +238,8 @@ func (c comparison) assignment() Check {
 			switch {
 			case !among(c.after.Manifest.Topics, was.Topic):
 				k.add(Open, "%s was left out after", was.Topic)
+			case is == nil && (len(unlisted) > 0 || len(c.after.GapsOfTopic(was.Topic)) > 0):
+				k.add(Open, "%s/%d was not read after", was.Topic, was.Partition)
 			case is == nil:
 				k.add(Finding, "%s/%d is GONE", was.Topic, was.Partition)
 			default:
@@ -187,7 +261,7 @@ func (c comparison) assignment() Check {
 	}
 	c.pairs(func(name string, was, is *Partition) {
 		if !slices.Equal(was.Replicas, is.Replicas) {
-			k.add(Info, "%s: %s -> %s", name, set(was.Replicas), set(is.Replicas))
+			k.weaker(len(is.Replicas) < len(was.Replicas), "%s: %s -> %s", name, set(was.Replicas), set(is.Replicas))
 		}
 	})
 	return k
@@ -195,10 +269,11 @@ func (c comparison) assignment() Check {
 
 func (c comparison) epochs() Check {
 	k := Check{Name: "leader epoch", Good: "same"}
-	c.pairs(func(name string, was, is *Partition) {
+	c.afterwards(func(name string, was, is *Partition) {
 		switch {
 		case is.Leader < 0:
 			k.add(Finding, "%s has NO LEADER", name)
+		case was == nil:
 		case was.Leader < 0:
 			k.add(Info, "%s: %d -> %d, leader none -> %d", name, was.LeaderEpoch, is.LeaderEpoch, is.Leader)
 		case was.LeaderEpoch != is.LeaderEpoch:
@@ -210,122 +285,17 @@ func (c comparison) epochs() Check {
 
 func (c comparison) inSync() Check {
 	k := Check{Name: "in sync", Good: "same"}
-	c.pairs(func(name string, was, is *Partition) {
-		from, to := slices.Sorted(slices.Values(was.ISR)), slices.Sorted(slices.Values(is.ISR))
+	c.afterwards(func(name string, was, is *Partition) {
+		to := slices.Sorted(slices.Values(is.ISR))
 		switch {
 		case is.BelowMinISR():
 			k.add(Finding, "%s: %s is BELOW MIN ISR %v", name, set(to), is.MinISR)
-		case !slices.Equal(from, to):
-			k.add(Info, "%s: %s -> %s", name, set(from), set(to))
-		}
-	})
-	return k
-}
-
-// logs counts the committed records that the logs do not have any more.
-//
-// Before, everything below the high watermark was committed, and written in the leader
-// epoch of that time or an older one. A new leader that has all of it begins its own epoch
-// at or above that offset. If the old epochs end lower in its log, the records in between
-// are gone, and their offsets may belong to other records now.
-func (c comparison) logs() Check {
-	k := Check{Name: "log", Good: "has everything that was committed"}
-	c.pairs(func(name string, was, is *Partition) {
-		high, known := was.HighWatermark.Get()
-		end := is.EndOf(was.LeaderEpoch)
-		switch at, ok := end.Get(); {
-		case !known:
-			k.add(Open, "%s: the high watermark was not read before", name)
-		case !ok:
-			k.add(Open, "%s: the leader epochs were not read after", name)
-		case at < high:
-			k.add(Finding, "%s: CUT %d: epoch %d now ends at %d, the high watermark was %d", name, high-at, was.LeaderEpoch, at, high)
-			k.Notes[len(k.Notes)-1].Cut = high - at
-		}
-	})
-	return k
-}
-
-// lines calls do for each line of the first evidence that has a commit, and the line of
-// the second one, or nil.
-func (c comparison) lines(do func(name string, was, is *line.Line)) {
-	after := map[string]*line.Line{}
-	name := func(l *line.Line) string { return fmt.Sprintf("%s %s/%d", l.Group, l.Topic, l.Partition) }
-	for _, g := range c.after.Groups {
-		for i := range g.Lines {
-			after[name(&g.Lines[i])] = &g.Lines[i]
-		}
-	}
-	for _, g := range c.before.Groups {
-		for i := range g.Lines {
-			if was := &g.Lines[i]; was.Committed.Present() {
-				do(name(was), was, after[name(was)])
+		case len(is.ISR) < len(is.Replicas):
+			k.add(Finding, "%s is UNDER-REPLICATED: %s of %s", name, set(to), set(is.Replicas))
+		case was != nil:
+			if from := slices.Sorted(slices.Values(was.ISR)); !slices.Equal(from, to) {
+				k.add(Info, "%s: %s -> %s", name, set(from), set(to))
 			}
-		}
-	}
-}
-
-func (c comparison) commits() Check {
-	k := Check{Name: "committed", Good: "no group has lost a commit"}
-	if !c.before.Manifest.GroupsListed() {
-		k.add(Open, "not all groups were read before")
-	}
-	for _, g := range c.before.Groups {
-		if g.Error != "" {
-			k.add(Open, "%s was not read before", g.Group)
-		}
-	}
-	silent := map[string]bool{}
-	for _, g := range c.after.Groups {
-		if silent[g.Group] = g.Error != ""; g.Error != "" {
-			k.add(Open, "%s was not read after", g.Group)
-		}
-	}
-	c.lines(func(name string, was, is *line.Line) {
-		if silent[was.Group] {
-			return
-		}
-		if m := &c.after.Manifest; is == nil && (!m.GroupsListed() || !among(m.Groups, was.Group) || !among(m.Topics, was.Topic)) {
-			k.add(Open, "%s was left out after", name)
-			return
-		}
-		if is == nil || is.NoCommit {
-			k.add(Finding, "%s: the commit %v is LOST", name, was.Committed)
-			return
-		}
-		back, known := was.Committed.Minus(is.Committed)
-		beyond, _ := is.BeyondEnd.Get()
-		switch {
-		case !known:
-			k.add(Open, "%s: the commit was not read after", name)
-		case beyond > 0:
-			k.add(Finding, "%s: %s %d", name, line.BeyondEnd, beyond)
-		case back > 0:
-			k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Committed, is.Committed)
-		}
-	})
-	return k
-}
-
-func (c comparison) effects() Check {
-	k := Check{Name: "effects", Good: "none is undone, and no commit is ahead of them"}
-	unknown := map[string]bool{}
-	c.lines(func(name string, was, is *line.Line) {
-		if is == nil {
-			return // the previous check has reported it
-		}
-		back, known := was.Effect.Minus(is.Effect)
-		ahead, _ := is.CommitAhead.Get()
-		switch {
-		case !known && len(was.Problems)+len(is.Problems) > 0:
-			k.add(Open, "%s: a reading failed, so its effects cannot be compared", name)
-		case !known && !unknown[was.Group]:
-			unknown[was.Group] = true
-			k.add(Open, "%s: where its effects stood is not known: name them with --effects", was.Group)
-		case known && back > 0:
-			k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Effect, is.Effect)
-		case ahead > 0:
-			k.add(Finding, "%s: %s %d", name, line.CommitAhead, ahead)
 		}
 	})
 	return k

@@ -6,7 +6,8 @@
 // touches the cluster, and Save writes it to a directory: the metadata quorum, the
 // partitions with their replicas and offsets, the consumer groups, the producers, and the
 // ledgers of senders and consumers. Compare compares two saved states, in the order in
-// which a recovery is checked.
+// which a recovery is checked. It also judges the second by itself: a broker that was down
+// both times is no difference, and the recovery is not complete.
 //
 // Records that a new leader does not have can be counted exactly on any Kafka. A log knows
 // where each leader epoch ends. If the epoch that led before the failure now ends below the

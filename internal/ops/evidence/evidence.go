@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -46,23 +48,28 @@ type Manifest struct {
 type Missing struct {
 	What   string `json:"what"`
 	Reason string `json:"reason"`
+	// Cause is the kind of the reason. Files of 0.1.0 and 0.2.0 have none.
+	Cause cover.Cause `json:"cause,omitempty"`
 }
 
 // Cluster is the part of the state that does not belong to a topic.
 type Cluster struct {
 	ID    string `json:"id"`
 	Nodes []Node `json:"nodes"`
+	// Fenced are the brokers that are registered and down, as far as the cluster tells.
+	Fenced []Node `json:"fenced,omitempty"`
 	// Quorum is nil if it could not be read.
 	Quorum *Quorum `json:"quorum"`
 }
 
 // Node is a broker that the cluster names.
-type Node struct {
-	ID   int32  `json:"id"`
-	Host string `json:"host"`
-	Port int32  `json:"port"`
-	Rack string `json:"rack,omitempty"`
-}
+type Node = cluster.Broker
+
+// Quorum is the state of the metadata quorum.
+type Quorum = cluster.Quorum
+
+// QuorumReplica is a node with a copy of the metadata log.
+type QuorumReplica = cluster.QuorumReplica
 
 // Topic has the settings of a topic that decide what can be lost, and those that differ
 // from the cluster's.
@@ -99,6 +106,13 @@ type Partition struct {
 	Ends []ReplicaEnd `json:"log_ends"`
 	// Epochs says where each leader epoch ends in the log of the leader, the newest first.
 	Epochs []EpochEnd `json:"epochs"`
+	// Marks has the first record of each of the newest epochs, the newest first.
+	Marks []boundary.Mark `json:"marks,omitempty"`
+}
+
+// Place returns the name of the partition.
+func (p *Partition) Place() cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 }
 
 // ReplicaEnd is the log end of one replica. Records between the high watermark and the end
@@ -191,7 +205,13 @@ func order(a, b Partition) int {
 
 // Boundary returns the high watermarks: where the logs ended.
 func (e *Evidence) Boundary() boundary.Boundary {
-	return e.boundary(e.Manifest.ToMs, func(p *Partition) Offset { return p.HighWatermark })
+	b := e.boundary(e.Manifest.ToMs, func(p *Partition) Offset { return p.HighWatermark })
+	for i := range e.Partitions {
+		if marks := e.Partitions[i].Marks; len(marks) > 0 {
+			b.Points[i].Mark = &marks[0]
+		}
+	}
+	return b
 }
 
 // LogStarts returns where the logs began. The position does not belong to a time.
@@ -206,16 +226,4 @@ func (e *Evidence) boundary(atMs int64, next func(*Partition) Offset) boundary.B
 		b.Points = append(b.Points, boundary.Point{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Partition, Next: next(p), LeaderEpoch: p.LeaderEpoch})
 	}
 	return b
-}
-
-// listOfGroups is missing if a broker did not tell which groups it has.
-const listOfGroups = "groups"
-
-// GroupsListed reports whether every broker that was asked has told which groups it has.
-func (m *Manifest) GroupsListed() bool {
-	return !slices.ContainsFunc(m.Missing, func(x Missing) bool { return x.What == listOfGroups })
-}
-
-func (m *Manifest) miss(what string, err error) {
-	m.Missing = append(m.Missing, Missing{what, err.Error()})
 }

@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,27 +18,34 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// cluster returns the evidence of three nodes with one partition, whose leader wrote up to
+// healthy returns the evidence of three nodes with one partition, whose leader wrote up to
 // 1423 in epoch 7, and of a group that has committed and done everything.
-func cluster() *Evidence {
+func healthy() *Evidence {
 	at := boundary.At
 	return &Evidence{
 		Manifest: Manifest{Format: Format, Cluster: "c", ToMs: 100_000, Missing: []Missing{}},
 		Cluster: Cluster{ID: "c", Nodes: []Node{{ID: 1}, {ID: 2}, {ID: 3}}, Quorum: &Quorum{
 			Leader: 3, LeaderEpoch: 12, HighWatermark: 90, Voters: []int32{1, 2, 3}, Observers: []int32{},
-			Replicas: []QuorumReplica{{1, 90, 99_000, 99_000}, {2, 90, 99_000, 99_000}, {3, 90, 100_000, 100_000}},
+			Replicas: []QuorumReplica{voter(1, 99_000), voter(2, 99_000), voter(3, 100_000)},
 		}},
-		Topics: []Topic{{Name: "orders", ID: types.UUID{1}, Settings: map[string]string{"min.insync.replicas": "2"}}},
+		Topics: []Topic{{Name: "orders", ID: types.UUID{1}, Settings: map[string]string{
+			minISR: "2", "retention.ms": "86400000", "retention.bytes": "-1", "unclean.leader.election.enable": "false", cleanupPolicy: "delete", "durability": "strict",
+		}}},
 		Partitions: []Partition{{
 			Topic: "orders", TopicID: types.UUID{1}, Partition: 2, Leader: 3, LeaderEpoch: 7, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3},
 			ELR: []int32{}, LastKnownELR: []int32{}, Offline: []int32{}, MinISR: at(2), LogStart: at(0), LastStable: at(1423), HighWatermark: at(1423),
 			Ends: []ReplicaEnd{{1, 1423}, {2, 1423}, {3, 1423}}, Epochs: []EpochEnd{{7, 1423}, {6, 1200}, {-1, 0}},
+			Marks: []boundary.Mark{{Offset: 1200, TimeMs: 50_000}, {Offset: 0, TimeMs: 10_000}},
 		}},
 		Groups: []survey.View{{Group: "billing", State: "Stable", Members: at(1), AtMs: 99_000, Lines: []line.Line{line.Judge(line.Reading{
 			Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: at(0), HighWatermark: at(1423), LastStable: at(1423), Committed: at(1423), Effect: at(1423),
 		}, line.Options{NowMs: 99_000})}}},
 		Producers: []Producer{{Topic: "orders", Partition: 2, ID: 5, LastSequence: 9, LastMs: 98_000}},
 	}
+}
+
+func voter(id int32, atMs int64) QuorumReplica {
+	return QuorumReplica{ID: id, LogEnd: 90, LastFetchMs: atMs, LastCaughtUpMs: atMs}
 }
 
 // texts returns the notes of all checks as "number level text".
@@ -77,7 +85,43 @@ func TestCompare(t *testing.T) {
 		"retention is no cut": {func(_, after *Evidence) {
 			p := &after.Partitions[0]
 			p.LogStart, p.HighWatermark, p.Epochs = boundary.At(5000), boundary.At(6000), []EpochEnd{{7, 6000}, {-1, 5000}}
+		}, "log info: orders/2: its start has moved from 0 to 5000, past a commit of before at 1423\n"},
+		"a backup has used the epoch again": {func(_, after *Evidence) {
+			p := &after.Partitions[0]
+			p.HighWatermark, p.Epochs[0].End, p.Marks[0].TimeMs = boundary.At(1500), 1500, 99_000
+		}, "log finding: orders/2: CUT 223: from offset 1200 on, other records have the same leader epochs, as after a restored backup\n"},
+		"a backup has ended an older epoch earlier": {func(_, after *Evidence) {
+			after.Partitions[0].Epochs, after.Partitions[0].Marks[0].Offset = []EpochEnd{{7, 1500}, {6, 1100}, {-1, 0}}, 1100
+		}, "log finding: orders/2: CUT 323: from offset 1100 on, other records have the same leader epochs, as after a restored backup\n"},
+		"compaction has taken the first record": {func(_, after *Evidence) { after.Partitions[0].Marks[0] = boundary.Mark{Offset: 1210, TimeMs: 51_000} }, ""},
+		"down before and after": {func(before, after *Evidence) {
+			for _, e := range []*Evidence{before, after} {
+				e.Cluster.Nodes, e.Partitions[0].ISR = e.Cluster.Nodes[1:], []int32{2, 3}
+			}
+		}, "nodes finding: 1 is DOWN\nin sync finding: orders/2 is UNDER-REPLICATED: {2,3} of {1,2,3}\n"},
+		"a broker that is not needed": {func(_, after *Evidence) { after.Cluster.Fenced = []Node{{ID: 9}} }, "nodes info: 9 is down, and has no replica\n"},
+		"fewer replicas": {func(_, after *Evidence) {
+			after.Partitions[0].Replicas, after.Partitions[0].ISR = []int32{2, 3}, []int32{2, 3}
+		}, "assignment finding: orders/2: {1,2,3} -> {2,3} is WEAKER\nin sync info: orders/2: {1,2,3} -> {2,3}\n"},
+		"weaker settings": {func(_, after *Evidence) {
+			maps.Copy(after.Topics[0].Settings, map[string]string{minISR: "1", "retention.bytes": "5000", "unclean.leader.election.enable": "true", "durability": "relaxed"})
+		}, "settings finding: orders: durability strict -> relaxed is WEAKER\nsettings finding: orders: min.insync.replicas 2 -> 1 is WEAKER\n" +
+			"settings finding: orders: retention.bytes -1 -> 5000 is WEAKER\nsettings finding: orders: unclean.leader.election.enable false -> true is WEAKER\n"},
+		"stronger settings": {func(_, after *Evidence) {
+			maps.Copy(after.Topics[0].Settings, map[string]string{minISR: "3", "retention.ms": "-1"})
+		}, "settings info: orders: min.insync.replicas 2 -> 3\nsettings info: orders: retention.ms 86400000 -> -1\n"},
+		"an older release has saved fewer settings": {func(before, after *Evidence) {
+			delete(before.Topics[0].Settings, "durability")
+			after.Topics[0].Inherited = []string{"durability"}
 		}, ""},
+		"expired before and after": {func(before, after *Evidence) {
+			for _, e := range []*Evidence{before, after} {
+				e.Groups[0].Lines[0].Verdict = line.Verdict{{Word: line.Expired, N: boundary.At(60)}}
+			}
+		}, "committed finding: billing orders/2: EXPIRED 60\n"},
+		"an older release has not noticed a coordinator without a leader": {func(before, _ *Evidence) {
+			before.Partitions = append([]Partition{{Topic: "__consumer_offsets", Leader: -1}}, before.Partitions...)
+		}, "assignment finding: __consumer_offsets/0 is GONE\ncommitted unknown: before, the groups in __consumer_offsets/0: it has no leader\n"},
 		"epochs not read": {func(_, after *Evidence) { after.Partitions[0].Epochs = nil }, "log unknown: orders/2: the leader epochs were not read after\n"},
 		"no leader and below min ISR": {func(_, after *Evidence) {
 			p := &after.Partitions[0]
@@ -87,7 +131,7 @@ func TestCompare(t *testing.T) {
 			before.Cluster.Nodes = before.Cluster.Nodes[:2]
 			after.Cluster.Quorum.Leader, after.Cluster.Quorum.LeaderEpoch = 1, 14
 			after.Cluster.Quorum.Replicas[0].LastFetchMs, after.Cluster.Quorum.Replicas[1].LastCaughtUpMs = 100_000, 59_000
-		}, "nodes info: 3 is back\nquorum info: leader 3 -> 1, epoch 12 -> 14\nquorum info: voter 2 has not followed for 41s\n"},
+		}, "nodes info: 3 is back\nquorum info: leader 3 -> 1, epoch 12 -> 14\nquorum finding: voter 2 has not followed for 41s\n"},
 		"a node is gone":    {func(_, after *Evidence) { after.Cluster.Nodes = after.Cluster.Nodes[1:] }, "nodes finding: 1 is GONE\n"},
 		"quorum not read":   {func(_, after *Evidence) { after.Cluster.Quorum = nil }, "quorum unknown: not read after\n"},
 		"another cluster":   {func(_, after *Evidence) { after.Cluster.ID = "d" }, "cluster id finding: OTHER CLUSTER: c -> d\n"},
@@ -105,16 +149,16 @@ func TestCompare(t *testing.T) {
 			after.Groups, after.Manifest.Groups = nil, []string{"mail"}
 		}, "committed unknown: billing orders/2 was left out after\n"},
 		"groups not listed": {func(_, after *Evidence) {
-			after.Groups, after.Manifest.Missing = nil, []Missing{{What: listOfGroups}}
-		}, "committed unknown: billing orders/2 was left out after\n"},
+			after.Groups, after.Manifest.Missing = nil, []Missing{{What: listOfGroups, Reason: "late"}}
+		}, "committed unknown: after, groups: late\n"},
 		"topic left out": {func(_, after *Evidence) {
 			after.Partitions, after.Manifest.Topics = nil, []string{"mail"}
 		}, "assignment unknown: orders was left out after\n"},
 		"voters without replicas": {func(_, after *Evidence) { after.Cluster.Quorum.Replicas = nil }, ""},
-		"two in sync are enough":  {func(_, after *Evidence) { after.Partitions[0].ISR = []int32{3, 1} }, "in sync info: orders/2: {1,2,3} -> {1,3}\n"},
+		"two in sync are not all": {func(_, after *Evidence) { after.Partitions[0].ISR = []int32{3, 1} }, "in sync finding: orders/2 is UNDER-REPLICATED: {1,3} of {1,2,3}\n"},
 		"commit not read": {func(_, after *Evidence) {
 			after.Groups[0].Error, after.Groups[0].Lines = "no answer", nil
-		}, "committed unknown: billing was not read after\n"},
+		}, "committed unknown: after, group billing: no answer\n"},
 		// Committed 180, effect 175.
 		"commit ahead of the effect": {func(before, after *Evidence) {
 			commit(before, 170, 200, 170)
@@ -123,14 +167,14 @@ func TestCompare(t *testing.T) {
 		"effects named, but no leader": {func(before, _ *Evidence) {
 			before.Groups[0].Lines[0].Effect, before.Groups[0].Lines[0].Problems = Offset{}, []string{"no leader"}
 		}, "effects unknown: billing orders/2: a reading failed, so its effects cannot be compared\n"},
-		"effects undone": {func(_, after *Evidence) { commit(after, 1423, 1423, 1420) }, "effects finding: billing orders/2: SET BACK 3, from 1423 to 1420\n"},
+		"effects undone": {func(_, after *Evidence) { commit(after, 1423, 1423, 1420) }, "effects finding: billing orders/2: SET BACK 3, from 1423 to 1420\neffects finding: billing orders/2: COMMIT-AHEAD 3\n"},
 		"effects unknown": {func(before, _ *Evidence) { before.Groups[0].Lines[0].Effect = Offset{} },
 			"effects unknown: billing: where its effects stood is not known: name them with --effects\n"},
 	} {
-		before, after := cluster(), cluster()
+		before, after := healthy(), healthy()
 		c.change(before, after)
-		checks := Compare(before, after)
-		if diff := cmp.Diff(c.want, texts(checks)); diff != "" || len(checks) != 9 {
+		checks, _ := Compare(before, after).Seen()
+		if diff := cmp.Diff(c.want, texts(checks)); diff != "" || len(checks) != 10 {
 			t.Errorf("%s: %d checks\n%s", name, len(checks), diff)
 		}
 	}
@@ -168,21 +212,21 @@ func TestEpochsEndWhereTheLogStarts(t *testing.T) {
 // TestEmptyEpochHidesNoCut has an unclean election in epoch 8, and then another leader that
 // has not written yet.
 func TestEmptyEpochHidesNoCut(t *testing.T) {
-	ends := map[int32]int64{9: 1500, 8: 1500, 7: 1400}
-	after := cluster()
+	ends := map[int32]int64{9: 1500, 8: 1500, 7: 1400, 6: 1200}
+	after := healthy()
 	p := &after.Partitions[0]
 	p.Epochs = nil
 	for asked := int32(9); asked >= 0; {
 		asked = p.addEpoch(asked, ends[asked])
 	}
-	if cut := Cut(Compare(cluster(), after)); cut != 23 {
-		t.Errorf("CUT %d, want 23: %v", cut, p.Epochs)
+	if checks, _ := Compare(healthy(), after).Seen(); Cut(checks) != 23 {
+		t.Errorf("CUT %d, want 23: %v", Cut(checks), p.Epochs)
 	}
 }
 
 func TestManifestMustListEveryFile(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := Save(t.Context(), dir, cluster(), nil); err != nil {
+	if _, err := Save(t.Context(), dir, healthy(), nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, ManifestFile), []byte(`{"format":1}`), 0o600); err != nil {
@@ -206,7 +250,7 @@ func TestSavedEvidenceIsReadBack(t *testing.T) {
 		return s
 	}
 	sent := testkit.WriteFile(t, "sent", []byte(`{"id":"order-1/1","outcome":"acked","payload":"secret"}`+"\n"))
-	want := cluster()
+	want := healthy()
 	sum, err := Save(t.Context(), dir, want, map[string][]*source.Ledger{SentFile: {open(sent)}, EffectsFile: {open("/no/such/file")}})
 	if err != nil || len(sum) != 64 {
 		t.Fatalf("%v, sum %q", err, sum)
@@ -239,5 +283,25 @@ func TestSavedEvidenceIsReadBack(t *testing.T) {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestEvidenceIsReadWithOtherLineEnds(t *testing.T) {
+	dir, want := t.TempDir(), healthy()
+	if _, err := Save(t.Context(), dir, want, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{ManifestFile, clusterFile, partitionsFile} {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, name), []byte("\ufeff"+strings.ReplaceAll(string(text), "\n", "\r\n")), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := Load(dir)
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(boundary.Offset{})); err != nil || diff != "" {
+		t.Fatalf("%v\n%s", err, diff)
 	}
 }

@@ -17,9 +17,11 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/textfile"
 )
 
 // Names of the files.
@@ -69,7 +71,7 @@ func Save(ctx context.Context, dir string, e *Evidence, ledgers map[string][]*so
 				return err
 			})
 			if failed != nil {
-				e.Manifest.miss("ledger "+name, failed)
+				e.Manifest.miss(cluster.GapOf("ledger "+name, failed))
 			}
 		}
 	}
@@ -156,10 +158,10 @@ func Load(dir string) (*Evidence, error) {
 		return nil, fmt.Errorf("%s is not an evidence: it has no %s: %w", dir, ManifestFile, err)
 	}
 	if err == nil {
-		err = json.Unmarshal(text, &e.Manifest)
+		err = textfile.DecodeJSON(filepath.Join(dir, ManifestFile), text, &e.Manifest)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, ManifestFile), err)
+		return nil, err
 	}
 	if e.Manifest.Format != Format {
 		return nil, fmt.Errorf("%s has format %d, and this program reads %d", dir, e.Manifest.Format, Format)
@@ -170,7 +172,7 @@ func Load(dir string) (*Evidence, error) {
 			continue
 		}
 		if err := e.load(filepath.Join(dir, name), name, want); err != nil {
-			return nil, fmt.Errorf("%s: %w", filepath.Join(dir, name), err)
+			return nil, err
 		}
 	}
 	slices.SortFunc(e.Partitions, order)
@@ -179,9 +181,11 @@ func Load(dir string) (*Evidence, error) {
 
 func isLedger(name string) bool { return name == SentFile || name == EffectsFile }
 
+// load checks the hash of a file, and reads it. Its errors name the file.
 func (e *Evidence) load(path, name, want string) error {
+	changed := fmt.Errorf("%s: %w", path, ErrChanged)
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return ErrChanged // a pipe or a device may never end
+		return changed // a pipe or a device may never end
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -193,33 +197,58 @@ func (e *Evidence) load(path, name, want string) error {
 	if err != nil {
 		return err
 	}
-	if hex.EncodeToString(hash.Sum(nil)) != want {
-		return ErrChanged
+	if hex.EncodeToString(hash.Sum(nil)) != want && !sameText(path, io.NewSectionReader(f, 0, size), want) {
+		return changed
 	}
-	dec := json.NewDecoder(bufio.NewReader(io.NewSectionReader(f, 0, size)))
+	return e.decode(path, name, io.NewSectionReader(f, 0, size))
+}
+
+// sameText reports whether a file has the text with a hash, in another encoding or with other
+// line ends. Git and mail programs do that to an evidence on its way.
+func sameText(path string, content io.Reader, want string) bool {
+	hash, lines := sha256.New(), textfile.NewLines(path, content)
+	lines.MaxBytes, lines.KeepBlank = maxLineBytes, true
+	for lines.Next() {
+		hash.Write(lines.Bytes())
+		if lines.Ended() {
+			hash.Write([]byte{'\n'})
+		}
+	}
+	return lines.Err() == nil && hex.EncodeToString(hash.Sum(nil)) == want
+}
+
+func (e *Evidence) decode(path, name string, content io.Reader) (err error) {
 	switch name {
 	case clusterFile:
-		return dec.Decode(&e.Cluster)
+		var text []byte
+		if text, err = textfile.ReadAll(path, content); err == nil {
+			err = textfile.DecodeJSON(path, text, &e.Cluster)
+		}
 	case topicsFile:
-		e.Topics, err = list[Topic](dec)
+		e.Topics, err = list[Topic](path, content)
 	case partitionsFile:
-		e.Partitions, err = list[Partition](dec)
+		e.Partitions, err = list[Partition](path, content)
 	case groupsFile:
-		e.Groups, err = list[survey.View](dec)
+		e.Groups, err = list[survey.View](path, content)
 	case producersFile:
-		e.Producers, err = list[Producer](dec)
+		e.Producers, err = list[Producer](path, content)
 	}
 	return err
 }
 
-func list[T any](dec *json.Decoder) ([]T, error) {
+// maxLineBytes bounds a line. That of a group has about 1 KB for each of its partitions.
+const maxLineBytes = 256 << 20
+
+func list[T any](path string, content io.Reader) ([]T, error) {
 	var out []T
-	for dec.More() {
+	lines := textfile.NewLines(path, content)
+	lines.MaxBytes = maxLineBytes
+	for lines.Next() {
 		var v T
-		if err := dec.Decode(&v); err != nil {
-			return nil, err
+		if err := textfile.Unmarshal(lines.Bytes(), &v); err != nil {
+			return nil, lines.Wrap(err)
 		}
 		out = append(out, v)
 	}
-	return out, nil
+	return out, lines.Err()
 }

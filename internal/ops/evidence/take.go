@@ -1,25 +1,26 @@
 package evidence
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
 
 // Options of Take.
 type Options struct {
-	Client   *kgo.Client
+	Cluster  *cluster.Reader
 	Surveyor *survey.Surveyor
 	Lines    line.Options
 	// Topics and Groups restrict what is read. Nil means all.
@@ -29,158 +30,176 @@ type Options struct {
 	// Timeout bounds each step, so that one broker that does not answer does not keep the
 	// tool from the others.
 	Timeout time.Duration
+	// NoMarks leaves out the first records of the epochs, for those who read again and again.
+	NoMarks bool
 }
 
-// Take reads the state of a cluster. It returns an error only if the cluster or its
-// partitions cannot be described, or ctx has ended. Everything else that could not be
-// read is listed in the manifest.
+// Take reads the state of a cluster. It returns an error only if no broker describes the
+// partitions, or ctx has ended. Everything else that could not be read is listed in the
+// manifest.
 //
 // The order matters, because the cluster goes on in the meantime. Commits are read before
 // the log ends, so that no commit can seem to be beyond an end.
 func Take(ctx context.Context, o Options) (*Evidence, error) {
 	e := &Evidence{Manifest: Manifest{Format: Format, Why: o.Why, Topics: o.Topics, Groups: o.Groups, FromMs: time.Now().UnixMilli(), Missing: []Missing{}}}
-	adm := kadm.NewClient(o.Client)
-	step := func(do func(context.Context)) {
-		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
-		defer cancel()
-		do(ctx)
-	}
-	var err error
-	step(func(ctx context.Context) { err = e.readCluster(ctx, adm) })
-	if err != nil {
+	t := taker{e, o}
+	first, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	if err := t.partitions(first); err != nil {
 		return nil, err
 	}
-	step(func(ctx context.Context) {
-		if e.Cluster.Quorum, err = ReadQuorum(ctx, o.Client); err != nil {
-			e.Manifest.miss("metadata quorum", err)
-		}
-	})
-	step(func(ctx context.Context) { err = e.describe(ctx, o.Client, o.Topics) })
-	if err != nil {
-		return nil, fmt.Errorf("describe the partitions: %w", err)
+	for _, step := range []func(context.Context){t.fenced, t.quorum, t.groups, t.bounds, t.ends, t.epochs, t.marks, t.producers, t.settings} {
+		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+		step(ctx)
+		cancel()
 	}
-	step(func(ctx context.Context) { e.readGroups(ctx, o) })
-	step(func(ctx context.Context) { e.readLogs(ctx, o.Client) })
-	step(func(ctx context.Context) { e.readEpochs(ctx, adm) })
-	step(func(ctx context.Context) { e.readProducers(ctx, adm) })
-	step(func(ctx context.Context) { e.readSettings(ctx, adm) })
 	e.Manifest.ToMs = time.Now().UnixMilli()
 	return e, ctx.Err()
 }
 
-func (e *Evidence) readCluster(ctx context.Context, adm *kadm.Client) error {
-	m, err := adm.BrokerMetadata(ctx)
+// taker fills an evidence.
+type taker struct {
+	e *Evidence
+	o Options
+}
+
+func (t taker) partitions(ctx context.Context) error {
+	read, err := t.o.Cluster.Partitions(ctx, t.o.Topics)
 	if err != nil {
 		return err
 	}
-	e.Manifest.Cluster, e.Cluster.ID, e.Cluster.Nodes = m.Cluster, m.Cluster, []Node{}
-	for _, b := range m.Brokers {
-		n := Node{ID: b.NodeID, Host: b.Host, Port: b.Port}
-		if b.Rack != nil {
-			n.Rack = *b.Rack
+	e := t.e
+	layout, gaps := read.Seen()
+	e.Manifest.Cluster, e.Cluster.ID, e.Cluster.Nodes = layout.ID, layout.ID, layout.Brokers
+	for _, g := range gaps {
+		if !strings.HasPrefix(g.What, oneTopic) { // those are noted below, also if the topic does not exist
+			e.Manifest.miss(g)
 		}
-		e.Cluster.Nodes = append(e.Cluster.Nodes, n)
 	}
-	slices.SortFunc(e.Cluster.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	for _, topic := range layout.Topics {
+		if i := slices.IndexFunc(topic.Partitions, func(p cluster.Partition) bool { return len(p.Replicas) == 0 }); i >= 0 {
+			topic.Err = fmt.Errorf("the broker has not described partition %d", topic.Partitions[i].ID) // each has a replica
+		}
+		if topic.Err != nil {
+			e.Manifest.miss(cluster.GapOf(oneTopic+topic.Name, topic.Err))
+			continue
+		}
+		e.Topics = append(e.Topics, Topic{Name: topic.Name, ID: topic.ID, Settings: map[string]string{}})
+		for _, p := range topic.Partitions {
+			e.Partitions = append(e.Partitions, Partition{
+				Topic: topic.Name, TopicID: topic.ID, Partition: p.ID, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
+				Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR, Offline: p.Offline,
+			})
+		}
+	}
 	return nil
 }
 
-func (e *Evidence) readGroups(ctx context.Context, o Options) {
-	names := o.Groups
+func (t taker) fenced(ctx context.Context) {
+	fenced, gaps := t.o.Cluster.Fenced(ctx).Seen()
+	t.e.Cluster.Fenced = fenced
+	t.e.Manifest.miss(gaps...)
+}
+
+func (t taker) quorum(ctx context.Context) {
+	var err error
+	if t.e.Cluster.Quorum, err = t.o.Cluster.Quorum(ctx); err != nil {
+		t.e.Manifest.miss(cluster.GapOf("metadata quorum", err))
+	}
+}
+
+func (t taker) groups(ctx context.Context) {
+	e, names := t.e, t.o.Groups
 	if names == nil {
 		var err error
-		if names, err = o.Surveyor.Names(ctx); err != nil {
-			e.Manifest.miss(listOfGroups, err)
+		if names, err = t.o.Surveyor.Names(ctx); err != nil {
+			e.Manifest.miss(cluster.GapOf(listOfGroups, err))
 		}
+		listed, _ := t.o.Cluster.Groups(ctx)
+		e.Manifest.missIn(listOfGroups, listed.Gaps())
 	}
-	e.Groups = o.Surveyor.ReadAll(ctx, names, o.Lines)
+	e.Groups = t.o.Surveyor.ReadAll(ctx, names, t.o.Lines)
 	for i := range e.Groups {
 		g := &e.Groups[i]
 		if g.Err != nil {
-			e.Manifest.miss("group "+g.Group, g.Err)
+			e.Manifest.missIn(listOfGroups, cover.Gaps{cluster.GapOf("group "+g.Group, g.Err)})
 		}
-		if o.Topics != nil {
-			g.Lines = slices.DeleteFunc(g.Lines, func(l line.Line) bool { return !slices.Contains(o.Topics, l.Topic) })
+		if t.o.Topics != nil {
+			g.Lines = slices.DeleteFunc(g.Lines, func(l line.Line) bool { return !slices.Contains(t.o.Topics, l.Topic) })
 		}
 		for _, l := range g.Lines {
 			for _, p := range l.Problems {
-				e.Manifest.Missing = append(e.Manifest.Missing, Missing{fmt.Sprintf("group %s, %s/%d", g.Group, l.Topic, l.Partition), p})
+				e.Manifest.miss(cover.Gap{Cause: cover.NotRead, What: fmt.Sprintf("group %s, %s/%d", g.Group, l.Topic, l.Partition), Why: p})
 			}
 		}
 	}
 }
 
-func (e *Evidence) readProducers(ctx context.Context, adm *kadm.Client) {
-	e.Producers = []Producer{}
-	led := kadm.TopicsSet{}
-	for _, p := range e.Partitions {
-		if p.Leader >= 0 {
-			led.Add(p.Topic, p.Partition)
+// led returns the partitions that have a leader.
+func (e *Evidence) led() []*Partition {
+	var led []*Partition
+	for i := range e.Partitions {
+		if p := &e.Partitions[i]; p.Leader >= 0 {
+			led = append(led, p)
 		}
 	}
-	if len(led) == 0 { // an empty set would mean all topics
-		return
+	return led
+}
+
+func places(partitions []*Partition) []cluster.TopicPartition {
+	out := make([]cluster.TopicPartition, len(partitions))
+	for i, p := range partitions {
+		out[i] = p.Place()
 	}
-	found, err := adm.DescribeProducers(ctx, led)
-	if err != nil {
-		e.Manifest.miss("producers", err)
+	return out
+}
+
+func (e *Evidence) topicNames() []string {
+	names := make([]string, len(e.Topics))
+	for i, topic := range e.Topics {
+		names[i] = topic.Name
 	}
-	for _, p := range found.SortedPartitions() {
-		if p.Err != nil {
-			e.Manifest.miss(fmt.Sprintf("producers of %s/%d", p.Topic, p.Partition), p.Err)
-		}
-		for _, d := range p.ActiveProducers.Sorted() {
-			out := Producer{Topic: p.Topic, Partition: p.Partition, ID: d.ProducerID, Epoch: int32(d.ProducerEpoch), LastSequence: d.LastSequence, LastMs: d.LastTimestamp}
-			if d.CurrentTxnStartOffset >= 0 {
-				out.OpenTxnOffset = boundary.At(d.CurrentTxnStartOffset)
-			}
-			e.Producers = append(e.Producers, out)
+	return names
+}
+
+func (t taker) producers(ctx context.Context) {
+	found, gaps := txns.Producers(ctx, t.o.Cluster, places(t.e.led())).Seen()
+	t.e.Manifest.miss(gaps...)
+	t.e.Producers = make([]Producer, len(found))
+	for i, p := range found {
+		t.e.Producers[i] = Producer{Topic: p.Topic, Partition: p.Partition, ID: p.ProducerID, Epoch: p.ProducerEpoch, LastSequence: p.LastSequence, LastMs: p.LastTimestamp}
+		if p.CurrentTxnStartOffset >= 0 {
+			t.e.Producers[i].OpenTxnOffset = boundary.At(p.CurrentTxnStartOffset)
 		}
 	}
 }
 
-// keptSettings are always saved, because they decide what can be lost. Others are saved
-// if they were set for the topic.
-var keptSettings = []string{
-	"cleanup.policy", "delete.retention.ms", "max.message.bytes", minISR, "retention.bytes", "retention.ms", "unclean.leader.election.enable",
-}
-
-const minISR = "min.insync.replicas"
-
-func (e *Evidence) readSettings(ctx context.Context, adm *kadm.Client) {
-	topics := map[string]*Topic{}
-	for _, p := range e.Partitions {
-		topics[p.Topic] = &Topic{Name: p.Topic, ID: p.TopicID, Settings: map[string]string{}}
-	}
-	names := slices.Sorted(maps.Keys(topics))
-	if len(names) == 0 {
-		return
-	}
-	found, err := adm.DescribeTopicConfigs(ctx, names...)
-	if err != nil {
-		e.Manifest.miss("settings of topics", err)
-	}
-	for _, r := range found {
-		if r.Err != nil {
-			e.Manifest.miss("settings of topic "+r.Name, r.Err)
-		}
-		t := topics[r.Name]
-		for _, c := range r.Configs {
-			own := c.Source == kmsg.ConfigSourceDynamicTopicConfig
-			if t == nil || c.Value == nil || c.Sensitive || !own && !slices.Contains(keptSettings, c.Key) {
+// settings saves those that decide what can be lost, and those that were set for the topic.
+func (t taker) settings(ctx context.Context) {
+	e := t.e
+	found, gaps := t.o.Cluster.TopicSettings(ctx, e.topicNames()).Seen()
+	e.Manifest.miss(gaps...)
+	least := map[string]Offset{}
+	for i := range e.Topics {
+		topic := &e.Topics[i]
+		for _, s := range found[topic.Name] {
+			own := s.Source == kmsg.ConfigSourceDynamicTopicConfig.String()
+			if s.Value == nil || s.Sensitive || !own && safety[s.Name] == nil && s.Name != MaxBatchBytes {
 				continue
 			}
-			t.Settings[c.Key] = *c.Value
+			topic.Settings[s.Name] = *s.Value
 			if !own {
-				t.Inherited = append(t.Inherited, c.Key)
+				topic.Inherited = append(topic.Inherited, s.Name)
 			}
 		}
-	}
-	for _, name := range names {
-		e.Topics = append(e.Topics, *topics[name])
+		if n, err := strconv.ParseInt(topic.Settings[minISR], 10, 64); err == nil {
+			least[topic.Name] = boundary.At(n)
+		}
 	}
 	for i := range e.Partitions {
-		p := &e.Partitions[i]
-		p.MinISR = number(topics[p.Topic].Settings[minISR])
+		e.Partitions[i].MinISR = least[e.Partitions[i].Topic]
 	}
 }
+
+// MaxBatchBytes is the setting that bounds a batch of records. It is always saved.
+const MaxBatchBytes = "max.message.bytes"

@@ -7,7 +7,7 @@
 // the last one of each key and drops deletes after a while, and an unclean election
 // replaces records by others.
 //
-// Judge decides, without I/O. Read gets what it needs from the cluster.
+// Judge decides, without I/O. Check gets what it needs from the cluster.
 //
 // Invariants: nothing is written to the cluster, and no offset of a group is moved. A
 // position that cannot be checked is unknown, never whole.

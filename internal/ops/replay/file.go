@@ -8,9 +8,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
+	"github.com/tidemark-io/tidemark/internal/textfile"
 )
 
 // Format is the version of the file. Load refuses others.
@@ -22,6 +24,9 @@ type Saved struct {
 	boundary.Boundary
 	// Of says what the position is, for people.
 	Of string `json:"of"`
+	// Anchored is true if the points tell whether they lay behind the log end. Files of 0.1.0
+	// and 0.2.0 do not.
+	Anchored bool `json:"anchored,omitempty"`
 	// Snapshot is the file to which the position belongs, nil if none was named.
 	Snapshot *Snapshot `json:"snapshot,omitempty"`
 }
@@ -58,18 +63,50 @@ func Save(path string, s Saved) error {
 	return durable.WriteFile(path, append(text, '\n'), 0o644)
 }
 
-// Load reads a file that Save has written.
+// EndOf is the text of Saved.Of for the end of a topic, without the topic.
+const EndOf = "the end of "
+
+// Load reads a file that Save has written, also after an editor has saved it again.
 func Load(path string) (Saved, error) {
-	var s Saved
 	text, err := durable.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(text, &s)
+	if err != nil {
+		return Saved{}, fmt.Errorf("%s is not a saved position: %w", path, err)
 	}
-	if err == nil && s.Format != Format {
-		err = fmt.Errorf("format %d: this program reads format %d", s.Format, Format)
+	return parse(path, text)
+}
+
+func parse(path string, text []byte) (Saved, error) {
+	var s Saved
+	err := textfile.DecodeJSON(path, text, &s)
+	if err == nil {
+		err = s.validate()
 	}
 	if err != nil {
-		return s, fmt.Errorf("%s is not a saved position: %w", path, err)
+		return Saved{}, fmt.Errorf("%s is not a saved position: %w", path, err)
+	}
+	for i := range s.Points {
+		if !s.Anchored && !strings.HasPrefix(s.Of, EndOf) {
+			s.Points[i].Behind = true
+		}
 	}
 	return s, nil
+}
+
+func (s *Saved) validate() error {
+	if s.Format != Format {
+		return fmt.Errorf("it has format %d, and this program reads format %d", s.Format, Format)
+	}
+	s.Sort()
+	for i, p := range s.Points {
+		next, _ := p.Next.Get()
+		switch {
+		case next < 0 || p.Partition < 0:
+			return fmt.Errorf("%s/%d has a negative number", p.Topic, p.Partition)
+		case p.Mark != nil && (p.Mark.Offset < 0 || p.Mark.Offset >= next):
+			return fmt.Errorf("the mark of %s/%d is not below its position: remove it if you have changed the position", p.Topic, p.Partition)
+		case i > 0 && p.Topic == s.Points[i-1].Topic && p.Partition == s.Points[i-1].Partition:
+			return fmt.Errorf("it has %s/%d twice", p.Topic, p.Partition)
+		}
+	}
+	return nil
 }

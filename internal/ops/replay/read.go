@@ -6,71 +6,76 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
-// build returns a point for each partition of a topic.
-func build(ctx context.Context, cl *kgo.Client, topic string, next func(logs *logbounds.Bounds, partition int32) (Offset, error)) (boundary.Boundary, error) {
-	b := boundary.Boundary{AtMs: time.Now().UnixMilli()}
+func bounds(ctx context.Context, cl logbounds.Client, topic string) (*logbounds.Bounds, error) {
 	logs, err := logbounds.Read(ctx, cl, topic)
-	if err == nil {
-		err = logs.Topics[topic].Err
+	if err != nil {
+		return nil, err
 	}
+	return logs, logs.Topics[topic].Err
+}
+
+// build returns a point for each partition of a topic. place sets its offset.
+func build(ctx context.Context, cl logbounds.Client, topic string, place func(*logbounds.Bounds, *boundary.Point) error) (boundary.Boundary, error) {
+	b := boundary.Boundary{AtMs: time.Now().UnixMilli()}
+	logs, err := bounds(ctx, cl, topic)
 	if err != nil {
 		return b, err
 	}
 	for _, partition := range logs.Topics[topic].Partitions {
 		end, err := logs.Find(logs.HighWatermark, topic, partition)
+		p := boundary.Point{Topic: topic, TopicID: logs.Topics[topic].ID, Partition: partition, LeaderEpoch: end.LeaderEpoch}
+		if err == nil {
+			err = place(logs, &p)
+		}
 		if err != nil {
 			return b, fmt.Errorf("%s/%d: %w", topic, partition, err)
 		}
-		at, err := next(logs, partition)
-		if err != nil {
-			return b, fmt.Errorf("%s/%d: %w", topic, partition, err)
-		}
-		b.Points = append(b.Points, boundary.Point{Topic: topic, TopicID: logs.Topics[topic].ID, Partition: partition, Next: at, LeaderEpoch: end.LeaderEpoch})
+		b.Points = append(b.Points, p)
 	}
 	b.Sort()
 	return b, nil
 }
 
 // End returns the present end of a topic.
-func End(ctx context.Context, cl *kgo.Client, topic string) (boundary.Boundary, error) {
-	return build(ctx, cl, topic, func(logs *logbounds.Bounds, partition int32) (Offset, error) {
-		end, err := logs.Find(logs.LastStable, topic, partition)
-		return boundary.At(end.Offset), err
+func End(ctx context.Context, r *cluster.Reader, topic string) (boundary.Boundary, error) {
+	return build(ctx, r, topic, func(logs *logbounds.Bounds, p *boundary.Point) error {
+		end, err := logs.Find(logs.LastStable, topic, p.Partition)
+		p.Next = boundary.At(end.Offset)
+		return err
 	})
 }
 
 // Since returns the position of a time. Where the log begins later, records of that time
 // may have been deleted, and the position is absent.
-func Since(ctx context.Context, cl *kgo.Client, topic string, ms int64) (boundary.Boundary, error) {
+func Since(ctx context.Context, cl logbounds.Client, topic string, ms int64) (boundary.Boundary, error) {
 	var times kadm.ListedOffsets
-	b, err := build(ctx, cl, topic, func(logs *logbounds.Bounds, partition int32) (Offset, error) {
+	b, err := build(ctx, cl, topic, func(logs *logbounds.Bounds, p *boundary.Point) error {
 		if times == nil {
 			times = logs.At(ctx, cl, ms)
 		}
-		at, err := logs.Find(times, topic, partition)
-		start, startErr := logs.Find(logs.LogStart, topic, partition)
-		if err := cmp.Or(err, startErr); err != nil {
-			return Offset{}, err
-		}
+		at, err := logs.Find(times, topic, p.Partition)
+		start, startErr := logs.Find(logs.LogStart, topic, p.Partition)
+		end, endErr := logs.Find(logs.LastStable, topic, p.Partition)
 		switch {
+		case start.Offset > 0 && (start.Offset == end.Offset || at.Offset == start.Offset && at.Timestamp > ms):
 		case at.Offset < 0: // no record is that new
-			end, err := logs.Find(logs.LastStable, topic, partition)
-			return boundary.At(end.Offset), err
-		case at.Offset == start.Offset && start.Offset > 0 && at.Timestamp > ms:
-			return Offset{}, nil
+			p.Next = boundary.At(end.Offset)
+		default:
+			p.Next = boundary.At(at.Offset)
 		}
-		return boundary.At(at.Offset), nil
+		return cmp.Or(err, startErr, endErr)
 	})
 	b.AtMs = ms
 	return b, err
@@ -79,34 +84,50 @@ func Since(ctx context.Context, cl *kgo.Client, topic string, ms int64) (boundar
 // ErrNoCommits means that a group has no commit in a topic.
 var ErrNoCommits = errors.New("the group has committed nothing there")
 
-// Committed returns the commits of a group. A partition without one begins at the log start.
-func Committed(ctx context.Context, cl *kgo.Client, topic, group string) (boundary.Boundary, error) {
-	commits, err := kadm.NewClient(cl).FetchOffsets(ctx, group)
-	if err != nil {
+// Committed returns the commits of a group.
+func Committed(ctx context.Context, r *cluster.Reader, topic, group string) (boundary.Boundary, error) {
+	groups, _ := r.ReadGroups(ctx, []string{group}).Seen() // the errors that matter are in the group
+	if err := groups[0].Err; err != nil {
 		return boundary.Boundary{}, err
 	}
-	found := false
-	commits.Each(func(c kadm.OffsetResponse) { found = found || c.Topic == topic && (c.At >= 0 || c.Err != nil) })
-	if !found {
-		return boundary.Boundary{}, ErrNoCommits
-	}
-	return build(ctx, cl, topic, func(logs *logbounds.Bounds, partition int32) (Offset, error) {
-		if c, ok := commits.Lookup(topic, partition); ok && (c.At >= 0 || c.Err != nil) {
-			return boundary.At(c.At), c.Err
+	commits := map[int32]cluster.Commit{}
+	for _, c := range groups[0].Commits {
+		if c.Topic == topic {
+			commits[c.Partition] = c
 		}
-		return logStart(logs, topic, partition)
+	}
+	b, err := build(ctx, r, topic, func(logs *logbounds.Bounds, p *boundary.Point) error {
+		c, ok := commits[p.Partition]
+		if !ok {
+			return untouched(logs, p)
+		}
+		p.Next = boundary.At(c.Offset)
+		if c.LeaderEpoch >= 0 { // an election since the commit may have replaced what the group has read
+			p.LeaderEpoch = c.LeaderEpoch
+		}
+		return c.Err
 	})
+	if err == nil && len(commits) == 0 {
+		err = ErrNoCommits
+	}
+	return b, err
 }
 
-func logStart(logs *logbounds.Bounds, topic string, partition int32) (Offset, error) {
-	start, err := logs.Find(logs.LogStart, topic, partition)
-	return boundary.At(start.Offset), err
+// untouched places the point of a partition of which a group or a copy has nothing. If the log
+// begins above 0, nobody knows whether it should have had the deleted records, and the point
+// stays absent.
+func untouched(logs *logbounds.Bounds, p *boundary.Point) error {
+	start, err := logs.Find(logs.LogStart, p.Topic, p.Partition)
+	if start.Offset == 0 {
+		p.Next = boundary.At(0)
+	}
+	return err
 }
 
 // Effects returns where the effects in a source end. If source is a copy of a database,
 // the position is that of the copy, even if the original has more effects by now.
-func Effects(ctx context.Context, cl *kgo.Client, topic, group string, source survey.EffectSource) (boundary.Boundary, error) {
-	logs, err := logbounds.Read(ctx, cl, topic)
+func Effects(ctx context.Context, r *cluster.Reader, topic, group string, source survey.EffectSource) (boundary.Boundary, error) {
+	logs, err := bounds(ctx, r, topic)
 	if err != nil {
 		return boundary.Boundary{}, err
 	}
@@ -118,117 +139,41 @@ func Effects(ctx context.Context, cl *kgo.Client, topic, group string, source su
 	if err != nil {
 		return boundary.Boundary{}, err
 	}
-	return build(ctx, cl, topic, func(logs *logbounds.Bounds, partition int32) (Offset, error) {
-		if m, ok := marks.Lookup(topic, partition); ok {
-			return boundary.At(m.Offset), m.Err
+	return build(ctx, r, topic, func(logs *logbounds.Bounds, p *boundary.Point) error {
+		m, ok := marks.Lookup(topic, p.Partition)
+		if !ok {
+			return untouched(logs, p)
 		}
-		return logStart(logs, topic, partition)
+		p.Next = boundary.At(m.Offset)
+		return m.Err
 	})
 }
 
-// Check judges a replay of a topic from a position.
-func Check(ctx context.Context, cl *kgo.Client, topic string, b boundary.Boundary) ([]Verdict, error) {
-	if !slices.ContainsFunc(b.Points, func(p boundary.Point) bool { return p.Topic == topic }) {
-		return nil, errors.New("the position is not one of this topic")
-	}
-	logs, err := logbounds.Read(ctx, cl, topic)
-	if err == nil {
-		err = logs.Topics[topic].Err
-	}
-	if err != nil {
-		return nil, err
-	}
-	adm := kadm.NewClient(cl)
-	settings, settingsErr := topicSettings(ctx, adm, topic)
-	ask := kadm.OffsetForLeaderEpochRequest{}
-	for _, p := range b.Points {
-		if p.Topic == topic && p.LeaderEpoch >= 0 && slices.Contains(logs.Topics[topic].Partitions, p.Partition) {
-			ask.Add(topic, p.Partition, p.LeaderEpoch)
-		}
-	}
-	var epochs kadm.OffsetsForLeaderEpochs
-	if len(ask) > 0 {
-		epochs, _ = adm.OffsetForLeaderEpoch(ctx, ask) // Judge reports a missing answer
-	}
-	var out []Verdict
-	for _, p := range points(topic, b, logs.Topics[topic].Partitions) {
-		l := settings
-		l.TopicID = logs.Topics[topic].ID
+// Anchor prepares a position to be saved. It notes a record before each point, and whether the
+// log has gone on beyond it already. The gaps are what a later check will not be able to tell.
+func Anchor(ctx context.Context, r *cluster.Reader, topic string, b boundary.Boundary) cover.Reading[boundary.Boundary] {
+	logs, gaps := r.Bounds(ctx, topic).Seen()
+	b.Points = slices.Clone(b.Points)
+	before := map[int32]logread.Span{}
+	for i := range b.Points {
+		p := &b.Points[i]
+		next, known := p.Next.Get()
 		start, startErr := logs.Find(logs.LogStart, topic, p.Partition)
-		end, endErr := logs.Find(logs.LastStable, topic, p.Partition)
-		if cause := cmp.Or(startErr, endErr, settingsErr); cause != nil {
-			l.Problem = cause.Error()
-		}
-		if startErr == nil {
-			l.Start = boundary.At(start.Offset)
-		}
-		if endErr == nil {
-			l.End = boundary.At(end.Offset)
-		}
-		if e, ok := epochs[topic][p.Partition]; ok && e.Err == nil && e.EndOffset >= 0 {
-			l.EpochEnd = boundary.At(e.EndOffset)
-		}
-		readTime(ctx, cl, p, &l)
-		out = append(out, Judge(p, b.AtMs, l, time.Now().UnixMilli()))
-	}
-	return out, nil
-}
-
-// points returns the points of a topic. A partition that was added later begins at 0.
-func points(topic string, b boundary.Boundary, partitions []int32) []boundary.Point {
-	var out []boundary.Point
-	for _, p := range b.Points {
-		if p.Topic == topic {
-			out = append(out, p)
-		}
-	}
-	for _, partition := range partitions {
-		if _, ok := b.Of(topic, partition); !ok {
-			out = append(out, boundary.Point{Topic: topic, Partition: partition, Next: boundary.At(0), LeaderEpoch: -1})
-		}
-	}
-	slices.SortFunc(out, func(x, y boundary.Point) int { return cmp.Compare(x.Partition, y.Partition) })
-	return out
-}
-
-func topicSettings(ctx context.Context, adm *kadm.Client, topic string) (Log, error) {
-	var l Log
-	found, err := adm.DescribeTopicConfigs(ctx, topic)
-	if err != nil {
-		return l, err
-	}
-	r, err := found.On(topic, nil)
-	if err = cmp.Or(err, r.Err); err != nil {
-		return l, err
-	}
-	for _, c := range r.Configs {
-		value := c.MaybeValue()
-		n, notNumber := strconv.ParseInt(value, 10, 64)
+		end, endErr := logs.Find(logs.HighWatermark, topic, p.Partition)
+		p.Behind = endErr != nil || next < end.Offset
 		switch {
-		case c.Key == "cleanup.policy":
-			l.Cleanup = value
-		case notNumber != nil:
-		case c.Key == "retention.ms":
-			l.RetentionMs = boundary.At(n)
-		case c.Key == "delete.retention.ms":
-			l.DeleteRetentionMs = boundary.At(n)
+		case !known:
+			gaps = append(gaps, cover.Gap{Cause: cover.Removed, What: fmt.Sprintf("the position in %s/%d", topic, p.Partition),
+				Why: "nothing of this partition is done or committed, and its first records are deleted"})
+		case startErr == nil && endErr == nil:
+			before[p.Partition] = logread.Span{First: start.Offset, End: min(next, end.Offset)}
 		}
 	}
-	return l, nil
-}
-
-// readTime sets the timestamp of the first record after the position.
-func readTime(ctx context.Context, cl *kgo.Client, p boundary.Point, l *Log) {
-	at, ok := p.Next.Get()
-	end, known := l.End.Get()
-	if !ok || !known || at >= end {
-		return
+	marks, unread := marksBefore(ctx, r, topic, before).Seen()
+	for i := range b.Points {
+		if m, ok := marks[cluster.TopicPartition{Topic: topic, Partition: b.Points[i].Partition}]; ok {
+			b.Points[i].Mark = &m
+		}
 	}
-	r, err := survey.Record(ctx, cl, p.Topic, p.Partition, at)
-	switch {
-	case err == nil:
-		l.RecordMs = boundary.At(r.Timestamp.UnixMilli())
-	case !errors.Is(err, survey.ErrNoRecord):
-		l.Problem = cmp.Or(l.Problem, "timestamp of the record there: "+err.Error())
-	}
+	return cover.Of(b, append(gaps, unread...)...)
 }

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -23,7 +24,7 @@ func TestJudge(t *testing.T) {
 	}{
 		"everything is there":      {func(*boundary.Point, *Log) {}, Whole, Offset{}, at(70 * hour)},
 		"kept for ever":            {func(_ *boundary.Point, l *Log) { l.RetentionMs = at(-1) }, Whole, Offset{}, Offset{}},
-		"nothing came since":       {func(_ *boundary.Point, l *Log) { l.End, l.RecordMs = at(90), Offset{} }, Whole, Offset{}, Offset{}},
+		"nothing came since":       {func(_ *boundary.Point, l *Log) { l.End, l.After = at(90), nil }, Whole, Offset{}, Offset{}},
 		"retention was faster":     {func(_ *boundary.Point, l *Log) { l.Start = at(120) }, Gone, at(30), Offset{}},
 		"deleted and made again":   {func(_ *boundary.Point, l *Log) { l.TopicID = types.UUID{2} }, OtherTopic, Offset{}, Offset{}},
 		"cut by an election":       {func(_ *boundary.Point, l *Log) { l.EpochEnd = at(88) }, Replaced, at(2), Offset{}},
@@ -35,13 +36,25 @@ func TestJudge(t *testing.T) {
 		"position not known":       {func(p *boundary.Point, _ *Log) { p.Next = Offset{} }, Unknown, Offset{}, Offset{}},
 		"compacted, soon enough":   {func(_ *boundary.Point, l *Log) { l.Cleanup = "compact" }, LatestOnly, Offset{}, at(22 * hour)},
 		"compacted and retained":   {func(_ *boundary.Point, l *Log) { l.Cleanup, l.RetentionMs = "compact,delete", at(3*hour) }, LatestOnly, Offset{}, at(hour)},
+		"another record has the offset of the mark": {func(p *boundary.Point, l *Log) {
+			p.Mark, l.Before = &boundary.Mark{Offset: 89, TimeMs: 1}, &boundary.Mark{Offset: 89, TimeMs: 2}
+		}, Replaced, at(1), Offset{}},
+		"the mark was not read":                 {func(p *boundary.Point, l *Log) { p.Mark, l.MarkUnread = &boundary.Mark{Offset: 89}, true }, Unknown, Offset{}, Offset{}},
+		"behind, and the record there is young": {func(p *boundary.Point, l *Log) { p.Behind, l.Cleanup = true, "compact" }, LatestOnly, Offset{}, at(22 * hour)},
+		"behind for long, and saved just now": {func(p *boundary.Point, l *Log) {
+			p.Behind, p.Mark, l.Cleanup, l.After.Offset = true, &boundary.Mark{Offset: 89, TimeMs: taken - 30*hour}, "compact", 93
+		}, DeletesMissing, Offset{}, Offset{}},
+		"behind, and nothing tells since when": {func(p *boundary.Point, l *Log) { p.Behind, l.Cleanup, l.After.Offset = true, "compact", 93 }, Unknown, Offset{}, Offset{}},
+		"an empty state has no key to keep": {func(p *boundary.Point, l *Log) {
+			p.Next, l.Cleanup, l.DeleteRetentionMs = at(0), "compact", at(hour)
+		}, LatestOnly, Offset{}, Offset{}},
 		"compacted, too late": {func(_ *boundary.Point, l *Log) {
 			l.Cleanup, l.DeleteRetentionMs = "compact", at(hour)
 		}, DeletesMissing, Offset{}, Offset{}},
 	} {
 		p := point
 		l := Log{
-			TopicID: types.UUID{1}, Start: at(0), End: at(200), EpochEnd: at(200), RecordMs: at(taken),
+			TopicID: types.UUID{1}, Start: at(0), End: at(200), EpochEnd: at(200), After: &boundary.Mark{Offset: 90, TimeMs: taken},
 			Cleanup: "delete", RetentionMs: at(72 * hour), DeleteRetentionMs: at(24 * hour),
 		}
 		c.change(&p, &l)
@@ -59,7 +72,7 @@ func TestSavedPositionIsReadBack(t *testing.T) {
 		t.Fatalf("%+v %v", snapshot, err)
 	}
 	path := filepath.Join(dir, "cache.position")
-	want := Saved{Format: Format, Of: "the end", Snapshot: snapshot, Boundary: boundary.Boundary{AtMs: 5, Points: []boundary.Point{
+	want := Saved{Format: Format, Of: "the end", Anchored: true, Snapshot: snapshot, Boundary: boundary.Boundary{AtMs: 5, Points: []boundary.Point{
 		{Topic: "orders", TopicID: types.UUID{1}, Partition: 0, Next: boundary.At(3), LeaderEpoch: 2}, {Topic: "orders", Partition: 1, LeaderEpoch: -1},
 	}}}
 	for range 2 { // the second one replaces the first
@@ -77,4 +90,42 @@ func TestSavedPositionIsReadBack(t *testing.T) {
 	if _, err := Load(testkit.WriteFile(t, "other", []byte("{}"))); err == nil {
 		t.Error("another file was taken for a position")
 	}
+}
+
+const oldPosition = `{"format":1,"at_ms":5,"points":[{"topic":"t","partition":0,"next":3,"leader_epoch":0}],"of":"the commits of g"}`
+
+func TestPositionOfAnOlderReleaseMayBeBehind(t *testing.T) {
+	for text, behind := range map[string]bool{
+		oldPosition: true, "\ufeff" + oldPosition + "\r\n": true, strings.Replace(oldPosition, "commits of g", "end of t", 1): false,
+	} {
+		if s, err := parse("p", []byte(text)); err != nil || s.Points[0].Behind != behind {
+			t.Errorf("%s: %+v, %v", text, s, err)
+		}
+	}
+}
+
+func TestWrongPositionIsRefusedInPlainWords(t *testing.T) {
+	for next, want := range map[string]string{
+		`"3"`: "number", `-1`: "negative", `3,"mark":{"offset":3}`: "not below", `3},{"topic":"t"`: "twice", `3.5`: "number",
+	} {
+		_, err := parse("p", []byte(strings.Replace(oldPosition, `"next":3`, `"next":`+next, 1)))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "int64") {
+			t.Errorf("next %s: %v, want %q", next, err, want)
+		}
+	}
+}
+
+func FuzzPosition(f *testing.F) {
+	f.Add([]byte(oldPosition))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		s, err := parse("p", text)
+		if err != nil {
+			return
+		}
+		for _, p := range s.Points {
+			if v := Judge(p, s.AtMs, Log{}, 0); v.Word != Unknown {
+				t.Errorf("a log that was not read: %+v", v)
+			}
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // Reasons not to write an abort marker.
@@ -54,17 +55,20 @@ func (o *Open) Objection(force bool) error {
 func (o *Open) MustFence() bool { return o.ID != "" && o.known.ProducerEpoch <= o.ProducerEpoch }
 
 // Abort writes an abort marker for a hanging transaction, unless there is an objection.
-func Abort(ctx context.Context, cl *kgo.Client, o *Open, force bool) error {
+func Abort(ctx context.Context, r *cluster.Reader, o *Open, force bool) error {
 	if err := o.Objection(force); err != nil {
 		return err
 	}
-	adm, partition := kadm.NewClient(cl), kadm.TopicsSet{o.Topic: {o.Partition: {}}}
+	adm, partition := kadm.NewClient(r.Client()), kadm.TopicsSet{o.Topic: {o.Partition: {}}}
 	if o.MustFence() {
-		if err := Fence(ctx, cl, o.known); err != nil {
+		if err := Fence(ctx, r.Client(), o.known); err != nil {
 			return err
 		}
-		if still, err := askLeaders(ctx, adm, partition); !slices.ContainsFunc(still, o.same) {
-			return cmp.Or(err, ErrEnded)
+		switch still, gaps := askLeaders(ctx, r, []cluster.TopicPartition{o.place()}); {
+		case len(gaps) > 0:
+			return fmt.Errorf("it is not known whether it is still open: %v", gaps)
+		case !slices.ContainsFunc(still, o.same):
+			return ErrEnded
 		}
 	}
 	// A higher coordinator epoch than the partition knows would lock the coordinator out.
@@ -72,7 +76,7 @@ func Abort(ctx context.Context, cl *kgo.Client, o *Open, force bool) error {
 		ProducerID: o.ProducerID, ProducerEpoch: o.ProducerEpoch, CoordinatorEpoch: max(o.coordinatorEpoch, 0), Topics: partition,
 	})
 	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
-	return attempt.Failed(err, "write an abort marker to %s/%d", o.Topic, o.Partition)
+	return cluster.Failed(err, "write an abort marker to %s/%d", o.Topic, o.Partition)
 }
 
 // Fence does what a new producer with the same transactional id does. The coordinator
@@ -87,7 +91,7 @@ func Fence(ctx context.Context, cl *kgo.Client, d kadm.DescribedTransaction) err
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
 		if !errors.Is(err, kerr.ConcurrentTransactions) || ctx.Err() != nil {
-			return attempt.Failed(err, "fence the producer of %s", d.TxnID)
+			return cluster.Failed(err, "fence the producer of %s", d.TxnID)
 		}
 		time.Sleep(fenceBackoff)
 	}

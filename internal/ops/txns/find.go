@@ -10,11 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
-
-const stateTopic = "__transaction_state"
 
 // Verdict tells who will end an open transaction.
 type Verdict string
@@ -24,7 +22,7 @@ const (
 	Running Verdict = "OPEN"    // its producer, or the coordinator after the timeout
 	Ending  Verdict = "ENDING"  // the coordinator, which is writing the markers
 	Hanging Verdict = "HANGING" // nobody
-	Unknown Verdict = "UNKNOWN" // a broker could not be asked
+	Unknown Verdict = "UNKNOWN" // a broker could not be asked, or may hide it from the user
 )
 
 // Open is a transaction that is open in one partition.
@@ -45,59 +43,87 @@ type Open struct {
 	known            kadm.DescribedTransaction
 }
 
-// Scan finds the open transactions of some topics, or of all. If it returns an error, the
-// result may be incomplete.
-func Scan(ctx context.Context, cl *kgo.Client, topics ...string) ([]Open, error) {
+// Scan finds the open transactions of some topics, or of all. The error means that no broker
+// answers, or that one of the topics does not exist.
+func Scan(ctx context.Context, r *cluster.Reader, topics ...string) (cover.Reading[[]Open], error) {
 	if len(topics) == 0 {
-		all, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx)
-		if err != nil {
-			return nil, attempt.Failed(err, "list topics")
-		}
-		topics = all.Names()
+		topics = nil
 	}
-	logs, err := logbounds.Read(ctx, cl, topics...)
+	read, err := r.Layout(ctx, topics)
+	if err != nil {
+		return cover.Reading[[]Open]{}, cluster.Failed(err, "list topics")
+	}
+	layout, gaps := read.Seen()
+	var names []string
+	for _, t := range layout.Topics {
+		switch {
+		case t.Err == nil:
+			names = append(names, t.Name)
+		case topics != nil && errors.Is(t.Err, kerr.UnknownTopicOrPartition):
+			return cover.Reading[[]Open]{}, cluster.Failed(t.Err, "topic %s", t.Name)
+		}
+	}
+	logs, unread := r.Bounds(ctx, names...).Seen()
 	// A partition may know thousands of producers, so ask only where something is open.
-	var unstable kadm.TopicsSet
+	var unstable []cluster.TopicPartition
 	logs.LastStable.Each(func(stable kadm.ListedOffset) {
 		if end, _ := logs.HighWatermark.Lookup(stable.Topic, stable.Partition); stable.Err == nil && stable.Offset < end.Offset {
-			unstable.Add(stable.Topic, stable.Partition)
+			unstable = append(unstable, cluster.TopicPartition{Topic: stable.Topic, Partition: stable.Partition})
 		}
 	})
-	open, failed := Find(ctx, cl, unstable)
-	return open, cmp.Or(attempt.Failed(cmp.Or(err, logs.Err()), "read the last stable offsets"), failed)
+	return Read(ctx, r, unstable).Lacking(append(gaps, unread...)...), nil
 }
 
-// Find returns the open transactions of partitions, sorted by partition and first offset.
-// If it returns an error, the result may be incomplete.
-func Find(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) ([]Open, error) {
-	adm := kadm.NewClient(cl)
-	open, leadersErr := askLeaders(ctx, adm, partitions)
+// Judge fails if a transaction hangs.
+func Judge(open cover.Reading[[]Open]) cover.Verdict {
+	return cover.Judge(open, func(all []Open) bool {
+		return slices.ContainsFunc(all, func(o Open) bool { return o.Verdict == Hanging })
+	})
+}
+
+// Read returns the open transactions of partitions, sorted by partition and first offset. If
+// one is Unknown, there is a gap that tells why.
+func Read(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPartition) cover.Reading[[]Open] {
+	open, gaps := askLeaders(ctx, r, partitions)
 	if len(open) == 0 {
-		return open, leadersErr
+		return cover.Of(open, gaps...)
 	}
-	known, coordinatorsErr := askCoordinators(ctx, adm, open)
-	var suspect kadm.TopicsSet
-	for i := range open {
-		o := &open[i]
-		if d, ok := known[o.ProducerID]; ok || coordinatorsErr == nil {
-			o.judge(d)
-		}
+	gaps = append(gaps, askCoordinators(ctx, r, open)...)
+	var suspect []cluster.TopicPartition
+	for _, o := range open {
 		if o.Verdict == Hanging {
-			suspect.Add(o.Topic, o.Partition)
+			suspect = append(suspect, o.place())
 		}
 	}
-	still, againErr := askLeaders(ctx, adm, suspect)
+	still, unread := askLeaders(ctx, r, slices.Compact(suspect))
 	out := open[:0]
 	for _, o := range open {
 		if o.Verdict == Hanging && !slices.ContainsFunc(still, o.same) {
-			if againErr == nil {
+			if len(unread) == 0 {
 				continue // it has ended meanwhile
 			}
 			o.Verdict = Unknown
 		}
 		out = append(out, o)
 	}
-	return out, cmp.Or(leadersErr, coordinatorsErr, againErr)
+	return cover.Of(out, append(gaps, unread...)...)
+}
+
+// Find is Read for those who have no reader. The error names the gaps.
+func Find(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) ([]Open, error) {
+	var places []cluster.TopicPartition
+	partitions.Each(func(topic string, partition int32) {
+		places = append(places, cluster.TopicPartition{Topic: topic, Partition: partition})
+	})
+	open, gaps := Read(ctx, cluster.New(cl, 0), places).Seen()
+	if len(gaps) > 0 {
+		return open, errors.New(gaps.String())
+	}
+	return open, nil
+}
+
+func (o *Open) place() cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 }
 
 func (o *Open) same(p Open) bool {
@@ -121,75 +147,62 @@ func (o *Open) judge(d kadm.DescribedTransaction) {
 	}
 }
 
-func askLeaders(ctx context.Context, adm *kadm.Client, partitions kadm.TopicsSet) ([]Open, error) {
+func askLeaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPartition) ([]Open, cover.Gaps) {
+	producers, gaps := Producers(ctx, r, partitions).Seen()
 	open := []Open{}
-	if len(partitions) == 0 { // kadm would ask for all
-		return open, nil
-	}
-	described, err := adm.DescribeProducers(ctx, partitions)
-	err = attempt.Failed(err, "describe producers")
-	described.EachPartition(func(p kadm.DescribedProducersPartition) {
-		err = cmp.Or(err, attempt.Failed(p.Err, "describe the producers of %s/%d", p.Topic, p.Partition))
-	})
-	described.EachProducer(func(p kadm.DescribedProducer) {
+	for _, p := range producers {
 		if p.CurrentTxnStartOffset >= 0 {
 			open = append(open, Open{
-				Topic: p.Topic, Partition: p.Partition, FirstOffset: p.CurrentTxnStartOffset, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+				Topic: p.Topic, Partition: p.Partition, FirstOffset: p.CurrentTxnStartOffset, ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch),
 				Verdict: Unknown, SinceMs: p.LastTimestamp, coordinatorEpoch: p.CoordinatorEpoch,
 			})
 		}
-	})
+	}
 	slices.SortFunc(open, func(a, b Open) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.FirstOffset, b.FirstOffset))
 	})
-	return open, err
+	return open, gaps
 }
 
-// askCoordinators returns what is known about the producers, by producer id. Unless it
-// returns an error, no coordinator knows the others.
-func askCoordinators(ctx context.Context, adm *kadm.Client, open []Open) (map[int64]kadm.DescribedTransaction, error) {
+// askCoordinators judges transactions by what the coordinators know about their producers. It
+// returns why some stay Unknown. What the list lacks does not matter if it names every producer.
+func askCoordinators(ctx context.Context, r *cluster.Reader, open []Open) cover.Gaps {
 	producers := make([]int64, len(open))
 	for i := range open {
 		producers[i] = open[i].ProducerID
 	}
 	slices.Sort(producers)
-	producers = slices.Compact(producers)
-	known := map[int64]kadm.DescribedTransaction{}
-	listed, err := adm.ListTransactions(ctx, producers, nil)
-	if len(listed) > 0 {
-		described, failed := adm.DescribeTransactions(ctx, listed.TransactionalIDs()...)
-		err = cmp.Or(err, failed)
-		for _, d := range described {
-			if err = cmp.Or(err, d.Err); d.Err == nil {
-				known[d.ProducerID] = d
-			}
+	listed, unlisted := List(ctx, r, slices.Compact(producers)).Seen()
+	known, undescribed := describe(ctx, r, listed)
+	var unnamed []*Open
+	for i := range open {
+		if d, ok := known[open[i].ProducerID]; ok {
+			open[i].judge(d)
+		} else {
+			unnamed = append(unnamed, &open[i])
 		}
 	}
-	if err == nil && len(known) < len(producers) {
-		err = allCoordinated(ctx, adm)
-	}
-	return known, attempt.Failed(err, "ask the transaction coordinators")
-}
-
-// allCoordinated returns an error if a partition of the transaction log has no leader.
-// ListTransactions leaves out its transactions without saying so.
-func allCoordinated(ctx context.Context, adm *kadm.Client) error {
-	m, err := adm.Metadata(ctx, stateTopic)
-	topic := m.Topics[stateTopic]
-	if errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
+	if len(unnamed) == 0 {
 		return nil
 	}
-	for _, p := range topic.Partitions {
-		if p.Leader < 0 {
-			return kerr.LeaderNotAvailable
+	gaps := append(unlisted, undescribed...)
+	if len(gaps) > 0 {
+		return gaps
+	}
+	objections := oldEnough(ctx, r)
+	for _, o := range unnamed {
+		if young := objections(o); len(young) > 0 {
+			gaps = append(gaps, young...)
+		} else {
+			o.judge(kadm.DescribedTransaction{})
 		}
 	}
-	return cmp.Or(err, topic.Err)
+	return gaps
 }
 
 // Describe returns what the coordinator knows about a transactional id.
 func Describe(ctx context.Context, cl *kgo.Client, id string) (kadm.DescribedTransaction, error) {
 	described, err := kadm.NewClient(cl).DescribeTransactions(ctx, id)
 	d, missing := described.On(id, nil)
-	return d, attempt.Failed(cmp.Or(err, missing, d.Err), "describe transactional id %s", id)
+	return d, cluster.Failed(cmp.Or(err, missing, d.Err), "describe transactional id %s", id)
 }

@@ -3,12 +3,16 @@ package txns
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 func TestWhatMayBeAborted(t *testing.T) {
@@ -43,8 +47,9 @@ func TestWhatMayBeAborted(t *testing.T) {
 }
 
 // leader returns a cluster whose partition orders/0 reports a transaction of a producer
-// that no coordinator knows. Each answer has the next of the first offsets.
-func leader(t *testing.T, firstOffsets ...int64) (*kfake.Cluster, *kgo.Client) {
+// that no coordinator knows. Each answer has the next of the first offsets. acls is the
+// answer to DescribeAcls.
+func leader(t *testing.T, acls *kerr.Error, firstOffsets ...int64) (*kfake.Cluster, *cluster.Reader) {
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	if err != nil {
 		t.Fatal(err)
@@ -59,36 +64,53 @@ func leader(t *testing.T, firstOffsets ...int64) (*kfake.Cluster, *kgo.Client) {
 			}}}, nil, true
 		})
 	}
+	fake.ControlKey(kmsg.DescribeACLs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		return &kmsg.DescribeACLsResponse{Version: req.GetVersion(), ErrorCode: acls.Code}, nil, true
+	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
-	return fake, cl
+	return fake, cluster.New(cl, time.Minute)
 }
 
-var orders = kadm.TopicsSet{"orders": {0: {}}}
+var orders = []cluster.TopicPartition{{Topic: "orders"}}
 
 func TestOnlyWhatIsStillOpenHangs(t *testing.T) {
 	for second, want := range map[int64]int{10: 1, 12: 0, -1: 0} {
-		_, cl := leader(t, 10, second)
-		if open, err := Find(t.Context(), cl, orders); err != nil || len(open) != want || want > 0 && open[0].Verdict != Hanging {
-			t.Errorf("open from 10, then from %d: %+v, %v", second, open, err)
+		_, r := leader(t, kerr.SecurityDisabled, 10, second)
+		if open, gaps := Read(t.Context(), r, orders).Seen(); len(gaps) > 0 || len(open) != want || want > 0 && open[0].Verdict != Hanging {
+			t.Errorf("open from 10, then from %d: %+v, %v", second, open, gaps)
 		}
 	}
 }
 
 func TestNothingHangsWhileACoordinatorIsSilent(t *testing.T) {
-	fake, cl := leader(t, 10, 10)
+	fake, r := leader(t, kerr.SecurityDisabled, 10, 10)
 	fake.ControlKey(kmsg.ListTransactions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
 		return &kmsg.ListTransactionsResponse{Version: req.GetVersion(), ErrorCode: kerr.UnknownServerError.Code}, nil, true
 	})
-	open, err := Find(t.Context(), cl, orders)
-	if err == nil || len(open) != 1 || open[0].Verdict != Unknown {
-		t.Fatalf("%+v, %v", open, err)
+	wantUnknown(t, r)
+}
+
+// TestNothingHangsThatACLsMayHide has a record with a timestamp of 1970, as a stream processor
+// may write it: its age proves nothing.
+func TestNothingHangsThatACLsMayHide(t *testing.T) {
+	_, r := leader(t, kerr.ClusterAuthorizationFailed, 10, 10)
+	wantUnknown(t, r)
+}
+
+func wantUnknown(t *testing.T, r *cluster.Reader) {
+	t.Helper()
+	read := Read(t.Context(), r, orders)
+	open, gaps := read.Seen()
+	if Judge(read).Outcome() != cover.Undecided || len(open) != 1 || open[0].Verdict != Unknown {
+		t.Fatalf("%+v, %v", open, gaps)
 	}
-	if err := Abort(t.Context(), cl, &open[0], true); !errors.Is(err, ErrNotAsked) {
+	if err := Abort(t.Context(), r, &open[0], true); !errors.Is(err, ErrNotAsked) {
 		t.Errorf("abort: %v", err)
 	}
 }

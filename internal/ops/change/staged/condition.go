@@ -7,10 +7,11 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // Condition stops a change when a line has this verdict.
@@ -74,11 +75,16 @@ type Reading struct {
 	// Missing is how many events the new topic lacks, and Extra how many the old one does.
 	Missing, Extra int64
 	Compared       bool // Missing and Extra were counted
-	// SizeBytes has the size of each partition, if retention.bytes is to change.
-	SizeBytes map[int32]int64
-	// Acked has the offset after the last record of each partition that a sender's ledger
-	// lists as acknowledged, before an unclean election.
-	Acked map[int32]int64
+	// Unseen is what that comparison did not see.
+	Unseen cover.Gaps
+	// KeptFrom is that of Limits, if retention.bytes is to change.
+	KeptFrom map[int32]int64
+	// Sent is what the senders' ledgers say, before an unclean election.
+	Sent cover.Reading[Sent]
+	// SharedEffects is true if several groups read the topic, and their effects cannot be told apart.
+	SharedEffects bool
+	// FromStart are the groups that begin a partition without a commit at its start.
+	FromStart []string
 }
 
 // patienceMs is how long a partition may be without a leader before a change stops.
@@ -111,15 +117,11 @@ func (p *Plan) stop(s *State, r *Reading) string {
 	if was, is := r.Before.Find(p.Topic, 0), r.Now.Find(p.Topic, 0); was != nil && is != nil && was.TopicID != is.TopicID {
 		return p.Topic + " was deleted and created again"
 	}
-	if n, _ := cut(s, r); n > p.Loss {
+	if n, _ := p.cut(s, r); n > p.Loss {
 		return fmt.Sprintf("CUT %d: the logs lack committed records, and %s", n, p.Allowed())
 	}
-	for _, at := range s.Barrier.Points {
-		if now := r.Now.Find(at.Topic, at.Partition); now != nil {
-			if n, _ := now.HighWatermark.Minus(at.Next); n > 0 {
-				return fmt.Sprintf("%s/%d got %s after the senders had stopped: one of them still writes", at.Topic, at.Partition, words.Of(n, "record"))
-			}
-		}
+	if why := p.disturbed(s, r); why != "" {
+		return why
 	}
 	if p.Kind == Unclean && !s.Switched {
 		return "" // the trouble of the groups is the reason for the election, so it must not stop it
@@ -127,27 +129,32 @@ func (p *Plan) stop(s *State, r *Reading) string {
 	return p.verdict(r.Now)
 }
 
-// cut counts the committed records that the logs have lost since the change began. sure is
-// false if a log was not read.
-func cut(s *State, r *Reading) (n int64, sure bool) {
-	sure = true
-	reached, before := boundary.Boundary{Points: s.Reached}, r.Before.Boundary()
-	for i := range r.Now.Partitions {
-		at := &r.Now.Partitions[i]
-		was, ok := reached.Of(at.Topic, at.Partition)
-		if !ok {
-			was, _ = before.Of(at.Topic, at.Partition)
-		}
-		if high, _ := was.Next.Get(); high == 0 {
-			continue // nothing is known to have been there
-		}
-		if lost, known := was.Next.Minus(at.EndOf(was.LeaderEpoch)); known {
-			n += max(0, lost)
-		} else {
-			sure = false
+// cut counts the committed records that the logs have lost since the change began, and names the
+// logs that could not be compared.
+func (p *Plan) cut(s *State, r *Reading) (n int64, unread cover.Gaps) {
+	known := map[cluster.TopicPartition]boundary.Point{}
+	for _, points := range [][]boundary.Point{s.Barrier.Points, s.Ends, r.Before.Boundary().Points, s.Reached} { // the last one counts
+		for _, was := range points {
+			if was.Next.Present() {
+				known[cluster.TopicPartition{Topic: was.Topic, Partition: was.Partition}] = was
+			}
 		}
 	}
-	return n, sure
+	for i := range r.Now.Partitions {
+		at := &r.Now.Partitions[i]
+		was, ok := known[at.Place()]
+		lost, compared := was.Next.Minus(at.EndOf(was.LeaderEpoch))
+		switch {
+		case !ok && p.Kind != Unclean && r.Before.Find(at.Topic, at.Partition) != nil: // an election has its prediction
+			unread = append(unread, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: "its end was not read before the switch"})
+		case !ok || was.Next == boundary.At(0):
+		case !compared:
+			unread = append(unread, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: "its leader epochs were not read"})
+		default:
+			n += max(0, lost)
+		}
+	}
+	return n, unread
 }
 
 // verdict returns the first verdict of a group that stops the change, or "". The loss that
@@ -171,25 +178,6 @@ func (p *Plan) verdict(now *evidence.Evidence) string {
 				return fmt.Sprintf("%s %s/%d: %v", l.Group, l.Topic, l.Partition, f)
 			}
 		}
-	}
-	return ""
-}
-
-// unread says which group may read the topic and has no lines, or returns "".
-func (p *Plan) unread(now *evidence.Evidence) string {
-	lines := p.lines(now)
-	for _, name := range p.Groups {
-		if !slices.ContainsFunc(lines, func(l *line.Line) bool { return l.Group == name }) {
-			return fmt.Sprintf("group %s was not read, or does not read %s", name, p.Topic)
-		}
-	}
-	for _, g := range now.Groups {
-		if g.Error != "" {
-			return fmt.Sprintf("group %s was not read: %s", g.Group, g.Error)
-		}
-	}
-	if !now.Manifest.GroupsListed() {
-		return "not every broker tells which groups it has"
 	}
 	return ""
 }

@@ -10,6 +10,7 @@
 // the same step.
 //
 // Invariants: the package does no I/O and reads no clock. Something that is not known
-// never counts as done. A change that has stopped goes on only after the operator has
-// resumed it.
+// never counts as done: only a decision without gaps is cleared. A limit of the loss is
+// compared with an upper bound, never with a lower one.
+// A change that has stopped goes on only after the operator has resumed it.
 package staged

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -37,23 +38,44 @@ func Elect(at *evidence.Partition, up func(int32) bool) (leader int32, unclean b
 	return id, id >= 0
 }
 
-// reached returns how far a partition without a leader is known to have been committed. Its
-// high watermark is gone with the leader, so we ask those who saw it: the evidence from
-// before, the senders and the groups. Groups may be far behind, so their word alone is not
-// enough, and known is false.
-func (p *Plan) reached(at *evidence.Partition, r *Reading) (offset int64, known bool) {
-	offset, known = r.Acked[at.Partition]
-	if was := r.Before.Find(at.Topic, at.Partition); was != nil {
-		if high, ok := was.HighWatermark.Get(); ok {
-			offset, known = max(offset, high), true
-		}
+// Sent is what the senders' ledgers say about a topic.
+type Sent struct {
+	// Acked has the offset after the last acknowledged record of each partition.
+	Acked map[int32]int64
+	// Unanswered counts the records that got no answer, and may be in a log all the same.
+	Unanswered int64
+}
+
+// reached returns how far a partition without a leader was committed at least. Its high
+// watermark is gone with the leader, so we ask those who saw it: the evidence from before, the
+// groups and the senders.
+//
+// An evidence and a commit say nothing about what was written after them. Only the senders know
+// that nothing more was acknowledged. The gaps tell why the offset is no upper bound too.
+func (p *Plan) reached(at *evidence.Partition, leaderEnd int64, r *Reading) (offset int64, gaps cover.Gaps) {
+	if was := r.Before.Find(at.Topic, at.Partition); was != nil && was.TopicID == at.TopicID {
+		offset, _ = was.HighWatermark.Get()
 	}
 	for _, l := range p.lines(r.Now) {
 		if committed, ok := l.Committed.Get(); ok && l.Partition == at.Partition {
 			offset = max(offset, committed)
 		}
 	}
-	return offset, known
+	sent, gaps := r.Sent.Seen()
+	acked, listed := sent.Acked[at.Partition]
+	gap := cover.Gap{Cause: cover.Unused, What: "how far " + at.Place().String() + " was acknowledged"}
+	switch seen := max(offset, leaderEnd); {
+	case len(p.Sent) == 0:
+		gap.Why = "only the senders know. Plan again with their ledgers (--sent), or with --loss any"
+		gaps = cover.Gaps{gap}
+	case !listed:
+		gap.Why = "the ledgers list no record of it"
+		gaps = append(gaps, gap)
+	case seen > acked+sent.Unanswered+1: // the marker of a transaction has an offset too
+		gap.Why = fmt.Sprintf("the ledgers end at offset %d and the log went on to %d, so they are old or a sender is missing", acked, seen)
+		gaps = append(gaps, gap)
+	}
+	return max(offset, acked), gaps
 }
 
 // predict counts the committed records that the next leaders lack.
@@ -61,39 +83,46 @@ func (p *Plan) predict(r *Reading) Decision {
 	var total int64
 	var notes []string
 	var reached []boundary.Point
+	var unbounded cover.Gaps
 	for _, at := range r.Now.PartitionsOf(p.Topic) {
 		if at.Leader >= 0 {
 			continue
 		}
-		where := fmt.Sprintf("%s/%d", at.Topic, at.Partition)
 		leader, unclean := Elect(at, r.Now.Up)
-		high, known := p.reached(at, r)
 		end, told := at.LogEnd(leader).Get()
 		switch {
 		case leader < 0:
-			return is(Waits, "no replica of %s is up", where)
+			return is(Waits, "no replica of %v is up", at.Place())
 		case !unclean:
-			notes = append(notes, fmt.Sprintf("%s: broker %d would lead and lose nothing", where, leader))
+			notes = append(notes, fmt.Sprintf("%v: broker %d would lead and lose nothing", at.Place(), leader))
 			continue
 		case !told:
-			return is(Open, "broker %d does not tell where its log of %s ends", leader, where)
-		case !known && p.Loss != AnyLoss:
-			return is(Halt, "%s: broker %d would lead, and nobody knows how much it lacks. Plan again with --sent, "+
-				"with --before and an evidence from when there was a leader, or with --loss any", where, leader)
+			return unseen(fmt.Sprintf("the log of %v on broker %d", at.Place(), leader), "the broker does not tell where it ends")
 		}
-		lost := max(0, high-end)
+		high, gaps := p.reached(at, end, r)
+		lost, point := max(0, high-end), endOf(at)
 		total += lost
-		reached = append(reached, boundary.Point{Topic: at.Topic, TopicID: at.TopicID, Partition: at.Partition, Next: boundary.At(high), LeaderEpoch: at.LeaderEpoch})
-		notes = append(notes, fmt.Sprintf("%s: broker %d would lead and lose at least %s, from offset %d on", where, leader, words.Of(lost, "record"), end))
-	}
-	if len(notes) == 0 {
-		return is(Halt, "every partition of %s has a leader", p.Topic)
+		point.Next = boundary.At(high)
+		reached, unbounded = append(reached, point), append(unbounded, gaps...)
+		more := "at most that many if every sender is in the ledgers"
+		if len(gaps) > 0 {
+			more = "nobody knows how many more"
+		}
+		notes = append(notes, fmt.Sprintf("%v: broker %d would lead and lose at least %s, from offset %d on; %s", at.Place(), leader, words.Of(lost, "record"), end, more))
 	}
 	text := strings.Join(notes, "; ")
-	if total > p.Loss {
+	switch {
+	case len(notes) == 0:
+		return is(Halt, "every partition of %s has a leader", p.Topic)
+	case total > p.Loss && len(unbounded) > 0:
+		return is(Halt, "%s. That is more than allowed, and not seen: %v", text, unbounded)
+	case total > p.Loss:
 		return is(Halt, "%s. That is more than allowed: to accept it, plan again with --loss %d", text, total)
+	case len(unbounded) > 0 && p.Loss != AnyLoss:
+		unbounded[0].Why = text + ": " + unbounded[0].Why
+		return undecided(slices.Compact(unbounded))
 	}
 	d := is(Holds, "%s", text)
-	d.Predicted, d.Reached = boundary.At(total), reached
+	d.Predicted, d.AtLeast, d.Reached = boundary.At(total), len(unbounded) > 0, reached
 	return d
 }

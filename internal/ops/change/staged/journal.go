@@ -37,6 +37,10 @@ type Facts struct {
 	// and Predicted how many of those records an election will lose.
 	Reached   []boundary.Point `json:"reached,omitempty"`
 	Predicted Offset           `json:"predicted_loss,omitzero"`
+	// AtLeast is true if Predicted is only a lower bound.
+	AtLeast bool `json:"predicted_at_least,omitempty"`
+	// Ends has the log ends at the switch.
+	Ends []boundary.Point `json:"ends,omitempty"`
 	// Old has the settings before the switch, and nil for those that the topic inherited.
 	Old map[string]*string `json:"old_settings,omitempty"`
 }
@@ -51,8 +55,12 @@ type State struct {
 	SinceMs   int64 // when the present step began
 	Barrier   boundary.Boundary
 	Predicted Offset
+	AtLeast   bool
 	Reached   []boundary.Point
+	Ends      []boundary.Point
 	Old       map[string]*string
+	// SwitchedAtMs is when the step Switch was done, 0 until then.
+	SwitchedAtMs int64
 }
 
 // NewState returns the state before the first step.
@@ -67,7 +75,10 @@ func (s *State) Replay(k Kind, e Entry) {
 		s.Barrier = boundary.Boundary{AtMs: e.AtMs, Points: e.Barrier}
 	}
 	if e.Predicted.Present() {
-		s.Predicted, s.Reached = e.Predicted, e.Reached
+		s.Predicted, s.AtLeast, s.Reached = e.Predicted, e.AtLeast, e.Reached
+	}
+	if len(e.Ends) > 0 {
+		s.Ends = e.Ends
 	}
 	if e.Old != nil {
 		s.Old = e.Old
@@ -89,6 +100,9 @@ func (s *State) Replay(k Kind, e Entry) {
 	case Aborted:
 		s.Aborted = true
 	case Done:
+		if e.Step == Switch {
+			s.SwitchedAtMs = e.AtMs
+		}
 		steps := Steps(k)
 		s.Step, s.Begun = "", false
 		if i := slices.Index(steps, e.Step); i+1 < len(steps) {

@@ -79,6 +79,9 @@ type Plan struct {
 	QuietMs int64       `json:"quiet_ms"`
 	WatchMs int64       `json:"watch_ms"`
 	StopIf  []Condition `json:"stop_if,omitempty"`
+	// RefreshMs is how long a running sender may take to learn of new partitions. Plans of 0.1.0
+	// and 0.2.0 have none.
+	RefreshMs int64 `json:"refresh_ms,omitempty"`
 
 	Cluster string `json:"cluster"`
 	AtMs    int64  `json:"at_ms"`
@@ -95,6 +98,8 @@ func (p *Plan) Validate() error {
 		return errors.New("the allowed loss is missing: say with --loss how many records may be lost, or none")
 	case p.QuietMs <= 0 || p.WatchMs < 0:
 		return errors.New("--quiet must be more than 0, and --watch at least 0")
+	case p.RefreshMs < 0:
+		return errors.New("--refresh must not be negative")
 	case p.Kind == Partitions && p.To <= 1:
 		return errors.New("the new number of partitions is missing: --to")
 	case p.Kind == DualPublish && (p.New == "" || p.New == p.Topic):
@@ -115,12 +120,6 @@ func (p *Plan) Validate() error {
 }
 
 const minISR = "min.insync.replicas"
-
-// Limit returns the new value of a setting, unless the plan leaves it alone or lifts the limit.
-func (p *Plan) Limit(key string) (int64, bool) {
-	n, err := strconv.ParseInt(p.Settings[key], 10, 64)
-	return n, err == nil && n >= 0
-}
 
 // Allowed says for people what may be lost.
 func (p *Plan) Allowed() string {

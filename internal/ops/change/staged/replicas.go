@@ -56,7 +56,7 @@ func (p *Plan) movable(r *Reading) Decision {
 		down := slices.IndexFunc(want, func(id int32) bool { return !r.Now.Up(id) })
 		switch {
 		case !known:
-			return is(Open, "%s of %s was not read", minISR, p.Topic)
+			return unseen(minISR+" of "+p.Topic, "it was not read")
 		case int64(len(want)) < least:
 			return is(Halt, "%s would have %s, fewer than %s=%d", p.Topic, words.Of(len(want), "replica"), minISR, least)
 		case at.Leader < 0:
@@ -76,7 +76,7 @@ func (p *Plan) moved(r *Reading) Decision {
 	for i, want := range p.Assignment {
 		at := r.Now.Find(p.Topic, int32(i))
 		if at == nil {
-			return is(Open, "%s/%d was not read", p.Topic, i)
+			return unseen(fmt.Sprintf("%s/%d", p.Topic, i), "it was not read")
 		}
 		if !slices.Equal(at.Replicas, want) || len(at.ISR) < len(want) {
 			return is(Waits, "%s/%d moves to %v, in sync are %v", at.Topic, at.Partition, want, at.ISR)

@@ -1,66 +1,153 @@
 package staged
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
+// Limits are the new retention of a topic, and what is known about its logs.
+type Limits struct {
+	// Settings has the new retention.ms or retention.bytes, or both.
+	Settings map[string]string
+	// Cleanup is the topic's cleanup.policy, "" if it is not known.
+	Cleanup string
+	// KeptFrom has an offset for each partition from which on the log fits into
+	// retention.bytes. It is needed only if that setting changes.
+	KeptFrom map[int32]int64
+}
+
+// Of returns a new limit, unless it is left alone or lifted.
+func (l Limits) Of(key string) (int64, bool) {
+	n, err := strconv.ParseInt(l.Settings[key], 10, 64)
+	return n, err == nil && n >= 0
+}
+
+// Delete reports whether the limits let a broker delete anything.
+func (l Limits) Delete() bool {
+	_, byAge := l.Of("retention.ms")
+	_, bySize := l.Of("retention.bytes")
+	return (byAge || bySize) && (l.Cleanup == "" || strings.Contains(l.Cleanup, "delete"))
+}
+
+// Risk is what a shorter retention may cost one group.
+type Risk struct {
+	Group string `json:"group"`
+	// AtMost bounds the uncommitted records that a broker may delete at once. It deletes whole
+	// segments, so it may be fewer.
+	AtMost int64 `json:"at_most"`
+}
+
+// String says it for people.
+func (r Risk) String() string {
+	return fmt.Sprintf("at most %s that %s has not committed may be deleted at once", words.Of(r.AtMost, "record"), r.Group)
+}
+
+// AtRisk counts for each group what new limits may delete before the group has committed it.
+// The lines are those of the topic. Groups that lose nothing are left out, and the one that
+// may lose the most comes first.
+func AtRisk(limits Limits, lines cover.Reading[[]*line.Line]) cover.Reading[[]Risk] {
+	if !limits.Delete() {
+		return cover.Of[[]Risk](nil) // whoever reads the topic
+	}
+	seen, gaps := lines.Seen()
+	lost := map[string]int64{}
+	for _, l := range seen {
+		n, unknown := limits.atRisk(l)
+		if unknown != "" {
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: place(l), Why: unknown + " is not known"})
+		}
+		lost[l.Group] += n
+	}
+	var risks []Risk
+	for group, n := range lost {
+		if n > 0 {
+			risks = append(risks, Risk{group, n})
+		}
+	}
+	slices.SortFunc(risks, func(a, b Risk) int { return cmp.Or(cmp.Compare(b.AtMost, a.AtMost), cmp.Compare(a.Group, b.Group)) })
+	return cover.Of(risks, gaps...)
+}
+
+func place(l *line.Line) string { return fmt.Sprintf("%s %s/%d", l.Group, l.Topic, l.Partition) }
+
+// atRisk returns how many uncommitted records of a line the limits let the broker delete at
+// most, or else which value is missing.
+func (l Limits) atRisk(of *line.Line) (n int64, unknown string) {
+	keepMs, byAge := l.Of("retention.ms")
+	_, bySize := l.Of("retention.bytes")
+	uncommitted, ok := of.Uncommitted.Get()
+	start, started := of.LogStart.Get()
+	end, ended := of.HighWatermark.Get()
+	if !ok || !started || !ended {
+		return 0, "the number of records without a commit"
+	}
+	first, _ := of.Committed.Get()
+	first, age := max(first, start), of.CommitAgeMs
+	if uncommitted == 0 { // the group may still wait behind an open transaction
+		stable, _ := of.LastStable.Or(of.HighWatermark).Get()
+		first, age = max(first, stable), of.UnstableMs
+	}
+	if first >= end {
+		return 0, ""
+	}
+	if byAge {
+		ageMs, ok := age.Get()
+		switch {
+		case !ok && (uncommitted > 0 || of.Verdict.Has(line.Unstable)): // a young transaction has neither
+			return 0, "the age of the first record without a commit"
+		case ok && ageMs >= keepMs: // the others may be just as old
+			return end - first, ""
+		}
+	}
+	if !bySize {
+		return 0, ""
+	}
+	kept, measured := l.KeptFrom[of.Partition]
+	if !measured {
+		return 0, "the size of the log"
+	}
+	return max(0, min(kept, end)-first), ""
+}
+
+// Limits returns the settings of a plan that make the retention shorter. The others delete
+// nothing that would have stayed. After the switch, only the first evidence has the old values.
+func (p *Plan) Limits(r *Reading) Limits {
+	was, is := r.Before.Topic(p.Topic).Settings, r.Now.Topic(p.Topic).Settings
+	l := Limits{Settings: map[string]string{}, Cleanup: is["cleanup.policy"], KeptFrom: r.KeptFrom}
+	for key, value := range p.Settings {
+		if was[key] == "" || is[key] == "" || evidence.Weakens(key, was[key], value) || evidence.Weakens(key, is[key], value) {
+			l.Settings[key] = value
+		}
+	}
+	return l
+}
+
+// Risks returns what the new retention may cost the groups of a plan.
+func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
+	return AtRisk(p.Limits(r), cover.Of(p.lines(r.Now), p.groupGaps(r.Now)...))
+}
+
 // expiring checks that a shorter retention deletes no more records than allowed before a
 // group has committed them.
 func (p *Plan) expiring(r *Reading) Decision {
-	if why := p.unread(r.Now); why != "" {
-		return is(Open, "%s", why)
-	}
-	lost, worst := map[string]int64{}, ""
-	for _, l := range p.lines(r.Now) {
-		n, unknown := p.atRisk(l, r)
-		if unknown != "" {
-			return is(Open, "%s %s/%d: %s is not known", l.Group, l.Topic, l.Partition, unknown)
-		}
-		if lost[l.Group] += n; lost[l.Group] > lost[worst] {
-			worst = l.Group
-		}
-	}
-	if lost[worst] == 0 {
-		return is(Holds, "no group would lose a record")
-	}
-	word := Holds
-	if lost[worst] > p.Loss {
-		word = Halt
-	}
-	return is(word, "%s that %s has not committed may be deleted at once, and %s", words.Of(lost[worst], "record"), worst, p.Allowed())
-}
-
-// atRisk returns how many uncommitted records of a line the new settings let the broker
-// delete, or else which value is missing.
-func (p *Plan) atRisk(l *line.Line, r *Reading) (n int64, unknown string) {
-	waiting, ok := l.Uncommitted.Get()
-	records, bounded := l.HighWatermark.Minus(l.LogStart)
-	if !ok || !bounded {
-		return 0, "the number of records without a commit"
-	}
-	if waiting = min(waiting, records); waiting == 0 {
-		return 0, ""
-	}
-	if keepMs, limited := p.Limit("retention.ms"); limited {
-		ageMs, ok := l.CommitAgeMs.Get()
-		if !ok {
-			return 0, "the age of the first record without a commit"
-		}
-		if ageMs >= keepMs { // the others may be just as old
-			return waiting, ""
-		}
-	}
-	keepBytes, limited := p.Limit("retention.bytes")
-	sizeBytes, measured := r.SizeBytes[l.Partition]
+	risks, gaps := p.Risks(r).Seen()
 	switch {
-	case limited && !measured:
-		return 0, "the size of the log"
-	case !limited || sizeBytes <= keepBytes:
-		return 0, ""
+	case len(risks) > 0 && risks[0].AtMost > p.Loss:
+		return is(Halt, "%v, and %s", risks[0], p.Allowed())
+	case len(gaps) > 0 && p.Loss == AnyLoss:
+		return is(Holds, "%s, and what the groups would lose was not counted: %v", p.Allowed(), gaps)
+	case len(gaps) > 0:
+		return undecided(gaps)
+	case len(risks) > 0:
+		return is(Holds, "%v, and %s", risks[0], p.Allowed())
 	}
-	// The broker keeps at least the newest keepBytes. No request tells at which offset they
-	// begin, so take all records to have the same size.
-	kept := int64(float64(records) * float64(keepBytes) / float64(sizeBytes))
-	return max(0, waiting-kept), ""
+	return is(Holds, "no group would lose a record")
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -65,7 +66,7 @@ func TestJudge(t *testing.T) {
 			r.Now.Producers = []evidence.Producer{{Topic: "orders", Partition: 1, ID: 5, LastMs: 98_000}}
 		}, Waits, "producer 5 wrote to orders/1 2s ago"},
 		{"the senders are silent", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) { r.StillMs = 30_000 }, Holds, "no log end has moved for 30s"},
-		{"an end is not known", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].HighWatermark = Offset{} }, Open, "orders/0 is not known"},
+		{"an end is not known", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].HighWatermark = Offset{} }, Open, "orders/0: its end is not known"},
 
 		{"all done", Partitions, Drain, nil, Holds, "everything below the barrier is done"},
 		// E2 at offset 101 of P1 is not applied yet, so E3 may not go to P4.
@@ -80,12 +81,26 @@ func TestJudge(t *testing.T) {
 			r.Now.Groups[0].Lines[1] = judged(1, 100, 100, 101)
 			r.Now.Groups[0].Lines[1].OnlyMarkers = true
 		}, Holds, ""},
-		{"a group is missing", Partitions, Drain, func(p *Plan, _ *State, _ *Reading) { p.Groups = []string{"billing", "mail"} }, Open, "group mail was not read"},
+		{"a group is missing", Partitions, Drain, func(p *Plan, _ *State, _ *Reading) { p.Groups = []string{"billing", "mail"} }, Open, "group mail: it does not exist"},
 		{"somebody writes again", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[2].HighWatermark = at(103) }, Halt, "orders/2 got 2 records after the senders had stopped"},
 
 		{"not grown yet", Partitions, Switch, nil, Waits, "3 partitions, not yet 6"},
 		{"the group has not noticed", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) { grow(r.Now, false) }, Waits, "billing does not read orders/3 yet"},
 		{"grown", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) { grow(r.Now, true) }, Holds, "every group reads all of them"},
+		{"to own a partition is not enough", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) { owned(r) }, Waits, "billing has no commit in orders/5"},
+		{"unless the group begins at the start", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) {
+			owned(r)
+			r.FromStart = []string{"billing"}
+		}, Holds, ""},
+		{"another plan has added a partition with records", Partitions, Drain, func(p *Plan, _ *State, r *Reading) {
+			grow(r.Now, true)
+			p.To, r.Now.Partitions[4].HighWatermark = 8, at(30)
+		}, Halt, "somebody else has added orders/4, and it got 30 records"},
+		{"another plan has added more", Partitions, Stop, func(p *Plan, _ *State, r *Reading) { grow(r.Now, true); p.To = 5 }, Halt, "6 partitions by now"},
+		{"one ledger for two groups", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.SharedEffects = true }, Open, "does not say whose"},
+		{"the publisher of the outbox has kept running", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
+			p.Outbox, p.RefreshMs, s.SwitchedAtMs = "sqlite:shop.db", 60_000, 90_000
+		}, Waits, "the outbox is held for 50s more"},
 
 		{"nothing is missing", Partitions, Reconcile, nil, Holds, "nothing is missing"},
 		{"a record is missing", Partitions, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Faults = []string{"LOST 1"} }, Halt, "LOST 1"},
@@ -126,8 +141,15 @@ func TestJudge(t *testing.T) {
 		{"going back would lose", DualPublish, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Extra = 4 }, Holds, "going back to orders would lose 4 events"},
 
 		{"nothing to elect", Unclean, Check, nil, Halt, "every partition of orders has a leader"},
-		{"one leads and loses 20", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); p.Loss = 20 }, Holds, "orders/0: broker 2 would lead and lose at least 20 records"},
-		{"that is too much", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); p.Loss = 19 }, Halt, "plan again with --loss 20"},
+		{"one leads and loses 20", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); sent(p, r, 101); p.Loss = 20 }, Holds, "orders/0: broker 2 would lead and lose at least 20 records"},
+		{"that is too much", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); sent(p, r, 101); p.Loss = 19 }, Halt, "plan again with --loss 20"},
+		{"an evidence is a lower bound", Unclean, Check, func(_ *Plan, _ *State, r *Reading) { dead(r, 101) }, Open, "at least 0 records, from offset 101 on; nobody knows"},
+		{"a lower bound can be too much", Unclean, Check, func(_ *Plan, _ *State, r *Reading) { dead(r, 81) }, Halt, "at least 20 records"},
+		{"the ledger is older than the log", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 101); sent(p, r, 50) }, Open, "old or a sender is missing"},
+		{"the replica has all that was sent", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 101); sent(p, r, 101) }, Holds, "at most that many"},
+		{"a lower bound is reported as one", Unclean, Reconcile, func(p *Plan, s *State, _ *Reading) {
+			p.Loss, s.Predicted, s.AtLeast, s.Reached = AnyLoss, at(0), true, []boundary.Point{{Topic: "orders", Next: at(101), LeaderEpoch: 4}}
+		}, Holds, "lack at least 0 committed records, and no ledger tells how many more"},
 		{"the old end is not known", Unclean, Check, func(_ *Plan, _ *State, r *Reading) {
 			dead(r, 81)
 			r.Before.Partitions[0].HighWatermark = Offset{}
@@ -138,20 +160,32 @@ func TestJudge(t *testing.T) {
 		}, Holds, "at least 20"},
 		{"the sender knows more", Unclean, Check, func(p *Plan, _ *State, r *Reading) {
 			dead(r, 81)
-			p.Loss, r.Before, r.Acked = 28, r.Now, map[int32]int64{0: 109}
+			sent(p, r, 109)
+			p.Loss, r.Before = 28, r.Now
 		}, Holds, "at least 28"},
 		{"the loss is measured", Unclean, Reconcile, func(p *Plan, s *State, _ *Reading) {
+			p.Sent = []string{"sent"}
 			p.Loss, s.Predicted, s.Reached = 8, at(8), []boundary.Point{{Topic: "orders", Next: at(109), LeaderEpoch: 4}}
 		}, Holds, "lack 8 committed records, the prediction was 8"},
 
-		{"a group does not answer", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0] = survey.View{Group: "billing", Error: "late"} }, Open, "billing was not read"},
-		{"a log does not answer", Partitions, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].Epochs = nil }, Open, "not every log"},
+		{"a group does not answer", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0] = survey.View{Group: "billing", Error: "late"} }, Open, "group billing: late"},
+		{"a log does not answer", Partitions, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].Epochs = nil }, Open, "the log of orders/0"},
 		{"the topic is gone", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions = nil }, Open, "was deleted"},
 		{"the topic is another", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].TopicID[0] = 1 }, Halt, "created again"},
 
-		{"the backlog fits", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, "1100") }, Holds, "no group would lose"},
-		{"the backlog does not fit", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, "500") }, Halt, "6 records that billing"},
-		{"the size is not known", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, "500"); r.SizeBytes = nil }, Open, "size of the log"},
+		{"a group may be hidden", Retention, Check, func(_ *Plan, _ *State, r *Reading) { hideGroups(r.Now) }, Open, "groups: no coordinator"},
+		{"any loss covers hidden groups", Retention, Check, func(p *Plan, _ *State, r *Reading) { hideGroups(r.Now); p.Loss = AnyLoss }, Holds, "was not counted"},
+		{"a longer retention harms no group", Retention, Check, func(p *Plan, _ *State, r *Reading) {
+			hideGroups(r.Now)
+			p.Settings["retention.ms"] = "999999999"
+		}, Holds, "no group would lose"},
+		{"nor does min ISR", ISR, Check, func(p *Plan, _ *State, r *Reading) { hideGroups(r.Now); p.Settings = map[string]string{minISR: "1"} }, Holds, ""},
+		{"a compacted topic has no retention", Retention, Check, func(_ *Plan, _ *State, r *Reading) {
+			r.Now.Groups[0].Lines[0], r.Now.Topics[0].Settings["cleanup.policy"] = judged(0, 90, 90, 101), "compact"
+		}, Holds, "no group would lose"},
+		{"the backlog fits", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, 90) }, Holds, "no group would lose"},
+		{"the backlog does not fit", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, 96) }, Halt, "at most 6 records that billing"},
+		{"the size is not known", Retention, Check, func(p *Plan, _ *State, r *Reading) { limitBytes(p, r, 96); r.KeptFrom = nil }, Open, "size of the log"},
 		{"expired as allowed", Retention, Reconcile, func(p *Plan, _ *State, r *Reading) { expire(r, 2); p.Loss = 6 }, Holds, "than allowed"},
 		{"more has expired", Retention, Reconcile, func(p *Plan, _ *State, r *Reading) { expire(r, 2); p.Loss = 5 }, Halt, "EXPIRED"},
 
@@ -173,16 +207,32 @@ func TestJudge(t *testing.T) {
 		if c.change != nil {
 			c.change(p, s, r)
 		}
-		if d := Judge(p, s, r); d.Word != c.want || !strings.Contains(d.Text, c.text) {
+		if d := Judge(p, s, r); d.Word != c.want || (d.Cleared() != nil) != (c.want == Holds) || !strings.Contains(d.Text, c.text) {
 			t.Errorf("%s %s, %s: %s %q, want %s %q", c.kind, c.step, c.name, d.Word, d.Text, c.want, c.text)
 		}
 	}
 }
 
-// limitBytes plans retention.bytes while 11 records of 100 bytes wait in partition 0.
-func limitBytes(p *Plan, r *Reading, limit string) {
-	p.Settings = map[string]string{"retention.bytes": limit}
-	r.Now.Groups[0].Lines[0], r.SizeBytes = judged(0, 90, 90, 101), map[int32]int64{0: 10_100}
+// limitBytes plans a retention.bytes that keeps partition 0 from an offset on, while 11 records wait there.
+func limitBytes(p *Plan, r *Reading, keptFrom int64) {
+	p.Settings = map[string]string{"retention.bytes": "500"}
+	r.Now.Groups[0].Lines[0], r.KeptFrom = judged(0, 90, 90, 101), map[int32]int64{0: keptFrom}
+}
+
+// sent gives the plan a ledger in which partition 0 was acknowledged up to an offset.
+func sent(p *Plan, r *Reading, acked int64) {
+	p.Sent, r.Sent = []string{"sent"}, cover.Of(Sent{Acked: map[int32]int64{0: acked}})
+}
+
+func hideGroups(e *evidence.Evidence) {
+	e.Groups, e.Manifest.Missing = nil, []evidence.Missing{{What: "groups", Reason: "no coordinator", Cause: cover.NoLeader}}
+}
+
+// owned adds partitions, of which the last has an owner and no commit.
+func owned(r *Reading) {
+	grow(r.Now, true)
+	l := &r.Now.Groups[0].Lines[5]
+	l.Committed, l.NoCommit = Offset{}, true
 }
 
 // expire lets the group lose n records in each partition.
@@ -241,9 +291,9 @@ func TestResumeDropsTheBarrier(t *testing.T) {
 // grow adds the partitions 3 to 5.
 func grow(e *evidence.Evidence, read bool) {
 	for p := int32(3); p < 6; p++ {
-		e.Partitions = append(e.Partitions, evidence.Partition{Topic: "orders", Partition: p, Leader: 1})
+		e.Partitions = append(e.Partitions, evidence.Partition{Topic: "orders", Partition: p, Leader: 1, HighWatermark: at(0)})
 		if read {
-			e.Groups[0].Lines = append(e.Groups[0].Lines, line.Judge(line.Reading{Group: "billing", Topic: "orders", Partition: p, Owner: "a"}, line.Options{}))
+			e.Groups[0].Lines = append(e.Groups[0].Lines, judged(p, 0, 0, 0))
 		}
 	}
 }

@@ -1,0 +1,156 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+func options(p *staged.Plan, t Tools) (reconcile.Options, error) {
+	id, err := source.ParseID(p.ID)
+	if err != nil {
+		return reconcile.Options{}, err
+	}
+	// What retention has deleted is no matter of the change, unless a group is EXPIRED by it.
+	o := reconcile.Options{
+		Client: t.Cluster.Client(), Timeout: t.Timeout, Topic: p.Topic, FromStart: p.Kind != staged.DualPublish,
+		ID: id, IDPlace: p.ID, Items: 1, Grace: time.Duration(p.QuietMs) * time.Millisecond,
+	}
+	if len(p.Groups) == 1 {
+		o.Group = p.Groups[0]
+	}
+	ledgers := source.LedgerOptions{Client: t.Cluster, Timeout: t.Timeout, Topic: p.Topic, Group: o.Group, ID: id}
+	if o.Sent, err = ledgers.OpenAll(source.Sender, p.Sent, p.SentQuery); err != nil {
+		return o, err
+	}
+	o.Effects, err = ledgers.OpenAll(source.Consumer, p.Effects, p.EffectsQuery)
+	return o, err
+}
+
+// acked reads from the senders' ledgers how far each partition was acknowledged.
+func acked(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) (cover.Reading[staged.Sent], error) {
+	o, err := options(p, t)
+	if err != nil {
+		return cover.Reading[staged.Sent]{}, err
+	}
+	sent, unplaced := staged.Sent{Acked: map[int32]int64{}}, 0
+	var gaps cover.Gaps
+	for _, l := range o.Sent {
+		read, err := l.Scan(ctx, func(e *ledger.Entry) error {
+			switch outcome := cmp.Or(e.Outcome, ledger.Acked); {
+			case outcome == ledger.Unknown:
+				sent.Unanswered++
+			case outcome != ledger.Acked:
+			case e.Offset < 0 || now.Find(p.Topic, e.Partition) == nil:
+				unplaced++
+			default:
+				sent.Acked[e.Partition] = max(sent.Acked[e.Partition], e.Offset+1)
+			}
+			return nil
+		})
+		if err != nil {
+			return cover.Reading[staged.Sent]{}, fmt.Errorf("ledger (sent): %w", err)
+		}
+		// Offsets are all that is needed here.
+		gaps = append(gaps, slices.DeleteFunc(read.Gaps(), func(g cover.Gap) bool { return g.Cause == cover.NoID })...)
+	}
+	if unplaced > 0 {
+		gaps = append(gaps, cover.Gap{Cause: cover.Unused, What: words.Of(unplaced, "acknowledged record") + " of the ledgers", Why: "no partition of " + p.Topic + " and offset"})
+	}
+	return cover.Of(sent, gaps...), nil
+}
+
+// sharedEffects reports whether the same effects would count for several groups.
+func sharedEffects(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) (bool, error) {
+	readers := p.Readers(now)
+	if t.Effects == nil || p.CommitsAreEffects || len(readers) < 2 {
+		return false, nil
+	}
+	var want []kadm.Offset
+	for _, at := range now.PartitionsOf(p.Topic) {
+		want = append(want, kadm.Offset{Topic: at.Topic, Partition: at.Partition, At: -1})
+	}
+	found, err := t.Effects.Search(ctx, readers[0], want) // a line without a group counts for any
+	if err != nil {
+		return false, fmt.Errorf("ledger (effects): %w", err)
+	}
+	for _, progress := range found[p.Topic] {
+		if !progress.Owned {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// Try finds out what would hold a plan up later. Most changes need the ledgers only after the
+// switch, which is too late to learn of a wrong path or of records without ids.
+func Try(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) (cover.Gaps, error) {
+	o, err := options(p, t)
+	if err != nil {
+		return nil, err
+	}
+	enough := errors.New("the ledger can be read")
+	for _, l := range slices.Concat(o.Sent, o.Effects) {
+		if err := l.Read(ctx, func(*ledger.Entry) error { return enough }); err != nil && !errors.Is(err, enough) {
+			return nil, fmt.Errorf("read a ledger: %w", err)
+		}
+	}
+	if len(o.Sent)+len(o.Effects) > 0 && p.Kind != staged.DualPublish {
+		if err := sampleIDs(ctx, p, t, o.ID, now); err != nil {
+			return nil, err
+		}
+	}
+	r := &staged.Reading{Before: now, Now: now}
+	if slices.Contains(staged.Steps(p.Kind), staged.Drain) {
+		if r.SharedEffects, err = sharedEffects(ctx, p, t, now); err != nil {
+			return nil, err
+		}
+	}
+	return p.CanDrain(r)
+}
+
+// sampleRecords is how many records at each end of a log are checked for their ids.
+const sampleRecords = 100
+
+// sampleIDs returns an error if one of the oldest or newest records of the topic has no id. It
+// only warns early: what it cannot read, the last step will name.
+func sampleIDs(ctx context.Context, p *staged.Plan, t Tools, id source.ID, now *evidence.Evidence) error {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	oldest, newest := logread.Spans{}, logread.Spans{}
+	for _, at := range now.PartitionsOf(p.Topic) {
+		start, started := at.LogStart.Get()
+		if end, ok := at.LastStable.Get(); ok && started {
+			newest.Put(at.Topic, at.Partition, logread.Span{First: max(start, end-sampleRecords), End: end})
+			oldest.Put(at.Topic, at.Partition, logread.Span{First: start, End: min(start+sampleRecords, end-sampleRecords)})
+		}
+	}
+	for _, spans := range []logread.Spans{newest, oldest} {
+		for log := logread.New(t.Cluster, spans, kgo.ReadCommitted()); len(log.Left) > 0; {
+			records, err := log.Next(ctx)
+			if i := slices.IndexFunc(records, func(r *kgo.Record) bool { return len(id(r)) == 0 }); i >= 0 {
+				return fmt.Errorf("the record at %s/%d:%d has no id in %s, so the ledgers could not be compared with the log: say where ids are with --id",
+					p.Topic, records[i].Partition, records[i].Offset, p.ID)
+			}
+			if err != nil {
+				break
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package staged
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+)
+
+func undecided(gaps cover.Gaps) Decision {
+	return Decision{Word: Open, Text: fmt.Sprintf("%s: not seen: %v", cover.Undecided, gaps), Gaps: gaps}
+}
+
+// unseen is undecided for one value that could not be read.
+func unseen(what, why string, args ...any) Decision {
+	return undecided(cover.Gaps{{Cause: cover.NotRead, What: what, Why: fmt.Sprintf(why, args...)}})
+}
+
+// Cleared returns what a step has found out, if its condition holds and nothing that it depends
+// on is missing from the reading. Otherwise it returns nil. Without it, a step cannot be ended
+// and the cluster cannot be changed.
+func (d Decision) Cleared() cover.Whole[Facts] { return d.cleared }
+
+// seal weighs a decision against the gaps of its reading. A reason to stop stands whatever is
+// missing. Nobody should wait, or stop senders, for a step that could not pass.
+func (p *Plan) seal(d Decision, r *Reading) Decision {
+	if d.Word == Halt {
+		return d
+	}
+	gaps := p.gaps(r)
+	for _, g := range d.Gaps {
+		if !slices.Contains(gaps, g) {
+			gaps = append(gaps, g)
+		}
+	}
+	whole, gaps := cover.Of(d.Facts, gaps...).Whole()
+	if whole == nil {
+		return undecided(gaps)
+	}
+	if d.Word == Holds {
+		d.cleared = whole
+	}
+	return d
+}
+
+// gaps returns what every step of a plan depends on, and the reading lacks.
+func (p *Plan) gaps(r *Reading) cover.Gaps {
+	gaps := slices.Concat(r.Unseen, r.Now.GapsOfTopic(p.New))
+	if p.Kind != Unclean && len(r.Now.Topic(p.Topic).Settings) == 0 {
+		gaps = append(gaps, r.Now.SettingsGap(p.Topic))
+	}
+	if p.watchesGroups(r) {
+		gaps = append(gaps, p.groupGaps(r.Now)...)
+	}
+	return gaps
+}
+
+// watchesGroups reports whether a change can harm a group. The other changes are what an outage
+// calls for, so a coordinator that is down must not hold them up.
+func (p *Plan) watchesGroups(r *Reading) bool {
+	switch {
+	case len(p.StopIf) > 0, p.Kind == Partitions, p.Kind == DualPublish:
+		return true
+	case p.Kind == Retention:
+		return p.Loss != AnyLoss && p.Limits(r).Delete()
+	}
+	return false
+}
+
+// groupGaps returns the groups that may read the topic, and the values of theirs, that were not read.
+func (p *Plan) groupGaps(now *evidence.Evidence) cover.Gaps {
+	gaps := now.GroupGaps()
+	if name := p.stranger(now); name != "" && len(gaps) == 0 {
+		gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "group " + name, Why: "it does not exist, or does not read " + p.Topic})
+	}
+	for _, l := range p.lines(now) {
+		if l.Verdict.Has(line.Unknown) {
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: place(l), Why: strings.Join(slices.Concat(l.Unknown, l.Problems), ", ")})
+		}
+	}
+	return gaps
+}
+
+// stranger returns a group that the plan names and that has no line in its topic, or "".
+func (p *Plan) stranger(now *evidence.Evidence) string {
+	readers := p.Readers(now)
+	for _, name := range p.Groups {
+		if !slices.Contains(readers, name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// Readers returns the groups of the plan that read its topic.
+func (p *Plan) Readers(now *evidence.Evidence) []string {
+	var groups []string
+	for _, l := range p.lines(now) {
+		groups = append(groups, l.Group)
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}

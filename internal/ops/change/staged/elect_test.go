@@ -1,0 +1,41 @@
+package staged
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// TestElectionNeverLosesMoreThanAllowed hides the senders' ledger or lines of it, and lets the
+// evidence and the commit be as old as they like.
+func TestElectionNeverLosesMoreThanAllowed(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		acked := rapid.Int64Range(1, 200).Draw(t, "acknowledged")
+		copied := rapid.Int64Range(0, acked).Draw(t, "on the replica")
+		p := &Plan{Kind: Unclean, Topic: "orders", Loss: rapid.Int64Range(0, 50).Draw(t, "allowed")}
+		r := &Reading{Before: state(), Now: state()}
+		dead(r, copied)
+		r.Before.Partitions[0].HighWatermark = at(rapid.Int64Range(0, acked).Draw(t, "in the evidence"))
+		r.Now.Groups[0].Lines[0].Committed = at(rapid.Int64Range(0, acked).Draw(t, "committed"))
+		hidden := rapid.SampledFrom([]string{"nothing", "the ledger", "some lines", "the partition"}).Draw(t, "hidden")
+		switch hidden {
+		case "nothing":
+			sent(p, r, acked)
+		case "some lines":
+			sent(p, r, rapid.Int64Range(0, acked).Draw(t, "in the lines that are used"))
+			r.Sent = r.Sent.Lacking(cover.Gap{Cause: cover.Unused, What: "some lines", Why: "hidden"})
+		case "the partition":
+			p.Sent, r.Sent = []string{"sent"}, cover.Of(Sent{})
+		}
+		truth := Holds
+		if acked-copied > p.Loss {
+			truth = Halt
+		}
+		d := Ready(p, &State{Step: Switch}, r)
+		if d.Word != truth && (hidden == "nothing" || d.Word != Open) || d.Cleared() != nil && hidden != "nothing" {
+			t.Fatalf("%s: %s; the truth is %s", d.Word, d.Text, truth)
+		}
+	})
+}

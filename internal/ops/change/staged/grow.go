@@ -1,0 +1,189 @@
+package staged
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// silent waits until no sender has written for a while. The log ends prove it. The
+// producers that the partitions remember show who wrote last.
+func (p *Plan) silent(r *Reading) Decision {
+	var barrier []boundary.Point
+	for _, at := range r.Now.PartitionsOf(p.Topic) {
+		if !at.HighWatermark.Present() {
+			return unseen(at.Place().String(), "its end is not known")
+		}
+		barrier = append(barrier, endOf(at))
+	}
+	if r.StillMs < p.QuietMs {
+		last := ""
+		if i := newest(r.Now.Producers, p.Topic); i >= 0 {
+			w := r.Now.Producers[i]
+			last = fmt.Sprintf("; producer %d wrote to %s/%d %ds ago", w.ID, w.Topic, w.Partition, max(0, r.NowMs-w.LastMs)/1000)
+		}
+		return is(Waits, "stop the senders of %s: its ends must stand still for %ds, and have for %ds%s", p.Topic, p.QuietMs/1000, r.StillMs/1000, last)
+	}
+	d := is(Holds, "no log end has moved for %ds", r.StillMs/1000)
+	d.Barrier = barrier
+	return d
+}
+
+func endOf(at *evidence.Partition) boundary.Point {
+	return boundary.Point{Topic: at.Topic, TopicID: at.TopicID, Partition: at.Partition, Next: at.HighWatermark, LeaderEpoch: at.LeaderEpoch}
+}
+
+func newest(all []evidence.Producer, topic string) int {
+	at := -1
+	for i := range all {
+		if all[i].Topic == topic && (at < 0 || all[i].LastMs > all[at].LastMs) {
+			at = i
+		}
+	}
+	return at
+}
+
+// disturbed returns who has not kept to the barrier, or "". A partition that somebody else has
+// added since was empty at the barrier.
+func (p *Plan) disturbed(s *State, r *Reading) string {
+	partitions := r.Now.PartitionsOf(p.Topic)
+	if p.Kind == Partitions && len(partitions) > int(p.To) {
+		return fmt.Sprintf("%s has %d partitions by now, more than the %d of this plan", p.Topic, len(partitions), p.To)
+	}
+	if len(s.Barrier.Points) == 0 {
+		return ""
+	}
+	ours := s.Switched && len(partitions) == int(p.To)
+	for _, now := range partitions {
+		at, old := s.Barrier.Of(now.Topic, now.Partition)
+		if end, _ := now.HighWatermark.Get(); !old && !ours && end > 0 {
+			return fmt.Sprintf("somebody else has added %v, and it got %s after the senders had stopped", now.Place(), words.Of(end, "record"))
+		}
+		if n, known := now.HighWatermark.Minus(at.Next); known && n > 0 {
+			return fmt.Sprintf("%v got %s after the senders had stopped: one of them still writes", now.Place(), words.Of(n, "record"))
+		}
+	}
+	return ""
+}
+
+// CanDrain returns an error if the step Drain could never end, and the gaps that would hold it
+// up. By then the senders would stand still.
+func (p *Plan) CanDrain(r *Reading) (cover.Gaps, error) {
+	if !slices.Contains(Steps(p.Kind), Drain) {
+		return nil, nil
+	}
+	if gaps := r.Now.GroupGaps(); len(gaps) > 0 {
+		return gaps, nil
+	}
+	if name := p.stranger(r.Now); name != "" {
+		return nil, fmt.Errorf("group %s does not exist, or does not read %s", name, p.Topic)
+	}
+	if p.CommitsAreEffects || len(p.Effects) > 0 && len(p.Readers(r.Now)) == 1 {
+		return nil, nil
+	}
+	if r.SharedEffects {
+		return nil, errors.New(p.whoseEffects(r))
+	}
+	lines, reports := p.lines(r.Now), map[string]bool{}
+	for _, l := range lines {
+		reports[l.Group] = reports[l.Group] || l.Effect.Present()
+	}
+	for _, l := range lines {
+		if !reports[l.Group] && l.HighWatermark != l.LogStart {
+			return nil, fmt.Errorf("group %s does not report what it has finished: name its ledger with --effects, "+
+				"or add --commits-are-effects if it commits only what is done", l.Group)
+		}
+	}
+	return nil, nil
+}
+
+func (p *Plan) whoseEffects(r *Reading) string {
+	return fmt.Sprintf("%s read %s, and --effects does not say whose effects it lists: use $1 for the group in --effects-query, "+
+		"a field \"group\" in a file, or --commits-are-effects", strings.Join(p.Readers(r.Now), " and "), p.Topic)
+}
+
+// drained waits until every group has done everything below the barrier.
+func (p *Plan) drained(s *State, r *Reading) Decision {
+	if r.SharedEffects && !p.CommitsAreEffects {
+		return undecided(cover.Gaps{{Cause: cover.Unused, What: "the effects of each group", Why: p.whoseEffects(r)}})
+	}
+	for _, at := range r.Now.PartitionsOf(p.Topic) {
+		if !at.HighWatermark.Present() {
+			return unseen(at.Place().String(), "its end is not known")
+		}
+	}
+	for _, l := range p.lines(r.Now) {
+		at, ok := s.Barrier.Of(l.Topic, l.Partition)
+		if start, _ := l.LogStart.Get(); !ok || at.Next == boundary.At(start) {
+			continue // there was nothing to do
+		}
+		reached, name := l.Effect, "effect"
+		if p.CommitsAreEffects {
+			reached, name = l.Committed, "committed"
+		}
+		left, known := at.Next.Minus(reached)
+		switch {
+		case !known && p.CommitsAreEffects:
+			return is(Waits, "%s has no commit, the barrier is %v", place(l), at.Next)
+		case !known && l.NoCommit && len(p.Effects) > 0: // effects are looked up where there is a commit
+			return is(Waits, "%s has no commit and no effect, the barrier is %v", place(l), at.Next)
+		case !known:
+			return unseen(place(l), "its effects are not known. Abort the change, and plan it again with --effects, "+
+				"or with --commits-are-effects if the group commits only what is done")
+		case l.OnlyMarkers && reached == l.Committed && l.LastStable == at.Next: // no record is left, only the end of a transaction
+		case left > 0:
+			text := fmt.Sprintf("%s: %s %v, barrier %v", place(l), name, reached, at.Next)
+			if l.InFlight != nil && l.InFlight.RetryWait > 0 {
+				text += fmt.Sprintf(", %d wait for a retry", l.InFlight.RetryWait)
+			}
+			return is(Waits, "%s", text)
+		}
+	}
+	return is(Holds, "everything below the barrier is done")
+}
+
+// grown waits until every group has a commit in each new partition. To own it is not enough: with
+// auto.offset.reset=latest, a member that is restarted before its first commit skips what was
+// written meanwhile. Kafka takes a commit from outside only while a group has no members.
+func (p *Plan) grown(r *Reading) Decision {
+	if n := len(r.Now.PartitionsOf(p.Topic)); n < int(p.To) {
+		return is(Waits, "%s has %d partitions, not yet %d", p.Topic, n, p.To)
+	}
+	type reader struct {
+		group     string
+		partition int32
+	}
+	lines, old := map[reader]*line.Line{}, len(r.Before.PartitionsOf(p.Topic))
+	for _, l := range p.lines(r.Now) {
+		lines[reader{l.Group, l.Partition}] = l
+	}
+	for _, group := range p.Readers(r.Now) {
+		for partition := int32(old); partition < p.To; partition++ {
+			switch l := lines[reader{group, partition}]; {
+			case l == nil || l.Owner == "" && !l.Committed.Present():
+				return is(Waits, "%s does not read %s/%d yet", group, p.Topic, partition)
+			case !l.Committed.Present() && !slices.Contains(r.FromStart, group):
+				return is(Waits, "%s has no commit in %s/%d, so a member that restarts may skip records there. Stop its members until the "+
+					"start is committed for them; or, if they have auto.offset.reset=earliest, run the change again with --from-start %s",
+					group, p.Topic, partition, words.Shell(group))
+			}
+		}
+	}
+	return is(Holds, "%d partitions, and every group reads all of them", p.To)
+}
+
+// DefaultRefreshMs is the default of metadata.max.age.ms in Kafka's clients, librdkafka and franz-go.
+const DefaultRefreshMs = 300_000
+
+// RefreshedAtMs returns from when on a sender that has kept running knows the new partitions.
+func (p *Plan) RefreshedAtMs(s *State) int64 {
+	return s.SwitchedAtMs + cmp.Or(p.RefreshMs, DefaultRefreshMs)
+}

@@ -1,0 +1,176 @@
+package evidence
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+)
+
+// logs counts the committed records that the logs do not have any more.
+//
+// Before, everything below the high watermark was committed, and written in the leader
+// epoch of that time or an older one. A new leader that has all of it begins its own epoch
+// at or above that offset. If the old epochs end lower in its log, the records in between
+// are gone, and their offsets may belong to other records now.
+func (c comparison) logs() Check {
+	k := Check{Name: "log", Good: "has everything that was committed"}
+	oldest := c.oldestCommits()
+	c.pairs(func(name string, was, is *Partition) {
+		high, known := was.HighWatermark.Get()
+		at, ok := is.EndOf(was.LeaderEpoch).Get()
+		other, reused := c.diverges(was, is)
+		switch {
+		case !known:
+			k.add(Open, "%s: the high watermark was not read before", name)
+		case reused && other < high && (!ok || other < at):
+			k.cut(high-other, "%s: CUT %d: from offset %d on, other records have the same leader epochs, as after a restored backup", name, high-other, other)
+		case !ok:
+			k.add(Open, "%s: the leader epochs were not read after", name)
+		case at < high:
+			k.cut(high-at, "%s: CUT %d: epoch %d now ends at %d, the high watermark was %d", name, high-at, was.LeaderEpoch, at, high)
+		}
+		start, _ := is.LogStart.Get()
+		if commit, ok := oldest[name]; ok && start > commit && is.LogStart != was.LogStart {
+			k.add(Info, "%s: its start has moved from %v to %d, past a commit of before at %d", name, was.LogStart, start, commit)
+		}
+	})
+	k.lacks("before", c.before.Manifest.lacking(firstRecords))
+	k.lacks("after", c.after.Manifest.lacking(firstRecords))
+	return k
+}
+
+func (c *Check) cut(n int64, format string, args ...any) {
+	c.Notes = append(c.Notes, Note{Level: Finding, Cut: n, Text: fmt.Sprintf(format, args...)})
+}
+
+// oldestCommits returns the lowest commit in each partition of the first evidence.
+func (c comparison) oldestCommits() map[string]int64 {
+	oldest := map[string]int64{}
+	eachLine(c.before, func(l *line.Line) {
+		name := fmt.Sprintf("%s/%d", l.Topic, l.Partition)
+		if commit, ok := l.Committed.Get(); ok && !l.Left {
+			if lowest, have := oldest[name]; !have || commit < lowest {
+				oldest[name] = commit
+			}
+		}
+	})
+	return oldest
+}
+
+// diverges returns the first offset at which two logs are known to differ although their epochs
+// have the same numbers. Either an epoch begins with another record, or one that was over
+// ends lower.
+func (c comparison) diverges(was, is *Partition) (at int64, found bool) {
+	note := func(offset int64) {
+		if !found || offset < at {
+			at, found = offset, true
+		}
+	}
+	for _, m := range was.Marks {
+		if slices.ContainsFunc(is.Marks, m.Replaces) {
+			note(m.Offset)
+		}
+	}
+	// A replica that has copied a compacted log has other epoch ends than its source.
+	if was.LeaderEpoch != is.LeaderEpoch && strings.Contains(c.before.Topic(was.Topic).Settings[cleanupPolicy], "compact") {
+		return at, found
+	}
+	start, _ := was.LogStart.Get()
+	for _, e := range was.Epochs {
+		if now, ok := is.EndOf(e.Epoch).Get(); ok && e.Epoch >= 0 && e.Epoch < was.LeaderEpoch && start < e.End && now < e.End {
+			note(now)
+		}
+	}
+	return at, found
+}
+
+func eachLine(e *Evidence, do func(*line.Line)) {
+	for _, g := range e.Groups {
+		for i := range g.Lines {
+			do(&g.Lines[i])
+		}
+	}
+}
+
+func lineName(l *line.Line) string { return fmt.Sprintf("%s %s/%d", l.Group, l.Topic, l.Partition) }
+
+// lines calls do for each line of the first evidence that has a commit, and the line of
+// the second one, or nil.
+func (c comparison) lines(do func(name string, was, is *line.Line)) {
+	after := map[string]*line.Line{}
+	eachLine(c.after, func(l *line.Line) { after[lineName(l)] = l })
+	eachLine(c.before, func(was *line.Line) {
+		if was.Committed.Present() {
+			do(lineName(was), was, after[lineName(was)])
+		}
+	})
+}
+
+// troubles adds what needs attention in the second evidence, as "tidemark lines" judges it,
+// whether it was there before or not.
+func (c comparison) troubles(k *Check, belongs func(line.Word) bool) {
+	eachLine(c.after, func(l *line.Line) {
+		for _, f := range l.Verdict {
+			if !l.Left && belongs(f.Word) && (line.Verdict{f}).NeedsAttention() {
+				k.add(Finding, "%s: %v", lineName(l), f)
+			}
+		}
+	})
+}
+
+func (c comparison) commits() Check {
+	k := Check{Name: "committed", Good: "no group has lost a commit or a record, and none is stalled"}
+	unread := c.after.GroupGaps()
+	k.lacks("before", c.before.GroupGaps())
+	k.lacks("after", unread)
+	eachLine(c.before, func(l *line.Line) {
+		if !l.Committed.Present() && !l.NoCommit {
+			k.add(Open, "%s: the commit was not read before", lineName(l))
+		}
+	})
+	c.lines(func(name string, was, is *line.Line) {
+		m := &c.after.Manifest
+		switch {
+		case is == nil && (!among(m.Groups, was.Group) || !among(m.Topics, was.Topic)):
+			k.add(Open, "%s was left out after", name)
+		case is == nil && len(unread)+len(c.after.TopicGaps()) > 0: // the gap is named already
+		case is == nil || is.NoCommit:
+			k.add(Finding, "%s: the commit %v is LOST", name, was.Committed)
+		default:
+			if back, known := was.Committed.Minus(is.Committed); known && back > 0 {
+				k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Committed, is.Committed)
+			}
+		}
+	})
+	c.troubles(&k, func(w line.Word) bool { return w != line.CommitAhead })
+	eachLine(c.after, func(l *line.Line) {
+		if l.Verdict.Has(line.Unknown) && !l.Left {
+			k.add(Open, "%s: after, %s", lineName(l), strings.Join(l.Unknown, ", "))
+		}
+	})
+	return k
+}
+
+func (c comparison) effects() Check {
+	k := Check{Name: "effects", Good: "none is undone, and no commit is ahead of them"}
+	unknown := map[string]bool{}
+	c.lines(func(name string, was, is *line.Line) {
+		if is == nil {
+			return // the previous check has reported it
+		}
+		back, known := was.Effect.Minus(is.Effect)
+		switch {
+		case !known && len(was.Problems)+len(is.Problems) > 0:
+			k.add(Open, "%s: a reading failed, so its effects cannot be compared", name)
+		case !known && !unknown[was.Group]:
+			unknown[was.Group] = true
+			k.add(Open, "%s: where its effects stood is not known: name them with --effects", was.Group)
+		case known && back > 0:
+			k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Effect, is.Effect)
+		}
+	})
+	c.troubles(&k, func(w line.Word) bool { return w == line.CommitAhead })
+	return k
+}

@@ -1,0 +1,105 @@
+package txns
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// Producer is an idempotent or transactional producer that a partition remembers.
+type Producer struct {
+	cluster.TopicPartition
+	kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+}
+
+// Producers asks the leaders of partitions for their producers, sorted by partition and id.
+func Producers(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPartition) cover.Reading[[]Producer] {
+	if len(partitions) == 0 {
+		return cover.Of[[]Producer](nil)
+	}
+	led, gaps := leaders(ctx, r, partitions)
+	var all []Producer
+	for _, read := range cluster.Each(slices.Sorted(maps.Keys(led)), func(leader int32) cover.Reading[[]Producer] {
+		return producersOn(ctx, r, leader, led[leader])
+	}) {
+		some, lacking := read.Seen()
+		all, gaps = append(all, some...), append(gaps, lacking...)
+	}
+	slices.SortFunc(all, func(a, b Producer) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.ProducerID, b.ProducerID))
+	})
+	return cover.Of(all, gaps...)
+}
+
+// byTopic has the numbers of some partitions.
+type byTopic map[string][]int32
+
+// leaders sorts partitions by their leaders.
+func leaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPartition) (map[int32]byTopic, cover.Gaps) {
+	names := make([]string, len(partitions))
+	for i, p := range partitions {
+		names[i] = p.Topic
+	}
+	read, err := r.Layout(ctx, names)
+	if err != nil {
+		return nil, cover.Gaps{cluster.GapOf("producers", err)}
+	}
+	layout, gaps := read.Seen()
+	led := map[int32]byTopic{}
+	for _, p := range partitions {
+		topic := layout.Topic(p.Topic)
+		if topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
+			continue // it does not exist, or the layout has named the gap
+		}
+		leader := topic.Partitions[p.Partition].Leader
+		if leader < 0 {
+			gaps = append(gaps, cluster.GapOf("producers of "+p.String(), kerr.LeaderNotAvailable))
+			continue
+		}
+		if led[leader] == nil {
+			led[leader] = byTopic{}
+		}
+		led[leader][p.Topic] = append(led[leader][p.Topic], p.Partition)
+	}
+	return led, gaps
+}
+
+func producersOn(ctx context.Context, r *cluster.Reader, leader int32, partitions byTopic) cover.Reading[[]Producer] {
+	req := kmsg.NewPtrDescribeProducersRequest()
+	unanswered := 0
+	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
+		unanswered += len(partitions[topic])
+		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: partitions[topic]})
+	}
+	resp, err := r.Ask(ctx, leader, req)
+	if err != nil {
+		return cover.Of[[]Producer](nil, cluster.GapOf(fmt.Sprintf("producers on broker %d", leader), err))
+	}
+	var found []Producer
+	var gaps cover.Gaps
+	for _, t := range resp.(*kmsg.DescribeProducersResponse).Topics {
+		for _, p := range t.Partitions {
+			unanswered--
+			at := cluster.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				gaps = append(gaps, cluster.GapOf("producers of "+at.String(), err))
+			}
+			for _, active := range p.ActiveProducers {
+				found = append(found, Producer{at, active})
+			}
+		}
+	}
+	if unanswered > 0 {
+		gaps = append(gaps, cluster.GapOf(fmt.Sprintf("producers on broker %d", leader), logbounds.ErrNoAnswer))
+	}
+	return cover.Of(found, gaps...)
+}
