@@ -1,0 +1,77 @@
+package incidents
+
+import (
+	"slices"
+	"testing"
+)
+
+// fast are the flags of a plan that allows no loss and does not watch for long.
+const fast = "--why test --loss none --watch 0s"
+
+// onPair returns a topic with one partition on the nodes 1 and 2, which may go on with one of them.
+func onPair(s *site) string {
+	topic := s.topic("t", 1, "min.insync.replicas=1")
+	s.move(topic, 1, 2)
+	return topic
+}
+
+// outage lets a group apply 100 events, kills node 2, and saves the evidence "before".
+func outage(s *site) (group, topic string) {
+	group, topic = s.name("g"), onPair(s)
+	s.send(topic, ids("a", 100))
+	s.consume(group, topic, 100)
+	s.kill(2)
+	s.awaitPartition(topic, "node 1 alone in sync", func(leader int32, isr []int32) bool { return leader == 1 && slices.Equal(isr, []int32{1}) })
+	s.awaitCluster(2)
+	s.take("before", group, topic)
+	return group, topic
+}
+
+// leaderless kills node 1 too, and brings node 2 back, which is not in sync.
+func leaderless(s *site, topic string) {
+	s.kill(1)
+	s.up(2)
+	s.awaitPartition(topic, "no leader", func(leader int32, _ []int32) bool { return leader < 0 })
+	s.await("node 2", func() bool {
+		brokers, err := s.adm.ListBrokers(s.t.Context())
+		return err == nil && slices.Equal(brokers.NodeIDs(), []int32{2, 3})
+	})
+}
+
+func TestElectionIsGuardedByWhatItMayLoseAtMost(t *testing.T) {
+	onThree(t, func(s *site) {
+		group, topic := outage(s)
+		s.take("still", group, topic)
+		s.both("evidence diff before still").wants(2, "^2 nodes .*2 is DOWN", `UNDER-REPLICATED: \{1\} of \{1,2\}`)
+
+		s.send(topic, ids("lost", 20))
+		leaderless(s, topic)
+		s.tm("change plan unclean-election %s --dir guess --before before "+fast, topic).wants(0)
+		s.until("only the senders know", "change run guess --all")
+		s.both("change run guess --all").wants(3, "UNDECIDED", "at least 0 records")
+		s.tm("change plan unclean-election %s --dir count --sent %[1]s.sent "+fast, topic).wants(0)
+		s.tm("change run count --all").wants(2, "at least 20 records, from offset 100 on; at most that many")
+		s.tm("topic describe %s", topic).wants(0, "no leader")
+
+		s.tm("change plan unclean-election %s --dir any --why test --loss any --watch 0s", topic).wants(0)
+		s.tm("change run any --all --wait 2m").wants(0, "lack at least 0 committed records, and no ledger tells how many more")
+		s.tm("reconcile %s --sent %[1]s.sent --show 1", topic).wants(2, `LOST +20`)
+	})
+}
+
+func TestElectionOfAReplicaThatHasEverythingPasses(t *testing.T) {
+	onThree(t, func(s *site) {
+		group, topic := outage(s)
+		leaderless(s, topic)
+		s.tm("change plan unclean-election %s --dir elect --sent %[1]s.sent "+fast, topic).wants(0)
+		s.tm("change run elect --all --wait 2m").wants(0, "the logs lack 0 committed records, the prediction was 0")
+
+		s.up(1)
+		s.awaitPartition(topic, "both in sync", func(_ int32, isr []int32) bool { return len(isr) == 2 })
+		s.await("a complete recovery", func() bool { // a voter needs a moment to follow
+			dir := s.t.TempDir()
+			s.take(dir, group, topic)
+			return s.tm("evidence diff before %s", dir).code == 0
+		})
+	})
+}
