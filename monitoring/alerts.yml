@@ -1,10 +1,11 @@
 # Alert rules for Prometheus. The first group needs /metrics of each Tidemark node, the
-# second "tidemark exporter", which works with any Kafka cluster.
+# second "tidemark exporter", which works with any Kafka cluster. PartitionWithoutLeader and
+# ReplicasMissing work with either.
 groups:
   - name: tidemark-brokers
     rules:
       - alert: PartitionWithoutLeader
-        expr: max by (topic, partition) (kafka_topic_partition_leader) < 0
+        expr: max by (cluster, topic, partition) (kafka_topic_partition_leader) < 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -51,7 +52,7 @@ groups:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
           description: "When it is full, producers are refused. Lower retention.bytes of the largest topics, or add space."
       - alert: ReplicasMissing
-        expr: max by (topic, partition) (kafka_topic_partition_under_replicated_partition) > 0
+        expr: max by (cluster, topic, partition) (kafka_topic_partition_under_replicated_partition) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -86,6 +87,20 @@ groups:
         annotations:
           summary: "{{ $labels.group }} makes no progress on {{ $labels.topic }}/{{ $labels.partition }}"
           description: "`tidemark why {{ $labels.group }} {{ $labels.topic }}/{{ $labels.partition }}` names the record and what would move it."
+      # It has no "for": it takes over from ConsumerStalled when a consumer that hangs loses its membership.
+      - alert: ConsumerGone
+        expr: tidemark_line_verdict{verdict="DESERTED"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "records of {{ $labels.topic }}/{{ $labels.partition }} wait, and the members of {{ $labels.group }} have gone"
+          description: "The consumer has crashed, or hangs and has lost its membership. Start it, or delete the group if it is not used any more."
+      - alert: ConsumerTooSlow
+        expr: tidemark_line_verdict{verdict="TOO-SLOW"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} is behind on {{ $labels.topic }}/{{ $labels.partition }} and does not catch up"
+          description: "It commits less than is written. `tidemark lines` shows its pace; the exporter's --behind-after sets how old records may get."
       - alert: ConsumerSkipsRecords
         expr: tidemark_line_verdict{verdict="COMMIT-AHEAD"} == 1
         for: 2m
@@ -100,7 +115,7 @@ groups:
           summary: "retention deleted records of {{ $labels.topic }}/{{ $labels.partition }} before {{ $labels.group }} committed them"
           description: "Raise retention.ms of the topic until the group has caught up."
       - alert: LogWasTruncated
-        expr: tidemark_line_verdict{verdict="BEYOND-END"} == 1
+        expr: tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -121,9 +136,9 @@ groups:
           summary: "a transaction of producer {{ $labels.producer_id }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
           description: "No timeout ends it. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
       - alert: GroupUnreadable
-        expr: tidemark_group_read_failed == 1 or tidemark_survey_ok == 0
+        expr: tidemark_group_verdict{verdict="UNDECIDED"} == 1 or tidemark_survey_ok == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the state of consumer groups is unknown"
-          description: "No alert about groups can fire until the exporter can read them again. Its log has the reason."
+          summary: "the state of {{ or $labels.group \"some consumer groups\" }} is unknown"
+          description: "No alert can fire about what the exporter does not see. Its log names it, and so does `tidemark lines --once`."

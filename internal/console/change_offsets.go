@@ -25,11 +25,11 @@ func (c *Console) resetOffsets(r *http.Request, apply bool) (preview, error) {
 	}
 	where, err := groups.ParseTarget(target, time.Now())
 	if err != nil {
-		return preview{}, wrong("This is not a place to move to: "+target, "Write an offset such as 1200, +100 or -100, a time such as 2026-12-01T12:00:00Z, or an age such as 90m.")
+		return preview{}, wrong("This is not a place to move to: "+err.Error()+".", "Write an offset such as 1200, +100 or -100, a time such as 2026-12-01T12:00:00Z, or an age such as 90m.")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
-	view, err := groups.Load(ctx, c.o.Client, group)
+	view, err := groups.Load(ctx, c.reader, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return preview{}, err
 	}
@@ -38,7 +38,7 @@ func (c *Console) resetOffsets(r *http.Request, apply bool) (preview, error) {
 	if topic != "" {
 		specs = []string{topic}
 	}
-	moves, err := groups.Plan(ctx, c.o.Client, view, specs, where)
+	moves, err := groups.Plan(ctx, c.reader, view, specs, where)
 	if err != nil {
 		return preview{}, err
 	}
@@ -46,6 +46,7 @@ func (c *Console) resetOffsets(r *http.Request, apply bool) (preview, error) {
 		Title: "Move the commits of " + group, Back: link("/group", "name", group), Action: "/change/offsets", Button: "Move them", Danger: true,
 		Fields: [][2]string{{"group", group}, {"topic", topic}, {"to", to}, {"value", value}},
 		Head:   []string{"Partition", "Now", "Then", "What the group will do"},
+		Notes:  []string{"Understood as: " + where.String() + "."},
 	}
 	if view.Active() {
 		p.Blocked = "The group has " + words.Of(len(view.Members), "member") + ". Stop its consumers first: they would overwrite the change with their next commit, so the cluster refuses it."
@@ -55,7 +56,7 @@ func (c *Console) resetOffsets(r *http.Request, apply bool) (preview, error) {
 		return preview{}, &problem{http.StatusConflict, "Nothing was changed. " + p.Blocked, "Then repeat it."}
 	}
 	if apply {
-		err = groups.Reset(ctx, c.o.Client, group, moves)
+		err = groups.Reset(ctx, c.reader, group, moves)
 	}
 	return p, err
 }
@@ -80,10 +81,10 @@ func (p *preview) moves(moves []groups.Move) {
 		p.Notes = append(p.Notes, fmt.Sprintf("and %s more", words.Of(len(moves)-maxMoves, "partition")))
 	}
 	if again > 0 {
-		p.Notes = append(p.Notes, words.Of(again, "record")+" will be read again. If that is not harmless, the consumers must recognize them.")
+		p.Notes = append(p.Notes, "At most "+words.Of(again, "record")+" will be read again. If that is not harmless, the consumers must recognize them.")
 	}
 	if skipped > 0 {
-		p.Notes = append(p.Notes, words.Of(skipped, "record")+" will never be read by this group.")
+		p.Notes = append(p.Notes, "At most "+words.Of(skipped, "record")+" will never be read by this group.")
 	}
 }
 

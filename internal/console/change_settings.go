@@ -23,7 +23,7 @@ func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
 	back := link("/topic", "name", topic, "tab", "settings")
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
-	entries, err := cluster.New(c.o.Client, 0).Settings(ctx, cluster.OfTopic(topic), name)
+	entries, err := c.reader.Settings(ctx, cluster.OfTopic(topic), name)
 	if err != nil {
 		return preview{}, err
 	}
@@ -37,7 +37,7 @@ func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
 		change = cluster.Change{Unset: []string{name}}
 		value = inherited(before)
 	}
-	if err := cluster.New(c.o.Client, 0).Alter(ctx, cluster.OfTopic(topic), change, !apply); err != nil {
+	if err := c.reader.Alter(ctx, cluster.OfTopic(topic), change, !apply); err != nil {
 		return preview{}, err
 	}
 	p := preview{

@@ -6,12 +6,11 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
@@ -39,22 +38,20 @@ func ClientOptions() []kgo.Opt {
 
 // Console serves the pages. It implements http.Handler.
 type Console struct {
-	o        Options
-	adm      *kadm.Client
-	watcher  *watch.Watcher
-	surveyor *survey.Surveyor
-	decoder  *payload.Decoder
-	jobs     *jobs
-	token    string // in every form; other websites cannot know it
-	handler  http.Handler
+	o       Options
+	reader  *cluster.Reader // for what a page reads itself
+	watcher *watch.Watcher
+	decoder *payload.Decoder
+	jobs    *jobs
+	token   string // in every form; other websites cannot know it
+	handler http.Handler
 }
 
 // New returns a console. Its pages have data as soon as Run runs.
 func New(o Options) *Console {
 	c := &Console{
-		o: o, adm: kadm.NewClient(o.Client), watcher: watch.New(o.Client, o.Watch), decoder: payload.New(o.Registry),
-		surveyor: survey.New(o.Client, survey.Options{Ages: true}),
-		jobs:     newJobs(), token: rand.Text(),
+		o: o, reader: cluster.New(o.Client, o.Watch.Timeout), watcher: watch.New(o.Client, o.Watch), decoder: payload.New(o.Registry),
+		jobs: newJobs(), token: rand.Text(),
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /assets/", assets())

@@ -305,7 +305,7 @@ func TestHeadlineCountsEveryColouredCard(t *testing.T) {
 	for _, level := range []line.Level{line.Bad, line.Warning, line.Note} {
 		cards = append(cards, watch.Finding{Summary: line.Summary{Level: level}})
 	}
-	if text, level := headline(cards); text != "2 things need attention" || level != line.Bad {
+	if text, level := headline((&watch.Snapshot{}).Verdict(cards), cards); text != "2 things need attention" || level != line.Bad {
 		t.Error(text, level)
 	}
 }

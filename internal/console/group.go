@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -27,6 +28,9 @@ type groupPage struct {
 	All   bool
 	// Reported tells whether consumers report what they have read and done.
 	Reported bool
+
+	// Unseen is what could not be read.
+	Unseen cover.Gaps
 
 	Topics      []string
 	View        groups.View
@@ -56,6 +60,9 @@ func (c *Console) group(r *http.Request) (page, error) {
 	g := s.Group(name)
 	if g == nil && !s.At.IsZero() {
 		c.watcher.Refresh()
+		if s.Unlisted {
+			return p, &problem{http.StatusBadGateway, "The group " + name + " was not seen.", "It may be among what could not be read. The overview names that."}
+		}
 		return p, &problem{http.StatusNotFound, "There is no group " + name + ".", "If it has just started, try again in a moment."}
 	}
 	if g == nil {
@@ -65,17 +72,15 @@ func (c *Console) group(r *http.Request) (page, error) {
 	if left, ok := g.Left(); ok {
 		d.Left = words.Time(left)
 	}
-	live, running, err := later(c.jobs, "group "+name, func(ctx context.Context, _ func(liveGroup)) (liveGroup, error) { return c.ask(ctx, name) })
-	d.View, d.Running = live.view, running && live.view.Group == ""
+	view, running, err := later(c.jobs, "group "+name, func(ctx context.Context, _ func(groups.View)) (groups.View, error) {
+		return groups.Load(ctx, c.reader, name)
+	})
+	d.View, d.Running = view, running && view.Group == ""
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		d.ViewProblem = err.Error()
 	}
-	lines := g.Lines(s.At)
-	if len(live.lines) > 0 {
-		lines = live.lines
-		d.Group.Summary = line.Summarize(lines)
-	}
-	d.rows(r, lines)
+	d.Unseen = g.Verdict().Gaps()
+	d.rows(r, slices.Clone(g.Lines))
 	if d.Running {
 		p.Refresh = refreshSoon
 	}
@@ -83,28 +88,11 @@ func (c *Console) group(r *http.Request) (page, error) {
 	return p, nil
 }
 
-// liveGroup is what the page of one group reads from the cluster in addition to the
-// snapshot: the members, and lines that also show what the members have read. Reading
-// this for all groups all the time would be too much.
-type liveGroup struct {
-	view  groups.View
-	lines []line.Line
-}
-
-func (c *Console) ask(ctx context.Context, name string) (liveGroup, error) {
-	lines := make(chan []line.Line, 1)
-	go func() { lines <- c.surveyor.ReadAll(ctx, []string{name}, line.Options{})[0].Lines }()
-	view, err := groups.Load(ctx, c.o.Client, name)
-	return liveGroup{view, <-lines}, err
-}
-
 // rows makes the list of partitions, the worst first.
 func (d *groupPage) rows(r *http.Request, lines []line.Line) {
 	most, longest := int64(0), int64(0)
-	d.Behind = 0 // the lines may be newer than the snapshot, and the page must not show two totals
 	for _, l := range lines {
 		n, _ := l.Waiting().Get()
-		d.Behind += n
 		length, _ := l.HighWatermark.Minus(l.LogStart)
 		most, longest = max(most, n), max(longest, length)
 	}
@@ -179,7 +167,7 @@ func (c *Console) why(r *http.Request) (page, error) {
 	group, topic := q.Get("group"), q.Get("topic")
 	p := page{Template: "why", Title: "What holds " + topic + " up", Nav: "groups"}
 	answer, running, err := later(c.jobs, link("why", "g", group, "t", topic, "p", at.partition), func(ctx context.Context, _ func(survey.Answer)) (survey.Answer, error) {
-		return c.surveyor.Why(ctx, group, topic, at.partition, line.Options{})
+		return c.watcher.Why(ctx, group, topic, at.partition)
 	})
 	var none *survey.NoLineError
 	if errors.As(err, &none) {
@@ -193,6 +181,7 @@ func (c *Console) why(r *http.Request) (page, error) {
 		Group, Topic string
 		Partition    int32
 		Running      bool
-	}{answer, group, topic, at.partition, running}
+		Unseen       cover.Gaps
+	}{answer, group, topic, at.partition, running, answer.Verdict.Gaps()}
 	return p, err
 }

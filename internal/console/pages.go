@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
-	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
@@ -13,11 +13,12 @@ import (
 
 // overview shows whether everything is all right.
 func (c *Console) overview(*http.Request) (page, error) {
-	s, now := c.watcher.Latest(), time.Now()
+	s := c.watcher.Latest()
 	d := struct {
 		Headline   string
 		Level      line.Level
 		Findings   []watch.Finding
+		Whole      bool // everything was seen
 		Busiest    []*watch.Topic
 		Behind     []groupRow
 		Fine       []groupRow // the first groups that are up to date
@@ -28,8 +29,9 @@ func (c *Console) overview(*http.Request) (page, error) {
 		AllBehind  int // groups with something left to commit that are not up to date
 		Size       int64
 		Rate       float64
-	}{Findings: s.Findings(now), Size: -1}
-	d.Headline, d.Level = headline(d.Findings)
+	}{Findings: s.Findings(), Size: -1}
+	d.Headline, d.Level = headline(s.Verdict(d.Findings), d.Findings)
+	d.Whole = len(s.Verdict(d.Findings).Gaps()) == 0
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		if t.Size >= 0 {
@@ -62,16 +64,18 @@ func (c *Console) overview(*http.Request) (page, error) {
 	return page{Template: "overview", Title: "Overview", Nav: "overview", Refresh: refreshNormally, Data: d}, nil
 }
 
-// headline sums the findings up in a sentence.
-func headline(findings []watch.Finding) (string, line.Level) {
+// headline says the verdict in a sentence.
+func headline(v cover.Verdict, findings []watch.Finding) (string, line.Level) {
 	count := map[line.Level]int{}
 	for _, f := range findings {
 		count[f.Level] += 1 + f.More
 	}
 	switch {
-	case count[line.Bad] > 0:
+	case v.Outcome() == cover.Fail:
 		n := count[line.Bad] + count[line.Warning]
 		return words.Of(n, "thing") + verb(n, " needs", " need") + " attention", line.Bad
+	case v.Outcome() == cover.Undecided:
+		return "Not everything could be seen", line.Warning
 	case count[line.Warning] > 0:
 		return words.Of(count[line.Warning], "thing") + verb(count[line.Warning], " is", " are") + " worth a look", line.Warning
 	}
@@ -114,7 +118,8 @@ func (c *Console) topics(r *http.Request) (page, error) {
 		List     list[topicRow]
 		Internal bool
 		Hidden   int
-	}{l, internal, hidden}}, nil
+		Unseen   cover.Gaps
+	}{l, internal, hidden, s.TopicGaps}}, nil
 }
 
 // groupRow is a group in a list. The lists are sorted, so the rows are small.
@@ -165,9 +170,10 @@ func (c *Console) cluster(*http.Request) (page, error) {
 	}
 	d := struct {
 		watch.Cluster
-		Weak []weak
-		More int
-	}{Cluster: s.Cluster}
+		Unseen cover.Gaps
+		Weak   []weak
+		More   int
+	}{Cluster: s.Cluster, Unseen: s.Gaps}
 	for i := range s.Topics {
 		for _, p := range s.Topics[i].Partitions {
 			if p.Healthy() {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"io"
 	"io/fs"
 	"math"
 	"net/http"
@@ -18,6 +19,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -99,14 +101,16 @@ var functions = template.FuncMap{
 		}
 		return words.Time(now.Sub(at)) + " ago"
 	},
-	"human": human,
-	"rate":  words.Rate,
-	"took":  words.Time,
-	"curve": curve,
-	"link":  link,
-	"utc":   func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") },
-	"iso":   func(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") },
-	"join":  join,
+	"human":   human,
+	"name":    words.Name,
+	"summary": func(l line.Line) line.Summary { return l.Summary() },
+	"rate":    words.Rate,
+	"took":    words.Time,
+	"curve":   curve,
+	"link":    link,
+	"utc":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000 -07:00") },
+	"iso":     func(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") },
+	"join":    join,
 	"less": func(a any, b float64) float64 {
 		if n, ok := a.(int); ok {
 			return float64(n) - b
@@ -201,7 +205,24 @@ func (c *Console) write(w http.ResponseWriter, r *http.Request, status int, p pa
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write(b.Bytes()) // if this fails, the browser is gone
+	_, _ = io.WriteString(w, legible(b.String())) // if this fails, the browser is gone
+}
+
+// legible escapes control characters and direction marks in the text of a page. A browser would
+// show boxes for them, or turn what follows around. It leaves the tags alone, because forms must
+// send names back as they are. The templates have escaped every other "<" and ">".
+func legible(page string) string {
+	var b strings.Builder
+	for page != "" {
+		text, rest, opens := strings.Cut(page, "<")
+		b.WriteString(words.Lines(text))
+		tag, rest, _ := strings.Cut(rest, ">")
+		if opens {
+			b.WriteString("<" + tag + ">")
+		}
+		page = rest
+	}
+	return b.String()
 }
 
 // assets serves the style and the scripts.

@@ -25,6 +25,8 @@ type topicPage struct {
 	ShowELR    bool
 
 	Groups list[topicGroup]
+	// MoreGroups is true if there may be readers that were not seen.
+	MoreGroups bool
 
 	Settings []cluster.Setting
 	Names    []string // of the settings that can be changed
@@ -35,8 +37,7 @@ type topicPage struct {
 // topicGroup is a group that reads the topic.
 type topicGroup struct {
 	*watch.Group
-	Here   int64 // what it has not committed in this topic
-	Starts int   // partitions in which it has committed nothing
+	Here int64 // what it has not committed in this topic
 }
 
 // topic shows one topic: its messages, partitions, groups or settings.
@@ -95,16 +96,14 @@ func (d *topicPage) partitions(r *http.Request) {
 
 func (d *topicPage) groups(r *http.Request, s *watch.Snapshot) {
 	var rows []topicGroup
+	d.MoreGroups = s.Unlisted || slices.ContainsFunc(s.Groups, func(g watch.Group) bool { return g.Error != "" })
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		row, reads := topicGroup{Group: g}, false
-		for i := range g.Parts {
-			if p := &g.Parts[i]; p.Topic == d.Name {
-				reads = true
-				row.Here += p.Behind()
-				if p.Committed < 0 {
-					row.Starts++
-				}
+		for i := range g.Lines {
+			if l := &g.Lines[i]; l.Topic == d.Name {
+				n, _ := l.Waiting().Get()
+				reads, row.Here = true, row.Here+n
 			}
 		}
 		if reads {
@@ -119,6 +118,6 @@ func (d *topicPage) groups(r *http.Request, s *watch.Snapshot) {
 // settings reads the settings of a topic.
 func (c *Console) settings(topic string) ([]cluster.Setting, bool, error) {
 	return later(c.jobs, "settings "+topic, func(ctx context.Context, _ func([]cluster.Setting)) ([]cluster.Setting, error) {
-		return cluster.New(c.o.Client, 0).Settings(ctx, cluster.OfTopic(topic))
+		return c.reader.Settings(ctx, cluster.OfTopic(topic))
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -13,6 +15,7 @@ import (
 type health struct {
 	Dirs     []dir    `json:"data_directories"`
 	Findings []string `json:"findings"`
+	gaps     cover.Gaps
 }
 
 type dir struct {
@@ -23,18 +26,15 @@ type dir struct {
 	state     string
 }
 
-// readHealth takes only a part of --timeout:
-// people describe a cluster when a broker is away, and should not wait long for that one.
-func readHealth(parent context.Context, a *app.App, adm *app.Admin, brokers []int32) *health {
-	ctx, cancel := context.WithTimeout(parent, a.Timeout/3)
-	defer cancel()
-	s, h := watch.Disks(ctx, adm.Raw, brokers), &health{Dirs: []dir{}, Findings: []string{}}
+func readHealth(ctx context.Context, from *cluster.Reader, nodes cluster.Nodes) *health {
+	s := watch.Disks(ctx, from, nodes)
+	h := &health{Dirs: []dir{}, Findings: []string{}, gaps: s.Gaps}
 	for _, b := range s.Cluster.Brokers {
 		for _, d := range b.Dirs {
 			h.Dirs = append(h.Dirs, dir{b.ID, d.Path, d.Size, d.Usable, d.Summary().Text})
 		}
 	}
-	for _, f := range s.Findings(s.At) {
+	for _, f := range s.Findings() {
 		text := strings.TrimSpace(f.Kind+" "+f.Name) + ": " + f.Text
 		if f.More > 0 {
 			text += " (and " + words.Count(f.More) + " more)"
@@ -61,7 +61,7 @@ func (h *health) show(a *app.App) {
 var releases = map[int16]string{4: "3.3", 8: "3.4", 9: "3.5", 12: "3.6", 15: "3.7", 20: "3.8", 21: "3.9", 22: "4.0", 26: "4.1", 28: "4.2", 30: "4.3", 31: "4.4 or later"}
 
 // release names the Kafka release of a metadata.version. It is empty for other features.
-func (f featureLevels) release() string {
+func release(f cluster.Feature) string {
 	for level := f.Level; f.Name == "metadata.version" && level > 0; level-- {
 		if name, ok := releases[level]; ok {
 			return ", as in Kafka " + name

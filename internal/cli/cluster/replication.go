@@ -5,15 +5,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -39,50 +37,55 @@ type lacking struct {
 	State     string  `json:"state"`
 }
 
-// readReplication reads the fenced brokers and the partitions. It leaves half of the time to the
-// requests that follow.
-func (d *description) readReplication(ctx context.Context, adm *app.Admin) {
-	if end, ok := ctx.Deadline(); ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(end)/2)
-		defer cancel()
+// readReplication reads the fenced brokers and the partitions, and returns what is missing.
+func (d *description) readReplication(ctx context.Context, from *cluster.Reader) cover.Gaps {
+	var gaps cover.Gaps
+	d.Fenced, gaps = from.Fenced(ctx).Seen()
+	reading, err := from.Partitions(ctx, nil)
+	if err != nil {
+		return append(gaps, cluster.GapOf("the partitions", err))
 	}
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	if resp, err := req.RequestWith(ctx, adm.Raw); err == nil {
-		for _, b := range resp.Brokers {
-			if b.IsFenced {
-				d.Fenced = append(d.Fenced, broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: *cmp.Or(b.Rack, new(string))})
+	layout, hidden := reading.Seen()
+	var weak []string
+	for _, t := range layout.Topics {
+		if slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.ISR) < len(p.Replicas) }) {
+			weak = append(weak, t.Name)
+		}
+	}
+	settings, unread := from.TopicSettings(ctx, weak).Seen()
+	minISR := map[string]int{}
+	for topic, all := range settings {
+		if i := slices.IndexFunc(all, func(s cluster.Setting) bool { return s.Name == "min.insync.replicas" }); i >= 0 {
+			minISR[topic], _ = strconv.Atoi(all[i].Text())
+		}
+	}
+	d.Partitions = summarize(layout.Topics, minISR)
+	return slices.Concat(gaps, hidden, unread)
+}
+
+func summarize(topics []cluster.Topic, minISR map[string]int) *partitions {
+	var leaderless, belowMin, others []lacking
+	total := 0
+	for _, t := range topics {
+		total += len(t.Partitions)
+		for _, p := range t.Partitions {
+			row := lacking{Topic: t.Name, Partition: p.ID, Leader: p.Leader, ISR: p.ISR, ELR: p.ELR}
+			row.Behind = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.ISR, id) })
+			switch {
+			case p.Leader < 0:
+				row.State = "no leader"
+				leaderless = append(leaderless, row)
+			case len(p.ISR) < min(minISR[t.Name], len(p.Replicas)):
+				row.State = "below min ISR"
+				belowMin = append(belowMin, row)
+			case len(row.Behind) > 0:
+				row.State = "serves"
+				others = append(others, row)
 			}
 		}
 	}
-	if all, err := evidence.ReadPartitions(ctx, adm.Raw); err == nil {
-		d.Partitions = summarize(all)
-	}
-}
-
-func summarize(all []evidence.Partition) *partitions {
-	var leaderless, belowMin, others []lacking
-	topics := map[string]bool{}
-	for i := range all {
-		p := &all[i]
-		topics[p.Topic] = true
-		row := lacking{Topic: p.Topic, Partition: p.Partition, Leader: p.Leader, ISR: p.ISR, ELR: p.ELR}
-		row.Behind = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.ISR, id) })
-		switch {
-		case p.Leader < 0:
-			row.State = "no leader"
-			leaderless = append(leaderless, row)
-		case p.BelowMinISR():
-			row.State = "below min ISR"
-			belowMin = append(belowMin, row)
-		case len(row.Behind) > 0:
-			row.State = "serves"
-			others = append(others, row)
-		}
-	}
 	return &partitions{
-		Topics: len(topics), Total: len(all), Leaderless: len(leaderless), BelowMinISR: len(belowMin),
+		Topics: len(topics), Total: total, Leaderless: len(leaderless), BelowMinISR: len(belowMin),
 		Lacking: append([]lacking{}, slices.Concat(leaderless, belowMin, others)...),
 	}
 }
@@ -114,7 +117,7 @@ func showPartitions(a *app.App, p *partitions) {
 
 // showNodes prints brokers and voters in one table, because a node may be both.
 func showNodes(a *app.App, d description) {
-	brokers, roles, lags := map[int32]broker{}, map[int32][]string{}, map[int32]string{}
+	brokers, roles, lags := map[int32]cluster.Broker{}, map[int32][]string{}, map[int32]string{}
 	for _, b := range d.Brokers {
 		brokers[b.ID], roles[b.ID] = b, []string{"broker"}
 	}
@@ -139,7 +142,7 @@ func showNodes(a *app.App, d description) {
 	for _, id := range slices.Sorted(maps.Keys(roles)) {
 		address := "-"
 		if b, ok := brokers[id]; ok {
-			address = net.JoinHostPort(b.Host, fmt.Sprint(b.Port))
+			address = b.Address()
 		}
 		t.Row(id, address, cmp.Or(brokers[id].Rack, "-"), strings.Join(roles[id], ", "), cmp.Or(lags[id], "-"))
 	}

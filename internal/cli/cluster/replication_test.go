@@ -5,24 +5,23 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 func TestShowsWhatIsMissing(t *testing.T) {
-	partition := func(n, leader int32, elr []int32, isr ...int32) evidence.Partition {
-		return evidence.Partition{Topic: "t", Partition: n, Leader: leader, Replicas: []int32{1, 2, 3}, ISR: isr, ELR: elr, MinISR: boundary.At(2)}
+	partition := func(n, leader int32, elr []int32, isr ...int32) cluster.Partition {
+		return cluster.Partition{ID: n, Leader: leader, Replicas: []int32{1, 2, 3}, ISR: isr, ELR: elr}
 	}
 	var out strings.Builder
 	show(&app.App{Out: &out}, description{
-		Brokers: []broker{{ID: 1, Host: "a", Port: 1}}, Fenced: []broker{{ID: 2, Host: "b", Port: 1}},
-		Quorum: &evidence.Quorum{
+		Brokers: []cluster.Broker{{ID: 1, Host: "a", Port: 1}}, Fenced: []cluster.Broker{{ID: 2, Host: "b", Port: 1}},
+		Quorum: &cluster.Quorum{
 			Leader: 1, HighWatermark: 10, Voters: []int32{1, 9},
-			Replicas: []evidence.QuorumReplica{{ID: 1, LogEnd: 11}, {ID: 9, LogEnd: -1}, {ID: 2, LogEnd: 4}},
+			Replicas: []cluster.QuorumReplica{{ID: 1, LogEnd: 11}, {ID: 9, LogEnd: -1}, {ID: 2, LogEnd: 4}},
 		},
-		Partitions: summarize([]evidence.Partition{
+		Partitions: summarize([]cluster.Topic{{Name: "t", Partitions: []cluster.Partition{
 			partition(0, 1, nil, 1, 2, 3), partition(1, 1, nil, 1, 3), partition(2, 1, []int32{2}, 1), partition(3, -1, []int32{2, 3}),
-		}),
+		}}}, map[string]int{"t": 2}),
 	})
 	const want = `
 NODE ADDRESS RACK ROLES METADATA-LAG

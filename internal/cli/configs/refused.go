@@ -58,7 +58,7 @@ func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change
 	defer adm.Close()
 	reqCtx, cancel := a.Request(ctx)
 	defer cancel()
-	if err := cluster.New(adm.Raw, 0).Alter(reqCtx, r, c, false); err != nil {
+	if err := cluster.New(adm.Raw, a.Timeout).Alter(reqCtx, r, c, false); err != nil {
 		return refused(reqCtx, adm, err, r)
 	}
 	NoteUnused(reqCtx, a, adm, r, c.Set)
@@ -71,7 +71,7 @@ func NoteUnused(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resou
 	if len(set) == 0 {
 		return
 	}
-	entries, _ := cluster.New(adm.Raw, 0).Settings(ctx, r, slices.Sorted(maps.Keys(set))...)
+	entries, _ := cluster.New(adm.Raw, a.Timeout).Settings(ctx, r, slices.Sorted(maps.Keys(set))...)
 	for _, n := range cluster.Notes(entries) {
 		a.Note("note: %s", n)
 	}

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"regexp"
-	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +15,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
@@ -34,14 +35,13 @@ func Command(a *app.App) *cobra.Command {
 		Use:   "exporter",
 		Short: "Serve the lines of consumer groups as Prometheus metrics",
 		Long: "Serves the lines of all consumer groups on /metrics: the offsets, gaps, ages and verdicts of \"tidemark lines\"\n" +
-			"as tidemark_line_*, and kafka_exporter's kafka_consumergroup_lag, kafka_consumergroup_current_offset,\n" +
-			"kafka_topic_partition_current_offset and kafka_topic_partition_oldest_offset for what was made for those.\n" +
-			"Every scrape reads the cluster. A reading that failed has no series.",
+			"as tidemark_line_*, and kafka_exporter's series of groups, leaders and replicas for what was made for those.\n" +
+			"Every scrape reads the cluster. What was not seen has no series, and is counted in tidemark_survey_gaps.",
 		Example: "  tidemark exporter --listen 127.0.0.1:9308\n  tidemark exporter --groups '^billing' --effects postgres://db/app",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), a, o) },
 	}
-	o.Bind(cmd)
+	o.BindWithPace(cmd)
 	cmd.Flags().StringVar(&o.listen, "listen", "127.0.0.1:9308", "`HOST:PORT` to serve on")
 	cmd.Flags().StringVar(&o.groups, "groups", "", "only groups whose name this `REGEXP` matches")
 	cmd.Flags().StringVar(&o.cluster, "cluster", "", "put a label cluster with this `NAME` on every series, for one Prometheus that reads several clusters")
@@ -59,11 +59,11 @@ func run(ctx context.Context, a *app.App, o options) error {
 		return err
 	}
 	defer adm.Close()
-	s, err := o.Surveyor(adm, 0)
+	s, err := o.Surveyor(adm, a.Timeout)
 	if err != nil {
 		return err
 	}
-	c := &collector{ctx: ctx, timeout: a.Timeout, share: o.share, pattern: pattern, surveyor: s, flags: &o.Flags}
+	c := &collector{ctx: ctx, timeout: a.Timeout, share: o.share, pattern: pattern, surveyor: s, flags: &o.Flags, note: a.Note}
 	registry := register(c, o.cluster)
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{
@@ -88,13 +88,13 @@ func run(ctx context.Context, a *app.App, o options) error {
 	return nil
 }
 
-// register returns a registry with c. If cluster is not empty, every series gets it as a
-// label.
-func register(c prometheus.Collector, cluster string) *prometheus.Registry {
+// register returns a registry with c. If name is not empty, every series gets it as the
+// label cluster.
+func register(c prometheus.Collector, name string) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	var to prometheus.Registerer = registry
-	if cluster != "" {
-		to = prometheus.WrapRegistererWith(prometheus.Labels{"cluster": cluster}, registry)
+	if name != "" {
+		to = prometheus.WrapRegistererWith(prometheus.Labels{"cluster": name}, registry)
 	}
 	to.MustRegister(c)
 	return registry
@@ -108,12 +108,14 @@ type collector struct {
 	pattern  *regexp.Regexp
 	surveyor *survey.Surveyor
 	flags    *lines.Flags
+	note     func(format string, args ...any) // may be nil
 
-	mu    sync.Mutex // held during a survey, so that other scrapes wait and use its result
-	at    time.Time
-	took  time.Duration
-	ok    bool
-	views []survey.View
+	mu     sync.Mutex // held during a survey, so that other scrapes wait and use its result
+	at     time.Time
+	took   time.Duration
+	groups cover.Reading[[]survey.View]
+	layout cover.Reading[cluster.Layout]
+	logged string // the gaps that were last reported
 }
 
 // Describe sends nothing, because the series depend on the cluster.
@@ -127,28 +129,32 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		c.survey()
 	}
 	e := &emitter{out: out, topics: map[string]bool{}}
-	ok := 0.0
-	if c.ok {
-		ok = 1
-	}
-	e.gauge(surveyOK, ok)
 	e.gauge(surveyed, c.took.Seconds())
 	e.gauge(surveyAge, time.Since(c.at).Seconds())
-	for _, v := range c.views {
-		e.view(v)
-	}
+	e.survey(c.groups, c.layout)
 }
 
-// survey reads every group that can be listed. The others get no series, because old
-// values would look current.
+// survey reads every group that can be listed, and the leaders and replicas. What is not seen
+// gets no series, because old values would look current.
 func (c *collector) survey() {
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(c.ctx, c.timeout)
 	defer cancel()
-	c.views = nil
-	names, err := c.surveyor.Names(ctx)
-	c.ok = err == nil
-	names = slices.DeleteFunc(names, func(name string) bool { return !c.pattern.MatchString(name) })
-	c.views = c.surveyor.ReadAll(ctx, names, c.flags.Options())
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		var err error
+		if c.layout, err = c.surveyor.Reader().Layout(ctx, nil); err != nil {
+			c.layout = cover.Of(cluster.Layout{}, cluster.GapOf("leaders and replicas", err))
+		}
+	})
+	c.groups = c.surveyor.Survey(ctx, survey.Scope{Match: c.pattern.MatchString}, c.flags.Options())
+	reading.Wait()
 	c.at, c.took = time.Now(), time.Since(begin)
+	if gaps := gapsOf(c.groups, c.layout); c.note != nil && gaps.String() != c.logged {
+		if c.logged = gaps.String(); len(gaps) == 0 {
+			c.note("everything is seen again")
+		} else {
+			c.note("%v", app.Undecided(gaps))
+		}
+	}
 }

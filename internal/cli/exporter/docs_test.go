@@ -89,6 +89,11 @@ func TestMonitoringUsesRealSeries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	compat, err := os.ReadFile("compat.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source = append(source, compat...)
 	real := map[string]bool{}
 	for _, m := range regexp.MustCompile(`ours\("([a-z_]+)"`).FindAllSubmatch(source, -1) {
 		real["tidemark_line_"+string(m[1])] = true

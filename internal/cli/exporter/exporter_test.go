@@ -107,14 +107,24 @@ func testSeries(t *testing.T, broker string) {
 		"tidemark_line_partition_stopped_seconds" + ours:                                       61.5,
 		"tidemark_line_verdict{group=ours,partition=0,topic=orders,verdict=UNREAD}":            1,
 		"tidemark_line_verdict{group=foreign,partition=0,topic=orders,verdict=UNCOMMITTED}":    1,
-		"tidemark_survey_ok{}": 1,
+		"tidemark_survey_ok{}":                            1,
+		"tidemark_survey_verdict{verdict=PASS}":           1,
+		"tidemark_group_verdict{group=ours,verdict=PASS}": 1,
+		// More of kafka_exporter.
+		"kafka_consumergroup_lag_sum{consumergroup=foreign,topic=orders}":            20,
+		"kafka_consumergroup_members{consumergroup=foreign}":                         0,
+		"kafka_topic_partition_in_sync_replica{partition=0,topic=orders}":            1,
+		"kafka_topic_partition_under_replicated_partition{partition=0,topic=orders}": 0,
+		// Series of the first release.
+		"tidemark_line_quarantined_records" + ours: 2,
+		"tidemark_line_readings_failed" + ours:     0,
 	} {
 		if got, ok := series[name]; !ok || got != want {
 			t.Errorf("%s = %v %v, want %v", name, got, ok, want)
 		}
 	}
 	// Unknown values have no series.
-	for _, name := range []string{"position", "effect_watermark", "unread_records", "effect_behind_records", "oldest_inflight_age_seconds", "delivered_total", "poll_age_seconds", "partition_stopped_seconds", "readings_failed"} {
+	for _, name := range []string{"position", "effect_watermark", "unread_records", "effect_behind_records", "oldest_inflight_age_seconds", "delivered_total", "poll_age_seconds", "partition_stopped_seconds"} {
 		if v, ok := series["tidemark_line_"+name+foreign]; ok {
 			t.Errorf("%s of a foreign group is %v, want no series", name, v)
 		}
@@ -146,7 +156,7 @@ func testSeries(t *testing.T, broker string) {
 	c.surveyor = survey.New(gone, survey.Options{})
 	c.share, c.timeout = 0, 200*time.Millisecond
 	series = scrape(t, c)
-	if series["tidemark_survey_ok{}"] != 0 || len(series) != 3 {
+	if series["tidemark_survey_ok{}"] != 0 || series["tidemark_survey_verdict{verdict=UNDECIDED}"] != 1 || series["tidemark_survey_gaps{cause=silent}"] == 0 || len(series) != 5 {
 		t.Errorf("after the cluster went: %v", series)
 	}
 }

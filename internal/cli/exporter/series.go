@@ -8,14 +8,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-var (
-	partitionLabels = []string{"group", "topic", "partition"}
-	compatLabels    = []string{"consumergroup", "topic", "partition"}
-)
+var partitionLabels = []string{"group", "topic", "partition"}
 
 func desc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, labels, nil)
@@ -37,9 +36,11 @@ var gauges = []struct {
 	{ours("uncommitted_records", "Offsets from the committed one to the end, or from the log start if there is no commit."), func(l *line.Line) boundary.Offset { return l.Uncommitted }, 1},
 	{ours("effect_behind_records", "Offsets that are read and not done."), func(l *line.Line) boundary.Offset { return l.EffectBehind }, 1},
 	{ours("commit_behind_records", "Offsets that are done and not committed: they would be delivered again."), func(l *line.Line) boundary.Offset { return l.CommitBehind }, 1},
-	{ours("commit_ahead_records", "Offsets that are committed and not done: a restart would skip them."), func(l *line.Line) boundary.Offset { return l.CommitAhead }, 1},
+	{ours("commit_ahead_records", "Offsets from the first that is not done to the committed one: a restart would skip at most so many records."), func(l *line.Line) boundary.Offset { return l.CommitAhead }, 1},
 	{ours("expired_records", "Offsets from the committed one on that retention removed."), func(l *line.Line) boundary.Offset { return l.Expired }, 1},
 	{ours("beyond_end_records", "Offsets that were committed or read beyond the log end: the log was cut."), func(l *line.Line) boundary.Offset { return l.BeyondEnd }, 1},
+	{ours("replaced_records", "Committed offsets that hold other records than the group has read; no series while the leader is that of the commit."), func(l *line.Line) boundary.Offset { return l.Replaced }, 1},
+	{ours("quarantined_records", "Deprecated: use tidemark_line_effects_total. Records that this assignment closed by quarantine."), func(l *line.Line) boundary.Offset { return l.Quarantined }, 1},
 	{ours("unstable_records", "Offsets from the last stable one to the high watermark, behind an open transaction."), func(l *line.Line) boundary.Offset { return l.Unstable }, 1},
 	{ours("unstable_age_seconds", "Age of the transaction that holds the last stable offset back; no series if none holds up the group."), func(l *line.Line) boundary.Offset { return l.UnstableMs }, 1e-3},
 	{ours("assignment_generation", "Group generation, or member epoch, of the last beacon."), func(l *line.Line) boundary.Offset { return l.Generation }, 1},
@@ -55,28 +56,25 @@ func ours(name, help string) *prometheus.Desc {
 }
 
 var (
-	delivered = ours("delivered_total", "Records delivered to the consumer by this assignment.")
-	effects   = desc("tidemark_line_effects_total", "Handler results of this assignment by outcome; quarantined is not done.", append(partitionLabels, "outcome")...)
-	stageAge  = desc("tidemark_line_stage_age_seconds", "Time that the oldest record of a stage has been in it; no series for a stage without records.", append(partitionLabels, "stage")...)
-	pollAge   = ours("poll_age_seconds", "Time from the consumer's last poll to its last beacon.")
-	inFlight  = desc("tidemark_line_inflight", "Records in the consumer's hands, by stage: running, queued, retry.", append(partitionLabels, "stage")...)
-	oldestAge = ours("oldest_inflight_age_seconds", "Time since the oldest record that is not done was delivered.")
-	paused    = desc("tidemark_line_paused", "1 while fetching is held, with the bound that holds it.", append(partitionLabels, "reason")...)
-	left      = ours("left", "1 when the group reads other topics and no longer this one; no series otherwise.")
-	verdict   = desc("tidemark_line_verdict", "1 for each word of the line's verdict; no series for the others.", append(partitionLabels, "verdict")...)
-	heldBy    = desc("tidemark_line_transaction", "1 for the transaction that makes the line UNSTABLE; hanging is true if no coordinator is going to end it.", append(partitionLabels, "transactional_id", "producer_id", "hanging")...)
-	members   = desc("tidemark_group_members", "Members of the group.", "group")
-	unread    = desc("tidemark_group_read_failed", "1 when the group could not be read in this survey.", "group")
-	problems  = ours("readings_failed", "Readings of the line that failed in this survey; no series for none.")
-	surveyed  = desc("tidemark_survey_seconds", "How long the survey behind this scrape took.")
-	surveyAge = desc("tidemark_survey_age_seconds", "How old the survey behind this scrape is.")
-	surveyOK  = desc("tidemark_survey_ok", "1 when all brokers told their groups.")
-
-	// The four series of kafka_exporter, with its names and labels.
-	compatBehind  = desc("kafka_consumergroup_lag", "Compatible with kafka_exporter: high watermark minus committed offset, not below 0. It mixes unread, unfinished and uncommitted records: prefer tidemark_line_*.", compatLabels...)
-	compatCurrent = desc("kafka_consumergroup_current_offset", "Compatible with kafka_exporter: committed offset.", compatLabels...)
-	compatEnd     = desc("kafka_topic_partition_current_offset", "Compatible with kafka_exporter: high watermark.", "topic", "partition")
-	compatStart   = desc("kafka_topic_partition_oldest_offset", "Compatible with kafka_exporter: log start.", "topic", "partition")
+	delivered     = ours("delivered_total", "Records delivered to the consumer by this assignment.")
+	effects       = desc("tidemark_line_effects_total", "Handler results of this assignment by outcome; quarantined is not done.", append(partitionLabels, "outcome")...)
+	stageAge      = desc("tidemark_line_stage_age_seconds", "Time that the oldest record of a stage has been in it; no series for a stage without records.", append(partitionLabels, "stage")...)
+	pollAge       = ours("poll_age_seconds", "Time from the consumer's last poll to its last beacon.")
+	inFlight      = desc("tidemark_line_inflight", "Records in the consumer's hands, by stage: running, queued, retry.", append(partitionLabels, "stage")...)
+	oldestAge     = ours("oldest_inflight_age_seconds", "Time since the oldest record that is not done was delivered.")
+	paused        = desc("tidemark_line_paused", "1 while fetching is held, with the bound that holds it.", append(partitionLabels, "reason")...)
+	left          = ours("left", "1 when the group reads other topics and no longer this one; no series otherwise.")
+	verdict       = desc("tidemark_line_verdict", "1 for each word of the line's verdict; no series for the others.", append(partitionLabels, "verdict")...)
+	heldBy        = desc("tidemark_line_transaction", "1 for the transaction that makes the line UNSTABLE; hanging is true if no coordinator is going to end it.", append(partitionLabels, "transactional_id", "producer_id", "hanging")...)
+	members       = desc("tidemark_group_members", "Members of the group.", "group")
+	unread        = desc("tidemark_group_read_failed", "1 when the group could not be read in this survey.", "group")
+	problems      = ours("readings_failed", "Readings of the line that failed in this survey.")
+	surveyed      = desc("tidemark_survey_seconds", "How long the survey behind this scrape took.")
+	surveyAge     = desc("tidemark_survey_age_seconds", "How old the survey behind this scrape is.")
+	surveyOK      = desc("tidemark_survey_ok", "1 when the list of groups is known to be complete.")
+	surveyVerdict = desc("tidemark_survey_verdict", "1 for the verdict on all groups: PASS, FAIL or UNDECIDED, as of \"tidemark lines\".", "verdict")
+	groupVerdict  = desc("tidemark_group_verdict", "1 for the verdict on the group: PASS, FAIL or UNDECIDED, as of \"tidemark lines GROUP\".", "group", "verdict")
+	surveyGaps    = desc("tidemark_survey_gaps", "Things that this survey did not see, by cause; no series for none. The log of the exporter names them.", "cause")
 )
 
 // emitter sends the series of one survey. It sends a series that several groups share
@@ -114,12 +112,47 @@ func (e *emitter) counter(d *prometheus.Desc, v boundary.Offset, labels ...strin
 	}
 }
 
-func (e *emitter) view(v survey.View) {
-	failed := 0.0
-	if v.Error != "" {
-		failed = 1
+// one returns 1 for true and 0 for false.
+func one(is bool) float64 {
+	if is {
+		return 1
 	}
-	e.gauge(unread, failed, v.Group)
+	return 0
+}
+
+// gapsOf returns what a survey and the layout lack, each once.
+func gapsOf(groups cover.Reading[[]survey.View], layout cover.Reading[cluster.Layout]) cover.Gaps {
+	gaps := groups.Gaps()
+	for _, g := range layout.Gaps() {
+		if !slices.Contains(gaps, g) {
+			gaps = append(gaps, g)
+		}
+	}
+	return gaps
+}
+
+func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Reading[cluster.Layout]) {
+	e.gauge(surveyOK, one(len(survey.Unlisted(groups)) == 0))
+	e.gauge(surveyVerdict, 1, string(survey.Judge(groups).Outcome()))
+	causes := map[cover.Cause]float64{}
+	for _, g := range gapsOf(groups, layout) {
+		causes[g.Cause]++
+	}
+	for cause, n := range causes {
+		e.gauge(surveyGaps, n, string(cause))
+	}
+	views, _ := groups.Seen()
+	for i := range views {
+		e.view(&views[i])
+	}
+	seen, _ := layout.Seen()
+	e.compatLayout(seen)
+}
+
+func (e *emitter) view(v *survey.View) {
+	e.gauge(unread, one(v.Error != ""), v.Group)
+	e.gauge(groupVerdict, 1, v.Group, string(v.Verdict().Outcome()))
+	e.compatGroup(v)
 	if n, ok := v.Members.Get(); ok {
 		e.gauge(members, float64(n), v.Group)
 	}
@@ -136,9 +169,7 @@ func (e *emitter) line(l *line.Line) {
 			e.gauge(g.desc, float64(v)*g.scale, labels...)
 		}
 	}
-	if len(l.Problems) > 0 {
-		e.gauge(problems, float64(len(l.Problems)), labels...)
-	}
+	e.gauge(problems, float64(len(l.Problems)), labels...)
 	if l.Left {
 		e.gauge(left, 1, labels...)
 	}
@@ -181,31 +212,5 @@ func (e *emitter) inFlight(l *line.Line, labels []string) {
 	}
 	if l.Paused != "" {
 		e.gauge(paused, 1, append(labels[:3:3], l.Paused)...)
-	}
-}
-
-func (e *emitter) compat(l *line.Line, partition string) {
-	committed, hasCommitted := l.Committed.Get()
-	if hasCommitted {
-		e.gauge(compatCurrent, float64(committed), l.Group, l.Topic, partition)
-	}
-	if n, ok := l.HighWatermark.Minus(l.Committed); ok {
-		// Expired records cannot be consumed any more and have their own series, so do
-		// not count them here.
-		if inLog, ok := l.HighWatermark.Minus(l.LogStart); ok {
-			n = min(n, inLog)
-		}
-		e.gauge(compatBehind, float64(max(0, n)), l.Group, l.Topic, partition)
-	}
-	key := l.Topic + "/" + partition
-	if e.topics[key] {
-		return
-	}
-	e.topics[key] = true
-	if v, ok := l.HighWatermark.Get(); ok {
-		e.gauge(compatEnd, float64(v), l.Topic, partition)
-	}
-	if v, ok := l.LogStart.Get(); ok {
-		e.gauge(compatStart, float64(v), l.Topic, partition)
 	}
 }

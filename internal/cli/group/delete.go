@@ -28,7 +28,7 @@ func deleteCommand(a *app.App) *cobra.Command {
 }
 
 func remove(cmd *cobra.Command, a *app.App, names []string, yes bool) error {
-	adm, err := a.Admin(cmd.Context())
+	adm, err := connect(cmd.Context(), a)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ type description struct {
 }
 
 func describe(cmd *cobra.Command, a *app.App, names []string) error {
-	adm, err := a.Admin(cmd.Context())
+	adm, err := connect(cmd.Context(), a)
 	if err != nil {
 		return err
 	}
@@ -58,10 +58,13 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 			return err
 		}
 	}
-	return cmp.Or(failed, unread(rows))
+	if failed != nil {
+		return failed
+	}
+	return unread(ctx, adm, rows)
 }
 
-func read(ctx context.Context, adm *app.Admin, name string) (description, error) {
+func read(ctx context.Context, adm *client, name string) (description, error) {
 	v, err := load(ctx, adm, name)
 	if err != nil {
 		return description{}, err

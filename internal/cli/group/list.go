@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
 type listOptions struct {
@@ -30,7 +29,7 @@ func listCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// The values that brokers know. For any other value they return an empty list.
+// The values that brokers know.
 var (
 	groupTypes  = []string{"classic", "consumer", "share", "streams"}
 	groupStates = []string{"Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "NotReady", "Dead"}
@@ -45,11 +44,16 @@ func (o listOptions) check() error {
 
 func oneOf(flag string, given, known []string) error {
 	for _, g := range given {
-		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, g) }) {
+		if !among(g, known) {
 			return app.Usage("%s is %q; it can be %s", flag, g, strings.Join(known, ", "))
 		}
 	}
 	return nil
+}
+
+// among reports whether a value is one of some, in any case. None stands for all.
+func among(value string, some []string) bool {
+	return len(some) == 0 || slices.ContainsFunc(some, func(s string) bool { return strings.EqualFold(s, value) })
 }
 
 type listed struct {
@@ -64,21 +68,25 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 	if err := o.check(); err != nil {
 		return err
 	}
-	adm, err := a.Admin(cmd.Context())
+	adm, err := connect(cmd.Context(), a)
 	if err != nil {
 		return err
 	}
 	defer adm.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	groups, missing := survey.List(ctx, adm.Client, o.types, o.states...)
-	if missing != nil && len(groups) == 0 {
-		return app.Explain(missing, "", "list groups")
+	reading, err := adm.reader.Groups(ctx)
+	if err != nil {
+		return app.Explain(err, "", "list groups")
 	}
+	groups, gaps := reading.Seen()
 	out := []listed{}
 	table := app.NewTable("GROUP", "TYPE", "STATE", "PROTOCOL TYPE", ">COORDINATOR")
-	for _, g := range groups.Sorted() {
-		row := listed{g.Group, strings.ToLower(g.GroupType), g.ProtocolType, g.State, g.Coordinator}
+	for _, g := range groups {
+		if !among(cmp.Or(g.Type, "classic"), o.types) || !among(g.State, o.states) {
+			continue
+		}
+		row := listed{g.Name, strings.ToLower(g.Type), g.ProtocolType, g.State, g.Coordinator}
 		out = append(out, row)
 		table.Row(row.Group, cmp.Or(row.Type, "-"), cmp.Or(row.State, "-"), cmp.Or(row.ProtocolType, "-"), row.Coordinator)
 	}
@@ -87,13 +95,13 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 		if err := a.Emit(out); err != nil {
 			return err
 		}
-	case table.Len() == 0:
-		a.Note("no groups")
-	default:
+	case table.Len() > 0:
 		a.Print(table)
+	case len(gaps) == 0:
+		a.Note("no groups")
 	}
-	if missing != nil {
-		return app.Inconclusive("%w", missing)
+	if len(gaps) > 0 {
+		return app.Undecided(gaps)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,7 +23,7 @@ func membersCommand(a *app.App) *cobra.Command {
 }
 
 func members(cmd *cobra.Command, a *app.App, group string) error {
-	adm, err := a.Admin(cmd.Context())
+	adm, err := connect(cmd.Context(), a)
 	if err != nil {
 		return err
 	}
@@ -56,6 +57,9 @@ func members(cmd *cobra.Command, a *app.App, group string) error {
 		t.Row(m.ID, instance, cmp.Or(m.Client, "-"), cmp.Or(m.Host, "-"), m.Protocol, epoch, m.State, n, assigned(m.Assigned))
 	}
 	a.Print(t)
+	if slices.ContainsFunc(v.Members, groups.Member.Unobserved) {
+		a.Printf("note: a static member that has ended stays in this list, and keeps its partitions, until its session.timeout.ms has passed\n")
+	}
 	return nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -38,7 +38,7 @@ func offsetsCommand(a *app.App) *cobra.Command {
 }
 
 func showOffsets(parent context.Context, a *app.App, group string) error {
-	adm, err := a.Admin(parent)
+	adm, err := connect(parent, a)
 	if err != nil {
 		return err
 	}
@@ -72,13 +72,13 @@ func showOffsets(parent context.Context, a *app.App, group string) error {
 	default:
 		a.Print(t)
 	}
-	return unread(rows)
+	return unread(ctx, adm, rows)
 }
 
 // deleteOffsets deletes the commits of topics that no member reads. The coordinator
 // refuses to delete others (KIP-496).
 func deleteOffsets(parent context.Context, a *app.App, group string, specs []string, yes bool) error {
-	adm, err := a.Admin(parent)
+	adm, err := connect(parent, a)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func deleteOffsets(parent context.Context, a *app.App, group string, specs []str
 // refusedOr explains an error. If the group has members, the exit code is that of a
 // refusal.
 func refusedOr(err error, format string, args ...any) error {
-	return refused(attempt.Failed(err, format, args...))
+	return refused(cluster.Failed(err, format, args...))
 }
 
 func refused(err error) error {

@@ -5,11 +5,27 @@ import (
 	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 )
 
-// unread returns an error if some rows could not be read completely.
-func unread(rows []groups.Position) error {
+// client changes groups, and has the reader for them.
+type client struct {
+	*app.Admin
+	reader *cluster.Reader
+}
+
+func connect(ctx context.Context, a *app.App) (*client, error) {
+	adm, err := a.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &client{adm, cluster.New(adm.Raw, a.Timeout)}, nil
+}
+
+// unread returns an error if some rows could not be read completely, or the cluster may have
+// left some out.
+func unread(ctx context.Context, adm *client, rows []groups.Position) error {
 	n, first := 0, ""
 	for _, r := range rows {
 		if r.Unread {
@@ -20,6 +36,9 @@ func unread(rows []groups.Position) error {
 	}
 	switch n {
 	case 0:
+		if gaps := adm.reader.HiddenTopics(ctx, nil); len(gaps) > 0 {
+			return app.Undecided(gaps)
+		}
 		return nil
 	case 1:
 		return app.Inconclusive("not read: %s", first)
@@ -36,8 +55,8 @@ func number(n *int64) any {
 }
 
 // load describes a group of either type.
-func load(ctx context.Context, adm *app.Admin, name string) (groups.View, error) {
-	v, err := groups.Load(ctx, adm.Raw, name)
+func load(ctx context.Context, adm *client, name string) (groups.View, error) {
+	v, err := groups.Load(ctx, adm.reader, name)
 	if err != nil {
 		return v, app.From(err)
 	}
@@ -45,8 +64,8 @@ func load(ctx context.Context, adm *app.Admin, name string) (groups.View, error)
 }
 
 // positions returns where a group is in each partition.
-func positions(ctx context.Context, adm *app.Admin, v groups.View) ([]groups.Position, error) {
-	rows, err := groups.Positions(ctx, adm.Raw, v)
+func positions(ctx context.Context, adm *client, v groups.View) ([]groups.Position, error) {
+	rows, err := groups.Positions(ctx, adm.reader, v)
 	if err != nil {
 		return nil, app.From(err)
 	}

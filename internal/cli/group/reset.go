@@ -52,7 +52,7 @@ func reset(parent context.Context, a *app.App, group string, o resetOptions) err
 	if len(o.topics) == 0 && !o.allTopics {
 		return app.Usage("say which topics").Fix("add --topic TOPIC or --all-topics")
 	}
-	adm, err := a.Admin(parent)
+	adm, err := connect(parent, a)
 	if err != nil {
 		return err
 	}
@@ -68,12 +68,12 @@ func reset(parent context.Context, a *app.App, group string, o resetOptions) err
 	if v.Active() && o.execute {
 		return active(v)
 	}
-	moves, err := groups.Plan(ctx, adm.Raw, v, o.topics, to)
+	moves, err := groups.Plan(ctx, adm.reader, v, o.topics, to)
 	if err != nil {
 		return app.From(err)
 	}
 	if o.execute {
-		if err := groups.Reset(ctx, adm.Raw, group, moves); err != nil {
+		if err := groups.Reset(ctx, adm.reader, group, moves); err != nil {
 			return refused(err)
 		}
 	}

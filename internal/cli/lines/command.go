@@ -40,15 +40,18 @@ With --format json and in the metrics of "tidemark exporter", every partition ha
   WORKING n        n records are in hand, all young, none failed
   EFFECT-BEHIND n  n offsets are read and not done
   COMMIT-BEHIND n  n offsets are done and would be delivered again
-  COMMIT-AHEAD n   n offsets are committed and not done: a restart would skip them
+  COMMIT-AHEAD n   at most n records are committed and not done: a restart would skip them
   STALLED at x     the record at x is not done, or not committed, for long, and holds the rest
+  DESERTED n       n offsets have waited for long, and the members of the group have gone
+  TOO-SLOW n       n offsets wait, the oldest for --behind-after, and the group does not catch up
   EXPIRED n        retention removed n offsets that were not committed
   BEYOND-END n     n more offsets were committed or read than the log has: it was cut, or the topic made again
+  REPLACED n       n committed offsets hold other records than the group has read: the log was cut and has grown again
   UNSTABLE n       n offsets are behind an old open transaction, which read_committed cannot pass
   UNKNOWN          a reading failed
 
-With --once the exit code is 2 when a partition is BEYOND-END, COMMIT-AHEAD, EXPIRED, STALLED or UNSTABLE with an age,
-else 3 when a reading failed.`,
+With --once the exit code is 2 when a partition is BEYOND-END, REPLACED, COMMIT-AHEAD, EXPIRED, STALLED, DESERTED,
+TOO-SLOW, or UNSTABLE with an age. Otherwise it is 3 when something was not seen, and the message names it.`,
 		Example: "  tidemark lines\n  tidemark lines billing --once --format json\n  tidemark lines billing --effects sqlite:billing.db\n" +
 			"  tidemark lines billing --effects postgres://db/app --effects-query \"SELECT topic, partition, max(done)+1 AS effect FROM progress GROUP BY 1, 2\"",
 		Args:              cobra.MaximumNArgs(1),
@@ -63,7 +66,7 @@ else 3 when a reading failed.`,
 			return run(cmd.Context(), a, group, o)
 		},
 	}
-	o.Bind(cmd)
+	o.BindWithPace(cmd)
 	cmd.Flags().BoolVar(&o.once, "once", false, "read once, print and end with an exit code")
 	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "time between two readings; with it, output into a pipe goes on too")
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "only these topics")
@@ -108,15 +111,7 @@ func once(ctx context.Context, r *reader) error {
 	if err != nil {
 		return err
 	}
-	if r.a.JSON() {
-		err = r.a.Emit(all)
-	} else {
-		show(r.a, all, r.group != "")
-	}
-	if err != nil {
-		return err
-	}
-	return conclude(all, r.o.given)
+	return conclude(r.a, all, app.Ending{JSON: all, Text: func() { show(r.a, all, r.group != "") }}, r.o.given)
 }
 
 // follow prints a reading again and again, for a file or another program.

@@ -1,6 +1,7 @@
 package lines
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
@@ -8,53 +9,31 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
-// conclude returns the error for the exit code. Lines that need attention come first,
-// then those that could not be read. The command in the hint gets the flags in given.
-func conclude(all reading, given string) error {
-	var attention, unknown findings
-	if all.Missing != "" {
-		unknown.add(all.Missing, "cluster describe")
-	}
+// conclude prints a reading and returns the error for its exit code. That names the first line
+// that needs attention or is unknown, and the command that explains it, with the flags in given.
+func conclude(a *app.App, all reading, end app.Ending, given string) error {
+	end.Verdict = all.verdict
+	more, unknown := 0, ""
 	for _, v := range all.Groups {
-		if v.Error != "" {
-			unknown.add(v.Group+" was not read", "group describe "+words.Shell(v.Group))
-		}
 		for _, l := range v.Lines {
 			name := fmt.Sprintf("%s %s/%d", words.Shell(l.Group), l.Topic, l.Partition)
+			why := `see "tidemark why ` + name + given + `"`
 			switch {
+			case l.Verdict.NeedsAttention() && end.Finding == "":
+				end.Finding, end.Fix = name+": "+l.Summary().String(), why
 			case l.Verdict.NeedsAttention():
-				attention.add(name+": "+l.Summary().String(), "why "+name+given)
-			case l.Verdict.Has(line.Unknown):
-				unknown.add(name+": "+l.Summary().String(), "why "+name+given)
+				more++
+			case l.Verdict.Has(line.Unknown) && unknown == "":
+				unknown = why
 			}
 		}
 	}
-	switch {
-	case attention.count > 0:
-		return attention.fix(app.Finding("%v", attention))
-	case unknown.count > 0:
-		return unknown.fix(app.Inconclusive("%v", unknown))
+	if more > 0 {
+		end.Finding += fmt.Sprintf(", and %d more", more)
 	}
-	return nil
-}
-
-// findings counts problems. It shows the first one, and the command that explains it.
-type findings struct {
-	count       int
-	first, more string
-}
-
-func (f *findings) add(text, more string) {
-	if f.count++; f.count == 1 {
-		f.first, f.more = text, more
+	err := a.End(end)
+	if e, ok := errors.AsType[*app.Error](err); ok && e.Code == app.ExitInconclusive && e.Hint == "" {
+		return e.Fix("%s", unknown)
 	}
+	return err
 }
-
-func (f findings) String() string {
-	if f.count == 1 {
-		return f.first
-	}
-	return fmt.Sprintf("%s, and %d more", f.first, f.count-1)
-}
-
-func (f findings) fix(e *app.Error) *app.Error { return e.Fix("see \"tidemark %s\"", f.more) }

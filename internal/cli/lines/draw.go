@@ -2,10 +2,8 @@ package lines
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -72,7 +70,7 @@ func (m *model) view() []row {
 		for i := range r.pieces {
 			p := &r.pieces[i]
 			p.x = max(0, p.x)
-			p.text = clip(p.text, m.width-p.x)
+			p.text = clip(words.Name(p.text), m.width-p.x)
 		}
 	}
 	return rows
@@ -126,6 +124,8 @@ func (m *model) table() []row {
 		return message("waiting for group " + m.group + ": it has no commits and no members yet")
 	case m.readAt.IsZero():
 		return message("reading ...")
+	case len(m.all.Groups) == 0 && m.all.Missing != "":
+		return message("no group was seen")
 	case len(m.all.Groups) == 0:
 		return message("no group has committed an offset")
 	case len(entries) == 0:
@@ -154,21 +154,17 @@ func (m *model) entry(e *entry, bar, where int) row {
 	switch {
 	case e.title != nil:
 		v := e.title.view
-		group := clip(printable(v.Group), m.width/2)
+		group := clip(words.Name(v.Group), m.width/2)
 		after := len([]rune(group)) + 3
 		r.add(1, group, bold)
-		if v.Error != "" {
-			r.add(after, "not read: "+v.Error, warning)
-		} else {
-			r.add(after, fit(e.title.sum, m.width-after-1), styleOf(e.title.sum.Level))
-		}
+		r.add(after, fit(e.title.sum, m.width-after-1), styleOf(e.title.sum.Level))
 	case e.item != nil:
 		r.add(1, "●", styleOf(e.item.sum.Level))
 		r.add(3, fit(e.item.sum, verdict), plain)
 		r.add(4+verdict, clip(name(e.item.line), where), plain)
 		r.pieces = append(r.pieces, drawBar(e.item.line, m.width-bar-1, bar, e.scale)...)
 	case len(e.groups) > 0:
-		r.add(1, words.Of(len(e.groups), "group")+" up to date: "+printable(strings.Join(e.groups, ", ")), good)
+		r.add(1, words.Of(len(e.groups), "group")+" up to date: "+words.Name(strings.Join(e.groups, ", ")), good)
 	default:
 		r.add(3, fmt.Sprintf("%s: %s", words.Of(e.count, "more partition"), e.folded), dim)
 	}
@@ -250,12 +246,12 @@ func (m *model) legend(entries []entry) row {
 func (m *model) whyRows() []row {
 	w := m.why
 	if w.lines == nil {
-		return message(fmt.Sprintf("reading %s %s/%d ...", printable(w.partition.group), w.partition.topic, w.partition.partition))
+		return message(fmt.Sprintf("reading %s %s/%d ...", words.Name(w.partition.group), w.partition.topic, w.partition.partition))
 	}
 	var rows []row
 	var wrapped []string
 	for _, text := range w.lines {
-		wrapped = append(wrapped, wrap(printable(text), m.width-4)...)
+		wrapped = append(wrapped, wrap(words.Name(text), m.width-4)...)
 	}
 	for i, text := range wrapped[min(w.top, len(wrapped)):] {
 		var r row
@@ -315,18 +311,4 @@ func clip(text string, width int) string {
 		return text
 	}
 	return string(runes[:width-1]) + "…"
-}
-
-// printable replaces characters that would change the terminal. Anybody who can commit can
-// choose the name of a group.
-func printable(text string) string {
-	if !slices.ContainsFunc([]rune(text), func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return text
-	}
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return '�'
-	}, text)
 }

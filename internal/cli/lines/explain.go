@@ -16,7 +16,7 @@ import (
 func Explanation(ans survey.Answer) []string {
 	l := &ans.Line
 	if len(l.Verdict) == 0 {
-		return nil
+		return []string{"not seen: " + ans.Verdict.Gaps().String()}
 	}
 	out := []string{
 		fmt.Sprintf("%s %s/%d: %s", l.Group, l.Topic, l.Partition, l.Summary()),
@@ -48,8 +48,15 @@ func Explanation(ans survey.Answer) []string {
 	for _, m := range ans.Moves {
 		add("what moves it: %s", m)
 	}
-	if l.NotReported != "" {
+	switch {
+	case l.NotReported == "":
+	case l.Effect.Present():
+		add("not reported: %s", l.NotReported)
+	default:
 		add("not reported: %s; --effects names where it is stored", l.NotReported)
+	}
+	for _, g := range ans.Elsewhere {
+		add("not seen: %s", g)
 	}
 	return out
 }

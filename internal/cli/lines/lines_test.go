@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -73,6 +74,9 @@ func golden(t *testing.T, name, got string) {
 // unknown one, and that neither returns 0.
 func TestConclude(t *testing.T) {
 	v := view()
+	end := func(views []survey.View, unlisted ...cover.Gap) error {
+		return conclude(&app.App{}, readingOf(survey.Covering(views, unlisted...)), app.Ending{}, " -b b:1")
+	}
 	of := func(lines ...int) []survey.View {
 		w := survey.View{Group: "billing"}
 		for _, i := range lines {
@@ -88,9 +92,9 @@ func TestConclude(t *testing.T) {
 		{of(1), app.ExitPass, ""}, {of(1, 4), app.ExitPass, ""}, // what is not reported is no failure
 		{of(2, 0, 1), app.ExitFinding, `see "tidemark why billing orders/0 -b b:1"`},
 		{of(3, 1), app.ExitInconclusive, `see "tidemark why billing orders/3 -b b:1"`},
-		{[]survey.View{{Group: "gone", Error: "no coordinator"}}, app.ExitInconclusive, `see "tidemark group describe gone"`}, {nil, app.ExitPass, ""},
+		{[]survey.View{{Group: "gone", Error: "no coordinator"}}, app.ExitInconclusive, ""}, {nil, app.ExitPass, ""},
 	} {
-		err := conclude(reading{Groups: c.views}, " -b b:1")
+		err := end(c.views)
 		if got := app.Code(err); got != c.want {
 			t.Errorf("%+v: code %d, want %d", c.views, got, c.want)
 		}
@@ -101,11 +105,12 @@ func TestConclude(t *testing.T) {
 	}
 
 	// Healthy lines prove nothing while a broker's groups are missing. A finding still counts.
-	const missing = "broker 2 did not list its groups"
-	if err := conclude(reading{Groups: of(1), Missing: missing}, ""); app.Code(err) != app.ExitInconclusive || !strings.Contains(err.Error(), missing) {
+	const missing = "the groups of broker 2"
+	gap := cover.Gap{Cause: cover.Silent, What: missing, Why: "no answer"}
+	if err := end(of(1), gap); app.Code(err) != app.ExitInconclusive || !strings.Contains(err.Error(), missing) {
 		t.Errorf("with groups missing: code %d, %v", app.Code(err), err)
 	}
-	if err := conclude(reading{Groups: of(0), Missing: missing}, ""); app.Code(err) != app.ExitFinding {
+	if err := end(of(0), gap); app.Code(err) != app.ExitFinding {
 		t.Errorf("with a finding and groups missing: code %d, %v", app.Code(err), err)
 	}
 }

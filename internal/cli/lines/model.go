@@ -95,7 +95,7 @@ func (m *model) refresh() {
 	groups := m.groups()
 	for i := range groups {
 		g := &groups[i]
-		if m.group == "" && !m.unfolded && m.filter == "" && g.sum.Level == line.Good && g.view.Error == "" {
+		if m.group == "" && !m.unfolded && m.filter == "" && g.sum.Level == line.Good {
 			name := g.view.Group
 			if g.sum.Detail != "" {
 				name += " (" + g.sum.Detail + ")"
@@ -138,14 +138,14 @@ func (m *model) groups() []group {
 	var out []group
 	for i := range m.all.Groups {
 		v := &m.all.Groups[i]
-		lines := v.Lines
+		shown := *v
 		if m.filter != "" && !strings.Contains(v.Group, m.filter) {
-			lines = slices.DeleteFunc(slices.Clone(lines), func(l line.Line) bool { return !strings.Contains(name(&l), m.filter) })
-			if len(lines) == 0 {
+			shown.Lines = slices.DeleteFunc(slices.Clone(v.Lines), func(l line.Line) bool { return !strings.Contains(name(&l), m.filter) })
+			if len(shown.Lines) == 0 {
 				continue
 			}
 		}
-		g := group{view: v, sum: line.Summarize(lines)}
+		g, lines := group{view: v, sum: shown.Summary()}, shown.Lines
 		for j := range lines {
 			g.items = append(g.items, item{&lines[j], lines[j].Summary()})
 			g.waiting += waiting(&lines[j])

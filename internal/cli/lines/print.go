@@ -27,9 +27,9 @@ func show(a *app.App, all reading, whole bool) {
 		}
 		gap = long
 		a.PrintLines(text.String())
-		silent = silent || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.NotReported != "" })
+		silent = silent || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.NotReported != "" && !l.Effect.Present() })
 	}
-	if silent {
+	if silent && !slices.ContainsFunc(all.Groups, hasSource) {
 		a.Printf("\n%s\n", notReported)
 	}
 	if all.Missing != "" {
@@ -39,14 +39,16 @@ func show(a *app.App, all reading, whole bool) {
 	}
 }
 
+// hasSource reports whether a source of effects has told something about a group.
+func hasSource(v survey.View) bool {
+	return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.EffectSource == "effects" })
+}
+
 // byUrgency returns the groups with the worst first.
 func byUrgency(groups []survey.View) []survey.View {
 	var levels [line.Bad + 1][]survey.View
 	for _, v := range groups {
-		level := line.Warning
-		if v.Error == "" {
-			level = line.Summarize(v.Lines).Level
-		}
+		level := v.Summary().Level
 		levels[line.Bad-level] = append(levels[line.Bad-level], v)
 	}
 	return slices.Concat(levels[:]...)
@@ -60,7 +62,7 @@ func showView(a *app.App, v survey.View, whole bool) {
 		a.Printf("%s: not read: %s\n", v.Group, v.Error)
 		return
 	}
-	a.Printf("%s: %s (%s)\n", v.Group, line.Summarize(v.Lines), state(v))
+	a.Printf("%s: %s (%s)\n", v.Group, v.Summary(), state(v))
 	lines := slices.Clone(v.Lines)
 	line.Sort(lines)
 	quiet := slices.IndexFunc(lines, func(l line.Line) bool { return l.Summary().Level < line.Warning })
@@ -75,7 +77,7 @@ func showView(a *app.App, v survey.View, whole bool) {
 		a.Printf("  no member reads %s any more\n", topic)
 	}
 	for _, p := range problems(v.Lines) {
-		a.Printf("  a reading failed: %s\n", p)
+		a.Printf("  not seen: %s\n", p)
 	}
 }
 
@@ -108,6 +110,7 @@ func showLines(a *app.App, lines []line.Line) {
 		{">READ", func(l *line.Line) string { return reported(l.Position) }, func(l *line.Line) bool { return l.Position.Present() && !l.Stopped() }},
 		{">END", func(l *line.Line) string { return read(l.HighWatermark) }, nil},
 		{">QUARANTINED", func(l *line.Line) string { return reported(l.Quarantined) }, func(l *line.Line) bool { n, _ := l.Quarantined.Get(); return n > 0 }},
+		{">IN-QUARANTINE", inQuarantine, func(l *line.Line) bool { return l.Ledger != nil && l.Ledger.InQuarantine > 0 }},
 		{"VERDICT", func(l *line.Line) string { return l.Summary().String() }, nil},
 	}
 	var titles []string
@@ -130,7 +133,7 @@ func showLines(a *app.App, lines []line.Line) {
 	}
 	a.Print(t)
 	if slices.Contains(titles, ">QUARANTINED") {
-		a.Printf("  QUARANTINED includes redriven records; \"tidemark quarantine list\" has the rest\n")
+		a.Printf("  QUARANTINED counts since the last assignment, redriven records too; \"tidemark quarantine list\" has what waits\n")
 	}
 }
 
@@ -148,6 +151,13 @@ func reported(o boundary.Offset) string {
 		return "not reported"
 	}
 	return o.String()
+}
+
+func inQuarantine(l *line.Line) string {
+	if l.Ledger == nil {
+		return "not reported"
+	}
+	return words.Count(l.Ledger.InQuarantine)
 }
 
 func committed(l *line.Line) string {

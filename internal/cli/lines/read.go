@@ -3,17 +3,33 @@ package lines
 import (
 	"context"
 	"errors"
+	"strings"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
-	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // reading contains all groups at one time.
 type reading struct {
+	app.Judged
 	Groups []survey.View `json:"groups"`
-	// Missing tells which brokers did not return their groups.
+	// Missing tells why there may be more groups.
 	Missing string `json:"missing,omitempty"`
+
+	verdict cover.Verdict
+}
+
+func readingOf(r cover.Reading[[]survey.View]) reading {
+	all := reading{verdict: survey.Judge(r)}
+	all.Judged = app.JudgedBy(all.verdict)
+	all.Groups, _ = r.Seen()
+	if gaps := survey.Unlisted(r); len(gaps) > 0 {
+		all.Missing = "some groups may be missing: " + gaps.String()
+	}
+	return all
 }
 
 // errNoGroup means that the group which was asked for has no commits and no members.
@@ -27,58 +43,40 @@ type reader struct {
 	o        options
 }
 
-// read reads all groups. done is called while it works; see survey.ReadEach.
+// read reads all groups, and calls done while it works.
 func (r *reader) read(ctx context.Context, done func(n, of int)) (reading, error) {
-	names, missing, err := r.names(ctx)
-	if err != nil {
-		return reading{}, err
+	scope := survey.Scope{Topics: r.o.topics, Progress: done}
+	if r.group != "" {
+		scope.Groups, scope.AllEffects = []string{r.group}, true
 	}
-	views := r.surveyor.ReadEach(ctx, names, r.o.Options(), func(n int) { done(n, len(names)) })
-	if r.group != "" && views[0].Err != nil {
-		return reading{}, app.Explain(views[0].Err, "", "group %s", r.group)
+	var all reading
+	if r.o.once {
+		all = readingOf(r.surveyor.Settle(ctx, scope, r.o.Options(), Waiting(r.a)))
+	} else {
+		all = readingOf(r.surveyor.Survey(ctx, scope, r.o.Options()))
 	}
-	if r.group != "" && len(views[0].Lines) == 0 {
-		e := app.Failed("group %s: %w", r.group, errNoGroup)
+	if ctx.Err() != nil {
+		return reading{}, ctx.Err()
+	}
+	if r.group != "" && len(all.Groups[0].Lines) == 0 && len(all.Gaps) == 0 {
+		e := app.Failed("group %s: %w%s", r.group, errNoGroup, inTopics(r.o.topics))
 		return reading{}, e.Fix("see \"tidemark lines\" for all groups, or watch for it without --once")
 	}
-	kept := views[:0]
-	for _, v := range views {
-		some := len(v.Lines) > 0
-		v.Lines = only(v.Lines, r.o.topics)
-		if r.group != "" || len(v.Lines) > 0 || !some { // other groups have nothing to do with the topics
-			kept = append(kept, v)
-		}
-	}
-	return reading{kept, missing}, nil
+	return all, nil
 }
 
-func (r *reader) names(ctx context.Context) (names []string, missing string, err error) {
-	if r.group != "" {
-		return []string{r.group}, "", nil
-	}
-	ctx, cancel := r.a.Request(ctx)
-	defer cancel()
-	names, err = r.surveyor.Names(ctx)
-	switch {
-	case err != nil && len(names) == 0:
-		return nil, "", app.Explain(err, "", "list groups")
-	case err != nil:
-		missing = err.Error()
-	}
-	return names, missing, nil
-}
-
-func only(lines []line.Line, topics []string) []line.Line {
+func inTopics(topics []string) string {
 	if len(topics) == 0 {
-		return lines
+		return ""
 	}
-	var out []line.Line
-	for _, l := range lines {
-		for _, t := range topics {
-			if l.Topic == t {
-				out = append(out, l)
-			}
+	return " in " + strings.Join(topics, ", ")
+}
+
+// Waiting returns a function that tells somebody at a terminal why a command takes its time.
+func Waiting(a *app.App) func(time.Duration) {
+	return func(d time.Duration) {
+		if a.Watched {
+			a.Note("old records wait; watching for %s whether their group catches up", words.Time(d))
 		}
 	}
-	return out
 }

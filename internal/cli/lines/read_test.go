@@ -51,7 +51,7 @@ func TestOneBrokerLoadsGroups(t *testing.T) {
 		root.SetArgs([]string{"-b", cluster.ListenAddrs()[0], "lines", "--once"})
 		err := root.ExecuteContext(t.Context())
 		text := out.String()
-		if app.Code(err) == app.ExitInconclusive && strings.Contains(text, "billing") && strings.Contains(text, "the groups of some brokers are missing") {
+		if app.Code(err) == app.ExitInconclusive && strings.Contains(text, "billing") && strings.Contains(text, "some groups may be missing: the groups of broker") {
 			return
 		}
 		if time.Now().After(deadline) {

@@ -140,7 +140,7 @@ func (r *reader) watch(ctx context.Context, updates chan<- update) {
 func (r *reader) explain(ctx context.Context, t target, updates chan<- update) {
 	request, cancel := r.a.Request(ctx)
 	defer cancel()
-	answer, err := r.surveyor.Why(request, t.group, t.topic, t.partition, r.o.Options())
+	answer, err := r.surveyor.Why(request, t.group, t.topic, t.partition, r.o.Options(), nil)
 	lines := Explanation(answer)
 	if err != nil {
 		lines = []string{err.Error()}

@@ -20,7 +20,7 @@ func listCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List topics",
-		Long:  "List topics. RECORDS counts offsets, also those that compaction has emptied.\nSIZE is that of one replica.",
+		Long:  "List topics. RECORDS-AT-MOST counts offsets, and markers of transactions, aborted records and what compaction\nhas removed have offsets too. SIZE is that of one replica.",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return list(cmd, a, internal) },
 	}
@@ -34,9 +34,11 @@ type listed struct {
 	Partitions  int    `json:"partitions"`
 	Replication int    `json:"replication_factor"`
 	Internal    bool   `json:"internal"`
-	// Records and SizeBytes are nil unless they were read for every partition.
-	Records   *int64 `json:"records"`
-	SizeBytes *int64 `json:"size_bytes"`
+	// RecordsAtMost and SizeBytes are nil unless they were read for every partition. Records is
+	// the same as RecordsAtMost, for old scripts.
+	RecordsAtMost *int64 `json:"records_at_most"`
+	Records       *int64 `json:"records"`
+	SizeBytes     *int64 `json:"size_bytes"`
 }
 
 func list(cmd *cobra.Command, a *app.App, internal bool) error {
@@ -47,23 +49,23 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 	defer adm.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	cluster, err := watch.Once(ctx, adm.Raw)
+	all, err := watch.Once(ctx, cluster.New(adm.Raw, a.Timeout))
 	if err != nil {
 		return app.Explain(err, "", "list topics")
 	}
-	for _, p := range cluster.Problems {
-		a.Note("note: %s", p)
+	for _, g := range all.Gaps {
+		a.Note("note: not seen: %s", g)
 	}
 	out := []listed{}
-	table := app.NewTable("TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS", ">SIZE")
-	for _, t := range cluster.Topics {
+	table := app.NewTable("TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS-AT-MOST", ">SIZE")
+	for _, t := range all.Topics {
 		if t.Internal && !internal {
 			continue
 		}
 		row := listed{Topic: t.Name, TopicID: t.ID.String(), Partitions: len(t.Partitions), Replication: t.Replicas, Internal: t.Internal}
 		records, size := "not read", "not read"
-		if !slices.ContainsFunc(t.Partitions, func(p watch.Partition) bool { return p.End < 0 }) {
-			row.Records, records = &t.Records, words.Count(t.Records)
+		if !t.Partial {
+			row.RecordsAtMost, row.Records, records = &t.Records, &t.Records, words.Count(t.Records)
 		}
 		if t.Size >= 0 && !slices.ContainsFunc(t.Partitions, func(p watch.Partition) bool { return p.Size < 0 }) {
 			row.SizeBytes, size = &t.Size, words.Bytes(t.Size)
@@ -74,7 +76,7 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 	if a.JSON() {
 		return a.Emit(out)
 	}
-	if table.Len() == 0 {
+	if table.Len() == 0 && len(all.Gaps) == 0 {
 		a.Note("no topics; create one with \"tidemark topic create NAME\"")
 		return nil
 	}

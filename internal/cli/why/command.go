@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
@@ -18,12 +19,17 @@ import (
 func Command(a *app.App) *cobra.Command {
 	var f lines.Flags
 	cmd := &cobra.Command{
-		Use:               "why GROUP TOPIC/PARTITION",
-		Short:             "Name the record that holds a partition of a group, and what would move it",
-		Example:           "  tidemark why billing orders/0\n  tidemark why billing orders/0 --format json",
-		Args:              cobra.ExactArgs(2),
+		Use:   "why GROUP [TOPIC/PARTITION]",
+		Short: "Name the record that holds a partition of a group, and what would move it",
+		Long: "Name the record that holds a partition of a group, and what would move it. Without a partition, it takes the worst.\n\n" +
+			"The exit code is 0 if it could answer, whatever the verdict is, and 3 if it did not see enough for one.",
+		Example:           "  tidemark why billing\n  tidemark why billing orders/0\n  tidemark why billing orders/0 --format json",
+		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: a.CompleteGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return run(cmd.Context(), a, f, args[0], "", 0)
+			}
 			topic, partition, err := ParsePartition(args[1])
 			if err != nil {
 				return app.Usage("%v", err)
@@ -31,7 +37,7 @@ func Command(a *app.App) *cobra.Command {
 			return run(cmd.Context(), a, f, args[0], topic, partition)
 		},
 	}
-	f.Bind(cmd)
+	f.BindWithPace(cmd)
 	return cmd
 }
 
@@ -46,19 +52,17 @@ func ParsePartition(s string) (string, int32, error) {
 	return "", 0, fmt.Errorf("%q is not TOPIC/PARTITION, such as orders/0", s)
 }
 
-func run(parent context.Context, a *app.App, f lines.Flags, group, topic string, partition int32) error {
-	adm, err := a.Admin(parent)
+func run(ctx context.Context, a *app.App, f lines.Flags, group, topic string, partition int32) error {
+	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
 	}
 	defer adm.Close()
-	s, err := f.Surveyor(adm, 0)
+	s, err := f.Surveyor(adm, a.Timeout)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := a.Request(parent)
-	defer cancel()
-	ans, err := s.Why(ctx, group, topic, partition, f.Options())
+	ans, err := s.Why(ctx, group, topic, partition, f.Options(), lines.Waiting(a))
 	var none *survey.NoLineError
 	switch {
 	case errors.As(err, &none):
@@ -69,12 +73,23 @@ func run(parent context.Context, a *app.App, f lines.Flags, group, topic string,
 	return show(a, ans)
 }
 
+// show prints the answer. To have found a fault is a success of this command, so only an
+// undecided verdict changes its exit code.
 func show(a *app.App, ans survey.Answer) error {
 	if a.JSON() {
-		return a.Emit(ans)
+		if err := a.Emit(struct {
+			app.Judged
+			survey.Answer
+		}{app.JudgedBy(ans.Verdict), ans}); err != nil {
+			return err
+		}
+	} else {
+		for _, text := range lines.Explanation(ans) {
+			a.Printf("%s\n", text)
+		}
 	}
-	for _, text := range lines.Explanation(ans) {
-		a.Printf("%s\n", text)
+	if ans.Verdict.Outcome() == cover.Undecided {
+		return app.Undecided(ans.Verdict.Gaps())
 	}
 	return nil
 }

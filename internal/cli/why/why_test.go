@@ -118,7 +118,7 @@ func (b *bench) verdicts() {
 	b.want(2, "lines ahead --once", "5 records committed and not done", "tidemark why")
 	b.commit("foreign", 200, nil)
 	b.want(0, "lines foreign --once", "foreign: committed up to the end", "What is done is not reported")
-	b.want(2, "lines --once", "ahead: 5 records", "foreign: ", "unread: ")
+	b.want(2, "lines --once", "ahead: at most 5 records", "foreign: ", "unread: ")
 	if out := b.want(2, "lines"); strings.Index(out, "unread: ") > strings.Index(out, "foreign: ") {
 		b.t.Errorf("a pipe does not get the worst group first:\n%s", out)
 	}
@@ -139,7 +139,8 @@ func (b *bench) verdicts() {
 	b.commit("unchecked", 200, func(c *beacon.Beacon) { c.Position, c.Effect = 200, 200 })
 	b.want(3, "lines unchecked --once --effects nowhere.ndjson --stalled-after 2m", "not known, effects: open nowhere.ndjson",
 		`see "tidemark why unchecked orders/0 --bootstrap-server `+b.broker+` --effects nowhere.ndjson --stalled-after 2m0s"`)
-	b.want(0, "why unchecked orders/0 --effects nowhere.ndjson", "not known: the effects could not be read", "effects: open nowhere.ndjson")
+	b.want(3, "why unchecked orders/0 --effects nowhere.ndjson", "not known: effects: open nowhere.ndjson", "UNDECIDED")
+	b.want(3, "why unchecked orders/0 --effects nowhere.ndjson --format json", `"outcome": "UNDECIDED"`)
 }
 
 func (b *bench) why() {
@@ -150,6 +151,7 @@ func (b *bench) why() {
 	b.want(0, "why stuck orders/0", "STALLED at 175 (1m35s), EFFECT-BEHIND 25", "held by offset 175", `key "kt"`, "(2h0m ago)",
 		"failed attempts: 9", "24 queued, 1 waiting to retry", "last error: dial tcp: connection refused", "failed 9 times")
 	b.want(0, "why ahead orders/0", "held by offset 175 (effect)", "offsets 175 to 179 are committed and not known to be done", "tidemark group reset ahead --topic orders:0 --to 175")
+	b.want(0, "why ahead", "ahead orders/0: at most 5 records", "will be applied twice")
 	b.want(0, "why unread orders/0", "held by offset 180 (position)", "reads on by itself")
 	b.want(0, "why foreign orders/0", "COMMITTED", "everything is committed", "the consumer does not report what it has finished")
 	b.want(0, "why stuck orders/0 --format json", `"offset": 175`, `"what": "in flight"`, `"moves"`)

@@ -9,12 +9,18 @@ const main = $("#main");
 
 const two = (n) => String(n).padStart(2, "0");
 
+// A time with its zone means the same when it is pasted into a command.
+function zoneOf(d) {
+  const west = d.getTimezoneOffset();
+  return `${west > 0 ? "-" : "+"}${two(Math.floor(Math.abs(west) / 60))}:${two(Math.abs(west) % 60)}`;
+}
+
 function localize(root) {
   for (const t of root.querySelectorAll("time[datetime]")) {
     if (t.closest("#age")) continue;
     const d = new Date(t.dateTime);
     const day = `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())}`;
-    t.textContent = `${day} ${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}.${String(d.getMilliseconds()).padStart(3, "0")}`;
+    t.textContent = `${day} ${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}.${String(d.getMilliseconds()).padStart(3, "0")} ${zoneOf(d)}`;
     t.title = `${t.dateTime} (UTC)`;
   }
 }

@@ -164,6 +164,8 @@ func (r *Reader) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 // another broker for each request.
 func (r *Reader) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	r.pace(ctx)
+	ctx, cancel := context.WithTimeout(ctx, 3*r.patience)
+	defer cancel()
 	tries := min(maxAsked, len(r.cl.DiscoveredBrokers())+len(r.cl.SeedBrokers()))
 	answer, _, err := first(ctx, tries, true, func(ctx context.Context, _ int) (kmsg.Response, error) {
 		return r.cl.Request(ctx, clone(req))
@@ -183,6 +185,8 @@ func (r *Reader) anybody(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		return nil, -1, err
 	}
 	r.pace(ctx)
+	ctx, cancel := context.WithTimeout(ctx, 3*r.patience)
+	defer cancel()
 	resp, i, err := first(ctx, min(maxAsked, len(order)), false, func(ctx context.Context, i int) (kmsg.Response, error) {
 		return r.send(ctx, order[i], req)
 	})

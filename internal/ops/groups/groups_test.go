@@ -13,7 +13,7 @@ func TestNotes(t *testing.T) {
 	for _, tc := range []struct {
 		committed, start, end int64
 		want                  string
-	}{{5, 8, 10, "3 records deleted before the group read them"}, {12, 0, 10, "committed beyond the log end"}, {5, 5, 10, ""}} {
+	}{{5, 8, 10, "at most 3 records deleted before the group read them"}, {12, 0, 10, "committed beyond the log end"}, {5, 5, 10, ""}} {
 		r := Position{Topic: "t", Committed: n(tc.committed)}
 		r.logs(&logbounds.Bounds{LogStart: listed1("t", tc.start), HighWatermark: listed1("t", tc.end)})
 		if r.Problem != tc.want {

@@ -2,121 +2,81 @@ package groups
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// A cluster has no coordinator while it creates __consumer_offsets or elects a leader, and
-// franz-go does not ask again for an admin request.
-const (
-	coordinatorRetries = 20
-	coordinatorBackoff = 250 * time.Millisecond
-)
-
-// Load describes a group of either type. It sends the KIP-848 request first, because the
-// classic request may return a running KIP-848 group as dead (case C034).
-func Load(ctx context.Context, cl *kgo.Client, name string) (View, error) {
-	v, err := askConsumer(ctx, cl, name)
-	for try := 0; try < coordinatorRetries && errors.Is(err, kerr.CoordinatorNotAvailable) && ctx.Err() == nil; try++ {
-		select {
-		case <-time.After(coordinatorBackoff):
-			v, err = askConsumer(ctx, cl, name)
-		case <-ctx.Done():
-		}
+// Load describes a group.
+func Load(ctx context.Context, from *cluster.Reader, name string) (View, error) {
+	found, _ := from.ReadGroups(ctx, []string{name}).Seen()
+	g := &found[0]
+	switch {
+	case g.DescribeErr != nil:
+		return View{}, cluster.Failed(g.DescribeErr, "describe group %s", name)
+	case g.Type == "":
+		return View{}, absent(ctx, from, name)
 	}
-	if err == nil {
-		return v, nil
-	}
-	if !errors.Is(err, kerr.GroupIDNotFound) && !errors.Is(err, kerr.UnsupportedVersion) && !unsupported(err) {
-		return View{}, attempt.Failed(err, "describe group %s", name)
-	}
-	classic, err := kadm.NewClient(cl).DescribeGroups(ctx, name)
-	if err != nil {
-		return View{}, attempt.Failed(err, "describe group %s", name)
-	}
-	g, ok := classic[name]
-	if ok && g.Err == nil && g.State != "Dead" {
-		return fromClassic(g), nil
-	}
-	if ok && g.Err != nil && !errors.Is(g.Err, kerr.GroupIDNotFound) {
-		return View{}, &attempt.Error{What: "describe group " + name, Err: g.Err, Message: g.ErrMessage}
-	}
-	return View{}, absent(ctx, cl, name)
+	v := viewOf(g)
+	v.findSilent(ctx, from)
+	return v, nil
 }
 
-// askConsumer describes a KIP-848 group.
-func askConsumer(ctx context.Context, cl *kgo.Client, name string) (View, error) {
-	req := kmsg.NewPtrConsumerGroupDescribeRequest()
-	req.Groups = []string{name}
-	for _, shard := range cl.RequestSharded(ctx, req) {
-		if shard.Err != nil {
-			return View{}, shard.Err
-		}
-		for _, g := range shard.Resp.(*kmsg.ConsumerGroupDescribeResponse).Groups {
-			if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
-				return View{}, err
-			}
-			if err := nameTopics(ctx, cl, &g); err != nil {
-				return View{}, err
-			}
-			return fromConsumer(g, shard.Meta.NodeID), nil
-		}
-	}
-	return View{}, kerr.GroupIDNotFound
-}
-
-// nameTopics adds the names of topics for which the answer has only ids.
-func nameTopics(ctx context.Context, cl *kgo.Client, g *kmsg.ConsumerGroupDescribeResponseGroup) error {
-	var names map[kadm.TopicID]string
-	for i := range g.Members {
-		m := &g.Members[i]
-		for _, list := range [][]kmsg.AssignmentTopicPartition{m.Assignment.TopicPartitions, m.TargetAssignment.TopicPartitions} {
-			for j := range list {
-				if list[j].Topic != "" {
-					continue
-				}
-				if names == nil {
-					topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx)
-					if err != nil {
-						return err
-					}
-					names = map[kadm.TopicID]string{}
-					for _, t := range topics {
-						names[t.ID] = t.Topic
-					}
-				}
-				list[j].Topic = names[list[j].TopicID]
+// findSilent marks the static members of a classic group that do not fetch any more. Such a
+// member tells nobody when it ends, so its coordinator calls it stable until its session is over.
+// Only Tidemark tells who fetches.
+func (v *View) findSilent(ctx context.Context, from *cluster.Reader) {
+	var topics []string
+	for _, m := range v.Members {
+		for _, o := range m.Assigned {
+			if m.Unobserved() {
+				topics = append(topics, o.Topic)
 			}
 		}
 	}
-	return nil
-}
-
-// unsupported reports whether the cluster is too old for a request. franz-go does not
-// export its error for that.
-func unsupported(err error) bool {
-	return strings.Contains(err.Error(), "broker is too old")
-}
-
-// absent explains why neither request knows a group: it has another type, or it does not
-// exist.
-func absent(ctx context.Context, cl *kgo.Client, name string) error {
-	groups, _ := survey.List(ctx, kadm.NewClient(cl), nil) // ignore brokers that do not answer
-	if g, ok := groups[name]; ok {
-		return &attempt.Error{
-			What: "describe group " + name, Err: fmt.Errorf("it is a %s group in state %s", g.GroupType, g.State),
-			Fix: "only classic and consumer groups can be described here",
+	logs, _ := from.Bounds(ctx, topics...).Seen()
+	for i := range v.Members {
+		m := &v.Members[i]
+		var idle []int64
+		for _, o := range m.Assigned {
+			for _, p := range o.Partitions {
+				idle = append(idle, m.idle(logs.Readers[o.Topic][p])...)
+			}
+		}
+		if m.Unobserved() && len(idle) > 0 && slices.Min(idle) > line.DefaultWorkingMs {
+			m.State = "silent for " + words.Time(time.Duration(slices.Min(idle))*time.Millisecond) + " (static)"
 		}
 	}
-	return attempt.Failed(kerr.GroupIDNotFound, "describe group %s", name)
+}
+
+// idle returns for how many milliseconds the readers that may be the member have not fetched.
+func (m Member) idle(readers []types.Reader) (ms []int64) {
+	for _, r := range readers {
+		if r.ClientID == m.Client && r.Host == strings.TrimPrefix(m.Host, "/") {
+			ms = append(ms, r.IdleMs)
+		}
+	}
+	return ms
+}
+
+// absent explains why a coordinator does not describe a group: it has another type, or it does
+// not exist.
+func absent(ctx context.Context, from *cluster.Reader, name string) error {
+	listed, _ := from.Groups(ctx) // its coordinator has answered, so the gaps do not matter
+	groups, _ := listed.Seen()
+	if i := slices.IndexFunc(groups, func(g cluster.Listed) bool { return g.Name == name }); i >= 0 {
+		return &cluster.Error{
+			What: "describe group " + name, Err: fmt.Errorf("it is a %s group in state %s", groups[i].Type, groups[i].State),
+			Fix: "only classic, consumer and streams groups can be described here",
+		}
+	}
+	return cluster.Failed(kerr.GroupIDNotFound, "describe group %s", name)
 }

@@ -4,19 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -53,14 +49,14 @@ type Move struct {
 // time of the target.
 func (t Target) move(r Position, at func(Position) (int64, error)) (Move, error) {
 	if r.LogStart == nil || r.LogEnd == nil {
-		return Move{}, &attempt.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New(r.Problem), Fix: "leave it out with --topic"}
+		return Move{}, &cluster.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New(r.Problem), Fix: "leave it out with --topic"}
 	}
 	m := Move{Topic: r.Topic, Partition: r.Partition, Before: r.Committed, LogStart: *r.LogStart, LogEnd: *r.LogEnd}
 	want := t.N
 	switch t.Kind {
 	case moment.Offset:
 		if err := t.CheckEnd(m.LogEnd, t.now); err != nil {
-			return Move{}, &attempt.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: err}
+			return Move{}, &cluster.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: err}
 		}
 	case moment.Start:
 		want = m.LogStart
@@ -68,13 +64,13 @@ func (t Target) move(r Position, at func(Position) (int64, error)) (Move, error)
 		want = m.LogEnd
 	case moment.Shift:
 		if r.Committed == nil {
-			return Move{}, &attempt.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New("it has no commit to move from"), Fix: "give an offset or a time"}
+			return Move{}, &cluster.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New("it has no commit to move from"), Fix: "give an offset or a time"}
 		}
 		want = *r.Committed + min(t.N, math.MaxInt64-max(0, *r.Committed))
 	case moment.Time:
 		found, err := at(r)
 		if err != nil { // do not use the log end instead: that would skip records
-			return Move{}, attempt.Failed(err, "offset of %s-%d at the time", r.Topic, r.Partition)
+			return Move{}, cluster.Failed(err, "offset of %s-%d at the time", r.Topic, r.Partition)
 		}
 		if want = m.LogEnd; found >= 0 {
 			want = found
@@ -157,24 +153,26 @@ func Choose(rows []Position, specs []string) ([]Position, error) {
 
 // withTopics returns a row for every partition in specs, even if the group has not
 // committed it, because a reset can set a first offset.
-func withTopics(ctx context.Context, cl *kgo.Client, rows []Position, specs []string) ([]Position, error) {
+func withTopics(ctx context.Context, from *cluster.Reader, rows []Position, specs []string) ([]Position, error) {
 	have := map[string]map[int32]*Position{}
+	var parsed []spec
+	var names []string
 	for _, text := range specs {
 		s, err := parseSpec(text)
 		if err != nil {
 			return nil, err
 		}
-		topics, err := kadm.NewClient(cl).ListTopics(ctx, s.topic)
-		if err != nil {
-			return nil, attempt.Failed(err, "topic %s", s.topic)
-		}
-		d, ok := topics[s.topic]
-		if !ok || d.Err != nil {
-			return nil, attempt.Failed(kerr.UnknownTopicOrPartition, "topic %s", s.topic)
+		parsed, names = append(parsed, s), append(names, s.topic)
+	}
+	logs, _ := from.Bounds(ctx, names...).Seen() // each row gets its own error
+	for _, s := range parsed {
+		t := logs.Topics[s.topic]
+		if t.Err != nil {
+			return nil, cluster.Failed(t.Err, "topic %s", s.topic)
 		}
 		ids := s.partitions
 		if ids == nil {
-			ids = d.Partitions.Numbers()
+			ids = t.Partitions
 		}
 		if have[s.topic] == nil {
 			have[s.topic] = map[int32]*Position{}
@@ -187,10 +185,6 @@ func withTopics(ctx context.Context, cl *kgo.Client, rows []Position, specs []st
 		if have[r.Topic] != nil && have[r.Topic][r.Partition] != nil {
 			have[r.Topic][r.Partition] = &r
 		}
-	}
-	logs, err := logbounds.Read(ctx, cl, slices.Collect(maps.Keys(have))...)
-	if err != nil {
-		return nil, attempt.Failed(err, "log starts and ends")
 	}
 	return withLogs(logs, have), nil
 }

@@ -4,17 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -45,14 +42,11 @@ type Position struct {
 }
 
 // Positions combines commits, assignments and log bounds.
-func Positions(ctx context.Context, cl *kgo.Client, v View) ([]Position, error) {
+func Positions(ctx context.Context, from *cluster.Reader, v View) ([]Position, error) {
 	owners := v.Owners()
-	o, err := survey.ReadOffsets(ctx, cl, v.Group, slices.Collect(maps.Keys(owners)))
-	if err != nil {
-		return nil, attempt.Failed(err, "offsets of group %s", v.Group)
-	}
-	if o.LogsErr != nil {
-		return nil, attempt.Failed(o.LogsErr, "log starts and ends")
+	o := survey.ReadOffsets(ctx, from, []string{v.Group}, nil)
+	if err := o.Groups[0].Err; err != nil {
+		return nil, cluster.Failed(err, "offsets of group %s", v.Group)
 	}
 	seen := map[string]map[int32]*Position{}
 	at := func(topic string, p int32) *Position {
@@ -64,16 +58,16 @@ func Positions(ctx context.Context, cl *kgo.Client, v View) ([]Position, error) 
 		}
 		return seen[topic][p]
 	}
-	o.Committed.Each(func(o kadm.OffsetResponse) {
-		if row := at(o.Topic, o.Partition); o.Err != nil {
-			row.Problem, row.Unread = o.Err.Error(), true
-		} else if o.At >= 0 {
-			row.commit(o.Offset)
+	for _, c := range o.Groups[0].Commits {
+		if seen[c.Topic] == nil { // what waits in partitions without a commit counts too
+			for _, p := range o.Logs.Topics[c.Topic].Partitions {
+				at(c.Topic, p)
+			}
 		}
-	})
-	for topic := range o.Committed { // what waits in partitions without a commit counts too
-		for _, p := range o.Logs.Topics[topic].Partitions {
-			at(topic, p)
+		if row := at(c.Topic, c.Partition); c.Err != nil {
+			row.Problem, row.Unread = c.Err.Error(), true
+		} else {
+			row.commit(c)
 		}
 	}
 	for topic, ps := range owners {
@@ -85,8 +79,8 @@ func Positions(ctx context.Context, cl *kgo.Client, v View) ([]Position, error) 
 	return withLogs(o.Logs, seen), nil
 }
 
-func (r *Position) commit(o kadm.Offset) {
-	r.Committed, r.Epoch, r.Metadata = &o.At, o.LeaderEpoch, o.Metadata
+func (r *Position) commit(o cluster.Commit) {
+	r.Committed, r.Epoch, r.Metadata = &o.Offset, o.LeaderEpoch, o.Metadata
 	if b, err := beacon.Decode(o.Metadata); err == nil {
 		r.Position, r.Effect, r.ReportedMs = &b.Position, &b.Effect, &b.AtMs
 	}
@@ -127,7 +121,7 @@ func (r *Position) logs(logs *logbounds.Bounds) {
 	uncommitted = end.Offset - *r.Committed
 	switch {
 	case *r.Committed < start.Offset:
-		r.Problem = words.Of(start.Offset-*r.Committed, "record") + " deleted before the group read them"
+		r.Problem = "at most " + words.Of(start.Offset-*r.Committed, "record") + " deleted before the group read them"
 	case uncommitted < 0:
 		r.Problem = "committed beyond the log end"
 	}

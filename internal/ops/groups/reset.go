@@ -6,28 +6,27 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 )
 
 // Plan reads the offsets of a group and computes the new ones. specs are the topics to move
 // in, as TOPIC or TOPIC:PARTITION,...; without any, it moves all commits that there are.
-func Plan(ctx context.Context, cl *kgo.Client, v View, specs []string, to Target) ([]Move, error) {
-	rows, err := Positions(ctx, cl, v)
+func Plan(ctx context.Context, from *cluster.Reader, v View, specs []string, to Target) ([]Move, error) {
+	rows, err := Positions(ctx, from, v)
 	if err != nil {
 		return nil, err
 	}
 	if len(specs) > 0 {
-		if rows, err = withTopics(ctx, cl, rows, specs); err != nil {
+		if rows, err = withTopics(ctx, from, rows, specs); err != nil {
 			return nil, err
 		}
 	}
 	at := func(Position) (int64, error) { return -1, nil }
 	if to.Kind == moment.Time {
-		if at, err = timeIn(ctx, cl, rows, to.N); err != nil {
+		if at, err = timeIn(ctx, from, rows, to.N); err != nil {
 			return nil, err
 		}
 	}
@@ -39,26 +38,31 @@ func Plan(ctx context.Context, cl *kgo.Client, v View, specs []string, to Target
 		}
 		moves = append(moves, m)
 	}
+	if len(specs) == 0 {
+		if gaps := from.HiddenTopics(ctx, nil); len(gaps) > 0 {
+			return nil, &cluster.Error{What: "all commits of group " + v.Group, Err: errors.New("not seen: " + gaps.String()), Fix: "name the topics"}
+		}
+	}
 	if len(moves) == 0 {
-		return nil, &attempt.Error{What: "group " + v.Group, Err: errors.New("it has no commit to move"), Fix: "name a topic"}
+		return nil, &cluster.Error{What: "group " + v.Group, Err: errors.New("it has no commit to move"), Fix: "name a topic"}
 	}
 	return moves, nil
 }
 
 // timeIn returns a function that finds the offset for a time in Unix milliseconds. The
 // result is the first offset at or after that time, or -1 if there is none.
-func timeIn(ctx context.Context, cl *kgo.Client, rows []Position, ms int64) (func(Position) (int64, error), error) {
+func timeIn(ctx context.Context, from *cluster.Reader, rows []Position, ms int64) (func(Position) (int64, error), error) {
 	names := []string{}
 	for _, r := range rows {
 		if !slices.Contains(names, r.Topic) {
 			names = append(names, r.Topic)
 		}
 	}
-	logs, err := logbounds.Read(ctx, cl, names...)
+	logs, err := logbounds.Read(ctx, from, names...)
 	if err != nil {
-		return nil, attempt.Failed(err, "offsets at the time")
+		return nil, cluster.Failed(err, "offsets at the time")
 	}
-	listed := logs.At(ctx, cl, ms)
+	listed := logs.At(ctx, from, ms)
 	return func(r Position) (int64, error) {
 		o, err := logs.Find(listed, r.Topic, r.Partition)
 		return o.Offset, err
@@ -67,14 +71,14 @@ func timeIn(ctx context.Context, cl *kgo.Client, rows []Position, ms int64) (fun
 
 // Reset commits the new offsets without a member id and with generation -1. Coordinators
 // accept that only for a group without members.
-func Reset(ctx context.Context, cl *kgo.Client, group string, moves []Move) error {
+func Reset(ctx context.Context, from *cluster.Reader, group string, moves []Move) error {
 	offsets := kadm.Offsets{}
 	for _, m := range moves {
 		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.After, LeaderEpoch: -1})
 	}
-	answers, err := kadm.NewClient(cl).CommitOffsets(ctx, group, offsets)
+	answers, err := kadm.NewClient(from.Client()).CommitOffsets(ctx, group, offsets)
 	if err == nil {
 		err = answers.Error()
 	}
-	return attempt.Failed(err, "move offsets of group %s", group)
+	return cluster.Failed(err, "move offsets of group %s", group)
 }

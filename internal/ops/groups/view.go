@@ -6,19 +6,20 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // Types of groups, as ListGroups returns them.
 const (
-	Classic  = "classic"
-	Consumer = "consumer"
+	Classic  = cluster.Classic
+	Consumer = cluster.Consumer
 )
 
 // View is a group of either type as its coordinator describes it.
 type View struct {
 	Group       string `json:"group"`
-	Type        string `json:"type"` // classic or consumer
+	Type        string `json:"type"` // classic, consumer or streams
 	State       string `json:"state"`
 	Coordinator int32  `json:"coordinator"`
 	// Protocol is the name of the assignor that the members of a classic group have
@@ -92,21 +93,28 @@ func (v View) Reads(topic string) bool {
 	})
 }
 
-// fromConsumer returns the View of a KIP-848 group.
-func fromConsumer(g kmsg.ConsumerGroupDescribeResponseGroup, coordinator int32) View {
+// Unobserved reports whether the member may have ended without its coordinator knowing: a
+// static member of a classic group does not say that it leaves.
+func (m Member) Unobserved() bool { return m.Instance != nil && m.Epoch == nil }
+
+// viewOf returns the View of a group.
+func viewOf(g *cluster.Group) View {
 	v := View{
-		Group: g.Group, Type: Consumer, State: g.State, Coordinator: coordinator, ProtocolType: "consumer",
-		Assignor: g.AssignorName, Epoch: &g.Epoch, AssignmentEpoch: &g.AssignmentEpoch, Members: []Member{},
+		Group: g.Name, Type: g.Type, State: g.State, Coordinator: g.Coordinator, ProtocolType: g.ProtocolType,
+		Assignor: g.Assignor, Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Members: []Member{},
+	}
+	if g.Type == Classic {
+		v.Protocol = g.Assignor
 	}
 	for _, m := range g.Members {
-		has, shall := toSet(m.Assignment.TopicPartitions), toSet(m.TargetAssignment.TopicPartitions)
+		has, shall := toSet(m.Assigned), toSet(m.Target)
 		row := Member{
-			ID: m.MemberID, Instance: m.InstanceID, Client: m.ClientID, Host: m.ClientHost, Rack: m.RackID, Protocol: Consumer,
-			Epoch: &m.MemberEpoch, Subscribed: slices.Sorted(slices.Values(m.SubscribedTopics)), Regex: m.SubscribedTopicRegex,
-			State: reconciliation(has, shall, m.MemberEpoch, g.AssignmentEpoch), Assigned: fromSet(has), Target: fromSet(shall),
+			ID: m.ID, Instance: m.Instance, Client: m.ClientID, Host: m.Host, Rack: m.Rack, Protocol: m.Protocol,
+			Epoch: m.Epoch, Subscribed: slices.Sorted(slices.Values(m.Subscribed)), Regex: m.Regex,
+			State: classicState(g.State), Assigned: fromSet(has),
 		}
-		if m.MemberType == 0 { // KIP-848 migration: a classic member in a consumer group
-			row.Protocol = Classic
+		if g.Type == Consumer {
+			row.State, row.Target = reconciliation(has, shall, *m.Epoch, *g.AssignmentEpoch), fromSet(shall)
 		}
 		v.Members = append(v.Members, row)
 	}
@@ -132,7 +140,7 @@ func reconciliation(has, shall kadm.TopicsSet, epoch, assignmentEpoch int32) str
 	return "stable"
 }
 
-func toSet(list []kmsg.AssignmentTopicPartition) kadm.TopicsSet {
+func toSet(list []cluster.Share) kadm.TopicsSet {
 	out := kadm.TopicsSet{}
 	for _, t := range list {
 		out.Add(t.Topic, t.Partitions...)
@@ -151,26 +159,6 @@ func count(a, b kadm.TopicsSet) int {
 	return n
 }
 
-// fromClassic returns the View of a classic group.
-func fromClassic(g kadm.DescribedGroup) View {
-	v := View{
-		Group: g.Group, Type: Classic, State: g.State, Coordinator: g.Coordinator.NodeID,
-		Protocol: g.Protocol, ProtocolType: g.ProtocolType, Assignor: g.Protocol, Members: []Member{},
-	}
-	for _, m := range g.Members {
-		row := Member{ID: m.MemberID, Instance: m.InstanceID, Client: m.ClientID, Host: m.ClientHost, Protocol: Classic, Assigned: []Owned{}}
-		row.State = classicState(g.State)
-		if j, ok := m.Join.AsConsumer(); ok {
-			row.Subscribed = slices.Sorted(slices.Values(j.Topics))
-		}
-		if as, ok := m.Assigned.AsConsumer(); ok {
-			row.Assigned = fromAssignment(as)
-		}
-		v.Members = append(v.Members, row)
-	}
-	return v
-}
-
 // classicState returns the state of the members. In a classic group it is the same for
 // all.
 func classicState(group string) string {
@@ -183,14 +171,6 @@ func classicState(group string) string {
 		return "awaiting sync"
 	}
 	return "-"
-}
-
-func fromAssignment(as *kmsg.ConsumerMemberAssignment) []Owned {
-	set := kadm.TopicsSet{}
-	for _, t := range as.Topics {
-		set.Add(t.Topic, t.Partitions...)
-	}
-	return fromSet(set)
 }
 
 func fromSet(s kadm.TopicsSet) []Owned {

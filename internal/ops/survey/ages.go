@@ -2,38 +2,70 @@ package survey
 
 import (
 	"context"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// Place stands for the first record at or after an offset. Stable and End are the last
-// stable offset and the high watermark of its log.
-type Place struct {
-	Topic               string
-	Partition           int32
-	Offset, Stable, End int64
-}
+// moments are the places of a line whose records have an age to show. Each may be nil.
+type moments struct{ committed, unread, unstable *Place }
 
-// Ages reads when records were written, and remembers it. It may be used concurrently.
-type Ages struct{ dates *dates }
-
-// NewAges returns a reader that uses cl.
-func NewAges(cl *kgo.Client) *Ages { return &Ages{newDates(cl)} }
-
-// Read reads the timestamps of the records at the places, as far as it can within a few
-// seconds. It returns those that are known afterwards.
-func (a *Ages) Read(ctx context.Context, places []Place) map[Place]time.Time {
-	a.dates.read(ctx, places)
-	out := make(map[Place]time.Time, len(places))
-	for _, p := range places {
-		if ms, ok := a.dates.at(p).Get(); ok {
-			out[p] = time.UnixMilli(ms)
+// date sets the timestamps. Which records are needed depends on the line, so the line is
+// first judged without them.
+func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Options) {
+	all, expired := make([]moments, len(readings)), make([]bool, len(readings))
+	var needed, wanted []Place
+	for i := range readings {
+		l := line.Judge(readings[i], o)
+		all[i], expired[i] = momentsOf(&l), l.Verdict.Has(line.Expired)
+		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].unread} {
+			switch {
+			case p == nil:
+			case p == all[i].unread, p == all[i].committed && l.Pace != nil && l.Pace.Cleared:
+				wanted = append(wanted, *p) // no verdict depends on it
+			default:
+				needed = append(needed, *p)
+			}
 		}
 	}
-	return out
+	found := s.dates.read(ctx, append(needed, wanted...))
+	for i, at := range all {
+		r := &readings[i]
+		if at.unread != nil {
+			r.UnreadMs = found[*at.unread].ms
+		}
+		if at.unstable != nil {
+			r.UnstableMs = found[*at.unstable].ms
+		}
+		if at.committed == nil {
+			continue
+		}
+		d := found[*at.committed]
+		r.UncommittedMs, r.AgeFailed = d.ms, !d.ms.Present() && !d.blank
+		if d.blank && !expired[i] && at.committed.Offset < at.committed.Stable {
+			r.OnlyMarkers = true
+			s.history.nothingWaits(r)
+		}
+	}
 }
 
-// OnlyMarkers reports whether Read found nothing but transaction markers and aborted records
-// from a place to the last stable offset.
-func (a *Ages) OnlyMarkers(p Place) bool { return a.dates.onlyMarkers(p) }
+func momentsOf(l *line.Line) moments {
+	stable, _ := l.LastStable.Get()
+	end, _ := l.HighWatermark.Or(l.LastStable).Get()
+	start, _ := l.LogStart.Get()
+	place := func(at, gap boundary.Offset) *Place {
+		n, _ := gap.Get()
+		if v, ok := at.Get(); ok && n > 0 {
+			return &Place{l.Topic, l.Partition, max(v, start), stable, end}
+		}
+		return nil
+	}
+	m := moments{unread: place(l.Position, l.Unread), committed: place(l.Committed, l.Waiting())}
+	if l.NoCommit {
+		m.committed = place(l.LogStart, l.Waiting())
+	}
+	if l.Verdict.Has(line.Unstable) {
+		m.unstable = place(l.LastStable, l.Unstable)
+	}
+	return m
+}

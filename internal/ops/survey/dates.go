@@ -8,122 +8,158 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
-// place stands for the first record at or after an offset.
+// Place stands for the first record at or after an offset. Stable and End are the last
+// stable offset and the high watermark of its log.
+type Place struct {
+	Topic               string
+	Partition           int32
+	Offset, Stable, End int64
+}
+
+// place is a Place without the ends, which move.
 type place struct {
-	topic     string
-	partition int32
-	offset    int64
+	cluster.TopicPartition
+	offset int64
 	// stable is true below the last stable offset, where aborted records are left out.
 	stable bool
 }
 
 // placeOf returns the place at an offset, and up to where to look for its record.
 func placeOf(p Place) (at place, end int64) {
-	if p.Offset < p.Stable {
-		return place{p.Topic, p.Partition, p.Offset, true}, p.Stable
+	at = place{cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Offset, p.Offset < p.Stable}
+	if at.stable {
+		return at, p.Stable
 	}
-	return place{p.Topic, p.Partition, p.Offset, false}, p.End
+	return at, p.End
 }
 
 // Bounds for reading timestamps.
 const (
-	maxPlaces   = 512    // per survey; other places have no age
-	maxKnown    = 20_000 // how many timestamps are remembered
+	maxPlaces   = 20_000  // per survey; other places have no age
+	maxKnown    = 100_000 // how many timestamps are remembered
 	dateTimeout = 3 * time.Second
 	dateBytes   = 64 << 10 // a fetch returns at least one batch, even if it is larger
 )
 
+// date is what is known about a place.
+type date struct {
+	ms boundary.Offset // the timestamp of its record, in Unix milliseconds
+	// blank is true if the log was read up to its end, and had no record.
+	blank bool
+}
+
 // dates reads the timestamps of records and remembers them. A timestamp never changes, so
 // a table that is refreshed reads each one only once.
 type dates struct {
-	cl *kgo.Client
+	from    *cluster.Reader
+	most    int
+	timeout time.Duration
 
 	mu    sync.Mutex
 	known map[place]int64 // Unix ms
 	blank map[place]int64 // the offset up to which a place has no record
 }
 
-func newDates(cl *kgo.Client) *dates {
-	return &dates{cl: cl, known: map[place]int64{}, blank: map[place]int64{}}
+func newDates(from *cluster.Reader, most int, timeout time.Duration) *dates {
+	return &dates{from: from, most: most, timeout: timeout, known: map[place]int64{}, blank: map[place]int64{}}
 }
 
-// onlyMarkers reports whether the log was read from a place to the last stable offset, and
-// had no record.
-func (d *dates) onlyMarkers(at Place) bool {
-	p, end := placeOf(at)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return p.stable && d.blank[p] == end
+// round has at most one place of each partition, because a fetch can name it only once.
+type round struct {
+	stable bool
+	spans  logread.Spans
 }
 
-func (d *dates) at(at Place) boundary.Offset {
-	p, _ := placeOf(at)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if ms, ok := d.known[p]; ok {
-		return boundary.At(ms)
+// read returns the dates of places, and looks up the first of those that are not known yet.
+// Timestamps that cannot be read in time stay absent.
+func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	var work errgroup.Group
+	work.SetLimit(maxAtOnce)
+	for _, r := range d.plan(want) {
+		work.Go(func() error {
+			d.fetch(ctx, r)
+			return nil
+		})
 	}
-	return boundary.Offset{}
+	_ = work.Wait() // what has failed has no date
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	found := make(map[Place]date, len(want))
+	for _, at := range want {
+		p, end := placeOf(at)
+		if ms, ok := d.known[p]; ok {
+			found[at] = date{ms: boundary.At(ms)}
+		} else if d.blank[p] == end {
+			found[at] = date{blank: true}
+		}
+	}
+	return found
 }
 
-// read looks up the places that are not known yet. Timestamps that cannot be read in time
-// stay absent.
-func (d *dates) read(ctx context.Context, want []Place) {
-	missing := map[place]int64{}
+// plan divides the places that are not known into rounds.
+func (d *dates) plan(want []Place) []*round {
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	if len(d.known)+len(d.blank) > maxKnown {
 		clear(d.known)
 		clear(d.blank)
 	}
+	var all []*round
+	rounds, taken, planned := map[bool][]*round{}, map[place]int{}, map[place]bool{}
 	for _, at := range want {
 		p, end := placeOf(at)
-		if _, ok := d.known[p]; !ok && d.blank[p] != end {
-			missing[p] = end
+		if _, known := d.known[p]; known || d.blank[p] == end || planned[p] || len(planned) == d.most {
+			continue
 		}
+		planned[p] = true
+		log := place{TopicPartition: p.TopicPartition, stable: p.stable}
+		if taken[log] == len(rounds[p.stable]) {
+			all = append(all, &round{p.stable, logread.Spans{}})
+			rounds[p.stable] = append(rounds[p.stable], all[len(all)-1])
+		}
+		rounds[p.stable][taken[log]].spans.Put(p.Topic, p.Partition, logread.Span{First: p.offset, End: end})
+		taken[log]++
 	}
-	d.mu.Unlock()
-	// The order of a map is random, so every place gets its turn in some survey.
-	maps.DeleteFunc(missing, func(place, int64) bool { return len(missing) > maxPlaces })
-	ctx, cancel := context.WithTimeout(ctx, dateTimeout)
-	defer cancel()
-	for len(missing) > 0 && ctx.Err() == nil {
-		d.fetch(ctx, missing, kgo.ReadUncommitted())
-		d.fetch(ctx, missing, kgo.ReadCommitted())
-	}
+	return all
 }
 
-// fetch takes one place of each partition out of missing, and reads its first record.
-func (d *dates) fetch(ctx context.Context, missing map[place]int64, isolation kgo.IsolationLevel) {
-	places, ends, spans := map[partition]place{}, map[place]int64{}, logread.Spans{}
-	for p, end := range missing {
-		key := partition{topic: p.topic, number: p.partition}
-		if _, taken := places[key]; !taken && p.stable == (isolation == kgo.ReadCommitted()) {
-			places[key], ends[p] = p, end
-			spans.Put(p.topic, p.partition, logread.Span{First: p.offset, End: end})
-			delete(missing, p)
+// fetch reads the first record of each span.
+func (d *dates) fetch(ctx context.Context, r *round) {
+	open := map[cluster.TopicPartition]logread.Span{}
+	for topic, partitions := range r.spans {
+		for number, span := range partitions {
+			open[cluster.TopicPartition{Topic: topic, Partition: number}] = span
 		}
 	}
-	log := logread.New(d.cl, spans, isolation)
+	isolation := kgo.ReadUncommitted()
+	if r.stable {
+		isolation = kgo.ReadCommitted()
+	}
+	log := logread.New(d.from, r.spans, isolation)
 	log.Bytes = dateBytes
 	found := map[place]int64{}
 	for len(log.Left) > 0 {
 		records, err := log.Next(ctx)
-		for _, r := range records {
-			key := partition{topic: r.Topic, number: r.Partition}
-			if p, ok := places[key]; ok {
-				found[p] = r.Timestamp.UnixMilli()
-				delete(places, key)
-				log.Left.Drop(r.Topic, r.Partition)
+		for _, record := range records {
+			at := cluster.TopicPartition{Topic: record.Topic, Partition: record.Partition}
+			if span, ok := open[at]; ok {
+				found[place{at, span.First, r.stable}] = record.Timestamp.UnixMilli()
+				delete(open, at)
+				log.Left.Drop(at.Topic, at.Partition)
 			}
 		}
 		var one *logread.PartitionError
 		if errors.As(err, &one) {
-			delete(places, partition{topic: one.Topic, number: one.Partition})
+			delete(open, cluster.TopicPartition{Topic: one.Topic, Partition: one.Partition})
 		} else if err != nil {
 			break
 		}
@@ -131,9 +167,9 @@ func (d *dates) fetch(ctx context.Context, missing map[place]int64, isolation kg
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.Copy(d.known, found)
-	for _, p := range places {
-		if _, unread := log.Left[p.topic][p.partition]; !unread {
-			d.blank[p] = ends[p]
+	for at, span := range open {
+		if _, unread := log.Left[at.Topic][at.Partition]; !unread {
+			d.blank[place{at, span.First, r.stable}] = span.End
 		}
 	}
 }

@@ -5,7 +5,8 @@
 // of the records at the important offsets.
 //
 // Invariants: the committed offset is read before the log end. A value that could not be
-// read is absent and listed in Problems, and does not affect other partitions. Partitions
+// read is absent and named in a gap, and does not affect other partitions. Judge is the only
+// way from a survey to a verdict, and it cannot pass one that has gaps. Partitions
 // of stopped groups, and assigned partitions without a commit, are included. The package
 // writes nothing and joins no group.
 //

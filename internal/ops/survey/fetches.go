@@ -3,18 +3,19 @@ package survey
 import (
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// fetches finds a member among the consumers that the leader of its partition sees. A
+// fetchesOf finds a member among the consumers that the leader of its partition sees. A
 // fetch does not name a group, so the two are matched by client.id and host. Consumers on
 // one host that have the same client.id cannot be told apart. That does not matter while
 // they have the same position.
-func (m member) fetches(readers []types.Reader) *line.Fetches {
+func fetchesOf(m *cluster.Member, readers []types.Reader) *line.Fetches {
 	var found *line.Fetches
 	for _, r := range readers {
-		if r.ClientID != m.clientID || r.Host != strings.TrimPrefix(m.host, "/") {
+		if r.ClientID != m.ClientID || r.Host != strings.TrimPrefix(m.Host, "/") {
 			continue
 		}
 		if found == nil {
@@ -22,7 +23,7 @@ func (m member) fetches(readers []types.Reader) *line.Fetches {
 		}
 		found.Alike++
 		found.Differ = found.Differ || r.Position != found.Position
-		found.IdleMs = min(found.IdleMs, r.IdleMs)
+		found.IdleMs, found.ReadingMs = min(found.IdleMs, r.IdleMs), min(found.ReadingMs, r.ReadingMs)
 	}
 	return found
 }

@@ -2,8 +2,10 @@ package survey
 
 import (
 	"sync"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -35,13 +37,21 @@ type sighting struct {
 
 const (
 	// maxSeen bounds how many partitions are remembered.
-	maxSeen = 100_000
+	maxSeen = 500_000
 	// The pace is measured over paceMs to about twice paceMs, and at the beginning over
 	// at least minPaceMs. Many consumers commit every five seconds, so a shorter time
 	// would show jumps.
 	paceMs    = 30_000
 	minPaceMs = 10_000
 )
+
+// PaceTime returns how far apart two readings must be to show the pace of a group.
+func PaceTime(o line.Options) time.Duration {
+	if o.BehindMs > 0 {
+		return time.Duration(min(minPaceMs, o.BehindMs)) * time.Millisecond
+	}
+	return minPaceMs * time.Millisecond
+}
 
 // history remembers earlier readings. They show what one reading cannot: since when a
 // group has made no progress, how fast it is, and that a beacon is new although the clock
@@ -53,28 +63,29 @@ type history struct {
 
 // see remembers the readings, which began at nowMs. From earlier readings it sets their
 // Pace and BeaconAfterMs.
-func (h *history) see(readings map[string]map[int32]*line.Reading, nowMs int64) {
+func (h *history) see(readings []line.Reading, nowMs int64, o line.Options) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, partitions := range readings {
-		for _, r := range partitions {
-			end, ok := r.LastStable.Or(r.HighWatermark).Get()
-			if !ok || !r.Committed.Present() && !r.NoCommit {
-				continue // a reading failed
-			}
-			key := partition{r.Group, r.Topic, r.Partition}
-			s, known := h.known[key]
-			if !known && len(h.known) >= maxSeen {
-				clear(h.known)
-			}
+	for i := range readings {
+		r := &readings[i]
+		end, ok := r.LastStable.Or(r.HighWatermark).Get()
+		if !ok || !r.Committed.Present() && !r.NoCommit {
+			continue // a reading failed
+		}
+		key := partition{r.Group, r.Topic, r.Partition}
+		s, known := h.known[key]
+		if !known && len(h.known) >= maxSeen {
+			clear(h.known)
+		}
+		if nowMs >= s.last.ms { // else a reading that began later has ended first
 			committed, _ := r.Committed.Or(r.LogStart).Get()
 			if r.Beacon != nil {
 				s.beacon(r, known)
 			}
 			s.add(sample{nowMs, committed, end}, known)
-			r.Pace = s.pace()
 			h.known[key] = s
 		}
+		r.Pace = s.pace(PaceTime(o).Milliseconds())
 	}
 }
 
@@ -113,15 +124,15 @@ func (s *sighting) add(now sample, known bool) {
 }
 
 // pace returns how the commit and the log end have moved between the samples.
-func (s *sighting) pace() *line.Pace {
-	p := &line.Pace{}
+func (s *sighting) pace(minMs int64) *line.Pace {
+	p := &line.Pace{Cleared: s.last.ms > s.first.ms && s.last.committed >= s.first.end && s.last.committed > s.first.committed}
 	if s.stillMs != 0 && s.stillMs < s.last.ms {
 		p.StillSinceMs = boundary.At(s.stillMs)
 	}
 	if s.movedMs != 0 {
 		p.MovedMs = boundary.At(s.movedMs)
 	}
-	if ms := s.last.ms - s.first.ms; ms >= minPaceMs {
+	if ms := s.last.ms - s.first.ms; ms >= minMs {
 		p.Rated = true
 		p.CommittedPerSec = float64(s.last.committed-s.first.committed) / float64(ms) * 1000
 		p.AppendedPerSec = float64(s.last.end-s.first.end) / float64(ms) * 1000
@@ -140,26 +151,39 @@ func (s *sighting) beacon(r *line.Reading, known bool) {
 	}
 }
 
-// progress sets for every partition when its owner last committed a new offset, in whichever
-// partition.
-func progress(owners map[string]map[int32]member, readings map[string]map[int32]*line.Reading) {
-	moved := map[string]int64{}
-	for topic, partitions := range owners {
-		for partition, owner := range partitions {
-			r := readings[topic][partition]
-			at, _ := r.CommittedSinceMs.Get()
-			if r.Pace != nil {
-				seen, _ := r.Pace.MovedMs.Get()
-				at = max(at, seen)
-			}
-			moved[owner.id] = max(moved[owner.id], at)
-		}
+// progress sets what each partition has to know of the others: when its owner and its group
+// last committed a new offset, and whether the owner gains on all its partitions together.
+func progress(owners map[cluster.TopicPartition]*cluster.Member, readings []line.Reading) {
+	type work struct {
+		movedMs             int64
+		committed, appended float64
 	}
-	for topic, partitions := range owners {
-		for partition, owner := range partitions {
-			if at := moved[owner.id]; at > 0 {
-				readings[topic][partition].OwnerMovedMs = boundary.At(at)
-			}
+	ownerOf := func(r *line.Reading) *cluster.Member {
+		return owners[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]
+	}
+	of, groupMs := map[*cluster.Member]work{}, int64(0)
+	for i := range readings {
+		r := &readings[i]
+		w := of[ownerOf(r)]
+		since, _ := r.CommittedSinceMs.Get()
+		w.movedMs = max(w.movedMs, since)
+		if p := r.Pace; p != nil {
+			seen, _ := p.MovedMs.Get()
+			w = work{max(w.movedMs, seen), w.committed + p.CommittedPerSec, w.appended + p.AppendedPerSec}
+		}
+		of[ownerOf(r)], groupMs = w, max(groupMs, w.movedMs)
+	}
+	for i := range readings {
+		r := &readings[i]
+		w := of[ownerOf(r)]
+		if groupMs > 0 {
+			r.GroupMovedMs = boundary.At(groupMs)
+		}
+		if ownerOf(r) != nil && w.movedMs > 0 {
+			r.OwnerMovedMs = boundary.At(w.movedMs)
+		}
+		if r.Pace != nil {
+			r.Pace.OwnerGains = w.committed > w.appended*1.02 // a few percent are no trend
 		}
 	}
 }

@@ -13,9 +13,9 @@ func TestHistory(t *testing.T) {
 	h := &history{known: map[partition]sighting{}}
 	start := int64(1_796_055_153_123)
 	see := func(second, committed, end int64) *line.Pace {
-		r := &line.Reading{Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end), Committed: boundary.At(committed)}
-		h.see(map[string]map[int32]*line.Reading{"orders": {0: r}}, start+second*1000)
-		return r.Pace
+		readings := []line.Reading{{Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end), Committed: boundary.At(committed)}}
+		h.see(readings, start+second*1000, line.Options{})
+		return readings[0].Pace
 	}
 	still := func(p *line.Pace, want int64) {
 		t.Helper()

@@ -1,151 +1,242 @@
 package survey
 
 import (
-	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// Offsets contains the commits of a group and the bounds of the logs. They cannot be read
-// at the same moment, and a change in between must not look like a problem. So
-// ReadOffsets reads the commits before the log ends. If a commit then seems to be below
-// the log start, it reads both again.
+// Offsets contains groups with their commits, and the bounds of the logs that they read. What
+// could not be read has its error in the group or in the bounds.
 type Offsets struct {
-	Committed kadm.OffsetResponses
-	// Since is the time since which each offset has been the committed one, in Unix
-	// milliseconds by the clock of the coordinator. Only Tidemark reports it.
-	Since   map[string]map[int32]int64
-	Logs    *logbounds.Bounds
-	LogsErr error // set if no bounds could be read
+	Groups []cluster.Group
+	Logs   *logbounds.Bounds
 }
 
-// ReadOffsets reads the offsets of a group. It also reads the logs of the assigned
-// topics. A group that does not exist has no commits.
-func ReadOffsets(ctx context.Context, cl *kgo.Client, group string, assigned []string) (Offsets, error) {
-	var o Offsets
-	if err := o.read(ctx, cl, group, assigned); err != nil || !o.expired() {
-		return o, err
+// ReadOffsets reads groups and their logs. If topics is not nil, it leaves out all others.
+//
+// Commits and logs cannot be read at the same moment, and a change in between must not look
+// like a problem. So the commits come first: in this order the end cannot be below the commit
+// (kafka_exporter#76). But the start can be above it, because Kafka Streams commits and then
+// deletes the records up to that offset. Such groups are read again, and so are the ends. Only
+// a commit that is still below the first log start has expired.
+func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []string) Offsets {
+	o := Offsets{Groups: readGroups(ctx, from, groups, topics)}
+	o.Logs, _ = from.Bounds(ctx, topicsOf(o.Groups)...).Seen()
+	var suspects []string
+	var at []int
+	for i := range o.Groups {
+		if o.expired(&o.Groups[i]) {
+			suspects, at = append(suspects, o.Groups[i].Name), append(at, i)
+		}
 	}
-	// A commit below a log start that was read after it may be harmless: Kafka Streams
-	// commits and then deletes the records up to that offset. Read again. Only a commit
-	// that is still below the old log start has expired.
-	starts := o.Logs.LogStart
-	err := o.read(ctx, cl, group, assigned)
-	if o.LogsErr == nil {
-		for topic, partitions := range starts {
-			for partition, start := range partitions {
-				if start.Err == nil && o.Logs.LogStart[topic] != nil {
-					o.Logs.LogStart[topic][partition] = start
+	if len(suspects) == 0 {
+		return o
+	}
+	again := readGroups(ctx, from, suspects, topics)
+	for i, g := range again {
+		o.Groups[at[i]] = g
+	}
+	logs, _ := from.Bounds(ctx, topicsOf(again)...).Seen()
+	for name, t := range logs.Topics {
+		if t.Err != nil && logs.HighWatermark == nil { // the cluster has stopped answering
+			delete(o.Logs.HighWatermark, name)
+			delete(o.Logs.LastStable, name)
+			o.Logs.Topics[name] = t
+			continue
+		}
+		o.Logs.Topics[name], o.Logs.Readers[name] = t, logs.Readers[name]
+		o.Logs.HighWatermark[name], o.Logs.LastStable[name] = logs.HighWatermark[name], logs.LastStable[name]
+		if o.Logs.LogStart[name] == nil {
+			o.Logs.LogStart[name] = logs.LogStart[name]
+		}
+	}
+	return o
+}
+
+func readGroups(ctx context.Context, from *cluster.Reader, names, topics []string) []cluster.Group {
+	groups, _ := from.ReadGroups(ctx, names).Seen()
+	if topics == nil {
+		return groups
+	}
+	for i := range groups {
+		g := &groups[i]
+		g.Commits = slices.DeleteFunc(g.Commits, func(c cluster.Commit) bool { return !slices.Contains(topics, c.Topic) })
+		for j := range g.Members {
+			m := &g.Members[j]
+			// An empty share still shows that the member has work.
+			for k := range m.Assigned {
+				if !slices.Contains(topics, m.Assigned[k].Topic) {
+					m.Assigned[k] = cluster.Share{}
 				}
 			}
 		}
 	}
-	return o, err
+	return groups
 }
 
-// read reads the commits first and then the log ends. In this order the end cannot be
-// below the commit (kafka_exporter#76).
-func (o *Offsets) read(ctx context.Context, cl *kgo.Client, group string, assigned []string) error {
-	var err error
-	if err = o.fetch(ctx, cl, group); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return err
-	}
+// topicsOf returns the topics in which groups have a commit or a member.
+func topicsOf(groups []cluster.Group) []string {
 	topics := map[string]bool{}
-	for _, topic := range assigned {
-		topics[topic] = true
+	for i := range groups {
+		for _, c := range groups[i].Commits {
+			topics[c.Topic] = true
+		}
+		for p := range ownersOf(&groups[i]) {
+			topics[p.Topic] = true
+		}
 	}
-	o.Committed.Each(func(c kadm.OffsetResponse) { topics[c.Topic] = true })
-	names := make([]string, 0, len(topics))
-	for topic := range topics {
-		names = append(names, topic)
-	}
-	if o.Logs = (&logbounds.Bounds{}); len(names) > 0 {
-		o.Logs, o.LogsErr = logbounds.Read(ctx, cl, names...)
-	}
-	return nil
+	return slices.Sorted(maps.Keys(topics))
 }
 
-// fetch reads the commits.
-func (o *Offsets) fetch(ctx context.Context, cl *kgo.Client, group string) error {
-	req := kmsg.NewPtrOffsetFetchRequest()
-	g := kmsg.NewOffsetFetchRequestGroup()
-	g.Group = group
-	g.UnknownTags.Set(types.CommittedSinceTag, nil)
-	req.Groups = append(req.Groups, g)
-	resp, err := req.RequestWith(ctx, cl)
-	if err == nil && len(resp.Groups) != 1 { // before Kafka 3.0 there is one group in a request
-		o.Committed, err = kadm.NewClient(cl).FetchOffsets(ctx, group)
-		return err
-	}
-	if err != nil {
-		return err
-	}
-	o.Committed, o.Since = kadm.OffsetResponses{}, map[string]map[int32]int64{}
-	for _, t := range resp.Groups[0].Topics {
-		since := map[int32]int64{}
-		for _, p := range t.Partitions {
-			c := kadm.OffsetResponse{Err: kerr.ErrorForCode(p.ErrorCode)}
-			c.Topic, c.TopicID, c.Partition, c.At, c.LeaderEpoch = t.Topic, t.TopicID, p.Partition, p.Offset, p.LeaderEpoch
-			if p.Metadata != nil {
-				c.Metadata = *p.Metadata
+func ownersOf(g *cluster.Group) map[cluster.TopicPartition]*cluster.Member {
+	owners := map[cluster.TopicPartition]*cluster.Member{}
+	for i, m := range g.Members {
+		for _, share := range m.Assigned {
+			for _, p := range share.Partitions {
+				owners[cluster.TopicPartition{Topic: share.Topic, Partition: p}] = &g.Members[i]
 			}
-			o.Committed.Add(c)
-			p.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag == types.CommittedSinceTag && len(value) == 8 {
-					since[p.Partition] = int64(binary.BigEndian.Uint64(value))
-				}
-			})
 		}
-		o.Since[t.Topic] = since
 	}
-	return kerr.ErrorForCode(resp.Groups[0].ErrorCode)
+	return owners
 }
 
 // expired reports whether a commit is below the log start.
-func (o *Offsets) expired() bool {
-	found := false
-	o.Committed.Each(func(c kadm.OffsetResponse) {
+func (o *Offsets) expired(g *cluster.Group) bool {
+	return slices.ContainsFunc(g.Commits, func(c cluster.Commit) bool {
 		start, ok := o.Logs.LogStart.Lookup(c.Topic, c.Partition)
-		found = found || ok && start.Err == nil && c.Err == nil && c.At >= 0 && c.At < start.Offset
+		return ok && start.Err == nil && c.Err == nil && c.Offset < start.Offset
 	})
-	return found
 }
 
-// bounds copies the log start, high watermark and last stable offset into the readings.
-func (o *Offsets) bounds(readings map[string]map[int32]*line.Reading) {
-	for _, list := range []struct {
-		name   string
-		listed kadm.ListedOffsets
-		field  func(*line.Reading) *boundary.Offset
-	}{
-		{"log start", o.Logs.LogStart, func(r *line.Reading) *boundary.Offset { return &r.LogStart }},
-		{"last stable offset", o.Logs.LastStable, func(r *line.Reading) *boundary.Offset { return &r.LastStable }},
-		{"high watermark", o.Logs.HighWatermark, func(r *line.Reading) *boundary.Offset { return &r.HighWatermark }},
-	} {
-		for topic, partitions := range readings {
-			for partition, r := range partitions {
-				at, failed := o.Logs.Find(list.listed, topic, partition)
-				switch cause := cmp.Or(o.LogsErr, failed); {
-				case cause == nil:
-					*list.field(r) = boundary.At(at.Offset)
-				case errors.Is(cause, kerr.LeaderNotAvailable): // its text promises an election, which may never come
-					r.Problems = slices.Compact(append(r.Problems, "the partition has no leader"))
-				default:
-					r.Problems = append(r.Problems, list.name+": "+cause.Error())
+// olderEpoch returns the leader epoch of a commit if the partition has had another leader since.
+// Only then can its log have been cut below the commit.
+func (o *Offsets) olderEpoch(c cluster.Commit) (cluster.Epoch, bool) {
+	end, err := o.Logs.Find(o.Logs.HighWatermark, c.Topic, c.Partition)
+	older := err == nil && c.Err == nil && c.LeaderEpoch >= 0 && c.LeaderEpoch < end.LeaderEpoch
+	return cluster.Epoch{TopicPartition: c.TopicPartition, Epoch: c.LeaderEpoch}, older
+}
+
+// epochEnds reads where the older leader epochs of the commits end.
+func (o *Offsets) epochEnds(ctx context.Context, from *cluster.Reader) cover.Reading[map[cluster.Epoch]cluster.EpochEnd] {
+	var epochs []cluster.Epoch
+	for i := range o.Groups {
+		for _, c := range o.Groups[i].Commits {
+			if e, older := o.olderEpoch(c); older {
+				epochs = append(epochs, e)
+			}
+		}
+	}
+	return from.EpochEnds(ctx, epochs)
+}
+
+// gather joins the owners, the commits and the bounds of the logs of a group. A group should
+// read all partitions of a topic, so those without a commit count.
+func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[map[cluster.Epoch]cluster.EpochEnd]) []line.Reading {
+	owners, commits := ownersOf(g), map[cluster.TopicPartition]cluster.Commit{}
+	partitions, owned := map[string][]int32{}, map[string]bool{}
+	for p := range owners {
+		partitions[p.Topic], owned[p.Topic] = append(partitions[p.Topic], p.Partition), true
+	}
+	for _, c := range g.Commits {
+		partitions[c.Topic], commits[c.TopicPartition] = append(partitions[c.Topic], c.Partition), c
+	}
+	// During a rebalance, a topic without an owner may only be moving to the next one.
+	settled := state == "Stable" && slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return len(m.Assigned) > 0 })
+	var readings []line.Reading
+	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
+		numbers := slices.Concat(partitions[topic], o.Logs.Topics[topic].Partitions)
+		slices.Sort(numbers)
+		for _, number := range slices.Compact(numbers) {
+			at := cluster.TopicPartition{Topic: topic, Partition: number}
+			r := line.Reading{Group: g.Name, Topic: topic, Partition: number, State: state, NoCommit: true, Left: settled && !owned[topic]}
+			if g.DescribeErr != nil {
+				r.Lacks(cluster.GapOf("members", g.DescribeErr))
+			}
+			if m := owners[at]; m != nil {
+				readOwner(&r, m)
+				r.Fetches = fetchesOf(m, o.Logs.Readers[topic][number])
+			}
+			if c, ok := commits[at]; ok {
+				readCommit(&r, c)
+				if e, older := o.olderEpoch(c); older {
+					readEpoch(&r, e, epochs)
 				}
 			}
+			o.readBounds(&r)
+			readings = append(readings, r)
+		}
+	}
+	return readings
+}
+
+func readOwner(r *line.Reading, m *cluster.Member) {
+	r.Owner = m.ClientID + m.Host
+	if r.Static = m.Instance != nil && *m.Instance != ""; r.Static {
+		r.Owner, r.Away = *m.Instance+m.Host, m.Epoch != nil && *m.Epoch < 0
+	}
+}
+
+// readCommit copies the committed offset and its beacon.
+func readCommit(r *line.Reading, c cluster.Commit) {
+	r.NoCommit = false
+	if c.Err != nil {
+		r.Lacks(cluster.GapOf("committed offset", c.Err))
+		return
+	}
+	r.Committed = boundary.At(c.Offset)
+	if c.SinceMs > 0 {
+		r.CommittedSinceMs = boundary.At(c.SinceMs)
+	}
+	b, err := beacon.Decode(c.Metadata)
+	switch {
+	case err == nil:
+		r.Beacon = &b
+	case errors.Is(err, beacon.ErrCorrupt):
+		r.Problems = append(r.Problems, err.Error())
+	}
+}
+
+func readEpoch(r *line.Reading, e cluster.Epoch, epochs cover.Reading[map[cluster.Epoch]cluster.EpochEnd]) {
+	ends, gaps := epochs.Seen()
+	switch end, ok := ends[e]; {
+	case !ok:
+		r.Lacks(cover.Gap{Cause: gaps[0].Cause, What: "end of the commit's leader epoch", Why: gaps[0].Why})
+	case end.End >= 0:
+		r.EpochEnd = boundary.At(end.End)
+	}
+}
+
+// readBounds copies the log start, last stable offset and high watermark.
+func (o *Offsets) readBounds(r *line.Reading) {
+	for _, bound := range []struct {
+		name   string
+		listed kadm.ListedOffsets
+		field  *boundary.Offset
+	}{
+		{"log start", o.Logs.LogStart, &r.LogStart},
+		{"last stable offset", o.Logs.LastStable, &r.LastStable},
+		{"high watermark", o.Logs.HighWatermark, &r.HighWatermark},
+	} {
+		var silent *cluster.SilentError
+		switch at, err := o.Logs.Find(bound.listed, r.Topic, r.Partition); {
+		case err == nil:
+			*bound.field = boundary.At(at.Offset)
+		case errors.Is(err, kerr.LeaderNotAvailable), errors.As(err, &silent):
+			r.Lacks(cluster.GapOf("log", err))
+		default:
+			r.Lacks(cluster.GapOf(bound.name, err))
 		}
 	}
 }

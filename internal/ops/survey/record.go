@@ -15,7 +15,7 @@ var ErrNoRecord = errors.New("there is no record to read there")
 
 // Record reads the first record at or after an offset. In a compacted log there may be
 // none at the offset itself.
-func Record(ctx context.Context, cl *kgo.Client, topic string, partition int32, offset int64) (*kgo.Record, error) {
+func Record(ctx context.Context, cl logread.Client, topic string, partition int32, offset int64) (*kgo.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, dateTimeout)
 	defer cancel()
 	logs, err := logbounds.Read(ctx, cl, topic)

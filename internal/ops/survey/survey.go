@@ -4,30 +4,25 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// EffectSource returns effect watermarks from outside a group. It is called once per
-// survey, for every partition that the group has committed.
-type EffectSource interface {
-	// Watermarks returns the offset of the first record without an effect for each
-	// partition, or an error. A partition that the source does not know has no entry.
-	Watermarks(ctx context.Context, group string, want []kadm.Offset) (kadm.ListedOffsets, error)
-}
+// BookkeepingPrefix starts the names of the groups in which "tidemark quarantine" stores
+// what it has handled. They are not consumers, so surveys leave them out.
+const BookkeepingPrefix = "tidemark.quarantine."
 
 // Surveyor reads the state of groups.
 type Surveyor struct {
-	cl      *kgo.Client
-	adm     *kadm.Client
+	from    *cluster.Reader
 	dates   *dates
 	history *history
 	effects EffectSource
@@ -36,22 +31,140 @@ type Surveyor struct {
 
 // Options configure a Surveyor.
 type Options struct {
-	// Ages makes the surveyor read single records for their timestamps.
-	Ages bool
+	// Ages makes the surveyor read single records for their timestamps. MaxAges bounds how
+	// many in one survey (20,000 if zero).
+	Ages    bool
+	MaxAges int
 	// Effects returns effect watermarks. If it is nil, those of the beacons are used.
 	Effects EffectSource
-	// Timeout bounds how long ReadAll reads one group. Zero means that only the context
-	// does.
+	// Timeout is that of cluster.New. It also bounds the search for the effects of one group.
 	Timeout time.Duration
+	// Cluster is the reader to use. If it is nil, the surveyor makes its own.
+	Cluster *cluster.Reader
 }
 
 // New returns a surveyor that uses cl.
 func New(cl *kgo.Client, o Options) *Surveyor {
-	s := &Surveyor{cl: cl, adm: kadm.NewClient(cl), history: &history{known: map[partition]sighting{}}, effects: o.Effects, timeout: o.Timeout}
+	s := &Surveyor{
+		from: o.Cluster, history: &history{known: map[partition]sighting{}}, effects: o.Effects,
+		timeout: cmp.Or(o.Timeout, cluster.DefaultTimeout),
+	}
+	if s.from == nil {
+		s.from = cluster.New(cl, s.timeout)
+	}
 	if o.Ages {
-		s.dates = newDates(cl)
+		s.dates = newDates(s.from, cmp.Or(o.MaxAges, maxPlaces), s.timeout/3)
 	}
 	return s
+}
+
+// Reader returns the reader that the surveyor uses.
+func (s *Surveyor) Reader() *cluster.Reader { return s.from }
+
+// Scope selects what a survey reads.
+type Scope struct {
+	// Groups and Topics are nil for all. Naming them also narrows what can be missing.
+	Groups, Topics []string
+	// Match selects among all groups, unless it is nil.
+	Match func(group string) bool
+	// AllEffects makes it a gap if the source of effects says nothing about a partition in which
+	// a group has committed records. Otherwise the source may be meant for other groups.
+	AllEffects bool
+	// Progress is called with the number of groups that are read, unless it is nil.
+	Progress func(n, of int)
+}
+
+// maxBatch bounds how many groups are read together.
+const maxBatch = 1000
+
+// Survey reads groups and judges their lines. The gaps are those of the views, and groups that
+// may exist without being listed.
+func (s *Surveyor) Survey(ctx context.Context, scope Scope, o line.Options) cover.Reading[[]View] {
+	names, gaps := scope.Groups, cover.Gaps(nil)
+	if names == nil {
+		names, gaps = s.names(ctx).Seen()
+		if scope.Match != nil {
+			names = slices.DeleteFunc(names, func(name string) bool { return !scope.Match(name) })
+		}
+	}
+	var hidden cover.Gaps
+	if len(names) > 0 {
+		hidden = s.from.HiddenTopics(ctx, scope.Topics)
+	}
+	views := make([]View, 0, len(names))
+	for some := range slices.Chunk(names, maxBatch) {
+		groups := s.read(ctx, some, scope, o)
+		for i, lines := range s.judge(ctx, groups, o) {
+			views = append(views, groups[i].view(lines, hidden))
+		}
+		if scope.Progress != nil {
+			scope.Progress(len(views), len(names))
+		}
+	}
+	// A group that is known to have nothing to do with the topics is of no interest.
+	if scope.Groups == nil && scope.Topics != nil {
+		views = slices.DeleteFunc(views, func(v View) bool { return len(v.Lines) == 0 && len(v.Gaps) == 0 })
+	}
+	return Covering(views, gaps...)
+}
+
+// ReadAll reads some groups and judges their lines. Each view has its gaps.
+func (s *Surveyor) ReadAll(ctx context.Context, names []string, o line.Options) []View {
+	views, _ := s.Survey(ctx, Scope{Groups: append([]string{}, names...)}, o).Seen()
+	return views
+}
+
+// Settle is Survey for a command that reads only once. If a verdict depends on the pace of a
+// group, it calls waiting, lets some seconds pass and reads again.
+func (s *Surveyor) Settle(ctx context.Context, scope Scope, o line.Options, waiting func(time.Duration)) cover.Reading[[]View] {
+	first := s.Survey(ctx, scope, o)
+	views, _ := first.Seen()
+	unrated := func(v View) bool { return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Unrated }) }
+	if !slices.ContainsFunc(views, unrated) {
+		return first
+	}
+	waiting(PaceTime(o))
+	select {
+	case <-ctx.Done():
+		return first
+	case <-time.After(PaceTime(o)):
+		return s.Survey(ctx, scope, o)
+	}
+}
+
+// Names returns the groups that commit offsets, sorted. If some may be missing, it returns the
+// others together with an error.
+func (s *Surveyor) Names(ctx context.Context) ([]string, error) {
+	names, gaps := s.names(ctx).Seen()
+	if len(gaps) > 0 {
+		return names, errors.New(gaps.String())
+	}
+	return names, nil
+}
+
+func (s *Surveyor) names(ctx context.Context) cover.Reading[[]string] {
+	listed, err := s.from.Groups(ctx)
+	if err != nil {
+		return cover.Of([]string(nil), cluster.GapOf("the groups", err))
+	}
+	return cover.Map(listed, func(groups []cluster.Listed) (names []string) {
+		for _, g := range groups {
+			if commits(g) {
+				names = append(names, g.Name)
+			}
+		}
+		return names
+	})
+}
+
+// commits reports whether a group commits offsets. Share groups and other protocol types,
+// such as Connect workers, do not. Simple consumers have no protocol type, and KIP-1071
+// groups have their own.
+func commits(g cluster.Listed) bool {
+	if g.Type == "share" || strings.HasPrefix(g.Name, BookkeepingPrefix) {
+		return false
+	}
+	return g.ProtocolType == "" || g.ProtocolType == "consumer" || g.ProtocolType == "streams"
 }
 
 // Group is the state of one group.
@@ -63,189 +176,69 @@ type Group struct {
 	Readings []line.Reading
 	// At is when the last offset was read, by the clock of this process.
 	At time.Time
+
+	err, describeErr error
 }
 
 // Read reads one group. The error concerns the whole group. Errors of a partition are in
 // its reading.
 func (s *Surveyor) Read(ctx context.Context, group string) (Group, error) {
-	g := Group{Name: group}
-	owners := s.describe(ctx, &g)
-	begin := time.Now()
-	o, err := ReadOffsets(ctx, s.cl, group, slices.Collect(maps.Keys(owners)))
-	if err != nil {
-		return g, err
-	}
-	readings := g.gather(owners, &o)
-	g.At = time.Now()
-	s.history.see(readings, begin.UnixMilli())
-	progress(owners, readings)
-	if len(readings) > 0 {
-		s.readEffects(ctx, group, o.Committed, readings)
-	}
-	for _, partitions := range readings {
-		for _, r := range partitions {
-			g.Readings = append(g.Readings, *r)
-		}
-	}
-	slices.SortFunc(g.Readings, func(a, b line.Reading) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return g, nil
+	g := s.read(ctx, []string{group}, Scope{}, line.Options{})[0]
+	return g, g.err
 }
 
-// gather joins the owners, the commits and the bounds of the logs.
-func (g *Group) gather(owners map[string]map[int32]member, o *Offsets) map[string]map[int32]*line.Reading {
-	readings := map[string]map[int32]*line.Reading{}
-	at := func(topic string, partition int32) *line.Reading {
-		if readings[topic] == nil {
-			readings[topic] = map[int32]*line.Reading{}
+func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line.Options) []Group {
+	offsets := ReadOffsets(ctx, s.from, names, scope.Topics)
+	at := time.Now()
+	epochs := offsets.epochEnds(ctx, s.from)
+	groups := make([]Group, len(names))
+	for i := range offsets.Groups {
+		found := &offsets.Groups[i]
+		g := Group{Name: found.Name, At: at, err: found.Err, describeErr: found.DescribeErr}
+		if found.DescribeErr == nil {
+			g.Members = boundary.At(int64(len(found.Members)))
 		}
-		r := readings[topic][partition]
-		if r == nil {
-			r = &line.Reading{Group: g.Name, Topic: topic, Partition: partition, State: g.State, NoCommit: true}
-			readings[topic][partition] = r
+		// Without a protocol type, the group holds the commits of a simple consumer, which may
+		// be running. Then "Empty" would wrongly mean that it is stopped.
+		if found.ProtocolType != "" {
+			g.State = found.State
 		}
-		return r
-	}
-	for topic, partitions := range owners {
-		for partition, owner := range partitions {
-			r := at(topic, partition)
-			r.Owner, r.Fetches = owner.name(), owner.fetches(o.Logs.Readers[topic][partition])
+		if g.err == nil {
+			g.Readings = offsets.gather(found, g.State, epochs)
+			s.history.see(g.Readings, at.UnixMilli(), o)
+			progress(ownersOf(found), g.Readings)
 		}
+		groups[i] = g
 	}
-	o.Committed.Each(func(c kadm.OffsetResponse) {
-		r := at(c.Topic, c.Partition)
-		readCommit(r, c)
-		if ms, ok := o.Since[c.Topic][c.Partition]; ok {
-			r.CommittedSinceMs = boundary.At(ms)
-		}
-	})
-	for topic, partitions := range readings {
-		// A group should read all partitions of a topic, so those without a commit count.
-		for _, partition := range o.Logs.Topics[topic].Partitions {
-			at(topic, partition)
-		}
-		// During a rebalance, a topic without an owner may only be moving to the next one.
-		left := g.State == "Stable" && len(owners) > 0 && owners[topic] == nil
-		for _, r := range partitions {
-			r.Left = left
-		}
-	}
-	o.bounds(readings)
-	return readings
-}
-
-// readCommit copies the committed offset and its beacon.
-func readCommit(r *line.Reading, o kadm.OffsetResponse) {
-	if o.Err != nil {
-		r.NoCommit = false
-		r.Problems = append(r.Problems, "committed offset: "+o.Err.Error())
-		return
-	}
-	if o.At < 0 { // -1 means that there is no commit (kafka_exporter#28)
-		return
-	}
-	r.NoCommit = false
-	r.Committed = boundary.At(o.At)
-	b, err := beacon.Decode(o.Metadata)
-	switch {
-	case err == nil:
-		r.Beacon = &b
-	case errors.Is(err, beacon.ErrCorrupt):
-		r.Problems = append(r.Problems, err.Error())
-	}
-}
-
-func (s *Surveyor) readEffects(ctx context.Context, group string, committed kadm.OffsetResponses, readings map[string]map[int32]*line.Reading) {
-	if s.effects == nil {
-		return
-	}
-	var want []kadm.Offset
-	committed.Each(func(o kadm.OffsetResponse) {
-		if o.Err == nil {
-			want = append(want, o.Offset)
-		}
-	})
-	marks, err := s.effects.Watermarks(ctx, group, want)
-	for topic, partitions := range readings {
-		for partition, r := range partitions {
-			v, ok := marks.Lookup(topic, partition)
-			switch cause := cmp.Or(err, v.Err); {
-			case cause != nil:
-				r.EffectFailed = true
-				r.Problems = append(r.Problems, "effects: "+cause.Error())
-			case ok:
-				r.Effect = boundary.At(v.Offset)
-			}
-		}
-	}
+	s.readEffects(ctx, groups, offsets.Groups, scope.AllEffects)
+	return groups
 }
 
 // Judge reads the timestamps of the records at the important offsets and judges every
 // reading of a group.
 func (s *Surveyor) Judge(ctx context.Context, g *Group, o line.Options) []line.Line {
-	o.NowMs = g.At.UnixMilli()
-	if s.dates != nil {
-		s.date(ctx, g.Readings, o)
+	return s.judge(ctx, []Group{*g}, o)[0]
+}
+
+// judge judges groups that were read together.
+func (s *Surveyor) judge(ctx context.Context, groups []Group, o line.Options) [][]line.Line {
+	o.NowMs = groups[0].At.UnixMilli()
+	var readings []line.Reading
+	for i := range groups {
+		readings = append(readings, groups[i].Readings...)
 	}
-	lines := make([]line.Line, len(g.Readings))
-	for i, r := range g.Readings {
+	if s.dates != nil {
+		s.date(ctx, readings, o)
+	}
+	lines := make([]line.Line, len(readings))
+	for i, r := range readings {
 		lines[i] = line.Judge(r, o)
 	}
-	s.nameTransactions(ctx, g.Readings, lines, o)
-	return lines
-}
-
-// date sets the timestamps. Which records are needed depends on the line, so the line is
-// first judged without them.
-func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Options) {
-	var want []Place
-	for i := range readings {
-		l := line.Judge(readings[i], o)
-		want = slices.AppendSeq(want, maps.Values(places(&l)))
+	s.nameTransactions(ctx, readings, lines, o)
+	each := make([][]line.Line, len(groups))
+	for i := range groups {
+		n := len(groups[i].Readings)
+		each[i], lines = lines[:n:n], lines[n:]
 	}
-	s.dates.read(ctx, want)
-	for i := range readings {
-		l := line.Judge(readings[i], o)
-		at := places(&l)
-		if p, ok := at["unread"]; ok {
-			readings[i].UnreadMs = s.dates.at(p)
-		}
-		if p, ok := at["committed"]; ok {
-			readings[i].UncommittedMs = s.dates.at(p)
-			if expired, _ := l.Expired.Get(); expired == 0 && s.dates.onlyMarkers(p) {
-				readings[i].OnlyMarkers = true
-				s.history.nothingWaits(&readings[i])
-			}
-		}
-		if p, ok := at["unstable"]; ok {
-			readings[i].UnstableMs = s.dates.at(p)
-		}
-	}
-}
-
-// places returns the offsets of a line whose records have an age to show.
-func places(l *line.Line) map[string]Place {
-	out := map[string]Place{}
-	stable, _ := l.LastStable.Get()
-	end, _ := l.HighWatermark.Or(l.LastStable).Get()
-	add := func(name string, at, gap boundary.Offset) {
-		n, _ := gap.Get()
-		if v, ok := at.Get(); ok && n > 0 {
-			if start, ok := l.LogStart.Get(); ok {
-				v = max(v, start)
-			}
-			out[name] = Place{l.Topic, l.Partition, v, stable, end}
-		}
-	}
-	add("unread", l.Position, l.Unread)
-	committed := l.Committed
-	if l.NoCommit {
-		committed = l.LogStart
-	}
-	add("committed", committed, l.Uncommitted)
-	if l.Verdict.Has(line.Unstable) {
-		add("unstable", l.LastStable, l.Unstable)
-	}
-	return out
+	return each
 }

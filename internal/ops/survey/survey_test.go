@@ -270,7 +270,7 @@ func (c *cluster) effects() {
 		c.t.Fatal(err)
 	}
 	l := c.line("listed", effects)
-	c.want(l, "COMMIT-AHEAD 5, UNCOMMITTED 20")
+	c.want(l, "COMMIT-AHEAD 1, UNCOMMITTED 20") // 176 to 179 are done
 	if l.Effect != boundary.At(175) || l.EffectSource != "effects" {
 		c.t.Errorf("%+v", l)
 	}
@@ -373,7 +373,7 @@ func (c *cluster) nothing() {
 		c.t.Errorf("%+v %v", g, err)
 	}
 	var none *survey.NoLineError
-	_, err = survey.New(c.cl, survey.Options{}).Why(c.t.Context(), "nobody", "orders", 0, line.Options{})
+	_, err = survey.New(c.cl, survey.Options{}).Why(c.t.Context(), "nobody", "orders", 0, line.Options{}, nil)
 	if !errors.As(err, &none) || !strings.Contains(err.Error(), "no commits") {
 		c.t.Errorf("%v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
@@ -23,9 +24,12 @@ func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading
 			held.Add(lines[i].Topic, lines[i].Partition)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, dateTimeout)
+	if len(held) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout/3)
 	defer cancel()
-	open, err := txns.Find(ctx, s.cl, held)
+	open, err := txns.Find(ctx, s.from.Client(), held)
 	for i := range readings {
 		r := &readings[i]
 		if !held.Lookup(r.Topic, r.Partition) {
@@ -44,6 +48,8 @@ func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading
 			}
 		case err == nil: // it has ended since the offsets were read
 			r.UnstableMs = boundary.At(o.NowMs)
+		case !r.UnstableMs.Present() && lines[i].Verdict.Has(line.Unstable):
+			r.Lacks(cluster.GapOf("age of the open transaction", err))
 		}
 		lines[i] = line.Judge(*r, o)
 	}

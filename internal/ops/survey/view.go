@@ -1,13 +1,12 @@
 package survey
 
 import (
-	"context"
-	"sync"
-	"time"
-
-	"golang.org/x/sync/errgroup"
+	"fmt"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -19,53 +18,112 @@ type View struct {
 	AtMs    int64           `json:"at_ms"`
 	Error   string          `json:"error,omitempty"`
 	Lines   []line.Line     `json:"lines"`
+	// Gaps is what may be missing besides the gaps of the lines.
+	Gaps cover.Gaps `json:"gaps,omitempty"`
 
 	// Err is the error behind Error, nil if the group was read.
 	Err error `json:"-"`
 }
 
-// maxAtOnce bounds how many groups are read at the same time.
-const maxAtOnce = 8
-
-// ReadAll reads groups and judges their lines. If a group cannot be read, its view
-// contains the error.
-func (s *Surveyor) ReadAll(ctx context.Context, names []string, o line.Options) []View {
-	return s.ReadEach(ctx, names, o, nil)
+func (g *Group) view(lines []line.Line, hidden cover.Gaps) View {
+	v := View{Group: g.Name, AtMs: g.At.UnixMilli()}
+	if g.err != nil {
+		v.Err, v.Error, v.Gaps = g.err, g.err.Error(), cover.Gaps{cluster.GapOf("group "+g.Name, g.err)}
+		return v
+	}
+	v.State, v.Members, v.Lines, v.Gaps = g.State, g.Members, lines, hidden
+	if g.describeErr != nil && len(lines) == 0 {
+		v.Gaps = append(slices.Clone(hidden), cluster.GapOf("the members of group "+g.Name, g.describeErr))
+	}
+	return v
 }
 
-// ReadEach is like ReadAll. It also calls done, unless that is nil, after each group with
-// the number of groups that were read so far.
-func (s *Surveyor) ReadEach(ctx context.Context, names []string, o line.Options, done func(n int)) []View {
-	views := make([]View, len(names))
-	var work errgroup.Group
-	work.SetLimit(maxAtOnce)
-	var mu sync.Mutex
-	read := 0
-	for i, name := range names {
-		work.Go(func() error {
-			views[i] = s.view(ctx, name, o)
-			if done != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				read++
-				done(read)
+// allGaps returns the gaps of the view and of its lines. It names partitions that lack the same
+// together.
+func (v *View) allGaps() cover.Gaps {
+	gaps := slices.Clone(v.Gaps)
+	if v.Error != "" && len(gaps) == 0 { // a view from a file
+		gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "group " + v.Group, Why: v.Error})
+	}
+	var kinds cover.Gaps
+	where := map[cover.Gap][]*line.Line{}
+	for i := range v.Lines {
+		l := &v.Lines[i]
+		lacking := l.Gaps
+		if len(lacking) == 0 && l.Verdict.Has(line.Unknown) {
+			lacking = cover.Gaps{{Cause: cover.NotRead, What: "the verdict", Why: l.Summary().Detail}}
+		}
+		for _, g := range lacking {
+			if where[g] == nil {
+				kinds = append(kinds, g)
 			}
-			return nil
-		})
+			where[g] = append(where[g], l)
+		}
 	}
-	_ = work.Wait() // the errors are in the views
-	return views
+	for _, g := range kinds {
+		lines := where[g]
+		place := fmt.Sprintf("%s/%d", lines[0].Topic, lines[0].Partition)
+		if len(lines) > 1 {
+			place += fmt.Sprintf(" and %d more", len(lines)-1)
+		}
+		g.What = fmt.Sprintf("%s (group %s, %s)", g.What, v.Group, place)
+		gaps = append(gaps, g)
+	}
+	return gaps
 }
 
-func (s *Surveyor) view(ctx context.Context, name string, o line.Options) View {
-	if s.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.timeout)
-		defer cancel()
+// Covering returns the reading of views. It lacks what they lack, and the unlisted groups.
+func Covering(views []View, unlisted ...cover.Gap) cover.Reading[[]View] {
+	gaps, seen := slices.Clone(unlisted), map[cover.Gap]bool{}
+	for i := range views {
+		for _, g := range views[i].allGaps() {
+			if !seen[g] {
+				gaps, seen[g] = append(gaps, g), true
+			}
+		}
 	}
-	g, err := s.Read(ctx, name)
-	if err != nil {
-		return View{Group: name, Error: err.Error(), AtMs: time.Now().UnixMilli(), Err: err}
+	return cover.Of(views, gaps...)
+}
+
+// Unlisted returns the gaps of a survey that belong to none of its views: whole groups that
+// may be missing.
+func Unlisted(r cover.Reading[[]View]) cover.Gaps {
+	views, gaps := r.Seen()
+	own := map[cover.Gap]bool{}
+	for _, g := range Covering(views).Gaps() {
+		own[g] = true
 	}
-	return View{Group: name, State: g.State, Members: g.Members, Lines: s.Judge(ctx, &g, o), AtMs: g.At.UnixMilli()}
+	return slices.DeleteFunc(gaps, func(g cover.Gap) bool { return own[g] })
+}
+
+// Judge is the one judgement of groups. The terminal, JSON, the console and the metrics all get
+// their verdict from it.
+func Judge(r cover.Reading[[]View]) cover.Verdict {
+	return cover.Judge(r, func(views []View) bool {
+		return slices.ContainsFunc(views, func(v View) bool {
+			return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.NeedsAttention() })
+		})
+	})
+}
+
+// Verdict judges the group by itself.
+func (v *View) Verdict() cover.Verdict { return Judge(Covering([]View{*v})) }
+
+// Summary tells people how the group is doing. Its level is Bad exactly if the verdict fails,
+// and Warning if it is undecided.
+func (v *View) Summary() line.Summary {
+	if v.Error != "" {
+		return line.Summary{Level: line.Warning, Text: "not read: " + v.Error}
+	}
+	s := line.Summarize(v.Lines)
+	switch verdict := v.Verdict(); verdict.Outcome() {
+	case cover.Fail:
+		s.Level = line.Bad
+	case cover.Undecided:
+		if !slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.Unknown) }) {
+			s.Text, s.Detail = "not everything was seen", "as far as it was: "+s.String()
+		}
+		s.Level = line.Warning
+	}
+	return s
 }

@@ -6,17 +6,24 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // Answer tells what holds up one partition of a group.
 type Answer struct {
-	Line line.Line `json:"line"`
+	// Line has no verdict if it could not be read at all.
+	Line line.Line `json:"line,omitzero"`
 	// Blocking is the record that holds up the partition, nil if there is none.
 	Blocking *Blocking `json:"blocking,omitempty"`
 	// Moves tells for every word of the verdict what to do about it.
 	Moves []string `json:"moves"`
+	// Verdict judges the partition, or the whole group if the worst partition was asked for.
+	Verdict cover.Verdict `json:"-"`
+	// Elsewhere is what may be missing besides the gaps of the line.
+	Elsewhere cover.Gaps `json:"-"`
 }
 
 // Blocking is the record that holds up a partition.
@@ -48,24 +55,40 @@ func (e *NoLineError) Error() string {
 	return fmt.Sprintf("group %s has no line for %s/%d; it has %s", e.Group, e.Topic, e.Partition, strings.Join(e.Have, ", "))
 }
 
-// Why reads a group and explains one of its partitions. The error is a *NoLineError if
-// the group does not have it.
-func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32, o line.Options) (Answer, error) {
-	g, err := s.Read(ctx, group)
-	if err != nil {
+// Why reads a group and explains one of its partitions, or with an empty topic the worst. If the
+// group has no such line, the error is a *NoLineError, unless that line may be among the gaps.
+// Then the answer has only those. If waiting is not nil, Why reads as Settle does.
+func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32, o line.Options, waiting func(time.Duration)) (Answer, error) {
+	scope := Scope{Groups: []string{group}, AllEffects: true}
+	var views []View
+	if waiting != nil {
+		views, _ = s.Settle(ctx, scope, o, waiting).Seen()
+	} else {
+		views, _ = s.Survey(ctx, scope, o).Seen()
+	}
+	v := views[0]
+	i, err := v.find(topic, partition)
+	if topic != "" && v.Err == nil { // what else may be hidden does not matter
+		v.Gaps = nil
+		if err != nil {
+			v.Lines, v.Gaps = nil, s.from.HiddenTopics(ctx, []string{topic})
+		}
+	}
+	if err != nil && len(v.Gaps) == 0 {
 		return Answer{}, err
 	}
-	i, err := g.find(topic, partition)
 	if err != nil {
-		return Answer{}, err
+		return Answer{Verdict: v.Verdict(), Moves: []string{}}, nil
 	}
-	g.Readings = g.Readings[i : i+1]
-	l := s.Judge(ctx, &g, o)[0]
-	answer := Answer{Line: l, Moves: l.Moves()}
+	l := v.Lines[i]
+	if topic != "" {
+		v.Lines = v.Lines[i : i+1]
+	}
+	answer := Answer{Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps}
 	if at, what := l.Blocking(); at.Present() {
 		offset, _ := at.Get()
 		answer.Blocking = &Blocking{Offset: offset, What: what}
-		s.readBlocking(ctx, answer.Blocking, &l, g.At.UnixMilli())
+		s.readBlocking(ctx, answer.Blocking, &l, v.AtMs)
 	}
 	return answer, nil
 }
@@ -73,15 +96,21 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 // maxNamed bounds the partitions that a NoLineError names.
 const maxNamed = 8
 
-// find returns the index of the reading for a partition.
-func (g *Group) find(topic string, partition int32) (int, error) {
-	none := &NoLineError{Group: g.Name, Topic: topic, Partition: partition}
-	for i, r := range g.Readings {
-		if r.Topic == topic && r.Partition == partition {
+// find returns the index of the line of a partition. For an empty topic it sorts the lines and
+// returns the worst.
+func (v *View) find(topic string, partition int32) (int, error) {
+	if topic == "" && len(v.Lines) > 0 {
+		line.Sort(v.Lines)
+		return 0, nil
+	}
+	none := &NoLineError{Group: v.Group, Topic: topic, Partition: partition}
+	for i := range v.Lines {
+		l := &v.Lines[i]
+		if l.Topic == topic && l.Partition == partition {
 			return i, nil
 		}
 		if len(none.Have) < maxNamed {
-			none.Have = append(none.Have, fmt.Sprintf("%s/%d", r.Topic, r.Partition))
+			none.Have = append(none.Have, fmt.Sprintf("%s/%d", l.Topic, l.Partition))
 		}
 	}
 	return 0, none
@@ -89,7 +118,7 @@ func (g *Group) find(topic string, partition int32) (int, error) {
 
 // readBlocking reads the key and the timestamp of the record.
 func (s *Surveyor) readBlocking(ctx context.Context, b *Blocking, l *line.Line, nowMs int64) {
-	r, err := Record(ctx, s.cl, l.Topic, l.Partition, b.Offset)
+	r, err := Record(ctx, s.from, l.Topic, l.Partition, b.Offset)
 	if err != nil {
 		b.Note = "the record was not read: " + err.Error()
 		if errors.Is(err, ErrNoRecord) {

@@ -13,8 +13,8 @@ const (
 	smoothing = 15 * time.Second
 )
 
-// compare adds what can only be computed from two readings: the rates, the curves, and
-// since when a commit has not moved. prev is nil for the first reading.
+// compare adds what can only be computed from two readings: the rates of the topics, and the
+// curves. prev is nil for the first reading.
 func (s *Snapshot) compare(prev *Snapshot) {
 	if prev == nil || prev.At.IsZero() {
 		prev = &Snapshot{At: s.At}
@@ -25,7 +25,7 @@ func (s *Snapshot) compare(prev *Snapshot) {
 	total := 0.0
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		if old := prev.Topic(t.Name); old != nil && old.ID == t.ID && t.Err == "" && old.Err == "" {
+		if old := prev.Topic(t.Name); old != nil && old.ID == t.ID && t.Err == "" && old.Err == "" && !t.Partial && !old.Partial {
 			t.Rate, t.Rates = smooth(old.Rate, t.ends-old.ends, elapsed, s.watched), old.Rates
 		}
 		if drawn {
@@ -44,34 +44,8 @@ func (s *Snapshot) compare(prev *Snapshot) {
 		if old == nil {
 			old = &Group{}
 		}
-		g.compare(old, s.At, elapsed, s.watched)
+		g.Behinds = next(old.Behinds, g.Behind)
 	}
-}
-
-// compare sets the rates of a group, and since when its commit has not moved in each
-// partition.
-func (g *Group) compare(old *Group, now time.Time, elapsed, watched time.Duration) {
-	for i, j := 0, 0; i < len(g.Parts); i++ {
-		p := &g.Parts[i]
-		for j < len(old.Parts) && order(&old.Parts[j], p) < 0 {
-			j++
-		}
-		p.Moved = now
-		if j < len(old.Parts) && order(&old.Parts[j], p) == 0 {
-			was := &old.Parts[j]
-			p.Done = smooth(was.Done, p.Committed-max(was.Committed, p.Start), elapsed, watched)
-			p.Incoming = smooth(was.Incoming, p.End-was.End, elapsed, watched)
-			if p.Progress = was.Progress; p.Committed > was.Committed {
-				p.Progress = now
-			}
-			// Without a backlog there was nothing to do, so the time starts again.
-			if p.Committed == was.Committed && was.Behind() > 0 {
-				p.Moved = was.Moved
-			}
-		}
-		g.Done, g.Incoming = g.Done+p.Done, g.Incoming+p.Incoming
-	}
-	g.Behinds = next(old.Behinds, g.Behind)
 }
 
 // smooth returns the average rate per second after n more in the time elapsed. watched is

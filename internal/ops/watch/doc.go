@@ -10,9 +10,8 @@
 // since when a group has made no progress, from earlier readings.
 //
 // Invariants: a Snapshot never changes after it was published. What could not be read is
-// missing or listed in Snapshot.Problems, never 0. The commits of a group are read before
-// the ends of the logs, so that a busy partition does not show a commit above its end. The
-// package writes nothing and joins no group.
+// missing and named in a gap, never 0. The groups are read and judged by package survey, as
+// for "tidemark lines". The package writes nothing and joins no group.
 //
 // Locks: Watcher.mu guards the time of the last call of Latest. The snapshot is an atomic
 // pointer.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -14,7 +14,7 @@ import (
 type Finding struct {
 	line.Summary
 	// Kind and Name tell what it is about: "topic", "group", "broker", "quorum" or
-	// "cluster". Name is empty if it is about several.
+	// "cluster", which is for a gap. Name is empty if it is about several.
 	Kind, Name string
 	// More is how many others of the kind have the same level, when they are summed up.
 	More int
@@ -25,20 +25,20 @@ const maxAlike = 5
 
 // Findings returns what people should know about the cluster, the worst first. It is empty
 // if everything is all right.
-func (s *Snapshot) Findings(now time.Time) []Finding {
+func (s *Snapshot) Findings() []Finding {
 	var all []Finding
 	add := func(kind, name string, v line.Summary) {
 		if v.Level > line.Good {
 			all = append(all, Finding{Summary: v, Kind: kind, Name: name})
 		}
 	}
-	for _, p := range s.Problems {
-		add("cluster", "", line.Summary{Level: line.Warning, Text: p})
+	for _, g := range s.Gaps {
+		add("cluster", "", line.Summary{Level: line.Warning, Text: "not seen: " + g.String()})
 	}
 	for i := range s.Topics {
 		add("topic", s.Topics[i].Name, s.Topics[i].Summary())
 	}
-	s.Cluster.findings(add, now)
+	s.Cluster.findings(add)
 	for i := range s.Groups {
 		add("group", s.Groups[i].Name, s.Groups[i].Summary)
 	}
@@ -46,6 +46,14 @@ func (s *Snapshot) Findings(now time.Time) []Finding {
 		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(s.behind(&b), s.behind(&a)))
 	})
 	return sumUp(all)
+}
+
+// Verdict judges the whole cluster: the groups as "tidemark lines" does, and the findings about
+// topics and nodes.
+func (s *Snapshot) Verdict(findings []Finding) cover.Verdict {
+	return cover.All(s.groups, cover.Judge(cover.Of(findings, s.Gaps...), func(findings []Finding) bool {
+		return slices.ContainsFunc(findings, func(f Finding) bool { return f.Level == line.Bad })
+	}))
 }
 
 func (s *Snapshot) behind(f *Finding) int64 {
@@ -77,7 +85,7 @@ func sumUp(all []Finding) []Finding {
 }
 
 // findings adds what is wrong with the brokers and the quorum.
-func (c *Cluster) findings(add func(kind, name string, v line.Summary), now time.Time) {
+func (c *Cluster) findings(add func(kind, name string, v line.Summary)) {
 	for _, b := range c.Brokers {
 		name := fmt.Sprint(b.ID)
 		for _, d := range b.Dirs {
@@ -91,11 +99,8 @@ func (c *Cluster) findings(add func(kind, name string, v line.Summary), now time
 	if q.Leader < 0 {
 		add("quorum", "", line.Summary{Level: line.Bad, Text: "the metadata quorum has no leader: topics and settings cannot change"})
 	}
-	for _, v := range q.Voters {
-		late := now.Sub(time.UnixMilli(v.CaughtUpMs))
-		if v.ID != q.Leader && v.Behind > 0 && v.CaughtUpMs > 0 && late > 10*time.Second {
-			add("quorum", fmt.Sprint(v.ID), line.Summary{Level: line.Warning, Text: fmt.Sprintf("voter %d of the metadata quorum is %s behind", v.ID, words.Time(late))})
-		}
+	for _, v := range q.Late {
+		add("quorum", fmt.Sprint(v.Voter), line.Summary{Level: line.Warning, Text: v.String()})
 	}
 }
 

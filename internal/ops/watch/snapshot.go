@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -16,11 +18,12 @@ type Snapshot struct {
 	// first reading has ended.
 	At   time.Time
 	Took time.Duration
-	// Since is when the watcher began. A commit that has not moved since then may have
-	// stopped earlier.
-	Since time.Time
-	// Problems tells what could not be read.
-	Problems []string
+	// Gaps tells what could not be read, besides the gaps of each group.
+	Gaps cover.Gaps
+	// TopicGaps are those of them that are about the list of topics.
+	TopicGaps cover.Gaps
+	// Unlisted is true if there may be more groups.
+	Unlisted bool
 
 	Cluster Cluster
 	Topics  []Topic // by name
@@ -28,6 +31,7 @@ type Snapshot struct {
 	// Rates are the records per second of all topics but the internal ones, the oldest first.
 	Rates []float32
 
+	groups  cover.Verdict
 	watched time.Duration // since the first reading
 }
 
@@ -36,7 +40,7 @@ type Cluster struct {
 	ID       string
 	Brokers  []Broker // by id
 	Quorum   *Quorum  // nil if the cluster did not describe it
-	Features []Feature
+	Features []cluster.Feature
 }
 
 // Broker is one broker with the replicas it holds.
@@ -64,6 +68,8 @@ type Quorum struct {
 	Leader, Epoch     int32
 	HighWatermark     int64
 	Voters, Observers []QuorumMember
+	// Late are the voters that do not follow the leader.
+	Late []cluster.Behind
 }
 
 // QuorumMember is a node that replicates the metadata log.
@@ -71,15 +77,6 @@ type QuorumMember struct {
 	ID int32
 	// Behind is how many offsets its log end is behind the leader's.
 	Behind int64
-	// CaughtUpMs is when it last had the whole metadata log, in Unix milliseconds; -1 if
-	// unknown.
-	CaughtUpMs int64
-}
-
-// Feature is a feature level of the cluster.
-type Feature struct {
-	Name       string
-	Level, Max int16
 }
 
 // Topic is one topic.
@@ -89,9 +86,11 @@ type Topic struct {
 	Internal   bool
 	Replicas   int
 	Partitions []Partition // by number
-	// Records is the sum of log end minus log start. Offsets without a record, such as
-	// those of compacted records, count too.
+	// Records is the sum of log end minus log start. It is an upper bound: markers of
+	// transactions and compacted records have offsets too.
 	Records int64
+	// Partial is true if the offsets of some partitions are missing from Records.
+	Partial bool
 	// Size is what the leaders' logs take in bytes, -1 if unknown.
 	Size int64
 	// Rate is how many records are appended per second; Rates are earlier values, the
@@ -122,57 +121,22 @@ func (p *Partition) Healthy() bool {
 
 // Group is one consumer group.
 type Group struct {
-	Name, Type, State string
-	// Members is -1 if it could not be read.
+	survey.View
+	// Name and Members hide those of the view. Members is -1 if it could not be read.
+	Name    string
 	Members int
-	Err     string
-	Parts   []Part // by topic and partition
 
-	// Behind is how many offsets the group has not committed. NoCommit counts partitions
-	// with records in which it has committed nothing; all their records count as behind.
-	Behind   int64
-	NoCommit int
-	// Done and Incoming are the commits and the appended records, per second.
+	// Behind is how many offsets the group has not committed. The records of a partition
+	// without a commit count too.
+	Behind int64
+	// Done and Incoming are the commits and the appended records, per second. Rated is false
+	// until they are known.
 	Done, Incoming float64
+	Rated          bool
 	// Behinds are earlier values of Behind, the oldest first.
 	Behinds []int64
 	// Summary tells how the group is doing, in the words of the command line.
 	Summary line.Summary
-}
-
-// Part is the state of a group in one partition.
-type Part struct {
-	Topic              string
-	Partition          int32
-	Owner              string // the member that reads it, or ""
-	Committed          int64  // -1: no commit
-	Start, Stable, End int64  // -1: unknown
-	// Beacon is what a consumer of the consumer library reports with its commits, or nil.
-	Beacon *beacon.Beacon
-	// Moved is when the present commit was first seen, or when records began to wait if
-	// that is later.
-	Moved time.Time
-	// Progress is when the commit was last seen to move, or zero. Since is when the
-	// present offset was committed, by the clock of the coordinator. Only Tidemark
-	// reports it, otherwise it is zero.
-	Progress, Since time.Time
-	// Done and Incoming are the commits and the appended records, per second.
-	Done, Incoming float64
-	// Oldest is when the first uncommitted record was written, or zero.
-	Oldest time.Time
-	// OnlyMarkers is true if there is no record from Committed to Stable.
-	OnlyMarkers bool
-}
-
-// Behind returns how many offsets are not committed, 0 if that is unknown.
-func (p *Part) Behind() int64 {
-	if p.End < 0 {
-		return 0
-	}
-	if p.OnlyMarkers {
-		return p.End - p.Stable
-	}
-	return max(0, p.End-max(p.Committed, p.Start, 0))
 }
 
 // Topic returns the topic with a name, or nil.

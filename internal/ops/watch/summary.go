@@ -4,77 +4,26 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
-// Lines returns the lines of the group, as "tidemark lines" shows them, at the time of the
-// snapshot.
-func (g *Group) Lines(at time.Time) []line.Line {
-	read := map[string]bool{}       // topics of which a member has a partition
-	moved := map[string]time.Time{} // when each member last committed something new
-	for _, p := range g.Parts {
-		read[p.Topic] = read[p.Topic] || p.Owner != ""
-		for _, at := range []time.Time{p.Progress, p.Since} {
-			if at.After(moved[p.Owner]) {
-				moved[p.Owner] = at
-			}
+// groupOf sums a view up.
+func groupOf(v survey.View) Group {
+	g := Group{View: v, Name: v.Group, Members: -1, Summary: v.Summary()}
+	if n, ok := v.Members.Get(); ok {
+		g.Members = int(n)
+	}
+	for i := range v.Lines {
+		l := &v.Lines[i]
+		n, _ := l.Waiting().Get()
+		g.Behind += n
+		if p := l.Pace; p != nil && p.Rated {
+			g.Done, g.Incoming, g.Rated = g.Done+p.CommittedPerSec, g.Incoming+p.AppendedPerSec, true
 		}
 	}
-	anything := g.Members > 0 && g.State == "Stable"
-	lines := make([]line.Line, len(g.Parts))
-	for i := range g.Parts {
-		r := g.Parts[i].reading()
-		r.Group, r.State, r.Left = g.Name, g.State, anything && !read[r.Topic]
-		if at := moved[g.Parts[i].Owner]; r.Owner != "" && !at.IsZero() {
-			r.OwnerMovedMs = boundary.At(at.UnixMilli())
-		}
-		lines[i] = line.Judge(r, line.Options{NowMs: at.UnixMilli()})
-	}
-	return lines
-}
-
-// known returns an offset that may be absent.
-func known(n int64) line.Offset {
-	if n < 0 {
-		return line.Offset{}
-	}
-	return boundary.At(n)
-}
-
-func (p *Part) reading() line.Reading {
-	r := line.Reading{
-		Topic: p.Topic, Partition: p.Partition, Owner: p.Owner, Beacon: p.Beacon, OnlyMarkers: p.OnlyMarkers,
-		LogStart: known(p.Start), LastStable: known(p.Stable), HighWatermark: known(p.End), Committed: known(p.Committed), NoCommit: p.Committed < 0,
-		Pace: &line.Pace{CommittedPerSec: p.Done, AppendedPerSec: p.Incoming, Rated: p.Done+p.Incoming > 0},
-	}
-	if p.Behind() > 0 {
-		r.Pace.StillSinceMs = boundary.At(p.Moved.UnixMilli())
-	}
-	if !p.Since.IsZero() {
-		r.CommittedSinceMs = boundary.At(p.Since.UnixMilli())
-	}
-	if !p.Oldest.IsZero() {
-		r.UncommittedMs = boundary.At(p.Oldest.UnixMilli())
-	}
-	if p.End < 0 {
-		r.Problems = []string{"the bounds of the log could not be read"}
-	}
-	return r
-}
-
-// summarize sets the summary.
-func (g *Group) summarize(at time.Time) {
-	g.Summary = line.Summarize(g.Lines(at))
-	if g.Err != "" {
-		g.Summary = line.Summary{Level: line.Warning, Text: g.Err}
-	}
-	// A group without members is probably not used any more, so what retention did to it is
-	// no alarm. But "nobody is reading" stays a warning: a consumer that hangs loses its membership.
-	if g.Members == 0 && g.Summary.Level == line.Bad {
-		g.Summary.Level = min(g.Summary.Level, line.Note)
-	}
+	return g
 }
 
 // Left returns how long the group needs to reach the end at its present pace. ok is false
@@ -100,7 +49,7 @@ func (t *Topic) Summary() line.Summary {
 	}
 	switch {
 	case t.Err != "":
-		return line.Summary{Level: line.Bad, Text: "could not be read: " + t.Err}
+		return line.Summary{Level: line.Warning, Text: "could not be read: " + t.Err}
 	case none > 0:
 		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("%d of %s without a leader: nobody can read or write there", none, words.Of(len(t.Partitions), "partition"))}
 	case behind > 0:

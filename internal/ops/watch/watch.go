@@ -6,10 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // Options configure a Watcher. Zero values stand for the defaults.
@@ -21,13 +22,16 @@ type Options struct {
 	Unwatched time.Duration
 	// RequestsPerSecond bounds how fast the cluster is asked (25).
 	RequestsPerSecond float64
+	// Timeout is that of cluster.New.
+	Timeout time.Duration
+	// Lines are the thresholds of the verdicts. BehindMs too has its default here.
+	Lines line.Options
 }
 
 // Watcher reads a cluster in the background.
 type Watcher struct {
-	cl     *kgo.Client
-	adm    *kadm.Client
-	ages   *survey.Ages
+	from   *cluster.Reader
+	groups *survey.Surveyor
 	o      Options
 	pace   pace
 	latest atomic.Pointer[Snapshot]
@@ -36,6 +40,9 @@ type Watcher struct {
 	mu     sync.Mutex
 	looked time.Time // when Latest was last called
 }
+
+// maxAges bounds the records that one survey reads for their timestamps.
+const maxAges = 1000
 
 // audience is how long after the last call of Latest the watcher keeps reading often.
 const audience = time.Minute
@@ -51,10 +58,20 @@ func New(cl *kgo.Client, o Options) *Watcher {
 	if o.RequestsPerSecond <= 0 {
 		o.RequestsPerSecond = 25
 	}
-	w := &Watcher{cl: cl, adm: kadm.NewClient(cl), ages: survey.NewAges(cl), o: o, wake: make(chan struct{}, 1)}
+	if o.Lines.BehindMs <= 0 {
+		o.Lines.BehindMs = line.DefaultBehindMs
+	}
+	w := &Watcher{from: cluster.New(cl, o.Timeout), o: o, wake: make(chan struct{}, 1)}
+	w.from.Pace = w.pace.wait
+	w.groups = survey.New(cl, survey.Options{Cluster: w.from, Timeout: o.Timeout, Ages: true, MaxAges: maxAges})
 	w.pace.gap = time.Duration(float64(time.Second) / o.RequestsPerSecond)
-	w.latest.Store(&Snapshot{Since: time.Now()})
+	w.latest.Store(&Snapshot{})
 	return w
+}
+
+// Why explains a partition of a group, with what the watcher has seen of it so far.
+func (w *Watcher) Why(ctx context.Context, group, topic string, partition int32) (survey.Answer, error) {
+	return w.groups.Why(ctx, group, topic, partition, w.o.Lines, nil)
 }
 
 // Latest returns the newest snapshot, and makes the watcher read often for a while. Before
@@ -109,29 +126,27 @@ func (w *Watcher) interval() time.Duration {
 // pace keeps a distance between requests. It lets a few pass at once, so that a small
 // cluster is read without waiting.
 type pace struct {
-	gap  time.Duration
+	gap time.Duration
+
+	mu   sync.Mutex
 	free time.Time // when the next request may start, without the burst
 }
 
 // burst is how many requests may follow each other at once.
-const burst = 20
+const burst = 50
 
-// wait blocks until the next request may start.
-func (p *pace) wait(ctx context.Context) error {
+// wait blocks until the next request may start, or ctx has ended.
+func (p *pace) wait(ctx context.Context) {
 	now := time.Now()
+	p.mu.Lock()
 	if earliest := now.Add(-burst * p.gap); p.free.Before(earliest) {
 		p.free = earliest
 	}
 	p.free = p.free.Add(p.gap)
-	if p.free.Before(now) {
-		return ctx.Err()
-	}
-	t := time.NewTimer(p.free.Sub(now))
-	defer t.Stop()
+	pause := p.free.Sub(now)
+	p.mu.Unlock()
 	select {
 	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
+	case <-time.After(pause):
 	}
 }

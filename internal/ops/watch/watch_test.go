@@ -2,7 +2,6 @@ package watch
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -10,12 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// cluster returns a fake cluster with topic orders (4 partitions, 10 records each) and a
+// fake returns a fake cluster with topic orders (4 partitions, 10 records each) and a
 // client.
-func cluster(t *testing.T) *kgo.Client {
+func fake(t *testing.T) *kgo.Client {
 	t.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(4, "orders"), kfake.SeedTopics(1, "empty"))
 	if err != nil {
@@ -56,12 +58,12 @@ func commit(t *testing.T, cl *kgo.Client, group string, offsets map[int32]int64)
 }
 
 func TestReadingTellsTopicsGroupsAndWhatMovesBetweenTwoOfThem(t *testing.T) {
-	cl := cluster(t)
+	cl := fake(t)
 	commit(t, cl, "billing", map[int32]int64{0: 10, 1: 4})
 	w := New(cl, Options{})
 	first := w.read(t.Context(), w.latest.Load())
-	if len(first.Problems) > 0 {
-		t.Fatalf("problems: %q", first.Problems)
+	if len(first.Gaps) > 0 {
+		t.Fatalf("problems: %q", first.Gaps)
 	}
 	if n := len(first.Cluster.Brokers); n != 3 {
 		t.Errorf("%d brokers, want 3", n)
@@ -75,10 +77,10 @@ func TestReadingTellsTopicsGroupsAndWhatMovesBetweenTwoOfThem(t *testing.T) {
 	}
 	billing := first.Group("billing")
 	// Partitions 2 and 3 have no commit, and their records count all the same.
-	if billing == nil || billing.Behind != 6+10+10 || billing.NoCommit != 2 || len(billing.Parts) != 4 {
+	if billing == nil || billing.Behind != 6+10+10 || len(billing.Lines) != 4 {
 		t.Fatalf("group billing: %+v", billing)
 	}
-	if billing.Parts[0].Oldest.IsZero() && billing.Parts[1].Oldest.IsZero() {
+	if !billing.Lines[1].CommitAgeMs.Present() {
 		t.Error("the age of the oldest record is not known")
 	}
 
@@ -89,13 +91,13 @@ func TestReadingTellsTopicsGroupsAndWhatMovesBetweenTwoOfThem(t *testing.T) {
 		t.Errorf("20 records later the rate is %v", r)
 	}
 	g := second.Group("billing")
-	if g.Done <= 0 || g.Incoming <= 0 || !g.Parts[1].Moved.Equal(second.At) || !g.Parts[2].Moved.Equal(first.At) {
-		t.Errorf("after a commit: done %v, incoming %v, parts %+v", g.Done, g.Incoming, g.Parts)
+	if g.Behind != 5+15+15 || len(g.Behinds) != 2 || g.Lines[1].StillMs.Present() || !g.Lines[2].StillMs.Present() {
+		t.Errorf("after a commit: %+v", g)
 	}
 }
 
 func TestRunPublishesAndKeepsTheLastSnapshotWhenTheClusterIsGone(t *testing.T) {
-	cl := cluster(t)
+	cl := fake(t)
 	w := New(cl, Options{Interval: time.Millisecond})
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -112,60 +114,45 @@ func TestRunPublishesAndKeepsTheLastSnapshotWhenTheClusterIsGone(t *testing.T) {
 	}
 	wait("a snapshot", func(s *Snapshot) bool { return s.Topic("orders") != nil })
 	cl.Close()
-	wait("a problem", func(s *Snapshot) bool { return len(s.Problems) > 0 && s.Topic("orders") != nil })
+	wait("a problem", func(s *Snapshot) bool { return len(s.Gaps) > 0 && s.Topic("orders") != nil })
 	stop()
 	<-done
 }
 
-func TestGroupsAreSummedUpInWords(t *testing.T) {
-	now := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
-	part := func(committed, start, end int64) Part {
-		return Part{Topic: "t", Owner: "c", Committed: committed, Start: start, Stable: end, End: end, Moved: now}
-	}
-	stuck := part(0, 0, 1402)
-	stuck.Moved, stuck.Oldest = now.Add(-4*time.Minute), now.Add(-5*time.Minute)
-	for _, c := range []struct {
-		name    string
-		members int
-		part    Part
-		level   line.Level
-		want    string
-	}{
-		{"finished", 1, part(9, 0, 9), line.Good, "committed up to the end"},
-		{"stuck", 1, stuck, line.Bad, "no progress for 4 min although records wait"},
-		{"stopped", 0, part(2, 0, 7), line.Note, "5 not"},
-		{"stuck and dropped from the group", 0, stuck, line.Warning, "nobody is reading"},
-		{"abandoned", 0, part(1, 4, 9), line.Note, "deleted by retention"},
-		{"expired", 1, part(1, 4, 9), line.Bad, "3 records deleted by retention"},
-		{"cut", 1, part(9, 0, 5), line.Bad, "beyond the end"},
-	} {
-		g := Group{Members: c.members, Parts: []Part{c.part}, State: "Stable"}
-		if c.members == 0 {
-			g.State = "Empty"
-		}
-		if g.summarize(now); g.Summary.Level != c.level || !strings.Contains(g.Summary.String(), c.want) {
-			t.Errorf("%s: %v %q, want %v %q", c.name, g.Summary.Level, g.Summary, c.level, c.want)
+// TestALossIsNoSmallerForAGroupWithoutMembers: the runbook has people stop their consumers at
+// just the moment at which records were lost.
+func TestALossIsNoSmallerForAGroupWithoutMembers(t *testing.T) {
+	at := boundary.At
+	for name, c := range map[string]struct {
+		committed, start, end int64
+		want                  cover.Outcome
+	}{"cut": {9, 0, 5, cover.Fail}, "expired": {1, 4, 9, cover.Fail}, "finished": {9, 0, 9, cover.Pass}} {
+		views := []survey.View{{Group: "g", State: "Empty", Members: at(0), Lines: []line.Line{line.Judge(line.Reading{
+			State: "Empty", Committed: at(c.committed), LogStart: at(c.start), LastStable: at(c.end), HighWatermark: at(c.end),
+		}, line.Options{})}}}
+		s := &Snapshot{Groups: []Group{groupOf(views[0])}, groups: survey.Judge(survey.Covering(views))}
+		if got := s.Verdict(s.Findings()).Outcome(); got != c.want || (s.Groups[0].Summary.Level == line.Bad) != (got == cover.Fail) {
+			t.Errorf("%s: %s, %+v", name, got, s.Groups[0].Summary)
 		}
 	}
 }
 
 func TestFindingsAreSortedAndSummedUp(t *testing.T) {
-	now := time.Now()
 	s := &Snapshot{Topics: []Topic{{Name: "t", Partitions: []Partition{{Leader: -1}}}}}
 	for i := range 9 {
 		s.Groups = append(s.Groups, Group{Name: string(rune('a' + i)), Behind: int64(i + 1), Summary: line.Summary{Level: line.Note}})
 	}
-	f := s.Findings(now)
+	f := s.Findings()
 	if len(f) != 1+maxAlike || f[0].Kind != "topic" || f[1].Name != "i" || f[maxAlike].More != 4 {
 		t.Errorf("%+v", f)
 	}
-	if f := (&Snapshot{}).Findings(now); len(f) != 0 {
+	if f := (&Snapshot{}).Findings(); len(f) != 0 {
 		t.Errorf("an empty cluster has findings: %+v", f)
 	}
 }
 
 func TestAMarkerAtTheEndIsNoBacklog(t *testing.T) {
-	cl := cluster(t)
+	cl := fake(t)
 	writer, err := kgo.NewClient(append(cl.Opts(), kgo.TransactionalID("shop"))...)
 	if err != nil {
 		t.Fatal(err)

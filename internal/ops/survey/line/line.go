@@ -2,9 +2,11 @@ package line
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // Offset is an offset that may be absent.
@@ -23,6 +25,9 @@ type Reading struct {
 	State string
 	// Owner is the member to which the partition is assigned, "" if there is none.
 	Owner string
+	// Static is true if the owner is a static member (KIP-345), and Away if it has also told
+	// the coordinator that it leaves. The group keeps its partitions for it.
+	Static, Away bool
 	// Left is true if the group has members and none of them reads the topic.
 	Left bool
 
@@ -31,6 +36,9 @@ type Reading struct {
 	// true in the second case.
 	Committed Offset
 	NoCommit  bool
+	// EpochEnd is where the leader epoch of the commit ends in the log. It is absent if the
+	// commit has no epoch, or that of the present leader.
+	EpochEnd Offset
 
 	// Beacon is the decoded commit metadata, nil if there is none.
 	Beacon *beacon.Beacon
@@ -44,11 +52,15 @@ type Reading struct {
 	// EffectFailed is true if the source could not be read. The effect is then unknown.
 	// The beacon's effect is not used instead, because the source is there to check it.
 	EffectFailed bool
+	// Ledger is what else the source tells, nil if nothing.
+	Ledger *Ledger
 
 	// UnreadMs, UncommittedMs and UnstableMs are the timestamps of the records at the
 	// position, at the committed offset and at the last stable offset, in Unix
 	// milliseconds. They are absent if there is no such record or it was not read.
 	UnreadMs, UncommittedMs, UnstableMs Offset
+	// AgeFailed is true if records wait, and UncommittedMs could not be read.
+	AgeFailed bool
 	// OnlyMarkers is true if the offsets from the committed one to the last stable one hold
 	// nothing but transaction markers and aborted records. Many clients never commit past them.
 	OnlyMarkers bool
@@ -63,6 +75,8 @@ type Reading struct {
 	// absent if that is not known. A consumer works through one partition after the other
 	// if it has received much of each.
 	OwnerMovedMs Offset
+	// GroupMovedMs is the same for all partitions of the group.
+	GroupMovedMs Offset
 	// Fetches describes how the owner fetches from the partition's leader. It is nil if
 	// the leader does not report it.
 	Fetches *Fetches
@@ -70,8 +84,31 @@ type Reading struct {
 	// were none.
 	Pace *Pace
 
-	// Problems describes what could not be read.
+	// Problems describes what could not be read or understood. Gaps are those of them
+	// without which there is no verdict.
 	Problems []string
+	Gaps     cover.Gaps
+}
+
+// Lacks notes something that could not be read.
+func (r *Reading) Lacks(g cover.Gap) {
+	if !slices.Contains(r.Gaps, g) {
+		r.Gaps, r.Problems = append(r.Gaps, g), append(r.Problems, g.String())
+	}
+}
+
+// Ledger is what a source of effects tells about a partition besides the watermark.
+type Ledger struct {
+	// Begin is the offset at which the search for a record without an effect began.
+	Begin int64 `json:"searched_from"`
+	// UndoneAtLeast and UndoneAtMost count the records below the commit that have no effect.
+	UndoneAtLeast int64 `json:"undone_at_least"`
+	UndoneAtMost  int64 `json:"undone_at_most"`
+	// Done counts the records from the watermark to the commit that have one. A reset to the
+	// watermark delivers them again.
+	Done int64 `json:"done_above_effect"`
+	// InQuarantine counts the records that wait in a quarantine topic.
+	InQuarantine int64 `json:"in_quarantine"`
 }
 
 // Transaction is an open transaction.
@@ -120,6 +157,10 @@ type Pace struct {
 	// are known.
 	CommittedPerSec, AppendedPerSec float64
 	Rated                           bool
+	// Cleared is true if everything is committed that the log had when the measurement began.
+	Cleared bool
+	// OwnerGains is true if the owner commits more than is appended, in all its partitions together.
+	OwnerGains bool
 }
 
 // Options are the thresholds of a verdict, in milliseconds.
@@ -133,6 +174,9 @@ type Options struct {
 	// StalledMs is the age at which the oldest unfinished record makes its partition
 	// stalled (60 s if zero).
 	StalledMs int64
+	// BehindMs is the age of the oldest waiting record from which a group that does not catch
+	// up is too slow. That takes two readings. If it is zero, the pace is not judged.
+	BehindMs int64
 }
 
 // Defaults of Options.
@@ -140,6 +184,8 @@ const (
 	DefaultBeaconIntervalMs = 10_000
 	DefaultWorkingMs        = 10_000
 	DefaultStalledMs        = 60_000
+	// DefaultBehindMs is what the commands use for BehindMs.
+	DefaultBehindMs = 300_000
 )
 
 func (o Options) withDefaults() Options {
@@ -161,6 +207,9 @@ type Line struct {
 	Partition int32  `json:"partition"`
 	State     string `json:"state,omitempty"`
 	Owner     string `json:"owner,omitempty"`
+	// Static and Away are those of the reading.
+	Static bool `json:"static,omitempty"`
+	Away   bool `json:"away,omitempty"`
 	// Left is true if the group no longer reads this topic but reads others.
 	Left bool `json:"left,omitempty"`
 
@@ -183,6 +232,7 @@ type Line struct {
 	CommitAhead  Offset `json:"commit_ahead"`
 	Expired      Offset `json:"expired"`
 	BeyondEnd    Offset `json:"beyond_end"` // how far the committed offset or the position is past the log end
+	Replaced     Offset `json:"replaced"`   // committed offsets that the log has given to other records
 	Uncommitted  Offset `json:"uncommitted"`
 	// Unstable is the distance from the last stable offset to the high watermark.
 	// Consumers with read_committed cannot see these records until the open transactions
@@ -198,6 +248,9 @@ type Line struct {
 	Retried   Offset `json:"retried"`
 	// StoppedMs is how long nobody had reported progress before this assignment.
 	StoppedMs Offset `json:"stopped_ms"`
+
+	// Ledger is that of the reading.
+	Ledger *Ledger `json:"ledger,omitempty"`
 
 	// InFlight is nil if it is not known which records the consumer holds.
 	InFlight    *InFlight `json:"in_flight,omitempty"`
@@ -221,6 +274,13 @@ type Line struct {
 	LeftMs Offset `json:"left_ms"`
 	// Growing is by how many offsets per second Uncommitted grows.
 	Growing float64 `json:"growing_per_second,omitempty"`
+	// Pace is that of the reading.
+	Pace *Pace `json:"-"`
+	// Unrated is true if old records wait, and only a later reading can tell whether the group
+	// is too slow.
+	Unrated bool `json:"-"`
+	// PositionAtLeast is true if the consumer may have read further without reporting it.
+	PositionAtLeast bool `json:"position_at_least,omitempty"`
 	// EffectSource is "beacon" or "effects". PositionSource is "beacon", "fetches" or, if
 	// nobody reads, "commit".
 	EffectSource   string `json:"effect_source,omitempty"`
@@ -232,8 +292,10 @@ type Line struct {
 	Verdict Verdict `json:"verdict"`
 	// NotReported tells why it is not known what the consumer has read and finished.
 	NotReported string `json:"not_reported,omitempty"`
-	// Unknown tells which values of the verdict are unknown because a reading failed.
-	// Problems lists all readings that failed.
+	// Gaps tells why the verdict has UNKNOWN. Problems lists all readings that failed.
+	Gaps cover.Gaps `json:"gaps,omitempty"`
+	// Unknown tells which values are not known, because a reading failed or the consumer does
+	// not report them. It is kept for old scripts; Gaps and NotReported tell the two apart.
 	Unknown  []string `json:"unknown,omitempty"`
 	Problems []string `json:"problems,omitempty"`
 }
@@ -269,6 +331,7 @@ func Judge(r Reading, o Options) Line {
 		Group: r.Group, Topic: r.Topic, Partition: r.Partition, State: r.State, Owner: r.Owner, Left: r.Left,
 		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
 		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
+		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Pace: r.Pace,
 	}
 	l.readBeacon(r, o)
 	l.readFetches(r)
@@ -316,6 +379,8 @@ func (l *Line) readBeacon(r Reading, o Options) {
 	}
 	l.Position, l.PositionSource = boundary.At(b.Position), "beacon"
 	l.Effect, l.EffectSource = boundary.At(b.Effect), "beacon"
+	// A beacon with only the three required fields tells nothing of what came after its commit.
+	l.PositionAtLeast = b.Generation == 0 && b.Delivered == 0 && b.OldestOffset < 0 && b.Position == b.Effect
 	l.Paused = b.Paused
 	l.InFlight = &InFlight{
 		Running: b.Running, Queued: b.Queued, RetryWait: b.RetryWait, Attempts: b.Attempts, LastError: b.LastError,
@@ -335,6 +400,11 @@ func (l *Line) readFetches(r Reading) {
 		return
 	}
 	l.FetchAgeMs = boundary.At(f.IdleMs)
+	if reported, _ := l.Position.Get(); l.PositionAtLeast && !f.Differ {
+		if l.PositionAtLeast = false; f.Position > reported {
+			l.Position, l.InFlight = Offset{}, nil
+		}
+	}
 	if l.Position.Present() {
 		return
 	}
@@ -396,6 +466,9 @@ func (l *Line) measure(r Reading, o Options) {
 		reached = l.Position
 	}
 	l.BeyondEnd = l.gap(reached, l.HighWatermark)
+	if n, ok := l.Committed.Minus(r.EpochEnd); ok {
+		l.Replaced = boundary.At(max(0, n))
+	}
 	since := func(at Offset) Offset {
 		n, ok := boundary.At(o.NowMs).Minus(at)
 		if !ok {

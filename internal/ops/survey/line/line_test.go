@@ -125,7 +125,7 @@ func TestVerdicts(t *testing.T) {
 		// should commit. A partition without a commit may wait for its first new record.
 		{"foreign, no progress", "STALLED at 180 (4m0s), UNCOMMITTED 20", with(outside(200, 180), still(240_000))},
 		{"foreign, commits rarely", "UNCOMMITTED 20", with(outside(200, 180), still(59_000))},
-		{"foreign, no progress without members", "UNREAD 20", with(with(outside(200, 180), still(240_000)), empty)},
+		{"foreign, no progress without members", "DESERTED 20 (4m0s), UNREAD 20", with(with(outside(200, 180), still(240_000)), empty)},
 		{"foreign, without a group protocol", "UNCOMMITTED 20", with(with(outside(200, 180), still(240_000)), func(r *Reading) { r.State = "" })},
 		{"no commit and no progress", "UNCOMMITTED 150", with(with(outside(200, 0), none), still(240_000))},
 		// The coordinator tells since when the offset is committed. Nobody can commit a record
@@ -155,8 +155,8 @@ func TestVerdicts(t *testing.T) {
 			if got := l.Verdict.String(); got != c.want {
 				t.Errorf("%s, want %s\n%+v", got, c.want, l)
 			}
-			if l.Verdict.Has(Unknown) != (len(l.Unknown) > 0) {
-				t.Errorf("UNKNOWN and its reasons differ: %s, %q", l.Verdict, l.Unknown)
+			if l.Verdict.Has(Unknown) != (len(l.Gaps) > 0) {
+				t.Errorf("UNKNOWN and its reasons differ: %s, %q", l.Verdict, l.Gaps)
 			}
 		})
 	}
@@ -183,7 +183,7 @@ func TestAbsentStaysAbsent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`"position":null`, `"effect":null`, `"unread":null`, `"effect_behind":null`, `"uncommitted":20`, `"beacon_age_ms":null`, `"text":"UNCOMMITTED 20"`} {
+	for _, want := range []string{`"position":null`, `"effect":null`, `"unread":null`, `"effect_behind":null`, `"uncommitted":20`, `"beacon_age_ms":null`, `"text":"UNCOMMITTED 20"`, `"unknown":["the consumer does not report`} {
 		if !strings.Contains(string(b), want) {
 			t.Errorf("%s is not in %s", want, b)
 		}

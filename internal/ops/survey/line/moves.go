@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -35,15 +36,18 @@ func (l *Line) Blocking() (at Offset, what string) {
 func (l *Line) Moves() []string {
 	var out []string
 	for _, f := range l.Verdict {
-		if f.Word == Uncommitted && l.Verdict.Has(Stalled) {
-			continue // the advice for STALLED covers it
+		covered := l.Verdict.Has(Stalled) || l.Verdict.Has(Deserted) || l.Verdict.Has(TooSlow)
+		if covered && (f.Word == Uncommitted || f.Word == Unread && l.Paused == "") {
+			continue // the advice for the worse word covers it
 		}
 		if text := l.move(f); !slices.Contains(out, text) {
 			out = append(out, text)
 		}
 	}
 	for _, p := range l.Problems {
-		out = append(out, "a reading failed: "+p)
+		if !slices.ContainsFunc(l.Gaps, func(g cover.Gap) bool { return g.String() == p }) {
+			out = append(out, "a reading failed: "+p)
+		}
 	}
 	return out
 }
@@ -54,14 +58,21 @@ func (l *Line) move(f Finding) string {
 	}
 	switch f.Word {
 	case CommitAhead:
-		return fmt.Sprintf("offsets %v to %s are committed and not known to be done: a restart skips them. Stop the group, set its offset back (tidemark group reset %s --topic %s:%d --to %v), then look at who commits early: autocommit, or a reset",
-			l.Effect, minusOne(l.Committed), words.Shell(l.Group), l.Topic, l.Partition, l.Effect)
+		return l.skipped()
 	case Expired:
 		return fmt.Sprintf("offsets %v to %s are gone from the log: a restart finds no place to start from. Decide about the loss, then commit %v or later; raise retention before it happens again",
 			l.Committed, minusOne(l.LogStart), l.LogStart)
 	case BeyondEnd:
 		return fmt.Sprintf("the log ends at %v, below what the group committed or read: it was cut, or the topic was deleted and made again. Records are lost, and new ones may be skipped up to the old place. Find out what was lost, then stop the group and set its offset back (tidemark group reset %s --topic %s:%d --to ...)",
 			l.HighWatermark, words.Shell(l.Group), l.Topic, l.Partition)
+	case Replaced:
+		at, _ := l.Committed.Minus(l.Replaced)
+		return fmt.Sprintf("the log was cut at %d, as after an unclean election, and has other records from there on. Those that the group had read are lost, and it skips the new ones below %v. Find out what was lost, then stop the group and set its offset back (tidemark group reset %s --topic %s:%d --to %d)",
+			at, l.Committed, words.Shell(l.Group), l.Topic, l.Partition, at)
+	case Deserted:
+		return fmt.Sprintf("the group has no members: start the consumer. If it runs, it hangs and has lost its membership: look at its log or a thread dump. If the group is not used any more, delete it (tidemark group delete %s)", words.Shell(l.Group))
+	case TooSlow:
+		return "the group commits less than is written: make its handlers faster, or add members, up to one for each partition"
 	case Unstable:
 		return l.unstable()
 	case Stalled, EffectBehind:
@@ -75,9 +86,25 @@ func (l *Line) move(f Finding) string {
 	case Committed:
 		return "nothing has to move: everything is committed"
 	case Unknown:
-		return "not known: " + strings.Join(l.Unknown, "; ")
+		return "not known: " + l.Gaps.String()
 	}
 	return "nothing has to move: everything is read, done and committed"
+}
+
+// skipped tells what to do about records that are committed and not done. A reset also repeats
+// the records after them that are done.
+func (l *Line) skipped() string {
+	reset := fmt.Sprintf("tidemark group reset %s --topic %s:%d --to %v", words.Shell(l.Group), l.Topic, l.Partition, l.Effect)
+	const cause = "Then look at who commits early: autocommit, or a reset"
+	if l.Ledger != nil && l.Ledger.Done > 0 {
+		return fmt.Sprintf("the record at %v is committed and not done, and a restart skips it. Apply what is missing by itself (tidemark reconcile %s lists it). Only if the consumer recognizes repeats, stop the group and set its offset back (%s): that applies %s twice. %s",
+			l.Effect, l.Topic, reset, words.Of(l.Ledger.Done, "record"), cause)
+	}
+	text := fmt.Sprintf("offsets %v to %s are committed and not known to be done: a restart skips them. Stop the group and set its offset back (%s)", l.Effect, minusOne(l.Committed), reset)
+	if l.Ledger == nil {
+		text += "; those of them that are done will be applied twice"
+	}
+	return text + ". " + cause
 }
 
 func (l *Line) unstable() string {
@@ -97,7 +124,11 @@ func (l *Line) inHand() string {
 	switch {
 	case l.Stopped():
 		return fmt.Sprintf("nobody works on it: the effects from %v on have to be completed, and what lies below the committed offset is not delivered again", l.Effect)
-	case f == nil && l.Effect.Present():
+	case l.Away:
+		return l.awaited()
+	case l.Static && l.Verdict.Has(Stalled) && f == nil && (l.silent() || !l.FetchAgeMs.Present()):
+		return fmt.Sprintf("%s is a static member, which stays in the group until its session.timeout.ms has passed. If its process has ended, start it again with the same group.instance.id, or wait. If it runs, look in its log at what it does with the record at %v", words.Name(l.Owner), l.Committed.Or(l.LogStart))
+	case f == nil && l.Effect.Present() && !l.silent():
 		return fmt.Sprintf("the effects from %v on have to be completed; what the consumer holds is not known", l.Effect)
 	case f == nil && l.silent():
 		return fmt.Sprintf("the consumer no longer asks for records: it hangs in what it does with the record at %v or a later one, or its process stands still. Look at its log or a thread dump", l.Committed.Or(l.LogStart))
@@ -117,6 +148,10 @@ func (l *Line) inHand() string {
 	return "the record waits for its turn: handlers are busy with others of its key or partition, or all of them are"
 }
 
+func (l *Line) awaited() string {
+	return fmt.Sprintf("the static member %s has left, and the group keeps its partitions for it until its session.timeout.ms has passed: start it again with the same group.instance.id, or wait", words.Name(l.Owner))
+}
+
 // silent reports whether the consumer has stopped fetching.
 func (l *Line) silent() bool {
 	age, ok := l.FetchAgeMs.Get()
@@ -129,6 +164,8 @@ func (l *Line) unread() string {
 		return fmt.Sprintf("no member of the group reads the topic: subscribe to it again or, if that is meant, delete its commits (tidemark group offsets %s --delete %s)", words.Shell(l.Group), l.Topic)
 	case l.Stopped():
 		return "the group has no members: start the consumer. If it runs, it may hang and have lost its membership"
+	case l.Away:
+		return l.awaited()
 	case l.Paused != "":
 		return fmt.Sprintf("fetching is paused (%s): it goes on when what is in flight gets less", l.Paused)
 	case l.State == "PreparingRebalance" || l.State == "CompletingRebalance":
@@ -144,6 +181,9 @@ func (l *Line) unread() string {
 	}
 	if l.State == "" && l.Owner == "" && !l.Position.Present() {
 		return "the offsets were committed without joining the group, so the broker knows no consumer: look whether the program runs"
+	}
+	if still, _ := l.StillMs.Get(); still >= noticedMs {
+		return fmt.Sprintf("no commit has moved for %s: the consumer commits rarely, is slow with the record at %v, or has stopped. Look at its log if it stays so", ageText(still), l.Committed)
 	}
 	return "the consumer reads on by itself; if the number keeps growing, the input is faster than the handlers"
 }

@@ -74,8 +74,12 @@ func Summarize(lines []Line) Summary {
 func (l *Line) topic() Word {
 	first := l.Verdict[0].Word
 	switch first {
-	case BeyondEnd, CommitAhead, Expired, Stalled, Unstable, Committed, Idle:
+	case BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Committed, Idle:
 		return first
+	case Unstable:
+		if l.Verdict.NeedsAttention() || !l.Verdict.Has(Unknown) {
+			return first
+		}
 	}
 	if l.Verdict.Has(Unknown) {
 		return Unknown
@@ -84,7 +88,7 @@ func (l *Line) topic() Word {
 }
 
 // ranks lists the results of topic, the worst first.
-var ranks = []Word{BeyondEnd, CommitAhead, Expired, Stalled, Unstable, Unknown, Uncommitted, Committed, Idle}
+var ranks = []Word{BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Unstable, Unknown, Uncommitted, Committed, Idle}
 
 func rank(w Word) int {
 	for i, r := range ranks {
@@ -111,7 +115,9 @@ type total struct {
 	ageMs           int64        // the largest age among the affected lines
 	transaction     *Transaction // of the line with that age
 
-	waiting, beyond, ahead, expired, unstable int64
+	waiting, beyond, replaced, expired, unstable, quarantined int64
+	// At least aheadLeast and at most ahead records are committed and not done.
+	ahead, aheadLeast int64
 	// read counts what is read and not committed, and unread the rest. Both are only known
 	// if every position is.
 	read, unread int64
@@ -135,12 +141,15 @@ func (t *total) add(l *Line) {
 	for _, f := range []struct {
 		to   *int64
 		from Offset
-	}{{&t.beyond, l.BeyondEnd}, {&t.ahead, l.CommitAhead}, {&t.expired, l.Expired}, {&t.unstable, l.Unstable}, {&t.unread, l.Unread}} {
+	}{{&t.beyond, l.BeyondEnd}, {&t.replaced, l.Replaced}, {&t.ahead, l.undone()}, {&t.expired, l.Expired}, {&t.unstable, l.Unstable}, {&t.unread, l.Unread}} {
 		v, _ := f.from.Get()
 		*f.to += v
 	}
 	if l.Verdict.Has(Unknown) && t.problem == "" {
-		t.problem = append(append([]string(nil), l.Problems...), l.Unknown...)[0]
+		t.problem = slices.Concat(l.Problems, l.Unknown)[0]
+	}
+	if l.Ledger != nil {
+		t.aheadLeast, t.quarantined = t.aheadLeast+l.Ledger.UndoneAtLeast, t.quarantined+l.Ledger.InQuarantine
 	}
 	if ms, ok := l.UnchangedMs.Get(); ok {
 		if least, known := t.unchangedMs.Get(); !known || ms < least {
@@ -150,7 +159,7 @@ func (t *total) add(l *Line) {
 	if n == 0 {
 		return
 	}
-	t.positions = (first || t.positions) && l.Position.Present() && !l.Stopped()
+	t.positions = (first || t.positions) && l.Position.Present() && !l.PositionAtLeast && !l.Stopped()
 	t.gone = (first || t.gone) && l.Stopped()
 	t.members = t.members || l.State != "" && !l.Stopped()
 	t.read += l.read()
@@ -184,11 +193,6 @@ func (t *total) add(l *Line) {
 	}
 }
 
-// abandonedMs is the age from which the waiting records of a group without members are no
-// longer a warning. Its program is probably not used any more. Kafka keeps such groups
-// for a week.
-const abandonedMs = 24 * 60 * 60 * 1000
-
 // noticedMs is how long no commit may move before a summary mentions it. Many consumers
 // commit every five seconds.
 const noticedMs = 12_000
@@ -206,12 +210,22 @@ func (t *total) summary(topic Word) Summary {
 	switch topic {
 	case BeyondEnd:
 		return Summary{Bad, "committed beyond the end of the log" + t.where(), "records were lost and new ones may be skipped"}
+	case Replaced:
+		return Summary{Bad, atMost(t.replaced) + " below the commit replaced" + t.where(), "the old ones were lost and the new ones are skipped"}
 	case CommitAhead:
-		return Summary{Bad, words.Of(t.ahead, "record") + " committed and not done" + t.where(), "a restart would skip them"}
+		count := atMost(t.ahead)
+		if t.aheadLeast == t.ahead {
+			count = words.Of(t.ahead, "record")
+		}
+		return Summary{Bad, count + " committed and not done" + t.where(), "a restart would skip them"}
 	case Expired:
-		return Summary{Bad, words.Of(t.expired, "record") + " deleted by retention before the commit" + t.where(), t.amounts()}
+		return Summary{Bad, atMost(t.expired) + " deleted by retention before the commit" + t.where(), t.amounts()}
 	case Stalled:
 		return Summary{Bad, "no progress for " + age + t.where() + " although records wait", t.amounts()}
+	case Deserted:
+		return Summary{Bad, "the members have gone and records have waited for " + age + t.where(), t.amounts()}
+	case TooSlow:
+		return Summary{Bad, "too slow" + t.where() + ", " + t.amounts(), t.trend()}
 	case Unstable:
 		text := words.Of(t.unstable, "record") + " hidden by " + t.transaction.String() + t.where()
 		if t.ageMs == 0 {
@@ -223,13 +237,16 @@ func (t *total) summary(topic Word) Summary {
 	case Committed:
 		return Summary{Good, "committed up to the end", t.rest()}
 	case Idle:
+		if t.quarantined > 0 {
+			return Summary{Note, "committed up to the end, " + words.Of(t.quarantined, "record") + " still in quarantine", t.rest()}
+		}
 		return Summary{Good, "everything is read, done and committed", t.rest()}
 	}
 	s := Summary{Note, t.amounts(), t.trend()}
 	switch {
 	case t.gone:
 		s.Text = "nobody is reading, " + s.Text
-		if t.oldestMs >= DefaultStalledMs && t.oldestMs < abandonedMs {
+		if t.oldestMs >= DefaultStalledMs {
 			s.Level = Warning
 		}
 	case t.stillMs >= noticedMs:
@@ -239,13 +256,16 @@ func (t *total) summary(topic Word) Summary {
 		s.Text = "no commit for " + words.Time(time.Duration(t.stillMs)*time.Millisecond) + ", " + s.Text
 	case t.growing > 0 && t.oldestMs > DefaultStalledMs:
 		if s.Level = Warning; t.lines > 1 || !t.elsewhere {
-			s.Text = "too slow, " + s.Text
+			s.Text = "falling behind, " + s.Text
 		}
 	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs:
 		s.Level = Good // consumers commit every few seconds
 	}
 	return s
 }
+
+// atMost writes a number of offsets, some of which may be markers or gaps and not records.
+func atMost(n int64) string { return "at most " + words.Of(n, "record") }
 
 // Sort puts the worst partitions first, and those with more records that wait before
 // others of the same kind.

@@ -9,20 +9,19 @@ import (
 
 // TestSummaries checks the sentences that people read, for one partition and for a group.
 func TestSummaries(t *testing.T) {
-	ago := func(ms int64) Offset { return boundary.At(now - ms) }
 	slow := outside(1582, 180)
-	slow.UncommittedMs = ago(180_000)
+	slow.UncommittedMs = ago(180)
 	slow.Pace = &Pace{CommittedPerSec: 20, AppendedPerSec: 8, Rated: true}
 	growing := slow
 	growing.Pace = &Pace{CommittedPerSec: 8, AppendedPerSec: 20, Rated: true}
 	itsTurn := slow
 	itsTurn.Pace = &Pace{CommittedPerSec: 50, AppendedPerSec: 20, Rated: true}
 	even := since(slow, 3000)
-	even.OwnerMovedMs = ago(2999)
+	even.OwnerMovedMs = boundary.At(now - 2999)
 	stuck := outside(1182, 180)
-	stuck.UncommittedMs, stuck.Pace = ago(250_000), &Pace{StillSinceMs: ago(240_000)}
+	stuck.UncommittedMs, stuck.Pace = ago(250), &Pace{StillSinceMs: ago(240)}
 	quick := stuck
-	quick.Pace = &Pace{StillSinceMs: ago(20_000)}
+	quick.Pace = &Pace{StillSinceMs: ago(20)}
 	simple := quick
 	simple.State = ""
 	done := outside(200, 200)
@@ -46,7 +45,7 @@ func TestSummaries(t *testing.T) {
 		{"keeping up", "committed up to the end", Good, []Reading{since(done, 600_000), since(done, 2000)}},
 		{"one partition reports", "committed up to the end", Good, []Reading{done, reading(200, 200, 200, 200)}},
 		{"slow", "1,402 not committed, the oldest 3 min old, done in about 116 s", Note, []Reading{slow}},
-		{"slow and falling behind", "too slow, 1,402 not committed, the oldest 3 min old, growing by 12 a second", Warning, []Reading{growing, done}},
+		{"slow and falling behind", "falling behind, 1,402 not committed, the oldest 3 min old, growing by 12 a second", Warning, []Reading{growing, done}},
 		{"catching up in turns", "2,804 not committed, the oldest 3 min old", Note, []Reading{growing, itsTurn}},
 		{"all partitions in one commit", "1,402 not committed, the oldest 3 min old, done in about 116 s", Note, []Reading{even}},
 		{"stuck", "no progress for 4 min although records wait, 1,002 not committed", Bad, []Reading{stuck}},
@@ -56,12 +55,12 @@ func TestSummaries(t *testing.T) {
 		{"never committed", "1,402 records and no commit yet", Note, []Reading{none}},
 		{"one partition never committed", "1,402 not committed, no commit in 1 partition", Note, []Reading{done, none}},
 		{"beyond the end", "committed beyond the end of the log, records were lost and new ones may be skipped", Bad, []Reading{cut}},
-		{"nobody is there", "nobody is reading, 1,402 not committed, the oldest 3 min old", Warning, []Reading{empty}},
-		{"retention", "7 records deleted by retention before the commit, 13 not committed", Bad, []Reading{gone}},
+		{"nobody is there", "the members have gone and records have waited for 3 min, 1,402 not committed", Bad, []Reading{empty}},
+		{"retention", "at most 7 records deleted by retention before the commit, 13 not committed", Bad, []Reading{gone}},
 		{"a reading failed", "not known in 1 of 2 partitions, log end: not leader", Warning, []Reading{done, failed}},
 		{"read and unread apart", "125 not committed, 25 of them read", Note, []Reading{fetching}},
 		{"no partitions yet", "nothing committed yet", Note, nil},
-		{"skipped work", "5 records committed and not done, a restart would skip them", Bad, []Reading{reading(200, 180, 200, 175)}},
+		{"skipped work", "at most 5 records committed and not done, a restart would skip them", Bad, []Reading{reading(200, 180, 200, 175)}},
 	} {
 		lines := make([]Line, len(c.of))
 		for i, r := range c.of {

@@ -3,10 +3,12 @@ package line
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // Word is the kind of a finding.
@@ -18,8 +20,11 @@ const (
 	// truncated, or the topic was deleted and created again. Records are lost, and the
 	// group may skip the next n new ones.
 	BeyondEnd Word = "BEYOND-END"
-	// CommitAhead n: the committed offset is n above the effect. A restart would skip
-	// unfinished records.
+	// Replaced n: the log was truncated below the commit and has grown again. The n offsets
+	// hold other records than the group has read, and it would skip them.
+	Replaced Word = "REPLACED"
+	// CommitAhead n: at most n records below the committed offset are not finished. A restart
+	// would skip them.
 	CommitAhead Word = "COMMIT-AHEAD"
 	// Expired n: retention deleted n offsets that were not committed yet.
 	Expired Word = "EXPIRED"
@@ -27,6 +32,13 @@ const (
 	// long and holds up the commit. For a consumer that does not report what it has
 	// finished: no commit has moved for that long, although records wait.
 	Stalled Word = "STALLED"
+	// Deserted n (age): n offsets have waited that long, and the members of the group have
+	// gone. A consumer that has crashed leaves this, and so does one that hangs for longer
+	// than max.poll.interval.ms.
+	Deserted Word = "DESERTED"
+	// TooSlow n (age): the oldest of n waiting offsets is that old, and the group does not
+	// catch up.
+	TooSlow Word = "TOO-SLOW"
 	// Unstable n (age): a transaction has been open for long, or for an unknown time.
 	// Consumers with read_committed cannot read the n offsets behind its start.
 	Unstable Word = "UNSTABLE"
@@ -53,14 +65,17 @@ const (
 
 // Words lists every word, the worst first.
 func Words() []Word {
-	return []Word{BeyondEnd, CommitAhead, Expired, Stalled, Unstable, EffectBehind, Working, CommitBehind, Uncommitted, Unread, Unknown, Committed, Idle}
+	return []Word{
+		BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Unstable,
+		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Unknown, Committed, Idle,
+	}
 }
 
 // Finding is one word with its values.
 type Finding struct {
 	Word Word `json:"word"`
 	// N is the number that belongs to the word. STALLED has Offset and AgeMs instead.
-	// UNSTABLE has N and AgeMs.
+	// DESERTED, TOO-SLOW and UNSTABLE have N and AgeMs.
 	N      Offset `json:"n"`
 	Offset Offset `json:"offset"`
 	AgeMs  Offset `json:"age_ms"`
@@ -123,10 +138,14 @@ func (v *Verdict) UnmarshalJSON(b []byte) error {
 
 // NeedsAttention reports whether somebody has to act, because records may be skipped, are
 // lost or are not being processed.
-func (v Verdict) NeedsAttention() bool {
+func (v Verdict) NeedsAttention() bool { return v.Damaged() || v.Has(Deserted) || v.Has(TooSlow) }
+
+// Damaged reports whether records are lost, may be skipped or are held up. It leaves out a
+// group that is merely stopped or slow, as it is during maintenance.
+func (v Verdict) Damaged() bool {
 	for _, f := range v {
 		switch f.Word {
-		case BeyondEnd, CommitAhead, Expired, Stalled:
+		case BeyondEnd, Replaced, CommitAhead, Expired, Stalled:
 			return true
 		case Unstable:
 			return f.AgeMs.Present() // without an age, it may have started just now
@@ -142,11 +161,13 @@ func (l *Line) judge(r Reading, o Options) {
 		}
 	}
 	say(BeyondEnd, l.BeyondEnd)
-	say(CommitAhead, l.CommitAhead)
+	say(Replaced, l.Replaced)
+	say(CommitAhead, l.undone())
 	say(Expired, l.Expired)
 	if at, age := l.stalled(o); age >= o.StalledMs {
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: at, AgeMs: boundary.At(age)})
 	}
+	l.judgeWait(r, o)
 	if age, known := l.UnstableMs.Get(); l.hidden() && (!known || age >= o.StalledMs) {
 		l.Verdict = append(l.Verdict, Finding{Word: Unstable, N: l.Unstable, AgeMs: l.UnstableMs})
 	}
@@ -157,15 +178,13 @@ func (l *Line) judge(r Reading, o Options) {
 	}
 	say(CommitBehind, l.CommitBehind)
 	l.explain(r)
-	known, failed := l.known(), l.failed(r)
-	if !known && !failed {
+	known := l.known()
+	if !known && !l.failed(r) {
 		say(Uncommitted, l.open())
-		if l.NotReported == "" && !l.empty() {
-			l.NotReported = "the consumer does not report what it has finished"
-		}
+		l.unreported()
 	}
 	say(Unread, l.Unread)
-	if failed {
+	if len(l.Gaps) > 0 {
 		l.Verdict = append(l.Verdict, Finding{Word: Unknown})
 	}
 	switch {
@@ -174,6 +193,28 @@ func (l *Line) judge(r Reading, o Options) {
 		l.Verdict = Verdict{{Word: Idle}}
 	default:
 		l.Verdict = Verdict{{Word: Committed}}
+	}
+}
+
+// undone returns how many records below the commit are not finished, at most.
+func (l *Line) undone() Offset {
+	if ahead, _ := l.CommitAhead.Get(); ahead > 0 && l.Ledger != nil && l.Ledger.UndoneAtMost > 0 {
+		return boundary.At(min(ahead, l.Ledger.UndoneAtMost))
+	}
+	return l.CommitAhead
+}
+
+// unreported tells what the consumer does not report.
+func (l *Line) unreported() {
+	switch {
+	case l.NotReported != "", l.empty():
+	case l.Effect.Present():
+		l.NotReported = "the consumer does not report how far it has read"
+	default:
+		l.NotReported = "the consumer does not report what it has finished"
+	}
+	if l.NotReported != "" {
+		l.Unknown = append(l.Unknown, l.NotReported)
 	}
 }
 
@@ -265,18 +306,26 @@ func (l *Line) failed(r Reading) bool {
 
 // explain describes in words what is missing and why.
 func (l *Line) explain(r Reading) {
-	add := func(text string) { l.Unknown = append(l.Unknown, text) }
+	l.Gaps = slices.Concat(r.Gaps, l.Gaps)
+	add := func(what string) {
+		if l.Unknown = append(l.Unknown, what+" could not be read"); len(r.Gaps) == 0 {
+			l.Gaps = append(l.Gaps, cover.Gap{Cause: cover.NotRead, What: what, Why: "it could not be read"})
+		}
+	}
 	if r.EffectFailed {
-		add("the effects could not be read")
+		add("the effects")
 	}
 	if !l.Committed.Present() && !l.NoCommit {
-		add("the committed offset could not be read")
+		add("the committed offset")
 	}
 	if !l.end().Present() {
-		add("the log end could not be read")
+		add("the log end")
 	}
 	if !l.LogStart.Present() {
-		add("the log start could not be read")
+		add("the log start")
+	}
+	if len(l.Unknown) == 0 && len(l.Gaps) > 0 {
+		l.Unknown = []string{l.Gaps.String()}
 	}
 }
 

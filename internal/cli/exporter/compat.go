@@ -1,0 +1,95 @@
+package exporter
+
+import (
+	"strconv"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+)
+
+// Series of kafka_exporter, with its names, labels and meaning.
+var (
+	compatBehind     = desc("kafka_consumergroup_lag", "Compatible with kafka_exporter: high watermark minus committed offset, not below 0. It mixes expired, unread, unfinished and uncommitted records: prefer tidemark_line_*.", "consumergroup", "topic", "partition")
+	compatCurrent    = desc("kafka_consumergroup_current_offset", "Compatible with kafka_exporter: committed offset.", "consumergroup", "topic", "partition")
+	compatBehindSum  = desc("kafka_consumergroup_lag_sum", "Compatible with kafka_exporter: sum of kafka_consumergroup_lag; no series if a partition was not read.", "consumergroup", "topic")
+	compatCurrentSum = desc("kafka_consumergroup_current_offset_sum", "Compatible with kafka_exporter: sum of the committed offsets; no series if a partition was not read.", "consumergroup", "topic")
+	compatMembers    = desc("kafka_consumergroup_members", "Compatible with kafka_exporter: members of the group.", "consumergroup")
+	compatEnd        = desc("kafka_topic_partition_current_offset", "Compatible with kafka_exporter: high watermark.", "topic", "partition")
+	compatStart      = desc("kafka_topic_partition_oldest_offset", "Compatible with kafka_exporter: log start.", "topic", "partition")
+	compatBrokers    = desc("kafka_brokers", "Compatible with kafka_exporter: brokers that are not fenced.")
+	compatPartitions = desc("kafka_topic_partitions", "Compatible with kafka_exporter: partitions of the topic.", "topic")
+	compatLeader     = desc("kafka_topic_partition_leader", "Compatible with kafka_exporter: id of the leader, -1 for none.", "topic", "partition")
+	compatPreferred  = desc("kafka_topic_partition_leader_is_preferred", "Compatible with kafka_exporter: 1 when the first replica leads.", "topic", "partition")
+	compatReplicas   = desc("kafka_topic_partition_replicas", "Compatible with kafka_exporter: assigned replicas.", "topic", "partition")
+	compatISR        = desc("kafka_topic_partition_in_sync_replica", "Compatible with kafka_exporter: replicas in sync.", "topic", "partition")
+	compatUnder      = desc("kafka_topic_partition_under_replicated_partition", "Compatible with kafka_exporter: 1 when fewer replicas are in sync than assigned.", "topic", "partition")
+)
+
+func (e *emitter) compat(l *line.Line, partition string) {
+	if committed, ok := l.Committed.Get(); ok {
+		e.gauge(compatCurrent, float64(committed), l.Group, l.Topic, partition)
+	}
+	if n, ok := l.HighWatermark.Minus(l.Committed); ok {
+		e.gauge(compatBehind, float64(max(0, n)), l.Group, l.Topic, partition)
+	}
+	key := l.Topic + "/" + partition
+	if e.topics[key] {
+		return
+	}
+	e.topics[key] = true
+	if v, ok := l.HighWatermark.Get(); ok {
+		e.gauge(compatEnd, float64(v), l.Topic, partition)
+	}
+	if v, ok := l.LogStart.Get(); ok {
+		e.gauge(compatStart, float64(v), l.Topic, partition)
+	}
+}
+
+// compatGroup sends the sums of a group. A sum that lacks a partition would look like progress.
+func (e *emitter) compatGroup(v *survey.View) {
+	if n, ok := v.Members.Get(); ok {
+		e.gauge(compatMembers, float64(n), v.Group)
+	}
+	type sum struct {
+		behind, committed int64
+		partial           bool
+	}
+	sums := map[string]sum{}
+	for i := range v.Lines {
+		if l := &v.Lines[i]; !l.NoCommit {
+			behind, ok := l.HighWatermark.Minus(l.Committed)
+			committed, _ := l.Committed.Get()
+			s := sums[l.Topic]
+			sums[l.Topic] = sum{s.behind + max(0, behind), s.committed + committed, s.partial || !ok}
+		}
+	}
+	for topic, s := range sums {
+		if !s.partial {
+			e.gauge(compatBehindSum, float64(s.behind), v.Group, topic)
+			e.gauge(compatCurrentSum, float64(s.committed), v.Group, topic)
+		}
+	}
+}
+
+// compatLayout sends the leaders and replicas, which the nodes of Apache Kafka do not export
+// under these names.
+func (e *emitter) compatLayout(l cluster.Layout) {
+	if len(l.Brokers) > 0 {
+		e.gauge(compatBrokers, float64(len(l.Brokers)))
+	}
+	for _, t := range l.Topics {
+		if t.Err != nil {
+			continue
+		}
+		e.gauge(compatPartitions, float64(len(t.Partitions)), t.Name)
+		for _, p := range t.Partitions {
+			at := []string{t.Name, strconv.Itoa(int(p.ID))}
+			e.gauge(compatLeader, float64(p.Leader), at...)
+			e.gauge(compatPreferred, one(len(p.Replicas) > 0 && p.Replicas[0] == p.Leader), at...)
+			e.gauge(compatReplicas, float64(len(p.Replicas)), at...)
+			e.gauge(compatISR, float64(len(p.ISR)), at...)
+			e.gauge(compatUnder, one(len(p.ISR) < len(p.Replicas)), at...)
+		}
+	}
+}

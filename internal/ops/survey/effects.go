@@ -1,0 +1,110 @@
+package survey
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+)
+
+// EffectSource returns effect watermarks from outside a group. It is called once per
+// survey, for every partition that the group has committed.
+type EffectSource interface {
+	// Watermarks returns the offset of the first record without an effect for each
+	// partition, or an error. A partition that the source does not know has no entry.
+	Watermarks(ctx context.Context, group string, want []kadm.Offset) (kadm.ListedOffsets, error)
+}
+
+// searcher is an EffectSource that also tells what lies around a watermark.
+type searcher interface {
+	Search(ctx context.Context, group string, want []kadm.Offset) (source.Found, error)
+}
+
+// maxAtOnce bounds how many searches for effects or timestamps run at the same time.
+const maxAtOnce = 8
+
+// readEffects adds the effects to the readings of groups. If all is true, the source has to
+// know every partition in which a group has committed records.
+func (s *Surveyor) readEffects(ctx context.Context, groups []Group, found []cluster.Group, all bool) {
+	if s.effects == nil {
+		return
+	}
+	readers := map[cluster.TopicPartition]int{}
+	for i := range found {
+		for _, c := range found[i].Commits {
+			readers[c.TopicPartition]++
+		}
+	}
+	var work errgroup.Group
+	work.SetLimit(maxAtOnce)
+	for i := range groups {
+		if len(groups[i].Readings) == 0 {
+			continue
+		}
+		work.Go(func() error {
+			progress, err := s.search(ctx, &found[i])
+			for j := range groups[i].Readings {
+				r := &groups[i].Readings[j]
+				p, known := progress[r.Topic][r.Partition]
+				consumed, _ := r.Committed.Minus(r.LogStart)
+				switch cause := cmp.Or(err, p.Err); {
+				case cause != nil:
+					r.EffectFailed = true
+					r.Lacks(cluster.GapOf("effects", cause))
+				case known && !p.Owned && readers[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] > 1:
+					r.Lacks(cover.Gap{Cause: cover.Unused, What: "effects", Why: "several groups read the topic, and the source does not say whose they are; name the group"})
+				case known:
+					takeEffects(r, p)
+				case all && consumed > 0 && r.Beacon == nil:
+					r.Lacks(cover.Gap{Cause: cover.Unused, What: "effects", Why: "the source has no line about this partition"})
+				}
+			}
+			return nil
+		})
+	}
+	_ = work.Wait() // the errors are in the readings
+}
+
+func (s *Surveyor) search(ctx context.Context, g *cluster.Group) (source.Found, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	var want []kadm.Offset
+	for _, c := range g.Commits {
+		if c.Err == nil {
+			want = append(want, kadm.Offset{Topic: c.Topic, Partition: c.Partition, At: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata})
+		}
+	}
+	if full, ok := s.effects.(searcher); ok {
+		return full.Search(ctx, g.Name, want)
+	}
+	marks, err := s.effects.Watermarks(ctx, g.Name, want)
+	found := source.Found{}
+	for topic, partitions := range marks {
+		found[topic] = map[int32]source.Progress{}
+		for number, m := range partitions {
+			found[topic][number] = source.Progress{Err: m.Err, Watermark: m.Offset, InLog: m.Offset, Owned: true}
+		}
+	}
+	return found, err
+}
+
+// takeEffects copies the result of a search. Offsets that retention has removed may have been
+// markers, so they are a gap and not a fault.
+func takeEffects(r *line.Reading, p source.Progress) {
+	r.Effect = boundary.At(p.InLog)
+	r.Ledger = &line.Ledger{Begin: p.Begin, UndoneAtLeast: p.Undone, UndoneAtMost: p.UndoneAtMost, Done: p.Done, InQuarantine: p.Quarantined}
+	// What was removed above the commit is EXPIRED, and was not done either.
+	if n, ok := r.Committed.Minus(r.LogStart); ok && n < 0 {
+		r.Effect = boundary.At(p.Watermark)
+	}
+	for _, g := range p.Gaps() {
+		r.Lacks(g)
+	}
+}

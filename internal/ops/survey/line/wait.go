@@ -1,0 +1,58 @@
+package line
+
+import (
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// judgeWait adds what is wrong with records that wait for long although nothing is stalled:
+// the members have gone, or they are too slow.
+func (l *Line) judgeWait(r Reading, o Options) {
+	waiting := l.Waiting()
+	if n, _ := waiting.Get(); n == 0 || l.Left || l.Verdict.Has(Stalled) {
+		return
+	}
+	if l.Stopped() {
+		if age := l.deserted(r, o); age >= o.StalledMs {
+			l.Verdict = append(l.Verdict, Finding{Word: Deserted, N: waiting, AgeMs: boundary.At(age)})
+			return
+		}
+	}
+	// A consumer that starts at the log end has no commit, and the old records are not its own.
+	if o.BehindMs <= 0 || l.NoCommit && l.read() == 0 && !l.Stopped() || r.Pace != nil && r.Pace.Cleared {
+		return
+	}
+	// If a group has never had members, a tool may have set its offsets, and nobody is slow.
+	if l.State == "" && (r.Pace == nil || r.Pace.CommittedPerSec == 0) {
+		return
+	}
+	age, _ := l.CommitAgeMs.Get()
+	switch {
+	case r.AgeFailed:
+		l.Gaps = append(l.Gaps, cover.Gap{
+			Cause: cover.NotRead, What: "the age of the oldest waiting record",
+			Why: "the record could not be read; --no-ages judges without it",
+		})
+	case age < o.BehindMs, l.Stopped():
+	case r.Pace == nil || !r.Pace.Rated:
+		l.Unrated = true
+		l.Gaps = append(l.Gaps, cover.Gap{Cause: cover.NotRead, What: "the pace", Why: "old records wait, and it takes some seconds to see whether the group catches up"})
+	case !l.LeftMs.Present() && !r.Pace.OwnerGains:
+		l.Verdict = append(l.Verdict, Finding{Word: TooSlow, N: waiting, AgeMs: l.CommitAgeMs})
+	}
+}
+
+// deserted returns for how long records have waited for a group without members. A consumer
+// that is restarted has committed a moment ago. If the coordinator does not tell when that was,
+// and no earlier reading has seen it, there is only the age of the oldest record.
+func (l *Line) deserted(r Reading, o Options) int64 {
+	still, _ := l.StillMs.Get()
+	age, _ := l.CommitAgeMs.Get()
+	age = max(age, still)
+	for _, moved := range []Offset{r.CommittedSinceMs, r.GroupMovedMs} {
+		if since, ok := boundary.At(o.NowMs).Minus(moved); ok {
+			age = min(age, since)
+		}
+	}
+	return age
+}

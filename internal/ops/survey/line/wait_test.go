@@ -1,0 +1,126 @@
+package line
+
+import (
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+func ago(seconds int64) Offset { return boundary.At(now - seconds*1000) }
+
+var watching = Options{NowMs: now, BehindMs: DefaultBehindMs}
+
+// TestEachAlarmHasAHealthyTwin starts from a group whose 20 waiting records are ten minutes old.
+func TestEachAlarmHasAHealthyTwin(t *testing.T) {
+	slow := func() *Pace { return &Pace{Rated: true, CommittedPerSec: 2, AppendedPerSec: 5} }
+	for _, c := range []struct {
+		name, want string
+		change     func(*Reading)
+	}{
+		{"the members have gone", "DESERTED 20 (10m0s), UNREAD 20", func(r *Reading) { r.State = "Empty" }},
+		{"they went a day ago", "DESERTED 20 (2d0h), UNREAD 20", func(r *Reading) { r.State, r.UncommittedMs = "Empty", ago(2*86400) }},
+		{"they are being restarted", "UNREAD 20", func(r *Reading) { r.State, r.CommittedSinceMs = "Empty", ago(5) }},
+		{"they committed elsewhere just now", "UNREAD 20", func(r *Reading) { r.State, r.GroupMovedMs = "Empty", ago(5) }},
+		{"they have gone, and nothing waits", "COMMITTED", func(r *Reading) { r.State, r.Committed = "Empty", boundary.At(200) }},
+		{"they have gone, and the records are new", "UNREAD 20", func(r *Reading) { r.State, r.UncommittedMs = "Empty", ago(5) }},
+		{"they read other topics", "UNREAD 20", func(r *Reading) { r.Left = true }},
+
+		{"too slow", "TOO-SLOW 20 (10m0s), UNCOMMITTED 20", func(r *Reading) { r.Pace = slow() }},
+		{"too slow without a group protocol", "TOO-SLOW 20 (10m0s), UNCOMMITTED 20", func(r *Reading) { r.Pace, r.State = slow(), "" }},
+		{"offsets that a tool has set", "UNCOMMITTED 20", func(r *Reading) { r.State = "" }},
+		{"slow, and not behind yet", "UNCOMMITTED 20", func(r *Reading) { r.Pace, r.UncommittedMs = slow(), ago(200) }},
+		{"catching up", "UNCOMMITTED 20", func(r *Reading) { r.Pace = &Pace{Rated: true, CommittedPerSec: 5, AppendedPerSec: 2} }},
+		{"catching up in turns", "UNCOMMITTED 20", func(r *Reading) { r.Pace = slow(); r.Pace.OwnerGains = true }},
+		{"keeping up with old event times", "UNCOMMITTED 20", func(r *Reading) { r.Pace = slow(); r.Pace.Cleared = true }},
+		{"the pace is not known yet", "UNCOMMITTED 20, UNKNOWN", func(*Reading) {}},
+		{"the age could not be read", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { r.UncommittedMs, r.AgeFailed = Offset{}, true }},
+
+		{"the commit's epoch was cut", "REPLACED 30", func(r *Reading) { r.Committed, r.EpochEnd = boundary.At(200), boundary.At(170) }},
+		{"the commit's epoch is whole", "COMMITTED", func(r *Reading) { r.Committed, r.EpochEnd = boundary.At(200), boundary.At(200) }},
+	} {
+		r := outside(200, 180)
+		r.UncommittedMs = ago(600)
+		c.change(&r)
+		l := Judge(r, watching)
+		if got := l.Verdict.String(); got != c.want {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+		if bad := l.Summary().Level == Bad; bad != l.Verdict.NeedsAttention() {
+			t.Errorf("%s: the sentence %q and the verdict %s disagree", c.name, l.Summary(), l.Verdict)
+		}
+	}
+}
+
+func TestOneSkippedRecordIsCountedAsOne(t *testing.T) {
+	r := outside(100, 100)
+	r.Effect, r.Ledger = boundary.At(4), &Ledger{UndoneAtLeast: 1, UndoneAtMost: 1, Done: 95}
+	l := Judge(r, watching)
+	if got := l.Summary().Text; got != "1 record committed and not done" {
+		t.Error(got)
+	}
+	if got := l.Moves()[0]; !strings.Contains(got, "applies 95 records twice") {
+		t.Error(got)
+	}
+}
+
+func TestAdviceFitsWhatIsKnown(t *testing.T) {
+	still := func(r *Reading, seconds int64) { r.Pace = &Pace{StillSinceMs: ago(seconds)} }
+	for _, c := range []struct {
+		name, want, never string
+		change            func(*Reading)
+	}{
+		{"no commit for a while", "no commit has moved for 50s", "reads on by itself", func(r *Reading) { still(r, 50) }},
+		{"a static member is silent", "is a static member", "thread dump", func(r *Reading) {
+			still(r, 90)
+			r.Static, r.Fetches = true, &Fetches{Position: 180, IdleMs: 90_000}
+		}},
+		{"a static member has left", "has left, and the group keeps", "thread dump", func(r *Reading) { still(r, 90); r.Static, r.Away = true, true }},
+		{"a record waits in quarantine", "1 record still in quarantine", "everything is read, done and committed (", func(r *Reading) {
+			r.Committed, r.Effect, r.Ledger = boundary.At(200), boundary.At(200), &Ledger{InQuarantine: 1}
+		}},
+		{"a short beacon, and the leader tells", "20 read and not committed", "not read yet", func(r *Reading) {
+			r.Beacon, r.Fetches = &beacon.Beacon{AtMs: now, Position: 180, Effect: 180, OldestOffset: -1}, &Fetches{Position: 200}
+		}},
+		{"a short beacon alone", "20 not committed", "not read yet", func(r *Reading) {
+			r.Beacon = &beacon.Beacon{AtMs: now, Position: 180, Effect: 180, OldestOffset: -1}
+		}},
+	} {
+		r := outside(200, 180)
+		r.Owner = "app/10.0.0.1"
+		c.change(&r)
+		l := Judge(r, watching)
+		if got := l.Summary().Text + " (" + strings.Join(l.Moves(), "; "); !strings.Contains(got, c.want) || strings.Contains(got, c.never) {
+			t.Errorf("%s: %s", c.name, got)
+		}
+	}
+}
+
+// TestHidingAValueNeverClearsAnAlarm takes values out of a reading. The line must still need
+// attention, or have a gap.
+func TestHidingAValueNeverClearsAnAlarm(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		number := func(name string) int64 { return rapid.Int64Range(0, 30).Draw(t, name) }
+		r := outside(10+number("end"), number("committed"))
+		r.State = rapid.SampledFrom([]string{"Stable", "Empty"}).Draw(t, "state")
+		r.LogStart, r.Effect, r.UncommittedMs = boundary.At(number("start")/3), boundary.At(number("effect")), ago(20*number("age"))
+		r.Pace = &Pace{Rated: true, CommittedPerSec: float64(number("done")), AppendedPerSec: float64(number("written"))}
+		whole := Judge(r, watching)
+		rapid.SampledFrom([]func(){
+			func() { r.LogStart = Offset{} },
+			func() { r.HighWatermark, r.LastStable = Offset{}, Offset{} },
+			func() { r.Committed = Offset{} },
+			func() { r.Effect, r.EffectFailed = Offset{}, true },
+			func() { r.UncommittedMs, r.AgeFailed = Offset{}, true },
+			func() { r.Pace = nil },
+			func() { r.State = ""; r.Lacks(cover.Gap{Cause: cover.Permission, What: "members"}) },
+		}).Draw(t, "hidden")()
+		if part := Judge(r, watching); whole.Verdict.NeedsAttention() && !part.Verdict.NeedsAttention() && len(part.Gaps) == 0 {
+			t.Fatalf("%s became %s", whole.Verdict, part.Verdict)
+		}
+	})
+}
