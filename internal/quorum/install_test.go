@@ -10,20 +10,20 @@ import (
 	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
 )
 
-// TestShortageWhileASnapshotIsInstalled lets each operation of a node that catches up by a
-// snapshot fail in turn. Only a failed fsync may end the node.
-func TestShortageWhileASnapshotIsInstalled(t *testing.T) {
+// TestShortageWhileCatchingUp lets each operation of a node fail in turn, while it installs a
+// snapshot or truncates its log. Only a failed fsync may end the node.
+func TestShortageWhileCatchingUp(t *testing.T) {
 	for shortage, kinds := range map[syscall.Errno][]errfs.Kind{
 		syscall.ENOSPC: {errfs.Create, errfs.OpenReadWrite, errfs.Write, errfs.Rename, errfs.Remove, errfs.Truncate, errfs.Sync},
 		syscall.EMFILE: {errfs.Create, errfs.OpenReadWrite, errfs.Open, errfs.List, errfs.SyncDir},
 	} {
-		for _, observer := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%v, observer %v", shortage, observer), func(t *testing.T) {
+		for name, fallBehind := range waysToFallBehind {
+			t.Run(fmt.Sprintf("%s, %v", name, shortage), func(t *testing.T) {
 				at := int64(1)
-				for failInstallAt(t, observer, at, shortage, kinds) {
+				for failAt(t, fallBehind, at, shortage, kinds) {
 					at++
 				}
-				if at < 10 {
+				if at < 5 {
 					t.Errorf("only %d operations were tried", at)
 				}
 			})
@@ -31,17 +31,39 @@ func TestShortageWhileASnapshotIsInstalled(t *testing.T) {
 	}
 }
 
-// failInstallAt reports whether the node had that many operations of these kinds.
-func failInstallAt(t *testing.T, observer bool, at int64, shortage error, kinds []errfs.Kind) bool {
-	var failed atomic.Pointer[errfs.Op]
-	withTrio(t, 1, func(t *testing.T, c *trio) {
-		c.addObserver()
+// waysToFallBehind each stop a node, and return its id.
+var waysToFallBehind = map[string]func(*trio) int32{
+	"a voter needs a snapshot": func(c *trio) int32 {
 		_, id, _ := c.roles()
-		if observer {
-			id = 4
-		}
 		c.crash(id, 0)
 		c.snapshotLeader("s")
+		return id
+	},
+	"an observer needs a snapshot": func(c *trio) int32 {
+		c.addObserver()
+		c.roles()
+		c.crash(4, 0)
+		c.snapshotLeader("s")
+		return 4
+	},
+	"a voter has segments that never committed": func(c *trio) int32 {
+		id, _, _ := c.roles()
+		old, _ := c.node(id)
+		c.setCut(id, true)
+		for i := range 50 {
+			mustPropose(c.t, old, name(i))
+		}
+		c.settle()
+		c.crash(id, 0)
+		return id
+	},
+}
+
+// failAt reports whether the node had that many operations of these kinds.
+func failAt(t *testing.T, fallBehind func(*trio) int32, at int64, shortage error, kinds []errfs.Kind) bool {
+	var failed atomic.Pointer[errfs.Op]
+	withTrio(t, 1, func(t *testing.T, c *trio) {
+		id := fallBehind(c)
 		c.propose("after")
 		var left atomic.Int64
 		o := c.options(id)

@@ -46,10 +46,12 @@ type store struct {
 	mark  *durableMark
 	start atomic.Int64
 	end   atomic.Int64
+	// cutting is true while a truncation has lowered end, and has not finished with the files.
+	cutting bool
 }
 
 // errFinal marks an error after which a write must not be tried again, even if the disk
-// was only full: a failed fsync, or a truncation that stopped halfway.
+// was only full: a failed fsync.
 var errFinal = errors.New("the metadata log must be opened again")
 
 func final(err error) error {
@@ -267,8 +269,7 @@ func wholeBatches(data []byte) []byte {
 	return data[:n]
 }
 
-// TruncateTo durably removes everything from offset on. If it fails because the epoch file
-// cannot be written for lack of space, it may be called again.
+// TruncateTo durably removes everything from offset on. After a shortage it may be called again.
 func (s *store) TruncateTo(offset int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -278,13 +279,13 @@ func (s *store) TruncateTo(offset int64) error {
 	if err := s.mark.lower(offset); err != nil {
 		return err
 	}
-	if offset < s.EndOffset() {
+	if offset < s.EndOffset() || s.cutting {
 		s.end.Store(offset)
 		_, gone, err := s.segs.TruncateTo(offset) // raft truncates between batches only
-		if err != nil {
-			return final(err)
-		}
 		s.remove(gone)
+		if s.cutting = err != nil; s.cutting {
+			return err
+		}
 	}
 	if _, err := s.epochs.TruncateFromEnd(offset); err != nil {
 		return err
