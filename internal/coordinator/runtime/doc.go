@@ -11,7 +11,8 @@
 //   - Only Replay changes a shard, in log order. Its state is always the replay of the
 //     partition's log, followed by the batch that is not appended yet.
 //   - A response leaves only when everything that its request wrote, or could have
-//     read, is committed. Reads return committed state.
+//     read, is committed. Reads return committed state, and none that is older
+//     than an answer of an earlier leader (see Read).
 //   - When the log refuses a batch, the shard reverts all its records (see batch).
 //   - When the core panics, or the log differs from the shard's state, the shard
 //     discards its state and loads again. Other shards are not affected.

@@ -1,20 +1,13 @@
 package runtime
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/coordinator"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/record"
-	"github.com/tidemark-io/tidemark/internal/wire"
 )
-
-// inflateLimit bounds the size of one batch of an internal topic after decompression.
-// Coordinators write batches of at most max.message.bytes before compression.
-const inflateLimit = 64 << 20
 
 // errUnloaded ends the load of a shard that was closed in the meantime.
 var errUnloaded = errors.New("the shard was closed")
@@ -28,7 +21,7 @@ const maxLoadPause = time.Minute
 // It first subscribes to the high watermark, then replays the log from its start to its
 // end, in chunks of LoadBufferBytes. It replays records above the high watermark as well:
 // while this broker leads the partition they stay in the log. Commit tells the core which
-// records are committed, and reads do not show the others.
+// records are committed. Reads wait until all are, since some may have been acknowledged.
 //
 // Until then, requests are refused with COORDINATOR_LOAD_IN_PROGRESS. The first thing
 // that an active shard does is to write the output of Timed.Loaded.
@@ -143,6 +136,7 @@ func (s *shard[S]) loadLog() (records int, err error) {
 			return records, err
 		}
 	}
+	s.loadedEnd = s.next
 	s.commitLoaded()
 	return records, nil
 }
@@ -188,97 +182,17 @@ func (s *shard[S]) loadChunk(upper int64) (records int, err error) {
 	if gone {
 		return 0, errUnloaded
 	}
-	payload, err := s.r.opts.Log.ReadTail(s.tp, s.next, upper, s.r.opts.LoadBufferBytes)
+	data, err := ReadBatches(s.r.opts.Log, s.tp, s.next, upper, s.r.opts.LoadBufferBytes)
 	if err != nil {
 		return 0, err
 	}
-	defer payload.Release()
-	if payload.SizeBytes() == 0 {
-		// No batch is left below upper: compaction or a power cut removed the last ones.
+	if len(data) == 0 {
 		s.next = upper
 		return 0, nil
 	}
-	data, err := bytesOf(&payload)
-	if err != nil {
-		return 0, err
-	}
-	before := s.next
-	for b, err := range record.Batches(data) {
-		if errors.Is(err, record.ErrShort) {
-			break // the read ends in the middle of this batch
-		}
-		if err != nil {
-			return records, err
-		}
-		n, err := s.loadBatch(b)
-		if err != nil {
-			return records, err
-		}
-		records += n
-		s.next = b.NextOffset()
+	err = ReplayBatches(s.core, data, s.next, func(next int64, n int) {
+		s.next, records = next, records+n
 		s.commitLoaded()
-	}
-	if s.next == before {
-		return records, fmt.Errorf("no whole batch at offset %d below %d", before, upper)
-	}
-	return records, nil
-}
-
-func bytesOf(p *wire.Payload) ([]byte, error) {
-	data := make([]byte, 0, p.SizeBytes())
-	for c := range p.Chunks() {
-		if c.Range.File == nil {
-			data = append(data, c.Bytes...)
-			continue
-		}
-		at := len(data)
-		data = data[:at+c.Range.Len]
-		if n, err := c.Range.File.ReadAt(data[at:], c.Range.Pos); n < c.Range.Len {
-			return nil, fmt.Errorf("read %d of %d bytes: %w", n, c.Range.Len, err)
-		}
-	}
-	return data, nil
-}
-
-func (s *shard[S]) loadBatch(b record.Batch) (records int, err error) {
-	if err := b.Verify(); err != nil {
-		return 0, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
-	}
-	producerID := int64(-1)
-	if b.IsTransactional() {
-		producerID = b.ProducerID()
-	}
-	for r, err := range b.Records(inflateLimit) {
-		if err != nil {
-			return records, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
-		}
-		if r.Offset < s.next { // below the log start, which is inside this batch
-			continue
-		}
-		if b.IsControl() {
-			err = s.loadMarker(r, b.ProducerID())
-		} else {
-			err = s.core.Replay(r.Offset, producerID, r.Key, r.Value)
-		}
-		if err != nil {
-			return records, err
-		}
-		records++
-	}
-	return records, nil
-}
-
-// loadMarker applies a control record. Its key is an int16 version and an int16 type:
-// 0 aborts a transaction, 1 commits it. Other types do not concern transactions.
-func (s *shard[S]) loadMarker(r record.Record, producerID int64) error {
-	if len(r.Key) < 4 {
-		return fmt.Errorf("control record at offset %d has a key of %d bytes", r.Offset, len(r.Key))
-	}
-	switch binary.BigEndian.Uint16(r.Key[2:]) {
-	case 0:
-		return s.core.ReplayEndTransaction(r.Offset, producerID, false)
-	case 1:
-		return s.core.ReplayEndTransaction(r.Offset, producerID, true)
-	}
-	return nil
+	})
+	return records, err
 }

@@ -17,6 +17,25 @@ func PartitionFor(key string, n int) int32 {
 	return max(h, -h) % int32(n)
 }
 
+// FormerPartitionFor returns where release 0.1.0 kept a group. It cleared the sign bit of the
+// hash. So the result is PartitionFor, or for a negative hash the PartnerOf that.
+func FormerPartitionFor(key string, n int) int32 {
+	if n <= 0 {
+		return 0
+	}
+	return (javaHash(key) & math.MaxInt32) % int32(n)
+}
+
+// PartnerOf returns the only other partition in which release 0.1.0 kept groups of partition p.
+// For a negative hash h, the two partitions -h and h + 2^31 add up to 2^31, modulo n. So p is
+// its partner's partner.
+func PartnerOf(p int32, n int) int32 {
+	if n <= 0 {
+		return 0
+	}
+	return int32((1<<31 - int64(p)) % int64(n))
+}
+
 // javaHash is Java's String.hashCode: over UTF-16 units, in 32-bit arithmetic.
 func javaHash(s string) int32 {
 	var h int32

@@ -18,10 +18,7 @@ import (
 
 // Shard is a coordinator core. The runtime never makes two calls at the same time.
 type Shard interface {
-	// Replay applies the record at offset; producerID is -1 outside transactions.
-	Replay(offset, producerID int64, key, value []byte) error
-	// ReplayEndTransaction applies a transaction marker.
-	ReplayEndTransaction(offset, producerID int64, commit bool) error
+	Replayer
 	// Commit tells the core that all records below offset are committed.
 	Commit(offset int64)
 	// Revert undoes all records from offset on. None of them is committed.
@@ -85,7 +82,11 @@ type Options[S Shard] struct {
 	// MaxQueued bounds the queued requests of one shard, and separately the responses
 	// that wait for the high watermark. Default 10000 each.
 	MaxQueued int
-	Logger    *slog.Logger
+	// InDoubt reports whether another broker may lead a partition without this one knowing it.
+	// Default: never. Proof is a record that changes nothing; reads commit it while in doubt.
+	InDoubt func(tp types.TopicPartition) bool
+	Proof   coordinator.Record
+	Logger  *slog.Logger
 }
 
 func (o Options[S]) withDefaults() Options[S] {
@@ -161,18 +162,6 @@ func decide[S Shard, T any](s *shard[S], op func(S) (coordinator.Result[T], erro
 	})
 }
 
-// Read runs op on the shard of tp and calls done exactly once. Records below committed
-// are committed, and op must ignore later ones. It must not keep references to the
-// core's state.
-func Read[S Shard, T any](r *Runtime[S], tp types.TopicPartition, op func(core S, committed int64) (T, error), done func(T, error)) {
-	r.submit(tp, func(s *shard[S]) {
-		done(op(s.core, s.committed))
-	}, func(err error) {
-		var none T
-		done(none, err)
-	})
-}
-
 // Await calls start and returns what it passes to done, or an error when ctx ends.
 func Await[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
 	type outcome struct {
@@ -212,6 +201,9 @@ func (r *Runtime[S]) shard(tp types.TopicPartition) *shard[S] {
 	defer r.mu.RUnlock()
 	return r.shards[tp.Partition]
 }
+
+// Leads reports whether this broker has the shard of tp, loaded or not.
+func (r *Runtime[S]) Leads(tp types.TopicPartition) bool { return r.shard(tp) != nil }
 
 // Active lists the partitions whose shards are loaded.
 func (r *Runtime[S]) Active() []types.TopicPartition {

@@ -65,6 +65,7 @@ type shard[S Shard] struct {
 	dead        bool  // the core is being discarded and must not write any more
 	next        int64 // offset of the next record
 	committed   int64 // high watermark that the core was told last
+	loadedEnd   int64 // where the log ended when it was loaded
 	maxBatch    int   // max.message.bytes when the last batch was started
 	broken      bool  // the log differs from the core's state: load again
 	batch       *batch

@@ -28,13 +28,17 @@ func refuse(code kerrors.Code) coordinator.Result[Grant] {
 
 // proofFor returns a record to commit before an answer that the client takes as final. This
 // broker may be deposed without knowing it, and its state out of date. Only a write finds that
-// out. The record is a tombstone for the empty id, which no producer can have.
+// out.
 func proofFor(code kerrors.Code) coordinator.Output {
 	if code == kerrors.ConcurrentTransactions || code == OutOfProducerIDs {
 		return coordinator.Output{}
 	}
-	return coordinator.Output{Records: []coordinator.Record{{Key: encodeKey("")}}}
+	return coordinator.Output{Records: []coordinator.Record{Proof()}}
 }
+
+// Proof returns a record that changes nothing: a tombstone for the empty id, which no producer
+// can have.
+func Proof() coordinator.Record { return coordinator.Record{Key: encodeKey("")} }
 
 // Init answers InitProducerId. A new instance of the application passes NoProducer and fences
 // all earlier ones. A running instance passes what it has, to get a new epoch (KIP-360).

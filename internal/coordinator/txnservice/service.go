@@ -46,8 +46,10 @@ type Options struct {
 	Image       func() *image.Image
 	ProducerIDs ProducerIDs
 	// Send makes one attempt to get an answer from another broker, within a limited time.
-	Send   func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
-	Logger *slog.Logger
+	Send func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
+	// InDoubt is that of runtime.Options.
+	InDoubt func(tp types.TopicPartition) bool
+	Logger  *slog.Logger
 }
 
 // Service is safe for concurrent use.
@@ -70,6 +72,7 @@ func New(o Options) *Service {
 	s.hanging.Store(new([]replica.OpenTransaction))
 	s.runtime = runtime.New(runtime.Options[*txn.Shard]{
 		Topic: types.TransactionStateTopic, Log: o.Replicas, WriteTimeout: writeTimeout, LoadBufferBytes: o.Config.LoadBufferSize, Logger: o.Logger,
+		InDoubt: o.InDoubt, Proof: txn.Proof(),
 		NewShard: func(tp types.TopicPartition, epoch int32) *txn.Shard {
 			return txn.NewShard(txn.Env{
 				Config: o.Config, Epoch: epoch, Image: o.Image, NewProducerID: o.ProducerIDs.TryNext, Observe: s.observe,

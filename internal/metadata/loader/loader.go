@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/quorum"
@@ -96,6 +97,7 @@ type Loader struct {
 	applied     *image.Image  // the newest image
 	settled     int64         // last offset read when applied was built; it may be inside an open transaction
 	published   *image.Image  // the newest image that all publishers have received
+	pulse       pulse         // of published
 	changed     chan struct{} // closed and replaced whenever a field above changes
 
 	work worker
@@ -284,6 +286,7 @@ func (l *Loader) run() {
 		l.busy = false
 		if out.im != nil {
 			l.published = out.im
+			l.pulse.beat(time.Now())
 		}
 		l.wakeLocked()
 		l.mu.Unlock()
