@@ -116,6 +116,7 @@ func adminMux(o AdminOptions) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(o.Registry.Gatherer(), promhttp.HandlerOpts{
 		MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout,
+		ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
 	}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	p := &prober{probe: o.Ready}

@@ -1,6 +1,9 @@
 package telemetry
 
-import "iter"
+import (
+	"iter"
+	"strings"
+)
 
 // Metrics of groups. Only the node that coordinates a group has them.
 var (
@@ -31,6 +34,7 @@ func (r *Registry) CollectGroups(all func() iter.Seq[GroupSample]) {
 	metrics := []*metric{groupEpoch, groupMembers, groupState, rebalances, rebalanceSec, stoppedSec, stoppedNow, staticWaitSec}
 	r.onScrape(metrics, nil, func(emit func(*metric, float64, ...string)) {
 		for g := range all() {
+			g.Group = strings.ToValidUTF8(g.Group, "\uFFFD") // a client may send any bytes, and a label must be UTF-8
 			emit(groupEpoch, float64(g.Epoch), g.Group, g.Type)
 			emit(groupMembers, float64(g.Members), g.Group, g.Type)
 			emit(groupState, 1, g.Group, g.Type, g.State)
