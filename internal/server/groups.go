@@ -5,6 +5,8 @@ import (
 	"iter"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/tidemark-io/tidemark/internal/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/assignor"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
@@ -20,6 +22,12 @@ func (s *Server) newGroups() *groupservice.Service {
 		Log: s.replicas, Group: s.groupConfig(), Logger: s.log,
 		GroupConfig:         s.configOfGroup,
 		ConsumerProtocolOff: s.consumerProtocolOff,
+		InDoubt:             s.mayBeDeposed, NodeID: s.cfg.NodeID,
+		// Release 0.1.0 was a single node, and voters cannot be added to one.
+		MayHaveStrays: func() bool { return len(s.node.Status().Voters) <= 1 },
+		Send: func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+			return s.brokers.Try(ctx, broker, req)
+		},
 		Partitions: func() int {
 			if t, ok := s.loader.Image().Topics.ByName(types.ConsumerOffsetsTopic); ok {
 				return len(t.Partitions)
@@ -27,6 +35,12 @@ func (s *Server) newGroups() *groupservice.Service {
 			return 0
 		},
 	})
+}
+
+// mayBeDeposed reports whether another replica may lead a partition without this node knowing it.
+func (s *Server) mayBeDeposed(tp types.TopicPartition) bool {
+	t, ok := s.loader.Image().Topics.ByName(tp.Topic)
+	return ok && int(tp.Partition) < len(t.Partitions) && len(t.Partitions[tp.Partition].Replicas) > 1 && !s.loader.Current()
 }
 
 // consumerProtocolOff returns why consumer groups (KIP-848) are not served now, or ""

@@ -24,7 +24,7 @@ func (s *Server) openTransactions() {
 	}, s.replicas.AddressOf)
 	s.transactions = txnservice.New(txnservice.Options{
 		NodeID: s.cfg.NodeID, Config: s.cfg.Transactions, Replicas: s.replicas, Groups: s.groups, ProducerIDs: s.producers,
-		Image: func() *image.Image { return s.loader.Image() }, Send: s.brokers.Try, Logger: s.log,
+		Image: func() *image.Image { return s.loader.Image() }, Send: s.brokers.Try, InDoubt: s.mayBeDeposed, Logger: s.log,
 	})
 }
 

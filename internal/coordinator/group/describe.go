@@ -48,8 +48,8 @@ func (s *Shard) ListGroups(now coordinator.Now, req *kmsg.ListGroupsRequest, com
 	var out []kmsg.ListGroupsResponseGroup
 	states, groupTypes := trimmed(req.StatesFilter), trimmed(req.TypesFilter)
 	for _, id := range s.sortedGroups() {
-		if _, ok := s.group(id, committed); !ok && s.live[id] == nil {
-			continue // not committed yet
+		if _, ok := s.group(id, committed); !ok && s.live[id] == nil || s.isStray(id) {
+			continue // not committed yet, or not ours
 		}
 		g := kmsg.NewListGroupsResponseGroup()
 		g.Group, g.GroupType, g.GroupState = id, typeClassic, classic.Empty.String()

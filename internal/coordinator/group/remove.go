@@ -149,6 +149,9 @@ func (s *Shard) Expire(now coordinator.Now, maxRecords int) coordinator.Result[i
 		if len(out.Records) >= maxRecords {
 			break
 		}
+		if s.isStray(id) {
+			continue
+		}
 		records, empty := s.expireGroup(now, id, maxRecords-len(out.Records))
 		out.Response += len(records)
 		out.Records = append(out.Records, records...)

@@ -22,6 +22,9 @@ type Config struct {
 	// Metadata returns the present topics of the cluster. A request calls it once and
 	// works with the same topics throughout. Default: no topics.
 	Metadata func() consumer.Metadata
+	// IsStray reports whether a group is only here until it has moved to another shard. It is
+	// then neither shown nor expired. Default: none is.
+	IsStray func(id string) bool
 }
 
 // NewConfig takes the settings from the server's configuration.

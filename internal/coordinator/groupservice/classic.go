@@ -274,6 +274,10 @@ func (s *Service) DescribeGroup(ctx context.Context, id string, version int16) k
 func (s *Service) ListGroups(ctx context.Context, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := kmsg.NewPtrListGroupsResponse()
 	for _, tp := range s.runtime.Shards() {
+		if !s.hasCopied(tp, s.moves.get(tp.Partition)) {
+			resp.ErrorCode, resp.Groups = int16(kerrors.CoordinatorLoadInProgress), nil
+			return resp
+		}
 		groups, err := runtime.Await(ctx, func(done func([]kmsg.ListGroupsResponseGroup, error)) {
 			runtime.Read(s.runtime, tp, func(g *group.Shard, committed int64) ([]kmsg.ListGroupsResponseGroup, error) {
 				return g.ListGroups(s.runtime.Now(), req, committed), nil

@@ -13,4 +13,6 @@
 //     when its context ends.
 //   - A shard never loads with cluster metadata that is older than its log. It would
 //     delete the offsets of topics that the metadata does not contain yet.
+//   - A group that release 0.1.0 may have stored in another partition is not served until it
+//     has been copied from there (see strays.go).
 package groupservice

@@ -88,27 +88,28 @@ func (s *Service) Fetch(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, 
 }
 
 func (s *Service) fetch(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, requireStable bool) (kmsg.OffsetFetchResponseGroup, error) {
-	if requireStable {
-		// The newest offsets may not be committed yet. A write without records waits
-		// until they are.
-		return write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[kmsg.OffsetFetchResponseGroup], error) {
-			return coordinator.Result[kmsg.OffsetFetchResponseGroup]{Response: g.FetchOffsets(req, 0, true)}, nil
-		})
-	}
 	tp, err := s.shardOf(req.Group)
 	if err != nil {
 		return kmsg.OffsetFetchResponseGroup{}, err
 	}
 	return runtime.Await(ctx, func(done func(kmsg.OffsetFetchResponseGroup, error)) {
-		runtime.Read(s.runtime, tp, func(g *group.Shard, committed int64) (kmsg.OffsetFetchResponseGroup, error) {
-			return g.FetchOffsets(req, committed, false), nil
+		if !requireStable {
+			runtime.Read(s.runtime, tp, func(g *group.Shard, committed int64) (kmsg.OffsetFetchResponseGroup, error) {
+				return g.FetchOffsets(req, committed, false), nil
+			}, done)
+			return
+		}
+		// The newest offsets may not be committed yet. A write waits until they are, even
+		// without records.
+		runtime.Write(s.runtime, tp, func(g *group.Shard) (coordinator.Result[kmsg.OffsetFetchResponseGroup], error) {
+			return coordinator.Result[kmsg.OffsetFetchResponseGroup]{Records: s.runtime.Proof(tp), Response: g.FetchOffsets(req, 0, true)}, nil
 		}, done)
 	})
 }
 
 // DeleteOffsets handles an OffsetDelete request.
 func (s *Service) DeleteOffsets(ctx context.Context, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
-	resp, err := write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetDeleteResponse], error) {
+	resp, err := remove(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetDeleteResponse], error) {
 		return g.DeleteOffsets(s.runtime.Now(), req)
 	})
 	if err != nil {
@@ -120,6 +121,6 @@ func (s *Service) DeleteOffsets(ctx context.Context, req *kmsg.OffsetDeleteReque
 
 // DeleteGroup deletes an empty group and its offsets (DeleteGroups).
 func (s *Service) DeleteGroup(ctx context.Context, id string) error {
-	_, err := write(ctx, s, id, func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.DeleteGroup(s.runtime.Now(), id) })
+	_, err := remove(ctx, s, id, func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.DeleteGroup(s.runtime.Now(), id) })
 	return err
 }

@@ -3,9 +3,12 @@ package groupservice
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/coordinator"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group"
@@ -33,7 +36,14 @@ type Options struct {
 	// ConsumerProtocolOff returns why requests of KIP-848 are refused at this moment, or
 	// "" if they are served. Default: they are served.
 	ConsumerProtocolOff func() string
-	Logger              *slog.Logger
+	// InDoubt is that of runtime.Options.
+	InDoubt func(tp types.TopicPartition) bool
+	// MayHaveStrays reports whether release 0.1.0 may have stored groups in this cluster. Default:
+	// it has not. Send and NodeID are needed then, to read partitions that other brokers lead.
+	MayHaveStrays func() bool
+	Send          func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
+	NodeID        int32
+	Logger        *slog.Logger
 }
 
 // Service is the group coordinator of one broker. It is safe for concurrent use.
@@ -49,6 +59,10 @@ type Service struct {
 	// resolving holds a token for each regular expression that is being matched.
 	resolving     chan struct{}
 	matchPatience time.Duration
+	moves         moves
+	// partnerReads holds a token for each log that a move reads.
+	partnerReads  chan struct{}
+	strayPatience time.Duration
 	// mu keeps background from starting a goroutine after Close has begun to wait for all
 	// of them.
 	mu sync.Mutex
@@ -61,6 +75,7 @@ func New(o Options) *Service {
 	}
 	s := &Service{
 		opts: o, resolving: make(chan struct{}, maxResolving), matchPatience: matchPatience,
+		moves: moves{of: map[int32]move{}}, partnerReads: make(chan struct{}, maxPartnerReads), strayPatience: strayPatience,
 	}
 	s.stopping, s.halt = context.WithCancel(context.Background())
 	s.topics.Store(&topics{im: image.Empty()})
@@ -75,7 +90,14 @@ func New(o Options) *Service {
 	s.runtime = runtime.New(runtime.Options[*group.Shard]{
 		Topic: types.ConsumerOffsetsTopic, Log: o.Log, NowMs: o.NowMs, LingerMs: int(offsets.AppendLingerMs), WriteTimeout: time.Duration(offsets.CommitTimeoutMs) * time.Millisecond,
 		LoadBufferBytes: offsets.LoadBufferSize, Codec: record.Codec(offsets.TopicCompressionCodec), Logger: o.Logger,
-		NewShard: func(types.TopicPartition, int32) *group.Shard { return group.NewShard(o.Group) },
+		InDoubt: o.InDoubt, Proof: group.Proof(),
+		NewShard: func(tp types.TopicPartition, _ int32) *group.Shard {
+			cfg := o.Group
+			if s.mayHaveStrays() {
+				cfg.IsStray = func(id string) bool { return isStrayIn(tp.Partition, id, o.Partitions()) }
+			}
+			return group.NewShard(cfg)
+		},
 	})
 	s.wg.Go(s.expireLoop)
 	return s
@@ -89,6 +111,9 @@ func New(o Options) *Service {
 // offsets would be lost.
 func (s *Service) OnElected(tp types.TopicPartition, leaderEpoch int32) {
 	s.runtime.OnElected(tp, leaderEpoch)
+	if s.runtime.Leads(tp) {
+		s.startMove(tp)
+	}
 }
 
 // OnResigned implements replica.LeadershipListener.
@@ -113,12 +138,16 @@ func (s *Service) background(f func()) {
 	}
 }
 
-func (s *Service) shardOf(group string) (types.TopicPartition, error) {
+// shardOf returns the partition of a group, or why the group cannot be served now.
+func (s *Service) shardOf(id string) (types.TopicPartition, error) { return s.shardFor(id, false) }
+
+func (s *Service) shardFor(id string, deleting bool) (types.TopicPartition, error) {
 	n := s.opts.Partitions()
 	if n == 0 {
 		return types.TopicPartition{}, kerrors.CoordinatorNotAvailable
 	}
-	return types.TopicPartition{Topic: types.ConsumerOffsetsTopic, Partition: runtime.PartitionFor(group, n)}, nil
+	tp := offsetsPartition(runtime.PartitionFor(id, n))
+	return tp, s.checkMoved(tp, id, n, deleting)
 }
 
 // onTopicsDeleted deletes the committed offsets of topics that were deleted.
@@ -208,16 +237,26 @@ func write[T any](ctx context.Context, s *Service, id string, op func(*group.Sha
 	return runtime.Await(ctx, func(done func(T, error)) { runtime.Write(s.runtime, tp, op, done) })
 }
 
+// remove is like write, for a request that deletes offsets.
+func remove[T any](ctx context.Context, s *Service, id string, op func(*group.Shard) (coordinator.Result[T], error)) (T, error) {
+	if _, err := s.shardFor(id, true); err != nil {
+		var none T
+		return none, err
+	}
+	return write(ctx, s, id, op)
+}
+
 // Samples returns metrics of the groups that this broker coordinates. It leaves out
-// shards that are loading.
+// shards that are loading, and groups that a shard has although they belong to another.
 func (s *Service) Samples(ctx context.Context) []group.Sample {
 	var out []group.Sample
 	for _, tp := range s.runtime.Active() {
 		samples, err := runtime.Await(ctx, func(done func([]group.Sample, error)) {
-			runtime.Read(s.runtime, tp, func(g *group.Shard, _ int64) ([]group.Sample, error) { return g.Samples(s.runtime.Now()), nil }, done)
+			runtime.Peek(s.runtime, tp, func(g *group.Shard) []group.Sample { return g.Samples(s.runtime.Now()) }, done)
 		})
 		if err == nil {
-			out = append(out, samples...)
+			n := s.opts.Partitions()
+			out = append(out, slices.DeleteFunc(samples, func(g group.Sample) bool { return runtime.PartitionFor(g.Group, n) != tp.Partition })...)
 		}
 	}
 	return out
