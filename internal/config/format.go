@@ -20,6 +20,8 @@ type Format struct {
 	// Standalone makes this node the only voter.
 	Standalone         bool
 	InitialControllers []InitialController
+	// NewCluster, our own, says that no controller has ever had metadata of this cluster.
+	NewCluster bool
 }
 
 var clusterID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
@@ -58,6 +60,8 @@ func (f Format) Check(c *ServerConfig) error {
 	switch {
 	case dynamic && !c.IsController:
 		return errors.New("--standalone and --initial-controllers are for controllers, and process.roles has only broker")
+	case f.NewCluster && !c.IsController:
+		return errors.New("--new-cluster is for controllers, and process.roles has only broker")
 	case dynamic && len(c.Voters) > 0:
 		return errors.New("controller.quorum.voters names the voters already: leave --standalone and --initial-controllers out")
 	case listed && !slices.ContainsFunc(f.InitialControllers, func(v InitialController) bool { return v.ID == c.NodeID }):

@@ -61,7 +61,7 @@ func (s *Server) format(f config.Format) (clusterID string, err error) {
 			return "", err
 		}
 	}
-	return s.dirs.ClusterID, s.formatMetadataLog(voters)
+	return s.dirs.ClusterID, s.formatMetadataLog(voters, f.NewCluster)
 }
 
 // distrustNewDisk is for a metadata directory that gets its id from --initial-controllers. A
@@ -74,11 +74,12 @@ func (s *Server) distrustNewDisk() error {
 	return log.MarkIfUnused(s.fs, path)
 }
 
-func (s *Server) formatMetadataLog(voters []quorum.Voter) error {
+func (s *Server) formatMetadataLog(voters []quorum.Voter, newCluster bool) error {
 	return quorum.Format(s.fs, s.metadataDir().Path, quorum.FormatOptions{
-		Voters:    voters,
-		Bootstrap: controller.BootstrapSnapshotRecords(controller.BootstrapInput{MinISR: s.cfg.TopicDefaults.MinInsyncReplicas}),
-		NowMs:     time.Now().UnixMilli(),
+		Voters:     voters,
+		NewCluster: newCluster,
+		Bootstrap:  controller.BootstrapSnapshotRecords(controller.BootstrapInput{MinISR: s.cfg.TopicDefaults.MinInsyncReplicas}),
+		NowMs:      time.Now().UnixMilli(),
 	})
 }
 
@@ -90,7 +91,7 @@ func (s *Server) voter(v config.Voter, dir types.UUID) quorum.Voter {
 func (s *Server) ensureMetadataLog() error {
 	dir := s.metadataDir()
 	if s.cfg.Alone {
-		return s.formatMetadataLog([]quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.controllerEndpoints()}})
+		return s.formatMetadataLog([]quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.controllerEndpoints()}}, false)
 	}
 	ok, err := quorum.IsFormatted(s.fs, dir.Path)
 	if err == nil && !ok {

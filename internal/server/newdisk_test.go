@@ -57,3 +57,13 @@ func TestFormatAndStartReplacesAControllersDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestNewClusterBeginsWithAMajorityOnTheOperatorsWord(t *testing.T) {
+	c := newCluster(t, "controller", "controller", "controller")
+	c.set = []string{c.staticVoters(0, 1, 2)}
+	c.format(config.Format{NewCluster: true}, 0, 1)
+	c.start(0, 1)
+	c.format(config.Format{}, 2)
+	c.start(2)
+	c.nodes[2].logs.find(t, `(has caught up, and votes)`)
+}

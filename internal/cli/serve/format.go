@@ -40,6 +40,7 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 	f.StringVar(&format.ClusterID, "cluster-id", "", "`ID` of the cluster; without it a new one is made, for the first controller")
 	f.BoolVar(&format.Standalone, "standalone", false, "make this node the only voter")
 	f.StringVar(&controllers, "initial-controllers", "", "all voters as a `LIST` of ID@HOST:PORT:DIRECTORY, the same on each of them")
+	f.BoolVar(&format.NewCluster, "new-cluster", false, "let a new cluster begin before all its controllers run; never use it for a replaced disk")
 	f.Bool("no-initial-controllers", false, "name no voters; this is the default, and what brokers need")
 	cmd.MarkFlagsMutuallyExclusive("standalone", "initial-controllers", "no-initial-controllers")
 	return cmd
