@@ -15,11 +15,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/types"
-	"github.com/tidemark-io/tidemark/internal/vfs"
 	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
 )
 
-// coordinatorOf waits until a broker names a coordinator of group g, or of the transactional id g,
+// coordinatorOf waits until a broker names a coordinator of a group (0) or a transactional id (1)
 // that is not the one to avoid.
 func (c *cluster) coordinatorOf(via int, keyType int8, key string, avoid int) (id int) {
 	c.t.Helper()
@@ -72,8 +71,8 @@ func newCoordinators(t *testing.T, set ...string) *cluster {
 	return c
 }
 
-// Both brokers lose their power just after a commit, and one returns alone. Its high watermark
-// is that of its last checkpoint.
+// Both brokers stop just after a commit, and one returns alone, without a recent checkpoint of its
+// high watermark.
 func TestNewCoordinatorNeverAnswersWithAnOldOffset(t *testing.T) {
 	c := newCoordinators(t, "min.insync.replicas=2")
 	c.start(0, 1, 2)
@@ -81,10 +80,11 @@ func TestNewCoordinatorNeverAnswersWithAnOldOffset(t *testing.T) {
 	leader := c.coordinatorOf(1, 0, "g", -1)
 	c.commit(leader, 10)
 	c.commit(leader, 20)
-	disk := c.disks[leader].(*vfs.Mem).CrashClone(vfs.CrashOptions{})
 	c.stop(3 - leader)
 	c.stop(leader)
-	c.disks[leader] = disk
+	if err := c.disks[leader].Remove("/data/replication-offset-checkpoint"); err != nil {
+		t.Fatal(err)
+	}
 	c.start(leader)
 	c.nodes[leader].logs.find(t, `(coordinator shard loaded)`)
 	if offset, code := c.committed(leader, "g", false, false); offset != 20 && code != kerrors.CoordinatorLoadInProgress {
@@ -142,29 +142,37 @@ func TestDeposedCoordinatorDoesNotAnswer(t *testing.T) {
 
 // A commit lies where release 0.1.0 put it, and the group's partition is on another broker.
 func TestGroupOfTheFirstReleaseMovesToAnotherBroker(t *testing.T) {
-	const partitions = 4 // placed in turn on three brokers, so that partners 1 and 3 are apart
+	const partitions = 12
 	c := newCluster(t, combined, "broker", "broker")
 	c.set = []string{c.staticVoters(0), fmt.Sprint("offsets.topic.num.partitions=", partitions), "offsets.topic.replication.factor=1"}
 	c.format(config.Format{}, 0, 1, 2)
 	c.start(0, 1, 2)
 	c.createTopic(0, "t")
-	group := "billing"
-	for runtime.FormerPartitionFor(group, partitions) == runtime.PartitionFor(group, partitions) {
-		group += "x"
-	}
-	home, former := c.coordinatorOf(0, 0, group, -1), -1
-	segment := fmt.Sprintf("/data/%s-%d/%020d.log", types.ConsumerOffsetsTopic, runtime.FormerPartitionFor(group, partitions), 0)
-	askUntil(c, 0, kmsg.NewPtrMetadataRequest(), func(*kmsg.MetadataResponse) bool {
-		for id, disk := range c.disks {
-			if _, err := disk.Stat(segment); err == nil {
-				former = id
+	c.coordinatorOf(0, 0, "g", -1)
+	leaders := map[int32]int{}
+	askUntil(c, 0, kmsg.NewPtrMetadataRequest(), func(r *kmsg.MetadataResponse) bool {
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				if *t.Topic == types.ConsumerOffsetsTopic {
+					leaders[p.Partition] = int(p.Leader)
+				}
 			}
 		}
-		return former >= 0
+		return len(leaders) == partitions
 	})
-	if former == home {
-		t.Fatal("both partitions are on one broker; the test has lost its point")
+	var group string
+	home, former := 0, 0
+	for i := 0; home == former; i++ {
+		if group = fmt.Sprint(i, "-billing"); i == 1000 {
+			t.Fatalf("all partners have the same leader: %v", leaders)
+		}
+		home, former = leaders[runtime.PartitionFor(group, partitions)], leaders[runtime.FormerPartitionFor(group, partitions)]
 	}
+	segment := fmt.Sprintf("/data/%s-%d/%020d.log", types.ConsumerOffsetsTopic, runtime.FormerPartitionFor(group, partitions), 0)
+	askUntil(c, former, kmsg.NewPtrMetadataRequest(), func(*kmsg.MetadataResponse) bool {
+		_, err := c.disks[former].Stat(segment)
+		return err == nil
+	})
 	for id := 2; id >= 0; id-- {
 		c.stop(id)
 	}
