@@ -18,6 +18,7 @@ type options struct {
 	compression  string
 	partition    int32
 	whole        bool
+	binary       bool
 	tombstones   bool
 	create       bool
 	maxRecord    int
@@ -49,6 +50,7 @@ func Command(a *app.App) *cobra.Command {
 	f.StringVar(&o.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	f.Int32VarP(&o.partition, "partition", "p", -1, "write to this partition; -1 chooses by key, or spreads")
 	f.BoolVar(&o.whole, "whole", false, "each file (or all of the input) is one record")
+	f.BoolVar(&o.binary, "binary", false, "take the bytes of each line as they are; otherwise the input must be text, and is written as UTF-8")
 	f.BoolVar(&o.tombstones, "tombstones", false, "an empty value is null, which deletes the key of a compacted topic")
 	f.BoolVar(&o.create, "create", true, "let the cluster create the topic when it is not there (auto.create.topics.enable)")
 	f.IntVar(&o.maxRecord, "max-record-bytes", 64<<20, "refuse a longer line or file")
@@ -91,7 +93,7 @@ func (o *options) check() error {
 	if o.partition < -1 {
 		return app.Usage("--partition is %d; it must be at least 0, or -1", o.partition)
 	}
-	if o.maxRecord < 1 {
+	if o.maxRecord = min(o.maxRecord, maxRequestBytes); o.maxRecord < 1 {
 		return app.Usage("--max-record-bytes is %d; it must be at least 1", o.maxRecord)
 	}
 	o.keySeparator = strings.NewReplacer(`\t`, "\t", `\\`, `\`).Replace(o.keySeparator)
@@ -106,17 +108,12 @@ func (o *options) clientOptions(topic string, c *counter, timeout time.Duration)
 		kgo.WithHooks(c),
 		kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(codecs[o.compression]),
-		kgo.MaxBufferedBytes(64 << 20),
-		kgo.ProducerBatchMaxBytes(1 << 20),
 		// Give up before the user's time is over. The error is then the one of the broker,
 		// for example that its disk is full. franz-go tries a record again when it has read
 		// the metadata.
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryEvery }),
 		kgo.MetadataMinAge(retryEvery),
 		kgo.RecordRetries(max(1, int(timeout/2/retryEvery))),
-	}
-	if o.maxRecord > 1<<20 {
-		opts = append(opts, kgo.BrokerMaxWriteBytes(512<<20))
 	}
 	switch o.acks {
 	case "leader":

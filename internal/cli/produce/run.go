@@ -1,24 +1,18 @@
 package produce
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -140,12 +134,11 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 		a.Note("note: %s is passed over: keys get their partitions as from Java's client, unless --partition names one", setting)
 	}
 	c := &counter{partitions: map[int32]int64{}}
-	cl, err := a.Client(ctx, append(a.File.Options(clientfile.Producer), o.clientOptions(topic, c, a.Timeout)...)...)
+	cl, err := connect(ctx, a, topic, o, c)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	c.creates = o.create && missing(ctx, a, cl, topic)
+	defer cl.close()
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	stop := make(chan struct{})
@@ -154,7 +147,7 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 		watching.Go(func() { c.progress(a, stop) })
 	}
 	go func() {
-		if c.stalled(ctx, a.Timeout, cl.BufferedProduceRecords) {
+		if c.stalled(ctx, a.Timeout, cl.waiting) {
 			giveUp(app.Explain(c.silence(), "", "write to %s", topic))
 		}
 	}()
@@ -170,7 +163,7 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 	case <-ctx.Done():
 		inputErr = ctx.Err()
 	}
-	flushErr := cl.Flush(ctx)
+	flushErr := cl.flush(ctx)
 	close(stop)
 	watching.Wait()
 	var silent *app.Error
@@ -178,16 +171,6 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 		flushErr = silent
 	}
 	return finish(a, topic, o, c, inputErr, flushErr)
-}
-
-// missing reports whether the topic does not exist yet.
-func missing(ctx context.Context, a *app.App, cl *kgo.Client, topic string) bool {
-	ctx, cancel := a.Request(ctx)
-	defer cancel()
-	req := kmsg.NewPtrMetadataRequest() // the client's own requests would create the topic
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	resp, err := req.RequestWith(ctx, cl)
-	return err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
 }
 
 // finish prints what was delivered and returns the first error.
@@ -234,87 +217,5 @@ func finish(a *app.App, topic string, o options, c *counter, inputErr, flushErr 
 	if flushErr != nil {
 		return app.Failed("write to %s: interrupted: %w", topic, flushErr)
 	}
-	return nil
-}
-
-// writer creates records from the input.
-type writer struct {
-	ctx     context.Context
-	cl      *kgo.Client
-	o       options
-	headers []kgo.RecordHeader
-	c       *counter
-}
-
-func (w *writer) all(a *app.App, files []string) error {
-	if len(files) == 0 {
-		return w.input("the input", a.In)
-	}
-	for _, name := range files {
-		if name == "-" {
-			if err := w.input("the input", a.In); err != nil {
-				return err
-			}
-			continue
-		}
-		f, err := os.Open(name)
-		if err != nil {
-			return app.Failed("%w", err)
-		}
-		err = errors.Join(w.input(name, f), f.Close())
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (w *writer) input(name string, r io.Reader) error {
-	if w.o.whole {
-		data, err := io.ReadAll(io.LimitReader(r, int64(w.o.maxRecord)+1))
-		if err != nil {
-			return app.Failed("read %s: %w", name, err)
-		}
-		if len(data) > w.o.maxRecord {
-			return app.Failed("%s is longer than %d bytes", name, w.o.maxRecord).Fix("raise --max-record-bytes and the topic's max.message.bytes")
-		}
-		return w.send(data)
-	}
-	s := bufio.NewScanner(r)
-	s.Buffer(make([]byte, 0, min(64<<10, w.o.maxRecord+1)), w.o.maxRecord+1)
-	for line := 1; s.Scan(); line++ {
-		if err := w.send(bytes.Clone(s.Bytes())); err != nil {
-			return app.Failed("%s, line %d: %w", name, line, err).Fix("give every line a key, or use another separator with --key-separator")
-		}
-		if w.c.firstError() != nil || w.ctx.Err() != nil {
-			return w.ctx.Err()
-		}
-	}
-	if errors.Is(s.Err(), bufio.ErrTooLong) {
-		return app.Failed("%s has a line longer than %d bytes", name, w.o.maxRecord).Fix("raise --max-record-bytes, or use --whole for binary files")
-	}
-	if s.Err() != nil {
-		return app.Failed("read %s: %w", name, s.Err())
-	}
-	return nil
-}
-
-// send passes one record to the client. It blocks while the client's buffer is full.
-func (w *writer) send(data []byte) error {
-	r := &kgo.Record{Value: data, Headers: w.headers, Partition: max(w.o.partition, 0)}
-	if w.o.key != "" {
-		r.Key = []byte(w.o.key)
-	}
-	if w.o.keySeparator != "" {
-		k, v, ok := bytes.Cut(data, []byte(w.o.keySeparator))
-		if !ok {
-			return fmt.Errorf("no separator %q", w.o.keySeparator)
-		}
-		r.Key, r.Value = k, v
-	}
-	if w.o.tombstones && len(r.Value) == 0 {
-		r.Value = nil
-	}
-	w.cl.Produce(w.ctx, r, w.c.add)
 	return nil
 }

@@ -1,0 +1,146 @@
+package produce
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/textfile"
+)
+
+// writer creates records from the input.
+type writer struct {
+	ctx     context.Context
+	cl      *clients
+	o       options
+	headers []kgo.RecordHeader
+	c       *counter
+}
+
+// errRefused ends the reading after the cluster has refused a record. The counter has the reason.
+var errRefused = errors.New("a record was refused")
+
+func (w *writer) all(a *app.App, files []string) error {
+	if len(files) == 0 {
+		files = []string{"-"}
+	}
+	for _, name := range files {
+		if err := w.file(a, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *writer) file(a *app.App, name string) error {
+	if name == "-" {
+		return w.input("the input", a.In)
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return app.Failed("%w", err)
+	}
+	defer f.Close()
+	return w.input(name, f)
+}
+
+// input writes the records of r. A file is checked to its end first, so that whoever mends
+// a line and tries again does not write the lines before it twice. A pipe can be read only once.
+func (w *writer) input(name string, r io.Reader) error {
+	if w.o.whole {
+		return w.whole(name, r)
+	}
+	if f, ok := r.(*os.File); ok {
+		info, err := f.Stat()
+		at, seekErr := f.Seek(0, io.SeekCurrent)
+		if err == nil && seekErr == nil && info.Mode().IsRegular() {
+			if err := w.lines(name, io.NewSectionReader(f, at, info.Size()-at), func(_, _ []byte) error { return w.ctx.Err() }); err != nil {
+				return err
+			}
+		}
+	}
+	return w.lines(name, r, w.send)
+}
+
+func (w *writer) whole(name string, r io.Reader) error {
+	data, err := io.ReadAll(io.LimitReader(r, int64(w.o.maxRecord)+1))
+	if err != nil {
+		return app.Failed("read %s: %w", name, err)
+	}
+	if len(data) > w.o.maxRecord {
+		return app.Failed("%s is longer than %d bytes", name, w.o.maxRecord).Fix("raise --max-record-bytes and the topic's max.message.bytes")
+	}
+	return w.send(nil, data)
+}
+
+// scanner is a textfile.Lines, or a bufio.Scanner with --binary.
+type scanner struct {
+	next  func() bool
+	bytes func() []byte
+	err   func() error
+}
+
+func (w *writer) scan(name string, r io.Reader) scanner {
+	if w.o.binary {
+		s := bufio.NewScanner(r)
+		s.Buffer(make([]byte, 0, min(64<<10, w.o.maxRecord+1)), w.o.maxRecord+1)
+		return scanner{s.Scan, s.Bytes, s.Err}
+	}
+	l := textfile.NewLines(name, r)
+	l.MaxBytes, l.KeepBlank = w.o.maxRecord, true
+	return scanner{l.Next, l.Bytes, l.Err}
+}
+
+// lines calls each for the key and the value of every line. They are valid during the call.
+func (w *writer) lines(name string, r io.Reader, each func(key, value []byte) error) error {
+	s, separator := w.scan(name, r), []byte(w.o.keySeparator)
+	for line := 1; s.next(); line++ {
+		key, value, ok := []byte(nil), s.bytes(), true
+		if len(separator) > 0 {
+			key, value, ok = bytes.Cut(value, separator)
+		}
+		if !ok && len(bytes.TrimSpace(key)) == 0 {
+			continue
+		}
+		if !ok {
+			return app.Failed("%s, line %d: no separator %q", name, line, separator).Fix("give every line a key, or use another separator with --key-separator")
+		}
+		if err := each(key, value); err != nil {
+			return err
+		}
+	}
+	switch err := s.err(); {
+	case err == nil:
+		return nil
+	case errors.Is(err, bufio.ErrTooLong), errors.Is(err, textfile.ErrTooLarge):
+		return app.Failed("%s has a line longer than %d bytes", name, w.o.maxRecord).Fix("raise --max-record-bytes, or use --whole for binary files")
+	case w.o.binary:
+		return app.Failed("read %s: %w", name, err)
+	case errors.Is(err, textfile.ErrNotText):
+		return app.Failed("%w", err).Fix("to write the bytes as they are, add --binary for a record of each line, or --whole for one of all")
+	default:
+		return app.Failed("%w", err)
+	}
+}
+
+// send passes a copy of one record to the client. It blocks while the client's buffer is full.
+func (w *writer) send(key, value []byte) error {
+	r := &kgo.Record{Key: bytes.Clone(key), Value: append([]byte{}, value...), Headers: w.headers, Partition: max(w.o.partition, 0)}
+	if w.o.key != "" {
+		r.Key = []byte(w.o.key)
+	}
+	if w.o.tombstones && len(r.Value) == 0 {
+		r.Value = nil
+	}
+	w.cl.produce(w.ctx, r, w.c.add)
+	if w.c.firstError() != nil {
+		return errRefused
+	}
+	return w.ctx.Err()
+}
