@@ -107,13 +107,10 @@ func (f finder) time() (time.Time, error) {
 
 // match looks for text in what people see. It ignores upper and lower case.
 func (f finder) match(d *payload.Decoder) func(*kgo.Record) bool {
-	has := func(data []byte, text string) bool {
-		if text != "" {
-			data, _ = d.Plain(context.Background(), data) // what cannot be decoded is searched as it is
-		}
-		return payload.Contains(data, text)
+	ctx := context.Background()
+	return func(r *kgo.Record) bool {
+		return d.Has(ctx, payload.KeyOf(r), f.Key) && (d.Has(ctx, payload.ValueOf(r), f.Text) || payload.HeadersContain(r.Headers, f.Text))
 	}
-	return func(r *kgo.Record) bool { return has(r.Key, f.Key) && has(r.Value, f.Text) }
 }
 
 // message is a record for display.
@@ -165,12 +162,12 @@ func (c *Console) view(ctx context.Context, r messages.Result) found {
 
 // message decodes a record.
 func (c *Console) message(ctx context.Context, r *kgo.Record) message {
-	m := message{Record: r, KeyView: c.decoder.Decode(ctx, r.Key), ValueView: c.decoder.Decode(ctx, r.Value), Size: len(r.Value)}
+	m := message{Record: r, KeyView: c.decoder.Decode(ctx, payload.KeyOf(r)), ValueView: c.decoder.Decode(ctx, payload.ValueOf(r)), Size: len(r.Value)}
 	if m.Line = m.ValueView.Line(300); len(m.ValueView.Text) > maxText {
 		m.ValueView.Text, m.Cut = m.ValueView.Text[:maxText], true
 	}
 	for _, h := range r.Headers {
-		m.HeaderViews = append(m.HeaderViews, header{h.Key, c.decoder.Decode(ctx, h.Value).Line(500)})
+		m.HeaderViews = append(m.HeaderViews, header{h.Key, c.decoder.Decode(ctx, payload.Part{Data: h.Value}).Line(500)})
 	}
 	return m
 }

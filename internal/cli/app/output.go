@@ -114,6 +114,14 @@ func (d Data) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string][]byte{"base64": d})
 }
 
+// Binary returns the data if it is not UTF-8, and otherwise nil.
+func (d Data) Binary() []byte {
+	if utf8.Valid(d) {
+		return nil
+	}
+	return d
+}
+
 // Emit writes v to Out as indented JSON.
 func (a *App) Emit(v any) error { return a.emit(v, "  ") }
 

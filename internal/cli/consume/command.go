@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
@@ -25,6 +26,7 @@ type options struct {
 	regex      bool
 	keyHas     string
 	valueHas   string
+	headerHas  string
 	registry   []string
 }
 
@@ -67,7 +69,7 @@ func Command(a *app.App) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these partitions, as a comma-separated `LIST`")
-	f.StringVarP(&o.from, "from", "o", "start", "`WHERE` to start: start, end, an offset, -N for the last N of each partition, or a time: "+moment.Forms)
+	f.StringVarP(&o.from, "from", "o", "start", "`WHERE` to start: start, end, an offset, -N for the last N records of each partition, or a time: "+moment.Forms)
 	f.Int64VarP(&o.count, "count", "n", 0, "stop after this many records; 0 does not")
 	f.BoolVarP(&o.exitAtEnd, "exit-at-end", "e", false, "stop where the topic ended when the command started")
 	f.StringVar(&o.layout, "layout", "", "print each record by this layout; see above")
@@ -80,12 +82,20 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.regex, "regex", false, "each TOPIC is a regular expression for whole names; topics that are created later are not read")
 	f.StringVar(&o.keyHas, "key-has", "", "print only records whose key contains this `TEXT`, in upper or lower case")
 	f.StringVar(&o.valueHas, "value-has", "", "print only records whose value contains this `TEXT`, in upper or lower case")
+	f.StringVar(&o.headerHas, "header-has", "", "print only records with a header whose NAME=VALUE contains this `TEXT`, in upper or lower case")
 	app.BindRegistry(cmd, &o.registry)
 	app.BindSetting(cmd, "isolation", "isolation.level")
 	return cmd
 }
 
-func (o *options) searches() bool { return o.keyHas != "" || o.valueHas != "" }
+func (o *options) searches() bool { return o.keyHas != "" || o.valueHas != "" || o.headerHas != "" }
+
+func (o *options) isolationLevel() kgo.IsolationLevel {
+	if o.isolation == "read_committed" {
+		return kgo.ReadCommitted()
+	}
+	return kgo.ReadUncommitted()
+}
 
 func (o *options) check(a *app.App) error {
 	if o.group != "" && len(o.partitions) > 0 {

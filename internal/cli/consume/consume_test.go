@@ -11,7 +11,7 @@ func TestWhereReadingStarts(t *testing.T) {
 		from     string
 		at, want int64
 	}{
-		{"start", -1, 5}, {"beginning", -1, 5}, {"end", -1, 20}, {"7", -1, 7}, {"+7", -1, 7}, {"-3", -1, 17}, {"-0", -1, 20}, {"-100", -1, 5},
+		{"start", -1, 5}, {"beginning", -1, 5}, {"end", -1, 20}, {"7", -1, 7}, {"+7", -1, 7},
 		{"@5000", 9, 9}, {"1s", -1, 20}, {"1970-01-01T00:00:01Z", 9, 9},
 	} {
 		w, err := parseFrom(tc.from, now)

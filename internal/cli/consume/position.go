@@ -106,15 +106,13 @@ func spans(ctx context.Context, adm *app.Admin, topics []string, o options, from
 }
 
 // resolve returns the offset to start at. at is the offset for the given time, -1 if
-// there is none.
+// there is none. For a shift, keepLast goes on from the first.
 func (w where) resolve(first, last, at int64) int64 {
 	switch w.Kind {
 	case moment.End:
 		return last
 	case moment.Offset:
 		return w.N
-	case moment.Shift:
-		return max(first, last+w.N)
 	case moment.Time:
 		if at >= 0 {
 			return at

@@ -110,20 +110,25 @@ type jsonRecord struct {
 	Key         app.Data     `json:"key"`
 	Value       app.Data     `json:"value"`
 	Headers     []jsonHeader `json:"headers"`
+	// These repeat what is not UTF-8, for scripts of version 0.1. They are deprecated.
+	KeyBase64   []byte `json:"key_base64,omitempty"`
+	ValueBase64 []byte `json:"value_base64,omitempty"`
 }
 
 type jsonHeader struct {
-	Key   string   `json:"key"`
-	Value app.Data `json:"value"`
+	Key         string   `json:"key"`
+	Value       app.Data `json:"value"`
+	ValueBase64 []byte   `json:"value_base64,omitempty"` // deprecated, as above
 }
 
 func jsonOf(r *kgo.Record) jsonRecord {
 	out := jsonRecord{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch,
 		Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value, Headers: []jsonHeader{},
+		KeyBase64: app.Data(r.Key).Binary(), ValueBase64: app.Data(r.Value).Binary(),
 	}
 	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, jsonHeader{h.Key, h.Value})
+		out.Headers = append(out.Headers, jsonHeader{h.Key, h.Value, app.Data(h.Value).Binary()})
 	}
 	return out
 }

@@ -50,6 +50,9 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	asking, cancel := a.Request(ctx)
 	todo, err := spans(asking, adm, topics, o, from)
 	cancel()
+	if err == nil && from.Kind == moment.Shift {
+		err = keepLast(ctx, a, adm.Raw, todo, -from.N, o.isolationLevel())
+	}
 	adm.Close()
 	if err != nil {
 		return err
@@ -83,11 +86,9 @@ func (r *reader) read(ctx context.Context) error {
 		kgo.KeepControlRecords(), // they move the position past the end of a transaction
 		kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.FetchMaxBytes(8<<20),
+		kgo.FetchIsolationLevel(r.o.isolationLevel()),
 	)
 	opts = append(opts, r.a.File.Options(clientfile.Consumer)...)
-	if r.o.isolation == "read_committed" {
-		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	}
 	cl, err := r.a.Client(ctx, opts...)
 	if err != nil {
 		return err
@@ -203,14 +204,14 @@ func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 		return nil
 	}
 	var keyErr, valueErr error
-	rec.Key, keyErr = r.decoder.Plain(ctx, rec.Key)
-	rec.Value, valueErr = r.decoder.Plain(ctx, rec.Value)
+	rec.Key, keyErr = r.decoder.Plain(ctx, payload.KeyOf(rec))
+	rec.Value, valueErr = r.decoder.Plain(ctx, payload.ValueOf(rec))
 	if err := cmp.Or(valueErr, keyErr); err != nil && !r.warned {
 		r.warned = true
 		r.progress.End()
 		r.a.Note("note: %s-%d, offset %d: %v; what cannot be decoded stays as it is", rec.Topic, rec.Partition, rec.Offset, err)
 	}
-	if !payload.Contains(rec.Key, r.o.keyHas) || !payload.Contains(rec.Value, r.o.valueHas) {
+	if !payload.Contains(rec.Key, r.o.keyHas) || !payload.Contains(rec.Value, r.o.valueHas) || !payload.HeadersContain(rec.Headers, r.o.headerHas) {
 		return nil
 	}
 	r.progress.End()

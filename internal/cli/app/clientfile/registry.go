@@ -13,38 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 )
 
 const registryPrefix = "schema.registry."
-
-// nextURL finds the commas between addresses. Others may belong to a password.
-var nextURL = pattern.Lazy(`, *(https?://)`)
-
-// registryURLs parses a list of addresses, and returns the user and password of one of them.
-func registryURLs(list string) (urls []string, user *url.Userinfo, err error) {
-	for address := range strings.SplitSeq(nextURL().ReplaceAllString(list, "\n$1"), "\n") {
-		scheme, rest, _ := strings.Cut(strings.TrimSpace(address), "://")
-		// People paste passwords as they are, with / ? # and @.
-		if at := strings.LastIndexByte(rest, '@'); at >= 0 {
-			name, password, _ := strings.Cut(rest[:at], ":")
-			user, rest = url.UserPassword(unescaped(name), unescaped(password)), rest[at+1:]
-		}
-		u, err := url.Parse(scheme + "://" + rest)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, nil, errors.New("it is not an address such as http://localhost:8081")
-		}
-		urls = append(urls, u.String())
-	}
-	return urls, user, nil
-}
-
-func unescaped(s string) string {
-	if plain, err := url.PathUnescape(s); err == nil {
-		return plain
-	}
-	return s
-}
 
 // Registry returns a client of the schema registry at addresses, which are separated by
 // commas, or else of the file's. It returns nil if there is none. The file's credentials
@@ -54,8 +26,8 @@ func (f *File) Registry(addresses string, timeout time.Duration) (*sr.Client, er
 	if addresses == "" && own == "" {
 		return nil, nil
 	}
-	ownURLs, ownUser, _ := registryURLs(own)
-	urls, user, err := registryURLs(cmp.Or(addresses, own))
+	ownURLs, ownUser, _ := payload.Addresses(own)
+	urls, user, err := payload.Addresses(cmp.Or(addresses, own))
 	if err != nil {
 		return nil, err
 	}

@@ -1,8 +1,8 @@
 // Package payload turns the keys and values of records into text for people. It recognizes
 // JSON, text and binary data by itself. With a schema registry it also decodes Avro, Protobuf
-// and JSON Schema, in the wire format that starts with a zero byte and the id of the schema.
+// and JSON Schema, whose schema is named at the start of the data or in a header of the record.
 //
-// Invariants: Decode never fails. What it cannot decode, it shows as binary data with the
+// Invariants: Decode never fails. What it cannot decode, it shows as it is, with the
 // reason. It keeps at most maxSchemas schemas, asks the registry once for each, and asks
 // again for one that failed only after retryAfter.
 //

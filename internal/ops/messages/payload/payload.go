@@ -72,61 +72,55 @@ func New(cl *sr.Client) *Decoder {
 	if cl == nil {
 		return &Decoder{}
 	}
-	return &Decoder{&registry{cl: cl, known: map[int]*schema{}}}
+	return &Decoder{&registry{cl: cl, known: map[reference]*schema{}}}
 }
 
 // maxDump bounds how many bytes of binary data are shown.
 const maxDump = 4096
 
 // Decode returns data as text. It may ask the schema registry.
-func (d *Decoder) Decode(ctx context.Context, b []byte) View {
-	switch {
-	case b == nil:
-		return View{Kind: Null}
-	case len(b) == 0:
-		return View{Kind: Empty}
-	}
-	if text, ok := indent(b); ok {
-		return View{Kind: JSON, Text: text}
-	}
-	if readable(b) {
-		return View{Kind: Text, Text: string(b)}
-	}
-	out := View{Kind: Binary}
-	if d.hasSchema(b) {
-		if out = d.registry.decode(ctx, b); out.Problem == "" {
+func (d *Decoder) Decode(ctx context.Context, p Part) View {
+	var out View
+	if d.hasSchema(p) {
+		if out = d.registry.decode(ctx, p); out.Problem == "" {
 			return out
 		}
 	}
-	out.Kind, out.Text = Binary, dump(b)
+	b := p.Data
+	switch text, isJSON := indent(b); {
+	case b == nil:
+		out.Kind = Null
+	case len(b) == 0:
+		out.Kind = Empty
+	case isJSON:
+		out.Kind, out.Text = JSON, text
+	case readable(b):
+		out.Kind, out.Text = Text, string(b)
+	default:
+		out.Kind, out.Text = Binary, dump(b)
+	}
 	return out
 }
 
-// hasSchema reports whether data starts with a zero byte and the four bytes of a schema's
-// id, and there is a registry to ask for it.
-func (d *Decoder) hasSchema(b []byte) bool { return d.registry != nil && len(b) >= 5 && b[0] == 0 }
+// hasSchema reports whether data names a schema, and there is a registry to ask for it.
+func (d *Decoder) hasSchema(p Part) bool { return d.registry != nil && p.namesSchema() }
 
 // Plain returns data that has a schema as one line of JSON, and all other data as it is. With
 // an error, it also returns the data as it is.
-func (d *Decoder) Plain(ctx context.Context, b []byte) ([]byte, error) {
-	if !d.hasSchema(b) {
+func (d *Decoder) Plain(ctx context.Context, p Part) ([]byte, error) {
+	b := p.Data
+	if !d.hasSchema(p) {
 		return b, nil
 	}
-	v := d.registry.decode(ctx, b)
+	v := d.registry.decode(ctx, p)
 	if v.Problem != "" {
 		return b, errors.New(v.Problem)
 	}
 	var line bytes.Buffer
 	if err := json.Compact(&line, []byte(v.Text)); err != nil {
-		return b, err
+		return b, errors.New("the data is not JSON")
 	}
 	return line.Bytes(), nil
-}
-
-// Contains reports whether data contains a text, in upper or lower case. Decode the data
-// with Plain first.
-func Contains(data []byte, text string) bool {
-	return text == "" || bytes.Contains(bytes.ToLower(data), []byte(strings.ToLower(text)))
 }
 
 func dump(b []byte) string {
@@ -137,8 +131,8 @@ func dump(b []byte) string {
 	return text
 }
 
-// indent returns a JSON object or array with line breaks. Plain numbers and strings are
-// valid JSON too, but they are better shown as they are.
+// indent returns a JSON object or array with line breaks, and with letters in place of their
+// escapes. Plain numbers and strings are valid JSON too, but they are better shown as they are.
 func indent(b []byte) (string, bool) {
 	trimmed := bytes.TrimSpace(b)
 	if len(trimmed) == 0 || trimmed[0] != '{' && trimmed[0] != '[' {
@@ -148,7 +142,7 @@ func indent(b []byte) (string, bool) {
 	if json.Indent(&out, trimmed, "", "  ") != nil {
 		return "", false
 	}
-	return out.String(), true
+	return string(unescape(out.Bytes(), showable)), true
 }
 
 // readable reports whether data is text: valid UTF-8 without control characters.

@@ -27,11 +27,17 @@ func registryWith(t *testing.T) *Decoder {
 		"/schemas/ids/1":               map[string]any{"schema": person, "references": []any{map[string]any{"name": "Address", "subject": "address", "version": 4}}},
 		"/schemas/ids/2":               map[string]any{"schema": proto3, "schemaType": "PROTOBUF", "references": []any{map[string]any{"name": "money.proto", "subject": "money", "version": 1}}},
 		"/schemas/ids/3":               map[string]any{"schema": "{}", "schemaType": "JSON"},
+		"/schemas/ids/1?shop-value":    map[string]any{"schema": person, "references": []any{map[string]any{"name": "Address", "subject": "shop's", "version": 1}}},
+		"/subjects/shop's/versions/1":  map[string]any{"schema": strings.Replace(home, "city", "town", 1)},
+		"/schemas/guids/" + priceGUID:  map[string]any{"schema": price, "schemaType": "PROTOBUF"},
 		"/subjects/address/versions/4": map[string]any{"subject": "address", "version": 4, "id": 9, "schema": home},
 		"/subjects/money/versions/1":   map[string]any{"subject": "money", "version": 1, "id": 8, "schema": money, "schemaType": "PROTOBUF"},
 	}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		a, ok := answers[r.URL.Path]
+		a, ok := answers[r.URL.Path+"?"+r.FormValue("subject")]
+		if !ok && r.FormValue("subject") != "other-value" {
+			a, ok = answers[r.URL.Path]
+		}
 		if !ok {
 			w.WriteHeader(http.StatusNotFound)
 			a = map[string]any{"error_code": 40403, "message": "Schema not found"}
@@ -90,12 +96,12 @@ func TestDecode(t *testing.T) {
 		{"wrong schema", Binary, "00000000  00 00 00 00 01", "does not fit schema 1", framed(t, 1, nil, []byte{99})},
 		{"no such message", Binary, "00000000  00 00 00 00 02", "no message", framed(t, 2, []int{5}, nil)},
 	} {
-		v := d.Decode(t.Context(), c.in)
+		v := d.Decode(t.Context(), Part{Data: c.in})
 		if v.Kind != c.kind || !strings.HasPrefix(v.Line(200), c.line) || !strings.Contains(v.Problem, c.problem) || c.problem == "" && v.Problem != "" {
 			t.Errorf("%s: %+v, want %s %q, problem %q", c.name, v, c.kind, c.line, c.problem)
 		}
 	}
-	if v := New(nil).Decode(t.Context(), framed(t, 1, nil, ada)); v.Kind != Binary || v.Problem != "" {
+	if v := New(nil).Decode(t.Context(), Part{Data: framed(t, 1, nil, ada)}); v.Kind != Binary || v.Problem != "" {
 		t.Errorf("without a registry: %+v", v)
 	}
 	if got := (View{Kind: Text, Text: strings.Repeat("ä", 50)}).Line(10); got != strings.Repeat("ä", 10)+"…" {
@@ -110,7 +116,7 @@ func TestPlainChangesOnlyWhatItCanDecode(t *testing.T) {
 	}
 	ready := make(chan struct{})
 	close(ready)
-	d := &Decoder{&registry{known: map[int]*schema{1: {loaded: ready, kind: Avro, avro: s}}}}
+	d := &Decoder{&registry{known: map[reference]*schema{{id: 1}: {loaded: ready, kind: Avro, avro: s}}}}
 	const rome = "\x00\x00\x00\x00\x01\x08Rome"
 	for _, c := range []struct {
 		d        *Decoder
@@ -122,7 +128,7 @@ func TestPlainChangesOnlyWhatItCanDecode(t *testing.T) {
 		{d, `{"a": 1}`, `{"a": 1}`, false},
 		{New(nil), rome, rome, false},
 	} {
-		if got, err := c.d.Plain(t.Context(), []byte(c.in)); string(got) != c.want || (err != nil) != c.fails {
+		if got, err := c.d.Plain(t.Context(), Part{Data: []byte(c.in)}); string(got) != c.want || (err != nil) != c.fails {
 			t.Errorf("Plain(%q) = %q, %v, want %q", c.in, got, err, c.want)
 		}
 	}
@@ -137,12 +143,12 @@ func FuzzDecode(f *testing.F) {
 	}
 	ready := make(chan struct{})
 	close(ready)
-	d := &Decoder{&registry{known: map[int]*schema{1: {loaded: ready, kind: Avro, avro: s}}}}
+	d := &Decoder{&registry{known: map[reference]*schema{{id: 1}: {loaded: ready, kind: Avro, avro: s}}}}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= 5 && b[0] == 0 {
 			copy(b[1:], []byte{0, 0, 0, 1}) // the only schema there is
 		}
-		v := d.Decode(context.Background(), b)
+		v := d.Decode(context.Background(), Part{Data: b})
 		if n := len([]rune(v.Line(20))); n > 21 {
 			t.Errorf("a line of 20 has %d characters", n)
 		}

@@ -2,10 +2,12 @@ package payload
 
 import (
 	"context"
+	_ "embed"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
+	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -27,35 +29,18 @@ const (
 	retryAfter    = 30 * time.Second
 )
 
-// Registry returns a client for the schema registry at one of the addresses, or nil if there
-// is none. An address may have a user and a password.
-func Registry(addresses []string) (*sr.Client, error) {
-	if len(addresses) == 0 {
-		return nil, nil
-	}
-	var urls []string
-	opts := []sr.ClientOpt{sr.UserAgent("tidemark")}
-	for _, a := range addresses {
-		u, err := url.Parse(a)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, fmt.Errorf("%q is not an address such as http://localhost:8081", a)
-		}
-		if u.User != nil {
-			password, _ := u.User.Password()
-			opts = append(opts, sr.BasicAuth(u.User.Username(), password))
-			u.User = nil
-		}
-		urls = append(urls, u.String())
-	}
-	return sr.NewClient(append(opts, sr.URLs(urls...))...)
-}
+// imports has the Protobuf files for which serializers register no reference, each below
+// a line "-- NAME --".
+//
+//go:embed imports.txt
+var imports string
 
 // registry keeps compiled schemas.
 type registry struct {
 	cl *sr.Client
 
 	mu    sync.Mutex
-	known map[int]*schema
+	known map[reference]*schema
 }
 
 // schema is a compiled schema of one of three types.
@@ -69,22 +54,21 @@ type schema struct {
 	at   time.Time
 }
 
-// decode decodes data that starts with the id of a schema.
-func (r *registry) decode(ctx context.Context, b []byte) View {
-	var header sr.ConfluentHeader
-	id, rest, err := header.DecodeID(b)
+// decode decodes a part that names its schema.
+func (r *registry) decode(ctx context.Context, p Part) View {
+	ref, rest, err := p.split()
 	if err != nil {
 		return View{Problem: err.Error()}
 	}
-	s := r.schema(ctx, id)
+	s := r.schema(ctx, ref)
 	if s.err != nil {
-		return View{Schema: id, Problem: fmt.Sprintf("schema %d: %v", id, s.err)}
+		return View{Schema: ref.id, Problem: fmt.Sprintf("%s: %v", ref, s.err)}
 	}
 	text, err := s.text(rest)
 	if err != nil {
-		return View{Schema: id, Problem: fmt.Sprintf("does not fit schema %d: %v", id, err)}
+		return View{Schema: ref.id, Problem: fmt.Sprintf("does not fit %s: %v", ref, err)}
 	}
-	return View{Kind: s.kind, Text: text, Schema: id}
+	return View{Kind: s.kind, Text: text, Schema: ref.id}
 }
 
 func (s *schema) text(b []byte) (string, error) {
@@ -146,9 +130,9 @@ func message(file protoreflect.FileDescriptor, index []int) (protoreflect.Messag
 }
 
 // schema returns a schema, which the first caller loads. It waits until ctx ends.
-func (r *registry) schema(ctx context.Context, id int) *schema {
+func (r *registry) schema(ctx context.Context, ref reference) *schema {
 	r.mu.Lock()
-	s, ok := r.known[id]
+	s, ok := r.known[ref]
 	if ok {
 		select {
 		case <-s.loaded:
@@ -161,8 +145,8 @@ func (r *registry) schema(ctx context.Context, id int) *schema {
 			clear(r.known)
 		}
 		s = &schema{loaded: make(chan struct{})}
-		r.known[id] = s
-		go r.load(context.WithoutCancel(ctx), id, s)
+		r.known[ref] = s
+		go r.load(context.WithoutCancel(ctx), ref, s)
 	}
 	r.mu.Unlock()
 	select {
@@ -174,21 +158,37 @@ func (r *registry) schema(ctx context.Context, id int) *schema {
 }
 
 // load sets the fields of s. Others may wait for it, so it does not end with its caller.
-func (r *registry) load(parent context.Context, id int, s *schema) {
+func (r *registry) load(parent context.Context, ref reference, s *schema) {
 	ctx, cancel := context.WithTimeout(parent, loadTimeout)
 	defer cancel()
 	defer close(s.loaded)
 	s.at = time.Now()
-	found, err := r.cl.SchemaByID(ctx, id)
+	found, err := r.fetch(ctx, ref)
 	if err == nil {
 		err = r.compile(ctx, found, s)
+	}
+	_, notJSON := errors.AsType[*json.SyntaxError](err)
+	if _, otherJSON := errors.AsType[*json.UnmarshalTypeError](err); notJSON || otherJSON {
+		err = errors.New("the answer is not a schema: is this the address of a schema registry?")
 	}
 	s.err = err
 }
 
-func (r *registry) compile(ctx context.Context, found sr.Schema, s *schema) error {
+func (r *registry) fetch(ctx context.Context, ref reference) (sr.SubjectSchema, error) {
+	if ref.guid != "" {
+		return r.cl.SchemaByGUID(ctx, ref.guid)
+	}
+	found, err := r.cl.SchemaByID(sr.WithParams(ctx, sr.Subject(ref.subject)), ref.id)
+	// A subject need not be named after its topic.
+	if refused, ok := errors.AsType[*sr.ResponseError](err); ok && refused.StatusCode == http.StatusNotFound && ref.subject != "" {
+		found, err = r.cl.SchemaByID(ctx, ref.id)
+	}
+	return sr.SubjectSchema{Schema: found}, err
+}
+
+func (r *registry) compile(ctx context.Context, found sr.SubjectSchema, s *schema) error {
 	refs := references{cl: r.cl, text: map[string]string{}}
-	if err := refs.load(ctx, found.References); err != nil {
+	if err := refs.load(ctx, found.Subject, found.References); err != nil {
 		return err
 	}
 	switch found.Type {
@@ -201,15 +201,19 @@ func (r *registry) compile(ctx context.Context, found sr.Schema, s *schema) erro
 			}
 		}
 		var err error
-		s.avro, err = cache.Parse(found.Schema, avro.WithLaxNames(nil))
+		s.avro, err = cache.Parse(found.Schema.Schema, avro.WithLaxNames(nil))
 		return err
 	case sr.TypeProtobuf:
 		s.kind = Protobuf
 		const main = "the schema.proto"
-		refs.text[main] = found.Schema
+		refs.text[main] = found.Schema.Schema
 		compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{
 			Accessor: func(path string) (io.ReadCloser, error) {
 				text, ok := refs.text[path]
+				if !ok {
+					_, text, ok = strings.Cut(imports, "\n-- "+path+" --\n")
+					text, _, _ = strings.Cut(text, "\n-- ")
+				}
 				if !ok {
 					return nil, fmt.Errorf("the registry has no reference for %s", path)
 				}
@@ -237,7 +241,15 @@ type references struct {
 	order []string
 }
 
-func (r *references) load(ctx context.Context, refs []sr.SchemaReference) error {
+// within returns a subject in the context of its parent, unless it names one as in :.shop:orders.
+func within(parent, subject string) string {
+	if end := strings.Index(parent[min(2, len(parent)):], ":"); strings.HasPrefix(parent, ":.") && end >= 0 && !strings.HasPrefix(subject, ":.") {
+		return parent[:2+end+1] + subject
+	}
+	return subject
+}
+
+func (r *references) load(ctx context.Context, parent string, refs []sr.SchemaReference) error {
 	for _, ref := range refs {
 		if _, ok := r.text[ref.Name]; ok {
 			continue
@@ -245,12 +257,14 @@ func (r *references) load(ctx context.Context, refs []sr.SchemaReference) error 
 		if len(r.text) >= maxReferences {
 			return fmt.Errorf("more than %d references", maxReferences)
 		}
-		found, err := r.cl.SchemaByVersion(ctx, ref.Subject, ref.Version)
+		subject := within(parent, ref.Subject)
+		// Old records keep their schema after it was deleted.
+		found, err := r.cl.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), subject, ref.Version)
 		if err != nil {
 			return fmt.Errorf("reference %s: %w", ref.Name, err)
 		}
 		r.text[ref.Name] = found.Schema.Schema
-		if err := r.load(ctx, found.References); err != nil {
+		if err := r.load(ctx, subject, found.References); err != nil {
 			return err
 		}
 		r.order = append(r.order, ref.Name)

@@ -1,0 +1,76 @@
+package payload
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Part is the key or the value of a record, or any other data.
+type Part struct {
+	Data []byte
+	// subject tells the registry in which context to look for an id. It may be "".
+	subject string
+	// header names the schema, unless it is nil. Then the data may begin with an id.
+	header []byte
+}
+
+// KeyOf returns the key of a record.
+func KeyOf(r *kgo.Record) Part { return partOf(r, r.Key, "key") }
+
+// ValueOf returns the value of a record.
+func ValueOf(r *kgo.Record) Part { return partOf(r, r.Value, "value") }
+
+func partOf(r *kgo.Record, data []byte, name string) Part {
+	p := Part{Data: data, subject: r.Topic + "-" + name}
+	for _, h := range r.Headers { // the last one counts
+		if h.Key == "__"+name+"_schema_id" {
+			p.header = h.Value
+		}
+	}
+	return p
+}
+
+// reference names a schema: by its GUID, or by an id within the context of a subject.
+type reference struct {
+	guid    string
+	id      int
+	subject string
+}
+
+func (r reference) String() string {
+	if r.guid != "" {
+		return "schema " + r.guid
+	}
+	return fmt.Sprintf("schema %d", r.id)
+}
+
+// The forms of a reference. A byte for the form comes first.
+const (
+	byID, idBytes     = 0, 1 + 4
+	byGUID, guidBytes = 1, 1 + 16
+)
+
+func beginsWithID(b []byte) bool { return len(b) >= idBytes && b[0] == byID }
+
+// namesSchema reports whether there is data, and a schema to look for.
+func (p Part) namesSchema() bool { return p.Data != nil && (p.header != nil || beginsWithID(p.Data)) }
+
+// split returns the schema of a part, and what follows it: the indexes of a Protobuf
+// message, if it is one, and the data.
+func (p Part) split() (reference, []byte, error) {
+	b := p.Data
+	if p.header != nil {
+		b = slices.Concat(p.header, p.Data)
+	}
+	switch {
+	case p.header == nil || beginsWithID(p.header):
+		return reference{id: int(binary.BigEndian.Uint32(b[1:])), subject: p.subject}, b[idBytes:], nil
+	case len(p.header) >= guidBytes && b[0] == byGUID:
+		return reference{guid: fmt.Sprintf("%x-%x-%x-%x-%x", b[1:5], b[5:7], b[7:9], b[9:11], b[11:guidBytes])}, b[guidBytes:], nil
+	}
+	return reference{}, nil, errors.New("the header for the schema has neither an id nor a GUID")
+}
