@@ -104,6 +104,18 @@ func TestLedgerOfOneGroupDoesNotDrainAnother(t *testing.T) {
 	})
 }
 
+func TestLedgerThatBeginsLateStillDrains(t *testing.T) {
+	onOne(t, func(s *site) {
+		group, topic := s.name("g"), s.topic("t", 1)
+		s.send(topic, ids("a", 20))
+		s.commit(group, topic, 1, 10)
+		s.consume(group, topic, 10)
+		s.tm(grow+"--dir grow --to 2 %s", topic, effects(group)).wants(0)
+		s.tm("change run grow").wants(0)
+		s.tm("change run grow").wants(0, "everything below the barrier is done")
+	})
+}
+
 func TestPlanStopsAtThePartitionsOfAnotherPlan(t *testing.T) {
 	onOne(t, func(s *site) {
 		group, topic := s.name("g"), s.topic("t", 3)

@@ -33,8 +33,8 @@ func runCommand(a *app.App) *cobra.Command {
 		Short: "Do the next step of a change",
 		Long: "Waits until the condition of the present step holds, and says what comes next. With --all it goes on until the\n" +
 			"change is done. It can be interrupted at any time, and run again.\n\n" +
-			"A change stops when the logs lack committed records, a group is BEYOND-END, COMMIT-AHEAD or EXPIRED, a partition\n" +
-			"stays without a leader or below min ISR, or a condition of --stop-if holds. It goes on only with --resume.\n\n" +
+			"A change stops when the logs lack committed records, a group is BEYOND-END, REPLACED, COMMIT-AHEAD or EXPIRED, a\n" +
+			"partition stays without a leader or below min ISR, or a condition of --stop-if holds. It goes on only with --resume.\n\n" +
 			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step still waits or is\n" +
 			"UNDECIDED: something that it depends on could not be seen. Without --wait, it gives up on that after 15 s.",
 		Example: "  tidemark change run change-partitions-orders --all",
@@ -61,15 +61,16 @@ func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(
 	if err != nil {
 		return change.Tools{}, nil, err
 	}
+	r := cluster.New(adm.Raw, a.Timeout)
 	var effects *source.Effects
 	if len(p.Effects) > 0 && (p.EffectsQuery == "" || !p.CommitsAreEffects) { // then a query needs no offsets
-		effects, err = source.OpenEffects(p.Effects, source.EffectsOptions{Client: cluster.New(adm.Raw, a.Timeout), Timeout: a.Timeout, Query: p.EffectsQuery})
+		effects, err = source.OpenEffects(p.Effects, source.EffectsOptions{Client: r, Timeout: a.Timeout, Query: p.EffectsQuery})
 		if err != nil {
 			adm.Close()
 			return change.Tools{}, nil, app.Usage("--effects: %v", err)
 		}
 	}
-	return change.NewTools(adm.Raw, a.Timeout, effects), adm.Close, nil
+	return change.NewTools(r, a.Timeout, effects), adm.Close, nil
 }
 
 func open(dir string, toRun bool) (*change.Change, error) {

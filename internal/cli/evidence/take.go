@@ -74,13 +74,12 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 	if err != nil {
 		return err
 	}
-	r := cluster.New(adm.Raw, a.Timeout)
-	ledgers, err := o.ledgers(r, a.Timeout)
+	ledgers, err := o.ledgers(surveyor.Reader(), a.Timeout)
 	if err != nil {
 		return err
 	}
 	e, err := evidence.Take(ctx, evidence.Options{
-		Cluster: r, Surveyor: surveyor, Lines: o.Options(), Topics: o.topics, Groups: o.groups, Why: o.why, Timeout: a.Timeout,
+		Surveyor: surveyor, Lines: o.Options(), Topics: o.topics, Groups: o.groups, Why: o.why, Timeout: a.Timeout,
 	})
 	if err != nil {
 		return app.Explain(err, "", "read the cluster")

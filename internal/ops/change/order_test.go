@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -175,7 +176,7 @@ func growInSteps(t *testing.T, broker string) {
 	s := openShop(t, broker)
 	s.await("events", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.done > 10*keys })
 	dir := filepath.Join(t.TempDir(), "grow")
-	tools := NewTools(s.cl, time.Minute, nil)
+	tools := NewTools(cluster.New(s.cl, time.Minute), time.Minute, nil)
 	tools.Every, tools.FromStart = 20*time.Millisecond, []string{"billing"}
 	p := staged.Plan{
 		Format: staged.Format, Kind: staged.Partitions, Topic: "orders", To: newPartitions, Why: "a test", QuietMs: 300, CommitsAreEffects: true, ID: source.DefaultID,

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -42,14 +40,14 @@ type Tools struct {
 	Say func(staged.Name, staged.Decision)
 }
 
-// NewTools returns the tools for a client. effects may be nil.
-func NewTools(cl *kgo.Client, timeout time.Duration, effects *source.Effects) Tools {
+// NewTools returns the tools for a cluster. effects may be nil.
+func NewTools(r *cluster.Reader, timeout time.Duration, effects *source.Effects) Tools {
 	timeout = cmp.Or(timeout, cluster.DefaultTimeout)
-	o := survey.Options{Ages: true, Timeout: timeout}
+	o := survey.Options{Ages: true, Timeout: timeout, Cluster: r}
 	if effects != nil {
 		o.Effects = effects
 	}
-	return Tools{Cluster: cluster.New(cl, timeout), Surveyor: survey.New(cl, o), Effects: effects, Timeout: timeout}
+	return Tools{Cluster: r, Surveyor: survey.New(r.Client(), o), Effects: effects, Timeout: timeout}
 }
 
 const defaultEvery = time.Second
@@ -82,7 +80,7 @@ func take(ctx context.Context, p *staged.Plan, t Tools, groups []string) (*evide
 		topics = append(topics, p.New)
 	}
 	now, err := evidence.Take(ctx, evidence.Options{
-		Cluster: t.Cluster, Surveyor: t.Surveyor, Lines: t.Lines, Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why, NoMarks: true,
+		Surveyor: t.Surveyor, Lines: t.Lines, Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why, NoMarks: true,
 	})
 	if err == nil && p.Cluster != "" && now.Cluster.ID != p.Cluster {
 		return nil, ErrOtherCluster

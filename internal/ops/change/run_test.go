@@ -42,7 +42,7 @@ func connect(t *testing.T, id string, prepare ...func(*kfake.Cluster)) Tools {
 	for i := range 5 {
 		must(t, cl.ProduceSync(t.Context(), kgo.KeyStringRecord(fmt.Sprint("e", i), "")).FirstErr())
 	}
-	tools := NewTools(cl, time.Minute, nil)
+	tools := NewTools(cluster.New(cl, time.Minute), time.Minute, nil)
 	tools.Wait, tools.Every = time.Minute, 10*time.Millisecond
 	return tools
 }

@@ -20,7 +20,7 @@ import (
 // PreviewRetention returns what new values of retention.ms or retention.bytes may cost each group
 // of a topic. It counts what the step "check" of a change counts, and changes nothing.
 func PreviewRetention(ctx context.Context, cl *kgo.Client, timeout time.Duration, topic string, settings map[string]string) (cover.Reading[[]staged.Risk], error) {
-	t := NewTools(cl, timeout, nil)
+	t := NewTools(cluster.New(cl, timeout), timeout, nil)
 	p := &staged.Plan{Kind: staged.Retention, Topic: topic, Settings: settings}
 	now, err := Take(ctx, p, t)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 // bounds reads where the logs of the leaders start and end.
 func (t taker) bounds(ctx context.Context) {
-	logs, gaps := t.o.Cluster.Bounds(ctx, t.e.topicNames()...).Seen()
+	logs, gaps := t.r.Bounds(ctx, t.e.topicNames()...).Seen()
 	t.e.Manifest.miss(gaps...)
 	for _, p := range t.e.led() {
 		if at, err := logs.Find(logs.LogStart, p.Topic, p.Partition); err == nil {
@@ -48,7 +48,7 @@ func (t taker) ends(ctx context.Context) {
 		}
 	}
 	for i, read := range cluster.Each(brokers, func(id int32) cover.Reading[map[cluster.TopicPartition]int64] {
-		return t.o.Cluster.LogEnds(ctx, id, places(held[id]))
+		return t.r.LogEnds(ctx, id, places(held[id]))
 	}) {
 		ends, gaps := read.Seen()
 		t.e.Manifest.miss(gaps...)
@@ -71,7 +71,7 @@ func (t taker) epochs(ctx context.Context) {
 		ask = append(ask, cluster.Epoch{TopicPartition: p.Place(), Epoch: p.LeaderEpoch})
 	}
 	for round := 0; round < maxEpochs && len(ask) > 0; round++ {
-		ends, gaps := t.o.Cluster.EpochEnds(ctx, ask).Seen()
+		ends, gaps := t.r.EpochEnds(ctx, ask).Seen()
 		t.e.Manifest.miss(gaps...)
 		var next []cluster.Epoch
 		for _, asked := range ask {
@@ -120,7 +120,7 @@ func (t taker) marks(ctx context.Context) {
 				ask.Put(p.Topic, p.Partition, spans[round])
 			}
 		}
-		marks, gaps := replay.ReadMarks(ctx, t.o.Cluster, ask).Seen()
+		marks, gaps := replay.ReadMarks(ctx, t.r, ask).Seen()
 		for at, m := range marks {
 			p := t.e.Find(at.Topic, at.Partition)
 			p.Marks = append(p.Marks, m)

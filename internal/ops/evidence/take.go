@@ -12,7 +12,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
@@ -20,7 +19,7 @@ import (
 
 // Options of Take.
 type Options struct {
-	Cluster  *cluster.Reader
+	// Surveyor reads the groups, and its reader everything else.
 	Surveyor *survey.Surveyor
 	Lines    line.Options
 	// Topics and Groups restrict what is read. Nil means all.
@@ -42,17 +41,22 @@ type Options struct {
 // the log ends, so that no commit can seem to be beyond an end.
 func Take(ctx context.Context, o Options) (*Evidence, error) {
 	e := &Evidence{Manifest: Manifest{Format: Format, Why: o.Why, Topics: o.Topics, Groups: o.Groups, FromMs: time.Now().UnixMilli(), Missing: []Missing{}}}
-	t := taker{e, o}
+	t := taker{e, o, o.Surveyor.Reader()}
 	first, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	if err := t.partitions(first); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context){t.fenced, t.quorum, t.groups, t.bounds, t.ends, t.epochs, t.marks, t.producers, t.settings} {
-		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
-		step(ctx)
-		cancel()
+	limited := func(steps ...func(context.Context)) {
+		for _, step := range steps {
+			ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+			step(ctx)
+			cancel()
+		}
 	}
+	limited(t.fenced, t.quorum)
+	t.groups(ctx) // the surveyor bounds each of its parts, and there may be thousands of groups
+	limited(t.bounds, t.ends, t.epochs, t.marks, t.producers, t.settings)
 	e.Manifest.ToMs = time.Now().UnixMilli()
 	return e, ctx.Err()
 }
@@ -61,10 +65,11 @@ func Take(ctx context.Context, o Options) (*Evidence, error) {
 type taker struct {
 	e *Evidence
 	o Options
+	r *cluster.Reader
 }
 
 func (t taker) partitions(ctx context.Context) error {
-	read, err := t.o.Cluster.Partitions(ctx, t.o.Topics)
+	read, err := t.r.Partitions(ctx, t.o.Topics)
 	if err != nil {
 		return err
 	}
@@ -96,41 +101,35 @@ func (t taker) partitions(ctx context.Context) error {
 }
 
 func (t taker) fenced(ctx context.Context) {
-	fenced, gaps := t.o.Cluster.Fenced(ctx).Seen()
+	fenced, gaps := t.r.Fenced(ctx).Seen()
 	t.e.Cluster.Fenced = fenced
 	t.e.Manifest.miss(gaps...)
 }
 
 func (t taker) quorum(ctx context.Context) {
 	var err error
-	if t.e.Cluster.Quorum, err = t.o.Cluster.Quorum(ctx); err != nil {
+	if t.e.Cluster.Quorum, err = t.r.Quorum(ctx); err != nil {
 		t.e.Manifest.miss(cluster.GapOf("metadata quorum", err))
 	}
 }
 
 func (t taker) groups(ctx context.Context) {
-	e, names := t.e, t.o.Groups
-	if names == nil {
-		var err error
-		if names, err = t.o.Surveyor.Names(ctx); err != nil {
-			e.Manifest.miss(cluster.GapOf(listOfGroups, err))
-		}
-		listed, _ := t.o.Cluster.Groups(ctx)
-		e.Manifest.missIn(listOfGroups, listed.Gaps())
-	}
-	e.Groups = t.o.Surveyor.ReadAll(ctx, names, t.o.Lines)
-	for i := range e.Groups {
-		g := &e.Groups[i]
-		if g.Err != nil {
-			e.Manifest.missIn(listOfGroups, cover.Gaps{cluster.GapOf("group "+g.Group, g.Err)})
-		}
-		if t.o.Topics != nil {
-			g.Lines = slices.DeleteFunc(g.Lines, func(l line.Line) bool { return !slices.Contains(t.o.Topics, l.Topic) })
-		}
-		for _, l := range g.Lines {
-			for _, p := range l.Problems {
-				e.Manifest.miss(cover.Gap{Cause: cover.NotRead, What: fmt.Sprintf("group %s, %s/%d", g.Group, l.Topic, l.Partition), Why: p})
+	e := t.e
+	read := t.o.Surveyor.Survey(ctx, survey.Scope{Groups: t.o.Groups, Topics: t.o.Topics}, t.o.Lines)
+	e.Groups, _ = read.Seen()
+	unread := survey.Unlisted(read)
+	for _, g := range e.Groups {
+		for _, gap := range g.Gaps {
+			if !slices.Contains(unread, gap) {
+				unread = append(unread, gap)
 			}
+		}
+	}
+	e.Manifest.missIn(listOfGroups, unread)
+	for _, gap := range read.Gaps() {
+		if !slices.Contains(unread, gap) { // a value of a line, which is UNKNOWN
+			gap.What = "in a group, " + gap.What
+			e.Manifest.miss(gap)
 		}
 	}
 }
@@ -163,7 +162,7 @@ func (e *Evidence) topicNames() []string {
 }
 
 func (t taker) producers(ctx context.Context) {
-	found, gaps := txns.Producers(ctx, t.o.Cluster, places(t.e.led())).Seen()
+	found, gaps := txns.Producers(ctx, t.r, places(t.e.led())).Seen()
 	t.e.Manifest.miss(gaps...)
 	t.e.Producers = make([]Producer, len(found))
 	for i, p := range found {
@@ -177,7 +176,7 @@ func (t taker) producers(ctx context.Context) {
 // settings saves those that decide what can be lost, and those that were set for the topic.
 func (t taker) settings(ctx context.Context) {
 	e := t.e
-	found, gaps := t.o.Cluster.TopicSettings(ctx, e.topicNames()).Seen()
+	found, gaps := t.r.TopicSettings(ctx, e.topicNames()).Seen()
 	e.Manifest.miss(gaps...)
 	least := map[string]Offset{}
 	for i := range e.Topics {

@@ -4,10 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
@@ -18,10 +17,10 @@ import (
 // It also corrects their age. A stream processor gives its output the timestamps of its
 // input, so the records of a new transaction may look old.
 func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading, lines []line.Line, o line.Options) {
-	var held kadm.TopicsSet
+	var held []cluster.TopicPartition
 	for i := range lines {
 		if lines[i].Verdict.Has(line.Unstable) {
-			held.Add(lines[i].Topic, lines[i].Partition)
+			held = append(held, cluster.TopicPartition{Topic: lines[i].Topic, Partition: lines[i].Partition})
 		}
 	}
 	if len(held) == 0 {
@@ -29,10 +28,10 @@ func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout/3)
 	defer cancel()
-	open, err := txns.Find(ctx, s.from.Client(), held)
+	open, gaps := txns.Read(ctx, s.from, held).Seen()
 	for i := range readings {
 		r := &readings[i]
-		if !held.Lookup(r.Topic, r.Partition) {
+		if !slices.Contains(held, cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}) {
 			continue
 		}
 		stable, _ := r.LastStable.Get()
@@ -46,10 +45,10 @@ func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading
 			if t.Verdict == txns.Running || t.Verdict == txns.Ending {
 				r.UnstableMs = boundary.At(t.SinceMs)
 			}
-		case err == nil: // it has ended since the offsets were read
+		case len(gaps) == 0: // it has ended since the offsets were read
 			r.UnstableMs = boundary.At(o.NowMs)
 		case !r.UnstableMs.Present() && lines[i].Verdict.Has(line.Unstable):
-			r.Lacks(cluster.GapOf("age of the open transaction", err))
+			r.Lacks(cover.Gap{Cause: gaps[0].Cause, What: "age of the open transaction", Why: gaps[0].String()})
 		}
 		lines[i] = line.Judge(*r, o)
 	}

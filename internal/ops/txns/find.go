@@ -95,7 +95,7 @@ func Read(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPart
 			suspect = append(suspect, o.place())
 		}
 	}
-	still, unread := askLeaders(ctx, r, slices.Compact(suspect))
+	still, unread := askLeaders(ctx, r, suspect)
 	out := open[:0]
 	for _, o := range open {
 		if o.Verdict == Hanging && !slices.ContainsFunc(still, o.same) {
@@ -107,19 +107,6 @@ func Read(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPart
 		out = append(out, o)
 	}
 	return cover.Of(out, append(gaps, unread...)...)
-}
-
-// Find is Read for those who have no reader. The error names the gaps.
-func Find(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) ([]Open, error) {
-	var places []cluster.TopicPartition
-	partitions.Each(func(topic string, partition int32) {
-		places = append(places, cluster.TopicPartition{Topic: topic, Partition: partition})
-	})
-	open, gaps := Read(ctx, cluster.New(cl, 0), places).Seen()
-	if len(gaps) > 0 {
-		return open, errors.New(gaps.String())
-	}
-	return open, nil
 }
 
 func (o *Open) place() cluster.TopicPartition {

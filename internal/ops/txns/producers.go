@@ -54,8 +54,12 @@ func leaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicP
 		return nil, cover.Gaps{cluster.GapOf("producers", err)}
 	}
 	layout, gaps := read.Seen()
-	led := map[int32]byTopic{}
+	led, asked := map[int32]byTopic{}, map[cluster.TopicPartition]bool{}
 	for _, p := range partitions {
+		if asked[p] { // a broker may refuse a request that has a partition twice
+			continue
+		}
+		asked[p] = true
 		topic := layout.Topic(p.Topic)
 		if topic == nil || p.Partition < 0 || int(p.Partition) >= len(topic.Partitions) {
 			continue // it does not exist, or the layout has named the gap

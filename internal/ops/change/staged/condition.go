@@ -57,7 +57,7 @@ func (c Condition) holds(f line.Finding, l *line.Line) bool {
 }
 
 // always are the verdicts that stop a change without --stop-if: records are lost, or would be.
-var always = []Condition{{Word: line.BeyondEnd}, {Word: line.CommitAhead}, {Word: line.Expired}}
+var always = []Condition{{Word: line.BeyondEnd}, {Word: line.Replaced}, {Word: line.CommitAhead}, {Word: line.Expired}}
 
 // Reading is the state of the cluster on which Judge bases its decision.
 type Reading struct {
@@ -160,7 +160,7 @@ func (p *Plan) cut(s *State, r *Reading) (n int64, unread cover.Gaps) {
 // verdict returns the first verdict of a group that stops the change, or "". The loss that
 // a kind of change is known to cause does so only when a group has lost more than allowed.
 func (p *Plan) verdict(now *evidence.Evidence) string {
-	expected := map[Kind]line.Word{Unclean: line.BeyondEnd, Retention: line.Expired}[p.Kind]
+	expected := map[Kind][]line.Word{Unclean: {line.BeyondEnd, line.Replaced}, Retention: {line.Expired}}[p.Kind]
 	conditions, lost := slices.Concat(always, p.StopIf), map[string]int64{}
 	if p.Kind == Replicas {
 		// Moving replicas does nothing to a group, and after an unclean election the groups
@@ -168,9 +168,11 @@ func (p *Plan) verdict(now *evidence.Evidence) string {
 		conditions = p.StopIf
 	}
 	for _, l := range p.lines(now) {
+		counted := int64(0) // two words may speak of the same records
 		for _, f := range l.Verdict {
-			if n, ok := f.N.Get(); ok && f.Word == expected {
-				if lost[l.Group] += n; lost[l.Group] <= p.Loss {
+			if n, ok := f.N.Get(); ok && slices.Contains(expected, f.Word) {
+				lost[l.Group] += max(0, n-counted)
+				if counted = max(counted, n); lost[l.Group] <= p.Loss {
 					continue
 				}
 			}

@@ -76,12 +76,24 @@ func (p *Plan) groupGaps(now *evidence.Evidence) cover.Gaps {
 	if name := p.stranger(now); name != "" && len(gaps) == 0 {
 		gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "group " + name, Why: "it does not exist, or does not read " + p.Topic})
 	}
+	byEffects := slices.Contains(Steps(p.Kind), Drain) && !p.CommitsAreEffects
 	for _, l := range p.lines(now) {
-		if l.Verdict.Has(line.Unknown) {
+		for _, g := range l.Gaps {
+			if !ofLedger(l, g) || byEffects && !l.Effect.Present() {
+				gaps = append(gaps, cover.Gap{Cause: g.Cause, What: place(l), Why: g.String()})
+			}
+		}
+		if len(l.Gaps) == 0 && l.Verdict.Has(line.Unknown) {
 			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: place(l), Why: strings.Join(slices.Concat(l.Unknown, l.Problems), ", ")})
 		}
 	}
 	return gaps
+}
+
+// ofLedger reports whether a gap is one of a ledger that could be read: it does not say whose it is,
+// or begins late. That concerns a change only if it needs the effects and has none.
+func ofLedger(l *line.Line, g cover.Gap) bool {
+	return g.Cause == cover.Unused || l.Ledger != nil && (g.Cause == cover.Removed || strings.HasPrefix(g.What, "the effects in "))
 }
 
 // stranger returns a group that the plan names and that has no line in its topic, or "".
