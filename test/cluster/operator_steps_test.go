@@ -25,7 +25,8 @@ type step struct {
 
 // steps gets a row for each feature that an operator can use on a running cluster.
 var steps = []step{
-	{"move partitions", 4, movePartitions},
+	{"move partitions", 3, movePartitions},
+	{"empty a broker and fill it again", 3, emptyAndRefill},
 	{"begin to move partitions", 1, beginToMovePartitions},
 	{"elect other leaders", 1, electOtherLeaders},
 	{"grow a topic", 1, growTopic},
@@ -119,6 +120,21 @@ func beginToMovePartitions(o *operator) *node {
 	o.replan(func(_ string, replicas []int32) []int32 {
 		return pick(o.random, replicas, replicas, []int32{n.id}, o.anyReplicas(1+o.random.IntN(3)), o.anyReplicas(2))
 	})
+	return n
+}
+
+// emptyAndRefill leaves a broker with new copies only, of which about half have no other replica.
+func emptyAndRefill(o *operator) *node {
+	n := o.anyNode()
+	o.replan(func(_ string, replicas []int32) []int32 {
+		if other := pick(o.random, o.others(n)...); slices.Equal(replicas, []int32{n.id}) {
+			return []int32{other.id}
+		}
+		return slices.DeleteFunc(replicas, func(id int32) bool { return id == n.id })
+	})
+	o.awaitPlacement(n)
+	o.replan(func(_ string, replicas []int32) []int32 { return pick(o.random, append(replicas, n.id), []int32{n.id}) })
+	o.awaitPlacement(n)
 	return n
 }
 
