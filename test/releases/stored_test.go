@@ -25,9 +25,11 @@ import (
 
 func TestStoredFilesOpenWhole(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases[1:] {
+	for _, r := range releases {
 		t.Run(r.version, func(t *testing.T) { openWhole(t, r, r.version) })
 	}
+	both := overwritten(releases[0], releases[1])
+	t.Run(both, func(t *testing.T) { openWhole(t, releases[0], both) })
 }
 
 // openWhole opens an archive that r has begun.
