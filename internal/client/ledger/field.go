@@ -99,7 +99,7 @@ func number(f Field, text string) (int64, error) {
 	if text == "" {
 		return Absent, nil
 	}
-	whole, fraction, _ := strings.Cut(text, ".")
+	whole, fraction, _ := strings.Cut(withoutExponent(text), ".")
 	n, err := strconv.ParseInt(whole, 10, 64)
 	switch {
 	case err != nil:
@@ -117,6 +117,19 @@ func number(f Field, text string) (int64, error) {
 		}
 	}
 	return 0, fmt.Errorf("%s is %.40q; it must be Unix milliseconds with all digits, or a time with its zone such as 2026-01-31T12:00:00Z", f, text)
+}
+
+// withoutExponent spells out a number such as 1.422E+03, unless that would invent digits which
+// a spreadsheet has rounded away. Spreadsheets show at least three.
+func withoutExponent(text string) string {
+	i := strings.IndexAny(text, "eE")
+	if i < 0 {
+		return text
+	}
+	if plain := Number(text); len(plain) <= max(3, len(strings.Replace(text[:i], ".", "", 1))) {
+		return plain
+	}
+	return text
 }
 
 // Bounds of at_ms: the years 1971 and 3000.

@@ -74,6 +74,8 @@ func TestValuesAsPeopleWriteThem(t *testing.T) {
 		{usual, `{"id":"44.0","at_ms":1766000000000.5}`, `{"id":"44.0","at_ms":1766000000000}`},
 		{usual, `{"id":12345678901234567890123,"at_ms":1.766e12}`, `{"id":"12345678901234567890123","at_ms":1766000000000}`},
 		{usual, `{"id":"a","at_ms":"2025-12-17 20:33:20.5+01","error":{"code":5}}`, `{"id":"a","at_ms":1766000000500}`},
+		{usual, `{"id":"a","partition":"0E+00","offset":"1.422E+03"}`, `{"id":"a","partition":0,"offset":1422}`},
+		{usual, `{"id":"a","at_ms":"1.766E+12"}`, "with all digits"},
 		{usual, `{"id":"a","at_ms":0}`, `{"id":"a"}`},
 		{nested, `{"id":1,"order":{"no":7},"group":"premium"}`, `{"id":"7"}`},
 		{usual, `{"id":"a","at_ms":1798235652}`, "lies in 1970"},

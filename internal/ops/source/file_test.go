@@ -88,6 +88,20 @@ func TestADoubtfulFileIsRefusedOrLeavesAGap(t *testing.T) {
 	}
 }
 
+// TestJSONLinesTakeTheFastPath counts allocations: the id and the topic of each line.
+func TestJSONLinesTakeTheFastPath(t *testing.T) {
+	const n = 2000
+	line := `{"id":"order-1","topic":"orders","outcome":"acked","partition":2,"offset":1422,"at_ms":1766000000000}` + "\r\n"
+	l, err := OpenLedger(testkit.WriteFile(t, "f", []byte(strings.Repeat(line, n))), LedgerOptions{Topic: "orders"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	allocations := testing.AllocsPerRun(3, func() { err = l.Read(t.Context(), func(*ledger.Entry) error { return nil }) })
+	if err != nil || allocations > 3*n {
+		t.Errorf("%v allocations for %d lines, %v", allocations, n, err)
+	}
+}
+
 func TestChoicesSurviveAbsolute(t *testing.T) {
 	spec, err := Absolute("sent.csv#id=no")
 	if dir, _ := os.Getwd(); err != nil || spec != "file:"+dir+"/sent.csv#id=no" {
