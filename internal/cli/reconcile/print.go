@@ -37,7 +37,7 @@ func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
 	}
 	more := ""
 	if r.NoID > 0 {
-		more += fmt.Sprintf(", %s without an id", words.Of(r.NoID, "record"))
+		more += fmt.Sprintf(", %s records have no id", words.Count(r.NoID))
 	}
 	if r.Unlisted > 0 {
 		more += fmt.Sprintf(", %s ids are not in the sender's ledger", words.Count(r.Unlisted))

@@ -13,7 +13,7 @@ import (
 )
 
 // TestEndsWithoutRecord checks that a span ends even if its last offsets are an aborted
-// transaction and retention has deleted its first ones.
+// transaction and retention has deleted its first ones, and that the reader tells of both.
 func TestEndsWithoutRecord(t *testing.T) {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(2, "orders"))
 	if err != nil {
@@ -46,8 +46,10 @@ func TestEndsWithoutRecord(t *testing.T) {
 	spans := Spans{}
 	spans.Put("orders", 0, Span{1, 10}) // 4 records, a marker, 4 records, a marker
 	spans.Put("orders", 1, Span{0, 10})
-	got := map[int32][]int64{}
-	for r := New(cl, spans, kgo.ReadCommitted()); len(r.Left) > 0; {
+	got, aborted := map[int32][]int64{}, map[int32][]int64{}
+	r := New(cl, spans, kgo.ReadCommitted())
+	r.Aborted = func(record *kgo.Record) { aborted[record.Partition] = append(aborted[record.Partition], record.Offset) }
+	for len(r.Left) > 0 {
 		records, err := r.Next(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -58,6 +60,9 @@ func TestEndsWithoutRecord(t *testing.T) {
 	}
 	if want := "map[0:[1 2 3] 1:[2 3]]"; fmt.Sprint(got) != want {
 		t.Errorf("offsets %v, want %s", got, want)
+	}
+	if want := "map[0:[5 6 7 8] 1:[5 6 7 8]] map[orders:map[1:{0 2}]]"; fmt.Sprint(aborted, r.Removed) != want {
+		t.Errorf("aborted %v and removed %v, want %s", aborted, r.Removed, want)
 	}
 }
 
