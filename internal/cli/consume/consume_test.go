@@ -1,8 +1,13 @@
 package consume
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
 )
 
 func TestWhereReadingStarts(t *testing.T) {
@@ -22,6 +27,27 @@ func TestWhereReadingStarts(t *testing.T) {
 	for _, in := range []string{"noon", "@x", "--5", "2026-12-25"} {
 		if got, err := parseFrom(in, now); err == nil {
 			t.Errorf("parseFrom(%q) = %+v, want an error", in, got)
+		}
+	}
+}
+
+func TestATerminalGetsEscapesWhateverTheInputIs(t *testing.T) {
+	r := &kgo.Record{Key: []byte("k\n"), Value: []byte("\x1b[2J\u009b"), Headers: []kgo.RecordHeader{{Key: "\u202e"}}}
+	for _, tc := range []struct {
+		terminal bool
+		format   string
+		o        options
+		want     string
+	}{
+		{true, "text", options{keys: true, headers: true}, `\u202e=` + "\t" + `k\n` + "\t" + `\x1b[2J\x9b` + "\n"},
+		{true, "text", options{layout: "%v"}, `\x1b[2J\x9b`},
+		{false, "text", options{keys: true}, "k\n\t\x1b[2J\u009b\n"},
+		{false, "json", options{}, `"value":"\u001b[2J\u009b","headers":[{"key":"\u202e"`},
+	} {
+		var out strings.Builder
+		p, err := newPrinter(&app.App{Out: &out, Terminal: tc.terminal, Format: tc.format}, tc.o, false)
+		if err != nil || p.print(r) != nil || p.flush() != nil || !strings.Contains(out.String(), tc.want) {
+			t.Errorf("got %q, %v, want %q", &out, err, tc.want)
 		}
 	}
 }

@@ -83,14 +83,22 @@ func (p *printer) text(r *kgo.Record) {
 			if i > 0 {
 				p.buf = append(p.buf, ',')
 			}
-			p.buf = append(append(append(p.buf, h.Key...), '='), h.Value...)
+			p.buf = append(append(append(p.buf, p.name([]byte(h.Key))...), '='), p.name(h.Value)...)
 		}
 		p.buf = append(p.buf, '\t')
 	}
 	if p.o.keys {
-		p.buf = append(append(p.buf, orNull(r.Key)...), '\t')
+		p.buf = append(append(p.buf, p.name(orNull(r.Key))...), '\t')
 	}
 	p.buf = append(append(p.buf, orNull(r.Value)...), '\n')
+}
+
+// name keeps a key or a header within its column on a terminal.
+func (p *printer) name(b []byte) []byte {
+	if p.screen {
+		return []byte(words.Name(string(b)))
+	}
+	return b
 }
 
 func orNull(b []byte) []byte {
