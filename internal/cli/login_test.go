@@ -173,3 +173,29 @@ func TestCommandsLogInAtApacheKafka(t *testing.T) {
 	ann.wants(1, "consume tidemark-bench -e", "TOPIC_AUTHORIZATION_FAILED")
 	ann.wants(1, "consume orders --group billing -e", "GROUP_AUTHORIZATION_FAILED")
 }
+
+func TestTheFileGivesDefaultsAndFlagsComeFirst(t *testing.T) {
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	acks := make(chan int16, 3)
+	c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		acks <- req.(*kmsg.ProduceRequest).Acks
+		return nil, nil, false
+	})
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"schema":"\"string\""}`) }))
+	defer registry.Close()
+	v := visit(t, "bootstrap.servers=PLAINTEXT://"+c.ListenAddrs()[0], "acks=1", "group.id=shop", "schema.registry.url="+registry.URL)
+	v.wants(0, "produce orders --acks all")
+	v.wants(0, "produce orders --whole "+testkit.WriteFile(t, "avro", []byte("\x00\x00\x00\x00\x01\x08Rome")))
+	if byFlag, byFile := <-acks, <-acks; byFlag != -1 || byFile != 1 {
+		t.Errorf("acks are %d by the flag and %d by the file", byFlag, byFile)
+	}
+	v.wants(0, "consume orders -e", `"Rome"`)
+	v.wants(0, "consume orders -e --schema-registry none", "\x08Rome")
+	if groups := v.wants(0, "group list"); strings.Contains(groups, "shop") {
+		t.Errorf("consume has joined the group of the file:\n%s", groups)
+	}
+}

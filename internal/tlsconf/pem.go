@@ -135,7 +135,7 @@ func signer(k any, err error) (crypto.Signer, error) {
 	}
 	s, ok := k.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("has a private key of a kind that cannot sign (%T)", k)
+		return nil, errors.New("has a private key of a kind that cannot sign: use RSA, ECDSA or Ed25519")
 	}
 	return s, nil
 }

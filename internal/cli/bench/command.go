@@ -66,6 +66,8 @@ func produceCommand(a *app.App) *cobra.Command {
 	f.IntVar(&o.batchBytes, "batch-size", 16384, "bytes of each batch before compression")
 	f.StringVar(&o.acks, "acks", "all", "all, leader or none")
 	f.StringVar(&o.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
+	app.BindSetting(cmd, "acks", "acks")
+	app.BindSetting(cmd, "compression", "compression.type")
 	return cmd
 }
 

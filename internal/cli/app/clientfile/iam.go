@@ -43,12 +43,27 @@ func (i iam) credentials(parent context.Context) (aws.Credentials, error) {
 
 // withIAM logs in with AWS_MSK_IAM.
 func (f *File) withIAM(options settings, timeout time.Duration) {
-	source := newIAM(options, timeout)
 	f.Who = "an AWS identity with AWS_MSK_IAM"
-	f.Login = mskiam.ManagedStreamingIAM(func(ctx context.Context) (mskiam.Auth, error) {
-		c, err := source.credentials(ctx)
-		return mskiam.Auth{AccessKey: c.AccessKeyID, SecretKey: c.SecretAccessKey, SessionToken: c.SessionToken, UserAgent: userAgent}, err
-	})
+	f.Login = iamSignature{newIAM(options, timeout)}
+}
+
+const noRegion = "the name of the broker does not tell its AWS region: set AWS_REGION"
+
+type iamSignature struct{ iam }
+
+func (iamSignature) Name() string { return "AWS_MSK_IAM" }
+
+func (s iamSignature) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	c, err := s.credentials(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	auth := mskiam.Auth{AccessKey: c.AccessKeyID, SecretKey: c.SecretAccessKey, SessionToken: c.SessionToken, UserAgent: userAgent}
+	session, first, err := auth.AsManagedStreamingIAMMechanism().Authenticate(ctx, host)
+	if err != nil { // with credentials, nothing else can be missing
+		return nil, nil, &LoginError{noRegion}
+	}
+	return session, first, nil
 }
 
 // withIAMToken logs in with MSK's other way: OAUTHBEARER, with a signed URL as the token.
@@ -69,7 +84,7 @@ func (t iamToken) Authenticate(ctx context.Context, host string) (sasl.Session, 
 		region = m[1]
 	}
 	if region == "" {
-		return nil, nil, &LoginError{"the name of the broker does not tell its AWS region: set AWS_REGION"}
+		return nil, nil, &LoginError{noRegion}
 	}
 	creds, err := t.credentials(ctx)
 	if err != nil {

@@ -108,6 +108,11 @@ func TestIAMSignsWithTheCredentialsThatTheFileNames(t *testing.T) {
 	if _, err := greeting(t, mustRead(t, iamModule+"awsProfileName=nobody;")); err == nil || !strings.Contains(err.Error(), "no AWS credentials: profile nobody") {
 		t.Errorf("without credentials: %v", err)
 	}
+	t.Setenv("AWS_REGION", "")
+	t.Setenv("AWS_DEFAULT_REGION", "")
+	if _, _, err := mustRead(t, iamModule+";").Login.Authenticate(t.Context(), "kafka.shop.test:9098"); err == nil || err.Error() != noRegion {
+		t.Errorf("without a region: %v", err)
+	}
 	for options, key := range map[string]string{
 		";": "ENVIRONMENT", `awsProfileName="shop";`: "PROFILE", `awsProfileName="shop" awsRoleArn="arn:aws:iam::1:role/reader" awsStsRegion="eu-west-1";`: "ROLE",
 	} {

@@ -94,15 +94,18 @@ func (f *File) checkChoices() error {
 	return nil
 }
 
-// Value returns a setting that stands for a flag, by its name in Kafka, or "". A word is in
-// lower case.
+var acksInWords = map[string]string{"-1": "all", "1": "leader", "0": "none"}
+
+// Value returns a setting that stands for a flag, by its name in Kafka, in the words of the
+// flag. It returns "" if the file does not have it.
 func (f *File) Value(key string) string {
 	if n, ok := f.numbers[key]; ok {
 		return strconv.FormatInt(n, 10)
 	}
 	for _, c := range choices {
 		if c.keys[0] == key {
-			return strings.ToLower(f.s.get(c.keys...))
+			value := strings.ToLower(f.s.get(c.keys...))
+			return cmp.Or(acksInWords[value], value)
 		}
 	}
 	return ""
