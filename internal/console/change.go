@@ -18,7 +18,8 @@ type preview struct {
 	Danger      bool
 	// Blocked tells why the change cannot be made now, or is "".
 	Blocked string
-	Notes   []string
+	// Warnings are the notes that make the change a danger.
+	Notes, Warnings []string
 
 	Head []string
 	Rows [][]string

@@ -9,7 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -31,13 +34,13 @@ func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
 	if i < 0 {
 		return preview{}, wrong("Topics have no setting "+name+".", "Choose one from the list.")
 	}
-	before, change := entries[i], cluster.Change{Set: map[string]string{name: value}}
+	before, edit := entries[i], cluster.Change{Set: map[string]string{name: value}}
 	reset := r.PostFormValue("reset") != ""
 	if reset {
-		change = cluster.Change{Unset: []string{name}}
+		edit = cluster.Change{Unset: []string{name}}
 		value = inherited(before)
 	}
-	if err := c.reader.Alter(ctx, cluster.OfTopic(topic), change, !apply); err != nil {
+	if err := c.reader.Alter(ctx, cluster.OfTopic(topic), edit, !apply); err != nil {
 		return preview{}, err
 	}
 	p := preview{
@@ -54,8 +57,46 @@ func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
 	if before.Text() == value && !reset {
 		p.Blocked = "It has this value already."
 	}
+	switch {
+	case apply:
+	case name == "retention.ms", name == "retention.bytes":
+		if p.Danger = value == unknownDefault; len(consequences(name, before.Text(), value)) > 0 {
+			c.countRisks(r.Context(), &p, topic, map[string]string{name: value})
+		}
+	case name == "cleanup.policy":
+		p.Danger = len(consequences(name, before.Text(), value)) > 0
+	}
 	return p, nil
 }
+
+// maxRisks bounds the groups that a preview names. The rest is counted.
+const maxRisks = 20
+
+// countRisks adds what a shorter retention may cost each group, as "tidemark change" counts it.
+// The change is a danger unless it is known that no group loses a record.
+func (c *Console) countRisks(ctx context.Context, p *preview, topic string, settings map[string]string) {
+	reading, err := change.PreviewRetention(ctx, c.o.Client, cmp.Or(c.o.Watch.Timeout, changeTimeout), topic, settings)
+	if err != nil {
+		reading = cover.Of([]staged.Risk(nil), cluster.GapOf("the groups", err))
+	}
+	verdict := cover.Judge(reading, func(risks []staged.Risk) bool { return len(risks) > 0 })
+	if p.Danger = verdict.Outcome() != cover.Pass; !p.Danger {
+		p.Notes = append(p.Notes, "No group would lose a record.")
+	}
+	risks, gaps := reading.Seen()
+	for _, risk := range risks[:min(len(risks), maxRisks)] {
+		p.Warnings = append(p.Warnings, risk.String()+".")
+	}
+	if len(risks) > maxRisks {
+		p.Warnings = append(p.Warnings, words.Of(len(risks)-maxRisks, "more group")+" may lose records.")
+	}
+	if len(gaps) > 0 {
+		p.Warnings = append(p.Warnings, "groups may lose records that are not counted here. Not seen: "+gaps.String()+".")
+	}
+}
+
+// unknownDefault stands for an inherited value that the cluster does not tell.
+const unknownDefault = "(the default)"
 
 // inherited returns the value that a topic gets when its own is removed.
 func inherited(e cluster.Setting) string {
@@ -64,7 +105,7 @@ func inherited(e cluster.Setting) string {
 			return *s.Value
 		}
 	}
-	return "(the default)"
+	return unknownDefault
 }
 
 // consequences tells what a change does beyond the value, where it is easy to overlook.
@@ -74,6 +115,9 @@ func consequences(name, before, after string) []string {
 	if err != nil || err2 != nil {
 		if name == "cleanup.policy" && strings.Contains(after, "compact") && !strings.Contains(before, "compact") {
 			return []string{"From now on only the newest record of each key is kept, and records without a key are refused."}
+		}
+		if name == "cleanup.policy" && strings.Contains(after, "delete") && !strings.Contains(before, "delete") {
+			return []string{"From now on retention deletes old records, also the last one of a key and those that a group has not read yet."}
 		}
 		return nil
 	}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -18,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // site is a console for a fake cluster with topic orders (2 partitions, 30 records) and
@@ -298,6 +300,46 @@ func TestOverviewNamesGroupsThatAreUpToDate(t *testing.T) {
 		}
 	})
 	s.wants("/", 200, "mail</a> is up to date: committed up to the end")
+}
+
+func TestPreviewCountsWhatAShorterRetentionDeletes(t *testing.T) {
+	s := newSite(t, func(o *Options) { o.AllowChanges = true })
+	preview := func(topic string) string {
+		form := url.Values{"topic": {topic}, "setting": {"retention.ms"}, "value": {"60000"}, "token": {s.c.token}}
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/change/setting", strings.NewReader(form.Encode()))
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		_, body := s.send(r)
+		return body
+	}
+	for topic, wants := range map[string][]string{
+		"orders": {"At most 26 records that billing has not committed may be deleted", `<button class="danger"`},
+		"empty":  {"No group would lose a record", `<button class="main"`},
+	} {
+		body := preview(topic)
+		for _, want := range wants {
+			if !strings.Contains(body, want) {
+				t.Errorf("the preview for %s lacks %q:\n%s", topic, want, body)
+			}
+		}
+	}
+}
+
+func TestTextStaysLegible(t *testing.T) {
+	const group = "a\nb\u202ec\x1b"
+	s := newSite(t, func(o *Options) {
+		o.AllowChanges = true
+		offsets := kadm.Offsets{}
+		offsets.AddOffset("orders", 0, 1, -1)
+		r := &kgo.Record{Topic: "empty", Value: []byte(`{"city": "Z\u00fcrich"}`), Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte("abc123")}}}
+		if err := errors.Join(kadm.NewClient(o.Client).CommitAllOffsets(t.Context(), group, offsets), o.Client.ProduceSync(t.Context(), r).FirstErr()); err != nil {
+			t.Fatal(err)
+		}
+	})
+	s.wants("/groups", 200, words.Name(group)+"</a>")
+	s.wants(link("/group", "name", group), 200, "<h1>"+words.Name(group), "<title>a\n"+words.Name(group[2:]), `name="group" value="`+group+`"`)
+	s.wants("/topic?name=empty&text=ABC123", 200, "1 found")
+	s.wants(link("/topic", "name", "empty", "text", "zürich"), 200, "1 found", "Zürich")
+	s.wants("/topic?name=orders", 200, "2023-11-14 22:13:49.000 &#43;00:00")
 }
 
 func TestHeadlineCountsEveryColouredCard(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
@@ -31,6 +32,7 @@ type quarantinePage struct {
 	All     bool
 	Handled int
 	Foreign bool
+	Unseen  cover.Gaps
 	Running bool
 }
 
@@ -59,7 +61,7 @@ func (c *Console) quarantine(r *http.Request) (page, error) {
 		p.Data = d
 		return p, err
 	}
-	d.Foreign = contents.Foreign()
+	d.Foreign, d.Unseen = contents.Foreign(), contents.Removed
 	var rows []quarantined
 	if !d.Foreign {
 		for _, record := range contents.Records {

@@ -57,6 +57,9 @@ func (r *readers) note(epoch int32, c *Client, position, nowMs int64) {
 		}
 	}
 	known := r.place(c, nowMs)
+	if position < known.position { // another consumer with the same client.id, such as that of a new group
+		known.firstMs = nowMs
+	}
 	known.client, known.position, known.fetchedMs = *c, position, nowMs
 }
 

@@ -50,6 +50,18 @@ func TestReaders(t *testing.T) {
 	}
 }
 
+func TestAReaderThatBeginsLowerIsANewOne(t *testing.T) {
+	var r readers
+	old, gone := client("rdkafka", "10.0.0.1", 1)
+	r.note(1, old, 900, 1000)
+	close(gone)
+	young, _ := client("rdkafka", "10.0.0.1", 2)
+	r.note(1, young, 0, 300_000)
+	if got := positions(&r, 1, 301_000); got != "rdkafka@10.0.0.1 0 1000/1000; " {
+		t.Error(got)
+	}
+}
+
 // TestReadersAreBounded checks that consumers that are gone make room first.
 func TestReadersAreBounded(t *testing.T) {
 	var r readers

@@ -85,7 +85,7 @@ func TestConsole(t *testing.T) {
 
 // pages visits every page, in light on a wide screen and in dark on a phone, and checks that
 // everybody can use it.
-func pages(_ *testing.T, _ *scene, tab *tab) {
+func pages(t *testing.T, _ *scene, tab *tab) {
 	for _, p := range []struct {
 		path string
 		text []string
@@ -110,6 +110,12 @@ func pages(_ *testing.T, _ *scene, tab *tab) {
 		tab.size(390, 844)
 		tab.shows(p.text[:1]...)
 		tab.accessible("color-contrast", "target-size")
+	}
+	// On a phone, the name of a topic gets more room than any number.
+	tab.visit("/topics", "orders")
+	var share float64
+	if tab.eval(`document.querySelector("tbody th").offsetWidth / document.querySelector("table").offsetWidth`, &share); share < 0.4 {
+		t.Errorf("the names have %.0f %% of the list of topics", 100*share)
 	}
 	tab.scheme("light")
 	tab.size(1280, 900)

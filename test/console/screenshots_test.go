@@ -46,6 +46,8 @@ func TestPictures(t *testing.T) {
 		{"overview-dark", "/", "Busiest", 1280, 860, "dark"},
 		{"overview-phone", "/", "Busiest", 390, 844, "light"},
 		{"topics", "/topics", "orders", 1280, 620, "light"},
+		{"topics-phone", "/topics", "orders", 390, 844, "light"},
+		{"settings-phone", "/topic?name=orders&tab=settings&show=all", "retention", 390, 844, "light"},
 		{"messages", "/topic?name=orders", "customer", 1280, 760, "light"},
 		{"messages-phone", "/topic?name=orders", "customer", 390, 844, "dark"},
 		{"settings", "/topic?name=orders&tab=settings", "retention", 1280, 700, "light"},

@@ -201,3 +201,44 @@ func TestAScrapeHasTheOtherGroupsWhileANodeIsPaused(t *testing.T) {
 		}
 	})
 }
+
+func TestAGroupWithoutACoordinatorIsNotTakenForNone(t *testing.T) {
+	onlyInSoak(t)
+	onThree(t, func(s *site) {
+		group, topic := s.name("late"), s.topic("t", 1)
+		s.send(topic, ids("a", 90))
+		s.commit(group, topic, 1, 3)
+		s.move(offsetsTopic, 3)
+		s.move(topic, 1, 2)
+		s.until("87 not committed", "lines --once").wants(0)
+		s.kill(3)
+		s.until(offsetsTopic+"/0: the partition has no leader", "lines --once")
+		s.both("lines --once").wants(3).lacks("no group has committed")
+		s.both("lines %s --once", group).wants(3)
+		s.both("why %s", group).wants(3)
+		s.both("group list").wants(3).lacks("no groups")
+		s.serve("exporter").shows("/metrics", "^tidemark_survey_ok 0", `^kafka_topic_partition_leader\{partition="0",topic="`+offsetsTopic+`"\} -1`)
+		s.serve("console").shows("/groups", "Some groups may be missing").lacks("No group has committed")
+		s.up(3)
+		s.awaitCluster(3)
+		s.move(offsetsTopic, 1, 2, 3)
+		s.until("87 not committed", "lines --once")
+	})
+}
+
+func TestLinesSeesThatAnElectionHasReplacedCommittedRecords(t *testing.T) {
+	onlyInSoak(t)
+	onThree(t, func(s *site) {
+		twin, topic := outage(s)
+		group := s.name("ahead")
+		s.send(topic, ids("lost", 20))
+		s.consume(group, topic, 120)
+		leaderless(s, topic)
+		s.tm("change plan unclean-election %s --dir any --why test --loss any --watch 0s", topic).wants(0)
+		s.tm("change run any --all --wait 2m").wants(0)
+		s.send(topic, ids("new", 20))
+		s.until("replaced", "lines %s --once %s", group, effects(group)).wants(2, "at most 20 records below the commit replaced")
+		s.both("why %s", group).wants(0, "REPLACED 20", "--to 100")
+		s.both("lines %s --once --stalled-after 1h", twin).wants(0)
+	})
+}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/tidemark-io/tidemark/internal/ops/attempt"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -142,7 +142,7 @@ func dialError(err error) error {
 
 // From turns an error of internal/ops into one for the user.
 func From(err error) *Error {
-	var tried *attempt.Error
+	var tried *cluster.Error
 	if !errors.As(err, &tried) {
 		return Failed("%w", err)
 	}

@@ -2,6 +2,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -14,13 +15,16 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/console"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
 type options struct {
-	listen       string
-	allowChanges bool
-	registry     []string
-	hosts        []string
+	listen                    string
+	allowChanges              bool
+	registry                  []string
+	hosts                     []string
+	stalledAfter, behindAfter time.Duration
 }
 
 // Command returns the console command. version is shown on the pages.
@@ -42,6 +46,8 @@ func Command(a *app.App, version string) *cobra.Command {
 	f.BoolVar(&o.allowChanges, "allow-changes", false, "let people change settings, reset offsets and send quarantined records back")
 	app.BindRegistry(cmd, &o.registry)
 	f.StringSliceVar(&o.hosts, "host", nil, "`NAME` under which browsers open the pages, beside localhost, this machine's name and IP addresses")
+	f.DurationVar(&o.stalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "time without progress from which a group needs attention, as for \"tidemark lines\"")
+	f.DurationVar(&o.behindAfter, "behind-after", line.DefaultBehindMs*time.Millisecond, "age of the oldest waiting record from which a group that does not catch up is too slow; 0 turns that off")
 	return cmd
 }
 
@@ -63,7 +69,11 @@ func serve(ctx context.Context, a *app.App, cl *kgo.Client, registry *sr.Client,
 	if err != nil {
 		return app.Failed("listen on %s: %w", o.listen, err).Fix("name another with --listen HOST:PORT")
 	}
-	c := console.New(console.Options{Client: cl, Registry: registry, AllowChanges: o.allowChanges, Hosts: o.hosts, Version: version})
+	thresholds := line.Options{StalledMs: o.stalledAfter.Milliseconds(), BehindMs: cmp.Or(o.behindAfter.Milliseconds(), -1)}
+	c := console.New(console.Options{
+		Client: cl, Registry: registry, AllowChanges: o.allowChanges, Hosts: o.hosts, Version: version,
+		Watch: watch.Options{Timeout: a.Timeout, Lines: thresholds},
+	})
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	reading := make(chan struct{})

@@ -2,11 +2,11 @@ package survey
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
@@ -17,21 +17,19 @@ import (
 // It also corrects their age. A stream processor gives its output the timestamps of its
 // input, so the records of a new transaction may look old.
 func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading, lines []line.Line, o line.Options) {
-	var held []cluster.TopicPartition
+	held := map[cluster.TopicPartition]bool{}
 	for i := range lines {
 		if lines[i].Verdict.Has(line.Unstable) {
-			held = append(held, cluster.TopicPartition{Topic: lines[i].Topic, Partition: lines[i].Partition})
+			held[cluster.TopicPartition{Topic: lines[i].Topic, Partition: lines[i].Partition}] = true
 		}
 	}
 	if len(held) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.timeout/3)
-	defer cancel()
-	open, gaps := txns.Read(ctx, s.from, held).Seen()
+	open, gaps := txns.Read(ctx, s.from, slices.Collect(maps.Keys(held))).Seen()
 	for i := range readings {
 		r := &readings[i]
-		if !slices.Contains(held, cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}) {
+		if !held[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] {
 			continue
 		}
 		stable, _ := r.LastStable.Get()
@@ -47,8 +45,9 @@ func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading
 			}
 		case len(gaps) == 0: // it has ended since the offsets were read
 			r.UnstableMs = boundary.At(o.NowMs)
-		case !r.UnstableMs.Present() && lines[i].Verdict.Has(line.Unstable):
-			r.Lacks(cover.Gap{Cause: gaps[0].Cause, What: "age of the open transaction", Why: gaps[0].String()})
+		}
+		if !r.UnstableMs.Present() && len(gaps) > 0 && lines[i].Verdict.Has(line.Unstable) {
+			r.Lacks(gaps[0]) // without an age, it may have been open for hours
 		}
 		lines[i] = line.Judge(*r, o)
 	}

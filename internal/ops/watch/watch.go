@@ -24,7 +24,8 @@ type Options struct {
 	RequestsPerSecond float64
 	// Timeout is that of cluster.New.
 	Timeout time.Duration
-	// Lines are the thresholds of the verdicts. BehindMs too has its default here.
+	// Lines are the thresholds of the verdicts. BehindMs too has its default here, and is off if
+	// it is negative.
 	Lines line.Options
 }
 
@@ -58,7 +59,7 @@ func New(cl *kgo.Client, o Options) *Watcher {
 	if o.RequestsPerSecond <= 0 {
 		o.RequestsPerSecond = 25
 	}
-	if o.Lines.BehindMs <= 0 {
+	if o.Lines.BehindMs == 0 {
 		o.Lines.BehindMs = line.DefaultBehindMs
 	}
 	w := &Watcher{from: cluster.New(cl, o.Timeout), o: o, wake: make(chan struct{}, 1)}
