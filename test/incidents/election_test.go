@@ -59,6 +59,24 @@ func TestElectionIsGuardedByWhatItMayLoseAtMost(t *testing.T) {
 	})
 }
 
+func TestGroupThatHasCommittedLostRecordsIsNotCalledDone(t *testing.T) {
+	onlyInSoak(t)
+	onThree(t, func(s *site) {
+		group, topic := outage(s)
+		s.send(topic, ids("lost", 20))
+		s.consume(group, topic, 20)
+		leaderless(s, topic)
+		s.tm("change plan unclean-election %s --dir elect --sent %[1]s.sent --why test --loss 20 --watch 0s", topic).wants(0)
+		s.tm("change run elect --all --wait 2m").wants(0, "lack 20 committed records, the prediction was 20")
+		s.send(topic, ids("new", 20))
+		s.both("lines %s --once %s", group, effects(group)).wants(2).lacks("everything is read")
+		s.take("after", group, topic)
+		s.both("evidence diff before after").wants(2, "REPLACED 20")
+		s.tm("offsets %s --save position --group %s", topic, group).wants(0)
+		s.both("offsets %s --from position", topic).wants(2, "REPLACED 20")
+	})
+}
+
 func TestElectionOfAReplicaThatHasEverythingPasses(t *testing.T) {
 	onThree(t, func(s *site) {
 		group, topic := outage(s)
@@ -73,5 +91,6 @@ func TestElectionOfAReplicaThatHasEverythingPasses(t *testing.T) {
 			s.take(dir, group, topic)
 			return s.tm("evidence diff before %s", dir).code == 0
 		})
+		s.both("lines %s --once %s", group, effects(group)).wants(0, "everything is read")
 	})
 }

@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-// take saves an evidence of a topic and of a group with its effects.
+// take saves an evidence of a topic and of a group with its effects. The group has no members, and
+// must not count as deserted on a slow machine.
 func (s *site) take(dir, group, topic string) answer {
 	s.t.Helper()
-	return s.tm("evidence take %s --topic %s --group %s %s", dir, topic, group, effects(group))
+	return s.tm("evidence take %s --topic %s --group %s --stalled-after 1h %s", dir, topic, group, effects(group))
 }
 
 // copyFile copies a file in the directory of the commands.

@@ -21,7 +21,6 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -213,13 +212,14 @@ func TestComparisonWaitsForALeader(t *testing.T) {
 	var fake *kfake.Cluster
 	tools, sent := connect(t, "a", func(c *kfake.Cluster) { fake = c }), testkit.WriteFile(t, "sent", []byte(`{"id":"e0"}`))
 	c := runUntil(t, planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Sent: []string{sent}}), tools, staged.Reconcile)
-	fake.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) { // the first request of a comparison
-		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
-		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders", ErrorCode: kerr.LeaderNotAvailable.Code}}
-		return resp, nil, true
+	now, err := Take(t.Context(), &c.Plan, tools)
+	must(t, err)
+	fake.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		return testkit.FailedListing(req.(*kmsg.ListOffsetsRequest), kerr.LeaderNotAvailable), nil, true
 	})
-	w, r := watcher{c: c, t: tools}, &staged.Reading{Now: &evidence.Evidence{}}
-	if err := w.complete(t.Context(), r); err != nil || len(r.Open) != 1 || w.matched {
+	w, r := watcher{c: c, t: tools}, &staged.Reading{Now: now}
+	if err := w.complete(t.Context(), r); err != nil || len(r.Open)+len(r.Unseen) == 0 || w.matched {
 		t.Errorf("%+v %v", r, err)
 	}
 }
