@@ -113,14 +113,18 @@ func TestNewDiskCatchesUpWithTheSameLeader(t *testing.T) {
 // A leader that was replaced without noticing must not commit with the help of a new disk.
 func TestNewDiskDoesNotCountForADeposedLeader(t *testing.T) {
 	withTrio(t, 1, func(t *testing.T, c *trio) {
-		old, _, _ := c.roles()
+		first, _, lost := c.roles()
+		c.crash(lost, 0) // the next leader never hears from it, and cannot tell that it has lost anything
+		c.crash(first, 0)
+		c.open(first)
+		old := c.awaitLeader().opts.NodeID
 		deposed, _ := c.node(old)
 		c.setCut(old, true)
 		ticks := c.ticks[old] // it is paused
 		c.ticks[old] = make(chan time.Time, 10_000)
+		c.open(lost)
 		c.propose("confirmed")
-		leader := c.awaitLeader().opts.NodeID
-		lost := 6 - old - leader
+		leader := 6 - old - lost
 		c.crash(leader, 0)
 		c.crash(lost, 0)
 		c.newDisk(lost)
