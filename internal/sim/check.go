@@ -68,7 +68,8 @@ func (t *topic) checkMetadata(im *image.Image) {
 			clear(t.committed)
 		}
 	}
-	if n := t.oldCopy; n != nil && now.InISR(n.id) {
+	// An old copy is over when a leader has taken the replica in. Its own election proves nothing.
+	if n := t.oldCopy; n != nil && now.InISR(n.id) && len(now.ISR) > 1 {
 		if b, _ := im.Cluster.Broker(n.id); startsIn(b.IncarnationID) > t.oldCopyStarts {
 			t.oldCopy = nil
 		}
