@@ -91,6 +91,11 @@ var sabotages = []sabotage{
 		by: transactions, complaint: "that it has not committed",
 	},
 	{
+		name: "roll at the first fetched offset", file: "storage/log/append.go",
+		right: "err = l.roll(l.end.Load())", wrong: "err = l.roll(set.First)",
+		by: guard{"storage/log", "TestReplicasOnRealLogs"}, complaint: "it was durable up to",
+	},
+	{
 		name: "write a late copy of a marker", file: "storage/producerstate/state.go",
 		right: "ok && e.hasCopyOf(b.Marker)", wrong: "ok && false",
 		by: transactions, complaint: "is torn|has the wrong result",
