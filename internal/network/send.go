@@ -51,7 +51,7 @@ const (
 // take the pages: sendfile passes them on in pieces of 64 KiB, and each piece wakes the
 // receiver. There, copying costs a third to a half less CPU up to 256 KiB
 // (BenchmarkFetchPath), and a third more at 1 MiB, Kafka's default of
-// max.partition.fetch.bytes (bench/NOTES.md).
+// max.partition.fetch.bytes (bench/README.md).
 func choosePath(c *Conn, r wire.Range) (p path, fd uintptr) {
 	if !sendfileSupported || c.raw == nil || r.Len < sendfileMin || c.remote.Addr().IsLoopback() && r.Len < sendfileLoopbackMin {
 		return pathCopy, 0

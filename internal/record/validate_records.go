@@ -159,7 +159,7 @@ type recordCheck struct {
 // check that one. It returns the number of records and their size in bytes.
 //
 // Without this loop, a tenth of a produce request's CPU time was spent on these checks
-// (bench/NOTES.md).
+// (bench/README.md).
 func (c *recordCheck) ordinary(b []byte, i, count int32) (n int32, used int) {
 	if c.appendTimeBatch || c.o.TimestampType != CreateTime {
 		return 0, 0

@@ -1,6 +1,6 @@
 // Command bench measures Tidemark, Apache Kafka, RabbitMQ and the ceiling of this
 // machine, and writes JSON, a table and plots. "make bench" and "make bench-quick" run
-// it. bench/NOTES.md describes the measures.
+// it. bench/README.md describes the measures.
 //
 //	bench [flags]            run
 //	bench render FILE.json   write table and plots of a run again

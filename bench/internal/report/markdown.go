@@ -39,7 +39,7 @@ func (r *Results) Markdown() string {
 		fmt.Fprintf(&b, "- failed: %s\n", f)
 	}
 	b.WriteString("\nMedians of n rounds, measured in turn; a ratio is the median of the rounds' ratios with the smallest and the largest. ")
-	b.WriteString("× Kafka is Tidemark's figure divided by Apache Kafka's. For the ceiling see `bench/NOTES.md`.\n")
+	b.WriteString("× Kafka is Tidemark's figure divided by Apache Kafka's. For the ceiling see `bench/README.md`.\n")
 	for _, row := range r.rows() {
 		r.markdownRow(&b, row)
 	}

@@ -44,7 +44,7 @@ func (r *Results) summary(name string) string {
 		}
 	}
 	fmt.Fprintf(&b, "\nMedians, measured in turn on one machine (%s) on %s, beside Apache Kafka %s. [All results](%s.md), and\n"+
-		"[what is slow and why](bench/NOTES.md). `make bench-quick` measures your machine in eight minutes.\n",
+		"[what is slow and why](docs/performance.md). `make bench-quick` measures your machine in eight minutes.\n",
 		r.Box["CPU"], r.Date.Format("2006-01-02"), strings.Fields(r.Versions["Apache Kafka"] + " ?")[0], name)
 	return b.String()
 }

@@ -10,7 +10,7 @@ import (
 // When a log is fsynced every few appends, the segment reserves disk space ahead of its
 // end. An fdatasync then need not allocate blocks for the new bytes. On ext4 that
 // allocation takes more than a third of the CPU time of a small fsync, and only half as
-// many fsyncs get through (bench/NOTES.md). Logs that are fsynced in large steps gain
+// many fsyncs get through (bench/README.md). Logs that are fsynced in large steps gain
 // nothing and reserve nothing.
 //
 // The space reserved is a quarter of the segment's size, within the bounds below. It is
