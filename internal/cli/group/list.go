@@ -76,10 +76,13 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
 	reading, err := adm.reader.Groups(ctx)
+	groups, gaps := reading.Seen()
+	if err == nil && len(groups) == 0 && len(gaps) > 0 {
+		err = adm.reader.Ping(cmd.Context())
+	}
 	if err != nil {
 		return app.Explain(err, "", "list groups")
 	}
-	groups, gaps := reading.Seen()
 	out := []listed{}
 	table := app.NewTable("GROUP", "TYPE", "STATE", "PROTOCOL TYPE", ">COORDINATOR")
 	for _, g := range groups {

@@ -160,6 +160,13 @@ func (r *Reader) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	return resp, err
 }
 
+// Ping returns an error if none of the brokers that the cluster names answers. That a seed
+// answers says nothing about them.
+func (r *Reader) Ping(ctx context.Context) error {
+	_, _, err := r.anybody(ctx, noTopics())
+	return err
+}
+
 // metadata asks through the client, which has to learn of new brokers too. The client takes
 // another broker for each request.
 func (r *Reader) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
