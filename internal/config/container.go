@@ -51,29 +51,28 @@ func (l *loader) containerListeners() error {
 	return nil
 }
 
-// chooseDirs sets log.dirs if nobody has. Releases up to 0.2.0 did not read KAFKA_LOG_DIRS, and their
-// image did not obey the file, so it also looks for data in the place that they used.
+// defaultDir is the data directory outside a container.
+const defaultDir = "data"
+
+// chooseDirs sets log.dirs if nobody has, or if the node's data is elsewhere (former.go).
 func (l *loader) chooseDirs() error {
-	fallback := "data"
+	fallback := defaultDir
 	if l.inContainer() {
 		fallback = l.containerDir()
 	}
-	key := "log.dirs"
-	if l.unset(key) && !l.unset("log.dir") {
-		key = "log.dir"
-	}
-	named := l.values[key]
-	left := !l.anyFormatted(SplitList(named.value)) && l.anyFormatted([]string{fallback})
-	switch {
-	case l.unset(key):
-		l.put(key, fallback, "")
-	case left && fallback == containerDirs[0] && named.from != fromOwn:
-		l.put("log.dirs", fallback, "")
-		l.warn("%s=%s is not in force: the data of this node is in %s; move it there, or empty %[3]s", key, named.value, fallback)
-	case left && named.from == fromImage:
-		l.warn("%s holds the data of a node, which is not used: %s names %s", fallback, named.origin, named.value)
+	l.dirsOrElse(fallback)
+	l.keepFormerPlaces()
+	byVariable := l.values["log.dirs"].from == fromImage || l.values["log.dir"].from == fromImage
+	if now := l.places(); byVariable && !l.anyFormatted(now.data) && l.anyFormatted([]string{fallback}) {
+		l.warn("%s holds the data of a node, which is not used: log.dirs is %s", fallback, strings.Join(now.data, ","))
 	}
 	return nil
+}
+
+func (l *loader) dirsOrElse(dir string) {
+	if l.unset("log.dir") {
+		l.orElse("log.dirs", dir)
+	}
 }
 
 // containerDir returns the directory that has data, or else the one on which the user has mounted a

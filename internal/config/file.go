@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/magiconair/properties"
 
@@ -32,9 +31,6 @@ func (l *loader) readFile() error {
 		}
 		lineOf[e.key] = e.line
 		l.values[e.key] = given{value: e.value, origin: name, from: fromFile}
-	}
-	if !utf8.Valid(raw) {
-		l.keepGarbledDirs(raw)
 	}
 	return nil
 }
@@ -81,27 +77,6 @@ func loadProperties(text []byte) (*properties.Properties, error) {
 	ld := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	return ld.LoadBytes(text)
 }
-
-// keepGarbledDirs keeps the data directories that releases up to 0.2.0 made for a file in ISO 8859-1.
-// They read such a file as UTF-8, and put U+FFFD into the path for each letter outside ASCII.
-func (l *loader) keepGarbledDirs(raw []byte) {
-	garbled, err := loadProperties(raw)
-	if err != nil {
-		return
-	}
-	for _, key := range dirKeys {
-		g := l.values[key]
-		old, _ := garbled.Get(key)
-		if old != g.value && l.anyFormatted(SplitList(old)) && !l.anyFormatted(SplitList(g.value)) {
-			l.warn("%s is %q, where an earlier release put the data; to use %q, stop the node and rename the directory", key, old, g.value)
-			g.value = old
-			l.values[key] = g
-		}
-	}
-}
-
-// dirKeys are the settings that name data directories.
-var dirKeys = []string{"log.dirs", "log.dir", "metadata.log.dir"}
 
 // literals are what people write into a value as if a shell read it.
 var literals = []struct {

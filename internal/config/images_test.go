@@ -200,7 +200,8 @@ func TestDataGoesToTheVolume(t *testing.T) {
 		{disk{table: mounts("/bitnami"), ours: ""}, inImage, "/data", "the volume at /bitnami/kafka/data is not used"},
 		{disk{ours: ""}, inImage + "KAFKA_LOG_DIRS=/disk", "/data", "log.dirs=/disk is not in force"},
 		{disk{ours: ""}, inImage + "TIDEMARK_LOG_DIRS=/disk", "/disk", ""},
-		{disk{"data/meta.properties": ""}, "KAFKA_LOG_DIRS=/disk", "/disk", "data holds the data of a node, which is not used"},
+		{disk{"data/meta.properties": ""}, "KAFKA_LOG_DIRS=/disk", "data", "log.dirs=/disk is not in force"},
+		{disk{"/tmp/kafka-logs/meta.properties": ""}, inImage + "KAFKA_LOG_DIRS=/disk", "/disk", "/tmp/kafka-logs holds the data of a node, which is not used"},
 	} {
 		c := mustLoad(t, tc.files.with(tc.env))
 		if warnings := strings.Join(c.Warnings, "\n"); c.MetadataDir != tc.want || !strings.Contains(warnings, tc.warning) || tc.warning == "" && warnings != "" {
