@@ -83,6 +83,7 @@ type Broker struct {
 	// unregistered is set when the controller no longer knows this registration (see
 	// rejoin). Only run uses this field.
 	unregistered bool
+	rejoining    bool         // the metadata has shown the id as free since then; only run uses it
 	refusal      kerrors.Code // of the last registration; only run uses it
 	fenced       atomic.Bool
 
@@ -281,11 +282,13 @@ func (b *Broker) join() bool {
 func (b *Broker) rejoin() bool {
 	readOwn := b.opts.MetadataOffset() >= b.Epoch() // first, because an older image has a predecessor
 	incarnation, taken := b.opts.Registration()
+	// An attempt that seemed to fail may have been stored. Only another one brings its epoch.
+	b.rejoining = b.rejoining || readOwn && !taken
 	switch {
 	case readOwn && taken && incarnation != b.opts.IncarnationID:
 		b.opts.OnReplaced()
 		return false
-	case readOwn && !taken && b.register():
+	case b.rejoining && b.register():
 		b.joined()
 		return true
 	}
@@ -297,7 +300,7 @@ func (b *Broker) joined() {
 	b.mu.Lock()
 	b.caughtUp = false
 	b.mu.Unlock()
-	b.unregistered = false
+	b.unregistered, b.rejoining = false, false
 	b.watch(b.Epoch(), func() {
 		b.mu.Lock()
 		b.caughtUp = true

@@ -232,6 +232,36 @@ func TestUnregisteredBrokerRegistersAgain(t *testing.T) {
 	})
 }
 
+// The controller stores the new registration, but the broker gets an error instead of its epoch.
+func TestUnregisteredBrokerRepeatsARegistrationThatSeemedToFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, m := newFakeController(t), newMetadata()
+		controller := &brain{epoch: 5}
+		b, c := newTestBroker(f, m, controller)
+		defer c.Close()
+		c.SetAddress("a:1")
+		m.set(5)
+		b.ReadyToUnfence()
+		b.Start()
+		defer b.Close()
+		<-b.Unfenced()
+		f.setAnswer(func(req kmsg.Request) kmsg.Response {
+			if _, ok := req.(*kmsg.BrokerRegistrationRequest); ok {
+				m.setHolder(b.opts.IncarnationID)
+				m.set(9)
+			}
+			return controller.answer(req)
+		})
+		controller.mu.Lock()
+		controller.epoch, controller.refuse = 9, 1
+		controller.mu.Unlock()
+		time.Sleep(time.Minute)
+		if b.Epoch() != 9 || b.Fenced() {
+			t.Errorf("epoch %d, fenced %v", b.Epoch(), b.Fenced())
+		}
+	})
+}
+
 // The controller would accept its registration, as it does while the successor restarts.
 func TestReplacedBrokerDoesNotTakeItsIDBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
