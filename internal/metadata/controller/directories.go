@@ -70,6 +70,11 @@ func (c *Core) assignDir(p *plan, broker *image.Broker, k types.PartitionKey, di
 	if old, _ := part.Directory(broker.ID); old != dir && !broker.HasOnlineDir(old) && len(part.Replicas) > 1 {
 		// The old directory is gone, so this copy began empty, however the broker stopped.
 		// If it were elected, the other replicas would truncate everything.
+		if !b.elr && part.Leader == recordschema.NoLeader && part.InISR(broker.ID) {
+			// Without ELR it cannot leave the ISR, so only the old directory keeps it from being
+			// elected. The broker reports again after the unclean election of another replica.
+			return kerrors.None
+		}
 		b.uncleanShutdown = []int32{broker.ID}
 		b.forgetLastLeader = slices.Contains(part.LastKnownELR, broker.ID)
 	}
