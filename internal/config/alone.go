@@ -110,6 +110,10 @@ func (l *loader) lowerReplicas() {
 	expectsMore := l.joinable() &&
 		(l.number("default.replication.factor") > 1 || l.number("min.insync.replicas") > 1 || slices.ContainsFunc(l.keys(), l.needsBrokers))
 	for _, t := range internalTopics {
+		if k, _ := Lookup(ScopeBroker, t.replicas); expectsMore && k.InForce && l.unset(t.replicas) && l.hasRole("broker") {
+			l.warn("%s is 3 by default, since other settings ask for several replicas: the topic and its coordinator wait until "+
+				"that many brokers have joined; if there will be fewer, set it to their number", t.replicas)
+		}
 		if t.minISR != "" && l.number(t.replicas) == 1 {
 			l.orElse(t.minISR, "1")
 		}

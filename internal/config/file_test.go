@@ -134,6 +134,9 @@ func TestOnlyControllerLeavesRoomForOtherBrokers(t *testing.T) {
 	}
 	c, _ := load(joinable + "offsets.topic.replication.factor=3")
 	wantWarning(t, c, "wait until that many brokers have joined")
+	c, _ = load(joinable + "min.insync.replicas=2")
+	wantWarning(t, c, "offsets.topic.replication.factor is 3 by default")
+	wantWarning(t, c, "transaction.state.log.replication.factor is 3 by default")
 }
 
 // TestEverySettingOfKafkaIsKnown reads the names that the sources of Apache Kafka 2.8 to 4.4 define.
