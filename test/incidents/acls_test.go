@@ -39,10 +39,10 @@ func TestUserWhoSeesOnlyAPartDecidesNothing(t *testing.T) {
 	t.Log("A group that the user may not describe has 45 records to read.")
 	s.tm(partial+"evidence take hidden --topic %s", orders).wants(3, "groups that the user may not describe")
 	s.tm(partial+"change plan retention %s --dir short --set retention.ms=60000 "+fast, orders).wants(0)
-	s.both(partial+"change run short --all").wants(3, "UNDECIDED.*may not describe")
-	s.tm(all+"change run short --all").wants(2, "at most 45 records that "+shipping)
+	s.both("%s", partial+"change run short --all").wants(3, "UNDECIDED.*may not describe")
+	s.tm("%s", all+"change run short --all").wants(2, "at most 45 records that "+shipping)
 	s.commit(shipping, orders, 1, 50)
-	s.tm(all+"change run short --all --resume read").wants(0, "nothing is missing")
+	s.tm("%s", all+"change run short --all --resume read").wants(0, "nothing is missing")
 
 	t.Log("A transaction runs whose id the user may not describe. Its records look old.")
 	payer := s.client(kgo.TransactionalID(s.name("pay")), kgo.TransactionTimeout(10*time.Minute))
@@ -54,11 +54,11 @@ func TestUserWhoSeesOnlyAPartDecidesNothing(t *testing.T) {
 			k.Allow("oncall", kmsg.ACLResourceTypeCluster, "", kadm.OpAll)
 			k.Allow("oncall", kmsg.ACLResourceTypeTopic, "*", kadm.OpDescribe)
 		}
-		s.both(partial+"txn list").wants(3, debits+"/0 .*UNKNOWN", "transactional ids that the user may not describe").lacks("HANGING|txn abort")
-		s.both(partial + "txn list --ids").wants(3).lacks("no transactional ids")
+		s.both("%s", partial+"txn list").wants(3, debits+"/0 .*UNKNOWN", "transactional ids that the user may not describe").lacks("HANGING|txn abort")
+		s.both("%s", partial+"txn list --ids").wants(3).lacks("no transactional ids")
 		s.tm(partial+"txn abort --partition %s/0 --offset 0 --yes --force", debits).wants(3, "UNDECIDED")
 	}
-	s.both(all+"txn list").wants(0, debits+"/0 .*OPEN")
+	s.both("%s", all+"txn list").wants(0, debits+"/0 .*OPEN")
 	s.must(payer.EndTransaction(t.Context(), kgo.TryCommit))
 	for topic, id := range map[string]string{debits: "debit", credits: "credit"} {
 		s.until("^"+id+"$", all+"consume %s --from start -e --isolation read_committed --layout '%%k\\n'", topic)

@@ -53,7 +53,8 @@ func (c *comparison) checkPosition(ctx context.Context) error {
 	ends, gaps := c.cluster.EpochEnds(ctx, epochs).Seen()
 	for _, p := range points {
 		at, known := p.Next.Get()
-		id, why := logs.Topics[c.Topic].ID, ""
+		id := logs.Topics[c.Topic].ID
+		var why string
 		end, err := logs.Find(logs.HighWatermark, c.Topic, p.Partition)
 		switch epoch, asked := ends[epochOf(p)]; {
 		case !p.TopicID.IsZero() && !id.IsZero() && p.TopicID != id, !slices.Contains(logs.Topics[c.Topic].Partitions, p.Partition):

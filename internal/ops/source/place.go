@@ -1,7 +1,6 @@
 package source
 
 import (
-	"errors"
 	"fmt"
 	"net/url"
 	"path/filepath"
@@ -71,7 +70,7 @@ func Locate(spec string) (Place, error) {
 	case at.label == spec && (!strings.Contains(withoutChoices(spec), ":") || strings.HasPrefix(spec, ".") || strings.HasPrefix(spec, "/")):
 		return located(File, spec)
 	default:
-		err = errors.New("it can be " + Forms)
+		err = fmt.Errorf("it can be %s", Forms)
 	}
 	if err != nil {
 		return Place{}, fmt.Errorf("source %q: %w", at.label, err)

@@ -18,7 +18,7 @@ import (
 // Recovery ends a log at its first damage. Whole batches behind that were either never fsynced,
 // or the disk has lost what came before them. Nothing in the files tells which. So they are
 // kept in a directory beside the partition's, and the owner is told that records may be lost.
-// The directory is named like a stray partition, which Apache Kafka leaves alone too.
+// The directory is named like a stray partition, so that no release serves or removes it.
 
 // StraySuffix ends the name of a partition directory that is out of service and kept.
 const StraySuffix = "-stray"

@@ -94,7 +94,7 @@ func (f *File) checkKeys(keys []string) error {
 			nameless++
 		default:
 			if meant := misspelt(k, names); meant != "" {
-				return fmt.Errorf("%s: there is no such setting; did you mean %s?", k, meant) //nolint:staticcheck // it is a question
+				return fmt.Errorf("%s: there is no such setting; did you mean %s?", k, meant)
 			}
 			f.note("%s is no setting of a Kafka client, and is passed over", k)
 		}

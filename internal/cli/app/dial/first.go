@@ -21,7 +21,7 @@ func (d *Dialer) FirstContact(ctx context.Context, cl *kgo.Client) error {
 	}
 	limit := time.NewTimer(d.timeout)
 	defer limit.Stop()
-	var telling error = context.DeadlineExceeded
+	telling := context.DeadlineExceeded
 	for range seeds {
 		select {
 		case <-ctx.Done():
