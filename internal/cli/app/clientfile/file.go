@@ -116,8 +116,8 @@ func (f *File) note(format string, args ...any) {
 	f.Notes = append(f.Notes, fmt.Sprintf(format, args...))
 }
 
-// hostPort is a host with an optional port, or an IPv6 address with or without brackets.
-var hostPort = pattern.Lazy(`^([\pL\d._-]+|\[[\w:.%-]+\])(:\d{1,5})?$|^[\da-fA-F]*:[\da-fA-F]*:[\da-fA-F:.]*$`)
+// hostPort is a host with an optional port, a port of this machine, or an IPv6 address with or without brackets.
+var hostPort = pattern.Lazy(`^([\pL\d._-]+|\[[\w:.%-]+\])(:\d{1,5})?$|^:\d{1,5}$|^[\da-fA-F]*:[\da-fA-F]*:[\da-fA-F:.]*$`)
 
 // Seeds returns the addresses of a list of brokers. As in Kafka, the name of a protocol or a
 // listener may stand before each, and means nothing.

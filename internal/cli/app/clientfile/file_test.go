@@ -172,6 +172,33 @@ func TestSettingsReachTheClient(t *testing.T) {
 	}
 }
 
+func TestAShortSessionGetsHeartbeatsThatFit(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"session.timeout.ms=1500": 500 * time.Millisecond, "session.timeout.ms=45000": 3 * time.Second,
+		"session.timeout.ms=1500\nheartbeat.interval.ms=900": 900 * time.Millisecond,
+	} {
+		cl, err := kgo.NewClient(mustRead(t, text).Options(Consumer)...)
+		if err != nil {
+			t.Fatalf("%q: %v", text, err)
+		}
+		if got := cl.OptValue(kgo.HeartbeatInterval); got != want {
+			t.Errorf("%q: a heartbeat every %v, want %v", text, got, want)
+		}
+		cl.Close()
+	}
+}
+
+func TestTheLimitOfOneTryDoesNotShortenACommand(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"": 0, "request.timeout.ms=500": 10 * time.Second, "socket.timeout.ms=60000": time.Minute,
+		"request.timeout.ms=30000\ndefault.api.timeout.ms=2000": 2 * time.Second,
+	} {
+		if got := mustRead(t, text).Timeout(); got != want {
+			t.Errorf("%q: a timeout of %v, want %v", text, got, want)
+		}
+	}
+}
+
 // privateServer serves HTTPS with a certificate of ca, and only to clients that have one too.
 func privateServer(t *testing.T, ca *testkit.CA, handle http.HandlerFunc) *httptest.Server {
 	s := httptest.NewUnstartedServer(handle)
@@ -203,8 +230,8 @@ func TestKeysByTheNamesOfLibrdkafka(t *testing.T) {
 }
 
 func TestAddressesOfBrokers(t *testing.T) {
-	got, err := Seeds("PLAINTEXT://a:9092, SASL_SSL://[::1]:9093,b_2,::1,")
-	if want := []string{"a:9092", "[::1]:9093", "b_2", "::1"}; err != nil || !slices.Equal(got, want) {
+	got, err := Seeds("PLAINTEXT://a:9092, SASL_SSL://[::1]:9093,b_2,::1,:9094,")
+	if want := []string{"a:9092", "[::1]:9093", "b_2", "::1", ":9094"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	for list, cause := range map[string]string{"": "no broker", "a:port": "HOST:PORT", `"a:1"`: "HOST:PORT", "a:1 # old": "comment", "ann:hunter2@a:1": "no user"} {

@@ -39,11 +39,15 @@ func size[O kgo.Opt](option func(int32) O) func(int64) kgo.Opt {
 	return func(n int64) kgo.Opt { return option(int32(n)) }
 }
 
+const defaultHeartbeatMs = 3_000
+
 // maxFetchBytes stays below what franz-go reads in one response.
 const maxFetchBytes = 64 << 20
 
 var numbers = []number{
-	{[]string{"default.api.timeout.ms", "request.timeout.ms", "socket.timeout.ms"}, Any, 1, math.MaxInt32, nil},
+	{[]string{"default.api.timeout.ms"}, Any, 1, math.MaxInt32, nil},
+	// Kafka's clients allow this for one try, and then try again. So it never shortens --timeout.
+	{[]string{"request.timeout.ms", "socket.timeout.ms"}, Any, 10_000, math.MaxInt32, nil},
 	{[]string{"metadata.max.age.ms"}, Any, 5_000, 3_600_000, millis(kgo.MetadataMaxAge)},
 	{[]string{"linger.ms", "queue.buffering.max.ms"}, Producer, 0, 1_000, millis(kgo.ProducerLinger)},
 	{[]string{"max.request.size", "message.max.bytes"}, Producer, 1, math.MaxInt32, nil},
@@ -68,6 +72,9 @@ func (f *File) readNumbers() error {
 			return fmt.Errorf("%s: must be a number from 0 up, without a unit", f.s.shown(key))
 		}
 		f.numbers[setting.keys[0]] = int64(min(max(n, float64(setting.least)), float64(setting.most)))
+	}
+	if session := f.numbers["session.timeout.ms"]; session > 0 && f.numbers["heartbeat.interval.ms"] == 0 {
+		f.numbers["heartbeat.interval.ms"] = min(defaultHeartbeatMs, session/3) // franz-go refuses one above the session
 	}
 	return nil
 }
@@ -113,7 +120,7 @@ func (f *File) Value(key string) string {
 
 // Timeout returns how long the file allows for a request, or 0.
 func (f *File) Timeout() time.Duration {
-	return time.Duration(f.numbers["default.api.timeout.ms"]) * time.Millisecond
+	return time.Duration(cmp.Or(f.numbers["default.api.timeout.ms"], f.numbers["request.timeout.ms"])) * time.Millisecond
 }
 
 // Reset returns where a group without a commit begins, as a value of --from, or "".
