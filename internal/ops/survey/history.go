@@ -85,7 +85,7 @@ func (h *history) see(readings []line.Reading, nowMs int64, o line.Options) {
 			s.add(sample{nowMs, committed, end}, known)
 			h.known[key] = s
 		}
-		r.Pace = s.pace(PaceTime(o).Milliseconds())
+		r.Pace = s.pace(o)
 	}
 }
 
@@ -124,15 +124,17 @@ func (s *sighting) add(now sample, known bool) {
 }
 
 // pace returns how the commit and the log end have moved between the samples.
-func (s *sighting) pace(minMs int64) *line.Pace {
-	p := &line.Pace{Cleared: s.last.ms > s.first.ms && s.last.committed >= s.first.end && s.last.committed > s.first.committed}
+func (s *sighting) pace(o line.Options) *line.Pace {
+	// If nothing waited at first, no record has waited for longer than ms, whatever its timestamp says.
+	ms := s.last.ms - s.first.ms
+	p := &line.Pace{Cleared: ms > 0 && s.last.committed >= s.first.end && (s.last.committed > s.first.committed || ms < o.BehindMs)}
 	if s.stillMs != 0 && s.stillMs < s.last.ms {
 		p.StillSinceMs = boundary.At(s.stillMs)
 	}
 	if s.movedMs != 0 {
 		p.MovedMs = boundary.At(s.movedMs)
 	}
-	if ms := s.last.ms - s.first.ms; ms >= minMs {
+	if ms >= PaceTime(o).Milliseconds() {
 		p.Rated = true
 		p.CommittedPerSec = float64(s.last.committed-s.first.committed) / float64(ms) * 1000
 		p.AppendedPerSec = float64(s.last.end-s.first.end) / float64(ms) * 1000

@@ -46,3 +46,25 @@ func TestHistory(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+// TestARecordThatHasJustArrivedIsNotLateHoweverOldItsTimestamp has a partition that was idle at the
+// first reading. At the second, it has a record whose event is an hour old.
+func TestARecordThatHasJustArrivedIsNotLateHoweverOldItsTimestamp(t *testing.T) {
+	const start = int64(1_796_055_153_123)
+	for laterMs, want := range map[int64]bool{10_000: false, 600_000: true} {
+		h := &history{known: map[partition]sighting{}}
+		see := func(nowMs, end int64) line.Verdict {
+			o := line.Options{NowMs: nowMs, BehindMs: line.DefaultBehindMs}
+			readings := []line.Reading{{
+				Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end),
+				Committed: boundary.At(100), UncommittedMs: boundary.At(nowMs - 3_600_000),
+			}}
+			h.see(readings, nowMs, o)
+			return line.Judge(readings[0], o).Verdict
+		}
+		see(start, 100)
+		if got := see(start+laterMs, 101); got.Has(line.TooSlow) != want {
+			t.Errorf("%d ms after the partition was idle: %v", laterMs, got)
+		}
+	}
+}
