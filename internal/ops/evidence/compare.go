@@ -230,6 +230,11 @@ func (c comparison) assignment() Check {
 	unlisted := c.after.Manifest.lacking(listOfTopics)
 	k.lacks("before", c.before.TopicGaps())
 	k.lacks("after", c.after.TopicGaps())
+	for _, name := range c.before.Manifest.Topics {
+		if len(c.before.PartitionsOf(name))+len(c.after.PartitionsOf(name))+len(c.before.GapsOfTopic(name)) == 0 {
+			k.add(Open, "topic %s was asked for, and is in neither evidence", name)
+		}
+	}
 	told := map[string]bool{}
 	for i := range c.before.Partitions {
 		was := &c.before.Partitions[i]

@@ -154,6 +154,23 @@ func TestCompare(t *testing.T) {
 		"topic left out": {func(_, after *Evidence) {
 			after.Partitions, after.Manifest.Topics = nil, []string{"mail"}
 		}, "assignment unknown: orders was left out after\n"},
+		"the names that were asked for are misspelt": {func(before, after *Evidence) {
+			for _, e := range []*Evidence{before, after} {
+				e.Manifest.Topics, e.Manifest.Groups = []string{"orders", "ordres"}, []string{"billing", "biling"}
+				e.Groups = append(e.Groups, survey.View{Group: "biling"})
+			}
+		}, "assignment unknown: topic ordres was asked for, and is in neither evidence\n" +
+			"committed unknown: group biling was asked for, and reads nothing in either evidence\n"},
+		"the same records wait, and the cluster does not tell since when": {func(before, after *Evidence) {
+			commit(before, 1400, 1423, 1400)
+			commit(after, 1400, 1423, 1400)
+			after.Manifest.FromMs = before.Manifest.ToMs + 120_000
+		}, "committed unknown: billing orders/2 may be stalled: records wait, and its commit 1400 is that of 2m0s before\n"},
+		"the group works off its backlog": {func(before, after *Evidence) {
+			commit(before, 1400, 1423, 1400)
+			commit(after, 1401, 1423, 1401)
+			after.Manifest.FromMs = before.Manifest.ToMs + 120_000
+		}, ""},
 		"voters without replicas": {func(_, after *Evidence) { after.Cluster.Quorum.Replicas = nil }, ""},
 		"two in sync are not all": {func(_, after *Evidence) { after.Partitions[0].ISR = []int32{3, 1} }, "in sync finding: orders/2 is UNDER-REPLICATED: {1,3} of {1,2,3}\n"},
 		"commit not read": {func(_, after *Evidence) {

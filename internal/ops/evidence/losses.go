@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -125,6 +127,11 @@ func (c comparison) commits() Check {
 	unread := c.after.GroupGaps()
 	k.lacks("before", c.before.GroupGaps())
 	k.lacks("after", unread)
+	for _, name := range c.before.Manifest.Groups {
+		if c.before.idle(name) && c.after.idle(name) {
+			k.add(Open, "group %s was asked for, and reads nothing in either evidence", name)
+		}
+	}
 	eachLine(c.before, func(l *line.Line) {
 		if !l.Committed.Present() && !l.NoCommit {
 			k.add(Open, "%s: the commit was not read before", lineName(l))
@@ -142,6 +149,9 @@ func (c comparison) commits() Check {
 			if back, known := was.Committed.Minus(is.Committed); known && back > 0 {
 				k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Committed, is.Committed)
 			}
+			if between := c.after.Manifest.FromMs - c.before.Manifest.ToMs; between >= line.DefaultStalledMs && mayBeStalled(was, is) {
+				k.add(Open, "%s may be stalled: records wait, and its commit %v is that of %s before", name, is.Committed, line.Age(boundary.At(between)))
+			}
 		}
 	})
 	c.troubles(&k, func(w line.Word) bool { return w != line.CommitAhead })
@@ -151,6 +161,24 @@ func (c comparison) commits() Check {
 		}
 	})
 	return k
+}
+
+// idle reports whether a group was read and has no line, as if its name were misspelt.
+func (e *Evidence) idle(group string) bool {
+	return slices.ContainsFunc(e.Groups, func(g survey.View) bool { return g.Group == group && g.Error == "" && len(g.Lines) == 0 })
+}
+
+// mayBeStalled reports whether a running group has not moved between two lines although records
+// waited, and the second could not be judged by itself. Apache Kafka does not tell since when a
+// commit stands, so one reading cannot show that a consumer without beacons is stalled.
+func mayBeStalled(was, is *line.Line) bool {
+	if is.StillMs.Present() || is.InFlight != nil || is.State == "" || is.Committed != was.Committed {
+		return false
+	}
+	waited, _ := was.Waiting().Get()
+	waiting, _ := is.Waiting().Get()
+	age, _ := is.CommitAgeMs.Get()
+	return waiting > 0 && (waited > 0 || age >= line.DefaultStalledMs)
 }
 
 func (c comparison) effects() Check {
