@@ -80,12 +80,19 @@ func take(ctx context.Context, p *staged.Plan, t Tools, groups []string) (*evide
 		topics = append(topics, p.New)
 	}
 	now, err := evidence.Take(ctx, evidence.Options{
-		Surveyor: t.Surveyor, Lines: t.Lines, Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why, NoMarks: true,
+		Surveyor: t.Surveyor, Lines: p.Thresholds(t.Lines), Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why, NoMarks: true,
 	})
-	if err == nil && p.Cluster != "" && now.Cluster.ID != p.Cluster {
+	switch {
+	case err != nil:
+		return now, err
+	case p.Cluster != "" && now.Cluster.ID != p.Cluster:
 		return nil, ErrOtherCluster
+	case groups == nil && len(now.GroupGaps()) == 0:
+		ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+		defer cancel()
+		now.MissGroups(t.Cluster.ShareReaders(ctx, p.Topic))
 	}
-	return now, err
+	return now, nil
 }
 
 // Begin saves the state before the first step, unless that was done already.

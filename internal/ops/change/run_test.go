@@ -21,8 +21,10 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -222,4 +224,61 @@ func TestComparisonWaitsForALeader(t *testing.T) {
 	if err := w.complete(t.Context(), r); err != nil || len(r.Open)+len(r.Unseen) == 0 || w.matched {
 		t.Errorf("%+v %v", r, err)
 	}
+}
+
+func TestChangeStopsAtAGroupThatIsTooSlow(t *testing.T) {
+	tools := connect(t, "a")
+	member, err := kgo.NewClient(append(tools.Cluster.Client().Opts(),
+		kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())...)
+	must(t, err)
+	defer member.Close()
+	must(t, member.CommitRecords(t.Context(), member.PollRecords(t.Context(), 1).Records()...))
+	tools.Lines.StalledMs = time.Hour.Milliseconds()
+	dir := planned(t, staged.Plan{
+		Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1"},
+		StopIf: []staged.Condition{{Word: line.TooSlow, AgeMs: 1}},
+	})
+	if c := runUntil(t, dir, tools, ""); !strings.Contains(c.State.Stopped, "TOO-SLOW 4") {
+		t.Errorf("%+v", c.State)
+	}
+}
+
+func TestRetentionIsUndecidedWhileAShareGroupReadsTheTopic(t *testing.T) {
+	for topic, want := range map[string]cover.Outcome{"orders": cover.Undecided, "other": cover.Pass} {
+		tools := connect(t, "a")
+		_, err := kadm.NewClient(tools.Cluster.Client()).CreateTopic(t.Context(), 1, 1, nil, "other")
+		must(t, err)
+		start := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+		start.GroupID = "workers"
+		start.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{}}}}
+		started, err := start.RequestWith(t.Context(), tools.Cluster.Client())
+		must(t, err)
+		must(t, kerr.ErrorForCode(started.ErrorCode))
+
+		risks, err := PreviewRetention(t.Context(), tools.Cluster.Client(), time.Minute, "orders", map[string]string{"retention.ms": "1"})
+		must(t, err)
+		if v := cover.Judge(risks, func(r []staged.Risk) bool { return len(r) > 0 }); v.Outcome() != want {
+			t.Errorf("a share group reads %s: %s, want %s; gaps: %v", topic, v.Outcome(), want, v.Gaps())
+		}
+	}
+}
+
+func TestVerifyDoesNotPassATopicThatIsGone(t *testing.T) {
+	tools := connect(t, "a")
+	c := runUntil(t, planned(t, staged.Plan{Kind: staged.Partitions, To: 2}), tools, "")
+	c.State.SwitchedAtMs -= staged.DefaultRefreshMs
+	adm := kadm.NewClient(tools.Cluster.Client())
+	verify := func(state string, wantGaps int) {
+		t.Helper()
+		if read, err := c.Verify(t.Context(), tools); err != nil || len(read.Gaps()) != wantGaps {
+			t.Errorf("the topic is %s: gaps %v, error %v", state, read.Gaps(), err)
+		}
+	}
+	verify("there", 0)
+	_, err := adm.DeleteTopic(t.Context(), "orders")
+	must(t, err)
+	verify("deleted", 1)
+	_, err = adm.CreateTopic(t.Context(), 2, 1, nil, "orders")
+	must(t, err)
+	verify("created again", 1)
 }

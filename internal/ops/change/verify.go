@@ -52,6 +52,9 @@ func (c *Change) Verify(ctx context.Context, t Tools) (cover.Reading[Routing], e
 		}
 	}
 	spans, gaps := logread.Spans{}, now.GapsOfTopic(c.Plan.Topic)
+	if was, ok := barrier.Of(c.Plan.Topic, 0); ok && len(gaps) == 0 && now.Topic(c.Plan.Topic).ID != was.TopicID {
+		return cover.Of(Routing{}, cover.Gap{Cause: cover.Removed, What: "the records since the switch", Why: c.Plan.Topic + " was deleted"}), nil
+	}
 	for _, at := range now.PartitionsOf(c.Plan.Topic) {
 		from, _ := barrier.Of(at.Topic, at.Partition)
 		first, _ := from.Next.Get()

@@ -1,6 +1,7 @@
 package staged
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -54,6 +55,16 @@ func (c Condition) holds(f line.Finding, l *line.Line) bool {
 	n, _ := f.N.Get()
 	ms, _ := age.Get()
 	return n >= c.N && ms >= c.AgeMs
+}
+
+// Thresholds returns o with what the stop conditions need: without a threshold, no line is TOO-SLOW.
+func (p *Plan) Thresholds(o line.Options) line.Options {
+	for _, c := range p.StopIf {
+		if ms := cmp.Or(c.AgeMs, line.DefaultBehindMs); c.Word == line.TooSlow && (o.BehindMs <= 0 || ms < o.BehindMs) {
+			o.BehindMs = ms
+		}
+	}
+	return o
 }
 
 // always are the verdicts that stop a change without --stop-if: records are lost, or would be.
@@ -132,29 +143,40 @@ func (p *Plan) stop(s *State, r *Reading) string {
 // cut counts the committed records that the logs have lost since the change began, and names the
 // logs that could not be compared.
 func (p *Plan) cut(s *State, r *Reading) (n int64, unread cover.Gaps) {
-	known := map[cluster.TopicPartition]boundary.Point{}
-	for _, points := range [][]boundary.Point{s.Barrier.Points, s.Ends, r.Before.Boundary().Points, s.Reached} { // the last one counts
-		for _, was := range points {
-			if was.Next.Present() {
-				known[cluster.TopicPartition{Topic: was.Topic, Partition: was.Partition}] = was
-			}
+	known := map[cluster.TopicPartition][]boundary.Point{}
+	for _, was := range slices.Concat(r.Before.Boundary().Points, s.Barrier.Points, s.Ends) {
+		if at := (cluster.TopicPartition{Topic: was.Topic, Partition: was.Partition}); was.Next.Present() {
+			known[at] = append(known[at], was)
 		}
+	}
+	for _, was := range s.Reached { // the evidence of an election may be from before an earlier one
+		known[cluster.TopicPartition{Topic: was.Topic, Partition: was.Partition}] = []boundary.Point{was}
 	}
 	for i := range r.Now.Partitions {
 		at := &r.Now.Partitions[i]
-		was, ok := known[at.Place()]
-		lost, compared := was.Next.Minus(at.EndOf(was.LeaderEpoch))
-		switch {
-		case !ok && p.Kind != Unclean && r.Before.Find(at.Topic, at.Partition) != nil: // an election has its prediction
+		ends := known[at.Place()]
+		lost, compared := lacks(at, ends)
+		switch n += lost; {
+		case len(ends) == 0 && p.Kind != Unclean && r.Before.Find(at.Topic, at.Partition) != nil: // an election has its prediction
 			unread = append(unread, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: "its end was not read before the switch"})
-		case !ok || was.Next == boundary.At(0):
 		case !compared:
 			unread = append(unread, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: "its leader epochs were not read"})
-		default:
-			n += max(0, lost)
 		}
 	}
 	return n, unread
+}
+
+// lacks returns the most that a log lacks of its earlier ends, and whether all could be compared.
+func lacks(at *evidence.Partition, ends []boundary.Point) (most int64, compared bool) {
+	compared = true
+	for _, was := range ends {
+		if lost, ok := was.Next.Minus(at.EndOf(was.LeaderEpoch)); ok {
+			most = max(most, lost)
+		} else if was.Next != boundary.At(0) {
+			compared = false
+		}
+	}
+	return most, compared
 }
 
 // verdict returns the first verdict of a group that stops the change, or "". The loss that

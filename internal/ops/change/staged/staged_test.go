@@ -72,6 +72,7 @@ func TestJudge(t *testing.T) {
 		// E2 at offset 101 of P1 is not applied yet, so E3 may not go to P4.
 		{"E2 is not applied yet", Partitions, Drain, func(_ *Plan, s *State, r *Reading) {
 			s.Barrier.Points[1].Next, r.Now.Partitions[1].HighWatermark, r.Now.Groups[0].Lines[1] = at(102), at(102), judged(1, 101, 101, 102)
+			r.Now.Partitions[1].Epochs[0].End = 102
 		}, Waits, "billing orders/1: effect 101, barrier 102"},
 		{"the effects are not known", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[1].Effect = Offset{} }, Open, "its effects are not known"},
 		{"commits count when the plan says so", Partitions, Drain, func(p *Plan, _ *State, r *Reading) {
@@ -117,6 +118,10 @@ func TestJudge(t *testing.T) {
 		{"a log was cut", Retention, Reconcile, func(_ *Plan, _ *State, r *Reading) {
 			r.Now.Partitions[0].Epochs = []evidence.EpochEnd{{Epoch: 5, End: 101}, {Epoch: 4, End: 99}}
 		}, Halt, "CUT 2"},
+		{"records from between the first step and the switch were cut", Retention, Reconcile, func(_ *Plan, s *State, r *Reading) {
+			s.Ends = []boundary.Point{{Topic: "orders", Next: at(150), LeaderEpoch: 4}}
+			r.Now.Partitions[0].Epochs = []evidence.EpochEnd{{Epoch: 5, End: 160}, {Epoch: 4, End: 120}}
+		}, Halt, "CUT 30"},
 		{"a condition of the plan", Retention, Check, func(p *Plan, _ *State, r *Reading) {
 			p.StopIf = []Condition{{Word: line.EffectBehind, N: 5}}
 			r.Now.Groups[0].Lines[0] = line.Judge(line.Reading{Group: "billing", Topic: "orders", HighWatermark: at(101), LastStable: at(101), Committed: at(90), Effect: at(90)}, line.Options{})
