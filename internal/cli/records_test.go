@@ -49,6 +49,7 @@ func TestRecordsGoInAndComeOut(t *testing.T) {
 		for name, test := range map[string]func(shell){
 			"text as people save it": textAsPeopleSaveIt, "bytes that are no text": bytesThatAreNoText,
 			"only the topic limits a record": onlyTheTopicLimitsARecord, "the last N are records": theLastNAreRecords,
+			"a carriage return stays in its record": aCarriageReturnStaysInItsRecord,
 		} {
 			t.Run(name, func(t *testing.T) { test(shell{t, bootstrap}) })
 		}
@@ -73,6 +74,14 @@ func textAsPeopleSaveIt(s shell) {
 	s.run(0, strings.NewReader(`"Z\u00fcrich"`), "produce saved -H from=till")
 	s.prints("consume saved -e --value-has zürich", `"Z\u00fcrich"`+"\n")
 	s.prints("consume saved -e --header-has from=TILL", `"Z\u00fcrich"`+"\n")
+}
+
+// The segments of an HL7 message, for one, end with CR.
+func aCarriageReturnStaysInItsRecord(s shell) {
+	s.run(0, nil, "topic create segments")
+	s.run(0, strings.NewReader("MSH|1\rPID|2"), "produce segments")
+	s.run(0, io.MultiReader(strings.NewReader("MSH|3\rPID"), strings.NewReader("|4\nMSH|5\rPID|6\r\n")), "produce segments")
+	s.prints("consume segments -e --layout [%v]", "[MSH|1\rPID|2][MSH|3\rPID|4][MSH|5\rPID|6]")
 }
 
 func bytesThatAreNoText(s shell) {

@@ -14,6 +14,9 @@ import (
 // CRLF stays as it is. If the lines of a file end with CR alone, as old spreadsheets on a Mac
 // write them, they end with LF here.
 type Reader struct {
+	// KeepCR never takes CR alone for the end of a line. Set it before the first Read.
+	KeepCR bool
+
 	name   string
 	src    io.Reader
 	latin1 bool // let bytes pass that are not UTF-8
@@ -77,7 +80,7 @@ func (r *Reader) check() (err error) {
 		return err
 	}
 	next, _ = r.in.Peek(r.in.Buffered()) // cannot fail
-	if first {
+	if first && !r.KeepCR {
 		r.onlyCR = bytes.IndexByte(next, '\n') < 0 && bytes.IndexByte(next[:len(next)-1], '\r') >= 0
 	}
 	if nul := bytes.IndexByte(next, 0); nul == 0 {

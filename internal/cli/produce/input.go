@@ -92,7 +92,9 @@ func (w *writer) scan(name string, r io.Reader) scanner {
 		s.Buffer(make([]byte, 0, min(64<<10, w.o.maxRecord+1)), w.o.maxRecord+1)
 		return scanner{s.Scan, s.Bytes, s.Err}
 	}
-	l := textfile.NewLines(name, r)
+	text := textfile.NewReader(name, r)
+	text.KeepCR = true // within a record it is data
+	l := textfile.NewLines(name, text)
 	l.MaxBytes, l.KeepBlank = w.o.maxRecord, true
 	return scanner{l.Next, l.Bytes, l.Err}
 }
