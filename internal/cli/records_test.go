@@ -62,7 +62,7 @@ func textAsPeopleSaveIt(s shell) {
 		s.run(0, strings.NewReader(text), "produce saved -k : -H from=shop")
 		s.prints("consume saved -e --from -2 --layout [%k:%v]", "[k:ü][k:]")
 	}
-	for text, cause := range map[string]string{"k:1\nk:M\xfcller\n": "line 2: ", "k:1\n\nlonely\n": "line 3: no separator"} {
+	for text, cause := range map[string]string{"\ufeffk:1\nk:M\xfcller\n": "line 2: ", "k:1\n\nlonely\n": "line 3: no separator"} {
 		f, err := os.Open(testkit.WriteFile(s.t, "orders.txt", []byte(text)))
 		if err != nil {
 			s.t.Fatal(err)
@@ -87,8 +87,11 @@ func aCarriageReturnStaysInItsRecord(s shell) {
 func bytesThatAreNoText(s shell) {
 	const line = "\xff:\x00\xfe\n"
 	s.run(0, nil, "topic create raw")
-	s.refuses(strings.NewReader(line), "produce raw -k :", "--binary")
-	s.run(0, strings.NewReader(line), "produce raw -k : --binary -H h=\xfd")
+	s.refuses(strings.NewReader("\ufeff"+line), "produce raw -k :", "--binary")
+	s.run(0, strings.NewReader(line), "produce raw -k : -H h=\xfd")
+	s.run(0, strings.NewReader("\xff\xfe:a"), "produce raw -k : --binary")
+	s.run(0, strings.NewReader("a\x00:\x00b\x00"), "produce raw -k :")
+	s.prints("consume raw -e --from -2 --layout [%k:%v]", "[\xff\xfe:a][a\x00:\x00b\x00]")
 	got := s.run(0, nil, "consume raw -e --format json")
 	const want = `"key":{"base64":"/w=="},"value":{"base64":"AP4="},"headers":[{"key":"h","value":{"base64":"/Q=="},"value_base64":"/Q=="}],` +
 		`"key_base64":"/w==","value_base64":"AP4="}`

@@ -171,3 +171,19 @@ func (d *fromUTF16) unit() (rune, error) {
 	_, err = d.in.Discard(2)
 	return r, err
 }
+
+// Marked reports whether in begins with a byte order mark or is gzip. Other input may be text, but
+// does not say so. Marked waits for a further byte only while it could belong to a mark.
+func Marked(in *bufio.Reader) bool {
+	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff", "\x1f\x8b\x08"} {
+		for n := 1; ; n++ {
+			if start, _ := in.Peek(n); string(start) != mark[:n] {
+				break
+			}
+			if n == len(mark) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -50,7 +50,7 @@ func Command(a *app.App) *cobra.Command {
 	f.StringVar(&o.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	f.Int32VarP(&o.partition, "partition", "p", -1, "write to this partition; -1 chooses by key, or spreads")
 	f.BoolVar(&o.whole, "whole", false, "each file (or all of the input) is one record")
-	f.BoolVar(&o.binary, "binary", false, "take the bytes of each line as they are; otherwise the input must be text, and is written as UTF-8")
+	f.BoolVar(&o.binary, "binary", false, "take the bytes of each line as they are; otherwise input with a byte order mark, or gzip, is written as UTF-8")
 	f.BoolVar(&o.tombstones, "tombstones", false, "an empty value is null, which deletes the key of a compacted topic")
 	f.BoolVar(&o.create, "create", true, "let the cluster create the topic when it is not there (auto.create.topics.enable)")
 	f.IntVar(&o.maxRecord, "max-record-bytes", 64<<20, "refuse a longer line or file")

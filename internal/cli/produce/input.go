@@ -5,8 +5,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -21,6 +23,7 @@ type writer struct {
 	o       options
 	headers []kgo.RecordHeader
 	c       *counter
+	notText string // where the first line is that is not UTF-8
 }
 
 // errRefused ends the reading after the cluster has refused a record. The counter has the reason.
@@ -34,6 +37,9 @@ func (w *writer) all(a *app.App, files []string) error {
 		if err := w.file(a, name); err != nil {
 			return err
 		}
+	}
+	if w.notText != "" {
+		a.Note("note: %s is not UTF-8 text, and was written as it is; add --binary if that is meant", w.notText)
 	}
 	return nil
 }
@@ -79,15 +85,17 @@ func (w *writer) whole(name string, r io.Reader) error {
 	return w.send(nil, data)
 }
 
-// scanner is a textfile.Lines, or a bufio.Scanner with --binary.
+// scanner is a textfile.Lines or a bufio.Scanner.
 type scanner struct {
 	next  func() bool
 	bytes func() []byte
 	err   func() error
 }
 
-func (w *writer) scan(name string, r io.Reader) scanner {
-	if w.o.binary {
+// scan converts only input that says what it is. Records may hold any bytes, so nothing is guessed.
+func (w *writer) scan(name string, src io.Reader) scanner {
+	r := bufio.NewReader(src)
+	if w.o.binary || !textfile.Marked(r) {
 		s := bufio.NewScanner(r)
 		s.Buffer(make([]byte, 0, min(64<<10, w.o.maxRecord+1)), w.o.maxRecord+1)
 		return scanner{s.Scan, s.Bytes, s.Err}
@@ -104,6 +112,9 @@ func (w *writer) lines(name string, r io.Reader, each func(key, value []byte) er
 	s, separator := w.scan(name, r), []byte(w.o.keySeparator)
 	for line := 1; s.next(); line++ {
 		key, value, ok := []byte(nil), s.bytes(), true
+		if w.notText == "" && !w.o.binary && (!utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0) {
+			w.notText = fmt.Sprintf("%s, line %d", name, line)
+		}
 		if len(separator) > 0 {
 			key, value, ok = bytes.Cut(value, separator)
 		}
@@ -122,12 +133,10 @@ func (w *writer) lines(name string, r io.Reader, each func(key, value []byte) er
 		return nil
 	case errors.Is(err, bufio.ErrTooLong), errors.Is(err, textfile.ErrTooLarge):
 		return app.Failed("%s has a line longer than %d bytes", name, w.o.maxRecord).Fix("raise --max-record-bytes, or use --whole for binary files")
-	case w.o.binary:
-		return app.Failed("read %s: %w", name, err)
 	case errors.Is(err, textfile.ErrNotText):
 		return app.Failed("%w", err).Fix("to write the bytes as they are, add --binary for a record of each line, or --whole for one of all")
 	default:
-		return app.Failed("%w", err)
+		return app.Failed("read %s: %w", name, err)
 	}
 }
 
