@@ -64,9 +64,6 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 	if o.rate <= 0 {
 		return app.Usage("--rate is %v; it must be more than 0", o.rate)
 	}
-	if err := o.check(); err != nil {
-		return err
-	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -85,7 +82,7 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 	}
 	verdict := verdictOfNamed(c)
 	if o.all {
-		verdict = o.verdict(c)
+		verdict = o.verdict(a, c)
 	}
 	todo := quarantine.Change{Redrive: o.redrive, MaxRedrives: o.maxRedrives, Rate: o.rate, Timeout: a.Timeout}
 	steps := c.Plan(records, todo)

@@ -50,9 +50,6 @@ func listCommand(a *app.App) *cobra.Command {
 }
 
 func list(ctx context.Context, a *app.App, topic string, s selection) error {
-	if err := s.check(); err != nil {
-		return err
-	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -72,7 +69,7 @@ func list(ctx context.Context, a *app.App, topic string, s selection) error {
 			entries = append(entries, e)
 		}
 	}
-	verdict := s.verdict(c)
+	verdict := s.verdict(a, c)
 	if a.JSON() {
 		return cmp.Or(a.Emit(struct {
 			Topic   string             `json:"topic"`

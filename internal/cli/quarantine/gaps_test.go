@@ -33,12 +33,12 @@ func TestRecordsThatExpiredUnhandledAreAGap(t *testing.T) {
 	}
 	b.want(0, "drop "+dlq+" 0:0 --yes")
 	expire(1)
-	b.want(0, "list "+dlq, "2 records") // its mark is still there
+	b.want(0, "list "+dlq+" --with-expired", "2 records") // its mark is still there
 	expire(2)
-	b.want(3, "list "+dlq, "key-2", "at most 1 record of "+dlq+": removed by retention")
-	b.want(3, "list "+dlq+" --format json", `"outcome": "UNDECIDED"`, `"cause": "removed"`)
-	b.want(3, "redrive "+dlq+" --all", "would be redriven")
-	b.want(0, "list "+dlq+" --from start", "key-2")
+	b.want(3, "list "+dlq+" --with-expired", "key-2", "at most 1 record of "+dlq+": removed by retention")
+	b.want(3, "list "+dlq+" --with-expired --format json", `"outcome": "UNDECIDED"`, `"cause": "removed"`)
+	b.want(3, "redrive "+dlq+" --all --with-expired", "would be redriven")
+	b.want(0, "list "+dlq, "key-2", "leaves out at most 1 record")
 	b.want(0, "show "+dlq+" 0:2")
 }
 

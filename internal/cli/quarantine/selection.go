@@ -2,13 +2,11 @@ package quarantine
 
 import (
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 )
 
@@ -17,28 +15,25 @@ type selection struct {
 	all    bool
 	origin string
 	reason string
-	from   string
+	// expired is set if the question is also about the records that retention has removed.
+	expired bool
 }
 
 func (s *selection) bind(cmd *cobra.Command, all string) {
 	cmd.Flags().BoolVar(&s.all, "all", false, all)
 	cmd.Flags().StringVar(&s.origin, "origin", "", "only records that came from this `TOPIC`")
 	cmd.Flags().StringVar(&s.reason, "reason", "", "only records whose reason contains this `TEXT`")
-	cmd.Flags().StringVar(&s.from, "from", "", "`start` asks only about the records that the topic still has, and not about those that retention removed")
+	cmd.Flags().BoolVar(&s.expired, "with-expired", false, "ask about the records that retention has removed too; they make the result undecided")
 }
 
-func (s *selection) check() error {
-	if place, _ := moment.ParsePlace(s.from, time.Now()); s.from != "" && place.Kind != moment.Start {
-		return app.Usage("--from is %s; it can only be start", s.from)
-	}
-	return nil
-}
-
-// verdict passes if every record that the selection may be about was seen.
-func (s *selection) verdict(c *quarantine.Contents) cover.Verdict {
+// verdict passes if every record that the selection may be about was seen. Handled records
+// expire too, so those that are gone get only a note unless they were asked about.
+func (s *selection) verdict(a *app.App, c *quarantine.Contents) cover.Verdict {
 	seen := cover.Of(c, c.Unread...).Lacking(c.Unmarked...)
-	if s.from == "" {
+	if s.expired {
 		seen = seen.Lacking(c.Removed...)
+	} else if len(c.Removed) > 0 {
+		a.Note("note: this leaves out %s", c.Removed.String())
 	}
 	return faultless(seen)
 }
@@ -55,7 +50,7 @@ func end(v cover.Verdict) error {
 	}
 	e := app.Undecided(v.Gaps())
 	if v.Gaps()[0].Cause == cover.Removed && e.Hint == "" {
-		return e.Fix("\"tidemark reconcile\" names the events that have no effect; --from start asks only about what is still there")
+		return e.Fix("\"tidemark reconcile\" names the events that have no effect")
 	}
 	return e
 }
