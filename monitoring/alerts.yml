@@ -135,6 +135,13 @@ groups:
         annotations:
           summary: "a transaction of producer {{ $labels.producer_id }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
           description: "No timeout ends it. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
+      - alert: ExporterDown
+        expr: up{job="tidemark-exporter"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the exporter at {{ $labels.instance }} does not answer"
+          description: "No alert can fire about consumer groups meanwhile. The rule expects the job name of docs/monitoring.md."
       - alert: GroupUnreadable
         expr: tidemark_group_verdict{verdict="UNDECIDED"} == 1 or tidemark_survey_ok == 0
         for: 5m

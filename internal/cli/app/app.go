@@ -41,9 +41,10 @@ type App struct {
 	// File is what --command-config says.
 	File clientfile.File
 
-	shared   *pflag.FlagSet // the flags above; nil in tests
-	dialOnce sync.Once
-	dial     *dial.Dialer
+	shared     *pflag.FlagSet // the flags above; nil in tests
+	ownTimeout time.Duration  // Timeout before the client file replaced it, or 0
+	dialOnce   sync.Once
+	dial       *dial.Dialer
 }
 
 // Default values of the shared flags.

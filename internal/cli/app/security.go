@@ -30,7 +30,7 @@ func (a *App) loadSecurity() error {
 			brokers, source = file.Bootstrap, "--command-config "+a.CommandConfig+": bootstrap.servers"
 		}
 		if file.Timeout() > 0 && !a.gave("timeout") {
-			a.Timeout = file.Timeout()
+			a.ownTimeout, a.Timeout = a.Timeout, file.Timeout()
 		}
 	}
 	seeds, err := clientfile.Seeds(brokers)
@@ -39,6 +39,14 @@ func (a *App) loadSecurity() error {
 	}
 	a.Bootstrap = seeds
 	return nil
+}
+
+// KeepTimeoutShort is for a command that somebody else waits for. Its timeout is not longer than
+// the flag's default, whatever the client file says. Call it before the first client is made.
+func (a *App) KeepTimeoutShort() {
+	if a.ownTimeout > 0 {
+		a.Timeout = min(a.Timeout, a.ownTimeout)
+	}
 }
 
 func (a *App) gave(flag string) bool { return a.shared != nil && a.shared.Changed(flag) }

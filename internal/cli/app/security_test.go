@@ -20,6 +20,16 @@ func load(t *testing.T, text string) (*App, error) {
 	return a, a.check()
 }
 
+func TestAClientFileCannotLengthenAShortTimeout(t *testing.T) {
+	a, err := load(t, "request.timeout.ms=60000")
+	if err != nil || a.Timeout != time.Minute {
+		t.Fatalf("a timeout of %v: %v", a.Timeout, err)
+	}
+	if a.KeepTimeoutShort(); a.Timeout != 5*time.Second {
+		t.Errorf("a timeout of %v, want that of the flag", a.Timeout)
+	}
+}
+
 // TestTLSReasons checks that a failed TLS connection is explained, with a hint.
 func TestTLSReasons(t *testing.T) {
 	ca, other := testkit.NewCA(t), testkit.NewCA(t)

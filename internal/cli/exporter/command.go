@@ -39,7 +39,10 @@ func Command(a *app.App) *cobra.Command {
 			"Every scrape reads the cluster. What was not seen has no series, and is counted in tidemark_survey_gaps.",
 		Example: "  tidemark exporter --listen 127.0.0.1:9308\n  tidemark exporter --groups '^billing' --effects postgres://db/app",
 		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), a, o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.KeepTimeoutShort() // a silent broker gets a fifth of it, and Prometheus waits 10 s
+			return run(cmd.Context(), a, o)
+		},
 	}
 	o.BindWithPace(cmd)
 	cmd.Flags().StringVar(&o.listen, "listen", "127.0.0.1:9308", "`HOST:PORT` to serve on")
