@@ -206,15 +206,21 @@ func (p *Plan) verdict(now *evidence.Evidence) string {
 	return ""
 }
 
-// lines returns the lines of the plan's groups in its topic.
+// lines returns the lines of the plan's groups in its topic, unless a group has left it.
 func (p *Plan) lines(now *evidence.Evidence) []*line.Line {
+	return slices.DeleteFunc(p.allLines(now), func(l *line.Line) bool { return l.Left })
+}
+
+// allLines also has the lines of a group whose members all read other topics. Its readers of
+// this one may only be down.
+func (p *Plan) allLines(now *evidence.Evidence) []*line.Line {
 	var out []*line.Line
 	for _, g := range now.Groups {
 		if len(p.Groups) > 0 && !slices.Contains(p.Groups, g.Group) {
 			continue
 		}
 		for i := range g.Lines {
-			if l := &g.Lines[i]; l.Topic == p.Topic && !l.Left {
+			if l := &g.Lines[i]; l.Topic == p.Topic {
 				out = append(out, l)
 			}
 		}

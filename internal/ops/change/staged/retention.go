@@ -132,7 +132,7 @@ func (p *Plan) Limits(r *Reading) Limits {
 
 // Risks returns what the new retention may cost the groups of a plan.
 func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
-	return AtRisk(p.Limits(r), cover.Of(p.lines(r.Now), p.groupGaps(r.Now)...))
+	return AtRisk(p.Limits(r), cover.Of(p.allLines(r.Now), p.groupGaps(r.Now)...))
 }
 
 // expiring checks that a shorter retention deletes no more records than allowed before a

@@ -130,6 +130,10 @@ func TestJudge(t *testing.T) {
 
 		{"retention deletes nothing unread", Retention, Check, nil, Holds, "no group would lose"},
 		{"retention deletes unread records", Retention, Check, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[0] = judged(0, 90, 90, 101) }, Halt, "11 records that billing has not committed"},
+		{"the readers of the topic are down, and other members run", Retention, Check, func(_ *Plan, _ *State, r *Reading) {
+			r.Now.Groups[0].Lines[0] = judged(0, 90, 90, 101)
+			r.Now.Groups[0].Lines[0].Left = true
+		}, Halt, "11 records that billing has not committed"},
 		{"that is allowed", Retention, Check, func(p *Plan, _ *State, r *Reading) {
 			p.Loss, r.Now.Groups[0].Lines[0] = 11, judged(0, 90, 90, 101)
 		}, Holds, ""},
