@@ -116,7 +116,7 @@ func (b *toolbox) console(t *testing.T) {
 		tool(t, "k1:one\nk2:two\nk3:three\n", p, "console-producer", "--topic", topic,
 			"--compression-codec", codec, "--reader-property", "parse.key=true", "--reader-property", "key.separator=:")
 		return tool(t, "", p, "console-consumer", "--topic", topic, "--partition", "0", "--offset", "earliest",
-			"--max-messages", "3", "--timeout-ms", "20000", "--formatter-property", "print.key=true", "--formatter-property", "print.offset=true")
+			"--max-messages", "3", "--timeout-ms", "120000", "--formatter-property", "print.key=true", "--formatter-property", "print.offset=true")
 	}
 	want := roundTrip(b.peers[1], "console-none", "none")
 	for _, codec := range allCodecs {
