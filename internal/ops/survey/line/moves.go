@@ -72,6 +72,9 @@ func (l *Line) move(f Finding) string {
 	case Deserted:
 		return fmt.Sprintf("the group has no members: start the consumer. If it runs, it hangs and has lost its membership: look at its log or a thread dump. If the group is not used any more, delete it (tidemark group delete %s)", words.Shell(l.Group))
 	case TooSlow:
+		if l.NoCommit {
+			return l.unread()
+		}
 		return "the group commits less than is written: make its handlers faster, or add members, up to one for each partition"
 	case Unstable:
 		return l.unstable()
