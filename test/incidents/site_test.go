@@ -179,6 +179,7 @@ func (s *site) cluster() testkit.Cluster {
 func (s *site) kill(node int) {
 	s.cluster().Kill(node)
 	s.down = append(s.down, node)
+	s.adm = kadm.NewClient(s.client()) // the old one may go on dialing a dead coordinator
 }
 
 // up starts a node that was killed.
