@@ -159,6 +159,10 @@ func (s *site) tidy() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	cl, err := kgo.NewClient(s.dial...) // those of the incident may be closed by now
+	s.must(err)
+	defer cl.Close()
+	s.adm = kadm.NewClient(cl)
 	// What stays has a name that no other incident uses.
 	if groups, _ := s.adm.ListGroups(ctx); len(groups) > 0 {
 		_, _ = s.adm.DeleteGroups(ctx, groups.Groups()...)
