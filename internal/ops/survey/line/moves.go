@@ -185,6 +185,9 @@ func (l *Line) unread() string {
 	if l.State == "" && l.Owner == "" && !l.Position.Present() {
 		return "the offsets were committed without joining the group, so the broker knows no consumer: look whether the program runs"
 	}
+	if l.Static && !l.Position.Present() && !l.FetchAgeMs.Present() {
+		return fmt.Sprintf("the cluster does not tell whether the consumer reads. %s is a static member: if its process has ended, the group waits for it until its session.timeout.ms has passed", words.Name(l.Owner))
+	}
 	if still, _ := l.StillMs.Get(); still >= noticedMs {
 		return fmt.Sprintf("no commit has moved for %s: the consumer commits rarely, is slow with the record at %v, or has stopped. Look at its log if it stays so", ageText(still), l.Committed)
 	}
