@@ -71,12 +71,13 @@ func TestC008ExactLimit(t *testing.T) {
 		p.AppendBytes(binary.BigEndian.AppendUint32(nil, uint32(len(r.Body))))
 		r.RespondPayload(p)
 	})
-	s, _ := startServer(t, Options{}, h)
-	c := dial(t, s)
 	f := frame(9, make([]byte, DefaultMaxRequestBytes-12))
 	if got := binary.BigEndian.Uint32(f); got != 104857600 {
 		t.Fatalf("the test's frame is %d bytes", got)
 	}
+	// With the race detector, one copy of so much can take longer than the default deadlines.
+	s, _ := startServer(t, Options{Handshake: testTimeout, Stall: testTimeout}, h)
+	c := dial(t, s)
 	c.Write(f)
 	corr, body := c.receive()
 	if corr != 9 || binary.BigEndian.Uint32(body) != uint32(len(f)-16) {
