@@ -1,15 +1,9 @@
 package config
 
-// brokerSecurityRows are the broker settings of TLS, SASL, tokens and authorization.
+// brokerSecurityRows are the broker settings of TLS and SASL.
 var brokerSecurityRows = []row{
-	{"authorizer.class.name", TypeString, "", readOnly, needsSecurity, noAuthorizer, "Authorizer that decides who may do what. Empty: everybody may do everything."},
 	{"connection.failed.authentication.delay.ms", TypeInt, "100", readOnly, needsSecurity, atLeast(0), "A failed authentication is answered this much later, in ms, to slow down guessing."},
 	{"connections.max.reauth.ms", TypeLong, "0", readOnly, needsSecurity, free, "A SASL session must authenticate again within this time, in ms; 0 never asks."},
-	{"delegation.token.expiry.check.interval.ms", TypeLong, "3600000", readOnly, needsSecurity, atLeast(1), "How often expired delegation tokens are removed, in ms."},
-	{"delegation.token.expiry.time.ms", TypeLong, "86400000", readOnly, needsSecurity, atLeast(1), "A delegation token that is not renewed lives this long, in ms."},
-	{"delegation.token.max.lifetime.ms", TypeLong, "604800000", readOnly, needsSecurity, atLeast(1), "A delegation token lives at most this long, in ms, whatever renewals it gets."},
-	{"delegation.token.secret.key", TypePassword, null, readOnly, needsSecurity, free, "Secret that delegation tokens are signed with; the same on every node."},
-	{"early.start.listeners", TypeList, null, readOnly, needsSecurity, listOf(true), "Listeners that open before the authorizer has loaded its rules."},
 	{"principal.builder.class", TypeClass, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", perBroker, javaOnly, noPrincipalBuilder, "Java class that turns an authenticated connection into a principal."},
 	{"sasl.client.callback.handler.class", TypeClass, null, readOnly, javaOnly, free, "Java class for callbacks of SASL clients."},
 	{"sasl.enabled.mechanisms", TypeList, "GSSAPI", perBroker, needsSecurity, listOf(true), "SASL mechanisms that are served."},
@@ -30,8 +24,6 @@ var brokerSecurityRows = []row{
 	{"sasl.login.refresh.window.jitter", TypeDouble, "0.05", perBroker, needsSecurity, free, "Random share added to the token renewal time."},
 	{"sasl.login.retry.backoff.max.ms", TypeLong, "10000", readOnly, needsSecurity, free, "Longest pause between login attempts, in ms."},
 	{"sasl.login.retry.backoff.ms", TypeLong, "100", readOnly, needsSecurity, free, "First pause between login attempts, in ms."},
-	{"sasl.mechanism.controller.protocol", TypeString, "GSSAPI", readOnly, needsSecurity, free, "SASL mechanism between brokers and controllers."},
-	{"sasl.mechanism.inter.broker.protocol", TypeString, "GSSAPI", perBroker, needsSecurity, free, "SASL mechanism between brokers."},
 	{"sasl.oauthbearer.assertion.algorithm", TypeString, "RS256", readOnly, needsSecurity, oneOfFold("ES256", "RS256"), "Signing algorithm of the client assertion."},
 	{"sasl.oauthbearer.assertion.claim.aud", TypeString, null, readOnly, needsSecurity, free, "Audience claim of the client assertion."},
 	{"sasl.oauthbearer.assertion.claim.exp.seconds", TypeInt, "300", readOnly, needsSecurity, between(0, 86400), "Life of the client assertion, in seconds."},
@@ -60,7 +52,6 @@ var brokerSecurityRows = []row{
 	{"sasl.oauthbearer.token.endpoint.url", TypeString, null, readOnly, needsSecurity, free, "Address that hands out tokens."},
 	{"sasl.server.callback.handler.class", TypeClass, null, readOnly, javaOnly, free, "Java class for callbacks of the SASL server."},
 	{"sasl.server.max.receive.size", TypeInt, "524288", readOnly, needsSecurity, free, "Largest SASL message before a connection is authenticated, in bytes."},
-	{"security.inter.broker.protocol", TypeString, "PLAINTEXT", readOnly, byName, oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"), "Security protocol between brokers, when inter.broker.listener.name is not set. PLAINTEXT and SSL are served."},
 	{"security.providers", TypeString, null, readOnly, javaOnly, noSecurityProvider, "Java security provider classes."},
 	{"ssl.allow.dn.changes", TypeBool, "false", readOnly, byName, free, "Allow a new certificate of a running listener to have another distinguished name."},
 	{"ssl.allow.san.changes", TypeBool, "false", readOnly, byName, free, "Allow a new certificate of a running listener to have other alternative names."},

@@ -89,7 +89,8 @@ func (t *table) sort() {
 
 var (
 	brokerTable = newTable(ScopeBroker, brokerLogRows, brokerNetworkRows, brokerQuorumRows, brokerGroupRows,
-		brokerShareRows, brokerTxnRows, brokerSecurityRows, brokerRemoteRows, brokerMiscRows, twinRows())
+		brokerShareRows, brokerTxnRows, brokerSecurityRows, brokerACLRows, brokerTokenRows, brokerPeerRows,
+		brokerRemoteRows, brokerMiscRows, twinRows())
 	topicTable   = newTopicTable()
 	groupTable   = newGroupTable()
 	metricsTable = newTable(ScopeClientMetrics, clientMetricsRows)

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/principal"
 )
 
 // Conn is one accepted connection, as handlers see it.
@@ -24,6 +26,7 @@ type Conn struct {
 	remote   netip.AddrPort
 	host     string
 	software atomic.Pointer[clientSoftware]
+	identity atomic.Pointer[principal.Identity]
 
 	nc     net.Conn        // requests are read from here: the socket, or TLS on top of it
 	sock   net.Conn        // the socket
@@ -78,6 +81,7 @@ func newConn(s *Server, nc net.Conn, listener string, tlsConf *tls.Config) *Conn
 		remote: addrPortOf(nc.RemoteAddr()), nc: nc, sock: nc, done: make(chan struct{}), acceptedAt: time.Now(), young: true,
 	}
 	c.host = c.remote.Addr().String()
+	c.identity.Store(&principal.Identity{Principal: principal.Anonymous, Address: c.remote, Listener: listener, Encrypted: tlsConf != nil})
 	c.changed.L = &c.mu
 	if tcp, ok := nc.(*net.TCPConn); ok && tlsConf == nil {
 		if raw, err := tcp.SyscallConn(); err == nil {

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net/netip"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/principal"
 )
 
 // Defaults of Options. They differ from Kafka's where noted.
@@ -100,6 +102,10 @@ type Options struct {
 	// PoisonFreed overwrites freed buffers so that tests notice a use after free.
 	PoisonFreed bool
 	descriptors uint64 // the process's limit of descriptors; tests set it
+
+	// OnLogin is told each attempt to log in and its result, on the goroutine of the connection. It must
+	// not block. It may be nil.
+	OnLogin func(principal.Login)
 
 	Observer Observer     // nil: no events are reported
 	Logger   *slog.Logger // nil: slog.Default()

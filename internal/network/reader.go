@@ -55,7 +55,7 @@ func (c *Conn) readLoop() error {
 		if err := c.waitForSlot(n); err != nil {
 			return err
 		}
-		r := &Request{Conn: c}
+		r := &Request{Conn: c, Identity: c.Identity()}
 		if err := c.readRequest(r, n); err != nil {
 			c.forget(r)
 			return c.stoppedOr(err)

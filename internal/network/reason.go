@@ -29,6 +29,7 @@ const (
 	ReasonShutdown         Reason = "shutdown"
 	ReasonTooManyPerIP     Reason = "max_connections_per_ip"
 	ReasonDescriptors      Reason = "descriptors" // the other descriptors are kept for files
+	ReasonRevoked          Reason = "revoked"     // the client's credential is no longer valid
 )
 
 // Reasons returns every Reason, so that telemetry can create its counters in advance.
@@ -37,7 +38,7 @@ func Reasons() []string {
 		ReasonClientClosed, ReasonReadError, ReasonIdle, ReasonHandshakeTimeout, ReasonFrameTimeout,
 		ReasonFrameSize, ReasonBadRequest, ReasonWriteTimeout, ReasonWriteError, ReasonHandler,
 		ReasonPanic, ReasonDrained, ReasonShutdown, ReasonTooManyPerIP, ReasonTLSHandshake, ReasonUnread,
-		ReasonDescriptors, ReasonSlow,
+		ReasonDescriptors, ReasonSlow, ReasonRevoked,
 	}
 	out := make([]string, len(all))
 	for i, r := range all {

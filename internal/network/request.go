@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
@@ -45,6 +46,9 @@ type Request struct {
 	Body []byte
 	// Conn is the connection that sent the request.
 	Conn *Conn
+	// Identity is who the client was when the request started. It is never nil, and others share what it
+	// points to. A handler that acts for somebody else replaces the pointer.
+	Identity *principal.Identity
 	// ReceivedAt is when the last byte of the frame arrived.
 	ReceivedAt time.Time
 	// Code is the error code under which the request is counted. A handler may set it

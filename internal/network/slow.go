@@ -69,14 +69,8 @@ func (s *Server) shedSlow() {
 
 // arriving returns all requests that have arrived in part.
 func (s *Server) arriving() map[*Conn]arrival {
-	s.mu.Lock()
-	conns := make([]*Conn, 0, len(s.conns))
-	for c := range s.conns {
-		conns = append(conns, c)
-	}
-	s.mu.Unlock()
 	out := map[*Conn]arrival{}
-	for _, c := range conns {
+	for _, c := range s.Conns() {
 		c.mu.Lock()
 		if !c.dead && c.arriving.size > 0 {
 			out[c] = c.arriving
