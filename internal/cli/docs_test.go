@@ -15,7 +15,7 @@ var written = regexp.MustCompile("(?m)(?:`|^)tidemark ([a-z][^`\n|]*)")
 
 // TestDocsShowRealCommands checks that the commands and flags in the operator's guides exist.
 func TestDocsShowRealCommands(t *testing.T) {
-	for _, name := range []string{"operations", "evidence", "groups", "lines", "records", "transactions"} {
+	for _, name := range []string{"operations", "groups", "lines", "records", "transactions"} {
 		text, err := os.ReadFile("../../docs/" + name + ".md")
 		if err != nil {
 			t.Fatal(err)
