@@ -29,8 +29,8 @@ var layers = map[string]layer{
 
 	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,
 	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,
-	"internal/coordinator/txnservice": layer2,
-	"internal/purgatory":              layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
+	"internal/coordinator/txnservice": layer2, "internal/audit": layer2,
+	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
 
 	"internal/handlers": layer3, "internal/server": layer3,
 
