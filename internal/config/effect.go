@@ -27,7 +27,7 @@ var (
 	needsStreams   = effect{reason: "waits for streams groups"}
 	needsSecurity  = effect{reason: "waits for SASL and ACLs"}
 	needsTiered    = effect{reason: "waits for tiered storage"}
-	needsQuota     = effect{reason: "waits for quotas on replication and topic changes"}
+	needsQuota     = effect{reason: "waits for quotas on replication"}
 	needsThrottle  = effect{reason: "replication is not throttled, so a new throttle is refused"}
 	needsDirMoves  = effect{reason: "waits for moving replicas between data directories"}
 	needsTelemetry = effect{reason: "waits for client metrics"}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/scram"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -22,6 +23,8 @@ type Format struct {
 	InitialControllers []InitialController
 	// NewCluster, our own, says that no controller has ever had metadata of this cluster.
 	NewCluster bool
+	// Users can log in from the first start of the cluster.
+	Users []scram.Credential
 }
 
 var clusterID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)

@@ -55,13 +55,17 @@ type ConsumerGroupsConfig struct {
 
 // ControllerConfig is the type of ServerConfig.Controller.
 type ControllerConfig struct {
-	AutoRebalance                 bool  // auto.leader.rebalance.enable
-	SessionTimeoutMs              int64 // broker.session.timeout.ms
-	ReplicationFactor             int   // default.replication.factor
-	ImbalanceCheckIntervalSeconds int64 // leader.imbalance.check.interval.seconds
-	MaxIdleIntervalMs             int64 // metadata.max.idle.interval.ms
-	NumPartitions                 int   // num.partitions
-	UncleanElectionIntervalMs     int64 // unclean.leader.election.interval.ms
+	AutoRebalance                 bool   // auto.leader.rebalance.enable
+	SessionTimeoutMs              int64  // broker.session.timeout.ms
+	ReplicationFactor             int    // default.replication.factor
+	TokenCheckIntervalMs          int64  // delegation.token.expiry.check.interval.ms
+	TokenExpiryMs                 int64  // delegation.token.expiry.time.ms
+	TokenMaxLifetimeMs            int64  // delegation.token.max.lifetime.ms
+	TokenSecret                   string // delegation.token.secret.key
+	ImbalanceCheckIntervalSeconds int64  // leader.imbalance.check.interval.seconds
+	MaxIdleIntervalMs             int64  // metadata.max.idle.interval.ms
+	NumPartitions                 int    // num.partitions
+	UncleanElectionIntervalMs     int64  // unclean.leader.election.interval.ms
 }
 
 // LifecycleConfig is the type of ServerConfig.Lifecycle.
@@ -125,8 +129,10 @@ type QuorumConfig struct {
 
 // QuotasConfig is the type of ServerConfig.Quotas.
 type QuotasConfig struct {
-	Samples       int // quota.window.num
-	SampleSeconds int // quota.window.size.seconds
+	MutationSamples       int // controller.quota.window.num
+	MutationSampleSeconds int // controller.quota.window.size.seconds
+	Samples               int // quota.window.num
+	SampleSeconds         int // quota.window.size.seconds
 }
 
 // ReplicaConfig is the type of ServerConfig.Replica.

@@ -112,7 +112,7 @@ func (c *Controller) deleteTopics(ctx context.Context, r *network.Request, req *
 		return c.door.refuse(req, kerrors.TopicDeletionDisabled)
 	}
 	return submit(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[*kmsg.DeleteTopicsResponse] {
-		return core.DeleteTopics(req)
+		return core.DeleteTopics(req, nil)
 	})
 }
 

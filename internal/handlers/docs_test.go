@@ -59,7 +59,7 @@ Some are served in part:
 - There is no authorizer, so DescribeAcls, CreateAcls and DeleteAcls answer SECURITY_DISABLED, as Kafka does without one.
 - AlterReplicaLogDirs succeeds for the directory that a replica is in. It moves none, and answers
   INVALID_REPLICA_ASSIGNMENT for another directory of the broker.
-- AlterClientQuotas refuses controller_mutation_rate and quotas for addresses, which nothing would enforce.
+- AlterClientQuotas takes addresses, but no host names.
 - The requests that change settings refuse [replication throttles](configuration.md#what-is-refused).
 `)
 	return w.String()

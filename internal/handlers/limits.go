@@ -79,6 +79,10 @@ func named(req any) (n int) {
 		}
 	case *kmsg.CreatePartitionsRequest:
 		return len(req.Topics)
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		return len(req.Deletions) + len(req.Upsertions)
+	case *kmsg.DescribeUserSCRAMCredentialsRequest:
+		return len(req.Users)
 	case *kmsg.AlterClientQuotasRequest:
 		for _, e := range req.Entries {
 			n += max(1, len(e.Entity))

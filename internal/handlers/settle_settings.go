@@ -15,7 +15,7 @@ import (
 // client can replace it before this broker has seen it.
 const settingsSettleTimeout = 2 * time.Second
 
-// settleSettings waits until this broker's metadata shows the changes of settings or quotas that resp
+// settleSettings waits until this broker's metadata shows the changes of settings, quotas or users that resp
 // reports, so that the client's next description has them.
 func (b *Broker) settleSettings(ctx context.Context, req kmsg.Request, resp kmsg.Response) {
 	var checks []func(*image.Image) bool
@@ -26,6 +26,8 @@ func (b *Broker) settleSettings(ctx context.Context, req kmsg.Request, resp kmsg
 		checks = changedConfigs(req, resp.(*kmsg.IncrementalAlterConfigsResponse))
 	case *kmsg.AlterClientQuotasRequest:
 		checks = changedQuotas(req, resp.(*kmsg.AlterClientQuotasResponse))
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		checks = changedUsers(req, resp.(*kmsg.AlterUserSCRAMCredentialsResponse))
 	}
 	ctx, cancel := context.WithTimeout(ctx, settingsSettleTimeout)
 	defer cancel()

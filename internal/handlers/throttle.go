@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,10 +12,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/quota"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
-
-// anonymous is the user of every connection until clients can log in.
-const anonymous = "ANONYMOUS"
 
 // Quotas applies the client quotas of the cluster metadata. Without any, a request costs
 // one atomic read.
@@ -48,8 +47,50 @@ func (q *Quotas) burst(r *network.Request) int32 {
 	return q.core.Burst(quota.Fetch, clientOf(r))
 }
 
+// Connect counts a new connection. If its address is above its quota, Connect returns how long
+// to hold the connection before closing it.
+func (q *Quotas) Connect(from netip.Addr) time.Duration {
+	if !q.any.Load() {
+		return 0
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return time.Duration(q.core.Connect(q.nowMs(), from)) * time.Millisecond
+}
+
+// mutations is what one request takes from its client's controller_mutation_rate.
+type mutations struct {
+	q         *Quotas
+	who       quota.Client
+	refusable bool // the request's version knows THROTTLING_QUOTA_EXCEEDED
+	pauseMs   atomic.Int64
+}
+
+func (q *Quotas) mutations(r *network.Request, refusableSince int16) *mutations {
+	return &mutations{q: q, who: clientOf(r), refusable: r.Header.Version >= refusableSince}
+}
+
+// admit is a controller.MutationQuota. Internal topics are free, or a small default quota would
+// keep groups and transactions from starting.
+func (m *mutations) admit(topic string, partitions int) bool {
+	if m.q == nil || !m.q.any.Load() || types.IsInternalTopic(topic) {
+		return true
+	}
+	m.q.mu.Lock()
+	defer m.q.mu.Unlock()
+	pauseMs, ok := m.q.core.Mutate(m.q.nowMs(), m.who, partitions, m.refusable)
+	m.pauseMs.Store(pauseMs)
+	return ok
+}
+
+// told returns resp with the pause in it. The broker that has forwarded the request enforces it.
+func (m *mutations) told(resp kmsg.Response) kmsg.Response {
+	resp.(kmsg.SetThrottleResponse).SetThrottle(int32(m.pauseMs.Load()))
+	return resp
+}
+
 func clientOf(r *network.Request) quota.Client {
-	return quota.Client{User: anonymous, ClientID: r.Header.ClientID}
+	return quota.Client{User: r.Identity.Principal.Name, ClientID: r.Header.ClientID}
 }
 
 // use is what a request takes from a quota besides processor time.

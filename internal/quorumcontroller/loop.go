@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -71,6 +72,7 @@ type loop struct {
 	inTxn       bool  // the committed log ends inside a transaction
 	lastWriteMs int64 // when records were last proposed
 	nextTimerMs int64 // do not run the core's timer before this time
+	nextSweepMs int64 // when expired delegation tokens are removed next
 }
 
 // waiter is a command whose answer waits until offset is committed. Waiters are sorted by
@@ -382,6 +384,7 @@ func (s *Shell) runTimers() time.Duration {
 		}
 		l.nextTimerMs = now + retryMs
 	}
+	s.sweepTokens(now)
 	if idle := s.opts.Core.Config.MaxIdleIntervalMs; idle > 0 && l.core != nil && now-l.lastWriteMs >= idle {
 		l.lastWriteMs = now // set even if this fails, or the loop would spin
 		err := s.internal("no-op", func(*controller.Core, Input) ([]recordschema.MetadataRecord, bool) {
@@ -392,6 +395,25 @@ func (s *Shell) runTimers() time.Duration {
 		}
 	}
 	return time.Duration(s.nextDue(now)-now) * time.Millisecond
+}
+
+// sweepTokens removes expired delegation tokens if that is due. No login depends on it.
+func (s *Shell) sweepTokens(now int64) {
+	l := &s.loop
+	if l.core == nil || s.opts.Core.Config.TokenSecret == "" || now < l.nextSweepMs {
+		return
+	}
+	l.nextSweepMs = now + min(s.opts.Core.Config.TokenCheckIntervalMs, math.MaxInt32)
+	err := s.internal("token expiry", func(c *controller.Core, _ Input) ([]recordschema.MetadataRecord, bool) {
+		records := c.SweepTokens(time.Now().UnixMilli())
+		if len(records) > 0 {
+			l.nextSweepMs = now + retryMs // there may be more
+		}
+		return records, false
+	})
+	if err != nil {
+		s.log.Debug("expired tokens not removed", "err", err)
+	}
 }
 
 // timerDue returns when the core's timer should run next, and false if it need not.
@@ -414,6 +436,9 @@ func (s *Shell) nextDue(now int64) int64 {
 	}
 	if idle := s.opts.Core.Config.MaxIdleIntervalMs; idle > 0 && s.loop.core != nil {
 		next = min(next, s.loop.lastWriteMs+idle)
+	}
+	if s.opts.Core.Config.TokenSecret != "" && s.loop.core != nil {
+		next = min(next, s.loop.nextSweepMs)
 	}
 	return max(next, now+1)
 }

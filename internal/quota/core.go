@@ -2,6 +2,7 @@ package quota
 
 import (
 	"math"
+	"net/netip"
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
@@ -71,6 +72,9 @@ func (c *Core) Record(nowMs int64, k Kind, who Client, amount float64) int64 {
 		return 0
 	}
 	windowMs := float64(c.windowMs())
+	if k == Mutation { // Kafka's TokenBucket counts all samples
+		windowMs = float64(c.opts.MutationSamples) * float64(c.opts.MutationSampleSeconds) * 1000
+	}
 	if !(limit > 0) {
 		return int64(windowMs) // nothing is allowed, but every pause must end
 	}
@@ -85,6 +89,34 @@ func (c *Core) Record(nowMs int64, k Kind, who Client, amount float64) int64 {
 		pauseMs = min(pauseMs, float64(c.sampleMs()))
 	}
 	return int64(min(max(math.Ceil(pauseMs), 0), math.MaxInt32))
+}
+
+// Mutate counts partitions that a client creates or deletes (KIP-599). A client that can be told
+// to try again is refused while it is above its quota, and pauseMs is then how long that lasts.
+// Any other is never refused, and pauses afterwards.
+func (c *Core) Mutate(nowMs int64, who Client, partitions int, refusable bool) (pauseMs int64, ok bool) {
+	if !refusable {
+		return c.Record(nowMs, Mutation, who, float64(partitions)), true
+	}
+	if pauseMs = c.Record(nowMs, Mutation, who, 0); pauseMs > 0 {
+		return pauseMs, false
+	}
+	c.Record(nowMs, Mutation, who, float64(partitions))
+	return 0, true
+}
+
+// Connect counts a new connection from an address (KIP-612). If the address is above its quota,
+// the connection does not count, and holdMs is how long to wait before closing it, so that the
+// client does not come back at once.
+func (c *Core) Connect(nowMs int64, from netip.Addr) (holdMs int64) {
+	if len(c.limits[Connection]) == 0 {
+		return 0
+	}
+	who := Client{User: from.Unmap().WithZone("").String()}
+	if holdMs = c.Record(nowMs, Connection, who, 1); holdMs > 0 {
+		c.Record(nowMs, Connection, who, -1)
+	}
+	return min(holdMs, c.sampleMs())
 }
 
 // Burst returns the most that a client should use of a quota at once: what it may use in a

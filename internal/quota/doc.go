@@ -12,6 +12,9 @@
 // The most specific one counts (see limits.find). Clients that a quota covers as a whole,
 // such as all clients of a user, share it.
 //
+// Changes of topics (KIP-599) and the connections of an address (KIP-612) are measured in the
+// same way, but refused instead of delayed: see Mutate and Connect.
+//
 // Invariants:
 //   - A client without a quota is never measured.
 //   - In the long run, a client that obeys the pauses uses no more than its quota.

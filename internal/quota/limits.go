@@ -7,14 +7,16 @@ type Kind int8
 
 // Kinds of quotas.
 const (
-	Produce Kind = iota // bytes of Produce requests a second
-	Fetch               // bytes of Fetch responses a second
-	Request             // percent of one processor
+	Produce    Kind = iota // bytes of Produce requests a second
+	Fetch                  // bytes of Fetch responses a second
+	Request                // percent of one processor
+	Mutation               // partitions created or deleted a second
+	Connection             // new connections of an address a second
 	kinds
 )
 
 // Keys are the names of the quotas, by Kind.
-var Keys = [kinds]string{image.QuotaProduce, image.QuotaFetch, image.QuotaRequest}
+var Keys = [kinds]string{image.QuotaProduce, image.QuotaFetch, image.QuotaRequest, image.QuotaMutations, image.QuotaConnections}
 
 // part is one half of the entity that a quota applies to: a user or a client id. The zero
 // value means that the quota does not look at it.
@@ -23,7 +25,7 @@ type part struct {
 	name string // empty for the default; real names never are
 }
 
-// entity is what a quota applies to.
+// entity is what a quota applies to. For Connection, an address stands in the place of the user.
 type entity struct{ user, client part }
 
 // limits are the quotas of one Kind.
@@ -32,24 +34,9 @@ type limits map[entity]float64
 // limitsOf returns the quotas in the cluster metadata.
 func limitsOf(quotas image.ClientQuotas) (out [kinds]limits) {
 	for q := range quotas.All() {
-		var e entity
-		known := true
-		for _, p := range q.Entity {
-			at := part{set: true}
-			if p.Name != nil {
-				at.name = *p.Name
-			}
-			switch p.Type {
-			case image.QuotaUser:
-				e.user = at
-			case image.QuotaClientID:
-				e.client = at
-			default:
-				known = false
-			}
-		}
+		e, address, known := entityOf(q.Entity)
 		for k, key := range Keys {
-			if v, ok := q.Values[key]; ok && known {
+			if v, ok := q.Values[key]; ok && known && address == (Kind(k) == Connection) {
 				if out[k] == nil {
 					out[k] = limits{}
 				}
@@ -58,6 +45,31 @@ func limitsOf(quotas image.ClientQuotas) (out [kinds]limits) {
 		}
 	}
 	return out
+}
+
+// entityOf converts an entity of the metadata, and tells whether it is an address.
+func entityOf(parts image.QuotaEntity) (e entity, address, known bool) {
+	for _, p := range parts {
+		at := part{set: true}
+		if p.Name != nil {
+			at.name = *p.Name
+		}
+		switch p.Type {
+		case image.QuotaUser:
+			e.user = at
+		case image.QuotaClientID:
+			e.client = at
+		case image.QuotaIP:
+			addr, ok := image.QuotaAddress(at.name)
+			if ok {
+				at.name = addr.String() // one address has many spellings
+			}
+			return entity{user: at}, true, len(parts) == 1 && (ok || p.Name == nil)
+		default:
+			return entity{}, false, false
+		}
+	}
+	return e, false, true
 }
 
 // find returns the quota of a client: the first that exists, from the most specific to the

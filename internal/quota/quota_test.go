@@ -79,7 +79,7 @@ func set(t testing.TB, im *image.Image, args map[string]string) *image.Image {
 		}
 		rec.Entity = append(rec.Entity, e)
 	}
-	for _, key := range append(Keys[:], "connection_creation_rate") {
+	for _, key := range Keys {
 		if v, ok := args[key]; ok {
 			rec.QuotaKey, rec.Remove = key, v == "none"
 			if !rec.Remove {

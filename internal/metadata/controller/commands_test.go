@@ -245,7 +245,7 @@ func parseTopic(line string) kmsg.CreateTopicsRequestTopic {
 }
 
 func (w *world) delete(a args, out *strings.Builder) recs {
-	r := w.core.DeleteTopics(deleteRequest(a.d.Input, id))
+	r := w.core.DeleteTopics(deleteRequest(a.d.Input, id), nil)
 	for _, t := range r.Response.Topics {
 		fmt.Fprintf(out, "%s #%s: %s\n", orNull(t.Topic), idName(t.TopicID), codeLine(t.ErrorCode, t.ErrorMessage))
 	}

@@ -73,6 +73,7 @@ type Core struct {
 	progress      map[int32]*brokerProgress
 	nextUncleanMs int64
 	nextBalanceMs int64
+	tokenSecrets  map[string][]byte // by token id; a cache
 }
 
 // brokerSession identifies one incarnation of a broker.

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/scram"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -58,8 +59,8 @@ func TestDefaultFeatures(t *testing.T) {
 			t.Errorf("%s starts at %d, supported are %+v", name, level, r)
 		}
 	}
-	scram := []*recordschema.UserScramCredentialRecord{{Name: "u"}}
-	if n := len(BootstrapSnapshotRecords(BootstrapInput{Scram: scram})); n != 5 {
+	users := []scram.Credential{{User: "u"}}
+	if n := len(BootstrapSnapshotRecords(BootstrapInput{Scram: users})); n != 5 {
 		t.Errorf("%d records in the bootstrap snapshot, want 5", n)
 	}
 }

@@ -12,12 +12,12 @@ import (
 // DeleteTopics deletes topics by name (v1 to v6) or id (v6, KIP-516). Like
 // ControllerApis.deleteTopics, it refuses a topic that is named more than once. The
 // caller has checked the authorization and delete.topic.enable.
-func (c *Core) DeleteTopics(req *kmsg.DeleteTopicsRequest) Result[*kmsg.DeleteTopicsResponse] {
+func (c *Core) DeleteTopics(req *kmsg.DeleteTopicsRequest, quota MutationQuota) Result[*kmsg.DeleteTopicsResponse] {
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	resp.Version = req.Version
 	d := &topicDeleter{c: c, resp: resp, names: map[string]int{}, ids: map[types.UUID]int{}}
 	d.collect(req)
-	d.resolve()
+	d.resolve(quota)
 	return Result[*kmsg.DeleteTopicsResponse]{Records: d.records, Response: resp, Atomic: true}
 }
 
@@ -79,7 +79,7 @@ func (d *topicDeleter) collect(req *kmsg.DeleteTopicsRequest) {
 	}
 }
 
-func (d *topicDeleter) resolve() {
+func (d *topicDeleter) resolve(quota MutationQuota) {
 	var victims []*image.Topic
 	byID := map[types.UUID]bool{}
 	for _, id := range d.idOrder {
@@ -111,6 +111,10 @@ func (d *topicDeleter) resolve() {
 		}
 	}
 	for _, t := range victims {
+		if err := quota.check(t.Name, len(t.Partitions)); err != nil {
+			d.answer(&t.Name, t.ID, err.Code, err.Message)
+			continue
+		}
 		d.records = append(d.records, &recordschema.RemoveTopicRecord{TopicID: t.ID})
 		d.answer(&t.Name, t.ID, kerrors.None, "")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/scram"
 )
 
 // MetadataVersion is the metadata.version this release writes: 4.3-IV0.
@@ -65,7 +66,7 @@ type BootstrapInput struct {
 	// cluster-level config. 0 means 1.
 	MinISR int
 	// Scram are the credentials given when the data directory was formatted.
-	Scram []*recordschema.UserScramCredentialRecord
+	Scram []scram.Credential
 }
 
 // BootstrapRecords returns the first records of a new metadata log, in a metadata
@@ -93,7 +94,7 @@ func BootstrapSnapshotRecords(in BootstrapInput) []recordschema.MetadataRecord {
 		}
 	}
 	for _, s := range in.Scram {
-		out = append(out, s)
+		out = append(out, credentialRecord(s))
 	}
 	return out
 }

@@ -161,7 +161,7 @@ func (w *world) answer(req kmsg.Request) (kmsg.Response, recs) {
 		r := w.core.CreatePartitions(CreatePartitionsInput{Req: req})
 		return r.Response, r.Records
 	case *kmsg.DeleteTopicsRequest:
-		r := w.core.DeleteTopics(req)
+		r := w.core.DeleteTopics(req, nil)
 		return r.Response, r.Records
 	case *kmsg.IncrementalAlterConfigsRequest:
 		r := w.core.IncrementalAlterConfigs(req)

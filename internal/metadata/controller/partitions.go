@@ -17,6 +17,7 @@ type CreatePartitionsInput struct {
 	Random uint64
 	// NowMs is stored with the new partitions.
 	NowMs int64
+	Quota MutationQuota
 }
 
 // CreatePartitions adds partitions to topics (KIP-195;
@@ -44,7 +45,12 @@ func (c *Core) CreatePartitions(in CreatePartitionsInput) Result[*kmsg.CreatePar
 		default:
 			room := maxPartitionsPerRequest - len(result.Records)
 			records, err := c.growTopic(t, in.Random+uint64(i), room, in.NowMs)
-			result.Records = append(result.Records, records...)
+			if err == nil {
+				err = in.Quota.check(t.Topic, len(records))
+			}
+			if err == nil {
+				result.Records = append(result.Records, records...)
+			}
 			answer(t.Topic, err)
 		}
 	}

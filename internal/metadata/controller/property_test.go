@@ -206,7 +206,7 @@ func (m *machine) stepDelete() recs {
 		rt.Topic = &t.Name
 	}
 	req.Topics = append(req.Topics, rt)
-	return m.core.DeleteTopics(req).Records
+	return m.core.DeleteTopics(req, nil).Records
 }
 
 func (m *machine) stepGrow() recs {

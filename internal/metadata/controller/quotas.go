@@ -2,6 +2,7 @@ package controller
 
 import (
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -76,7 +77,7 @@ func (c *Core) alterQuotas(entity image.QuotaEntity, ops []kmsg.AlterClientQuota
 		rec := &recordschema.ClientQuotaRecord{Entity: entity.Record(), QuotaKey: op.Key, Value: op.Value}
 		if op.Remove {
 			rec.Remove, rec.Value = true, 0
-		} else if err := checkQuota(op.Key, op.Value); err != nil {
+		} else if err := checkQuota(entity, op.Key, op.Value); err != nil {
 			return nil, err
 		}
 		if set != !op.Remove || set && old != op.Value {
@@ -92,10 +93,7 @@ func checkQuotaEntity(entity image.QuotaEntity) *kerrors.Error {
 	}
 	for _, p := range entity {
 		switch {
-		case p.Type == image.QuotaIP:
-			return kerrors.New(kerrors.InvalidRequest, "this release has no quotas for addresses; max.connections.per.ip and "+
-				"max.connection.creation.rate limit connections")
-		case p.Type != image.QuotaUser && p.Type != image.QuotaClientID:
+		case p.Type != image.QuotaUser && p.Type != image.QuotaClientID && p.Type != image.QuotaIP:
 			return kerrors.New(kerrors.InvalidRequest, "Unhandled client quota entity type: %s", p.Type)
 		case p.Name != nil && *p.Name == "":
 			return kerrors.New(kerrors.InvalidRequest, "Empty %s not supported", p.Type)
@@ -104,21 +102,39 @@ func checkQuotaEntity(entity image.QuotaEntity) *kerrors.Error {
 	return nil
 }
 
-// checkQuota checks a new value. Quotas that nothing enforces are refused: whoever sets one
-// relies on it.
-func checkQuota(key string, value float64) *kerrors.Error {
-	switch key {
-	case image.QuotaProduce, image.QuotaFetch, image.QuotaRequest:
-	case "controller_mutation_rate":
-		return kerrors.New(kerrors.InvalidRequest, "this release does not enforce %s", key)
-	default:
-		return kerrors.New(kerrors.InvalidRequest, "Invalid configuration key %s", key)
+// checkQuotaAddress refuses a host name, which Apache Kafka would resolve once, on each broker by
+// itself. A quota that has come from there can still be removed.
+func checkQuotaAddress(entity image.QuotaEntity, ip image.QuotaPart) *kerrors.Error {
+	if len(entity) > 1 {
+		return kerrors.New(kerrors.InvalidRequest, "Invalid quota entity combination, IP entity should not be combined with User or ClientId")
+	}
+	if ip.Name == nil {
+		return nil
+	}
+	if _, ok := image.QuotaAddress(*ip.Name); !ok {
+		return kerrors.New(kerrors.InvalidRequest, "%s is not a valid IP address. Host names are not resolved.", *ip.Name)
+	}
+	return nil
+}
+
+// checkQuota checks a new value.
+func checkQuota(entity image.QuotaEntity, key string, value float64) *kerrors.Error {
+	keys := []string{image.QuotaProduce, image.QuotaFetch, image.QuotaRequest, image.QuotaMutations}
+	if ip, ok := entity.Get(image.QuotaIP); ok {
+		if err := checkQuotaAddress(entity, ip); err != nil {
+			return err
+		}
+		keys = []string{image.QuotaConnections}
 	}
 	switch {
+	case !slices.Contains(keys, key):
+		return kerrors.New(kerrors.InvalidRequest, "Invalid configuration key %s", key)
 	case !(value > 0):
 		return kerrors.New(kerrors.InvalidRequest, "Quota %s must be greater than 0", key)
-	case key == image.QuotaRequest:
+	case key == image.QuotaRequest || key == image.QuotaMutations:
 		return nil
+	case key == image.QuotaConnections && value > math.MaxInt32:
+		return kerrors.New(kerrors.InvalidRequest, "Proposed value for %s is too large for an INT.", key)
 	case value > math.MaxInt64:
 		return kerrors.New(kerrors.InvalidRequest, "Proposed value for %s is too large for a LONG.", key)
 	case value != math.Trunc(value):

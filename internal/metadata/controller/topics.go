@@ -21,6 +21,7 @@ type CreateTopicsInput struct {
 	NewID func() types.UUID
 	// Random seeds replica placement.
 	Random uint64
+	Quota  MutationQuota
 	// Describable reports whether the client may see a topic's configs (v5 on). Nil
 	// allows all topics.
 	Describable func(topic string) bool
@@ -31,7 +32,7 @@ type CreateTopicsInput struct {
 
 // CreateTopics creates topics (ReplicationControlManager.createTopics; KIP-464 for
 // defaults, KIP-525 for configs in the response, KIP-516 for ids). The caller has checked
-// the authorization and, from v6 on, the controller mutation quota.
+// the authorization.
 func (c *Core) CreateTopics(in CreateTopicsInput) Result[*kmsg.CreateTopicsResponse] {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	resp.Version = in.Req.Version
@@ -139,6 +140,9 @@ func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopi
 	}
 	parts, err := tc.assign(t)
 	if err != nil {
+		return createError(t.Topic, err)
+	}
+	if err := tc.in.Quota.check(t.Topic, len(parts)); err != nil {
 		return createError(t.Topic, err)
 	}
 	id, err := tc.newID()

@@ -3,6 +3,7 @@ package image
 import (
 	"iter"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,10 +20,18 @@ const (
 
 // Keys of quotas.
 const (
-	QuotaProduce = "producer_byte_rate"
-	QuotaFetch   = "consumer_byte_rate"
-	QuotaRequest = "request_percentage"
+	QuotaProduce     = "producer_byte_rate"
+	QuotaFetch       = "consumer_byte_rate"
+	QuotaRequest     = "request_percentage"
+	QuotaMutations   = "controller_mutation_rate"
+	QuotaConnections = "connection_creation_rate" // the only one for QuotaIP
 )
+
+// QuotaAddress returns the address that the name of a QuotaIP part stands for.
+func QuotaAddress(name string) (netip.Addr, bool) {
+	addr, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(name, "["), "]"))
+	return addr.Unmap().WithZone(""), err == nil
+}
 
 // QuotaPart is one part of a QuotaEntity. A nil Name means the default.
 type QuotaPart struct {

@@ -57,6 +57,9 @@ func (s Scram) Get(mechanism int8, user string) (*ScramCredential, bool) {
 // All yields the credentials, ordered by mechanism and user.
 func (s Scram) All() iter.Seq[*ScramCredential] { return s.byUser.values() }
 
+// Len returns the number of credentials.
+func (s Scram) Len() int { return s.byUser.len() }
+
 func scramKey(mechanism int8, user string) string { return string([]byte{byte(mechanism)}) + user }
 
 // Token is one delegation token (KIP-48). Times are in ms since 1970.
@@ -70,6 +73,9 @@ type Token struct {
 	ExpirationMs int64
 }
 
+// Expired reports whether the token is no longer valid at a time.
+func (t *Token) Expired(wallMs int64) bool { return min(t.MaxMs, t.ExpirationMs) < wallMs }
+
 // Tokens are all delegation tokens.
 type Tokens struct{ byID tree[string, *Token] }
 
@@ -78,3 +84,6 @@ func (t Tokens) Get(id string) (*Token, bool) { return t.byID.get(id) }
 
 // All yields the tokens in id order.
 func (t Tokens) All() iter.Seq[*Token] { return t.byID.values() }
+
+// Len returns the number of tokens.
+func (t Tokens) Len() int { return t.byID.len() }
