@@ -3,6 +3,7 @@ package quota
 import (
 	"fmt"
 	"math"
+	"net/netip"
 	"strconv"
 	"testing"
 
@@ -19,6 +20,8 @@ import (
 //	quota [user=NAME] [client-id=NAME] KEY=VALUE      * is the default; VALUE "none" removes it
 //	use KIND user=NAME client=NAME amount=N [now=MS]  prints the pause
 //	burst KIND user=NAME client=NAME
+//	mutate user=NAME amount=N [refusable] [now=MS]
+//	connect from=ADDRESS times=N [now=MS]
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		c, im, now := New(config.Defaults().Quotas), image.Empty(), int64(0)
@@ -40,6 +43,18 @@ func TestScripts(t *testing.T) {
 			}
 			if at, ok := args["now"]; ok {
 				now = int64(number(t, at))
+			}
+			switch d.Cmd {
+			case "mutate":
+				_, refusable := args["refusable"]
+				pauseMs, ok := c.Mutate(now, who, int(number(t, args["amount"])), refusable)
+				return fmt.Sprintf("allowed: %t, %d ms\n", ok, pauseMs)
+			case "connect":
+				holds := map[int64]int{}
+				for range int(number(t, args["times"])) {
+					holds[c.Connect(now, netip.MustParseAddr(args["from"]))]++
+				}
+				return fmt.Sprintf("connections by ms held: %v\n", holds)
 			}
 			return fmt.Sprintf("%d ms\n", c.Record(now, kind, who, number(t, args["amount"])))
 		})

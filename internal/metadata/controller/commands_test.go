@@ -30,6 +30,7 @@ func (w *world) run(a args, out *strings.Builder) recs {
 		"alter-partition": w.alterPartition, "elect": w.elect, "assign-dirs": w.assignDirs,
 		"reassign": w.reassign, "reassignments": w.reassignments, "inject": w.inject,
 		"features": w.features, "quotas": w.quotas, "producer-ids": w.producerIDs, "show": w.show,
+		"users": w.users, "token": w.token,
 	}[a.d.Cmd]
 	if !ok {
 		panic(fmt.Sprintf("%s: no command %q", a.d.Pos, a.d.Cmd))
