@@ -26,6 +26,7 @@ func (s *Server) serveAdmin() error {
 		return err
 	}
 	s.admin = telemetry.ServeAdmin(telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, Pages: s.makePages(listener.Addr()), Logger: s.log})
+	s.onRelease(stopLogs, s.admin.Close)
 	return nil
 }
 
@@ -47,15 +48,6 @@ func (s *Server) ready(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// diskTrouble returns an error for each disk that is full or hangs.
-func (s *Server) diskTrouble() error {
-	var errs []error
-	for _, d := range s.fs.Disks() {
-		errs = append(errs, d.Err())
-	}
-	return errors.Join(errs...)
 }
 
 // banner prints the startup screen.

@@ -22,12 +22,12 @@ const (
 // reportDisks tells the controller what it needs to move leaderships away from a bad disk,
 // until ctx ends. That begins when there is another replica that could take over. The first report
 // of the replicas is made at once, so that they can lead as soon as the broker is unfenced.
-func (s *Server) reportDisks(ctx context.Context) {
-	go s.keepReportingReplicas(ctx, s.reportReplicas(ctx))
-	for _, report := range []func(context.Context){s.reportStall, s.declineQuorum} {
+func (b *brokerRole) reportDisks(ctx context.Context) {
+	go b.keepReportingReplicas(ctx, b.reportReplicas(ctx))
+	for _, report := range []func(context.Context){b.reportStall, b.declineQuorum} {
 		go func() {
 			select {
-			case <-s.replicas.Replicated():
+			case <-b.replicas.Replicated():
 			case <-ctx.Done():
 			}
 			for tick := time.Tick(diskReportInterval); ctx.Err() == nil; {
@@ -44,29 +44,31 @@ func (s *Server) reportDisks(ctx context.Context) {
 // reportStall has the broker fenced while one of its disks hangs. Its heartbeats would go on,
 // so it would keep partitions for which it can acknowledge nothing. The same goes for a broker
 // that cannot write metadata: it could be elected and never learn it.
-func (s *Server) reportStall(context.Context) {
-	s.broker.SetStalled(s.node.Starved() || s.diskHangs())
+func (b *brokerRole) reportStall(context.Context) {
+	b.lifecycle.SetStalled(b.node.Starved() || b.diskHangs())
 }
 
-func (s *Server) diskHangs() bool { return slices.ContainsFunc(s.fs.Disks(), (*diskwatch.Disk).Hangs) }
+func (b *brokerRole) diskHangs() bool {
+	return slices.ContainsFunc(b.fs.Disks(), (*diskwatch.Disk).Hangs)
+}
 
 // declineQuorum hands the quorum over if this node was elected while a disk hangs. A new image
 // waits until the replicas have applied the last one, which may need that disk, and a controller
 // cannot begin without the newest image. Raft does not notice if its own disk is another one.
-func (s *Server) declineQuorum(context.Context) {
-	if !s.cfg.IsController || !s.diskHangs() {
+func (b *brokerRole) declineQuorum(context.Context) {
+	if b.controller == nil || !b.diskHangs() {
 		return
 	}
-	if _, active := s.shell.Active(); !active {
-		s.handOver()
+	if _, active := b.controller.shell.Active(); !active {
+		b.handOver()
 	}
 }
 
 // keepReportingReplicas repeats reportReplicas until ctx ends. Without other replicas, nothing new
 // comes up after the start.
-func (s *Server) keepReportingReplicas(ctx context.Context, open []replica.Report) {
+func (b *brokerRole) keepReportingReplicas(ctx context.Context, open []replica.Report) {
 	var waitingSince time.Time
-	for warned := false; ; open = s.reportReplicas(ctx) {
+	for warned := false; ; open = b.reportReplicas(ctx) {
 		i := slices.IndexFunc(open, func(r replica.Report) bool { return r.Candidacy != nil })
 		switch {
 		case i < 0:
@@ -75,19 +77,19 @@ func (s *Server) keepReportingReplicas(ctx context.Context, open []replica.Repor
 			waitingSince = time.Now()
 		case !warned && time.Since(waitingSince) > electionPatience:
 			warned = true
-			s.log.Warn("partitions have no leader: this broker has crashed, and its logs must be compared with those of a second complete replica; "+
+			b.log.Warn("partitions have no leader: this broker has crashed, and its logs must be compared with those of a second complete replica; "+
 				"start one, or if all are gone for good, run an unclean election",
 				"first", open[i].TP.TopicPartition().String(), "completeReplicas", open[i].Candidacy.Complete)
 		}
 		if len(open) == 0 {
 			select {
-			case <-s.replicas.Replicated():
+			case <-b.replicas.Replicated():
 			case <-ctx.Done():
 			}
 		}
 		select {
 		case <-time.After(diskReportInterval):
-		case <-s.replicas.Leaderless():
+		case <-b.replicas.Leaderless():
 		case <-ctx.Done():
 			return
 		}
@@ -96,16 +98,16 @@ func (s *Server) keepReportingReplicas(ctx context.Context, open []replica.Repor
 
 // reportReplicas sends AssignReplicasToDirs, and returns what there was to report. It needs no
 // answer: what the metadata does not show by the next call is sent again.
-func (s *Server) reportReplicas(ctx context.Context) []replica.Report {
-	reports := s.replicas.Reports()
-	for some := range slices.Chunk(reports, maxPartitionsPerRequest) {
+func (b *brokerRole) reportReplicas(ctx context.Context) []replica.Report {
+	reports := b.replicas.Reports()
+	for some := range slices.Chunk(reports, replica.MaxPartitionsPerRequest) {
 		req := dirsRequest(some)
-		req.BrokerID, req.BrokerEpoch = s.cfg.NodeID, s.broker.Epoch()
-		ctx, cancel := context.WithTimeout(ctx, partitionRequestTimeout)
-		_, err := s.isrChannel.Send(ctx, req)
+		req.BrokerID, req.BrokerEpoch = b.cfg.NodeID, b.lifecycle.Epoch()
+		ctx, cancel := context.WithTimeout(ctx, replica.PartitionRequestTimeout)
+		_, err := b.isrChannel.Send(ctx, req)
 		cancel()
 		if err != nil {
-			s.log.Debug("the controller did not take the directories of replicas", "error", err)
+			b.log.Debug("the controller did not take the directories of replicas", "error", err)
 			break
 		}
 	}

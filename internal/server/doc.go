@@ -7,6 +7,10 @@
 // registers with itself over the controller listener, and is unfenced by its own
 // controller.
 //
+// Server has the order of the start, brokerRole and controllerRole have the parts of one role, and
+// base has what both use. A new part gets a field in its role and a function that starts it. That
+// function also says how it stops (onStop) and which metrics it has (collect).
+//
 // Invariants:
 //   - Clients are accepted only after the controller has unfenced this broker.
 //   - A clean stop writes the clean-shutdown marker last.

@@ -20,7 +20,7 @@ import (
 // This only saves time. A machine that fails as a whole breaks no connection, and the
 // timeouts deal with it.
 type failover struct {
-	s               *Server
+	c               *controllerRole
 	voters, brokers *lifecycle.Prober
 
 	connections sync.Map                // the Done channels that a goroutine waits for
@@ -30,31 +30,31 @@ type failover struct {
 // fenceRetry is the time between two attempts to fence a broker during an election.
 const fenceRetry = 10 * time.Millisecond
 
-func newFailover(s *Server) *failover {
-	return &failover{s: s, voters: lifecycle.NewProber(), brokers: lifecycle.NewProber(), met: map[int32]*image.Broker{}}
+func newFailover(c *controllerRole) *failover {
+	return &failover{c: c, voters: lifecycle.NewProber(), brokers: lifecycle.NewProber(), met: map[int32]*image.Broker{}}
 }
 
 // meetBrokers connects once to each other broker whose registration has changed. Every
 // controller does so, because any of them may have to judge the broker later.
 func (f *failover) meetBrokers(_ *image.Delta, im *image.Image) {
 	for b := range im.Cluster.All() {
-		if b.ID != f.s.cfg.NodeID && f.met[b.ID] != b {
+		if b.ID != f.c.cfg.NodeID && f.met[b.ID] != b {
 			f.met[b.ID] = b
-			go f.brokers.Meet(f.s.background, b.ID, f.brokerAddress(b))
+			go f.brokers.Meet(f.c.background, b.ID, f.brokerAddress(b))
 		}
 	}
 }
 
 // heard watches a connection on which a node has spoken.
 func (f *failover) heard(nodeID int32, closed <-chan struct{}) {
-	if nodeID == f.s.cfg.NodeID {
+	if nodeID == f.c.cfg.NodeID {
 		return
 	}
 	if _, watched := f.connections.LoadOrStore(closed, nil); watched {
 		return
 	}
 	go func() {
-		ctx, addr := f.s.background, f.voterAddress(nodeID)
+		ctx, addr := f.c.background, f.voterAddress(nodeID)
 		if addr != "" {
 			go f.voters.Meet(ctx, nodeID, addr)
 		}
@@ -62,7 +62,7 @@ func (f *failover) heard(nodeID int32, closed <-chan struct{}) {
 		f.connections.Delete(closed)
 		go f.checkBroker(nodeID)
 		if f.voters.Gone(ctx, nodeID, addr) {
-			f.s.node.VoterGone(ctx, nodeID)
+			f.c.node.VoterGone(ctx, nodeID)
 		}
 	}()
 }
@@ -73,7 +73,7 @@ func (f *failover) newLeader(l quorum.Leadership) {
 	if !l.IsSelf {
 		return
 	}
-	for b := range f.s.loader.Image().Cluster.All() {
+	for b := range f.c.loader.Image().Cluster.All() {
 		go f.checkBroker(b.ID)
 	}
 }
@@ -83,17 +83,17 @@ func (f *failover) newLeader(l quorum.Leadership) {
 // needs to become active. Probing only after the election would be too late if the process is
 // started again at once.
 func (f *failover) checkBroker(id int32) {
-	s := f.s
-	b, ok := s.loader.Image().Cluster.Broker(id)
-	if !ok || !f.brokers.Gone(s.background, id, f.brokerAddress(b)) {
+	c := f.c
+	b, ok := c.loader.Image().Cluster.Broker(id)
+	if !ok || !f.brokers.Gone(c.background, id, f.brokerAddress(b)) {
 		return
 	}
-	electedBy := time.Now().Add(3 * time.Duration(s.cfg.Quorum.ElectionTimeoutMs) * time.Millisecond)
-	for time.Now().Before(electedBy) || s.node.Status().IsLeader {
-		_, err := quorumcontroller.Submit(s.background, s.shell, "fence a broker that is gone", func(c *controller.Core, _ quorumcontroller.Input) controller.Result[bool] {
-			return c.BrokerGone(id, b.Epoch)
+	electedBy := time.Now().Add(3 * time.Duration(c.cfg.Quorum.ElectionTimeoutMs) * time.Millisecond)
+	for time.Now().Before(electedBy) || c.node.Status().IsLeader {
+		_, err := quorumcontroller.Submit(c.background, c.shell, "fence a broker that is gone", func(core *controller.Core, _ quorumcontroller.Input) controller.Result[bool] {
+			return core.BrokerGone(id, b.Epoch)
 		})
-		if err == nil || s.background.Err() != nil {
+		if err == nil || c.background.Err() != nil {
 			return
 		}
 		time.Sleep(fenceRetry)
@@ -105,12 +105,12 @@ func (f *failover) brokerAddress(b *image.Broker) string {
 	if len(b.Endpoints) == 0 {
 		return ""
 	}
-	i := slices.IndexFunc(b.Endpoints, func(e types.Endpoint) bool { return e.Listener == f.s.cfg.InterBrokerListener })
+	i := slices.IndexFunc(b.Endpoints, func(e types.Endpoint) bool { return e.Listener == f.c.cfg.InterBrokerListener })
 	return address(b.Endpoints[max(i, 0)])
 }
 
 func (f *failover) voterAddress(nodeID int32) string {
-	for _, v := range f.s.node.Status().Voters {
+	for _, v := range f.c.node.Status().Voters {
 		if v.NodeID == nodeID {
 			return v.Address()
 		}

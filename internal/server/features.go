@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/formats"
+	"github.com/tidemark-io/tidemark/internal/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 )
@@ -12,7 +13,7 @@ import (
 // checkFeatures ends the node if the cluster uses a feature that this release does not
 // have. The usual cause is a data directory of an Apache Kafka whose features are all on.
 // The controller would refuse the registration for ever, and the broker would never serve.
-func (s *Server) checkFeatures(_ *image.Delta, im *image.Image) {
+func (s *base) checkFeatures(_ *image.Delta, im *image.Image) {
 	if err := unsupportedFeatures(im.Features); err != nil {
 		s.die(err)
 	}
@@ -38,4 +39,11 @@ func unsupportedFeatures(f image.Features) error {
 	return fmt.Errorf("the cluster uses %s, which this release of Tidemark does not have. All data is as it was. "+
 		"Start Apache Kafka on this data once more, turn it off there, stop Kafka, and start Tidemark again:\n"+
 		"  kafka-features.sh --bootstrap-server HOST:PORT downgrade %s", strings.Join(used, ", "), strings.Join(lower, " "))
+}
+
+func supportedFeatures() (out []lifecycle.FeatureRange) {
+	for name, r := range controller.SupportedFeatures() {
+		out = append(out, lifecycle.FeatureRange{Name: name, Min: r.Min, Max: r.Max})
+	}
+	return out
 }

@@ -11,7 +11,7 @@ import (
 // formatAtFirstStart formats empty directories with the cluster id from the environment, as Kafka's
 // container images do. Directories that are formatted already keep their cluster, and decide that of
 // the others. It returns the id that the directories have or get, or "" if the environment has none.
-func (s *Server) formatAtFirstStart() (clusterID string, err error) {
+func (s *base) formatAtFirstStart() (clusterID string, err error) {
 	if s.cfg.FirstStart == nil {
 		return "", nil
 	}

@@ -24,7 +24,7 @@ func Format(cfg config.ServerConfig, f config.Format) (clusterID string, err err
 	return newServer(cfg, Options{}).format(f)
 }
 
-func (s *Server) format(f config.Format) (clusterID string, err error) {
+func (s *base) format(f config.Format) (clusterID string, err error) {
 	o := logdir.Options{FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, ClusterID: f.ClusterID, Format: true, Random: rand.Reader, Now: time.Now()}
 	var voters []quorum.Voter
 	var own types.UUID
@@ -66,7 +66,7 @@ func (s *Server) format(f config.Format) (clusterID string, err error) {
 
 // distrustNewDisk is for a metadata directory that gets its id from --initial-controllers. A
 // replaced disk gets the same id again, so the id does not show that its replicas are gone.
-func (s *Server) distrustNewDisk() error {
+func (s *base) distrustNewDisk() error {
 	path := s.metadataDir().Path
 	if formatted, err := quorum.IsFormatted(s.fs, path); formatted || err != nil {
 		return err
@@ -74,7 +74,7 @@ func (s *Server) distrustNewDisk() error {
 	return log.MarkIfUnused(s.fs, path)
 }
 
-func (s *Server) formatMetadataLog(voters []quorum.Voter, newCluster bool) error {
+func (s *base) formatMetadataLog(voters []quorum.Voter, newCluster bool) error {
 	return quorum.Format(s.fs, s.metadataDir().Path, quorum.FormatOptions{
 		Voters:     voters,
 		NewCluster: newCluster,
@@ -83,12 +83,12 @@ func (s *Server) formatMetadataLog(voters []quorum.Voter, newCluster bool) error
 	})
 }
 
-func (s *Server) voter(v config.Voter, dir types.UUID) quorum.Voter {
+func (s *base) voter(v config.Voter, dir types.UUID) quorum.Voter {
 	return quorum.Voter{NodeID: v.ID, DirectoryID: dir, Endpoints: []types.Endpoint{{Listener: s.cfg.ControllerListenerNames[0], Host: v.Host, Port: v.Port}}}
 }
 
 // ensureMetadataLog formats the metadata log of a single node, and refuses to for any other.
-func (s *Server) ensureMetadataLog() error {
+func (s *base) ensureMetadataLog() error {
 	dir := s.metadataDir()
 	if s.cfg.Alone {
 		return s.formatMetadataLog([]quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.controllerEndpoints()}}, false)

@@ -16,51 +16,53 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// newGroups returns the group coordinator.
-func (s *Server) newGroups() *groupservice.Service {
-	return groupservice.New(groupservice.Options{
-		Log: s.replicas, Group: s.groupConfig(), Logger: s.log,
-		GroupConfig:         s.configOfGroup,
-		ConsumerProtocolOff: s.consumerProtocolOff,
-		InDoubt:             s.mayBeDeposed, NodeID: s.cfg.NodeID,
+// openGroups prepares the group coordinator.
+func (b *brokerRole) openGroups() {
+	b.groups = groupservice.New(groupservice.Options{
+		Log: b.replicas, Group: b.groupConfig(), Logger: b.log,
+		GroupConfig:         b.configOfGroup,
+		ConsumerProtocolOff: b.consumerProtocolOff,
+		InDoubt:             b.mayBeDeposed, NodeID: b.cfg.NodeID,
 		// Release 0.1.0 was a single node, and voters cannot be added to one.
-		MayHaveStrays: func() bool { return len(s.node.Status().Voters) <= 1 },
+		MayHaveStrays: func() bool { return len(b.node.Status().Voters) <= 1 },
 		Send: func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-			return s.brokers.Try(ctx, broker, req)
+			return b.brokers.Try(ctx, broker, req)
 		},
 		Partitions: func() int {
-			if t, ok := s.loader.Image().Topics.ByName(types.ConsumerOffsetsTopic); ok {
+			if t, ok := b.loader.Image().Topics.ByName(types.ConsumerOffsetsTopic); ok {
 				return len(t.Partitions)
 			}
 			return 0
 		},
 	})
+	b.onStop(stopServices, infallible(b.groups.Close))
+	b.collect(func(m *telemetry.Registry) { m.CollectGroups(b.groupSamples) })
 }
 
 // mayBeDeposed reports whether another replica may lead a partition without this node knowing it.
-func (s *Server) mayBeDeposed(tp types.TopicPartition) bool {
-	t, ok := s.loader.Image().Topics.ByName(tp.Topic)
-	return ok && int(tp.Partition) < len(t.Partitions) && len(t.Partitions[tp.Partition].Replicas) > 1 && !s.loader.Current()
+func (b *brokerRole) mayBeDeposed(tp types.TopicPartition) bool {
+	t, ok := b.loader.Image().Topics.ByName(tp.Topic)
+	return ok && int(tp.Partition) < len(t.Partitions) && len(t.Partitions[tp.Partition].Replicas) > 1 && !b.loader.Current()
 }
 
 // consumerProtocolOff returns why consumer groups (KIP-848) are not served now, or ""
 // if they are (KafkaApis.isConsumerGroupProtocolEnabled). While the protocol is off,
 // the next heartbeat of each member fails, and groups become empty when their members'
 // sessions end.
-func (s *Server) consumerProtocolOff() string {
+func (b *brokerRole) consumerProtocolOff() string {
 	switch {
-	case !s.cfg.ConsumerGroups.Enabled:
+	case !b.cfg.ConsumerGroups.Enabled:
 		return "group.coordinator.rebalance.protocols does not name consumer"
-	case s.loader.Image().Features.Level(image.FeatureGroupVersion) < 1:
+	case b.loader.Image().Features.Level(image.FeatureGroupVersion) < 1:
 		return "the feature group.version is 0; it takes 1 to serve this protocol"
 	}
 	return ""
 }
 
 // groupConfig returns the group coordinator's settings.
-func (s *Server) groupConfig() group.Config {
-	g := group.NewConfig(s.cfg.Sections)
-	if known := s.knownAssignors(g.Consumer.Assignors); len(known) > 0 {
+func (b *brokerRole) groupConfig() group.Config {
+	g := group.NewConfig(b.cfg.Sections)
+	if known := b.knownAssignors(g.Consumer.Assignors); len(known) > 0 {
 		g.Consumer.Assignors = known
 	}
 	return g
@@ -68,29 +70,29 @@ func (s *Server) groupConfig() group.Config {
 
 // knownAssignors returns the assignors that this server has. The others are Java
 // classes, which cannot run here.
-func (s *Server) knownAssignors(names []string) []string {
+func (b *brokerRole) knownAssignors(names []string) []string {
 	var out []string
 	for _, n := range names {
 		if _, ok := assignor.ByName(n); ok {
 			out = append(out, n)
 		} else {
-			s.log.Warn("group.consumer.assignors names an assignor that this server does not have; it is left out", "assignor", n)
+			b.log.Warn("group.consumer.assignors names an assignor that this server does not have; it is left out", "assignor", n)
 		}
 	}
 	return out
 }
 
 // configOfGroup returns the settings of one group on this node.
-func (s *Server) configOfGroup(im *image.Image, id string) consumer.GroupConfig {
-	return consumer.NewGroupConfig(im.Configs.Group(s.cfg.Node, id))
+func (b *brokerRole) configOfGroup(im *image.Image, id string) consumer.GroupConfig {
+	return consumer.NewGroupConfig(im.Configs.Group(b.cfg.Node, id))
 }
 
 // groupSamples returns the metrics of the groups that this node coordinates.
-func (s *Server) groupSamples() iter.Seq[telemetry.GroupSample] {
+func (b *brokerRole) groupSamples() iter.Seq[telemetry.GroupSample] {
 	return func(yield func(telemetry.GroupSample) bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 		defer cancel()
-		for _, g := range s.groups.Samples(ctx) {
+		for _, g := range b.groups.Samples(ctx) {
 			sample := telemetry.GroupSample{
 				Group: g.Group, Type: g.Type, State: g.State, Epoch: g.Epoch, Members: g.Members, Rebalances: g.Rebalances,
 				RebalanceSeconds: seconds(g.RebalanceMs), StoppedSeconds: seconds(g.StoppedMs),

@@ -60,6 +60,7 @@ func (s *Server) makePages(admin net.Addr) http.Handler {
 		}
 	}
 	s.pages = s.opts.Pages(o)
+	s.onRelease(stopOwnClients, infallible(s.pages.Close))
 	return s.pages
 }
 

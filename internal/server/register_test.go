@@ -64,7 +64,7 @@ func TestNothingIsLedBeforeTheRegistration(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if tail, err := s.replicas.Tail(tp); err == nil {
+			if tail, err := s.broker.replicas.Tail(tp); err == nil {
 				t.Errorf("the broker leads in epoch %d before it is registered", tail.LeaderEpoch)
 			}
 		}
@@ -72,7 +72,7 @@ func TestNothingIsLedBeforeTheRegistration(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := s.replicas.Tail(tp); err != nil {
+	if _, err := s.broker.replicas.Tail(tp); err != nil {
 		t.Errorf("the broker leads nothing after it is registered: %v", err)
 	}
 	if err := s.stop(); err != nil {
@@ -105,7 +105,7 @@ func TestDirectoryFailsDuringRecovery(t *testing.T) {
 	}
 	serves := 0
 	for p := range int32(2) {
-		if _, err := s.replicas.Tail(types.TopicPartition{Topic: "t", Partition: p}); err == nil {
+		if _, err := s.broker.replicas.Tail(types.TopicPartition{Topic: "t", Partition: p}); err == nil {
 			serves++
 		}
 	}

@@ -6,36 +6,23 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/coordinator/groupservice"
-	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
-	"github.com/tidemark-io/tidemark/internal/handlers"
+	"github.com/tidemark-io/tidemark/internal/keywatch"
 	"github.com/tidemark-io/tidemark/internal/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/quorum"
-	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
 	"github.com/tidemark-io/tidemark/internal/quorumnet"
-	"github.com/tidemark-io/tidemark/internal/replica"
-	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 	"github.com/tidemark-io/tidemark/internal/vfs/diskwatch"
-)
-
-// Time limits of a clean stop. Requests are usually answered much faster, and process
-// managers wait longer than all of them together before they kill.
-const (
-	finishProducesTimeout     = time.Second // do not wait for slow followers; the next leader will
-	controlledShutdownTimeout = 5 * time.Second
-	handOverTimeout           = 2 * time.Second
-	drainTimeout              = 5 * time.Second
 )
 
 // Options configure Run, in addition to the node's configuration.
@@ -54,51 +41,43 @@ type Options struct {
 	fs vfs.FS // set by tests; nil is the operating system's
 }
 
-// Server is a running node. The parts of a role that it does not have are nil.
+// Server is a running node: its roles, and the order in which their parts start.
 type Server struct {
-	cfg  *config.ServerConfig
-	opts Options
-	log  *slog.Logger
-	fs   *diskwatch.FS
+	*base
+	broker     *brokerRole     // nil without the role
+	controller *controllerRole // nil without the role
 
-	dirs       *logdir.Set
-	metrics    *telemetry.Registry
-	node       *quorum.Node
-	loader     *loader.Loader
-	snapshots  *loader.SnapshotGenerator
-	shell      *quorumcontroller.Shell
-	logs       *log.Manager
-	replicas   *replica.Manager
-	voters     *quorumnet.Client
-	failover   *failover
-	channel    *lifecycle.Channel // to the controller, for all but the next two
-	heartbeats *lifecycle.Channel
-	isrChannel *lifecycle.Channel
-	broker     *lifecycle.Broker
-	producers  *lifecycle.ProducerIDs
-	groups     *groupservice.Service
+	admin    *telemetry.Admin       // nil without one
+	pages    Pages                  // nil without them
+	starting atomic.Pointer[string] // the step of the start that runs; nil afterwards
+}
 
-	transactions *txnservice.Service
-	brokers      *lifecycle.Peers
+// base is what both roles use.
+type base struct {
+	cfg     *config.ServerConfig
+	opts    Options
+	log     *slog.Logger
+	metrics *telemetry.Registry
+	fs      *diskwatch.FS
+	dirs    *logdir.Set
 
-	quotas     *handlers.Quotas
-	clients    *network.Server
-	controller *network.Server
 	// The listeners are bound before the parts that answer requests exist. Their
 	// handlers are set just before Serve.
+	clients, controllers       *network.Server
 	brokerAPIs, controllerAPIs lateHandler
-	tls                        map[string]*listenerTLS // by listener name
-	inForce                    config.ServerConfig     // with changes at run time; used only by followSettings
-	admin                      *telemetry.Admin        // nil without one
-	pages                      Pages                   // nil without them
-	starting                   atomic.Pointer[string]  // the step of the start that runs; nil afterwards
+	tls                        map[string]*keywatch.Keys // by listener name
 
-	incarnation types.UUID // of this start, for the controller
-	// background ends the work that nothing waits for.
-	background     context.Context
-	stopBackground context.CancelFunc
+	node        *quorum.Node
+	voters      *quorumnet.Client
+	loader      *loader.Loader
+	channel     *lifecycle.Channel   // to the active controller, for what has no connection of its own
+	channels    []*lifecycle.Channel // all that lead there
+	incarnation types.UUID           // of this start, for the controller
 
-	fatal chan error // the first failure that the node cannot survive
+	stops      []stop
+	collectors []func(*telemetry.Registry)
+	background context.Context // ends the work that nothing waits for
+	fatal      chan error      // the first failure that the node cannot survive
 }
 
 // Run starts a node, serves until ctx ends, and then stops it. It returns nil after a
@@ -128,8 +107,16 @@ func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
 }
 
 func newServer(cfg config.ServerConfig, o Options) *Server {
-	s := &Server{cfg: &cfg, opts: o, log: o.Logger, inForce: cfg, fatal: make(chan error, 1)}
-	s.background, s.stopBackground = context.WithCancel(context.Background())
+	s := &Server{base: &base{cfg: &cfg, opts: o, log: o.Logger, fatal: make(chan error, 1)}}
+	if cfg.IsController {
+		s.controller = &controllerRole{base: s.base}
+	}
+	if cfg.IsBroker {
+		s.broker = &brokerRole{base: s.base, controller: s.controller, inForce: cfg}
+	}
+	background, stopBackground := context.WithCancel(context.Background())
+	s.background = background
+	s.onRelease(stopBackgroundWork, infallible(stopBackground))
 	if o.fs == nil {
 		o.fs = vfs.OS()
 	}
@@ -143,12 +130,8 @@ func newServer(cfg config.ServerConfig, o Options) *Server {
 	return s
 }
 
-// lateHandler is a handler that is set after its listener is bound and before the first
-// connection is accepted.
-type lateHandler struct{ network.Handler }
-
 // die reports a failure that the node cannot survive. Only the first one counts.
-func (s *Server) die(err error) {
+func (s *base) die(err error) {
 	select {
 	case s.fatal <- err:
 	default:
@@ -198,152 +181,39 @@ func (s *Server) start(ctx context.Context) error {
 }
 
 func (s *Server) steps() []step {
+	b, c := s.broker, s.controller
 	return slices.DeleteFunc([]step{
-		{"open the keys of the listeners", func(context.Context) error { return s.openTLS() }, true},
+		{"open the keys of the listeners", s.openTLS, true},
 		{"open the listeners", s.openListeners, true},
 		{"open the data directories", s.openDirectories, true},
 		{"open the metadata log", s.openQuorum, true},
-		{"prepare the controller", s.openController, s.cfg.IsController},
-		{"open the logs", s.openLogs, s.cfg.IsBroker},
+		{"prepare the controller", c.open, c != nil},
+		{"open the logs", b.openLogs, b != nil},
+		{"prepare the coordinators", b.openCoordinators, b != nil},
 		{"follow the metadata", s.followMetadata, true},
-		{"serve the controller listener", s.serveController, s.cfg.IsController},
-		{"register with the controller", s.register, s.cfg.IsBroker},
-		{"serve clients", s.serveClients, s.cfg.IsBroker},
+		{"serve the controller listener", c.serve, c != nil},
+		{"register with the controller", b.register, b != nil},
+		{"serve clients", b.serveClients, b != nil},
 		{"collect the metrics", s.collectMetrics, true},
 	}, func(st step) bool { return !st.needed })
 }
 
-// stop stops the node so that nothing acknowledged is lost and the next start needs no
-// recovery. Each part stops before the parts it uses:
-//
-//  1. New appends are refused, and earlier ones are acknowledged. Clients would
-//     otherwise send them again after the restart (see FinishProduces).
-//  2. The controller moves the leaderships to other brokers. Clients are still served,
-//     so they learn of the new leaders.
-//  3. The client listeners close. Requests in flight are answered first.
-//  4. Heartbeats, the coordinators and the replicas stop. The replicas answer what still
-//     waits and write their high watermarks.
-//  5. If this node leads the quorum, another voter takes over. That comes only now, so that
-//     step 2 is not disturbed. The controller stops, and then the loader, which passes
-//     metadata to the replicas.
-//  6. The partitions' logs are flushed and closed, and the metadata log is closed.
-//  7. The clean-shutdown markers are written. They tell the next start to skip
-//     recovery, so nothing may change a log after them.
-//
-// Steps 1 to 3 and 5 have time limits. If one passes, the stop continues, since step 6 flushes
-// the logs in any case.
-func (s *Server) stop() error {
-	s.log.Info("stopping")
-	s.tellSystemd("STOPPING=1")
-	if s.pages != nil { // a client of this node that would go on asking
-		s.pages.Close()
-	}
-	if s.cfg.IsBroker {
-		s.stopBroker()
-	}
-	s.stopBackground()
-	for _, c := range s.channels() {
-		c.Close()
-	}
-	s.handOver()
-	err := errors.Join(s.clients.Close(), s.controller.Close())
-	s.voters.Close()
-	if s.cfg.IsController {
-		s.shell.Close()
-	}
-	s.loader.Close()
-	s.snapshots.Wait()
-	var clean []*logdir.Dir
-	var closed error
-	if s.cfg.IsBroker {
-		clean, closed = s.logs.Close(true)
-	}
-	err = errors.Join(err, s.admin.Close(), s.node.Close(), closed, s.markClean(clean))
-	if err == nil {
-		s.log.Info("stopped cleanly")
-	}
-	return err
+// collect notes how a part registers the metrics that are read only when somebody scrapes them. They
+// appear when the node has started, so a sample may use all of its parts.
+func (s *base) collect(register func(*telemetry.Registry)) {
+	s.collectors = append(s.collectors, register)
 }
 
-// stopBroker does steps 1 to 4 of stop.
-func (s *Server) stopBroker() {
-	ctx, cancel := context.WithTimeout(context.Background(), finishProducesTimeout)
-	s.replicas.FinishProduces(ctx)
-	cancel()
-	if s.cfg.Lifecycle.ControlledShutdown {
-		s.moveLeaderships()
+func (s *base) collectMetrics(context.Context) error {
+	for _, register := range s.collectors {
+		register(s.metrics)
 	}
-	ctx, cancel = context.WithTimeout(context.Background(), drainTimeout)
-	defer cancel()
-	if err := s.clients.Drain(ctx); err != nil {
-		s.log.Warn("some connections had to be cut", "error", err)
-	}
-	s.broker.Close()
-	s.transactions.Close()
-	s.brokers.Close()
-	s.groups.Close()
-	s.replicas.Close()
-}
-
-func (s *Server) handOver() {
-	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
-	defer cancel()
-	if err := s.node.HandOver(ctx); err != nil {
-		s.log.Warn("no other controller took over in time", "error", err)
-	}
-}
-
-// moveLeaderships asks the controller for a controlled shutdown and waits until it
-// allows the broker to stop.
-func (s *Server) moveLeaderships() {
-	ctx, cancel := context.WithTimeout(context.Background(), controlledShutdownTimeout)
-	defer cancel()
-	if err := s.broker.Shutdown(ctx); err != nil {
-		s.log.Warn("the controller did not let go in time; stopping all the same", "error", err)
-	}
-}
-
-// markClean writes the clean-shutdown marker in each data directory whose logs were all
-// closed without an error. It then releases all data directories.
-func (s *Server) markClean(clean []*logdir.Dir) error {
-	var errs []error
-	for _, d := range s.dirs.Dirs {
-		if slices.Contains(clean, d) {
-			errs = append(errs, d.CloseClean(s.broker.Epoch()))
-		} else {
-			errs = append(errs, d.Close())
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// abandon releases listeners and data directories after a failed start or a fatal
-// error. It writes no clean-shutdown marker, so the next start recovers the logs.
-func (s *Server) abandon() {
-	s.stopBackground()
-	if s.voters != nil {
-		s.voters.Close()
-	}
-	if s.pages != nil {
-		s.pages.Close()
-	}
-	if s.clients != nil {
-		s.clients.Close()
-	}
-	if s.controller != nil {
-		s.controller.Close()
-	}
-	s.admin.Close()
-	if s.dirs != nil {
-		for _, d := range s.dirs.Dirs {
-			d.Close()
-		}
-	}
+	return nil
 }
 
 // awaitOrDie waits until done is closed. It returns an error if the node fails, ctx
 // ends, or initial.broker.registration.timeout.ms passes.
-func (s *Server) awaitOrDie(ctx context.Context, what string, done <-chan struct{}) error {
+func (s *base) awaitOrDie(ctx context.Context, what string, done <-chan struct{}) error {
 	timeout := time.NewTimer(time.Duration(s.cfg.Lifecycle.RegistrationTimeoutMs) * time.Millisecond)
 	defer timeout.Stop()
 	select {
@@ -366,4 +236,19 @@ func (s *Server) awaitOrDie(ctx context.Context, what string, done <-chan struct
 		}
 		return err
 	}
+}
+
+// contained returns a function that counts and logs a panic that the process survived.
+func (s *base) contained(where string) func(any) {
+	return func(recovered any) {
+		s.metrics.Panicked(where)
+		s.log.Error("a panic was contained; this is a bug", "where", where, "panic", recovered, "stack", string(debug.Stack()))
+	}
+}
+
+// monotonicMs returns a clock for sessions and timeouts. Adjustments of the system time
+// do not affect it.
+func monotonicMs() func() int64 {
+	start := time.Now()
+	return func() int64 { return time.Since(start).Milliseconds() }
 }

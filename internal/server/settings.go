@@ -22,21 +22,21 @@ const lookupTimeout = 2 * time.Second
 // followSettings passes changed broker settings to the parts that keep a copy of them.
 // Logs and groups read theirs from the metadata (topicConfig, configOfGroup), and
 // followKeys handles the listeners' keys.
-func (s *Server) followSettings(d *image.Delta, im *image.Image) {
+func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
 	changed := false
 	for r := range d.ChangedConfigs() {
-		changed = changed || r.Type == image.ResourceBroker && (r.Name == "" || r.Name == strconv.Itoa(int(s.cfg.NodeID)))
+		changed = changed || r.Type == image.ResourceBroker && (r.Name == "" || r.Name == strconv.Itoa(int(b.cfg.NodeID)))
 	}
 	if !changed {
 		return
 	}
-	now := s.cfg.With(im.Configs.Broker(s.cfg.Node))
-	s.logs.Reconfigure(now.Log, now.Cleaner, now.TopicDefaults)
-	s.broker.Cordon(s.logs.Cordoned())
-	if !reflect.DeepEqual(now.Network, s.inForce.Network) || !maps.Equal(now.MaxConnections, s.inForce.MaxConnections) { // other changes must not repeat the host name lookups
-		s.clients.SetLimits(s.connectionLimits(now))
+	now := b.cfg.With(im.Configs.Broker(b.cfg.Node))
+	b.logs.Reconfigure(now.Log, now.Cleaner, now.TopicDefaults)
+	b.lifecycle.Cordon(b.logs.Cordoned())
+	if !reflect.DeepEqual(now.Network, b.inForce.Network) || !maps.Equal(now.MaxConnections, b.inForce.MaxConnections) { // other changes must not repeat the host name lookups
+		b.clients.SetLimits(b.connectionLimits(now))
 	}
-	s.inForce = now
+	b.inForce = now
 }
 
 // maxSettingWarnings limits the warnings about one change of the metadata. The first change is all
@@ -45,7 +45,7 @@ const maxSettingWarnings = 20
 
 // warnOfUnusedSettings returns a publisher that warns of settings that were stored at run time and have
 // no effect. The response to the change has no place for a warning.
-func (s *Server) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
+func (b *brokerRole) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
 	var before *image.Image
 	return func(d *image.Delta, im *image.Image) {
 		warned := 0
@@ -61,13 +61,13 @@ func (s *Server) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
 				scope := config.Scope(r.Type)
 				if w := config.Warning(scope, key, now[key]); w != "" {
 					if warned++; warned <= maxSettingWarnings {
-						s.log.Warn("a stored setting has no effect", "of", scope.String(), "name", r.Name, "setting", w)
+						b.log.Warn("a stored setting has no effect", "of", scope.String(), "name", r.Name, "setting", w)
 					}
 				}
 			}
 		}
 		if warned > maxSettingWarnings {
-			s.log.Warn("more stored settings have no effect", "count", warned-maxSettingWarnings)
+			b.log.Warn("more stored settings have no effect", "count", warned-maxSettingWarnings)
 		}
 		before = im
 	}
@@ -75,7 +75,7 @@ func (s *Server) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
 
 // connectionLimits returns the limits for the client listeners. The controller listener
 // has none, because a broker that cannot reach its controller is fenced.
-func (s *Server) connectionLimits(c config.ServerConfig) network.Limits {
+func (s *base) connectionLimits(c config.ServerConfig) network.Limits {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	n := c.Network

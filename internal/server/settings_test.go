@@ -128,7 +128,7 @@ func TestProducerExpirationChangesAtRunTime(t *testing.T) {
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	l, _ := s.logs.Get(types.TopicPartition{Topic: "t"})
+	l, _ := s.broker.logs.Get(types.TopicPartition{Topic: "t"})
 	forgottenInTwoHours := func() bool { return l.Producers().RemoveExpired(time.Now().Add(2*time.Hour).UnixMilli()) > 0 }
 	if forgottenInTwoHours() {
 		t.Fatal("the producer is not kept for the default of a day")

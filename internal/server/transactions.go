@@ -17,19 +17,22 @@ const (
 	peerRequests = 100
 )
 
-func (s *Server) openTransactions() {
-	s.brokers = lifecycle.NewPeers(lifecycle.ChannelOptions{
-		ClientID: fmt.Sprintf("broker-%d-txn", s.cfg.NodeID), Dial: s.dialPeer, MaxInFlight: peerRequests,
-		Config: config.LifecycleConfig{ControllerSocketTimeoutMs: peerTimeoutMs}, Logger: s.log,
-	}, s.replicas.AddressOf)
-	s.transactions = txnservice.New(txnservice.Options{
-		NodeID: s.cfg.NodeID, Config: s.cfg.Transactions, Replicas: s.replicas, Groups: s.groups, ProducerIDs: s.producers,
-		Image: func() *image.Image { return s.loader.Image() }, Send: s.brokers.Try, InDoubt: s.mayBeDeposed, Logger: s.log,
+func (b *brokerRole) openTransactions() {
+	b.brokers = lifecycle.NewPeers(lifecycle.ChannelOptions{
+		ClientID: fmt.Sprintf("broker-%d-txn", b.cfg.NodeID), Dial: b.dialPeer, MaxInFlight: peerRequests,
+		Config: config.LifecycleConfig{ControllerSocketTimeoutMs: peerTimeoutMs}, Logger: b.log,
+	}, b.replicas.AddressOf)
+	b.onStop(stopServices, infallible(b.brokers.Close))
+	b.transactions = txnservice.New(txnservice.Options{
+		NodeID: b.cfg.NodeID, Config: b.cfg.Transactions, Replicas: b.replicas, Groups: b.groups, ProducerIDs: b.producers,
+		Image: func() *image.Image { return b.loader.Image() }, Send: b.brokers.Try, InDoubt: b.mayBeDeposed, Logger: b.log,
 	})
+	b.onStop(stopServices, infallible(b.transactions.Close))
+	b.collect(func(m *telemetry.Registry) { m.CollectTransactions(b.transactionSample) })
 }
 
-func (s *Server) transactionSample() telemetry.TransactionSample {
-	st := s.transactions.Stats()
+func (b *brokerRole) transactionSample() telemetry.TransactionSample {
+	st := b.transactions.Stats()
 	out := telemetry.TransactionSample{Committed: st.Committed, Aborted: st.Aborted, TimedOut: st.TimedOut, Torn: st.Torn, Rescued: st.Rescued}
 	for _, o := range st.Hanging {
 		out.Hanging = append(out.Hanging, telemetry.HangingTransaction{Topic: o.TP.Topic, Partition: o.TP.Partition, ProducerID: o.Producer.ID, FirstOffset: o.FirstOffset})

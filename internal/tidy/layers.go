@@ -31,6 +31,7 @@ var layers = map[string]layer{
 	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,
 	"internal/coordinator/txnservice": layer2, "internal/audit": layer2,
 	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
+	"internal/keywatch": layer2, "internal/peer": layer2,
 
 	"internal/handlers": layer3, "internal/server": layer3,
 

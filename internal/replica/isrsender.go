@@ -1,4 +1,4 @@
-package server
+package replica
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 // Limits of one request about partitions to the controller. If it fails, they are sent
 // again.
 const (
-	partitionRequestTimeout = 10 * time.Second
-	maxPartitionsPerRequest = 2000
+	PartitionRequestTimeout = 10 * time.Second
+	MaxPartitionsPerRequest = 2000
 )
 
 // isrSender sends changes of the in-sync replicas to the active controller
@@ -32,21 +32,27 @@ type isrSender struct {
 	send   func(context.Context, kmsg.Request) (kmsg.Response, error)
 
 	mu      sync.Mutex
-	queue   []proposal
+	queue   []isrProposal
 	sending bool // a goroutine empties the queue
 }
 
-type proposal struct {
+// NewISRSender returns the sender of a broker. epoch returns the epoch of its registration, and send
+// reaches the active controller.
+func NewISRSender(nodeID int32, epoch func() int64, send func(context.Context, kmsg.Request) (kmsg.Response, error)) AlterPartitionSender {
+	return &isrSender{nodeID: nodeID, epoch: epoch, send: send}
+}
+
+type isrProposal struct {
 	partition.AlterPartition
 	key  types.PartitionKey
 	done func(partition.AlterResult)
 }
 
-// AlterPartition implements replica.AlterPartitionSender.
+// AlterPartition implements AlterPartitionSender.
 func (s *isrSender) AlterPartition(tp types.TopicIDPartition, a partition.AlterPartition, done func(partition.AlterResult)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.queue = append(s.queue, proposal{a, tp.Key(), done})
+	s.queue = append(s.queue, isrProposal{a, tp.Key(), done})
 	if !s.sending {
 		s.sending = true
 		go s.drain()
@@ -55,7 +61,7 @@ func (s *isrSender) AlterPartition(tp types.TopicIDPartition, a partition.AlterP
 
 func (s *isrSender) drain() {
 	for batch := s.take(); len(batch) > 0; batch = s.take() {
-		ctx, cancel := context.WithTimeout(context.Background(), partitionRequestTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), PartitionRequestTimeout)
 		results, otherwise := alterResults(s.send(ctx, s.request(batch)))
 		cancel()
 		for _, p := range batch {
@@ -71,13 +77,13 @@ func (s *isrSender) drain() {
 
 // take returns the proposals of the next request. After new metadata, a partition may propose
 // again while its old proposal is still here. A request can name it only once.
-func (s *isrSender) take() (batch []proposal) {
+func (s *isrSender) take() (batch []isrProposal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var later []proposal
+	var later []isrProposal
 	taken := map[types.PartitionKey]bool{}
 	for _, p := range s.queue {
-		if taken[p.key] || len(batch) == maxPartitionsPerRequest {
+		if taken[p.key] || len(batch) == MaxPartitionsPerRequest {
 			later = append(later, p)
 			continue
 		}
@@ -87,7 +93,7 @@ func (s *isrSender) take() (batch []proposal) {
 	return batch
 }
 
-func (s *isrSender) request(batch []proposal) *kmsg.AlterPartitionRequest {
+func (s *isrSender) request(batch []isrProposal) *kmsg.AlterPartitionRequest {
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.BrokerID, req.BrokerEpoch = s.nodeID, s.epoch()
 	topics := map[types.UUID]int{}

@@ -1,4 +1,4 @@
-package server
+package replica
 
 import (
 	"context"
@@ -43,7 +43,7 @@ func TestProposalsShareRequests(t *testing.T) {
 	}
 	close(busy)
 	answered.Wait()
-	if most := proposals/maxPartitionsPerRequest + 3; requests > most {
+	if most := proposals/MaxPartitionsPerRequest + 3; requests > most {
 		t.Errorf("%d requests, want at most %d", requests, most)
 	}
 }

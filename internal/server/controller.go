@@ -1,0 +1,70 @@
+package server
+
+import (
+	"context"
+
+	"github.com/tidemark-io/tidemark/internal/handlers"
+	"github.com/tidemark-io/tidemark/internal/lifecycle"
+	"github.com/tidemark-io/tidemark/internal/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/metadata/loader"
+	"github.com/tidemark-io/tidemark/internal/quorum"
+	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
+)
+
+// controllerRole is the part of a node that votes, and changes the metadata while it leads the quorum.
+type controllerRole struct {
+	*base
+	shell    *quorumcontroller.Shell
+	failover *failover
+}
+
+// open prepares the controller, which is active while this node leads the quorum.
+func (c *controllerRole) open(context.Context) error {
+	bootstrap, err := quorum.ReadBootstrap(c.fs, c.metadataDir().Path)
+	if err != nil {
+		return err
+	}
+	core := controller.Options{Node: c.cfg.Node, ClusterID: c.dirs.ClusterID, Config: c.cfg.Controller, IncarnationID: c.incarnation, KRaftVersion: c.kraftVersion()}
+	for _, v := range c.node.Status().Voters {
+		core.Voters = append(core.Voters, v.NodeID)
+	}
+	c.shell = quorumcontroller.New(quorumcontroller.Options{
+		Log: c.node, AwaitImage: c.loader.AwaitApplied, Core: core, Bootstrap: bootstrap,
+		NowMs: monotonicMs(), OnFatal: c.die, Logger: c.log,
+	})
+	c.failover = newFailover(c)
+	return nil
+}
+
+// start starts the controller, and returns what has to follow the metadata and the quorum for it.
+func (c *controllerRole) start() ([]loader.Publisher, []quorum.Listener) {
+	c.shell.Start()
+	c.onStop(stopMetadata, infallible(c.shell.Close))
+	return []loader.Publisher{publisher{"failover", c.failover.meetBrokers}}, []quorum.Listener{c.shell, onLeadership(c.failover.newLeader)}
+}
+
+func (c *controllerRole) serve(context.Context) error {
+	c.controllerAPIs.Handler = handlers.NewController(c.deps())
+	c.controllers.Serve()
+	c.register()
+	return nil
+}
+
+// register registers this node's controller in the background. Nothing waits
+// for it, and it retries until the process stops.
+func (c *controllerRole) register() {
+	go func() {
+		_ = lifecycle.RegisterController(c.background, lifecycle.ControllerOptions{
+			Channel: c.channel, NodeID: c.cfg.NodeID, IncarnationID: c.incarnation, Endpoints: c.controllerEndpoints(), Features: supportedFeatures(), Logger: c.log,
+		})
+	}()
+}
+
+func (c *controllerRole) deps() handlers.ControllerDeps {
+	return handlers.ControllerDeps{
+		NodeID: c.cfg.NodeID, ClusterID: c.dirs.ClusterID, Config: c.cfg,
+		Image: func() *image.Image { return c.loader.Image() },
+		Shell: c.shell, Quorum: c.node, Heard: c.failover.heard, KRaftVersion: c.kraftVersion, Logger: c.log,
+	}
+}

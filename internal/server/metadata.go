@@ -1,0 +1,102 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/metadata/loader"
+	"github.com/tidemark-io/tidemark/internal/quorum"
+	"github.com/tidemark-io/tidemark/internal/quorumnet"
+	"github.com/tidemark-io/tidemark/internal/telemetry"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// openQuorum opens the metadata log: as a voter on a controller, otherwise as an observer.
+func (s *base) openQuorum(context.Context) (err error) {
+	if err := s.ensureMetadataLog(); err != nil {
+		return err
+	}
+	if s.incarnation, err = types.NewUUID(rand.Reader); err != nil {
+		return err
+	}
+	dir := s.metadataDir()
+	s.voters = quorumnet.New(quorumnet.Options{ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Config: s.cfg.Quorum, Logger: s.log})
+	s.onRelease(stopListeners, infallible(s.voters.Close))
+	o := quorum.Options{
+		FS: s.fs, Dir: dir.Path, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, ClusterID: s.dirs.ClusterID,
+		Endpoints: s.controllerEndpoints(), Config: s.cfg.Quorum, Transport: s.voters,
+		OnFatal: s.die, OnSync: s.metrics.Storage().MetadataSync, Logger: s.log,
+	}
+	if !s.cfg.Alone {
+		for _, v := range s.cfg.Voters {
+			o.StaticVoters = append(o.StaticVoters, s.voter(v, types.UUID{}))
+		}
+	}
+	if !s.cfg.IsController {
+		o.Fetcher, o.BootstrapServers = s.voters, s.cfg.BootstrapServers
+	}
+	if s.node, err = quorum.Open(o); err != nil {
+		return err
+	}
+	s.onStop(stopLogs, s.node.Close)
+	s.loader = loader.New(loader.Options{Logger: s.log, OnError: s.die})
+	s.channel = s.controllerChannel(0)
+	s.collect(func(m *telemetry.Registry) {
+		m.CollectMetadata(s.metadataSample)
+		m.CollectCluster(s.brokerSamples)
+	})
+	return nil
+}
+
+// followMetadata starts the quorum and the publishers, which pass each new metadata
+// image to a part of the node.
+func (s *Server) followMetadata(context.Context) error {
+	snapshots := loader.NewSnapshotGenerator(loader.GeneratorOptions{Log: s.node, Config: s.cfg.Snapshots, Logger: s.log})
+	s.onStop(stopMetadata, infallible(snapshots.Wait))
+	s.onStop(stopMetadata, infallible(s.loader.Close))
+	publishers := []loader.Publisher{publisher{"features", s.checkFeatures}}
+	listeners := []quorum.Listener{s.loader}
+	if s.broker != nil {
+		publishers = append(publishers, s.broker.publishers()...)
+	}
+	if s.controller != nil {
+		p, l := s.controller.start()
+		publishers, listeners = append(publishers, p...), append(listeners, l...)
+	}
+	listeners = append(listeners, onLeadership(s.pointChannels))
+	if s.broker != nil {
+		listeners = append(listeners, onLeadership(s.broker.followController))
+	}
+	s.loader.Start(append(publishers, snapshots)...)
+	s.node.Start(listeners...)
+	s.onStop(stopLeadingQuorum, infallible(s.handOver))
+	return nil
+}
+
+func (s *base) handOver() {
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	defer cancel()
+	if err := s.node.HandOver(ctx); err != nil {
+		s.log.Warn("no other controller took over in time", "error", err)
+	}
+}
+
+// publisher makes a loader.Publisher from a function.
+type publisher struct {
+	name string
+	run  func(*image.Delta, *image.Image)
+}
+
+func (p publisher) Name() string                                                  { return p.name }
+func (p publisher) OnMetadata(d *image.Delta, im *image.Image, _ loader.Manifest) { p.run(d, im) }
+
+// kraftVersion returns 1 if the voters have directory ids (KIP-853), and 0 otherwise.
+func (s *base) kraftVersion() int16 {
+	for _, v := range s.node.Status().Voters {
+		if !v.DirectoryID.IsZero() {
+			return 1
+		}
+	}
+	return 0
+}
