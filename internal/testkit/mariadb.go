@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // MariaDB is a MySQL server on loopback. It has the empty database "shop", on which the user
@@ -56,7 +58,7 @@ func StartMariaDB(t testing.TB) *MariaDB {
 		t.Fatalf("mariadb-install-db: %v\n%s", err, out)
 	}
 	setup := WriteFile(t, "setup.sql", fmt.Appendf(nil, "CREATE DATABASE shop;\nGRANT ALL ON shop.* TO shop@'127.0.0.1' IDENTIFIED BY '%s';\n", m.Password))
-	log := &syncBuffer{}
+	log := &rig.Output{}
 	cmd := exec.Command(server, append(flags, "--bind-address=127.0.0.1", fmt.Sprint("--port=", port), "--socket="+filepath.Join(base, "socket"), "--init-file="+setup)...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -71,9 +73,9 @@ func StartMariaDB(t testing.TB) *MariaDB {
 	for limit := time.After(2 * time.Minute); !greets(m.Addr); {
 		select {
 		case <-done:
-			t.Fatalf("MariaDB ended while starting: %v\n%s", cmd.ProcessState, tail(log.String(), 30))
+			t.Fatalf("MariaDB ended while starting: %v\n%s", cmd.ProcessState, log.Tail(30))
 		case <-limit:
-			t.Fatalf("MariaDB did not answer in time\n%s", tail(log.String(), 30))
+			t.Fatalf("MariaDB did not answer in time\n%s", log.Tail(30))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

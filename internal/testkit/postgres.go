@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // Postgres is a PostgreSQL server on loopback and a Unix socket.
@@ -23,7 +25,7 @@ type Postgres struct {
 	// "postgres" and a superuser.
 	URL, SocketURL string
 
-	log  *syncBuffer
+	log  *rig.Output
 	made atomic.Int32
 }
 
@@ -76,7 +78,7 @@ func StartPostgres(t testing.TB) *Postgres {
 			t.Fatal(err)
 		}
 	}
-	p := &Postgres{Port: FreePort(t), log: &syncBuffer{}}
+	p := &Postgres{Port: FreePort(t), log: &rig.Output{}}
 	p.URL = fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", p.Port)
 	p.SocketURL = fmt.Sprintf("postgres:///postgres?host=%s&port=%d&user=postgres&sslmode=disable", base, p.Port)
 	data := filepath.Join(base, "data")
@@ -116,13 +118,13 @@ func (p *Postgres) start(t testing.TB, base, data string, owner *syscall.Credent
 		_ = cmd.Process.Signal(syscall.SIGQUIT) // immediate shutdown: the data is deleted anyway
 		<-done
 		if t.Failed() {
-			t.Logf("PostgreSQL log:\n%s", tail(p.log.String(), 30))
+			t.Logf("PostgreSQL log:\n%s", p.log.Tail(30))
 		}
 	})
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); {
 		select {
 		case <-done:
-			t.Fatalf("PostgreSQL ended while starting: %v\n%s", cmd.ProcessState, tail(p.log.String(), 30))
+			t.Fatalf("PostgreSQL ended while starting: %v\n%s", cmd.ProcessState, p.log.Tail(30))
 		default:
 		}
 		if postgresAnswers(p.Port) {
@@ -130,7 +132,7 @@ func (p *Postgres) start(t testing.TB, base, data string, owner *syscall.Credent
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	t.Fatalf("PostgreSQL did not answer in time\n%s", tail(p.log.String(), 30))
+	t.Fatalf("PostgreSQL did not answer in time\n%s", p.log.Tail(30))
 }
 
 // postgresAnswers reports whether PostgreSQL answers a startup message with an

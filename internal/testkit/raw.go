@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // ReadTimeout limits every read of a RawConn, so that a silent broker fails the test
@@ -31,7 +34,15 @@ type RawConn struct {
 // Dial connects to addr. The connection is closed when the test ends.
 func Dial(t testing.TB, addr string) *RawConn {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", addr, ReadTimeout)
+	return DialAs(t, addr, rig.Login{})
+}
+
+// DialAs is like Dial, with the TLS and the SASL of a login.
+func DialAs(t testing.TB, addr string, login rig.Login) *RawConn {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), ReadTimeout)
+	defer cancel()
+	c, err := login.Dial(ctx, addr)
 	if err != nil {
 		t.Fatalf("dial %s: %v", addr, err)
 	}

@@ -1,42 +1,43 @@
 package testkit
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"slices"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// Root returns the repository's root directory, which contains cmd/tidemark. Tests run
-// in their package's directory, so Root searches from there upwards. The source paths
-// in the binary cannot be used, because tests are built with -trimpath.
-var Root = sync.OnceValue(func() string {
-	dir, err := os.Getwd()
+// Root returns the repository's root directory.
+func Root() string { return rig.Root() }
+
+// FreePort returns a loopback port that nothing listens on. No other test process takes
+// it while this one runs.
+func FreePort(t testing.TB) int {
+	t.Helper()
+	return FreePorts(t, 1)
+}
+
+// FreePorts returns the first of n consecutive free ports. n is at most 32.
+func FreePorts(t testing.TB, n int) int {
+	t.Helper()
+	port, err := rig.FreePorts(n)
+	must(t, err)
+	return port
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
 	if err != nil {
-		panic("testkit: no working directory: " + err.Error())
+		t.Fatal(err)
 	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "cmd", "tidemark")); err == nil {
-			return dir
-		}
-		parent := filepath.Dir(dir)
-		if parent == dir {
-			panic("testkit: the tests run outside the repository")
-		}
-		dir = parent
-	}
-})
+}
 
 var buildOnce = sync.OnceValues(func() (string, error) {
 	if bin := os.Getenv("TESTKIT_BIN"); bin != "" {
@@ -66,8 +67,13 @@ func Binary(t testing.TB) string {
 	return bin
 }
 
-// Server is a tidemark process on loopback.
+// Server is the process of a node: a single Tidemark that flags alone configure, or a node of a
+// Cluster.
 type Server struct {
+	rig.Process
+	// Node describes a node of a Cluster, and is nil for a single server.
+	Node *rig.Node
+
 	T     testing.TB
 	Dir   string   // data directory
 	Port  int      // port for clients, kept across restarts
@@ -76,16 +82,10 @@ type Server struct {
 	Args  []string // further flags
 	Wrap  []string // command that runs the server, for example strace
 	// Program is the binary that the next start runs, for example an earlier release. If it
-	// is empty, that is Binary.
+	// is empty, that is Binary, or the program of the cluster.
 	Program string
 	// LogLines is how much of the log a failed test prints; 80 lines if it is 0.
 	LogLines int
-
-	config string // file with all settings of a cluster's node
-	host   string // of such a node
-	cmd    *exec.Cmd
-	log    *syncBuffer
-	done   chan struct{}
 }
 
 // StartServer starts tidemark in dir, or in a new data directory if dir is empty, and
@@ -116,15 +116,6 @@ func StartTLSServer(t testing.TB, args ...string) *Server {
 	return s
 }
 
-// NewNode returns a node of a cluster that is not started yet. Its configuration file must
-// let it serve clients on host and port.
-func NewNode(t testing.TB, config, host string, port int) *Server {
-	t.Helper()
-	s := &Server{T: t, Port: port, Admin: fmt.Sprintf("%s:%d", host, FreePort(t)), config: config, host: host}
-	s.killAtEnd()
-	return s
-}
-
 // launch starts the server for the first time.
 func (s *Server) launch() {
 	s.T.Helper()
@@ -138,8 +129,8 @@ func (s *Server) killAtEnd() {
 	t := s.T
 	t.Cleanup(func() {
 		s.Kill()
-		if t.Failed() && s.log != nil {
-			t.Logf("server log:\n%s", tail(s.log.String(), cmp.Or(s.LogLines, 80)))
+		if t.Failed() && s.Pid() != 0 {
+			t.Logf("log of the server at %s:\n%s", s.Bootstrap(), s.Tail(cmp.Or(s.LogLines, 80)))
 		}
 	})
 }
@@ -160,13 +151,12 @@ func (s *Server) listen() []string {
 }
 
 // Bootstrap returns host:port for clients.
-func (s *Server) Bootstrap() string { return fmt.Sprintf("%s:%d", cmp.Or(s.host, "127.0.0.1"), s.Port) }
-
-// Pid returns the process id of the running server.
-func (s *Server) Pid() int { return s.cmd.Process.Pid }
-
-// Log returns what the server has written so far.
-func (s *Server) Log() string { return s.log.String() }
+func (s *Server) Bootstrap() string {
+	if s.Node != nil {
+		return s.Node.Bootstrap()
+	}
+	return fmt.Sprintf("127.0.0.1:%d", s.Port)
+}
 
 // StartTimeout is how long a server may take to start. It is generous for slow
 // machines, and tests do not measure with it.
@@ -191,123 +181,49 @@ func (s *Server) TryStart(within time.Duration) error {
 // Spawn starts the process and does not wait. A node of a cluster answers only when enough
 // others run.
 func (s *Server) Spawn() error {
-	args := append(append([]string{"server", "--data-dir", s.Dir, "--admin", s.Admin}, s.listen()...), s.Args...)
-	if s.config != "" {
-		args = []string{"server", "--config", s.config, "--admin", s.Admin}
+	if s.Node != nil {
+		return s.Exec(slices.Concat(s.Wrap, s.Node.Command(s.Program), s.Args)...)
 	}
 	program := s.Program
 	if program == "" {
 		program = Binary(s.T)
 	}
-	argv := append(append([]string{}, s.Wrap...), append([]string{program}, args...)...)
-	s.cmd = exec.Command(argv[0], argv[1:]...)
-	if s.log == nil {
-		s.log = &syncBuffer{}
-	}
-	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := s.cmd.Start(); err != nil {
-		return err
-	}
-	done := make(chan struct{})
-	s.done = done
-	go func(c *exec.Cmd) { _ = c.Wait(); close(done) }(s.cmd)
-	return nil
+	return s.Exec(slices.Concat(s.Wrap, []string{program, "server", "--data-dir", s.Dir, "--admin", s.Admin}, s.listen(), s.Args)...)
 }
 
 // Await waits until the process answers on the client port.
 func (s *Server) Await(within time.Duration) error {
-	deadline := time.Now().Add(within)
-	for time.Now().Before(deadline) {
-		select {
-		case <-s.done:
-			return fmt.Errorf("server ended while starting: %v\n%s", s.cmd.ProcessState, tail(s.log.String(), 30))
-		default:
-		}
-		if answers(s.Bootstrap(), deadline) {
-			return nil
-		}
-		time.Sleep(2 * time.Millisecond)
+	if s.Node != nil {
+		return s.AwaitAnswer(within, s.Node.Answers)
 	}
-	return errors.New("server did not answer in time")
+	return s.AwaitAnswer(within, func(deadline time.Time) bool { return rig.Answers(s.Bootstrap(), nil, deadline) })
 }
-
-// answers reports whether a broker answers ApiVersions v0. A successful connection is
-// not enough, because a server binds its ports before it serves.
-func answers(addr string, deadline time.Time) bool {
-	c, err := net.DialTimeout("tcp", addr, time.Second)
-	if err != nil {
-		return false
-	}
-	defer c.Close()
-	_ = c.SetDeadline(deadline)
-	if _, err := c.Write([]byte{0, 0, 0, 11, 0, 18, 0, 0, 0, 0, 0, 1, 0, 1, 'x'}); err != nil {
-		return false
-	}
-	_, err = io.ReadFull(c, make([]byte, 8))
-	return err == nil
-}
-
-// Running reports whether the process that was started last has not ended.
-func (s *Server) Running() bool {
-	select {
-	case <-s.done:
-		return false
-	default:
-		return s.done != nil
-	}
-}
-
-// Kill ends the process with SIGKILL and waits for it.
-func (s *Server) Kill() { s.signal(syscall.SIGKILL) }
 
 // Freeze stops the process with SIGSTOP and waits until none of its threads can run.
 // From then on, the server sends nothing and writes nothing. The test can then kill it.
 func (s *Server) Freeze() {
 	s.T.Helper()
-	if err := s.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-		s.T.Fatalf("SIGSTOP: %v", err)
-	}
-	deadline := time.Now().Add(30 * time.Second)
-	for !frozen(s.Pid()) {
-		if time.Now().After(deadline) {
-			s.T.Fatalf("the server goes on after SIGSTOP")
-		}
-		time.Sleep(100 * time.Microsecond)
-	}
+	must(s.T, s.Pause())
 }
 
-// Thaw lets a frozen process go on.
-func (s *Server) Thaw() { _ = s.cmd.Process.Signal(syscall.SIGCONT) }
+// jvmTerminated is the status with which a JVM ends after SIGTERM and its shutdown hooks.
+const jvmTerminated = 143
 
-// frozen reports whether every thread of a process is stopped or waits in the kernel
-// for a disk. A thread that waits there stops before it returns to the program.
-func frozen(pid int) bool {
-	stats, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
-	if err != nil || len(stats) == 0 {
-		return false
-	}
-	for _, path := range stats {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return false
-		}
-		_, state, _ := strings.Cut(string(b[strings.LastIndexByte(string(b), ')')+1:]), " ")
-		if !strings.HasPrefix(state, "T") && !strings.HasPrefix(state, "D") {
-			return false
-		}
-	}
-	return true
-}
-
-// Stop stops the process with SIGTERM, waits for it, and fails the test unless its exit
-// status is 0.
+// Stop stops the process with SIGTERM, waits for it, and fails the test unless it ends cleanly.
 func (s *Server) Stop() {
 	s.T.Helper()
-	s.signal(syscall.SIGTERM)
-	if code := s.cmd.ProcessState.ExitCode(); code != 0 {
-		s.T.Fatalf("server ended with status %d after SIGTERM\n%s", code, tail(s.log.String(), 40))
+	must(s.T, s.stop())
+}
+
+func (s *Server) stop() error {
+	want := 0
+	if s.Node != nil && s.Node.System == rig.Kafka {
+		want = jvmTerminated
 	}
+	if code := s.Terminate(); code != want {
+		return fmt.Errorf("server ended with status %d after SIGTERM\n%s", code, s.Tail(40))
+	}
+	return nil
 }
 
 // Restart stops the server cleanly and starts it again with the same data directory.
@@ -315,53 +231,4 @@ func (s *Server) Restart() {
 	s.T.Helper()
 	s.Stop()
 	s.Start()
-}
-
-func (s *Server) signal(sig syscall.Signal) {
-	if s.cmd == nil || s.cmd.Process == nil {
-		return
-	}
-	select {
-	case <-s.done:
-		return
-	default:
-	}
-	_ = s.cmd.Process.Signal(sig)
-	select {
-	case <-s.done:
-	case <-time.After(60 * time.Second):
-		_ = s.cmd.Process.Kill()
-		<-s.done
-	}
-}
-
-// syncBuffer keeps the newest output of a process, at most 4 MiB.
-type syncBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.buf.Len() > 4<<20 {
-		b.buf.Next(b.buf.Len() / 2)
-	}
-	return b.buf.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
-
-func tail(s string, lines int) string {
-	var all []string
-	sc := bufio.NewScanner(strings.NewReader(s))
-	sc.Buffer(nil, 1<<20)
-	for sc.Scan() {
-		all = append(all, sc.Text())
-	}
-	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }

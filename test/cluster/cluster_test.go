@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // patience is how long a condition may take. It is generous, for overloaded machines.
@@ -55,17 +56,20 @@ type node struct {
 	dirs []string
 
 	metadataDir string
-	config      string // the path of its server.properties
 }
 
 // cluster is three nodes that are brokers and controllers.
 type cluster struct {
 	t       *testing.T
+	kit     *testkit.Cluster
 	nodes   []*node
 	clients host
 	cl      *kgo.Client
 	admin   *kadm.Client
 }
+
+// outside is a listener for clients alone.
+const outside = "OUTSIDE"
 
 func newCluster(t *testing.T, l layout) *cluster {
 	t.Helper()
@@ -73,66 +77,46 @@ func newCluster(t *testing.T, l layout) *cluster {
 	if l.network {
 		hosts = newNetwork(t, 3)
 	}
-	c, port := &cluster{t: t, clients: hosts[0]}, testkit.FreePorts(t, 9)
-	var voters []string
+	spec := rig.Spec{
+		Listeners: []rig.Listener{{Protocol: rig.Plaintext}, {Name: outside, Protocol: rig.Plaintext}},
+		Settings: append([]string{
+			"min.insync.replicas=2", "default.replication.factor=3", "offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3",
+			"initial.broker.registration.timeout.ms=180000",
+		}, strings.Fields(l.settings)...),
+	}
+	c := &cluster{t: t, clients: hosts[0]}
 	for i, h := range hosts[1:] {
-		c.nodes = append(c.nodes, &node{id: int32(i + 1), host: h})
-		voters = append(voters, fmt.Sprintf("%d@%s:%d", i+1, h.ip, port+3*i+1))
+		n := &node{id: int32(i + 1), host: h}
+		c.nodes, spec.Nodes = append(c.nodes, n), append(spec.Nodes, n.describe(t, l))
 	}
+	c.kit = testkit.Start(t, spec)
 	for i, n := range c.nodes {
-		n.format(t, l, port+3*i, strings.Join(voters, ","))
+		n.Server = c.kit.Nodes[i]
 	}
-	c.start(c.nodes...)
 	c.cl = c.client()
 	c.admin = kadm.NewClient(c.cl)
 	return c
 }
 
-// format takes three ports: for clients and brokers, for controllers, and for clients alone.
-func (n *node) format(t *testing.T, l layout, port int, voters string) {
+// describe gives the node its directories.
+func (n *node) describe(t *testing.T, l layout) rig.NodeSpec {
 	t.Helper()
-	home := t.TempDir()
-	metadata := filepath.Join(home, "data")
-	n.dirs = []string{metadata}
+	n.metadataDir = filepath.Join(t.TempDir(), "data")
+	n.dirs = []string{n.metadataDir}
 	if l.disks != noDisk {
 		n.disk = testkit.NewDisk(t, l.fileSystem, 256)
 		n.dirs = []string{filepath.Join(n.disk.Mount, "data")}
 	}
 	if l.disks == everything {
-		metadata = n.dirs[0]
+		n.metadataDir = n.dirs[0]
 	}
 	if l.disks == metadataApart {
-		metadata = filepath.Join(n.disk.Mount, "metadata")
+		n.metadataDir = filepath.Join(n.disk.Mount, "metadata")
 	}
 	if l.disks == somePartitions {
-		n.dirs = []string{metadata, n.dirs[0]}
+		n.dirs = []string{n.metadataDir, n.dirs[0]}
 	}
-	file, text := filepath.Join(home, "server.properties"), fmt.Sprintf(`process.roles=broker,controller
-node.id=%d
-controller.quorum.voters=%s
-listeners=PLAINTEXT://%s:%d,CONTROLLER://%[3]s:%[5]d,OUTSIDE://%[3]s:%[6]d
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OUTSIDE:PLAINTEXT
-controller.listener.names=CONTROLLER
-log.dirs=%s
-metadata.log.dir=%s
-min.insync.replicas=2
-offsets.topic.num.partitions=3
-offsets.topic.replication.factor=3
-initial.broker.registration.timeout.ms=180000
-`, n.id, voters, n.host.ip, port, port+1, port+2, strings.Join(n.dirs, ","), metadata)
-	if err := os.WriteFile(file, []byte(text+l.settings), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	n.config, n.metadataDir = file, metadata
-	n.formatDirs(t)
-	n.Server = testkit.NewNode(t, file, n.host.ip, port)
-	n.Wrap = n.host.enter
-}
-
-// formatDirs formats those of the node's directories that are new.
-func (n *node) formatDirs(t *testing.T) {
-	t.Helper()
-	testkit.Run(t, testkit.Binary(t), "cluster", "format", "--config", n.config, "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg")
+	return rig.NodeSpec{Host: n.host.ip, Enter: n.host.enter, Dirs: n.dirs, MetadataDir: n.metadataDir}
 }
 
 func (c *cluster) must(err error) {

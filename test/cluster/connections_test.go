@@ -18,7 +18,7 @@ func TestFollowerReturnsWhileClientsUseAllConnections(t *testing.T) {
 	follower := c.others(leader)[0]
 	follower.Stop()
 	for range 2 * limit {
-		testkit.Dial(t, fmt.Sprintf("127.0.0.1:%d", leader.Port+2)).Send(kmsg.NewPtrApiVersionsRequest())
+		testkit.Dial(t, leader.Node.Addr(outside)).Send(kmsg.NewPtrApiVersionsRequest())
 	}
 	c.start(follower)
 	c.await("the follower to be in sync", func(ctx context.Context) error {

@@ -67,7 +67,7 @@ func (o *operator) replaceDisk(n *node, dirs ...string) {
 	}
 	o.dropCopy(n)
 	o.flush(n)
-	n.formatDirs(o.t)
+	o.must(n.Node.Format())
 	o.start(n)
 }
 
@@ -79,7 +79,7 @@ func carryToNewDisk(o *operator) *node {
 	n.Stop()
 	old := n.dirs[0] + ".old"
 	o.must(os.Rename(n.dirs[0], old))
-	n.formatDirs(o.t)
+	o.must(n.Node.Format())
 	o.must(os.Remove(filepath.Join(old, "meta.properties")))
 	testkit.Run(o.t, "cp", "-a", old+"/.", n.dirs[0])
 	o.must(os.RemoveAll(old))
@@ -133,7 +133,7 @@ func (o *operator) flush(n *node) { testkit.Run(o.t, "sync", "--file-system", n.
 func (o *operator) copyDisk(n *node) {
 	o.tell("copy the disk of node %d", n.id)
 	o.dropCopy(n)
-	o.copies[n] = filepath.Join(filepath.Dir(n.config), "copy")
+	o.copies[n] = filepath.Join(n.Node.Home, "copy")
 	n.Freeze()
 	defer n.Thaw()
 	o.await("a copy", func(ctx context.Context) error { return copyTree(ctx, n.disk.Mount, o.copies[n]) })

@@ -43,7 +43,7 @@ func TestCompactedFilesChangeHands(t *testing.T) {
 
 	k := testkit.StartKafka(t, quick...)
 	theirID := createCompacted(t, k.Bootstrap())
-	theirs := filepath.Join(k.Dir, "1", "data", compactedTopic+"-0")
+	theirs := filepath.Join(k.Nodes[0].Dir, compactedTopic+"-0")
 	k.Kill(1)
 	handOver(t, ours, theirs, theirID)
 	k.Up(1)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // TestApacheKafkaTakesOverOurData moves a node from Tidemark to Apache Kafka and back, on
@@ -21,8 +21,7 @@ import (
 // the other has left, ends its open transactions, and adds its own.
 func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	testkit.NeedJava(t)
-	dir := t.TempDir()
-	s := testkit.StartServer(t, filepath.Join(dir, "1", "data"))
+	s := testkit.StartServer(t, "")
 	tidemark(t, "", "topic", "create", "orders", "--partitions", "3", "-b", s.Bootstrap())
 	addRecords(t, s.Bootstrap(), "tidemark")
 	committed := commitAll(t, s.Bootstrap())
@@ -30,7 +29,8 @@ func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	leaveTransactions(t, s.Bootstrap(), "tidemark")
 	s.Stop()
 
-	k := testkit.StartKafkaOn(t, dir)
+	k := testkit.NewCluster(t, rig.Spec{System: rig.Kafka, Quorum: rig.Dynamic, Nodes: []rig.NodeSpec{{Dirs: []string{s.Dir}}}})
+	k.Start()
 	awaitLeaders(t, k.Bootstrap(), "orders", "payments")
 	checkRecords(t, k.Bootstrap(), "tidemark")
 	checkCommitted(t, k.Bootstrap(), committed)

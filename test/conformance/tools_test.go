@@ -30,7 +30,7 @@ func TestKafkaTools(t *testing.T) {
 	k := testkit.StartKafka(t)
 	tools := &toolbox{t: t, peers: []peer{
 		{"tidemark", s.Bootstrap(), s.Dir},
-		{"kafka", k.Bootstrap(), filepath.Join(k.Dir, "1", "data")},
+		{"kafka", k.Bootstrap(), k.Nodes[0].Dir},
 	}}
 	t.Run("topics", tools.topics)
 	t.Run("console", tools.console)

@@ -41,7 +41,7 @@ func needSoak(t *testing.T) {
 }
 
 type cluster struct {
-	testkit.Cluster
+	testkit.Nodes
 	t     *testing.T
 	admin *kadm.Client
 }
@@ -58,9 +58,9 @@ func newCluster(t *testing.T, nodes int) *cluster {
 	}
 	c := &cluster{t: t}
 	if *kafka {
-		c.Cluster = testkit.StartKafkaNodes(t, nodes, append(props, lateTimeouts)...)
+		c.Nodes = testkit.StartKafkaNodes(t, nodes, append(props, lateTimeouts)...).Nodes
 	} else {
-		c.Cluster = testkit.StartNodes(t, nodes, append(props, "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000")...)
+		c.Nodes = testkit.StartNodes(t, nodes, append(props, "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000")...)
 	}
 	c.admin = kadm.NewClient(c.client())
 	t.Cleanup(func() {

@@ -3,10 +3,7 @@ package incidents
 import (
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,17 +12,7 @@ import (
 )
 
 // pid returns the process id of a node.
-func (s *site) pid(node int) int {
-	s.t.Helper()
-	if s.kafka == nil {
-		return s.nodes[node-1].Pid()
-	}
-	text, err := os.ReadFile(filepath.Join(s.kafka.Dir, fmt.Sprint(node), "pid"))
-	s.must(err)
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	s.must(err)
-	return pid
-}
+func (s *site) pid(node int) int { return s.cluster()[node-1].Pid() }
 
 // address returns where a node serves clients.
 func (s *site) address(node int) string { return strings.Split(s.cluster().Bootstrap(), ",")[node-1] }

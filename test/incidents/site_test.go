@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // patience bounds every wait. It is generous, and no test measures with it.
@@ -44,7 +45,7 @@ type site struct {
 	adm  *kadm.Client
 	// Either nodes or kafka is set, unless the incident has brought its own cluster.
 	nodes testkit.Nodes
-	kafka *testkit.Kafka
+	kafka *testkit.Cluster
 	down  []int
 }
 
@@ -76,7 +77,7 @@ func on(t *testing.T, n int, incident func(*site)) {
 		incident(s)
 	})
 	t.Run("kafka", func(t *testing.T) {
-		onlyInSoak(t)
+		testkit.Need(t, rig.Kafka, false)
 		k := shared.borrow(t, n)
 		s := newSite(t, k.Bootstrap())
 		s.kafka = k
@@ -104,11 +105,11 @@ func onlyInSoak(t *testing.T) {
 type kafkas struct {
 	testing.TB
 	turn     sync.Mutex // held by the incident that runs; guards the other fields
-	clusters map[int]*testkit.Kafka
+	clusters map[int]*testkit.Cluster
 	cleanups []func()
 }
 
-var shared = kafkas{clusters: map[int]*testkit.Kafka{}}
+var shared = kafkas{clusters: map[int]*testkit.Cluster{}}
 
 func (k *kafkas) Cleanup(do func()) { k.cleanups = append(k.cleanups, do) }
 
@@ -121,7 +122,7 @@ func (k *kafkas) TempDir() string {
 	return dir
 }
 
-func (k *kafkas) borrow(t *testing.T, n int) *testkit.Kafka {
+func (k *kafkas) borrow(t *testing.T, n int) *testkit.Cluster {
 	k.turn.Lock()
 	t.Cleanup(k.turn.Unlock)
 	k.TB = t
@@ -172,9 +173,9 @@ func (s *site) tidy() {
 	}
 }
 
-func (s *site) cluster() testkit.Cluster {
+func (s *site) cluster() testkit.Nodes {
 	if s.kafka != nil {
-		return s.kafka
+		return s.kafka.Nodes
 	}
 	return s.nodes
 }

@@ -22,16 +22,16 @@ var settings = []string{
 }
 
 func TestRecoveryOnApacheKafka(t *testing.T) {
-	recovery(t, testkit.StartKafkaNodes(t, 3, settings...))
+	recovery(t, testkit.StartKafkaNodes(t, 3, settings...).Nodes)
 }
 
 func TestRecoveryOnTidemark(t *testing.T) { recovery(t, testkit.StartNodes(t, 3, settings...)) }
 
 // recovery follows docs/operations.md through two failures. Each part begins where the last
 // one has ended.
-func recovery(t *testing.T, n testkit.Cluster) {
+func recovery(t *testing.T, n testkit.Nodes) {
 	t.Chdir(t.TempDir())
-	c := &cluster{t: t, Cluster: n}
+	c := &cluster{t: t, Nodes: n}
 	c.rehearse()
 	c.grow()
 	c.until("created|exists", "topic create orders --partitions 1 --replication-factor 3")
@@ -79,7 +79,7 @@ func recovery(t *testing.T, n testkit.Cluster) {
 }
 
 type cluster struct {
-	testkit.Cluster
+	testkit.Nodes
 	t      *testing.T
 	sent   int
 	ledger []byte

@@ -1,4 +1,4 @@
-package testkit
+package rig
 
 import (
 	"fmt"
@@ -9,7 +9,11 @@ import (
 // TestPortsAreGivenOnce: no port is given out twice, consecutive ports do not overlap,
 // and ports in use are left out.
 func TestPortsAreGivenOnce(t *testing.T) {
-	busy, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", FreePort(t)+1))
+	port, err := FreePorts(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	busy, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -17,7 +21,10 @@ func TestPortsAreGivenOnce(t *testing.T) {
 	seen := map[int]bool{busy.Addr().(*net.TCPAddr).Port: true}
 	for i := range 60 {
 		n := 1 + i%3
-		first := FreePorts(t, n)
+		first, err := FreePorts(n)
+		if err != nil {
+			t.Fatal(err)
+		}
 		for p := first; p < first+n; p++ {
 			if seen[p] {
 				t.Fatalf("port %d was given twice, or something listens on it", p)

@@ -1,4 +1,4 @@
-package testkit
+package rig
 
 import (
 	"fmt"
@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
-	"testing"
 )
 
 // Ports for processes under test are below the range for outgoing connections
@@ -30,20 +29,13 @@ var ports struct {
 	reserved []*os.File // locked files of the blocks; the locks end with the process
 }
 
-// FreePort returns a loopback port that nothing listens on. No other test process takes
-// it while this one runs.
-func FreePort(t testing.TB) int {
-	t.Helper()
-	return FreePorts(t, 1)
-}
-
-// FreePorts returns the first of n consecutive free ports. n is at most 32.
-func FreePorts(t testing.TB, n int) int {
-	t.Helper()
+// FreePorts returns the first of n consecutive loopback ports that nothing listens on. No other
+// test process takes them while this one runs. n is at most 32.
+func FreePorts(n int) (int, error) {
 	ports.mu.Lock()
 	defer ports.mu.Unlock()
 	if n < 1 || n > blockLen {
-		t.Fatalf("%d ports in a row: at most %d", n, blockLen)
+		return 0, fmt.Errorf("%d ports in a row: at most %d", n, blockLen)
 	}
 	for range (lastPort - firstPort) / blockLen {
 		for ports.next+n <= ports.end {
@@ -53,14 +45,13 @@ func FreePorts(t testing.TB, n int) int {
 				continue
 			}
 			ports.next = port + n
-			return port
+			return port, nil
 		}
 		if err := reserveBlock(); err != nil {
-			t.Fatal(err)
+			return 0, err
 		}
 	}
-	t.Fatalf("no %d free ports in a row between %d and %d", n, firstPort, lastPort)
-	return 0
+	return 0, fmt.Errorf("no %d free ports in a row between %d and %d", n, firstPort, lastPort)
 }
 
 // firstTaken returns the first of n ports that something listens on, or -1.
