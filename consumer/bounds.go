@@ -175,9 +175,10 @@ func (l *loop) triedToStart(p *part, bg begin) {
 	l.beginEvents(p, bg)
 }
 
-// lines reads the state of the loop first and the log ends after it, so that no position
-// is above its log end.
-func (c *Consumer) lines(ctx context.Context) ([]Line, error) {
+// Line returns the state of every assigned partition, sorted by topic and partition.
+func (c *Consumer) Line(ctx context.Context) ([]Line, error) {
+	// The state of the loop is read first and the log ends after it, so that no position is
+	// above its log end.
 	var out []Line
 	if err := c.onLoop(ctx, func(l *loop) { out = l.lines(nowMs()) }); err != nil {
 		return nil, err

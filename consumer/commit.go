@@ -232,7 +232,10 @@ func (l *loop) stepDrains() {
 	l.drains = wait
 }
 
-func (c *Consumer) drain(ctx context.Context) error {
+// Drain stops fetching and waits until every delivered record is closed and committed, or
+// until ctx ends. Position, effect and committed offset are then equal. Fetching stays
+// off until Resume.
+func (c *Consumer) Drain(ctx context.Context) error {
 	d := &drainWait{done: make(chan struct{})}
 	if err := c.onLoop(ctx, func(l *loop) {
 		l.drained = true
@@ -252,6 +255,7 @@ func (c *Consumer) drain(ctx context.Context) error {
 	}
 }
 
-func (c *Consumer) resume(ctx context.Context) error {
+// Resume starts to fetch again after Drain.
+func (c *Consumer) Resume(ctx context.Context) error {
 	return c.onLoop(ctx, func(l *loop) { l.drained = false })
 }

@@ -119,7 +119,8 @@ func (ol *offsetList) String() string {
 	return strings.Join(parts, ",")
 }
 
-func (c *Consumer) stats(ctx context.Context) (Stats, error) {
+// Stats returns the totals.
+func (c *Consumer) Stats(ctx context.Context) (Stats, error) {
 	s := Stats{Membership: MembershipWaiting}
 	err := c.onLoop(ctx, func(l *loop) { s = l.stats(nowMs()) })
 	s.Sends = c.sends.counts()

@@ -1,7 +1,6 @@
 package consumer
 
 import (
-	"context"
 	"time"
 )
 
@@ -40,6 +39,3 @@ type Stats struct {
 	// Sends counts the results of Send.
 	Sends SendCounts
 }
-
-// Stats returns the totals.
-func (c *Consumer) Stats(ctx context.Context) (Stats, error) { return c.stats(ctx) }

@@ -42,7 +42,8 @@ type Consumer struct {
 	closing  atomic.Bool
 }
 
-func open(cfg Config) (*Consumer, error) {
+// Open checks the configuration and connects. Handle joins the group.
+func Open(cfg Config) (*Consumer, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -139,7 +140,9 @@ func (c *Consumer) quarantineConfigs(ctx context.Context) map[string]*string {
 	return map[string]*string{key: kadm.StringPtr(strconv.FormatInt(largest, 10))}
 }
 
-func (c *Consumer) handle(h Handler) error {
+// Handle joins the group and starts to call h for the records. It returns at once; use
+// Wait to wait for the end of the consumer. It may be called once.
+func (c *Consumer) Handle(h Handler) error {
 	if h == nil {
 		return errors.New("consumer: the handler is nil")
 	}
@@ -253,7 +256,10 @@ func (c *Consumer) onLoop(ctx context.Context, fn func(*loop)) error {
 	}
 }
 
-func (c *Consumer) close(ctx context.Context) error {
+// Close starts no more handlers and waits for the running ones, at most for DrainTimeout
+// and not longer than ctx. Then it commits, leaves the group and closes the client. It
+// returns the error that ended the consumer, if there was one.
+func (c *Consumer) Close(ctx context.Context) error {
 	c.starting.Lock()
 	first := c.closing.CompareAndSwap(false, true)
 	c.starting.Unlock()
@@ -274,7 +280,7 @@ func (c *Consumer) fail(err error) {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 2*c.cfg.DrainTimeout)
 			defer cancel()
-			_ = c.close(ctx)
+			_ = c.Close(ctx)
 		}()
 	}
 }

@@ -58,7 +58,9 @@ var errNoWord = errors.New("no last word of the brokers within SendTimeout")
 // usually reports that the record was never sent.
 const cancelGrace = time.Second
 
-func (c *Consumer) send(ctx context.Context, id string, r *kgo.Record) SendResult {
+// Send appends a record and waits for the result, which is also passed to Config.Ledger.
+// The record carries id in the header HeaderEventID.
+func (c *Consumer) Send(ctx context.Context, id string, r *kgo.Record) SendResult {
 	rec := *r
 	rec.Headers = append(append([]kgo.RecordHeader{}, r.Headers...), kgo.RecordHeader{Key: HeaderEventID, Value: []byte(id)})
 	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.SendTimeout, errNoWord)
