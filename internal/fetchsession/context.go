@@ -124,19 +124,6 @@ func (x *Context) Filter(nowMs int64, answers []Answer) (sessionID int32, listed
 	return sessionID, listed, kerrors.None
 }
 
-// Throttled returns the session id of the empty response to a throttled request. Begin
-// has moved the session's epoch already, so the client gets its data with the next
-// request.
-func (x *Context) Throttled() (sessionID int32, code kerrors.Code) {
-	switch {
-	case x.kind != incremental:
-		return invalidID, kerrors.None
-	case x.session.epoch != nextEpoch(x.epoch):
-		return x.session.id, kerrors.InvalidFetchSessionEpoch
-	}
-	return x.session.id, kerrors.None
-}
-
 func (x *Context) filterIncremental(answers []Answer, listed []bool) (int32, []bool, kerrors.Code) {
 	s := x.session
 	if s.epoch != nextEpoch(x.epoch) {

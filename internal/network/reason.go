@@ -32,21 +32,6 @@ const (
 	ReasonRevoked          Reason = "revoked"     // the client's credential is no longer valid
 )
 
-// Reasons returns every Reason, so that telemetry can create its counters in advance.
-func Reasons() []string {
-	all := []Reason{
-		ReasonClientClosed, ReasonReadError, ReasonIdle, ReasonHandshakeTimeout, ReasonFrameTimeout,
-		ReasonFrameSize, ReasonBadRequest, ReasonWriteTimeout, ReasonWriteError, ReasonHandler,
-		ReasonPanic, ReasonDrained, ReasonShutdown, ReasonTooManyPerIP, ReasonTLSHandshake, ReasonUnread,
-		ReasonDescriptors, ReasonSlow, ReasonRevoked,
-	}
-	out := make([]string, len(all))
-	for i, r := range all {
-		out[i] = string(r)
-	}
-	return out
-}
-
 // routine reports whether the reason is normal and needs no warning in the log.
 func (r Reason) routine() bool {
 	switch r {

@@ -99,8 +99,8 @@ func (o *Options) complete() error {
 		}
 	}
 	for _, d := range []struct{ v, dflt *time.Duration }{
-		{&o.MaxIdle, ptr(DefaultMaxIdle)}, {&o.Handshake, ptr(DefaultHandshake)},
-		{&o.Stall, ptr(DefaultStall)}, {&o.WriteTimeout, ptr(DefaultWriteTimeout)},
+		{&o.MaxIdle, new(DefaultMaxIdle)}, {&o.Handshake, new(DefaultHandshake)},
+		{&o.Stall, new(DefaultStall)}, {&o.WriteTimeout, new(DefaultWriteTimeout)},
 	} {
 		if *d.v <= 0 {
 			*d.v = *d.dflt
@@ -120,8 +120,6 @@ func (o *Options) complete() error {
 	}
 	return nil
 }
-
-func ptr(d time.Duration) *time.Duration { return &d }
 
 // SetLimits changes the connection limits. Existing connections stay.
 func (s *Server) SetLimits(l Limits) { s.quota.setLimits(l) }

@@ -28,8 +28,6 @@ func TestKeysKafka43(t *testing.T) {
 	}
 }
 
-func ptr(s string) *string { return &s }
-
 var (
 	u1 = types.UUID{1: 1, 15: 9}
 	u2 = types.UUID{1: 2, 15: 9}
@@ -43,7 +41,7 @@ func full() []MetadataRecord {
 	return []MetadataRecord{
 		&RegisterBrokerRecord{
 			BrokerID: 1, IsMigratingZkBroker: true, IncarnationID: u1, BrokerEpoch: 5, EndPoints: endpoints, Features: features,
-			Rack: ptr("r"), InControlledShutdown: true, LogDirs: []types.UUID{u1, u2}, CordonedLogDirs: []types.UUID{}, UnknownTags: tags,
+			Rack: new("r"), InControlledShutdown: true, LogDirs: []types.UUID{u1, u2}, CordonedLogDirs: []types.UUID{}, UnknownTags: tags,
 		},
 		&UnregisterBrokerRecord{BrokerID: 1, BrokerEpoch: 2, UnknownTags: tags},
 		&TopicRecord{Name: "t", TopicID: u1, UnknownTags: tags},
@@ -52,7 +50,7 @@ func full() []MetadataRecord {
 			Leader: 1, LeaderRecoveryState: 1, LeaderEpoch: 3, PartitionEpoch: 4, Directories: []types.UUID{u1, u2},
 			EligibleLeaderReplicas: []int32{2}, LastKnownElr: []int32{}, UnknownTags: tags,
 		},
-		&ConfigRecord{ResourceType: 2, ResourceName: "t", Name: "k", Value: ptr(""), UnknownTags: tags},
+		&ConfigRecord{ResourceType: 2, ResourceName: "t", Name: "k", Value: new(""), UnknownTags: tags},
 		&PartitionChangeRecord{
 			PartitionID: 1, TopicID: u1, ISR: []int32{}, Leader: -1, Replicas: []int32{1}, RemovingReplicas: []int32{}, AddingReplicas: []int32{2},
 			LeaderRecoveryState: 0, EligibleLeaderReplicas: []int32{1}, LastKnownElr: []int32{}, Directories: []types.UUID{u1}, UnknownTags: tags,
@@ -63,7 +61,7 @@ func full() []MetadataRecord {
 		&DelegationTokenRecord{Owner: "o", Requester: "r", Renewers: []string{"a", "b"}, IssueTimestamp: 1, MaxTimestamp: 2, ExpirationTimestamp: 3, TokenID: "i", UnknownTags: tags},
 		&UserScramCredentialRecord{Name: "n", Mechanism: 1, Salt: []byte{1}, StoredKey: []byte{2}, ServerKey: []byte{3}, Iterations: 4096, UnknownTags: tags},
 		&FeatureLevelRecord{Name: "f", FeatureLevel: 30, UnknownTags: tags},
-		&ClientQuotaRecord{Entity: []QuotaEntity{{EntityType: "user", EntityName: ptr("u")}, {EntityType: "client-id"}}, QuotaKey: "k", Value: 1.5, Remove: true, UnknownTags: tags},
+		&ClientQuotaRecord{Entity: []QuotaEntity{{EntityType: "user", EntityName: new("u")}, {EntityType: "client-id"}}, QuotaKey: "k", Value: 1.5, Remove: true, UnknownTags: tags},
 		&ProducerIdsRecord{BrokerID: 1, BrokerEpoch: 2, NextProducerID: 3, UnknownTags: tags},
 		&BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 2, Fenced: -1, InControlledShutdown: 1, LogDirs: []types.UUID{u1}, CordonedLogDirs: []types.UUID{}, UnknownTags: tags},
 		&AccessControlEntryRecord{ID: u1, ResourceType: 2, ResourceName: "r", PatternType: 3, Principal: "p", Host: "*", Operation: 4, PermissionType: 3, UnknownTags: tags},
@@ -71,9 +69,9 @@ func full() []MetadataRecord {
 		&NoOpRecord{UnknownTags: tags},
 		&ZkMigrationStateRecord{ZkMigrationState: 3, UnknownTags: tags},
 		&RemoveUserScramCredentialRecord{Name: "n", Mechanism: 2, UnknownTags: tags},
-		&BeginTransactionRecord{Name: ptr("n"), UnknownTags: tags},
+		&BeginTransactionRecord{Name: new("n"), UnknownTags: tags},
 		&EndTransactionRecord{UnknownTags: tags},
-		&AbortTransactionRecord{Reason: ptr("n"), UnknownTags: tags},
+		&AbortTransactionRecord{Reason: new("n"), UnknownTags: tags},
 		&RemoveDelegationTokenRecord{TokenID: "i", UnknownTags: tags},
 		&RegisterControllerRecord{ControllerID: 1, IncarnationID: u1, ZkMigrationReady: true, EndPoints: endpoints, Features: features, UnknownTags: tags},
 		&ClearElrRecord{TopicName: "t", UnknownTags: tags},

@@ -19,7 +19,7 @@ func (g *gen) firstTopics() step {
 			t := kmsg.NewCreateTopicsRequestTopic()
 			t.Topic, t.NumPartitions, t.ReplicationFactor = s.topic(name), int32(3-2*i), 1
 			if i == 1 {
-				t.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: cfg[0], Value: ptr(cfg[1])}}
+				t.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: cfg[0], Value: new(cfg[1])}}
 			}
 			req.Topics = append(req.Topics, t)
 		}
@@ -108,7 +108,7 @@ func (g *gen) deleteTopics() step {
 			t.TopicID = s.id(name)
 		}
 		if !byID || both {
-			t.Topic = ptr(s.topic(name))
+			t.Topic = new(s.topic(name))
 		}
 		req.Topics, req.TopicNames = append(req.Topics, t), []string{s.topic(name)}
 		if twice {
@@ -166,10 +166,10 @@ func (g *gen) incrementalAlterConfigs() step {
 		k, v := g.config()
 		op := kmsg.IncrementalAlterConfigOp(pick(g, 0, 0, 0, 1, 2, 3, 2, 3, 7))
 		if op >= 2 && g.one(2) {
-			k, v = "cleanup.policy", ptr(pick(g, "compact", "delete", "compact,delete"))
+			k, v = "cleanup.policy", new(pick(g, "compact", "delete", "compact,delete"))
 		}
 		if kind == 32 && g.one(2) {
-			k, v = pick(g, "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms", "share.auto.offset.reset"), ptr(pick(g, "45000", "50000", "5000", "1", "latest", "x"))
+			k, v = pick(g, "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms", "share.auto.offset.reset"), new(pick(g, "45000", "50000", "5000", "1", "latest", "x"))
 		}
 		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Op: op, Value: v}
 		if op > kmsg.IncrementalAlterConfigOpSubtract { // an invalid operation is sent alone, so that it is the one that is refused

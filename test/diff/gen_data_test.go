@@ -279,7 +279,7 @@ func (g *gen) metadata() step {
 		default:
 			for _, n := range names {
 				t := kmsg.NewMetadataRequestTopic()
-				t.Topic = ptr(s.topic(n))
+				t.Topic = new(s.topic(n))
 				if version >= 10 && byID {
 					t.TopicID = s.id(n)
 					if shape != 2 {
@@ -347,7 +347,7 @@ func (g *gen) initProducerID() step {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.ProducerID, req.ProducerEpoch, req.TransactionTimeoutMillis = s.pid(pid), epoch, timeout
 		if empty {
-			req.TransactionalID = ptr("")
+			req.TransactionalID = new("")
 		}
 		return req
 	})

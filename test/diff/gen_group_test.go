@@ -18,7 +18,7 @@ func (g *gen) offsetCommit() step {
 	version := g.version(kmsg.OffsetCommit)
 	group, topic, gen, member := g.group(), g.topic(), pick(g, int32(-1), -1, -1, 0, 3, -2), pick(g, "", "", "", "m")
 	part, offset, epoch := g.partition(), int64(pick(g, 0, 5, 100, -1, -5, math.MaxInt64)), pick(g, int32(-1), 0, 4)
-	meta := pick(g, nil, ptr(""), ptr("m"), ptr(strings.Repeat("é", 4096)))
+	meta := pick(g, nil, new(""), new("m"), new(strings.Repeat("é", 4096)))
 	if gen < 0 {
 		member = "" // a member's commit has a generation
 	}
@@ -41,7 +41,7 @@ func (g *gen) offsetFetch() step {
 	if groups[0] == groups[1] {
 		groups = groups[:1]
 	}
-	member, epoch := pick(g, nil, nil, nil, ptr("m")), pick(g, int32(-1), -1, -1, 0, 5)
+	member, epoch := pick(g, nil, nil, nil, new("m")), pick(g, int32(-1), -1, -1, 0, 5)
 	return g.step(kmsg.OffsetFetch, version, func(s *side) kmsg.Request {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Group, req.RequireStable = s.topic(groups[0]), stable
@@ -123,7 +123,7 @@ func (g *gen) groups() step {
 	return g.step(kmsg.SyncGroup, g.version(kmsg.SyncGroup), func(s *side) kmsg.Request {
 		req := kmsg.NewPtrSyncGroupRequest()
 		req.Group, req.MemberID, req.Generation = s.topic(group), member, 1
-		req.ProtocolType, req.Protocol = ptr("consumer"), ptr("range")
+		req.ProtocolType, req.Protocol = new("consumer"), new("range")
 		return req
 	})
 }

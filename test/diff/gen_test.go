@@ -107,5 +107,3 @@ func (g *gen) step(key kmsg.Key, version int16, build func(s *side) kmsg.Request
 		},
 	}
 }
-
-func ptr[T any](v T) *T { return &v }

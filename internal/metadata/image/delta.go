@@ -19,7 +19,6 @@ type Delta struct {
 
 	topics      map[types.UUID]map[int32]struct{} // changed partitions by topic
 	brokers     map[int32]struct{}
-	controllers map[int32]struct{}
 	configs     map[Resource]struct{}
 	features    bool
 	quotas      bool
@@ -35,7 +34,7 @@ func NewDelta(base *Image) *Delta {
 	return &Delta{
 		base: base, state: NewState(base),
 		topics:  map[types.UUID]map[int32]struct{}{},
-		brokers: map[int32]struct{}{}, controllers: map[int32]struct{}{}, configs: map[Resource]struct{}{},
+		brokers: map[int32]struct{}{}, configs: map[Resource]struct{}{},
 	}
 }
 
@@ -126,8 +125,6 @@ func (d *Delta) note(rec recordschema.MetadataRecord) {
 		d.brokers[r.ID] = struct{}{}
 	case *recordschema.BrokerRegistrationChangeRecord:
 		d.brokers[r.BrokerID] = struct{}{}
-	case *recordschema.RegisterControllerRecord:
-		d.controllers[r.ControllerID] = struct{}{}
 	default:
 		d.noteRest(rec)
 	}
@@ -177,9 +174,6 @@ func (d *Delta) noteSnapshot() {
 	for b := range d.base.Cluster.All() {
 		d.brokers[b.ID] = struct{}{}
 	}
-	for c := range d.base.Cluster.Controllers() {
-		d.controllers[c.ID] = struct{}{}
-	}
 	for r := range d.base.Configs.All() {
 		d.configs[r] = struct{}{}
 	}
@@ -189,9 +183,6 @@ func (d *Delta) noteSnapshot() {
 // ChangedBrokers yields, in order, the ids of brokers that were registered, changed or
 // unregistered. Compare them in both images.
 func (d *Delta) ChangedBrokers() iter.Seq[int32] { return sortedInts(d.brokers) }
-
-// ChangedControllers is like ChangedBrokers, for controllers.
-func (d *Delta) ChangedControllers() iter.Seq[int32] { return sortedInts(d.controllers) }
 
 // ChangedConfigs yields the resources whose configs may have changed, ordered by type and
 // name. They include deleted topics.

@@ -12,14 +12,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 )
 
-func ptr(s string) *string { return &s }
-
 // TestStripesKIP631 places replicas on nine brokers in three racks. Both the racks and
 // the brokers within a rack must take turns.
 func TestStripesKIP631(t *testing.T) {
 	var brokers []Broker
 	for i := range int32(9) {
-		brokers = append(brokers, Broker{ID: i, Rack: ptr(string('a' + i/3))})
+		brokers = append(brokers, Broker{ID: i, Rack: new(string('a' + i/3))})
 	}
 	got, err := Place(Spec{Partitions: 9, ReplicationFactor: 3}, brokers, 1)
 	if err != nil {
@@ -75,7 +73,7 @@ func TestPlaceProperties(t *testing.T) {
 		for i := range n {
 			b := Broker{ID: int32(i), Fenced: i > 0 && rapid.Bool().Draw(t, "fenced")}
 			if racks > 0 {
-				b.Rack = ptr(fmt.Sprint(rapid.IntRange(1, racks).Draw(t, "rack")))
+				b.Rack = new(fmt.Sprint(rapid.IntRange(1, racks).Draw(t, "rack")))
 			}
 			unfenced[b.ID] = !b.Fenced
 			brokers = append(brokers, b)
