@@ -26,6 +26,8 @@ export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 PLAIN := CGO_ENABLED=0
 # The stage lint runs vet.
 TEST_FLAGS := -vet=off
+# The race detector needs a C compiler. Without one the tests run all the same, and scripts/race.sh says so.
+RACE = $(shell scripts/race.sh)
 
 # All packages with unit tests; tidy reads source only.
 UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
@@ -112,7 +114,7 @@ cores: ## unit and property tests of formats and pure cores
 
 .PHONY: unit
 unit: build ## unit, property and crash tests of all else, with the race detector
-	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) -race -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
+	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
 		$(filter-out $(shell $(GO) list $(CORES)),$(UNIT))
 	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^TestProduceAllocations$$' ./internal/server
 

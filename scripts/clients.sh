@@ -7,6 +7,8 @@
 #
 # They stay in the user's cache directory, one directory for each set of versions, so
 # that only the first run after a change of versions has to install them.
+#
+# The exit code is 3 if this machine lacks a program or a header that the libraries need.
 set -euo pipefail
 cd "$(dirname "$0")/../test/clients"
 kind=${1:-}
@@ -16,6 +18,15 @@ case $kind in
   browser) cd browser; files=(package.json package-lock.json) ;;
   *) echo "usage: $0 python|node|browser" >&2; exit 1 ;;
 esac
+
+can_install() {
+  case $kind in
+    python) python3 -c 'import ensurepip' ;;
+    node) type node npm && printf '#include <%s>\n' zlib.h zstd.h | g++ -x c++ -E - ;;
+    browser) type npm ;;
+  esac
+}
+can_install >/dev/null || exit 3
 
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/tidemark-clients/$kind-$(cat "${files[@]}" | sha256sum | cut -c1-12)
 mkdir -p "$dir"

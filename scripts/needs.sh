@@ -2,9 +2,9 @@
 # Makes sure that this machine has what the tests use beside Go, Apache Kafka's
 # jars and the client libraries of other projects included.
 #
-# As root on Debian it installs what is missing. Otherwise it says exactly what
-# is missing and how to get it, and fails; ALLOW_MISSING=1 goes on, and the tests
-# that need it are skipped with a clear word.
+# As root on Debian it installs what is missing. Otherwise it says what is missing
+# and how to get it, and the tests that need it are left out. With TESTKIT_NEED_ALL,
+# as in CI, that is a failure.
 set -euo pipefail
 
 # program:package, why it is needed
@@ -16,6 +16,11 @@ needs=(
   "javac:default-jdk-headless:compiles the Java example of docs/lines.md"
   "mvn:maven:fetches Apache Kafka's jars"
   "kcat:kcat:a client on librdkafka"
+  "git:git:builds earlier releases"
+  "openssl:openssl:the certificates of docs/security.md"
+  "curl:curl:the commands of the manual"
+  "rpm:rpm:reads the .rpm"
+  "groff:groff-base:reads the manual pages"
   "node:nodejs:KafkaJS and confluent-kafka-javascript"
   "npm:npm:fetches them"
   "python3:python3:confluent-kafka"
@@ -64,32 +69,27 @@ if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/ini
   packages+=(postgresql)
 fi
 
+if [ ${#missing[@]} -gt 0 ]; then
+  if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; then
+    echo "installing what the tests need: ${packages[*]}"
+    export DEBIAN_FRONTEND=noninteractive
+    apt-get update -qq
+    apt-get install -y -qq --no-install-recommends "${packages[@]}" libc6-dev zlib1g-dev libzstd-dev python3-venv >/dev/null
+  else
+    echo "Some tests need what this machine does not have:" >&2
+    printf '%s\n' "${missing[@]}" >&2
+    if [ -n "${TESTKIT_NEED_ALL:-}" ]; then
+      echo "TESTKIT_NEED_ALL is set: install it, or run this as root on Debian." >&2
+      exit 1
+    fi
+    echo "They are left out, and listed at the end." >&2
+  fi
+fi
+
 # Once, before tests that run side by side would each fetch them.
-fetch() {
+if command -v java >/dev/null && command -v mvn >/dev/null; then
   test/peers/kafka install >/dev/null
-  scripts/clients.sh python >/dev/null
-  scripts/clients.sh node >/dev/null
-  scripts/clients.sh browser >/dev/null
-}
-
-if [ ${#missing[@]} -eq 0 ]; then
-  fetch
-  exit 0
 fi
-
-if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; then
-  echo "installing what the tests need: ${packages[*]}"
-  export DEBIAN_FRONTEND=noninteractive
-  apt-get update -qq
-  apt-get install -y -qq --no-install-recommends "${packages[@]}" libc6-dev zlib1g-dev libzstd-dev python3-venv >/dev/null
-  fetch
-  exit 0
-fi
-echo "The tests need what this machine does not have:" >&2
-printf '%s\n' "${missing[@]}" >&2
-if [ "${ALLOW_MISSING:-}" = 1 ]; then
-  echo "ALLOW_MISSING=1: going on without; tests that need it are skipped." >&2
-  exit 0
-fi
-echo "Install it (or run this as root), or set ALLOW_MISSING=1 to leave those tests out." >&2
-exit 1
+for kind in python node browser; do
+  scripts/clients.sh "$kind" >/dev/null || [ $? -eq 3 ] # the tests say what they leave out
+done

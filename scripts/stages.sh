@@ -1,12 +1,29 @@
 #!/usr/bin/env bash
 # Runs make targets one after another, to the end although one fails, and says at
-# the end what each took. Fails if one did.
+# the end what each took, and which tests this machine could not run. Fails if a
+# stage did.
 #
 #   scripts/stages.sh needs lint unit
 set -euo pipefail
 cd "$(dirname "$0")/.."
 TIMEFORMAT='%R %U %S'
 report='' failed=''
+# See internal/testkit/missing.go.
+TESTKIT_LEFT_OUT=$(mktemp)
+export TESTKIT_LEFT_OUT
+trap 'rm -f "$TESTKIT_LEFT_OUT"' EXIT
+
+# Prints each thing that is missing, and below it the tests of each package that lacked it.
+left_out() {
+  sed -E 's|^(.*\t[^ ]+ [^/]+)/.*|\1|' "$TESTKIT_LEFT_OUT" | LC_ALL=C sort -u | awk -F'\t' '
+    $1 != what { what = $1; pkg = ""; printf "\n  without %s (%s):", $1, $2 }
+    { name = $3; sub(/^[^ ]+ /, "", name); split($3, word, " ") }
+    word[1] != pkg { pkg = word[1]; printf "\n    %s:", pkg; column = 5 + length(pkg) }
+    column + length(name) >= 100 { printf "\n     "; column = 5 }
+    { printf " %s", name; column += 1 + length(name) }
+    END { print "\n" }'
+}
+
 for stage in "$@"; do
   echo "=== $stage"
   state=ok
@@ -16,8 +33,14 @@ for stage in "$@"; do
   report+=$(printf '%-12s %-7s %7.0f s %7.0f s CPU' "$stage" "$state" "$wall" "$(awk -v a="$user" -v b="$system" 'BEGIN {print a + b}')")$'\n'
 done
 printf '\n%s' "$report"
+passed="all tests passed"
+if [ -s "$TESTKIT_LEFT_OUT" ]; then
+  printf '\nLEFT OUT, whole or in part:'
+  left_out
+  passed="the tests that this machine can run passed; those above were left out"
+fi
 if [ -n "$failed" ]; then
   echo "FAILED:$failed" >&2
   exit 1
 fi
-echo "all tests passed"
+echo "$passed"

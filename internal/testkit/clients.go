@@ -2,7 +2,6 @@ package testkit
 
 import (
 	"errors"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -11,49 +10,46 @@ import (
 )
 
 var (
-	pythonClients = sync.OnceValues(func() (string, error) { return installClients("python", "python3") })
-	nodeClients   = sync.OnceValues(func() (string, error) { return installClients("node", "node", "npm") })
-	browserCode   = sync.OnceValues(func() (string, error) { return installClients("browser", "npm") })
+	pythonClients = sync.OnceValues(func() (string, error) { return installClients("python") })
+	nodeClients   = sync.OnceValues(func() (string, error) { return installClients("node") })
+	browserCode   = sync.OnceValues(func() (string, error) { return installClients("browser") })
 )
 
+// exitCannotInstall is the exit code of scripts/clients.sh on a machine that lacks what it needs.
+const exitCannotInstall = 3
+
 // installClients runs scripts/clients.sh and returns the directory that it prints. It
-// returns "" if this machine lacks one of the programs.
-func installClients(kind string, programs ...string) (string, error) {
-	for _, p := range programs {
-		if _, err := exec.LookPath(p); err != nil {
-			return "", nil
-		}
-	}
+// returns "" if this machine cannot install the libraries.
+func installClients(kind string) (string, error) {
 	out, err := exec.Command(filepath.Join(Root(), "scripts", "clients.sh"), kind).Output()
 	var failed *exec.ExitError
 	if errors.As(err, &failed) {
+		if failed.ExitCode() == exitCannotInstall {
+			return "", nil
+		}
 		return "", errors.New(string(failed.Stderr))
 	}
 	return strings.TrimSpace(string(out)), err
 }
 
-// foreign returns the directory from installClients. If a program is missing, the test
-// fails if TESTKIT_NEED_PEERS is set, and otherwise logs that it is left out.
-func foreign(t testing.TB, clients func() (string, error), install string) (string, bool) {
+// foreign returns the directory from installClients, or calls LeftOut.
+func foreign(t testing.TB, clients func() (string, error), what, debian string) (string, bool) {
 	t.Helper()
 	dir, err := clients()
-	switch {
-	case err != nil:
+	if err != nil {
 		t.Fatalf("install client libraries: %v", err)
-	case dir != "":
-		return dir, true
-	case os.Getenv("TESTKIT_NEED_PEERS") != "":
-		t.Fatalf("TESTKIT_NEED_PEERS is set and client libraries are missing: %s", install)
 	}
-	t.Logf("LEFT OUT: client libraries are missing: %s", install)
-	return "", false
+	if dir == "" {
+		LeftOut(t, what, "apt-get install "+debian)
+	}
+	return dir, dir != ""
 }
 
 // Python returns a Python that has the libraries of test/clients/requirements.txt. It
 // returns false if this machine has no Python.
 func Python(t testing.TB) (string, bool) {
 	t.Helper()
-	dir, ok := foreign(t, pythonClients, "apt-get install -y python3 python3-venv")
+	dir, ok := foreign(t, pythonClients, "Python with venv", "python3 python3-venv")
 	return filepath.Join(dir, "bin", "python"), ok
 }
 
@@ -61,7 +57,7 @@ func Python(t testing.TB) (string, bool) {
 // test/clients/package.json. It returns false if this machine has no node.
 func Node(t testing.TB) (env string, ok bool) {
 	t.Helper()
-	dir, ok := foreign(t, nodeClients, "apt-get install -y nodejs npm")
+	dir, ok := foreign(t, nodeClients, "Node.js with a C++ compiler", "nodejs npm g++ zlib1g-dev libzstd-dev")
 	return "NODE_PATH=" + filepath.Join(dir, "node_modules"), ok
 }
 
@@ -69,6 +65,6 @@ func Node(t testing.TB) (env string, ok bool) {
 // test/clients/browser/package.json. It returns false if this machine has no npm.
 func Browser(t testing.TB) (string, bool) {
 	t.Helper()
-	dir, ok := foreign(t, browserCode, "apt-get install -y npm")
+	dir, ok := foreign(t, browserCode, "npm", "npm")
 	return filepath.Join(dir, "node_modules"), ok
 }

@@ -60,25 +60,14 @@ func NewDisk(t *testing.T, fs FileSystem, sizeMiB int) *Disk {
 	return f
 }
 
-// needLoopMounts skips the test if loop mounts do not work here. CI sets
-// TESTKIT_NEED_ROOT, which turns that into a failure.
+// needLoopMounts calls Missing if loop mounts do not work here.
 func needLoopMounts(t *testing.T, mkfs, debian string) {
 	t.Helper()
-	why := ""
-	if os.Geteuid() != 0 {
-		why = "root is needed for loop mounts"
-	} else if _, err := exec.LookPath(mkfs); err != nil {
-		why = mkfs + " is missing (apt-get install -y " + debian + ")"
-	} else if _, err := os.Stat("/dev/loop-control"); err != nil {
-		why = "this kernel has no loop devices"
+	NeedRoot(t)
+	NeedProgram(t, mkfs, debian)
+	if _, err := os.Stat("/dev/loop-control"); err != nil {
+		Missing(t, "loop devices", "run the tests outside a container, or in a privileged one")
 	}
-	if why == "" {
-		return
-	}
-	if os.Getenv("TESTKIT_NEED_ROOT") != "" {
-		t.Fatalf("power cuts cannot be tested: %s, and TESTKIT_NEED_ROOT is set", why)
-	}
-	t.Skipf("power cuts left out: %s", why)
 }
 
 // Run runs a command, and ends the test if it fails.

@@ -12,18 +12,11 @@ import (
 // PeerScript returns the script that installs and runs Apache Kafka.
 func PeerScript() string { return rig.PeerScript() }
 
-// NeedJava skips a comparison if this machine cannot run Apache Kafka. CI sets
-// TESTKIT_NEED_PEERS, and then a missing Java fails the test.
+// NeedJava calls Missing if this machine cannot run Apache Kafka.
 func NeedJava(t testing.TB) {
 	t.Helper()
-	for _, tool := range []string{"java", "mvn"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			if os.Getenv("TESTKIT_NEED_PEERS") != "" {
-				t.Fatalf("%s is missing and TESTKIT_NEED_PEERS is set: apt-get install -y openjdk-17-jre-headless maven", tool)
-			}
-			t.Skipf("comparison with Apache Kafka left out: %s is missing (apt-get install -y openjdk-17-jre-headless maven)", tool)
-		}
-	}
+	NeedProgram(t, "java", "default-jre-headless")
+	NeedProgram(t, "mvn", "maven")
 }
 
 // ToolOpts are the JVM options for Kafka's command-line tools in tests. The tools run

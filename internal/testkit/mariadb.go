@@ -20,17 +20,13 @@ type MariaDB struct {
 	Addr, Password string
 }
 
-// mariaTool returns the path of a program of MariaDB. Without it the test is skipped, or fails
-// if TESTKIT_NEED_PEERS is set.
+// mariaTool returns the path of a program of MariaDB. Without it, it calls Missing.
 func mariaTool(t testing.TB, name string) string {
 	t.Helper()
 	path, _ := exec.LookPath(name)
 	forRoot, _ := exec.LookPath("/usr/sbin/" + name)
 	if path = cmp.Or(path, forRoot); path == "" {
-		if os.Getenv("TESTKIT_NEED_PEERS") != "" {
-			t.Fatalf("%s is missing and TESTKIT_NEED_PEERS is set: apt-get install -y mariadb-server-core mariadb-client-core", name)
-		}
-		t.Skipf("MariaDB left out: %s is missing (apt-get install -y mariadb-server-core mariadb-client-core)", name)
+		Missing(t, "MariaDB", "apt-get install mariadb-server-core mariadb-client-core")
 	}
 	return path
 }

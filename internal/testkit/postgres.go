@@ -42,18 +42,13 @@ func postgresTool(name string) string {
 	return slices.Max(found)
 }
 
-// NeedPostgres skips a test if this machine has no PostgreSQL. CI sets
-// TESTKIT_NEED_PEERS, and then a missing PostgreSQL fails the test.
+// NeedPostgres calls Missing if this machine has no PostgreSQL.
 func NeedPostgres(t testing.TB) {
 	t.Helper()
 	for _, tool := range []string{"initdb", "postgres", "createdb"} {
-		if postgresTool(tool) != "" {
-			continue
+		if postgresTool(tool) == "" {
+			Missing(t, "PostgreSQL", "apt-get install postgresql")
 		}
-		if os.Getenv("TESTKIT_NEED_PEERS") != "" {
-			t.Fatalf("%s is missing and TESTKIT_NEED_PEERS is set: apt-get install -y postgresql", tool)
-		}
-		t.Skipf("PostgreSQL left out: %s is missing (apt-get install -y postgresql)", tool)
 	}
 }
 

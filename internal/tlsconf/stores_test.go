@@ -14,12 +14,7 @@ import (
 // out, unless the machine must have it.
 func run(t *testing.T, name string, args ...string) {
 	t.Helper()
-	if _, err := exec.LookPath(name); err != nil {
-		if os.Getenv("TESTKIT_NEED_PEERS") != "" {
-			t.Fatalf("%s is missing and TESTKIT_NEED_PEERS is set", name)
-		}
-		t.Skipf("left out: %s is missing", name)
-	}
+	testkit.NeedProgram(t, name, map[string]string{"openssl": "openssl", "keytool": "default-jre-headless"}[name])
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
 	}

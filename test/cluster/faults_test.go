@@ -343,6 +343,7 @@ func TestFailedDirectory(t *testing.T) {
 // TestD11_StalledDisk lets the fsyncs of a node hang. The others must go on without it.
 func TestD11_StalledDisk(t *testing.T) {
 	onlySoak(t)
+	testkit.NeedStrace(t)
 	stall := func(l *load, n *node) {
 		tracer := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
 			"-e", "inject=fsync,fdatasync:delay_enter=600s", "-p", strconv.Itoa(n.Pid()))

@@ -54,11 +54,9 @@ var networks atomic.Int32
 func newNetwork(t *testing.T, nodes int) []host {
 	t.Helper()
 	if os.Getenv(isolatedEnv) == "" {
-		const why = "network faults need root, network namespaces and ip (apt-get install -y iproute2)"
-		if os.Getenv("TESTKIT_NEED_ROOT") != "" {
-			t.Fatal(why + ", and TESTKIT_NEED_ROOT is set")
-		}
-		t.Skip(why)
+		testkit.NeedRoot(t)
+		testkit.NeedProgram(t, "ip", "iproute2")
+		testkit.Missing(t, "network namespaces", "run the tests outside a container, or in a privileged one")
 	}
 	n := networks.Add(1)
 	bridge := host{t: t, ip: fmt.Sprintf("10.%d.0.254", n), device: fmt.Sprintf("bridge%d", n)}

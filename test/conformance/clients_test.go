@@ -232,16 +232,13 @@ func need(t *testing.T, program, install string) bool {
 	if _, err := exec.LookPath(program); err == nil {
 		return true
 	}
-	if os.Getenv("TESTKIT_NEED_PEERS") != "" {
-		t.Fatalf("%s is missing and TESTKIT_NEED_PEERS is set: %s", program, install)
-	}
-	t.Logf("LEFT OUT: %s is missing: %s", program, install)
+	testkit.LeftOut(t, program, install)
 	return false
 }
 
 // kcat is Debian's kcat with an old librdkafka (2.0), the old client of case C004.
 func kcat(t *testing.T) client {
-	if !need(t, "kcat", "apt-get install -y kcat") {
+	if !need(t, "kcat", "apt-get install kcat") {
 		return client{name: "kcat"}
 	}
 	var numbers strings.Builder

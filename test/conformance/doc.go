@@ -4,5 +4,5 @@
 //
 // The clients in clients/ have their own go.mod files, so that the broker does not depend
 // on them. Each test creates its own topics. If the machine lacks something, the test
-// names it and is skipped. With TESTKIT_NEED_PEERS set, as in CI, it fails instead.
+// names it and is skipped. With TESTKIT_NEED_ALL set, as in CI, it fails instead.
 package conformance

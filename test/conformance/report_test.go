@@ -67,6 +67,7 @@ func TestApplicationsReportWhatIsDone(t *testing.T) {
 	})
 	t.Run("java", func(t *testing.T) {
 		testkit.NeedJava(t)
+		testkit.NeedProgram(t, "javac", "default-jdk-headless")
 		reports(t, s.Bootstrap(), "java", testkit.PeerScript(), "run", write("java", "Report.java", javaFrame))
 	})
 }

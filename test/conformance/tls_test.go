@@ -118,7 +118,7 @@ func TestTLSClients(t *testing.T) {
 			return append([]string{"bash", testkit.PeerScript(), "run", tool, "--bootstrap-server", s.Secure(), "--command-config", s.path(props), "--topic", "TOPIC"}, args...)
 		}
 		roundTrip("java", "from java", java("console-producer"), java("console-consumer", "--from-beginning", "--max-messages", "1", "--timeout-ms", "30000"))
-		if need(t, "kcat", "apt-get install -y kcat") {
+		if need(t, "kcat", "apt-get install kcat") {
 			kcat := func(args ...string) []string { return append(append([]string{"kcat"}, ssl...), args...) }
 			roundTrip("kcat", "from kcat", kcat("-P", "-t", "TOPIC"), kcat("-C", "-t", "TOPIC", "-o", "beginning", "-e", "-q"))
 		}
@@ -161,7 +161,7 @@ func refusedWithout(t *testing.T, s *secure, ssl []string) {
 	if err == nil || !strings.Contains(out, "SslAuthenticationException") && !strings.Contains(out, "SSLHandshakeException") {
 		t.Errorf("kafka-topics: %v\n%s", err, out)
 	}
-	if need(t, "kcat", "apt-get install -y kcat") {
+	if need(t, "kcat", "apt-get install kcat") {
 		if out, err := attempt(t, "", "kcat", append(slices.Clone(ssl), "-L", "-m", "10")...); err == nil {
 			t.Errorf("kcat was let in:\n%s", out)
 		}
@@ -171,9 +171,7 @@ func refusedWithout(t *testing.T, s *secure, ssl []string) {
 // TestSendfileIsForPlaintext traces the system calls of a server. A plaintext fetch must
 // use sendfile. The same fetch over TLS must not, but must go out in large writes.
 func TestSendfileIsForPlaintext(t *testing.T) {
-	if _, err := exec.LookPath("strace"); err != nil {
-		leftOut(t, "strace is missing: apt-get install -y strace")
-	}
+	testkit.NeedStrace(t)
 	s := startSecure(t, "none")
 	newTopic(t, s.Bootstrap(), "big")
 	fillTopic(t, s.Bootstrap(), "big", 16<<20)
@@ -189,15 +187,6 @@ func TestSendfileIsForPlaintext(t *testing.T) {
 	if wrapped.writeBytes < 16<<20 || wrapped.writes > 16<<20/(32<<10) {
 		t.Errorf("a TLS fetch of 16 MiB took %d writes of %d bytes together", wrapped.writes, wrapped.writeBytes)
 	}
-}
-
-// leftOut skips the test, or fails it on a machine that must be able to run it.
-func leftOut(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("TESTKIT_NEED_ROOT") != "" {
-		t.Fatalf("%s, and TESTKIT_NEED_ROOT is set", why)
-	}
-	t.Skip("left out: " + why)
 }
 
 func fillTopic(t *testing.T, addr, topic string, size int) {
@@ -264,7 +253,8 @@ func traced(t *testing.T, s *secure, do func()) calls {
 	for !watched(s.Pid()) {
 		select {
 		case <-ended:
-			leftOut(t, "strace may not watch a process: "+said.String())
+			t.Log(said.String())
+			testkit.Missing(t, "the right to trace a process", "run the tests as root, with ptrace allowed")
 		default:
 		}
 		if time.Now().After(deadline) {

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // browser is a headless Chromium. It speaks the DevTools protocol through a pair of pipes, so
@@ -47,10 +49,7 @@ func startBrowser(t testing.TB) *browser {
 		}
 	}
 	if path == "" {
-		if os.Getenv("TESTKIT_NEED_PEERS") != "" {
-			t.Fatal("TESTKIT_NEED_PEERS is set and Chromium is missing: apt-get install -y chromium")
-		}
-		t.Skip("Chromium is missing (apt-get install -y chromium)")
+		testkit.Missing(t, "chromium", "apt-get install chromium")
 	}
 	cmd := exec.Command(path, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--lang=en-GB", "--user-data-dir="+t.TempDir(), "--remote-debugging-pipe", "about:blank")

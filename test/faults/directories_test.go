@@ -48,12 +48,7 @@ func sendTo(cl *kgo.Client, p int32, n int) error {
 // partitions must return KAFKA_STORAGE_ERROR, and those in the other one must go on.
 // After a restart with a good disk every acknowledged record is there (KIP-112).
 func TestOneDirectoryFails(t *testing.T) {
-	if _, err := exec.LookPath("strace"); err != nil {
-		if os.Getenv("TESTKIT_NEED_ROOT") != "" {
-			t.Fatal("strace is missing and TESTKIT_NEED_ROOT is set: apt-get install -y strace")
-		}
-		t.Skip("a failing directory left out: strace is missing (apt-get install -y strace)")
-	}
+	testkit.NeedStrace(t)
 	const topic = "jbod"
 	s, a, b := twoDirectories(t, topic)
 	good, bad := partitionsIn(t, a, topic), partitionsIn(t, b, topic)

@@ -102,12 +102,7 @@ func fill(t *testing.T, ballast string) {
 // The data directory goes offline and its partitions return KAFKA_STORAGE_ERROR. After
 // the next start every acknowledged record is there (fault scenario D6).
 func TestFsyncError(t *testing.T) {
-	if _, err := exec.LookPath("strace"); err != nil {
-		if os.Getenv("TESTKIT_NEED_ROOT") != "" {
-			t.Fatal("strace is missing and TESTKIT_NEED_ROOT is set: apt-get install -y strace")
-		}
-		t.Skip("fsync errors left out: strace is missing (apt-get install -y strace)")
-	}
+	testkit.NeedStrace(t)
 	data, other, meta := t.TempDir(), t.TempDir(), t.TempDir()
 	// Without another data directory the server would end.
 	s := testkit.StartServer(t, data+","+other, "--set", "metadata.log.dir="+meta)

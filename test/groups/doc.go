@@ -10,6 +10,6 @@
 //   - Members are processes, so that a crash is a real one. A member commits only what it
 //     has printed.
 //   - If the machine lacks something, the test names it and is skipped. With
-//     TESTKIT_NEED_PEERS set, as in CI, it fails instead.
+//     TESTKIT_NEED_ALL set, as in CI, it fails instead.
 //   - With TESTKIT_GROUPS_KAFKA=1 the clients and the drill also run against Apache Kafka.
 package groups

@@ -61,20 +61,11 @@ func copyOfThisMachine(t *testing.T) string {
 		}
 	}
 	root := filepath.Join(dir, "root")
-	why := ""
-	if _, err := exec.LookPath("dpkg-deb"); err != nil {
-		why = "this is not a Debian"
-	} else if os.Geteuid() != 0 {
-		why = "root is needed to install a package"
-	} else if err := syscall.Mount("overlay", root, "overlay", 0,
-		fmt.Sprintf("lowerdir=/,upperdir=%s/upper,workdir=%s/work", dir, dir)); err != nil {
-		why = "overlay mounts do not work here: " + err.Error()
-	}
-	if why != "" {
-		if os.Getenv("TESTKIT_NEED_ROOT") != "" {
-			t.Fatalf("%s, and TESTKIT_NEED_ROOT is set", why)
-		}
-		t.Skipf("the package is not installed: %s", why)
+	testkit.NeedRoot(t)
+	testkit.NeedProgram(t, "dpkg", "dpkg")
+	if err := syscall.Mount("overlay", root, "overlay", 0, fmt.Sprintf("lowerdir=/,upperdir=%s/upper,workdir=%s/work", dir, dir)); err != nil {
+		t.Log(err)
+		testkit.Missing(t, "overlay mounts", "run the tests outside a container, or in a privileged one")
 	}
 	t.Cleanup(func() { run(t, "", "umount", "-R", root) })
 	run(t, "", "mount", "--bind", "/dev", filepath.Join(root, "dev"))

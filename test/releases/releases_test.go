@@ -59,8 +59,8 @@ func (r release) source(t *testing.T) string {
 	t.Helper()
 	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
 	if out, err := exec.Command("git", "-C", testkit.Root(), "archive", "--output", archive, r.commit).CombinedOutput(); err != nil {
-		t.Fatalf("release %s is built from commit %s, which this checkout lacks (%v: %s). "+
-			"Use a git clone with its history; in a shallow one, run \"git fetch --unshallow\"", r.version, r.commit, err, bytes.TrimSpace(out))
+		t.Logf("release %s is built from commit %s: %v: %s", r.version, r.commit, err, bytes.TrimSpace(out))
+		testkit.Missing(t, "the git history", "use a git clone; in a shallow one, run git fetch --unshallow")
 	}
 	testkit.Run(t, "tar", "-xf", archive, "-C", dir)
 	return dir

@@ -1,0 +1,47 @@
+package testkit
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+)
+
+// ending notes how a test would have ended.
+type ending struct {
+	testing.TB
+	how string
+}
+
+func (e *ending) SkipNow()              { e.how = "skipped"; runtime.Goexit() }
+func (e *ending) Fatalf(string, ...any) { e.how = "failed"; runtime.Goexit() }
+
+func endOf(t *testing.T, test func(testing.TB)) string {
+	e, done := &ending{TB: t, how: "passed"}, make(chan struct{})
+	go func() {
+		defer close(done)
+		test(e)
+	}()
+	<-done
+	return e.how
+}
+
+func TestWhatIsMissingIsListedOrFails(t *testing.T) {
+	list := filepath.Join(t.TempDir(), "left-out")
+	t.Setenv(envLeftOut, list)
+	absent := func(t testing.TB) { NeedProgram(t, "no-such-program", "its-package") }
+	present := func(t testing.TB) { NeedProgram(t, "sh", "dash") }
+
+	t.Setenv(envNeedAll, "")
+	if got := endOf(t, absent) + " " + endOf(t, present); got != "skipped passed" {
+		t.Errorf("without and with the program, a test has %s", got)
+	}
+	t.Setenv(envNeedAll, "1")
+	if got := endOf(t, absent) + " " + endOf(t, present); got != "failed passed" {
+		t.Errorf("in CI, without and with the program, a test has %s", got)
+	}
+	got, err := os.ReadFile(list)
+	if want := "no-such-program\tapt-get install its-package\tinternal/testkit " + t.Name() + "\n"; err != nil || string(got) != want {
+		t.Errorf("the list has %q, %v, want %q", got, err, want)
+	}
+}
