@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -30,6 +31,11 @@ const (
 type FeatureRange struct {
 	Name     string
 	Min, Max int16
+}
+
+// Sender sends requests to the controller. peer.Channel implements it.
+type Sender interface {
+	Send(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
 }
 
 // BrokerOptions configure NewBroker.
@@ -205,7 +211,7 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 		case <-b.released: // run has ended because the broker was released
 			return nil
 		default:
-			return ErrClosed
+			return peer.ErrClosed
 		}
 	case <-ctx.Done():
 		return ctx.Err()
@@ -418,7 +424,7 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	defer cancel()
 	resp, err := b.opts.Channel.Send(ctx, req)
 	if err != nil {
-		if !errors.Is(err, ErrClosed) && b.ctx.Err() == nil {
+		if !errors.Is(err, peer.ErrClosed) && b.ctx.Err() == nil {
 			b.log.Warn("heartbeat to the controller failed", "err", err)
 		}
 		if ctx.Err() != nil {

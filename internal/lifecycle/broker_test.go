@@ -14,6 +14,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/peer"
+	"github.com/tidemark-io/tidemark/internal/peer/peertest"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -108,9 +110,13 @@ func (b *brain) answer(req kmsg.Request) kmsg.Response {
 	return nil
 }
 
-func newTestBroker(f *fakeController, m *metadata, b *brain) (*Broker, *Channel) {
-	f.setAnswer(b.answer)
-	c := f.channel()
+func channelTo(f *peertest.Node) *peer.Channel {
+	return peer.NewChannel(peer.ChannelOptions{ClientID: "test", Dialer: &peer.Dialer{Connect: f.Connect}, Timeout: 30 * time.Second})
+}
+
+func newTestBroker(f *peertest.Node, m *metadata, b *brain) (*Broker, *peer.Channel) {
+	f.SetAnswer(b.answer)
+	c := channelTo(f)
 	return NewBroker(BrokerOptions{
 		Channel: c, ClusterID: "c", NodeID: 3, IncarnationID: types.UUID{1}, PreviousBrokerEpoch: 17,
 		Endpoints: []types.Endpoint{{Listener: "PLAINTEXT", Host: "h", Port: 9092}},
@@ -120,9 +126,9 @@ func newTestBroker(f *fakeController, m *metadata, b *brain) (*Broker, *Channel)
 	}), c
 }
 
-func heartbeats(f *fakeController) []*kmsg.BrokerHeartbeatRequest {
+func heartbeats(f *peertest.Node) []*kmsg.BrokerHeartbeatRequest {
 	var out []*kmsg.BrokerHeartbeatRequest
-	for _, r := range f.requests() {
+	for _, r := range f.Requests() {
 		if h, ok := r.(*kmsg.BrokerHeartbeatRequest); ok {
 			out = append(out, h)
 		}
@@ -142,7 +148,7 @@ func TestLostRecordsMakeTheLastStopUnclean(t *testing.T) {
 
 func TestBrokerStartsWithoutWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, m := newFakeController(t), newMetadata()
+		f, m := peertest.New(t), newMetadata()
 		b, c := newTestBroker(f, m, &brain{epoch: 5})
 		defer c.Close()
 		begin := time.Now()
@@ -160,7 +166,7 @@ func TestBrokerStartsWithoutWaiting(t *testing.T) {
 		if waited := time.Since(begin); waited != 0 {
 			t.Fatalf("start took %v of waiting", waited)
 		}
-		reg := f.requests()[0].(*kmsg.BrokerRegistrationRequest)
+		reg := f.Requests()[0].(*kmsg.BrokerRegistrationRequest)
 		if reg.Version != 4 || reg.PreviousBrokerEpoch != 17 || len(reg.LogDirs) != 2 || reg.LogDirs[0] != [16]byte{1} || reg.Listeners[0].Port != 9092 {
 			t.Fatalf("registration %+v", reg)
 		}
@@ -182,7 +188,7 @@ func TestBrokerStartsWithoutWaiting(t *testing.T) {
 
 func TestBrokerRetriesRegistration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, m := newFakeController(t), newMetadata()
+		f, m := peertest.New(t), newMetadata()
 		b, c := newTestBroker(f, m, &brain{epoch: 5, refuse: 3})
 		defer c.Close()
 		c.SetAddress("a:1")
@@ -200,7 +206,7 @@ func TestBrokerRetriesRegistration(t *testing.T) {
 // a running broker. It registers again and serves without a restart.
 func TestUnregisteredBrokerRegistersAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, m := newFakeController(t), newMetadata()
+		f, m := peertest.New(t), newMetadata()
 		controller := &brain{epoch: 5}
 		b, c := newTestBroker(f, m, controller)
 		defer c.Close()
@@ -235,7 +241,7 @@ func TestUnregisteredBrokerRegistersAgain(t *testing.T) {
 // The controller stores the new registration, but the broker gets an error instead of its epoch.
 func TestUnregisteredBrokerRepeatsARegistrationThatSeemedToFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, m := newFakeController(t), newMetadata()
+		f, m := peertest.New(t), newMetadata()
 		controller := &brain{epoch: 5}
 		b, c := newTestBroker(f, m, controller)
 		defer c.Close()
@@ -245,7 +251,7 @@ func TestUnregisteredBrokerRepeatsARegistrationThatSeemedToFail(t *testing.T) {
 		b.Start()
 		defer b.Close()
 		<-b.Unfenced()
-		f.setAnswer(func(req kmsg.Request) kmsg.Response {
+		f.SetAnswer(func(req kmsg.Request) kmsg.Response {
 			if _, ok := req.(*kmsg.BrokerRegistrationRequest); ok {
 				m.setHolder(b.opts.IncarnationID)
 				m.set(9)
@@ -265,7 +271,7 @@ func TestUnregisteredBrokerRepeatsARegistrationThatSeemedToFail(t *testing.T) {
 // The controller would accept its registration, as it does while the successor restarts.
 func TestReplacedBrokerDoesNotTakeItsIDBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, m := newFakeController(t), newMetadata()
+		f, m := peertest.New(t), newMetadata()
 		controller := &brain{epoch: 5}
 		b, c := newTestBroker(f, m, controller)
 		replaced := make(chan struct{})
@@ -295,7 +301,7 @@ func TestReplacedBrokerDoesNotTakeItsIDBack(t *testing.T) {
 
 func TestBrokerReportsFailedDirsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, m := newFakeController(t), newMetadata()
+		f, m := peertest.New(t), newMetadata()
 		b, c := newTestBroker(f, m, &brain{epoch: 5})
 		defer c.Close()
 		c.SetAddress("a:1")
@@ -329,7 +335,7 @@ func TestBrokerReportsFailedDirsAtOnce(t *testing.T) {
 
 func TestControlledShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, m := newFakeController(t), newMetadata()
+		f, m := peertest.New(t), newMetadata()
 		b, c := newTestBroker(f, m, &brain{epoch: 5, release: 1})
 		defer c.Close()
 		c.SetAddress("a:1")
@@ -354,7 +360,7 @@ func TestControlledShutdown(t *testing.T) {
 
 func TestShutdownGivesUpWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, m := newFakeController(t), newMetadata()
+		f, m := peertest.New(t), newMetadata()
 		b, c := newTestBroker(f, m, &brain{epoch: 5, release: 1 << 30})
 		defer c.Close()
 		if err := b.Shutdown(t.Context()); err != nil {
@@ -373,7 +379,7 @@ func TestShutdownGivesUpWithItsContext(t *testing.T) {
 }
 
 func TestRepeatedRefusalIsLoggedOnce(t *testing.T) {
-	f := newFakeController(t)
+	f := peertest.New(t)
 	b, c := newTestBroker(f, newMetadata(), &brain{refuse: 3})
 	c.SetAddress("a:1")
 	defer c.Close()

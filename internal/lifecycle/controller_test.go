@@ -9,21 +9,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/peer/peertest"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 func TestRegisterControllerTriesUntilItIsKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
+		f := peertest.New(t)
 		refusals := 2
-		f.setAnswer(func(kmsg.Request) kmsg.Response {
+		f.SetAnswer(func(kmsg.Request) kmsg.Response {
 			r := kmsg.NewPtrControllerRegistrationResponse()
 			if refusals--; refusals >= 0 {
 				r.ErrorCode = int16(kerrors.UnknownControllerID)
 			}
 			return r
 		})
-		c := f.channel()
+		c := channelTo(f)
 		defer c.Close()
 		o := ControllerOptions{
 			Channel: c, NodeID: 4, IncarnationID: types.UUID{9},
@@ -39,7 +40,7 @@ func TestRegisterControllerTriesUntilItIsKnown(t *testing.T) {
 		if err := RegisterController(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
-		sent := f.requests()
+		sent := f.Requests()
 		last := sent[len(sent)-1].(*kmsg.ControllerRegistrationRequest)
 		if len(sent) != 3 || last.ControllerID != 4 || last.Listeners[0].Port != 9093 || last.Features[0].MaxSupportedVersion != 30 {
 			t.Fatalf("%d requests, last %+v", len(sent), last)

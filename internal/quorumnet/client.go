@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/lifecycle"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/wire"
@@ -29,6 +30,7 @@ type Options struct {
 	NodeID      int32
 	DirectoryID types.UUID
 	Config      config.QuorumConfig
+	Dialer      *peer.Dialer
 	Logger      *slog.Logger
 }
 
@@ -38,33 +40,33 @@ type Client struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	// fetches is for Fetch and FetchSnapshot. A node runs one of them at a time.
-	fetches *lifecycle.Channel
+	fetches *peer.Channel
 
 	mu      sync.Mutex
-	peers   map[int32]*peer
+	peers   map[int32]*voter
 	senders sync.WaitGroup
 }
 
-// peer is another voter.
-type peer struct {
+// voter is another controller.
+type voter struct {
 	nodeID  int32
-	channel *lifecycle.Channel
+	channel *peer.Channel
 	queue   chan *raftpb.Message
 }
 
 // New returns a client. It connects when it first has something to send.
 func New(o Options) *Client {
-	c := &Client{opts: o, peers: map[int32]*peer{}}
+	c := &Client{opts: o, peers: map[int32]*voter{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fetches = c.newChannel(fetchWaitMs)
 	return c
 }
 
 // newChannel returns a channel for requests that the other side may hold for waitMs.
-func (c *Client) newChannel(waitMs int64) *lifecycle.Channel {
-	return lifecycle.NewChannel(lifecycle.ChannelOptions{
+func (c *Client) newChannel(waitMs int64) *peer.Channel {
+	return peer.NewChannel(peer.ChannelOptions{
 		ClientID: fmt.Sprintf("raft-client-%d", c.opts.NodeID), Logger: c.opts.Logger,
-		Config: config.LifecycleConfig{ControllerSocketTimeoutMs: c.opts.Config.RequestTimeoutMs + waitMs},
+		Dialer: c.opts.Dialer, Timeout: time.Duration(c.opts.Config.RequestTimeoutMs+waitMs) * time.Millisecond,
 	})
 }
 
@@ -79,7 +81,7 @@ func (c *Client) Close() {
 
 // Send implements quorum.Transport.
 func (c *Client) Send(to quorum.Voter, m *raftpb.Message) {
-	p := c.peer(to.NodeID)
+	p := c.voter(to.NodeID)
 	if p == nil {
 		return
 	}
@@ -90,13 +92,13 @@ func (c *Client) Send(to quorum.Voter, m *raftpb.Message) {
 	}
 }
 
-// peer returns nil after Close.
-func (c *Client) peer(nodeID int32) *peer {
+// voter returns nil after Close.
+func (c *Client) voter(nodeID int32) *voter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[nodeID]
 	if p == nil && c.ctx.Err() == nil {
-		p = &peer{nodeID, c.newChannel(0), make(chan *raftpb.Message, queuedMessages)}
+		p = &voter{nodeID, c.newChannel(0), make(chan *raftpb.Message, queuedMessages)}
 		c.peers[nodeID] = p
 		c.senders.Go(func() { c.run(p) })
 	}
@@ -104,7 +106,7 @@ func (c *Client) peer(nodeID int32) *peer {
 }
 
 // run sends to one voter. It reports a trouble when it begins and when it ends.
-func (c *Client) run(p *peer) {
+func (c *Client) run(p *voter) {
 	defer p.channel.Close()
 	trouble := kerrors.None
 	for {
@@ -132,7 +134,7 @@ func (c *Client) run(p *peer) {
 }
 
 // send sends m, and in the same request what else is queued.
-func (c *Client) send(p *peer, m *raftpb.Message) error {
+func (c *Client) send(p *voter, m *raftpb.Message) error {
 	req := &wire.RaftRequest{ClusterID: c.opts.ClusterID, NodeID: c.opts.NodeID}
 	for size := 0; ; m = <-p.queue {
 		b, err := quorum.EncodeMessage(m)

@@ -1,6 +1,6 @@
 // Package quorumnet connects a node of internal/quorum to the controller listeners of the
 // others. It sends a voter's raft messages, and fetches the log and snapshots. The
-// connections are those of internal/lifecycle; package handlers has the receiving side.
+// connections are those of internal/peer; package handlers has the receiving side.
 //
 // Invariants:
 //   - Send never blocks. What a slow or dead voter does not take is dropped, and raft sends

@@ -7,6 +7,7 @@
 // with internal/storage/checkpoint, one file in each internal/storage/logdir.
 //
 // Partitions that other brokers lead are copied by one fetcher for each of those brokers.
+// internal/peer opens their connections.
 //
 // Invariants:
 //   - The high watermark of a strict partition never passes its durable end offset.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -42,10 +43,10 @@ func newFakeLeader(t *testing.T, fs vfs.FS) *fakeLeader {
 	l.opts.Listener, l.opts.BrokerEpoch = "BROKERS", func() int64 { return 11 }
 	l.opts.Config.SocketTimeoutMs = time.Hour.Milliseconds()
 	l.checkpointMs = time.Hour.Milliseconds() // a checkpoint would fsync what the follower forgets to
-	l.opts.Dial = func(context.Context, string) (net.Conn, error) {
+	l.opts.Dial = func(context.Context, string, string) (*peer.Conn, error) {
 		ours, theirs := net.Pipe()
 		go l.serve(ours)
-		return theirs, nil
+		return &peer.Conn{Conn: theirs}, nil
 	}
 	l.start()
 	t.Cleanup(func() { l.stop(false) })

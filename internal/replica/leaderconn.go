@@ -19,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
@@ -44,7 +45,7 @@ type leaderConn struct {
 	m      *Manager
 	leader int32
 
-	nc      net.Conn    // nil until the next fetch connects
+	nc      *peer.Conn  // nil until the next fetch connects
 	unwatch func() bool // ends the watch that closes nc when the fetcher stops
 	header  wire.RequestHeader
 	out     []byte
@@ -120,12 +121,13 @@ func (c *leaderConn) dial(ctx context.Context) error {
 	}
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	nc, err := c.m.opts.Dial(dialing, addr)
+	clientID := fmt.Sprintf("broker-%d-fetcher", c.m.opts.NodeID)
+	nc, err := c.m.opts.Dial(dialing, addr, clientID)
 	if err != nil {
 		return err
 	}
 	c.nc, c.unwatch = nc, context.AfterFunc(ctx, func() { _ = nc.Close() })
-	c.header = wire.RequestHeader{Key: int16(kmsg.Fetch), Version: followerFetchVersion, ClientID: fmt.Sprintf("broker-%d-fetcher", c.m.opts.NodeID)}
+	c.header = wire.RequestHeader{Key: int16(kmsg.Fetch), Version: followerFetchVersion, ClientID: clientID}
 	return nil
 }
 

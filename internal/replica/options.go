@@ -3,13 +3,13 @@ package replica
 import (
 	"context"
 	"log/slog"
-	"net"
 	"runtime"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -55,7 +55,7 @@ type Options struct {
 	// connects to it. BrokerEpoch returns the epoch of this broker's registration. They are
 	// needed once another broker leads a partition of this one.
 	Listener    string
-	Dial        func(ctx context.Context, addr string) (net.Conn, error)
+	Dial        func(ctx context.Context, addr, clientID string) (*peer.Conn, error)
 	BrokerEpoch func() int64
 	// Leadership has the listeners that follow the partitions of internal topics.
 	Leadership []LeadershipListener

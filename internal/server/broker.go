@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/network"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/replica"
 	"github.com/tidemark-io/tidemark/internal/storage/flusher"
@@ -32,13 +33,13 @@ type brokerRole struct {
 	controller *controllerRole // of the same process, or nil
 
 	// The connections to the controller, beside base.channel. See controllerChannel.
-	heartbeats, isrChannel *lifecycle.Channel
+	heartbeats, isrChannel *peer.Channel
 
 	lifecycle    *lifecycle.Broker
 	producers    *lifecycle.ProducerIDs
 	logs         *log.Manager
 	replicas     *replica.Manager
-	brokers      *lifecycle.Peers
+	brokers      *peer.Peers
 	groups       *groupservice.Service
 	transactions *txnservice.Service
 	quotas       *handlers.Quotas
@@ -59,7 +60,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Config: b.cfg.Replica, Logger: b.log, OnPanic: b.contained("purgatory"),
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch,
-		Dial:        b.dialPeer,
+		Dial:        b.toBrokers.Dial,
 		OnDirFailed: func(id types.UUID, _ error) { b.lifecycle.DirOffline(id) },
 	})
 	descriptors := int(min(network.DescriptorLimit(), 1<<20))

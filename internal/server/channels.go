@@ -2,8 +2,9 @@ package server
 
 import (
 	"fmt"
+	"time"
 
-	"github.com/tidemark-io/tidemark/internal/lifecycle"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 )
 
@@ -11,9 +12,10 @@ import (
 // requests of one connection in turn, each after its commit. So heartbeats have their own, or a flood
 // of other requests would get a healthy broker fenced. ISR changes have one too, because producers
 // wait for them. Call it before the quorum starts. A maxInFlight of 0 means the default.
-func (s *base) controllerChannel(maxInFlight int) *lifecycle.Channel {
-	c := lifecycle.NewChannel(lifecycle.ChannelOptions{
-		ClientID: fmt.Sprintf("broker-%d", s.cfg.NodeID), Config: s.cfg.Lifecycle, MaxInFlight: maxInFlight, Logger: s.log,
+func (s *base) controllerChannel(maxInFlight int) *peer.Channel {
+	c := peer.NewChannel(peer.ChannelOptions{
+		ClientID: fmt.Sprintf("broker-%d", s.cfg.NodeID), Dialer: s.toControllers, MaxInFlight: maxInFlight, Logger: s.log,
+		Timeout: time.Duration(s.cfg.Lifecycle.ControllerSocketTimeoutMs) * time.Millisecond,
 	})
 	s.channels = append(s.channels, c)
 	s.onStop(stopAsking, infallible(c.Close))

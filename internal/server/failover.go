@@ -5,23 +5,23 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // failover lets a controller act as soon as the process of another node has ended. When a
-// connection from that node breaks, it probes the node's listeners (see lifecycle.Prober). If
+// connection from that node breaks, it probes the node's listeners (see peer.Prober). If
 // the quorum's leader is gone, an election begins at once. If a broker is gone, it is fenced.
 //
 // This only saves time. A machine that fails as a whole breaks no connection, and the
 // timeouts deal with it.
 type failover struct {
 	c               *controllerRole
-	voters, brokers *lifecycle.Prober
+	voters, brokers *peer.Prober
 
 	connections sync.Map                // the Done channels that a goroutine waits for
 	met         map[int32]*image.Broker // used only by meetBrokers
@@ -31,7 +31,7 @@ type failover struct {
 const fenceRetry = 10 * time.Millisecond
 
 func newFailover(c *controllerRole) *failover {
-	return &failover{c: c, voters: lifecycle.NewProber(), brokers: lifecycle.NewProber(), met: map[int32]*image.Broker{}}
+	return &failover{c: c, voters: peer.NewProber(), brokers: peer.NewProber(), met: map[int32]*image.Broker{}}
 }
 
 // meetBrokers connects once to each other broker whose registration has changed. Every

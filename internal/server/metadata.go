@@ -21,7 +21,9 @@ func (s *base) openQuorum(context.Context) (err error) {
 		return err
 	}
 	dir := s.metadataDir()
-	s.voters = quorumnet.New(quorumnet.Options{ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Config: s.cfg.Quorum, Logger: s.log})
+	s.voters = quorumnet.New(quorumnet.Options{
+		ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Config: s.cfg.Quorum, Dialer: s.toControllers, Logger: s.log,
+	})
 	s.onRelease(stopListeners, infallible(s.voters.Close))
 	o := quorum.Options{
 		FS: s.fs, Dir: dir.Path, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, ClusterID: s.dirs.ClusterID,

@@ -13,9 +13,9 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/keywatch"
-	"github.com/tidemark-io/tidemark/internal/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/network"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/quorumnet"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
@@ -67,12 +67,14 @@ type base struct {
 	brokerAPIs, controllerAPIs lateHandler
 	tls                        map[string]*keywatch.Keys // by listener name
 
+	toBrokers, toControllers *peer.Dialer
+
 	node        *quorum.Node
 	voters      *quorumnet.Client
 	loader      *loader.Loader
-	channel     *lifecycle.Channel   // to the active controller, for what has no connection of its own
-	channels    []*lifecycle.Channel // all that lead there
-	incarnation types.UUID           // of this start, for the controller
+	channel     *peer.Channel   // to the active controller, for what has no connection of its own
+	channels    []*peer.Channel // all that lead there
+	incarnation types.UUID      // of this start, for the controller
 
 	stops      []stop
 	collectors []func(*telemetry.Registry)
@@ -184,6 +186,7 @@ func (s *Server) steps() []step {
 	b, c := s.broker, s.controller
 	return slices.DeleteFunc([]step{
 		{"open the keys of the listeners", s.openTLS, true},
+		{"prepare the connections to other nodes", s.openDialers, true},
 		{"open the listeners", s.openListeners, true},
 		{"open the data directories", s.openDirectories, true},
 		{"open the metadata log", s.openQuorum, true},

@@ -2,8 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/tls"
-	"net"
 	"strconv"
 
 	"github.com/tidemark-io/tidemark/internal/config"
@@ -62,13 +60,4 @@ func reconfigured(static config.Layer, dynamic map[string]string, listener strin
 		}
 	}
 	return config.ListenerTLS(config.Effective(config.ScopeBroker, layer, static), listener)
-}
-
-// dialPeer connects to the inter-broker listener of another broker.
-func (s *base) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
-	keys := s.tls[s.cfg.InterBrokerListener]
-	if keys == nil {
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
-	}
-	return (&tls.Dialer{Config: keys.ToPeers()}).DialContext(ctx, "tcp", addr)
 }

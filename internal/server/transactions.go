@@ -2,25 +2,25 @@ package server
 
 import (
 	"fmt"
+	"time"
 
-	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
-	"github.com/tidemark-io/tidemark/internal/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 )
 
 const (
-	// peerTimeoutMs is a little above the time for which another broker waits for its replicas.
-	peerTimeoutMs = 8000
+	// peerTimeout is a little above the time for which another broker waits for its replicas.
+	peerTimeout = 8 * time.Second
 	// peerRequests is how many transactions can wait on one connection.
 	peerRequests = 100
 )
 
 func (b *brokerRole) openTransactions() {
-	b.brokers = lifecycle.NewPeers(lifecycle.ChannelOptions{
-		ClientID: fmt.Sprintf("broker-%d-txn", b.cfg.NodeID), Dial: b.dialPeer, MaxInFlight: peerRequests,
-		Config: config.LifecycleConfig{ControllerSocketTimeoutMs: peerTimeoutMs}, Logger: b.log,
+	b.brokers = peer.NewPeers(peer.ChannelOptions{
+		ClientID: fmt.Sprintf("broker-%d-txn", b.cfg.NodeID), Dialer: b.toBrokers, MaxInFlight: peerRequests,
+		Timeout: peerTimeout, Logger: b.log,
 	}, b.replicas.AddressOf)
 	b.onStop(stopServices, infallible(b.brokers.Close))
 	b.transactions = txnservice.New(txnservice.Options{

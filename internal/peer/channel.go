@@ -1,4 +1,4 @@
-package lifecycle
+package peer
 
 import (
 	"cmp"
@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 )
 
@@ -25,18 +23,17 @@ const (
 )
 
 // ErrClosed is returned for requests on a closed channel.
-var ErrClosed = errors.New("lifecycle: channel closed")
+var ErrClosed = errors.New("the connection to the other node is closed")
 
 // ChannelOptions configure NewChannel.
 type ChannelOptions struct {
 	ClientID string
-	// Dial opens a connection. The default is net.Dialer.
-	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Config.ControllerSocketTimeoutMs limits one request on the wire. After it the
-	// connection is closed.
-	Config config.LifecycleConfig
+	// Dialer opens the connections. The default is plain TCP.
+	Dialer *Dialer
+	// Timeout limits one request on the wire. After it the connection is closed.
+	Timeout time.Duration
 	// RetryBackoffMs is the wait between a failure and the next attempt (50). A new
-	// controller address ends it early.
+	// address ends it early.
 	RetryBackoffMs int
 	// MaxInFlight limits the requests sent but not answered (5). MaxQueued limits all
 	// requests, sent or not (1000). With MaxInFlight 1, a request that is given up takes its
@@ -46,11 +43,6 @@ type ChannelOptions struct {
 	// MaxResponseBytes limits one response (64 MiB).
 	MaxResponseBytes int
 	Logger           *slog.Logger
-}
-
-// timeout returns the time limit of one request on the wire.
-func (o *ChannelOptions) timeout() time.Duration {
-	return time.Duration(o.Config.ControllerSocketTimeoutMs) * time.Millisecond
 }
 
 func (o *ChannelOptions) fillDefaults() {
@@ -63,24 +55,16 @@ func (o *ChannelOptions) fillDefaults() {
 	def(&o.MaxInFlight, defaultMaxInFlight)
 	def(&o.MaxQueued, defaultMaxQueued)
 	def(&o.MaxResponseBytes, defaultMaxResponseBytes)
-	if o.Dial == nil {
-		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "tcp", addr)
-		}
+	if o.Dialer == nil {
+		o.Dialer = &Dialer{}
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 }
 
-// Sender sends requests to the controller. Channel implements it; tests use fakes.
-type Sender interface {
-	Send(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
-}
-
-// Channel sends requests to the active controller and follows it when it moves. It is
-// safe for concurrent use.
+// Channel sends requests to one address at a time, such as that of the active controller,
+// and follows it when it changes. It is safe for concurrent use.
 //
 // Locks: mu guards the fields below it. Only the goroutine whose value is in dialing
 // connects; the others wait for it, or until their context ends.
@@ -95,8 +79,6 @@ type Channel struct {
 	closed bool
 	moved  chan struct{} // closed and replaced when addr changes or the channel closes
 }
-
-var _ Sender = (*Channel)(nil)
 
 // NewChannel returns a channel whose requests wait for SetAddress.
 func NewChannel(o ChannelOptions) *Channel {
@@ -140,7 +122,7 @@ func (c *Channel) Close() {
 	}
 }
 
-// Send sends a request and waits for its response. It retries connection errors and
+// Send sends a request to the controller and waits for its response. It retries connection errors and
 // NOT_CONTROLLER until ctx ends, so it must be safe to send the request twice. That is
 // true of all requests that a broker sends to the controller. Send uses the highest
 // version that both sides know. If the controller does not know the API, Send returns
@@ -156,7 +138,7 @@ func (c *Channel) Forward(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return c.send(ctx, req, true)
 }
 
-// Try is like Send, but makes only one attempt.
+// Try is like Send, but makes only one attempt, and is for any node.
 func (c *Channel) Try(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return c.attempt(ctx, req, false)
 }
@@ -250,10 +232,10 @@ func (c *Channel) connection(ctx context.Context) (*conn, error) {
 	}
 }
 
-// errMoved is the error of requests whose controller is no longer the active one.
-var errMoved = errors.New("the active controller moved")
+// errMoved is the error of requests that went to an address which the channel has left.
+var errMoved = errors.New("the requests go to another address now")
 
-// dial connects to addr. It gives up when moved is closed, since a controller that was
+// dial connects to addr. It gives up when moved is closed, since a node that was
 // replaced may never answer.
 func (c *Channel) dial(ctx context.Context, addr string, moved <-chan struct{}) (*conn, error) {
 	select {
@@ -262,7 +244,7 @@ func (c *Channel) dial(ctx context.Context, addr string, moved <-chan struct{}) 
 	case <-moved:
 		return nil, errMoved
 	case <-ctx.Done():
-		return nil, fmt.Errorf("connect to the controller at %s: %w", addr, ctx.Err())
+		return nil, fmt.Errorf("connect to %s: %w", addr, ctx.Err())
 	}
 	c.mu.Lock()
 	if c.conn != nil && !c.conn.failed() && c.addr == addr { // another goroutine has connected meanwhile
@@ -270,7 +252,7 @@ func (c *Channel) dial(ctx context.Context, addr string, moved <-chan struct{}) 
 		return c.conn, nil
 	}
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, c.opts.timeout())
+	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
 	go func() {
 		select {
@@ -279,10 +261,10 @@ func (c *Channel) dial(ctx context.Context, addr string, moved <-chan struct{}) 
 		case <-ctx.Done():
 		}
 	}()
-	nc, err := c.opts.Dial(ctx, addr)
+	nc, err := c.opts.Dialer.Dial(ctx, addr, c.opts.ClientID)
 	var cn *conn
 	if err == nil {
-		cn, err = newConn(ctx, nc, c.opts)
+		cn = newConn(nc, c.opts)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -296,7 +278,7 @@ func (c *Channel) dial(ctx context.Context, addr string, moved <-chan struct{}) 
 		return nil, errMoved
 	}
 	if err != nil {
-		return nil, fmt.Errorf("connect to the controller at %s: %w", addr, err)
+		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
 	c.conn = cn
 	return cn, nil

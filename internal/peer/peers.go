@@ -1,4 +1,4 @@
-package lifecycle
+package peer
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 // maxLanes bounds the connections to one broker for one API.
 const maxLanes = 16
 
-// Peers sends requests to other brokers. It is safe for concurrent use.
+// Peers sends requests to other nodes. It is safe for concurrent use.
 //
 // Responses come in the order of the requests, so one that waits for a sick partition holds up
 // those behind it. A request therefore takes the connection with the fewest others. APIs share
@@ -51,7 +51,7 @@ func (p *Peers) Try(ctx context.Context, broker int32, req kmsg.Request) (kmsg.R
 	}
 	defer p.leave(l)
 	l.SetAddress(addr)
-	ctx, cancel := context.WithTimeout(ctx, p.opts.timeout())
+	ctx, cancel := context.WithTimeout(ctx, p.opts.Timeout)
 	defer cancel()
 	cn, err := l.connection(ctx)
 	if err != nil {

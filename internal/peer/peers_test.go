@@ -1,4 +1,4 @@
-package lifecycle
+package peer
 
 import (
 	"testing"
@@ -6,20 +6,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/peer/peertest"
 )
 
 func TestSlowRequestToAPeerHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow, quick = 1, 2
-		f := newFakeController(t)
-		f.setAnswer(func(req kmsg.Request) kmsg.Response {
+		f := peertest.New(t)
+		f.SetAnswer(func(req kmsg.Request) kmsg.Response {
 			if req.(*kmsg.AllocateProducerIDsRequest).BrokerID == slow {
 				<-t.Context().Done()
 			}
 			return allocated(0)
 		})
-		p := NewPeers(ChannelOptions{Dial: f.dial, Config: config.Defaults().Lifecycle}, func(int32) (string, error) { return "a:1", nil })
+		p := NewPeers(ChannelOptions{Dialer: &Dialer{Connect: f.Connect}, Timeout: testTimeout}, func(int32) (string, error) { return "a:1", nil })
 		defer p.Close()
 		try := func(kind int32) error {
 			_, err := p.Try(t.Context(), 1, allocateRequest(kind))

@@ -1,4 +1,4 @@
-package lifecycle
+package peer
 
 import (
 	"context"
@@ -12,9 +12,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/peer/peertest"
 )
+
+const testTimeout = 30 * time.Second
+
+func channelTo(f *peertest.Node) *Channel {
+	return NewChannel(ChannelOptions{ClientID: "test", Dialer: &Dialer{Connect: f.Connect}, Timeout: testTimeout})
+}
 
 func allocated(start int64) kmsg.Response {
 	r := kmsg.NewPtrAllocateProducerIDsResponse()
@@ -30,9 +36,9 @@ func allocateRequest(broker int32) kmsg.Request {
 
 func TestChannelWaitsForAController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
-		f.setAnswer(func(kmsg.Request) kmsg.Response { return allocated(0) })
-		c := f.channel()
+		f := peertest.New(t)
+		f.SetAnswer(func(kmsg.Request) kmsg.Response { return allocated(0) })
+		c := channelTo(f)
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -58,12 +64,12 @@ func TestChannelWaitsForAController(t *testing.T) {
 
 func TestChannelFollowsTheController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
-		c := f.channel()
+		f := peertest.New(t)
+		c := channelTo(f)
 		defer c.Close()
 		// The first node is no longer the controller; then the address changes.
 		var calls atomic.Int32
-		f.setAnswer(func(kmsg.Request) kmsg.Response {
+		f.SetAnswer(func(kmsg.Request) kmsg.Response {
 			if n := calls.Add(1); n == 1 {
 				r := kmsg.NewPtrAllocateProducerIDsResponse()
 				r.ErrorCode = int16(kerrors.NotController)
@@ -80,8 +86,8 @@ func TestChannelFollowsTheController(t *testing.T) {
 		if err != nil || r.(*kmsg.AllocateProducerIDsResponse).ProducerIDStart != 7 {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		if want := []string{"a:1", "b:1"}; !slices.Equal(f.addrs, want) {
-			t.Fatalf("dialled %v", f.addrs)
+		if want := []string{"a:1", "b:1"}; !slices.Equal(f.Dialled(), want) {
+			t.Fatalf("dialled %v", f.Dialled())
 		}
 	})
 }
@@ -90,16 +96,16 @@ func TestChannelFollowsTheController(t *testing.T) {
 // not answer, others end with their context, and a new controller serves all of them.
 func TestChannelWaitsNoLongerThanAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
-		f.setAnswer(func(kmsg.Request) kmsg.Response { return allocated(7) })
-		dial := f.dial
-		c := NewChannel(ChannelOptions{Config: config.Defaults().Lifecycle, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		f := peertest.New(t)
+		f.SetAnswer(func(kmsg.Request) kmsg.Response { return allocated(7) })
+		dial := f.Connect
+		c := NewChannel(ChannelOptions{Timeout: testTimeout, Dialer: &Dialer{Connect: func(ctx context.Context, addr string) (net.Conn, error) {
 			if addr == "silent:1" {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
 			return dial(ctx, addr)
-		}})
+		}}})
 		defer c.Close()
 		c.SetAddress("silent:1")
 		start := time.Now()
@@ -123,11 +129,11 @@ func TestChannelWaitsNoLongerThanAsked(t *testing.T) {
 
 func TestChannelSurvivesCutConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
-		c := f.channel()
+		f := peertest.New(t)
+		c := channelTo(f)
 		defer c.Close()
 		var calls atomic.Int32
-		f.setAnswer(func(kmsg.Request) kmsg.Response {
+		f.SetAnswer(func(kmsg.Request) kmsg.Response {
 			if n := calls.Add(1); n <= 3 {
 				return nil // closes the connection
 			}
@@ -137,10 +143,10 @@ func TestChannelSurvivesCutConnections(t *testing.T) {
 		if _, err := c.Send(t.Context(), allocateRequest(1)); err != nil {
 			t.Fatal(err)
 		}
-		f.setDown(true)
+		f.SetDown(true)
 		go func() {
 			time.Sleep(3 * time.Second)
-			f.setDown(false)
+			f.SetDown(false)
 		}()
 		if _, err := c.Send(t.Context(), allocateRequest(1)); err != nil {
 			t.Fatal(err)
@@ -150,11 +156,11 @@ func TestChannelSurvivesCutConnections(t *testing.T) {
 
 func TestChannelPipelinesInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
-		f.setAnswer(func(req kmsg.Request) kmsg.Response {
+		f := peertest.New(t)
+		f.SetAnswer(func(req kmsg.Request) kmsg.Response {
 			return allocated(int64(req.(*kmsg.AllocateProducerIDsRequest).BrokerID))
 		})
-		c := f.channel()
+		c := channelTo(f)
 		defer c.Close()
 		c.SetAddress("a:1")
 		type got struct {
@@ -175,19 +181,19 @@ func TestChannelPipelinesInOrder(t *testing.T) {
 				t.Fatalf("request %d got %+v, %v", g.want, g.resp, g.err)
 			}
 		}
-		if len(f.addrs) != 1 {
-			t.Fatalf("%d connections", len(f.addrs))
+		if len(f.Dialled()) != 1 {
+			t.Fatalf("%d connections", len(f.Dialled()))
 		}
 	})
 }
 
 func TestChannelNegotiatesVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
-		f.max[63] = 1
-		delete(f.max, 67)
-		f.setAnswer(func(req kmsg.Request) kmsg.Response { return kmsg.NewPtrBrokerHeartbeatResponse() })
-		c := f.channel()
+		f := peertest.New(t)
+		f.Versions[63] = 1
+		delete(f.Versions, 67)
+		f.SetAnswer(func(req kmsg.Request) kmsg.Response { return kmsg.NewPtrBrokerHeartbeatResponse() })
+		c := channelTo(f)
 		defer c.Close()
 		c.SetAddress("a:1")
 		if _, err := c.Send(t.Context(), allocateRequest(1)); kerrors.CodeOf(err) != kerrors.UnsupportedVersion {
@@ -210,8 +216,8 @@ func TestChannelNegotiatesVersions(t *testing.T) {
 
 func TestChannelBounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
-		c := NewChannel(ChannelOptions{Dial: f.dial, Config: config.Defaults().Lifecycle, MaxQueued: 1})
+		f := peertest.New(t)
+		c := NewChannel(ChannelOptions{Dialer: &Dialer{Connect: f.Connect}, Timeout: testTimeout, MaxQueued: 1})
 		done := make(chan error, 1)
 		go func() {
 			_, err := c.Send(t.Context(), allocateRequest(1))
@@ -232,25 +238,25 @@ func TestChannelBounds(t *testing.T) {
 // connection and sends the request again.
 func TestChannelRequestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeController(t)
+		f := peertest.New(t)
 		hang := make(chan struct{})
 		var calls atomic.Int32
-		f.setAnswer(func(kmsg.Request) kmsg.Response {
+		f.SetAnswer(func(kmsg.Request) kmsg.Response {
 			if n := calls.Add(1); n == 1 {
 				<-hang
 				return nil
 			}
 			return allocated(1)
 		})
-		c := NewChannel(ChannelOptions{Dial: f.dial, Config: config.LifecycleConfig{ControllerSocketTimeoutMs: 500}})
+		c := NewChannel(ChannelOptions{Dialer: &Dialer{Connect: f.Connect}, Timeout: 500 * time.Millisecond})
 		defer c.Close()
 		defer close(hang)
 		c.SetAddress("a:1")
 		if _, err := c.Send(t.Context(), allocateRequest(1)); err != nil {
 			t.Fatal(err)
 		}
-		if len(f.addrs) != 2 {
-			t.Fatalf("%d connections", len(f.addrs))
+		if len(f.Dialled()) != 2 {
+			t.Fatalf("%d connections", len(f.Dialled()))
 		}
 	})
 }
@@ -259,15 +265,15 @@ func TestChannelRequestTimeout(t *testing.T) {
 // wait behind one that was given up.
 func TestUnansweredRequestEndsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, hung := newFakeController(t), make(chan struct{})
+		f, hung := peertest.New(t), make(chan struct{})
 		defer close(hung)
-		f.setAnswer(func(req kmsg.Request) kmsg.Response {
+		f.SetAnswer(func(req kmsg.Request) kmsg.Response {
 			if req.(*kmsg.AllocateProducerIDsRequest).BrokerID == 0 {
 				<-hung
 			}
 			return allocated(0)
 		})
-		c := NewChannel(ChannelOptions{Dial: f.dial, Config: config.Defaults().Lifecycle, MaxInFlight: 1})
+		c := NewChannel(ChannelOptions{Dialer: &Dialer{Connect: f.Connect}, Timeout: testTimeout, MaxInFlight: 1})
 		defer c.Close()
 		c.SetAddress("a:1")
 		for i, want := range []error{context.DeadlineExceeded, nil} {

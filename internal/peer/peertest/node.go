@@ -1,4 +1,4 @@
-package lifecycle
+package peertest
 
 import (
 	"context"
@@ -6,34 +6,36 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
-// fakeController answers requests on in-memory pipes. If answer returns nil, it closes
+// Node answers requests on in-memory pipes. If its answer is nil, it closes
 // the connection.
-type fakeController struct {
-	t *testing.T
+type Node struct {
+	t testing.TB
 
-	mu     sync.Mutex
-	answer func(req kmsg.Request) kmsg.Response
-	max    map[int16]int16 // versions it claims to support
-	log    []kmsg.Request
-	addrs  []string
-	down   bool
-	conns  []net.Conn
+	mu       sync.Mutex
+	answer   func(req kmsg.Request) kmsg.Response
+	Versions map[int16]int16 // the highest of each API; change it before the first connection
+	log      []kmsg.Request
+	addrs    []string
+	down     bool
+	conns    []net.Conn
 }
 
-func newFakeController(t *testing.T) *fakeController {
-	return &fakeController{t: t, max: map[int16]int16{56: 3, 62: 4, 63: 2, 67: 0, 70: 0, 73: 0}}
+// New returns a node that serves the APIs which a broker needs of its controller.
+func New(t testing.TB) *Node {
+	return &Node{t: t, Versions: map[int16]int16{56: 3, 62: 4, 63: 2, 67: 0, 70: 0, 73: 0}}
 }
 
-func (f *fakeController) dial(_ context.Context, addr string) (net.Conn, error) {
+// Connect is for peer.Dialer.
+func (f *Node) Connect(_ context.Context, addr string) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.addrs = append(f.addrs, addr)
@@ -46,17 +48,15 @@ func (f *fakeController) dial(_ context.Context, addr string) (net.Conn, error) 
 	return a, nil
 }
 
-func (f *fakeController) channel() *Channel {
-	return NewChannel(ChannelOptions{ClientID: "test", Dial: f.dial, Config: config.Defaults().Lifecycle})
-}
-
-func (f *fakeController) setAnswer(answer func(kmsg.Request) kmsg.Response) {
+// SetAnswer sets the function that answers all requests but ApiVersions.
+func (f *Node) SetAnswer(answer func(kmsg.Request) kmsg.Response) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.answer = answer
 }
 
-func (f *fakeController) setDown(down bool) {
+// SetDown closes the connections and refuses new ones, or accepts them again.
+func (f *Node) SetDown(down bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.down = down
@@ -67,13 +67,21 @@ func (f *fakeController) setDown(down bool) {
 	}
 }
 
-func (f *fakeController) requests() []kmsg.Request {
+// Dialled returns the address of each attempt to connect.
+func (f *Node) Dialled() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.addrs)
+}
+
+// Requests returns what the node was asked, except ApiVersions.
+func (f *Node) Requests() []kmsg.Request {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]kmsg.Request(nil), f.log...)
 }
 
-func (f *fakeController) serve(c net.Conn) {
+func (f *Node) serve(c net.Conn) {
 	defer c.Close()
 	for {
 		var size [4]byte
@@ -109,7 +117,7 @@ func (f *fakeController) serve(c net.Conn) {
 	}
 }
 
-func (f *fakeController) respond(req kmsg.Request) kmsg.Response {
+func (f *Node) respond(req kmsg.Request) kmsg.Response {
 	f.mu.Lock()
 	answer := f.answer
 	if req.Key() != wire.KeyAPIVersions {
@@ -118,7 +126,7 @@ func (f *fakeController) respond(req kmsg.Request) kmsg.Response {
 	f.mu.Unlock()
 	if req.Key() == wire.KeyAPIVersions {
 		resp := kmsg.NewPtrApiVersionsResponse()
-		for key, v := range f.max {
+		for key, v := range f.Versions {
 			k := kmsg.NewApiVersionsResponseApiKey()
 			k.ApiKey, k.MaxVersion = key, v
 			resp.ApiKeys = append(resp.ApiKeys, k)
