@@ -126,6 +126,9 @@ func (s *Server) admit(b *boundListener, nc net.Conn) {
 		s.turnAway(b, nc, ReasonDescriptors)
 		return
 	}
+	if s.overRate(b, nc) {
+		return
+	}
 	if !s.quota.enter(&b.Listener, ip) {
 		s.turnAway(b, nc, ReasonTooManyPerIP)
 		return

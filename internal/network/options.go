@@ -103,6 +103,10 @@ type Options struct {
 	PoisonFreed bool
 	descriptors uint64 // the process's limit of descriptors; tests set it
 
+	// AddressRate counts a new connection. It returns 0, or how long to hold the connection before it is
+	// closed because its address has made too many. It may be nil.
+	AddressRate func(netip.Addr) time.Duration
+
 	// OnLogin is told each attempt to log in and its result, on the goroutine of the connection. It must
 	// not block. It may be nil.
 	OnLogin func(principal.Login)

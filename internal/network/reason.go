@@ -28,6 +28,7 @@ const (
 	ReasonDrained          Reason = "drained"
 	ReasonShutdown         Reason = "shutdown"
 	ReasonTooManyPerIP     Reason = "max_connections_per_ip"
+	ReasonAddressRate      Reason = "connection_creation_rate"
 	ReasonDescriptors      Reason = "descriptors" // the other descriptors are kept for files
 	ReasonRevoked          Reason = "revoked"     // the client's credential is no longer valid
 )

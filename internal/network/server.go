@@ -30,6 +30,7 @@ type Server struct {
 	inFlight  atomic.Int64
 	respBytes atomic.Int64 // encoded answers of all connections that are not written yet
 	shedding  atomic.Bool  // shedUnread is running
+	held      atomic.Int32 // refused connections that overRate has not closed yet
 	warnings  logLimiter
 
 	sheddingSlow atomic.Bool // shedSlow is running

@@ -12,6 +12,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/quorum"
+	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/scram"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -61,7 +63,30 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 			return "", err
 		}
 	}
-	return s.dirs.ClusterID, s.formatMetadataLog(voters, f.NewCluster)
+	if err := s.formatMetadataLog(voters, f); err != nil {
+		return "", err
+	}
+	return s.dirs.ClusterID, s.checkFirstUsers(f.Users)
+}
+
+// checkFirstUsers returns an error if the directory was formatted before, without one of the users.
+func (s *base) checkFirstUsers(users []scram.Credential) error {
+	if len(users) == 0 {
+		return nil
+	}
+	records, err := quorum.ReadBootstrap(s.fs, s.metadataDir().Path)
+	if err != nil {
+		return err
+	}
+	for _, u := range users {
+		if !slices.ContainsFunc(records, func(r recordschema.MetadataRecord) bool {
+			c, ok := r.(*recordschema.UserScramCredentialRecord)
+			return ok && c.Name == u.User && c.Mechanism == int8(u.Mechanism)
+		}) {
+			return fmt.Errorf("%s is formatted already, so --add-scram cannot add %q: use \"tidemark user add\" on the running cluster", s.metadataDir().Path, u.User)
+		}
+	}
+	return nil
 }
 
 // distrustNewDisk is for a metadata directory that gets its id from --initial-controllers. A
@@ -74,11 +99,11 @@ func (s *base) distrustNewDisk() error {
 	return log.MarkIfUnused(s.fs, path)
 }
 
-func (s *base) formatMetadataLog(voters []quorum.Voter, newCluster bool) error {
+func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
 	return quorum.Format(s.fs, s.metadataDir().Path, quorum.FormatOptions{
 		Voters:     voters,
-		NewCluster: newCluster,
-		Bootstrap:  controller.BootstrapSnapshotRecords(controller.BootstrapInput{MinISR: s.cfg.TopicDefaults.MinInsyncReplicas}),
+		NewCluster: f.NewCluster,
+		Bootstrap:  controller.BootstrapSnapshotRecords(controller.BootstrapInput{MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: f.Users}),
 		NowMs:      time.Now().UnixMilli(),
 	})
 }
@@ -91,7 +116,7 @@ func (s *base) voter(v config.Voter, dir types.UUID) quorum.Voter {
 func (s *base) ensureMetadataLog() error {
 	dir := s.metadataDir()
 	if s.cfg.Alone {
-		return s.formatMetadataLog([]quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.controllerEndpoints()}}, false)
+		return s.formatMetadataLog([]quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.controllerEndpoints()}}, config.Format{})
 	}
 	ok, err := quorum.IsFormatted(s.fs, dir.Path)
 	if err == nil && !ok {

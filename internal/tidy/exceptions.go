@@ -12,6 +12,7 @@ var faceExceptions = map[string]map[string]string{
 	"internal/cli/serve": {
 		"internal/config":  "reads the configuration of a server",
 		"internal/tlsconf": "checks the keys of a server",
+		"internal/scram":   "reads the first users of a cluster",
 	},
 	"internal/cli/logdump": {
 		"internal/record":                "reads files of a data directory, not a cluster",

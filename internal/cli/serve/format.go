@@ -1,17 +1,20 @@
 package serve
 
 import (
+	"crypto/rand"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/scram"
 )
 
 // FormatCommand returns the format command of "tidemark cluster".
 func FormatCommand(a *app.App, node Node) *cobra.Command {
 	var controllers string
+	var users []string
 	var src config.ServerSources
 	var format config.Format
 	cmd := &cobra.Command{
@@ -32,6 +35,13 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			if format.InitialControllers, err = config.ParseInitialControllers(controllers); err != nil {
 				return app.Usage("--initial-controllers: %v", err).Fix("\"tidemark cluster new-id\" prints an id for each DIRECTORY")
 			}
+			for _, text := range users {
+				user, err := scram.ParseArgument(text, []byte(rand.Text()))
+				if err != nil {
+					return app.Usage("--add-scram: %v", err).Fix("write it as 'SCRAM-SHA-512=[name=admin,password=SECRET]'")
+				}
+				format.Users = append(format.Users, user)
+			}
 			return runFormat(a, node, cfg, format)
 		},
 	}
@@ -41,6 +51,7 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 	f.BoolVar(&format.Standalone, "standalone", false, "make this node the only voter")
 	f.StringVar(&controllers, "initial-controllers", "", "all voters as a `LIST` of ID@HOST:PORT:DIRECTORY, the same on each of them")
 	f.BoolVar(&format.NewCluster, "new-cluster", false, "let a new cluster begin before all its controllers run; never use it for a replaced disk")
+	f.StringArrayVar(&users, "add-scram", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; the same on each controller, and only the first format counts")
 	f.Bool("no-initial-controllers", false, "name no voters; this is the default, and what brokers need")
 	cmd.MarkFlagsMutuallyExclusive("standalone", "initial-controllers", "no-initial-controllers")
 	return cmd
