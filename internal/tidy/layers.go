@@ -20,7 +20,7 @@ const (
 var layers = map[string]layer{
 	"internal/kerrors": layer0, "internal/apis": layer0, "internal/wire": layer0, "internal/record": layer0,
 	"internal/recordschema": layer0, "internal/timeline": layer0, "internal/config": layer0, "internal/types": layer0,
-	"internal/tlsconf": layer0, "internal/textfile": layer0, "internal/formats": layer0,
+	"internal/tlsconf": layer0, "internal/textfile": layer0, "internal/formats": layer0, "internal/principal": layer0,
 	"internal/scram": layer0,
 
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
@@ -39,7 +39,7 @@ var layers = map[string]layer{
 
 	"cmd": layerMain,
 
-	"internal/tidy": layerTest, "internal/testkit": layerTest, "internal/sim": layerTest, "internal/gen": layerTest,
+	"internal/tidy": layerTest, "internal/testkit": layerTest, "internal/sim": layerTest,
 	"test": layerTest, "bench": layerTest,
 }
 
@@ -61,7 +61,7 @@ var librariesOf = map[layer][]string{
 		"github.com/klauspost/compress", "github.com/pierrec/lz4", "github.com/magiconair/properties",
 		"software.sslmate.com/src/go-pkcs12",
 	},
-	layer1: {"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/tidwall/btree"},
+	layer1: {"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/tidwall/btree", "github.com/zeebo/xxh3"},
 }
 
 // forbiddenInCores are standard packages that bring a clock, randomness, I/O,
@@ -104,17 +104,36 @@ func faceMayImport(dir, imported string, to layer) string {
 	return "a face speaks only the Kafka protocol: of this module it may import internal/types, internal/textfile and other faces"
 }
 
-// siblings are the other engines that an engine may import beside those that
-// its package comment names. vfs is below all of them and needs no naming.
+// siblings are the other engines that an engine may import. vfs is below all of them
+// and needs no naming.
 var siblings = map[string][]string{
-	"internal/quorum":                {"internal/storage/epochcache", "internal/storage/filecache", "internal/storage/segment", "internal/storage/segments"},
-	"internal/replica":               {"internal/purgatory", "internal/storage/checkpoint", "internal/storage/logdir", "internal/storage/producerstate"},
-	"internal/storage/epochcache":    {"internal/storage/checkpoint"},
-	"internal/storage/index":         {"internal/storage/filecache"},
-	"internal/storage/journal":       {"internal/storage/segment"},
-	"internal/storage/log":           {"internal/storage/checkpoint", "internal/storage/flusher", "internal/storage/epochcache", "internal/storage/filecache", "internal/storage/journal", "internal/storage/logdir", "internal/storage/producerstate", "internal/storage/segments"},
+	"internal/coordinator/groupservice": {"internal/coordinator/runtime", "internal/replica"},
+	"internal/coordinator/runtime":      {"internal/replica"},
+	"internal/coordinator/txnservice":   {"internal/coordinator/runtime", "internal/replica"},
+	"internal/lifecycle":                {"internal/peer"},
+	"internal/metadata/loader":          {"internal/quorum"},
+	"internal/network":                  {"internal/telemetry"},
+	"internal/quorum": {
+		"internal/storage/checkpoint", "internal/storage/epochcache", "internal/storage/filecache", "internal/storage/segment",
+		"internal/storage/segments",
+	},
+	"internal/quorumcontroller": {"internal/quorum"},
+	"internal/quorumnet":        {"internal/peer", "internal/quorum"},
+	"internal/replica": {
+		"internal/peer", "internal/purgatory", "internal/storage/checkpoint", "internal/storage/log",
+		"internal/storage/logdir", "internal/storage/producerstate",
+	},
+	"internal/storage/cleaner":    {"internal/storage/index", "internal/storage/segment"},
+	"internal/storage/epochcache": {"internal/storage/checkpoint"},
+	"internal/storage/index":      {"internal/storage/filecache"},
+	"internal/storage/journal":    {"internal/storage/segment"},
+	"internal/storage/log": {
+		"internal/storage/checkpoint", "internal/storage/cleaner", "internal/storage/epochcache", "internal/storage/filecache",
+		"internal/storage/flusher", "internal/storage/index", "internal/storage/journal", "internal/storage/logdir",
+		"internal/storage/producerstate", "internal/storage/segment", "internal/storage/segments",
+	},
 	"internal/storage/logdir":        {"internal/storage/checkpoint"},
 	"internal/storage/producerstate": {"internal/storage/checkpoint"},
-	"internal/storage/segment":       {"internal/storage/filecache"},
+	"internal/storage/segment":       {"internal/storage/filecache", "internal/storage/index"},
 	"internal/storage/segments":      {"internal/storage/filecache", "internal/storage/index", "internal/storage/segment"},
 }

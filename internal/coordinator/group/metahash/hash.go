@@ -5,6 +5,8 @@ import (
 	"slices"
 	"unicode/utf16"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -29,7 +31,7 @@ func Topic(id types.UUID, name string, partitions int32, racks func(partition in
 			b = appendString(b, r)
 		}
 	}
-	return int64(xxh3(b))
+	return int64(xxh3.Hash(b))
 }
 
 // Group combines the hashes of a group's topics, which must be sorted by topic name.
@@ -41,7 +43,7 @@ func Group(topics []int64) int64 {
 	for _, h := range topics {
 		b = appendLong(b, uint64(h))
 	}
-	return int64(xxh3(b))
+	return int64(xxh3.Hash(b))
 }
 
 func appendLong(b []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(b, v) }

@@ -3,6 +3,8 @@ package metahash
 import (
 	"testing"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -19,7 +21,7 @@ func TestXXH3(t *testing.T) {
 		for i := range b {
 			b[i] = byte(i*7 + 3)
 		}
-		if got := xxh3(b); got != want {
+		if got := xxh3.Hash(b); got != want {
 			t.Errorf("%d bytes: %x, want %x", n, got, want)
 		}
 	}
@@ -28,7 +30,7 @@ func TestXXH3(t *testing.T) {
 // TestTopicAndGroup compares the hashes of topics and groups with results of hash4j.
 func TestTopicAndGroup(t *testing.T) {
 	b := appendString(nil, "tópic")
-	if got := xxh3(b); got != 0x6da5a6c6aadcba20 {
+	if got := xxh3.Hash(b); got != 0x6da5a6c6aadcba20 {
 		t.Errorf("string: %x", got)
 	}
 	id := types.UUID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
