@@ -4,7 +4,8 @@
 // Purpose: it checks import layers (foundations, pure cores, engines, server, clients and
 // tools), what a pure core may not use, the size of functions and files, a doc.go in every
 // package, that docs/cases.md and docs/fault-scenarios.md explain every id that the code
-// mentions, that our own formats have a level, names, licence and wording.
+// mentions, that our own formats have a level, that the prose of the pages is wrapped and their
+// links resolve, names, licence and wording.
 //
 // Invariants: the only exceptions from a rule are those in exceptions.go, each with its
 // reason.

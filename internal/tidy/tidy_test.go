@@ -1,10 +1,8 @@
 package tidy
 
 import (
-	"fmt"
 	"go/ast"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -40,16 +38,6 @@ func loadAll(t *testing.T) (string, []*file) {
 		t.Fatalf("only %d Go files below %s: the walk is broken", len(files), base)
 	}
 	return base, files
-}
-
-// complain reports a broken rule unless the ratchet knows it, and strikes it off.
-func complain(t *testing.T, seen map[string]bool, where, name, format string, args ...any) {
-	t.Helper()
-	key := where + ": " + name
-	seen[key] = true
-	if !ratchet[key] {
-		t.Errorf("%s: %s", where, fmt.Sprintf(format, args...))
-	}
 }
 
 func TestImportLayers(t *testing.T) {
@@ -167,13 +155,12 @@ func TestCoresArePure(t *testing.T) {
 
 func TestFunctionAndFileLength(t *testing.T) {
 	_, files := loadAll(t)
-	seen := map[string]bool{}
 	for _, f := range files {
 		if f.generated {
 			continue
 		}
 		if f.lines > maxFileLines {
-			complain(t, seen, f.path, "file", "has %d lines, more than %d", f.lines, maxFileLines)
+			t.Errorf("%s has %d lines, more than %d", f.path, f.lines, maxFileLines)
 		}
 		if f.test {
 			continue
@@ -184,13 +171,8 @@ func TestFunctionAndFileLength(t *testing.T) {
 				continue
 			}
 			if n := f.fset.Position(fn.End()).Line - f.line(fn) + 1; n > maxFunctionLines {
-				complain(t, seen, f.path, fn.Name.Name, "%s has %d lines, more than %d", fn.Name.Name, n, maxFunctionLines)
+				t.Errorf("%s: %s has %d lines, more than %d", f.path, fn.Name.Name, n, maxFunctionLines)
 			}
-		}
-	}
-	for key := range ratchet {
-		if !seen[key] {
-			t.Errorf("the ratchet still has %q, which is mended: strike it off", key)
 		}
 	}
 }
@@ -226,16 +208,9 @@ func TestPackageDocs(t *testing.T) {
 	}
 }
 
-// TestEnginesNameTheirSiblings: an engine imports only those other engines that
-// its package comment, or siblings, names.
+// TestEnginesNameTheirSiblings: an engine imports only those other engines that siblings names.
 func TestEnginesNameTheirSiblings(t *testing.T) {
 	_, files := loadAll(t)
-	docs := map[string]string{}
-	for _, f := range files {
-		if f.tree.Doc != nil && !f.test {
-			docs[f.dir] += f.tree.Doc.Text()
-		}
-	}
 	reported := map[string]bool{}
 	for _, f := range files {
 		if f.test || layerOf(f.dir) != layer2 {
@@ -243,12 +218,12 @@ func TestEnginesNameTheirSiblings(t *testing.T) {
 		}
 		for _, imp := range f.imports() {
 			dir, ours := strings.CutPrefix(imp, module+"/")
-			if !ours || layerOf(dir) != layer2 || dir == "internal/vfs" || slices.Contains(siblings[f.dir], dir) || strings.Contains(docs[f.dir], path.Base(dir)) {
+			if !ours || layerOf(dir) != layer2 || dir == "internal/vfs" || slices.Contains(siblings[f.dir], dir) {
 				continue
 			}
 			if pair := f.dir + " " + dir; !reported[pair] {
 				reported[pair] = true
-				t.Errorf("%s imports %s: name it in the package comment, with the reason", f.dir, dir)
+				t.Errorf("%s imports %s: add it to siblings in internal/tidy/layers.go", f.dir, dir)
 			}
 		}
 	}
@@ -306,7 +281,7 @@ func eachText(t *testing.T, base string, read func(path, text string)) {
 		}
 		name := d.Name()
 		if d.IsDir() {
-			if path != base && (name == ".git" || name == "data" || name == "node_modules" || name == "bin") {
+			if path != base && (name == ".git" || name == "data" || name == "node_modules" || name == "bin" || name == "dist") {
 				return filepath.SkipDir
 			}
 			return nil
