@@ -1,0 +1,112 @@
+package manual
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/text"
+)
+
+// block is a code block with what its comments say. doc.go explains them.
+type block struct {
+	line int
+	text string
+
+	file     string
+	appends  bool
+	output   bool
+	exit     int
+	notRun   bool
+	leaveOut []string
+	slow     bool
+	before   []string
+	afresh   bool
+	nodes    []int
+}
+
+var (
+	comment  = regexp.MustCompile(`(?s)<!--\s*(.*?)\s*-->`)
+	someOnly = regexp.MustCompile(`^not run "(.+)"$`)
+	oneNode  = regexp.MustCompile(`^on node([1-9])$`)
+)
+
+// readBlocks returns the code blocks of a page.
+func readBlocks(page []byte) ([]block, error) {
+	var blocks []block
+	tree := goldmark.DefaultParser().Parse(text.NewReader(page))
+	err := ast.Walk(tree, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+		if !entering || n.Kind() != ast.KindCodeBlock && n.Kind() != ast.KindFencedCodeBlock || n.Lines().Len() == 0 {
+			return ast.WalkContinue, nil
+		}
+		b := block{line: 1 + bytes.Count(page[:n.Lines().At(0).Start], []byte("\n")), text: string(n.Lines().Value(page))}
+		comments := ""
+		for html, ok := n.PreviousSibling().(*ast.HTMLBlock); ok; html, ok = html.PreviousSibling().(*ast.HTMLBlock) {
+			source := string(html.Lines().Value(page))
+			if html.HasClosure() {
+				source += string(html.ClosureLine.Value(page))
+			}
+			comments = source + comments
+		}
+		for _, m := range comment.FindAllStringSubmatch(comments, -1) {
+			if err := b.mark(strings.Join(strings.Fields(m[1]), " ")); err != nil {
+				return ast.WalkStop, fmt.Errorf("line %d: %w", b.line, err)
+			}
+		}
+		blocks = append(blocks, b)
+		return ast.WalkContinue, nil
+	})
+	return blocks, err
+}
+
+func (b *block) mark(mark string) (err error) {
+	name, value, _ := strings.Cut(mark, ": ")
+	switch hasValue := value != ""; {
+	case name == "file" && hasValue, name == "append" && hasValue:
+		b.file, b.appends = value, name == "append"
+	case mark == "output":
+		b.output = true
+	case name == "exit" && hasValue:
+		b.exit, err = strconv.Atoi(value)
+	case name == "not run" && hasValue:
+		b.notRun = true
+	case someOnly.MatchString(name) && hasValue:
+		b.leaveOut = append(b.leaveOut, someOnly.FindStringSubmatch(name)[1])
+	case name == "slow" && hasValue:
+		b.slow = true
+	case name == "before" && hasValue:
+		b.before = append(b.before, value)
+	case mark == "afresh":
+		b.afresh = true
+	case mark == "on each node":
+		b.nodes = []int{1, 2, 3}
+	case oneNode.MatchString(mark):
+		b.nodes = append(b.nodes, int(mark[len(mark)-1]-'0'))
+	default:
+		err = fmt.Errorf("<!-- %s --> is no mark of test/manual/doc.go, or lacks its value or reason", mark)
+	}
+	return err
+}
+
+// commands returns the block without the commands that are not run.
+func (b *block) commands() string {
+	var kept strings.Builder
+	continued, dropped := false, false
+	for line := range strings.Lines(b.text) {
+		if !continued {
+			dropped = false
+			for _, start := range b.leaveOut {
+				dropped = dropped || strings.HasPrefix(strings.TrimSpace(line), start)
+			}
+		}
+		if !dropped {
+			kept.WriteString(line)
+		}
+		continued = strings.HasSuffix(line, "\\\n")
+	}
+	return kept.String()
+}
