@@ -36,15 +36,17 @@ func (node) Run(ctx context.Context, cfg config.ServerConfig) error {
 
 // pages returns the console for the admin listener of a server.
 func pages(o server.PagesOptions) server.Pages {
-	registry, registryErr := payload.Registry(o.SchemaRegistry)
-	return console.NewEmbedded(func() (*kgo.Client, error) {
-		if registryErr != nil { // its text may contain a password
-			return nil, errors.New("admin.console.schema.registry is not a valid URL; write special characters of a password as %NN")
+	return console.NewEmbedded(func() (console.Options, error) {
+		registry, err := payload.Registry(o.SchemaRegistry)
+		if err != nil { // its text may contain a password
+			return console.Options{}, errors.New("admin.console.schema.registry is not a valid URL; write special characters of a password as %NN")
 		}
 		bootstrap, err := o.Bootstrap()
 		if err != nil {
-			return nil, err
+			return console.Options{}, err
 		}
-		return kgo.NewClient(append(console.ClientOptions(), kgo.SeedBrokers(bootstrap), kgo.Dialer(o.Dial))...)
-	}, console.Options{Registry: registry, AllowChanges: o.AllowChanges, Hosts: o.Hosts, Version: o.Version})
+		pages := console.Options{Registry: registry, AllowChanges: o.AllowChanges, Hosts: o.Hosts, Version: o.Version}
+		pages.Client, err = kgo.NewClient(append(console.ClientOptions(), kgo.SeedBrokers(bootstrap), kgo.Dialer(o.Dial))...)
+		return pages, err
+	})
 }

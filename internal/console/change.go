@@ -1,7 +1,6 @@
 package console
 
 import (
-	"crypto/subtle"
 	"errors"
 	"net/http"
 
@@ -28,45 +27,37 @@ type preview struct {
 
 // change returns a handler for a form that changes the cluster. The first time, without
 // "apply", do returns a preview. With it, do makes the change, and the browser goes to Back.
-func (c *Console) change(nav string, do func(r *http.Request, apply bool) (preview, error)) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		err := c.mayChange(r)
+func (c *Console) change(nav string, do func(v *viewer, r *http.Request, apply bool) (preview, error)) handler {
+	return func(w http.ResponseWriter, r *http.Request, who visitor) {
+		err := c.mayChange(r, who)
 		var p preview
 		apply := r.PostFormValue("apply") != ""
 		if err == nil {
-			p, err = do(r, apply)
+			p, err = do(who.viewer, r, apply)
 		}
 		if err == nil && apply {
-			c.jobs.forget()
-			c.watcher.Refresh()
+			who.jobs.forget()
+			who.watcher.Refresh()
 			http.Redirect(w, r, p.Back, http.StatusSeeOther)
 			return
 		}
-		c.render(func(*http.Request) (page, error) {
-			return page{Template: "preview", Title: p.Title, Nav: nav, Data: p}, refusedBy(err)
-		}).ServeHTTP(w, r)
-	})
+		c.show(w, r, who, page{Template: "preview", Title: p.Title, Nav: nav, Data: p}, refusedBy(err))
+	}
 }
 
-// mayChange refuses changes unless they are allowed and the form comes from a page of this
-// console.
-func (c *Console) mayChange(r *http.Request) error {
+// mayChange refuses changes unless they are allowed and the form comes from a page that this
+// console has made for the visitor.
+func (c *Console) mayChange(r *http.Request, who visitor) error {
 	if !c.o.AllowChanges {
-		return &problem{http.StatusForbidden, "This console only reads.", "Start it with --allow-changes to let people change the cluster."}
+		return &problem{http.StatusForbidden, "This console only reads.", "Start it with --allow-changes, or a node with admin.console=change, to let people change the cluster."}
 	}
-	if err := r.ParseForm(); err != nil {
-		return wrong("The form could not be read.", "It may be too large.")
-	}
-	if subtle.ConstantTimeCompare([]byte(r.PostFormValue("token")), []byte(c.token)) != 1 {
-		return &problem{http.StatusForbidden, "This form is from an earlier run of the console.", "Go back, load the page again, and repeat it."}
-	}
-	return nil
+	return fromOwnPage(r, who.token)
 }
 
 // refusedBy turns the refusal of the cluster into a page.
 func refusedBy(err error) error {
 	var tried *cluster.Error
-	if !errors.As(err, &tried) {
+	if !errors.As(err, &tried) || forbidden(err) {
 		return err
 	}
 	fix := tried.Fix

@@ -17,7 +17,7 @@ import (
 const maxMoves = 200
 
 // resetOffsets moves the commits of a group that has no members.
-func (c *Console) resetOffsets(r *http.Request, apply bool) (preview, error) {
+func (v *viewer) resetOffsets(r *http.Request, apply bool) (preview, error) {
 	group, topic, to, value := r.PostFormValue("group"), r.PostFormValue("topic"), r.PostFormValue("to"), r.PostFormValue("value")
 	target := to
 	if to == "offset" || to == "time" || to == "shift" {
@@ -29,7 +29,7 @@ func (c *Console) resetOffsets(r *http.Request, apply bool) (preview, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
-	view, err := groups.Load(ctx, c.reader, group)
+	view, err := groups.Load(ctx, v.reader, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return preview{}, err
 	}
@@ -38,7 +38,7 @@ func (c *Console) resetOffsets(r *http.Request, apply bool) (preview, error) {
 	if topic != "" {
 		specs = []string{topic}
 	}
-	moves, err := groups.Plan(ctx, c.reader, view, specs, where)
+	moves, err := groups.Plan(ctx, v.reader, view, specs, where)
 	if err != nil {
 		return preview{}, err
 	}
@@ -56,7 +56,7 @@ func (c *Console) resetOffsets(r *http.Request, apply bool) (preview, error) {
 		return preview{}, &problem{http.StatusConflict, "Nothing was changed. " + p.Blocked, "Then repeat it."}
 	}
 	if apply {
-		err = groups.Reset(ctx, c.reader, group, moves)
+		err = groups.Reset(ctx, v.reader, group, moves)
 	}
 	return p, err
 }

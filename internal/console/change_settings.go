@@ -21,12 +21,12 @@ const changeTimeout = 10 * time.Second
 
 // changeSetting sets a setting of a topic, or removes it so that the cluster's value
 // applies again.
-func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
+func (v *viewer) changeSetting(r *http.Request, apply bool) (preview, error) {
 	topic, name, value := r.PostFormValue("topic"), r.PostFormValue("setting"), strings.TrimSpace(r.PostFormValue("value"))
 	back := link("/topic", "name", topic, "tab", "settings")
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
-	entries, err := c.reader.Settings(ctx, cluster.OfTopic(topic), name)
+	entries, err := v.reader.Settings(ctx, cluster.OfTopic(topic), name)
 	if err != nil {
 		return preview{}, err
 	}
@@ -40,7 +40,7 @@ func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
 		edit = cluster.Change{Unset: []string{name}}
 		value = inherited(before)
 	}
-	if err := c.reader.Alter(ctx, cluster.OfTopic(topic), edit, !apply); err != nil {
+	if err := v.reader.Alter(ctx, cluster.OfTopic(topic), edit, !apply); err != nil {
 		return preview{}, err
 	}
 	p := preview{
@@ -61,7 +61,7 @@ func (c *Console) changeSetting(r *http.Request, apply bool) (preview, error) {
 	case apply:
 	case name == "retention.ms", name == "retention.bytes":
 		if p.Danger = value == unknownDefault; len(consequences(name, before.Text(), value)) > 0 {
-			c.countRisks(r.Context(), &p, topic, map[string]string{name: value})
+			v.countRisks(r.Context(), &p, topic, map[string]string{name: value})
 		}
 	case name == "cleanup.policy":
 		p.Danger = len(consequences(name, before.Text(), value)) > 0
@@ -74,8 +74,8 @@ const maxRisks = 20
 
 // countRisks adds what a shorter retention may cost each group, as "tidemark change" counts it.
 // The change is a danger unless it is known that no group loses a record.
-func (c *Console) countRisks(ctx context.Context, p *preview, topic string, settings map[string]string) {
-	reading, err := change.PreviewRetention(ctx, c.o.Client, cmp.Or(c.o.Watch.Timeout, changeTimeout), topic, settings)
+func (v *viewer) countRisks(ctx context.Context, p *preview, topic string, settings map[string]string) {
+	reading, err := change.PreviewRetention(ctx, v.client, cmp.Or(v.timeout, changeTimeout), topic, settings)
 	if err != nil {
 		reading = cover.Of([]staged.Risk(nil), cluster.GapOf("the groups", err))
 	}

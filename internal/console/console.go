@@ -9,22 +9,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
-// Options configure a Console.
+// Options configure a Console. Either Client or Login is set.
 type Options struct {
-	// Client is connected to the cluster. The caller closes it after Run has returned.
+	// Client is connected to the cluster, and reads for all visitors. The caller closes it after
+	// Run has returned.
 	Client *kgo.Client
+	// Login makes visitors log in. Each gets a client with their own credentials.
+	Login *Login
 	// Registry is the client of a schema registry, or nil.
 	Registry *sr.Client
 	// AllowChanges lets people change the cluster.
 	AllowChanges bool
+	// Access serves the pages of users and ACLs without a login too.
+	Access bool
 	// Hosts are the names under which the pages may be opened, in addition to localhost,
 	// the name of this machine and IP addresses.
 	Hosts []string
+	// Warning returns a sentence to show on every page, or "". It may be nil.
+	Warning func() string
 	// Version is shown at the bottom of the pages.
 	Version string
 	Watch   watch.Options
@@ -38,49 +43,43 @@ func ClientOptions() []kgo.Opt {
 
 // Console serves the pages. It implements http.Handler.
 type Console struct {
-	o       Options
-	reader  *cluster.Reader // for what a page reads itself
-	watcher *watch.Watcher
-	decoder *payload.Decoder
-	jobs    *jobs
-	token   string // in every form; other websites cannot know it
-	handler http.Handler
+	o Options
+	// everybody is the visitor of a console without a login. With a login, door knows the visitors.
+	everybody visitor
+	door      *door
+	handler   http.Handler
+}
+
+// visitor is who has sent a request. The zero value has not logged in.
+type visitor struct {
+	*viewer
+	name  string // "" in a console without a login
+	token string // in every form; other websites cannot know it
 }
 
 // New returns a console. Its pages have data as soon as Run runs.
 func New(o Options) *Console {
-	c := &Console{
-		o: o, reader: cluster.New(o.Client, o.Watch.Timeout), watcher: watch.New(o.Client, o.Watch), decoder: payload.New(o.Registry),
-		jobs: newJobs(), token: rand.Text(),
+	c := &Console{o: o}
+	if o.Login == nil {
+		c.everybody = visitor{viewer: newViewer(o.Client, o.Registry, o.Watch), token: rand.Text()}
+	} else {
+		c.door = newDoor(o)
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /assets/", assets())
-	for pattern, page := range map[string]func(*http.Request) (page, error){
-		"GET /{$}":        c.overview,
-		"GET /topics":     c.topics,
-		"GET /topic":      c.topic,
-		"GET /messages":   c.messages,
-		"GET /groups":     c.groups,
-		"GET /group":      c.group,
-		"GET /why":        c.why,
-		"GET /cluster":    c.cluster,
-		"GET /quarantine": c.quarantine,
-		"GET /compare":    c.compare,
-		"GET /":           func(*http.Request) (page, error) { return page{}, errNotFound },
-	} {
-		mux.Handle(pattern, c.render(page))
+	for _, r := range c.routes() {
+		mux.Handle(r.pattern, c.serve(r))
 	}
-	mux.Handle("POST /change/setting", c.change("topics", c.changeSetting))
-	mux.Handle("POST /change/offsets", c.change("groups", c.resetOffsets))
-	mux.Handle("POST /change/quarantine", c.change("quarantine", c.sendBack))
 	c.handler = guard(mux, o.Hosts)
 	return c
 }
 
-// Run reads the cluster until ctx ends.
+// Run reads the cluster until ctx ends. Then it ends all sessions.
 func (c *Console) Run(ctx context.Context) {
-	defer c.jobs.stop()
-	c.watcher.Run(ctx)
+	if c.door == nil {
+		c.everybody.run(ctx)
+		return
+	}
+	c.door.sessions.run(ctx)
 }
 
 // ServeHTTP implements http.Handler.

@@ -65,7 +65,7 @@ func newSite(t *testing.T, change func(*Options)) *site {
 	done := make(chan struct{})
 	go func() { defer close(done); s.c.Run(ctx) }()
 	t.Cleanup(func() { stop(); <-done })
-	for s.c.watcher.Latest().At.IsZero() {
+	for s.c.everybody.watcher.Latest().At.IsZero() {
 		time.Sleep(time.Millisecond)
 	}
 	return s
@@ -194,7 +194,7 @@ func TestOtherWebsitesAreKeptOut(t *testing.T) {
 func (s *site) post(path string, form url.Values) (int, string) {
 	s.t.Helper()
 	if !form.Has("token") {
-		form.Set("token", s.c.token)
+		form.Set("token", s.c.everybody.token)
 	}
 	r := httptest.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://localhost"+path, strings.NewReader(form.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -305,7 +305,7 @@ func TestOverviewNamesGroupsThatAreUpToDate(t *testing.T) {
 func TestPreviewCountsWhatAShorterRetentionDeletes(t *testing.T) {
 	s := newSite(t, func(o *Options) { o.AllowChanges = true })
 	preview := func(topic string) string {
-		form := url.Values{"topic": {topic}, "setting": {"retention.ms"}, "value": {"60000"}, "token": {s.c.token}}
+		form := url.Values{"topic": {topic}, "setting": {"retention.ms"}, "value": {"60000"}, "token": {s.c.everybody.token}}
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/change/setting", strings.NewReader(form.Encode()))
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		_, body := s.send(r)

@@ -4,15 +4,12 @@ import (
 	"context"
 	"net/http"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Embedded is a console within a server. It connects and reads only after somebody has
 // opened the first page, so that it does no work on a server whose console nobody uses.
 type Embedded struct {
-	connect func() (*kgo.Client, error)
-	o       Options
+	options func() (Options, error)
 
 	mu      sync.Mutex
 	console *Console
@@ -20,9 +17,10 @@ type Embedded struct {
 	closed  bool
 }
 
-// NewEmbedded returns a console that makes its client with connect. o.Client is not used.
-func NewEmbedded(connect func() (*kgo.Client, error), o Options) *Embedded {
-	return &Embedded{connect: connect, o: o}
+// NewEmbedded returns a console that calls options for its first page, and again until that
+// succeeds. Visitors see the error. The console closes the client of the options.
+func NewEmbedded(options func() (Options, error)) *Embedded {
+	return &Embedded{options: options}
 }
 
 // ServeHTTP implements http.Handler.
@@ -45,17 +43,20 @@ func (e *Embedded) open() (*Console, error) {
 	case e.console != nil:
 		return e.console, nil
 	}
-	cl, err := e.connect()
+	o, err := e.options()
 	if err != nil {
 		return nil, err
 	}
-	o := e.o
-	o.Client = cl
 	c := New(o)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
-	go func() { defer close(done); c.Run(ctx) }()
-	e.console, e.stop = c, func() { cancel(); <-done; cl.Close() }
+	go func() {
+		defer close(done)
+		if c.Run(ctx); o.Client != nil {
+			o.Client.Close()
+		}
+	}()
+	e.console, e.stop = c, func() { cancel(); <-done }
 	return c, nil
 }
 

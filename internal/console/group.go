@@ -53,15 +53,15 @@ type segment struct {
 }
 
 // group shows where a group is in every partition.
-func (c *Console) group(r *http.Request) (page, error) {
-	s := c.watcher.Latest()
+func (v *viewer) group(r *http.Request) (page, error) {
+	s := v.watcher.Latest()
 	name := r.URL.Query().Get("name")
 	p := page{Template: "group", Title: name, Nav: "groups", Refresh: refreshNormally}
 	g := s.Group(name)
 	if g == nil && !s.At.IsZero() {
-		c.watcher.Refresh()
+		v.watcher.Refresh()
 		if s.Unlisted {
-			return p, &problem{http.StatusBadGateway, "The group " + name + " was not seen.", "It may be among what could not be read. The overview names that."}
+			return p, unseen("The group "+name, s.Gaps)
 		}
 		return p, &problem{http.StatusNotFound, "There is no group " + name + ".", "If it has just started, try again in a moment."}
 	}
@@ -72,8 +72,8 @@ func (c *Console) group(r *http.Request) (page, error) {
 	if left, ok := g.Left(); ok {
 		d.Left = words.Time(left)
 	}
-	view, running, err := later(c.jobs, "group "+name, func(ctx context.Context, _ func(groups.View)) (groups.View, error) {
-		return groups.Load(ctx, c.reader, name)
+	view, running, err := later(v.jobs, "group "+name, func(ctx context.Context, _ func(groups.View)) (groups.View, error) {
+		return groups.Load(ctx, v.reader, name)
 	})
 	d.View, d.Running = view, running && view.Group == ""
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
@@ -158,7 +158,7 @@ func bar(l *line.Line, window int64) []segment {
 }
 
 // why explains what holds a partition up.
-func (c *Console) why(r *http.Request) (page, error) {
+func (v *viewer) why(r *http.Request) (page, error) {
 	q := r.URL.Query()
 	at, err := place(q.Get("partition"), "0")
 	if err != nil {
@@ -166,8 +166,8 @@ func (c *Console) why(r *http.Request) (page, error) {
 	}
 	group, topic := q.Get("group"), q.Get("topic")
 	p := page{Template: "why", Title: "What holds " + topic + " up", Nav: "groups"}
-	answer, running, err := later(c.jobs, link("why", "g", group, "t", topic, "p", at.partition), func(ctx context.Context, _ func(survey.Answer)) (survey.Answer, error) {
-		return c.watcher.Why(ctx, group, topic, at.partition)
+	answer, running, err := later(v.jobs, link("why", "g", group, "t", topic, "p", at.partition), func(ctx context.Context, _ func(survey.Answer)) (survey.Answer, error) {
+		return v.watcher.Why(ctx, group, topic, at.partition)
 	})
 	var none *survey.NoLineError
 	if errors.As(err, &none) {

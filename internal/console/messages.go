@@ -136,15 +136,15 @@ func (f found) Older() string { return f.Rest.String() }
 func (f found) End() string   { return f.Ends.String() }
 
 // find starts a search, or returns what one has found by now.
-func (c *Console) find(f finder) (found, bool, error) {
-	q, err := f.query(c.decoder)
+func (v *viewer) find(f finder) (found, bool, error) {
+	q, err := f.query(v.decoder)
 	if err != nil {
 		return found{}, false, err
 	}
 	key := "find " + f.address("", "rest", f.Rest) + " " + f.After
-	result, running, err := later(c.jobs, key, func(ctx context.Context, report func(found)) (found, error) {
-		got, err := messages.Search(ctx, c.o.Client, q, func(r messages.Result) { report(c.view(ctx, r)) })
-		return c.view(ctx, got), err
+	result, running, err := later(v.jobs, key, func(ctx context.Context, report func(found)) (found, error) {
+		got, err := messages.Search(ctx, v.client, q, func(r messages.Result) { report(v.view(ctx, r)) })
+		return v.view(ctx, got), err
 	})
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		err = &problem{http.StatusNotFound, "There is no such topic or partition.", "It may have been deleted. The list of topics has those that exist."}
@@ -152,30 +152,30 @@ func (c *Console) find(f finder) (found, bool, error) {
 	return result, running, err
 }
 
-func (c *Console) view(ctx context.Context, r messages.Result) found {
+func (v *viewer) view(ctx context.Context, r messages.Result) found {
 	out := found{Result: r}
 	for _, record := range r.Records {
-		out.Messages = append(out.Messages, c.message(ctx, record))
+		out.Messages = append(out.Messages, v.message(ctx, record))
 	}
 	return out
 }
 
 // message decodes a record.
-func (c *Console) message(ctx context.Context, r *kgo.Record) message {
-	m := message{Record: r, KeyView: c.decoder.Decode(ctx, payload.KeyOf(r)), ValueView: c.decoder.Decode(ctx, payload.ValueOf(r)), Size: len(r.Value)}
+func (v *viewer) message(ctx context.Context, r *kgo.Record) message {
+	m := message{Record: r, KeyView: v.decoder.Decode(ctx, payload.KeyOf(r)), ValueView: v.decoder.Decode(ctx, payload.ValueOf(r)), Size: len(r.Value)}
 	if m.Line = m.ValueView.Line(300); len(m.ValueView.Text) > maxText {
 		m.ValueView.Text, m.Cut = m.ValueView.Text[:maxText], true
 	}
 	for _, h := range r.Headers {
-		m.HeaderViews = append(m.HeaderViews, header{h.Key, c.decoder.Decode(ctx, payload.Part{Data: h.Value}).Line(500)})
+		m.HeaderViews = append(m.HeaderViews, header{h.Key, v.decoder.Decode(ctx, payload.Part{Data: h.Value}).Line(500)})
 	}
 	return m
 }
 
 // messages returns what was written since the browser last asked, without a layout.
-func (c *Console) messages(r *http.Request) (page, error) {
+func (v *viewer) messages(r *http.Request) (page, error) {
 	f := newFinder(r.URL.Query())
-	got, running, err := c.find(f)
+	got, running, err := v.find(f)
 	return page{Template: "messages", Title: f.Topic, Nav: "topics", Data: struct {
 		Found   found
 		Next    string

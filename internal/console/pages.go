@@ -12,13 +12,15 @@ import (
 )
 
 // overview shows whether everything is all right.
-func (c *Console) overview(*http.Request) (page, error) {
-	s := c.watcher.Latest()
+func (v *viewer) overview(*http.Request) (page, error) {
+	s := v.watcher.Latest()
 	d := struct {
 		Headline   string
 		Level      line.Level
 		Findings   []watch.Finding
 		Whole      bool // everything was seen
+		AllGroups  bool // every group was seen, with all its partitions
+		AllTopics  bool // every topic was seen, with its offsets
 		Busiest    []*watch.Topic
 		Behind     []groupRow
 		Fine       []groupRow // the first groups that are up to date
@@ -32,6 +34,8 @@ func (c *Console) overview(*http.Request) (page, error) {
 	}{Findings: s.Findings(), Size: -1}
 	d.Headline, d.Level = headline(s.Verdict(d.Findings), d.Findings)
 	d.Whole = len(s.Verdict(d.Findings).Gaps()) == 0
+	d.AllGroups = !s.Unlisted && !slices.ContainsFunc(s.Groups, func(g watch.Group) bool { return len(g.Verdict().Gaps()) > 0 })
+	d.AllTopics = len(s.TopicGaps) == 0 && !slices.ContainsFunc(s.Topics, func(t watch.Topic) bool { return t.Partial })
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		if t.Size >= 0 {
@@ -95,8 +99,8 @@ type topicRow struct {
 }
 
 // topics lists the topics.
-func (c *Console) topics(r *http.Request) (page, error) {
-	s := c.watcher.Latest()
+func (v *viewer) topics(r *http.Request) (page, error) {
+	s := v.watcher.Latest()
 	internal := r.URL.Query().Get("show") == "internal"
 	rows, hidden := []topicRow(nil), 0
 	for i := range s.Topics {
@@ -134,8 +138,8 @@ func groupRows(s *watch.Snapshot) []groupRow {
 }
 
 // groups lists the consumer groups, the worst first.
-func (c *Console) groups(r *http.Request) (page, error) {
-	rows := groupRows(c.watcher.Latest())
+func (v *viewer) groups(r *http.Request) (page, error) {
+	rows := groupRows(v.watcher.Latest())
 	attention := 0
 	for _, g := range rows {
 		if g.Summary.Level >= line.Warning {
@@ -162,8 +166,8 @@ func (c *Console) groups(r *http.Request) (page, error) {
 }
 
 // cluster shows the nodes and, separately, the metadata quorum.
-func (c *Console) cluster(*http.Request) (page, error) {
-	s := c.watcher.Latest()
+func (v *viewer) cluster(*http.Request) (page, error) {
+	s := v.watcher.Latest()
 	type weak struct {
 		Topic string
 		watch.Partition

@@ -37,10 +37,10 @@ type quarantinePage struct {
 }
 
 // quarantine lists the quarantine topics, or the records of one.
-func (c *Console) quarantine(r *http.Request) (page, error) {
+func (v *viewer) quarantine(r *http.Request) (page, error) {
 	d := quarantinePage{Topic: r.URL.Query().Get("name"), All: r.URL.Query().Get("show") == "all"}
 	p := page{Template: "quarantine", Title: "Quarantine", Nav: "quarantine", Refresh: refreshNormally}
-	for _, t := range c.watcher.Latest().Topics {
+	for _, t := range v.watcher.Latest().Topics {
 		if strings.Contains(strings.ToLower(t.Name), "quarantine") {
 			d.Topics = append(d.Topics, t)
 		}
@@ -53,7 +53,7 @@ func (c *Console) quarantine(r *http.Request) (page, error) {
 		return p, nil
 	}
 	p.Refresh = 0 // somebody may be choosing records
-	contents, running, err := c.contents(d.Topic)
+	contents, running, err := v.contents(d.Topic)
 	if d.Running = running; running {
 		p.Refresh = refreshSoon
 	}
@@ -83,15 +83,15 @@ func (c *Console) quarantine(r *http.Request) (page, error) {
 	}, "newest", nil)
 	for i := range d.List.Rows {
 		q := &d.List.Rows[i]
-		q.Message = c.message(r.Context(), contents.Find(q.Partition, q.Offset))
+		q.Message = v.message(r.Context(), contents.Find(q.Partition, q.Offset))
 	}
 	p.Data = d
 	return p, nil
 }
 
-func (c *Console) contents(topic string) (*quarantine.Contents, bool, error) {
-	got, running, err := later(c.jobs, "quarantine "+topic, func(ctx context.Context, _ func(*quarantine.Contents)) (*quarantine.Contents, error) {
-		return quarantine.Load(ctx, c.o.Client, topic)
+func (v *viewer) contents(topic string) (*quarantine.Contents, bool, error) {
+	got, running, err := later(v.jobs, "quarantine "+topic, func(ctx context.Context, _ func(*quarantine.Contents)) (*quarantine.Contents, error) {
+		return quarantine.Load(ctx, v.client, topic)
 	})
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		err = &problem{http.StatusNotFound, "There is no topic " + topic + ".", "The page of the quarantine lists those that are named like one."}
@@ -100,7 +100,7 @@ func (c *Console) contents(topic string) (*quarantine.Contents, bool, error) {
 }
 
 // compare shows a quarantined record beside its original.
-func (c *Console) compare(r *http.Request) (page, error) {
+func (v *viewer) compare(r *http.Request) (page, error) {
 	q := r.URL.Query()
 	topic := q.Get("name")
 	p := page{Template: "compare", Title: "Compare", Nav: "quarantine"}
@@ -111,13 +111,14 @@ func (c *Console) compare(r *http.Request) (page, error) {
 	type both struct {
 		Topic    string
 		Copy     quarantined
-		Original *message // nil if it is gone
+		Original *message // nil if it is gone, or unread
+		Unread   string   // why it could not be read
 		Differs  []string
 		Running  bool
 	}
-	got, running, err := later(c.jobs, fmt.Sprint("compare ", topic, at), func(ctx context.Context, _ func(both)) (both, error) {
+	got, running, err := later(v.jobs, fmt.Sprint("compare ", topic, at), func(ctx context.Context, _ func(both)) (both, error) {
 		out := both{Topic: topic}
-		contents, err := quarantine.Load(ctx, c.o.Client, topic)
+		contents, err := quarantine.Load(ctx, v.client, topic)
 		if err != nil {
 			return out, err
 		}
@@ -126,14 +127,19 @@ func (c *Console) compare(r *http.Request) (page, error) {
 			return out, &problem{http.StatusNotFound, "The record is not in quarantine any more.", "Retention may have deleted it."}
 		}
 		e := contents.Entry(record)
-		out.Copy = quarantined{Entry: e, Message: c.message(ctx, record), Place: fmt.Sprintf("%d:%d", e.Partition, e.Offset)}
+		out.Copy = quarantined{Entry: e, Message: v.message(ctx, record), Place: fmt.Sprintf("%d:%d", e.Partition, e.Offset)}
 		if e.Origin == nil {
 			return out, nil
 		}
-		found, err := messages.Search(ctx, c.o.Client, messages.Query{Topic: e.Origin.Topic, Partition: e.Origin.Partition, Forward: true, FromOffset: e.Origin.Offset, Limit: 1}, nil)
-		if err == nil && len(found.Records) == 1 && found.Records[0].Offset == e.Origin.Offset {
-			m := c.message(ctx, found.Records[0])
+		found, err := messages.Search(ctx, v.client, messages.Query{Topic: e.Origin.Topic, Partition: e.Origin.Partition, Forward: true, FromOffset: e.Origin.Offset, Limit: 1}, nil)
+		switch {
+		case err == nil && len(found.Records) == 1 && found.Records[0].Offset == e.Origin.Offset:
+			m := v.message(ctx, found.Records[0])
 			out.Original, out.Differs = &m, differences(record, found.Records[0])
+		case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
+			out.Unread = err.Error()
+		default:
+			out.Unread = strings.Join(found.Problems, "; ")
 		}
 		return out, nil
 	})
@@ -158,12 +164,12 @@ func differences(a, b *kgo.Record) []string {
 }
 
 // sendBack redrives or drops the chosen records of a quarantine topic.
-func (c *Console) sendBack(r *http.Request, apply bool) (preview, error) {
+func (v *viewer) sendBack(r *http.Request, apply bool) (preview, error) {
 	topic, redrive := r.PostFormValue("topic"), r.PostFormValue("what") != "drop"
 	back := link("/quarantine", "name", topic)
 	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
 	defer cancel()
-	contents, err := quarantine.Load(ctx, c.o.Client, topic)
+	contents, err := quarantine.Load(ctx, v.client, topic)
 	if err != nil {
 		return preview{}, err
 	}
@@ -208,7 +214,7 @@ func (c *Console) sendBack(r *http.Request, apply bool) (preview, error) {
 	if !apply || p.Blocked != "" {
 		return p, nil
 	}
-	cl, err := kgo.NewClient(append(c.o.Client.Opts(), quarantine.ClientOptions()...)...)
+	cl, err := kgo.NewClient(append(v.client.Opts(), quarantine.ClientOptions()...)...)
 	if err != nil {
 		return p, err
 	}

@@ -19,6 +19,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
@@ -40,23 +42,17 @@ type page struct {
 // frame is what the layout shows around a page.
 type frame struct {
 	page
+	// Snapshot is nil on a page for somebody who has not logged in.
 	Snapshot *watch.Snapshot
 	Now      time.Time
-	Console  *Console
 	Theme    string
+	User     string // who has logged in, or ""
+	Token    string // the secret for forms that change something
+	Changes  bool   // people may change the cluster
+	Access   bool   // there are pages of users and ACLs
+	Warning  string
+	Version  string
 }
-
-// Changes reports whether people may change the cluster.
-func (f frame) Changes() bool { return f.Console.o.AllowChanges }
-
-// Registry reports whether there is a schema registry.
-func (f frame) Registry() bool { return f.Console.o.Registry != nil }
-
-// Token is the secret for forms that change something.
-func (f frame) Token() string { return f.Console.token }
-
-// Version is the version of Tidemark.
-func (f frame) Version() string { return f.Console.o.Version }
 
 // RefreshMs is Refresh for the script.
 func (f frame) RefreshMs() int64 { return f.Refresh.Milliseconds() }
@@ -88,6 +84,7 @@ var functions = template.FuncMap{
 		}
 		return fmt.Sprint(n)
 	},
+	"part":   part,
 	"plural": func(n int, noun string) string { return words.Of(n, noun) },
 	"bytes": func(n int64) string {
 		if n < 0 {
@@ -123,6 +120,18 @@ var functions = template.FuncMap{
 	"percent":  func(part, of int64) float64 { return 100 * float64(part) / float64(max(of, 1)) },
 	"duration": func(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond },
 	"list":     func(values ...any) []any { return values },
+}
+
+// part writes a number that is only a lower bound unless the whole was seen. A zero would then say
+// nothing, and yet look like an answer.
+func part(whole bool, number string) string {
+	switch digits, _, _ := strings.Cut(number, " "); {
+	case whole:
+		return number
+	case strings.Trim(digits, "0.?") == "":
+		return "?" + number[len(digits):]
+	}
+	return "≥ " + number
 }
 
 // human explains the value of a setting whose name tells its unit. It returns "" for others.
@@ -172,31 +181,49 @@ func (p *problem) Error() string { return p.text }
 
 var errNotFound = &problem{http.StatusNotFound, "There is no such page.", "Everything can be reached from the overview."}
 
-// render returns a handler that shows a page.
-func (c *Console) render(content func(*http.Request) (page, error)) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		p, err := content(r)
-		status := http.StatusOK
-		if err != nil {
-			var known *problem
-			if !errors.As(err, &known) {
-				known = &problem{http.StatusBadGateway, "The cluster did not do it: " + err.Error(), "Try again. If it stays, look at the log of the broker."}
-			}
-			status = known.status
-			p = page{Template: "problem", Title: "Problem", Nav: p.Nav, Data: map[string]string{"Text": known.text, "Fix": known.fix}}
-		}
-		c.write(w, r, status, p)
-	})
+// forbidden reports whether the cluster has refused something because the user lacks a right.
+func forbidden(err error) bool {
+	return err != nil && cluster.GapOf("", err).Cause == cover.Permission
 }
 
-func (c *Console) write(w http.ResponseWriter, r *http.Request, status int, p page) {
-	now := time.Now()
-	f := frame{page: p, Snapshot: c.watcher.Latest(), Now: now, Console: c}
+// page returns a handler that shows a page.
+func (c *Console) page(content func(*viewer, *http.Request) (page, error)) handler {
+	return func(w http.ResponseWriter, r *http.Request, who visitor) {
+		p, err := content(who.viewer, r)
+		c.show(w, r, who, p, err)
+	}
+}
+
+// show writes a page, or the problem that has kept it from being made.
+func (c *Console) show(w http.ResponseWriter, r *http.Request, who visitor, p page, err error) {
+	if err == nil {
+		c.write(w, r, who, http.StatusOK, p)
+		return
+	}
+	var known *problem
+	switch {
+	case errors.As(err, &known):
+	case forbidden(err):
+		known = &problem{http.StatusForbidden, "Your user may not do this.", "The cluster says: " + err.Error()}
+	default:
+		known = &problem{http.StatusBadGateway, "The cluster did not do it: " + err.Error(), "Try again. If it stays, look at the log of the broker."}
+	}
+	c.write(w, r, who, known.status, page{Template: "problem", Title: "Problem", Nav: p.Nav, Data: map[string]string{"Text": known.text, "Fix": known.fix}})
+}
+
+func (c *Console) write(w http.ResponseWriter, r *http.Request, who visitor, status int, p page) {
+	f := frame{page: p, Now: time.Now(), User: who.name, Token: who.token}
+	if who.viewer != nil {
+		f.Snapshot, f.Changes, f.Access, f.Version = who.watcher.Latest(), c.o.AllowChanges, c.hasAccessPages(), c.o.Version
+		if f.Snapshot.At.IsZero() && r.Method != http.MethodPost { // the script would fetch the answer to a form with GET
+			f.Refresh = refreshSoon
+		}
+		if c.o.Warning != nil {
+			f.Warning = c.o.Warning()
+		}
+	}
 	if theme, err := r.Cookie("theme"); err == nil && (theme.Value == "dark" || theme.Value == "light") {
 		f.Theme = theme.Value
-	}
-	if f.Snapshot.At.IsZero() {
-		f.Refresh = refreshSoon
 	}
 	var b bytes.Buffer
 	if err := templates()[p.Template].ExecuteTemplate(&b, "layout", f); err != nil {
@@ -226,16 +253,13 @@ func legible(page string) string {
 }
 
 // assets serves the style and the scripts.
-func assets() http.Handler {
-	server := http.FileServerFS(files)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/") { // no listings
-			http.NotFound(w, r)
-			return
-		}
-		w.Header().Set("Cache-Control", "no-cache")
-		server.ServeHTTP(w, r)
-	})
+func assets(w http.ResponseWriter, r *http.Request, _ visitor) {
+	if strings.HasSuffix(r.URL.Path, "/") || path.Dir(r.URL.Path) != "/assets" { // no listings
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-cache")
+	http.FileServerFS(files).ServeHTTP(w, r)
 }
 
 // curve returns the points of a line that shows values from left to right in a box of 100 by

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
@@ -41,14 +42,17 @@ type topicGroup struct {
 }
 
 // topic shows one topic: its messages, partitions, groups or settings.
-func (c *Console) topic(r *http.Request) (page, error) {
-	s, name := c.watcher.Latest(), r.URL.Query().Get("name")
+func (v *viewer) topic(r *http.Request) (page, error) {
+	s, name := v.watcher.Latest(), r.URL.Query().Get("name")
 	d := topicPage{Tab: cmp.Or(r.URL.Query().Get("tab"), "messages"), Finder: newFinder(r.URL.Query())}
 	p := page{Template: "topic", Title: name, Nav: "topics", Refresh: refreshNormally}
 	t := s.Topic(name)
 	if t == nil && !s.At.IsZero() {
 		// It may be newer than the snapshot.
-		c.watcher.Refresh()
+		v.watcher.Refresh()
+		if len(s.TopicGaps) > 0 {
+			return p, unseen("The topic "+name, s.TopicGaps)
+		}
 		return p, &problem{http.StatusNotFound, "There is no topic " + name + ".", "If somebody has just created it, try again in a moment."}
 	}
 	if t == nil {
@@ -64,7 +68,7 @@ func (c *Console) topic(r *http.Request) (page, error) {
 	case "settings":
 		p.Refresh = 0 // somebody may be typing
 		d.All = r.URL.Query().Get("show") == "all"
-		d.Settings, d.Running, err = c.settings(name)
+		d.Settings, d.Running, err = v.settings(name)
 		for _, e := range d.Settings {
 			if !e.ReadOnly {
 				d.Names = append(d.Names, e.Name)
@@ -76,13 +80,22 @@ func (c *Console) topic(r *http.Request) (page, error) {
 		d.Notes = cluster.Notes(d.Settings)
 	default:
 		p.Refresh = 0
-		d.Found, d.Running, err = c.find(d.Finder)
+		d.Found, d.Running, err = v.find(d.Finder)
 	}
 	if d.Running {
 		p.Refresh = refreshSoon
 	}
 	p.Data = d
 	return p, err
+}
+
+// unseen is the problem of something that is not in a list which has gaps. It is the same whether
+// the thing exists or not.
+func unseen(what string, gaps cover.Gaps) error {
+	if slices.ContainsFunc(gaps, func(g cover.Gap) bool { return g.Cause != cover.Permission }) {
+		return &problem{http.StatusBadGateway, what + " was not seen.", "It may be among what could not be read. The overview names that."}
+	}
+	return &problem{http.StatusNotFound, what + " was not seen.", "Either it does not exist, or your user may not describe it."}
 }
 
 func (d *topicPage) partitions(r *http.Request) {
@@ -116,8 +129,8 @@ func (d *topicPage) groups(r *http.Request, s *watch.Snapshot) {
 }
 
 // settings reads the settings of a topic.
-func (c *Console) settings(topic string) ([]cluster.Setting, bool, error) {
-	return later(c.jobs, "settings "+topic, func(ctx context.Context, _ func([]cluster.Setting)) ([]cluster.Setting, error) {
-		return c.reader.Settings(ctx, cluster.OfTopic(topic))
+func (v *viewer) settings(topic string) ([]cluster.Setting, bool, error) {
+	return later(v.jobs, "settings "+topic, func(ctx context.Context, _ func([]cluster.Setting)) ([]cluster.Setting, error) {
+		return v.reader.Settings(ctx, cluster.OfTopic(topic))
 	})
 }

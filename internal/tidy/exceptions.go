@@ -9,6 +9,9 @@ var faceExceptions = map[string]map[string]string{
 	"internal/cli/app/clientfile": {
 		"internal/tlsconf": "reads client.properties, by the rules of a listener's keys",
 	},
+	"internal/console": {
+		"internal/weblogin": "shares the rules for HTTP logins with the admin listener",
+	},
 	"internal/cli/serve": {
 		"internal/config":  "reads the configuration of a server",
 		"internal/tlsconf": "checks the keys of a server",

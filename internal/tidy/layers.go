@@ -32,6 +32,7 @@ var layers = map[string]layer{
 	"internal/coordinator/txnservice": layer2, "internal/audit": layer2,
 	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
 	"internal/keywatch": layer2, "internal/peer": layer2,
+	"internal/weblogin": layer2,
 
 	"internal/handlers": layer3, "internal/server": layer3,
 

@@ -4,24 +4,23 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
-	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/listen"
 	"github.com/tidemark-io/tidemark/internal/console"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
 type options struct {
-	listen                    string
-	allowChanges              bool
+	listen                    listen.Flags
+	login                     loginFlags
+	allowChanges, access      bool
 	registry                  []string
 	hosts                     []string
 	stalledAfter, behindAfter time.Duration
@@ -34,67 +33,71 @@ func Command(a *app.App, version string) *cobra.Command {
 		Use:   "console",
 		Short: "Serve web pages about a cluster: health, topics, messages, groups",
 		Long: "Serves web pages about the cluster of --bootstrap-server, which may be Tidemark or any other Kafka.\n\n" +
-			"Everybody who can open the pages can read the messages. So they are served on this machine only, unless\n" +
+			"With --login, visitors log in as users of the cluster, and see what it allows them. Without it, everybody who\n" +
+			"can open the pages has the rights of --command-config. The pages are served on this machine only, unless\n" +
 			"--listen says otherwise. They change nothing in the cluster without --allow-changes.",
 		Example: "  tidemark console\n  tidemark console -b kafka-1:9092 --schema-registry http://registry:8081\n" +
-			"  tidemark console --listen 10.0.0.5:9645 --host console.example.com",
+			"  tidemark console --login --command-config trust.properties --listen :9645 --tls-cert console.pem --tls-key console.key",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), a, o, version) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd, a, o, version) },
 	}
+	o.listen.Bind(cmd, "127.0.0.1:9645")
+	o.login.bind(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.listen, "listen", "127.0.0.1:9645", "`HOST:PORT` to serve on")
-	f.BoolVar(&o.allowChanges, "allow-changes", false, "let people change settings, reset offsets and send quarantined records back")
+	f.BoolVar(&o.allowChanges, "allow-changes", false, "let people change settings, reset offsets and send quarantined records back, and change users and ACLs where they are shown")
+	f.BoolVar(&o.access, "users-and-acls", false, "show users and ACLs without --login too")
 	app.BindRegistry(cmd, &o.registry)
-	f.StringSliceVar(&o.hosts, "host", nil, "`NAME` under which browsers open the pages, beside localhost, this machine's name and IP addresses")
+	f.StringSliceVar(&o.hosts, "host", nil, "`NAME` under which browsers open the pages, beside localhost, this machine's name, IP addresses and the names in --tls-cert")
 	f.DurationVar(&o.stalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "time without progress from which a group needs attention, as for \"tidemark lines\"")
 	f.DurationVar(&o.behindAfter, "behind-after", line.DefaultBehindMs*time.Millisecond, "age of the oldest waiting record from which a group that does not catch up is too slow; 0 turns that off")
 	return cmd
 }
 
-func run(ctx context.Context, a *app.App, o options, version string) error {
+func run(cmd *cobra.Command, a *app.App, o options, version string) error {
+	ctx := cmd.Context()
+	if err := o.login.check(cmd); err != nil {
+		return err
+	}
 	registry, err := a.Registry(o.registry)
 	if err != nil {
 		return err
 	}
-	cl, err := a.Client(ctx, console.ClientOptions()...)
+	thresholds := line.Options{StalledMs: o.stalledAfter.Milliseconds(), BehindMs: cmp.Or(o.behindAfter.Milliseconds(), -1)}
+	pages := console.Options{
+		Registry: registry, AllowChanges: o.allowChanges, Access: o.access, Hosts: o.hosts, Version: version,
+		Watch: watch.Options{Timeout: a.Timeout, Lines: thresholds},
+	}
+	if o.login.on {
+		pages.Login, err = o.login.open(ctx, a)
+	} else if pages.Client, err = a.Client(ctx, console.ClientOptions()...); err == nil {
+		defer pages.Client.Close()
+	}
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	return serve(ctx, a, cl, registry, o, version)
+	return serve(ctx, a, o.listen, pages)
 }
 
-func serve(ctx context.Context, a *app.App, cl *kgo.Client, registry *sr.Client, o options, version string) error {
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", o.listen)
+func serve(ctx context.Context, a *app.App, flags listen.Flags, pages console.Options) error {
+	listener, err := flags.Open(ctx, a)
 	if err != nil {
-		return app.Failed("listen on %s: %w", o.listen, err).Fix("name another with --listen HOST:PORT")
+		return err
 	}
-	thresholds := line.Options{StalledMs: o.stalledAfter.Milliseconds(), BehindMs: cmp.Or(o.behindAfter.Milliseconds(), -1)}
-	c := console.New(console.Options{
-		Client: cl, Registry: registry, AllowChanges: o.allowChanges, Hosts: o.hosts, Version: version,
-		Watch: watch.Options{Timeout: a.Timeout, Lines: thresholds},
-	})
+	defer listener.Close()
+	if pages.Login != nil && !listener.Local() && !listener.HTTPS() {
+		return app.Usage("--login with --listen %s needs --tls-cert: passwords would cross the network in the clear", flags.Address)
+	}
+	pages.Hosts = slices.Concat(pages.Hosts, listener.Names())
+	c := console.New(pages)
 	ctx, stop := context.WithCancel(ctx)
-	defer stop()
 	reading := make(chan struct{})
 	go func() { defer close(reading); c.Run(ctx) }()
-	srv := &http.Server{
+	defer func() { stop(); <-reading }()
+	a.Note("the console is on %s; stop with Ctrl-C", listener.URL())
+	if pages.Login == nil && listener.Open() {
+		a.Note("note: it is reachable from other machines, and whoever opens it can read all messages; --login asks who they are")
+	}
+	return listener.Serve(ctx, &http.Server{
 		Handler: c, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 1 << 16,
-	}
-	a.Note("the console is on http://%s; stop with Ctrl-C", listener.Addr())
-	if ip, ok := listener.Addr().(*net.TCPAddr); ok && !ip.IP.IsLoopback() {
-		a.Note("note: it is reachable from other machines, and whoever opens it can read all messages")
-	}
-	context.AfterFunc(ctx, func() {
-		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-		defer cancel()
-		_ = srv.Shutdown(end)
 	})
-	err = srv.Serve(listener)
-	stop()
-	<-reading
-	if !errors.Is(err, http.ErrServerClosed) {
-		return app.Failed("serve: %w", err)
-	}
-	return nil
 }

@@ -46,6 +46,12 @@ function busy() {
 async function get(url) {
   const answer = await fetch(url, { headers: { Accept: "text/html" }, signal: AbortSignal.timeout(10000) });
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+  if (answer.redirected || (answer.ok && $("#main", page) && page.body.dataset.user !== document.body.dataset.user)) {
+    // The session has ended, or somebody else has logged in in another tab.
+    main.replaceChildren();
+    location.href = answer.redirected ? `/login?ended=1&next=${encodeURIComponent(location.pathname + location.search)}` : "/";
+    throw new Error("the login has changed");
+  }
   localize(page);
   return page;
 }
@@ -73,7 +79,7 @@ pause.hidden = Number(document.body.dataset.refresh) === 0;
 pause.addEventListener("click", () => {
   pause.ariaPressed = String(pause.ariaPressed !== "true");
 });
-document.addEventListener("visibilitychange", () => document.hidden || refresh());
+document.addEventListener("visibilitychange", () => document.hidden || Number(document.body.dataset.refresh) === 0 || refresh());
 
 // --- messages ---------------------------------------------------------------------------
 

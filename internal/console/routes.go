@@ -1,0 +1,64 @@
+package console
+
+import "net/http"
+
+// route is a row of the table of all that the console serves.
+type route struct {
+	pattern string
+	// public serves visitors who have not logged in too. Its handler gets no visitor.
+	public bool
+	handle handler
+}
+
+type handler func(http.ResponseWriter, *http.Request, visitor)
+
+// routes returns the table. A route needs a login unless its row says otherwise.
+func (c *Console) routes() []route {
+	routes := []route{
+		{pattern: "GET /assets/", public: true, handle: assets},
+		{pattern: "GET /{$}", handle: c.page((*viewer).overview)},
+		{pattern: "GET /topics", handle: c.page((*viewer).topics)},
+		{pattern: "GET /topic", handle: c.page((*viewer).topic)},
+		{pattern: "GET /messages", handle: c.page((*viewer).messages)},
+		{pattern: "GET /groups", handle: c.page((*viewer).groups)},
+		{pattern: "GET /group", handle: c.page((*viewer).group)},
+		{pattern: "GET /why", handle: c.page((*viewer).why)},
+		{pattern: "GET /cluster", handle: c.page((*viewer).cluster)},
+		{pattern: "GET /quarantine", handle: c.page((*viewer).quarantine)},
+		{pattern: "GET /compare", handle: c.page((*viewer).compare)},
+		{pattern: "GET /", handle: c.page(func(*viewer, *http.Request) (page, error) { return page{}, errNotFound })},
+		{pattern: "POST /change/setting", handle: c.change("topics", (*viewer).changeSetting)},
+		{pattern: "POST /change/offsets", handle: c.change("groups", (*viewer).resetOffsets)},
+		{pattern: "POST /change/quarantine", handle: c.change("quarantine", (*viewer).sendBack)},
+	}
+	if c.door != nil {
+		routes = append(routes,
+			route{pattern: "GET /login", public: true, handle: c.loginPage},
+			route{pattern: "POST /login", public: true, handle: c.stranger(c.logIn)},
+			route{pattern: "GET /login/sso", public: true, handle: c.stranger(c.beginSSO)},
+			route{pattern: "GET " + CallbackPath, public: true, handle: c.stranger(c.finishSSO)},
+			route{pattern: "POST /logout", public: true, handle: c.logOut},
+		)
+	}
+	return routes
+}
+
+// hasAccessPages reports whether users and ACLs are shown. Without a login, every visitor would
+// get the rights of the console's client over them, so they have to be asked for.
+func (c *Console) hasAccessPages() bool { return c.door != nil || c.o.Access }
+
+// serve finds out who has sent a request, and lets only those through who may use the route.
+func (c *Console) serve(rt route) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case rt.public:
+			rt.handle(w, r, visitor{})
+		case c.door == nil:
+			rt.handle(w, r, c.everybody)
+		default:
+			if who, ok := c.admit(w, r); ok {
+				rt.handle(w, r, who)
+			}
+		}
+	})
+}

@@ -1,0 +1,50 @@
+package weblogin
+
+import (
+	"net/http"
+	"net/netip"
+	"strings"
+)
+
+// Private reports whether no network could read the request, so that it may carry a password or
+// a token: it came by HTTPS, or from this machine.
+func Private(r *http.Request) bool {
+	return HTTPS(r) || peer(r).IsLoopback() && !forwarded(r)
+}
+
+// HTTPS reports whether the client has used HTTPS, to this server or to a proxy on this machine.
+func HTTPS(r *http.Request) bool {
+	return r.TLS != nil || peer(r).IsLoopback() && strings.EqualFold(last(r, "X-Forwarded-Proto"), "https")
+}
+
+// Address returns the address of the client. Behind a proxy on this machine, it is the one that
+// the proxy has seen.
+func Address(r *http.Request) netip.Addr {
+	from := peer(r)
+	if !from.IsLoopback() {
+		return from
+	}
+	if behind, err := netip.ParseAddr(last(r, "X-Forwarded-For")); err == nil {
+		return behind.Unmap().WithZone("")
+	}
+	return from
+}
+
+func peer(r *http.Request) netip.Addr {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // what is no address is not loopback
+	return from.Addr().Unmap().WithZone("")
+}
+
+func forwarded(r *http.Request) bool {
+	return r.Header.Get("X-Forwarded-For")+r.Header.Get("X-Forwarded-Proto")+r.Header.Get("Forwarded") != ""
+}
+
+// last returns what the nearest proxy has added to a header. The client may have written the rest.
+func last(r *http.Request, header string) string {
+	values := r.Header.Values(header)
+	if len(values) == 0 {
+		return ""
+	}
+	list := values[len(values)-1]
+	return strings.TrimSpace(list[strings.LastIndexByte(list, ',')+1:])
+}
