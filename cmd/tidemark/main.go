@@ -20,3 +20,14 @@ func run() int {
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	return cli.Main(ctx, os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, node{})
 }
+
+// untilHangup lets a server stop cleanly when its terminal is closed. Unlike the other signals, a
+// second SIGHUP does not end the process, because the kernel and the shell each send one.
+func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
+	// What reads the log, such as tee, ends with the terminal. The next line would end the server.
+	signal.Ignore(syscall.SIGPIPE)
+	if signal.Ignored(syscall.SIGHUP) { // by nohup
+		return context.WithCancel(ctx)
+	}
+	return signal.NotifyContext(ctx, syscall.SIGHUP)
+}

@@ -25,6 +25,8 @@ func (node) Format(cfg config.ServerConfig, f config.Format) (string, error) {
 // Run runs a server with its start-up screen on standard output and its log
 // on standard error.
 func (node) Run(ctx context.Context, cfg config.ServerConfig) error {
+	ctx, stop := untilHangup(ctx)
+	defer stop()
 	return server.Run(ctx, cfg, server.Options{
 		Out:     os.Stdout,
 		Program: os.Args[0],

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"cmp"
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,12 +25,23 @@ type buildInfo struct {
 	Platform string `json:"platform"`
 }
 
+// unreleased is the version of a build that is no release.
+const unreleased = "devel"
+
 func readBuildInfo() buildInfo {
-	b := buildInfo{Version: cmp.Or(version, "devel"), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return b
+		info = &debug.BuildInfo{}
 	}
+	return describeBuild(version, info)
+}
+
+// pseudoVersion matches what Go calls a commit without a tag, such as v0.0.0-20261217093000-4522cfa81b02.
+const pseudoVersion = `[-.](\d{4})(\d\d)(\d\d)\d{6}-([0-9a-f]{12})$`
+
+// describeBuild names a build by the release that the linker has set, or else by the module's version.
+func describeBuild(release string, info *debug.BuildInfo) buildInfo {
+	b := buildInfo{Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -39,6 +52,16 @@ func readBuildInfo() buildInfo {
 			b.Changed = s.Value == "true"
 		}
 	}
+	// "go install MODULE@VERSION" builds without a checkout, and records nothing but that version.
+	if module, known := strings.CutPrefix(info.Main.Version, "v"); known && !b.Changed {
+		switch m := regexp.MustCompile(pseudoVersion).FindStringSubmatch(module); {
+		case m == nil:
+			b.Version = module
+		case b.Commit == "":
+			b.Version, b.Commit, b.Date = module, m[4], strings.Join(m[1:4], "-")
+		}
+	}
+	b.Version = cmp.Or(release, b.Version, unreleased)
 	return b
 }
 
@@ -59,10 +82,10 @@ func (b buildInfo) String() string {
 // Version returns the release, or the commit from which this binary was built.
 func Version() string {
 	b := readBuildInfo()
-	if version != "" || b.Commit == "" {
+	if b.Version != unreleased || b.Commit == "" {
 		return b.Version
 	}
-	out := "devel-" + b.Commit
+	out := unreleased + "-" + b.Commit
 	if b.Changed {
 		out += "+changes"
 	}
