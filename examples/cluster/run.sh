@@ -11,7 +11,8 @@ stop() {
   rm -rf "$dir"
 }
 trap stop EXIT
-go build -o "$dir" ./cmd/tidemark ./examples/cluster
+export CGO_ENABLED=0 # with the flags of make, so that nothing is compiled twice
+go build -trimpath -o "$dir" ./cmd/tidemark ./examples/cluster
 
 for id in 1 2 3; do
   cat >"$dir/$id.properties" <<END
