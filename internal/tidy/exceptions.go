@@ -37,7 +37,3 @@ var coreExceptions = map[string]map[string]string{
 var seedExceptions = map[string]string{
 	"test/diff/diff_test.go": "only with -seed 0, and 1 is its default",
 }
-
-// ratchet lists what broke a rule when the rule came, as "path: name". It may
-// only shrink, and it is empty.
-var ratchet = map[string]bool{}
