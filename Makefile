@@ -103,7 +103,7 @@ nested: ## go vet of the nested modules, which lint does not see
 	@for m in $(NESTED); do (cd $$m && $(GO) vet ./... && echo "ok   $$m"); done
 
 .PHONY: tidy
-tidy: ## house rules: layers, pure cores, sizes, docs, wording
+tidy: ## house rules: layers, pure cores, sizes, wrapped pages and their links
 	$(PLAIN) $(GO) test ./internal/tidy
 	$(GO) mod tidy -diff
 	$(GO) mod verify >/dev/null
@@ -164,9 +164,8 @@ bench-micro: ## the hot path in micro-benchmarks, compared with bench/results/mi
 
 .PHONY: docs
 docs: ## write the generated documentation and the fields of the settings again
-	$(GO) test ./internal/config -run '^TestDocs$$' -update
-	$(GO) test ./internal/handlers ./internal/telemetry -run '^TestDocs$$' -update
-	$(GO) test ./internal/recordschema -run '^TestFormatDocs$$' -update
+	$(PLAIN) $(GO) test $(TEST_FLAGS) ./internal/config -run '^TestDocs$$' -update
+	$(PLAIN) $(GO) test $(TEST_FLAGS) $(addprefix ./internal/,handlers telemetry cli/reference formats recordschema) -run 'Docs$$|PageHasTheTable' -update
 
 .PHONY: screenshots
 screenshots: build ## make the pictures of the console in docs/img again, two minutes

@@ -1,44 +1,47 @@
 package cli
 
 import (
-	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/tidemark-io/tidemark/internal/cli/app"
 )
 
-// written finds commands in a Markdown text: in backquotes, or at the start of a line.
-var written = regexp.MustCompile("(?m)(?:`|^)tidemark ([a-z][^`\n|]*)")
+// written finds commands in a Markdown text: in backquotes, or at the start of a line of code.
+var written = regexp.MustCompile("(?m)(?:`|^|^ {4,})(?:bin/)?tidemark ([a-z][^`\n|;&]*)")
 
-// TestDocsShowRealCommands checks that the commands and flags in the operator's guides exist.
+// TestDocsShowRealCommands checks that the commands and flags on all pages of the manual exist.
 func TestDocsShowRealCommands(t *testing.T) {
-	for _, name := range []string{"operations", "groups", "lines", "records", "transactions"} {
-		text, err := os.ReadFile("../../docs/" + name + ".md")
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	root, seen := Commands(), 0
+	for _, page := range append(pages, "../../README.md") {
+		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := written.FindAllStringSubmatch(string(text), -1)
-		if len(found) < 5 {
-			t.Errorf("%s.md has %d commands: the pattern is broken", name, len(found))
-		}
-		for _, m := range found {
+		for _, m := range written.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\\\n", " "), -1) {
+			seen++
 			line, _, _ := strings.Cut(m[1], " #")
 			args := strings.Fields(line)
-			cmd, _, err := newRoot(&app.App{Out: io.Discard, Err: io.Discard}, nil).Find(args)
-			if err != nil {
-				t.Errorf("%s.md: tidemark %s: %v", name, line, err)
+			cmd, rest, err := root.Find(args)
+			if err != nil || !cmd.Runnable() && len(rest) > 0 && rest[0][0] >= 'a' {
+				t.Errorf("%s: tidemark %s: there is no such command", filepath.Base(page), line)
 				continue
 			}
 			for _, a := range args {
 				flag, ok := strings.CutPrefix(a, "--")
-				flag, _, _ = strings.Cut(strings.Trim(flag, "[].,"), "=")
-				if ok && cmd.Flag(flag) == nil {
-					t.Errorf("%s.md: tidemark %s: %s has no flag --%s", name, line, cmd.CommandPath(), flag)
+				flag, _, _ = strings.Cut(strings.Trim(flag, "[].,)"), "=")
+				if ok && flag != "help" && cmd.Flag(flag) == nil {
+					t.Errorf("%s: tidemark %s: %s has no flag --%s", filepath.Base(page), line, cmd.CommandPath(), flag)
 				}
 			}
 		}
+	}
+	if seen < 100 {
+		t.Errorf("only %d commands: the pattern is broken", seen)
 	}
 }

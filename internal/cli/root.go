@@ -73,12 +73,17 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
+// Commands returns the tree of all commands, for the reference and the manual pages. They cannot be run.
+func Commands() *cobra.Command { return newRoot(&app.App{Out: io.Discard, Err: io.Discard}, nil) }
+
 func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "tidemark",
 		Short: "An event-streaming platform that speaks the Kafka protocol",
 		Long: "Tidemark is an event-streaming platform that speaks the Kafka protocol: a broker in one binary,\n" +
 			"and commands that work on it and on Apache Kafka alike.\n\n" +
+			"Messages name pages of the manual, such as docs/troubleshooting.md. They are in a checkout, and in\n" +
+			"share/doc/tidemark of an archive, of /usr after a package, or of /usr/local after \"make install\".\n\n" +
 			"Exit codes: 0 pass, 1 tool error, 2 finding, 3 inconclusive, 4 refused.",
 		SilenceUsage:  true,
 		SilenceErrors: true,

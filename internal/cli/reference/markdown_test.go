@@ -1,0 +1,62 @@
+package main
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli"
+)
+
+var update = flag.Bool("update", false, "write docs/commands.md")
+
+func TestDocs(t *testing.T) {
+	const path = "../../../docs/commands.md"
+	want := markdown(cli.Commands())
+	if *update {
+		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != want {
+		t.Errorf("docs/commands.md is not what the commands' help says (%v): run \"make docs\"", err)
+	}
+}
+
+func markdown(root *cobra.Command) string {
+	var w strings.Builder
+	w.WriteString("# Commands\n\nGenerated from the commands' help by `make docs`. Do not edit. " +
+		"The same text is in `tidemark COMMAND --help` and in\n`man tidemark-COMMAND`.\n\n| command | what it does |\n|---|---|\n")
+	for _, cmd := range below(root) {
+		fmt.Fprintf(&w, "| [`%s`](#%s) | %s |\n", cmd.Name(), pageName(cmd), strings.ReplaceAll(cmd.Short, "|", `\|`))
+	}
+	w.WriteString("\n## Exit codes\n\n| code | meaning |\n|---|---|\n")
+	for _, e := range exitCodes {
+		fmt.Fprintf(&w, "| %d | %s |\n", e.code, e.meaning)
+	}
+	fmt.Fprintf(&w, "\n## Flags of all commands\n\n[Connecting](connecting.md) explains addresses, TLS and logins.\n\n```text\n%s```\n",
+		root.PersistentFlags().FlagUsagesWrapped(120))
+	for _, cmd := range all(root)[1:] {
+		level := "###"
+		if cmd.Parent() == root {
+			level = "##"
+		}
+		fmt.Fprintf(&w, "\n%s %s\n\n```text\n%s\n\n%s\n", level, cmd.CommandPath(), synopsis(cmd), strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)))
+		if len(cmd.Aliases) > 0 {
+			fmt.Fprintf(&w, "\nAlso called: %s\n", strings.Join(cmd.Aliases, ", "))
+		}
+		if cmd.HasExample() {
+			fmt.Fprintf(&w, "\nExamples:\n%s\n", cmd.Example)
+		}
+		if cmd.HasAvailableLocalFlags() {
+			fmt.Fprintf(&w, "\nFlags:\n%s", cmd.LocalFlags().FlagUsagesWrapped(120))
+		}
+		w.WriteString("```\n")
+	}
+	return w.String()
+}
