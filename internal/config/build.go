@@ -248,9 +248,6 @@ func (l *loader) checkRoles(c *ServerConfig, r Resolved) error {
 // controller.listener.names.
 func (l *loader) buildQuorum(c *ServerConfig, r Resolved) error {
 	listener := c.ControllerListenerNames[0]
-	if p := c.ListenerProtocols[listener]; p != protocolPlaintext {
-		return l.refuse("listener.security.protocol.map", "gives the controllers' listener %s the protocol %s; they serve PLAINTEXT only, so far", listener, ProtocolName(p))
-	}
 	c.Alone = l.alone()
 	c.Voters, _ = ParseVoters(r.String("controller.quorum.voters"))
 	for _, address := range r.List("controller.quorum.bootstrap.servers") {

@@ -130,7 +130,7 @@ func TestLoadServerRefuses(t *testing.T) {
 		{"listeners=OUT://:1,CONTROLLER://:3\nlistener.security.protocol.map=OUT:SSL,CONTROLLER:PLAINTEXT\nlistener.name.out.ssl.keystore.password=pw", "listener.name.out.ssl.keystore.password: is set without ssl.keystore.location: name the file (from server.properties)"},
 		{"listeners=OUT://:1,CONTROLLER://:3\nlistener.security.protocol.map=OUT:SASL_SSL,CONTROLLER:PLAINTEXT", "SASL is not served yet: use SSL with ssl.client.auth=required"},
 		{"listeners=OUT://:1,CONTROLLER://:3\nlistener.security.protocol.map=OUT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "SASL is not served yet"},
-		{"listeners=PLAINTEXT://:1,CONTROLLER://:3\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "the protocol SSL; it is served in PLAINTEXT only"},
+		{"listeners=PLAINTEXT://:1,CONTROLLER://:3\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "a TLS listener needs a key and a certificate"},
 		{"listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://:3", "set advertised.listeners"},
 		{"advertised.listeners=PLAINTEXT://0.0.0.0:9092", "not an address that clients can connect to"},
 		{"advertised.listeners=OUT://h:1\nlistener.security.protocol.map=OUT:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT", "not in listeners"},

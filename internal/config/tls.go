@@ -4,9 +4,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/tlsconf"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 const listenerPrefix = "listener.name."
@@ -21,7 +23,11 @@ func ListenerPrefix(listener string) string {
 // *Error.
 func ListenerTLS(r Resolved, listener string) (tlsconf.Settings, error) {
 	prefix := ListenerPrefix(listener)
-	s, err := tlsconf.ForServer(func(key string) (string, string, bool) {
+	read := tlsconf.ForServer
+	if containsFold(r.List("controller.listener.names"), listener) && !slices.Contains(r.List("process.roles"), "controller") {
+		read = tlsconf.ForClient // a mere broker only connects to it, and may need no key for that
+	}
+	s, err := read(func(key string) (string, string, bool) {
 		if v, ok := r.Lookup(prefix + key); ok {
 			return v, prefix + key, true
 		}
@@ -50,18 +56,23 @@ func ProtocolName(id int16) string {
 	return fmt.Sprintf("protocol %d", id)
 }
 
+// UsedListeners returns the listeners of this node. On a mere broker, that of the controllers follows,
+// without an address: the broker connects to it, and needs its keys and its login.
+func (c *ServerConfig) UsedListeners() []types.Endpoint {
+	all := slices.Concat(c.Listeners, c.ControllerListeners)
+	if !c.IsController && len(c.ControllerListenerNames) > 0 {
+		name := c.ControllerListenerNames[0]
+		all = append(all, types.Endpoint{Listener: name, SecurityProtocol: c.ListenerProtocols[name]})
+	}
+	return all
+}
+
 // buildTLS refuses protocols that are not implemented and reads the settings of TLS
 // listeners. It does not read the files that they name; that happens when the server
 // starts.
 func (l *loader) buildTLS(c *ServerConfig, r Resolved) error {
-	for _, e := range c.ControllerListeners {
-		if e.SecurityProtocol != protocolPlaintext {
-			return l.refuse("listener.security.protocol.map", "gives the controller's listener %s the protocol %s; it is served in PLAINTEXT only, so far: keep it on a private network, or in a cluster of one on loopback (%s://127.0.0.1:%d, and %s:PLAINTEXT in the map)",
-				e.Listener, ProtocolName(e.SecurityProtocol), e.Listener, e.Port, e.Listener)
-		}
-	}
 	c.TLS = map[string]tlsconf.Settings{}
-	for _, e := range c.Listeners {
+	for _, e := range c.UsedListeners() {
 		switch e.SecurityProtocol {
 		case protocolPlaintext:
 			continue
@@ -95,9 +106,9 @@ func (l *loader) checkListenerKeys(c *ServerConfig) error {
 		case !prefixed && strings.HasPrefix(k, "ssl.") && len(c.TLS) == 0:
 			why = "no listener has the protocol SSL"
 		case !prefixed:
-		case hasListener(c.ControllerListeners, upper):
-			why = "the listeners of controllers have no settings of their own"
-		case !hasListener(c.Listeners, upper):
+		case base == "max.connections" && slices.Contains(c.ControllerListenerNames, upper):
+			why = "the listeners of controllers have no settings of their own for connections"
+		case !hasListener(c.UsedListeners(), upper):
 			why = "no listener is called " + upper
 		case name != strings.ToLower(name):
 			why = "the name of the listener is in lower case there, write " + ListenerPrefix(name)

@@ -50,7 +50,7 @@ type Keys struct {
 func Open(name string, s tlsconf.Settings, log *slog.Logger) (*Keys, error) {
 	k := &Keys{name: name, log: log, settings: s, stamps: stampsOf(s.Files())}
 	k.lastCheck.Store(time.Now().UnixNano())
-	m, err := tlsconf.Server(s, readStore, time.Now())
+	m, err := tlsconf.Load(s, readStore, time.Now())
 	if err != nil {
 		return nil, config.TLSError(err)
 	}
@@ -112,7 +112,7 @@ func (k *Keys) refresh() {
 // apply makes new connections use s, unless its certificate cannot be used. The caller
 // holds mu.
 func (k *Keys) apply(s tlsconf.Settings, why string) {
-	m, err := tlsconf.Server(s, readStore, time.Now())
+	m, err := tlsconf.Load(s, readStore, time.Now())
 	if err == nil {
 		err = tlsconf.MayReplace(k.current.Load(), m, s)
 	}
@@ -127,6 +127,10 @@ func (k *Keys) apply(s tlsconf.Settings, why string) {
 	k.settings = s
 	k.current.Store(m)
 	k.taken.Add(1)
+	if m.Leaf == nil {
+		k.log.Info("new connections use a new trust store", "listener", k.name, "because", why)
+		return
+	}
 	k.log.Info("new connections get a new certificate", "listener", k.name, "because", why, "subject", m.Leaf.Subject, "until", m.Leaf.NotAfter)
 }
 

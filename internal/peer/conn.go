@@ -19,17 +19,18 @@ import (
 // conn is the connection of a Channel. Several requests can be in flight, and one
 // goroutine reads the responses, which come in the order of the requests.
 //
-// Locks: a writer holds writeMu while it queues and sends a request, so that both
-// happen in the same order. mu guards the fields below it. It may be taken while
-// writeMu is held, and is never held during I/O, because the reader needs it even when
+// Locks: a writer has its value in turn while it queues and sends a request, so that both
+// happen in the same order. It keeps its turn while it logs in again, because nothing else
+// may be sent meanwhile. mu guards the fields below it. It may be taken during a
+// turn, and is never held during I/O, because the reader needs it even when
 // a writer is blocked.
 type conn struct {
 	nc    *Conn
 	opts  ChannelOptions
 	slots chan struct{} // one for each request in flight
 
-	writeMu sync.Mutex
-	nextID  int32 // guarded by writeMu
+	turn   chan struct{} // holds one value
+	nextID int32         // guarded by turn, like the session of nc
 
 	mu      sync.Mutex
 	waiting []*call // in the order they were sent
@@ -42,11 +43,12 @@ type call struct {
 	header wire.RequestHeader
 	resp   kmsg.Response
 	done   chan error
+	login  bool // it has no slot
 }
 
 // newConn starts the reader.
 func newConn(nc *Conn, o ChannelOptions) *conn {
-	c := &conn{nc: nc, opts: o, slots: make(chan struct{}, o.MaxInFlight), dead: make(chan struct{})}
+	c := &conn{nc: nc, opts: o, slots: make(chan struct{}, o.MaxInFlight), turn: make(chan struct{}, 1), dead: make(chan struct{})}
 	go c.read()
 	return c
 }
@@ -101,18 +103,47 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, keepVersion bool
 }
 
 func (c *conn) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	select {
-	case c.slots <- struct{}{}:
-	case <-c.dead:
-		return nil, c.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	w, err := c.write(req)
-	if err != nil {
-		c.fail(err)
+	if err := c.take(ctx, c.slots); err != nil {
 		return nil, err
 	}
+	if err := c.take(ctx, c.turn); err != nil {
+		<-c.slots
+		return nil, err
+	}
+	var w *call
+	err := c.nc.renew(ctx, func(step kmsg.Request) (kmsg.Response, error) {
+		sent, err := c.write(step, true)
+		if err != nil {
+			return nil, err
+		}
+		return c.await(ctx, sent)
+	})
+	if err == nil {
+		w, err = c.write(req, false)
+	}
+	if err != nil {
+		c.fail(err)
+	}
+	<-c.turn
+	if err != nil {
+		return nil, err
+	}
+	return c.await(ctx, w)
+}
+
+// take puts a value into places as soon as there is room.
+func (c *conn) take(ctx context.Context, places chan<- struct{}) error {
+	select {
+	case places <- struct{}{}:
+		return nil
+	case <-c.dead:
+		return c.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (c *conn) await(ctx context.Context, w *call) (kmsg.Response, error) {
 	t := time.NewTimer(c.opts.Timeout)
 	defer t.Stop()
 	select {
@@ -132,13 +163,11 @@ func (c *conn) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 
 // write sends one request and queues its call. The reader frees the slot. After a
 // failure nobody does, since the connection is not used again.
-func (c *conn) write(req kmsg.Request) (*call, error) {
-	c.writeMu.Lock()
-	defer c.writeMu.Unlock()
+func (c *conn) write(req kmsg.Request, login bool) (*call, error) {
 	c.nextID++
 	w := &call{
 		header: wire.RequestHeader{Key: req.Key(), Version: req.GetVersion(), CorrelationID: c.nextID, ClientID: c.opts.ClientID},
-		resp:   req.ResponseKind(), done: make(chan error, 1),
+		resp:   req.ResponseKind(), done: make(chan error, 1), login: login,
 	}
 	frame := frameOf(w.header, req)
 	if err := c.queue(w); err != nil {
@@ -179,7 +208,9 @@ func (c *conn) read() {
 		}
 		err = readResponse(w.resp, frame, w.header)
 		w.done <- err
-		<-c.slots
+		if !w.login {
+			<-c.slots
+		}
 		if err != nil {
 			c.fail(err)
 			return

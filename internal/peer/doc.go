@@ -1,9 +1,11 @@
 // Package peer is the one way in which a node reaches another. A Dialer opens a connection and makes it
-// ready for requests. A Channel sends requests to one address (NodeToControllerChannelManager in Apache
+// ready for requests: TLS, API versions, login. A Channel sends requests to one address (NodeToControllerChannelManager in Apache
 // Kafka 4.3), and Peers to any node by its id. Fetchers use a Dialer with buffers of their own. A Prober
 // finds out that a node's process has ended.
 //
 // Invariants:
 //   - A Channel has at most MaxInFlight requests on the wire and MaxQueued in all.
+//   - A connection has the TLS and the login that its Dialer has, unless MayFallBack allows less.
+//   - A session is renewed before a request is sent that could arrive after its end.
 //   - No lock is held while a node is waited for, except the one that orders the writes of a connection.
 package peer

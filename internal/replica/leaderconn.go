@@ -90,7 +90,7 @@ func (c *leaderConn) fetch(ctx context.Context, s fetchsession.Request, maxWait 
 			return nil, err
 		}
 	}
-	resp, err := c.exchange(c.request(s, maxWait))
+	resp, err := c.exchange(ctx, c.request(s, maxWait))
 	if err != nil {
 		c.close()
 		return nil, err
@@ -139,12 +139,15 @@ func (c *leaderConn) close() {
 	}
 }
 
-func (c *leaderConn) exchange(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+func (c *leaderConn) exchange(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	c.header.CorrelationID++
 	c.out = req.AppendTo(wire.AppendRequestHeader(append(c.out[:0], 0, 0, 0, 0), c.header))
 	binary.BigEndian.PutUint32(c.out, uint32(len(c.out)-4))
 	deadline := time.Now().Add(time.Duration(c.m.opts.Config.SocketTimeoutMs+int64(req.MaxWaitMillis)) * time.Millisecond)
 	if err := c.nc.SetDeadline(deadline); err != nil {
+		return nil, err
+	}
+	if err := c.nc.Renew(ctx); err != nil {
 		return nil, err
 	}
 	if _, err := c.nc.Write(c.out); err != nil {

@@ -234,8 +234,8 @@ func (s *base) awaitOrDie(ctx context.Context, what string, done <-chan struct{}
 		} else if !s.cfg.Alone && st.LeaderID < 0 {
 			err = fmt.Errorf("%w: no controller is active; start a majority of the controllers, and check that they can reach each other", err)
 		}
-		if disk := s.diskTrouble(); disk != nil {
-			err = fmt.Errorf("%w: %w", err, disk)
+		if trouble := errors.Join(s.diskTrouble(), s.peerTrouble()); trouble != nil {
+			err = fmt.Errorf("%w: %w", err, trouble)
 		}
 		return err
 	}

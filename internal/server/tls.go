@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/tidemark-io/tidemark/internal/config"
@@ -11,21 +13,20 @@ import (
 	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
-// openTLS reads the keys of all listeners with the protocol SSL.
+// openTLS reads the keys of all listeners with TLS, and those with which a broker reaches the controllers.
 func (s *base) openTLS(context.Context) error {
 	s.tls = map[string]*keywatch.Keys{}
-	for _, e := range s.cfg.Listeners {
-		settings, ok := s.cfg.TLS[e.Listener]
-		if !ok {
-			continue
-		}
-		keys, err := keywatch.Open(e.Listener, settings, s.log)
+	for _, name := range slices.Sorted(maps.Keys(s.cfg.TLS)) {
+		keys, err := keywatch.Open(name, s.cfg.TLS[name], s.log)
 		if err != nil {
 			return err
 		}
-		s.tls[e.Listener] = keys
+		s.tls[name] = keys
+		if expires, _, _ := keys.Stats(); expires.IsZero() { // only a trust store, towards the controllers
+			continue
+		}
 		s.collect(func(m *telemetry.Registry) {
-			m.CollectTLS(e.Listener, func() (out telemetry.TLSSample) {
+			m.CollectTLS(name, func() (out telemetry.TLSSample) {
 				out.Expires, out.Reloaded, out.Refused = keys.Stats()
 				return out
 			})
@@ -34,17 +35,17 @@ func (s *base) openTLS(context.Context) error {
 	return nil
 }
 
-// followKeys applies this broker's dynamic ssl.* settings to its TLS listeners
+// followKeys applies this node's dynamic ssl.* settings to its TLS listeners
 // (DynamicBrokerConfig). As in Kafka, they need the listener's prefix, and only the key
 // and trust stores can change while the listener serves.
-func (b *brokerRole) followKeys(d *image.Delta, im *image.Image) {
-	own := strconv.Itoa(int(b.cfg.NodeID))
+func (s *base) followKeys(d *image.Delta, im *image.Image) {
+	own := strconv.Itoa(int(s.cfg.NodeID))
 	for r := range d.ChangedConfigs() {
 		if r.Type != image.ResourceBroker || r.Name != own {
 			continue
 		}
-		for name, l := range b.tls {
-			l.Follow(reconfigured(b.cfg.Static, im.Configs.Get(r.Type, r.Name), name))
+		for name, l := range s.tls {
+			l.Follow(reconfigured(s.cfg.Static, im.Configs.Get(r.Type, r.Name), name))
 		}
 	}
 }

@@ -17,8 +17,8 @@ type ReadFile func(path string) ([]byte, error)
 type Material struct {
 	Config   *tls.Config
 	Warnings []string
-	// ToPeers is set for a listener. With it, this broker connects to the same listener of other
-	// brokers: it shows the listener's certificate, and trusts whom the listener trusts.
+	// ToPeers is how a node connects to the same listener of other nodes: it shows the listener's
+	// certificate, and trusts whom the listener trusts. For a client it is Config.
 	ToPeers *tls.Config
 	// Leaf is our own certificate, or nil for a client without one. If there are
 	// several, it is the one that expires first.
@@ -32,6 +32,14 @@ func (m *Material) Expires() time.Time {
 		return time.Time{}
 	}
 	return m.Leaf.NotAfter
+}
+
+// Load is Server or Client, whichever the settings were read for.
+func Load(s Settings, read ReadFile, now time.Time) (*Material, error) {
+	if s.client {
+		return Client(s, read, now)
+	}
+	return Server(s, read, now)
 }
 
 // Server reads the stores of a listener and returns its TLS configuration.
@@ -73,7 +81,7 @@ func Client(s Settings, read ReadFile, now time.Time) (*Material, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Config.RootCAs = pool
+	m.Config.RootCAs, m.ToPeers = pool, m.Config
 	if !s.CheckHost {
 		checkChainOnly(m.Config)
 	}

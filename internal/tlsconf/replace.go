@@ -12,6 +12,9 @@ import (
 // same distinguished name and all alternative names of the old one.
 // ssl.allow.dn.changes and ssl.allow.san.changes lift these two rules.
 func MayReplace(before, now *Material, s Settings) error {
+	if before.Leaf == nil || now.Leaf == nil { // a client needs none
+		return nil
+	}
 	if !s.AllowDNChange && before.Leaf.Subject.String() != now.Leaf.Subject.String() {
 		return fmt.Errorf("its distinguished name is %q and was %q: set ssl.allow.dn.changes=true and restart, or make it for the old name", now.Leaf.Subject, before.Leaf.Subject)
 	}

@@ -68,7 +68,8 @@ type Settings struct {
 	// Warnings describe settings that cannot be applied exactly.
 	Warnings []string
 
-	names map[string]string // the name under which the user set each key
+	client bool              // made by ForClient
+	names  map[string]string // the name under which the user set each key
 }
 
 // Lookup returns the value of an ssl.* key and the name under which the user set it. ok
@@ -114,12 +115,13 @@ func ForServer(lookup Lookup) (Settings, error) {
 
 // ForClient reads and checks the settings of a client.
 func ForClient(lookup Lookup) (Settings, error) {
-	p := &parser{lookup: lookup, s: Settings{names: map[string]string{}}}
+	p := &parser{lookup: lookup, s: Settings{client: true, names: map[string]string{}}}
 	p.keystore()
 	p.truststore()
 	p.versions()
 	p.suites()
 	p.endpoint()
+	p.s.AllowDNChange, p.s.AllowSANChange = p.isTrue("ssl.allow.dn.changes"), p.isTrue("ssl.allow.san.changes")
 	return p.result()
 }
 

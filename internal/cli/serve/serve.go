@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -128,12 +130,8 @@ func explain(err error) error {
 // checkStores reads the key and trust stores, as the server does when it starts, and returns
 // what it would warn about.
 func checkStores(cfg *config.ServerConfig) (warnings []string, err error) {
-	for _, e := range cfg.Listeners {
-		s, ok := cfg.TLS[e.Listener]
-		if !ok {
-			continue
-		}
-		m, err := tlsconf.Server(s, os.ReadFile, time.Now())
+	for _, name := range slices.Sorted(maps.Keys(cfg.TLS)) {
+		m, err := tlsconf.Load(cfg.TLS[name], os.ReadFile, time.Now())
 		if err != nil {
 			return nil, explain(config.TLSError(err))
 		}

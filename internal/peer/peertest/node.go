@@ -44,7 +44,7 @@ func (f *Node) Connect(_ context.Context, addr string) (net.Conn, error) {
 	}
 	a, b := net.Pipe()
 	f.conns = append(f.conns, b)
-	go f.serve(b)
+	go f.Serve(b)
 	return a, nil
 }
 
@@ -81,11 +81,12 @@ func (f *Node) Requests() []kmsg.Request {
 	return append([]kmsg.Request(nil), f.log...)
 }
 
-func (f *Node) serve(c net.Conn) {
+// Serve answers on a connection until it ends. Like a broker, it hangs up at a frame that is too large.
+func (f *Node) Serve(c net.Conn) {
 	defer c.Close()
 	for {
 		var size [4]byte
-		if _, err := io.ReadFull(c, size[:]); err != nil {
+		if _, err := io.ReadFull(c, size[:]); err != nil || binary.BigEndian.Uint32(size[:]) > 100<<20 {
 			return
 		}
 		frame := make([]byte, binary.BigEndian.Uint32(size[:]))

@@ -1,0 +1,150 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+)
+
+// allRoles has a mere controller and a mere broker among three of each.
+var allRoles = rig.WithRoles(rig.Controller, rig.Both, rig.Both, rig.Broker)
+
+var smallTopics = []string{
+	"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "default.replication.factor=3", "min.insync.replicas=2",
+}
+
+// transact commits one record to each of the three partitions of a topic. That takes producer ids from
+// the controller, requests between brokers, and their fetchers.
+func transact(t *testing.T, c *testkit.Cluster, topic string) {
+	t.Helper()
+	testkit.Await(t, "a transaction", func(ctx context.Context) error {
+		cl := c.Client(testkit.Superuser, kgo.TransactionalID(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		defer cl.Close()
+		if err := cl.BeginTransaction(); err != nil {
+			return err
+		}
+		for p := range int32(3) {
+			if err := cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: p}).FirstErr(); err != nil {
+				return err
+			}
+		}
+		return cl.EndTransaction(ctx, kgo.TryCommit)
+	})
+}
+
+func awaitInSync(t *testing.T, admin *kadm.Client, topic string, want int) {
+	t.Helper()
+	testkit.Await(t, fmt.Sprint(want, " replicas in sync"), func(ctx context.Context) error {
+		topics, err := admin.ListTopics(ctx, topic)
+		if err != nil || topics[topic].Err != nil {
+			return cmp.Or(err, topics[topic].Err)
+		}
+		for _, p := range topics[topic].Partitions {
+			if len(p.ISR) != want {
+				return fmt.Errorf("%+v", p)
+			}
+		}
+		return nil
+	})
+}
+
+func awaitLog(t *testing.T, s *testkit.Server, text string) {
+	t.Helper()
+	testkit.Await(t, text, func(context.Context) error {
+		if !strings.Contains(s.Log(), text) {
+			return errors.New(s.Log())
+		}
+		return nil
+	})
+}
+
+// survivesAKill needs timeouts so long that only the controllers' probe can find the node gone.
+func survivesAKill(t *testing.T, c *testkit.Cluster) {
+	t.Helper()
+	c.CreateTopic("t", 3)
+	transact(t, c, "t")
+	c.Nodes.Kill(2)
+	awaitInSync(t, c.Admin(), "t", 2)
+	transact(t, c, "t")
+	c.Nodes.Up(2)
+	awaitInSync(t, c.Admin(), "t", 3)
+}
+
+var onlyTheProbe = []string{"broker.session.timeout.ms=3600000", "replica.lag.time.max.ms=3600000"}
+
+func TestMutualTLSBetweenAllRoles(t *testing.T) {
+	c := testkit.Start(t, rig.Spec{
+		Nodes: allRoles, Listeners: []rig.Listener{{Protocol: rig.SSL, ClientCert: true}},
+		Security: &rig.Security{NoAuthorizer: true, Mechanisms: []string{rig.Plain}}, Settings: slices.Concat(smallTopics, onlyTheProbe),
+	})
+	survivesAKill(t, c)
+
+	controller := c.Nodes[0]
+	addr, deadline := controller.Node.Addr(rig.ControllerListener), time.Now().Add(testkit.Patience)
+	if rig.Answers(addr, nil, deadline) || rig.Answers(addr, &tls.Config{RootCAs: c.Rig.CA.Pool(), ServerName: "localhost"}, deadline) {
+		t.Error("the controller answers a client that has no certificate")
+	}
+	renewed, err := controller.Node.Renew()
+	if err != nil {
+		t.Fatal(err)
+	}
+	testkit.Await(t, "the controller's new certificate", func(context.Context) error {
+		conn, err := tls.Dial("tcp", addr, c.LoginAt(rig.ControllerListener, testkit.Superuser).TLS)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		if !conn.ConnectionState().PeerCertificates[0].Equal(renewed.Cert) {
+			return errors.New("it shows the old one")
+		}
+		return nil
+	})
+}
+
+// TestBrokerWithAForeignCertificateSaysSo, and joins without a restart when the file is replaced.
+func TestBrokerWithAForeignCertificateSaysSo(t *testing.T) {
+	c := testkit.NewCluster(t, rig.Spec{
+		Nodes: rig.WithRoles(rig.Controller, rig.Broker), Listeners: []rig.Listener{{Protocol: rig.SSL}},
+		Security: &rig.Security{Mechanisms: []string{rig.Plain}, NoAuthorizer: true},
+	})
+	controller, broker := c.Nodes[0], c.Nodes[1]
+	foreign := testkit.NewCA(t).Issue(testkit.Leaf{Name: "node-2"})
+	if err := errors.Join(controller.Node.Format(), broker.Node.Format(), os.WriteFile(broker.Node.KeyFile(), foreign.PEM(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	controller.Start()
+	if err := broker.Spawn(); err != nil {
+		t.Fatal(err)
+	}
+	awaitLog(t, broker, "it refuses this node: tls: unknown certificate authority")
+	if _, err := broker.Node.Renew(); err != nil {
+		t.Fatal(err)
+	}
+	if err := broker.Await(testkit.Patience); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestNodeReachesItsOwnControllerWhateverItsCertificateNames: a single node has its controller on
+// loopback, and a certificate for the name that clients use.
+func TestNodeReachesItsOwnControllerWhateverItsCertificateNames(t *testing.T) {
+	cert := testkit.NewCA(t).Issue(testkit.Leaf{Hosts: []string{"kafka.test"}})
+	c := testkit.Start(t, rig.Spec{Settings: []string{
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + testkit.WriteFile(t, "node.pem", cert.PEM()),
+	}})
+	c.CreateTopic("t", 1)
+}
