@@ -64,12 +64,22 @@ func BindSetting(cmd *cobra.Command, flag, setting string) {
 func (a *App) applySettings(cmd *cobra.Command) (err error) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		for _, setting := range f.Annotations[settingAnnotation] {
-			if value := a.File.Value(setting); value != "" && !f.Changed && f.Value.Set(value) != nil {
+			if bad := a.File.Check(setting); bad != nil && !f.Changed {
+				err = Usage("--command-config %s: %v", a.CommandConfig, bad)
+			} else if value := a.File.Value(setting); value != "" && !f.Changed && f.Value.Set(value) != nil {
 				err = Usage("--command-config %s: %s=%s does not fit --%s", a.CommandConfig, setting, value, f.Name)
 			}
 		}
 	})
 	return err
+}
+
+// Tuning returns the options of the client file for a command that produces or consumes.
+func (a *App) Tuning(role clientfile.Role) ([]kgo.Opt, error) {
+	if err := a.File.CheckRole(role); err != nil {
+		return nil, Usage("--command-config %s: %v", a.CommandConfig, err)
+	}
+	return a.File.Options(role), nil
 }
 
 // Dial returns the options that every client of the cluster needs.

@@ -88,8 +88,11 @@ func (r *reader) read(ctx context.Context) error {
 		kgo.FetchMaxBytes(8<<20),
 		kgo.FetchIsolationLevel(r.o.isolationLevel()),
 	)
-	opts = append(opts, r.a.File.Options(clientfile.Consumer)...)
-	cl, err := r.a.Client(ctx, opts...)
+	tuning, err := r.a.Tuning(clientfile.Consumer)
+	if err != nil {
+		return err
+	}
+	cl, err := r.a.Client(ctx, append(opts, tuning...)...)
 	if err != nil {
 		return err
 	}

@@ -33,13 +33,17 @@ type clients struct {
 }
 
 func connect(ctx context.Context, a *app.App, topic string, o options, c *counter) (*clients, error) {
+	tuning, err := a.Tuning(clientfile.Producer)
+	if err != nil {
+		return nil, err
+	}
 	limit, missing, err := inspect(ctx, a, topic)
 	if err != nil {
 		return nil, err
 	}
 	c.creates = o.create && missing
 	cl := &clients{batchBytes: max(leastBatchBytes, min(limit, defaultBatchBytes))}
-	opts := slices.Concat(a.File.Options(clientfile.Producer), o.clientOptions(topic, c, a.Timeout))
+	opts := slices.Concat(tuning, o.clientOptions(topic, c, a.Timeout))
 	if cl.batches, err = a.Client(ctx, append(opts, kgo.MaxBufferedBytes(64<<20), kgo.ProducerBatchMaxBytes(int32(cl.batchBytes)))...); err != nil {
 		return nil, err
 	}

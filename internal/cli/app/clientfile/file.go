@@ -33,6 +33,7 @@ type File struct {
 
 	s       settings
 	numbers map[string]int64
+	bad     map[string]error // see Check
 }
 
 // Read reads and checks a file, and the keys and certificates that it names. timeout bounds
@@ -64,7 +65,12 @@ func parse(text []byte, timeout time.Duration) (*File, error) {
 	if err := f.checkKeys(keys); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.expand(keys), f.readNumbers(), f.checkChoices()); err != nil {
+	if err := s.expand(keys); err != nil {
+		return nil, err
+	}
+	f.readNumbers()
+	f.checkChoices()
+	if err := f.CheckRole(Any); err != nil {
 		return nil, err
 	}
 	f.Bootstrap = s.get("bootstrap.servers", "metadata.broker.list")

@@ -115,11 +115,10 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		plainModule + "username=\"ann\"\n  password=\"hunter2\";":        "on a line of its own",
 		plainModule + `username='{{ API_KEY }}' password='{{ SECRET }}'`: "placeholder",
 		plainModule + `username="ann" password="${env:PASSWORD}";`:       "config.providers does not name",
-		"acks=2":                       "must be one of all, -1, 1, 0",
-		"linger.ms=5ms":                "without a unit",
-		"a=1\nb=\\u12 hunter2":         "not a properties file: see line 2",
-		`{"sasl.password": "hunter2"}`: "it has no setting",
-		"a=\x00\x01":                   "line 1",
+		"request.timeout.ms=5s":                                          "without a unit",
+		"a=1\nb=\\u12 hunter2":                                           "not a properties file: see line 2",
+		`{"sasl.password": "hunter2"}`:                                   "it has no setting",
+		"a=\x00\x01":                                                     "line 1",
 	} {
 		if _, err := read(t, text); err == nil || !strings.Contains(err.Error(), cause) {
 			t.Errorf("%q: %v, want %q", text, err, cause)
@@ -261,9 +260,11 @@ func FuzzSettings(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		s, keys, err := parseProperties([]byte(text))
 		file := &File{s: s}
-		if err != nil || file.checkKeys(keys) != nil || file.readNumbers() != nil || file.checkChoices() != nil {
+		if err != nil || file.checkKeys(keys) != nil {
 			return
 		}
+		file.readNumbers()
+		file.checkChoices()
 		if seeds, err := Seeds(s["bootstrap.servers"]); err == nil && slices.Contains(seeds, "") {
 			t.Fatalf("an empty address in %q", seeds)
 		}

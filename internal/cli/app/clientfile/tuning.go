@@ -60,7 +60,7 @@ var numbers = []number{
 	{[]string{"max.poll.interval.ms"}, Consumer, 100, math.MaxInt32, millis(kgo.RebalanceTimeout)},
 }
 
-func (f *File) readNumbers() error {
+func (f *File) readNumbers() {
 	f.numbers = map[string]int64{}
 	for _, setting := range numbers {
 		key, value := f.s.first(setting.keys...)
@@ -69,14 +69,14 @@ func (f *File) readNumbers() error {
 		}
 		n, err := strconv.ParseFloat(value, 64) // librdkafka lingers for fractions
 		if err != nil || !(n >= 0) {
-			return fmt.Errorf("%s: must be a number from 0 up, without a unit", f.s.shown(key))
+			f.refuse(setting.keys[0], "%s: must be a number from 0 up, without a unit", f.s.shown(key))
+			continue
 		}
 		f.numbers[setting.keys[0]] = int64(min(max(n, float64(setting.least)), float64(setting.most)))
 	}
 	if session := f.numbers["session.timeout.ms"]; session > 0 && f.numbers["heartbeat.interval.ms"] == 0 {
 		f.numbers["heartbeat.interval.ms"] = min(defaultHeartbeatMs, session/3) // franz-go refuses one above the session
 	}
-	return nil
 }
 
 // choice is a setting that takes one of some words.
@@ -92,11 +92,35 @@ var choices = []choice{
 	{[]string{"enable.idempotence"}, []string{"true", "false"}},
 }
 
-func (f *File) checkChoices() error {
+func (f *File) checkChoices() {
 	for _, c := range choices {
 		if key, value := f.s.first(c.keys...); value != "" && !slices.Contains(c.words, strings.ToLower(value)) {
-			return fmt.Errorf("%s: must be one of %s", f.s.shown(key), strings.Join(c.words, ", "))
+			f.refuse(c.keys[0], "%s: must be one of %s", f.s.shown(key), strings.Join(c.words, ", "))
 		}
+	}
+}
+
+// refuse notes a bad value, by the name of its setting in Kafka.
+func (f *File) refuse(key, format string, args ...any) {
+	if f.bad == nil {
+		f.bad = map[string]error{}
+	}
+	f.bad[key] = fmt.Errorf(format, args...)
+}
+
+// Check returns an error if a setting has a bad value, by its name in Kafka. One file serves
+// senders and consumers, so such a value stops only the commands for which it has a meaning.
+func (f *File) Check(key string) error { return f.bad[key] }
+
+// CheckRole is Check for the settings that Options uses for a role.
+func (f *File) CheckRole(role Role) error {
+	for _, setting := range numbers {
+		if err := f.bad[setting.keys[0]]; err != nil && setting.role == role && (role == Any || setting.option != nil) {
+			return err
+		}
+	}
+	if role == Producer {
+		return f.bad["enable.idempotence"]
 	}
 	return nil
 }
