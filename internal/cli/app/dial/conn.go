@@ -20,6 +20,7 @@ type conn struct {
 	mu      sync.Mutex
 	waiting bool        // a request was written since the last read
 	timer   *time.Timer // nil unless that request must be answered quickly
+	asked   time.Time   // when the timer was started
 	silent  error
 }
 
@@ -35,7 +36,7 @@ func byHeart(frame []byte) bool {
 func (c *conn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	if !c.waiting && byHeart(b) { // behind another request it would have to wait for that
-		c.timer = c.dialer.expect(c.addr, c.giveUp)
+		c.timer, c.asked = c.dialer.expect(c.addr, c.giveUp), time.Now()
 	}
 	c.waiting = true
 	c.mu.Unlock()
@@ -44,23 +45,26 @@ func (c *conn) Write(b []byte) (int, error) {
 
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if silent := c.endWait(); err != nil && silent != nil {
+	if silent := c.endWait(n > 0); err != nil && silent != nil {
 		err = silent
 	}
 	return n, err
 }
 
 func (c *conn) Close() error {
-	_ = c.endWait()
+	_ = c.endWait(false)
 	return c.Conn.Close()
 }
 
 // endWait returns the error with which the connection was given up, if it was.
-func (c *conn) endWait() error {
+func (c *conn) endWait(answered bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.timer != nil {
 		c.timer.Stop()
+		if answered {
+			c.dialer.answered(c.addr, time.Since(c.asked))
+		}
 	}
 	c.waiting, c.timer = false, nil
 	return c.silent

@@ -46,7 +46,7 @@ func (l *pausable) stop(t *testing.T) (resume func()) {
 }
 
 // cluster returns a client whose requests would wait for a minute, and the listeners of its brokers.
-func cluster(t *testing.T, brokers int) (*Dialer, *kgo.Client, []*pausable) {
+func cluster(t *testing.T, brokers int, prepare ...func(*kfake.Cluster)) (*Dialer, *kgo.Client, []*pausable) {
 	var listeners []*pausable
 	fake, err := kfake.NewCluster(kfake.NumBrokers(brokers), kfake.ListenFn(func(network, addr string) (net.Listener, error) {
 		l, err := net.Listen(network, addr)
@@ -57,6 +57,9 @@ func cluster(t *testing.T, brokers int) (*Dialer, *kgo.Client, []*pausable) {
 		t.Fatal(err)
 	}
 	t.Cleanup(fake.Close)
+	for _, do := range prepare {
+		do(fake)
+	}
 	d := New(nil, time.Minute)
 	d.patience = 300 * time.Millisecond
 	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.Dialer(d.Dial), kgo.RequestTimeoutOverhead(time.Minute),
@@ -125,5 +128,36 @@ func TestTheOnlyBrokerIsWaitedFor(t *testing.T) {
 	time.AfterFunc(3*d.patience, listeners[0].stop(t))
 	if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.SeedBrokers()[0]); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestABrokerWithSlowMetadataIsWaitedForOnceItHasAnsweredTheProbe(t *testing.T) {
+	var delay atomic.Int64
+	d, cl, _ := cluster(t, 3, func(fake *kfake.Cluster) {
+		fake.ControlKey(kmsg.Metadata.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			if fake.KeepControl(); fake.CurrentNode() == 1 {
+				fake.SleepControl(func() { <-time.After(time.Duration(delay.Load())) })
+			}
+			return nil, nil, false
+		})
+	})
+	if err := d.FirstContact(t.Context(), cl); err != nil {
+		t.Fatal(err)
+	}
+	askAnyBroker(t, cl)
+	delay.Store(int64(2 * d.patience))
+	ask := func() error {
+		_, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.Broker(1))
+		return err
+	}
+	for limit := time.After(30 * time.Second); ask() != nil; {
+		select {
+		case <-limit:
+			t.Fatal("the broker counts as silent every time")
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	if err := ask(); err != nil {
+		t.Errorf("after it has answered late: %v", err)
 	}
 }

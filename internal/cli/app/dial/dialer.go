@@ -16,6 +16,10 @@ import (
 // maxConnect bounds the TCP connection and the TLS handshake, whatever the timeout.
 const maxConnect = 5 * time.Second
 
+// slowFor is how long a broker that has answered late keeps the whole timeout. It outlasts the
+// pause between two scrapes of the exporter.
+const slowFor = 5 * time.Minute
+
 // Dialer is the dialer of all clients of one cluster.
 type Dialer struct {
 	tls     *tls.Config // nil: plaintext
@@ -92,25 +96,40 @@ func (d *Dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 
 // expect takes a broker for silent and calls giveUp, unless the timer is stopped in time.
 func (d *Dialer) expect(addr string, giveUp func(error)) *time.Timer {
-	return time.AfterFunc(d.patience, func() {
-		if d.several.Load() && d.markSilent(addr) {
+	return time.AfterFunc(d.patienceWith(addr), func() {
+		if d.several.Load() {
+			d.markSilent(addr)
 			giveUp(&SilentError{Addr: addr, fresh: true})
 		}
 	})
 }
 
-func (d *Dialer) markSilent(addr string) bool {
+func (d *Dialer) patienceWith(addr string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if time.Now().Before(d.slow[addr]) {
-		return false
+		return d.timeout
 	}
 	delete(d.slow, addr)
+	return d.patience
+}
+
+// answered notes how long a broker has taken for what it knows by heart.
+func (d *Dialer) answered(addr string, took time.Duration) {
+	if took > d.patience {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.slow[addr] = time.Now().Add(slowFor)
+	}
+}
+
+func (d *Dialer) markSilent(addr string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if d.silent[addr] == nil {
 		d.silent[addr] = &silence{since: time.Now()}
 		d.startProbe(addr)
 	}
-	return true
 }
 
 // refusal returns an error if the broker is silent. If nobody has asked it lately, it gets
@@ -140,7 +159,6 @@ func (d *Dialer) startProbe(addr string) <-chan struct{} {
 	s.probed = probed
 	go func() {
 		defer close(probed)
-		begin := time.Now()
 		err := d.probe(addr)
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -150,7 +168,7 @@ func (d *Dialer) startProbe(addr string) <-chan struct{} {
 		}
 		// It answers, or it fails at once. Neither wastes time.
 		delete(d.silent, addr)
-		if err == nil && time.Since(begin) > d.patience {
+		if err == nil { // it works, so what was given up may only take longer than the probe
 			d.slow[addr] = time.Now().Add(d.timeout)
 		}
 	}()
