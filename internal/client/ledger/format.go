@@ -54,7 +54,9 @@ func (f Format) decode(text []byte) (Entry, error) {
 	}
 	for _, field := range f.fields {
 		value, ok := Scalar(o.find(f.Name(field), true))
-		if !ok && field != FieldError { // programs note errors as objects too, and only people read them
+		// Programs note errors as objects too, and only people read them. An object that is
+		// called group is one of the program's own.
+		if _, named := f.names[field]; !ok && field != FieldError && (field != FieldGroup || named) {
 			return e, fmt.Errorf("%q must be a text or a number; name a field within it, as in #%s=%s.NAME", f.Name(field), field, f.Name(field))
 		}
 		if err := e.Set(field, value); err != nil {

@@ -72,7 +72,7 @@ func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
 		case at.Kind == Topic:
 			s.loads = append(s.loads, s.fromTopic(at))
 		case at.Kind == File:
-			s.loads, s.memory = append(s.loads, fromFile(at)), nil
+			s.loads, s.memory = append(s.loads, s.fromFile(at)), nil
 		case o.Query != "":
 			s.loads, s.memory = append(s.loads, fromQuery(database{at, o.Timeout}, o.Query)), nil
 		case at.Driver == driverMySQL:
@@ -84,9 +84,9 @@ func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
 	return s, nil
 }
 
-func fromFile(at Place) loader {
-	return func(ctx context.Context, _ request, into *closings) error {
-		_, err := readFile(ctx, at, effectsShape(at), into.add) // an unfinished line closes nothing
+func (s *Effects) fromFile(at Place) loader {
+	return func(ctx context.Context, r request, into *closings) error {
+		_, err := readFileOf(ctx, s.o.Client, r.group, at, effectsShape(at), into.add) // an unfinished line closes nothing
 		return err
 	}
 }

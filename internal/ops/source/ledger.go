@@ -148,7 +148,7 @@ func (l *Ledger) readFile(ctx context.Context, t *counter, each Each) error {
 		return fmt.Errorf("%s was replaced or shortened while it was read: use a copy", l.at)
 	}
 	l.seen = info
-	t.unfinished, err = readFile(ctx, l.at, l.shape, each)
+	t.unfinished, err = readFileOf(ctx, l.o.Client, l.o.Group, l.at, l.shape, each)
 	return err
 }
 

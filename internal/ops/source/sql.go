@@ -22,8 +22,8 @@ import (
 // database runs queries that cannot write.
 type database struct {
 	at Place
-	// timeout is how long the database may take to connect and send the first rows, and then
-	// for each further batch. A large ledger takes longer as a whole.
+	// timeout is how long the database may take for a query, from the connection to the last
+	// row. The time that the caller spends on the rows does not count.
 	timeout time.Duration
 }
 
@@ -40,7 +40,7 @@ type batch struct {
 type silentError struct{ waited time.Duration }
 
 func (e silentError) Error() string {
-	return fmt.Sprintf("the query got no answer in %v: a table may be locked, or it needs a longer --timeout", e.waited)
+	return fmt.Sprintf("the query did not end within %v: a table may be locked, or it needs a longer --timeout", e.waited)
 }
 
 // query calls each for the rows of a query, at least once.
@@ -61,9 +61,13 @@ func (d database) query(ctx context.Context, each func(batch) error, query strin
 			}
 		})
 	}()
-	for {
+	for left := d.timeout; ; {
+		began := time.Now()
 		select {
 		case b := <-batches:
+			if left -= time.Since(began); left < 0 {
+				return fmt.Errorf("%s: %w", d.at, silentError{d.timeout})
+			}
 			if err := each(b); err != nil {
 				return fmt.Errorf("%s: %w", d.at, err)
 			}
@@ -72,7 +76,7 @@ func (d database) query(ctx context.Context, each func(batch) error, query strin
 				return fmt.Errorf("%s: %w", d.at, err)
 			}
 			return nil
-		case <-time.After(d.timeout):
+		case <-time.After(left):
 			return fmt.Errorf("%s: %w", d.at, silentError{d.timeout})
 		case <-ctx.Done():
 			return fmt.Errorf("%s: %w", d.at, ctx.Err())

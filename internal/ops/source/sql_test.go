@@ -1,6 +1,7 @@
 package source
 
 import (
+	"context"
 	"database/sql"
 	"fmt"
 	"net/url"
@@ -100,7 +101,7 @@ func (s *shop) check() {
 	go func() { patient <- scan(t, s.spec, o) }()
 	hasty := o
 	hasty.Timeout = 300 * time.Millisecond
-	if got := scan(t, s.spec, hasty); !strings.Contains(got, "gap: the ledger "+Redact(s.spec)+": the query got no answer in 300ms") {
+	if got := scan(t, s.spec, hasty); !strings.Contains(got, "gap: the ledger "+Redact(s.spec)+": the query did not end within 300ms") {
 		t.Errorf("a locked table: %s", got)
 	}
 	s.do(s.unlock)
@@ -161,4 +162,18 @@ func FuzzLocate(f *testing.F) {
 			t.Fatalf("%q has the driver %q", spec, at.Driver)
 		}
 	})
+}
+
+func TestTheTimeoutBoundsAQueryWhoseRowsKeepComing(t *testing.T) {
+	endless := "WITH RECURSIVE n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n) SELECT id FROM n"
+	l, err := OpenLedger("sqlite:"+testkit.WriteFile(t, "empty.db", nil), LedgerOptions{Query: endless, Timeout: 300 * time.Millisecond})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	read, err := l.Scan(ctx, func(*ledger.Entry) error { return nil })
+	if err != nil || !strings.Contains(read.Gaps().String(), "did not end within 300ms") {
+		t.Errorf("gaps %v, error %v", read.Gaps(), err)
+	}
 }

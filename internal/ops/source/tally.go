@@ -122,7 +122,7 @@ func (l *Ledger) cover(ctx context.Context, t *counter) cover.Reading[Tally] {
 func (t *counter) whyEmpty() string {
 	switch {
 	case t.OtherGroups > 0:
-		return fmt.Sprintf("no line is about this topic and group; it has %s of other groups", words.Of(t.OtherGroups, "line"))
+		return fmt.Sprintf("no line is about this topic and group; it has %s of other groups. If its field \"group\" means something else, add #group= to its name", words.Of(t.OtherGroups, "line"))
 	case t.OtherTopics > 0:
 		return fmt.Sprintf("no line is about this topic; it has %s of other topics", words.Of(t.OtherTopics, "line"))
 	}
