@@ -71,8 +71,9 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.listener }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
           description: "Replace the file; new connections use it without a restart."
+      # A series begins with its first panic, which is no increase yet.
       - alert: BugContained
-        expr: increase(tidemark_panics_total[10m]) > 0
+        expr: increase(tidemark_panics_total[10m]) > 0 or (tidemark_panics_total > 0 unless tidemark_panics_total offset 10m)
         labels: {severity: warning}
         annotations:
           summary: "Tidemark on {{ $labels.instance }} survived a bug in {{ $labels.where }}"

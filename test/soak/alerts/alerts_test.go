@@ -1,0 +1,41 @@
+package alerts
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+const rules, cases = "../../../monitoring/alerts.yml", "testdata/alerts_test.yml"
+
+func TestRulesFireWhenTheyShouldAndOnlyThen(t *testing.T) {
+	testkit.NeedProgram(t, "promtool", "prometheus")
+	for _, args := range [][]string{{"check", "rules", "--lint-fatal", rules}, {"test", "rules", cases}} {
+		if out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput(); err != nil {
+			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
+		}
+	}
+}
+
+func TestEveryRuleHasACase(t *testing.T) {
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	alerts, tested := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(read(rules), -1), read(cases)
+	if len(alerts) == 0 {
+		t.Fatal("no rule was found")
+	}
+	for _, alert := range alerts {
+		if !strings.Contains(tested, `alertname="`+alert[1]+`"`) {
+			t.Errorf("no case in %s lets %s fire", cases, alert[1])
+		}
+	}
+}

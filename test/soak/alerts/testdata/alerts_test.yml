@@ -1,0 +1,161 @@
+# Tests of monitoring/alerts.yml, run by "promtool test rules".
+# Series have one value a minute. Each test checks all alerts that fire, so none may fire beside its own.
+rule_files: [../../../../monitoring/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a healthy cluster with short troubles and old ones
+    interval: 1m
+    input_series:
+      - {series: 'kafka_topic_partition_leader{topic="orders",partition="0"}', values: 0x19 -1}
+      - {series: 'kafka_topic_partition_under_replicated_partition{topic="orders",partition="0"}', values: 0x17 1x2}
+      - {series: 'tidemark_fsync_errors_total{log="data"}', values: 0x20}
+      - {series: 'tidemark_fsync_running_seconds{dir="/data"}', values: 1x20}
+      - {series: 'tidemark_cleaner_failed_partitions', values: 0x15 1x4}
+      - {series: 'tidemark_transactions_torn_total', values: 0x20}
+      - {series: 'tidemark_disk_free_bytes{dir="/data"}', values: 50x20}
+      - {series: 'tidemark_disk_size_bytes{dir="/data"}', values: 100x20}
+      - {series: 'tidemark_controller_active{instance="a"}', values: 1x10 0x9}
+      - {series: 'tidemark_controller_active{instance="b"}', values: 0x10 1x9}
+      - {series: 'tidemark_tls_certificate_expiry_seconds{listener="SSL"}', values: 8640000x20}
+      - {series: 'tidemark_panics_total{where="fetch"}', values: 1x20}
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="UNCOMMITTED"}', values: 1x20}
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="STALLED"}', values: _x19 1 1}
+      - {series: 'tidemark_line_transaction{group="billing",topic="orders",partition="0",producer_id="7",hanging="false"}', values: 1x20}
+      - {series: 'tidemark_group_verdict{group="billing",verdict="PASS"}', values: 1x20}
+      - {series: 'tidemark_survey_ok', values: 1x18 0 0}
+      - {series: 'up{job="tidemark-exporter"}', values: 1x20}
+    promql_expr_test:
+      - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+  - name: the alarm goes on when a consumer that hangs loses its membership
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="STALLED"}', values: 1x4 stale}
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="DESERTED"}', values: _x5 1x15}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: [{labels: '{alertname="ConsumerStalled"}', value: 1}]}
+      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="ConsumerGone"}', value: 1}]}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerGone"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_topic_partition_leader{topic="orders",partition="0"}', values: -1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="PartitionWithoutLeader"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_fsync_errors_total{log="data"}', values: 0x15 1x4}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="DataDirectoryOffline"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_fsync_running_seconds{dir="/data"}', values: 0+60x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="FsyncHangs"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_cleaner_failed_partitions', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="CompactionFails"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_hanging_transaction_offset{topic="orders",partition="0",producer="7"}', values: 0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="PartitionHasHangingTransaction"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_transactions_torn_total', values: 0x15 1x4}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TransactionTorn"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_disk_free_bytes{dir="/data"}', values: 5x20}
+      - {series: 'tidemark_disk_size_bytes{dir="/data"}', values: 100x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="DiskFillsUp"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_topic_partition_under_replicated_partition{topic="orders",partition="0"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ReplicasMissing"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_controller_active{instance="a"}', values: 0x20}
+      - {series: 'tidemark_controller_active{instance="b"}', values: 0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="NoController"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_tls_certificate_expiry_seconds{listener="SSL"}', values: 86400x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="CertificateExpires"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_panics_total{where="fetch"}', values: _x15 1x4}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="BugContained"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_panics_total{where="fetch"}', values: 1x15 2x4}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="BugContained"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="STALLED"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerStalled"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="DESERTED"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerGone"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="TOO-SLOW"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerTooSlow"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="COMMIT-AHEAD"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerSkipsRecords"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="EXPIRED"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsExpiredUnread"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="BEYOND-END"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="LogWasTruncated"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="REPLACED"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="LogWasTruncated"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="UNSTABLE"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TransactionOpenForLong"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_transaction{group="billing",topic="orders",partition="0",producer_id="7",hanging="true"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TransactionHangs"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark-exporter"}', values: 0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ExporterDown"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_group_verdict{group="billing",verdict="UNDECIDED"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="GroupUnreadable"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_survey_ok', values: 0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="GroupUnreadable"}', value: 1}]}
