@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 )
 
@@ -26,24 +27,19 @@ func connect(ctx context.Context, a *app.App) (*client, error) {
 // unread returns an error if some rows could not be read completely, or the cluster may have
 // left some out.
 func unread(ctx context.Context, adm *client, rows []groups.Position) error {
-	n, first := 0, ""
+	var gaps cover.Gaps
 	for _, r := range rows {
 		if r.Unread {
-			if n++; n == 1 {
-				first = fmt.Sprintf("%s/%d: %s", r.Topic, r.Partition, r.Problem)
-			}
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: fmt.Sprintf("%s/%d", r.Topic, r.Partition), Why: r.Problem})
 		}
 	}
-	switch n {
-	case 0:
-		if gaps := adm.reader.HiddenTopics(ctx, nil); len(gaps) > 0 {
-			return app.Undecided(gaps)
-		}
-		return nil
-	case 1:
-		return app.Inconclusive("not read: %s", first)
+	if len(gaps) == 0 {
+		gaps = adm.reader.HiddenTopics(ctx, nil)
 	}
-	return app.Inconclusive("%d partitions were not read, the first is %s", n, first)
+	if len(gaps) > 0 {
+		return app.Undecided(gaps)
+	}
+	return nil
 }
 
 // number returns the value for a table, or "-".

@@ -3,6 +3,7 @@ package offsets
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -143,7 +145,8 @@ func show(a *app.App, topic string, rows []row, timed bool) error {
 	total := int64(0)
 	for _, r := range rows {
 		if r.Error != "" && failed == nil {
-			failed = app.Inconclusive("offsets of %s/%d: %s", topic, r.Partition, r.Error).Fix("see \"tidemark topic describe %s\"", topic)
+			gap := cover.Gap{Cause: cover.NotRead, What: fmt.Sprintf("offsets of %s/%d", topic, r.Partition), Why: r.Error}
+			failed = app.Undecided(cover.Gaps{gap}).Fix("see \"tidemark topic describe %s\"", topic)
 		}
 		if r.Start != nil && r.End != nil {
 			total += *r.End - *r.Start
@@ -173,7 +176,9 @@ func show(a *app.App, topic string, rows []row, timed bool) error {
 		t.Row(cells...)
 	}
 	a.Print(t)
-	a.Note("%s between start and end", words.Of(total, "offset"))
+	if failed == nil { // a sum of the others would look like that of the topic
+		a.Note("%s between start and end", words.Of(total, "offset"))
+	}
 	return failed
 }
 

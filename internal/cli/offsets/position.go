@@ -2,12 +2,14 @@ package offsets
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
@@ -56,6 +58,10 @@ func (p *position) check(timed bool) error {
 func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, topic string) error {
 	b, of, err := p.read(ctx, r, topic, a.Timeout)
 	if err != nil {
+		_, refused := errors.AsType[*kerr.Error](err)
+		if gap := cluster.GapOf("the position in "+topic, err); gap.Cause != cover.NotRead || refused && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return app.Undecided(cover.Gaps{gap})
+		}
 		return app.Explain(err, "", "position in %s", topic)
 	}
 	anchored := replay.Anchor(ctx, r, topic, b)

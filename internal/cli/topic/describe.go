@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -20,9 +21,10 @@ func listCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List topics",
-		Long:  "List topics. RECORDS-AT-MOST counts offsets, and markers of transactions, aborted records and what compaction\nhas removed have offsets too. SIZE is that of one replica.",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return list(cmd, a, internal) },
+		Long: "List topics. RECORDS-AT-MOST counts offsets, and markers of transactions, aborted records and what compaction\nhas removed have offsets too. SIZE is that of one replica.\n\n" +
+			"The exit code is 3 if a topic may be missing from the list, or a value was not read.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return list(cmd, a, internal) },
 	}
 	cmd.Flags().BoolVar(&internal, "internal", false, "list Kafka's internal topics too")
 	return cmd
@@ -53,9 +55,6 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 	if err != nil {
 		return app.Explain(err, "", "list topics")
 	}
-	for _, g := range all.Gaps {
-		a.Note("note: not seen: %s", g)
-	}
 	out := []listed{}
 	table := app.NewTable("TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS-AT-MOST", ">SIZE")
 	for _, t := range all.Topics {
@@ -70,18 +69,23 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 		if t.Size >= 0 && !slices.ContainsFunc(t.Partitions, func(p watch.Partition) bool { return p.Size < 0 }) {
 			row.SizeBytes, size = &t.Size, words.Bytes(t.Size)
 		}
+		if len(all.Gaps) == 0 && (row.Records == nil || row.SizeBytes == nil) {
+			all.Gaps = cover.Gaps{{Cause: cover.NotRead, What: "the size of " + t.Name, Why: "a leader did not tell it; see \"tidemark cluster describe\""}}
+		}
 		out = append(out, row)
 		table.Row(row.Topic, row.Partitions, row.Replication, records, size)
 	}
-	if a.JSON() {
-		return a.Emit(out)
-	}
-	if table.Len() == 0 && len(all.Gaps) == 0 {
-		a.Note("no topics; create one with \"tidemark topic create NAME\"")
-		return nil
-	}
-	a.Print(table)
-	return nil
+	return a.End(app.Ending{
+		Verdict: cover.Judge(cover.Of(out, all.Gaps...), func([]listed) bool { return false }), // it lists, and finds no fault
+		JSON:    out,
+		Text: func() {
+			if table.Len() == 0 && len(all.Gaps) == 0 {
+				a.Note("no topics; create one with \"tidemark topic create NAME\"")
+				return
+			}
+			a.Print(table)
+		},
+	})
 }
 
 func describeCommand(a *app.App) *cobra.Command {

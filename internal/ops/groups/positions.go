@@ -109,10 +109,13 @@ func (r *Position) logs(logs *logbounds.Bounds) {
 	if err = cmp.Or(err, endErr); err != nil {
 		r.Problem = err.Error()
 		// If the topic or the partition does not exist, that is a complete answer.
-		r.Unread = !errors.Is(err, logbounds.ErrNoPartition) && !errors.Is(err, kerr.UnknownTopicOrPartition)
+		r.Unread = r.Unread || !errors.Is(err, logbounds.ErrNoPartition) && !errors.Is(err, kerr.UnknownTopicOrPartition)
 		return
 	}
 	r.LogStart, r.LogEnd = &start.Offset, &end.Offset
+	if r.Unread { // there may be a commit
+		return
+	}
 	uncommitted := end.Offset - start.Offset
 	r.Uncommitted = &uncommitted
 	if r.Committed == nil {
