@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,14 +42,15 @@ func takeCommand(a *app.App) *cobra.Command {
 		Short: "Save the state of the cluster in a new directory",
 		Long: "Saves quorum, partitions (leader, epoch, replicas in sync and eligible, all offsets), groups, producers and\n" +
 			"settings, and copies of the ledgers that you name. Do this first in an outage: leaders, log ends and producers\n" +
-			"are soon others. It only reads, and the files contain no keys or values of records.\n\n" +
+			"are soon others. It only reads, and the files contain no keys or values of records. If old records wait for a\n" +
+			"running group, it then watches that group for ten seconds.\n\n" +
 			"The exit code is 0, or 3 if something could not be read; manifest.json lists it.",
 		Example: "  tidemark evidence take before --why \"broker 2 lost power\"\n" +
 			"  tidemark evidence take before --sent sends.ndjson --effects sqlite:billing.db --group billing",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return take(cmd.Context(), a, args[0], o) },
 	}
-	o.Bind(cmd)
+	o.BindWithPace(cmd)
 	f := cmd.Flags()
 	f.Lookup("effects-query").Usage = "`SQL` of a database with --effects: columns id, topic, partition and offset, $1 is the group; default: the inbox of consumer/effect"
 	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger to copy: "+source.Forms+"; may be repeated")
@@ -80,6 +82,7 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 	}
 	e, err := evidence.Take(ctx, evidence.Options{
 		Surveyor: surveyor, Lines: o.Options(), Topics: o.topics, Groups: o.groups, Why: o.why, Timeout: a.Timeout,
+		Waiting: lines.Waiting(a),
 	})
 	if err != nil {
 		return app.Explain(err, "", "read the cluster")
@@ -150,7 +153,7 @@ func show(a *app.App, dir, sum string, e *evidence.Evidence) {
 	row("partitions", strings.TrimSuffix(fmt.Sprintf("%d: %s", len(e.Partitions), some(bad)), ": "))
 	var groups []string
 	for _, g := range e.Groups {
-		groups = append(groups, g.Group+": "+worst(g.Lines))
+		groups = append(groups, g.Group+": "+cmp.Or(g.Error, worst(g.Lines)))
 	}
 	if len(e.GroupGaps()) > 0 {
 		groups = append([]string{"not all were read"}, groups...)

@@ -36,6 +36,9 @@ type Tools struct {
 	Patience time.Duration
 	// FromStart are the groups that begin a partition without a commit at its start.
 	FromStart []string
+	// SendersEnded means that the processes of all senders have ended. Otherwise one may only be
+	// paused, and a change of partitions lasts until it has learned of the new ones.
+	SendersEnded bool
 	// Say is called with each new decision.
 	Say func(staged.Name, staged.Decision)
 }
@@ -87,10 +90,6 @@ func take(ctx context.Context, p *staged.Plan, t Tools, groups []string) (*evide
 		return now, err
 	case p.Cluster != "" && now.Cluster.ID != p.Cluster:
 		return nil, ErrOtherCluster
-	case groups == nil && len(now.GroupGaps()) == 0:
-		ctx, cancel := context.WithTimeout(ctx, t.Timeout)
-		defer cancel()
-		now.MissGroups(t.Cluster.ShareReaders(ctx, p.Topic))
 	}
 	return now, nil
 }

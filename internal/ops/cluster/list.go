@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
@@ -62,7 +62,7 @@ func (r *Reader) groupsOf(ctx context.Context, broker int32) (got answer[[]Liste
 		listed := resp.(*kmsg.ListGroupsResponse)
 		got = answer[[]Listed]{err: kerr.ErrorForCode(listed.ErrorCode)}
 		for _, g := range listed.Groups {
-			got.value = append(got.value, Listed{g.Group, g.GroupType, g.ProtocolType, g.GroupState, broker})
+			got.value = append(got.value, Listed{g.Group, strings.ToLower(g.GroupType), g.ProtocolType, g.GroupState, broker})
 		}
 		if !coordinatorMoves(got.err) || !pause(ctx, backoff) {
 			break
@@ -157,43 +157,3 @@ func (r *Reader) coordinators(ctx context.Context, groups []string) map[string]a
 
 // maxCoordinators bounds the groups whose coordinators one request asks for.
 const maxCoordinators = 1000
-
-// ShareReaders returns a gap for each share group (KIP-932) that reads a topic, or may. Such a
-// group has no commits, so no other reading shows what waits for it.
-func (r *Reader) ShareReaders(ctx context.Context, topic string) cover.Gaps {
-	listed, err := r.Groups(ctx)
-	if err != nil {
-		return cover.Gaps{GapOf("the share groups", err)}
-	}
-	groups, gaps := listed.Seen()
-	for _, g := range groups {
-		if g.Type != "share" {
-			continue
-		}
-		switch reads, err := r.shares(ctx, g, topic); {
-		case err != nil:
-			gaps = append(gaps, GapOf("share group "+g.Name, err))
-		case reads:
-			gaps = append(gaps, cover.Gap{
-				Cause: cover.NotRead, What: "share group " + g.Name,
-				Why: "it reads " + topic + ", and what waits for a share group is not counted; --group names the groups that count",
-			})
-		}
-	}
-	return gaps
-}
-
-// shares reports whether a share group has offsets in a topic.
-func (r *Reader) shares(ctx context.Context, g Listed, topic string) (bool, error) {
-	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: g.Name}} // no topics means all
-	resp, err := r.Ask(ctx, g.Coordinator, req)
-	if err != nil {
-		return false, err
-	}
-	for _, got := range resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
-		reads := slices.ContainsFunc(got.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool { return t.Topic == topic })
-		return reads, kerr.ErrorForCode(got.ErrorCode)
-	}
-	return false, logbounds.ErrNoAnswer
-}

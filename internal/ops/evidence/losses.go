@@ -172,7 +172,7 @@ func (e *Evidence) idle(group string) bool {
 // waited, and the second could not be judged by itself. Apache Kafka does not tell since when a
 // commit stands, so one reading cannot show that a consumer without beacons is stalled.
 func mayBeStalled(was, is *line.Line) bool {
-	if is.StillMs.Present() || is.InFlight != nil || is.State == "" || is.Committed != was.Committed {
+	if is.UnchangedMs.Present() || is.Verdict.NeedsAttention() || is.InFlight != nil || is.State == "" || is.Committed != was.Committed {
 		return false
 	}
 	waited, _ := was.Waiting().Get()

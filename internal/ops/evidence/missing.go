@@ -88,9 +88,6 @@ func (e *Evidence) GroupGaps() cover.Gaps {
 	return gaps
 }
 
-// MissGroups notes further groups that were not read.
-func (e *Evidence) MissGroups(gaps cover.Gaps) { e.Manifest.missIn(listOfGroups, gaps) }
-
 // SettingsGap tells why a topic has no settings.
 func (e *Evidence) SettingsGap(name string) cover.Gap {
 	gap := cover.Gap{Cause: cover.NotRead, What: "settings of topic " + name, Why: "they were not read"}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
@@ -31,6 +32,9 @@ type Options struct {
 	Timeout time.Duration
 	// NoMarks leaves out the first records of the epochs, for those who read again and again.
 	NoMarks bool
+	// Waiting is called before Take watches groups whose verdict depends on how they move. It
+	// does that last, so that all else is read at once. If Waiting is nil, it does not watch.
+	Waiting func(time.Duration)
 }
 
 // Take reads the state of a cluster. It returns an error only if no broker describes the
@@ -38,7 +42,8 @@ type Options struct {
 // manifest.
 //
 // The order matters, because the cluster goes on in the meantime. Commits are read before
-// the log ends, so that no commit can seem to be beyond an end.
+// the log ends, so that no commit can seem to be beyond an end. A group that is watched has
+// a later time, and its lines have the log ends of that time.
 func Take(ctx context.Context, o Options) (*Evidence, error) {
 	e := &Evidence{Manifest: Manifest{Format: Format, Why: o.Why, Topics: o.Topics, Groups: o.Groups, FromMs: time.Now().UnixMilli(), Missing: []Missing{}}}
 	t := taker{e, o, o.Surveyor.Reader()}
@@ -55,9 +60,14 @@ func Take(ctx context.Context, o Options) (*Evidence, error) {
 		}
 	}
 	limited(t.fenced, t.quorum)
-	t.groups(ctx) // the surveyor bounds each of its parts, and there may be thousands of groups
+	scope := survey.Scope{Groups: o.Groups, Topics: o.Topics}
+	groups := o.Surveyor.Survey(ctx, scope, o.Lines) // the surveyor bounds each of its parts, and there may be thousands of groups
 	limited(t.bounds, t.ends, t.epochs, t.marks, t.producers, t.settings)
 	e.Manifest.ToMs = time.Now().UnixMilli()
+	if o.Waiting != nil {
+		groups = o.Surveyor.Confirm(ctx, groups, scope, o.Lines, o.Waiting)
+	}
+	t.groups(groups)
 	return e, ctx.Err()
 }
 
@@ -113,9 +123,8 @@ func (t taker) quorum(ctx context.Context) {
 	}
 }
 
-func (t taker) groups(ctx context.Context) {
+func (t taker) groups(read cover.Reading[[]survey.View]) {
 	e := t.e
-	read := t.o.Surveyor.Survey(ctx, survey.Scope{Groups: t.o.Groups, Topics: t.o.Topics}, t.o.Lines)
 	e.Groups, _ = read.Seen()
 	unread := survey.Unlisted(read)
 	for _, g := range e.Groups {

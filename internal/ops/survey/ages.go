@@ -8,7 +8,7 @@ import (
 )
 
 // moments are the places of a line whose records have an age to show. Each may be nil.
-type moments struct{ committed, unread, unstable *Place }
+type moments struct{ committed, unread, unstable, replaced *Place }
 
 // date sets the timestamps. Which records are needed depends on the line, so the line is
 // first judged without them.
@@ -17,8 +17,8 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 	var needed, wanted []Place
 	for i := range readings {
 		l := line.Judge(readings[i], o)
-		all[i], expired[i] = momentsOf(&l), l.Verdict.Has(line.Expired)
-		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].unread} {
+		all[i], expired[i] = momentsOf(&l, &readings[i]), l.Verdict.Has(line.Expired)
+		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].replaced, all[i].unread} {
 			switch {
 			case p == nil:
 			case p == all[i].unread, p == all[i].committed && l.Pace != nil && l.Pace.Cleared:
@@ -37,6 +37,9 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		if at.unstable != nil {
 			r.UnstableMs = found[*at.unstable].ms
 		}
+		if at.replaced != nil {
+			r.ReplacedMs = found[*at.replaced].ms
+		}
 		if at.committed == nil {
 			continue
 		}
@@ -49,14 +52,14 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 	}
 }
 
-func momentsOf(l *line.Line) moments {
+func momentsOf(l *line.Line, r *line.Reading) moments {
 	stable, _ := l.LastStable.Get()
 	end, _ := l.HighWatermark.Or(l.LastStable).Get()
 	start, _ := l.LogStart.Get()
 	place := func(at, gap boundary.Offset) *Place {
 		n, _ := gap.Get()
 		if v, ok := at.Get(); ok && n > 0 {
-			return &Place{l.Topic, l.Partition, max(v, start), stable, end}
+			return &Place{l.Topic, l.Partition, max(v, start), stable, end, r.Log}
 		}
 		return nil
 	}
@@ -66,6 +69,9 @@ func momentsOf(l *line.Line) moments {
 	}
 	if l.Verdict.Has(line.Unstable) {
 		m.unstable = place(l.LastStable, l.Unstable)
+	}
+	if r.CommittedSinceMs.Present() && !l.Verdict.Has(line.BeyondEnd) {
+		m.replaced = place(r.EpochEnd, l.Replaced)
 	}
 	return m
 }

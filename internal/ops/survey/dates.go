@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // Place stands for the first record at or after an offset. Stable and End are the last
@@ -21,11 +22,13 @@ type Place struct {
 	Topic               string
 	Partition           int32
 	Offset, Stable, End int64
+	Log                 line.Log
 }
 
 // place is a Place without the ends, which move.
 type place struct {
 	cluster.TopicPartition
+	log    line.Log
 	offset int64
 	// stable is true below the last stable offset, where aborted records are left out.
 	stable bool
@@ -33,7 +36,7 @@ type place struct {
 
 // placeOf returns the place at an offset, and up to where to look for its record.
 func placeOf(p Place) (at place, end int64) {
-	at = place{cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Offset, p.Offset < p.Stable}
+	at = place{cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Log, p.Offset, p.Offset < p.Stable}
 	if at.stable {
 		return at, p.Stable
 	}
@@ -55,8 +58,8 @@ type date struct {
 	blank bool
 }
 
-// dates reads the timestamps of records and remembers them. A timestamp never changes, so
-// a table that is refreshed reads each one only once.
+// dates reads the timestamps of records and remembers them. A timestamp never changes while
+// the topic and its leader are the same, so a table that is refreshed reads each one only once.
 type dates struct {
 	from    *cluster.Reader
 	most    int
@@ -75,6 +78,7 @@ func newDates(from *cluster.Reader, most int, timeout time.Duration) *dates {
 type round struct {
 	stable bool
 	spans  logread.Spans
+	places map[cluster.TopicPartition]place
 }
 
 // read returns the dates of places, and looks up the first of those that are not known yet.
@@ -123,10 +127,12 @@ func (d *dates) plan(want []Place) []*round {
 		planned[p] = true
 		log := place{TopicPartition: p.TopicPartition, stable: p.stable}
 		if taken[log] == len(rounds[p.stable]) {
-			all = append(all, &round{p.stable, logread.Spans{}})
+			all = append(all, &round{p.stable, logread.Spans{}, map[cluster.TopicPartition]place{}})
 			rounds[p.stable] = append(rounds[p.stable], all[len(all)-1])
 		}
-		rounds[p.stable][taken[log]].spans.Put(p.Topic, p.Partition, logread.Span{First: p.offset, End: end})
+		r := rounds[p.stable][taken[log]]
+		r.spans.Put(p.Topic, p.Partition, logread.Span{First: p.offset, End: end})
+		r.places[p.TopicPartition] = p
 		taken[log]++
 	}
 	return all
@@ -151,8 +157,8 @@ func (d *dates) fetch(ctx context.Context, r *round) {
 		records, err := log.Next(ctx)
 		for _, record := range records {
 			at := cluster.TopicPartition{Topic: record.Topic, Partition: record.Partition}
-			if span, ok := open[at]; ok {
-				found[place{at, span.First, r.stable}] = record.Timestamp.UnixMilli()
+			if _, ok := open[at]; ok {
+				found[r.places[at]] = record.Timestamp.UnixMilli()
 				delete(open, at)
 				log.Left.Drop(at.Topic, at.Partition)
 			}
@@ -169,7 +175,7 @@ func (d *dates) fetch(ctx context.Context, r *round) {
 	maps.Copy(d.known, found)
 	for at, span := range open {
 		if _, unread := log.Left[at.Topic][at.Partition]; !unread {
-			d.blank[place{at, span.First, r.stable}] = span.End
+			d.blank[r.places[at]] = span.End
 		}
 	}
 }

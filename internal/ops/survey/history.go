@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 type partition struct {
@@ -26,9 +27,13 @@ type sighting struct {
 	// It is 0 if nothing waits.
 	stillMs int64
 	movedMs int64 // when the committed offset was last seen to move, 0 if never
+	emptyMs int64 // when nothing was last seen to wait, 0 if never
 	// The pace is measured from first to last. When next is paceMs old, it replaces
 	// first, so that old samples do not count for ever.
 	first, next sample
+
+	topicID types.UUID
+	epoch   oldEpoch
 
 	beaconMs int64 // the time in the last beacon
 	// beforeMs is when the previous beacon was still there, 0 if unknown.
@@ -77,15 +82,20 @@ func (h *history) see(readings []line.Reading, nowMs int64, o line.Options) {
 		if !known && len(h.known) >= maxSeen {
 			clear(h.known)
 		}
+		if known && s.topicID != r.Log.TopicID { // the topic was created again
+			s, known = sighting{}, false
+		}
+		s.topicID = r.Log.TopicID
 		if nowMs >= s.last.ms { // else a reading that began later has ended first
 			committed, _ := r.Committed.Or(r.LogStart).Get()
 			if r.Beacon != nil {
 				s.beacon(r, known)
 			}
 			s.add(sample{nowMs, committed, end}, known)
+			s.epoch.add(r)
 			h.known[key] = s
 		}
-		r.Pace = s.pace(o)
+		r.Pace, r.EpochUse = s.pace(o), s.epoch.use
 	}
 }
 
@@ -96,7 +106,7 @@ func (h *history) nothingWaits(r *line.Reading) {
 	defer h.mu.Unlock()
 	key := partition{r.Group, r.Topic, r.Partition}
 	if s, ok := h.known[key]; ok {
-		s.stillMs = 0
+		s.stillMs, s.emptyMs = 0, s.last.ms
 		h.known[key] = s
 	}
 }
@@ -105,7 +115,7 @@ func (h *history) nothingWaits(r *line.Reading) {
 func (s *sighting) add(now sample, known bool) {
 	switch {
 	case now.committed >= now.end:
-		s.stillMs = 0
+		s.stillMs, s.emptyMs = 0, now.ms
 	case !known || s.stillMs == 0 || now.committed != s.last.committed:
 		s.stillMs = now.ms
 	}
@@ -116,6 +126,9 @@ func (s *sighting) add(now sample, known bool) {
 	// measurement.
 	if !known || now.committed < s.last.committed || now.end < s.last.end {
 		s.first, s.next = now, now
+		if now.committed < now.end { // what waits now may have been in the log all along
+			s.emptyMs = 0
+		}
 	}
 	if now.ms-s.next.ms >= paceMs {
 		s.first, s.next = s.next, now
@@ -131,6 +144,9 @@ func (s *sighting) pace(o line.Options) *line.Pace {
 	if s.stillMs != 0 && s.stillMs < s.last.ms {
 		p.StillSinceMs = boundary.At(s.stillMs)
 	}
+	if s.emptyMs != 0 {
+		p.EmptyMs = boundary.At(s.emptyMs)
+	}
 	if s.movedMs != 0 {
 		p.MovedMs = boundary.At(s.movedMs)
 	}
@@ -140,6 +156,39 @@ func (s *sighting) pace(o line.Options) *line.Pace {
 		p.AppendedPerSec = float64(s.last.end-s.first.end) / float64(ms) * 1000
 	}
 	return p
+}
+
+// oldEpoch follows the commits of a group that name a leader epoch which has ended.
+type oldEpoch struct {
+	end       line.Offset // of that epoch; absent if the commit has no such epoch
+	committed int64       // the first such commit
+	// logEnd is the high watermark when a commit was first seen above end.
+	logEnd line.Offset
+	use    line.EpochUse
+}
+
+func (e *oldEpoch) add(r *line.Reading) {
+	committed, _ := r.Committed.Get()
+	if r.EpochEnd != e.end || committed < e.committed {
+		*e = oldEpoch{end: r.EpochEnd, committed: committed}
+	}
+	if end, ok := e.end.Get(); !ok || committed <= end {
+		return
+	}
+	if committed > e.committed {
+		e.use = max(e.use, line.EpochKept)
+	}
+	high, _ := r.HighWatermark.Get()
+	logEnd, seen := e.logEnd.Get()
+	switch {
+	case committed > high: // it has read records that this log never had
+		e.logEnd, e.use = line.Offset{}, line.EpochUnwatched
+		e.committed = committed
+	case !seen:
+		e.logEnd = r.HighWatermark
+	case committed > logEnd:
+		e.use = line.EpochStale
+	}
 }
 
 // beacon notices that a beacon has changed. The time inside it is by the consumer's clock.

@@ -68,3 +68,85 @@ func TestARecordThatHasJustArrivedIsNotLateHoweverOldItsTimestamp(t *testing.T) 
 		}
 	}
 }
+
+// watched is what a reading finds, with times in seconds. A time of 0 is not known.
+type watched struct{ second, committed, end, since, written, epochEnd, replaced int64 }
+
+// TestWhatEarlierReadingsTellAboutAnAlarm follows a running group with the thresholds of the commands.
+// A verdict that ends with a question mark asks for another reading.
+func TestWhatEarlierReadingsTellAboutAnAlarm(t *testing.T) {
+	type step struct {
+		watched
+		want string
+	}
+	for name, steps := range map[string][]step{
+		"an old event comes to an idle partition": {
+			{watched{second: 1000, committed: 5, end: 5, since: 1}, "COMMITTED"},
+			{watched{second: 1090, committed: 5, end: 6, since: 1, written: 900}, "UNCOMMITTED 1"},
+			{watched{second: 1150, committed: 5, end: 6, since: 1, written: 900}, "STALLED at 5 (1m0s), UNCOMMITTED 1"},
+		},
+		"a new event is not taken": {
+			{watched{second: 1000, committed: 5, end: 5, since: 1}, "COMMITTED"},
+			{watched{second: 1090, committed: 5, end: 6, since: 1, written: 1010}, "STALLED at 5 (1m20s), UNCOMMITTED 1 ?"},
+			{watched{second: 1100, committed: 5, end: 6, since: 1, written: 1010}, "STALLED at 5 (1m30s), UNCOMMITTED 1"},
+		},
+		"the first reading meets the old event": {
+			{watched{second: 1000, committed: 5, end: 6, since: 1, written: 900}, "STALLED at 5 (1m40s), UNCOMMITTED 1 ?"},
+			{watched{second: 1010, committed: 6, end: 6, since: 1005}, "COMMITTED"},
+		},
+		"stuck where the cluster does not tell since when": {
+			{watched{second: 1000, committed: 5, end: 9, written: 900}, "UNCOMMITTED 4, UNKNOWN ?"},
+			{watched{second: 1010, committed: 5, end: 9, written: 900}, "UNCOMMITTED 4, UNKNOWN ?"},
+			{watched{second: 1060, committed: 5, end: 9, written: 900}, "STALLED at 5 (1m0s), UNCOMMITTED 4"},
+		},
+		"at work there": {
+			{watched{second: 1000, committed: 5, end: 9, written: 900}, "UNCOMMITTED 4, UNKNOWN ?"},
+			{watched{second: 1010, committed: 6, end: 9, written: 900}, "UNCOMMITTED 3"},
+		},
+		"the client commits a stale epoch": {
+			{watched{second: 1000, committed: 90, end: 100, epochEnd: 100}, "UNCOMMITTED 10"},
+			{watched{second: 1010, committed: 110, end: 120, epochEnd: 100}, "UNCOMMITTED 10, UNKNOWN ?"},
+			{watched{second: 1020, committed: 130, end: 130, epochEnd: 100}, "COMMITTED"},
+			{watched{second: 2000, committed: 130, end: 130, epochEnd: 100}, "COMMITTED"},
+		},
+		"the commit is newer than the records of the new leader": {
+			{watched{second: 1000, committed: 120, end: 120, epochEnd: 100, since: 950, replaced: 900}, "UNKNOWN ?"},
+		},
+		"the commit is older than they": {
+			{watched{second: 1000, committed: 120, end: 120, epochEnd: 100, since: 850, replaced: 900}, "REPLACED 20"},
+		},
+		"the log grows back under a commit": {
+			{watched{second: 1000, committed: 120, end: 105, epochEnd: 100}, "BEYOND-END 15, REPLACED 20"},
+			{watched{second: 1010, committed: 120, end: 120, epochEnd: 100}, "REPLACED 20 ?"},
+			{watched{second: 1020, committed: 120, end: 120, epochEnd: 100}, "REPLACED 20 ?"},
+		},
+	} {
+		h := &history{known: map[partition]sighting{}}
+		for _, s := range steps {
+			l := s.judge(h)
+			got := l.Verdict.String()
+			if l.Unrated {
+				got += " ?"
+			}
+			if got != s.want {
+				t.Errorf("%s, at second %d: %s, want %s", name, s.second, got, s.want)
+			}
+		}
+	}
+}
+
+func (w watched) judge(h *history) line.Line {
+	known := func(n int64) boundary.Offset {
+		if n == 0 {
+			return boundary.Offset{}
+		}
+		return boundary.At(n)
+	}
+	readings := []line.Reading{{
+		Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(w.end), Committed: boundary.At(w.committed),
+		CommittedSinceMs: known(w.since * 1000), UncommittedMs: known(w.written * 1000), EpochEnd: known(w.epochEnd), ReplacedMs: known(w.replaced * 1000),
+	}}
+	o := line.Options{NowMs: w.second * 1000, BehindMs: line.DefaultBehindMs}
+	h.see(readings, o.NowMs, o)
+	return line.Judge(readings[0], o)
+}

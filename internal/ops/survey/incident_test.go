@@ -184,3 +184,60 @@ func TestPartitionsWithoutCommitCount(t *testing.T) {
 		t.Errorf("%s, want %s\n%+v", line.Summarize(views[0].Lines), want, views[0].Lines)
 	}
 }
+
+func TestGroupsThatCannotBeJudgedAreGaps(t *testing.T) {
+	_, c := fakeCluster(t, 1, 1)
+	if _, err := c.adm.CreateTopic(t.Context(), 1, 1, nil, "other"); err != nil {
+		t.Fatal(err)
+	}
+	share := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	share.GroupID = "share"
+	share.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "orders", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{}}}}
+	if _, err := share.RequestWith(t.Context(), c.cl); err != nil {
+		t.Fatal(err)
+	}
+	for _, protocol := range []string{"connect", "homemade"} {
+		join := kmsg.NewPtrJoinGroupRequest()
+		join.Group, join.ProtocolType, join.InstanceID = protocol, protocol, new("one")
+		join.SessionTimeoutMillis, join.RebalanceTimeoutMillis, join.Protocols = 300_000, 300_000, []kmsg.JoinGroupRequestProtocol{{Name: "any"}}
+		if resp, err := join.RequestWith(t.Context(), c.cl); err != nil || resp.ErrorCode != 0 {
+			t.Fatal(resp, err)
+		}
+	}
+	for want, scope := range map[string]survey.Scope{
+		"group homemade, group share": {},
+		"group homemade":              {Topics: []string{"other"}},
+		"group share":                 {Groups: []string{"share", "connect", "nobody"}, Topics: []string{"orders"}},
+		"":                            {Match: func(group string) bool { return group == "connect" }},
+	} {
+		var named []string
+		for _, g := range survey.New(c.cl, survey.Options{}).Survey(t.Context(), scope, line.Options{}).Gaps() {
+			named = append(named, g.What)
+		}
+		if got := strings.Join(named, ", "); got != want {
+			t.Errorf("not seen in %+v: %q, want %q", scope, got, want)
+		}
+	}
+}
+
+func TestAgesAreReadAgainInATopicThatWasCreatedAgain(t *testing.T) {
+	_, c := fakeCluster(t, 1, 0)
+	s := survey.New(c.cl, survey.Options{Ages: true})
+	for _, written := range []time.Time{time.UnixMilli(1_700_000_000_000), time.UnixMilli(1_700_000_999_000)} {
+		if _, err := c.adm.DeleteTopic(t.Context(), "orders"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.adm.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+			t.Fatal(err)
+		}
+		c.cl.PurgeTopicsFromClient("orders")
+		if err := c.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Timestamp: written}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		c.commit("g", 0, nil)
+		v := s.ReadAll(t.Context(), []string{"g"}, line.Options{})[0]
+		if age, _ := v.Lines[0].CommitAgeMs.Get(); v.AtMs-age != written.UnixMilli() {
+			t.Errorf("the record of %d is dated %d", written.UnixMilli(), v.AtMs-age)
+		}
+	}
+}

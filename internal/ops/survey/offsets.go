@@ -67,6 +67,7 @@ func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []str
 
 func readGroups(ctx context.Context, from *cluster.Reader, names, topics []string) []cluster.Group {
 	groups, _ := from.ReadGroups(ctx, names).Seen()
+	from.FlagForeign(ctx, groups, topics)
 	if topics == nil {
 		return groups
 	}
@@ -220,6 +221,8 @@ func readEpoch(r *line.Reading, e cluster.Epoch, epochs cover.Reading[map[cluste
 
 // readBounds copies the log start, last stable offset and high watermark.
 func (o *Offsets) readBounds(r *line.Reading) {
+	end, _ := o.Logs.HighWatermark.Lookup(r.Topic, r.Partition)
+	r.Log = line.Log{TopicID: o.Logs.Topics[r.Topic].ID, LeaderEpoch: end.LeaderEpoch}
 	for _, bound := range []struct {
 		name   string
 		listed kadm.ListedOffsets

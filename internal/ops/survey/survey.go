@@ -114,13 +114,16 @@ func (s *Surveyor) ReadAll(ctx context.Context, names []string, o line.Options) 
 	return views
 }
 
-// Settle is Survey for a command that reads only once. If a verdict depends on the pace of a
-// group, it calls waiting, lets some seconds pass and reads again.
+// Settle is Survey for a command that reads only once. If a verdict depends on how a group
+// moves, it calls waiting, lets some seconds pass and reads again.
 func (s *Surveyor) Settle(ctx context.Context, scope Scope, o line.Options, waiting func(time.Duration)) cover.Reading[[]View] {
-	first := s.Survey(ctx, scope, o)
+	return s.Confirm(ctx, s.Survey(ctx, scope, o), scope, o, waiting)
+}
+
+// Confirm is the second half of Settle, for a command that has more to read in between.
+func (s *Surveyor) Confirm(ctx context.Context, first cover.Reading[[]View], scope Scope, o line.Options, waiting func(time.Duration)) cover.Reading[[]View] {
 	views, _ := first.Seen()
-	unrated := func(v View) bool { return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Unrated }) }
-	if !slices.ContainsFunc(views, unrated) {
+	if !slices.ContainsFunc(views, func(v View) bool { return v.unrated() }) {
 		return first
 	}
 	waiting(PaceTime(o))
@@ -128,11 +131,24 @@ func (s *Surveyor) Settle(ctx context.Context, scope Scope, o line.Options, wait
 	case <-ctx.Done():
 		return first
 	case <-time.After(PaceTime(o)):
-		return s.Survey(ctx, scope, o)
 	}
+	scope.Groups, scope.Progress = nil, nil
+	for _, v := range views {
+		if v.unrated() {
+			scope.Groups = append(scope.Groups, v.Group)
+		}
+	}
+	again, _ := s.Survey(ctx, scope, o).Seen()
+	confirmed := slices.Clone(views)
+	for i, v := range views {
+		if v.unrated() {
+			confirmed[i], again = again[0], again[1:]
+		}
+	}
+	return Covering(confirmed, Unlisted(first)...)
 }
 
-// Names returns the groups that commit offsets, sorted. If some may be missing, it returns the
+// Names returns the groups that may read records, sorted. If some may be missing, it returns the
 // others together with an error.
 func (s *Surveyor) Names(ctx context.Context) ([]string, error) {
 	names, gaps := s.names(ctx).Seen()
@@ -149,7 +165,7 @@ func (s *Surveyor) names(ctx context.Context) cover.Reading[[]string] {
 	}
 	return cover.Map(listed, func(groups []cluster.Listed) (names []string) {
 		for _, g := range groups {
-			if commits(g) {
+			if mayRead(g) {
 				names = append(names, g.Name)
 			}
 		}
@@ -157,14 +173,9 @@ func (s *Surveyor) names(ctx context.Context) cover.Reading[[]string] {
 	})
 }
 
-// commits reports whether a group commits offsets. Share groups and other protocol types,
-// such as Connect workers, do not. Simple consumers have no protocol type, and KIP-1071
-// groups have their own.
-func commits(g cluster.Listed) bool {
-	if g.Type == "share" || strings.HasPrefix(g.Name, BookkeepingPrefix) {
-		return false
-	}
-	return g.ProtocolType == "" || g.ProtocolType == "consumer" || g.ProtocolType == "streams"
+// mayRead reports whether a group may read records. One of an unknown kind may.
+func mayRead(g cluster.Listed) bool {
+	return !strings.HasPrefix(g.Name, BookkeepingPrefix) && !cluster.OnlyCoordinates(g.ProtocolType)
 }
 
 // Group is the state of one group.

@@ -127,3 +127,8 @@ func (v *View) Summary() line.Summary {
 	}
 	return s
 }
+
+// unrated reports whether a later reading can tell more about the group.
+func (v *View) unrated() bool {
+	return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Unrated })
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Offset is an offset that may be absent.
@@ -31,6 +32,7 @@ type Reading struct {
 	// Left is true if the group has members and none of them reads the topic.
 	Left bool
 
+	Log                                 Log
 	LogStart, HighWatermark, LastStable Offset
 	// Committed is absent if it could not be read or if there is no commit. NoCommit is
 	// true in the second case.
@@ -39,6 +41,10 @@ type Reading struct {
 	// EpochEnd is where the leader epoch of the commit ends in the log. It is absent if the
 	// commit has no epoch, or that of the present leader.
 	EpochEnd Offset
+	// EpochUse is what earlier readings tell about that epoch, and ReplacedMs the timestamp
+	// of the record at EpochEnd, if it was read.
+	EpochUse   EpochUse
+	ReplacedMs Offset
 
 	// Beacon is the decoded commit metadata, nil if there is none.
 	Beacon *beacon.Beacon
@@ -88,6 +94,13 @@ type Reading struct {
 	// without which there is no verdict.
 	Problems []string
 	Gaps     cover.Gaps
+}
+
+// Log tells the logs apart that one partition has over time. A topic that was created again, and
+// a new leader, may have other records at the same offsets.
+type Log struct {
+	TopicID     types.UUID
+	LeaderEpoch int32
 }
 
 // Lacks notes something that could not be read.
@@ -153,6 +166,9 @@ type Pace struct {
 	// Unix milliseconds. It is absent if nothing waits.
 	StillSinceMs Offset
 	MovedMs      Offset // when a commit was last seen to move, absent if never
+	// EmptyMs is when nothing was last seen to wait, absent if never. What waits now was
+	// written later, whatever its timestamp says.
+	EmptyMs Offset
 	// CommittedPerSec and AppendedPerSec are offsets per second. Rated is false until they
 	// are known.
 	CommittedPerSec, AppendedPerSec float64
@@ -276,8 +292,8 @@ type Line struct {
 	Growing float64 `json:"growing_per_second,omitempty"`
 	// Pace is that of the reading.
 	Pace *Pace `json:"-"`
-	// Unrated is true if old records wait, and only a later reading can tell whether the group
-	// is too slow.
+	// Unrated is true if a later reading can tell more: whether the group is too slow or stalled,
+	// or whether its client commits a stale leader epoch.
 	Unrated bool `json:"-"`
 	// PositionAtLeast is true if the consumer may have read further without reporting it.
 	PositionAtLeast bool `json:"position_at_least,omitempty"`
@@ -466,9 +482,7 @@ func (l *Line) measure(r Reading, o Options) {
 		reached = l.Position
 	}
 	l.BeyondEnd = l.gap(reached, l.HighWatermark)
-	if n, ok := l.Committed.Minus(r.EpochEnd); ok {
-		l.Replaced = boundary.At(max(0, n))
-	}
+	l.measureReplaced(r)
 	since := func(at Offset) Offset {
 		n, ok := boundary.At(o.NowMs).Minus(at)
 		if !ok {
@@ -490,7 +504,7 @@ func (l *Line) measure(r Reading, o Options) {
 	// The group has made no progress since the later of two times: its last commit, and
 	// the time at which the next record to commit was written.
 	if at, ok := r.CommittedSinceMs.Get(); ok && l.CommitAgeMs.Present() {
-		written, _ := r.UncommittedMs.Get()
+		written, _ := r.writtenMs(o).Get()
 		seen, _ := l.StillMs.Get()
 		l.StillMs = boundary.At(max(seen, o.NowMs-max(at, written)))
 	}
@@ -499,7 +513,7 @@ func (l *Line) measure(r Reading, o Options) {
 	if r.NoCommit && l.PositionSource == "fetches" && l.read() > 0 {
 		seen, _ := l.StillMs.Get()
 		began := r.Fetches.ReadingMs
-		if age, ok := l.CommitAgeMs.Get(); ok {
+		if age, ok := since(r.writtenMs(o)).Get(); ok {
 			began = min(began, age)
 		}
 		l.StillMs = boundary.At(max(seen, began))

@@ -67,7 +67,7 @@ func (l *Line) move(f Finding) string {
 			l.HighWatermark, words.Shell(l.Group), l.Topic, l.Partition)
 	case Replaced:
 		at, _ := l.Committed.Minus(l.Replaced)
-		return fmt.Sprintf("the log was cut at %d, as after an unclean election, and has other records from there on. Those that the group had read are lost, and it skips the new ones below %v. Find out what was lost, then stop the group and set its offset back (tidemark group reset %s --topic %s:%d --to %d)",
+		return fmt.Sprintf("the log was cut at %d, as after an unclean election, and has other records from there on. Those that the group had read are lost, and it skips the new ones below %v. Find out what was lost, then stop the group and set its offset back (tidemark group reset %s --topic %s:%d --to %d). If no log was cut, the client commits a stale leader epoch",
 			at, l.Committed, words.Shell(l.Group), l.Topic, l.Partition, at)
 	case Deserted:
 		return fmt.Sprintf("the group has no members: start the consumer. If it runs, it hangs and has lost its membership: look at its log or a thread dump. If the group is not used any more, delete it (tidemark group delete %s)", words.Shell(l.Group))

@@ -166,6 +166,7 @@ func (l *Line) judge(r Reading, o Options) {
 	say(Expired, l.Expired)
 	if at, age := l.stalled(o); age >= o.StalledMs {
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: at, AgeMs: boundary.At(age)})
+		l.Unrated = l.Unrated || l.stalledByTimestamp(r)
 	}
 	l.judgeWait(r, o)
 	if age, known := l.UnstableMs.Get(); l.hidden() && (!known || age >= o.StalledMs) {

@@ -40,15 +40,51 @@ func (l *Line) judgeWait(r Reading, o Options) {
 	case !l.LeftMs.Present() && !r.Pace.OwnerGains:
 		l.Verdict = append(l.Verdict, Finding{Word: TooSlow, N: waiting, AgeMs: l.CommitAgeMs})
 	}
+	if !l.Unrated && !l.Verdict.Has(TooSlow) && age >= o.StalledMs && l.mayBeStalled(r) {
+		l.Unrated = true
+		l.Gaps = append(l.Gaps, cover.Gap{
+			Cause: cover.NotRead, What: "since when the commit stands",
+			Why: "old records wait, no commit was seen to move, and the cluster does not tell when one last did",
+		})
+	}
+}
+
+// mayBeStalled reports whether a running consumer may have stood still for longer than it was
+// watched. Apache Kafka does not tell since when an offset has been committed.
+func (l *Line) mayBeStalled(r Reading) bool {
+	if l.State == "" || l.InFlight != nil || r.CommittedSinceMs.Present() || r.OwnerMovedMs.Present() || !l.Committed.Present() {
+		return false
+	}
+	p := r.Pace
+	return p == nil || !p.MovedMs.Present() && !p.EmptyMs.Present() && p.CommittedPerSec == 0
+}
+
+// stalledByTimestamp reports whether STALLED rests on nothing but the timestamp of a record. That
+// may be the time of an old event, in a record that has only just come to an idle partition.
+func (l *Line) stalledByTimestamp(r Reading) bool {
+	reported := l.InFlight != nil && l.InFlight.Oldest.Present()
+	return !reported && (r.Pace == nil || !r.Pace.StillSinceMs.Present())
+}
+
+// writtenMs returns when the first uncommitted record was written. That is its timestamp, unless
+// an earlier reading has shown that the log did not have the record by then.
+func (r *Reading) writtenMs(o Options) Offset {
+	if r.Pace != nil {
+		if early, ok := r.Pace.EmptyMs.Minus(r.UncommittedMs); ok && early > 0 {
+			return r.Pace.StillSinceMs.Or(boundary.At(o.NowMs))
+		}
+	}
+	return r.UncommittedMs
 }
 
 // deserted returns for how long records have waited for a group without members. A consumer
 // that is restarted has committed a moment ago. If the coordinator does not tell when that was,
 // and no earlier reading has seen it, there is only the age of the oldest record.
 func (l *Line) deserted(r Reading, o Options) int64 {
-	still, _ := l.StillMs.Get()
-	age, _ := l.CommitAgeMs.Get()
-	age = max(age, still)
+	age, _ := l.StillMs.Get()
+	if written, ok := r.writtenMs(o).Get(); ok {
+		age = max(age, o.NowMs-written)
+	}
 	for _, moved := range []Offset{r.CommittedSinceMs, r.GroupMovedMs} {
 		if since, ok := boundary.At(o.NowMs).Minus(moved); ok {
 			age = min(age, since)

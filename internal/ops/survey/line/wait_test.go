@@ -74,6 +74,7 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		name, want, never string
 		change            func(*Reading)
 	}{
+		{"a commit a moment ago", "reads on by itself", "no commit has moved", func(r *Reading) { still(r, 5) }},
 		{"no commit for a while", "no commit has moved for 50s", "reads on by itself", func(r *Reading) { still(r, 50) }},
 		{"a static member is silent", "is a static member", "thread dump", func(r *Reading) {
 			still(r, 90)

@@ -1,0 +1,51 @@
+package line
+
+import (
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// EpochUse is what readings have shown about a group whose commit lies above the end of the leader
+// epoch that it names. Either the group has read records that a new leader lacks, or its client
+// commits an epoch that is not that of its records, such as a constant 0.
+type EpochUse int
+
+// The uses, from the least that can be known to the most.
+const (
+	// EpochUnwatched means that the commit was not seen to move.
+	EpochUnwatched EpochUse = iota
+	// EpochKept means that it has moved on and kept its epoch. A consumer also does that while
+	// it works off what it had fetched from the old leader.
+	EpochKept
+	// EpochStale means that it has kept its epoch past records that were written since.
+	EpochStale
+)
+
+// measureReplaced counts the committed offsets that hold other records than the group has read.
+func (l *Line) measureReplaced(r Reading) {
+	n, ok := l.Committed.Minus(r.EpochEnd)
+	if !ok {
+		return
+	}
+	l.Replaced = boundary.At(max(0, n))
+	if beyond, _ := l.BeyondEnd.Get(); n <= 0 || beyond > 0 {
+		return
+	}
+	if r.EpochUse == EpochStale {
+		l.Replaced = boundary.At(0)
+		return
+	}
+	// A commit that is older than the new leader's first record was not made for that record.
+	later, dated := r.CommittedSinceMs.Minus(r.ReplacedMs)
+	if dated && later < 0 && r.EpochUse == EpochUnwatched {
+		return
+	}
+	l.Unrated = !l.Stopped()
+	if dated || r.EpochUse == EpochKept {
+		l.Replaced = Offset{}
+		l.Gaps = append(l.Gaps, cover.Gap{
+			Cause: cover.NotRead, What: "whether the log was cut below the commit",
+			Why: "the commit names a leader epoch that ends below it, and may be newer than the records there; its client may commit a stale epoch",
+		})
+	}
+}
