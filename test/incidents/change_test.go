@@ -10,7 +10,7 @@ import (
 
 const (
 	offsetsTopic = "__consumer_offsets"
-	grow         = "change plan partitions %s --quiet 100ms " + fast + " "
+	grow         = "change plan partitions %s --quiet 100ms --refresh 1ms " + fast + " "
 )
 
 func TestRetentionSparesAGroupWithoutACoordinator(t *testing.T) {
@@ -63,8 +63,8 @@ func grownWithSender(s *site) (topic string, paused *kgo.Client) {
 	topic = s.topic("t", 3)
 	paused = s.client(kgo.MetadataMinAge(time.Hour/2), kgo.MetadataMaxAge(time.Hour))
 	s.sendWith(paused, topic, ids("k", 30))
-	s.tm(grow+"--dir grow --to 6 --refresh 1ms", topic).wants(0)
-	s.tm("change run grow --all").wants(0, "start the senders again, as new processes", "only paused .* breaks the order of keys", "change verify grow")
+	s.tm(grow+"--dir grow --to 6", topic).wants(0)
+	s.tm("change run grow --all").wants(0, "start the senders again", "change verify grow")
 	s.awaitLeaders(topic, 6)
 	return topic, paused
 }
@@ -75,6 +75,34 @@ func TestSenderThatWasOnlyPausedIsFound(t *testing.T) {
 		s.sendWith(paused, topic, ids("k", 30))
 		s.send(topic, ids("k", 30))
 		s.both("change verify grow").wants(2, `the order of \d+ keys is not kept`)
+	})
+}
+
+func TestChangeOfPartitionsLastsUntilAPausedSenderKnowsThem(t *testing.T) {
+	onOne(t, func(s *site) {
+		topic := s.topic("t", 3)
+		s.send(topic, ids("k", 30))
+		s.tm(grow+"--dir grow --to 6 --refresh 1h", topic).wants(0)
+		s.until("keep the senders paused", "change run grow --all --wait 2s").wants(3, "--senders-ended").lacks("start the senders")
+		s.tm("change run grow --senders-ended").wants(0, "start the senders again, as new processes", "only paused .* breaks the order of keys")
+	})
+}
+
+func TestRetentionSparesWhatWaitsInQuarantine(t *testing.T) {
+	onOne(t, func(s *site) {
+		topic := s.topic("t.quarantine", 1)
+		s.send(topic, ids("a", 3), anHourOld, quarantined)
+		check := func(setting string) answer {
+			dir := s.t.TempDir()
+			s.tm("change plan retention %s --dir %s --set %s "+fast, topic, dir, setting).wants(0)
+			return s.tm("change run %s", dir)
+		}
+		check("retention.ms=60000").wants(2, "at most 3 records in quarantine")
+		check("retention.bytes=1").wants(2, "at most 3 records in quarantine")
+		check("retention.ms=86400000").wants(0, "no group would lose a record")
+		check("retention.bytes=100000").wants(0, "no group would lose a record")
+		s.tm("quarantine drop %s --all --yes", topic).wants(0)
+		check("retention.ms=60000").wants(0, "no group would lose a record")
 	})
 }
 

@@ -22,8 +22,9 @@ type runOptions struct {
 	all    bool
 	resume string
 	// patient is true if --wait was given. Then the run also waits that long for what it cannot see.
-	patient   bool
-	fromStart []string
+	patient      bool
+	fromStart    []string
+	sendersEnded bool
 }
 
 func runCommand(a *app.App) *cobra.Command {
@@ -49,6 +50,7 @@ func runCommand(a *app.App) *cobra.Command {
 	f.BoolVar(&o.all, "all", false, "do all steps")
 	f.StringVar(&o.resume, "resume", "", "go on after a stop, for this `REASON`")
 	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions: these running `GROUPS` have auto.offset.reset=earliest, and need no commit in the new partitions")
+	f.BoolVar(&o.sendersEnded, "senders-ended", false, "partitions: the processes of all senders have ended, so do not wait until a paused one knows the new partitions")
 	return cmd
 }
 
@@ -105,7 +107,7 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 		return err
 	}
 	defer closeAll()
-	t.Wait, t.FromStart = o.wait, o.fromStart
+	t.Wait, t.FromStart, t.SendersEnded = o.wait, o.fromStart, o.sendersEnded
 	if !o.patient {
 		t.Patience = patience
 	}

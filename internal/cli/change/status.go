@@ -87,17 +87,21 @@ func showNext(a *app.App, c *change.Change) {
 		if slices.Contains(staged.Steps(c.Plan.Kind), staged.Stop) {
 			text += "; start the senders again"
 		}
-		if c.Plan.Kind == staged.Partitions {
+		refreshed := time.UnixMilli(c.Plan.RefreshedAtMs(&c.State))
+		early := c.Plan.Kind == staged.Partitions && time.Now().Before(refreshed)
+		if early {
 			text += ", as new processes"
 		}
 		if c.Plan.Kind == staged.DualPublish {
 			text += ", and let them publish only to " + c.Plan.New
 		}
 		a.Printf("%s. \"tidemark evidence diff\" compares the directories in %s\n", text, c.Dir)
-		if c.Plan.Kind == staged.Partitions {
+		if early {
 			a.Printf("a sender that was only paused goes on with the old partitions, and breaks the order of keys: restart it, or keep it paused until %s\n",
-				moment.Describe(time.UnixMilli(c.Plan.RefreshedAtMs(&c.State)), time.Now()))
-			a.Printf("after that time, \"tidemark change verify %s\" checks that every key has gone to one partition\n", words.Shell(c.Dir))
+				moment.Describe(refreshed, time.Now()))
+		}
+		if c.Plan.Kind == staged.Partitions {
+			a.Printf("when they have written again, \"tidemark change verify %s\" checks that every key has gone to one partition\n", words.Shell(c.Dir))
 		}
 		return
 	}

@@ -129,28 +129,50 @@ const sampleRecords = 100
 
 // sampleIDs returns an error if one of the oldest or newest records of the topic has no id. It
 // only warns early: what it cannot read, the last step will name.
-func sampleIDs(ctx context.Context, p *staged.Plan, t Tools, id source.ID, now *evidence.Evidence) error {
+func sampleIDs(ctx context.Context, p *staged.Plan, t Tools, id source.ID, now *evidence.Evidence) (nameless error) {
+	_ = sample(ctx, t, now.PartitionsOf(p.Topic), sampleRecords, func(r *kgo.Record) error {
+		if len(id(r)) == 0 {
+			nameless = fmt.Errorf("the record at %s/%d:%d has no id in %s, so the ledgers could not be compared with the log: say where ids are with --id",
+				p.Topic, r.Partition, r.Offset, p.ID)
+		}
+		return nameless
+	})
+	return nameless
+}
+
+// sample calls each for the records in the newest and the oldest n offsets of each partition, until
+// it returns an error. If it never does, the error tells why some records were not read.
+func sample(ctx context.Context, t Tools, partitions []*evidence.Partition, n int64, each func(*kgo.Record) error) (unread error) {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
 	oldest, newest := logread.Spans{}, logread.Spans{}
-	for _, at := range now.PartitionsOf(p.Topic) {
+	for _, at := range partitions {
 		start, started := at.LogStart.Get()
-		if end, ok := at.LastStable.Get(); ok && started {
-			newest.Put(at.Topic, at.Partition, logread.Span{First: max(start, end-sampleRecords), End: end})
-			oldest.Put(at.Topic, at.Partition, logread.Span{First: start, End: min(start+sampleRecords, end-sampleRecords)})
+		end, ended := at.LastStable.Get()
+		if !started || !ended {
+			unread = fmt.Errorf("the ends of %v were not read", at.Place())
+			continue
 		}
+		newest.Put(at.Topic, at.Partition, logread.Span{First: max(start, end-n), End: end})
+		oldest.Put(at.Topic, at.Partition, logread.Span{First: start, End: min(start+n, end-n)})
 	}
 	for _, spans := range []logread.Spans{newest, oldest} {
-		for log := logread.New(t.Cluster, spans, kgo.ReadCommitted()); len(log.Left) > 0; {
+		log := logread.New(t.Cluster, spans, kgo.ReadCommitted())
+		for log.Bytes = sampleBytes; len(log.Left) > 0; {
 			records, err := log.Next(ctx)
-			if i := slices.IndexFunc(records, func(r *kgo.Record) bool { return len(id(r)) == 0 }); i >= 0 {
-				return fmt.Errorf("the record at %s/%d:%d has no id in %s, so the ledgers could not be compared with the log: say where ids are with --id",
-					p.Topic, records[i].Partition, records[i].Offset, p.ID)
+			for _, r := range records {
+				if err := each(r); err != nil {
+					return err
+				}
 			}
 			if err != nil {
+				unread = err
 				break
 			}
 		}
 	}
-	return nil
+	return unread
 }
+
+// sampleBytes bounds a fetch of a sample. It returns at least one batch, even if that is larger.
+const sampleBytes = 64 << 10

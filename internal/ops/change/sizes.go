@@ -14,7 +14,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
 // PreviewRetention returns what new values of retention.ms or retention.bytes may cost each group
@@ -26,9 +25,15 @@ func PreviewRetention(ctx context.Context, cl *kgo.Client, timeout time.Duration
 	if err != nil {
 		return cover.Reading[[]staged.Risk]{}, err
 	}
-	r := &staged.Reading{Before: now, Now: now}
-	r.KeptFrom = keptFrom(ctx, t, p, r)
+	r := &staged.Reading{Before: now, Now: now, NowMs: time.Now().UnixMilli()}
+	weigh(ctx, t, p, r)
 	return p.Risks(r).Lacking(now.GapsOfTopic(topic)...), nil
+}
+
+// weigh adds to a reading what a shorter retention needs to count its loss.
+func weigh(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading) {
+	r.Quarantined, r.QuarantineGaps = quarantined(ctx, t, p, r)
+	r.KeptFrom = keptFrom(ctx, t, p, r)
 }
 
 // keptFrom returns, for each partition, an offset from which on its log certainly fits into the
@@ -57,7 +62,7 @@ func keptFrom(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading) m
 		} else if batchBytes > 0 {
 			from -= keepBytes / batchBytes
 		}
-		if needed := max(start, firstUncommitted(r.Now.Groups, at)); needed < from {
+		if needed := max(start, firstNeeded(r, at)); needed < from {
 			from = min(from, measure(ctx, t.Cluster, at, needed, keepBytes))
 		}
 		kept[at.Partition] = from
@@ -85,10 +90,16 @@ func leaderSizes(ctx context.Context, r *cluster.Reader, partitions []*evidence.
 	return sizes
 }
 
-// firstUncommitted returns the lowest offset of a partition that some group has not committed.
-func firstUncommitted(groups []survey.View, at *evidence.Partition) int64 {
+// firstNeeded returns the lowest offset of a partition that some group has not committed, or that
+// waits in quarantine.
+func firstNeeded(r *staged.Reading, at *evidence.Partition) int64 {
 	first, _ := at.HighWatermark.Get()
-	for _, g := range groups {
+	for _, w := range r.Quarantined {
+		if w.Partition == at.Partition {
+			first = min(first, w.Offset)
+		}
+	}
+	for _, g := range r.Now.Groups {
 		for i := range g.Lines {
 			if l := &g.Lines[i]; l.Topic == at.Topic && l.Partition == at.Partition {
 				committed, _ := l.Committed.Get()

@@ -64,6 +64,7 @@ func (w *watcher) read(ctx context.Context, all bool) (*staged.Reading, error) {
 		w.badSince = at
 	}
 	r := &staged.Reading{Before: w.c.before, Now: now, NowMs: at.UnixMilli(), StillMs: at.Sub(w.stillSince).Milliseconds(), FromStart: w.t.FromStart}
+	r.SendersEnded = w.t.SendersEnded
 	if !w.badSince.IsZero() {
 		r.BadMs = at.Sub(w.badSince).Milliseconds()
 	}
@@ -81,7 +82,7 @@ func (w *watcher) complete(ctx context.Context, r *staged.Reading) (err error) {
 	case p.Kind == staged.Unclean:
 		r.Sent, err = acked(ctx, p, w.t, r.Now)
 	case p.Kind == staged.Retention:
-		r.KeptFrom = keptFrom(ctx, w.t, p, r)
+		weigh(ctx, w.t, p, r)
 	case step == staged.Drain || step == staged.Switch && p.Kind == staged.Partitions:
 		r.SharedEffects, err = sharedEffects(ctx, p, w.t, r.Now)
 	}

@@ -39,7 +39,7 @@ func (c *cluster) grow() {
 	c.until("created|exists", "topic create mails --partitions 3 --replication-factor 3")
 	c.until("(?s)( ok\n.*){3}", "topic describe mails")
 	c.run(0, "", "group reset postman --topic mails --to start --execute")
-	c.change("six", "partitions mails --to 6 --quiet 1s --loss none --group postman --commits-are-effects")
+	c.change("six", "partitions mails --to 6 --quiet 1s --refresh 1s --loss none --group postman --commits-are-effects")
 	c.run(0, `mails +5 +0 `, "group offsets postman")
 	c.run(0, "", "group delete postman --yes")
 }

@@ -90,12 +90,18 @@ type Reading struct {
 	Unseen cover.Gaps
 	// KeptFrom is that of Limits, if retention.bytes is to change.
 	KeptFrom map[int32]int64
+	// Quarantined are the records that wait in the topic, if it is a quarantine topic whose
+	// retention gets shorter. QuarantineGaps tells why there may be more.
+	Quarantined    []Waiting
+	QuarantineGaps cover.Gaps
 	// Sent is what the senders' ledgers say, before an unclean election.
 	Sent cover.Reading[Sent]
 	// SharedEffects is true if several groups read the topic, and their effects cannot be told apart.
 	SharedEffects bool
 	// FromStart are the groups that begin a partition without a commit at its start.
 	FromStart []string
+	// SendersEnded is true if the user has said that no sender is merely paused.
+	SendersEnded bool
 }
 
 // patienceMs is how long a partition may be without a leader before a change stops.

@@ -178,6 +178,11 @@ func HasRecords(e *evidence.Evidence, topic string) bool {
 
 // publish waits until the new topic gets everything that the old one gets.
 func (p *Plan) publish(r *Reading) Decision {
+	for _, at := range r.Now.PartitionsOf(p.New) {
+		if !at.HighWatermark.Present() {
+			return unseen(at.Place().String(), "its end is not known")
+		}
+	}
 	switch {
 	case !HasRecords(r.Now, p.New):
 		return is(Waits, "let the senders publish to %s and %s", p.Topic, p.New)
@@ -221,6 +226,9 @@ func (p *Plan) reconciled(s *State, r *Reading) Decision {
 		return is(Waits, "%s; the stop conditions are watched for %ds more", text, (p.WatchMs-(r.NowMs-s.SinceMs))/1000)
 	case p.Kind == Partitions && p.Outbox != "" && p.RefreshMs > 0 && r.NowMs < p.RefreshedAtMs(s):
 		return is(Waits, "%s; the outbox is held for %ds more, until its publisher knows the new partitions", text, (p.RefreshedAtMs(s)-r.NowMs)/1000)
+	case p.Kind == Partitions && !r.SendersEnded && p.RefreshMs > 0 && r.NowMs < p.RefreshedAtMs(s):
+		return is(Waits, "%s; keep the senders paused for %ds more, until they know the new partitions. If all their processes have ended, "+
+			"run the change again with --senders-ended", text, (p.RefreshedAtMs(s)-r.NowMs)/1000)
 	}
 	if p.Kind == DualPublish {
 		text += fmt.Sprintf("; going back to %s would lose %s", p.Topic, words.Of(r.Extra, "event"))

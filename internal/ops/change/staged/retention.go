@@ -39,6 +39,7 @@ func (l Limits) Delete() bool {
 
 // Risk is what a shorter retention may cost one group.
 type Risk struct {
+	// Group is empty for the records that wait in a quarantine topic.
 	Group string `json:"group"`
 	// AtMost bounds the uncommitted records that a broker may delete at once. It deletes whole
 	// segments, so it may be fewer.
@@ -47,6 +48,9 @@ type Risk struct {
 
 // String says it for people.
 func (r Risk) String() string {
+	if r.Group == "" {
+		return fmt.Sprintf("at most %s in quarantine that nobody has handled may be deleted at once", words.Of(r.AtMost, "record"))
+	}
 	return fmt.Sprintf("at most %s that %s has not committed may be deleted at once", words.Of(r.AtMost, "record"), r.Group)
 }
 
@@ -72,8 +76,26 @@ func AtRisk(limits Limits, lines cover.Reading[[]*line.Line]) cover.Reading[[]Ri
 			risks = append(risks, Risk{group, n})
 		}
 	}
+	return cover.Of(worstFirst(risks), gaps...)
+}
+
+func worstFirst(risks []Risk) []Risk {
 	slices.SortFunc(risks, func(a, b Risk) int { return cmp.Or(cmp.Compare(b.AtMost, a.AtMost), cmp.Compare(a.Group, b.Group)) })
-	return cover.Of(risks, gaps...)
+	return risks
+}
+
+// Waiting is a record in a quarantine topic that was neither redriven nor dropped.
+type Waiting struct {
+	Partition     int32
+	Offset, AgeMs int64
+}
+
+// deletes reports whether the limits may let a broker delete a record at once.
+func (l Limits) deletes(w Waiting) bool {
+	keepMs, byAge := l.Of("retention.ms")
+	_, bySize := l.Of("retention.bytes")
+	kept, measured := l.KeptFrom[w.Partition]
+	return byAge && w.AgeMs >= keepMs || bySize && (!measured || w.Offset < kept)
 }
 
 func place(l *line.Line) string { return fmt.Sprintf("%s %s/%d", l.Group, l.Topic, l.Partition) }
@@ -130,9 +152,20 @@ func (p *Plan) Limits(r *Reading) Limits {
 	return l
 }
 
-// Risks returns what the new retention may cost the groups of a plan.
+// Risks returns what the new retention may cost the groups of a plan, and a quarantine.
 func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
-	return AtRisk(p.Limits(r), cover.Of(p.allLines(r.Now), p.groupGaps(r.Now)...))
+	limits := p.Limits(r)
+	risks, gaps := AtRisk(limits, cover.Of(p.allLines(r.Now), p.groupGaps(r.Now)...)).Seen()
+	var quarantine Risk
+	for _, w := range r.Quarantined {
+		if limits.deletes(w) {
+			quarantine.AtMost++
+		}
+	}
+	if quarantine.AtMost > 0 {
+		risks = worstFirst(append(risks, quarantine))
+	}
+	return cover.Of(risks, append(gaps, r.QuarantineGaps...)...)
 }
 
 // expiring checks that a shorter retention deletes no more records than allowed before a

@@ -102,6 +102,15 @@ func TestJudge(t *testing.T) {
 		{"the publisher of the outbox has kept running", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
 			p.Outbox, p.RefreshMs, s.SwitchedAtMs = "sqlite:shop.db", 60_000, 90_000
 		}, Waits, "the outbox is held for 50s more"},
+		{"a sender may only be paused", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
+			p.RefreshMs, s.SwitchedAtMs = 60_000, 90_000
+		}, Waits, "keep the senders paused for 50s more"},
+		{"a paused sender has had its time", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
+			p.RefreshMs, s.SwitchedAtMs = 10_000, 90_000
+		}, Holds, "nothing is missing"},
+		{"all senders have ended", Partitions, Reconcile, func(p *Plan, s *State, r *Reading) {
+			p.RefreshMs, s.SwitchedAtMs, r.SendersEnded = 60_000, 90_000, true
+		}, Holds, "nothing is missing"},
 
 		{"nothing is missing", Partitions, Reconcile, nil, Holds, "nothing is missing"},
 		{"a record is missing", Partitions, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Faults = []string{"LOST 1"} }, Halt, "LOST 1"},

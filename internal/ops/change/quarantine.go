@@ -1,0 +1,52 @@
+package change
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	format "github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
+)
+
+// quarantineSample is how many records at each end of a log tell whether it is a quarantine.
+const quarantineSample = 10
+
+// quarantined returns the records that wait in the topic of a plan, if it is a quarantine topic.
+// No group reads them, so no commit protects them. The gaps tell why there may be more.
+func quarantined(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading) ([]staged.Waiting, cover.Gaps) {
+	if len(p.Groups) > 0 || !p.Limits(r).Delete() {
+		return nil, nil
+	}
+	found := errors.New("a record of a quarantine topic")
+	err := sample(ctx, t, r.Now.PartitionsOf(p.Topic), quarantineSample, func(record *kgo.Record) error {
+		_, _, marks := format.Marked(record.Headers)
+		if _, has, damaged := format.Parse(record.Headers); marks || has || damaged != nil {
+			return found
+		}
+		return nil
+	})
+	switch {
+	case err == nil:
+		return nil, nil
+	case !errors.Is(err, found):
+		return nil, cover.Gaps{cluster.GapOf("whether records wait in "+p.Topic+" as in a quarantine topic", err)}
+	}
+	read, err := quarantine.Read(ctx, t.Cluster, t.Timeout, p.Topic)
+	if err != nil {
+		return nil, cover.Gaps{cluster.GapOf("the records in quarantine", err)}
+	}
+	contents, _ := read.Seen() // what was removed earlier is no matter of this change
+	var waiting []staged.Waiting
+	for _, record := range contents.Records {
+		if !contents.Entry(record).Handled {
+			waiting = append(waiting, staged.Waiting{Partition: record.Partition, Offset: record.Offset, AgeMs: r.NowMs - record.Timestamp.UnixMilli()})
+		}
+	}
+	return waiting, slices.Concat(contents.Unread, contents.Unmarked)
+}
