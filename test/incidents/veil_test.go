@@ -172,3 +172,15 @@ func withoutRights(resp kmsg.Response) {
 		resp.ClusterAuthorizedOperations = 0
 	}
 }
+
+// withLeaderDown describes every partition as if its leader, the only replica in sync, were broker 2.
+func withLeaderDown(resp kmsg.Response) {
+	if described, ok := resp.(*kmsg.DescribeTopicPartitionsResponse); ok {
+		for _, topic := range described.Topics {
+			for i := range topic.Partitions {
+				p := &topic.Partitions[i]
+				p.LeaderID, p.Replicas, p.ISR = -1, []int32{2, 1}, []int32{2}
+			}
+		}
+	}
+}

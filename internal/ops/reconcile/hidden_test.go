@@ -47,18 +47,18 @@ type history struct {
 }
 
 func drawHistory(t *rapid.T, topic string) *history {
-	h := &history{topic: topic}
+	h, written := &history{topic: topic}, time.Now().Add(-time.Hour)
 	fates := append(rapid.SliceOfN(rapid.SampledFrom([]fate{fine, fine, recovered, rejected}), 0, 8).Draw(t, "fates"), fine)
 	if fault := rapid.SampledFrom([]fate{fine, lost, skipped, repeated, refused}).Draw(t, "fault"); fault != fine {
 		h.faulty, fates = true, slices.Insert(fates, rapid.IntRange(0, len(fates)).Draw(t, "at"), fault)
 	}
 	for i, f := range fates {
 		e := ledger.Blank()
-		e.ID, e.Topic, e.AtMs = fmt.Sprint("e", i), topic, time.Now().Add(-time.Hour).UnixMilli()
+		e.ID, e.Topic, e.AtMs = fmt.Sprint("e", i), topic, written.UnixMilli()
 		e.Partition = rapid.Int32Range(0, 1).Draw(t, "partition")
 		e.Offset = h.ends[e.Partition] // the next record takes the offset of a lost one
 		if f != lost && f != rejected {
-			h.records = append(h.records, &kgo.Record{Topic: topic, Partition: e.Partition, Key: []byte(e.ID), Timestamp: time.UnixMilli(e.AtMs)})
+			h.records = append(h.records, &kgo.Record{Topic: topic, Partition: e.Partition, Key: []byte(e.ID), Value: []byte{}, Timestamp: time.UnixMilli(e.AtMs)})
 			h.ends[e.Partition]++
 			h.effects = append(h.effects, slices.Repeat([]ledger.Entry{e}, map[fate]int{fine: 1, recovered: 1, refused: 1, repeated: 2}[f])...)
 		}
@@ -102,7 +102,7 @@ func (h *hider) ledger(entries []ledger.Entry) string {
 		}
 		text = e.AppendTo(text)
 	}
-	if h.hides("the end of the last line", 10) {
+	if len(text) > 0 && h.hides("the end of the last line", 10) {
 		text = text[:len(text)-3]
 	}
 	return string(text)
@@ -208,6 +208,58 @@ func TestWhatIsHiddenNeverChangesTheVerdict(t *testing.T) {
 		want := map[bool]cover.Outcome{false: cover.Pass, true: cover.Fail}[h.faulty]
 		if got := res.Verdict.Outcome(); got != want && (got != cover.Undecided || !hide.any) {
 			t.Fatalf("%s, and the truth is %s\n%+v\n%v", got, want, res.Report, res.Verdict.Gaps())
+		}
+	})
+}
+
+// drawTwin returns the history of a second topic that got the events of h, or all but one.
+func drawTwin(t *rapid.T, h *history) *history {
+	twin, left := &history{topic: h.topic + "-new"}, rapid.IntRange(-len(h.records), len(h.records)-1).Draw(t, "left out")
+	for i, r := range h.records {
+		if i == left {
+			twin.faulty = true
+			continue
+		}
+		partition := rapid.Int32Range(0, 1).Draw(t, "new partition")
+		twin.records = append(twin.records, &kgo.Record{Topic: twin.topic, Partition: partition, Key: r.Key, Timestamp: r.Timestamp})
+		twin.ends[partition]++
+	}
+	return twin
+}
+
+// TestWhatIsHiddenNeverChangesTheVerdictOnACopy does the same for a second topic and for a cache,
+// which may lack one event.
+func TestWhatIsHiddenNeverChangesTheVerdictOnACopy(t *testing.T) {
+	s, topics := newStage(t), 0
+	rapid.Check(t, func(t *rapid.T) {
+		must := func(err error) {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		topics++
+		h, hide := drawHistory(t, fmt.Sprint("orders-", topics)), &hider{t: t}
+		twin := drawTwin(t, h)
+		var cached []ledger.Entry
+		for _, r := range twin.records {
+			e := ledger.Blank()
+			e.ID, e.Topic = string(r.Key), h.topic
+			cached = append(cached, e)
+		}
+		must(s.play(twin, hide))
+		must(s.play(h, hide))
+		o := Options{Client: s.cl, Timeout: time.Minute, Topic: h.topic, ID: func(r *kgo.Record) []byte { return r.Key }}
+		pair, err := Pair(s.ctx, o, twin.topic)
+		must(err)
+		cache, err := s.open(source.LedgerOptions{Client: s.cl, Topic: h.topic}, source.Consumer, hide.ledger(cached))
+		must(err)
+		keys, err := Keys(s.ctx, o, cache)
+		must(err)
+		want := map[bool]cover.Outcome{false: cover.Pass, true: cover.Fail}[twin.faulty]
+		for name, v := range map[string]cover.Verdict{"pair": pair.Verdict, "keys": keys.Verdict} {
+			if got := v.Outcome(); got != want && (got != cover.Undecided || !hide.any && len(cached) > 0) {
+				t.Fatalf("%s: %s, and the truth is %s\n%+v\n%+v\n%v", name, got, want, pair.PairReport, keys.KeysReport, v.Gaps())
+			}
 		}
 	})
 }

@@ -1,0 +1,81 @@
+package incidents
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+)
+
+// judges has a row for each file of internal/cli that can end a command with a verdict. It names
+// the questions by which TestHiddenPartsGiveTheTrueVerdictOrUndecided asks that command.
+var judges = map[string][]string{
+	"change/plan.go":          kindsOfChange(),
+	"change/run.go":           kindsOfChange(),
+	"change/verify.go":        {"change verify"},
+	"cluster/describe.go":     {"cluster describe"},
+	"evidence/diff.go":        {"evidence diff"},
+	"evidence/take.go":        {"evidence take"},
+	"group/list.go":           {"group list"},
+	"group/print.go":          {"group describe"},
+	"lines/conclude.go":       {"lines"},
+	"offsets/offsets.go":      {"offsets"},
+	"offsets/position.go":     {"offsets --save", "offsets --from"},
+	"quarantine/command.go":   {"quarantine list"},
+	"quarantine/selection.go": {"quarantine list"},
+	"reconcile/command.go":    {"reconcile --sent", "reconcile --pair", "reconcile --keys"},
+	"topic/describe.go":       {"topic list"},
+	"txn/abort.go":            {"txn abort"},
+	"txn/list.go":             {"txn list"},
+	"why/command.go":          {"why"},
+}
+
+// judgedElsewhere are the other such files, each with the test that hides parts from it, or with the
+// reason why nothing can be hidden.
+var judgedElsewhere = map[string]string{
+	"bench/consume.go":     "it measures, and gives up on a log that ends early",
+	"consume/run.go":       "it prints records, and gives up on a log that ends early",
+	"drill/command.go":     "it judges a rehearsal with clients of its own: drill_test.go in this package",
+	"exporter/command.go":  "TestAHiddenPartNeverGivesAFalsePass in test/views",
+	"logdump/command.go":   "it reads files, and no cluster",
+	"quarantine/change.go": "gaps_test.go beside it",
+}
+
+func kindsOfChange() (names []string) {
+	for _, kind := range staged.Kinds() {
+		names = append(names, "change "+string(kind))
+	}
+	return names
+}
+
+func mustBeAsked() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(judges))...))))
+}
+
+func TestEveryJudgingCommandHasPartsHiddenFromIt(t *testing.T) {
+	judging := regexp.MustCompile(`\bapp\.(Undecided|Finding|Inconclusive)\(|\ba\.End\(`)
+	commands, found := os.DirFS("../../internal/cli"), map[string]bool{}
+	err := fs.WalkDir(commands, ".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		text, err := fs.ReadFile(commands, path)
+		if found[path] = judging.Match(text); found[path] && judges[path] == nil && judgedElsewhere[path] == "" {
+			t.Errorf("internal/cli/%s gives a verdict: add a question to questions_test.go, and a row to judges", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range slices.Concat(slices.Collect(maps.Keys(judges)), slices.Collect(maps.Keys(judgedElsewhere))) {
+		if !found[path] {
+			t.Errorf("internal/cli/%s gives no verdict: remove its row", path)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package incidents
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+func TestConsumerThatMovedAndThenStuckFailsRecovery(t *testing.T) {
+	onOne(t, func(s *site) {
+		group, topic := s.name("g"), s.topic("t", 1)
+		s.send(topic, ids("a", 100), anHourOld)
+		s.consume(group, topic, 10)
+		s.take("before", group, topic).wants(0)
+		s.consume(group, topic, 10)
+		member := s.client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())
+		s.must(member.PollRecords(s.t.Context(), 1).Err())
+		s.tm("evidence take stuck --topic %s --group %s --stalled-after 2h --behind-after 1s %s", topic, group, effects(group)).wants(0)
+		s.both("evidence diff before stuck").wants(2, "TOO-SLOW 80")
+
+		member.Close()
+		s.consume(group, topic, 80)
+		s.tm("evidence take through --topic %s --group %s --behind-after 1s %s", topic, group, effects(group)).wants(0)
+		s.both("evidence diff before through").wants(0)
+	})
+}
+
+// TestShareGroupIsNamedAsNotSeen runs on Apache Kafka only, because Tidemark has no share groups.
+func TestShareGroupIsNamedAsNotSeen(t *testing.T) {
+	t.Parallel()
+	t.Run("kafka", func(t *testing.T) {
+		onlyInSoak(t)
+		k := testkit.StartKafkaNodes(t, 1, append(settingsOf(1), "share.coordinator.state.topic.replication.factor=1",
+			"share.coordinator.state.topic.min.isr=1", "share.coordinator.state.topic.num.partitions=1")...)
+		s := newSite(t, k.Bootstrap())
+		s.awaitCluster(1)
+		topic, other, cl := s.topic("jobs", 1), s.topic("other", 1), s.client()
+		s.send(topic, ids("a", 5), anHourOld)
+		s.both("lines --once").wants(0)
+		start := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+		start.GroupID = "workers"
+		start.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{}}}}
+		s.await("a share group", func() bool {
+			resp, err := start.RequestWith(t.Context(), cl)
+			return err == nil && kerr.ErrorForCode(resp.ErrorCode) == nil && resp.Topics[0].Partitions[0].ErrorCode == 0
+		})
+		const named = "UNDECIDED.*workers.*share group"
+		s.both("lines --once").wants(3, named)
+		s.both("lines workers --once").wants(3, named)
+		s.both("why workers").wants(3, named)
+		s.both("lines --once --topic %s", topic).wants(3, named)
+		s.both("lines --once --topic %s", other).wants(0)
+		s.tm("evidence take all").wants(3, named)
+		s.tm("change plan retention %s --dir short --set retention.ms=60000 "+fast, topic).wants(0)
+		s.tm("change run short --wait 1ms").wants(3, named)
+	})
+}
