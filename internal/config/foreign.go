@@ -13,7 +13,6 @@ type foreign struct{ name, reason string }
 var ignored = []foreign{
 	{"advertised.host.name", "removed in Kafka 3.0: set advertised.listeners"},
 	{"advertised.port", "removed in Kafka 3.0: set advertised.listeners"},
-	{"allow.everyone.if.no.acl.found", "belongs to an authorizer, and ACLs are not served yet"},
 	{"alter.config.policy.kraft.compatibility.enable", "removed in Kafka 4.0, with ZooKeeper"},
 	{"auto.include.jmx.reporter", "removed in Kafka 4.0"},
 	{"broker.id.generation.enable", "removed in Kafka 4.0: set node.id"},
@@ -80,7 +79,6 @@ var ignored = []foreign{
 	{"share.coordinator.cold.partition.snapshot.interval.ms", "internal: waits for share groups"},
 	{"share.coordinator.state.topic.prune.interval.ms", "internal: waits for share groups"},
 	{"share.fetch.max.fetch.records", "removed in Kafka 4.1"},
-	{"super.users", "belongs to an authorizer, and ACLs are not served yet"},
 	{"unstable.api.versions.enable", "internal: unstable versions are never advertised"},
 	{"unstable.feature.versions.enable", "internal: unstable feature levels are never offered"},
 	{"unstable.metadata.versions.enable", "removed in Kafka 3.8"},

@@ -84,7 +84,7 @@ func TestQuorumOfThisNode(t *testing.T) {
 // plug-ins starts with a warning for each. All typing errors are refused at once.
 func TestUnknownSettings(t *testing.T) {
 	foreign := []string{
-		"zookeeper.connect", "zookeeper.ssl.client.enable", "inter.broker.protocol.version", "log.message.format.version", "super.users",
+		"zookeeper.connect", "zookeeper.ssl.client.enable", "inter.broker.protocol.version", "log.message.format.version",
 		"confluent.license.topic.replication.factor", "confluent.balancer.enable", "my.company.key", "server.max.startup.time.ms",
 	}
 	c, err := load(strings.Join(foreign, "=1\n") + "=1")
@@ -117,8 +117,12 @@ func TestUnknownSettings(t *testing.T) {
 // TestUnsafeSettings: settings that would leave the cluster open, or its groups without
 // offsets, are refused.
 func TestUnsafeSettings(t *testing.T) {
-	_, err := load("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:admin")
-	checkError(t, "authorizer", err, "everybody could do everything")
+	_, err := load("authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:admin")
+	checkError(t, "authorizer", err, "would not be enforced")
+	_, err = load("super.users=User:a,User:b")
+	checkError(t, "super users with commas", err, "semicolons")
+	_, err = load("super.users=admin")
+	checkError(t, "a super user without a type", err, "TYPE:NAME")
 	_, err = load("offsets.topic.replication.factor=3")
 	checkError(t, "offsets topic", err, "write 1, or leave it out")
 	_, err = load("share.coordinator.state.topic.replication.factor=3")

@@ -119,14 +119,6 @@ var gzipLevel = limit{words: "1 to 9, or -1", check: func(v string) error {
 	return nil
 }}
 
-// noAuthorizer refuses an authorizer that would not be enforced.
-var noAuthorizer = limit{words: "empty", check: func(v string) error {
-	if trim(v) != "" {
-		return errors.New("ACLs are not served yet, so everybody could do everything; remove the line if that is what you want")
-	}
-	return nil
-}}
-
 // onlyBuiltIn refuses Java code that guards the cluster in Kafka, and would not run here. harmless are
 // the values that ask for nothing more than Tidemark does.
 func onlyBuiltIn(consequence string, harmless ...string) limit {

@@ -5,6 +5,7 @@ package config
 // Sections has a field for every broker setting that goes to one. Sizes are in bytes and
 // times in milliseconds, unless a name says otherwise.
 type Sections struct {
+	Authorizer     AuthorizerConfig
 	ClassicGroups  ClassicGroupsConfig
 	Cleaner        CleanerConfig
 	ConsumerGroups ConsumerGroupsConfig
@@ -25,6 +26,13 @@ type Sections struct {
 	AdminListener             string   // admin.listener
 	Rack                      *string  // broker.rack
 	ProducerExpirationCheckMs int64    // producer.id.expiration.check.interval.ms
+}
+
+// AuthorizerConfig is the type of ServerConfig.Authorizer.
+type AuthorizerConfig struct {
+	AllowIfNoACL bool       // allow.everyone.if.no.acl.found
+	Enabled      bool       // authorizer.class.name
+	SuperUsers   Principals // super.users
 }
 
 // ClassicGroupsConfig is the type of ServerConfig.ClassicGroups.

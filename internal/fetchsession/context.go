@@ -2,6 +2,7 @@ package fetchsession
 
 import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -10,11 +11,13 @@ const topicIDVersion = 13
 
 // Request is the session part of a Fetch request.
 type Request struct {
-	NowMs      int64
-	Version    int16
-	SessionID  int32
-	Epoch      int32
-	Follower   bool
+	NowMs     int64
+	Version   int16
+	SessionID int32
+	Epoch     int32
+	Follower  bool
+	// Owner is the client's principal. For any other, the session does not exist.
+	Owner      principal.Principal
 	Partitions []Partition
 	Forgotten  []types.TopicIDPartition
 	// TopicName returns the name of a topic id, if it is known. It may be nil.
@@ -36,6 +39,7 @@ type Context struct {
 	session    *session
 	epoch      int32 // of the request
 	partitions []Partition
+	owner      principal.Principal
 	privileged bool
 	useIDs     bool
 }
@@ -49,9 +53,11 @@ type Context struct {
 // If Begin returns an error code, the response is that code with session id 0 and no
 // partitions.
 func (c *Cache) Begin(r Request) (*Context, kerrors.Code) {
-	x := &Context{cache: c, epoch: r.Epoch, partitions: r.Partitions, privileged: r.Follower, useIDs: r.Version >= topicIDVersion}
+	x := &Context{cache: c, epoch: r.Epoch, partitions: r.Partitions, owner: r.Owner, privileged: r.Follower, useIDs: r.Version >= topicIDVersion}
+	s, ok := c.sessions[r.SessionID]
+	ok = ok && s.owner == r.Owner
 	if r.Epoch == initialEpoch || r.Epoch == finalEpoch {
-		if s, ok := c.sessions[r.SessionID]; ok {
+		if ok {
 			c.remove(s)
 		}
 		if r.Epoch == initialEpoch {
@@ -59,7 +65,6 @@ func (c *Cache) Begin(r Request) (*Context, kerrors.Code) {
 		}
 		return x, kerrors.None
 	}
-	s, ok := c.sessions[r.SessionID]
 	switch {
 	case !ok:
 		return nil, kerrors.FetchSessionIDNotFound
@@ -153,6 +158,7 @@ func (x *Context) open(nowMs int64, answers []Answer) int32 {
 	if !ok {
 		return invalidID
 	}
+	s.owner = x.owner
 	asked := make(map[key]int, len(x.partitions))
 	for i := range x.partitions {
 		asked[keyOf(x.partitions[i].TP)] = i

@@ -4,6 +4,7 @@ import (
 	"container/list"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -74,6 +75,7 @@ func (c *cached) mustSend(a *Answer) bool {
 }
 
 type session struct {
+	owner        principal.Principal
 	id           int32
 	privileged   bool // belongs to a follower
 	usesTopicIDs bool

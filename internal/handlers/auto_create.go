@@ -8,9 +8,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/network"
+	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
 // autoCreateWait limits how long Metadata waits for a topic that it causes to be created.
@@ -28,34 +33,50 @@ type topicCreations struct {
 }
 
 // createMissing creates the missing topics of a Metadata request, if both the request and
-// the broker's settings allow it, and waits for them for up to autoCreateWait.
-func (b *Broker) createMissing(ctx context.Context, version int16, req *kmsg.MetadataRequest) {
-	if !b.d.Config.Requests.AutoCreateTopics || version >= 4 && !req.AllowAutoTopicCreation {
-		return
+// the broker's settings allow it, and waits for them for up to autoCreateWait. It returns those
+// that the client may describe, but not create.
+func (b *Broker) createMissing(ctx context.Context, r *network.Request, req *kmsg.MetadataRequest) (forbidden map[string]bool) {
+	if !b.d.Config.Requests.AutoCreateTopics || r.Header.Version >= 4 && !req.AllowAutoTopicCreation {
+		return nil
 	}
-	im := b.d.Image()
+	im, who := b.d.Image(), b.door.caller(r)
 	var missing []string
 	for _, t := range req.Topics {
-		if t.Topic == nil || !types.ValidTopicName(*t.Topic) || *t.Topic == types.ClusterMetadataTopic {
+		if t.Topic == nil || t.TopicID != [16]byte{} {
 			continue
 		}
-		if _, ok := im.Topics.ByName(*t.Topic); !ok {
-			missing = append(missing, *t.Topic)
+		topic := acl.Topic.Named(*t.Topic)
+		switch _, exists := im.Topics.ByName(topic.Name); {
+		case exists || !who.sees(acl.Describe, topic):
+		case !who.mayEverywhere(acl.Create) && !who.may(acl.Create, topic):
+			if forbidden == nil {
+				forbidden = map[string]bool{}
+			}
+			forbidden[topic.Name] = true
+		case types.ValidTopicName(topic.Name) && topic.Name != types.ClusterMetadataTopic:
+			missing = append(missing, topic.Name)
 		}
 	}
-	b.ensureTopics(ctx, missing, autoCreateWait)
+	b.ensureTopics(ctx, requester{r.Identity, r.Header.ClientID}, missing, autoCreateWait)
+	return forbidden
+}
+
+// requester is the client in whose name a topic is created. Internal topics need none.
+type requester struct {
+	identity *principal.Identity
+	clientID string
 }
 
 // ensureTopics creates topics and waits until this broker's metadata contains them, for up
 // to wait.
-func (b *Broker) ensureTopics(ctx context.Context, names []string, wait time.Duration) {
+func (b *Broker) ensureTopics(ctx context.Context, by requester, names []string, wait time.Duration) {
 	if len(names) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for _, name := range names {
-		done := b.startCreation(name)
+		done := b.startCreation(by, name)
 		if done == nil {
 			return
 		}
@@ -69,7 +90,7 @@ func (b *Broker) ensureTopics(ctx context.Context, names []string, wait time.Dur
 
 // startCreation starts creating a topic, unless an attempt is running. It returns a channel
 // that is closed when the attempt ends, or nil if there are too many attempts.
-func (b *Broker) startCreation(name string) <-chan struct{} {
+func (b *Broker) startCreation(by requester, name string) <-chan struct{} {
 	b.topics.mu.Lock()
 	defer b.topics.mu.Unlock()
 	if done, ok := b.topics.inFlight[name]; ok {
@@ -87,20 +108,20 @@ func (b *Broker) startCreation(name string) <-chan struct{} {
 			b.topics.mu.Unlock()
 			close(done)
 		}()
-		b.createTopic(name)
+		b.createTopic(by, name)
 	}()
 	return done
 }
 
 // createTopic sends a CreateTopics request to the controller and waits until this broker's
 // metadata contains the topic.
-func (b *Broker) createTopic(name string) {
+func (b *Broker) createTopic(by requester, name string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 10_000
 	req.Topics = append(req.Topics, b.newTopic(name))
-	resp, err := b.d.Controller.Send(ctx, req)
+	resp, err := b.sendCreation(ctx, by, req)
 	if err != nil {
 		b.d.Logger.Warn("a topic could not be created on demand", "topic", name, "error", err)
 		return
@@ -114,6 +135,15 @@ func (b *Broker) createTopic(name string) {
 	}
 	// An error means that ctx has ended. The client then looks for the topic again.
 	_ = b.d.AwaitImage(ctx, func(im *image.Image) bool { _, ok := im.Topics.ByName(name); return ok })
+}
+
+// sendCreation asks for an internal topic in the broker's name, and for any other in the client's.
+func (b *Broker) sendCreation(ctx context.Context, by requester, req *kmsg.CreateTopicsRequest) (kmsg.Response, error) {
+	if types.IsInternalTopic(req.Topics[0].Topic) {
+		return b.d.Controller.Send(ctx, req)
+	}
+	api, _ := apis.ByKey(req.Key())
+	return b.sendFor(ctx, by.identity, wire.RequestHeader{Key: api.Key, Version: api.Max, ClientID: by.clientID}, req)
 }
 
 // newTopic describes a topic that is created on demand. Internal topics get their own settings

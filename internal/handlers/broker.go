@@ -42,6 +42,7 @@ type BrokerDeps struct {
 	Groups       Groups
 	Transactions *txnservice.Service
 	Quotas       *Quotas
+	Authorizer   *Authorizer
 	NowMs        func() int64
 	// AwaitImage waits until ready returns true for Image. ready must return quickly.
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
@@ -67,7 +68,7 @@ func NewBroker(d BrokerDeps) *Broker {
 		door:   newDoor(apis.Broker, d.Image, func(r *route) handler[*Broker] { return r.broker }),
 		topics: topicCreations{inFlight: map[string]chan struct{}{}},
 	}
-	b.door.quotas = d.Quotas
+	b.door.quotas, b.door.auth = d.Quotas, d.Authorizer
 	return b
 }
 

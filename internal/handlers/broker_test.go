@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
+	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/replica"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -56,7 +57,7 @@ func testBroker(t *testing.T) *Broker {
 
 // inVersion returns a request for handlers that return their answer.
 func inVersion(v int16) *network.Request {
-	return &network.Request{Header: wire.RequestHeader{Version: v}, Conn: &network.Conn{}}
+	return &network.Request{Header: wire.RequestHeader{Version: v}, Conn: &network.Conn{}, Identity: &principal.Identity{Principal: principal.Anonymous}}
 }
 
 // wantCodes compares the error codes of the topics, partitions or resources of a response.

@@ -44,7 +44,7 @@ func (b *Broker) describeCluster(_ context.Context, r *network.Request, req *kms
 		}
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = b.door.caller(r).clusterOperations()
 	}
 	return resp
 }

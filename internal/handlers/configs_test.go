@@ -28,7 +28,7 @@ func TestDescribeConfigsChecksTheResource(t *testing.T) {
 
 // strictController refuses every change of configs, with a code that no broker gives.
 type strictController struct {
-	Forwarder
+	oldController
 	resources int // how many it has seen
 }
 

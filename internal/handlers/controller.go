@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
@@ -30,8 +31,11 @@ type ControllerDeps struct {
 	ClusterID string
 	Config    *config.ServerConfig
 	Image     func() *image.Image
-	Shell     *quorumcontroller.Shell
-	Quorum    *quorum.Node
+	// AwaitImage waits until ready returns true for Image. ready must return quickly.
+	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
+	Authorizer *Authorizer
+	Shell      *quorumcontroller.Shell
+	Quorum     *quorum.Node
 	// KRaftVersion is the quorum's kraft.version: 1 when its voters have
 	// directory ids (KIP-853).
 	KRaftVersion func() int16
@@ -54,6 +58,7 @@ func NewController(d ControllerDeps) *Controller {
 		d.Heard = func(int32, <-chan struct{}) {}
 	}
 	c := &Controller{d: d, door: newDoor(apis.Controller, d.Image, func(r *route) handler[*Controller] { return r.controller })}
+	c.door.auth = d.Authorizer
 	c.door.open[wire.KeyRaft] = &entry[*Controller]{ // not in routes, which has Kafka's APIs
 		route{needs: clusterAction, decode: decodeRaft}, apis.API{Key: wire.KeyRaft}, on((*Controller).raft),
 	}
@@ -89,11 +94,15 @@ func (c *Controller) apiVersions(_ context.Context, r *network.Request, req *kms
 	return apiVersions(r, req, c.door.advertised, featureLevels(c.d.Image(), c.d.KRaftVersion()))
 }
 
-func (c *Controller) createTopics(ctx context.Context, _ *network.Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
-	d := c.describer()
+func (c *Controller) createTopics(ctx context.Context, r *network.Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
+	d, describable := c.describer(), map[string]bool{}
+	for _, t := range req.Topics {
+		describable[t.Topic] = c.door.caller(r).sees(acl.DescribeConfigs, acl.Topic.Named(t.Topic))
+	}
 	return submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreateTopicsResponse] {
 		return core.CreateTopics(controller.CreateTopicsInput{
 			Req: req, NewID: newID, Random: randomSeed(),
+			Describable: func(topic string) bool { return describable[topic] },
 			DescribeConfigs: func(_ string, overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
 				return d.createdConfigs(overrides)
 			},
@@ -164,7 +173,7 @@ func (c *Controller) describeCluster(_ context.Context, r *network.Request, req 
 		}
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = c.door.caller(r).clusterOperations()
 	}
 	return resp
 }

@@ -35,8 +35,11 @@ func renderDocs() string {
 Every API of Apache Kafka 4.3: the versions it has there, and where this release serves it, at exactly those versions. "-" is a listener on which Kafka
 does not have the API either. Generated from ` + "`internal/handlers`" + `.
 
-| key | API | versions | flexible from | broker listener | controller listener | if not served |
-|---|---|---|---|---|---|---|
+The permission counts where [ACLs](#permissions) are enforced. C is the cluster, T a topic, G the group and X the
+transactional id.
+
+| key | API | versions | flexible from | broker listener | controller listener | permission | if not served |
+|---|---|---|---|---|---|---|---|
 `)
 	for _, r := range routes {
 		a, _ := apis.ByKey(int16(r.key))
@@ -51,19 +54,56 @@ does not have the API either. Generated from ` + "`internal/handlers`" + `.
 		if a.AdvertisedMin != a.Min {
 			versions += fmt.Sprintf(" (advertised from %d)", a.AdvertisedMin)
 		}
-		fmt.Fprintf(&w, "| %d | %s | %s | %s | %s | %s | %s |\n", a.Key, a.Name, versions, flexible, mark(r.broker != nil, a.Broker), mark(r.controller != nil, a.Controller), r.unserved)
+		fmt.Fprintf(&w, "| %d | %s | %s | %s | %s | %s | %s | %s |\n", a.Key, a.Name, versions, flexible, mark(r.broker != nil, a.Broker), mark(r.controller != nil, a.Controller), permissionOf(r), r.unserved)
 	}
 	w.WriteString(`
 Some are served in part:
 
-- There is no authorizer, so DescribeAcls, CreateAcls and DeleteAcls answer SECURITY_DISABLED, as Kafka does without one.
 - AlterReplicaLogDirs succeeds for the directory that a replica is in. It moves none, and answers
   INVALID_REPLICA_ASSIGNMENT for another directory of the broker.
 - AlterClientQuotas takes addresses, but no host names.
 - The requests that change settings refuse [replication throttles](configuration.md#what-is-refused).
-`)
+` + permissionNotes)
 	return w.String()
 }
+
+func permissionOf(r route) string {
+	if r.controllerNeeds.words != "" {
+		return r.needs.words + ". On a controller: " + r.controllerNeeds.words
+	}
+	return r.needs.words
+}
+
+const permissionNotes = `
+## Permissions
+
+ACLs are enforced when authorizer.class.name is set. Without it, DescribeAcls, CreateAcls and DeleteAcls answer
+SECURITY_DISABLED, as in Kafka.
+
+- Read, Write, Delete and Alter include Describe, and AlterConfigs includes DescribeConfigs. A DENY includes nothing.
+- Permission is checked before existence, so a forbidden name gets the same answer whether it exists or not. Lists
+  leave out what is forbidden, and a forbidden topic id never returns a name.
+- A broker checks a request before it forwards it in an Envelope. The controller checks it again, with the client's
+  principal and address. Topics are created on demand in the client's name too, and internal ones in the broker's.
+- Each Fetch is checked for all partitions of its session. A session belongs to one principal.
+- A regular expression of a KIP-848 group matches the topics that one of the members with an expression may describe.
+  It is matched again within about ten seconds of a change of ACLs. Give all members of a group the same rights.
+- A replica's Fetch, and AddPartitionsToTxn from version 4 on, are taken only on inter.broker.listener.name.
+- Until a node has loaded the ACLs, it serves only super.users, and closes the connections of others. So the nodes'
+  own principals belong in super.users.
+
+Our own [tagged fields](formats/wire.md) need this:
+
+| field | permission |
+|---|---|
+| readers of a partition, in ListOffsets | Read T or Describe C; otherwise the field is left out |
+| age of a commit, in OffsetFetch; ended epoch, in DescribeTransactions | that of the API |
+| serial and leader epoch, in WriteTxnMarkers | ClusterAction C, on the listener of brokers; otherwise they are ignored |
+| all others, and raft's messages | ClusterAction C, like the APIs that carry them |
+
+One request may create or remove 10,000 ACLs, and a cluster may have a million. The changes of a request come into
+force together, and the broker answers when they are in force on it.
+`
 
 func mark(served, exists bool) string {
 	switch {

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,19 +14,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
-// clusterOperation is an operation on the whole cluster that needs permission
-// (AclOperation in Apache Kafka 4.3).
-type clusterOperation int8
-
-const (
-	noOperation     clusterOperation = 0
-	alterCluster    clusterOperation = 7
-	describeCluster clusterOperation = 8
-	clusterAction   clusterOperation = 9 // what brokers ask of the controller
-	describeConfigs clusterOperation = 10
-	alterConfigs    clusterOperation = 11
-)
-
 // door receives all requests of one kind of listener and passes them to their handlers,
 // which are methods of H.
 type door[H any] struct {
@@ -33,10 +21,9 @@ type door[H any] struct {
 	// advertised lists the APIs for ApiVersions. That handler cannot compute the list from
 	// routes, because routes refers to the handler, and Go does not allow such a cycle.
 	advertised []apis.API
-	// authorize reports whether the client of a connection may do an operation.
-	authorize func(*network.Conn, clusterOperation) bool
-	quotas    *Quotas // nil on the controller listener, where only brokers are clients
-	image     func() *image.Image
+	auth       *Authorizer
+	quotas     *Quotas // nil on the controller listener, where only brokers are clients
+	image      func() *image.Image
 }
 
 // entry is a route as one kind of listener serves it.
@@ -46,16 +33,16 @@ type entry[H any] struct {
 	handle handler[H]
 }
 
-// newDoor returns a door for the APIs for which handlerOf returns a handler. There is no
-// authorizer yet, so every client may do everything.
+// newDoor returns a door for the APIs for which handlerOf returns a handler.
 func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func(*route) handler[H]) door[H] {
-	d := door[H]{
-		open: map[int16]*entry[H]{}, advertised: Advertised(l), image: current,
-		authorize: func(*network.Conn, clusterOperation) bool { return true },
-	}
+	d := door[H]{open: map[int16]*entry[H]{}, advertised: Advertised(l), image: current}
 	for _, r := range routes {
 		if h := handlerOf(&r); h != nil {
 			api, _ := apis.ByKey(int16(r.key))
+			if r.needs = r.needsOn(l); r.needs.words == "" {
+				panic("handlers: the route of " + api.Name + " does not say which permission it needs")
+			}
+			r.changes = r.changes && (l == apis.Controller || r.controller == nil) // otherwise the controller tells
 			d.open[api.Key] = &entry[H]{r, api, h}
 		}
 	}
@@ -69,10 +56,19 @@ func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func
 // If the API or version is not served, or the body cannot be decoded, serve closes the
 // connection, as Kafka does: there is no response that every client would understand.
 func (d *door[H]) serve(ctx context.Context, h H, r *network.Request) {
+	e, req, err := d.decode(r)
+	if err != nil {
+		r.Close(err)
+	} else if resp := d.answer(ctx, h, e, r, req); resp != nil {
+		d.respond(r, resp)
+	}
+}
+
+// decode finds the route of a request, and decodes its body within the limits.
+func (d *door[H]) decode(r *network.Request) (*entry[H], any, error) {
 	e := d.open[r.Header.Key]
 	if e == nil || !e.anyVersion && !e.api.Supports(r.Header.Version) {
-		r.Close(fmt.Errorf("%w: %s version %d on this listener", wire.ErrUnsupportedVersion, kmsg.NameForKey(r.Header.Key), r.Header.Version))
-		return
+		return nil, nil, fmt.Errorf("%w: %s version %d on this listener", wire.ErrUnsupportedVersion, kmsg.NameForKey(r.Header.Key), r.Header.Version)
 	}
 	decode := e.decode
 	if decode == nil {
@@ -80,20 +76,36 @@ func (d *door[H]) serve(ctx context.Context, h H, r *network.Request) {
 	}
 	req, err := decode(r)
 	if err != nil {
-		r.Close(err)
-		return
+		return nil, nil, err
 	}
 	if err := checkLimits(req, d.image); err != nil {
-		r.Close(fmt.Errorf("%w: %s %w", wire.ErrTooMany, kmsg.NameForKey(r.Header.Key), err))
-		return
+		return nil, nil, fmt.Errorf("%w: %s %w", wire.ErrTooMany, kmsg.NameForKey(r.Header.Key), err)
 	}
-	if e.needs != noOperation && !d.authorize(r.Conn, e.needs) {
-		d.respond(r, d.refuse(req.(kmsg.Request), kerrors.ClusterAuthorizationFailed))
-		return
+	return e, req, nil
+}
+
+// errLoading closes the connection of a client that is denied before the ACLs are loaded. It then tries
+// again, whereas it would take an error code for final.
+var errLoading = errors.New("until the ACLs are loaded, only super.users are served; the principals of all nodes belong there")
+
+// answer checks the client's permission, and calls the handler with as much of the request as is allowed.
+// It returns nil if the request is answered elsewhere.
+func (d *door[H]) answer(ctx context.Context, h H, e *entry[H], r *network.Request, req any) (resp kmsg.Response) {
+	who, loading := d.caller(r), d.auth.loading()
+	switch denial := e.needs.denial(who, req); {
+	case denial != kerrors.None && loading:
+		r.Close(fmt.Errorf("%s: %w", r.Identity.Principal, errLoading))
+	case denial != kerrors.None:
+		resp = d.refuse(req.(kmsg.Request), denial)
+	case e.needs.screen != nil && d.auth.Enforces():
+		resp = e.needs.screen(who, req.(kmsg.Request), func(allowed kmsg.Request) kmsg.Response { return e.handle(h, ctx, r, allowed) })
+	default:
+		resp = e.handle(h, ctx, r, req)
 	}
-	if resp := e.handle(h, ctx, r, req); resp != nil {
-		d.respond(r, resp)
+	if e.changes && resp != nil && !notController(resp) {
+		d.auth.changed(r, req.(kmsg.Request), resp)
 	}
+	return resp
 }
 
 func decodeRequest(r *network.Request) (any, error) { return wire.DecodeRequest(r.Header, r.Body) }

@@ -33,9 +33,7 @@ func dial(t *testing.T, h network.Handler) *testkit.RawConn {
 // TestClientWithoutTheRight: a request is refused before its handler sees it. There is no
 // quorum behind this controller, so a handler that ran would panic.
 func TestClientWithoutTheRight(t *testing.T) {
-	c := NewController(ControllerDeps{})
-	c.door.authorize = func(*network.Conn, clusterOperation) bool { return false }
-	conn := dial(t, c)
+	conn := dial(t, NewController(ControllerDeps{Authorizer: enforcing(t)}))
 	if got := testkit.Do(conn, kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewPtrDescribeQuorumResponse()).ErrorCode; got != int16(kerrors.ClusterAuthorizationFailed) {
 		t.Errorf("DescribeQuorum answers %v", kerrors.Code(got))
 	}

@@ -2,9 +2,11 @@ package handlers
 
 import (
 	"context"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
@@ -46,8 +48,8 @@ type fetchCall struct {
 func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchRequest) {
 	im := b.d.Image()
 	in := b.fetchInput(r, req)
-	follower := in.ReplicaID >= 0 && r.Conn.Listener() == b.d.Config.InterBrokerListener
-	session, c := b.beginFetch(im, r.Header.Version, req, follower)
+	follower := in.ReplicaID >= 0 && b.fromNode(r, Required)
+	session, c := b.beginFetch(im, r, req, follower)
 	if c != kerrors.None {
 		respondFetch(r, &wire.FetchResponse{ErrorCode: int16(c)})
 		return
@@ -60,6 +62,9 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 		}
 		in.Partitions = append(in.Partitions, fp)
 	}
+	if in.ReplicaID < 0 && b.door.auth.Enforces() {
+		denyUnreadable(b.door.caller(r), in.Partitions)
+	}
 	keptBytes := waitingFetchBytes + len(in.RackID) + waitingPartitionBytes*len(in.Partitions)
 	if others := r.Conn.KeptBytes(); others > 0 && others+keptBytes > maxWaitingBytes {
 		in.MaxWaitMs = 0
@@ -68,6 +73,39 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 		r.Keep(keptBytes)
 		r.AbandonWithConn(wait)
 	}
+}
+
+// fromNode reports whether a request counts as that of another broker.
+func (b *Broker) fromNode(r *network.Request, why Purpose) bool {
+	return r.Conn.Listener() == b.d.Config.InterBrokerListener && b.door.caller(r).ask(why, acl.ClusterAction, acl.TheCluster)
+}
+
+// verdictMaps holds empty maps for denyUnreadable.
+var verdictMaps = sync.Pool{New: func() any { return map[string]bool{} }}
+
+// denyUnreadable refuses the partitions of topics that the client may not read. They are those of its whole
+// session, so a permission ends with the next request. It asks once for each topic, although a session
+// mixes their partitions.
+func denyUnreadable(who caller, parts []replica.FetchPartition) {
+	verdicts := verdictMaps.Get().(map[string]bool)
+	for i := range parts {
+		p := &parts[i]
+		if p.Code == kerrors.UnknownTopicID {
+			continue
+		}
+		allowed, asked := verdicts[p.TP.Topic]
+		if !asked {
+			allowed = who.may(acl.Read, acl.Topic.Named(p.TP.Topic))
+			verdicts[p.TP.Topic] = allowed
+		}
+		if !allowed {
+			p.Code = kerrors.TopicAuthorizationFailed
+		}
+	}
+	for i := 0; len(verdicts) > 0; i++ { // clear would take as long as for the largest session so far
+		delete(verdicts, parts[i].TP.Topic)
+	}
+	verdictMaps.Put(verdicts)
 }
 
 // fetchInput returns what the request asks for, within the broker's limits and without its
@@ -96,7 +134,8 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 // beginFetch starts the request in its fetch session, which returns the partitions to read.
 // From version 13 on, requests name topics by id. An unknown id stays in the session,
 // because the topic may be known when the next request comes.
-func (b *Broker) beginFetch(im *image.Image, version int16, req *kmsg.FetchRequest, follower bool) (*fetchsession.Context, kerrors.Code) {
+func (b *Broker) beginFetch(im *image.Image, r *network.Request, req *kmsg.FetchRequest, follower bool) (*fetchsession.Context, kerrors.Code) {
+	version := r.Header.Version
 	name := func(id types.UUID) (string, bool) {
 		if t, ok := im.Topics.ByID(id); ok {
 			return t.Name, true
@@ -105,7 +144,7 @@ func (b *Broker) beginFetch(im *image.Image, version int16, req *kmsg.FetchReque
 	}
 	in := fetchsession.Request{
 		NowMs: b.d.NowMs(), Version: version, SessionID: req.SessionID, Epoch: req.SessionEpoch,
-		Follower: follower, TopicName: name,
+		Follower: follower, Owner: r.Identity.Principal, TopicName: name,
 	}
 	if version < 7 { // these versions have no sessions
 		in.SessionID, in.Epoch = 0, -1
@@ -191,7 +230,7 @@ func (c *fetchCall) answer(results []replica.FetchResult) {
 			c.b.d.Topics.Topic(results[i].TP.Topic).Fetched(n)
 			sizeBytes += n
 		}
-		if unknownTopic(&results[i]) {
+		if neverRead(&results[i]) {
 			unknown = append(unknown, &results[i])
 			continue
 		}
@@ -210,9 +249,10 @@ func (c *fetchCall) answer(results []replica.FetchResult) {
 	respondFetch(c.r, resp)
 }
 
-func unknownTopic(res *replica.FetchResult) bool {
+// neverRead reports whether a partition was refused because of its topic.
+func neverRead(res *replica.FetchResult) bool {
 	c := kerrors.Code(res.ErrorCode)
-	return c == kerrors.UnknownTopicOrPartition || c == kerrors.UnknownTopicID
+	return c == kerrors.UnknownTopicOrPartition || c == kerrors.UnknownTopicID || c == kerrors.TopicAuthorizationFailed
 }
 
 // add appends a partition to the response. Neighbours of the same topic share one entry.

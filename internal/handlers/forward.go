@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -24,12 +25,14 @@ func (b *Broker) forwarded(ctx context.Context, r *network.Request, req any) kms
 func (b *Broker) forward(ctx context.Context, r *network.Request, req kmsg.Request) kmsg.Response {
 	ctx, cancel := patience(ctx, req, time.Duration(b.d.Config.Requests.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	req.SetVersion(r.Header.Version)
 	before := b.d.Image()
-	resp, err := b.d.Controller.Forward(ctx, req)
+	resp, err := b.sendFor(ctx, r.Identity, r.Header, req)
 	if err != nil {
 		b.d.Logger.Warn("the active controller did not answer a forwarded request",
 			"api", kmsg.NameForKey(r.Header.Key), "client", r.Header.ClientID, "error", err)
+		if c := kerrors.CodeOf(err); c == kerrors.UnsupportedVersion || errors.Is(err, errEnvelope) {
+			return b.door.refuse(req, c) // asking again would not help
+		}
 		return b.door.refuse(req, kerrors.RequestTimedOut)
 	}
 	b.settle(ctx, before, req, resp)
@@ -82,6 +85,8 @@ func (b *Broker) settle(ctx context.Context, before *image.Image, req kmsg.Reque
 				b.settled(ctx, func(im *image.Image) bool { _, ok := im.Topics.ByID(old.ID); return !ok })
 			}
 		}
+	case *kmsg.CreateACLsResponse, *kmsg.DeleteACLsResponse:
+		awaitACLs(ctx, b.d.AwaitImage, req, resp)
 	default:
 		b.settleSettings(ctx, req, resp)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -54,7 +54,7 @@ func TestCreatePartitionsIsAnsweredWhenItShows(t *testing.T) {
 // silentController never answers.
 type silentController struct{ Forwarder }
 
-func (silentController) Forward(ctx context.Context, _ kmsg.Request) (kmsg.Response, error) {
+func (silentController) Send(ctx context.Context, _ kmsg.Request) (kmsg.Response, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
@@ -73,10 +73,10 @@ func TestTimeoutOfTheRequest(t *testing.T) {
 		}
 		for name, answer := range map[string]func(context.Context, kmsg.Request) kmsg.Response{
 			"broker": func(ctx context.Context, req kmsg.Request) kmsg.Response {
-				return b.forward(ctx, &network.Request{}, req)
+				return b.forward(ctx, inVersion(0), req)
 			},
 			"controller": func(ctx context.Context, req kmsg.Request) kmsg.Response {
-				return c.door.open[api.Key].handle(c, ctx, &network.Request{}, req)
+				return c.door.open[api.Key].handle(c, ctx, inVersion(0), req)
 			},
 		} {
 			for asks, want := range map[int32]time.Duration{3000: 3 * time.Second, 1e9: 30 * time.Second, 0: 30 * time.Second} {
@@ -99,4 +99,11 @@ func TestTimeoutOfTheRequest(t *testing.T) {
 	if tried < 3*2*5 {
 		t.Errorf("only %d requests were tried", tried)
 	}
+}
+
+// oldController does not serve Envelope, like that of release 0.2.0.
+type oldController struct{ Forwarder }
+
+func (oldController) Send(context.Context, kmsg.Request) (kmsg.Response, error) {
+	return nil, kerrors.UnsupportedVersion
 }

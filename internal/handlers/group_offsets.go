@@ -1,10 +1,14 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
@@ -16,13 +20,14 @@ import (
 // Version notes: v2 to v4 have a retention time; v9 allows members of KIP-848; v10 has topic
 // ids.
 func (b *Broker) offsetCommit(ctx context.Context, r *network.Request, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
-	return b.commitKnown(req, r.Header.Version >= 10, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+	return b.commitKnown(r, req, r.Header.Version >= 10, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 		return b.d.Groups.Commit(ctx, known)
 	})
 }
 
-// commitKnown refuses the offsets of partitions that do not exist, and passes the others to commit.
-func (b *Broker) commitKnown(req *kmsg.OffsetCommitRequest, byID bool, commit func(*kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse) *kmsg.OffsetCommitResponse {
+// commitKnown refuses the offsets of partitions that the client may not read or that do not exist, and
+// passes the others to commit.
+func (b *Broker) commitKnown(r *network.Request, req *kmsg.OffsetCommitRequest, byID bool, commit func(*kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse) *kmsg.OffsetCommitResponse {
 	im := b.d.Image()
 	resp, topics := kmsg.NewPtrOffsetCommitResponse(), byTopic[kmsg.OffsetCommitResponseTopic]{}
 	add := func(name string, id types.UUID, partition int32, c int16) {
@@ -39,7 +44,7 @@ func (b *Broker) commitKnown(req *kmsg.OffsetCommitRequest, byID bool, commit fu
 	known := *req
 	known.Topics = nil
 	for _, t := range req.Topics {
-		topic, err := resolveTopic(im, byID, t.Topic, t.TopicID)
+		topic, err := b.door.caller(r).resolveTopic(acl.Read, im, byID, t.Topic, t.TopicID)
 		kept := kmsg.NewOffsetCommitRequestTopic()
 		for _, p := range t.Partitions {
 			switch {
@@ -81,47 +86,60 @@ func (b *Broker) offsetFetch(ctx context.Context, r *network.Request, req *kmsg.
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if r.Header.Version >= 8 {
 		for i := range req.Groups {
-			resp.Groups = append(resp.Groups, b.fetchOffsets(ctx, r.Header.Version, &req.Groups[i], req.RequireStable))
+			resp.Groups = append(resp.Groups, b.fetchOffsets(ctx, r, &req.Groups[i], req.RequireStable))
 		}
 		return resp
 	}
-	g := b.fetchOffsets(ctx, r.Header.Version, groupOfOldFetch(r.Header.Version, req), req.RequireStable)
+	g := b.fetchOffsets(ctx, r, groupOfOldFetch(r.Header.Version, req), req.RequireStable)
 	fillOldFetch(resp, r.Header.Version, req, g)
 	return resp
 }
 
-// fetchOffsets returns the offsets of one group. From version 10 on, it translates between
-// topic ids and the names that the coordinator uses.
-func (b *Broker) fetchOffsets(ctx context.Context, version int16, g *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
-	im := b.d.Image()
-	if version < 10 {
-		return b.d.Groups.Fetch(ctx, g, requireStable)
+// fetchOffsets returns the offsets of one group, for the topics that the client may describe. From
+// version 10 on, it translates between topic ids and the names that the coordinator uses.
+func (b *Broker) fetchOffsets(ctx context.Context, r *network.Request, g *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
+	im, who, byID := b.d.Image(), b.door.caller(r), r.Header.Version >= 10
+	if c := who.denial(acl.Describe, acl.Group.Named(g.Group)); c != kerrors.None {
+		return kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: int16(c)}
 	}
 	known := *g
-	var unknown []kmsg.OffsetFetchResponseGroupTopic
+	var refused []kmsg.OffsetFetchResponseGroupTopic
 	if g.Topics != nil {
 		known.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
 	}
 	for _, t := range g.Topics {
-		topic, ok := im.Topics.ByID(t.TopicID)
-		if ok {
+		topic, err := who.resolveTopic(acl.Describe, im, byID, t.Topic, t.TopicID)
+		if err == nil {
 			t.Topic = topic.Name
-			known.Topics = append(known.Topics, t)
+		} else if !errors.Is(err, kerrors.UnknownTopicOrPartition) { // an unknown name merely has no offsets
+			refused = append(refused, refusedOffsets(&t, code(err)))
 			continue
 		}
-		out := kmsg.NewOffsetFetchResponseGroupTopic()
-		out.TopicID = t.TopicID
-		for _, p := range t.Partitions {
-			op := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-			op.Partition, op.Offset, op.LeaderEpoch, op.Metadata = p, -1, -1, ptr("")
-			op.ErrorCode = int16(kerrors.UnknownTopicID)
-			out.Partitions = append(out.Partitions, op)
-		}
-		unknown = append(unknown, out)
+		known.Topics = append(known.Topics, t)
 	}
 	resp := b.d.Groups.Fetch(ctx, &known, requireStable)
-	resp.Topics = append(withTopicIDs(im, resp.Topics), unknown...)
+	if g.Topics == nil {
+		resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+			return !who.sees(acl.Describe, acl.Topic.Named(t.Topic))
+		})
+	}
+	if byID {
+		resp.Topics = withTopicIDs(im, resp.Topics)
+	}
+	if resp.ErrorCode == 0 {
+		resp.Topics = append(resp.Topics, refused...)
+	}
 	return resp
+}
+
+func refusedOffsets(t *kmsg.OffsetFetchRequestGroupTopic, errorCode int16) kmsg.OffsetFetchResponseGroupTopic {
+	out := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
+	for _, p := range t.Partitions {
+		out.Partitions = append(out.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
+			Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: ptr(""), ErrorCode: errorCode,
+		})
+	}
+	return out
 }
 
 // withTopicIDs sets the topic ids of a response. It removes topics that no longer exist,
@@ -182,9 +200,9 @@ func fillOldFetch(resp *kmsg.OffsetFetchResponse, version int16, req *kmsg.Offse
 	}
 }
 
-// offsetDelete answers OffsetDelete (47), version 0. It refuses partitions that do not
-// exist; the coordinator refuses those of topics that a member is subscribed to.
-func (b *Broker) offsetDelete(ctx context.Context, _ *network.Request, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
+// offsetDelete answers OffsetDelete (47), version 0. It refuses partitions that the client may not read or
+// that do not exist; the coordinator refuses those of topics that a member is subscribed to.
+func (b *Broker) offsetDelete(ctx context.Context, r *network.Request, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	if req.Group == "" {
 		resp := kmsg.NewPtrOffsetDeleteResponse()
 		resp.ErrorCode = int16(kerrors.InvalidGroupID)
@@ -195,16 +213,16 @@ func (b *Broker) offsetDelete(ctx context.Context, _ *network.Request, req *kmsg
 	known.Topics = nil
 	var unknown []kmsg.OffsetDeleteResponseTopic
 	for _, t := range req.Topics {
-		topic, ok := im.Topics.ByName(t.Topic)
+		topic, err := b.door.caller(r).resolveTopic(acl.Read, im, false, t.Topic, types.UUID{})
 		kept := kmsg.OffsetDeleteRequestTopic{Topic: t.Topic}
 		missing := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			if ok && p.Partition >= 0 && int(p.Partition) < len(topic.Partitions) {
+			if err == nil && p.Partition >= 0 && int(p.Partition) < len(topic.Partitions) {
 				kept.Partitions = append(kept.Partitions, p)
 				continue
 			}
 			rp := kmsg.NewOffsetDeleteResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, int16(kerrors.UnknownTopicOrPartition)
+			rp.Partition, rp.ErrorCode = p.Partition, cmp.Or(code(err), int16(kerrors.UnknownTopicOrPartition))
 			missing.Partitions = append(missing.Partitions, rp)
 		}
 		if len(kept.Partitions) > 0 {

@@ -2,9 +2,11 @@ package handlers
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/network"
@@ -20,7 +22,7 @@ type Groups interface {
 	SyncGroup(req *kmsg.SyncGroupRequest, done func(*kmsg.SyncGroupResponse))
 	Heartbeat(ctx context.Context, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse
 	LeaveGroup(ctx context.Context, req *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupResponse
-	ConsumerHeartbeat(ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, clientID, clientHost string) *kmsg.ConsumerGroupHeartbeatResponse
+	ConsumerHeartbeat(ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, clientID, clientHost string, visible func(topic string) bool) *kmsg.ConsumerGroupHeartbeatResponse
 
 	Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse
 	CommitInTransaction(ctx context.Context, req *kmsg.OffsetCommitRequest, admit func(types.TopicPartition) (runtime.Transaction, error)) *kmsg.OffsetCommitResponse
@@ -50,16 +52,15 @@ func (b *Broker) joinGroup(_ context.Context, r *network.Request, req *kmsg.Join
 // of __consumer_offsets, and that of a transactional id leads one of __transaction_state.
 func (b *Broker) findCoordinator(ctx context.Context, r *network.Request, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
-	listener := r.Conn.Listener()
 	if r.Header.Version >= 4 {
 		ctx, cancel := context.WithTimeout(ctx, settleTimeout) // for all keys together
 		defer cancel()
 		for _, key := range req.CoordinatorKeys {
-			resp.Coordinators = append(resp.Coordinators, b.coordinator(ctx, req.CoordinatorType, key, listener))
+			resp.Coordinators = append(resp.Coordinators, b.coordinator(ctx, r, req.CoordinatorType, key))
 		}
 		return resp
 	}
-	co := b.coordinator(ctx, req.CoordinatorType, req.CoordinatorKey, listener)
+	co := b.coordinator(ctx, r, req.CoordinatorType, req.CoordinatorKey)
 	resp.ErrorCode, resp.ErrorMessage = co.ErrorCode, co.ErrorMessage
 	if co.ErrorCode == 0 { // before version 4 the message is "NONE", and old clients check it
 		resp.ErrorMessage = ptr(kerrors.Code(0).Name())
@@ -68,10 +69,10 @@ func (b *Broker) findCoordinator(ctx context.Context, r *network.Request, req *k
 	return resp
 }
 
-func (b *Broker) coordinator(ctx context.Context, keyType int8, key, listener string) kmsg.FindCoordinatorResponseCoordinator {
+func (b *Broker) coordinator(ctx context.Context, r *network.Request, keyType int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	co := kmsg.NewFindCoordinatorResponseCoordinator()
 	co.Key, co.NodeID, co.Host, co.Port = key, -1, "", -1
-	n, err := b.coordinatorNode(ctx, keyType, key, listener)
+	n, err := b.coordinatorNode(ctx, r, keyType, key)
 	if err != nil {
 		co.ErrorCode, co.ErrorMessage = code(err), message(err)
 		return co
@@ -80,22 +81,25 @@ func (b *Broker) coordinator(ctx context.Context, keyType int8, key, listener st
 	return co
 }
 
-func (b *Broker) coordinatorNode(ctx context.Context, keyType int8, key, listener string) (node, error) {
-	topic := types.ConsumerOffsetsTopic
+func (b *Broker) coordinatorNode(ctx context.Context, r *network.Request, keyType int8, key string) (node, error) {
+	topic, kind := types.ConsumerOffsetsTopic, acl.Group
 	switch keyType {
 	case 0:
 	case 1:
-		topic = types.TransactionStateTopic
+		topic, kind = types.TransactionStateTopic, acl.TransactionalID
 	case 2:
 		return node{}, kerrors.New(kerrors.UnsupportedVersion, "this release does not serve share groups (share.version is 0)")
 	default:
 		return node{}, kerrors.New(kerrors.InvalidRequest, "coordinator type %d is unknown", keyType)
 	}
+	if c := b.door.caller(r).denial(acl.Describe, kind.Named(key)); c != kerrors.None {
+		return node{}, c
+	}
 	_, leader, err := b.homeOf(ctx, topic, key)
 	if err != nil {
 		return node{}, err
 	}
-	n, ok := aliveEndpoint(b.d.Image(), leader, listener)
+	n, ok := aliveEndpoint(b.d.Image(), leader, r.Conn.Listener())
 	if !ok {
 		return node{}, kerrors.CoordinatorNotAvailable
 	}
@@ -107,7 +111,7 @@ func (b *Broker) coordinatorNode(ctx context.Context, keyType int8, key, listene
 func (b *Broker) homeOf(ctx context.Context, name, key string) (tp types.TopicPartition, leader int32, err error) {
 	topic, ok := b.d.Image().Topics.ByName(name)
 	if !ok {
-		b.ensureTopics(ctx, []string{name}, settleTimeout)
+		b.ensureTopics(ctx, requester{}, []string{name}, settleTimeout)
 		if topic, ok = b.d.Image().Topics.ByName(name); !ok {
 			return tp, -1, kerrors.CoordinatorNotAvailable
 		}
@@ -143,14 +147,6 @@ func (b *Broker) leaveGroup(ctx context.Context, _ *network.Request, req *kmsg.L
 	return b.d.Groups.LeaveGroup(ctx, req)
 }
 
-// noAuthorizedOperations is sent if the client did not ask for authorized operations, or the
-// group has an error.
-const noAuthorizedOperations int32 = -1 << 31
-
-// groupOperations has a bit for each operation on groups. Without an authorizer, all are
-// allowed.
-const groupOperations int32 = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
-
 // describeGroups answers DescribeGroups (15), versions 0 to 6. It describes groups of the
 // classic protocol only. Any other group is reported as Dead, and from version 6 on with
 // GROUP_ID_NOT_FOUND (KIP-1043).
@@ -158,9 +154,9 @@ func (b *Broker) describeGroups(ctx context.Context, r *network.Request, req *km
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	for _, id := range req.Groups {
 		d := b.d.Groups.DescribeGroup(ctx, id, r.Header.Version)
-		d.AuthorizedOperations = noAuthorizedOperations
+		d.AuthorizedOperations = noOperations
 		if req.IncludeAuthorizedOperations && d.ErrorCode == 0 {
-			d.AuthorizedOperations = groupOperations
+			d.AuthorizedOperations = b.door.caller(r).operations(acl.Group.Named(id))
 		}
 		resp.Groups = append(resp.Groups, d)
 	}
@@ -171,8 +167,12 @@ func (b *Broker) describeGroups(ctx context.Context, r *network.Request, req *km
 // coordinates.
 //
 // Version notes: v4 can filter by state (KIP-518), and v5 by type (KIP-848).
-func (b *Broker) listGroups(ctx context.Context, _ *network.Request, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
-	return b.d.Groups.ListGroups(ctx, req)
+func (b *Broker) listGroups(ctx context.Context, r *network.Request, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
+	resp, who := b.d.Groups.ListGroups(ctx, req), b.door.caller(r)
+	if !who.mayEverywhere(acl.Describe) {
+		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !who.sees(acl.Describe, acl.Group.Named(g.Group)) })
+	}
+	return resp
 }
 
 // deleteGroups answers DeleteGroups (42), versions 0 to 2. It deletes empty groups of any
@@ -192,20 +192,41 @@ func (b *Broker) deleteGroups(ctx context.Context, _ *network.Request, req *kmsg
 // Version notes: in v1 the client chooses the member id, and can subscribe by a regular
 // expression (RE2).
 func (b *Broker) consumerGroupHeartbeat(ctx context.Context, r *network.Request, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
-	return b.d.Groups.ConsumerHeartbeat(ctx, req, r.Header.ClientID, "/"+r.Conn.RemoteHost())
+	who := b.door.caller(r)
+	visible := func(topic string) bool { return who.sees(acl.Describe, acl.Topic.Named(topic)) }
+	return b.d.Groups.ConsumerHeartbeat(ctx, req, r.Header.ClientID, "/"+r.Conn.RemoteHost(), visible)
 }
 
 // consumerGroupDescribe answers ConsumerGroupDescribe (69), versions 0 and 1. It describes
 // KIP-848 groups only. Version 1 returns which protocol each member uses.
-func (b *Broker) consumerGroupDescribe(ctx context.Context, _ *network.Request, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
+func (b *Broker) consumerGroupDescribe(ctx context.Context, r *network.Request, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	for _, id := range req.Groups {
 		d := b.d.Groups.DescribeConsumerGroup(ctx, id)
-		d.AuthorizedOperations = noAuthorizedOperations
+		if !mayDescribeAssigned(b.door.caller(r), d.Members) {
+			d = kmsg.ConsumerGroupDescribeResponseGroup{
+				Group: id, ErrorCode: int16(kerrors.TopicAuthorizationFailed), ErrorMessage: new("The group reads topics that this client may not describe."),
+			}
+		}
+		d.AuthorizedOperations = noOperations
 		if req.IncludeAuthorizedOperations && d.ErrorCode == 0 {
-			d.AuthorizedOperations = groupOperations
+			d.AuthorizedOperations = b.door.caller(r).operations(acl.Group.Named(id))
 		}
 		resp.Groups = append(resp.Groups, d)
 	}
 	return resp
+}
+
+// mayDescribeAssigned reports whether the client may describe all topics that the members have or are to get.
+func mayDescribeAssigned(who caller, members []kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+	allowed, asked := true, map[string]bool{}
+	for _, m := range members {
+		for _, t := range slices.Concat(m.Assignment.TopicPartitions, m.TargetAssignment.TopicPartitions) {
+			if !asked[t.Topic] {
+				asked[t.Topic] = true
+				allowed = who.may(acl.Describe, acl.Topic.Named(t.Topic)) && allowed
+			}
+		}
+	}
+	return allowed
 }

@@ -57,7 +57,7 @@ func TestOffsetFetchByTopicID(t *testing.T) {
 	b := testBroker(t)
 	b.d.Groups = fakeGroups{fetched: kmsg.OffsetFetchResponseGroup{Topics: []kmsg.OffsetFetchResponseGroupTopic{{Topic: "gone"}, {Topic: "t"}}}}
 	req := &kmsg.OffsetFetchRequestGroup{Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: unknownID, Partitions: []int32{0}}, {TopicID: knownID}}}
-	got := b.fetchOffsets(t.Context(), 10, req, false).Topics
+	got := b.fetchOffsets(t.Context(), inVersion(10), req, false).Topics
 	if len(got) != 2 || got[0].TopicID != knownID || got[1].TopicID != unknownID {
 		t.Fatalf("answered %+v, want the known id and then the unknown one", got)
 	}

@@ -2,23 +2,17 @@ package handlers
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/types"
-)
-
-// Authorized operations without an authorizer: all operations of the resource type, as bits
-// (AclEntry.supportedOperations in Apache Kafka 4.3).
-const (
-	noOperations      int32 = -1 << 31 // not asked for
-	topicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
-	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 )
 
 // metadata answers Metadata (3), versions 0 to 13. The controller id in the response is that
@@ -37,35 +31,37 @@ func (b *Broker) metadata(ctx context.Context, r *network.Request, req *kmsg.Met
 		resp.Topics, resp.ControllerID = refused, -1 // Kafka returns no brokers here
 		return resp
 	}
-	all := req.Topics == nil || version == 0 && len(req.Topics) == 0
-	if !all {
-		b.createMissing(ctx, version, req)
-	}
+	all, who := req.Topics == nil || version == 0 && len(req.Topics) == 0, b.door.caller(r)
+	uncreatable := b.createMissing(ctx, r, req)
 	im := b.d.Image()
 	b.metadataNodes(resp, im, listener)
 	if req.IncludeClusterAuthorizedOperations && version >= 8 && version <= 10 {
-		resp.AuthorizedOperations = clusterOperations
+		resp.AuthorizedOperations = who.clusterOperations()
 	}
 	add := func(t kmsg.MetadataResponseTopic) {
 		t.AuthorizedOperations = noOperations
 		// Kafka also sets them for topics that do not exist, unless the client sent an id.
-		if req.IncludeTopicAuthorizedOperations && t.ErrorCode != int16(kerrors.UnknownTopicID) {
-			t.AuthorizedOperations = topicOperations
+		if req.IncludeTopicAuthorizedOperations && t.Topic != nil && t.ErrorCode != int16(kerrors.TopicAuthorizationFailed) {
+			t.AuthorizedOperations = who.operations(acl.Topic.Named(*t.Topic))
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
 	if all {
 		for t := range im.Topics.All() {
-			add(metadataTopic(im, t, listener, version))
+			if who.sees(acl.Describe, acl.Topic.Named(t.Name)) {
+				add(metadataTopic(im, t, listener, version))
+			}
 		}
 		return resp
 	}
 	seen, missing := map[string]bool{}, map[missingTopic]bool{}
 	for _, want := range req.Topics {
-		t, err := findMetadataTopic(im, want)
+		t, err := findMetadataTopic(who, im, want)
 		if err != nil {
 			if key := keyOfMissing(want); !missing[key] {
-				missing[key] = true
+				if missing[key] = true; uncreatable[key.name] && key.id == [16]byte{} {
+					err = kerrors.TopicAuthorizationFailed
+				}
 				add(missingMetadataTopic(want, err))
 			}
 			continue
@@ -117,20 +113,12 @@ func refuseMetadataIDs(version int16, req *kmsg.MetadataRequest) []kmsg.Metadata
 	return out
 }
 
-func findMetadataTopic(im *image.Image, want kmsg.MetadataRequestTopic) (*image.Topic, error) {
-	if want.TopicID != [16]byte{} {
-		if t, ok := im.Topics.ByID(want.TopicID); ok {
-			return t, nil
-		}
-		return nil, kerrors.UnknownTopicID
-	}
-	if t, ok := im.Topics.ByName(*want.Topic); ok {
-		return t, nil
-	}
-	if !types.ValidTopicName(*want.Topic) {
+func findMetadataTopic(who caller, im *image.Image, want kmsg.MetadataRequestTopic) (*image.Topic, error) {
+	t, err := who.resolveTopic(acl.Describe, im, want.TopicID != [16]byte{}, deref(want.Topic), want.TopicID)
+	if errors.Is(err, kerrors.UnknownTopicOrPartition) && !types.ValidTopicName(*want.Topic) {
 		return nil, kerrors.InvalidTopicException
 	}
-	return nil, kerrors.UnknownTopicOrPartition
+	return t, err
 }
 
 // missingTopic is the id or the name by which a client asked for a topic that does not
@@ -150,10 +138,10 @@ func keyOfMissing(want kmsg.MetadataRequestTopic) missingTopic {
 func missingMetadataTopic(want kmsg.MetadataRequestTopic, err error) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
 	t.ErrorCode, t.Topic, t.TopicID = code(err), want.Topic, want.TopicID
-	if t.ErrorCode == int16(kerrors.UnknownTopicID) {
+	if want.TopicID != [16]byte{} && t.ErrorCode != int16(kerrors.InvalidRequest) {
 		t.Topic = nil // a request with an id is answered by id, even if it has a name too
 	}
-	if t.Topic != nil {
+	if t.Topic != nil && t.ErrorCode != int16(kerrors.TopicAuthorizationFailed) {
 		t.IsInternal = types.IsInternalTopic(*t.Topic)
 	}
 	return t
@@ -228,8 +216,22 @@ func (b *Broker) describeTopicPartitions(_ context.Context, r *network.Request, 
 	if c := req.Cursor; c != nil && (c.Partition < 0 || !all && !slices.Contains(names, c.Topic)) {
 		return refuseCursor(req)
 	}
+	who := b.door.caller(r)
+	var denied []kmsg.DescribeTopicPartitionsResponseTopic
+	if !all {
+		names = slices.DeleteFunc(names, func(name string) bool {
+			c := who.denial(acl.Describe, acl.Topic.Named(name))
+			if c != kerrors.None {
+				denied = append(denied, kmsg.DescribeTopicPartitionsResponseTopic{Topic: &name, ErrorCode: int16(c), AuthorizedOperations: noOperations})
+			}
+			return c != kerrors.None
+		})
+	}
 	left := max(1, min(int(req.ResponsePartitionLimit), b.d.Config.Requests.MaxPartitionSizeLimit))
 	for _, name := range names {
+		if all && !who.sees(acl.Describe, acl.Topic.Named(name)) {
+			continue // not even the cursor may name it
+		}
 		if left <= 0 { // continue here, even if this topic does not exist
 			resp.NextCursor = cursorAt(name, 0)
 			break
@@ -253,6 +255,10 @@ func (b *Broker) describeTopicPartitions(_ context.Context, r *network.Request, 
 			break
 		}
 	}
+	for i, t := range resp.Topics {
+		resp.Topics[i].AuthorizedOperations = who.operations(acl.Topic.Named(*t.Topic))
+	}
+	resp.Topics = append(resp.Topics, denied...)
 	return resp
 }
 
@@ -297,7 +303,7 @@ func describedTopics(im *image.Image, req *kmsg.DescribeTopicPartitionsRequest) 
 
 func missingDescribedTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.AuthorizedOperations, t.IsInternal = &name, topicOperations, types.IsInternalTopic(name)
+	t.Topic, t.IsInternal = &name, types.IsInternalTopic(name)
 	t.ErrorCode = int16(kerrors.UnknownTopicOrPartition)
 	if !types.ValidTopicName(name) {
 		t.ErrorCode = int16(kerrors.InvalidTopicException)
@@ -308,7 +314,6 @@ func missingDescribedTopic(name string) kmsg.DescribeTopicPartitionsResponseTopi
 func describedTopic(im *image.Image, topic *image.Topic, listener string, first, last int) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	t.Topic, t.TopicID, t.IsInternal = ptr(topic.Name), topic.ID, types.IsInternalTopic(topic.Name)
-	t.AuthorizedOperations = topicOperations
 	for i := first; i < last; i++ {
 		p := topic.Partitions[i]
 		out := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()

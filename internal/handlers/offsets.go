@@ -2,9 +2,11 @@ package handlers
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/replica"
@@ -17,7 +19,8 @@ import (
 // Version notes: v2 has the isolation level; v4 leader epochs; v7 the offset of the largest
 // timestamp (KIP-734); v8 the earliest local and v9 the latest tiered offset (KIP-405); v10 a
 // timeout; v11 the earliest offset whose upload is pending. With a tagged field of our own, the
-// leader also tells who reads the partition (docs/formats/wire.md).
+// leader also tells who reads the partition (docs/formats/wire.md). That names clients and their
+// addresses, so it takes Read on the topic or Describe on the cluster.
 func (b *Broker) listOffsets(_ context.Context, r *network.Request, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	in := replica.ListOffsetsInput{
 		ReplicaID: req.ReplicaID, ReadCommitted: req.IsolationLevel == 1, Version: r.Header.Version,
@@ -54,11 +57,13 @@ func (b *Broker) listOffsets(_ context.Context, r *network.Request, req *kmsg.Li
 			}
 		}
 	}
+	who := b.door.caller(r)
+	seesAll := in.Readers && who.mayEverywhere(acl.Describe)
 	for i, res := range b.d.Replicas.ListOffsets(&in) {
 		op := kmsg.NewListOffsetsResponseTopicPartition()
 		op.ErrorCode = int16(res.Code)
 		op.Timestamp, op.Offset, op.LeaderEpoch = res.Timestamp, res.Offset, res.LeaderEpoch
-		if in.Readers {
+		if seesAll || in.Readers && who.sees(acl.Read, acl.Topic.Named(in.Partitions[i].TP.Topic)) {
 			op.UnknownTags.Set(types.ReadersTag, types.AppendReaders(nil, res.Readers))
 		}
 		add(in.Partitions[i].TP, op)
@@ -71,10 +76,15 @@ func (b *Broker) listOffsets(_ context.Context, r *network.Request, req *kmsg.Li
 // offset. The connection's next requests are handled meanwhile.
 func (b *Broker) deleteRecords(_ context.Context, r *network.Request, req *kmsg.DeleteRecordsRequest) {
 	in := replica.DeleteRecordsInput{TimeoutMs: req.TimeoutMillis}
-	at := map[types.TopicPartition]int{}
+	at, denied := map[types.TopicPartition]int{}, []replica.DeleteRecordsResult(nil)
 	for _, t := range req.Topics {
+		denial := b.door.caller(r).denial(acl.Delete, acl.Topic.Named(t.Topic))
 		for _, p := range t.Partitions {
 			part := replica.DeleteRecordsPartition{TP: types.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Offset: p.Offset}
+			if denial != kerrors.None {
+				denied = append(denied, replica.DeleteRecordsResult{TP: part.TP, Code: denial, LowWatermark: -1})
+				continue
+			}
 			if i, twice := at[part.TP]; twice {
 				in.Partitions[i] = part // the last one counts
 				continue
@@ -83,7 +93,11 @@ func (b *Broker) deleteRecords(_ context.Context, r *network.Request, req *kmsg.
 			in.Partitions = append(in.Partitions, part)
 		}
 	}
-	b.d.Replicas.DeleteRecords(&in, func(results []replica.DeleteRecordsResult) { b.door.respond(r, deleteRecordsResponse(results)) })
+	b.d.Replicas.DeleteRecords(&in, func(results []replica.DeleteRecordsResult) {
+		resp := deleteRecordsResponse(slices.Concat(results, denied))
+		b.door.auth.changed(r, req, resp)
+		b.door.respond(r, resp)
+	})
 }
 
 func deleteRecordsResponse(results []replica.DeleteRecordsResult) *kmsg.DeleteRecordsResponse {

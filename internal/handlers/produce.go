@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
@@ -82,10 +83,11 @@ func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) k
 	req, in := &call.req, &call.in
 	call.acks, call.topics = req.Acks, req.Topics
 	in.Acks, in.TimeoutMs, in.Version, in.ClientID = req.Acks, req.TimeoutMs, r.Header.Version, r.Header.ClientID
-	im, unauthorized := b.d.Image(), req.TransactionID == nil && hasTransactional(req)
+	im, who := b.d.Image(), b.door.caller(r)
+	unauthorized := !mayTransact(who, req)
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		topic, err := resolveTopic(im, r.Header.Version >= 13, t.Topic, t.TopicID)
+		topic, err := who.resolveTopic(acl.Write, im, r.Header.Version >= 13, t.Topic, t.TopicID)
 		for _, p := range t.Partitions {
 			tp := types.TopicIDPartition{Topic: t.Topic, TopicID: t.TopicID, Partition: p.Partition}
 			if unauthorized {
@@ -136,8 +138,12 @@ func (c *produceCall) drop() {
 	produceCalls.Put(c)
 }
 
-// hasTransactional reports whether a batch belongs to a transaction. If the request has no
-// transactional id, all of it is then refused (KafkaApis.handleProduceRequest).
+// mayTransact returns false if a batch belongs to a transaction, and the request has no transactional id
+// that the client may use. All of it is then refused (KafkaApis.handleProduceRequest).
+func mayTransact(who caller, req *wire.ProduceRequest) bool {
+	return !hasTransactional(req) || req.TransactionID != nil && who.may(acl.Write, acl.TransactionalID.Named(*req.TransactionID))
+}
+
 func hasTransactional(req *wire.ProduceRequest) bool {
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
@@ -176,18 +182,24 @@ func (b *Broker) countProduce(results []replica.ProduceResult, sizes []appendSiz
 	}
 }
 
-// resolveTopic finds a topic by its id if byID is set, and by its name otherwise.
-func resolveTopic(im *image.Image, byID bool, name string, id types.UUID) (*image.Topic, error) {
-	if byID {
-		if t, ok := im.Topics.ByID(id); ok {
-			return t, nil
-		}
+// resolveTopic finds a topic on which the client may do an operation: by its id if byID is set, and by its
+// name otherwise. A forbidden name gets the same error whether it exists or not.
+func (c caller) resolveTopic(op acl.Operation, im *image.Image, byID bool, name string, id types.UUID) (t *image.Topic, err error) {
+	var ok bool
+	if !byID {
+		t, ok = im.Topics.ByName(name)
+	} else if t, ok = im.Topics.ByID(id); ok {
+		name = t.Name
+	} else {
 		return nil, kerrors.UnknownTopicID
 	}
-	if t, ok := im.Topics.ByName(name); ok {
-		return t, nil
+	switch {
+	case !c.may(op, acl.Topic.Named(name)):
+		return nil, kerrors.TopicAuthorizationFailed
+	case !ok:
+		return nil, kerrors.UnknownTopicOrPartition
 	}
-	return nil, kerrors.UnknownTopicOrPartition
+	return t, nil
 }
 
 // answer sends the response. With acks=0, it closes the connection if a partition failed.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/network"
@@ -17,10 +18,12 @@ type route struct {
 	// this kind does not serve the API.
 	broker     handler[*Broker]
 	controller handler[*Controller]
-	// needs is the operation on the cluster that the client must be allowed to do. APIs
-	// that need permission for single topics or groups leave it out: their handlers have
-	// to check.
-	needs clusterOperation
+	// needs is the permission that a client must have. Every route that is served states one.
+	// controllerNeeds replaces it on the controller listener. A broker checks a request before it forwards
+	// it, and the controller checks it again, so ACLs hold while only one of them enforces them.
+	needs, controllerNeeds permission
+	// changes means that the request changes the cluster, so that the Watcher is told of it.
+	changes bool
 	// refuse fills the response with one error, for every topic or resource that the request
 	// names. nil means that the response has a top-level error code, which is enough.
 	refuse errorForm
@@ -33,6 +36,14 @@ type route struct {
 	anyVersion bool
 	// unserved is the reason why we do not serve an API that Kafka serves.
 	unserved string
+}
+
+// needsOn returns the route's permission on a kind of listener.
+func (r *route) needsOn(l apis.Listener) permission {
+	if l == apis.Controller && r.controllerNeeds.words != "" {
+		return r.controllerNeeds
+	}
+	return r.needs
 }
 
 // handler answers a decoded request. It runs on the connection's reader goroutine, so the
@@ -58,78 +69,78 @@ func later[H any, Q kmsg.Request](handle func(H, context.Context, *network.Reque
 // routes has one row for each API of Apache Kafka 4.3, ordered by key. To serve another
 // API, write its handler and name it in its row.
 var routes = []route{
-	{key: kmsg.Produce, decode: decodeProduce, broker: (*Broker).produce},
-	{key: kmsg.Fetch, broker: later((*Broker).fetch), controller: later((*Controller).fetch)},
-	{key: kmsg.ListOffsets, broker: on((*Broker).listOffsets)},
-	{key: kmsg.Metadata, broker: on((*Broker).metadata)},
-	{key: kmsg.OffsetCommit, waits: true, broker: on((*Broker).offsetCommit)},
-	{key: kmsg.OffsetFetch, waits: true, broker: on((*Broker).offsetFetch)},
-	{key: kmsg.FindCoordinator, broker: on((*Broker).findCoordinator)},
-	{key: kmsg.JoinGroup, broker: later((*Broker).joinGroup)},
-	{key: kmsg.Heartbeat, waits: true, broker: on((*Broker).heartbeat)},
-	{key: kmsg.LeaveGroup, waits: true, broker: on((*Broker).leaveGroup)},
-	{key: kmsg.SyncGroup, broker: later((*Broker).syncGroup)},
-	{key: kmsg.DescribeGroups, waits: true, broker: on((*Broker).describeGroups)},
-	{key: kmsg.ListGroups, waits: true, broker: on((*Broker).listGroups)},
+	{key: kmsg.Produce, decode: decodeProduce, broker: (*Broker).produce, needs: toProduce},
+	{key: kmsg.Fetch, broker: later((*Broker).fetch), controller: later((*Controller).fetch), needs: toFetch, controllerNeeds: clusterAction, refuse: form(fetchError)},
+	{key: kmsg.ListOffsets, broker: on((*Broker).listOffsets), needs: toListOffsets},
+	{key: kmsg.Metadata, broker: on((*Broker).metadata), needs: toGetMetadata},
+	{key: kmsg.OffsetCommit, waits: true, broker: on((*Broker).offsetCommit), needs: toCommit, refuse: form(offsetCommitError)},
+	{key: kmsg.OffsetFetch, waits: true, broker: on((*Broker).offsetFetch), needs: toFetchOffsets},
+	{key: kmsg.FindCoordinator, broker: on((*Broker).findCoordinator), needs: toFindCoordinator},
+	{key: kmsg.JoinGroup, broker: later((*Broker).joinGroup), needs: toJoin},
+	{key: kmsg.Heartbeat, waits: true, broker: on((*Broker).heartbeat), needs: toHeartbeat},
+	{key: kmsg.LeaveGroup, waits: true, broker: on((*Broker).leaveGroup), needs: toLeave},
+	{key: kmsg.SyncGroup, broker: later((*Broker).syncGroup), needs: toSync},
+	{key: kmsg.DescribeGroups, waits: true, broker: on((*Broker).describeGroups), needs: toDescribeGroups},
+	{key: kmsg.ListGroups, waits: true, broker: on((*Broker).listGroups), needs: toListGroups},
 	{key: kmsg.SASLHandshake, unserved: reasonSASL},
-	{key: kmsg.ApiVersions, anyVersion: true, decode: decodeAPIVersions, broker: on((*Broker).apiVersions), controller: on((*Controller).apiVersions)},
-	{key: kmsg.CreateTopics, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createTopics), refuse: form(createTopicsError)},
-	{key: kmsg.DeleteTopics, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).deleteTopics), refuse: form(deleteTopicsError)},
-	{key: kmsg.DeleteRecords, broker: later((*Broker).deleteRecords)},
-	{key: kmsg.InitProducerID, waits: true, broker: on((*Broker).initProducerID)},
-	{key: kmsg.OffsetForLeaderEpoch, broker: on((*Broker).offsetForLeaderEpoch)},
-	{key: kmsg.AddPartitionsToTxn, broker: later((*Broker).addPartitionsToTxn)},
-	{key: kmsg.AddOffsetsToTxn, broker: later((*Broker).addOffsetsToTxn)},
-	{key: kmsg.EndTxn, waits: true, broker: on((*Broker).endTxn)},
-	{key: kmsg.WriteTxnMarkers, broker: later((*Broker).writeTxnMarkers), needs: clusterAction, refuse: form(txnservice.AnswerMarkers)},
-	{key: kmsg.TxnOffsetCommit, waits: true, broker: on((*Broker).txnOffsetCommit)},
-	{key: kmsg.DescribeACLs, broker: noAuthorizer[*Broker](describeACLsError), controller: noAuthorizer[*Controller](describeACLsError), needs: describeCluster},
-	{key: kmsg.CreateACLs, broker: noAuthorizer[*Broker](createACLsError), controller: noAuthorizer[*Controller](createACLsError), needs: alterCluster, refuse: form(createACLsError)},
-	{key: kmsg.DeleteACLs, broker: noAuthorizer[*Broker](deleteACLsError), controller: noAuthorizer[*Controller](deleteACLsError), needs: alterCluster, refuse: form(deleteACLsError)},
-	{key: kmsg.DescribeConfigs, broker: on((*Broker).describeConfigs), controller: on((*Controller).describeConfigs), refuse: form(describeConfigsError)},
-	{key: kmsg.AlterConfigs, waits: true, broker: on((*Broker).alterConfigs), controller: command((*controller.Core).AlterConfigs), refuse: form(alterConfigsError)},
+	{key: kmsg.ApiVersions, anyVersion: true, decode: decodeAPIVersions, broker: on((*Broker).apiVersions), controller: on((*Controller).apiVersions), needs: anybody},
+	{key: kmsg.CreateTopics, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createTopics), needs: toCreateTopics, changes: true, refuse: form(createTopicsError)},
+	{key: kmsg.DeleteTopics, waits: true, broker: on((*Broker).deleteTopics), controller: on((*Controller).deleteAllowedTopics), needs: toDeleteTopics, changes: true, refuse: form(deleteTopicsError)},
+	{key: kmsg.DeleteRecords, broker: later((*Broker).deleteRecords), needs: toDeleteRecords},
+	{key: kmsg.InitProducerID, waits: true, broker: on((*Broker).initProducerID), needs: toInitProducer, refuse: form(initProducerIDError)},
+	{key: kmsg.OffsetForLeaderEpoch, broker: on((*Broker).offsetForLeaderEpoch), needs: toFindEpochs},
+	{key: kmsg.AddPartitionsToTxn, broker: later((*Broker).addPartitionsToTxn), needs: toAddPartitions, refuse: form(addPartitionsError)},
+	{key: kmsg.AddOffsetsToTxn, broker: later((*Broker).addOffsetsToTxn), needs: toAddOffsets},
+	{key: kmsg.EndTxn, waits: true, broker: on((*Broker).endTxn), needs: toEndTxn},
+	{key: kmsg.WriteTxnMarkers, broker: later((*Broker).writeTxnMarkers), needs: toWriteMarkers, refuse: form(txnservice.AnswerMarkers)},
+	{key: kmsg.TxnOffsetCommit, waits: true, broker: on((*Broker).txnOffsetCommit), needs: toCommitInTxn, refuse: form(txnOffsetCommitError)},
+	{key: kmsg.DescribeACLs, broker: on((*Broker).describeACLs), controller: on((*Controller).describeACLs), needs: describeCluster},
+	{key: kmsg.CreateACLs, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createACLs), needs: alterCluster, changes: true, refuse: form(createACLsError)},
+	{key: kmsg.DeleteACLs, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).deleteACLs), needs: alterCluster, changes: true, refuse: form(deleteACLsError)},
+	{key: kmsg.DescribeConfigs, broker: on((*Broker).describeConfigs), controller: on((*Controller).describeConfigs), needs: toDescribeConfigs, refuse: form(describeConfigsError)},
+	{key: kmsg.AlterConfigs, waits: true, broker: on((*Broker).alterConfigs), controller: command((*controller.Core).AlterConfigs), needs: toReplaceConfigs, changes: true, refuse: form(alterConfigsError)},
 	{key: kmsg.AlterReplicaLogDirs, broker: on((*Broker).alterReplicaLogDirs), needs: alterCluster, refuse: form(alterReplicaLogDirsError)},
-	{key: kmsg.DescribeLogDirs, broker: on((*Broker).describeLogDirs)},
+	{key: kmsg.DescribeLogDirs, broker: on((*Broker).describeLogDirs), needs: describeCluster},
 	{key: kmsg.SASLAuthenticate, unserved: reasonSASL},
-	{key: kmsg.CreatePartitions, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createPartitions), refuse: form(createPartitionsError)},
+	{key: kmsg.CreatePartitions, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createPartitions), needs: toCreatePartitions, changes: true, refuse: form(createPartitionsError)},
 	{key: kmsg.CreateDelegationToken, unserved: reasonTokens},
 	{key: kmsg.RenewDelegationToken, unserved: reasonTokens},
 	{key: kmsg.ExpireDelegationToken, unserved: reasonTokens},
 	{key: kmsg.DescribeDelegationToken, unserved: reasonTokens},
-	{key: kmsg.DeleteGroups, waits: true, broker: on((*Broker).deleteGroups)},
-	{key: kmsg.ElectLeaders, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).ElectLeaders), needs: alterCluster, refuse: form(electLeadersError)},
-	{key: kmsg.IncrementalAlterConfigs, waits: true, broker: on((*Broker).incrementalAlterConfigs), controller: command((*controller.Core).IncrementalAlterConfigs), refuse: form(incrementalAlterConfigsError)},
-	{key: kmsg.AlterPartitionAssignments, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterPartitionReassignments), needs: alterCluster},
+	{key: kmsg.DeleteGroups, waits: true, broker: on((*Broker).deleteGroups), needs: toDeleteGroups, changes: true},
+	{key: kmsg.ElectLeaders, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).ElectLeaders), needs: alterCluster, changes: true, refuse: form(electLeadersError)},
+	{key: kmsg.IncrementalAlterConfigs, waits: true, broker: on((*Broker).incrementalAlterConfigs), controller: command((*controller.Core).IncrementalAlterConfigs), needs: toChangeConfigs, changes: true, refuse: form(incrementalAlterConfigsError)},
+	{key: kmsg.AlterPartitionAssignments, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterPartitionReassignments), needs: alterCluster, changes: true},
 	{key: kmsg.ListPartitionReassignments, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).ListPartitionReassignments), needs: describeCluster},
-	{key: kmsg.OffsetDelete, waits: true, broker: on((*Broker).offsetDelete)},
+	{key: kmsg.OffsetDelete, waits: true, broker: on((*Broker).offsetDelete), needs: toDeleteOffsets, changes: true},
 	{key: kmsg.DescribeClientQuotas, broker: on((*Broker).describeClientQuotas), needs: describeConfigs},
-	{key: kmsg.AlterClientQuotas, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterClientQuotas), needs: alterConfigs, refuse: form(alterClientQuotasError)},
+	{key: kmsg.AlterClientQuotas, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterClientQuotas), needs: alterConfigs, changes: true, refuse: form(alterClientQuotasError)},
 	{key: kmsg.DescribeUserSCRAMCredentials, broker: on((*Broker).describeUsers), controller: on((*Controller).describeUsers), needs: describeCluster, refuse: form(describeUsersError)},
-	{key: kmsg.AlterUserSCRAMCredentials, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterUserSCRAMCredentials), needs: alterCluster, refuse: form(alterUsersError)},
+	{key: kmsg.AlterUserSCRAMCredentials, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterUserSCRAMCredentials), needs: alterCluster, changes: true, refuse: form(alterUsersError)},
 	{key: kmsg.Vote, unserved: reasonRaft},
 	{key: kmsg.BeginQuorumEpoch, unserved: reasonRaft},
 	{key: kmsg.EndQuorumEpoch, unserved: reasonRaft},
 	{key: kmsg.DescribeQuorum, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).describeQuorum), needs: describeCluster},
 	{key: kmsg.AlterPartition, controller: command((*controller.Core).AlterPartition), needs: clusterAction},
-	{key: kmsg.UpdateFeatures, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UpdateFeatures), needs: alterCluster},
-	{key: kmsg.Envelope, unserved: reasonEnvelope},
+	{key: kmsg.UpdateFeatures, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UpdateFeatures), needs: alterCluster, changes: true},
+	{key: kmsg.Envelope, controller: on((*Controller).envelope), needs: clusterAction},
 	{key: kmsg.FetchSnapshot, controller: on((*Controller).fetchSnapshot), needs: clusterAction},
-	{key: kmsg.DescribeCluster, broker: on((*Broker).describeCluster), controller: on((*Controller).describeCluster)},
-	{key: kmsg.DescribeProducers, broker: on((*Broker).describeProducers)},
+	{key: kmsg.DescribeCluster, broker: on((*Broker).describeCluster), controller: on((*Controller).describeCluster), needs: toDescribeCluster, controllerNeeds: alterCluster},
+	{key: kmsg.DescribeProducers, broker: on((*Broker).describeProducers), needs: toDescribeProducers},
 	{key: kmsg.BrokerRegistration, controller: on((*Controller).registerBroker), needs: clusterAction},
 	{key: kmsg.BrokerHeartbeat, controller: on((*Controller).brokerHeartbeat), needs: clusterAction},
-	{key: kmsg.UnregisterBroker, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UnregisterBroker), needs: alterCluster},
-	{key: kmsg.DescribeTransactions, waits: true, broker: on((*Broker).describeTransactions)},
-	{key: kmsg.ListTransactions, waits: true, broker: on((*Broker).listTransactions)},
+	{key: kmsg.UnregisterBroker, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UnregisterBroker), needs: alterCluster, changes: true},
+	{key: kmsg.DescribeTransactions, waits: true, broker: on((*Broker).describeTransactions), needs: toDescribeTransactions},
+	{key: kmsg.ListTransactions, waits: true, broker: on((*Broker).listTransactions), needs: toListTransactions},
 	{key: kmsg.AllocateProducerIDs, controller: command((*controller.Core).AllocateProducerIDs), needs: clusterAction},
-	{key: kmsg.ConsumerGroupHeartbeat, waits: true, broker: on((*Broker).consumerGroupHeartbeat)},
-	{key: kmsg.ConsumerGroupDescribe, waits: true, broker: on((*Broker).consumerGroupDescribe)},
+	{key: kmsg.ConsumerGroupHeartbeat, waits: true, broker: on((*Broker).consumerGroupHeartbeat), needs: toConsume},
+	{key: kmsg.ConsumerGroupDescribe, waits: true, broker: on((*Broker).consumerGroupDescribe), needs: toDescribeConsumers},
 	{key: kmsg.ControllerRegistration, controller: command((*controller.Core).RegisterController), needs: clusterAction},
 	{key: kmsg.GetTelemetrySubscriptions, unserved: reasonTelemetry},
 	{key: kmsg.PushTelemetry, unserved: reasonTelemetry},
 	{key: kmsg.AssignReplicasToDirs, controller: command((*controller.Core).AssignReplicasToDirs), needs: clusterAction},
-	{key: kmsg.ListConfigResources, broker: on((*Broker).listConfigResources)},
-	{key: kmsg.DescribeTopicPartitions, broker: on((*Broker).describeTopicPartitions)},
+	{key: kmsg.ListConfigResources, broker: on((*Broker).listConfigResources), needs: describeConfigs},
+	{key: kmsg.DescribeTopicPartitions, broker: on((*Broker).describeTopicPartitions), needs: toDescribePartitions},
 	{key: kmsg.ShareGroupHeartbeat, unserved: reasonShare},
 	{key: kmsg.ShareGroupDescribe, unserved: reasonShare},
 	{key: kmsg.ShareFetch, unserved: reasonShare},
@@ -155,7 +166,6 @@ const (
 	reasonTokens    = "delegation tokens come with security"
 	reasonVoters    = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
 	reasonRaft      = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
-	reasonEnvelope  = "brokers send the forwarded request itself to the controller listener"
 	reasonTelemetry = "Kafka, too, advertises it only with a telemetry exporter configured"
 	reasonShare     = "share groups come with the share coordinator"
 	reasonStreams   = "streams groups come with the group coordinator"

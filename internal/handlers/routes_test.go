@@ -31,6 +31,16 @@ func asked(key int16) kmsg.Request {
 		req.Entries = []kmsg.AlterClientQuotasRequestEntry{{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user"}}}}
 	case *kmsg.WriteTxnMarkersRequest:
 		req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}}}}
+	case *kmsg.FetchRequest:
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: make([]kmsg.FetchRequestTopicPartition, 1)}}
+	case *kmsg.OffsetCommitRequest:
+		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}
+	case *kmsg.TxnOffsetCommitRequest:
+		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
+	case *kmsg.AddPartitionsToTxnRequest:
+		req.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}}
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "u"}}
 	case *kmsg.CreateACLsRequest:
 		req.Creations = make([]kmsg.CreateACLsRequestCreation, 1)
 	case *kmsg.DeleteACLsRequest:
@@ -58,6 +68,9 @@ func TestRoutesCoverKafka(t *testing.T) {
 		if r.broker != nil && !a.Broker || r.controller != nil && !a.Controller {
 			t.Errorf("%s is served on a listener where Kafka does not serve it", a.Name)
 		}
+		if served := r.broker != nil || r.controller != nil; served != (r.needs.words != "") {
+			t.Errorf("%s: served is %v, but the permission is %q", a.Name, served, r.needs.words)
+		}
 		everywhere := (r.broker != nil) == a.Broker && (r.controller != nil) == a.Controller
 		if everywhere != (r.unserved == "") {
 			t.Errorf("%s: served everywhere is %v, but the reason why not is %q", a.Name, everywhere, r.unserved)
@@ -69,15 +82,20 @@ func TestRoutesCoverKafka(t *testing.T) {
 // contains the error code in every version.
 func TestRefusalCarriesTheError(t *testing.T) {
 	const code = kerrors.NotController
-	d := newDoor(apis.Broker, nil, func(*route) handler[*Broker] { return (*Broker).forwarded })
+	d := newDoor(apis.Broker, nil, func(r *route) handler[*Broker] {
+		if r.needs.words == "" {
+			return nil
+		}
+		return (*Broker).forwarded
+	})
 	for _, r := range routes {
 		a, _ := apis.ByKey(int16(r.key))
-		if r.controller == nil && r.needs == noOperation {
+		if r.controller == nil && len(r.needs.whole) == 0 {
 			continue // never forwarded, and nothing is asked of the client before its handler
 		}
 		for v := a.Min; v <= a.Max; v++ {
-			if r.key == kmsg.Fetch && v < 7 {
-				continue // no code for the whole answer; the metadata log is fetched with newer ones
+			if r.key == kmsg.DescribeLogDirs && v < 3 {
+				continue // no code; clients take an empty list for a denial
 			}
 			req := asked(a.Key)
 			req.SetVersion(v)

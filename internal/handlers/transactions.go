@@ -2,9 +2,11 @@ package handlers
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/coordinator/txn"
 	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
@@ -60,11 +62,15 @@ func (b *Broker) initProducerID(ctx context.Context, r *network.Request, req *km
 // to 3, for one transaction. Brokers send the later ones, and their requests wait side by side.
 func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *kmsg.AddPartitionsToTxnRequest) {
 	if r.Header.Version >= 4 {
-		if !b.door.authorize(r.Conn, clusterAction) {
+		if b.door.auth.Enforces() && r.Conn.Listener() != b.d.Config.InterBrokerListener {
 			b.door.respond(r, b.door.refuse(req, kerrors.ClusterAuthorizationFailed))
 			return
 		}
 		b.d.Transactions.AddPartitions(req, func(resp *kmsg.AddPartitionsToTxnResponse) { b.door.respond(r, resp) })
+		return
+	}
+	if resp := b.refuseAdditions(r, req); resp != nil {
+		b.door.respond(r, resp)
 		return
 	}
 	only := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
@@ -82,6 +88,31 @@ func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *
 		}
 		b.door.respond(r, resp)
 	})
+}
+
+// refuseAdditions returns nil if the client may write to all topics of its request. Otherwise nothing is
+// added. Clients never add internal topics.
+func (b *Broker) refuseAdditions(r *network.Request, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+	denied := map[string]bool{}
+	for _, t := range req.Topics {
+		if types.IsInternalTopic(t.Topic) || !b.door.caller(r).may(acl.Write, acl.Topic.Named(t.Topic)) {
+			denied[t.Topic] = true
+		}
+	}
+	if len(denied) == 0 {
+		return nil
+	}
+	im, resp := b.d.Image(), kmsg.NewPtrAddPartitionsToTxnResponse()
+	answerAdditions(req, resp, func(topic string, partition int32) kerrors.Code {
+		if denied[topic] {
+			return kerrors.TopicAuthorizationFailed
+		}
+		if t, ok := im.Topics.ByName(topic); !ok || partition < 0 || int(partition) >= len(t.Partitions) {
+			return kerrors.UnknownTopicOrPartition
+		}
+		return kerrors.OperationNotAttempted
+	})
+	return resp
 }
 
 // partitionsToAdd also counts each transaction, because even an empty one is work for its shard.
@@ -125,8 +156,17 @@ func (b *Broker) endTxn(ctx context.Context, r *network.Request, req *kmsg.EndTx
 }
 
 // writeTxnMarkers answers WriteTxnMarkers (27), versions 1 and 2. Version 2 names the transaction
-// version (KIP-1228).
+// version (KIP-1228). Our own tagged fields count only if they come from a broker.
 func (b *Broker) writeTxnMarkers(_ context.Context, r *network.Request, req *kmsg.WriteTxnMarkersRequest) {
+	if b.door.auth.Enforces() && !b.fromNode(r, Listing) {
+		for i := range req.Markers {
+			m := &req.Markers[i]
+			m.UnknownTags = kmsg.Tags{}
+			for j := range m.Topics {
+				m.Topics[j].UnknownTags = kmsg.Tags{}
+			}
+		}
+	}
 	b.d.Transactions.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { b.door.respond(r, resp) })
 }
 
@@ -154,7 +194,7 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *k
 		}
 		plain.Topics = append(plain.Topics, topic)
 	}
-	committed := b.commitKnown(plain, false, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+	committed := b.commitKnown(r, plain, false, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 		return b.d.Groups.CommitInTransaction(ctx, known, func(tp types.TopicPartition) (runtime.Transaction, error) {
 			p, a := record.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, replica.Admission{}
 			b.d.Transactions.Admit(ctx, req.TransactionalID, p, dialectOf(r.Header.Version, abortableOffsetCommit), []txnservice.Write{{TP: tp, Admission: &a}})
@@ -176,14 +216,25 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *k
 }
 
 // describeTransactions answers DescribeTransactions (65), version 0 (KIP-664).
-func (b *Broker) describeTransactions(ctx context.Context, _ *network.Request, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
-	return b.d.Transactions.Describe(ctx, req)
+func (b *Broker) describeTransactions(ctx context.Context, r *network.Request, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
+	resp, who := b.d.Transactions.Describe(ctx, req), b.door.caller(r)
+	for i := range resp.TransactionStates {
+		s := &resp.TransactionStates[i]
+		s.Topics = slices.DeleteFunc(s.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+			return !who.sees(acl.Describe, acl.Topic.Named(t.Topic))
+		})
+	}
+	return resp
 }
 
 // listTransactions answers ListTransactions (66), versions 0 to 2. Version 1 can filter by
 // duration (KIP-994), version 2 by a pattern (KIP-1152).
-func (b *Broker) listTransactions(ctx context.Context, _ *network.Request, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
-	return b.d.Transactions.List(ctx, req)
+func (b *Broker) listTransactions(ctx context.Context, r *network.Request, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+	resp, who := b.d.Transactions.List(ctx, req), b.door.caller(r)
+	resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
+		return !who.sees(acl.Describe, acl.TransactionalID.Named(s.TransactionalID))
+	})
+	return resp
 }
 
 // admit sets the admission of each transactional batch of a Produce request. It waits for the

@@ -268,6 +268,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		Groups:       b.groups,
 		Transactions: b.transactions,
 		Quotas:       b.quotas,
+		Authorizer:   b.authorizer,
 		NowMs:        func() int64 { return time.Now().UnixMilli() },
 		AwaitImage:   b.loader.AwaitImage,
 		KRaftVersion: b.kraftVersion,

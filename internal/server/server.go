@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/handlers"
 	"github.com/tidemark-io/tidemark/internal/keywatch"
 	"github.com/tidemark-io/tidemark/internal/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/network"
@@ -72,6 +73,7 @@ type base struct {
 	node        *quorum.Node
 	voters      *quorumnet.Client
 	loader      *loader.Loader
+	authorizer  *handlers.Authorizer
 	channel     *peer.Channel   // to the active controller, for what has no connection of its own
 	channels    []*peer.Channel // all that lead there
 	incarnation types.UUID      // of this start, for the controller
@@ -110,6 +112,7 @@ func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
 
 func newServer(cfg config.ServerConfig, o Options) *Server {
 	s := &Server{base: &base{cfg: &cfg, opts: o, log: o.Logger, fatal: make(chan error, 1)}}
+	s.authorizer = handlers.NewAuthorizer(cfg.Authorizer)
 	if cfg.IsController {
 		s.controller = &controllerRole{base: s.base}
 	}

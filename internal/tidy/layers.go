@@ -25,7 +25,7 @@ var layers = map[string]layer{
 
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
 	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,
-	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/authorizer": layer1,
+	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/acl": layer1,
 
 	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,
 	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,

@@ -191,6 +191,9 @@ func EstimateHeapBytes(h RequestHeader, body []byte) int {
 	if err != nil {
 		return 0
 	}
+	if h.Key == int16(kmsg.Envelope) {
+		return k.heap + sealedHeapBytes(body)
+	}
 	return k.heap
 }
 

@@ -10,9 +10,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 )
 
-// ConsumerHeartbeat handles a ConsumerGroupHeartbeat request.
-func (s *Service) ConsumerHeartbeat(ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, clientID, clientHost string) *kmsg.ConsumerGroupHeartbeatResponse {
-	r := consumer.Request{ConsumerGroupHeartbeatRequest: req, ClientID: clientID, ClientHost: clientHost}
+// ConsumerHeartbeat handles a ConsumerGroupHeartbeat request. For visible, see consumer.Request.
+func (s *Service) ConsumerHeartbeat(ctx context.Context, req *kmsg.ConsumerGroupHeartbeatRequest, clientID, clientHost string, visible func(topic string) bool) *kmsg.ConsumerGroupHeartbeatResponse {
+	r := consumer.Request{ConsumerGroupHeartbeatRequest: req, ClientID: clientID, ClientHost: clientHost, Visible: visible}
 	if req.MemberID == "" {
 		r.NewMemberID = newMemberID()
 	}

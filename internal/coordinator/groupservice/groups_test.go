@@ -251,7 +251,7 @@ func TestHeartbeatOfACrowdedCoordinator(t *testing.T) {
 // beat sends a ConsumerGroupHeartbeat to group g, and repeats it while the shard loads.
 func (n *node) beat(member string, epoch int32) *kmsg.ConsumerGroupHeartbeatResponse {
 	for {
-		r := n.s.ConsumerHeartbeat(context.Background(), consumerRequest(member, epoch), "c", "/h")
+		r := n.s.ConsumerHeartbeat(context.Background(), consumerRequest(member, epoch), "c", "/h", nil)
 		if r.ErrorCode != int16(kerrors.CoordinatorLoadInProgress) {
 			return r
 		}
@@ -376,7 +376,7 @@ func BenchmarkService(b *testing.B) {
 	const members = 1000
 	epochs := make([]int32, members)
 	beat := func(i int, epoch int32) *kmsg.ConsumerGroupHeartbeatResponse {
-		return n.s.ConsumerHeartbeat(ctx, consumerRequest(fmt.Sprint("m", i), epoch), "c", "/h")
+		return n.s.ConsumerHeartbeat(ctx, consumerRequest(fmt.Sprint("m", i), epoch), "c", "/h", nil)
 	}
 	for i := range members {
 		for epochs[i] == 0 {

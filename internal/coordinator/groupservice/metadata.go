@@ -15,7 +15,7 @@ import (
 // topics is the cluster metadata that groups work with. It implements consumer.Metadata.
 type topics struct {
 	im      *image.Image
-	version int64 // offset of the last change of a topic or rack in the metadata log
+	version int64 // offset of the last change of a topic, rack or ACL in the metadata log
 	racks   bool  // at least one broker has a rack
 }
 
@@ -85,7 +85,7 @@ func (s *Service) OnMetadata(d *image.Delta, im *image.Image) {
 	for b := range im.Cluster.All() {
 		next.racks = next.racks || b.Rack != nil
 	}
-	if old.im.Offset < 0 || topicsChanged(d, next.racks) {
+	if old.im.Offset < 0 || topicsChanged(d, next.racks) || d.ACLsChanged() { // regular expressions match only what is allowed
 		next.version = im.Offset
 	}
 	if s.opts.Group.Offsets.NewPartitionsEarliest {

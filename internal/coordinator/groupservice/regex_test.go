@@ -31,7 +31,7 @@ func TestRegexIsResolvedBesideTheShard(t *testing.T) {
 				regex := "t|u"
 				req.SubscribedTopicNames, req.SubscribedTopicRegex = nil, &regex
 			}
-			r := n.s.ConsumerHeartbeat(context.Background(), req, "c", "/h")
+			r := n.s.ConsumerHeartbeat(context.Background(), req, "c", "/h", nil)
 			switch kerrors.Code(r.ErrorCode) {
 			case kerrors.None:
 				partitions := 0
@@ -81,7 +81,7 @@ func TestSlowRegexIsGivenUp(t *testing.T) {
 			regex := "t"
 			req.SubscribedTopicNames, req.SubscribedTopicRegex = nil, &regex
 		}
-		return n.s.ConsumerHeartbeat(context.Background(), req, "c", "/h")
+		return n.s.ConsumerHeartbeat(context.Background(), req, "c", "/h", nil)
 	}
 	until := func(what string, epoch int32, ok func(*kmsg.ConsumerGroupHeartbeatResponse) bool) int32 {
 		t.Helper()

@@ -92,7 +92,7 @@ func TestTxnTrap15_ProducersGetOnlyCodesThatTheyKnow(t *testing.T) {
 		join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		join.Version, join.Group, join.MemberID, join.RebalanceTimeoutMillis = 1, "g", "m", 1000
 		join.SubscribedTopicNames, join.Topics = []string{data.Topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		joined := n.groups.ConsumerHeartbeat(n.t.Context(), join, "", "")
+		joined := n.groups.ConsumerHeartbeat(n.t.Context(), join, "", "", nil)
 		for i, code := range []kerrors.Code{kerrors.IllegalGeneration, kerrors.None, kerrors.IllegalGeneration} {
 			req.Generation = joined.MemberEpoch + int32(i) - 1
 			want(n, "around the member's epoch", n.commitIn(p, req), code)

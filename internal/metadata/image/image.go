@@ -43,7 +43,7 @@ func (im *Image) fork() *Image {
 	next.Topics.byID = im.Topics.byID.fork()
 	next.Configs = Configs{byResource: im.Configs.byResource.fork()}
 	next.ClientQuotas = ClientQuotas{byEntity: im.ClientQuotas.byEntity.fork()}
-	next.ACLs = ACLs{byID: im.ACLs.byID.fork()}
+	next.ACLs.byID = im.ACLs.byID.fork()
 	next.Scram = Scram{byUser: im.Scram.byUser.fork()}
 	next.Tokens = Tokens{byID: im.Tokens.byID.fork()}
 	return &next

@@ -3,6 +3,7 @@ package image
 import (
 	"iter"
 
+	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -22,16 +23,44 @@ type ACL struct {
 }
 
 // ACLs are all access control entries.
-type ACLs struct{ byID tree[string, *ACL] }
+type ACLs struct {
+	byID  tree[string, *ACL]
+	index acl.Index
+}
+
+// Index returns the entries in the form that decisions need.
+func (a *ACLs) Index() *acl.Index { return &a.index }
+
+func (a *ACLs) add(e *ACL) {
+	a.remove(e.ID)
+	a.byID.set(uuidKey(e.ID), e)
+	a.index = a.index.With(e.ID, e.entry())
+}
+
+func (a *ACLs) remove(id types.UUID) bool {
+	old, ok := a.Get(id)
+	if ok {
+		a.byID.del(uuidKey(id))
+		a.index = a.index.Without(id, old.entry())
+	}
+	return ok
+}
+
+func (a *ACL) entry() acl.Entry {
+	return acl.Entry{
+		Name: a.ResourceName, Principal: a.Principal, Host: a.Host, Type: acl.ResourceType(a.ResourceType),
+		Pattern: acl.Pattern(a.PatternType), Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
+	}
+}
 
 // All yields the entries in id order.
-func (a ACLs) All() iter.Seq[*ACL] { return a.byID.values() }
+func (a *ACLs) All() iter.Seq[*ACL] { return a.byID.values() }
 
 // Get returns the entry with an id.
-func (a ACLs) Get(id types.UUID) (*ACL, bool) { return a.byID.get(uuidKey(id)) }
+func (a *ACLs) Get(id types.UUID) (*ACL, bool) { return a.byID.get(uuidKey(id)) }
 
 // Len returns the number of entries.
-func (a ACLs) Len() int { return a.byID.len() }
+func (a *ACLs) Len() int { return a.byID.len() }
 
 // ScramCredential is the stored credential of one SCRAM user. Mechanism is 1 for
 // SCRAM-SHA-256 and 2 for SCRAM-SHA-512.

@@ -97,9 +97,9 @@ func (s *State) replaySecurity(rec recordschema.MetadataRecord) error {
 	case *recordschema.ClientQuotaRecord:
 		s.cur.ClientQuotas.replay(r)
 	case *recordschema.AccessControlEntryRecord:
-		s.cur.ACLs.byID.set(uuidKey(r.ID), aclFromRecord(r))
+		s.cur.ACLs.add(aclFromRecord(r))
 	case *recordschema.RemoveAccessControlEntryRecord:
-		if !s.cur.ACLs.byID.del(uuidKey(r.ID)) {
+		if !s.cur.ACLs.remove(r.ID) {
 			return fmt.Errorf("%w: no ACL with id %s", ErrReplay, r.ID)
 		}
 	case *recordschema.UserScramCredentialRecord:

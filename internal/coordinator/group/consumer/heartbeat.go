@@ -19,6 +19,9 @@ type Request struct {
 	NewMemberID string
 	// InvalidRegex is the error of CheckRegex for the request's regular expression.
 	InvalidRegex error
+	// Visible reports whether the sender may describe a topic. If this request has the group's regular
+	// expressions matched, they match no others. It is called later, on any goroutine. Nil allows all.
+	Visible func(topic string) bool
 }
 
 // joins reports whether the member joins, or starts again after it was fenced.
@@ -39,7 +42,7 @@ func (g *Group) Heartbeat(now coordinator.Now, r Request) (coordinator.Output, *
 	if err := g.checkSize(r.MemberID, r.InstanceID); err != nil {
 		return coordinator.Output{}, nil, err
 	}
-	c := &change{g: g, now: now, regexes: map[string]*resolved{}}
+	c := &change{g: g, now: now, regexes: map[string]*resolved{}, visible: r.Visible}
 	if err := c.findMember(&r); err != nil {
 		return coordinator.Output{}, nil, err
 	}

@@ -35,6 +35,7 @@ type RegexTask struct {
 	Expressions []string // ascending
 
 	metadata  Metadata
+	visible   func(topic string) bool // see Request.Visible
 	startedMs int64
 	found     map[string][]string // topics by expression, ascending
 }
@@ -50,7 +51,7 @@ func (t *RegexTask) Look(expression string, stop func() bool) bool {
 		if stop() {
 			return false
 		}
-		if err == nil && re.MatchString(name) {
+		if err == nil && re.MatchString(name) && (t.visible == nil || t.visible(name)) {
 			topics = append(topics, name)
 		}
 	}
@@ -122,9 +123,10 @@ func (c *change) changeRegex(invalid error) (changed, known bool, err error) {
 
 // resolveRegexes starts a task for the group's expressions if there is a new one, if
 // topics have changed since the last task, or if that one is older than RegexRefreshMs.
+// Only a member with an expression starts one, because the task sees what that member may describe.
 func (c *change) resolveRegexes(before, after string, fresh bool) {
 	g := c.g
-	if !fresh && g.byRegex.Len() == 0 || g.env.resolving[g.id] != nil {
+	if after == "" || c.member.UsesClassic() || g.env.resolving[g.id] != nil {
 		return
 	}
 	due := fresh
@@ -140,7 +142,7 @@ func (c *change) resolveRegexes(before, after string, fresh bool) {
 	if len(expressions) == 0 || !due && len(expressions) == g.regexes.Len() {
 		return
 	}
-	t := &RegexTask{Group: g.id, Expressions: expressions, metadata: g.env.Metadata, startedMs: c.now.WallMs}
+	t := &RegexTask{Group: g.id, Expressions: expressions, metadata: g.env.Metadata, visible: c.visible, startedMs: c.now.WallMs}
 	if g.env.resolving == nil {
 		g.env.resolving = map[string]*RegexTask{}
 	}

@@ -23,6 +23,7 @@ type change struct {
 	// regexes holds the expressions that this request resolves, or removes (nil). They
 	// take precedence over those of the group.
 	regexes map[string]*resolved
+	visible func(topic string) bool // see Request.Visible
 }
 
 func (c *change) write(r ...coordinator.Record) { c.out.Records = append(c.out.Records, r...) }

@@ -1,0 +1,186 @@
+package handlers
+
+import (
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/network"
+	"github.com/tidemark-io/tidemark/internal/principal"
+)
+
+// Purpose says what follows from a denial.
+type Purpose int8
+
+const (
+	// Required means that the client gets an error.
+	Required Purpose = iota
+	// Listing means that something is left out of a response.
+	Listing
+	// Shortcut means that a narrower question follows, such as Create on a topic after Create on the cluster.
+	Shortcut
+)
+
+// Check is a question to the authorizer, with its answer.
+type Check struct {
+	// Request is nil for a question that does not come from one. For an Envelope it is the request
+	// inside, whose Conn is that of the broker.
+	Request   *network.Request
+	Identity  *principal.Identity
+	Operation acl.Operation
+	// Resource is a topic without a name in the question whether the client may write to any topic.
+	Resource acl.Resource
+	Purpose  Purpose
+	Decision acl.Decision
+	// Binding means that a denial stands whatever the watcher says: it is that of a shortcut, or of a
+	// change of users, tokens or ACLs.
+	Binding bool
+}
+
+// Change is a request that changes the cluster, with its result. Only the node that carries it out
+// reports it, which for most is the active controller.
+type Change struct {
+	// Request has the client's identity and header, also if a broker has forwarded it.
+	Request *network.Request
+	// Asked and Answer may hold secrets: salted passwords, tokens, and values of settings.
+	Asked  kmsg.Request
+	Answer kmsg.Response
+}
+
+// Watcher sees what an Authorizer decides. Its methods run on the path of requests, on many goroutines,
+// and must not wait.
+type Watcher interface {
+	// Decided is called with each decision. If it returns true for a denial that is not binding, the
+	// denial is only observed, and the client is served.
+	Decided(Check) (observe bool)
+	// Changed is called before the answer is sent, and also on a node that enforces no ACLs.
+	Changed(Change)
+}
+
+// Authorizer makes all decisions of a node about who may do what. It takes no lock. A nil Authorizer
+// allows everything.
+type Authorizer struct {
+	enforces bool
+	watcher  Watcher
+	policy   atomic.Pointer[acl.Policy]
+}
+
+// NewAuthorizer returns an Authorizer that lets only super users pass until the first call of OnMetadata.
+func NewAuthorizer(c config.AuthorizerConfig) *Authorizer {
+	a := &Authorizer{enforces: c.Enabled}
+	a.policy.Store(&acl.Policy{SuperUsers: c.SuperUsers, AllowIfNoACL: c.AllowIfNoACL, Loading: true})
+	return a
+}
+
+// Watch sets the watcher. Call it before any request is served.
+func (a *Authorizer) Watch(w Watcher) { a.watcher = w }
+
+// OnMetadata puts the ACLs of an image in force. It must get each image before anybody else, so that a
+// new topic never shows without the entries that were written before it.
+func (a *Authorizer) OnMetadata(_ *image.Delta, im *image.Image) {
+	next := *a.policy.Load()
+	next.Index, next.Loading = *im.ACLs.Index(), false
+	a.policy.Store(&next)
+}
+
+// Enforces reports whether authorizer.class.name is set. Otherwise everybody may do everything.
+func (a *Authorizer) Enforces() bool { return a != nil && a.enforces }
+
+// Policy returns what is in force now. The caller must not change it.
+func (a *Authorizer) Policy() *acl.Policy { return a.policy.Load() }
+
+// IsSuperUser reports whether a principal may do everything, which is true of all unless ACLs are enforced.
+func (a *Authorizer) IsSuperUser(who principal.Principal) bool {
+	return !a.Enforces() || a.Policy().IsSuperUser(who)
+}
+
+// Allows reports whether somebody who has not sent a Kafka request may do an operation.
+func (a *Authorizer) Allows(who *principal.Identity, op acl.Operation, res acl.Resource) bool {
+	return !a.Enforces() || a.decide(Check{Identity: who, Operation: op, Resource: res}, (*acl.Policy).Decide)
+}
+
+// decide is the function through which every decision goes.
+func (a *Authorizer) decide(c Check, ask func(*acl.Policy, acl.Client, acl.Operation, acl.Resource) acl.Decision) bool {
+	c.Decision = ask(a.policy.Load(), acl.ClientOf(c.Identity), c.Operation, c.Resource)
+	observed := a.watcher != nil && a.watcher.Decided(c)
+	return c.Decision.Allowed() || observed && !c.Binding
+}
+
+func (a *Authorizer) loading() bool { return a.Enforces() && a.Policy().Loading }
+
+func (a *Authorizer) changed(r *network.Request, req kmsg.Request, resp kmsg.Response) {
+	if a != nil && a.watcher != nil {
+		a.watcher.Changed(Change{r, req, resp})
+	}
+}
+
+// caller asks the authorizer about the client of one request.
+type caller struct {
+	auth *Authorizer
+	r    *network.Request
+}
+
+// caller returns the client of a request.
+func (d *door[H]) caller(r *network.Request) caller { return caller{d.auth, r} }
+
+// may reports whether the client may do something for which it gets an error otherwise.
+func (c caller) may(op acl.Operation, res acl.Resource) bool { return c.ask(Required, op, res) }
+
+// sees reports whether the client may do something that is left out of the response otherwise.
+func (c caller) sees(op acl.Operation, res acl.Resource) bool { return c.ask(Listing, op, res) }
+
+// mayEverywhere reports whether the client may do an operation on the cluster that makes questions about
+// single resources unnecessary.
+func (c caller) mayEverywhere(op acl.Operation) bool { return c.ask(Shortcut, op, acl.TheCluster) }
+
+func (c caller) ask(why Purpose, op acl.Operation, res acl.Resource) bool {
+	return !c.auth.Enforces() || c.auth.decide(c.check(why, op, res), (*acl.Policy).Decide)
+}
+
+// mayWriteAny reports whether there is a topic that the client may write to.
+func (c caller) mayWriteAny() bool {
+	return !c.auth.Enforces() || c.auth.decide(c.check(Required, acl.Write, acl.Resource{Type: acl.Topic}),
+		func(p *acl.Policy, who acl.Client, _ acl.Operation, _ acl.Resource) acl.Decision {
+			return p.DecideWriteAny(who)
+		})
+}
+
+func (c caller) check(why Purpose, op acl.Operation, res acl.Resource) Check {
+	return Check{
+		Request: c.r, Identity: c.r.Identity, Operation: op, Resource: res, Purpose: why,
+		Binding: why == Shortcut || grantsAccess(c.r.Header.Key),
+	}
+}
+
+// grantsAccess reports whether an API can give somebody rights that last, or show a token's secret.
+func grantsAccess(key int16) bool {
+	switch kmsg.Key(key) {
+	case kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.AlterUserSCRAMCredentials, kmsg.CreateDelegationToken, kmsg.DescribeDelegationToken:
+		return true
+	}
+	return false
+}
+
+// noOperations is sent for authorized operations that the client has not asked for.
+const noOperations int32 = -1 << 31
+
+// operations returns a bit for each operation that the client may do on a resource (KIP-430).
+func (c caller) operations(res acl.Resource) (bits int32) {
+	for _, op := range res.Type.Operations() {
+		if c.sees(op, res) {
+			bits |= 1 << op
+		}
+	}
+	return bits
+}
+
+// clusterOperations is like operations, but tells nothing to a client that may not describe the cluster.
+func (c caller) clusterOperations() int32 {
+	if !c.sees(acl.Describe, acl.TheCluster) {
+		return 0
+	}
+	return c.operations(acl.TheCluster)
+}
