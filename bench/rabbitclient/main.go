@@ -1,4 +1,4 @@
-// Command rabbitclient runs measure P12 on RabbitMQ. It publishes messages one by one
+// Command rabbitclient runs the work of the row rabbitmq on RabbitMQ. It publishes messages one by one
 // through the client library, waits until the broker has confirmed all, and consumes
 // them. It has its own go.mod file, so that Tidemark does not depend on RabbitMQ's
 // clients.

@@ -6,6 +6,7 @@
 //	bench render FILE.json   write table and plots of a run again
 //	bench readme FILE.json   put the main figures of a run into README.md
 //	bench ceiling [flags]    the ceiling server, which the bench starts itself
+//	bench crowd              the clients that connect at once, likewise
 package main
 
 import (
@@ -21,6 +22,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/ceiling"
+	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
 	"github.com/tidemark-io/tidemark/bench/internal/suite"
 )
@@ -36,6 +38,8 @@ func command(args []string) error {
 	switch {
 	case len(args) > 0 && args[0] == "ceiling":
 		return serveCeiling(args[1:])
+	case len(args) == 1 && args[0] == "crowd":
+		return load.ServeCrowd(os.Stdin, os.Stdout)
 	case len(args) == 2 && args[0] == "render":
 		r, err := report.ReadJSON(args[1])
 		if err != nil {
@@ -72,7 +76,7 @@ func measure(args []string) error {
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
 	f.BoolVar(&o.Full, "full", false, "produce over the whole grid of sizes, partitions and codecs")
-	f.StringVar(&o.Case, "case", "", "only the cases of P1 with this in their names")
+	f.StringVar(&o.Case, "case", "", "only the cases of produce with this in their names")
 	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, quick 2")
 	f.IntVar(&o.Slow, "slow", 0, "rounds of what takes minutes; 0: 2, quick 1")
 	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h15m, quick 7m")
@@ -82,7 +86,7 @@ func measure(args []string) error {
 	dir := f.String("dir", "", "directory for the systems' data; empty: a temporary one")
 	out := f.String("out", "bench/results", "directory for results")
 	name := f.String("name", "", "name of the result files; empty: latest, or quick")
-	only := f.String("only", "", "comma separated rows, for example P1,P4")
+	only := f.String("only", "", "comma separated rows, for example produce,latency")
 	systems := f.String("systems", "", "comma separated parts of systems' names, for example replicated,kafka")
 	if err := f.Parse(args); err != nil {
 		return err

@@ -2,6 +2,7 @@ package load
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 const (
@@ -27,38 +30,27 @@ type Conn struct {
 }
 
 // Dial connects to host:port.
-func Dial(addr string) (*Conn, error) {
-	nc, err := net.DialTimeout("tcp", addr, 5*time.Second)
+func Dial(addr string) (*Conn, error) { return DialAs(addr, rig.Login{}) }
+
+// DialAs connects with the TLS and the SASL of a login.
+func DialAs(addr string, login rig.Login) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), ioTimeout)
+	defer cancel()
+	nc, err := login.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 	return &Conn{nc: nc, br: bufio.NewReaderSize(nc, 4<<10)}, nil
 }
 
-// DialTLS connects over TLS and returns the cipher suite. With a nil config it connects
-// in plaintext.
-func DialTLS(addr string, config *tls.Config) (c *Conn, suite string, err error) {
-	if c, err = Dial(addr); err != nil || config == nil {
-		return c, "", err
+// Cipher names the version and the cipher suite of a connection with TLS.
+func (c *Conn) Cipher() string {
+	encrypted, ok := c.nc.(*tls.Conn)
+	if !ok {
+		return "plaintext"
 	}
-	config = config.Clone()
-	if config.ServerName, _, err = net.SplitHostPort(addr); err != nil {
-		c.Close()
-		return nil, "", err
-	}
-	tc := tls.Client(c.nc, config)
-	if err := tc.SetDeadline(time.Now().Add(ioTimeout)); err != nil {
-		c.Close()
-		return nil, "", err
-	}
-	if err := tc.Handshake(); err != nil {
-		c.Close()
-		return nil, "", err
-	}
-	state := tc.ConnectionState()
-	c.nc = tc
-	c.br.Reset(tc)
-	return c, tls.VersionName(state.Version) + " " + tls.CipherSuiteName(state.CipherSuite), nil
+	state := encrypted.ConnectionState()
+	return tls.VersionName(state.Version) + " " + tls.CipherSuiteName(state.CipherSuite)
 }
 
 // Close closes the connection.

@@ -1,13 +1,14 @@
 package load
 
 import (
-	"crypto/tls"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // DrainOptions configure Drain.
@@ -24,26 +25,27 @@ type DrainOptions struct {
 	For time.Duration
 	// Ends are the log end offsets of the partitions.
 	Ends []int64
-	// TLS configures the connections; nil means plaintext.
-	TLS *tls.Config
+	// Login is for the connections; the zero value means plaintext.
+	Login rig.Login
 }
 
 // Read is the result of Drain.
 type Read struct {
-	Bytes int64
-	Took  time.Duration
+	Bytes    int64
+	Requests int64
+	Took     time.Duration
 }
 
 // Drain fetches partitions from the beginning, with full responses. Each connection has
 // its share of the partitions and one request in flight.
 func Drain(o DrainOptions) (Read, error) {
-	var total atomic.Int64
+	var total, requests atomic.Int64
 	errs := make(chan error, o.Conns)
 	begin := time.Now()
 	var wg sync.WaitGroup
 	for i := range o.Conns {
 		wg.Go(func() {
-			n, err := drainConn(&o, i, begin.Add(o.For))
+			n, err := drainConn(&o, i, begin.Add(o.For), &requests)
 			total.Add(n)
 			errs <- err
 		})
@@ -56,11 +58,11 @@ func Drain(o DrainOptions) (Read, error) {
 			return Read{}, err
 		}
 	}
-	return Read{Bytes: total.Load(), Took: took}, nil
+	return Read{Bytes: total.Load(), Requests: requests.Load(), Took: took}, nil
 }
 
-func drainConn(o *DrainOptions, index int, deadline time.Time) (int64, error) {
-	c, _, err := DialTLS(o.Addr, o.TLS)
+func drainConn(o *DrainOptions, index int, deadline time.Time, requests *atomic.Int64) (int64, error) {
+	c, err := DialAs(o.Addr, o.Login)
 	if err != nil {
 		return 0, err
 	}
@@ -76,6 +78,7 @@ func drainConn(o *DrainOptions, index int, deadline time.Time) (int64, error) {
 		}
 		n, err := fetchOnce(c, o, next)
 		total += n
+		requests.Add(1)
 		if err != nil || n == 0 {
 			return total, err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
 	"github.com/tidemark-io/tidemark/internal/record"
 )
 
@@ -28,8 +29,8 @@ type OpenLoopOptions struct {
 // Latencies are the results of OpenLoop, measured from the time when each message was
 // due.
 type Latencies struct {
-	Produce  Histogram // until the message is acknowledged
-	EndToEnd Histogram // until a consumer has the message
+	Produce  latency.Histogram // until the message is acknowledged
+	EndToEnd latency.Histogram // until a consumer has the message
 	Sent     int64
 	Received int64
 }

@@ -4,24 +4,29 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
 	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // PacedOptions configure Paced: single messages at a fixed rate, spread over partitions.
 type PacedOptions struct {
 	Addr        string
+	Login       rig.Login // the zero value means plaintext
 	Topic       string
 	Partitions  int // 0 to Partitions-1, in turn
 	RecordBytes int
 	PerSecond   int
 	For         time.Duration
 	InFlight    int
+	// Until is asked before each message, and may end the load before For has passed.
+	Until func() bool
 }
 
 // Paced sends each message in a request of its own when it is due. It returns how long
 // the acknowledgements took from that time on.
-func Paced(o PacedOptions) (*Histogram, error) {
-	c, err := Dial(o.Addr)
+func Paced(o PacedOptions) (*latency.Histogram, error) {
+	c, err := DialAs(o.Addr, o.Login)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +44,7 @@ func Paced(o PacedOptions) (*Histogram, error) {
 	gap := time.Second / time.Duration(o.PerSecond)
 	begin := time.Now().Add(10 * time.Millisecond)
 	slots, failed := make(chan struct{}, o.InFlight-1), make(chan error, 1)
-	h := &Histogram{}
+	h := &latency.Histogram{}
 	var acked atomic.Int64
 	go func() {
 		for range slots {
@@ -56,7 +61,7 @@ func Paced(o PacedOptions) (*Histogram, error) {
 		}
 		failed <- nil
 	}()
-	for i := range total {
+	for i := 0; i < total && (o.Until == nil || !o.Until()); i++ {
 		pause(time.Until(begin.Add(time.Duration(i) * gap)))
 		select {
 		case slots <- struct{}{}:

@@ -4,11 +4,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // SaturateOptions configure Saturate.
 type SaturateOptions struct {
 	Addr       string
+	Login      rig.Login // the zero value means plaintext
 	Topic      string
 	Partitions int
 	Conns      int
@@ -67,7 +70,7 @@ func Saturate(o SaturateOptions) (Written, error) {
 }
 
 func saturateConn(o *SaturateOptions, index int, more func() bool, acked *atomic.Int64) error {
-	c, err := Dial(o.Addr)
+	c, err := DialAs(o.Addr, o.Login)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
 )
 
 // TransactOptions configure Transact.
@@ -20,7 +22,7 @@ type TransactOptions struct {
 
 // Transacted is the result of Transact.
 type Transacted struct {
-	Each Histogram // from the begin of a transaction until its commit is answered
+	Each latency.Histogram // from the begin of a transaction until its commit is answered
 	Took time.Duration
 }
 

@@ -2,10 +2,10 @@ package peer
 
 import (
 	"fmt"
-	"net"
 	"os"
-	"path/filepath"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // These are the names of the systems in the results.
@@ -14,6 +14,7 @@ const (
 	Replicated = "Tidemark replicated"
 	Kafka      = "Apache Kafka"
 	Other      = "the other binary"
+	Open       = "open"
 	Ceiling    = "ceiling"
 	CeilingF   = "ceiling, fdatasync"
 	RabbitQ    = "RabbitMQ quorum queue"
@@ -37,6 +38,8 @@ type Peer interface {
 	Addr() string
 	PID() int
 	Dir() string
+
+	process() *rig.Process
 }
 
 // Start prepares an empty directory, starts the process, and waits until it responds.
@@ -58,31 +61,12 @@ func Up(p Peer) error {
 	if _, err := p.Exec(); err != nil {
 		return err
 	}
-	deadline := time.Now().Add(2 * time.Minute)
-	for !answers(p.Addr()) {
-		if time.Now().After(deadline) {
-			p.Kill()
-			return fmt.Errorf("%s did not answer within two minutes; see %s", p.Name(), p.Dir())
-		}
-		time.Sleep(2 * time.Millisecond)
+	answers := func(deadline time.Time) bool { return rig.Answers(p.Addr(), nil, deadline) }
+	if err := p.process().AwaitAnswer(2*time.Minute, answers); err != nil {
+		p.Kill()
+		return fmt.Errorf("%s: %w", p.Name(), err)
 	}
 	return nil
-}
-
-// answers sends ApiVersions v0. An open port alone does not mean that the server is
-// ready.
-func answers(addr string) bool {
-	c, err := net.DialTimeout("tcp", addr, time.Second)
-	if err != nil {
-		return false
-	}
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(2 * time.Second))
-	if _, err := c.Write([]byte{0, 0, 0, 11, 0, 18, 0, 0, 0, 0, 0, 1, 0, 1, 'x'}); err != nil {
-		return false
-	}
-	n, err := c.Read(make([]byte, 8))
-	return err == nil && n > 0
 }
 
 // Remove deletes the directory of a stopped peer.
@@ -91,22 +75,6 @@ func Remove(p Peer) { _ = os.RemoveAll(p.Dir()) }
 // freePort returns a free port. The port after it is free too, because some peers use
 // both.
 func freePort() int {
-	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			break
-		}
-		port := l.Addr().(*net.TCPAddr).Port
-		next, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+1))
-		l.Close()
-		if err == nil {
-			next.Close()
-			return port
-		}
-	}
-	return 0 // the next start then fails and reports it
-}
-
-func logFile(dir, name string) (*os.File, error) {
-	return os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	port, _ := rig.FreePorts(2) // with 0, the next start fails and reports it
+	return port
 }

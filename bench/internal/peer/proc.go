@@ -4,11 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
-	"time"
 )
 
 // ticksPerSecond is USER_HZ, which is 100 on every Linux that Go runs on.
@@ -44,52 +41,4 @@ func RSSMiB(pid int) (float64, error) {
 		}
 	}
 	return 0, errors.New("no VmRSS")
-}
-
-// process is a child process.
-type process struct {
-	cmd  *exec.Cmd
-	done chan struct{}
-}
-
-// run starts argv. The output goes to a file in dir. The child ends when this program
-// ends.
-func run(dir string, argv ...string) (*process, time.Time, error) {
-	out, err := logFile(dir, "output.log")
-	if err != nil {
-		return nil, time.Time{}, err
-	}
-	defer out.Close()
-	p := &process{cmd: exec.Command(argv[0], argv[1:]...), done: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = out, out
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	at := time.Now()
-	if err := p.cmd.Start(); err != nil {
-		return nil, at, err
-	}
-	go func() {
-		_ = p.cmd.Wait()
-		close(p.done)
-	}()
-	return p, at, nil
-}
-
-func (p *process) pid() int {
-	if p == nil {
-		return 0
-	}
-	return p.cmd.Process.Pid
-}
-
-func (p *process) end(sig syscall.Signal) {
-	if p == nil {
-		return
-	}
-	_ = p.cmd.Process.Signal(sig)
-	select {
-	case <-p.done:
-	case <-time.After(time.Minute):
-		_ = p.cmd.Process.Kill()
-		<-p.done
-	}
 }

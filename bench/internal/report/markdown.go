@@ -9,7 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 )
 
-// columns are the systems in the main table, in order. Rows with other systems (P12, the
+// columns are the systems in the main table, in order. Rows with other systems (rabbitmq, the
 // ceilings) name them in the same columns.
 var columns = []string{peer.Replicated, peer.Strict, peer.Kafka}
 
@@ -60,7 +60,7 @@ func (r *Results) rows() []string {
 type line struct{ what, metric, unit string }
 
 func (r *Results) markdownRow(b *strings.Builder, row string) {
-	fmt.Fprintf(b, "\n## %s\n\n", titles[row])
+	fmt.Fprintf(b, "\n## %s\n\n", rows[row].title)
 	var lines []line
 	var others []string // systems besides the three in columns
 	for _, s := range r.Series {
@@ -104,7 +104,7 @@ func (r *Results) markdownRow(b *strings.Builder, row string) {
 
 // measuringSticks returns the systems besides Kafka that get a column of ratios.
 func measuringSticks(systems []string) []string {
-	return slices.DeleteFunc(slices.Clone(systems), func(s string) bool { return s != peer.Ceiling && s != peer.Other })
+	return slices.DeleteFunc(slices.Clone(systems), func(s string) bool { return s != peer.Ceiling && s != peer.Other && s != peer.Open })
 }
 
 func ratio(a, b *Series) string {
@@ -113,23 +113,4 @@ func ratio(a, b *Series) string {
 		return ""
 	}
 	return fmt.Sprintf("%s (%s–%s)", Figure(s.Median), Figure(s.Min), Figure(s.Max))
-}
-
-// titles of the rows.
-var titles = map[string]string{
-	"P1":   "P1 produce, broker-bound, acks=all, batches built in advance",
-	"P1b":  "P1b produce with other clients",
-	"P2":   "P2 fetch",
-	"P3":   "P3 CPU of the broker",
-	"P4":   "P4 end to end latency at a fixed rate, open loop",
-	"P4-C": "P4-C produce latency while a compacted topic is cleaned",
-	"P5":   "P5 produce with acks=all and three replicas, three nodes on one machine",
-	"P10":  "P10 from kill -9 of a leader to the next acknowledged record",
-	"P6":   "P6 memory",
-	"P7":   "P7 start",
-	"P8":   "P8 ten thousand partitions",
-	"P9b":  "P9b one consumer group (KIP-848) of 1,000 members and 10,000 partitions",
-	"P12":  "P12 the same work with RabbitMQ",
-	"TX":   "TX transactions of ten records",
-	"C1":   "C1 consumer libraries: a handler of 1 ms, key order, 64 at once",
 }

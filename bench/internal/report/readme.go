@@ -16,11 +16,11 @@ const (
 
 // highlights are the lines of the table in README.md, and the series that each one shows.
 var highlights = []struct{ label, row, what, metric string }{
-	{"produce in 64 KiB batches, MB/s", "P1", "100 B in 64 KiB, 16 p, none", "throughput"},
-	{"CPU of the broker for it, s/GB", "P3", "produce 100 B in 64 KiB, 16 p, none", "CPU"},
-	{"end to end at 20,000 messages/s, p99.9, ms", "P4", "20000 msg/s of 100 B", "p99.9"},
-	{"idle memory, MiB", "P6", "idle, no topic", "memory"},
-	{"start to first acknowledged record, s", "P7", "exec to first ack, clean stop", "time"},
+	{"produce in 64 KiB batches, MB/s", "produce", "100 B in 64 KiB, 16 p, none", "throughput"},
+	{"CPU of the broker for it, s/GB", "cpu", "produce 100 B in 64 KiB, 16 p, none", "CPU"},
+	{"end to end at 20,000 messages/s, p99.9, ms", "latency", "20000 msg/s of 100 B", "p99.9"},
+	{"idle memory, MiB", "memory", "idle, no topic", "memory"},
+	{"start to first acknowledged record, s", "start", "exec to first ack, clean stop", "time"},
 }
 
 // IntoReadme returns text with a new table between the marks. name is the path of the

@@ -13,7 +13,7 @@ func sample() *Results {
 		Versions: map[string]string{"Apache Kafka": "4.3.1 (Maven)"}}
 	for i, system := range []string{peer.Replicated, peer.Kafka} {
 		for round := range 3 {
-			r.Add(Series{Row: "P1", Case: "100 B in 64 KiB, 16 p, none", Metric: "throughput", Unit: "MB/s", System: system}, float64((2-i)*(100+round)))
+			r.Add(Series{Row: "produce", Case: "100 B in 64 KiB, 16 p, none", Metric: "throughput", Unit: "MB/s", System: system}, float64((2-i)*(100+round)))
 		}
 	}
 	return r
@@ -23,10 +23,10 @@ func sample() *Results {
 func TestRatios(t *testing.T) {
 	r := &Results{}
 	for i, v := range []float64{10, 40, 90} {
-		r.Add(Series{Row: "P1", System: "a"}, v)
-		r.Add(Series{Row: "P1", System: "b"}, float64(10*(i+1)))
+		r.Add(Series{Row: "produce", System: "a"}, v)
+		r.Add(Series{Row: "produce", System: "b"}, float64(10*(i+1)))
 	}
-	s, ok := Ratio(r.Find("P1", "", "", "a"), r.Find("P1", "", "", "b"))
+	s, ok := Ratio(r.Find("produce", "", "", "a"), r.Find("produce", "", "", "b"))
 	if !ok || s != (Spread{Median: 2, Min: 1, Max: 3}) {
 		t.Errorf("%+v %v", s, ok)
 	}

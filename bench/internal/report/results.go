@@ -27,7 +27,7 @@ type Results struct {
 
 // Series is one figure of one system, with a value for each round.
 type Series struct {
-	Row    string `json:"row"`  // P1, P2, ...
+	Row    string `json:"row"`  // a key of rows
 	Case   string `json:"case"` // what exactly
 	Metric string `json:"metric"`
 	Unit   string `json:"unit"`
@@ -111,6 +111,9 @@ func ReadJSON(path string) (*Results, error) {
 	r := &Results{}
 	if err := json.Unmarshal(b, r); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	for _, s := range r.Series {
+		s.Row = RowName(s.Row)
 	}
 	return r, nil
 }

@@ -164,9 +164,9 @@ func (r *Results) WritePlots(dir, name string) error {
 	all := func(string) bool { return true }
 	files := map[string]string{}
 	for file, c := range map[string][3]string{
-		"produce": {"Produce, acks=all", "P1", "throughput"}, "fetch": {"Fetch, plaintext", "P2", "throughput"},
-		"cpu": {"CPU of the broker", "P3", "CPU"}, "memory": {"Resident memory of the broker", "P6", "memory"},
-		"start": {"Start", "P7", "time"}, "rabbitmq": {"The same work with RabbitMQ", "P12", "throughput"},
+		"produce": {"Produce, acks=all", "produce", "throughput"}, "fetch": {"Fetch, plaintext", "fetch", "throughput"},
+		"cpu": {"CPU of the broker", "cpu", "CPU"}, "memory": {"Resident memory of the broker", "memory", "memory"},
+		"start": {"Start", "start", "time"}, "rabbitmq": {"The same work with RabbitMQ", "rabbitmq", "throughput"},
 	} {
 		if chart, ok := r.barsOf(c[0], c[1], c[2], all); ok {
 			files[file] = chart.svg()
@@ -187,7 +187,7 @@ func (r *Results) WritePlots(dir, name string) error {
 func (r *Results) latencyCases() []string {
 	var out []string
 	for _, s := range r.Series {
-		if s.Row == "P4" && !slices.Contains(out, s.Case) {
+		if s.Row == "latency" && !slices.Contains(out, s.Case) {
 			out = append(out, s.Case)
 		}
 	}
@@ -199,7 +199,7 @@ func (r *Results) curves(what string) []curve {
 	for _, system := range columns {
 		c := curve{system: system}
 		for _, q := range Quantiles {
-			if s := r.Find("P4", what, q, system); s != nil {
+			if s := r.Find("latency", what, q, system); s != nil {
 				c.ms = append(c.ms, Median(s.Values))
 			}
 		}

@@ -83,7 +83,7 @@ func TestQuickRows(t *testing.T) {
 	for _, row := range testRun(Options{Quick: true}).todo() {
 		names = append(names, row.name)
 	}
-	if !slices.Equal(names, []string{"P1", "P2", "P4", "P7", "P6", "P2-TLS"}) { // P3 is part of P1 and P2
+	if !slices.Equal(names, []string{"produce", "fetch", "latency", "start", "memory", "fetch-tls"}) { // cpu is part of produce and fetch
 		t.Errorf("rows of the quick run: %v", names)
 	}
 }

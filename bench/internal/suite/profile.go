@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // profile takes a CPU profile of a Tidemark node during a measure, if the run was asked
@@ -31,7 +32,12 @@ func (r *Run) profile(p peer.Peer, name string) (wait func()) {
 }
 
 func fetchProfile(url, file string) error {
-	resp, err := http.Get(url) //nolint:gosec // our own child on loopback
+	req, err := http.NewRequest(http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	req.SetBasicAuth(rig.Superuser, rig.PasswordOf(rig.Superuser)) // an open node ignores it
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ type Options struct {
 	Self   string // this program, which also is the ceiling server
 	Dir    string // for the data of all systems, on the disk to measure
 	Quick  bool
-	Full   bool // measure the whole grid of P1
+	Full   bool // measure the whole grid of produce
 	// Budget is how long the run may take; see budget.go.
 	Budget time.Duration
 	// Other is a second Tidemark binary to compare with, or empty.
@@ -32,9 +32,9 @@ type Options struct {
 	// OtherDurability is strict or replicated.
 	OtherDurability string
 	Pairs           int
-	// Case restricts P1 to cases whose names contain it.
+	// Case restricts produce to cases whose names contain it.
 	Case string
-	// Slow is the number of rounds for measures that take minutes (P7, P8).
+	// Slow is the number of rounds for measures that take minutes (start, many-partitions).
 	Slow int
 	Rows []string // empty means all
 	// Systems restricts the run to systems whose names contain one of these. Empty means
@@ -52,7 +52,7 @@ type Run struct {
 	o   Options
 	Out *report.Results
 	// brokers are all that can run on this machine. running are those that are started
-	// and warm, for P1, P2 and P4.
+	// and warm, for produce, fetch and latency.
 	brokers  []peer.Peer
 	ceilings []peer.Peer
 	running  []peer.Peer
@@ -73,28 +73,31 @@ type row struct {
 }
 
 var rows = []row{
-	{"P1", true, 14, (*Run).produce},
-	{"P2", true, 6, (*Run).fetch},
-	{"P4", true, 8, (*Run).latency},
-	{"P7", true, 10, (*Run).start},
-	{"P6", true, 6, (*Run).memory},
-	{"P2-TLS", true, 4, (*Run).fetchTLS},
-	{"P8", false, 12, (*Run).many},
-	{"P9b", false, 8, (*Run).group},
-	{"P12", false, 5, (*Run).rabbit},
-	{"P1b", false, 5, (*Run).foreign},
-	{"P4-C", false, 5, (*Run).cleaner},
-	{"TX", false, 3, (*Run).transactions},
-	{"C1", false, 5, (*Run).consumers},
-	{"P5", false, 6, (*Run).replicas},
-	{"P10", false, 14, (*Run).failover},
+	{"produce", true, 14, (*Run).produce},
+	{"fetch", true, 6, (*Run).fetch},
+	{"latency", true, 8, (*Run).latency},
+	{"start", true, 10, (*Run).start},
+	{"memory", true, 6, (*Run).memory},
+	{"fetch-tls", true, 4, (*Run).fetchTLS},
+	{"many-partitions", false, 12, (*Run).many},
+	{"large-group", false, 8, (*Run).group},
+	{"rabbitmq", false, 5, (*Run).rabbit},
+	{"other-clients", false, 5, (*Run).foreign},
+	{"cleaner", false, 5, (*Run).cleaner},
+	{"transactions", false, 3, (*Run).transactions},
+	{"consumers", false, 5, (*Run).consumers},
+	{"replicas", false, 6, (*Run).replicas},
+	{"failover", false, 14, (*Run).failover},
+	{"acls", false, 2, (*Run).acls},
+	{"sasl-ssl", false, 3, (*Run).saslSSL},
+	{"logins", false, 3, (*Run).logins},
 }
 
 // todo returns the rows of this run.
 func (r *Run) todo() []row {
 	var out []row
 	for _, row := range rows {
-		if len(r.o.Rows) > 0 && contains(r.o.Rows, row.name) || len(r.o.Rows) == 0 && (row.quick || !r.o.Quick) {
+		if len(r.o.Rows) > 0 && slices.Contains(r.o.Rows, row.name) || len(r.o.Rows) == 0 && (row.quick || !r.o.Quick) {
 			out = append(out, row)
 		}
 	}
@@ -103,6 +106,12 @@ func (r *Run) todo() []row {
 
 // New prepares a run, and records which systems cannot run on this machine.
 func New(o Options) (*Run, error) {
+	for i, given := range o.Rows {
+		o.Rows[i] = report.RowName(given)
+		if !slices.ContainsFunc(rows, func(r row) bool { return r.name == o.Rows[i] }) {
+			return nil, fmt.Errorf("there is no row %q; bench/README.md lists them", given)
+		}
+	}
 	r := &Run{o: o, Out: &report.Results{
 		Date: time.Now(), Quick: o.Quick, Settings: map[string][]string{}, Absent: map[string]string{},
 	}}
@@ -112,10 +121,16 @@ func New(o Options) (*Run, error) {
 			r.Out.Settings[p.Name()] = p.Settings()
 		}
 	}
-	add(peer.NewTidemark(o.Binary, "replicated", o.Dir))
-	add(peer.NewTidemark(o.Binary, "strict", o.Dir))
+	ours := [][3]string{{peer.Replicated, o.Binary, "replicated"}, {peer.Strict, o.Binary, "strict"}}
 	if o.Other != "" {
-		add(peer.NewOther(o.Other, o.OtherDurability, o.Dir))
+		ours = append(ours, [3]string{peer.Other, o.Other, o.OtherDurability})
+	}
+	for _, t := range ours {
+		p, err := peer.NewTidemark(t[0], t[1], t[2], o.Dir)
+		if err != nil {
+			return nil, err
+		}
+		add(p)
 	}
 	if k, err := peer.NewKafka(o.Root, o.Dir); err != nil {
 		r.Out.Absent[peer.Kafka] = err.Error()
@@ -179,15 +194,6 @@ func (r *Run) one(row row) {
 	}
 }
 
-func contains(list []string, want string) bool {
-	for _, s := range list {
-		if strings.EqualFold(s, want) {
-			return true
-		}
-	}
-	return false
-}
-
 func (r *Run) logf(format string, args ...any) {
 	fmt.Fprintf(r.o.Log, time.Now().Format("15:04:05 ")+format+"\n", args...)
 }
@@ -200,13 +206,15 @@ func (r *Run) fail(what string, err error) {
 // add records a value and prints it.
 func (r *Run) add(s report.Series, value float64) {
 	r.Out.Add(s, value)
-	r.logf("%-4s %-34s %-22s %-12s %s %s", s.Row, s.Case, s.System, s.Metric, report.Figure(value), s.Unit)
+	r.logf("%-15s %-34s %-22s %-12s %s %s", s.Row, s.Case, s.System, s.Metric, report.Figure(value), s.Unit)
 }
+
+const topicPrefix = "bench-"
 
 // topic returns a new topic name.
 func (r *Run) topic() string {
 	r.topics++
-	return fmt.Sprintf("bench-%d", r.topics)
+	return fmt.Sprint(topicPrefix, r.topics)
 }
 
 // up starts and warms the systems that do not run yet.
@@ -281,8 +289,6 @@ func (r *Run) warm(p peer.Peer) error {
 func (r *Run) down() {
 	for _, p := range r.running {
 		p.Kill()
-	}
-	for _, p := range r.running { // only now: the nodes of a Kafka cluster share a directory
 		peer.Remove(p)
 	}
 	r.running = nil

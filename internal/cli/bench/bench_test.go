@@ -3,9 +3,6 @@ package bench
 import (
 	"math/rand/v2"
 	"testing"
-	"time"
-
-	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/record"
 )
@@ -54,31 +51,4 @@ func TestScanCountsWholeBatches(t *testing.T) {
 	if records, _, after := scan(data, 12); records != 0 || after != 12 {
 		t.Errorf("a batch before the offset counts: %d, %d", records, after)
 	}
-}
-
-// TestHistogram checks that a quantile is never too low, and too high by at most 1/32.
-func TestHistogram(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		us := rapid.SliceOfN(rapid.Int64Range(0, 1<<40), 1, 50).Draw(t, "us")
-		var h, o histogram
-		largest := int64(0)
-		for i, v := range us {
-			if i%2 == 0 {
-				h.add(time.Duration(v) * time.Microsecond)
-			} else {
-				o.add(time.Duration(v) * time.Microsecond)
-			}
-			largest = max(largest, v)
-		}
-		h.merge(&o)
-		if got := h.quantile(1).Microseconds(); got != largest {
-			t.Fatalf("max %d, want %d", got, largest)
-		}
-		for _, v := range us {
-			up := int64(upper(bucketOf(uint64(v))))
-			if up < v || up > v+v/32+1 {
-				t.Fatalf("%d falls in a bucket up to %d", v, up)
-			}
-		}
-	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -16,7 +17,7 @@ type result struct {
 	records  int64
 	bytes    int64
 	requests int64
-	latency  histogram
+	latency  latency.Histogram
 	err      error
 }
 
@@ -26,7 +27,7 @@ func (r *result) add(records, bytes int64, took time.Duration) {
 	r.records += records
 	r.bytes += bytes
 	r.requests++
-	r.latency.add(took)
+	r.latency.Add(took)
 }
 
 // fail stores the first error.
@@ -85,8 +86,8 @@ func (r *result) report(what, topic string, c clock) report {
 	return report{
 		What: what, Topic: topic, Records: r.records, Bytes: r.bytes, Requests: r.requests, Seconds: wall,
 		RecordsPerSec: float64(r.records) / wall, MBPerSec: float64(r.bytes) / 1e6 / wall,
-		P50Ms: ms(r.latency.quantile(0.5)), P95Ms: ms(r.latency.quantile(0.95)), P99Ms: ms(r.latency.quantile(0.99)),
-		P999Ms: ms(r.latency.quantile(0.999)), MaxMs: ms(r.latency.max), ClientCPUSec: (cpuTime() - c.cpu).Seconds(),
+		P50Ms: ms(r.latency.Quantile(0.5)), P95Ms: ms(r.latency.Quantile(0.95)), P99Ms: ms(r.latency.Quantile(0.99)),
+		P999Ms: ms(r.latency.Quantile(0.999)), MaxMs: ms(r.latency.Max()), ClientCPUSec: (cpuTime() - c.cpu).Seconds(),
 	}
 }
 

@@ -33,7 +33,7 @@ type Login struct {
 	// CAFile is what the client trusts, and KeyFile has its key and certificate, if it needs one.
 	CAFile, KeyFile string
 	// TLS has the same for a client in Go. It is nil without TLS.
-	TLS *tls.Config
+	TLS *tls.Config `json:"-"`
 }
 
 // Login returns the way of a user into the first listener that tells users apart. In an open

@@ -82,6 +82,8 @@ type Spec struct {
 	System System
 	// Program is the tidemark binary.
 	Program string
+	// KafkaScript is test/peers/kafka, for a program that runs outside the repository.
+	KafkaScript string
 	// JVM replaces the options that Apache Kafka's own scripts give to its JVM.
 	JVM   string
 	Nodes []NodeSpec
@@ -154,6 +156,13 @@ const nodeUser = "node"
 
 // PasswordOf returns the password of a user.
 func PasswordOf(user string) string { return "secret-of-" + user }
+
+func (s Spec) script() string {
+	if s.KafkaScript != "" {
+		return s.KafkaScript
+	}
+	return PeerScript()
+}
 
 // withDefaults returns a copy in which the defaults are spelled out.
 func (s Spec) withDefaults() Spec {

@@ -5,9 +5,10 @@ import (
 
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// fetchTLS is P2 over TLS. It uses brokers of its own, because a second listener would
+// fetchTLS is fetch over TLS. It uses brokers of its own, because a second listener would
 // affect the memory and the start time of the others.
 func (r *Run) fetchTLS() error {
 	r.down()
@@ -17,22 +18,19 @@ func (r *Run) fetchTLS() error {
 		if p.Name() == peer.Strict {
 			continue // reading does not depend on the durability
 		}
-		s, ok, err := peer.WithTLS(p)
-		if !ok {
-			continue
-		}
+		s, err := peer.WithListener(p, rig.SSL)
 		var f fetched
 		if err == nil {
 			f, err = r.fillTLS(s)
 		}
 		if err != nil {
-			r.fail("P2 over TLS, start of "+p.Name(), err)
+			r.fail("fetch over TLS, start of "+p.Name(), err)
 			continue
 		}
 		ready = append(ready, f)
 	}
 	settle()
-	r.fetchRounds(ready, "P2 over TLS", "TLS")
+	r.fetchRounds(ready, "fetch over TLS", "TLS")
 	return nil
 }
 
@@ -51,26 +49,32 @@ func (r *Run) fillTLS(p peer.Peer) (fetched, error) {
 }
 
 func (r *Run) warmTLS(f fetched) error {
-	addr, config, _ := peer.TLS(f.p)
-	c, suite, err := load.DialTLS(addr, config)
+	login := peer.Login(f.p)
+	c, err := load.DialAs(login.Addrs[0], login)
 	if err != nil {
 		return err
 	}
 	c.Close()
-	r.Out.Settings[f.p.Name()+" for TLS"] = []string{"a second listener with a certificate of ECDSA P-256: " + suite}
+	r.Out.Settings[f.p.Name()+" for TLS"] = []string{"a second listener with a certificate of ECDSA P-256: " + c.Cipher()}
+	return r.untilWarm(func() (float64, error) {
+		got, err := f.drain(1<<20, 2*time.Second)
+		return float64(got.Bytes) / got.Took.Seconds(), err
+	})
+}
+
+// untilWarm repeats a load until its rate has not risen twice in a row. A JVM encrypts many
+// times slower until it has compiled its ciphers, and it takes its time.
+func (r *Run) untilWarm(try func() (rate float64, err error)) error {
 	tries := 16
 	if r.o.Quick {
 		tries = 8
 	}
-	// A JVM encrypts many times slower until it has compiled its ciphers, and it takes
-	// its time. So stop only after two tries without improvement.
 	for best, idle := 0.0, 0; tries > 0 && idle < 2; tries-- {
-		got, err := f.drain(1<<20, 2*time.Second)
+		rate, err := try()
 		if err != nil {
 			return err
 		}
-		idle++
-		if rate := float64(got.Bytes) / got.Took.Seconds(); rate > 1.1*best {
+		if idle++; rate > 1.1*best {
 			best, idle = rate, 0
 		}
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/record"
 )
 
-// replicatedCase is the load of P5. Each node leads a third of the partitions.
+// replicatedCase is the load of replicas. Each node leads a third of the partitions.
 var replicatedCase = produceCase{100, 64, 12, record.None}
 
-// replicas is P5: produce with acks=all and three replicas.
+// replicas measures produce with acks=all and three replicas.
 func (r *Run) replicas() error {
 	r.down()
 	defer r.down()
@@ -32,15 +32,15 @@ func (r *Run) replicas() error {
 			err = r.warmCluster(c, batch)
 		}
 		if err != nil {
-			r.fail("P5 start of "+p.Name(), err)
+			r.fail("replicas start of "+p.Name(), err)
 			continue
 		}
 		clusters = append(clusters, c)
 	}
-	for range r.rounds("P5", r.o.Pairs) {
+	for range r.rounds("replicas", r.o.Pairs) {
 		for _, c := range clusters {
 			if err := r.replicasOnce(c, batch); err != nil {
-				r.fail("P5 on "+c.Name(), err)
+				r.fail("replicas on "+c.Name(), err)
 			}
 		}
 	}
@@ -80,15 +80,15 @@ func (r *Run) replicasOnce(c peer.Cluster, batch load.Batch) error {
 	if err != nil {
 		return err
 	}
-	r.add(report.Series{Row: "P5", Case: replicatedCase.String(), Metric: "throughput", Unit: "MB/s", System: c.Name()}, rate)
-	r.add(report.Series{Row: "P5", Case: replicatedCase.String(), Metric: "CPU", Unit: "s/GB", System: c.Name(), Less: true}, cpu)
+	r.add(report.Series{Row: "replicas", Case: replicatedCase.String(), Metric: "throughput", Unit: "MB/s", System: c.Name()}, rate)
+	r.add(report.Series{Row: "replicas", Case: replicatedCase.String(), Metric: "CPU", Unit: "s/GB", System: c.Name(), Less: true}, cpu)
 	lat, err := r.clusterLatency(c)
 	if err != nil {
 		return err
 	}
 	what := fmt.Sprintf("%d msg/s of 100 B", replicatedPerSecond)
 	for _, q := range []string{"p50", "p99"} {
-		r.add(report.Series{Row: "P5", Case: what, Metric: q, Unit: "ms", System: c.Name(), Less: true}, lat.EndToEnd.Quantile(quantiles[q]).Seconds()*1e3)
+		r.add(report.Series{Row: "replicas", Case: what, Metric: q, Unit: "ms", System: c.Name(), Less: true}, lat.EndToEnd.Quantile(quantiles[q]).Seconds()*1e3)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (r *Run) ledTopic(c peer.Cluster, leader, partitions int) (string, error) {
 	return t.Name, load.CreateTopics(c[leader].Addr(), t)
 }
 
-// saturateCluster puts P1's load on every node at once. It returns MB/s, and the CPU
+// saturateCluster puts the load of produce on every node at once. It returns MB/s, and the CPU
 // seconds of all nodes for a GB. Both count a record once, not for each replica.
 func (r *Run) saturateCluster(c peer.Cluster, batch load.Batch) (rate, cpu float64, err error) {
 	defer time.Sleep(deletionTime)
@@ -118,7 +118,7 @@ func (r *Run) saturateCluster(c peer.Cluster, batch load.Batch) (rate, cpu float
 		}
 	}
 	settle()
-	defer r.profile(c[0], "P5")()
+	defer r.profile(c[0], "replicas")()
 	var g errgroup.Group
 	var bytes atomic.Int64
 	before, errBefore := c.CPUSeconds()

@@ -18,21 +18,21 @@ const (
 	feedKeys  = 10_000
 )
 
-// cleaner is P4-C: produce latency at a fixed rate while a compacted topic beside it is
+// cleaner measures produce latency at a fixed rate while a compacted topic beside it is
 // cleaned. It is compared with the same load on a topic that is not compacted.
 func (r *Run) cleaner() error {
 	r.up()
-	for range r.rounds("P4-C", r.o.Pairs) {
+	for range r.rounds("cleaner", r.o.Pairs) {
 		for _, p := range r.running {
 			if isCeiling(p) {
 				continue
 			}
 			for _, policy := range []string{"delete", "compact"} {
-				if r.over("P4-C on " + p.Name()) {
+				if r.over("cleaner on " + p.Name()) {
 					return nil
 				}
 				if err := r.besideCleaner(p, policy); err != nil {
-					r.fail(fmt.Sprintf("P4-C %s on %s", policy, p.Name()), err)
+					r.fail(fmt.Sprintf("cleaner %s on %s", policy, p.Name()), err)
 				}
 			}
 		}
@@ -57,7 +57,7 @@ func (r *Run) besideCleaner(p peer.Peer, policy string) error {
 		})
 	}()
 	time.Sleep(2 * time.Second) // until there is something to clean
-	defer r.profile(p, "P4-C "+policy)()
+	defer r.profile(p, "cleaner "+policy)()
 	lat, err := load.OpenLoop(load.OpenLoopOptions{
 		Addr: p.Addr(), Topic: topic, RecordBytes: 100, PerSecond: 20_000, For: 10 * time.Second, Skip: time.Second, InFlight: inFlight,
 	})
@@ -67,7 +67,7 @@ func (r *Run) besideCleaner(p peer.Peer, policy string) error {
 	}
 	what := "20000 msg/s of 100 B beside a topic with cleanup.policy=" + policy
 	for _, q := range report.Quantiles {
-		r.add(report.Series{Row: "P4-C", Case: what, Metric: q, Unit: "ms", System: p.Name(), Less: true},
+		r.add(report.Series{Row: "cleaner", Case: what, Metric: q, Unit: "ms", System: p.Name(), Less: true},
 			lat.Produce.Quantile(quantiles[q]).Seconds()*1e3)
 	}
 	return nil

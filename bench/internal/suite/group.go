@@ -19,17 +19,17 @@ const (
 	groupPatient = time.Minute
 )
 
-// group is P9b: how long one large KIP-848 consumer group takes to settle, and how many
+// group measures how long one large KIP-848 consumer group takes to settle, and how many
 // heartbeats the broker can handle.
 func (r *Run) group() error {
 	r.down()
-	for range r.rounds("P9b", r.o.Slow) {
+	for range r.rounds("large-group", r.o.Slow) {
 		for _, p := range r.brokers {
-			if r.over("P9b on " + p.Name()) {
+			if r.over("large-group on " + p.Name()) {
 				return nil
 			}
 			if err := r.groupOnce(p); err != nil {
-				r.fail("P9b on "+p.Name(), err)
+				r.fail("large-group on "+p.Name(), err)
 			}
 			p.Kill()
 			peer.Remove(p)
@@ -113,7 +113,7 @@ func (r *Run) beatNonstop(p peer.Peer, g *load.Group) error {
 	g.Nonstop(true)
 	defer g.Nonstop(false)
 	time.Sleep(2*groupEvery + quiet) // until all members take part and a just-in-time compiler is warm
-	defer r.profile(p, "P9b heartbeats")()
+	defer r.profile(p, "large-group heartbeats")()
 	cpu, err := peer.CPUSeconds(p.PID())
 	if err != nil {
 		return err
@@ -131,5 +131,5 @@ func (r *Run) beatNonstop(p peer.Peer, g *load.Group) error {
 }
 
 func (r *Run) addGroup(p peer.Peer, what, metric, unit string, value float64, less bool) {
-	r.add(report.Series{Row: "P9b", Case: what, Metric: metric, Unit: unit, System: p.Name(), Less: less}, value)
+	r.add(report.Series{Row: "large-group", Case: what, Metric: metric, Unit: unit, System: p.Name(), Less: less}, value)
 }

@@ -25,7 +25,7 @@ const (
 	deletionTime = 1300 * time.Millisecond
 )
 
-// produceCase is one point in P1's grid.
+// produceCase is one point in the grid of produce.
 type produceCase struct {
 	recordBytes, batchKiB, partitions int
 	codec                             record.Codec
@@ -69,7 +69,7 @@ func (r *Run) allProduceCases() []produceCase {
 	}...)
 }
 
-// produce is P1, and the writing half of P3.
+// produce measures the throughput of producers, and the CPU that it costs the broker.
 func (r *Run) produce() error {
 	r.up()
 	cases := r.produceCases()
@@ -80,9 +80,9 @@ func (r *Run) produce() error {
 			return err
 		}
 	}
-	for range r.rounds("P1", r.o.Pairs) {
+	for range r.rounds("produce", r.o.Pairs) {
 		for i, c := range cases {
-			if r.over("P1 from " + c.String() + " on") {
+			if r.over("produce from " + c.String() + " on") {
 				return nil
 			}
 			r.produceTurn(c, batches[i])
@@ -95,14 +95,14 @@ func (r *Run) produce() error {
 func (r *Run) produceTurn(c produceCase, batch load.Batch) {
 	for _, p := range r.running {
 		if err := r.produceOnce(p, c, batch); err != nil {
-			r.fail(fmt.Sprintf("P1 %v on %s", c, p.Name()), err)
+			r.fail(fmt.Sprintf("produce %v on %s", c, p.Name()), err)
 		}
 	}
 	time.Sleep(deletionTime)
 }
 
 // touch writes one record to each partition. The first append to a new log costs Apache
-// Kafka two fsyncs, which P1 does not measure.
+// Kafka two fsyncs, which produce does not measure.
 func touch(p peer.Peer, topic string, partitions int) error {
 	b, err := load.Build(load.Shape{RecordBytes: 100, BatchBytes: 1, Codec: record.None}, 1)
 	if err != nil {
@@ -136,7 +136,7 @@ func (r *Run) produceOnce(p peer.Peer, c produceCase, batch load.Batch) error {
 	if err != nil {
 		return err
 	}
-	defer r.profile(p, "P1 "+c.String())()
+	defer r.profile(p, "produce "+c.String())()
 	w, err := load.Saturate(o)
 	if err != nil {
 		return err
@@ -145,9 +145,9 @@ func (r *Run) produceOnce(p peer.Peer, c produceCase, batch load.Batch) error {
 	if err != nil {
 		return err
 	}
-	r.add(report.Series{Row: "P1", Case: c.String(), Metric: "throughput", Unit: "MB/s", System: p.Name()},
+	r.add(report.Series{Row: "produce", Case: c.String(), Metric: "throughput", Unit: "MB/s", System: p.Name()},
 		float64(w.PlainBytes)/1e6/w.Took.Seconds())
-	r.add(report.Series{Row: "P3", Case: "produce " + c.String(), Metric: "CPU", Unit: "s/GB", System: p.Name(), Less: true},
+	r.add(report.Series{Row: "cpu", Case: "produce " + c.String(), Metric: "CPU", Unit: "s/GB", System: p.Name(), Less: true},
 		(after-before)/(float64(w.PlainBytes)/1e9))
 	return nil
 }

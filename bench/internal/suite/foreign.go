@@ -24,30 +24,30 @@ func (r *Run) foreignRecords() int {
 	return 2_000_000
 }
 
-// foreign is P1b: the work of P1 with Kafka's own producer and with librdkafka. The
+// foreign is the work of produce with Kafka's own producer and with librdkafka. The
 // client uses most of the machine, so the result shows what users of that client get, not
 // what the broker can do.
 func (r *Run) foreign() error {
 	r.up()
 	lines := filepath.Join(r.o.Dir, "lines.txt")
 	if _, err := exec.LookPath("kcat"); err != nil {
-		r.Out.Absent["P1b with kcat (librdkafka)"] = "kcat is missing (apt-get install -y kcat)"
+		r.Out.Absent["other-clients with kcat (librdkafka)"] = "kcat is missing (apt-get install -y kcat)"
 	} else if err := writeLines(lines, r.foreignRecords()); err != nil {
 		return err
 	}
-	for range r.rounds("P1b", max(r.o.Pairs/2, 1)) {
+	for range r.rounds("other-clients", max(r.o.Pairs/2, 1)) {
 		for _, p := range r.running {
 			if isCeiling(p) {
 				continue
 			}
-			if r.over("P1b on " + p.Name()) {
+			if r.over("other-clients on " + p.Name()) {
 				return nil
 			}
 			if err := r.perfTest(p); err != nil {
-				r.fail("P1b kafka-producer-perf-test on "+p.Name(), err)
+				r.fail("other-clients kafka-producer-perf-test on "+p.Name(), err)
 			}
 			if err := r.kcat(p, lines); err != nil {
-				r.fail("P1b kcat on "+p.Name(), err)
+				r.fail("other-clients kcat on "+p.Name(), err)
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func (r *Run) perfTest(p peer.Peer) error {
 	if err != nil {
 		return err
 	}
-	r.add(report.Series{Row: "P1b", Case: "kafka-producer-perf-test, 100 B, batch 64 KiB, 6 p", Metric: "throughput", Unit: "MB/s", System: p.Name()}, mib*(1<<20)/1e6)
+	r.add(report.Series{Row: "other-clients", Case: "kafka-producer-perf-test, 100 B, batch 64 KiB, 6 p", Metric: "throughput", Unit: "MB/s", System: p.Name()}, mib*(1<<20)/1e6)
 	return nil
 }
 
@@ -141,6 +141,6 @@ func (r *Run) kcat(p peer.Peer, lines string) error {
 	if total != int64(r.foreignRecords()) {
 		return fmt.Errorf("%d of %d lines arrived", total, r.foreignRecords())
 	}
-	r.add(report.Series{Row: "P1b", Case: "kcat (librdkafka), 99 B, batch 64 KiB, 6 p", Metric: "throughput", Unit: "MB/s", System: p.Name()}, float64(total)*99/1e6/took)
+	r.add(report.Series{Row: "other-clients", Case: "kcat (librdkafka), 99 B, batch 64 KiB, 6 p", Metric: "throughput", Unit: "MB/s", System: p.Name()}, float64(total)*99/1e6/took)
 	return nil
 }

@@ -29,7 +29,7 @@ func (r *Run) rabbitMessages() int {
 	return 200_000
 }
 
-// rabbit is P12: a client library gets messages of 100 B one by one, the broker confirms
+// rabbit compares with RabbitMQ: a client library gets messages of 100 B one by one, the broker confirms
 // each, and they are consumed. RabbitMQ uses a quorum queue and a stream over AMQP 0-9-1,
 // and the Kafka brokers use franz-go. Each has one partition or queue.
 func (r *Run) rabbit() error {
@@ -55,7 +55,7 @@ func (r *Run) rabbit() error {
 			node.Stop()
 		}()
 	}
-	for range r.rounds("P12", max(r.o.Pairs/2, 1)) {
+	for range r.rounds("rabbitmq", max(r.o.Pairs/2, 1)) {
 		if node != nil && err == nil {
 			r.rabbitOnce(client, "quorum", node.AMQP(), peer.RabbitQ)
 			r.rabbitOnce(client, "stream", node.AMQP(), peer.RabbitS)
@@ -64,11 +64,11 @@ func (r *Run) rabbit() error {
 			if isCeiling(p) {
 				continue
 			}
-			if r.over("P12 on " + p.Name()) {
+			if r.over("rabbitmq on " + p.Name()) {
 				return nil
 			}
 			if err := r.sameWork(p); err != nil {
-				r.fail("P12 on "+p.Name(), err)
+				r.fail("rabbitmq on "+p.Name(), err)
 			}
 		}
 	}
@@ -77,7 +77,7 @@ func (r *Run) rabbit() error {
 
 func (r *Run) addWork(system string, publish, consume float64) {
 	for what, took := range map[string]float64{"publish, confirmed": publish, "consume": consume} {
-		r.add(report.Series{Row: "P12", Case: what + ", 100 B one by one", Metric: "throughput", Unit: "thousand msg/s", System: system},
+		r.add(report.Series{Row: "rabbitmq", Case: what + ", 100 B one by one", Metric: "throughput", Unit: "thousand msg/s", System: system},
 			float64(r.rabbitMessages())/took/1e3)
 	}
 }
@@ -92,7 +92,7 @@ func (r *Run) rabbitOnce(client, mode, url, system string) {
 		err = json.Unmarshal(out, &took)
 	}
 	if err != nil {
-		r.fail("P12 on "+system, fmt.Errorf("%w: %s", err, tail(said.Bytes())))
+		r.fail("rabbitmq on "+system, fmt.Errorf("%w: %s", err, tail(said.Bytes())))
 		return
 	}
 	r.addWork(system, took.Publish, took.Consume)

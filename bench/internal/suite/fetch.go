@@ -25,7 +25,7 @@ type fetched struct {
 	bytes int64
 }
 
-// fetch is P2, and the reading half of P3. It reads from the page cache with three fetch
+// fetch measures the throughput of readers, and its CPU. It reads from the page cache with three fetch
 // sizes, and once from the disk.
 func (r *Run) fetch() error {
 	r.up()
@@ -36,7 +36,7 @@ func (r *Run) fetch() error {
 		}
 		f, err := r.fill(p)
 		if err != nil {
-			r.fail("P2 load of "+p.Name(), err)
+			r.fail("fetch load of "+p.Name(), err)
 			continue
 		}
 		ready = append(ready, f)
@@ -49,7 +49,7 @@ func (r *Run) fetch() error {
 		}
 	}()
 	settle()
-	if !r.fetchRounds(ready, "P2", "warm") {
+	if !r.fetchRounds(ready, "fetch", "warm") {
 		return nil
 	}
 	return r.fetchCold(ready)
@@ -61,12 +61,12 @@ func (r *Run) fetchRounds(ready []fetched, row, how string) bool {
 	for range r.rounds(row, r.o.Pairs) {
 		for _, kib := range []int{1024, 256, 64} {
 			what := fmt.Sprintf("%s, %d KiB a partition", how, kib)
-			if r.over("P2 from " + what + " on") {
+			if r.over("fetch from " + what + " on") {
 				return false
 			}
 			for _, f := range ready {
 				if err := r.fetchOnce(f, what, int32(kib<<10), 1200*time.Millisecond); err != nil {
-					r.fail("P2 "+what+" on "+f.p.Name(), err)
+					r.fail("fetch "+what+" on "+f.p.Name(), err)
 				}
 			}
 		}
@@ -121,7 +121,7 @@ func (r *Run) fetchOnce(f fetched, what string, partitionBytes int32, long time.
 	if err != nil {
 		return err
 	}
-	defer r.profile(f.p, "P2 "+what)()
+	defer r.profile(f.p, "fetch "+what)()
 	var got load.Read
 	if addr, _, ok := peer.Raw(f.p); ok {
 		got, err = load.DrainRaw(addr, f.bytes, int(partitionBytes)*fetchPartitions/fetchConns, fetchConns, long)
@@ -135,42 +135,39 @@ func (r *Run) fetchOnce(f fetched, what string, partitionBytes int32, long time.
 	if err != nil {
 		return err
 	}
-	r.add(report.Series{Row: "P2", Case: what, Metric: "throughput", Unit: "MB/s", System: f.p.Name()},
+	r.add(report.Series{Row: "fetch", Case: what, Metric: "throughput", Unit: "MB/s", System: f.p.Name()},
 		float64(got.Bytes)/1e6/got.Took.Seconds())
-	r.add(report.Series{Row: "P3", Case: "fetch " + what, Metric: "CPU", Unit: "s/GB", System: f.p.Name(), Less: true},
+	r.add(report.Series{Row: "cpu", Case: "fetch " + what, Metric: "CPU", Unit: "s/GB", System: f.p.Name(), Less: true},
 		(after-before)/(float64(got.Bytes)/1e9))
 	return nil
 }
 
-// drain reads the topic, over TLS if the system has a TLS listener.
+// drain reads the topic, through the second listener if the system has one.
 func (f fetched) drain(partitionBytes int32, long time.Duration) (load.Read, error) {
-	o := load.DrainOptions{
-		Addr: f.p.Addr(), Topic: f.topic, Partitions: fetchPartitions, Conns: fetchConns,
+	login := peer.Login(f.p)
+	return load.Drain(load.DrainOptions{
+		Addr: login.Addrs[0], Login: login, Topic: f.topic, Partitions: fetchPartitions, Conns: fetchConns,
 		PartitionBytes: partitionBytes, MaxBytes: 50 << 20, For: long, Ends: f.ends,
-	}
-	if addr, config, ok := peer.TLS(f.p); ok {
-		o.Addr, o.TLS = addr, config
-	}
-	return load.Drain(o)
+	})
 }
 
 // fetchCold drops the page cache before each pass. That needs root.
 func (r *Run) fetchCold(ready []fetched) error {
 	if os.Geteuid() != 0 {
-		r.Out.Absent["P2 with a cold cache"] = "dropping the page cache needs root"
+		r.Out.Absent["fetch with a cold cache"] = "dropping the page cache needs root"
 		return nil
 	}
-	for range r.rounds("P2 cold", max(r.o.Pairs/2, 1)) {
+	for range r.rounds("fetch cold", max(r.o.Pairs/2, 1)) {
 		for _, f := range ready {
 			if isCeiling(f.p) {
 				continue
 			}
 			if err := dropCaches(); err != nil {
-				r.Out.Absent["P2 with a cold cache"] = err.Error()
+				r.Out.Absent["fetch with a cold cache"] = err.Error()
 				return nil
 			}
 			if err := r.fetchOnce(f, "cold, 1024 KiB a partition", 1<<20, 0); err != nil {
-				r.fail("P2 cold on "+f.p.Name(), err)
+				r.fail("fetch cold on "+f.p.Name(), err)
 			}
 		}
 	}

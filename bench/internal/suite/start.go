@@ -10,7 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/record"
 )
 
-// start is P7: the time from exec to the first acknowledgement, after a clean stop
+// start measures the time from exec to the first acknowledgement, after a clean stop
 // without data, and after kill -9 with a lot of data.
 func (r *Run) start() error {
 	r.down()
@@ -18,25 +18,25 @@ func (r *Run) start() error {
 	if r.o.Quick {
 		bytes, partitions = 1<<30, 200
 	}
-	for range r.rounds("P7", r.o.Pairs) {
+	for range r.rounds("start", r.o.Pairs) {
 		for _, p := range r.brokers {
-			if r.over("P7 on " + p.Name()) {
+			if r.over("start on " + p.Name()) {
 				return nil
 			}
 			if err := r.startClean(p); err != nil {
-				r.fail("P7 on "+p.Name(), err)
+				r.fail("start on "+p.Name(), err)
 			}
 			p.Kill()
 			peer.Remove(p)
 		}
 	}
-	for range r.rounds("P7 after kill -9", r.o.Slow) {
+	for range r.rounds("start after kill -9", r.o.Slow) {
 		for _, p := range r.brokers {
-			if r.over("P7 after kill -9 on " + p.Name()) {
+			if r.over("start after kill -9 on " + p.Name()) {
 				return nil
 			}
 			if err := r.startKilled(p, bytes, partitions); err != nil {
-				r.fail("P7 after kill -9 on "+p.Name(), err)
+				r.fail("start after kill -9 on "+p.Name(), err)
 			}
 			p.Kill()
 			peer.Remove(p)
@@ -65,7 +65,7 @@ func (r *Run) startClean(p peer.Peer) error {
 	if err != nil {
 		return err
 	}
-	r.add(report.Series{Row: "P7", Case: "exec to first ack, clean stop", Metric: "time", Unit: "s", System: p.Name(), Less: true}, acked.Sub(at).Seconds())
+	r.add(report.Series{Row: "start", Case: "exec to first ack, clean stop", Metric: "time", Unit: "s", System: p.Name(), Less: true}, acked.Sub(at).Seconds())
 	return nil
 }
 
@@ -111,7 +111,7 @@ func (r *Run) startKilled(p peer.Peer, bytes int64, partitions int) error {
 		return err
 	}
 	what := fmt.Sprintf("kill -9 with %d GB, %d p", bytes>>30, partitions)
-	r.add(report.Series{Row: "P7", Case: what + ", first ack", Metric: "time", Unit: "s", System: p.Name(), Less: true}, one.Sub(at).Seconds())
-	r.add(report.Series{Row: "P7", Case: what + ", all acked", Metric: "time", Unit: "s", System: p.Name(), Less: true}, all.Sub(at).Seconds())
+	r.add(report.Series{Row: "start", Case: what + ", first ack", Metric: "time", Unit: "s", System: p.Name(), Less: true}, one.Sub(at).Seconds())
+	r.add(report.Series{Row: "start", Case: what + ", all acked", Metric: "time", Unit: "s", System: p.Name(), Less: true}, all.Sub(at).Seconds())
 	return nil
 }

@@ -20,16 +20,16 @@ func (r *Run) calm() time.Duration {
 	return quiet
 }
 
-// memory is P6: the resident memory of a new node, and of one with idle partitions.
+// memory measures the resident memory of a new node, and of one with idle partitions.
 func (r *Run) memory() error {
 	r.down()
-	for range r.rounds("P6", r.o.Slow) {
+	for range r.rounds("memory", r.o.Slow) {
 		for _, p := range r.brokers {
-			if r.over("P6 on " + p.Name()) {
+			if r.over("memory on " + p.Name()) {
 				return nil
 			}
 			if err := r.memoryOnce(p); err != nil {
-				r.fail("P6 on "+p.Name(), err)
+				r.fail("memory on "+p.Name(), err)
 			}
 			p.Kill()
 			peer.Remove(p)
@@ -42,13 +42,13 @@ func (r *Run) memoryOnce(p peer.Peer) error {
 	if err := peer.Start(p); err != nil {
 		return err
 	}
-	if err := r.addIdle(p, "P6", "idle, no topic"); err != nil {
+	if err := r.addIdle(p, "memory", "idle, no topic"); err != nil {
 		return err
 	}
 	if err := load.CreateTopics(p.Addr(), load.Topic{Name: r.topic(), Partitions: 1000}); err != nil {
 		return err
 	}
-	return r.addIdle(p, "P6", "1,000 partitions, idle")
+	return r.addIdle(p, "memory", "1,000 partitions, idle")
 }
 
 // addIdle lets a system rest, and then records its memory and CPU use.

@@ -18,7 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer"
 )
 
-// C1 handles each record for a millisecond, up to 64 at a time, and records of the same
+// Each library handles each record for a millisecond, up to 64 at a time, and records of the same
 // key in order.
 const (
 	rateRecords    = 50_000
@@ -31,14 +31,14 @@ const (
 
 func work1ms() { time.Sleep(time.Millisecond) }
 
-// consumers is C1: package consumer, a plain franz-go poll loop and Confluent's
+// consumers compares package consumer, a plain franz-go poll loop and Confluent's
 // parallel-consumer read the same topic, on Tidemark and on Apache Kafka. The row
 // compares the clients, because the broker's work is the same for all.
 func (r *Run) consumers() error {
 	r.up()
 	java, err := peer.NewParallelConsumer(r.o.Root)
 	if err != nil {
-		r.Out.Absent["C1 with parallel-consumer"] = err.Error()
+		r.Out.Absent["consumers with parallel-consumer"] = err.Error()
 	} else {
 		r.Out.Versions["parallel-consumer"] = java.Version() + " (io.confluent.parallelconsumer from Maven)"
 	}
@@ -52,17 +52,17 @@ func (r *Run) consumers() error {
 			return fmt.Errorf("on %s: %w", p.Name(), err)
 		}
 	}
-	for range r.rounds("C1", r.o.Pairs) {
+	for range r.rounds("consumers", r.o.Pairs) {
 		for _, p := range r.running {
 			topic, ok := topics[p.Name()]
 			if !ok {
 				continue
 			}
-			if r.over("C1 on " + p.Name()) {
+			if r.over("consumers on " + p.Name()) {
 				return nil
 			}
 			if err := r.consumerRates(p, topic, java); err != nil {
-				r.fail("C1 on "+p.Name(), err)
+				r.fail("consumers on "+p.Name(), err)
 			}
 		}
 	}
@@ -74,7 +74,7 @@ func (r *Run) consumerRates(p peer.Peer, topic string, java *peer.ParallelConsum
 	ctx, cancel := context.WithTimeout(context.Background(), rateTimeout)
 	defer cancel()
 	add := func(client, metric, unit string, value float64) {
-		r.add(report.Series{Row: "C1", Case: client, Metric: metric, Unit: unit, System: p.Name(), Less: metric == rateCPU}, value)
+		r.add(report.Series{Row: "consumers", Case: client, Metric: metric, Unit: unit, System: p.Name(), Less: metric == rateCPU}, value)
 	}
 	bare := 0.0
 	for _, c := range []struct {

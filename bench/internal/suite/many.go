@@ -18,16 +18,16 @@ const (
 	manyEach   = 1000
 )
 
-// many is P8, and the last line of P6: ten thousand partitions on one node.
+// many measures ten thousand partitions on one node.
 func (r *Run) many() error {
 	r.down()
-	for range r.rounds("P8", r.o.Slow) {
+	for range r.rounds("many-partitions", r.o.Slow) {
 		for _, p := range r.brokers {
-			if r.over("P8 on " + p.Name()) {
+			if r.over("many-partitions on " + p.Name()) {
 				return nil
 			}
 			if err := r.manyOnce(p); err != nil {
-				r.fail("P8 on "+p.Name(), err)
+				r.fail("many-partitions on "+p.Name(), err)
 			}
 			p.Kill()
 			peer.Remove(p)
@@ -60,8 +60,8 @@ func (r *Run) manyOnce(p peer.Peer) error {
 			return err
 		}
 	}
-	r.add(report.Series{Row: "P8", Case: "create 10,000 partitions", Metric: "time", Unit: "s", System: p.Name(), Less: true}, time.Since(at).Seconds())
-	if err := r.addIdle(p, "P6", "10,000 partitions, idle"); err != nil {
+	r.add(report.Series{Row: "many-partitions", Case: "create 10,000 partitions", Metric: "time", Unit: "s", System: p.Name(), Less: true}, time.Since(at).Seconds())
+	if err := r.addIdle(p, "memory", "10,000 partitions, idle"); err != nil {
 		return err
 	}
 	if err := r.paced(p, "1 of 10,000 partitions active", few, 1); err != nil {
@@ -82,7 +82,7 @@ func (r *Run) paced(p peer.Peer, what, topic string, partitions int) error {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	for _, q := range []string{"p50", "p99", "max"} {
-		r.add(report.Series{Row: "P8", Case: what, Metric: "produce " + q, Unit: "ms", System: p.Name(), Less: true},
+		r.add(report.Series{Row: "many-partitions", Case: what, Metric: "produce " + q, Unit: "ms", System: p.Name(), Less: true},
 			h.Quantile(quantiles[q]).Seconds()*1e3)
 	}
 	return nil
@@ -113,6 +113,6 @@ func (r *Run) idleConsumers(p peer.Peer, topics []load.Topic) error {
 	if err != nil {
 		return err
 	}
-	r.add(report.Series{Row: "P8", Case: "10,000 idle partitions, 10 consumers", Metric: "CPU", Unit: "cores", System: p.Name(), Less: true}, cpu)
+	r.add(report.Series{Row: "many-partitions", Case: "10,000 idle partitions, 10 consumers", Metric: "CPU", Unit: "cores", System: p.Name(), Less: true}, cpu)
 	return nil
 }

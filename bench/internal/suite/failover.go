@@ -7,20 +7,21 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
+	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
 )
 
 // killsPerRound makes 30 kills in a published run.
 const killsPerRound = 6
 
-// failover is P10: the time from kill -9 of a leader to the next acknowledged record.
+// failover measures the time from kill -9 of a leader to the next acknowledged record.
 func (r *Run) failover() error {
 	r.down()
 	for _, p := range r.brokers {
-		if r.over("P10 on " + p.Name()) {
+		if r.over("failover on " + p.Name()) {
 			continue
 		}
 		if err := r.failoverOf(p); err != nil {
-			r.fail("P10 on "+p.Name(), err)
+			r.fail("failover on "+p.Name(), err)
 		}
 	}
 	return nil
@@ -44,7 +45,7 @@ func (r *Run) failoverOf(p peer.Peer) error {
 		}
 		defer producers[i].Close()
 	}
-	var pauses load.Histogram
+	var pauses latency.Histogram
 	kills := killsPerRound * r.o.Pairs
 	for kill := range kills {
 		pause, err := killLeader(c, producers, kill%len(c))
@@ -52,17 +53,17 @@ func (r *Run) failoverOf(p peer.Peer) error {
 			return fmt.Errorf("kill %d: %w", kill+1, err)
 		}
 		pauses.Add(pause)
-		r.add(report.Series{Row: "P10", Case: "each kill", Metric: "pause", Unit: "s", System: p.Name(), Less: true}, pause.Seconds())
+		r.add(report.Series{Row: "failover", Case: "each kill", Metric: "pause", Unit: "s", System: p.Name(), Less: true}, pause.Seconds())
 	}
 	for _, q := range []string{"p50", "p90", "max"} {
-		r.add(report.Series{Row: "P10", Case: fmt.Sprint(kills, " kills"), Metric: q, Unit: "s", System: p.Name(), Less: true}, pauses.Quantile(quantiles[q]).Seconds())
+		r.add(report.Series{Row: "failover", Case: fmt.Sprint(kills, " kills"), Metric: q, Unit: "s", System: p.Name(), Less: true}, pauses.Quantile(quantiles[q]).Seconds())
 	}
 	for _, producer := range producers {
 		records, err := producer.Verify()
 		if err != nil {
 			return err
 		}
-		r.logf("P10  %s has each of %d acknowledged records once and in order", p.Name(), records)
+		r.logf("failover  %s has each of %d acknowledged records once and in order", p.Name(), records)
 	}
 	return nil
 }

@@ -11,12 +11,12 @@ import (
 
 var quantiles = map[string]float64{"p50": .5, "p90": .9, "p99": .99, "p99.9": .999, "p99.99": .9999, "max": 1}
 
-// latency is P4: the latency of messages at a fixed rate.
+// latency measures the latency of messages at a fixed rate.
 func (r *Run) latency() error {
 	r.up()
-	for range r.rounds("P4", r.o.Pairs) {
+	for range r.rounds("latency", r.o.Pairs) {
 		for _, rate := range []int{1000, 20_000, 100_000} {
-			if r.over(fmt.Sprintf("P4 from %d msg/s on", rate)) {
+			if r.over(fmt.Sprintf("latency from %d msg/s on", rate)) {
 				return nil
 			}
 			for _, p := range r.running {
@@ -24,7 +24,7 @@ func (r *Run) latency() error {
 					continue
 				}
 				if err := r.latencyOnce(p, rate); err != nil {
-					r.fail(fmt.Sprintf("P4 %d/s on %s", rate, p.Name()), err)
+					r.fail(fmt.Sprintf("latency %d/s on %s", rate, p.Name()), err)
 				}
 			}
 		}
@@ -47,7 +47,7 @@ func (r *Run) latencyOnce(p peer.Peer, rate int) error {
 	if err != nil {
 		return err
 	}
-	defer r.profile(p, fmt.Sprintf("P4 %d", rate))()
+	defer r.profile(p, fmt.Sprintf("latency %d", rate))()
 	lat, err := load.OpenLoop(load.OpenLoopOptions{
 		Addr: p.Addr(), Topic: topic, RecordBytes: 100, PerSecond: rate, For: long, Skip: time.Second, InFlight: inFlight,
 	})
@@ -60,9 +60,9 @@ func (r *Run) latencyOnce(p peer.Peer, rate int) error {
 	}
 	what := fmt.Sprintf("%d msg/s of 100 B", rate)
 	for _, q := range report.Quantiles {
-		r.add(report.Series{Row: "P4", Case: what, Metric: q, Unit: "ms", System: p.Name(), Less: true},
+		r.add(report.Series{Row: "latency", Case: what, Metric: q, Unit: "ms", System: p.Name(), Less: true},
 			lat.EndToEnd.Quantile(quantiles[q]).Seconds()*1e3)
 	}
-	r.add(report.Series{Row: "P4", Case: what, Metric: "CPU", Unit: "cores", System: p.Name(), Less: true}, (after-before)/long.Seconds())
+	r.add(report.Series{Row: "latency", Case: what, Metric: "CPU", Unit: "cores", System: p.Name(), Less: true}, (after-before)/long.Seconds())
 	return nil
 }

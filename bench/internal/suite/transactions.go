@@ -17,7 +17,7 @@ type txCase struct {
 
 var txCases = []txCase{{"1 producer, 1 partition", 1, 1}, {"16 producers, 4 partitions", 16, 4}}
 
-// transactions is TX: how many small transactions are committed in a second, and how long
+// transactions measures how many small transactions are committed in a second, and how long
 // one takes.
 func (r *Run) transactions() error {
 	r.up()
@@ -28,17 +28,17 @@ func (r *Run) transactions() error {
 			warm = 30 * time.Second
 		}
 		if _, err := r.transact(p, txCases[1], warm); err != nil {
-			r.fail("TX warming of "+p.Name(), err)
+			r.fail("transactions warming of "+p.Name(), err)
 		}
 	}
-	for range r.rounds("TX", r.o.Pairs) {
+	for range r.rounds("transactions", r.o.Pairs) {
 		for _, c := range txCases {
 			for _, p := range brokers {
-				if r.over("TX on " + p.Name()) {
+				if r.over("transactions on " + p.Name()) {
 					return nil
 				}
 				if err := r.transactionsOnce(p, c); err != nil {
-					r.fail(fmt.Sprintf("TX %s on %s", c.name, p.Name()), err)
+					r.fail(fmt.Sprintf("transactions %s on %s", c.name, p.Name()), err)
 				}
 			}
 		}
@@ -47,14 +47,14 @@ func (r *Run) transactions() error {
 }
 
 func (r *Run) transactionsOnce(p peer.Peer, c txCase) error {
-	defer r.profile(p, fmt.Sprintf("TX %d", c.producers))()
+	defer r.profile(p, fmt.Sprintf("transactions %d", c.producers))()
 	done, err := r.transact(p, c, 3*time.Second)
 	if err != nil {
 		return err
 	}
-	r.add(report.Series{Row: "TX", Case: c.name, Metric: "committed", Unit: "txn/s", System: p.Name()}, float64(done.Each.Count())/done.Took.Seconds())
+	r.add(report.Series{Row: "transactions", Case: c.name, Metric: "committed", Unit: "txn/s", System: p.Name()}, float64(done.Each.Count())/done.Took.Seconds())
 	for _, q := range []string{"p50", "p99"} {
-		r.add(report.Series{Row: "TX", Case: c.name, Metric: q, Unit: "ms", System: p.Name(), Less: true}, done.Each.Quantile(quantiles[q]).Seconds()*1e3)
+		r.add(report.Series{Row: "transactions", Case: c.name, Metric: q, Unit: "ms", System: p.Name(), Less: true}, done.Each.Quantile(quantiles[q]).Seconds()*1e3)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 // GB. It is a separate pass, because tracing makes a broker slow.
 func (r *Run) fetchTraced(ready []fetched, how string) {
 	if _, err := exec.LookPath("strace"); err != nil {
-		r.Out.Absent["P2, system calls"] = "strace is missing (apt-get install -y strace)"
+		r.Out.Absent["fetch, system calls"] = "strace is missing (apt-get install -y strace)"
 		return
 	}
 	for _, f := range ready {
@@ -29,7 +29,7 @@ func (r *Run) fetchTraced(ready []fetched, how string) {
 		}
 		for _, kib := range []int{1024, 256, 64} {
 			what := fmt.Sprintf("%s, %d KiB a partition, traced", how, kib)
-			if r.over("P2 "+what) || r.traceOnce(f, what, int32(kib<<10)) != nil {
+			if r.over("fetch "+what) || r.traceOnce(f, what, int32(kib<<10)) != nil {
 				return
 			}
 		}
@@ -43,11 +43,11 @@ func (r *Run) traceOnce(f fetched, what string, partitionBytes int32) error {
 		return err
 	})
 	if err != nil {
-		r.fail("P2 "+what+" on "+f.p.Name(), err)
+		r.fail("fetch "+what+" on "+f.p.Name(), err)
 		return err
 	}
 	for call, name := range map[string]string{"sendfile": "sendfile", "pread64": "read into memory"} {
-		r.add(report.Series{Row: "P2", Case: what, Metric: name, Unit: "calls/GB", System: f.p.Name()},
+		r.add(report.Series{Row: "fetch", Case: what, Metric: name, Unit: "calls/GB", System: f.p.Name()},
 			float64(calls[call])/(float64(got.Bytes)/1e9))
 	}
 	return nil

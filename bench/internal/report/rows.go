@@ -1,0 +1,36 @@
+package report
+
+import "strings"
+
+// rows has the title of each row. Stored results and command lines may name a row by its code.
+var rows = map[string]struct{ code, title string }{
+	"produce":         {"P1", "Produce, broker-bound, acks=all, batches built in advance"},
+	"other-clients":   {"P1b", "Produce with other clients"},
+	"fetch":           {"P2", "Fetch"},
+	"fetch-tls":       {"P2-TLS", "Fetch over TLS"},
+	"cpu":             {"P3", "CPU of the broker"},
+	"latency":         {"P4", "End to end latency at a fixed rate, open loop"},
+	"cleaner":         {"P4-C", "Produce latency while a compacted topic is cleaned"},
+	"replicas":        {"P5", "Produce with acks=all and three replicas, three nodes on one machine"},
+	"failover":        {"P10", "From kill -9 of a leader to the next acknowledged record"},
+	"memory":          {"P6", "Memory"},
+	"start":           {"P7", "Start"},
+	"many-partitions": {"P8", "Ten thousand partitions"},
+	"large-group":     {"P9b", "One consumer group (KIP-848) of 1,000 members and 10,000 partitions"},
+	"rabbitmq":        {"P12", "The same work with RabbitMQ"},
+	"transactions":    {"TX", "Transactions of ten records"},
+	"consumers":       {"C1", "Consumer libraries: a handler of 1 ms, key order, 64 at once"},
+	"acls":            {title: "SCRAM and 100,000 ACLs against an open node"},
+	"sasl-ssl":        {title: "Produce and fetch over SASL_SSL"},
+	"logins":          {title: "Clients that connect at once, by SASL_SSL with SCRAM-SHA-512"},
+}
+
+// RowName returns the name of the row that has this name or code.
+func RowName(given string) string {
+	for name, row := range rows {
+		if row.code != "" && strings.EqualFold(given, row.code) {
+			return name
+		}
+	}
+	return strings.ToLower(given)
+}
