@@ -34,6 +34,7 @@ type ControllerDeps struct {
 	// AwaitImage waits until ready returns true for Image. ready must return quickly.
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
 	Authorizer *Authorizer
+	Quotas     *Quotas
 	Shell      *quorumcontroller.Shell
 	Quorum     *quorum.Node
 	// KRaftVersion is the quorum's kraft.version: 1 when its voters have
@@ -99,15 +100,16 @@ func (c *Controller) createTopics(ctx context.Context, r *network.Request, req *
 	for _, t := range req.Topics {
 		describable[t.Topic] = c.door.caller(r).sees(acl.DescribeConfigs, acl.Topic.Named(t.Topic))
 	}
-	return submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreateTopicsResponse] {
+	quota := c.d.Quotas.mutations(r, 6)
+	return quota.told(submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreateTopicsResponse] {
 		return core.CreateTopics(controller.CreateTopicsInput{
-			Req: req, NewID: newID, Random: randomSeed(),
+			Req: req, NewID: newID, Random: randomSeed(), Quota: quota.admit,
 			Describable: func(topic string) bool { return describable[topic] },
 			DescribeConfigs: func(_ string, overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
 				return d.createdConfigs(overrides)
 			},
 		})
-	})
+	}))
 }
 
 // deleteTopics refuses the request if delete.topic.enable is false. Versions below 3 get
@@ -120,15 +122,17 @@ func (c *Controller) deleteTopics(ctx context.Context, r *network.Request, req *
 		}
 		return c.door.refuse(req, kerrors.TopicDeletionDisabled)
 	}
-	return submit(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[*kmsg.DeleteTopicsResponse] {
-		return core.DeleteTopics(req, nil)
-	})
+	quota := c.d.Quotas.mutations(r, 5)
+	return quota.told(submit(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[*kmsg.DeleteTopicsResponse] {
+		return core.DeleteTopics(req, quota.admit)
+	}))
 }
 
-func (c *Controller) createPartitions(ctx context.Context, _ *network.Request, req *kmsg.CreatePartitionsRequest) kmsg.Response {
-	return submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreatePartitionsResponse] {
-		return core.CreatePartitions(controller.CreatePartitionsInput{Req: req, Random: randomSeed(), NowMs: time.Now().UnixMilli()})
-	})
+func (c *Controller) createPartitions(ctx context.Context, r *network.Request, req *kmsg.CreatePartitionsRequest) kmsg.Response {
+	quota := c.d.Quotas.mutations(r, 3)
+	return quota.told(submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreatePartitionsResponse] {
+		return core.CreatePartitions(controller.CreatePartitionsInput{Req: req, Random: randomSeed(), NowMs: time.Now().UnixMilli(), Quota: quota.admit})
+	}))
 }
 
 func (c *Controller) registerBroker(ctx context.Context, _ *network.Request, req *kmsg.BrokerRegistrationRequest) kmsg.Response {

@@ -35,6 +35,11 @@ func (b *Broker) forward(ctx context.Context, r *network.Request, req kmsg.Reque
 		}
 		return b.door.refuse(req, kerrors.RequestTimedOut)
 	}
+	if t, ok := resp.(kmsg.ThrottleResponse); ok { // the controller has only this broker's connection
+		if ms, _ := t.Throttle(); ms > 0 {
+			r.Throttle(time.Duration(ms) * time.Millisecond)
+		}
+	}
 	b.settle(ctx, before, req, resp)
 	return resp
 }

@@ -106,6 +106,8 @@ func mostKeys(req any) (n int) {
 		for _, e := range req.Entries {
 			n = max(n, len(e.Entity))
 		}
+	case *kmsg.DescribeDelegationTokenRequest:
+		return len(req.Owners)
 	case *kmsg.UpdateFeaturesRequest:
 		return len(req.FeatureUpdates)
 	case *kmsg.ListGroupsRequest:

@@ -103,10 +103,10 @@ var routes = []route{
 	{key: kmsg.DescribeLogDirs, broker: on((*Broker).describeLogDirs), needs: describeCluster},
 	{key: kmsg.SASLAuthenticate, unserved: reasonSASL},
 	{key: kmsg.CreatePartitions, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createPartitions), needs: toCreatePartitions, changes: true, refuse: form(createPartitionsError)},
-	{key: kmsg.CreateDelegationToken, unserved: reasonTokens},
-	{key: kmsg.RenewDelegationToken, unserved: reasonTokens},
-	{key: kmsg.ExpireDelegationToken, unserved: reasonTokens},
-	{key: kmsg.DescribeDelegationToken, unserved: reasonTokens},
+	{key: kmsg.CreateDelegationToken, waits: true, broker: on((*Broker).createToken), controller: on((*Controller).createToken), needs: toCreateToken, changes: true},
+	{key: kmsg.RenewDelegationToken, waits: true, broker: (*Broker).forwarded, controller: tokenCommand((*controller.Core).RenewDelegationToken), needs: toChangeToken, changes: true, refuse: form(renewTokenError)},
+	{key: kmsg.ExpireDelegationToken, waits: true, broker: (*Broker).forwarded, controller: tokenCommand((*controller.Core).ExpireDelegationToken), needs: toChangeToken, changes: true, refuse: form(expireTokenError)},
+	{key: kmsg.DescribeDelegationToken, broker: on((*Broker).describeTokens), controller: on((*Controller).describeTokens), needs: toDescribeTokens},
 	{key: kmsg.DeleteGroups, waits: true, broker: on((*Broker).deleteGroups), needs: toDeleteGroups, changes: true},
 	{key: kmsg.ElectLeaders, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).ElectLeaders), needs: alterCluster, changes: true, refuse: form(electLeadersError)},
 	{key: kmsg.IncrementalAlterConfigs, waits: true, broker: on((*Broker).incrementalAlterConfigs), controller: command((*controller.Core).IncrementalAlterConfigs), needs: toChangeConfigs, changes: true, refuse: form(incrementalAlterConfigsError)},
@@ -163,7 +163,6 @@ var routes = []route{
 // Reasons why this release does not serve an API of Apache Kafka 4.3.
 const (
 	reasonSASL      = "SASL and SCRAM come with security"
-	reasonTokens    = "delegation tokens come with security"
 	reasonVoters    = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
 	reasonRaft      = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
 	reasonTelemetry = "Kafka, too, advertises it only with a telemetry exporter configured"

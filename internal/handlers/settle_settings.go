@@ -15,7 +15,7 @@ import (
 // client can replace it before this broker has seen it.
 const settingsSettleTimeout = 2 * time.Second
 
-// settleSettings waits until this broker's metadata shows the changes of settings, quotas or users that resp
+// settleSettings waits until this broker's metadata shows the changes of settings, quotas, users or tokens that resp
 // reports, so that the client's next description has them.
 func (b *Broker) settleSettings(ctx context.Context, req kmsg.Request, resp kmsg.Response) {
 	var checks []func(*image.Image) bool
@@ -28,6 +28,8 @@ func (b *Broker) settleSettings(ctx context.Context, req kmsg.Request, resp kmsg
 		checks = changedQuotas(req, resp.(*kmsg.AlterClientQuotasResponse))
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
 		checks = changedUsers(req, resp.(*kmsg.AlterUserSCRAMCredentialsResponse))
+	case *kmsg.CreateDelegationTokenRequest, *kmsg.RenewDelegationTokenRequest, *kmsg.ExpireDelegationTokenRequest:
+		checks = b.changedToken(req, resp)
 	}
 	ctx, cancel := context.WithTimeout(ctx, settingsSettleTimeout)
 	defer cancel()

@@ -123,11 +123,17 @@ func (d *door[H]) throttle(r *network.Request, uses ...use) int32 {
 	return int32(pauseMs)
 }
 
+type throttledResponse interface {
+	kmsg.ThrottleResponse
+	kmsg.SetThrottleResponse
+}
+
 // respond is the last step of a request: it throttles the client if necessary and answers.
 func (d *door[H]) respond(r *network.Request, resp kmsg.Response, uses ...use) {
 	if ms := d.throttle(r, uses...); ms > 0 {
-		if t, ok := resp.(kmsg.SetThrottleResponse); ok {
-			t.SetThrottle(ms)
+		if t, ok := resp.(throttledResponse); ok {
+			byController, _ := t.Throttle()
+			t.SetThrottle(max(ms, byController))
 		}
 	}
 	r.Respond(resp)

@@ -42,7 +42,6 @@ type brokerRole struct {
 	brokers      *peer.Peers
 	groups       *groupservice.Service
 	transactions *txnservice.Service
-	quotas       *handlers.Quotas
 
 	inForce config.ServerConfig // with changes at run time; used only by followSettings
 	clean   []*logdir.Dir       // the directories whose logs were all closed without an error
@@ -109,12 +108,10 @@ func (b *brokerRole) topicConfig(im *image.Image, topic string) config.TopicConf
 
 // publishers returns what follows the metadata from the start. register adds the groups and the replicas.
 func (b *brokerRole) publishers() []loader.Publisher {
-	b.quotas = handlers.NewQuotas(b.cfg.Quotas, monotonicMs())
 	return []loader.Publisher{
 		publisher{"keys", b.followKeys},
 		publisher{"settings", b.followSettings},
 		publisher{"unused settings", b.warnOfUnusedSettings()},
-		publisher{"quotas", b.quotas.OnMetadata},
 		publisher{"metrics", func(d *image.Delta, _ *image.Image) {
 			for t := range d.DeletedTopics() {
 				b.metrics.Topics().Forget(t.Name)

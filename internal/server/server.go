@@ -74,6 +74,7 @@ type base struct {
 	voters      *quorumnet.Client
 	loader      *loader.Loader
 	authorizer  *handlers.Authorizer
+	quotas      *handlers.Quotas
 	channel     *peer.Channel   // to the active controller, for what has no connection of its own
 	channels    []*peer.Channel // all that lead there
 	incarnation types.UUID      // of this start, for the controller
@@ -113,6 +114,7 @@ func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
 func newServer(cfg config.ServerConfig, o Options) *Server {
 	s := &Server{base: &base{cfg: &cfg, opts: o, log: o.Logger, fatal: make(chan error, 1)}}
 	s.authorizer = handlers.NewAuthorizer(cfg.Authorizer)
+	s.quotas = handlers.NewQuotas(cfg.Quotas, monotonicMs())
 	if cfg.IsController {
 		s.controller = &controllerRole{base: s.base}
 	}
