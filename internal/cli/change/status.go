@@ -61,7 +61,7 @@ func progress(c *change.Change, name staged.Name) string {
 	text := "not begun"
 	for _, e := range c.Journal {
 		if e.Step == name {
-			text = fmt.Sprintf("%s %s", e.Event, time.UnixMilli(e.AtMs).UTC().Format("15:04:05"))
+			text = fmt.Sprintf("%s %s", e.Event, time.UnixMilli(e.AtMs).UTC().Format("15:04:05 MST"))
 			if e.Note != "" {
 				text += ": " + e.Note
 			}

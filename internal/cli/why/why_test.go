@@ -114,7 +114,7 @@ func story(t *testing.T, broker string) {
 
 func (b *bench) verdicts() {
 	b.commit("unread", 180, func(c *beacon.Beacon) { c.Position, c.Effect = 180, 180 })
-	b.want(0, "lines unread --once", "unread: 20 not read yet, the oldest 2 h", "orders/0")
+	b.want(0, "lines unread --once", "unread: ", "20 not read yet, the oldest 2 h", "orders/0")
 	b.commit("ahead", 180, func(c *beacon.Beacon) { c.Position, c.Effect = 200, 175 })
 	b.want(2, "lines ahead --once", "5 records committed and not done", "tidemark why")
 	b.commit("foreign", 200, nil)
