@@ -20,7 +20,7 @@ const (
 var layers = map[string]layer{
 	"internal/kerrors": layer0, "internal/apis": layer0, "internal/wire": layer0, "internal/record": layer0,
 	"internal/recordschema": layer0, "internal/timeline": layer0, "internal/config": layer0, "internal/types": layer0,
-	"internal/tlsconf": layer0, "internal/textfile": layer0, "internal/formats": layer0, "internal/principal": layer0,
+	"internal/tlsconf": layer0, "internal/textfile": layer0, "internal/similar": layer0, "internal/formats": layer0, "internal/principal": layer0,
 	"internal/scram": layer0,
 
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
@@ -99,10 +99,10 @@ func mayImport(dir, imported string) string {
 
 // faceMayImport keeps layer 4 on the Kafka protocol.
 func faceMayImport(dir, imported string, to layer) string {
-	if to == layer4 || imported == "internal/types" || imported == "internal/textfile" || faceExceptions[dir][imported] != "" {
+	if to == layer4 || imported == "internal/types" || imported == "internal/textfile" || imported == "internal/similar" || faceExceptions[dir][imported] != "" {
 		return ""
 	}
-	return "a face speaks only the Kafka protocol: of this module it may import internal/types, internal/textfile and other faces"
+	return "a face speaks only the Kafka protocol: of this module it may import internal/types, internal/textfile, internal/similar and other faces"
 }
 
 // siblings are the other engines that an engine may import. vfs is below all of them

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"slices"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/similar"
 )
 
 // versions reads ssl.enabled.protocols and ssl.protocol. ssl.protocol is the highest
@@ -43,7 +45,7 @@ func (p *parser) version(key, name string) uint16 {
 	case "TLSv1", "TLSv1.1", "SSLv3", "SSLv2Hello", "SSL", "SSLv2":
 		p.refuseValue(key, name, "is broken and not served (RFC 8996): use TLSv1.2 or TLSv1.3")
 	default:
-		p.refuseValue(key, name, "is no TLS version; did you mean %s?", Nearest(name, []string{"TLSv1.2", "TLSv1.3"}))
+		p.refuseValue(key, name, "is no TLS version; did you mean %s?", nearest(name, []string{"TLSv1.2", "TLSv1.3"}))
 	}
 	return 0
 }
@@ -84,10 +86,10 @@ func (p *parser) suites() {
 		c, known := ids[name]
 		switch {
 		case broken(name):
-			p.refuseValue(key, given, "is broken and not served: take it away, or use %s", Nearest(name, names))
+			p.refuseValue(key, given, "is broken and not served: take it away, or use %s", nearest(name, names))
 			return
 		case !known:
-			p.refuseValue(key, given, "is no suite that is served here; did you mean %s?", Nearest(name, names))
+			p.refuseValue(key, given, "is no suite that is served here; did you mean %s?", nearest(name, names))
 			return
 		case slices.Contains(c.SupportedVersions, tls.VersionTLS13):
 			modern = append(modern, c.ID)
@@ -132,9 +134,9 @@ func splitList(v string) []string {
 	return out
 }
 
-// Nearest returns the known name that is most similar to name: the one with the most
+// nearest returns the known name that is most similar to name: the one with the most
 // words in common, and among those the one with the smallest edit distance.
-func Nearest(name string, known []string) string {
+func nearest(name string, known []string) string {
 	best, bestWords, bestDistance := "", -1, 0
 	words := strings.FieldsFunc(strings.ToUpper(name), func(r rune) bool { return r == '_' || r == '-' })
 	for _, k := range known {
@@ -144,31 +146,10 @@ func Nearest(name string, known []string) string {
 				common++
 			}
 		}
-		d := Distance(strings.ToUpper(name), strings.ToUpper(k))
+		d := similar.Distance(name, k)
 		if common > bestWords || common == bestWords && d < bestDistance {
 			best, bestWords, bestDistance = k, common, d
 		}
 	}
 	return best
-}
-
-// Distance returns how many bytes must be changed, added or removed to turn a into b.
-func Distance(a, b string) int {
-	prev := make([]int, len(b)+1)
-	for j := range prev {
-		prev[j] = j
-	}
-	for i := range len(a) {
-		cur := make([]int, len(b)+1)
-		cur[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			cur[j+1] = min(prev[j]+cost, prev[j+1]+1, cur[j]+1)
-		}
-		prev = cur
-	}
-	return prev[len(b)]
 }

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/similar"
 )
 
 // SuggestionDistance is how many letters of a name may be wrong for a suggestion.
@@ -16,12 +17,12 @@ const maxSuggestions = 3
 
 // Similar returns a few of the known names that begin with name or are nearly the same.
 func Similar(name string, known []string) []string {
-	// Cobra can only compare names of commands.
-	all := &cobra.Command{SuggestionsMinimumDistance: SuggestionDistance}
+	found := similar.Names(name, known, SuggestionDistance)
 	for _, k := range known {
-		all.AddCommand(&cobra.Command{Use: k, Run: func(*cobra.Command, []string) {}})
+		if strings.HasPrefix(strings.ToLower(k), strings.ToLower(name)) && similar.Distance(name, k) > SuggestionDistance {
+			found = append(found, k)
+		}
 	}
-	found := all.SuggestionsFor(name)
 	return found[:min(len(found), maxSuggestions)]
 }
 

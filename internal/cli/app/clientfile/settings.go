@@ -15,8 +15,8 @@ import (
 	"github.com/magiconair/properties"
 
 	"github.com/tidemark-io/tidemark/internal/ops/pattern"
+	"github.com/tidemark-io/tidemark/internal/similar"
 	"github.com/tidemark-io/tidemark/internal/textfile"
-	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
 //go:embed known.txt
@@ -115,11 +115,7 @@ func misspelt(key string, names []string) string {
 	for _, prefix := range []string{"spring.kafka.properties.", "spring.kafka.", "kafka."} {
 		key = strings.TrimPrefix(key, prefix)
 	}
-	nearest := tlsconf.Nearest(key, names)
-	if tlsconf.Distance(key, nearest) <= 2 {
-		return nearest
-	}
-	return ""
+	return similar.Nearest(key, names, 2)
 }
 
 // variable is a reference to a provider of config.providers: its name, a path and a key.
