@@ -58,12 +58,21 @@ build: ## build bin/tidemark, one static binary (VERSION=1.2.3 for a release)
 	$(PLAIN) $(GO) build$(if $(VERSION), -ldflags "-X github.com/tidemark-io/tidemark/internal/cli.version=$(VERSION)") -o bin/tidemark ./cmd/tidemark
 
 .PHONY: install
-install: build ## install the binary, completions and the systemd unit (PREFIX=/usr/local, DESTDIR=)
-	@PREFIX=$(PREFIX) DESTDIR=$(DESTDIR) scripts/install.sh
+install: build ## install the binary, the manual and a systemd service (PREFIX=/usr/local, DESTDIR=, SUDO=sudo)
+	@rm -rf bin/tree && GO=$(GO) scripts/tree.sh bin/tidemark bin/tree
+	@$(SUDO) env PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" bin/tree/install.sh
 
 .PHONY: deb
-deb: build ## build a Debian package with a systemd service (VERSION=1.2.3)
-	@scripts/deb.sh $(or $(VERSION),0~$(shell git log -1 --format=%cd.%h --date=format:%Y%m%d))
+deb: build ## build a Debian package for this machine in bin/ (VERSION=1.2.3)
+	@GO=$(GO) VERSION=$(VERSION) BIN=bin/tidemark scripts/dist.sh bin deb
+
+.PHONY: rpm
+rpm: build ## build an RPM package for this machine in bin/ (VERSION=1.2.3)
+	@GO=$(GO) VERSION=$(VERSION) BIN=bin/tidemark scripts/dist.sh bin rpm
+
+.PHONY: dist
+dist: ## build archives, packages and checksums for Linux and macOS in dist/ (VERSION=1.2.3, PLATFORMS=)
+	@rm -rf dist && GO=$(GO) VERSION=$(VERSION) BIN= scripts/dist.sh dist
 
 .PHONY: run
 run: build ## build and start a node of its own in ./data (DATA=, LISTEN=, ADMIN=)
@@ -177,5 +186,5 @@ vuln: ## known vulnerabilities (asks vuln.go.dev)
 
 .PHONY: clean
 clean: ## remove what was built; data stays
-	rm -rf bin
+	rm -rf bin dist
 	$(GO) clean -testcache -fuzzcache

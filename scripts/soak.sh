@@ -90,6 +90,9 @@ if [ $# -eq 0 ]; then
   $GO test -count=1 -p 1 -timeout 60m ./test/soak/... >"$work/out" 2>&1 || status=1
   report "test/soak" "$status" $((SECONDS - begin))
   begin=$SECONDS status=0
+  TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/manual >"$work/out" 2>&1 || status=1
+  report "the slow commands of the manual" "$status" $((SECONDS - begin))
+  begin=$SECONDS status=0
   TESTKIT_SOAK=1 $GO test -count=1 -p 1 -parallel 1 -timeout 60m ./internal/cli/... ./internal/ops/... >"$work/out" 2>&1 || status=1
   report "the operator's tools on Apache Kafka" "$status" $((SECONDS - begin))
   begin=$SECONDS status=0

@@ -90,12 +90,15 @@ func newSession(t *testing.T, blocks []block, checkout bool) *session {
 		must(t, os.Symlink(filepath.Join(standIns(), "tidemark"), filepath.Join(s.home, "bin", "tidemark")))
 		return s
 	}
+	// In a new home, go would start a process of its own for its counters, which outlives the script.
+	must(t, os.MkdirAll(filepath.Join(s.home, ".config/go/telemetry"), 0o755))
+	must(t, os.WriteFile(filepath.Join(s.home, ".config/go/telemetry/mode"), []byte("off"), 0o644))
 	// A copy, because go refuses to embed links. What a checkout has made stays behind.
 	entries, err := os.ReadDir(testkit.Root())
 	must(t, err)
 	args := []string{"-R"}
 	for _, e := range entries {
-		if !slices.Contains([]string{"bin", "data", "dist", "test", "bench", ".git"}, e.Name()) {
+		if !slices.Contains([]string{"bin", "data", "dist", "test", ".git"}, e.Name()) {
 			args = append(args, filepath.Join(testkit.Root(), e.Name()))
 		}
 	}
@@ -194,7 +197,7 @@ func (s *session) execute() error {
 }
 
 func (s *session) environment() []string {
-	env := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(TIDEMARK_|KAFKA_|MAKE|MFLAGS|XDG_|GOBIN=|PREFIX=|DESTDIR=|DATA=)`).MatchString)
+	env := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(TIDEMARK_|KAFKA_|MAKE|MFLAGS|XDG_|GIT_|SUDO=|GOBIN=|PREFIX=|DESTDIR=|DATA=)`).MatchString)
 	// Go's caches and settings lie below the real home.
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOENV"} {
 		value, err := exec.Command("go", "env", name).Output()
@@ -202,7 +205,7 @@ func (s *session) environment() []string {
 		env = append(env, name+"="+strings.TrimSpace(string(value)))
 	}
 	return append(env, "HOME="+s.home, "GOPATH="+filepath.Join(s.home, "go"), "PATH="+standIns()+":"+os.Getenv("PATH"), "GO=go-without-linking",
-		"MANUAL_PATH="+os.Getenv("PATH"), "MANUAL_STATE="+s.state, "MANUAL_BIN="+testkit.Binary(s.t))
+		"GIT_ALLOW_PROTOCOL=file", "MANUAL_PATH="+os.Getenv("PATH"), "MANUAL_STATE="+s.state, "MANUAL_BIN="+testkit.Binary(s.t))
 }
 
 // compare looks for each line that a page shows in what was printed.

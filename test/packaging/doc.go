@@ -1,3 +1,4 @@
-// Package packaging installs the Debian package as an administrator would, and checks
-// that the service works and that removing the package keeps the data.
+// Package packaging builds this machine's archive and packages and installs each as an
+// administrator would. It checks that the service works, that the manual is there, that removing
+// a package keeps the data, and that a server outside systemd survives its terminal or stops cleanly.
 package packaging

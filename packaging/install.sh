@@ -1,0 +1,36 @@
+#!/bin/sh
+# Installs the files beside this script below PREFIX (/usr/local), or below DESTDIR and PREFIX.
+#
+# Below /usr or /usr/local of a Linux, where systemd finds the unit, it also creates what the unit
+# needs: the user tidemark, /etc/tidemark/server.properties and /var/lib/tidemark. It starts nothing,
+# and replaces no settings.
+set -eu
+umask 022
+from=$(dirname "$0")
+prefix=${PREFIX:-/usr/local}
+case $prefix in /*) ;; *) echo "PREFIX must be an absolute path, not $prefix" >&2 && exit 1 ;; esac
+to=${DESTDIR:-}$prefix
+settings=/etc/tidemark/server.properties
+
+if ! mkdir -p "$to/bin" "$to/share" 2>/dev/null || [ ! -w "$to/bin" ]; then
+  echo "cannot write to $to: install as root (in a checkout, make install SUDO=sudo), or set PREFIX=\$HOME/.local" >&2
+  exit 1
+fi
+install -m 0755 "$from/bin/tidemark" "$to/bin/tidemark"
+cp -R "$from/share/." "$to/share"
+echo "installed $to/bin/tidemark, its manual pages and completions, and the manual in $to/share/doc/tidemark"
+
+unit=lib/systemd/system/tidemark.service
+[ -f "$from/$unit" ] || exit 0
+mkdir -p "$(dirname "$to/$unit")"
+sed "s|/usr/|$prefix/|g" "$from/$unit" >"$to/$unit"
+if { [ "$to" != /usr ] && [ "$to" != /usr/local ]; } || [ "$(id -u)" != 0 ]; then
+  echo "no service is set up: $to/$unit needs the user tidemark and $settings"
+  exit 0
+fi
+getent passwd tidemark >/dev/null ||
+  useradd --system --user-group --home-dir /var/lib/tidemark --no-create-home --shell /usr/sbin/nologin tidemark
+install -d -o tidemark -g tidemark -m 0750 /var/lib/tidemark
+[ -e $settings ] || install -D -m 0644 "$from/share/doc/tidemark/packaging/server.properties" $settings
+echo "the service runs as the user tidemark with $settings; to start it:"
+echo "  systemctl daemon-reload && systemctl enable --now tidemark"
