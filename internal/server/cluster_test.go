@@ -3,10 +3,8 @@ package server
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,27 +16,38 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
 )
 
-const testClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
+const testClusterID = rig.ClusterID
 
-// cluster is several nodes in the test's process. Their ids are 0, 1, and so on.
+// cluster is several nodes in the test's process, with their disks in memory. Their ids are 0, 1,
+// and so on. The tests name the voters in set, since many are about just that.
 type cluster struct {
+	*rig.Cluster
 	t     *testing.T
-	port  int
-	roles []string
 	set   []string
 	disks []vfs.FS
 	nodes []*node
 }
 
-func newCluster(t *testing.T, roles ...string) *cluster {
-	c := &cluster{t: t, port: testkit.FreePorts(t, 2*len(roles)), roles: roles, nodes: make([]*node, len(roles))}
-	for range roles {
+func newCluster(t *testing.T, roles ...rig.Roles) *cluster {
+	return newClusterOf(t, rig.Spec{Nodes: rig.WithRoles(roles...), Quorum: rig.Unnamed})
+}
+
+func newClusterOf(t *testing.T, spec rig.Spec) *cluster {
+	c := &cluster{t: t, nodes: make([]*node, len(spec.Nodes))}
+	for i := range spec.Nodes {
+		spec.Nodes[i].Dirs = []string{"/data"}
 		c.disks = append(c.disks, vfs.NewMem())
+	}
+	spec.FromZero, spec.Settings = true, append(spec.Settings, "controlled.shutdown.enable=false")
+	var err error
+	if c.Cluster, err = rig.New(t.TempDir(), spec); err != nil {
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
@@ -58,8 +67,15 @@ func newCluster(t *testing.T, roles ...string) *cluster {
 	return c
 }
 
-func (c *cluster) clientAddr(id int) string { return fmt.Sprintf("127.0.0.1:%d", c.port+2*id) }
-func (c *cluster) voterAddr(id int) string  { return fmt.Sprintf("127.0.0.1:%d", c.port+2*id+1) }
+func (c *cluster) clientAddr(id int) string { return c.Nodes[id].Bootstrap() }
+func (c *cluster) voterAddr(id int) string  { return c.Nodes[id].Addr(rig.ControllerListener) }
+
+func (c *cluster) initialController(id int) config.InitialController {
+	n := c.Nodes[id]
+	return config.InitialController{
+		Voter: config.Voter{ID: int32(id), Host: n.Host, Port: int32(n.Port(rig.ControllerListener))}, DirectoryID: types.UUID{0: byte(id + 1)},
+	}
+}
 
 func (c *cluster) staticVoters(ids ...int) string {
 	var voters []string
@@ -71,17 +87,7 @@ func (c *cluster) staticVoters(ids ...int) string {
 
 func (c *cluster) config(id int) config.ServerConfig {
 	c.t.Helper()
-	var listeners []string
-	if strings.Contains(c.roles[id], "broker") {
-		listeners = append(listeners, "PLAINTEXT://"+c.clientAddr(id))
-	}
-	if strings.Contains(c.roles[id], "controller") {
-		listeners = append(listeners, "CONTROLLER://"+c.voterAddr(id))
-	}
-	cfg, err := config.LoadServer(config.ServerSources{
-		Set:   append([]string{"process.roles=" + c.roles[id], "listeners=" + strings.Join(listeners, ","), "controlled.shutdown.enable=false"}, c.set...),
-		Flags: config.Flags{DataDir: "/data", Admin: "127.0.0.1:0", NodeID: strconv.Itoa(id)},
-	})
+	cfg, err := config.LoadServer(config.ServerSources{Set: append(c.Nodes[id].Properties(), c.set...), Flags: config.Flags{Admin: "127.0.0.1:0"}})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -130,20 +136,15 @@ func (c *cluster) refuses(id int, want string) {
 // askUntil sends a request to one broker until the answer is good.
 func askUntil[R kmsg.Response](c *cluster, id int, req kmsg.Request, good func(R) bool) {
 	c.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.clientAddr(id)))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	cl := testkit.NewClient(c.t, kgo.SeedBrokers(c.clientAddr(id)))
 	defer cl.Close()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		resp, err := cl.SeedBrokers()[0].Request(c.t.Context(), req)
-		if err == nil && good(resp.(R)) {
-			return
+	testkit.Await(c.t, fmt.Sprint("a good answer of broker ", id), func(ctx context.Context) error {
+		resp, err := cl.SeedBrokers()[0].Request(ctx, req)
+		if err == nil && !good(resp.(R)) {
+			return fmt.Errorf("it is %+v", resp)
 		}
-		if time.Now().After(end) {
-			c.t.Fatalf("broker %d still answers %+v, %v", id, resp, err)
-		}
-	}
+		return err
+	})
 }
 
 func (c *cluster) createTopic(via int, name string) {
@@ -242,9 +243,7 @@ func TestSeparateRoles(t *testing.T) {
 	}
 	var f config.Format
 	for id := range 3 {
-		f.InitialControllers = append(f.InitialControllers, config.InitialController{
-			Voter: config.Voter{ID: int32(id), Host: "127.0.0.1", Port: int32(c.port + 2*id + 1)}, DirectoryID: types.UUID{0: byte(id + 1)},
-		})
+		f.InitialControllers = append(f.InitialControllers, c.initialController(id))
 	}
 	c.format(f, 0, 1, 2)
 	c.format(config.Format{}, 3, 4)
@@ -297,23 +296,17 @@ func TestNoSecondCluster(t *testing.T) {
 // TestReplicationOverTLS: the inter-broker listener asks for a certificate, and a follower shows
 // that of its own listener.
 func TestReplicationOverTLS(t *testing.T) {
-	ca := testkit.NewCA(t)
-	own := ca.Issue(testkit.Leaf{})
-	c := newCluster(t, combined, "broker")
-	c.set = []string{
-		c.staticVoters(0), "default.replication.factor=2", "min.insync.replicas=2",
-		"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "ssl.client.auth=required",
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + testkit.WriteFile(t, "own.pem", own.PEM()),
-		"ssl.truststore.type=PEM", "ssl.truststore.location=" + testkit.WriteFile(t, "ca.pem", ca.PEM()),
-	}
+	c := newClusterOf(t, rig.Spec{
+		Nodes: rig.WithRoles(rig.Both, rig.Broker), Listeners: []rig.Listener{{Protocol: rig.SSL, ClientCert: true}},
+		Settings: []string{"default.replication.factor=2", "min.insync.replicas=2"},
+	})
 	c.format(config.Format{}, 0, 1)
 	c.start(0, 1)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.clientAddr(1)), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1),
-		kgo.DialTLSConfig(&tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{own.TLS()}}))
+	login, err := c.Login("ann")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer cl.Close()
+	cl := testkit.NewClient(t, append(login.Options(), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))...)
 	defer time.AfterFunc(time.Minute, cl.Close).Stop() // an idempotent producer ignores its context
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
 		t.Fatal(err)

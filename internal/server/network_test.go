@@ -150,7 +150,7 @@ func TestFetchEndsWhenItsClientLeaves(t *testing.T) {
 	req.Version, req.ReplicaID, req.MinBytes = 11, -1, 1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	c := testkit.Dial(t, addr)
-	awaitOn(t, func() bool { // a Fetch with an error would not wait
+	testkit.Until(t, "the partition to be served", func() bool { // a Fetch with an error would not wait
 		return testkit.Do(c, req, &kmsg.FetchResponse{Version: req.Version}).Topics[0].Partitions[0].ErrorCode == 0
 	})
 	req.MaxWaitMillis = 3_600_000

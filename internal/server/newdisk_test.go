@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
@@ -19,9 +18,7 @@ func TestFormatAndStartReplacesAControllersDisk(t *testing.T) {
 			if quorum == "initial controllers" {
 				c.set[0] = "controller.quorum.bootstrap.servers=" + c.voterAddr(0) + "," + c.voterAddr(1) + "," + c.voterAddr(2)
 				for id := range 3 {
-					f.InitialControllers = append(f.InitialControllers, config.InitialController{
-						Voter: config.Voter{ID: int32(id), Host: "127.0.0.1", Port: int32(c.port + 2*id + 1)}, DirectoryID: types.UUID{0: byte(id + 1)},
-					})
+					f.InitialControllers = append(f.InitialControllers, c.initialController(id))
 				}
 			}
 			replaceDisk := func(id int) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -24,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
 )
@@ -314,23 +316,21 @@ func TestNotReadyWhileNothingCommits(t *testing.T) {
 	await("/readyz", http.StatusOK)
 }
 
-// awaitStatus waits until a URL answers with a status, and returns the body.
-func awaitStatus(t *testing.T, url string, want int) string {
+func awaitStatus(t *testing.T, url string, want int) (body string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	testkit.Await(t, fmt.Sprintf("status %d of %s", want, url), func(context.Context) error {
 		resp, err := http.Get(url)
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, _ := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if resp.StatusCode == want {
-			return string(body)
+		defer resp.Body.Close()
+		page, err := io.ReadAll(resp.Body)
+		if body = string(page); resp.StatusCode != want {
+			return fmt.Errorf("%s\n%s", resp.Status, body)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("GET %s: %s, want %d\n%s", url, resp.Status, want, body)
-		}
-	}
+		return err
+	})
+	return body
 }
 
 // awaitSeries waits until /metrics has the line. It gives up well before the minute after

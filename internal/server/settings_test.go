@@ -137,5 +137,5 @@ func TestProducerExpirationChangesAtRunTime(t *testing.T) {
 	if r, err := kadm.NewClient(cl).AlterBrokerConfigs(t.Context(), oneHour); err != nil || r[0].Err != nil {
 		t.Fatalf("%v, %+v", err, r)
 	}
-	awaitOn(t, forgottenInTwoHours)
+	testkit.Until(t, "the setting to be in force", forgottenInTwoHours)
 }

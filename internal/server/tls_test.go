@@ -114,14 +114,14 @@ func TestTLSReload(t *testing.T) {
 		}
 	}
 	replace([]byte("half a certif"))
-	awaitOn(t, func() bool { serialOf(t, addr, ca); return n.logs.has("the old one stays") })
+	testkit.Until(t, "the refusal in the log", func() bool { serialOf(t, addr, ca); return n.logs.has("the old one stays") })
 	replace(ca.Issue(testkit.Leaf{Hosts: []string{"localhost"}}).PEM())
-	awaitOn(t, func() bool { serialOf(t, addr, ca); return n.logs.has("it lacks the name 127.0.0.1") })
+	testkit.Until(t, "the refusal in the log", func() bool { serialOf(t, addr, ca); return n.logs.has("it lacks the name 127.0.0.1") })
 	if got := serialOf(t, addr, ca); got != first.Cert.SerialNumber.String() {
 		t.Errorf("after a bad file: serial %s", got)
 	}
 	replace(second.PEM())
-	awaitOn(t, func() bool { return serialOf(t, addr, ca) == second.Cert.SerialNumber.String() })
+	testkit.Until(t, "the new certificate", func() bool { return serialOf(t, addr, ca) == second.Cert.SerialNumber.String() })
 	if _, err := kept.Write([]byte{0, 0, 0, 11, 0, 18, 0, 0, 0, 0, 0, 1, 0, 1, 'x'}); err != nil {
 		t.Error(err)
 	}
@@ -164,12 +164,12 @@ func TestTLSDynamicKeystore(t *testing.T) {
 		}
 	}
 	alter("/no/such/file")
-	awaitOn(t, func() bool { return n.logs.has("the old one stays") })
+	testkit.Until(t, "the refusal in the log", func() bool { return n.logs.has("the old one stays") })
 	if got := serialOf(t, secure, ca); got != first.Cert.SerialNumber.String() {
 		t.Errorf("after a bad setting: serial %s", got)
 	}
 	alter(testkit.WriteFile(t, "own.pem", second.PEM()))
-	awaitOn(t, func() bool { return serialOf(t, secure, ca) == second.Cert.SerialNumber.String() })
+	testkit.Until(t, "the new certificate", func() bool { return serialOf(t, secure, ca) == second.Cert.SerialNumber.String() })
 	n.end(t)
 }
 
@@ -178,18 +178,6 @@ func (s *screen) has(text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return strings.Contains(s.buf.String(), text)
-}
-
-// awaitOn polls a condition until it is true.
-func awaitOn(t *testing.T, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatal("waited in vain")
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
 }
 
 // TestTLSRefusedBeforeADirectory: if the keys cannot be used, the start fails before a

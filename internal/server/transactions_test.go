@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
@@ -42,7 +43,7 @@ func TestTxnTrap03_MarkerSurvivesPowerCutInEveryDurability(t *testing.T) {
 			must(cl.BeginTransaction())
 			must(cl.ProduceSync(ctx, kgo.StringRecord("v")).FirstErr())
 			must(cl.EndTransaction(ctx, kgo.TryCommit))
-			awaitOn(t, func() bool {
+			testkit.Until(t, "the commit to be complete", func() bool {
 				described, _ := admin.DescribeTransactions(ctx, "id")
 				return described["id"].State == "CompleteCommit"
 			})
@@ -52,7 +53,7 @@ func TestTxnTrap03_MarkerSurvivesPowerCutInEveryDurability(t *testing.T) {
 			n = startNodeOn(t, afterCut, "/d")
 			defer n.end(t)
 			_, admin = transactional(t, n)
-			awaitOn(t, func() bool {
+			testkit.Until(t, "the records to be stable", func() bool {
 				stable, _ := admin.ListCommittedOffsets(ctx, "t")
 				return stable["t"][0].Offset == 2
 			})

@@ -3,6 +3,7 @@ package testkit
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -97,8 +98,17 @@ func (c *Cluster) ConfigOf(user string) string {
 // and not for it.
 func (c *Cluster) Client(user string, opts ...kgo.Opt) *kgo.Client {
 	c.T.Helper()
-	soon := []kgo.Opt{kgo.MetadataMinAge(50 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}
-	return NewClient(c.T, append(append(c.As(user), soon...), opts...)...)
+	return NewClient(c.T, slices.Concat(soon(), c.As(user), opts)...)
+}
+
+func soon() []kgo.Opt {
+	return []kgo.Opt{kgo.MetadataMinAge(50 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}
+}
+
+// ClientOf is Cluster.Client for the addresses of an open cluster, separated by commas.
+func ClientOf(t testing.TB, bootstrap string, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	return NewClient(t, slices.Concat(soon(), []kgo.Opt{kgo.SeedBrokers(strings.Split(bootstrap, ",")...)}, opts)...)
 }
 
 // Root returns the shared client of Superuser.

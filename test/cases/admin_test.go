@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,22 +21,19 @@ func init() {
 func committer(t *testing.T, b broker, group string) *testkit.RawConn {
 	t.Helper()
 	c := testkit.Dial(t, b.Bootstrap())
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	testkit.Until(t, "a coordinator for "+group, func() bool {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.Version, req.CoordinatorKey = 3, group
 		if testkit.Do(c, req, kmsg.NewPtrFindCoordinatorResponse()).ErrorCode != 0 {
-			continue
+			return false
 		}
 		code := testkit.Do(c, offsetFetch(group, nil), kmsg.NewPtrOffsetFetchResponse()).ErrorCode
-		if code == 0 {
-			return c
-		}
 		if code != 14 && code != 16 {
 			wantCode(t, "OffsetFetch of "+group, code, 0)
 		}
-	}
-	t.Fatalf("no coordinator for %s after 20 s", group)
-	return nil
+		return code == 0
+	})
+	return c
 }
 
 // commitMeta is what a case commits for one partition.

@@ -1,13 +1,13 @@
 package cases
 
 import (
-	"os"
 	"sort"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // broker is a broker that cases run against.
@@ -35,14 +35,12 @@ func startTidemark(t *testing.T, args ...string) broker {
 }
 
 func TestFieldCases(t *testing.T) {
-	t.Run("tidemark", func(t *testing.T) { runAll(t, startTidemark(t)) })
+	t.Run("tidemark", func(t *testing.T) {
+		testkit.Need(t, rig.Tidemark, true)
+		runAll(t, startTidemark(t))
+	})
 	t.Run("kafka", func(t *testing.T) {
-		if testing.Short() {
-			t.Skip("comparison with Apache Kafka left out: -short")
-		}
-		if os.Getenv("TESTKIT_CASES_KAFKA") == "0" {
-			t.Skip("comparison with Apache Kafka left out: TESTKIT_CASES_KAFKA=0")
-		}
+		testkit.Need(t, rig.Kafka, !testing.Short())
 		runAll(t, testkit.StartKafka(t, props...))
 	})
 }

@@ -88,7 +88,7 @@ func caseC023(t *testing.T, b broker) {
 	produceOne(t, testkit.Dial(t, b.Bootstrap()), topic, 10)
 	b.Restart()
 	c := testkit.Dial(t, b.Bootstrap())
-	waitForLeaders(t, c, topic, 1)
+	testkit.AwaitLeaders(t, testkit.ClientOf(t, b.Bootstrap()), topic)
 	produceOne(t, c, topic, 10)
 	var epochs []int32
 	for offset := range []int64{0, 10} {

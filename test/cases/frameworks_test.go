@@ -67,7 +67,7 @@ func caseDebezium(t *testing.T, b broker) {
 		ddl := fmt.Sprint("create table t", i)
 		resp := testkit.Do(c, produceRequest(11, 1, topic, batch(t, plain(), rec{value: ddl})), kmsg.NewPtrProduceResponse())
 		wantCode(t, "Produce", resp.Topics[0].Partitions[0].ErrorCode, 0)
-		await(t, "the log ends behind the record", func() bool { return endOffset(t, c, topic) == i+1 })
+		testkit.Until(t, "the log ends behind the record", func() bool { return endOffset(t, c, topic) == i+1 })
 		wantEqual(t, "the last record", string(recordAt(t, c, topic, i).Value), ddl)
 	}
 }

@@ -1,8 +1,9 @@
 package cases
 
 import (
+	"context"
+	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -58,11 +59,10 @@ func caseGroupVersion(t *testing.T, b broker) {
 // made.
 func awaitCode(t *testing.T, what string, want int16, ask func() int16) {
 	t.Helper()
-	got := ask()
-	for deadline := time.Now().Add(time.Minute); got != want; got = ask() {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: code %d, want %d", what, got, want)
+	testkit.Await(t, what, func(context.Context) error {
+		if got := ask(); got != want {
+			return fmt.Errorf("code %d, want %d", got, want)
 		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return nil
+	})
 }

@@ -189,11 +189,7 @@ func wantSync(t *testing.T, c *testkit.RawConn, corr int32, want string) {
 // awaitRebalance waits until the member is told to join again.
 func awaitRebalance(t *testing.T, c *testkit.RawConn, group string, j *kmsg.JoinGroupResponse) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); heartbeat(c, group, j, nil) != 27; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("no rebalance after 30 s")
-		}
-	}
+	testkit.Until(t, "a rebalance", func() bool { return heartbeat(c, group, j, nil) == 27 })
 }
 
 // joinTwo creates a group of two members. The first connection belongs to the leader.
@@ -404,15 +400,12 @@ func (m *member848) partitions() int {
 // settle sends heartbeats until the member has want partitions.
 func (m *member848) settle(t *testing.T, want int) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	testkit.Until(t, fmt.Sprintf("the member to have %d partitions", want), func() bool {
 		if resp := m.beat(); resp.ErrorCode != 0 && resp.ErrorCode != 14 && resp.ErrorCode != 15 && resp.ErrorCode != 16 {
 			t.Fatalf("heartbeat: %d", resp.ErrorCode)
 		}
-		if m.epoch > 0 && m.partitions() == want {
-			return
-		}
-	}
-	t.Fatalf("the member has %d partitions after 20 s, want %d", m.partitions(), want)
+		return m.epoch > 0 && m.partitions() == want
+	})
 }
 
 // C035: a member comes back with epoch 0, and with epochs that are not its own.
@@ -447,13 +440,11 @@ func caseC037(t *testing.T, b broker) {
 	first := &member848{c: c, group: group, id: "member-1", topics: []string{topic}}
 	first.settle(t, 2)
 	second := &member848{c: c, group: group, id: "member-2", topics: []string{topic}}
-	for deadline := time.Now().Add(time.Minute); second.partitions() != 1; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the second member gets nothing")
-		}
+	testkit.Until(t, "the second member to get a partition", func() bool {
 		first.beat()
 		second.beat()
-	}
+		return second.partitions() == 1
+	})
 	third := &member848{c: c, group: group, id: "member-3", topics: []string{topic}}
 	resp := third.beat()
 	wantCode(t, "third member", resp.ErrorCode, 0)
@@ -462,13 +453,11 @@ func caseC037(t *testing.T, b broker) {
 	}
 	first.epoch = -1
 	wantCode(t, "farewell", testkit.Do(c, first.request(), kmsg.NewPtrConsumerGroupHeartbeatResponse()).ErrorCode, 0)
-	for deadline := time.Now().Add(time.Minute); third.partitions() != 1; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the third member does not get the free partition")
-		}
+	testkit.Until(t, "the third member to get the free partition", func() bool {
 		second.beat()
 		third.beat()
-	}
+		return third.partitions() == 1
+	})
 }
 
 // C059: deleting groups and offsets.

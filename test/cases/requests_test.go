@@ -1,6 +1,8 @@
 package cases
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,44 +13,14 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// createTopic creates a topic and waits until it has a leader.
+// createTopic creates a topic with pairs of keys and values, and waits until it has leaders.
 func createTopic(t *testing.T, b broker, name string, partitions int, configs ...string) {
 	t.Helper()
-	c := testkit.Dial(t, b.Bootstrap())
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version = 5
-	req.TimeoutMillis = 10000
-	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, int32(partitions), 1
-	for i := 0; i < len(configs); i += 2 {
-		cfg := kmsg.NewCreateTopicsRequestTopicConfig()
-		cfg.Name, cfg.Value = configs[i], &configs[i+1]
-		topic.Configs = append(topic.Configs, cfg)
+	var settings []string
+	for pair := range slices.Chunk(configs, 2) {
+		settings = append(settings, strings.Join(pair, "="))
 	}
-	req.Topics = append(req.Topics, topic)
-	resp := testkit.Do(c, req, kmsg.NewPtrCreateTopicsResponse())
-	wantCode(t, "create "+name, resp.Topics[0].ErrorCode, 0)
-	waitForLeaders(t, c, name, partitions)
-}
-
-func waitForLeaders(t *testing.T, c *testkit.RawConn, name string, partitions int) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		req := kmsg.NewPtrMetadataRequest()
-		req.Version = 9
-		rt := kmsg.NewMetadataRequestTopic()
-		rt.Topic = &name
-		req.Topics = append(req.Topics, rt)
-		resp := testkit.Do(c, req, kmsg.NewPtrMetadataResponse())
-		ready := len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == 0 && len(resp.Topics[0].Partitions) == partitions
-		for _, p := range resp.Topics[0].Partitions {
-			ready = ready && p.ErrorCode == 0 && p.Leader >= 0
-		}
-		if ready && listOffset(t, c, 4, name, 0, -1).ErrorCode == 0 {
-			return
-		}
-	}
-	t.Fatalf("topic %s has no leaders after 20 s", name)
+	testkit.CreateTopic(t, testkit.ClientOf(t, b.Bootstrap()), name, int32(partitions), settings...)
 }
 
 // produce sends one batch to partition 0 and returns the response for that partition.

@@ -115,7 +115,7 @@ func caseC062(t *testing.T, b broker) {
 	b.Restart()
 	b.Restart()
 	c = testkit.Dial(t, b.Bootstrap())
-	waitForLeaders(t, c, topic, 1)
+	testkit.AwaitLeaders(t, testkit.ClientOf(t, b.Bootstrap()), topic)
 	wantEqual(t, "start after restarts", startOffset(t, c, topic), 0)
 	wantEqual(t, "end after restarts", endOffset(t, c, topic), 5)
 	records := 0

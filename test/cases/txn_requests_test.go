@@ -3,7 +3,6 @@ package cases
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -176,7 +175,7 @@ func (p *txnProducer) end(commit bool) kerrors.Code {
 	if resp.ErrorCode == 0 && p.speaks == kafka40 {
 		p.pid, p.epoch, p.sequence = resp.ProducerID, resp.ProducerEpoch, 0
 	}
-	await(p.t, "the markers are written", func() bool { return !strings.HasPrefix(p.describe().State, "Prepare") })
+	testkit.Until(p.t, "the markers are written", func() bool { return !strings.HasPrefix(p.describe().State, "Prepare") })
 	return kerrors.Code(resp.ErrorCode)
 }
 
@@ -197,7 +196,7 @@ func (p *txnProducer) abandon(begin func(*txnProducer) bool) *txnProducer {
 	short := *p
 	for short.timeoutMs = 200; short.timeoutMs < 60_000; short.timeoutMs *= 2 {
 		if gone := short.start(p.id); begin(gone) {
-			await(p.t, "the transaction has timed out", func() bool { return p.describe().State == "CompleteAbort" })
+			testkit.Until(p.t, "the transaction has timed out", func() bool { return p.describe().State == "CompleteAbort" })
 			return gone
 		}
 	}
@@ -248,13 +247,4 @@ func (p *txnProducer) wantOffset(want int64, stable kerrors.Code) {
 	got := testkit.Do(p.c, req, kmsg.NewPtrOffsetFetchResponse()).Topics[0].Partitions[0]
 	wantEqual(p.t, "OffsetFetch with require_stable", kerrors.Code(got.ErrorCode), stable)
 	wantEqual(p.t, "stable offset", got.Offset, want)
-}
-
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
 }

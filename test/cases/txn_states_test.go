@@ -246,7 +246,7 @@ func caseTxnList(t *testing.T, b broker) {
 		return strings.Join(found, " ")
 	}
 	ongoing := []string{"Ongoing"}
-	await(t, "the open one is older than 0 ms", func() bool { return list(ongoing, nil, 0, "") == "open" })
+	testkit.Until(t, "the open one is older than 0 ms", func() bool { return list(ongoing, nil, 0, "") == "open" })
 	wantEqual(t, "older than a day", list(ongoing, nil, 86_400_000, ""), "")
 	wantEqual(t, "no filter", list(nil, nil, -1, ""), "done empty open")
 	wantEqual(t, "two states", list([]string{"Empty", "CompleteCommit"}, nil, -1, ""), "done empty")

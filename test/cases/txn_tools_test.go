@@ -149,10 +149,10 @@ func TestBrokersMetricsNameAHangingTransaction(t *testing.T) {
 		return strings.Contains(string(body), "\n"+series+"\n")
 	}
 	hanging := fmt.Sprintf(`tidemark_hanging_transaction_offset{partition="0",producer="%d",topic="shop"} 2`, p.pid)
-	await(t, "the commit is counted", func() bool { return has(`tidemark_transactions_total{result="commit"} 1`) })
-	await(t, "the metrics have "+hanging, func() bool { return has(hanging) })
+	testkit.Until(t, "the commit is counted", func() bool { return has(`tidemark_transactions_total{result="commit"} 1`) })
+	testkit.Until(t, "the metrics have "+hanging, func() bool { return has(hanging) })
 	p.tidemark("txn abort --partition NAME/0 --offset 2 --yes", 0, "is aborted")
-	await(t, "the series is gone", func() bool { return !has(hanging) })
+	testkit.Until(t, "the series is gone", func() bool { return !has(hanging) })
 }
 
 // A stream processor that works through old input writes old timestamps. That does not make

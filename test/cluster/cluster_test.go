@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,8 +21,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// patience is how long a condition may take. It is generous, for overloaded machines.
-const patience = 3 * time.Minute
+const patience = testkit.Patience
 
 // layout says where the nodes of a cluster run, and what they keep where.
 type layout struct {
@@ -161,43 +158,23 @@ func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// await calls try until it returns nil. It logs long waits, which often point to a timeout
-// that should not have been needed.
 func (c *cluster) await(what string, try func(context.Context) error) {
 	c.t.Helper()
-	var last error
-	for begin := time.Now(); ; time.Sleep(25 * time.Millisecond) {
-		ctx, cancel := context.WithTimeout(c.t.Context(), 20*time.Second)
-		err := try(ctx)
-		cancel()
-		if err == nil {
-			if waited := time.Since(begin); waited > 10*time.Second {
-				c.t.Logf("waited %v for %s: %v", waited.Round(time.Second), what, last)
-			}
-			return
-		}
-		if last = err; c.t.Failed() || time.Since(begin) > patience {
-			c.t.Fatalf("waiting for %s: %v", what, err)
-		}
-	}
+	testkit.Await(c.t, what, try)
 }
 
+// createTopic returns when all nodes know the topic, and have all replicas in sync.
 func (c *cluster) createTopic(name string, partitions int32, settings ...string) {
 	c.t.Helper()
-	configs := map[string]*string{}
-	for _, s := range settings {
-		key, value, _ := strings.Cut(s, "=")
-		configs[key] = &value
-	}
-	c.await("topic "+name, func(ctx context.Context) error {
-		_, _ = c.admin.CreateTopic(ctx, partitions, 3, configs, name) // it may exist from an attempt that timed out
-		for _, n := range c.nodes {
+	testkit.CreateTopic(c.t, c.cl, name, partitions, settings...)
+	for _, n := range c.nodes {
+		c.await("topic "+name, func(ctx context.Context) error {
 			if all, err := c.partitions(ctx, n); len(all[name]) == 0 {
 				return cmp.Or(err, fmt.Errorf("node %d does not know it", n.id))
 			}
-		}
-		return nil
-	})
+			return nil
+		})
+	}
 	c.awaitInSync()
 }
 
@@ -265,30 +242,6 @@ func (c *cluster) controller() (active *node) {
 		return kerr.ErrorForCode(p.ErrorCode)
 	})
 	return active
-}
-
-// metric returns the value of a series, or "" if the node does not show it.
-func (n *node) metric(ctx context.Context, series string) string {
-	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+"/metrics", nil)
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
-	if err != nil {
-		return ""
-	}
-	defer resp.Body.Close()
-	page, _ := io.ReadAll(resp.Body)
-	_, rest, _ := strings.Cut(string(page), "\n"+series+" ")
-	value, _, _ := strings.Cut(rest, "\n")
-	return value
-}
-
-func (c *cluster) awaitMetric(n *node, series, want string) {
-	c.t.Helper()
-	c.await(series, func(ctx context.Context) error {
-		if got := n.metric(ctx, series); got != want {
-			return fmt.Errorf("node %d shows %q, want %q", n.id, got, want)
-		}
-		return nil
-	})
 }
 
 // segments returns the paths of a replica's segments, in order.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 const tableKeys = 36
@@ -109,7 +111,8 @@ func cleanerRestsAfterAMove(c *cluster) {
 	c.createOn("clock", []int32{2}, "cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0")
 	producer, copied := c.client(kgo.UnknownTopicRetries(-1)), c.nodes[1]
 	cleanings := func(topic string) int {
-		n, _ := strconv.Atoi(copied.metric(c.t.Context(), fmt.Sprintf("tidemark_topic_cleanings_total{topic=%q}", topic)))
+		value, _ := testkit.Metric(c.t.Context(), copied.Admin, fmt.Sprintf("tidemark_topic_cleanings_total{topic=%q}", topic))
+		n, _ := strconv.Atoi(value)
 		return n
 	}
 	c.await("five cleanings of another topic without one of the idle partition", func(ctx context.Context) error {

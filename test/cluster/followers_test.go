@@ -79,8 +79,8 @@ func awayWhileRecordsAreDeleted(c *cluster, producer *kgo.Client) {
 		return errors.Join(err, deleted.Error())
 	})
 	c.start(away)
-	c.awaitMetric(away, `kafka_topic_partition_oldest_offset{partition="0",topic="trimmed"}`, "4")
-	c.awaitMetric(away, `kafka_topic_partition_current_offset{partition="0",topic="trimmed"}`, "6")
+	testkit.AwaitMetric(c.t, away.Admin, `kafka_topic_partition_oldest_offset{partition="0",topic="trimmed"}`, "4")
+	testkit.AwaitMetric(c.t, away.Admin, `kafka_topic_partition_current_offset{partition="0",topic="trimmed"}`, "6")
 	if segments := away.segments("trimmed", 0); len(segments) != 1 || filepath.Base(segments[0]) != "00000000000000000004.log" {
 		c.t.Errorf("the follower has %v", segments)
 	}
@@ -126,7 +126,7 @@ func belowMinISR(c *cluster, producer *kgo.Client) {
 		}
 		return err
 	})
-	c.awaitMetric(c.others(away)[0], `tidemark_partition_eligible_leader_replicas{partition="0",topic="three"}`, "1")
+	testkit.AwaitMetric(c.t, c.others(away)[0].Admin, `tidemark_partition_eligible_leader_replicas{partition="0",topic="three"}`, "1")
 	c.start(away)
 	c.send(producer, "three", "", nil)
 }

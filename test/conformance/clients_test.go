@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/record"
@@ -95,16 +94,7 @@ func TestLibrdkafkaAdmin(t *testing.T) {
 
 func newTopic(t *testing.T, bootstrap, topic string) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	if r, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 1, nil, topic); err != nil || r.Err != nil {
-		t.Fatalf("create %s: %v, %v", topic, err, r.Err)
-	}
+	testkit.CreateTopic(t, testkit.ClientOf(t, bootstrap), topic, 1)
 }
 
 // wantCodec checks that all records are on disk, in batches with the codec they were sent with.
@@ -179,7 +169,7 @@ func kgoConsume(t *testing.T, bootstrap, topic string) int {
 // command runs a program and returns its standard output.
 func command(t *testing.T, stdin, name string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Stdin = strings.NewReader(stdin)
@@ -207,8 +197,8 @@ func sumOf(t *testing.T, out string) int {
 
 func clientsDir() string { return filepath.Join(testkit.Root(), "test", "conformance", "clients") }
 
-// goClient builds and runs a client in clients/.
-func goClient(t *testing.T, name string, codecs []string) client {
+// buildClient builds a program in clients/, and returns its path.
+func buildClient(t *testing.T, name string) string {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), name)
 	cmd := exec.Command("go", "build", "-o", bin, "./"+name)
@@ -216,6 +206,13 @@ func goClient(t *testing.T, name string, codecs []string) client {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build %s: %v\n%s", name, err, out)
 	}
+	return bin
+}
+
+// goClient builds and runs a client in clients/.
+func goClient(t *testing.T, name string, codecs []string) client {
+	t.Helper()
+	bin := buildClient(t, name)
 	return client{name, codecs,
 		func(t *testing.T, bootstrap, topic, codec string) {
 			command(t, "", bin, "produce", bootstrap, topic, codec, strconv.Itoa(records))

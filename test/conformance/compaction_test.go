@@ -47,7 +47,7 @@ func TestCompactedFilesChangeHands(t *testing.T) {
 	k.Kill(1)
 	handOver(t, ours, theirs, theirID)
 	k.Up(1)
-	awaitLeaders(t, k.Bootstrap(), compactedTopic)
+	testkit.AwaitLeaders(t, k.Root(), compactedTopic)
 	wantTable(t, k.Bootstrap(), want, "Apache Kafka with Tidemark's files")
 	writeTable(t, k.Bootstrap(), want, 2)
 	awaitCompaction(t, theirs)
@@ -61,45 +61,13 @@ func TestCompactedFilesChangeHands(t *testing.T) {
 // createCompacted creates the topic and returns its id.
 func createCompacted(t *testing.T, bootstrap string) kadm.TopicID {
 	t.Helper()
-	cl := newClient(t, bootstrap)
-	small, compact := "1048576", "compact"
-	created, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": &compact, "segment.bytes": &small}, compactedTopic)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return created.ID
-}
-
-func newClient(t *testing.T, bootstrap string, opts ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(bootstrap))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return cl
-}
-
-// awaitLeaders waits until the topics can be read. After a start, Apache Kafka answers as soon
-// as the controller has unfenced it, and learns only then that it leads again.
-func awaitLeaders(t *testing.T, bootstrap string, topics ...string) {
-	t.Helper()
-	adm := kadm.NewClient(newClient(t, bootstrap, kgo.MetadataMinAge(10*time.Millisecond)))
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		ends, err := adm.ListEndOffsets(t.Context(), topics...)
-		if err == nil && ends.Error() == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%v have no leaders: %v, %v", topics, err, ends.Error())
-		}
-	}
+	return testkit.CreateTopic(t, testkit.ClientOf(t, bootstrap), compactedTopic, 1, "cleanup.policy=compact", "segment.bytes=1048576")
 }
 
 // writeTable writes 6 MB of values for 50 keys, and deletes some of them in the end.
 func writeTable(t *testing.T, bootstrap string, want map[string]string, round int) {
 	t.Helper()
-	cl := newClient(t, bootstrap, kgo.DefaultProduceTopic(compactedTopic), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := testkit.ClientOf(t, bootstrap, kgo.DefaultProduceTopic(compactedTopic), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	var records []*kgo.Record
 	put := func(key string, value []byte) {
 		records = append(records, &kgo.Record{Key: []byte(key), Value: value})
@@ -121,7 +89,7 @@ func writeTable(t *testing.T, bootstrap string, want map[string]string, round in
 // awaitCompaction waits until little more than the active segment is left.
 func awaitCompaction(t *testing.T, dir string) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	testkit.Await(t, "the cleaner", func(context.Context) error {
 		files, _ := filepath.Glob(filepath.Join(dir, "*.log"))
 		var size int64
 		for _, f := range files {
@@ -130,12 +98,10 @@ func awaitCompaction(t *testing.T, dir string) {
 			}
 		}
 		if len(files) > 1 && size < 5<<19 {
-			return
+			return nil
 		}
-		if time.Now().After(end) {
-			t.Fatalf("%s still has %d bytes in %d segments", dir, size, len(files))
-		}
-	}
+		return fmt.Errorf("%s still has %d bytes in %d segments", dir, size, len(files))
+	})
 }
 
 // wantTable reads the topic to its end and compares the newest value of each key.
@@ -143,7 +109,7 @@ func wantTable(t *testing.T, bootstrap string, want map[string]string, who strin
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cl := newClient(t, bootstrap, kgo.ConsumeTopics(compactedTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl := testkit.ClientOf(t, bootstrap, kgo.ConsumeTopics(compactedTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, compactedTopic)
 	if err != nil {
 		t.Fatal(err)

@@ -31,7 +31,7 @@ func TestApacheKafkaTakesOverOurData(t *testing.T) {
 
 	k := testkit.NewCluster(t, rig.Spec{System: rig.Kafka, Quorum: rig.Dynamic, Nodes: []rig.NodeSpec{{Dirs: []string{s.Dir}}}})
 	k.Start()
-	awaitLeaders(t, k.Bootstrap(), "orders", "payments")
+	testkit.AwaitLeaders(t, k.Root(), "orders", "payments")
 	checkRecords(t, k.Bootstrap(), "tidemark")
 	checkCommitted(t, k.Bootstrap(), committed)
 	addRecords(t, k.Bootstrap(), "kafka")

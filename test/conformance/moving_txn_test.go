@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // leaveTransactions writes four transactions to the topic payments. One is committed and
@@ -22,7 +24,7 @@ func leaveTransactions(t *testing.T, bootstrap, server string) {
 	t.Helper()
 	for _, fate := range []string{"committed", "aborted", "resumed", "abandoned"} {
 		id := server + "-" + fate
-		cl := newClient(t, bootstrap, kgo.TransactionalID(id), kgo.TransactionTimeout(15*time.Minute))
+		cl := testkit.ClientOf(t, bootstrap, kgo.TransactionalID(id), kgo.TransactionTimeout(15*time.Minute))
 		noError(t, cl.BeginTransaction())
 		noError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "payments", Value: []byte(id)}).FirstErr())
 		switch fate {
@@ -46,19 +48,17 @@ func leaveTransactions(t *testing.T, bootstrap, server string) {
 // which records of all servers are committed then.
 func finishTransactions(t *testing.T, bootstrap, server string, want ...string) {
 	t.Helper()
-	cl := newClient(t, bootstrap)
+	cl := testkit.ClientOf(t, bootstrap)
 	defer cl.Close()
-	await := func(fate, state string) kadm.DescribedTransaction {
+	await := func(fate, state string) (d kadm.DescribedTransaction) {
 		t.Helper()
-		for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
-			d, err := txns.Describe(t.Context(), cl, server+"-"+fate)
-			if d.State == state {
-				return d
+		testkit.Await(t, fmt.Sprintf("the %s transaction of %s to be %s", fate, server, state), func(ctx context.Context) (err error) {
+			if d, err = txns.Describe(ctx, cl, server+"-"+fate); d.State != state {
+				return fmt.Errorf("it is %+v: %v", d, err)
 			}
-			if time.Now().After(deadline) {
-				t.Fatalf("the %s transaction of %s: %+v, %v, want %s", fate, server, d, err, state)
-			}
-		}
+			return nil
+		})
+		return d
 	}
 	wantOffset := func(want int64) {
 		admin(t, bootstrap, func(ctx context.Context, cl *kadm.Client) error {

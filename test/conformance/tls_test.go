@@ -69,8 +69,8 @@ func (s *secure) kgoTLS(own bool) []kgo.Opt {
 	return []kgo.Opt{kgo.SeedBrokers(s.Secure()), kgo.DialTLSConfig(conf)}
 }
 
-// attempt runs a command for at most a minute and returns its output.
-func attempt(t *testing.T, stdin, name string, args ...string) (string, error) {
+// runBriefly runs a command for at most a minute and returns its output.
+func runBriefly(t *testing.T, stdin, name string, args ...string) (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -105,10 +105,10 @@ func TestTLSClients(t *testing.T) {
 					return out
 				}
 				p, c := fill(produce), fill(consume)
-				if out, err := attempt(t, want+"\n", p[0], p[1:]...); err != nil {
+				if out, err := runBriefly(t, want+"\n", p[0], p[1:]...); err != nil {
 					t.Fatalf("produce: %v\n%s", err, out)
 				}
-				out, err := attempt(t, "", c[0], c[1:]...)
+				out, err := runBriefly(t, "", c[0], c[1:]...)
 				if err != nil || !strings.Contains(out, want) {
 					t.Fatalf("consume: %v\n%s", err, out)
 				}
@@ -153,16 +153,16 @@ func franzOverTLS(t *testing.T, s *secure, own bool) {
 // refusedWithout: if a client certificate is required, a client without one gets an error
 // that names the reason.
 func refusedWithout(t *testing.T, s *secure, ssl []string) {
-	out, err := attempt(t, "", testkit.Binary(t), "--bootstrap-server", s.Secure(), "--command-config", s.path("plain.properties"), "cluster", "describe")
+	out, err := runBriefly(t, "", testkit.Binary(t), "--bootstrap-server", s.Secure(), "--command-config", s.path("plain.properties"), "cluster", "describe")
 	if err == nil || !strings.Contains(out, "certificate required") {
 		t.Errorf("tidemark: %v\n%s", err, out)
 	}
-	out, err = attempt(t, "", "bash", testkit.PeerScript(), "run", "topics", "--bootstrap-server", s.Secure(), "--command-config", s.path("plain.properties"), "--list")
+	out, err = runBriefly(t, "", "bash", testkit.PeerScript(), "run", "topics", "--bootstrap-server", s.Secure(), "--command-config", s.path("plain.properties"), "--list")
 	if err == nil || !strings.Contains(out, "SslAuthenticationException") && !strings.Contains(out, "SSLHandshakeException") {
 		t.Errorf("kafka-topics: %v\n%s", err, out)
 	}
 	if need(t, "kcat", "apt-get install kcat") {
-		if out, err := attempt(t, "", "kcat", append(slices.Clone(ssl), "-L", "-m", "10")...); err == nil {
+		if out, err := runBriefly(t, "", "kcat", append(slices.Clone(ssl), "-L", "-m", "10")...); err == nil {
 			t.Errorf("kcat was let in:\n%s", out)
 		}
 	}

@@ -112,7 +112,7 @@ func TestDamagedFiles(t *testing.T) {
 			}
 			waitForAcks(t, l, l.count()+300)
 			if strings.HasSuffix(d.pattern, "index") { // there is none before a checkpoint has written entries
-				eventually(t, "an index file", func() bool {
+				testkit.Until(t, "an index file", func() bool {
 					files, _ := filepath.Glob(filepath.Join(s.Dir, d.pattern))
 					return len(files) > 0
 				})

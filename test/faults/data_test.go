@@ -2,8 +2,6 @@ package faults
 
 import (
 	"context"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -28,19 +26,13 @@ func halfAMinute() context.Context {
 
 func newTopicWith(t *testing.T, bootstrap, topic string, partitions int32, configs map[string]string) {
 	t.Helper()
-	ad, ctx := admin(t, bootstrap)
-	defer ad.Close()
-	values := map[string]*string{}
-	for k, v := range configs {
-		values[k] = &v
+	var settings []string
+	for key, value := range configs {
+		settings = append(settings, key+"="+value)
 	}
-	resp, err := ad.CreateTopic(ctx, partitions, 1, values, topic)
-	if err != nil || resp.Err != nil {
-		t.Fatalf("create %s: %v, %v", topic, err, resp.Err)
-	}
-	// After a second the broker answers even if it has not made the logs yet, and many
-	// clients of this suite do not retry.
-	eventually(t, "the broker has "+topic, func() bool { return listTopics(t, bootstrap)[topic].ID == resp.ID })
+	cl := testkit.ClientOf(t, bootstrap)
+	defer cl.Close() // some tests count the broker's connections and descriptors
+	testkit.CreateTopic(t, cl, topic, partitions, settings...)
 }
 
 // offsets returns the log start and log end of partition 0.
@@ -58,18 +50,7 @@ func offsets(t *testing.T, ad *kadm.Client, ctx context.Context, topic string) (
 
 // patience limits every wait of the suite. It is not a measurement: on a busy machine a
 // disk may take seconds for what it normally does in milliseconds.
-const patience = 3 * time.Minute
-
-// eventually waits until ok returns true.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if ok() {
-			return
-		}
-	}
-	t.Fatalf("after %v still not: %s", patience, what)
-}
+const patience = testkit.Patience
 
 // TestRetention deletes records by size, by age and with DeleteRecords, and rolls
 // segments by age. After restarts of both kinds the rest is there, and nothing has come
@@ -104,8 +85,8 @@ func TestRetention(t *testing.T) {
 		}
 		time.Sleep(150 * time.Millisecond) // longer than segment.ms
 	}
-	eventually(t, "records beyond retention.bytes go", func() bool { start, end := offsets(t, ad, ctx, "size"); return end == 60 && start >= 30 && start < 60 })
-	eventually(t, "records older than retention.ms go", func() bool { start, end := offsets(t, ad, ctx, "age"); return end == 3 && start == 3 })
+	testkit.Until(t, "records beyond retention.bytes go", func() bool { start, end := offsets(t, ad, ctx, "size"); return end == 60 && start >= 30 && start < 60 })
+	testkit.Until(t, "records older than retention.ms go", func() bool { start, end := offsets(t, ad, ctx, "age"); return end == 3 && start == 3 })
 	if files, _ := filepath.Glob(filepath.Join(s.Dir, "roll-0", "*.log")); len(files) < 2 {
 		t.Errorf("segment.ms rolled nothing: %v", files)
 	}
@@ -114,7 +95,7 @@ func TestRetention(t *testing.T) {
 	if resp, err := ad.DeleteRecords(ctx, ds); err != nil || resp.Error() != nil {
 		t.Fatal(err, resp.Error())
 	}
-	eventually(t, "the checkpoint has the new start", func() bool {
+	testkit.Until(t, "the checkpoint has the new start", func() bool {
 		b, _ := os.ReadFile(filepath.Join(s.Dir, "log-start-offset-checkpoint"))
 		return strings.Contains(string(b), "cut 0 41")
 	})
@@ -162,7 +143,7 @@ func TestDeleteWhileProducing(t *testing.T) {
 				}
 			}
 		}()
-		eventually(t, "records are there", func() bool { _, end := offsets(t, ad, ctx, topic); return end > 20 })
+		testkit.Until(t, "records are there", func() bool { _, end := offsets(t, ad, ctx, topic); return end > 20 })
 		if _, err := ad.DeleteTopic(ctx, topic); err != nil {
 			t.Fatal(err)
 		}
@@ -190,7 +171,7 @@ func TestDeleteWhileProducing(t *testing.T) {
 		}
 	}
 	var left []string
-	eventually(t, "directories of deleted topics go", func() bool {
+	testkit.Until(t, "directories of deleted topics go", func() bool {
 		left, _ = filepath.Glob(filepath.Join(s.Dir, topic+"-*"))
 		return len(left) == 0
 	})
@@ -227,8 +208,8 @@ func TestDurabilityPerTopic(t *testing.T) {
 		l := newLedger()
 		stop := load(t, s.Bootstrap(), d, 1, l)
 		waitForAcks(t, l, 500)
-		if d == "strict" && !strings.Contains(metric(t, s.Admin, "tidemark_acked_not_durable_bytes"), " 0\n") {
-			t.Errorf("in strict durability %s", metric(t, s.Admin, "tidemark_acked_not_durable_bytes"))
+		if got, err := testkit.Metric(t.Context(), s.Admin, "tidemark_acked_not_durable_bytes"); d == "strict" && got != "0" {
+			t.Errorf("in strict durability, %q bytes are acknowledged and not durable: %v", got, err)
 		}
 		next := map[string]string{"strict": "relaxed", "replicated": "strict", "relaxed": "strict"}[d]
 		if _, err := ad.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "durability", Value: &next}}, d); err != nil {
@@ -246,27 +227,6 @@ func TestDurabilityPerTopic(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(s.Dir, ".kafka_cleanshutdown")); err != nil {
 		t.Error(err)
 	}
-}
-
-// metric returns the lines of a metric from the admin listener.
-func metric(t *testing.T, admin, name string) string {
-	t.Helper()
-	resp, err := http.Get("http://" + admin + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := ""
-	for line := range strings.Lines(string(body)) {
-		if strings.HasPrefix(line, name) {
-			out += line
-		}
-	}
-	return out
 }
 
 // TestRetryAfterRestart: an idempotent producer has five batches in flight. They are

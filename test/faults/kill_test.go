@@ -2,6 +2,7 @@ package faults
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -50,11 +51,10 @@ func TestKill(t *testing.T) {
 // waitForAcks waits until n records are acknowledged.
 func waitForAcks(t *testing.T, l *ledger, n int) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
-	for l.count() < n {
-		if time.Now().After(deadline) {
-			t.Fatalf("%v after %v, waiting for %d", l, patience, n)
+	testkit.Await(t, fmt.Sprint(n, " acknowledgements"), func(context.Context) error {
+		if l.count() < n {
+			return fmt.Errorf("%v", l)
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return nil
+	})
 }

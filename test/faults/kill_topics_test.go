@@ -132,7 +132,7 @@ func TestKillWhileTopicsChange(t *testing.T) {
 		want = append(want, filepath.Join(s.Dir, topic+"-0"), filepath.Join(s.Dir, topic+"-1"))
 	}
 	slices.Sort(want)
-	eventually(t, "directories are those of the topics that there are", func() bool {
+	testkit.Until(t, "directories are those of the topics that there are", func() bool {
 		got, _ := filepath.Glob(filepath.Join(s.Dir, "[cr]*-*"))
 		got = slices.DeleteFunc(got, func(dir string) bool {
 			return strings.HasSuffix(dir, "-checkpoint") || strings.HasSuffix(dir, "-stray") // the topic was deleted, but the kill came before its directory was

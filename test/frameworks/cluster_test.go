@@ -6,25 +6,21 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 var (
 	soak     = flag.Bool("soak", false, "more kills, and the slow tests")
-	kafka    = flag.Bool("kafka", false, "test Apache Kafka instead of Tidemark")
+	kafka    = flag.Bool("kafka", false, "the same as TESTKIT_ON=kafka")
 	duration = flag.Duration("duration", 30*time.Minute, "how long TestExactlyOnceWhileNodesAreKilled kills nodes")
 )
-
-// patience is how long a condition may take. It is generous, for overloaded machines.
-const patience = 5 * time.Minute
 
 // lateTimeouts avoids a fault of Apache Kafka 4.3.1. After a kill, a single node acts as
 // coordinator until its old session ends, about 9 s after its start. Its partitions then have no
@@ -41,27 +37,26 @@ func needSoak(t *testing.T) {
 }
 
 type cluster struct {
-	testkit.Nodes
+	*testkit.Cluster
 	t     *testing.T
 	admin *kadm.Client
 }
 
 func newCluster(t *testing.T, nodes int) *cluster {
 	t.Helper()
-	props := []string{
+	spec := rig.Spec{Nodes: rig.Combined(nodes), Settings: []string{
 		fmt.Sprint("default.replication.factor=", nodes),
 		fmt.Sprint("min.insync.replicas=", (nodes+1)/2),
 		"num.partitions=4",
 		"offsets.topic.num.partitions=3",
 		"transaction.state.log.num.partitions=3",
 		"group.initial.rebalance.delay.ms=0",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
+	}}
+	if *kafka || !testkit.Wants(t, rig.Tidemark, true) {
+		spec.System, spec.Quorum, spec.Settings = rig.Kafka, rig.Dynamic, append(spec.Settings, lateTimeouts)
 	}
-	c := &cluster{t: t}
-	if *kafka {
-		c.Nodes = testkit.StartKafkaNodes(t, nodes, append(props, lateTimeouts)...).Nodes
-	} else {
-		c.Nodes = testkit.StartNodes(t, nodes, append(props, "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000")...)
-	}
+	c := &cluster{t: t, Cluster: testkit.Start(t, spec)}
 	c.admin = kadm.NewClient(c.client())
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -94,39 +89,13 @@ func (c *cluster) must(err error) {
 
 func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	cl, err := kgo.NewClient(append(opts,
-		kgo.SeedBrokers(strings.Split(c.Bootstrap(), ",")...), kgo.MetadataMinAge(200*time.Millisecond),
+	return c.Client(testkit.Superuser, append(opts, kgo.MetadataMinAge(200*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 200 * time.Millisecond }))...)
-	c.must(err)
-	c.t.Cleanup(cl.Close)
-	return cl
 }
 
-// await calls try until it returns nil.
 func (c *cluster) await(what string, try func(context.Context) error) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
-	defer cancel()
-	for {
-		err := try(ctx)
-		if err == nil {
-			return
-		}
-		time.Sleep(50 * time.Millisecond)
-		if c.t.Failed() || ctx.Err() != nil {
-			c.t.Fatalf("waiting for %s: %v", what, err)
-		}
-	}
-}
-
-func (c *cluster) createTopic(name string) {
-	c.t.Helper()
-	c.await("topic "+name, func(ctx context.Context) error {
-		if _, err := c.admin.CreateTopic(ctx, 3, -1, nil, name); !errors.Is(err, kerr.TopicAlreadyExists) {
-			return err
-		}
-		return nil
-	})
+	testkit.Await(c.t, what, try)
 }
 
 // awaitOpenTransaction aims a kill. Right after a commit, it would often find nothing to break.

@@ -40,7 +40,7 @@ func TestConnectSourceWritesExactlyOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	n := c.copyFile("enabled")
-	t.Logf("checked: %s", c.output("lines").check(n))
+	t.Logf("checked: %s", c.read("lines").check(n))
 }
 
 func TestConnectCopiesAtLeastOnce(t *testing.T) {
@@ -52,7 +52,7 @@ func TestConnectCopiesAtLeastOnce(t *testing.T) {
 // copyFile lets a distributed worker copy a growing file through the topic "lines" into another
 // file, and returns the number of lines. The sink may repeat lines after a kill.
 func (c *cluster) copyFile(exactlyOnce string) (lines int) {
-	c.createTopic("lines")
+	c.CreateTopic("lines", 3)
 	source, err := os.Create(filepath.Join(c.t.TempDir(), "source"))
 	c.must(err)
 	defer source.Close()

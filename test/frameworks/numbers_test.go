@@ -39,7 +39,7 @@ func (c *cluster) feed(backlog int, write func(number string)) (stop func() int)
 
 // feedTopic feeds the topic "numbers". The producer never gives a record up.
 func (c *cluster) feedTopic(backlog int) (stop func() int) {
-	c.createTopic("numbers")
+	c.CreateTopic("numbers", 3)
 	cl := c.client(kgo.DefaultProduceTopic("numbers"), kgo.UnknownTopicRetries(-1))
 	ctx := c.t.Context()
 	return c.feed(backlog, func(number string) {
@@ -77,8 +77,13 @@ type output struct {
 	commits, aborts int // markers
 }
 
+// output creates a topic and reads it.
 func (c *cluster) output(topic string) *output {
-	c.createTopic(topic)
+	c.CreateTopic(topic, 3)
+	return c.read(topic)
+}
+
+func (c *cluster) read(topic string) *output {
 	return &output{cluster: c, topic: topic, seen: tally{}, next: map[int32]int64{}, cl: c.client(
 		kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(time.Second))}
 }
@@ -151,7 +156,7 @@ func (o *output) awaitAll(n int) {
 // at the very end, and records that were visible and have been lost since.
 func (o *output) check(n int) (summary string) {
 	o.t.Helper()
-	again := o.output(o.topic)
+	again := o.read(o.topic)
 	again.readTo(o.awaitNoOpenTransaction())
 	if err := again.seen.hasAll(n); err != nil {
 		o.t.Fatalf("%s: %v", o.topic, err)

@@ -11,5 +11,5 @@
 //     has printed.
 //   - If the machine lacks something, the test names it and is skipped. With
 //     TESTKIT_NEED_ALL set, as in CI, it fails instead.
-//   - With TESTKIT_GROUPS_KAFKA=1 the clients and the drill also run against Apache Kafka.
+//   - With TESTKIT_ON=both the clients and the drill also run against Apache Kafka.
 package groups

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // TestNewPartitionsAreNotSkipped adds partitions to a topic and writes to them before any
@@ -61,7 +63,7 @@ func grow(t *testing.T, p peer, protocol string) {
 		})
 	}
 	// Once the group has read something, it has a commit on the topic.
-	wait(t, "the group reads and commits", func() bool {
+	testkit.Until(t, "the group reads and commits", func() bool {
 		write(0, before)
 		poll()
 		return len(read) == before && reader.CommitUncommittedOffsets(deadline(t)) == nil
@@ -70,12 +72,12 @@ func grow(t *testing.T, p peer, protocol string) {
 	if r, err := adm.CreatePartitions(ctx, after-before, topic); err != nil || r.Error() != nil {
 		t.Fatal(err, r.Error())
 	}
-	wait(t, "the broker has the new partitions", func() bool {
+	testkit.Until(t, "the broker has the new partitions", func() bool {
 		topics, err := adm.ListTopics(ctx, topic)
 		return err == nil && len(topics[topic].Partitions) == after && topics[topic].Partitions[after-1].Leader >= 0
 	})
 	write(before, after) // the members' metadata is older than this
-	wait(t, "the group reads the new partitions from their start", func() bool {
+	testkit.Until(t, "the group reads the new partitions from their start", func() bool {
 		poll()
 		for part := int32(before); part < after; part++ {
 			if len(read[part]) < each {

@@ -166,7 +166,7 @@ func (g *killGroup) check(i int) {
 	g.mu.Unlock()
 	var got kadm.OffsetResponses
 	ctx := deadline(g.t)
-	wait(g.t, "the restarted server answers OffsetFetch", func() bool {
+	testkit.Until(g.t, "the restarted server answers OffsetFetch", func() bool {
 		var err error
 		got, err = g.adm.FetchOffsets(ctx, g.name)
 		return err == nil && got.Error() == nil
@@ -185,7 +185,7 @@ func (g *killGroup) await(after string) {
 	g.t.Helper()
 	now := time.Now()
 	ctx := deadline(g.t)
-	wait(g.t, after+": "+g.name+" reads every partition and is stable", func() bool {
+	testkit.Until(g.t, after+": "+g.name+" reads every partition and is stable", func() bool {
 		g.mu.Lock()
 		n := 0
 		for _, at := range g.alive {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // patience limits every wait. A group that is not stable by then will not become stable
@@ -56,18 +57,13 @@ func startKafka(t *testing.T) peer {
 // eachPeer runs a test on Tidemark, and also on Apache Kafka if the environment asks for
 // it.
 func eachPeer(t *testing.T, run func(t *testing.T, p peer)) {
-	t.Run("tidemark", func(t *testing.T) {
-		if os.Getenv("TESTKIT_GROUPS_ONLY") == "kafka" {
-			t.Skip("left out: TESTKIT_GROUPS_ONLY=kafka")
+	testkit.OnEach(t, func(t *testing.T, system rig.System) {
+		if system == rig.Kafka {
+			run(t, startKafka(t))
+			return
 		}
 		_, p := startTidemark(t)
 		run(t, p)
-	})
-	t.Run("kafka", func(t *testing.T) {
-		if os.Getenv("TESTKIT_GROUPS_KAFKA") == "" {
-			t.Skip("left out: set TESTKIT_GROUPS_KAFKA=1 to run the clients on Apache Kafka as well")
-		}
-		run(t, startKafka(t))
 	})
 }
 
@@ -81,12 +77,7 @@ func deadline(t testing.TB) context.Context {
 // client returns a client in this process. It is closed when the test ends.
 func client(t testing.TB, p peer, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(p.bootstrap)}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.CloseAllowingRebalance)
-	return cl
+	return testkit.NewClient(t, append([]kgo.Opt{kgo.SeedBrokers(p.bootstrap)}, opts...)...)
 }
 
 func admin(t testing.TB, p peer) *kadm.Client {
@@ -96,9 +87,7 @@ func admin(t testing.TB, p peer) *kadm.Client {
 
 func createTopic(t testing.TB, p peer, topic string, partitions int32) {
 	t.Helper()
-	if r, err := admin(t, p).CreateTopic(deadline(t), partitions, 1, nil, topic); err != nil || r.Err != nil {
-		t.Fatalf("create %s: %v, %v", topic, err, r.Err)
-	}
+	testkit.CreateTopic(t, testkit.ClientOf(t, p.bootstrap), topic, partitions)
 }
 
 // staticSession is how long a static member may be away. It is longer than a test waits for
@@ -130,18 +119,4 @@ func groupSession(t testing.TB, p peer, group string, d time.Duration) {
 // makes it unique on a broker that runs longer than one test run.
 func unique(t testing.TB) string {
 	return strings.NewReplacer("/", "-", " ", "-", "_", "-").Replace(t.Name()) + "-" + fmt.Sprint(os.Getpid())
-}
-
-// wait waits until ok returns true. what describes that for the error message.
-func wait(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	end := time.Now().Add(patience)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v", what, patience)
-		}
-		<-tick.C
-	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // scenario is one library's group on one broker while records are written.
@@ -68,7 +70,7 @@ func (s *scenario) flowing(after string) {
 	}
 	before, began := s.seen.newestOf(), time.Now()
 	defer func() { s.t.Logf("%s: flows again after %v", after, time.Since(began).Round(time.Millisecond)) }()
-	wait(s.t, after+": every member reads and every partition moves", func() bool {
+	testkit.Until(s.t, after+": every member reads and every partition moves", func() bool {
 		for _, m := range s.live {
 			if m.ended() {
 				s.t.Fatalf("%s: %s ended", after, m.name)
@@ -90,7 +92,7 @@ func (s *scenario) flowing(after string) {
 // readPast waits until a record at or after ends is read in every partition.
 func (s *scenario) readPast(ends map[int32]int64) {
 	s.t.Helper()
-	wait(s.t, "the members read new records", func() bool {
+	testkit.Until(s.t, "the members read new records", func() bool {
 		for part, newest := range s.seen.newestOf() {
 			if newest < ends[int32(part)] {
 				return false
@@ -104,7 +106,7 @@ func (s *scenario) readPast(ends map[int32]int64) {
 func (s *scenario) finish(f *feed) {
 	s.t.Helper()
 	ends := f.finish(s.t, s.p)
-	wait(s.t, "the members read to the end", func() bool { return len(s.seen.missing(ends)) == 0 || s.allEnded() })
+	testkit.Until(s.t, "the members read to the end", func() bool { return len(s.seen.missing(ends)) == 0 || s.allEnded() })
 	if lost := s.seen.missing(ends); len(lost) > 0 {
 		s.t.Errorf("%d records missed: %v", len(lost), lost[:min(len(lost), 20)])
 	}
@@ -140,7 +142,7 @@ func (s *scenario) staticRestart() {
 	a := start(s.t, s.k, s.seen, "static-a", s.p.bootstrap, s.topic, s.group, "a")
 	b := start(s.t, s.k, s.seen, "static-b", s.p.bootstrap, s.topic, s.group, "b")
 	s.live = []*process{a, b}
-	wait(s.t, "two static members share the partitions", func() bool { return a.owned() == partitions/2 && b.owned() == partitions/2 })
+	testkit.Until(s.t, "two static members share the partitions", func() bool { return a.owned() == partitions/2 && b.owned() == partitions/2 })
 	// A cooperative member reads on during a rebalance, and may report its end later than the other.
 	s.readPast(f.ends(s.t, s.p))
 	s.flowing("two static members")

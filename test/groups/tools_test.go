@@ -210,7 +210,7 @@ func hold(t *testing.T, p peer) {
 		readAll(t, first, 60)
 		second := reader(t, p, protocol, group, kgo.ClientID("reader-b"))
 		adm, ctx := admin(t, p), deadline(t)
-		wait(t, p.name+": two members in "+group, func() bool {
+		testkit.Until(t, p.name+": two members in "+group, func() bool {
 			return settled(ctx, adm, protocol, group, 2, 3)
 		})
 		_ = second

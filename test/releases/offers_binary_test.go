@@ -118,7 +118,7 @@ func observe(t *testing.T, binary string, r release) (offers []string) {
 	if !r.isFirst() {
 		s.endOpenTransaction()
 	}
-	await(t, "all groups to be loaded", func(ctx context.Context) error {
+	testkit.Await(t, "all groups to be loaded", func(ctx context.Context) error {
 		listed, err := s.admin.ListGroups(ctx)
 		if len(listed) <= len(groups) {
 			return errors.Join(err, fmt.Errorf("there are %v", listed.Groups()))
@@ -178,7 +178,7 @@ var (
 func series(t *testing.T, owner, address string) (offers []string) {
 	t.Helper()
 	var page string
-	await(t, "the metrics of the "+owner, func(ctx context.Context) (err error) {
+	testkit.Await(t, "the metrics of the "+owner, func(ctx context.Context) (err error) {
 		if page, err = scrape(ctx, address); err == nil && !strings.Contains(page, `group="`+shop.Group) {
 			return errors.New("they lack the groups")
 		}

@@ -101,22 +101,6 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// await calls try until it returns nil.
-func await(t *testing.T, what string, try func(context.Context) error) {
-	t.Helper()
-	for begin := time.Now(); ; time.Sleep(25 * time.Millisecond) {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		err := try(ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-		if t.Failed() || time.Since(begin) > patience {
-			t.Fatalf("waiting for %s: %v", what, err)
-		}
-	}
-}
-
 func patient(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)

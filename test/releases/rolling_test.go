@@ -68,7 +68,7 @@ func (c *rolling) create(topic string) {
 	c.topics = append(c.topics, topic)
 	for _, n := range c.nodes {
 		witness := newClient(c.t, n.Bootstrap())
-		await(c.t, "all replicas to be in sync", func(ctx context.Context) error {
+		testkit.Await(c.t, "all replicas to be in sync", func(ctx context.Context) error {
 			_, _ = c.admin.CreateTopic(ctx, rollingPartitions, 3, nil, topic) // it may exist already
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, witness.SeedBrokers()[0])
 			if err != nil {
@@ -93,7 +93,7 @@ func (c *rolling) create(topic string) {
 // leadAgain gives each node its partitions back, so that both versions lead and coordinate.
 func (c *rolling) leadAgain() {
 	c.t.Helper()
-	await(c.t, "the preferred leaders", func(ctx context.Context) error {
+	testkit.Await(c.t, "the preferred leaders", func(ctx context.Context) error {
 		_, refused := c.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
 		listed, err := c.admin.ListTopicsWithInternal(ctx)
 		listed.EachPartition(func(p kadm.PartitionDetail) {
@@ -166,7 +166,7 @@ func (c *rolling) awaitProgress() {
 	c.t.Helper()
 	for p := range rollingPartitions {
 		sent := c.sent[p].Load()
-		await(c.t, "the copier", func(context.Context) error {
+		testkit.Await(c.t, "the copier", func(context.Context) error {
 			if copied := c.copied[p].Load(); copied <= sent {
 				return fmt.Errorf("partition %d stands at %d", p, copied)
 			}

@@ -174,7 +174,7 @@ func (s *site) storeTrimmedAndTable() {
 }
 
 func (s *site) awaitCleaner() {
-	await(s.t, "the cleaner", func(context.Context) error {
+	testkit.Await(s.t, "the cleaner", func(context.Context) error {
 		s.send("table", "key-3", []byte("7")) // as it is; only a new record begins a new segment
 		if first := s.read("table", 1)[0]; first.Offset == 0 {
 			return errors.New("the first record is still there")
@@ -210,7 +210,7 @@ func (s *site) commit(group string, offset int64) {
 	s.t.Helper()
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: "samples", At: offset, LeaderEpoch: -1, Metadata: "of " + group})
-	await(s.t, "a commit of "+group, func(ctx context.Context) error { return s.admin.CommitAllOffsets(ctx, group, offsets) })
+	testkit.Await(s.t, "a commit of "+group, func(ctx context.Context) error { return s.admin.CommitAllOffsets(ctx, group, offsets) })
 }
 
 func (s *site) transactionalProducer() *kgo.Client {
@@ -219,7 +219,7 @@ func (s *site) transactionalProducer() *kgo.Client {
 
 func (s *site) begin(producer *kgo.Client, value string) {
 	s.t.Helper()
-	await(s.t, "a transaction", func(context.Context) error { return producer.BeginTransaction() })
+	testkit.Await(s.t, "a transaction", func(context.Context) error { return producer.BeginTransaction() })
 	must(s.t, producer.ProduceSync(patient(s.t), &kgo.Record{Topic: "transactions", Value: []byte(value)}).FirstErr())
 }
 

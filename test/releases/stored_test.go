@@ -160,7 +160,7 @@ func values(records []*kgo.Record) (all []string) {
 func (s *site) checkGroups(offsets map[string]int64) {
 	for _, group := range groups {
 		var fetched kadm.OffsetResponses
-		await(s.t, "the offsets of "+group, func(ctx context.Context) (err error) {
+		testkit.Await(s.t, "the offsets of "+group, func(ctx context.Context) (err error) {
 			fetched, err = s.admin.FetchOffsets(ctx, group)
 			return errors.Join(err, fetched.Error())
 		})
@@ -173,7 +173,7 @@ func (s *site) checkGroups(offsets map[string]int64) {
 		}
 		same(s.t, "the commit of "+group, want, got)
 	}
-	await(s.t, "each group to be listed and measured once", func(ctx context.Context) error {
+	testkit.Await(s.t, "each group to be listed and measured once", func(ctx context.Context) error {
 		listed, err := s.admin.ListGroups(ctx)
 		got := slices.DeleteFunc(listed.Groups(), func(g string) bool { return !slices.Contains(groups, g) })
 		if want := slices.Sorted(maps.Keys(offsets)); !slices.Equal(got, want) {
