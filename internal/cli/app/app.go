@@ -40,6 +40,8 @@ type App struct {
 
 	// File is what --command-config says.
 	File clientfile.File
+	// WithoutLogin leaves the login of that file out, for a command that brings other credentials.
+	WithoutLogin bool
 
 	shared     *pflag.FlagSet // the flags above; nil in tests
 	ownTimeout time.Duration  // Timeout before the client file replaced it, or 0

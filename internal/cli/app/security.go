@@ -17,8 +17,12 @@ import (
 func (a *App) loadSecurity() error {
 	brokers, source := strings.Join(a.Bootstrap, ","), "--bootstrap-server"
 	if a.CommandConfig != "" {
+		read := clientfile.Read
+		if a.WithoutLogin {
+			read = clientfile.ReadWithoutLogin
+		}
 		// A token must come in time to say why it does not.
-		file, err := clientfile.Read(a.CommandConfig, a.Timeout-a.Timeout/4)
+		file, err := read(a.CommandConfig, a.Timeout-a.Timeout/4)
 		if err != nil {
 			return Usage("--command-config %v", err)
 		}

@@ -42,7 +42,7 @@ func Command(a *app.App, version string) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd, a, o, version) },
 	}
 	o.listen.Bind(cmd, "127.0.0.1:9645")
-	o.login.bind(cmd)
+	o.login.bind(cmd, a)
 	f := cmd.Flags()
 	f.BoolVar(&o.allowChanges, "allow-changes", false, "let people change settings, reset offsets and send quarantined records back, and change users and ACLs where they are shown")
 	f.BoolVar(&o.access, "users-and-acls", false, "show users and ACLs without --login too")
@@ -55,7 +55,7 @@ func Command(a *app.App, version string) *cobra.Command {
 
 func run(cmd *cobra.Command, a *app.App, o options, version string) error {
 	ctx := cmd.Context()
-	if err := o.login.check(cmd); err != nil {
+	if err := o.login.check(cmd, a.WithoutLogin); err != nil {
 		return err
 	}
 	registry, err := a.Registry(o.registry)
@@ -67,7 +67,7 @@ func run(cmd *cobra.Command, a *app.App, o options, version string) error {
 		Registry: registry, AllowChanges: o.allowChanges, Access: o.access, Hosts: o.hosts, Version: version,
 		Watch: watch.Options{Timeout: a.Timeout, Lines: thresholds},
 	}
-	if o.login.on {
+	if a.WithoutLogin {
 		pages.Login, err = o.login.open(ctx, a)
 	} else if pages.Client, err = a.Client(ctx, console.ClientOptions()...); err == nil {
 		defer pages.Client.Close()

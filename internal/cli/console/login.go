@@ -22,16 +22,15 @@ import (
 const envClientSecret = "TIDEMARK_OIDC_CLIENT_SECRET"
 
 type loginFlags struct {
-	on         bool
 	mechanisms []string
 	registry   string
 	sso        console.SSO
 	secretFile string
 }
 
-func (l *loginFlags) bind(cmd *cobra.Command) {
+func (l *loginFlags) bind(cmd *cobra.Command, a *app.App) {
 	f := cmd.Flags()
-	f.BoolVar(&l.on, "login", false, "make visitors log in as users of the cluster; a login in --command-config is not used")
+	f.BoolVar(&a.WithoutLogin, "login", false, "make visitors log in as users of the cluster; a login in --command-config is not used")
 	f.StringSliceVar(&l.mechanisms, "login-mechanisms", nil, "use only these SASL `MECHANISMS`; without it all that the cluster offers, but PLAIN only over TLS or on this machine")
 	f.StringVar(&l.registry, "schema-registry-login", string(console.RegistryAnonymous), "with --login, `WHOSE` credentials the schema registry gets: none, user (the visitor's) or shared (those of its URL or of --command-config)")
 	f.StringVar(&l.sso.Issuer, "oidc-issuer", "", "with --login, offer single sign-on at the OpenID Connect provider of this `URL`")
@@ -41,12 +40,12 @@ func (l *loginFlags) bind(cmd *cobra.Command) {
 }
 
 // check refuses flags that would not be in force, so that nobody takes the console for protected.
-func (l *loginFlags) check(cmd *cobra.Command) error {
+func (l *loginFlags) check(cmd *cobra.Command, on bool) error {
 	f := cmd.Flags()
 	for _, name := range []string{"login-mechanisms", "schema-registry-login", "oidc-issuer", "oidc-client-id", "oidc-client-secret-file", "oidc-scopes"} {
 		switch {
 		case !f.Changed(name):
-		case !l.on:
+		case !on:
 			return app.Usage("--%s needs --login", name)
 		case strings.HasPrefix(name, "oidc-") && (l.sso.Issuer == "" || l.sso.ClientID == ""):
 			return app.Usage("single sign-on needs both --oidc-issuer and --oidc-client-id")
@@ -66,7 +65,6 @@ func (l *loginFlags) check(cmd *cobra.Command) error {
 
 // open asks the cluster how its users log in.
 func (l *loginFlags) open(ctx context.Context, a *app.App) (*console.Login, error) {
-	a.File.Login = nil // the console holds no rights of its own
 	login := &console.Login{Client: append(a.Dial(), console.ClientOptions()...), Registry: console.RegistryLogin(l.registry)}
 	var err error
 	if login.SSO, err = l.provider(a); err != nil {

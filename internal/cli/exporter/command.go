@@ -2,8 +2,6 @@ package exporter
 
 import (
 	"context"
-	"errors"
-	"net"
 	"net/http"
 	"regexp"
 	"sync"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
+	"github.com/tidemark-io/tidemark/internal/cli/listen"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
@@ -22,7 +21,7 @@ import (
 
 type options struct {
 	lines.Flags
-	listen  string
+	listen  listen.Flags
 	groups  string
 	cluster string
 	share   time.Duration
@@ -45,7 +44,7 @@ func Command(a *app.App) *cobra.Command {
 		},
 	}
 	o.BindWithPace(cmd)
-	cmd.Flags().StringVar(&o.listen, "listen", "127.0.0.1:9308", "`HOST:PORT` to serve on")
+	o.listen.Bind(cmd, "127.0.0.1:9308")
 	cmd.Flags().StringVar(&o.groups, "groups", "", "only groups whose name this `REGEXP` matches")
 	cmd.Flags().StringVar(&o.cluster, "cluster", "", "put a label cluster with this `NAME` on every series, for one Prometheus that reads several clusters")
 	cmd.Flags().DurationVar(&o.share, "share", 2*time.Second, "scrapes within this time share one survey")
@@ -73,22 +72,15 @@ func run(ctx context.Context, a *app.App, o options) error {
 		MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
 	}))
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("metrics are on /metrics\n")) })
-	listener, err := net.Listen("tcp", o.listen)
+	listener, err := o.listen.Open(ctx, a)
 	if err != nil {
-		return app.Failed("listen on %s: %w", o.listen, err).Fix("name another with --listen HOST:PORT")
+		return err
 	}
-	srv := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 1 << 16}
-	a.Note("metrics are on http://%s/metrics; stop with Ctrl-C", listener.Addr())
-	go func() {
-		<-ctx.Done()
-		end, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		_ = srv.Shutdown(end)
-	}()
-	if err := srv.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-		return app.Failed("serve: %w", err)
+	a.Note("metrics are on %s/metrics; stop with Ctrl-C", listener.URL())
+	if listener.Open() {
+		a.Note("note: other machines can read the names and offsets of all groups here; --tls-client-ca lets only some in")
 	}
-	return nil
+	return listener.Serve(ctx, &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 1 << 16})
 }
 
 // register returns a registry with c. If name is not empty, every series gets it as the

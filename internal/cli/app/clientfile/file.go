@@ -31,14 +31,23 @@ type File struct {
 	// Notes tell about settings that do not do what the user may expect.
 	Notes []string
 
-	s       settings
-	numbers map[string]int64
-	bad     map[string]error // see Check
+	s            settings
+	withoutLogin bool
+	numbers      map[string]int64
+	bad          map[string]error // see Check
 }
 
 // Read reads and checks a file, and the keys and certificates that it names. timeout bounds
 // a request for a token or for credentials. Errors begin with the path.
-func Read(path string, timeout time.Duration) (*File, error) {
+func Read(path string, timeout time.Duration) (*File, error) { return readWith(path, timeout, parse) }
+
+// ReadWithoutLogin is like Read for a command that brings its own credentials. The file needs
+// none, and Login is nil.
+func ReadWithoutLogin(path string, timeout time.Duration) (*File, error) {
+	return readWith(path, timeout, (&File{withoutLogin: true}).parse)
+}
+
+func readWith(path string, timeout time.Duration, parse func([]byte, time.Duration) (*File, error)) (*File, error) {
 	text, err := textfile.ReadProperties(path)
 	if _, located := errors.AsType[*textfile.Error](err); located {
 		return nil, err
@@ -53,7 +62,9 @@ func Read(path string, timeout time.Duration) (*File, error) {
 	return f, nil
 }
 
-func parse(text []byte, timeout time.Duration) (*File, error) {
+func parse(text []byte, timeout time.Duration) (*File, error) { return new(File).parse(text, timeout) }
+
+func (f *File) parse(text []byte, timeout time.Duration) (*File, error) {
 	if len(text) > maxFileBytes {
 		return nil, errors.New("it is larger than the limit of 1 MiB")
 	}
@@ -61,7 +72,7 @@ func parse(text []byte, timeout time.Duration) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{s: s}
+	f.s = s
 	if err := f.checkKeys(keys); err != nil {
 		return nil, err
 	}
@@ -98,7 +109,7 @@ func (f *File) secure(keys []string, timeout time.Duration) (err error) {
 			return err
 		}
 	}
-	if usesSASL {
+	if usesSASL && !f.withoutLogin {
 		return f.logIn(timeout)
 	}
 	return nil
