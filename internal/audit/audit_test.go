@@ -176,11 +176,12 @@ func TestAConnectionIsToldOfOnceAndForgottenWhenItEnds(t *testing.T) {
 		l := start(options(""), &disk{})
 		defer l.Close(t.Context())
 		a, b := make(conn), make(conn)
-		got := []bool{l.First(a, "Read", "t"), l.First(a, "Read", "t"), l.First(a, "Write", "t"), l.First(a, "Read", "u"), l.First(b, "Read", "t")}
+		first := func(c conn, op, topic string) bool { return l.First(c, Use{Access, op, "Topic", topic}) }
+		got := []bool{first(a, "Read", "t"), first(a, "Read", "t"), first(a, "Write", "t"), first(a, "Read", "u"), first(b, "Read", "t")}
 		if diff := cmp.Diff([]bool{true, false, true, true, true}, got); diff != "" {
 			t.Error(diff)
 		}
-		if n := testing.AllocsPerRun(100, func() { l.First(a, "Read", "t") }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { first(a, "Read", "t") }); n != 0 {
 			t.Errorf("%v allocations for a topic that is known", n)
 		}
 		close(a)

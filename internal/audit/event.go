@@ -39,13 +39,15 @@ type Event struct {
 	Kind   Kind   `json:"event"`
 	Result string `json:"result,omitempty"`
 
-	// Principal is the client as ACLs name it. For a failed login it is who the client claimed to be.
+	// Principal is the client as ACLs name it. A failed login has only the name that was Claimed.
 	Principal string `json:"principal,omitempty"`
+	Claimed   string `json:"claimed,omitempty"`
 	Host      string `json:"host,omitempty"`
 	Port      uint16 `json:"port,omitempty"`
 	Listener  string `json:"listener,omitempty"`
 	Mechanism string `json:"mechanism,omitempty"`
 	ByToken   bool   `json:"by_token,omitempty"`
+	Again     bool   `json:"again,omitempty"` // a re-authentication
 	ClientID  string `json:"client_id,omitempty"`
 
 	API          string `json:"api,omitempty"`
@@ -65,7 +67,7 @@ const (
 
 // texts returns the fields whose length is limited, the detail last.
 func (e *Event) texts() [6]*string {
-	return [...]*string{&e.Principal, &e.Mechanism, &e.ClientID, &e.Result, &e.Resource, &e.Detail}
+	return [...]*string{&e.Principal, &e.Claimed, &e.Mechanism, &e.ClientID, &e.Resource, &e.Detail}
 }
 
 // own limits the texts and copies them, since they may point into the frame of a request.

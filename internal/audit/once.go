@@ -16,35 +16,39 @@ type Connection interface {
 	Done() <-chan struct{}
 }
 
-// seen is what one connection has read and written.
-type seen struct {
-	mu   sync.Mutex
-	uses map[use]struct{}
+// Use is something that a connection does again and again, and that is worth one event.
+type Use struct {
+	Kind                              Kind
+	Operation, ResourceType, Resource string
 }
 
-type use struct{ operation, topic string }
+// seen is what one connection has done.
+type seen struct {
+	mu   sync.Mutex
+	uses map[Use]struct{}
+}
 
-// First reports whether an Access event is due, because this is the first time that a connection
-// does an operation on a topic. Later calls allocate nothing.
-func (l *Log) First(c Connection, operation, topic string) bool {
-	if !l.Wants(Access) {
+// First reports whether an event is due, because its kind is written and the connection has not
+// done this before. Later calls allocate nothing.
+func (l *Log) First(c Connection, u Use) bool {
+	if !l.Wants(u.Kind) {
 		return false
 	}
 	known, ok := l.conns.Load(c)
 	if !ok {
-		known, _ = l.conns.LoadOrStore(c, &seen{uses: map[use]struct{}{}})
+		known, _ = l.conns.LoadOrStore(c, &seen{uses: map[Use]struct{}{}})
 	}
 	s := known.(*seen)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	topic = topic[:min(len(topic), maxNameBytes)]
-	if _, ok := s.uses[use{operation, topic}]; ok {
+	u.Resource = u.Resource[:min(len(u.Resource), maxNameBytes)]
+	if _, ok := s.uses[u]; ok {
 		return false
 	}
 	if len(s.uses) >= maxSeen {
 		clear(s.uses)
 	}
-	s.uses[use{operation, strings.Clone(topic)}] = struct{}{}
+	s.uses[Use{u.Kind, u.Operation, u.ResourceType, strings.Clone(u.Resource)}] = struct{}{}
 	return true
 }
 
