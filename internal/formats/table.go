@@ -43,5 +43,6 @@ var table = []Format{
 	// Requests of clients.
 	{Name: "Readers", Where: "tag 10001 of ListOffsets", Constant: "types.ReadersTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},
+	{Name: "Denials", Where: "tag 10020 of DescribeCluster", Constant: "acl/denials.QuestionTag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
 }
