@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/tidemark-io/tidemark/internal/cli/acl"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/bench"
 	"github.com/tidemark-io/tidemark/internal/cli/change"
@@ -29,6 +30,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
 	"github.com/tidemark-io/tidemark/internal/cli/topic"
 	"github.com/tidemark-io/tidemark/internal/cli/txn"
+	"github.com/tidemark-io/tidemark/internal/cli/user"
 	"github.com/tidemark-io/tidemark/internal/cli/why"
 )
 
@@ -99,6 +101,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 		configs.Command(a), log, cluster.Command(a, serve.FormatCommand(a, node)), group.Command(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
+	root.AddCommand(user.Command(a), acl.Command(a))
 	root.InitDefaultCompletionCmd()
 	root.SetFlagErrorFunc(explainFlag)
 	oneGrammar(root)

@@ -38,6 +38,9 @@ var judges = map[string][]string{
 // judgedElsewhere are the other such files, each with the test that hides parts from it, or with the
 // reason why nothing can be hidden.
 var judgedElsewhere = map[string]string{
+	"acl/acl.go":           "it judges whether a file can name each ACL, and has them all or none",
+	"acl/propose.go":       "TestWhyAsksAllNodesAndSaysWhichItCouldNot in test/access",
+	"acl/why.go":           "TestWhyAsksAllNodesAndSaysWhichItCouldNot in test/access",
 	"bench/consume.go":     "it measures, and gives up on a log that ends early",
 	"consume/run.go":       "it prints records, and gives up on a log that ends early",
 	"drill/command.go":     "it judges a rehearsal with clients of its own: drill_test.go in this package",

@@ -1,0 +1,98 @@
+package acl
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// Command returns the acl command.
+func Command(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "acl",
+		Short: "Allow and deny, and find out why a client was denied",
+		Long:  "USER is a name such as billing, a whole principal such as User:CN=billing, or '*' for everybody.",
+	}
+	cmd.AddCommand(listCommand(a), allowCommand(a), denyCommand(a), removeCommand(a), applyCommand(a), whyCommand(a), proposeCommand(a))
+	return cmd
+}
+
+type listOptions struct {
+	topic, group, transactionalID string
+	cluster, asFile               bool
+}
+
+func listCommand(a *app.App) *cobra.Command {
+	var o listOptions
+	cmd := &cobra.Command{
+		Use:   "list [USER]",
+		Short: "List all ACLs, or those that apply to a user or a resource",
+		Example: `  tidemark acl list billing
+  tidemark acl list --topic orders
+  tidemark acl list --as-file > acls.txt`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+				entries, err := access.ReadACLs(ctx, r)
+				if err != nil {
+					return app.From(err)
+				}
+				return o.print(a, slices.DeleteFunc(entries, func(e acl.Entry) bool { return !o.selects(args, e) }))
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.topic, "topic", "", "only those that apply to `TOPIC`, also by a prefix or *")
+	f.StringVar(&o.group, "group", "", "only those that apply to `GROUP`")
+	f.StringVar(&o.transactionalID, "transactional-id", "", "only those that apply to this transactional `ID`")
+	f.BoolVar(&o.cluster, "cluster", false, "only those of the cluster")
+	f.BoolVar(&o.asFile, "as-file", false, "print a file for \"tidemark acl apply\"")
+	return cmd
+}
+
+func (o listOptions) selects(users []string, e acl.Entry) bool {
+	if len(users) > 0 && e.Principal != access.Principal(users[0]) && e.Principal != acl.Everybody {
+		return false
+	}
+	named := []acl.Resource{acl.Topic.Named(o.topic), acl.Group.Named(o.group), acl.TransactionalID.Named(o.transactionalID)}
+	if named = slices.DeleteFunc(named, func(r acl.Resource) bool { return r.Name == "" }); o.cluster {
+		named = append(named, acl.TheCluster)
+	}
+	return len(named) == 0 || slices.ContainsFunc(named, e.Covers)
+}
+
+func (o listOptions) print(a *app.App, entries []acl.Entry) error {
+	switch {
+	case a.JSON():
+		return a.Emit(map[string][]access.Record{"acls": access.Records(entries...)})
+	case o.asFile:
+		var gaps cover.Gaps
+		for _, e := range entries {
+			if line, ok := access.Line(e); ok {
+				a.Printf("%s\n", line)
+				continue
+			}
+			a.Printf("# LEFT OUT: %s\n", access.Sentence(e))
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: access.Sentence(e), Why: "no line can name it"})
+		}
+		if len(gaps) > 0 {
+			return app.Undecided(gaps)
+		}
+	case len(entries) == 0:
+		a.Printf("no ACLs\n")
+	default:
+		table := app.NewTable("PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "HOST")
+		for _, e := range entries {
+			table.Row(e.Principal, e.Permission, e.Operation, access.Describe(e.Type, e.Pattern, e.Name), e.Host)
+		}
+		a.Print(table)
+	}
+	return nil
+}

@@ -1,0 +1,182 @@
+package acl
+
+import (
+	"os"
+	"reflect"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+func allowCommand(a *app.App) *cobra.Command {
+	return addCommand(a, acl.Allow, &cobra.Command{
+		Use:   "allow USER",
+		Short: "Give a user rights",
+		Example: `  tidemark acl allow billing --consume orders --group billing
+  tidemark acl allow shop --produce shop. --transactional-id shop- --prefix
+  tidemark acl allow ci --operation Create,Delete --topic test- --prefix --host 192.0.2.7
+  tidemark acl allow ann --admin`,
+	})
+}
+
+func denyCommand(a *app.App) *cobra.Command {
+	return addCommand(a, acl.Deny, &cobra.Command{
+		Use:     "deny USER",
+		Short:   "Forbid something, whatever other ACLs allow",
+		Example: "  tidemark acl deny analytics --consume salaries",
+	})
+}
+
+func addCommand(a *app.App, p acl.Permission, cmd *cobra.Command) *cobra.Command {
+	var g access.Grant
+	var c changer
+	cmd.Args = cobra.ExactArgs(1)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		g.Principal = args[0]
+		entries, err := g.Entries(p)
+		if err != nil {
+			return app.Usage("%w", err)
+		}
+		return c.run(cmd.Context(), a, func(rules access.Rules) (access.Change, error) {
+			if p == acl.Allow && len(g.Consume) > 0 && !hasGroup(entries[0].Principal, slices.Concat(rules.Entries, entries)) {
+				a.Note("note: to consume in a group, %s also needs --group", entries[0].Principal)
+			}
+			return access.Change{Add: access.Without(entries, rules.Entries)}, nil
+		})
+	}
+	g.Bind(cmd.Flags())
+	c.bind(cmd)
+	return cmd
+}
+
+func hasGroup(who string, entries []acl.Entry) bool {
+	return slices.ContainsFunc(entries, func(e acl.Entry) bool {
+		return e.Type == acl.Group && e.Permission == acl.Allow && e.Operation.Implies(acl.Read) && (e.Principal == who || e.Principal == acl.Everybody)
+	})
+}
+
+type removeOptions struct {
+	access.Grant
+	all, deny, ifExists bool
+}
+
+func removeCommand(a *app.App) *cobra.Command {
+	var o removeOptions
+	var c changer
+	cmd := &cobra.Command{
+		Use:   "remove USER",
+		Short: "Remove ACLs, named as they were added",
+		Long:  "Remove the ACLs that \"allow\" adds for the same flags, or with --deny those of \"deny\". Without --host, those of all hosts go.",
+		Example: `  tidemark acl remove billing --consume orders
+  tidemark acl remove analytics --consume salaries --deny
+  tidemark acl remove billing --all --dry-run`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Principal = args[0]
+			named, err := o.named()
+			if err != nil {
+				return err
+			}
+			return c.run(cmd.Context(), a, func(rules access.Rules) (access.Change, error) { return o.plan(named, rules.Entries) })
+		},
+	}
+	o.Bind(cmd.Flags())
+	cmd.Flags().BoolVar(&o.all, "all", false, "all ACLs of the user, ALLOW and DENY")
+	cmd.Flags().BoolVar(&o.deny, "deny", false, "remove a DENY in place of an ALLOW")
+	cmd.Flags().BoolVar(&o.ifExists, "if-exists", false, "succeed when an ACL is not there")
+	c.bind(cmd)
+	return cmd
+}
+
+// named returns the entries that the flags name, or none for --all.
+func (o removeOptions) named() ([]acl.Entry, error) {
+	if o.all {
+		if o.deny || !reflect.DeepEqual(o.Grant, access.Grant{Principal: o.Principal}) {
+			return nil, app.Usage("--all removes every ACL of the user, so it takes no flag that names some")
+		}
+		return nil, nil
+	}
+	p := acl.Allow
+	if o.deny {
+		p = acl.Deny
+	}
+	entries, err := o.Entries(p)
+	if err != nil {
+		return nil, app.Usage("%w", err)
+	}
+	return entries, nil
+}
+
+// plan returns the removal of those entries that are named. One that is missing is most likely a slip,
+// after which the user would still have the right, so nothing is removed.
+func (o removeOptions) plan(named, entries []acl.Entry) (c access.Change, err error) {
+	who := access.Principal(o.Principal)
+	var found []acl.Entry
+	for _, e := range entries {
+		as := access.Canonical(e)
+		if len(o.Hosts) == 0 {
+			as.Host = acl.Wildcard
+		}
+		if e.Principal == who && (o.all || slices.Contains(named, as)) {
+			c.Remove, found = append(c.Remove, e), append(found, as)
+		}
+	}
+	const fix = "see \"tidemark acl list %s\", or pass --if-exists"
+	switch missing := access.Without(named, found); {
+	case o.ifExists:
+	case len(missing) > 0:
+		return c, app.Failed("there is no %s, so nothing is removed", access.Sentence(missing[0])).Fix(fix, words.Shell(who))
+	case c.Empty():
+		return c, app.Failed("%s has no ACLs", who).Fix(fix, words.Shell(who))
+	}
+	return c, nil
+}
+
+func applyCommand(a *app.App) *cobra.Command {
+	var prune bool
+	var c changer
+	cmd := &cobra.Command{
+		Use:   "apply FILE",
+		Short: "Add the ACLs of a file that the cluster lacks",
+		Long: "Each line of the file is a command allow or deny, as it is typed after \"tidemark acl\"; # begins a comment.\n" +
+			"The file - is standard input. A file with a mistake changes nothing.",
+		Example: "  tidemark acl apply acls.txt --prune --dry-run",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			entries, err := readFile(a, args[0])
+			if err != nil {
+				return app.Usage("%w", err)
+			}
+			if prune && len(entries) == 0 {
+				return app.Refused("%s has no ACL, so --prune would remove all", args[0]).Fix("remove them with \"tidemark acl remove USER --all\"")
+			}
+			return c.run(cmd.Context(), a, func(rules access.Rules) (access.Change, error) {
+				change := access.Change{Add: access.Without(entries, rules.Entries)}
+				if prune {
+					change.Remove = access.Without(rules.Entries, entries)
+				}
+				return change, nil
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&prune, "prune", false, "also remove all ACLs that the file does not have")
+	c.bind(cmd)
+	return cmd
+}
+
+func readFile(a *app.App, path string) ([]acl.Entry, error) {
+	if path == "-" {
+		return access.ReadFile("standard input", a.In)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return access.ReadFile(path, f)
+}

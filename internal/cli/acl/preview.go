@@ -1,0 +1,194 @@
+package acl
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// changer shows a change of ACLs, asks if it must, and makes it.
+type changer struct{ yes, dryRun bool }
+
+func (c *changer) bind(cmd *cobra.Command) {
+	app.BindYes(cmd, &c.yes, "do not ask before a DENY, a removal, or anything else by which somebody loses a right")
+	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only show the ACLs, and who would lose and gain what")
+}
+
+// preview is a change with what follows from it.
+type preview struct {
+	access.Change
+	losses, gains []access.Effect
+	notes         []string
+}
+
+func previewOf(rules access.Rules, c access.Change) preview {
+	p := preview{Change: c}
+	if c.Empty() {
+		return p
+	}
+	if rules.Unsure {
+		rules.Open = false
+		p.notes = append(p.notes, "the cluster does not tell allow.everyone.if.no.acl.found; if it is true, "+
+			"the first ACL on a resource also locks everybody else out, and removing the last one opens it")
+	}
+	p.losses, p.gains = rules.Effects(c)
+	p.notes = append(p.notes, rules.Caveats(c)...)
+	if rules.Observing && len(p.losses) > 0 {
+		p.notes = append(p.notes, "authorizer.mode is observe, so most requests pass until it is enforce")
+	}
+	return p
+}
+
+// needsYes does not depend on the losses alone, so that a script behaves the same on every cluster.
+func (p preview) needsYes() bool {
+	return len(p.losses)+len(p.Remove) > 0 || slices.ContainsFunc(p.Add, func(e acl.Entry) bool { return e.Permission == acl.Deny })
+}
+
+func (c *changer) run(ctx context.Context, a *app.App, plan func(access.Rules) (access.Change, error)) error {
+	cl, err := a.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	r := cluster.New(cl, a.Timeout)
+	reading, cancel := a.Request(ctx)
+	defer cancel()
+	rules, err := access.ReadRules(reading, r)
+	if err != nil {
+		return app.From(err)
+	}
+	change, err := plan(rules)
+	if err != nil {
+		return err
+	}
+	p := previewOf(rules, change)
+	p.print(a, c.dryRun)
+	switch {
+	case c.dryRun || p.Empty():
+		return p.end(a, access.Change{}, false, nil)
+	case p.needsYes() && !c.yes:
+		if a.JSON() { // nothing was shown that could be confirmed
+			a.Interactive = false
+		}
+		if err := a.Confirm("Make this change?", "this change"); err != nil {
+			return p.end(a, access.Change{}, false, err)
+		}
+	}
+	changing, cancelChange := context.WithTimeout(ctx, a.Timeout*time.Duration(access.Requests(change)))
+	defer cancelChange()
+	done, err := access.Apply(changing, r, change)
+	if err != nil {
+		e := app.From(err)
+		if !done.Empty() {
+			e.Message += app.Sprintf("\nonly a part is done: %s; running the command again does the rest", counts(done))
+		}
+		return p.end(a, done, false, e)
+	}
+	return p.end(a, done, true, nil)
+}
+
+// maxShown keeps each part of a preview readable. JSON has all.
+const maxShown = 200
+
+func (p preview) print(a *app.App, dryRun bool) {
+	if !a.JSON() {
+		some(a, p.Add, func(e acl.Entry) { a.Printf("+ %s\n", access.Sentence(e)) })
+		some(a, p.Remove, func(e acl.Entry) { a.Printf("- %s\n", access.Sentence(e)) })
+		effect := func(verb string) func(access.Effect) {
+			return func(e access.Effect) {
+				a.Printf("%s %s %s on %s\n", e.Who(), verb, access.JoinOperations(e.Operations, ", "), e.Scope)
+			}
+		}
+		some(a, p.losses, effect("loses"))
+		if dryRun || p.needsYes() {
+			some(a, p.gains, effect("gains"))
+		}
+		if p.needsYes() && len(p.losses) == 0 {
+			a.Printf("nobody loses a right\n")
+		}
+	}
+	for _, note := range p.notes[:min(len(p.notes), maxShown)] {
+		a.Note("note: %s", note)
+	}
+}
+
+func some[T any](a *app.App, items []T, show func(T)) {
+	for _, item := range items[:min(len(items), maxShown)] {
+		show(item)
+	}
+	if len(items) > maxShown {
+		a.Printf("and %s more; --format json has all\n", words.Count(len(items)-maxShown))
+	}
+}
+
+func counts(c access.Change) string {
+	switch added, removed := "added "+words.Of(len(c.Add), "ACL"), "removed "+words.Of(len(c.Remove), "ACL"); {
+	case len(c.Remove) == 0:
+		return added
+	case len(c.Add) == 0:
+		return removed
+	default:
+		return added + " and " + removed
+	}
+}
+
+// changeResult is a change in JSON. Added and Removed are the part of Add and Remove that is done.
+type changeResult struct {
+	Applied bool            `json:"applied"`
+	Add     []access.Record `json:"add"`
+	Remove  []access.Record `json:"remove"`
+	Added   int             `json:"added"`
+	Removed int             `json:"removed"`
+	Losses  []effect        `json:"losses"`
+	Gains   []effect        `json:"gains"`
+	Notes   []string        `json:"notes"`
+}
+
+type effect struct {
+	Principal    string   `json:"principal"`
+	Host         string   `json:"host"`
+	ResourceType string   `json:"resource_type"`
+	Name         string   `json:"name"`
+	Pattern      string   `json:"pattern"`
+	Operations   []string `json:"operations"`
+}
+
+func effectsOf(effects []access.Effect) []effect {
+	out := make([]effect, len(effects))
+	for i, e := range effects {
+		out[i] = effect{e.Principal, e.Host, e.Scope.Type.String(), e.Scope.Name, e.Scope.Pattern.String(), nil}
+		for _, op := range e.Operations {
+			out[i].Operations = append(out[i].Operations, op.String())
+		}
+	}
+	return out
+}
+
+// end prints the result, and returns failure.
+func (p preview) end(a *app.App, done access.Change, applied bool, failure error) error {
+	switch {
+	case a.JSON():
+		if err := a.Emit(changeResult{
+			Applied: applied, Add: access.Records(p.Add...), Remove: access.Records(p.Remove...), Added: len(done.Add), Removed: len(done.Remove),
+			Losses: effectsOf(p.losses), Gains: effectsOf(p.gains), Notes: append([]string{}, p.notes...),
+		}); err != nil {
+			return err
+		}
+	case failure != nil:
+	case applied:
+		a.Printf("%s\n", counts(done))
+	case p.Empty():
+		a.Printf("nothing to change\n")
+	default:
+		a.Printf("nothing was changed, because of --dry-run\n")
+	}
+	return failure
+}

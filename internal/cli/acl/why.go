@@ -1,0 +1,184 @@
+package acl
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+func whyCommand(a *app.App) *cobra.Command {
+	var g access.Grant
+	var since time.Duration
+	cmd := &cobra.Command{
+		Use:   "why [USER]",
+		Short: "Tell who was denied what and why, and the command that would allow it",
+		Long: "Ask all nodes what they have denied. Without Describe on the cluster you see only your own denials.\n" +
+			"With the flags of \"allow\", explain that request from the ACLs instead, which works on Apache Kafka too.\n\n" +
+			"Exit codes: 0 nothing is denied any more, 2 something is, 3 a node was not reached or has forgotten.",
+		Example: `  tidemark acl why
+  tidemark acl why billing --since 10m
+  tidemark acl why billing --consume orders --group billing`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			who, named := "", !reflect.ValueOf(g).IsZero()
+			if len(args) > 0 {
+				who = access.Principal(args[0])
+			}
+			switch {
+			case since < 0:
+				return app.Usage("--since is negative")
+			case named && (who == "" || since != 0):
+				return app.Usage("to explain a request, name its user and leave out --since").Fix("write tidemark acl why USER --consume TOPIC")
+			case named:
+				g.Principal = who
+				return explain(cmd.Context(), a, g)
+			case who == acl.Everybody:
+				who = ""
+			}
+			return listDenials(cmd.Context(), a, who, since)
+		},
+	}
+	g.Bind(cmd.Flags())
+	cmd.Flags().DurationVar(&since, "since", 0, "only denials of this last time; by default all since each node started")
+	return cmd
+}
+
+func listDenials(ctx context.Context, a *app.App, who string, since time.Duration) error {
+	return a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
+		reading, err := access.ReadDenials(ctx, r, who, since)
+		if errors.Is(err, access.ErrNotKept) {
+			reading = cover.Of(access.Denials{Nodes: []access.Node{}, List: []access.Denial{}},
+				cover.Gap{Cause: cover.NotRead, What: "the denials", Why: "this cluster keeps none"})
+		} else if err != nil {
+			return app.From(err)
+		}
+		d, gaps := reading.Seen()
+		verdict := cover.Judge(reading, access.Denials.Standing)
+		end := a.End(app.Ending{
+			Verdict: verdict, Finding: "clients are denied", Text: func() { printDenials(a, d, who, since, len(gaps) == 0) },
+			JSON: struct {
+				app.Judged
+				access.Denials
+			}{app.JudgedBy(verdict), d},
+		})
+		if e, ok := errors.AsType[*app.Error](end); ok && e.Code == app.ExitInconclusive {
+			switch {
+			case err != nil:
+				e.Hint = "name the request, to have it explained from the ACLs: tidemark acl why USER --consume TOPIC --group GROUP"
+			case e.Hint == "" && slices.ContainsFunc(gaps, func(g cover.Gap) bool { return g.Cause == cover.Removed }):
+				e.Hint = "ask about a shorter time with --since; the audit log has older denials"
+			}
+		}
+		return end
+	})
+}
+
+func ago(ms int64) string { return words.Time(time.Duration(ms) * time.Millisecond) }
+
+func printDenials(a *app.App, all access.Denials, who string, since time.Duration, whole bool) {
+	list := all.List
+	// Those that still matter come first, so that they are not cut off.
+	slices.SortStableFunc(list, func(x, y access.Denial) int { return rank(x) - rank(y) })
+	some(a, list, func(d access.Denial) {
+		verb := "was denied"
+		if d.Observed {
+			verb = "would be denied"
+		}
+		a.Printf("%s from %s %s %s\n", d.Principal, d.Host, verb, d.What)
+		a.Printf("  when: %s, last %s ago; %s of client %q on node %s\n", words.Of(d.Count, "time"), ago(d.LastAgoMs), d.API, d.ClientID, app.Ints(d.Nodes))
+		if d.Status == access.Allowed {
+			a.Printf("  allowed now: %s\n", d.Reason)
+		} else {
+			printReason(a, d.Explanation)
+		}
+	})
+	if all.Own != "" {
+		a.Note("note: you are %s, and see only your own denials", all.Own)
+		who = all.Own
+	}
+	if len(list) > 0 || !whole {
+		return
+	}
+	if who != "" {
+		who = " of " + who
+	}
+	if since > 0 {
+		a.Printf("no denials%s in the last %s\n", who, words.Time(since))
+		return
+	}
+	var ages []string
+	for _, n := range all.Nodes {
+		ages = append(ages, app.Sprintf("node %d %s ago", n.ID, ago(n.RunningMs)))
+	}
+	a.Printf("no denials%s since the nodes started: %s\n", who, strings.Join(ages, ", "))
+}
+
+func rank(d access.Denial) int {
+	if d.Status == access.Allowed {
+		return 1
+	}
+	return 0
+}
+
+func printReason(a *app.App, x access.Explanation) {
+	a.Printf("  why: %s\n", x.Reason)
+	for _, command := range x.Commands {
+		a.Printf("  to allow it: %s\n", command)
+	}
+	if x.Hint != "" {
+		a.Printf("  hint: %s\n", x.Hint)
+	}
+}
+
+func explain(ctx context.Context, a *app.App, g access.Grant) error {
+	asked, err := g.Entries(acl.Allow)
+	if err != nil {
+		return app.Usage("%w", err)
+	}
+	return a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
+		rules, err := access.ReadRules(ctx, r)
+		if err != nil {
+			return app.From(err)
+		}
+		reading := rules.Explain(asked)
+		all, _ := reading.Seen()
+		verdict := cover.Judge(reading, func(all []access.Explanation) bool {
+			return slices.ContainsFunc(all, func(x access.Explanation) bool { return x.Status == access.Denied })
+		})
+		if verdict.Outcome() == cover.Fail && !rules.SuperUsersKnown {
+			a.Note("note: this cluster does not tell its super users, who may do everything")
+		}
+		if verdict.Outcome() == cover.Fail && rules.Observing {
+			a.Note("note: authorizer.mode is observe, so most requests pass until it is enforce")
+		}
+		return a.End(app.Ending{
+			Verdict: verdict, Finding: "the request is denied", Text: func() { some(a, all, func(x access.Explanation) { printExplanation(a, x) }) },
+			JSON: struct {
+				app.Judged
+				Requests []access.Explanation `json:"requests"`
+			}{app.JudgedBy(verdict), all},
+		})
+	})
+}
+
+func printExplanation(a *app.App, x access.Explanation) {
+	who := x.Principal
+	if x.Host != "" {
+		who += " from " + x.Host
+	}
+	verb := map[access.Status]string{access.Allowed: "is allowed", access.Denied: "is denied", access.Unknown: "may be denied"}[x.Status]
+	a.Printf("%s %s %s\n", who, verb, x.What)
+	printReason(a, x)
+}

@@ -1,0 +1,34 @@
+package app
+
+import (
+	"bufio"
+	"context"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// WithReader connects to the cluster and calls do, whose context ends after --timeout.
+func (a *App) WithReader(ctx context.Context, do func(context.Context, *cluster.Reader) error) error {
+	cl, err := a.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	ctx, cancel := a.Request(ctx)
+	defer cancel()
+	return do(ctx, cluster.New(cl, a.Timeout))
+}
+
+// Confirm asks a question at a terminal, and returns an error unless the answer is yes. Without a
+// terminal it says that what, such as "deleting x", needs --yes.
+func (a *App) Confirm(question, what string) error {
+	if !a.Interactive {
+		return Refused("%s needs a yes", what).Fix("add --yes")
+	}
+	a.Note("%s Type yes to go on.", question)
+	if line, _ := bufio.NewReader(a.In).ReadString('\n'); strings.TrimSpace(line) != "yes" {
+		return Refused("nothing was changed")
+	}
+	return nil
+}

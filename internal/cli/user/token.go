@@ -1,0 +1,179 @@
+package user
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+func tokenCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "token",
+		Short: "Create, list, renew and expire delegation tokens",
+		Long:  "A delegation token is a login for a limited time that acts as its owner, so a job needs no password of its own.",
+	}
+	var period time.Duration
+	renew := &cobra.Command{
+		Use: "renew ID", Short: "Let a token live longer, up to its lifetime", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if period < 0 {
+				return app.Usage("--for is negative")
+			}
+			return changeToken(cmd, a, args[0], "token %s expires at %s\n", func(ctx context.Context, r *cluster.Reader, t access.Token) (access.Token, error) {
+				return access.RenewToken(ctx, r, t, period)
+			})
+		},
+	}
+	renew.Flags().DurationVar(&period, "for", 0, "how long it shall live from now; by default delegation.token.expiry.time.ms")
+	cmd.AddCommand(createTokenCommand(a), renew,
+		&cobra.Command{
+			Use: "list", Short: "List the tokens that you may see, without their secrets", Args: cobra.NoArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error { return listTokens(cmd, a) },
+		},
+		&cobra.Command{
+			Use: "expire ID", Short: "End a token now", Args: cobra.ExactArgs(1),
+			RunE: func(cmd *cobra.Command, args []string) error {
+				return changeToken(cmd, a, args[0], "token %s has expired at %s\n", access.ExpireToken)
+			},
+		})
+	return cmd
+}
+
+type tokenOptions struct {
+	owner, mechanism string
+	renewers         []string
+	lifetime         time.Duration
+	file             clientFile
+}
+
+func createTokenCommand(a *app.App) *cobra.Command {
+	var o tokenOptions
+	cmd := &cobra.Command{
+		Use:     "create",
+		Short:   "Create a token, and print its secret or write a client file",
+		Example: "  tidemark user token create --owner billing --lifetime 2d --client-file job.properties",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return createToken(cmd, a, &o) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.owner, "owner", "", "the `USER` as whom the token acts; by default you")
+	f.StringArrayVar(&o.renewers, "renewer", nil, "another `USER` who may renew and expire it; may be repeated")
+	f.DurationVar(&o.lifetime, "lifetime", 0, "when it ends whatever renewals it gets; by default delegation.token.max.lifetime.ms")
+	f.StringVar(&o.mechanism, "mechanism", "", "`MECHANISM` in --client-file; by default yours if that is SCRAM, or else SCRAM-SHA-512")
+	o.file.bind(cmd, false) // librdkafka cannot log in with a token
+	return cmd
+}
+
+func createToken(cmd *cobra.Command, a *app.App, o *tokenOptions) (err error) {
+	mechanism := mechanismFor(a, access.DefaultCredentials())
+	if o.mechanism != "" {
+		if mechanism, err = access.ParseMechanism(o.mechanism); err != nil {
+			return app.Usage("--mechanism: %w", err)
+		}
+	}
+	if o.lifetime < 0 {
+		return app.Usage("--lifetime is negative")
+	}
+	if cmd.Flags().Changed("owner") && o.owner == "" || slices.Contains(o.renewers, "") {
+		return app.Usage("the name of a user is empty")
+	}
+	if o.owner != "" {
+		o.owner = access.Principal(o.owner)
+	}
+	for i, name := range o.renewers {
+		o.renewers[i] = access.Principal(name)
+	}
+	defer o.file.discard()
+	if err := o.file.begin(); err != nil {
+		return err
+	}
+	return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+		t, err := access.CreateToken(ctx, r, o.owner, o.renewers, o.lifetime)
+		if err != nil {
+			return app.From(err)
+		}
+		if err := o.file.fill(a, clientfile.Account{Mechanism: mechanism.String(), User: t.ID, Password: t.Secret(), Token: true}); err != nil {
+			return app.Failed("token %s is created, but: %w", t.ID, err).Fix("end it with \"tidemark user token expire -- %s\"", t.ID)
+		}
+		if err := o.file.finish(); err != nil {
+			return err
+		}
+		return printToken(a, t, o.file.path)
+	})
+}
+
+func printToken(a *app.App, t access.Token, path string) error {
+	out := struct {
+		access.Token
+		Secret     string `json:"secret,omitempty"`
+		ClientFile string `json:"client_file,omitempty"`
+	}{Token: t, ClientFile: path}
+	if path == "" {
+		out.Secret = t.Secret()
+	}
+	if a.JSON() {
+		return a.Emit(out)
+	}
+	a.Printf("created token %s for %s; it expires at %s unless it is renewed\n", t.ID, t.Owner, utc(t.ExpiresMs))
+	if path == "" {
+		a.Printf("secret: %s\n", out.Secret)
+	} else {
+		a.Printf("wrote %s\n", path)
+	}
+	return nil
+}
+
+func utc(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+
+func listTokens(cmd *cobra.Command, a *app.App) error {
+	return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+		tokens, err := access.Tokens(ctx, r)
+		if err != nil {
+			return app.From(err)
+		}
+		if a.JSON() {
+			return a.Emit(map[string][]access.Token{"tokens": tokens})
+		}
+		if len(tokens) == 0 {
+			a.Printf("no tokens that you may see\n")
+			return nil
+		}
+		table := app.NewTable("ID", "OWNER", "REQUESTER", "EXPIRES", "AT THE LATEST", "RENEWERS")
+		for _, t := range tokens {
+			table.Row(t.ID, t.Owner, t.Requester, utc(t.ExpiresMs), utc(t.MaxMs), strings.Join(t.Renewers, " "))
+		}
+		a.Print(table)
+		return nil
+	})
+}
+
+// changeToken finds a token by its id, so that nobody has to type the secret, by which the protocol names it.
+func changeToken(cmd *cobra.Command, a *app.App, id, format string, change func(context.Context, *cluster.Reader, access.Token) (access.Token, error)) error {
+	return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+		tokens, err := access.Tokens(ctx, r)
+		if err != nil {
+			return app.From(err)
+		}
+		i := slices.IndexFunc(tokens, func(t access.Token) bool { return t.ID == id })
+		if i < 0 { // the argument is not repeated, since it may be a secret given by mistake
+			return app.Failed("no token that you may see has this id").Fix("see \"tidemark user token list\"")
+		}
+		t, err := change(ctx, r, tokens[i])
+		if err != nil {
+			return app.From(err)
+		}
+		if a.JSON() {
+			return a.Emit(t)
+		}
+		a.Printf(format, t.ID, utc(t.ExpiresMs))
+		return nil
+	})
+}

@@ -1,0 +1,317 @@
+package user
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// Command returns the user command.
+func Command(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "user", Short: "Add, list and delete users, and set their passwords"}
+	list := &cobra.Command{
+		Use:   "list",
+		Short: "List the users whose passwords the cluster stores",
+		Long:  "List the users of SCRAM. The cluster does not store those of JAAS files, certificates, Kerberos or an identity provider.",
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return listUsers(cmd, a) },
+	}
+	cmd.AddCommand(addCommand(a), passwordCommand(a), deleteCommand(a), list, tokenCommand(a))
+	return cmd
+}
+
+// setOptions are the flags of add and password.
+type setOptions struct {
+	adding, ifNotExists bool
+	source              passwordSource
+	file                clientFile
+	mechanisms          []string
+	iterations          int32
+}
+
+func (o *setOptions) command(a *app.App, cmd *cobra.Command, mechanisms string) *cobra.Command {
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 1 {
+			return app.Usage("a password is not taken from the command line, which others can read").
+				Fix("name only the user, and type the password when asked; or add --generate, --password-stdin or --password-file")
+		}
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return set(cmd, a, args[0], o) }
+	o.source.bind(cmd)
+	o.file.bind(cmd, true)
+	cmd.Flags().StringSliceVar(&o.mechanisms, "mechanism", nil, "`MECHANISM`s with which the password works: SCRAM-SHA-256, SCRAM-SHA-512; by default "+mechanisms)
+	cmd.Flags().Int32Var(&o.iterations, "iterations", access.MinIterations, fmt.Sprint("rounds of hashing, up to ", access.MaxIterations))
+	return cmd
+}
+
+func addCommand(a *app.App) *cobra.Command {
+	o := &setOptions{adding: true}
+	cmd := o.command(a, &cobra.Command{
+		Use:   "add NAME",
+		Short: "Add a user",
+		Example: `  tidemark user add ann
+  tidemark user add billing --generate --client-file billing.properties`,
+	}, "both")
+	cmd.Flags().BoolVar(&o.ifNotExists, "if-not-exists", false, "succeed, and change nothing, when the user is already there")
+	return cmd
+}
+
+func passwordCommand(a *app.App) *cobra.Command {
+	return new(setOptions).command(a, &cobra.Command{
+		Use:     "password NAME",
+		Short:   "Give a user a new password; the old one stops working for new logins",
+		Example: "  tidemark user password billing --generate --client-file billing.properties --overwrite",
+	}, "those that the user has")
+}
+
+// credentials returns what the flags ask for. A user keeps the mechanisms and iterations that no flag changes.
+func (o *setOptions) credentials(cmd *cobra.Command, had []access.Credential) ([]access.Credential, error) {
+	if o.iterations < access.MinIterations || o.iterations > access.MaxIterations {
+		return nil, app.Usage("--iterations is %d; it must be from %d to %d", o.iterations, access.MinIterations, access.MaxIterations)
+	}
+	var mechanisms []access.Mechanism
+	for _, name := range o.mechanisms {
+		m, err := access.ParseMechanism(name)
+		if err != nil {
+			return nil, app.Usage("--mechanism: %w", err)
+		}
+		mechanisms = append(mechanisms, m)
+	}
+	var want []access.Credential
+	for _, c := range access.DefaultCredentials() {
+		i := slices.IndexFunc(had, func(h access.Credential) bool { return h.Mechanism == c.Mechanism })
+		if c.Iterations = o.iterations; i >= 0 && !cmd.Flags().Changed("iterations") {
+			c = had[i]
+		}
+		if slices.Contains(mechanisms, c.Mechanism) || mechanisms == nil && (i >= 0 || len(had) == 0) {
+			want = append(want, c)
+		}
+	}
+	return want, nil
+}
+
+// mechanismFor chooses the mechanism of a client file. One that this command has logged in with is known to be served.
+func mechanismFor(a *app.App, credentials []access.Credential) access.Mechanism {
+	for _, c := range credentials {
+		if a.File.Login != nil && a.File.Login.Name() == c.Mechanism.String() {
+			return c.Mechanism
+		}
+	}
+	return credentials[len(credentials)-1].Mechanism
+}
+
+// setResult is the result of add and password in JSON.
+type setResult struct {
+	access.User
+	Existed    bool   `json:"existed"`
+	Password   string `json:"password,omitempty"`
+	ClientFile string `json:"client_file,omitempty"`
+}
+
+func set(cmd *cobra.Command, a *app.App, name string, o *setOptions) error {
+	if err := access.CheckName(name); err != nil && (o.adding || name == "") {
+		return app.Usage("%w", err)
+	}
+	if _, err := o.credentials(cmd, nil); err != nil {
+		return err
+	}
+	u, err := find(cmd, a, name)
+	switch exists := len(u.Credentials) > 0; {
+	case err != nil:
+		return err
+	case exists && o.ifNotExists:
+		return o.print(a, setResult{User: u, Existed: true})
+	case exists && o.adding:
+		return app.Failed("user %s is already there", name).Fix("use \"tidemark user password\" for a new password, or pass --if-not-exists")
+	case !exists && !o.adding:
+		return noUser(name)
+	}
+	defer o.file.discard()
+	if err := o.file.begin(); err != nil {
+		return err
+	}
+	want, _ := o.credentials(cmd, u.Credentials)
+	password, err := o.source.read(cmd, a)
+	if err != nil {
+		return err
+	}
+	if err := o.file.fill(a, clientfile.Account{Mechanism: mechanismFor(a, want).String(), User: name, Password: password}); err != nil {
+		return err
+	}
+	out := setResult{User: access.User{Name: name, Credentials: want}, Existed: !o.adding, ClientFile: o.file.path}
+	if o.source.generate && o.file.path == "" {
+		out.Password = password
+	}
+	err = a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+		if err := access.SetPassword(ctx, r, u, password, want); err != nil {
+			return o.failed(err, password)
+		}
+		return o.file.finish()
+	})
+	if err != nil {
+		return err
+	}
+	return o.print(a, out)
+}
+
+// failed explains an error. If the new password may be in force all the same, a generated one must not be lost.
+func (o *setOptions) failed(err error, password string) error {
+	e := app.From(err)
+	if !access.MayHaveChanged(err) {
+		return e
+	}
+	e.Message += "\nthe new password may be in force; set it again with \"tidemark user password\""
+	switch {
+	case !o.source.generate:
+	case o.file.draft != nil:
+		e.Message += "\nit is in " + o.file.keep()
+	default:
+		e.Message += "\nit is " + password
+	}
+	return e
+}
+
+func (o *setOptions) print(a *app.App, out setResult) error {
+	switch {
+	case a.JSON():
+		return a.Emit(out)
+	case !o.adding:
+		a.Printf("user %s has a new password for %s\n", out.Name, mechanismsOf(out.User))
+	case out.Existed:
+		a.Printf("user %s is already there\n", out.Name)
+	default:
+		a.Printf("added user %s with %s\n", out.Name, mechanismsOf(out.User))
+	}
+	if out.Password != "" {
+		a.Printf("password: %s\n", out.Password)
+	}
+	if out.ClientFile != "" {
+		a.Printf("wrote %s\n", out.ClientFile)
+	}
+	return nil
+}
+
+func mechanismsOf(u access.User) string {
+	names := make([]string, len(u.Credentials))
+	for i, c := range u.Credentials {
+		names[i] = c.Mechanism.String()
+	}
+	return strings.Join(names, " and ")
+}
+
+func find(cmd *cobra.Command, a *app.App, name string) (u access.User, err error) {
+	err = a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+		if u, err = access.FindUser(ctx, r, name); err != nil {
+			return app.From(err)
+		}
+		return nil
+	})
+	return u, err
+}
+
+func noUser(name string) error {
+	return app.Failed("there is no user %s", name).Fix("see \"tidemark user list\"")
+}
+
+func listUsers(cmd *cobra.Command, a *app.App) error {
+	return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+		users, err := access.Users(ctx, r)
+		if err != nil {
+			return app.From(err)
+		}
+		if a.JSON() {
+			return a.Emit(map[string][]access.User{"users": users})
+		}
+		if len(users) == 0 {
+			a.Printf("the cluster stores no users\n")
+			return nil
+		}
+		table := app.NewTable("USER", "MECHANISMS")
+		for _, u := range users {
+			table.Row(u.Name, mechanismsOf(u))
+		}
+		a.Print(table)
+		return nil
+	})
+}
+
+func deleteCommand(a *app.App) *cobra.Command {
+	var yes, ifExists bool
+	cmd := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a user's password; its ACLs and tokens stay",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			u, err := find(cmd, a, args[0])
+			switch {
+			case err != nil:
+				return err
+			case len(u.Credentials) == 0 && !ifExists:
+				return noUser(u.Name)
+			case len(u.Credentials) == 0:
+				return printDeleted(a, u.Name, false)
+			case strings.HasPrefix(a.File.Who, "user "+u.Name+" with "):
+				return app.Refused("you are logged in as %s, and would lock yourself out", u.Name).Fix("delete it as another user")
+			case !yes:
+				if err := a.Confirm("Delete user "+u.Name+"?", "deleting user "+u.Name); err != nil {
+					return err
+				}
+			}
+			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+				if err := access.DeleteUser(ctx, r, u); err != nil {
+					return app.From(err)
+				}
+				noteRemains(ctx, a, r, "User:"+u.Name)
+				return printDeleted(a, u.Name, true)
+			})
+		},
+	}
+	app.BindYes(cmd, &yes, "do not ask")
+	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "succeed when the user is not there")
+	return cmd
+}
+
+func printDeleted(a *app.App, name string, deleted bool) error {
+	switch {
+	case a.JSON():
+		return a.Emit(struct {
+			Name    string `json:"name"`
+			Deleted bool   `json:"deleted"`
+		}{name, deleted})
+	case deleted:
+		a.Printf("deleted user %s\n", name)
+	default:
+		a.Printf("there is no user %s\n", name)
+	}
+	return nil
+}
+
+// noteRemains names what a deleted user leaves. A cluster without ACLs or tokens answers with an error.
+func noteRemains(ctx context.Context, a *app.App, r *cluster.Reader, who string) {
+	entries, _ := access.ReadACLs(ctx, r)
+	n := 0
+	for _, e := range entries {
+		if e.Principal == who {
+			n++
+		}
+	}
+	if n > 0 {
+		a.Note("note: a new user of this name would get its %s; to remove them: tidemark acl remove %s --all", words.Of(n, "ACL"), words.Shell(who))
+	}
+	tokens, _ := access.Tokens(ctx, r)
+	for _, t := range tokens {
+		if t.Owner == who {
+			a.Note("note: a token still acts as this user; to end it: tidemark user token expire -- %s", words.Shell(t.ID))
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/acl/denials"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/principal"
+)
+
+// Proposal is the ACLs that clients need for what they did in observe mode.
+type Proposal struct {
+	Nodes   []Node
+	Entries []acl.Entry
+	// LeftOut are uses that no new ALLOW can permit, each with the reason.
+	LeftOut []string
+}
+
+// Propose merges what all nodes have observed, or allowed only because a resource has no ACL. A node that
+// has not observed for atLeast, or not at all, is a gap.
+func Propose(ctx context.Context, r *cluster.Reader, atLeast time.Duration) (cover.Reading[Proposal], error) {
+	rules, err := ReadRules(ctx, r)
+	if err != nil {
+		return cover.Reading[Proposal]{}, err
+	}
+	reading, err := askAll(ctx, r, denials.Question{Subject: denials.Uses}, "the uses")
+	if err != nil {
+		return cover.Reading[Proposal]{}, err
+	}
+	answers, gaps := reading.Seen()
+	var nodes []Node
+	var uses []denials.Key
+	for _, a := range answers {
+		nodes = append(nodes, nodeOf(a))
+		gap := cover.Gap{Cause: cover.NotRead, What: fmt.Sprintf("the uses of node %d", a.Node)}
+		switch observed := time.Duration(a.ObservedMs) * time.Millisecond; {
+		case a.Own != "":
+			gap.Cause, gap.Why = cover.Permission, "they need Describe on the cluster"
+		case a.Overflowed:
+			gap.Cause, gap.Why = cover.Removed, "its list overflowed; apply this proposal, restart the node, and observe again"
+		case observed == 0 && !a.Observing:
+			gap.Why = "it has not had authorizer.mode=observe since it started"
+		case observed < atLeast:
+			gap.Why = "it has observed for only " + words.Time(observed)
+		}
+		if gap.Why != "" {
+			gaps = append(gaps, gap)
+		}
+		for _, e := range a.Entries {
+			uses = append(uses, e.Key)
+		}
+	}
+	p := rules.propose(uses)
+	p.Nodes = nodes
+	return cover.Of(p, gaps...), nil
+}
+
+// propose returns the fewest entries of single names with which the uses pass when nothing is open any more.
+func (r Rules) propose(uses []denials.Key) (p Proposal) {
+	r.Open = false
+	policy, wanted := r.policy(r.Entries), map[acl.Entry]bool{}
+	for _, k := range uses {
+		q := recorded(k)
+		e, _, ok := q.allowing()
+		switch d := policy.Decide(q.asked()); {
+		case d.Allowed():
+		case d.Reason == acl.DeniedByEntry:
+			p.LeftOut = append(p.LeftOut, fmt.Sprintf("%s used %s, against %s", q.principal, q.explanation().What, Sentence(*d.Entry)))
+		case !ok:
+			p.LeftOut = append(p.LeftOut, fmt.Sprintf("%s used %s, which no line can name exactly", q.principal, q.explanation().What))
+		default:
+			wanted[e] = true
+		}
+	}
+	for e := range wanted {
+		impliedBy := func(op acl.Operation) bool {
+			other := e
+			other.Operation = op
+			return op != e.Operation && op.Implies(e.Operation) && wanted[other]
+		}
+		if !slices.ContainsFunc(e.Type.Operations(), impliedBy) {
+			p.Entries = append(p.Entries, e)
+		}
+	}
+	slices.Sort(p.LeftOut)
+	p.Entries, p.LeftOut = Sorted(p.Entries), slices.Compact(p.LeftOut)
+	return p
+}
+
+// File returns the proposal as a file of ACLs. Its comments say what it rests on and what it lacks.
+func (p Proposal) File(gaps cover.Gaps) string {
+	var b strings.Builder
+	comment := func(format string, args ...any) {
+		b.WriteString("# " + words.Name(fmt.Sprintf(format, args...)) + "\n")
+	}
+	comment("What clients did without an ACL. Delete what they should not do, then run: tidemark acl apply FILE")
+	for _, n := range p.Nodes {
+		state := "its list is whole"
+		if n.Overflowed {
+			state = "its list overflowed"
+		}
+		comment("node %d has observed for %s; %s", n.ID, words.Time(time.Duration(n.ObservedMs)*time.Millisecond), state)
+	}
+	for _, g := range gaps {
+		comment("NOT SEEN: %s", g)
+	}
+	for _, text := range p.LeftOut {
+		comment("LEFT OUT: %s", text)
+	}
+	for i, e := range p.Entries {
+		if i == 0 || e.Principal != p.Entries[i-1].Principal {
+			b.WriteString("\n")
+			if e.Principal == principal.Anonymous.String() {
+				comment("This is every client that does not log in.")
+			}
+		}
+		if e.Type == acl.Cluster && slices.Contains([]acl.Operation{acl.Alter, acl.AlterConfigs, acl.ClusterAction}, e.Operation) {
+			comment("The next line gives power over the whole cluster.")
+		}
+		line, _ := Line(e)
+		b.WriteString(line + "\n")
+	}
+	return b.String()
+}
