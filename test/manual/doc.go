@@ -23,7 +23,8 @@
 //
 // Nothing leaves this machine. A port of localhost, 127.0.0.1 or node1 to node9 becomes a free
 // loopback port, and so do the default ports; a block that names another host must be marked as
-// not run. /var/lib/tidemark and /etc/tidemark move into the directory.
+// not run, and so must one that computes a port. /var/lib/tidemark and /etc/tidemark move into
+// the directory.
 //
 // A reader would give "tidemark server" a terminal of its own. Here it goes to the background, and
 // the next client waits until it is ready. If it is started again with the same --config in the
