@@ -291,12 +291,7 @@ func ctxOf(t testing.TB) context.Context { return t.Context() }
 const patience = 3 * time.Minute
 
 // eventually waits until a condition is true.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	if !within(patience, ok) {
-		t.Fatalf("waited %v in vain: %s", patience, what)
-	}
-}
+var eventually = testkit.Until
 
 // within polls a condition until it is true or the time is over. Nothing else in the
 // tests sleeps to wait for a condition.

@@ -20,7 +20,7 @@ func Await(t testing.TB, what string, try func(context.Context) error) {
 	t.Helper()
 	var last error
 	failedBefore := t.Failed()
-	for begin, pause := time.Now(), time.Millisecond; ; pause = min(2*pause, 25*time.Millisecond) {
+	for begin := time.Now(); ; {
 		ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 		err := try(ctx)
 		cancel()
@@ -33,7 +33,7 @@ func Await(t testing.TB, what string, try func(context.Context) error) {
 		if last = err; t.Failed() != failedBefore || time.Since(begin) > Patience {
 			t.Fatalf("waiting for %s: %v", what, err)
 		}
-		time.Sleep(pause)
+		time.Sleep(min(time.Millisecond+time.Since(begin)/10, 100*time.Millisecond)) // which adds a tenth to the wait at most
 	}
 }
 

@@ -78,9 +78,12 @@ func (c *Cluster) Allow(user string, kind kmsg.ACLResourceType, name string, ope
 	c.Grant(ACLs(user, kind, name, operations...)...)
 }
 
-// Grant is Allow for any entries.
+// Grant is Allow for any entries. An open cluster needs none, and gets none.
 func (c *Cluster) Grant(entries ...kmsg.CreateACLsRequestCreation) {
 	c.T.Helper()
+	if c.Rig.Spec.Security == nil {
+		return
+	}
 	Await(c.T, "new ACLs", func(ctx context.Context) error {
 		resp, err := (&kmsg.CreateACLsRequest{Creations: entries}).RequestWith(ctx, c.Root())
 		for i := 0; err == nil && i < len(resp.Results); i++ {

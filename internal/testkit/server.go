@@ -77,7 +77,6 @@ type Server struct {
 	T     testing.TB
 	Dir   string   // data directory
 	Port  int      // port for clients, kept across restarts
-	TLS   int      // port of the TLS listener, 0 without one
 	Admin string   // host:port of the admin listener
 	Args  []string // further flags
 	Wrap  []string // command that runs the server, for example strace
@@ -102,26 +101,10 @@ func StartServerOf(t testing.TB, program, dir string, args ...string) *Server {
 		dir = t.TempDir()
 	}
 	s := &Server{T: t, Dir: dir, Port: FreePort(t), Args: args, Program: program}
-	s.launch()
-	return s
-}
-
-// StartTLSServer is like StartServer, with a second listener called SSL. args contain
-// its TLS settings.
-func StartTLSServer(t testing.TB, args ...string) *Server {
-	t.Helper()
-	port := FreePorts(t, 2)
-	s := &Server{T: t, Dir: t.TempDir(), Port: port, TLS: port + 1, Args: args}
-	s.launch()
-	return s
-}
-
-// launch starts the server for the first time.
-func (s *Server) launch() {
-	s.T.Helper()
-	s.Admin = fmt.Sprintf("127.0.0.1:%d", FreePort(s.T))
+	s.Admin = fmt.Sprintf("127.0.0.1:%d", FreePort(t))
 	s.killAtEnd()
 	s.Start()
+	return s
 }
 
 // killAtEnd kills the server when the test ends, and prints its log if the test failed.
@@ -133,21 +116,6 @@ func (s *Server) killAtEnd() {
 			t.Logf("log of the server at %s:\n%s", s.Bootstrap(), s.Tail(cmp.Or(s.LogLines, 80)))
 		}
 	})
-}
-
-// Secure returns host:port of the TLS listener.
-func (s *Server) Secure() string { return fmt.Sprintf("localhost:%d", s.TLS) }
-
-// listen returns the flags that set the server's listeners.
-func (s *Server) listen() []string {
-	if s.TLS == 0 {
-		return []string{"--listen", s.Bootstrap()}
-	}
-	return []string{
-		"--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,SSL://127.0.0.1:%d,CONTROLLER://127.0.0.1:0", s.Port, s.TLS),
-		"--set", fmt.Sprintf("advertised.listeners=PLAINTEXT://127.0.0.1:%d,SSL://localhost:%d", s.Port, s.TLS),
-		"--set", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
-	}
 }
 
 // Bootstrap returns host:port for clients.
@@ -188,7 +156,7 @@ func (s *Server) Spawn() error {
 	if program == "" {
 		program = Binary(s.T)
 	}
-	return s.Exec(slices.Concat(s.Wrap, []string{program, "server", "--data-dir", s.Dir, "--admin", s.Admin}, s.listen(), s.Args)...)
+	return s.Exec(slices.Concat(s.Wrap, []string{program, "server", "--data-dir", s.Dir, "--admin", s.Admin, "--listen", s.Bootstrap()}, s.Args)...)
 }
 
 // Await waits until the process answers on the client port.

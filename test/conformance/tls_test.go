@@ -3,7 +3,6 @@ package conformance
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,54 +18,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// secure is a server with a TLS listener, and what its clients need.
+// secure is a server with a second listener for TLS, and the way of a client into it.
 type secure struct {
 	*testkit.Server
-	ca     *testkit.CA
-	client testkit.Issued // a certificate that the server trusts
-	dir    string         // directory of the files below
+	login rig.Login
 }
 
-// startSecure starts a server with a TLS listener. clientAuth is ssl.client.auth: none,
-// requested or required.
-func startSecure(t *testing.T, clientAuth string) *secure {
+func startSecure(t *testing.T, clientCert bool) *secure {
 	t.Helper()
-	ca := testkit.NewCA(t)
-	s := &secure{ca: ca, client: ca.Issue(testkit.Leaf{Name: "somebody"}), dir: t.TempDir()}
-	own := ca.Issue(testkit.Leaf{})
-	for name, data := range map[string][]byte{
-		"server.pem": own.PEM(), "ca.pem": ca.PEM(), "client.pem": s.client.PEM(), "client.key": s.client.KeyPEM, "client.crt": s.client.CertPEM,
-	} {
-		if err := os.WriteFile(s.path(name), data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s.properties(t, "plain.properties", "")
-	s.properties(t, "own.properties", "ssl.keystore.type=PEM\nssl.keystore.location="+s.path("client.pem")+"\n")
-	s.Server = testkit.StartTLSServer(t, "--set", "ssl.keystore.type=PEM", "--set", "ssl.keystore.location="+s.path("server.pem"),
-		"--set", "ssl.truststore.type=PEM", "--set", "ssl.truststore.location="+s.path("ca.pem"), "--set", "ssl.client.auth="+clientAuth)
-	return s
+	c := testkit.Start(t, rig.Spec{Listeners: []rig.Listener{{Protocol: rig.Plaintext}, {Protocol: rig.SSL, ClientCert: clientCert}}})
+	return &secure{c.Nodes[0], c.LoginAt("SSL", "somebody")}
 }
 
-func (s *secure) path(name string) string { return filepath.Join(s.dir, name) }
-
-func (s *secure) properties(t *testing.T, name, more string) {
-	t.Helper()
-	text := "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=" + s.path("ca.pem") + "\n" + more
-	if err := os.WriteFile(s.path(name), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// kgoTLS returns the options for franz-go, with or without a client certificate.
-func (s *secure) kgoTLS(own bool) []kgo.Opt {
-	conf := &tls.Config{RootCAs: s.ca.Pool()}
-	if own {
-		conf.Certificates = []tls.Certificate{s.client.TLS()}
-	}
-	return []kgo.Opt{kgo.SeedBrokers(s.Secure()), kgo.DialTLSConfig(conf)}
+// flags returns the flags of Kafka's tools and of ours, and those of kcat.
+func (s *secure) flags(t *testing.T) (java, kcat []string) {
+	return []string{"--bootstrap-server", s.login.Bootstrap(), "--command-config", testkit.WriteProperties(t, s.login.Properties()...)},
+		[]string{"-F", testkit.WriteProperties(t, s.login.Librdkafka()...)}
 }
 
 // runBriefly runs a command for at most a minute and returns its output.
@@ -86,13 +56,9 @@ func runBriefly(t *testing.T, stdin, name string, args ...string) (string, error
 func TestTLSClients(t *testing.T) {
 	testkit.NeedJava(t)
 	for _, auth := range []string{"none", "required"} {
-		s := startSecure(t, auth)
 		own := auth == "required"
-		props := map[bool]string{false: "plain.properties", true: "own.properties"}[own]
-		ssl := []string{"-b", s.Secure(), "-X", "security.protocol=ssl", "-X", "ssl.ca.location=" + s.path("ca.pem")}
-		if own {
-			ssl = append(ssl, "-X", "ssl.certificate.location="+s.path("client.crt"), "-X", "ssl.key.location="+s.path("client.key"))
-		}
+		s := startSecure(t, own)
+		flags, ssl := s.flags(t)
 		roundTrip := func(name, want string, produce, consume []string) {
 			t.Run(auth+"/"+name, func(t *testing.T) {
 				topic := strings.ReplaceAll(name, " ", "-")
@@ -115,7 +81,7 @@ func TestTLSClients(t *testing.T) {
 			})
 		}
 		java := func(tool string, args ...string) []string {
-			return append([]string{"bash", testkit.PeerScript(), "run", tool, "--bootstrap-server", s.Secure(), "--command-config", s.path(props), "--topic", "TOPIC"}, args...)
+			return slices.Concat([]string{"bash", testkit.PeerScript(), "run", tool, "--topic", "TOPIC"}, flags, args)
 		}
 		roundTrip("java", "from java", java("console-producer"), java("console-consumer", "--from-beginning", "--max-messages", "1", "--timeout-ms", "30000"))
 		if need(t, "kcat", "apt-get install kcat") {
@@ -123,19 +89,19 @@ func TestTLSClients(t *testing.T) {
 			roundTrip("kcat", "from kcat", kcat("-P", "-t", "TOPIC"), kcat("-C", "-t", "TOPIC", "-o", "beginning", "-e", "-q"))
 		}
 		cli := func(args ...string) []string {
-			return append([]string{testkit.Binary(t), "--bootstrap-server", s.Secure(), "--command-config", s.path(props)}, args...)
+			return slices.Concat([]string{testkit.Binary(t)}, flags, args)
 		}
 		roundTrip("tidemark", "from tidemark", cli("produce", "TOPIC"), cli("consume", "TOPIC", "--count", "1", "--from", "start"))
-		t.Run(auth+"/franz-go", func(t *testing.T) { franzOverTLS(t, s, own) })
+		t.Run(auth+"/franz-go", func(t *testing.T) { franzOverTLS(t, s) })
 		if own {
-			t.Run(auth+"/without a certificate", func(t *testing.T) { refusedWithout(t, s, ssl[:6]) })
+			t.Run(auth+"/without a certificate", func(t *testing.T) { refusedWithout(t, *s) })
 		}
 	}
 }
 
-func franzOverTLS(t *testing.T, s *secure, own bool) {
+func franzOverTLS(t *testing.T, s *secure) {
 	newTopic(t, s.Bootstrap(), "franz")
-	cl, err := kgo.NewClient(append(s.kgoTLS(own), kgo.DefaultProduceTopic("franz"), kgo.ConsumeTopics("franz"))...)
+	cl, err := kgo.NewClient(append(s.login.Options(), kgo.DefaultProduceTopic("franz"), kgo.ConsumeTopics("franz"))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,12 +118,14 @@ func franzOverTLS(t *testing.T, s *secure, own bool) {
 
 // refusedWithout: if a client certificate is required, a client without one gets an error
 // that names the reason.
-func refusedWithout(t *testing.T, s *secure, ssl []string) {
-	out, err := runBriefly(t, "", testkit.Binary(t), "--bootstrap-server", s.Secure(), "--command-config", s.path("plain.properties"), "cluster", "describe")
+func refusedWithout(t *testing.T, s secure) {
+	s.login.KeyFile = ""
+	flags, ssl := s.flags(t)
+	out, err := runBriefly(t, "", testkit.Binary(t), append(flags, "cluster", "describe")...)
 	if err == nil || !strings.Contains(out, "certificate required") {
 		t.Errorf("tidemark: %v\n%s", err, out)
 	}
-	out, err = runBriefly(t, "", "bash", testkit.PeerScript(), "run", "topics", "--bootstrap-server", s.Secure(), "--command-config", s.path("plain.properties"), "--list")
+	out, err = runBriefly(t, "", "bash", append([]string{testkit.PeerScript(), "run", "topics", "--list"}, flags...)...)
 	if err == nil || !strings.Contains(out, "SslAuthenticationException") && !strings.Contains(out, "SSLHandshakeException") {
 		t.Errorf("kafka-topics: %v\n%s", err, out)
 	}
@@ -172,11 +140,11 @@ func refusedWithout(t *testing.T, s *secure, ssl []string) {
 // use sendfile. The same fetch over TLS must not, but must go out in large writes.
 func TestSendfileIsForPlaintext(t *testing.T) {
 	testkit.NeedStrace(t)
-	s := startSecure(t, "none")
+	s := startSecure(t, false)
 	newTopic(t, s.Bootstrap(), "big")
 	fillTopic(t, s.Bootstrap(), "big", 16<<20)
 	plain := traced(t, s, func() { drain(t, "big", 16<<20, kgo.SeedBrokers(s.Bootstrap())) })
-	wrapped := traced(t, s, func() { drain(t, "big", 16<<20, s.kgoTLS(false)...) })
+	wrapped := traced(t, s, func() { drain(t, "big", 16<<20, s.login.Options()...) })
 	t.Logf("plaintext: %+v; TLS: %+v", plain, wrapped)
 	if plain.sendfileBytes < 12<<20 {
 		t.Errorf("a plaintext fetch of 16 MiB moved %d bytes by sendfile", plain.sendfileBytes)

@@ -95,9 +95,7 @@ func settingsOf(n int) []string {
 // onlyInSoak leaves out what takes too long for the gate.
 func onlyInSoak(t *testing.T) {
 	t.Helper()
-	if os.Getenv("TESTKIT_SOAK") == "" {
-		t.Skip("left out: set TESTKIT_SOAK=1 to run this as well")
-	}
+	testkit.NeedSoak(t)
 }
 
 // kafkas are the clusters of Apache Kafka, by their number of nodes. They outlive the test
@@ -215,11 +213,7 @@ func (s *site) must(err error) {
 // await waits until a condition holds.
 func (s *site) await(what string, holds func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Fatalf("not seen: %s", what)
-		}
-	}
+	testkit.Until(s.t, what, holds)
 }
 
 // arguments splits a command at spaces, except within single quotes.

@@ -120,13 +120,7 @@ func (s *shop) lane(ctx context.Context, lane <-chan *kgo.Record) {
 
 func (s *shop) await(what string, ok func() bool) {
 	s.t.Helper()
-	for range 6000 {
-		if ok() {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	s.t.Fatalf("not seen: %s", what)
+	testkit.Until(s.t, what, ok)
 }
 
 // fallBehind locks slow, and waits until every key has a backlog.

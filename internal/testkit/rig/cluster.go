@@ -101,6 +101,14 @@ func (c *Cluster) index(listener string) int {
 	return i
 }
 
+// BetweenBrokers returns the name of the listener on which brokers reach each other.
+func (c *Cluster) BetweenBrokers() string {
+	if c.Spec.Security != nil {
+		return InternalListener
+	}
+	return c.listeners[0].Name
+}
+
 // Brokers returns the nodes that have that role.
 func (c *Cluster) Brokers() []*Node { return c.having(Broker) }
 

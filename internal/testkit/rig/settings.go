@@ -54,13 +54,9 @@ func (n *Node) listenerSettings() []string {
 			own = append(own, l.Name+"://"+n.Addr(l.Name))
 		}
 	}
-	between := n.cluster.listeners[0].Name
-	if n.cluster.Spec.Security != nil {
-		between = InternalListener
-	}
 	return []string{
 		"listeners=" + strings.Join(own, ","), "listener.security.protocol.map=" + strings.Join(protocols, ","),
-		"controller.listener.names=" + ControllerListener, "inter.broker.listener.name=" + between,
+		"controller.listener.names=" + ControllerListener, "inter.broker.listener.name=" + n.cluster.BetweenBrokers(),
 	}
 }
 
