@@ -30,7 +30,7 @@ func allQuestions(s *site) (all []question) {
 		}
 		all = slices.Concat(all, c.recovery(), c.comparisons(), c.guards(), c.moves())
 	}
-	return slices.Concat(all, transactionQuestions(s), listingQuestions(s))
+	return slices.Concat(transactionQuestions(s), all, listingQuestions(s)) // a transaction does not stay open for ever
 }
 
 // scene sets up topics that are healthy, or damaged in the way that a command must find.

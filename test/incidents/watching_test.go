@@ -1,8 +1,10 @@
 package incidents
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -57,5 +59,32 @@ func TestShareGroupIsNamedAsNotSeen(t *testing.T) {
 		s.tm("evidence take all").wants(3, named)
 		s.tm("change plan retention %s --dir short --set retention.ms=60000 "+fast, topic).wants(0)
 		s.tm("change run short --wait 1ms").wants(3, named)
+	})
+}
+
+func TestClientThatCommitsAStaleEpochIsNotCalledALoss(t *testing.T) {
+	onlyInSoak(t)
+	onThree(t, func(s *site) {
+		group, topic := s.name("g"), s.topic("t", 1)
+		s.move(topic, 1)
+		s.send(topic, ids("a", 10))
+		s.move(topic, 2)
+		end := int64(10)
+		readOn := func() {
+			s.send(topic, ids("b", 10), anHourOld)
+			end += 10
+			commit := kadm.Offsets{}
+			commit.AddOffset(topic, 0, end, 0)
+			s.await("a commit", func() bool { return s.adm.CommitAllOffsets(t.Context(), group, commit) == nil })
+		}
+		readOn()
+		if s.kafka == nil {
+			s.tm("lines %s --once --behind-after 1s", group).wants(3, "UNDECIDED.*stale epoch")
+		}
+		exporter := s.serve("exporter --share 0s")
+		s.await("a verdict that passes", func() bool {
+			readOn()
+			return strings.Contains(exporter.get("/metrics").out, `tidemark_group_verdict{group="`+group+`",verdict="PASS"} 1`)
+		})
 	})
 }
