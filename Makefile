@@ -125,7 +125,7 @@ cores: ## unit and property tests of formats and pure cores
 unit: build ## unit, property and crash tests of all else, with the race detector
 	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
 		$(filter-out $(shell $(GO) list $(CORES)),$(UNIT))
-	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^TestProduceAllocations$$' ./internal/server
+	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^TestProduceAllocations' ./internal/server
 
 .PHONY: soak
 soak: build ## not in the gate: SOAK_CHECKS (20000) new cases of each property, SOAK_ROUNDS (5) of the faults suite

@@ -1,11 +1,20 @@
 package handlers
 
 import (
+	"net/netip"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/replica"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 var root = principal.User("root")
@@ -16,4 +25,88 @@ func enforcing(t testing.TB, entries ...acl.Entry) *Authorizer {
 	a := NewAuthorizer(config.AuthorizerConfig{Enabled: true})
 	a.policy.Store(&acl.Policy{Index: acl.NewIndex(entries...), SuperUsers: []principal.Principal{root}})
 	return a
+}
+
+var ann = principal.User("ann")
+
+func allow(op acl.Operation, res acl.Resource) acl.Entry {
+	return acl.Entry{Name: res.Name, Type: res.Type, Pattern: acl.Literal, Principal: ann.String(), Host: "*", Operation: op, Permission: acl.Allow}
+}
+
+// from returns a request of a client at 10.0.0.7.
+func from(who principal.Principal, req kmsg.Request) *network.Request {
+	r := inVersion(req.GetVersion())
+	r.Header.Key, r.Identity = req.Key(), &principal.Identity{Principal: who, Address: netip.MustParseAddrPort("10.0.0.7:1")}
+	return r
+}
+
+// watcher keeps what it is told.
+type watcher struct {
+	observe bool
+	checks  []Check
+	changes []Change
+}
+
+func (w *watcher) Decided(c Check) bool { w.checks = append(w.checks, c); return w.observe }
+func (w *watcher) Changed(c Change)     { w.changes = append(w.changes, c) }
+
+func TestOnlySuperUsersPassUntilTheACLsAreLoaded(t *testing.T) {
+	a := NewAuthorizer(config.AuthorizerConfig{Enabled: true, AllowIfNoACL: true, SuperUsers: []principal.Principal{root}})
+	c := NewController(ControllerDeps{Authorizer: a, Image: image.Empty})
+	fetch := &kmsg.FetchSnapshotRequest{ClusterID: new("another")}
+	conn := dial(t, c)
+	conn.Send(fetch)
+	conn.WantClosed(time.Minute)
+	if !a.Allows(&principal.Identity{Principal: root}, acl.ClusterAction, acl.TheCluster) {
+		t.Error("a super user has to wait")
+	}
+	if got := c.envelope(t.Context(), from(root, fetch), &kmsg.EnvelopeRequest{}).ErrorCode; got != int16(kerrors.NotController) {
+		t.Errorf("an Envelope gets %v, so its broker does not try again", kerrors.Code(got))
+	}
+	a.OnMetadata(nil, image.Empty())
+	if got := testkit.Do(dial(t, c), fetch, kmsg.NewPtrFetchSnapshotResponse()).ErrorCode; got != int16(kerrors.InconsistentClusterID) {
+		t.Errorf("with the ACLs loaded, the request gets %v", kerrors.Code(got))
+	}
+}
+
+func TestObservedDenials(t *testing.T) {
+	w := &watcher{observe: true}
+	a := enforcing(t)
+	a.Watch(w)
+	who := caller{a, from(ann, &kmsg.MetadataRequest{})}
+	if !who.may(acl.Read, acl.Topic.Named("t")) || !who.sees(acl.Read, acl.Topic.Named("t")) {
+		t.Error("an observed denial stands")
+	}
+	if who.mayEverywhere(acl.Create) {
+		t.Error("an observed shortcut hides the narrower question")
+	}
+	for _, req := range []kmsg.Request{&kmsg.CreateACLsRequest{}, &kmsg.DeleteACLsRequest{}, &kmsg.AlterUserSCRAMCredentialsRequest{}, &kmsg.CreateDelegationTokenRequest{}} {
+		if (caller{a, from(ann, req)}).may(acl.Alter, acl.TheCluster) {
+			t.Errorf("%T is only observed", req)
+		}
+	}
+	if len(w.checks) != 7 || w.checks[0].Identity.Principal != ann || w.checks[1].Purpose != Listing || w.checks[0].Decision.Allowed() {
+		t.Errorf("the watcher saw %+v", w.checks)
+	}
+}
+
+func TestFetchAsksOnceForEachTopic(t *testing.T) {
+	w := &watcher{}
+	a := enforcing(t, allow(acl.Read, acl.Topic.Named("a")))
+	a.Watch(w)
+	for range 2 { // the second request must not get the verdicts of the first
+		parts := make([]replica.FetchPartition, 6)
+		for i := range parts {
+			parts[i].TP.Topic = []string{"a", "b"}[i%2]
+		}
+		denyUnreadable(caller{a, from(ann, &kmsg.FetchRequest{})}, parts)
+		for _, p := range parts {
+			if (p.Code == kerrors.TopicAuthorizationFailed) != (p.TP.Topic == "b") {
+				t.Errorf("%s gets %v", p.TP.Topic, p.Code)
+			}
+		}
+	}
+	if len(w.checks) != 4 {
+		t.Errorf("%d decisions for two topics in two requests", len(w.checks))
+	}
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"net"
 	"testing"
@@ -12,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // TestProduceAllocations counts the heap allocations of a produce request in a whole
@@ -42,6 +45,44 @@ func TestProduceAllocations(t *testing.T) {
 				t.Errorf("590 more records cost %.1f more allocations", many-few)
 			}
 		})
+	}
+}
+
+// TestProduceAllocationsWithACLs: neither Produce nor Fetch allocates more when 100,000 ACLs decide.
+func TestProduceAllocationsWithACLs(t *testing.T) {
+	if raceEnabled {
+		return // see above
+	}
+	measure := func(entries int, set ...string) (produce, fetch float64) {
+		n := startNode(t, t.TempDir(), append(set, "durability=replicated")...)
+		defer n.end(t)
+		addr := n.out.find(t, `clients +(\S+)`)
+		oneTopic(t, addr)
+		c := testkit.Dial(t, addr)
+		for first := 0; first < entries; first += 10_000 {
+			req := &kmsg.CreateACLsRequest{Version: 3}
+			for i := first; i < first+10_000; i++ {
+				req.Creations = append(req.Creations, testkit.ACLs(fmt.Sprint("user-", i%1000), kmsg.ACLResourceTypeTopic, fmt.Sprint("t-", i), kadm.OpRead)...)
+			}
+			req.Creations[0] = testkit.ACLs("ANONYMOUS", kmsg.ACLResourceTypeTopic, "t*", kadm.OpAll)[0]
+			if r := testkit.Do(c, req, &kmsg.CreateACLsResponse{}).Results[0]; r.ErrorCode != 0 {
+				t.Fatalf("%+v", r)
+			}
+		}
+		req, resp := kmsg.NewPtrFetchRequest(), &kmsg.FetchResponse{Version: 12}
+		req.Version, req.Topics = 12, []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
+		_ = c.C.SetDeadline(time.Time{})
+		produce, fetch = produceAllocs(t, c.C, 10), requestAllocs(t, c.C, req, resp)
+		if p := resp.Topics[0].Partitions[0]; p.ErrorCode != 0 || len(p.RecordBatches) == 0 {
+			t.Fatalf("%+v", p)
+		}
+		return produce, fetch
+	}
+	produce, fetch := measure(0)
+	// The node and the client are both ANONYMOUS. The cluster has no ACL, and the topic gets one.
+	guardedProduce, guardedFetch := measure(100_000, "authorizer.class.name="+config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true")
+	if guardedProduce > produce || guardedFetch > fetch {
+		t.Errorf("with ACLs Produce allocates %.0f times instead of %.0f, and Fetch %.0f instead of %.0f", guardedProduce, produce, guardedFetch, fetch)
 	}
 }
 
@@ -75,6 +116,17 @@ func produceAllocs(t *testing.T, c net.Conn, records int) float64 {
 	req.SetVersion(9)
 	req.Acks, req.TimeoutMillis = -1, 10_000
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+	resp := &kmsg.ProduceResponse{Version: 9}
+	n := requestAllocs(t, c, req, resp)
+	if resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		t.Fatalf("%+v", resp)
+	}
+	return n
+}
+
+// requestAllocs sends a request of a flexible version repeatedly, and reads one of the answers into resp.
+func requestAllocs(t *testing.T, c net.Conn, req kmsg.Request, resp kmsg.Response) float64 {
+	t.Helper()
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("allocations")).AppendRequest(nil, req, 1)
 	answer := make([]byte, 4096)
 	once := func() {
@@ -91,9 +143,7 @@ func produceAllocs(t *testing.T, c net.Conn, records int) float64 {
 	for range 50 {
 		once()
 	}
-	resp := kmsg.NewPtrProduceResponse()
-	resp.SetVersion(9)
-	if err := resp.ReadFrom(answer[5:]); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+	if err := resp.ReadFrom(answer[5:]); err != nil {
 		t.Fatalf("%+v, %v", resp, err)
 	}
 	least := testing.AllocsPerRun(500, once)
