@@ -8,6 +8,7 @@ var faceExceptions = map[string]map[string]string{
 	},
 	"internal/cli/app/clientfile": {
 		"internal/tlsconf": "reads client.properties, by the rules of a listener's keys",
+		"internal/jaas":    "reads sasl.jaas.config as a listener does",
 	},
 	"internal/console": {
 		"internal/weblogin": "shares the rules for HTTP logins with the admin listener",

@@ -21,17 +21,17 @@ var layers = map[string]layer{
 	"internal/kerrors": layer0, "internal/apis": layer0, "internal/wire": layer0, "internal/record": layer0,
 	"internal/recordschema": layer0, "internal/timeline": layer0, "internal/config": layer0, "internal/types": layer0,
 	"internal/tlsconf": layer0, "internal/textfile": layer0, "internal/similar": layer0, "internal/formats": layer0, "internal/principal": layer0,
-	"internal/scram": layer0,
+	"internal/scram": layer0, "internal/jaas": layer0,
 
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
 	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,
-	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/acl": layer1,
+	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/sasl": layer1, "internal/acl": layer1,
 
 	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,
 	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,
 	"internal/coordinator/txnservice": layer2, "internal/audit": layer2,
 	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
-	"internal/keywatch": layer2, "internal/peer": layer2,
+	"internal/keywatch": layer2, "internal/peer": layer2, "internal/authn": layer2,
 	"internal/weblogin": layer2,
 
 	"internal/handlers": layer3, "internal/server": layer3,

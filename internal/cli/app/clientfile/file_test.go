@@ -240,20 +240,6 @@ func TestAddressesOfBrokers(t *testing.T) {
 	}
 }
 
-func FuzzJAAS(f *testing.F) {
-	f.Add(`a.B required x="1\101\"" /* c */ y=2;`, `pa"ss\`)
-	f.Add(`"KafkaClient { a optional x='1' };"`, "ü\n")
-	f.Fuzz(func(t *testing.T, text, password string) {
-		if m, err := parseJAAS(text); err != nil && strings.Contains(err.Error(), secret) || err == nil && m.options == nil {
-			t.Fatalf("%q: %v, %v", text, m, err)
-		}
-		quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(password)
-		if m, err := parseJAAS(`a.B required password="` + quoted + `";`); err != nil || m.options["password"] != password {
-			t.Fatalf("the password %q comes back as %q, %v", password, m.options["password"], err)
-		}
-	})
-}
-
 // FuzzSettings leaves out the steps that open the files which a text names.
 func FuzzSettings(f *testing.F) {
 	f.Add("acks=1\nsasl.password=a\\\nlinger.ms=0.5\nbootstrap.servers=SSL://a:1\nschema.registry.url=http://a:b/c@d,https://e")

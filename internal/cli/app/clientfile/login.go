@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/tidemark-io/tidemark/internal/jaas"
 	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
@@ -25,15 +26,23 @@ var mechanismOf = map[string]string{
 
 const mechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM"
 
+const jaasKey = "sasl.jaas.config"
+
+// module is a login module of JAAS.
+type module struct {
+	name    string // of its class, without the package
+	options settings
+}
+
 func (f *File) module() (module, error) {
 	if f.s[jaasKey] == "" {
 		return module{}, nil
 	}
-	m, err := parseJAAS(f.s[jaasKey])
+	m, err := jaas.ParseEntry(f.s[jaasKey])
 	if err != nil {
-		return m, fmt.Errorf("%s: %w", jaasKey, err)
+		return module{}, fmt.Errorf("%s: %w", jaasKey, err)
 	}
-	return m, nil
+	return module{name: m.Name(), options: m.Options}, nil
 }
 
 // logIn sets Login and Who.
