@@ -1,5 +1,6 @@
 // Package principal says who a client is: its principal, which ACLs and quotas name, and its identity,
 // which adds where it connected from and how it proved its name.
+// It also has the rules that turn the names in certificates and Kerberos tickets into principals.
 //
 // Invariants:
 //
