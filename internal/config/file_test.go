@@ -47,7 +47,7 @@ func TestLinesThatProbablyMeanSomethingElseAreReported(t *testing.T) {
 		"ssl.client.auth=required":                          "no listener has the protocol SSL",
 		"listener.name.plaintext.ssl.client.auth=required":  "PLAINTEXT does not have the protocol SSL",
 		"listener.name.controller.max.connections=5":        "have no settings of their own",
-		"listener.name.plaintext.connections.max.idle.ms=5": "only max.connections and ssl.* can differ",
+		"listener.name.plaintext.connections.max.idle.ms=5": "only max.connections, ssl.* and the settings of SASL mechanisms can differ",
 		"rsm.config.bucket=b":                               "plug-in of tiered storage",
 	} {
 		c, err := load(file)

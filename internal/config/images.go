@@ -53,6 +53,7 @@ func (l *loader) readImageEnv() error {
 		switch {
 		case !strings.HasPrefix(name, kafkaPrefix) || serviceLink.MatchString(name+"="+value) || forScripts.MatchString(name):
 		case value == "" && !strings.HasSuffix(name, "_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM"): // there, empty turns the check off
+		case name == "KAFKA_OPTS" && strings.Contains(value, jaasProperty): // see readJAASFile
 		case forJava.MatchString(name):
 			java = append(java, name)
 		case strings.HasSuffix(name, "_ID_COMMAND") || strings.HasSuffix(name, "_VOTERS_COMMAND"):
@@ -136,12 +137,12 @@ var listenerHost = regexp.MustCompile(`://(\[[^\]]*\]|[^:,]*):(\d+)`)
 func (l *loader) mendListenerNames() {
 	dotted := strings.NewReplacer("_", ".", "-", ".")
 	for _, key := range l.keys() {
-		if _, known := Lookup(ScopeBroker, key); known || l.values[key].from != fromImage {
+		if l.values[key].from != fromImage {
 			continue
 		}
 		for _, name := range l.listenerNames() {
 			rest, ok := strings.CutPrefix(key, ListenerPrefix(dotted.Replace(name)))
-			if _, known := Lookup(ScopeBroker, ListenerPrefix(name)+rest); ok && known {
+			if _, known := Lookup(ScopeBroker, ListenerPrefix(name)+rest); ok && known && key != ListenerPrefix(name)+rest {
 				l.putUnlessSet(ListenerPrefix(name)+rest, l.values[key])
 				delete(l.values, key)
 				break

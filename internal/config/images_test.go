@@ -99,7 +99,7 @@ func TestVariablesThatStopTheStart(t *testing.T) {
 	for _, tc := range []struct{ env, want string }{
 		{"KAFKA_NUM_PARTITIONS=many", "must be a whole number (from environment KAFKA_NUM_PARTITIONS)"},
 		{"KAFKA_CFG_AUTHORIZER_CLASS_NAME=x", "would not be enforced"},
-		{"KAFKA_ADVERTISED_LISTENERS=OUT://h:1 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=OUT:SASL_PLAINTEXT", "SASL is not served yet"},
+		{"KAFKA_ADVERTISED_LISTENERS=OUT://h:1 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=OUT:SASL_PLAINTEXT", "has GSSAPI, which is the default"},
 		{"KAFKA_NODE_ID_COMMAND=hostname", "set KAFKA_NODE_ID to its result"},
 		{"KAFKA_BROKER_ID=2 KAFKA_ZOOKEEPER_CONNECT=zk:2181", "broker 2 would be a cluster of its own"},
 		{"KAFKA_NODE_ID=1 CLUSTER_ID=a/b", "is not an id"},

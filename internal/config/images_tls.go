@@ -19,7 +19,10 @@ func (l *loader) imageTLS() error {
 	mapped, _ := parseProtocolMap(l.values["listener.security.protocol.map"].value) // build reports an error
 	secure := slices.DeleteFunc(l.listenerNames(), func(name string) bool {
 		protocol, ok := mapped[name]
-		return ok && protocol != protocolSSL || !ok && name != "SSL"
+		if !ok {
+			protocol = protocolIDs[name]
+		}
+		return protocol != protocolSSL && protocol != protocolSASLSSL
 	})
 	if len(secure) == 0 {
 		return nil

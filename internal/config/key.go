@@ -153,7 +153,7 @@ func (k Key) Warning(value string) string {
 	switch {
 	case k.Except != "" && slices.Contains(SplitList(value), k.Except):
 		return fmt.Sprintf("%s=%s is set but not in force: %s", k.Name, value, k.notInForce())
-	case !k.InForce:
+	case !k.InForce && !isBuiltInClass(k.Name, value):
 		return fmt.Sprintf("%s is set but not in force: %s", k.Name, k.NotInForce)
 	}
 	return ""

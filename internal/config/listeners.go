@@ -152,14 +152,13 @@ func protocols(r Resolved, mapGiven bool) (map[string]int16, error) {
 	if err != nil || mapGiven {
 		return m, err
 	}
-	secure := func(name string) bool { return name == "SSL" || name == "SASL_SSL" || name == "SASL_PLAINTEXT" }
 	names := r.List("controller.listener.names")
-	if slices.ContainsFunc(names, secure) {
+	if slices.ContainsFunc(names, isSecureName) {
 		return m, nil
 	}
 	for _, l := range r.List("listeners") {
 		name, _, _ := strings.Cut(l, ":")
-		if secure(strings.ToUpper(name)) {
+		if isSecureName(strings.ToUpper(name)) {
 			return m, nil
 		}
 	}
@@ -168,6 +167,9 @@ func protocols(r Resolved, mapGiven bool) (map[string]int16, error) {
 	}
 	return m, nil
 }
+
+// isSecureName reports whether a listener is named after a protocol other than PLAINTEXT.
+func isSecureName(name string) bool { return protocolIDs[name] != protocolPlaintext }
 
 // endpoints parses a list of listeners. Names must differ. If the listeners are bound,
 // ports must differ too.

@@ -95,6 +95,8 @@ type loader struct {
 	bitnami  bool     // as to Bitnami's
 	lowered  []string // see ServerConfig.ForBrokers
 	warnings []string
+	// unreplaced are the settings of logins that still have a placeholder. They stop a node with SASL.
+	unreplaced Errors
 }
 
 // LoadServer reads, merges and checks all settings of a server. The error is an *Error, or
@@ -257,6 +259,9 @@ func (l *loader) locate(err error) error {
 // refuse returns an *Error about a key, with its value and where that was found.
 func (l *loader) refuse(key, format string, args ...any) *Error {
 	g := l.values[key]
+	if k, _ := Lookup(ScopeBroker, key); k.Sensitive {
+		g.value = ""
+	}
 	return &Error{Key: key, Value: g.value, Reason: fmt.Sprintf(format, args...), Origin: g.origin}
 }
 
@@ -339,7 +344,7 @@ func (l *loader) mapOwnController(name string) {
 	const key = "listener.security.protocol.map"
 	g, isGiven := l.values[key]
 	if !isGiven {
-		if !slices.Contains(l.listenerNames(), "SSL") {
+		if !slices.ContainsFunc(l.listenerNames(), isSecureName) {
 			return // protocols does it
 		}
 		g.value = Effective(ScopeBroker).String(key)

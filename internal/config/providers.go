@@ -50,14 +50,18 @@ func (l *loader) expand() error {
 		g.value = placeholder.ReplaceAllStringFunc(g.value, func(whole string) string {
 			m := placeholder.FindStringSubmatch(whole)
 			if !slices.Contains(named, m[1]) {
-				if k.InForce && !strings.HasPrefix(m[3], "-") { // warnOfLiterals takes the shell's ${NAME:-DEFAULT}
+				if k.InForce && ofLogins(key) {
+					l.keepUnreplaced(key, "has a placeholder, and config.providers does not name its provider; the placeholder itself would be the value")
+				} else if k.InForce && !strings.HasPrefix(m[3], "-") { // warnOfLiterals takes the shell's ${NAME:-DEFAULT}
 					l.warn("%s has a placeholder that is not replaced, because config.providers does not name its provider", key)
 				}
 				return whole
 			}
 			value, err := provider{l, m[1]}.get(m[2], m[3])
 			if err != nil {
-				if k.InForce {
+				if k.InForce && ofLogins(key) {
+					l.keepUnreplaced(key, fmt.Sprintf("%s cannot be replaced: %v", whole, err))
+				} else if k.InForce {
 					refused = append(refused, &Error{Key: key, Reason: fmt.Sprintf("%s cannot be replaced: %v", whole, err), Origin: g.origin})
 				}
 				return whole
@@ -67,6 +71,15 @@ func (l *loader) expand() error {
 		l.values[key] = g
 	}
 	return refused.orNil()
+}
+
+// ofLogins reports whether a setting matters only to a node with SASL.
+func ofLogins(key string) bool {
+	return strings.Contains(key, "sasl.") || key == "delegation.token.secret.key"
+}
+
+func (l *loader) keepUnreplaced(key, reason string) {
+	l.unreplaced = append(l.unreplaced, &Error{Key: key, Reason: reason, Origin: l.values[key].origin})
 }
 
 func (p provider) get(path, key string) (string, error) {

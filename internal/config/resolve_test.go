@@ -258,7 +258,7 @@ func TestValidateBroker(t *testing.T) {
 		{cluster, "listener.name.internal.ssl.key.password", "x", "name the broker"},
 		{broker, "listener.name.internal.ssl.key.password", "x", ""},
 		{broker, "listener.name.internal.ssl.client.auth", "required", "restart"},
-		{broker, "listener.name.internal.scram-sha-256.sasl.jaas.config", "x", ""},
+		{broker, "listener.name.internal.scram-sha-256.sasl.jaas.config", "x", "cannot change at run time"},
 		{broker, "listener.name.internal.nonsense", "x", "no such broker setting"},
 		{broker, "leader.replication.throttled.rate", "100", "does not throttle"},
 	} {

@@ -96,12 +96,14 @@ type LogConfig struct {
 
 // NetworkConfig is the type of ServerConfig.Network.
 type NetworkConfig struct {
+	FailedLoginDelayMs           int64          // connection.failed.authentication.delay.ms
 	ConnectionsMaxIdleMs         int64          // connections.max.idle.ms
 	MaxConnectionCreationRate    int            // max.connection.creation.rate
 	MaxConnections               int            // max.connections
 	MaxConnectionsPerIP          int            // max.connections.per.ip
 	MaxConnectionsPerIPOverrides map[string]int // max.connections.per.ip.overrides
 	QueuedMaxRequestBytes        int64          // queued.max.request.bytes
+	MaxLoginBytes                int            // sasl.server.max.receive.size
 	SocketReceiveBufferBytes     int            // socket.receive.buffer.bytes
 	SocketRequestMaxBytes        int            // socket.request.max.bytes
 	SocketSendBufferBytes        int            // socket.send.buffer.bytes

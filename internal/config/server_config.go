@@ -1,6 +1,7 @@
 package config
 
 import (
+	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/tlsconf"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -44,8 +45,13 @@ type ServerConfig struct {
 	ControllerAdvertised    []types.Endpoint
 	ControllerListenerNames []string
 	ListenerProtocols       map[string]int16 // listener name -> security protocol id
-	// TLS holds the settings of the listeners with protocol SSL, by listener name.
+	// TLS holds the settings of the listeners with protocol SSL or SASL_SSL, by listener name.
 	TLS map[string]tlsconf.Settings
+	// SASL holds the settings of the listeners with SASL, by listener name. On a broker, it also has those of
+	// the controllers, at which it logs in.
+	SASL map[string]SASL
+	// CertificateRules holds ssl.principal.mapping.rules for the listeners with protocol SSL.
+	CertificateRules map[string]principal.CertificateRules
 	// MaxConnections is listener.name.X.max.connections, by listener name.
 	MaxConnections map[string]int
 

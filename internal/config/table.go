@@ -194,8 +194,8 @@ func Lookup(scope Scope, name string) (Key, bool) {
 	}
 	k := t.keys[i]
 	k.Name, k.Default, k.Synonyms = name, nil, []string{name, base}
-	if k.InForce && base != "max.connections" && !strings.HasPrefix(base, "ssl.") {
-		k.InForce, k.NotInForce, k.Except = false, "only max.connections and ssl.* can differ between listeners", ""
+	if k.InForce && base != "max.connections" && !strings.HasPrefix(base, "ssl.") && !perLogin(base) {
+		k.InForce, k.NotInForce, k.Except = false, "only max.connections, ssl.* and the settings of SASL mechanisms can differ between listeners", ""
 	}
 	return k, true
 }
@@ -215,6 +215,9 @@ func listenerBase(name string) (string, bool) {
 		if strings.HasSuffix(base, "."+suffix) {
 			return suffix, true
 		}
+	}
+	if mechanism, key, _ := strings.Cut(base, "."); strings.HasPrefix(key, "sasl.") && slices.Contains(mechanisms, strings.ToUpper(mechanism)) {
+		return key, true
 	}
 	return base, true
 }

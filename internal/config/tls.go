@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -23,6 +24,10 @@ func ListenerPrefix(listener string) string {
 // *Error.
 func ListenerTLS(r Resolved, listener string) (tlsconf.Settings, error) {
 	prefix := ListenerPrefix(listener)
+	protos, _ := parseProtocolMap(r.String("listener.security.protocol.map")) // checked at the start
+	if err := CheckStorePlaces(r, prefix); err != nil {
+		return tlsconf.Settings{}, err
+	}
 	read := tlsconf.ForServer
 	if containsFold(r.List("controller.listener.names"), listener) && !slices.Contains(r.List("process.roles"), "controller") {
 		read = tlsconf.ForClient // a mere broker only connects to it, and may need no key for that
@@ -31,10 +36,38 @@ func ListenerTLS(r Resolved, listener string) (tlsconf.Settings, error) {
 		if v, ok := r.Lookup(prefix + key); ok {
 			return v, prefix + key, true
 		}
+		if key == "ssl.client.auth" && protos[strings.ToUpper(listener)] == protocolSASLSSL {
+			return "none", key, true // KIP-684
+		}
 		v, ok := r.Lookup(key)
 		return v, key, ok
 	})
 	return s, TLSError(err)
+}
+
+// CheckStorePlaces refuses a key or trust store that a request has set, with a name that begins with prefix, unless it
+// is in or below the directory of a store that the node started with. Whoever may change settings can then renew a
+// certificate, but cannot have the node open any file that it can read.
+func CheckStorePlaces(r Resolved, prefix string) error {
+	isStore := func(key string) bool { return strings.HasSuffix(key, "store.location") }
+	var dirs []string
+	for _, layer := range r.layers {
+		for key, file := range layer.Values {
+			if layer.Source == SourceStatic && isStore(key) && trim(file) != "" {
+				dirs = append(dirs, path.Dir(trim(file)))
+			}
+		}
+	}
+	for _, key := range r.Names() {
+		if !isStore(key) || !strings.HasPrefix(key, prefix) || r.Source(key) == SourceStatic {
+			continue
+		}
+		file := r.String(key)
+		if file != "" && !slices.ContainsFunc(dirs, func(dir string) bool { return path.Dir(file) == dir || within(file, dir) }) {
+			return &Error{Key: key, Value: file, Reason: "at run time, a store must be in or below the directory of one that the configuration file names"}
+		}
+	}
+	return nil
 }
 
 // TLSError converts a *tlsconf.Problem to an *Error.
@@ -67,31 +100,29 @@ func (c *ServerConfig) UsedListeners() []types.Endpoint {
 	return all
 }
 
-// buildTLS refuses protocols that are not implemented and reads the settings of TLS
-// listeners. It does not read the files that they name; that happens when the server
-// starts.
+// buildTLS reads the settings of TLS listeners. It does not read the files that they name;
+// that happens when the server starts.
 func (l *loader) buildTLS(c *ServerConfig, r Resolved) error {
 	c.TLS = map[string]tlsconf.Settings{}
 	for _, e := range c.UsedListeners() {
-		switch e.SecurityProtocol {
-		case protocolPlaintext:
+		if e.SecurityProtocol != protocolSSL && e.SecurityProtocol != protocolSASLSSL {
 			continue
-		case protocolSSL:
-		default:
-			return l.refuse("listeners", "listener %s has the protocol %s, and SASL is not served yet: use SSL with ssl.client.auth=required to tell clients apart by certificate, or PLAINTEXT", e.Listener, ProtocolName(e.SecurityProtocol))
 		}
 		s, err := ListenerTLS(r, e.Listener)
 		if err != nil {
 			return l.locate(err)
 		}
 		c.TLS[e.Listener] = s
+		if own := ListenerPrefix(e.Listener) + "ssl.client.auth"; e.SecurityProtocol == protocolSASLSSL && l.unset(own) && r.String("ssl.client.auth") != "none" {
+			l.warn("ssl.client.auth is not in force on %s: as in Kafka, a listener with SASL asks for certificates only by %s", e.Listener, own)
+		}
 	}
-	return l.checkListenerKeys(c)
+	return nil
 }
 
 // checkListenerKeys warns of settings for listeners that reach none. Kafka ignores them silently. It
 // refuses a demand for client certificates that misses a TLS listener only by the case of its name.
-func (l *loader) checkListenerKeys(c *ServerConfig) error {
+func (l *loader) checkListenerKeys(c *ServerConfig, _ Resolved) error {
 	for _, k := range l.keys() {
 		key, known := Lookup(ScopeBroker, k)
 		if !known || !key.InForce || l.values[k].origin == "" {
@@ -106,6 +137,7 @@ func (l *loader) checkListenerKeys(c *ServerConfig) error {
 		case !prefixed && strings.HasPrefix(k, "ssl.") && len(c.TLS) == 0:
 			why = "no listener has the protocol SSL"
 		case !prefixed:
+			why = whyNoLogin(c, "", k)
 		case base == "max.connections" && slices.Contains(c.ControllerListenerNames, upper):
 			why = "the listeners of controllers have no settings of their own for connections"
 		case !hasListener(c.UsedListeners(), upper):
@@ -115,8 +147,13 @@ func (l *loader) checkListenerKeys(c *ServerConfig) error {
 			if secure && base == "ssl.client.auth" && trim(l.values[k].value) == "required" && settings.ClientAuth != tls.RequireAndVerifyClientCert {
 				return l.refuse(k, "clients would need no certificate: %s", why)
 			}
+			if _, logins := c.SASL[upper]; logins && perLogin(key.Synonyms[1]) || secure && base == "ssl.principal.mapping.rules" {
+				return l.refuse(k, "would not decide who logs in: %s", why)
+			}
 		case strings.HasPrefix(base, "ssl.") && !secure:
 			why = upper + " does not have the protocol SSL"
+		default:
+			why = whyNoLogin(c, upper, base)
 		}
 		if why != "" {
 			l.warn("%s is set but not in force: %s", k, why)

@@ -365,7 +365,7 @@ func refuseThrottles(stored, values map[string]string) error {
 func fixedAtRunTime(name string, layer Source) string {
 	k, _ := Lookup(ScopeBroker, name)
 	switch {
-	case k.ReadOnly || tlsconf.NeedsRestart(name) || strings.HasPrefix(name, providerPrefix):
+	case k.ReadOnly || tlsconf.NeedsRestart(name) || decidesLogins(name) || strings.HasPrefix(name, providerPrefix):
 		return "cannot change at run time: set it in the configuration file and restart"
 	case slices.Contains(tlsconf.Reconfigurable, name):
 		return "can change at run time for one listener only: set listener.name.LISTENER." + name

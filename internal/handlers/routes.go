@@ -82,7 +82,7 @@ var routes = []route{
 	{key: kmsg.SyncGroup, broker: later((*Broker).syncGroup), needs: toSync},
 	{key: kmsg.DescribeGroups, waits: true, broker: on((*Broker).describeGroups), needs: toDescribeGroups},
 	{key: kmsg.ListGroups, waits: true, broker: on((*Broker).listGroups), needs: toListGroups},
-	{key: kmsg.SASLHandshake, unserved: reasonSASL},
+	{key: kmsg.SASLHandshake, broker: noSASL[*Broker], controller: noSASL[*Controller], needs: anybody},
 	{key: kmsg.ApiVersions, anyVersion: true, decode: decodeAPIVersions, broker: on((*Broker).apiVersions), controller: on((*Controller).apiVersions), needs: anybody},
 	{key: kmsg.CreateTopics, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createTopics), needs: toCreateTopics, changes: true, refuse: form(createTopicsError)},
 	{key: kmsg.DeleteTopics, waits: true, broker: on((*Broker).deleteTopics), controller: on((*Controller).deleteAllowedTopics), needs: toDeleteTopics, changes: true, refuse: form(deleteTopicsError)},
@@ -101,7 +101,7 @@ var routes = []route{
 	{key: kmsg.AlterConfigs, waits: true, broker: on((*Broker).alterConfigs), controller: command((*controller.Core).AlterConfigs), needs: toReplaceConfigs, changes: true, refuse: form(alterConfigsError)},
 	{key: kmsg.AlterReplicaLogDirs, broker: on((*Broker).alterReplicaLogDirs), needs: alterCluster, refuse: form(alterReplicaLogDirsError)},
 	{key: kmsg.DescribeLogDirs, broker: on((*Broker).describeLogDirs), needs: describeCluster},
-	{key: kmsg.SASLAuthenticate, unserved: reasonSASL},
+	{key: kmsg.SASLAuthenticate, broker: noSASL[*Broker], controller: noSASL[*Controller], needs: anybody},
 	{key: kmsg.CreatePartitions, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createPartitions), needs: toCreatePartitions, changes: true, refuse: form(createPartitionsError)},
 	{key: kmsg.CreateDelegationToken, waits: true, broker: on((*Broker).createToken), controller: on((*Controller).createToken), needs: toCreateToken, changes: true},
 	{key: kmsg.RenewDelegationToken, waits: true, broker: (*Broker).forwarded, controller: tokenCommand((*controller.Core).RenewDelegationToken), needs: toChangeToken, changes: true, refuse: form(renewTokenError)},
@@ -162,7 +162,6 @@ var routes = []route{
 
 // Reasons why this release does not serve an API of Apache Kafka 4.3.
 const (
-	reasonSASL      = "SASL and SCRAM come with security"
 	reasonVoters    = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
 	reasonRaft      = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
 	reasonTelemetry = "Kafka, too, advertises it only with a telemetry exporter configured"

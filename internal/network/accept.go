@@ -2,7 +2,6 @@ package network
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"syscall"
@@ -19,7 +18,8 @@ const (
 // boundListener is a Listener and its socket.
 type boundListener struct {
 	Listener
-	ln net.Listener
+	ln    net.Listener
+	lobby *lobby
 }
 
 // Listen binds every listener. Connections queue in the kernel until Serve is called.
@@ -30,7 +30,7 @@ func (s *Server) Listen() error {
 	for _, l := range s.opts.Listeners {
 		ln, err := lc.Listen(context.Background(), "tcp", l.Addr)
 		if err == nil {
-			err = s.addListener(&boundListener{Listener: l, ln: ln})
+			err = s.addListener(&boundListener{Listener: l, ln: ln, lobby: newLobby()})
 		}
 		if err != nil {
 			s.closeListeners()
@@ -124,8 +124,10 @@ func (s *Server) admit(b *boundListener, nc net.Conn) {
 	ip := addrPortOf(nc.RemoteAddr()).Addr()
 	if takesKept(nc, b.descriptors(s.opts.descriptors)) {
 		s.turnAway(b, nc, ReasonDescriptors)
+		b.lobby.shed(time.Since(s.started)) // for the client's next attempt
 		return
 	}
+	s.makeRoom(b)
 	if s.overRate(b, nc) {
 		return
 	}
@@ -134,7 +136,7 @@ func (s *Server) admit(b *boundListener, nc net.Conn) {
 		return
 	}
 	s.tune(nc)
-	s.start(nc, b.Name, b.TLS)
+	s.start(nc, b)
 }
 
 func (s *Server) turnAway(b *boundListener, nc net.Conn, reason Reason) {
@@ -144,20 +146,21 @@ func (s *Server) turnAway(b *boundListener, nc net.Conn, reason Reason) {
 }
 
 // start runs a connection that the quota has counted.
-func (s *Server) start(nc net.Conn, listener string, tlsConf *tls.Config) {
-	c := newConn(s, nc, listener, tlsConf)
+func (s *Server) start(nc net.Conn, b *boundListener) {
+	c := newConn(s, nc, b)
 	s.mu.Lock()
 	if s.stopped {
 		s.mu.Unlock()
 		nc.Close()
 		c.cancel()
-		s.quota.leave(listener, c.remote.Addr())
+		s.quota.leave(b.Name, c.remote.Addr())
 		return
 	}
 	s.conns[c] = struct{}{}
 	s.wg.Add(1)
 	s.mu.Unlock()
-	s.opts.Observer.ConnOpened(listener)
+	s.opts.Observer.ConnOpened(b.Name)
+	c.expectLogin()
 	go c.run()
 }
 

@@ -21,11 +21,13 @@ import (
 type Conn struct {
 	srv      *Server
 	id       uint64
+	gate     *boundListener
 	listener string
 	local    net.Addr
 	remote   netip.AddrPort
 	host     string
 	software atomic.Pointer[clientSoftware]
+	client   atomic.Pointer[string] // see ClientID
 	identity atomic.Pointer[principal.Identity]
 
 	nc     net.Conn        // requests are read from here: the socket, or TLS on top of it
@@ -42,6 +44,8 @@ type Conn struct {
 	lastActive atomic.Int64 // nanoseconds since srv.started
 
 	// Used by the reader goroutine only.
+	login     login
+	greetBy   time.Time     // when the first whole request must have arrived
 	greeted   bool          // one whole request has arrived
 	inFrame   bool          // part of a frame has arrived
 	frameDue  time.Time     // when more of it must have arrived
@@ -75,11 +79,13 @@ type Conn struct {
 
 type clientSoftware struct{ name, version string }
 
-func newConn(s *Server, nc net.Conn, listener string, tlsConf *tls.Config) *Conn {
+func newConn(s *Server, nc net.Conn, b *boundListener) *Conn {
+	listener, tlsConf := b.Name, b.TLS
 	c := &Conn{
-		srv: s, id: s.nextID.Add(1), listener: listener, local: nc.LocalAddr(),
+		srv: s, id: s.nextID.Add(1), gate: b, listener: listener, local: nc.LocalAddr(),
 		remote: addrPortOf(nc.RemoteAddr()), nc: nc, sock: nc, done: make(chan struct{}), acceptedAt: time.Now(), young: true,
 	}
+	c.greetBy = c.acceptedAt.Add(s.opts.Handshake)
 	c.host = c.remote.Addr().String()
 	c.identity.Store(&principal.Identity{Principal: principal.Anonymous, Address: c.remote, Listener: listener, Encrypted: tlsConf != nil})
 	c.changed.L = &c.mu

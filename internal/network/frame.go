@@ -63,6 +63,8 @@ type frameReader struct {
 	pool  *pool
 	limit int // largest frame
 	watch frameWatch
+	// frugal keeps the buffer between frames small, for a client that has not logged in.
+	frugal bool
 
 	scratch *buffer // read but not consumed yet: scratch.b[lo:hi]
 	lo, hi  int
@@ -110,6 +112,8 @@ func (f *frameReader) size() (int, error) {
 // that the next frame is about as large as the last one.
 func (f *frameReader) scratchSize() int {
 	switch {
+	case f.frugal:
+		return scratchHead
 	case f.last <= scratchBytes/4:
 		return scratchBytes
 	case f.last <= batchFrame:

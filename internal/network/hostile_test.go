@@ -121,7 +121,7 @@ func pipeServer(t *testing.T, o Options, h Handler) (*Server, *watcher) {
 func (s *Server) connect() net.Conn {
 	client, server := net.Pipe()
 	s.quota.enter(&Listener{Name: "pipe"}, addrPortOf(server.RemoteAddr()).Addr())
-	s.start(server, "pipe", nil)
+	s.start(server, &boundListener{Listener: Listener{Name: "pipe"}})
 	return client
 }
 

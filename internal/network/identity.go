@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
 // Identity returns who the client is now. It is never nil, and must not be changed. A handler uses
@@ -12,6 +13,22 @@ func (c *Conn) Identity() *principal.Identity { return c.identity.Load() }
 
 // AcceptedAt returns when the client connected.
 func (c *Conn) AcceptedAt() time.Time { return c.acceptedAt }
+
+// ClientID returns the client id of the last request. served is false while the client has only asked for
+// versions or begun to log in.
+func (c *Conn) ClientID() (id string, served bool) {
+	if p := c.client.Load(); p != nil {
+		return *p, true
+	}
+	return "", false
+}
+
+func (c *Conn) noteClient(h wire.RequestHeader) {
+	c.clientID = h.ClientID
+	if p := c.client.Load(); (p == nil || *p != h.ClientID) && !opens(h.Key) {
+		c.client.Store(new(h.ClientID))
+	}
+}
 
 // Conns returns the open connections, in no order.
 func (s *Server) Conns() []*Conn {

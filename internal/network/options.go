@@ -2,6 +2,7 @@ package network
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
 	"net/netip"
 	"time"
@@ -39,6 +40,13 @@ const (
 	DefaultMinBytesPerSecond = 32 << 10
 	// DefaultWriteTimeout is the longest time a client may read nothing of a response.
 	DefaultWriteTimeout = 30 * time.Second
+	// DefaultMaxLoginBytes is sasl.server.max.receive.size.
+	DefaultMaxLoginBytes = 512 << 10
+	// DefaultLoginTime is how long a login may take, with its TLS handshake. A client may have to fetch a token
+	// meanwhile, or share its processor with thousands that hash their passwords.
+	DefaultLoginTime = time.Minute
+	// DefaultMaxStrangers limits the connections of one listener that have not logged in.
+	DefaultMaxStrangers = 16_384
 )
 
 // Listener is one address to accept on.
@@ -49,6 +57,14 @@ type Listener struct {
 	Addr string
 	// TLS is the listener's TLS configuration, or nil for plaintext.
 	TLS *tls.Config
+	// SASL checks the logins. If it is nil, clients need none.
+	SASL Authenticator
+	// Certificates names the client of a verified certificate, on a listener without SASL. If it is nil, all
+	// clients are anonymous.
+	Certificates func(*x509.Certificate) (principal.Principal, error)
+	// Open reports whether the listener still serves clients that leave out its TLS or its login, as anonymous.
+	// Once it is false, their next request ends their connections. It must be quick. nil means never.
+	Open func() bool
 	// Protected exempts the listener from Limits.MaxConnections. Brokers and
 	// controllers must reach each other even when clients use all connections.
 	Protected bool
@@ -107,6 +123,13 @@ type Options struct {
 	// closed because its address has made too many. It may be nil.
 	AddressRate func(netip.Addr) time.Duration
 
+	MaxLoginBytes    int
+	MaxStrangers     int
+	LoginTime        time.Duration
+	FailedLoginDelay time.Duration // connection.failed.authentication.delay.ms; 0 is none
+	// StillValid returns an error if the credential of an identity is gone. Give Revoke the same function when
+	// credentials change. It may be nil.
+	StillValid func(*principal.Identity) error
 	// OnLogin is told each attempt to log in and its result, on the goroutine of the connection. It must
 	// not block. It may be nil.
 	OnLogin func(principal.Login)

@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
@@ -25,8 +27,9 @@ func (c *Conn) run() {
 	defer c.srv.wg.Done()
 	defer c.srv.forget(c)
 	defer c.reader.close()
+	defer c.abandonLogin()
 	defer c.recoverPanic()
-	c.armRead(c.acceptedAt.Add(c.srv.opts.Handshake))
+	c.armRead(c.greetBy)
 	err := c.shakeHands()
 	var refused *handshakeError
 	if errors.As(err, &refused) {
@@ -65,6 +68,7 @@ func (c *Conn) readLoop() error {
 			return errStopReading
 		}
 		c.handle(r)
+		c.releaseAsStranger()
 	}
 }
 
@@ -141,10 +145,15 @@ func (c *Conn) readRequest(r *Request, n int) error {
 	r.frame, r.sizeBytes = frame, n+4
 	r.ReceivedAt = time.Now()
 	c.frameDone(r.ReceivedAt)
-	if r.Header, r.Body, err = wire.ParseNextRequestHeader(frame.b, c.clientID); err != nil {
+	if c.bare() {
+		r.Header, r.Body = wire.RequestHeader{Key: int16(kmsg.SASLAuthenticate), ClientID: c.clientID}, frame.b
+	} else if r.Header, r.Body, err = wire.ParseNextRequestHeader(frame.b, c.clientID); err != nil {
 		return &badRequestError{err}
 	}
-	c.clientID = r.Header.ClientID
+	if err := c.admitRequest(r); err != nil {
+		return err
+	}
+	c.noteClient(r.Header)
 	r.heapBytes = wire.EstimateHeapBytes(r.Header, r.Body)
 	if err := c.takeMemory(r.heapBytes); err != nil {
 		return err
@@ -161,7 +170,7 @@ func (c *Conn) frameDone(now time.Time) {
 	if !c.greeted || c.inFrame {
 		c.greeted, c.inFrame = true, false
 		c.setArriving(arrival{})
-		c.armRead(now.Add(c.srv.opts.MaxIdle))
+		c.armRead(c.idleEnd(now))
 	}
 }
 
@@ -171,7 +180,9 @@ func (c *Conn) handle(r *Request) {
 	if c.waited > 0 {
 		r.startedAt = time.Now()
 	}
-	c.srv.handler.Handle(c.ctx, r)
+	if !c.handleLogin(r) {
+		c.srv.handler.Handle(c.ctx, r)
+	}
 	c.endHandle(r)
 }
 
@@ -203,6 +214,16 @@ func (c *Conn) idleExpired(err error) error {
 	if !idleAt.After(now) {
 		return &deadlineError{ReasonIdle, "idle"}
 	}
+	if token := c.login.credentialEnd; !token.IsZero() && token.Before(idleAt) {
+		switch {
+		case token.After(now):
+			idleAt = token
+		case busy || c.login.timer != nil:
+			idleAt = now.Add(time.Second) // it gets its answers, or ends the login that it has begun
+		default:
+			return &deadlineError{ReasonSessionExpired, "the client's token has expired"}
+		}
+	}
 	c.armRead(idleAt)
 	return nil
 }
@@ -222,7 +243,7 @@ func (c *Conn) frameProgress(got int) {
 		c.inFrame, c.frameGot, c.frameDue = true, 0, now.Add(o.Stall)
 		c.frames++
 		if !c.greeted {
-			c.frameDue = c.acceptedAt.Add(o.Handshake + c.waited) // it may have waited for its first buffer
+			c.frameDue = c.greetBy.Add(c.waited) // it may have waited for its first buffer
 		}
 	}
 	c.frameDue = c.frameDue.Add(time.Duration(got-c.frameGot) * time.Second / time.Duration(o.MinBytesPerSecond))
@@ -243,6 +264,9 @@ func (c *Conn) setArriving(a arrival) {
 
 // takeMemory charges n bytes for the frame being read and waits for them if necessary.
 func (c *Conn) takeMemory(n int) error {
+	if c.login.stranger {
+		return c.takeAsStranger(n)
+	}
 	m := &c.srv.memory
 	if m.tryTake(c.pending, int64(n)) {
 		return nil
@@ -344,7 +368,7 @@ func (c *Conn) recoverPanic() {
 	}
 }
 
-// deadlineError reports that a client missed one of our deadlines.
+// deadlineError reports that a client missed one of our deadlines, or another demand.
 type deadlineError struct {
 	reason Reason
 	what   string

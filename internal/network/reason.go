@@ -29,21 +29,29 @@ const (
 	ReasonShutdown         Reason = "shutdown"
 	ReasonTooManyPerIP     Reason = "max_connections_per_ip"
 	ReasonAddressRate      Reason = "connection_creation_rate"
-	ReasonDescriptors      Reason = "descriptors" // the other descriptors are kept for files
-	ReasonRevoked          Reason = "revoked"     // the client's credential is no longer valid
+	ReasonDescriptors      Reason = "descriptors"  // the other descriptors are kept for files
+	ReasonRevoked          Reason = "revoked"      // the client's credential is no longer valid
+	ReasonLoginFailed      Reason = "login_failed" // refused, or a request without a login
+	ReasonLoginTimeout     Reason = "login_timeout"
+	ReasonLoginUnavailable Reason = "login_unavailable" // the credential could not be checked
+	ReasonCrowded          Reason = "login_crowded"     // too many clients have not logged in
+	ReasonSessionExpired   Reason = "session_expired"
 )
 
 // routine reports whether the reason is normal and needs no warning in the log.
 func (r Reason) routine() bool {
 	switch r {
-	case ReasonClientClosed, ReasonReadError, ReasonIdle, ReasonDrained, ReasonShutdown, ReasonWriteError:
+	case ReasonClientClosed, ReasonReadError, ReasonIdle, ReasonDrained, ReasonShutdown, ReasonWriteError, ReasonSessionExpired:
 		return true
 	}
 	return false
 }
 
-// ours reports whether the connection ended because the server stops.
-func (r Reason) ours() bool { return r == ReasonDrained || r == ReasonShutdown }
+// ours reports whether the connection ended because the server stops or is overloaded, so that the client should
+// try again.
+func (r Reason) ours() bool {
+	return r == ReasonDrained || r == ReasonShutdown || r == ReasonLoginTimeout || r == ReasonLoginUnavailable || r == ReasonCrowded
+}
 
 // ErrClosed is returned when the server has closed the connection or itself.
 var ErrClosed = errors.New("network: closed")

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 )
 
@@ -33,7 +34,8 @@ type Server struct {
 	held      atomic.Int32 // refused connections that overRate has not closed yet
 	warnings  logLimiter
 
-	sheddingSlow atomic.Bool // shedSlow is running
+	sheddingSlow  atomic.Bool  // shedSlow is running
+	strangerBytes atomic.Int64 // see takeAsStranger
 
 	ctx        context.Context // parent of every connection's context
 	cancel     context.CancelFunc
@@ -90,6 +92,8 @@ func (o *Options) complete() error {
 		{&o.ConnResponseBytes, DefaultConnResponseBytes, "ConnResponseBytes"},
 		{&o.MaxInFlight, DefaultMaxInFlight, "MaxInFlight"},
 		{&o.MinBytesPerSecond, DefaultMinBytesPerSecond, "MinBytesPerSecond"},
+		{&o.MaxLoginBytes, DefaultMaxLoginBytes, "MaxLoginBytes"},
+		{&o.MaxStrangers, DefaultMaxStrangers, "MaxStrangers"},
 		{&o.MaxSendfiles, 64, "MaxSendfiles"},
 	} {
 		if *d.v < 0 {
@@ -101,7 +105,7 @@ func (o *Options) complete() error {
 	}
 	for _, d := range []struct{ v, dflt *time.Duration }{
 		{&o.MaxIdle, new(DefaultMaxIdle)}, {&o.Handshake, new(DefaultHandshake)},
-		{&o.Stall, new(DefaultStall)}, {&o.WriteTimeout, new(DefaultWriteTimeout)},
+		{&o.Stall, new(DefaultStall)}, {&o.WriteTimeout, new(DefaultWriteTimeout)}, {&o.LoginTime, new(DefaultLoginTime)},
 	} {
 		if *d.v <= 0 {
 			*d.v = *d.dflt
@@ -115,6 +119,9 @@ func (o *Options) complete() error {
 	}
 	if o.Observer == nil {
 		o.Observer = nobody{}
+	}
+	if o.OnLogin == nil {
+		o.OnLogin = func(principal.Login) {}
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()

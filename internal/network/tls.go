@@ -14,18 +14,23 @@ import (
 // thus costs only its own goroutine for that time. The deadline covers writes too,
 // because such a client may not read either.
 func (c *Conn) shakeHands() error {
+	if err := c.tolerateUnencrypted(); err != nil {
+		return err
+	}
 	t, ok := c.nc.(*tls.Conn)
 	if !ok {
 		return nil
 	}
-	deadline := c.acceptedAt.Add(c.srv.opts.Handshake)
-	c.nc.SetWriteDeadline(deadline)
-	c.armRead(deadline)
+	c.nc.SetWriteDeadline(c.greetBy)
+	c.wrap.shaking = c
 	err := t.Handshake()
+	c.wrap.shaking = nil
+	c.endTurn()
 	if err == nil {
 		c.nc.SetWriteDeadline(time.Time{})
-		return nil
+		return c.showCertificate(t.ConnectionState())
 	}
+	c.reportCertificate(err)
 	if isTimeout(err) || errors.Is(err, io.EOF) || c.ending() {
 		return err
 	}
@@ -83,13 +88,32 @@ const recordRoom = 64
 type tlsSocket struct {
 	net.Conn
 	pool *pool
+	// shaking is the connection while its handshake runs. That holds a turn to compute from the end of a
+	// read to the next read or write, and so never while it waits for the client.
+	shaking *Conn
 
 	mu   sync.Mutex // the reader goroutine may write too: alerts and key updates
 	held *buffer    // nil: writes go straight to the socket
 }
 
+// Read passes encrypted records to crypto/tls.
+func (t *tlsSocket) Read(b []byte) (int, error) {
+	if t.shaking == nil {
+		return t.Conn.Read(b)
+	}
+	t.shaking.endTurn()
+	n, err := t.Conn.Read(b)
+	if n > 0 {
+		t.shaking.takeTurn()
+	}
+	return n, err
+}
+
 // Write receives encrypted records from crypto/tls.
 func (t *tlsSocket) Write(b []byte) (int, error) {
+	if t.shaking != nil {
+		t.shaking.endTurn()
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.held == nil {

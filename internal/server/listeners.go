@@ -49,6 +49,7 @@ func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protect
 		Observer: s.metrics.Network(), Logger: s.log,
 	}
 	if !protected {
+		o.AddressRate = s.quotas.Connect
 		o.Limits = s.connectionLimits(*s.cfg)
 	}
 	for _, e := range endpoints {
@@ -62,6 +63,7 @@ func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protect
 		}
 		o.Listeners = append(o.Listeners, l)
 	}
+	s.demandLogins(&o)
 	return network.NewServer(o, h)
 }
 

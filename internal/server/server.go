@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/authn"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/handlers"
 	"github.com/tidemark-io/tidemark/internal/keywatch"
@@ -67,6 +68,7 @@ type base struct {
 	clients, controllers       *network.Server
 	brokerAPIs, controllerAPIs lateHandler
 	tls                        map[string]*keywatch.Keys // by listener name
+	logins                     *authn.Service
 
 	toBrokers, toControllers *peer.Dialer
 
@@ -192,6 +194,7 @@ func (s *Server) steps() []step {
 	return slices.DeleteFunc([]step{
 		{"open the keys of the listeners", s.openTLS, true},
 		{"prepare the connections to other nodes", s.openDialers, true},
+		{"prepare the logins", s.openLogins, true},
 		{"open the listeners", s.openListeners, true},
 		{"open the data directories", s.openDirectories, true},
 		{"open the metadata log", s.openQuorum, true},

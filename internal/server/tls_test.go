@@ -137,7 +137,8 @@ func TestTLSReload(t *testing.T) {
 func TestTLSDynamicKeystore(t *testing.T) {
 	ca := testkit.NewCA(t)
 	first, second := ca.Issue(testkit.Leaf{}), ca.Issue(testkit.Leaf{})
-	n := startTLS(t, "listener.name.out.ssl.keystore.location="+testkit.WriteFile(t, "own.pem", first.PEM()))
+	own := testkit.WriteFile(t, "own.pem", first.PEM())
+	n := startTLS(t, "listener.name.out.ssl.keystore.location="+own)
 	plain, secure := n.out.find(t, `clients +(\S+) \(PLAINTEXT\)`), n.out.find(t, `clients +(\S+) \(OUT, SSL\)`)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(plain))
 	if err != nil {
@@ -163,12 +164,15 @@ func TestTLSDynamicKeystore(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	alter("/no/such/file")
+	alter(own + ".missing")
 	testkit.Until(t, "the refusal in the log", func() bool { return n.logs.has("the old one stays") })
 	if got := serialOf(t, secure, ca); got != first.Cert.SerialNumber.String() {
 		t.Errorf("after a bad setting: serial %s", got)
 	}
-	alter(testkit.WriteFile(t, "own.pem", second.PEM()))
+	if err := os.WriteFile(own+".new", second.PEM(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	alter(own + ".new")
 	testkit.Until(t, "the new certificate", func() bool { return serialOf(t, secure, ca) == second.Cert.SerialNumber.String() })
 	n.end(t)
 }

@@ -23,6 +23,7 @@ type Network struct {
 	received, sent prometheus.Counter
 	conns          *prometheus.GaugeVec
 	opened, closed *prometheus.CounterVec
+	logins         *prometheus.CounterVec
 	panics         *prometheus.CounterVec
 	requests       *prometheus.CounterVec
 	stages         *prometheus.HistogramVec
@@ -43,6 +44,7 @@ func newNetwork(r *Registry) *Network {
 		conns:    r.gaugeVec(connections),
 		opened:   r.counterVec(connOpened),
 		closed:   r.counterVec(connClosed),
+		logins:   r.counterVec(logins),
 		panics:   r.counterVec(panics),
 		requests: r.counterVec(requests),
 		stages:   r.histogramVec(requestSeconds, secondsBuckets),

@@ -58,6 +58,10 @@ var (
 	tlsExpiry        = define("tidemark_tls_certificate_expiry_seconds", gauge, "When the certificate of a TLS listener ends, in seconds since the epoch.", "listener")
 	tlsReloads       = define("tidemark_tls_reloads_total", counter,
 		"New keys that a TLS listener was given while it served: ok serves new connections, refused left the old ones in place (the log says why).", "listener", "outcome")
+	logins = define("tidemark_logins_total", counter,
+		"Logins by SASL or certificate. kind is first or again (re-authentication); outcome is ok, refused, or unavailable if the credential could not be checked. The mechanism none is a client that tried none, or one that is not served.",
+		"listener", "mechanism", "kind", "outcome")
+	keySetRead    = define("tidemark_oauth_key_set_read_seconds", gauge, "When the key set of OAUTHBEARER was last read, in seconds since the epoch; 0 if it never was.", "listener")
 	purgatorySize = define("tidemark_purgatory_operations", gauge, "Operations that wait for something to happen to a partition.", "kind")
 )
 

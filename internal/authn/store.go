@@ -1,0 +1,145 @@
+package authn
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/scram"
+)
+
+var (
+	errNoUser  = errors.New("there is no such user")
+	errNoToken = errors.New("there is no such delegation token, or it has expired")
+)
+
+// store holds the credentials of one metadata image. It does not change.
+type store struct {
+	users  image.Scram
+	tokens image.Tokens
+	loaded bool
+	// saltKey makes the salts that are not stored. It is the same on all nodes and after a restart, or a client
+	// could tell a made-up salt by asking twice.
+	saltKey []byte
+	// models has one stored credential of each mechanism, which made-up ones resemble.
+	models map[scram.Mechanism]*image.ScramCredential
+}
+
+// Follow takes over the credentials of a new image.
+func (s *Service) Follow(clusterID string, d *image.Delta, im *image.Image) {
+	if s.store.Load().loaded && !d.ScramChanged() && !d.TokensChanged() {
+		return
+	}
+	st := &store{
+		users: im.Scram, tokens: im.Tokens, loaded: true, models: map[scram.Mechanism]*image.ScramCredential{},
+		saltKey: scram.SHA256.HMAC([]byte(clusterID), []byte(s.opts.TokenSecret)),
+	}
+	for c := range im.Scram.All() {
+		if m := scram.Mechanism(c.Mechanism); st.models[m] == nil {
+			st.models[m] = c
+		}
+	}
+	s.store.Store(st)
+	s.changed()
+}
+
+// changed has the connections checked, now and again when the next delegation token expires. The controller
+// removes it only much later.
+func (s *Service) changed() {
+	var nextMs int64
+	nowMs := time.Now().UnixMilli()
+	for t := range s.store.Load().tokens.All() {
+		if !t.Expired(nowMs) && (nextMs == 0 || endOf(t) < nextMs) {
+			nextMs = endOf(t)
+		}
+	}
+	s.wakeAt(nextMs)
+	s.opts.OnChange()
+}
+
+// endOf returns the last millisecond in which a token is valid.
+func endOf(t *image.Token) int64 { return min(t.MaxMs, t.ExpirationMs) }
+
+// wakeAt calls changed after a time, or never if that is 0.
+func (s *Service) wakeAt(ms int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.expiry != nil {
+		s.expiry.Stop()
+	}
+	if ms != 0 {
+		s.expiry = time.AfterFunc(min(time.Until(time.UnixMilli(ms)), time.Hour)+time.Millisecond, s.changed)
+	}
+}
+
+// StillValid returns an error if the user or the delegation token with which a client logged in is gone. A new
+// password ends no session, so that clients can change over one by one.
+func (s *Service) StillValid(id *principal.Identity) error {
+	st, l, user := s.store.Load(), s.listeners[id.Listener], id.Principal.Name
+	m, isScram := scram.ByName(id.Mechanism)
+	switch {
+	case l == nil:
+	case id.ByToken:
+		if t, ok := st.tokens.Get(id.TokenID); !ok || t.Expired(time.Now().UnixMilli()) {
+			return fmt.Errorf("the delegation token of %q has expired", id.Principal)
+		}
+	case isScram:
+		if _, ok := st.user(m, user); !ok && l.own[m].user != user {
+			return fmt.Errorf("the %v credential of %q was deleted", m, user)
+		}
+	case id.Mechanism == principal.Plain:
+		if _, ok := l.users[user]; !ok && len(st.credentials(user)) == 0 {
+			return fmt.Errorf("the user %q was deleted", user)
+		}
+	}
+	return nil
+}
+
+// user returns a stored credential. One that Kafka would not have stored counts as none: its iterations could
+// take any time.
+func (st *store) user(m scram.Mechanism, name string) (scram.Credential, bool) {
+	c, ok := st.users.Get(int8(m), name)
+	if !ok || c.Iterations < scram.MinIterations || c.Iterations > scram.MaxIterations {
+		return scram.Credential{}, false
+	}
+	return scram.Credential{Mechanism: m, User: name, Salt: c.Salt, Iterations: int(c.Iterations), StoredKey: c.StoredKey, ServerKey: c.ServerKey}, true
+}
+
+func (st *store) credentials(name string) (all []scram.Credential) {
+	for _, m := range scram.Mechanisms {
+		if c, ok := st.user(m, name); ok {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// Kafka's tools write a salt as a number in base 36.
+const (
+	base36        = "0123456789abcdefghijklmnopqrstuvwxyz"
+	kafkaSaltSize = 25
+)
+
+// madeUp returns a credential that no password matches. Its salt depends on the name, and has the length and
+// the alphabet of a stored one.
+func (st *store) madeUp(m scram.Mechanism, name string) scram.Credential {
+	size, isText, iterations := kafkaSaltSize, true, scram.MinIterations
+	if model := st.models[m]; model != nil {
+		size, isText = len(model.Salt), strings.Trim(string(model.Salt), base36) == ""
+		iterations = min(max(int(model.Iterations), scram.MinIterations), scram.MaxIterations)
+	}
+	var salt []byte
+	for len(salt) < size {
+		salt = append(salt, m.HMAC(st.saltKey, []byte(strconv.Itoa(len(salt))+","+name))...)
+	}
+	if salt = salt[:size]; isText {
+		for i, b := range salt {
+			salt[i] = base36[int(b)%len(base36)]
+		}
+	}
+	return scram.Credential{Mechanism: m, User: name, Salt: salt, Iterations: iterations, StoredKey: make([]byte, m.Size())}
+}
