@@ -16,6 +16,9 @@ var brokerACLRows = []row{
 	{"super.users", TypeString, "", readOnly | internal, into("Authorizer.SuperUsers", parsed(parsePrincipals)), principalList, "Principals that may do everything, whatever the ACLs say. Those of the nodes belong here."},
 }
 
+// AuthorizerMode is the setting that only super users may change.
+const AuthorizerMode = "authorizer.mode"
+
 // StandardAuthorizer is the value of authorizer.class.name that turns ACLs on.
 const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 

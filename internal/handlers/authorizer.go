@@ -38,6 +38,8 @@ type Check struct {
 	// Binding means that a denial stands whatever the watcher says: it is that of a shortcut, or of a
 	// change of users, tokens or ACLs.
 	Binding bool
+	// ByID means that the client has named the topic only by its id.
+	ByID bool
 }
 
 // Change is a request that changes the cluster, with its result. Only the node that carries it out
@@ -54,7 +56,8 @@ type Change struct {
 // and must not wait.
 type Watcher interface {
 	// Decided is called with each decision. If it returns true for a denial that is not binding, the
-	// denial is only observed, and the client is served.
+	// denial is only observed, and the client is served. If it returns true for a shortcut, that is not
+	// taken, so the narrower questions follow.
 	Decided(Check) (observe bool)
 	// Changed is called before the answer is sent, and also on a node that enforces no ACLs.
 	Changed(Change)
@@ -106,6 +109,9 @@ func (a *Authorizer) Allows(who *principal.Identity, op acl.Operation, res acl.R
 func (a *Authorizer) decide(c Check, ask func(*acl.Policy, acl.Client, acl.Operation, acl.Resource) acl.Decision) bool {
 	c.Decision = ask(a.policy.Load(), acl.ClientOf(c.Identity), c.Operation, c.Resource)
 	observed := a.watcher != nil && a.watcher.Decided(c)
+	if c.Purpose == Shortcut {
+		return c.Decision.Allowed() && !observed
+	}
 	return c.Decision.Allowed() || observed && !c.Binding
 }
 
@@ -121,10 +127,11 @@ func (a *Authorizer) changed(r *network.Request, req kmsg.Request, resp kmsg.Res
 type caller struct {
 	auth *Authorizer
 	r    *network.Request
+	byID bool // the question is about a topic that it has named by its id
 }
 
 // caller returns the client of a request.
-func (d *door[H]) caller(r *network.Request) caller { return caller{d.auth, r} }
+func (d *door[H]) caller(r *network.Request) caller { return caller{auth: d.auth, r: r} }
 
 // may reports whether the client may do something for which it gets an error otherwise.
 func (c caller) may(op acl.Operation, res acl.Resource) bool { return c.ask(Required, op, res) }
@@ -150,7 +157,7 @@ func (c caller) mayWriteAny() bool {
 
 func (c caller) check(why Purpose, op acl.Operation, res acl.Resource) Check {
 	return Check{
-		Request: c.r, Identity: c.r.Identity, Operation: op, Resource: res, Purpose: why,
+		Request: c.r, Identity: c.r.Identity, Operation: op, Resource: res, Purpose: why, ByID: c.byID,
 		Binding: why == Shortcut || grantsAccess(c.r.Header.Key),
 	}
 }

@@ -21,7 +21,7 @@ const (
 //
 // Version notes: v1 has the endpoint type, which must match the listener; v2 can include
 // fenced brokers.
-func (b *Broker) describeCluster(_ context.Context, r *network.Request, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+func (b *Broker) describeCluster(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = noOperations
 	if err := checkEndpointType(r.Header.Version, req.EndpointType, endpointBrokers); err != nil {
@@ -46,6 +46,7 @@ func (b *Broker) describeCluster(_ context.Context, r *network.Request, req *kms
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = b.door.caller(r).clusterOperations()
 	}
+	b.tellDenials(ctx, r, req, resp)
 	return resp
 }
 

@@ -179,6 +179,7 @@ func (c *Controller) describeCluster(_ context.Context, r *network.Request, req 
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = c.door.caller(r).clusterOperations()
 	}
+	c.tellDenials(r, req, resp)
 	return resp
 }
 

@@ -193,7 +193,7 @@ func (c caller) resolveTopic(op acl.Operation, im *image.Image, byID bool, name 
 	} else {
 		return nil, kerrors.UnknownTopicID
 	}
-	switch {
+	switch c.byID = byID; {
 	case !c.may(op, acl.Topic.Named(name)):
 		return nil, kerrors.TopicAuthorizationFailed
 	case !ok:

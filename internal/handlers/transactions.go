@@ -158,7 +158,8 @@ func (b *Broker) endTxn(ctx context.Context, r *network.Request, req *kmsg.EndTx
 // writeTxnMarkers answers WriteTxnMarkers (27), versions 1 and 2. Version 2 names the transaction
 // version (KIP-1228). Our own tagged fields count only if they come from a broker.
 func (b *Broker) writeTxnMarkers(_ context.Context, r *network.Request, req *kmsg.WriteTxnMarkersRequest) {
-	if b.door.auth.Enforces() && !b.fromNode(r, Listing) {
+	byOperator := b.door.auth.Enforces() && !b.fromNode(r, Listing)
+	if byOperator {
 		for i := range req.Markers {
 			m := &req.Markers[i]
 			m.UnknownTags = kmsg.Tags{}
@@ -167,7 +168,12 @@ func (b *Broker) writeTxnMarkers(_ context.Context, r *network.Request, req *kms
 			}
 		}
 	}
-	b.d.Transactions.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { b.door.respond(r, resp) })
+	b.d.Transactions.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) {
+		if byOperator {
+			b.door.auth.changed(r, req, resp)
+		}
+		b.door.respond(r, resp)
+	})
 }
 
 func partitionsToMark(req *kmsg.WriteTxnMarkersRequest) (named int) {

@@ -1,0 +1,284 @@
+package handlers
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/audit"
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// This file puts changes into words for the audit log. It copies fields one by one, so that a secret does
+// not get there by default, and no error message, since one may quote a value.
+
+// Changed implements Watcher.
+func (w *Watch) Changed(c Change) {
+	if !w.log.Wants(audit.Change) {
+		return
+	}
+	asked, answer := reflect.ValueOf(c.Asked).Elem(), reflect.ValueOf(c.Answer).Elem()
+	if dry := asked.FieldByName("ValidateOnly"); dry.IsValid() && dry.Bool() {
+		return
+	}
+	var whole int16
+	if f := answer.FieldByName("ErrorCode"); f.IsValid() {
+		whole = int16(f.Int())
+	}
+	e, told := eventOf(audit.Change, c.Request.Identity, c.Request), false
+	tell := func(res acl.Resource, errorCode int16, format string, args ...any) {
+		e.ResourceType, e.Resource, e.Result, e.Detail = res.Type.String(), res.Name, audit.OK, fmt.Sprintf(format, args...)
+		if failure := kerrors.Code(cmp.Or(errorCode, whole)); failure != kerrors.None {
+			e.Result = failure.Name()
+		}
+		w.log.Record(e)
+		told = true
+	}
+	for _, describe := range []func(Change, teller){topicChanges, partitionChanges, groupChanges, settingChanges, accessChanges, tokenChanges, clusterChanges} {
+		describe(c, tell)
+	}
+	if !told {
+		tell(acl.TheCluster, 0, "")
+	}
+}
+
+// teller takes one part of a change, with its error code and its details.
+type teller func(res acl.Resource, errorCode int16, format string, args ...any)
+
+// codesBy returns the error codes of the entries of a response by their names.
+func codesBy[T any, K comparable](entries []T, of func(*T) (K, int16)) map[K]int16 {
+	codes := make(map[K]int16, len(entries))
+	for i := range entries {
+		name, c := of(&entries[i])
+		codes[name] = cmp.Or(codes[name], c)
+	}
+	return codes
+}
+
+func topicChanges(c Change, tell teller) {
+	switch resp := c.Answer.(type) {
+	case *kmsg.CreateTopicsResponse:
+		codes := codesBy(resp.Topics, func(t *kmsg.CreateTopicsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
+		for _, t := range c.Asked.(*kmsg.CreateTopicsRequest).Topics {
+			var settings strings.Builder
+			for _, s := range t.Configs {
+				settings.WriteString(", " + shownSetting(kmsg.ConfigResourceTypeTopic, s.Name, s.Value))
+			}
+			tell(acl.Topic.Named(t.Topic), codes[t.Topic], "partitions %d, replicas %d%s", t.NumPartitions, t.ReplicationFactor, &settings)
+		}
+	case *kmsg.CreatePartitionsResponse:
+		codes := codesBy(resp.Topics, func(t *kmsg.CreatePartitionsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
+		for _, t := range c.Asked.(*kmsg.CreatePartitionsRequest).Topics {
+			tell(acl.Topic.Named(t.Topic), codes[t.Topic], "partitions %d", t.Count)
+		}
+	case *kmsg.DeleteTopicsResponse:
+		for _, t := range resp.Topics {
+			tell(acl.Topic.Named(deref(t.Topic)), t.ErrorCode, "id %s", types.UUID(t.TopicID))
+		}
+	}
+}
+
+func partitionChanges(c Change, tell teller) {
+	switch resp := c.Answer.(type) {
+	case *kmsg.DeleteRecordsResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				tell(acl.Topic.Named(t.Topic), p.ErrorCode, "partition %d starts at %d", p.Partition, p.LowWatermark)
+			}
+		}
+	case *kmsg.ElectLeadersResponse:
+		kind := map[int8]string{0: "preferred", 1: "unclean"}[c.Asked.(*kmsg.ElectLeadersRequest).ElectionType]
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				tell(acl.Topic.Named(t.Topic), p.ErrorCode, "%s election in partition %d", kind, p.Partition)
+			}
+		}
+	case *kmsg.AlterPartitionAssignmentsResponse:
+		codes := map[types.TopicPartition]int16{}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				codes[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode
+			}
+		}
+		for _, t := range c.Asked.(*kmsg.AlterPartitionAssignmentsRequest).Topics {
+			for _, p := range t.Partitions {
+				tell(acl.Topic.Named(t.Topic), codes[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}], "partition %d to %v", p.Partition, p.Replicas)
+			}
+		}
+	case *kmsg.AlterReplicaLogDirsResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				tell(acl.Topic.Named(t.Topic), p.ErrorCode, "partition %d", p.Partition)
+			}
+		}
+	case *kmsg.WriteTxnMarkersResponse:
+		for _, m := range resp.Markers {
+			for _, t := range m.Topics {
+				for _, p := range t.Partitions {
+					tell(acl.Topic.Named(t.Topic), p.ErrorCode, "end the transaction of producer %d in partition %d", m.ProducerID, p.Partition)
+				}
+			}
+		}
+	}
+}
+
+func groupChanges(c Change, tell teller) {
+	switch resp := c.Answer.(type) {
+	case *kmsg.DeleteGroupsResponse:
+		for _, g := range resp.Groups {
+			tell(acl.Group.Named(g.Group), g.ErrorCode, "")
+		}
+	case *kmsg.OffsetDeleteResponse:
+		group := acl.Group.Named(c.Asked.(*kmsg.OffsetDeleteRequest).Group)
+		if len(resp.Topics) == 0 {
+			tell(group, 0, "")
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				tell(group, p.ErrorCode, "topic %s, partition %d", t.Topic, p.Partition)
+			}
+		}
+	}
+}
+
+// shownSetting writes a setting with its value, unless that is secret or may be, as of a setting that we do not know.
+func shownSetting(kind kmsg.ConfigResourceType, name string, value *string) string {
+	// Both types have the numbers of Kafka's ConfigResource.Type. A URL may have a password or a key in it.
+	if k, known := config.Lookup(config.Scope(kind), name); !known || k.Sensitive || strings.Contains(name, ".url") {
+		return name + "=(hidden)"
+	}
+	return name + "=" + deref(value)
+}
+
+func settingChanges(c Change, tell teller) {
+	one := func(key resourceKey, codes map[resourceKey]int16, words []string) {
+		owner := ""
+		if key.kind == kmsg.ConfigResourceTypeBroker {
+			owner = "broker " + cmp.Or(key.name, "defaults") + ": "
+		}
+		tell(configOwner(key.kind, key.name), codes[key], "%s%s", owner, strings.Join(words, ", "))
+	}
+	switch resp := c.Answer.(type) {
+	case *kmsg.AlterConfigsResponse:
+		codes := codesBy(resp.Resources, func(r *kmsg.AlterConfigsResponseResource) (resourceKey, int16) {
+			return resourceKey{r.ResourceType, r.ResourceName}, r.ErrorCode
+		})
+		for _, r := range c.Asked.(*kmsg.AlterConfigsRequest).Resources {
+			words := []string{"remove all"}
+			for _, s := range r.Configs {
+				words = append(words, "set "+shownSetting(r.ResourceType, s.Name, s.Value))
+			}
+			one(resourceKey{r.ResourceType, r.ResourceName}, codes, words)
+		}
+	case *kmsg.IncrementalAlterConfigsResponse:
+		codes := codesBy(resp.Resources, func(r *kmsg.IncrementalAlterConfigsResponseResource) (resourceKey, int16) {
+			return resourceKey{r.ResourceType, r.ResourceName}, r.ErrorCode
+		})
+		for _, r := range c.Asked.(*kmsg.IncrementalAlterConfigsRequest).Resources {
+			// One line for each setting, so that a long value cannot push another out of the detail.
+			for _, s := range r.Configs {
+				word := strings.ToLower(s.Op.String()) + " " + shownSetting(r.ResourceType, s.Name, s.Value)
+				if s.Op == kmsg.IncrementalAlterConfigOpDelete {
+					word = "remove " + s.Name
+				}
+				one(resourceKey{r.ResourceType, r.ResourceName}, codes, []string{word})
+			}
+		}
+	}
+}
+
+func accessChanges(c Change, tell teller) {
+	switch resp := c.Answer.(type) {
+	case *kmsg.CreateACLsResponse:
+		for i, a := range c.Asked.(*kmsg.CreateACLsRequest).Creations[:len(resp.Results)] {
+			e := acl.Entry{
+				Type: acl.ResourceType(a.ResourceType), Name: a.ResourceName, Pattern: acl.Pattern(a.ResourcePatternType),
+				Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
+			}
+			tell(e.Type.Named(e.Name), resp.Results[i].ErrorCode, "%s", e)
+		}
+	case *kmsg.DeleteACLsResponse:
+		for _, result := range resp.Results {
+			if len(result.MatchingACLs) == 0 {
+				tell(acl.TheCluster, result.ErrorCode, "no ACL is removed")
+			}
+			for _, a := range result.MatchingACLs {
+				e := acl.Entry{
+					Type: acl.ResourceType(a.ResourceType), Name: a.ResourceName, Pattern: acl.Pattern(a.ResourcePatternType),
+					Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
+				}
+				tell(e.Type.Named(e.Name), cmp.Or(a.ErrorCode, result.ErrorCode), "%s", e)
+			}
+		}
+	case *kmsg.AlterUserSCRAMCredentialsResponse:
+		req, names := c.Asked.(*kmsg.AlterUserSCRAMCredentialsRequest), map[int8]string{1: principal.Scram256, 2: principal.Scram512}
+		codes := codesBy(resp.Results, func(r *kmsg.AlterUserSCRAMCredentialsResponseResult) (string, int16) { return r.User, r.ErrorCode })
+		for _, u := range req.Upsertions {
+			tell(acl.User.Named(u.Name), codes[u.Name], "set the password for %s", names[u.Mechanism])
+		}
+		for _, d := range req.Deletions {
+			tell(acl.User.Named(d.Name), codes[d.Name], "delete the password for %s", names[d.Mechanism])
+		}
+	}
+}
+
+// fingerprint stands for the secret by which requests name a token. It links them to the token's creation.
+func fingerprint(hmac []byte) string {
+	sum := sha256.Sum256(hmac)
+	return fmt.Sprintf("fingerprint %x", sum[:8])
+}
+
+func tokenChanges(c Change, tell teller) {
+	switch resp := c.Answer.(type) {
+	case *kmsg.CreateDelegationTokenResponse:
+		tell(acl.DelegationToken.Named(resp.TokenID), 0, "owner %s:%s, %s", resp.PrincipalType, resp.PrincipalName, fingerprint(resp.HMAC))
+	case *kmsg.RenewDelegationTokenResponse:
+		tell(acl.DelegationToken.Named(""), 0, "%s, expires at %d", fingerprint(c.Asked.(*kmsg.RenewDelegationTokenRequest).HMAC), resp.ExpiryTimestamp)
+	case *kmsg.ExpireDelegationTokenResponse:
+		tell(acl.DelegationToken.Named(""), 0, "%s, expires at %d", fingerprint(c.Asked.(*kmsg.ExpireDelegationTokenRequest).HMAC), resp.ExpiryTimestamp)
+	}
+}
+
+func clusterChanges(c Change, tell teller) {
+	switch resp := c.Answer.(type) {
+	case *kmsg.AlterClientQuotasResponse:
+		entity := func(kind string, name *string) string { return kind + "=" + cmp.Or(deref(name), "(default)") + " " }
+		codes := codesBy(resp.Entries, func(e *kmsg.AlterClientQuotasResponseEntry) (string, int16) {
+			var parts []string
+			for _, part := range e.Entity {
+				parts = append(parts, entity(part.Type, part.Name))
+			}
+			return strings.Join(slices.Sorted(slices.Values(parts)), ""), e.ErrorCode
+		})
+		for _, e := range c.Asked.(*kmsg.AlterClientQuotasRequest).Entries {
+			var parts []string
+			for _, part := range e.Entity {
+				parts = append(parts, entity(part.Type, part.Name))
+			}
+			who := strings.Join(slices.Sorted(slices.Values(parts)), "")
+			for _, op := range e.Ops {
+				if op.Remove {
+					tell(acl.TheCluster, codes[who], "%sremove %s", who, op.Key)
+				} else {
+					tell(acl.TheCluster, codes[who], "%sset %s=%g", who, op.Key, op.Value)
+				}
+			}
+		}
+	case *kmsg.UpdateFeaturesResponse:
+		codes := codesBy(resp.Results, func(r *kmsg.UpdateFeaturesResponseResult) (string, int16) { return r.Feature, r.ErrorCode })
+		for _, f := range c.Asked.(*kmsg.UpdateFeaturesRequest).FeatureUpdates {
+			tell(acl.TheCluster, codes[f.Feature], "%s to level %d", f.Feature, f.MaxVersionLevel)
+		}
+	case *kmsg.UnregisterBrokerResponse:
+		tell(acl.TheCluster, 0, "broker %d", c.Asked.(*kmsg.UnregisterBrokerRequest).BrokerID)
+	}
+}
