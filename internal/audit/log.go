@@ -67,7 +67,7 @@ type Log struct {
 func Open(o Options) (*Log, error) {
 	f, err := openFile(o)
 	if err != nil {
-		return nil, fmt.Errorf("open the audit log: %w", err)
+		return nil, err
 	}
 	return start(o, f), nil
 }
