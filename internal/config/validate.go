@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/similar"
 	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
@@ -177,8 +178,7 @@ func SplitList(v string) []string {
 // Nearest returns the key that looks most like name, or "" if none is close enough. It
 // does not suggest internal keys.
 func Nearest(scope Scope, name string) string {
-	limit := max(2, len(name)/4)
-	best, bestDistance := "", limit+1
+	var names []string
 	for _, k := range tableOf(scope).keys {
 		if k.Internal {
 			continue
@@ -186,34 +186,9 @@ func Nearest(scope Scope, name string) string {
 		if slices.Contains(k.Synonyms, name) && k.Name != name {
 			return k.Name
 		}
-		if d := distance(name, k.Name, bestDistance); d < bestDistance {
-			best, bestDistance = k.Name, d
-		}
+		names = append(names, k.Name)
 	}
-	return best
-}
-
-// distance returns the Levenshtein distance of a and b, or bound if it is not less.
-func distance(a, b string, bound int) int {
-	if len(a)-len(b) >= bound || len(b)-len(a) >= bound {
-		return bound
-	}
-	prev, cur := make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range prev {
-		prev[j] = j
-	}
-	for i := range len(a) {
-		cur[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			cur[j+1] = min(prev[j]+cost, prev[j+1]+1, cur[j]+1)
-		}
-		prev, cur = cur, prev
-	}
-	return min(prev[len(b)], bound)
+	return similar.Nearest(name, names, max(2, len(name)/4))
 }
 
 // validateEach checks the values that differ from the stored ones. What another release or Apache Kafka
