@@ -9,15 +9,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// TestUserWhoSeesOnlyAPartDecidesNothing runs on Apache Kafka alone, because Tidemark has no ACLs.
-// The twin of each command is the same one by a user with all rights.
+// TestUserWhoSeesOnlyAPartDecidesNothing has as the twin of each command the same one by a user with
+// all rights.
 func TestUserWhoSeesOnlyAPartDecidesNothing(t *testing.T) {
-	k := testkit.SoakSecuredKafka(t)
-	s := newSite(t, k.Bootstrap())
-	s.bootstrap = k.SASL
-	partial, all := "--command-config "+k.AddUser("oncall")+" ", "--command-config "+k.AddUser(testkit.Superuser)+" "
+	t.Parallel()
+	testkit.OnEach(t, seesOnlyAPart)
+}
+
+func seesOnlyAPart(t *testing.T, system rig.System) {
+	k := testkit.Start(t, rig.Spec{
+		System: system, Settings: settingsOf(1), Security: &rig.Security{Nodes: rig.Plaintext},
+		Listeners: []rig.Listener{{Protocol: rig.SASLPlaintext}},
+	})
+	s := newSite(t, k.Bootstrap(), k.Login(testkit.Superuser).Options()...)
+	s.awaitCluster(1)
+	partial, all := "--command-config "+k.AddUser("oncall")+" ", "--command-config "+k.ConfigOf(testkit.Superuser)+" "
 
 	billing, shipping := s.name("billing"), s.name("shipping")
 	orders, secret, debits, credits := s.topic("orders", 1), s.topic("secret", 1), s.topic("debits", 1), s.topic("credits", 1)
