@@ -105,9 +105,9 @@ func awaitACLs(ctx context.Context, await func(context.Context, func(*image.Imag
 
 func aclMessage(c kerrors.Code) *string {
 	if c == kerrors.SecurityDisabled {
-		return ptr("No Authorizer is configured on the broker")
+		return new("No Authorizer is configured on the broker")
 	}
-	return ptr(c.Description())
+	return new(c.Description())
 }
 
 func createACLsError(req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse, c kerrors.Code) {

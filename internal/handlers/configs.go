@@ -121,7 +121,7 @@ func configRow(row config.Described, synonyms, docs bool) kmsg.DescribeConfigsRe
 	c.Source, c.IsDefault = kmsg.ConfigSource(row.Source), row.Source == config.SourceDefault
 	c.ConfigType = kmsg.ConfigType(row.Type)
 	if docs {
-		c.Documentation = ptr(row.Doc)
+		c.Documentation = new(row.Doc)
 	}
 	if synonyms {
 		for _, s := range row.Synonyms {

@@ -50,7 +50,7 @@ func TestOnlyValidConfigChangesAreForwarded(t *testing.T) {
 		{ResourceType: topic, ResourceName: "twice"},
 		{ResourceType: topic, ResourceName: "delete", Configs: changes{{Name: "k", Op: kmsg.IncrementalAlterConfigOpDelete}}},
 		{ResourceType: topic, ResourceName: "set-null", Configs: changes{{Name: "k"}}},
-		{ResourceType: topic, ResourceName: "key-twice", Configs: changes{{Name: "k", Value: ptr("1")}, {Name: "k", Value: ptr("2")}}},
+		{ResourceType: topic, ResourceName: "key-twice", Configs: changes{{Name: "k", Value: new("1")}, {Name: "k", Value: new("2")}}},
 		{ResourceType: broker, ResourceName: "1"},
 		{ResourceType: broker, ResourceName: "2"},
 	}}

@@ -8,15 +8,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 )
 
-// ptr returns a pointer to v, for the protocol's nullable fields.
-func ptr[T any](v T) *T { return &v }
-
 // message returns the error message field for err, or nil if err is nil.
 func message(err error) *string {
 	if err == nil {
 		return nil
 	}
-	return ptr(kerrors.MessageOf(err))
+	return new(kerrors.MessageOf(err))
 }
 
 // code returns the protocol code of err.
@@ -36,14 +33,14 @@ func topError(resp kmsg.Response, c kerrors.Code) {
 	fields := reflect.ValueOf(resp).Elem()
 	fields.FieldByName("ErrorCode").SetInt(int64(c))
 	if m := fields.FieldByName("ErrorMessage"); m.IsValid() {
-		m.Set(reflect.ValueOf(ptr(c.Description())))
+		m.Set(reflect.ValueOf(new(c.Description())))
 	}
 }
 
 func createTopicsError(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse, c kerrors.Code) {
 	for _, t := range req.Topics {
 		out := kmsg.NewCreateTopicsResponseTopic()
-		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, int16(c), ptr(c.Description())
+		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, int16(c), new(c.Description())
 		resp.Topics = append(resp.Topics, out)
 	}
 }
@@ -53,7 +50,7 @@ func createTopicsError(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsRes
 func deleteTopicsError(req *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse, c kerrors.Code) {
 	for _, name := range req.TopicNames {
 		out := kmsg.NewDeleteTopicsResponseTopic()
-		out.Topic, out.ErrorCode = ptr(name), int16(c)
+		out.Topic, out.ErrorCode = new(name), int16(c)
 		resp.Topics = append(resp.Topics, out)
 	}
 	for _, t := range req.Topics {
@@ -66,7 +63,7 @@ func deleteTopicsError(req *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsRes
 func createPartitionsError(req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse, c kerrors.Code) {
 	for _, t := range req.Topics {
 		out := kmsg.NewCreatePartitionsResponseTopic()
-		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, int16(c), ptr(c.Description())
+		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, int16(c), new(c.Description())
 		resp.Topics = append(resp.Topics, out)
 	}
 }
@@ -75,7 +72,7 @@ func describeConfigsError(req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeC
 	for _, r := range req.Resources {
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
-		out.ErrorCode, out.ErrorMessage = int16(c), ptr(c.Description())
+		out.ErrorCode, out.ErrorMessage = int16(c), new(c.Description())
 		resp.Resources = append(resp.Resources, out)
 	}
 }
@@ -84,7 +81,7 @@ func alterConfigsError(req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsRes
 	for _, r := range req.Resources {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
-		out.ErrorCode, out.ErrorMessage = int16(c), ptr(c.Description())
+		out.ErrorCode, out.ErrorMessage = int16(c), new(c.Description())
 		resp.Resources = append(resp.Resources, out)
 	}
 }
@@ -93,7 +90,7 @@ func incrementalAlterConfigsError(req *kmsg.IncrementalAlterConfigsRequest, resp
 	for _, r := range req.Resources {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
-		out.ErrorCode, out.ErrorMessage = int16(c), ptr(c.Description())
+		out.ErrorCode, out.ErrorMessage = int16(c), new(c.Description())
 		resp.Resources = append(resp.Resources, out)
 	}
 }
@@ -101,7 +98,7 @@ func incrementalAlterConfigsError(req *kmsg.IncrementalAlterConfigsRequest, resp
 func alterClientQuotasError(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse, c kerrors.Code) {
 	for _, entry := range req.Entries {
 		out := kmsg.NewAlterClientQuotasResponseEntry()
-		out.ErrorCode, out.ErrorMessage = int16(c), ptr(c.Description())
+		out.ErrorCode, out.ErrorMessage = int16(c), new(c.Description())
 		for _, p := range entry.Entity {
 			e := kmsg.NewAlterClientQuotasResponseEntryEntity()
 			e.Type, e.Name = p.Type, p.Name
@@ -120,7 +117,7 @@ func electLeadersError(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersRes
 		out.Topic = t.Topic
 		for _, p := range t.Partitions {
 			result := kmsg.NewElectLeadersResponseTopicPartition()
-			result.Partition, result.ErrorCode, result.ErrorMessage = p, int16(c), ptr(c.Description())
+			result.Partition, result.ErrorCode, result.ErrorMessage = p, int16(c), new(c.Description())
 			out.Partitions = append(out.Partitions, result)
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -136,7 +136,7 @@ func refusedOffsets(t *kmsg.OffsetFetchRequestGroupTopic, errorCode int16) kmsg.
 	out := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
 	for _, p := range t.Partitions {
 		out.Partitions = append(out.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
-			Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: ptr(""), ErrorCode: errorCode,
+			Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: errorCode,
 		})
 	}
 	return out
@@ -180,7 +180,7 @@ func fillOldFetch(resp *kmsg.OffsetFetchResponse, version int16, req *kmsg.Offse
 			out.Topic = t.Topic
 			for _, p := range t.Partitions {
 				op := kmsg.NewOffsetFetchResponseTopicPartition()
-				op.Partition, op.Offset, op.Metadata, op.ErrorCode = p, -1, ptr(""), g.ErrorCode
+				op.Partition, op.Offset, op.Metadata, op.ErrorCode = p, -1, new(""), g.ErrorCode
 				out.Partitions = append(out.Partitions, op)
 			}
 			resp.Topics = append(resp.Topics, out)

@@ -63,7 +63,7 @@ func (b *Broker) findCoordinator(ctx context.Context, r *network.Request, req *k
 	co := b.coordinator(ctx, r, req.CoordinatorType, req.CoordinatorKey)
 	resp.ErrorCode, resp.ErrorMessage = co.ErrorCode, co.ErrorMessage
 	if co.ErrorCode == 0 { // before version 4 the message is "NONE", and old clients check it
-		resp.ErrorMessage = ptr(kerrors.Code(0).Name())
+		resp.ErrorMessage = new(kerrors.Code(0).Name())
 	}
 	resp.NodeID, resp.Host, resp.Port = co.NodeID, co.Host, co.Port
 	return resp
@@ -77,7 +77,7 @@ func (b *Broker) coordinator(ctx context.Context, r *network.Request, keyType in
 		co.ErrorCode, co.ErrorMessage = code(err), message(err)
 		return co
 	}
-	co.NodeID, co.Host, co.Port, co.ErrorMessage = n.ID, n.Host, n.Port, ptr("")
+	co.NodeID, co.Host, co.Port, co.ErrorMessage = n.ID, n.Host, n.Port, new("")
 	return co
 }
 

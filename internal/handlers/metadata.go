@@ -105,7 +105,7 @@ func refuseMetadataIDs(version int16, req *kmsg.MetadataRequest) []kmsg.Metadata
 	for _, t := range req.Topics {
 		rt := missingMetadataTopic(t, kerrors.InvalidRequest)
 		if rt.Topic == nil && version < 12 {
-			rt.Topic = ptr("")
+			rt.Topic = new("")
 		}
 		rt.AuthorizedOperations = noOperations
 		out = append(out, rt)
@@ -149,7 +149,7 @@ func missingMetadataTopic(want kmsg.MetadataRequestTopic, err error) kmsg.Metada
 
 func metadataTopic(im *image.Image, topic *image.Topic, listener string, version int16) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
-	t.Topic, t.TopicID, t.IsInternal = ptr(topic.Name), topic.ID, types.IsInternalTopic(topic.Name)
+	t.Topic, t.TopicID, t.IsInternal = new(topic.Name), topic.ID, types.IsInternalTopic(topic.Name)
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(topic.Partitions))
 	for i, p := range topic.Partitions {
 		out := &t.Partitions[i]
@@ -267,7 +267,7 @@ func refuseCursor(req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicP
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	for _, t := range req.Topics {
 		out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-		out.Topic, out.ErrorCode, out.AuthorizedOperations = ptr(t.Topic), int16(kerrors.InvalidRequest), noOperations
+		out.Topic, out.ErrorCode, out.AuthorizedOperations = new(t.Topic), int16(kerrors.InvalidRequest), noOperations
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
@@ -313,7 +313,7 @@ func missingDescribedTopic(name string) kmsg.DescribeTopicPartitionsResponseTopi
 
 func describedTopic(im *image.Image, topic *image.Topic, listener string, first, last int) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.TopicID, t.IsInternal = ptr(topic.Name), topic.ID, types.IsInternalTopic(topic.Name)
+	t.Topic, t.TopicID, t.IsInternal = new(topic.Name), topic.ID, types.IsInternalTopic(topic.Name)
 	for i := first; i < last; i++ {
 		p := topic.Partitions[i]
 		out := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()

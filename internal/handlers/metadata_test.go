@@ -17,11 +17,11 @@ func TestMetadataSelectsTopics(t *testing.T) {
 	wantCodes(t, ask(0, topics{}), kerrors.None) // only in v0 does an empty list mean all
 	wantCodes(t, ask(1, topics{}))
 	wantCodes(t, ask(1, nil), kerrors.None)
-	wantCodes(t, ask(11, topics{{Topic: ptr("t")}, {TopicID: knownID}}), kerrors.InvalidRequest, kerrors.InvalidRequest)
-	wantCodes(t, ask(12, topics{{Topic: ptr("t")}, {TopicID: knownID}}), kerrors.None)
-	wantCodes(t, ask(12, topics{{Topic: ptr("t"), TopicID: unknownID}, {TopicID: unknownID}}), kerrors.UnknownTopicID)
-	wantCodes(t, ask(12, topics{{Topic: ptr("gone")}, {Topic: ptr("gone")}}), kerrors.UnknownTopicOrPartition)
-	wantCodes(t, ask(12, topics{{Topic: ptr("a b")}}), kerrors.InvalidTopicException)
+	wantCodes(t, ask(11, topics{{Topic: new("t")}, {TopicID: knownID}}), kerrors.InvalidRequest, kerrors.InvalidRequest)
+	wantCodes(t, ask(12, topics{{Topic: new("t")}, {TopicID: knownID}}), kerrors.None)
+	wantCodes(t, ask(12, topics{{Topic: new("t"), TopicID: unknownID}, {TopicID: unknownID}}), kerrors.UnknownTopicID)
+	wantCodes(t, ask(12, topics{{Topic: new("gone")}, {Topic: new("gone")}}), kerrors.UnknownTopicOrPartition)
+	wantCodes(t, ask(12, topics{{Topic: new("a b")}}), kerrors.InvalidTopicException)
 	wantCodes(t, ask(12, topics{{}}), kerrors.InvalidRequest)
 }
 

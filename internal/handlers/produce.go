@@ -265,7 +265,7 @@ func fillProduce(out *kmsg.ProduceResponseTopicPartition, res *replica.ProduceRe
 	for _, re := range res.RecordErrors {
 		rec := kmsg.NewProduceResponseTopicPartitionErrorRecord()
 		rec.RelativeOffset = re.BatchIndex
-		rec.ErrorMessage = ptr(re.Message)
+		rec.ErrorMessage = new(re.Message)
 		out.ErrorRecords = append(out.ErrorRecords, rec)
 	}
 	if res.CurrentLeader != nil {
@@ -315,7 +315,7 @@ func (b *Broker) describeProducers(_ context.Context, _ *network.Request, req *k
 			}
 			op.Partition, op.ErrorCode = res.TP.Partition, int16(res.Code)
 			if res.Message != "" {
-				op.ErrorMessage = ptr(res.Message)
+				op.ErrorMessage = new(res.Message)
 			}
 			for _, s := range res.Producers {
 				ap := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()

@@ -16,10 +16,10 @@ import (
 func TestDescribeClientQuotas(t *testing.T) {
 	d := image.NewDelta(image.Empty())
 	for i, e := range []image.QuotaEntity{
-		{{Type: "user", Name: ptr("alice")}},
+		{{Type: "user", Name: new("alice")}},
 		{{Type: "user"}},
-		{{Type: "client-id", Name: ptr("c")}, {Type: "user", Name: ptr("alice")}},
-		{{Type: "client-id", Name: ptr("c")}},
+		{{Type: "client-id", Name: new("c")}, {Type: "user", Name: new("alice")}},
+		{{Type: "client-id", Name: new("c")}},
 	} {
 		if err := d.Replay(&recordschema.ClientQuotaRecord{Entity: e.Record(), QuotaKey: image.QuotaFetch, Value: float64(i)}, 0); err != nil {
 			t.Fatal(err)
@@ -38,13 +38,13 @@ func TestDescribeClientQuotas(t *testing.T) {
 	}{
 		{nil, false, "0 1 2 3"},
 		{nil, true, ""},
-		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", exact, ptr("alice"))}, false, "0 2"},
-		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", exact, ptr("alice"))}, true, "0"},
+		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", exact, new("alice"))}, false, "0 2"},
+		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", exact, new("alice"))}, true, "0"},
 		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", byDefault, nil)}, false, "1"},
 		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", anyName, nil)}, true, "0 1"},
-		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", anyName, nil), part("client-id", exact, ptr("c"))}, true, "2"},
+		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", anyName, nil), part("client-id", exact, new("c"))}, true, "2"},
 		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", exact, nil)}, true, "INVALID_REQUEST"},
-		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", byDefault, ptr("x"))}, true, "INVALID_REQUEST"},
+		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", byDefault, new("x"))}, true, "INVALID_REQUEST"},
 		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", 7, nil)}, true, "INVALID_REQUEST"},
 		{[]kmsg.DescribeClientQuotasRequestComponent{part("", anyName, nil)}, true, "INVALID_REQUEST"},
 		{[]kmsg.DescribeClientQuotasRequestComponent{part("user", anyName, nil), part("user", anyName, nil)}, true, "INVALID_REQUEST"},
@@ -71,8 +71,8 @@ func TestDescribeClientQuotas(t *testing.T) {
 }
 
 func TestQuotasAreDescribedInKafkasOrder(t *testing.T) {
-	d, user := image.NewDelta(image.Empty()), image.QuotaPart{Type: "user", Name: ptr("alice")}
-	for _, e := range []image.QuotaEntity{{{Type: "client-id", Name: ptr("c")}, user}, {user}} {
+	d, user := image.NewDelta(image.Empty()), image.QuotaPart{Type: "user", Name: new("alice")}
+	for _, e := range []image.QuotaEntity{{{Type: "client-id", Name: new("c")}, user}, {user}} {
 		for _, key := range []string{"request_percentage", "producer_byte_rate", "consumer_byte_rate"} {
 			if err := d.Replay(&recordschema.ClientQuotaRecord{Entity: e.Record(), QuotaKey: key, Value: 1}, 0); err != nil {
 				t.Fatal(err)

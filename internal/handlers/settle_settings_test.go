@@ -18,7 +18,7 @@ func TestChangedSettingsAreAnsweredWhenTheyShow(t *testing.T) {
 	change := func(op kmsg.IncrementalAlterConfigOp, value *string) kmsg.Request {
 		return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 			{ResourceType: group, ResourceName: "g", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Op: op, Value: value}}},
-			{ResourceType: group, ResourceName: "refused", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: ptr("x")}}},
+			{ResourceType: group, ResourceName: "refused", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: new("x")}}},
 		}}
 	}
 	changed := &kmsg.IncrementalAlterConfigsResponse{Resources: []kmsg.IncrementalAlterConfigsResponseResource{
@@ -30,10 +30,10 @@ func TestChangedSettingsAreAnsweredWhenTheyShow(t *testing.T) {
 		resp   kmsg.Response
 		record recordschema.MetadataRecord
 	}{
-		"set":      {change(kmsg.IncrementalAlterConfigOpSet, ptr("c")), changed, config(ptr("c"))},
+		"set":      {change(kmsg.IncrementalAlterConfigOpSet, new("c")), changed, config(new("c"))},
 		"delete":   {change(kmsg.IncrementalAlterConfigOpDelete, nil), changed, config(nil)},
-		"append":   {change(kmsg.IncrementalAlterConfigOpAppend, ptr("b,c")), changed, config(ptr("a,b,c"))},
-		"subtract": {change(kmsg.IncrementalAlterConfigOpSubtract, ptr("a")), changed, config(ptr("b"))},
+		"append":   {change(kmsg.IncrementalAlterConfigOpAppend, new("b,c")), changed, config(new("a,b,c"))},
+		"subtract": {change(kmsg.IncrementalAlterConfigOpSubtract, new("a")), changed, config(new("b"))},
 		"replace": {
 			&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: group, ResourceName: "g"}}},
 			&kmsg.AlterConfigsResponse{Resources: []kmsg.AlterConfigsResponseResource{{ResourceType: group, ResourceName: "g"}}}, config(nil),
@@ -52,7 +52,7 @@ func TestChangedSettingsAreAnsweredWhenTheyShow(t *testing.T) {
 			}
 			return d.Apply(im.Offset+1, 1)
 		}
-		old, waits := after(image.Empty(), config(ptr("a,b"))), 0
+		old, waits := after(image.Empty(), config(new("a,b"))), 0
 		b := &Broker{d: BrokerDeps{AwaitImage: func(_ context.Context, ready func(*image.Image) bool) error {
 			if waits++; ready(old) || !ready(after(old, tc.record)) {
 				t.Errorf("%s: waits for something else than the change", name)
