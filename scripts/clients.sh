@@ -26,7 +26,7 @@ can_install() {
     browser) type npm ;;
   esac
 }
-can_install >/dev/null || exit 3
+can_install >/dev/null 2>&1 || exit 3
 
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/tidemark-clients/$kind-$(cat "${files[@]}" | sha256sum | cut -c1-12)
 mkdir -p "$dir"
