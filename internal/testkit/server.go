@@ -128,7 +128,7 @@ func (s *Server) Bootstrap() string {
 
 // StartTimeout is how long a server may take to start. It is generous for slow
 // machines, and tests do not measure with it.
-const StartTimeout = 2 * time.Minute
+const StartTimeout = Patience
 
 // Start starts the process and waits until it answers on the client port.
 func (s *Server) Start() {

@@ -8,11 +8,11 @@ import (
 	"os/exec"
 	"regexp"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -25,14 +25,18 @@ func TestClientsThroughRollingRestart(t *testing.T) {
 	onlySoak(t)
 	testkit.NeedJava(t)
 	l := newLoad(newCluster(t, layout{}))
-	brokers := strings.Join(l.bootstrap(), ",")
+	for _, name := range []string{"java", "rdkafka"} {
+		l.kit.Allow(loadUser, kmsg.ACLResourceTypeTopic, name, kadm.OpWrite, kadm.OpRead)
+		l.kit.Allow(loadUser, kmsg.ACLResourceTypeGroup, name, kadm.OpRead)
+	}
+	brokers, kcat := l.kit.Bootstrap(), testkit.WriteProperties(t, l.kit.Login(loadUser).Librdkafka()...)
 	java := func(tool string, args ...string) []string {
-		return append([]string{"bash", testkit.PeerScript(), "run", tool, "--bootstrap-server", brokers, "--topic", "java"}, args...)
+		return append([]string{"bash", testkit.PeerScript(), "run", tool, "--bootstrap-server", brokers, "--command-config", l.kit.ConfigOf(loadUser), "--topic", "java"}, args...)
 	}
 	pipes := []func(){
 		l.pipe("java", java("console-producer"), java("console-consumer", "--from-beginning", "--group", "java")),
-		l.pipe("rdkafka", []string{"kcat", "-E", "-P", "-b", brokers, "-t", "rdkafka", "-X", "enable.idempotence=true"},
-			[]string{"kcat", "-E", "-u", "-b", brokers, "-X", "auto.offset.reset=earliest", "-G", "rdkafka", "rdkafka"}),
+		l.pipe("rdkafka", []string{"kcat", "-E", "-P", "-F", kcat, "-t", "rdkafka", "-X", "enable.idempotence=true"},
+			[]string{"kcat", "-E", "-u", "-F", kcat, "-X", "auto.offset.reset=earliest", "-G", "rdkafka", "rdkafka"}),
 	}
 	l.suffer(1, fault{"rolling restart", func(l *load, n *node) {
 		rollingRestart(l, n)
@@ -74,7 +78,7 @@ func TestKafkaToolsThroughRollingRestart(t *testing.T) {
 // tool runs one of Kafka's tools, whose output must match the regular expression want.
 func (c *cluster) tool(want, name string, args ...string) {
 	c.t.Helper()
-	out, err := testkit.KafkaTool(c.t, name, append([]string{"--bootstrap-server", strings.Join(c.bootstrap(), ",")}, args...)...)
+	out, err := testkit.KafkaTool(c.t, name, append([]string{"--bootstrap-server", c.kit.Bootstrap(), "--command-config", c.kit.ConfigOf(testkit.Superuser)}, args...)...)
 	if err != nil || !regexp.MustCompile(want).MatchString(out) {
 		c.t.Fatalf("kafka-%s %v: %v, want %q in\n%s", name, args, err, want, out)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -65,8 +66,14 @@ type cluster struct {
 	admin   *kadm.Client
 }
 
-// outside is a listener for clients alone.
-const outside = "OUTSIDE"
+var open = flag.Bool("open", false, "run the clusters without TLS, logins and ACLs")
+
+const (
+	// outside is a listener for clients alone. It has no login, so in a secured cluster it gives no rights.
+	outside = "OUTSIDE"
+	// loadUser makes the load, and has only the ACLs that it needs. All else is done by the super user.
+	loadUser = "load"
+)
 
 func newCluster(t *testing.T, l layout) *cluster {
 	t.Helper()
@@ -80,6 +87,9 @@ func newCluster(t *testing.T, l layout) *cluster {
 			"min.insync.replicas=2", "default.replication.factor=3", "offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3",
 			"initial.broker.registration.timeout.ms=180000",
 		}, strings.Fields(l.settings)...),
+	}
+	if !*open {
+		spec.Listeners[0].Protocol, spec.Security = rig.SASLSSL, &rig.Security{Users: []string{loadUser}}
 	}
 	c := &cluster{t: t, clients: hosts[0]}
 	for i, h := range hosts[1:] {
@@ -137,25 +147,19 @@ func (c *cluster) others(n *node) []*node {
 	return slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })
 }
 
-func (c *cluster) bootstrap() (addrs []string) {
-	for _, n := range c.nodes {
-		addrs = append(addrs, n.Bootstrap())
-	}
-	return addrs
+func (c *cluster) client(opts ...kgo.Opt) *kgo.Client { return c.clientOf(testkit.Superuser, opts...) }
+
+// clientOf returns a client that gives a silent node up soon.
+func (c *cluster) clientOf(user string, opts ...kgo.Opt) *kgo.Client {
+	c.t.Helper()
+	soon := []kgo.Opt{kgo.MetadataMaxAge(time.Second), kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second)}
+	return c.kit.Client(user, append(soon, opts...)...)
 }
 
-// client returns a client that tries again soon, so that tests wait for the cluster and not
-// for it.
-func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
+// dial returns a connection of the super user to one of a node's listeners.
+func (c *cluster) dial(n *node, listener string) *testkit.RawConn {
 	c.t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.bootstrap()...), kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(time.Second),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
-		kgo.DialTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second),
-	}, opts...)...)
-	c.must(err)
-	c.t.Cleanup(cl.Close)
-	return cl
+	return testkit.DialAs(c.t, n.Node.Addr(listener), c.kit.LoginAt(listener, testkit.Superuser))
 }
 
 func (c *cluster) await(what string, try func(context.Context) error) {

@@ -3,9 +3,13 @@
 // be lost, duplicated, reordered or have vanished, no committed offset may have gone back,
 // and all replicas must hold the same bytes.
 //
-// TestRandomOperator lets features meet. In a seeded order it moves partitions, changes topics and
-// replaces disks, with kills and power cuts right after, and compares every replica with a model
-// of what was acknowledged. A new feature adds a row to its steps. For an hour with a new seed:
+// The clusters are secured: SASL_SSL for clients, mutual TLS between nodes, and ACLs. The load runs
+// as a user with only the rights that it needs. With -open there is none of that.
+//
+// TestRandomOperator lets features meet. In a seeded order it moves partitions, changes topics, users
+// and ACLs and replaces disks, with kills and power cuts right after, and compares every node with a
+// model of what was acknowledged. A new feature adds a row to its steps.
+// For an hour with a new seed:
 //
 //	go test ./test/cluster -v -artifacts -timeout 90m -run TestRandomOperator -operator.for=1h
 //

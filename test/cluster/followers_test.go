@@ -57,10 +57,12 @@ func clientFetchesAsReplica(c *cluster, producer *kgo.Client) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID = 12, c.others(leader)[0].id
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: "closed", Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
-	for port, want := range map[int]error{leader.Port: kerr.NotLeaderForPartition, leader.Node.Port(outside): kerr.TopicAuthorizationFailed} {
-		resp := testkit.Do(testkit.Dial(c.t, fmt.Sprintf("%s:%d", leader.host.ip, port)), req, &kmsg.FetchResponse{Version: 12})
+	wants := map[string]error{outside: kerr.TopicAuthorizationFailed, leader.Node.FirstListener().Name: kerr.TopicAuthorizationFailed}
+	wants[c.kit.Rig.BetweenBrokers()] = kerr.NotLeaderForPartition
+	for listener, want := range wants {
+		resp := testkit.Do(c.dial(leader, listener), req, &kmsg.FetchResponse{Version: 12})
 		if got := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); !errors.Is(got, want) {
-			c.t.Errorf("port %d answers %v, want %v", port, got, want)
+			c.t.Errorf("%s answers %v, want %v", listener, got, want)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
@@ -45,10 +46,12 @@ type history [loadPartitions][]int32
 
 func newLoad(c *cluster, settings ...string) *load {
 	c.createTopic(loadTopic, loadPartitions, append(settings, "segment.bytes=1048576")...)
+	c.kit.Allow(loadUser, kmsg.ACLResourceTypeTopic, loadTopic, kadm.OpWrite, kadm.OpRead)
+	c.kit.Allow(loadUser, kmsg.ACLResourceTypeGroup, "group-*", kadm.OpRead)
 	l := &load{cluster: c, commits: map[string]int64{}}
-	l.producer = c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected(), kgo.UnknownTopicRetries(-1),
+	l.producer = c.clientOf(loadUser, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected(), kgo.UnknownTopicRetries(-1),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(2*time.Second))
-	consumer, committer := l.consumer(), kadm.NewClient(c.client())
+	consumer, committer := l.consumer(), kadm.NewClient(c.clientOf(loadUser))
 	c.await("the first commit", func(ctx context.Context) error { return l.commit(ctx, committer) })
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var clients sync.WaitGroup
@@ -96,7 +99,7 @@ func (l *load) produce() {
 }
 
 func (l *load) consumer() *kgo.Client {
-	return l.client(kgo.ConsumeTopics(loadTopic), kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()), kgo.FetchMaxWait(500*time.Millisecond))
+	return l.clientOf(loadUser, kgo.ConsumeTopics(loadTopic), kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()), kgo.FetchMaxWait(500*time.Millisecond))
 }
 
 func (l *load) consume(ctx context.Context, cl *kgo.Client, h *history) {

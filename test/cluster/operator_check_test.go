@@ -19,6 +19,7 @@ import (
 // check lets the load rest, and compares the cluster with the model.
 func (o *operator) check() {
 	o.t.Helper()
+	o.checkAccess() // first, so that a node which has just started has no time to catch up
 	o.awaitPlacement(o.nodes...)
 	o.quiet.Lock()
 	defer o.quiet.Unlock()

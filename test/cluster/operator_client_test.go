@@ -38,9 +38,9 @@ func transactionKey(name string) coordinatorKey { return coordinatorKey{name, 1}
 
 func (p *partitionModel) partitionID() partitionID { return partitionID{p.topic.id, p.index} }
 
-func (c *cluster) plainClient() *plainClient {
+func (c *cluster) plainClient(user string) *plainClient {
 	return &plainClient{
-		nodes:   c.client(kgo.RequestTimeoutOverhead(20*time.Second), kgo.ProduceRequestTimeout(2*time.Second)).SeedBrokers(),
+		nodes:   c.clientOf(user, kgo.RequestTimeoutOverhead(20*time.Second), kgo.ProduceRequestTimeout(2*time.Second)).SeedBrokers(),
 		leaders: map[partitionID]int32{}, coordinators: map[coordinatorKey]int32{},
 	}
 }

@@ -10,7 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // witnessTopic is never written. Each transaction commits its number as an offset of this topic,
@@ -30,7 +34,21 @@ type worker struct {
 }
 
 func (o *operator) newWorker() worker {
-	return worker{o, o.plainClient(), rand.New(rand.NewPCG(o.random.Uint64(), 0))}
+	return worker{o, o.plainClient(loadUser), rand.New(rand.NewPCG(o.random.Uint64(), 0))}
+}
+
+// allowLoad gives the workers what they need, and no more.
+func (o *operator) allowLoad() {
+	acls := slices.Concat(
+		testkit.ACLs(loadUser, kmsg.ACLResourceTypeTopic, witnessTopic, kadm.OpRead),
+		testkit.ACLs(loadUser, kmsg.ACLResourceTypeGroup, "group-*", kadm.OpRead),
+		testkit.ACLs(loadUser, kmsg.ACLResourceTypeGroup, "producer-*", kadm.OpRead),
+		testkit.ACLs(loadUser, kmsg.ACLResourceTypeTransactionalId, "producer-*", kadm.OpWrite),
+	)
+	for _, kind := range topicKinds { // a commit needs Read
+		acls = append(acls, testkit.ACLs(loadUser, kmsg.ACLResourceTypeTopic, kind.name, kadm.OpWrite, kadm.OpRead)...)
+	}
+	o.kit.Grant(acls...)
 }
 
 // startLoad runs an idempotent producer, a transactional one, and a client that commits offsets.

@@ -41,6 +41,7 @@ type operator struct {
 	*cluster
 	random    *rand.Rand
 	model     model
+	access    access
 	placement map[string][][]int32 // the replicas that were asked for, by topic and partition
 	copies    map[*node]string     // where old copies of their disks are
 	story     []string
@@ -95,6 +96,7 @@ log.segment.delete.delay.ms=2000
 metadata.log.max.record.bytes.between.snapshots=100000
 metadata.log.segment.bytes=8388608
 metadata.max.retention.bytes=1000000
+delegation.token.secret.key=the-secret-of-all-tokens
 `
 
 var internalTopics = []string{"__consumer_offsets", transactionLog}
@@ -112,7 +114,9 @@ func newOperator(t *testing.T, seed uint64) *operator {
 			o.report(seed)
 		}
 	})
-	o.reader, o.writer, o.transactor = o.plainClient(), &idempotentWriter{worker: o.newWorker()}, o.newTransactor()
+	o.allowLoad()
+	o.beginAccess()
+	o.reader, o.writer, o.transactor = o.plainClient(testkit.Superuser), &idempotentWriter{worker: o.newWorker()}, o.newTransactor()
 	o.await("a producer id", func(ctx context.Context) error { return o.reader.initProducer(ctx, &o.writer.identity) })
 	o.placement[witnessTopic] = [][]int32{{1, 2, 3}}
 	o.createPlaced(witnessTopic, o.placement[witnessTopic])
@@ -165,7 +169,11 @@ func (o *operator) awaitHoles() {
 func (o *operator) shuffledSteps() (deck []step) {
 	wanted, err := regexp.Compile(*operateSteps)
 	o.must(err)
-	for _, s := range steps {
+	all := steps
+	if !*open {
+		all = slices.Concat(steps, securitySteps)
+	}
+	for _, s := range all {
 		if wanted.MatchString(s.name) {
 			deck = append(deck, slices.Repeat([]step{s}, s.weight)...)
 		}

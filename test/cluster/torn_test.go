@@ -44,9 +44,10 @@ func (c *cluster) loseThePrepare(name string, versions *kversion.Versions) {
 	// The followers get no more records. The coordinator can still send them markers.
 	old := c.leader(transactionLog)
 	others, replicated := c.others(old), old.stored(transactionLog, 0)
-	heals := []func(){old.host.mutePort(old.Port, others[0].host), old.host.mutePort(old.Port, others[1].host)}
+	port := old.Node.Port(c.kit.Rig.BetweenBrokers())
+	heals := []func(){old.host.mutePort(port, others[0].host), old.host.mutePort(port, others[1].host)}
 	// The answer comes when the write times out. A coordinator that does not wait has sent markers by then.
-	answer := testkit.Do(testkit.Dial(c.t, old.Bootstrap()), commit, kmsg.NewPtrEndTxnResponse())
+	answer := testkit.Do(c.dial(old, old.Node.FirstListener().Name), commit, kmsg.NewPtrEndTxnResponse())
 	if written := len(old.stored(transactionLog, 0)) - len(replicated); answer.ErrorCode == 0 || written == 0 {
 		c.t.Fatalf("EndTxn wrote %d bytes and got code %d, want a Prepare record and an error", written, answer.ErrorCode)
 	}
