@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/sasl"
 	"github.com/tidemark-io/tidemark/internal/scram"
@@ -70,7 +71,8 @@ type Service struct {
 func New(o Options) (*Service, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{opts: o, listeners: map[string]*Listener{}, hashing: newHashing(), secret: []byte(rand.Text()), stop: stop}
-	s.store.Store(&store{saltKey: s.secret})
+	empty := image.Empty()
+	s.store.Store(&store{users: empty.Scram, tokens: empty.Tokens, saltKey: s.secret})
 	for _, name := range slices.Sorted(maps.Keys(o.Listeners)) {
 		if len(o.Listeners[name].Mechanisms) == 0 {
 			continue

@@ -20,7 +20,7 @@ import (
 //     that are connected.
 //   - A listener has room for a limited number, which is less than all its connections. To refuse new ones
 //     when it is full would lock out whoever comes next, the other nodes too. So those that dawdle must go,
-//     first from the address that has the most. If none dawdles, accepting pauses until one is done.
+//     from the addresses that have the most. If none dawdles, accepting pauses until one is done.
 const (
 	// dawdling is how long a stranger may let the server wait, in all, while others wait for room.
 	dawdling = 2 * time.Second
@@ -72,13 +72,15 @@ func (l *lobby) size() int {
 func (l *lobby) shed(now time.Duration) {
 	l.mu.Lock()
 	var slow []*Conn
-	perAddress := map[netip.Addr]int{}
+	perAddress, most := map[netip.Addr]int{}, 0
 	for c := range l.strangers {
 		perAddress[c.remote.Addr()]++
+		most = max(most, perAddress[c.remote.Addr()])
 		if int64(now-dawdling) >= c.login.clientSince.Load() {
 			slow = append(slow, c)
 		}
 	}
+	slow = slices.DeleteFunc(slow, func(c *Conn) bool { return 2*perAddress[c.remote.Addr()] < most })
 	slices.SortFunc(slow, func(a, b *Conn) int {
 		return cmp.Or(perAddress[b.remote.Addr()]-perAddress[a.remote.Addr()], cmp.Compare(a.id, b.id))
 	})

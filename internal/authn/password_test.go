@@ -1,0 +1,223 @@
+package authn
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	clientscram "github.com/twmb/franz-go/pkg/sasl/scram"
+	"go.uber.org/goleak"
+
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/jaas"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/sasl"
+	"github.com/tidemark-io/tidemark/internal/scram"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// node has the same JAAS entries on the listener CLIENTS and on NODES, where nodes log in.
+type node struct {
+	*Service
+	t       testing.TB
+	image   *image.Image
+	changes atomic.Int32
+}
+
+func newNode(t testing.TB) *node {
+	own := jaas.Module{Class: "org.apache.kafka.common.security.plain.PlainLoginModule", Options: map[string]string{"username": "node", "password": "own", "user_ann": "file"}}
+	clients := config.SASL{Mechanisms: []string{principal.Plain, principal.Scram256}, JAAS: map[string]jaas.Module{principal.Plain: own, principal.Scram256: own}}
+	nodes := clients
+	nodes.ForNodes = nodes.Mechanisms
+	n := &node{t: t, image: image.Empty()}
+	var err error
+	n.Service, err = New(Options{
+		Listeners: map[string]config.SASL{"CLIENTS": clients, "NODES": nodes}, TokenSecret: "secret",
+		OnChange: func() { n.changes.Add(1) }, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Close)
+	return n
+}
+
+func (n *node) apply(records ...recordschema.MetadataRecord) {
+	d := image.NewDelta(n.image)
+	for _, r := range records {
+		if err := d.Replay(r, n.image.Offset+1); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+	n.image = d.Apply(n.image.Offset+1, 1)
+	n.Follow("cluster", d, n.image)
+}
+
+func user(name, password, salt string, iterations int) *recordschema.UserScramCredentialRecord {
+	c, _ := scram.NewCredential(scram.SHA256, name, password, []byte(salt), iterations)
+	return &recordschema.UserScramCredentialRecord{Name: name, Mechanism: 1, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int32(iterations)}
+}
+
+func (n *node) scram(listener string, auth clientscram.Auth) (*sasl.Grant, error) {
+	e := n.Listener(listener).Begin(n.t.Context(), principal.Scram256, netip.Addr{})
+	client, message, _ := auth.AsSha256Mechanism().Authenticate(n.t.Context(), "")
+	for {
+		answer, grant, err := e.Next(message)
+		if err == nil {
+			_, message, err = client.Challenge(answer)
+		}
+		if grant != nil || err != nil {
+			return grant, err
+		}
+	}
+}
+
+// admits says whether PLAIN and SCRAM let a user in.
+func (n *node) admits(listener, name, password string) [2]bool {
+	_, grant, _ := n.Listener(listener).Begin(n.t.Context(), principal.Plain, netip.Addr{}).Next([]byte("\x00" + name + "\x00" + password))
+	_, err := n.scram(listener, clientscram.Auth{User: name, Pass: password})
+	return [2]bool{grant != nil, err == nil}
+}
+
+func (n *node) want(listener, name, password string, plain, scram bool) {
+	n.t.Helper()
+	if got := n.admits(listener, name, password); got != [2]bool{plain, scram} {
+		n.t.Errorf("%s with the password %s on %s: PLAIN and SCRAM say %v", name, password, listener, got)
+	}
+}
+
+func TestTheNodesOwnLoginNeedsNoMetadataAndCountsOnlyForNodes(t *testing.T) {
+	n := newNode(t)
+	n.want("NODES", "node", "own", true, true)
+	n.want("NODES", "node", "stored", false, false)
+	n.want("NODES", "other", "own", false, false)
+	n.want("CLIENTS", "node", "own", false, false)
+	n.apply(user("node", "stored", "pepper", 4096))
+	n.want("NODES", "node", "own", true, true)
+	n.want("NODES", "node", "stored", true, true)
+	n.want("CLIENTS", "node", "own", false, false)
+}
+
+func TestAChangedPasswordCountsAtOnce(t *testing.T) {
+	n := newNode(t)
+	n.apply(user("bob", "old", "salt", 4096), user("weak", "pw", "salt", 1))
+	n.want("CLIENTS", "ann", "file", true, false)
+	n.want("CLIENTS", "weak", "pw", false, false)
+	n.want("CLIENTS", "bob", "old", true, true)
+	n.want("CLIENTS", "ann", "old", false, false)
+	n.apply(user("bob", "new", "salt", 4096))
+	n.want("CLIENTS", "bob", "old", false, false)
+	for _, c := range [][3]string{{"ann", "file", "ann"}, {"bob", "new", "bob"}, {"bob", "old", ""}, {"bob", "", ""}, {"nobody", "new", ""}} {
+		if id, err := n.Password(t.Context(), c[0], c[1]); id.Principal.Name != c[2] || (err == nil) != (c[2] != "") {
+			t.Errorf("%q outside a connection: %+v, %v", c, id, err)
+		}
+	}
+}
+
+func TestAnUnknownUserHasASaltLikeTheOthersOnAllNodes(t *testing.T) {
+	shown := func(n *node, name string) (salt []byte, iterations string) {
+		answer, _, err := n.Listener("CLIENTS").Begin(t.Context(), principal.Scram256, netip.Addr{}).Next([]byte("n,,n=" + name + ",r=1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		parts := strings.Split(string(answer), ",")
+		salt, _ = base64.StdEncoding.DecodeString(parts[1][2:])
+		return salt, parts[2]
+	}
+	for stored, isText := range map[string]bool{"0123456789abcdefghijklmnop": true, strings.Repeat("\xff", 40): false} {
+		a, b, bob := newNode(t), newNode(t), user("bob", "pw", stored, 5000)
+		a.apply(bob)
+		b.apply(bob)
+		salt, iterations := shown(a, "nobody")
+		again, _ := shown(b, "nobody")
+		other, _ := shown(a, "somebody")
+		if string(salt) != string(again) || string(salt) == string(other) || len(salt) != len(stored) || iterations != "i=5000" ||
+			(strings.Trim(string(salt), base36) == "") != isText {
+			t.Errorf("beside %q: %q with %s, on another node %q, for another name %q", stored, salt, iterations, again, other)
+		}
+	}
+}
+
+func TestHashingWaitsItsTurnAndKnownClientsDoNot(t *testing.T) {
+	n := newNode(t)
+	n.apply(user("bob", "pw", "salt", 4096))
+	n.want("CLIENTS", "bob", "pw", true, true)
+	for range cap(n.hashing.turns) {
+		n.hashing.turns <- struct{}{}
+	}
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, name := range []string{"bob", "nobody"} {
+		if _, err := n.Password(gone, name, "guess"); !errors.Is(err, ErrUnavailable) {
+			t.Errorf("a guess for %s while all turns are taken: %v", name, err)
+		}
+	}
+	n.hashing.waiting.Store(maxWaitingToHash)
+	if _, err := n.Password(t.Context(), "bob", "guess"); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("a guess while the queue is full: %v", err)
+	}
+	n.want("CLIENTS", "bob", "pw", true, true)
+	n.want("NODES", "node", "own", true, true)
+}
+
+func TestASessionIsValidWhileItsUserExists(t *testing.T) {
+	n := newNode(t)
+	n.apply(user("bob", "pw", "salt", 4096), user("node", "pw", "salt", 4096), user("ann", "pw", "salt", 4096))
+	n.apply(&recordschema.RemoveUserScramCredentialRecord{Name: "node", Mechanism: 1}, &recordschema.RemoveUserScramCredentialRecord{Name: "ann", Mechanism: 1})
+	for c, want := range map[[3]string]bool{
+		{"CLIENTS", principal.Scram256, "bob"}: true, {"CLIENTS", principal.Plain, "bob"}: true,
+		{"CLIENTS", principal.Scram256, "ann"}: false, {"CLIENTS", principal.Plain, "ann"}: true,
+		{"CLIENTS", principal.Scram256, "node"}: false, {"CLIENTS", principal.Plain, "node"}: false,
+		{"NODES", principal.Scram256, "node"}: true, {"NODES", principal.Plain, "node"}: true,
+		{"CLIENTS", "", "ANONYMOUS"}: true, {"SSL", principal.Certificate, "CN=x"}: true,
+	} {
+		if err := n.StillValid(&principal.Identity{Listener: c[0], Mechanism: c[1], Principal: principal.User(c[2])}); (err == nil) != want {
+			t.Errorf("%q: %v", c, err)
+		}
+	}
+	if n.apply(); n.changes.Load() != 2 {
+		t.Errorf("the connections were checked %d times for two changes", n.changes.Load())
+	}
+}
+
+func TestADelegationTokenEndsOnTimeWithoutARecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, end := newNode(t), time.Now().Add(90*time.Minute)
+		n.apply(&recordschema.DelegationTokenRecord{TokenID: "id", Owner: "User:bob", MaxTimestamp: 1 << 60, ExpirationTimestamp: end.UnixMilli()})
+		auth := clientscram.Auth{User: "id", Pass: base64.StdEncoding.EncodeToString(scram.TokenHMAC("secret", "id")), IsToken: true}
+		grant, err := n.scram("CLIENTS", auth)
+		if want := (sasl.Grant{Principal: principal.User("bob"), TokenID: "id", ExpiresMs: end.UnixMilli()}); err != nil || *grant != want {
+			t.Fatalf("%+v, %v", grant, err)
+		}
+		id := &principal.Identity{Listener: "CLIENTS", Mechanism: principal.Scram256, ByToken: true, TokenID: "id"}
+		<-time.After(time.Until(end))
+		before, validBefore := n.changes.Load(), n.StillValid(id)
+		<-time.After(time.Second)
+		if _, err := n.scram("CLIENTS", auth); err == nil || validBefore != nil || n.StillValid(id) == nil || n.changes.Load() != before+1 {
+			t.Errorf("login: %v; valid before: %v; after: %v; checks: %d", err, validBefore, n.StillValid(id), n.changes.Load()-before)
+		}
+	})
+}
+
+// withinMemory fails the test if work allocates more than the size of its input explains.
+func withinMemory(t *testing.T, inputBytes int, work func()) {
+	t.Helper()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	work()
+	runtime.ReadMemStats(&after)
+	if used, most := after.TotalAlloc-before.TotalAlloc, uint64(1<<20+200*inputBytes); used > most {
+		t.Fatalf("%d bytes were allocated for %d, more than %d", used, inputBytes, most)
+	}
+}
