@@ -25,6 +25,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/logdump"
 	"github.com/tidemark-io/tidemark/internal/cli/offsets"
 	"github.com/tidemark-io/tidemark/internal/cli/produce"
+	"github.com/tidemark-io/tidemark/internal/cli/provision"
 	"github.com/tidemark-io/tidemark/internal/cli/quarantine"
 	"github.com/tidemark-io/tidemark/internal/cli/reconcile"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
@@ -98,9 +99,10 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	log.AddCommand(logdump.Command(a))
 	root.AddCommand(
 		serve.Command(a, node), topic.Command(a), produce.Command(a), consume.Command(a), offsets.Command(a),
-		configs.Command(a), log, cluster.Command(a, serve.FormatCommand(a, node)), group.Command(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
+		configs.Command(a), log, group.Command(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
+	root.AddCommand(cluster.Command(a, provision.InitCommand(a, node), provision.CertCommand(a, node), serve.FormatCommand(a, node)))
 	root.AddCommand(user.Command(a), acl.Command(a))
 	root.InitDefaultCompletionCmd()
 	root.SetFlagErrorFunc(explainFlag)

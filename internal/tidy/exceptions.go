@@ -18,6 +18,13 @@ var faceExceptions = map[string]map[string]string{
 		"internal/tlsconf": "checks the keys of a server",
 		"internal/scram":   "reads the first users of a cluster",
 	},
+	"internal/cli/provision": {
+		"internal/config": "writes the configuration of servers",
+		"internal/scram":  "makes the first user of a cluster",
+	},
+	"internal/cli/security": {
+		"internal/exposure": "shares a tagged field with the server",
+	},
 	"internal/cli/logdump": {
 		"internal/record":                "reads files of a data directory, not a cluster",
 		"internal/recordschema":          "reads files of a data directory, not a cluster",

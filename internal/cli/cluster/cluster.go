@@ -9,15 +9,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// Command returns the cluster command. format is its subcommand that works on a node's files.
-func Command(a *app.App, format *cobra.Command) *cobra.Command {
+// Command returns the cluster command. onFiles are its subcommands that work on the files of nodes.
+func Command(a *app.App, onFiles ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Form a cluster, and look at it as a whole"}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "describe",
 		Short: "Show nodes, metadata quorum, features, and partitions that lack replicas",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return describe(cmd.Context(), a) },
-	}, format, &cobra.Command{
+	}, &cobra.Command{
 		Use:   "new-id",
 		Short: "Print a random id for a cluster or a directory",
 		Args:  cobra.NoArgs,
@@ -33,5 +33,6 @@ func Command(a *app.App, format *cobra.Command) *cobra.Command {
 			return nil
 		},
 	})
+	cmd.AddCommand(onFiles...)
 	return cmd
 }

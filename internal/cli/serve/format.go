@@ -23,7 +23,8 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 		Long: "Prepare the data directories of a node for a cluster. Run it once on each node, with the settings of its server and\n" +
 			"the same --cluster-id. It deletes nothing, and leaves directories alone that are formatted already.\n\n" +
 			"If controller.quorum.voters names the voters, that is all. With controller.quorum.bootstrap.servers, controllers also\n" +
-			"need --initial-controllers or --standalone, as in kafka-storage.sh. A single node needs no format.",
+			"need --initial-controllers or --standalone, as in kafka-storage.sh. A single node needs no format.\n\n" +
+			"If \"tidemark cluster init\" has written the settings, the id and the first user come from " + FormatFile + " beside them.",
 		Example: `  tidemark cluster format --config node1.properties
   tidemark cluster format --config node2.properties --cluster-id MkU3OEVBNTcwNTJENDM2Qg`,
 		Args: cobra.NoArgs,
@@ -41,6 +42,9 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 					return app.Usage("--add-scram: %v", err).Fix("write it as 'SCRAM-SHA-512=[name=admin,password=SECRET]'")
 				}
 				format.Users = append(format.Users, user)
+			}
+			if format, err = withFormatFile(format, settingsFile(src)); err != nil {
+				return app.Failed("%w", err).Fix("restore that file; move it away if these settings are not from \"tidemark cluster init\"")
 			}
 			return runFormat(a, node, cfg, format)
 		},
@@ -98,6 +102,9 @@ func formatLine(src config.ServerSources, cfg *config.ServerConfig) string {
 	}
 	if src.Flags.NodeID != "" {
 		line += " --set node.id=" + src.Flags.NodeID
+	}
+	if formatFileOf(settingsFile(src)) != "" {
+		return line
 	}
 	line += " --cluster-id ID"
 	if cfg.IsController && len(cfg.Voters) == 0 {

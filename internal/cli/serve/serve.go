@@ -57,7 +57,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 			}
 			err = node.Run(cmd.Context(), cfg)
 			if errors.Is(err, config.ErrNeedsFormat) {
-				return app.Failed("%w", err).Fix("if this node or its disk is new, run \"%s\" with the same ID on every node; a controller that has lost its disk needs more, see docs/cluster.md", formatLine(src, &cfg))
+				return app.Failed("%w", err).Fix("if this node or its disk is new, run \"%s\" for the same cluster on every node; a controller that has lost its disk needs more, see docs/cluster.md", formatLine(src, &cfg))
 			}
 			if err != nil {
 				return explain(err)
@@ -148,6 +148,8 @@ func refusedBy(err error) error {
 	return app.Failed(text, err).Fix("change it, or look the setting up in docs/configuration.md")
 }
 
+func settingsFile(src config.ServerSources) string { return cmp.Or(src.FileName, os.Getenv(envConfig)) }
+
 // load reads the configuration file and the environment and validates everything.
 func load(cmd *cobra.Command, src config.ServerSources) (config.ServerConfig, error) {
 	if err := checkEmpty(cmd); err != nil {
@@ -159,7 +161,7 @@ func load(cmd *cobra.Command, src config.ServerSources) (config.ServerConfig, er
 		return canonicalName(cmd.Context(), net.DefaultResolver, cmp.Or(src.HostName, "localhost"))
 	}
 	src.ReadFile = readSmallFile
-	if file := cmp.Or(src.FileName, os.Getenv(envConfig)); file != "" {
+	if file := settingsFile(src); file != "" {
 		data, err := readSmallFile(file)
 		if err != nil {
 			return config.ServerConfig{}, app.Failed("the configuration cannot be read: %w", err).

@@ -1,0 +1,167 @@
+package provision
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/serve"
+)
+
+// CertCommand returns the cert command of "tidemark cluster".
+func CertCommand(a *app.App, server serve.Node) *cobra.Command {
+	var in shared
+	var names []string
+	add := &cobra.Command{
+		Use:   "add HOST[:PORT]",
+		Short: "Write the certificate and settings of one more broker",
+		Long: "Write the directory of one more broker for a cluster that \"tidemark cluster init\" has made. The running nodes\n" +
+			"trust it without a change.",
+		Example: "  tidemark cluster cert add d.example",
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(_ *cobra.Command, args []string) error { return runAdd(a, server, in, args[0]) },
+	}
+	renew := &cobra.Command{
+		Use:   "renew [NODE-ID...]",
+		Short: "Give nodes a new key and certificate",
+		Long: "Give some or all nodes a new key and certificate, in the node.pem of their directories. The old file stays under\n" +
+			"another name. A running node takes the new one within seconds after it has replaced the file on its machine.",
+		Example: `  tidemark cluster cert renew
+  tidemark cluster cert renew 2 --add-name kafka.example`,
+		RunE: func(_ *cobra.Command, args []string) error { return runRenew(a, in, args, names) },
+	}
+	in.bind(add)
+	in.bind(renew)
+	renew.Flags().StringSliceVar(&names, "add-name", nil, "another host `NAME` or address under which clients reach these nodes; later renewals keep it")
+	cmd := &cobra.Command{Use: "cert", Short: "Make and renew the certificates of nodes"}
+	cmd.AddCommand(add, renew)
+	return cmd
+}
+
+func runAdd(a *app.App, server serve.Node, in shared, address string) error {
+	h, err := open(in.dir)
+	if err != nil {
+		return err
+	}
+	n, err := h.add(address, false)
+	if err != nil {
+		return app.Usage("%v", err)
+	}
+	files, described, err := h.nodeFiles(n, in.life, "")
+	if err == nil {
+		err = create(files...)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return app.Refused("%s has files already, but %s does not name that node", described.Dir, planFile).Fix("move that directory away")
+	}
+	if err != nil {
+		return app.Failed("no file was written: %w", err)
+	}
+	if err := h.savePlan(); err != nil {
+		return err
+	}
+	if err := h.format(server, n); err != nil {
+		return err
+	}
+	if a.JSON() {
+		return a.Emit(map[string]any{"cluster_id": h.ClusterID, "formatted": h.inPlace(), "nodes": []written{described}})
+	}
+	h.printStart(a, []written{described})
+	return nil
+}
+
+func (h *home) savePlan() error {
+	f, err := h.planFile()
+	if err == nil {
+		err = replace(f)
+	}
+	if err != nil {
+		return app.Failed("%s was not updated: %w", f.path, err)
+	}
+	return nil
+}
+
+// choose returns the nodes with these ids, or all if there are none.
+func (p *plan) choose(ids []string) (chosen []*node, err error) {
+	for _, id := range ids {
+		if !slices.ContainsFunc(p.Nodes, func(n node) bool { return strconv.Itoa(n.ID) == id }) {
+			return nil, app.Usage("there is no node %q", id).Fix("give ids from %d to %d, or none for all nodes", p.Nodes[0].ID, p.Nodes[len(p.Nodes)-1].ID)
+		}
+	}
+	for i, n := range p.Nodes {
+		if len(ids) == 0 || slices.Contains(ids, strconv.Itoa(n.ID)) {
+			chosen = append(chosen, &p.Nodes[i])
+		}
+	}
+	return chosen, nil
+}
+
+func runRenew(a *app.App, in shared, ids, names []string) error {
+	h, err := open(in.dir)
+	if err != nil {
+		return err
+	}
+	chosen, err := h.choose(ids)
+	if err != nil {
+		return err
+	}
+	for _, text := range names {
+		name, err := parseHost(text)
+		if err != nil {
+			return app.Usage("--add-name: %v", err)
+		}
+		for _, n := range chosen {
+			if !slices.Contains(n.Names, name) {
+				n.Names = append(n.Names, name)
+			}
+		}
+	}
+	if len(names) > 0 { // first, because a node refuses a later certificate that lacks a name
+		if err := h.savePlan(); err != nil {
+			return err
+		}
+	}
+	var nodes []written
+	for _, n := range chosen {
+		described, err := h.renew(*n, in.life)
+		if err != nil {
+			return app.Failed("node %d and those after it keep their certificates: %w", n.ID, err)
+		}
+		nodes = append(nodes, described)
+	}
+	if a.JSON() {
+		return a.Emit(map[string]any{"cluster_id": h.ClusterID, "nodes": nodes})
+	}
+	for _, n := range nodes {
+		a.Printf("node %d: %s is valid until %s\n", n.ID, filepath.Join(n.Dir, keyFile), n.Expires.Format(time.DateOnly))
+	}
+	if !h.inPlace() {
+		a.Printf("Copy each to its machine under another name, and rename it to %s there. No restart is needed.\n", keyFile)
+	}
+	return nil
+}
+
+func (h *home) renew(n node, life time.Duration) (written, error) {
+	next, expires, err := h.keyFile(n, life)
+	if err != nil {
+		return written{}, err
+	}
+	old, err := os.ReadFile(next.path)
+	switch {
+	case err == nil:
+		err = create(file{next.path + ".before-" + time.Now().UTC().Format("20060102T150405.000"), secret, old})
+	case errors.Is(err, fs.ErrNotExist): // it was moved to its machine
+		err = nil
+	}
+	if err != nil {
+		return written{}, err
+	}
+	return h.describe(n, expires), replace(next)
+}

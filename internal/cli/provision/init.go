@@ -1,0 +1,204 @@
+package provision
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/serve"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// shared are the flags of all commands here.
+type shared struct {
+	dir  string
+	life time.Duration
+}
+
+func (s *shared) bind(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&s.dir, "dir", "cluster", "`DIR` for the authority, the admin's login and the files of all nodes")
+	cmd.Flags().DurationVar(&s.life, "valid-for", defaultLife, "how long a node's certificate is valid")
+	_ = cmd.MarkFlagDirname("dir")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if s.life < time.Minute {
+			return app.Usage("--valid-for must be at least a minute")
+		}
+		return nil
+	}
+}
+
+type initFlags struct {
+	shared
+	nodes              []string
+	controllers        int
+	admin              string
+	configDir, dataDir string
+}
+
+// InitCommand returns the init command of "tidemark cluster".
+func InitCommand(a *app.App, server serve.Node) *cobra.Command {
+	var in initFlags
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Write the settings, certificates and first login of a secured cluster",
+		Long: "Write all files of a new, secured cluster: a directory for each node, an authority for their certificates, and\n" +
+			"admin.properties with the login of a super user. Clients use TLS and SCRAM, nodes use mutual TLS, and ACLs are\n" +
+			"enforced. Nothing is overwritten.\n\n" +
+			"A node serves clients on its PORT (9092), controllers on the next one and brokers on the one after that. Its\n" +
+			"admin listener is on loopback: at 9644, or at PORT+3 if PORT is not 9092. Nodes on loopback run where their\n" +
+			"files are, and are formatted at once. Others are copied to their machines and formatted there.",
+		Example: `  tidemark cluster init --nodes a.example,b.example,c.example
+  tidemark cluster init --nodes localhost:9092,localhost:9192,localhost:9292 --dir trial`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, err := in.plan(cmd.Flags().Changed)
+			if err != nil {
+				return err
+			}
+			return runInit(a, server, p, in.shared)
+		},
+	}
+	in.bind(cmd)
+	f := cmd.Flags()
+	f.StringSliceVar(&in.nodes, "nodes", nil, "the nodes as a `LIST` of HOST or HOST:PORT, as clients and other nodes reach them")
+	f.IntVar(&in.controllers, "controllers", 0, "`NUMBER` of nodes, from the first on, that are controllers too (default 3, or 1 of fewer nodes)")
+	f.StringVar(&in.admin, "admin-user", "admin", "`NAME` of the first user")
+	f.StringVar(&in.configDir, "config-dir", "/etc/tidemark", "`DIR` to which a node's files are copied on its machine")
+	f.StringVar(&in.dataDir, "data-dir", "/var/lib/tidemark", "`DIR` for the data and the audit log on a node's machine")
+	return cmd
+}
+
+// plan decides all but the id of the cluster.
+func (in initFlags) plan(given func(flag string) bool) (*plan, error) {
+	if len(in.nodes) == 0 {
+		return nil, app.Usage("--nodes is needed").Fix("name the machines, as in --nodes a.example,b.example,c.example, or try it with --nodes localhost")
+	}
+	p := &plan{Admin: in.admin, Replicas: min(3, len(in.nodes))}
+	if !given("controllers") {
+		in.controllers = p.Replicas - (1 - p.Replicas%2) // a second one would only add a way to fail
+	}
+	if in.controllers < 1 || in.controllers > len(in.nodes) {
+		return nil, app.Usage("--controllers must be from 1 to %d, the number of nodes", len(in.nodes))
+	}
+	if err := checkAdmin(in.admin); err != nil {
+		return nil, app.Usage("--admin-user: %v", err)
+	}
+	for i, text := range in.nodes {
+		if _, err := p.add(text, i < in.controllers); err != nil {
+			return nil, app.Usage("--nodes: %v", err)
+		}
+	}
+	if !p.Nodes[0].local() || given("config-dir") || given("data-dir") {
+		p.ConfigDir, p.DataDir = in.configDir, in.dataDir
+		if err := cmp.Or(checkPath(p.ConfigDir), checkPath(p.DataDir)); err != nil {
+			return nil, app.Usage("--config-dir and --data-dir: %v", err)
+		}
+	}
+	return p, nil
+}
+
+func runInit(a *app.App, server serve.Node, p *plan, in shared) (err error) {
+	h := &home{plan: p}
+	if h.dir, err = absolute(in.dir); err != nil {
+		return err
+	}
+	if entries, _ := os.ReadDir(h.dir); len(entries) > 0 { // creating the files reports the errors
+		return app.Refused("%s is not empty, and may have the keys of a cluster", in.dir).
+			Fix("name a new directory with --dir; \"tidemark cluster cert add\" adds a node to a cluster")
+	}
+	files, nodes, err := h.newCluster(in.life)
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(h.dir), 0o755)
+	}
+	if err == nil {
+		err = create(files...)
+	}
+	if err != nil {
+		return app.Failed("no file was written: %w", err)
+	}
+	for _, n := range p.Nodes {
+		if err := h.format(server, n); err != nil {
+			return err
+		}
+	}
+	if a.JSON() {
+		return a.Emit(map[string]any{"cluster_id": p.ClusterID, "admin_config": h.path(adminFile), "formatted": p.inPlace(), "nodes": nodes})
+	}
+	a.Printf("wrote the files of cluster %s to %s\n\n", p.ClusterID, in.dir)
+	h.printStart(a, nodes)
+	a.Printf("\nThen use it as %s, who may do everything:\n  tidemark cluster describe --command-config %s\n", p.Admin, words.Shell(h.path(adminFile)))
+	a.Printf("\nClients need %s. Keep %s off the nodes: its owner can join the cluster.\n", filepath.Join(in.dir, trustFile), filepath.Join(in.dir, authorityFile))
+	return nil
+}
+
+// newCluster makes the id, the authority and the first user, and returns all files.
+func (h *home) newCluster(life time.Duration) (files []file, nodes []written, err error) {
+	id, err := types.NewUUID(rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	h.ClusterID = id.String()
+	if h.ca, err = newAuthority(h.ClusterID, time.Now()); err != nil {
+		return nil, nil, err
+	}
+	password := rand.Text()
+	authority, keyErr := h.ca.store()
+	firstUser, userErr := h.firstUser(password)
+	planned, planErr := h.planFile()
+	if err := errors.Join(keyErr, userErr, planErr); err != nil {
+		return nil, nil, err
+	}
+	files = []file{
+		planned, {h.path(authorityFile), secret, authority}, {h.path(trustFile), public, h.ca.certPEM()},
+		{h.path(adminFile), secret, h.adminSettings(password, h.dir)},
+	}
+	for _, n := range h.Nodes {
+		own, described, err := h.nodeFiles(n, life, firstUser)
+		if err != nil {
+			return nil, nil, err
+		}
+		files, nodes = append(files, own...), append(nodes, described)
+	}
+	return files, nodes, nil
+}
+
+// printStart shows new nodes, and how to start them.
+func (h *home) printStart(a *app.App, nodes []written) {
+	t := app.NewTable(">NODE", "CLIENTS", "ROLES", "FILES", "CERTIFICATE UNTIL")
+	for _, n := range nodes {
+		roles := "broker"
+		if n.Controller {
+			roles += ",controller"
+		}
+		t.Row(n.ID, n.Address, roles, n.Dir, n.Expires.Format(time.DateOnly))
+	}
+	a.Print(t)
+	if h.inPlace() {
+		a.Printf("\nStart each node:\n")
+		for _, n := range nodes {
+			a.Printf("  tidemark server --config %s\n", words.Shell(n.Config))
+		}
+		return
+	}
+	for i, n := range nodes {
+		if slices.ContainsFunc(nodes[:i], func(o written) bool { return o.Config == n.Config }) {
+			continue
+		}
+		var ids []int32
+		for _, o := range nodes {
+			if o.Config == n.Config {
+				ids = append(ids, int32(o.ID))
+			}
+		}
+		a.Printf("\nOn the machine of node %s, copy its files to %s for the user that runs the server. As that user:\n", app.Ints(ids), filepath.Dir(n.Config))
+		a.Printf("  tidemark cluster format --config %[1]s\n  tidemark server --config %[1]s\n", words.Shell(n.Config))
+	}
+}

@@ -1,0 +1,140 @@
+package provision
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/scram"
+)
+
+// nodeName is the common name in the certificates of all nodes. They are trusted alike, and with one name a
+// new node needs no change of super.users on the others.
+const nodeName = "tidemark-node"
+
+// settings builds the text of a properties file.
+type settings struct{ strings.Builder }
+
+func (s *settings) comment(text string) {
+	if s.Len() > 0 {
+		s.WriteByte('\n')
+	}
+	s.WriteString("# " + text + "\n")
+}
+
+// set escapes what is not ASCII, because Java's tools read these files as Latin-1. What does not fit one
+// escape stays as it is: our reader does not join surrogates.
+func (s *settings) set(key, value string) {
+	s.WriteString(key + "=")
+	for _, r := range value {
+		switch {
+		case r == '\\':
+			s.WriteString(`\\`)
+		case r > '~' && r <= 0xffff:
+			fmt.Fprintf(s, `\u%04x`, r)
+		default:
+			s.WriteRune(r)
+		}
+	}
+	s.WriteByte('\n')
+}
+
+// serverSettings returns the server.properties of a node. dir is the operator's directory.
+func (p *plan) serverSettings(n node, dir string) []byte {
+	configDir, dataDir := p.places(n, dir)
+	var s settings
+	s.comment(fmt.Sprintf("Node %d of cluster %s. docs/security.md explains these settings.", n.ID, p.ClusterID))
+	roles := "broker"
+	if n.Controller {
+		roles += ",controller"
+	}
+	s.set("process.roles", roles)
+	s.set("node.id", strconv.Itoa(n.ID))
+	s.set("log.dirs", filepath.Join(dataDir, "data"))
+	p.listeners(&s, n)
+
+	s.comment("Clients log in by SCRAM. Nodes show each other their certificates.")
+	s.set("listener.security.protocol.map", "CLIENTS:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL")
+	s.set("ssl.keystore.type", "PEM")
+	s.set("ssl.keystore.location", filepath.Join(configDir, keyFile))
+	s.set("ssl.truststore.type", "PEM")
+	s.set("ssl.truststore.location", filepath.Join(configDir, trustFile))
+	s.set("listener.name.internal.ssl.client.auth", "required")
+	s.set("listener.name.controller.ssl.client.auth", "required")
+	s.set("listener.name.clients.sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256")
+	for _, mechanism := range []string{"scram-sha-512", "scram-sha-256"} {
+		s.set("listener.name.clients."+mechanism+".sasl.jaas.config", scramModule+" required;")
+	}
+
+	s.comment("The nodes and the first user may do everything, all others what the ACLs allow.")
+	s.set("authorizer.class.name", config.StandardAuthorizer)
+	s.set("super.users", "User:CN="+nodeName+";User:"+p.Admin)
+	s.set("audit.log.file", filepath.Join(dataDir, "audit.log"))
+
+	s.comment("Copies of each record.")
+	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor"} {
+		s.set(key, strconv.Itoa(p.Replicas))
+	}
+	for _, key := range []string{"min.insync.replicas", "transaction.state.log.min.isr"} {
+		s.set(key, strconv.Itoa((p.Replicas+1)/2))
+	}
+	return []byte(s.String())
+}
+
+func (p *plan) listeners(s *settings, n node) {
+	var voters []string
+	for _, o := range p.Nodes {
+		if o.Controller {
+			voters = append(voters, fmt.Sprintf("%d@%s", o.ID, o.address(1)))
+		}
+	}
+	s.set("controller.quorum.voters", strings.Join(voters, ","))
+	list := func(n node) string {
+		all := "CLIENTS://" + n.address(0) + ",INTERNAL://" + n.address(2)
+		if n.Controller {
+			all += ",CONTROLLER://" + n.address(1)
+		}
+		return all
+	}
+	bound := n
+	if !n.local() {
+		bound.Host = "" // the name may lead to a balancer, or to 127.0.1.1 on the machine itself
+	}
+	s.set("listeners", list(bound))
+	s.set("advertised.listeners", list(n))
+	s.set("inter.broker.listener.name", "INTERNAL")
+	s.set("controller.listener.names", "CONTROLLER")
+	s.set("admin.listener", "127.0.0.1:"+strconv.Itoa(n.adminPort()))
+}
+
+const scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
+
+// adminSettings returns the admin.properties of the first user.
+func (p *plan) adminSettings(password, dir string) []byte {
+	var s settings
+	s.comment("For --command-config. This user may do everything.")
+	var addresses []string
+	for _, n := range p.Nodes {
+		addresses = append(addresses, n.address(0))
+	}
+	s.set("bootstrap.servers", strings.Join(addresses, ","))
+	s.set("security.protocol", "SASL_SSL")
+	s.set("ssl.truststore.type", "PEM")
+	s.set("ssl.truststore.location", filepath.Join(dir, trustFile))
+	s.set("sasl.mechanism", "SCRAM-SHA-512")
+	s.set("sasl.jaas.config", fmt.Sprintf("%s required username=%q password=%q;", scramModule, p.Admin, password))
+	return []byte(s.String())
+}
+
+// firstUser returns the value of --add-scram for the first user. It is the same for all controllers, and
+// has the password only in its salted form.
+func (p *plan) firstUser(password string) (string, error) {
+	salt := []byte(rand.Text())
+	salted, err := scram.SHA512.Salted(password, salt, scram.MinIterations)
+	b64 := base64.StdEncoding.EncodeToString
+	return fmt.Sprintf("SCRAM-SHA-512=[name=%s,iterations=%d,salt=%q,saltedpassword=%q]", p.Admin, scram.MinIterations, b64(salt), b64(salted)), err
+}
