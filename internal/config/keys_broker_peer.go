@@ -2,7 +2,8 @@ package config
 
 // brokerPeerRows are the broker settings with which a node logs in at other nodes.
 var brokerPeerRows = []row{
-	{"sasl.mechanism.controller.protocol", TypeString, "GSSAPI", readOnly, needsSecurity, free, "SASL mechanism between brokers and controllers."},
-	{"sasl.mechanism.inter.broker.protocol", TypeString, "GSSAPI", perBroker, byName, free, "SASL mechanism between brokers."},
-	{"security.inter.broker.protocol", TypeString, "PLAINTEXT", readOnly, byName, oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"), "Security protocol between brokers, when inter.broker.listener.name is not set. PLAINTEXT and SSL are served."},
+	{"sasl.mechanism.controller.protocol", TypeString, "GSSAPI", readOnly, byName, free, "SASL mechanism with which a node logs in at the controllers: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512."},
+	{"sasl.mechanism.inter.broker.protocol", TypeString, "GSSAPI", perBroker, byName, free, "SASL mechanism with which a broker logs in at the others: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512."},
+	{"security.inter.broker.protocol", TypeString, "PLAINTEXT", readOnly, byName, oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"), "Security protocol between brokers, when inter.broker.listener.name is not set."},
+	{"security.transition", TypeBool, "false", clusterWide | ours, into("Transition"), free, "While a cluster is being secured: all listeners also serve clients without their TLS and login, and nodes fall back to those that lack them. \"tidemark security finish\" ends that for good."},
 }

@@ -26,6 +26,7 @@ type Sections struct {
 	AdminListener             string   // admin.listener
 	Rack                      *string  // broker.rack
 	ProducerExpirationCheckMs int64    // producer.id.expiration.check.interval.ms
+	Transition                bool     // security.transition
 }
 
 // AuthorizerConfig is the type of ServerConfig.Authorizer.

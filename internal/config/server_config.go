@@ -50,6 +50,8 @@ type ServerConfig struct {
 	// SASL holds the settings of the listeners with SASL, by listener name. On a broker, it also has those of
 	// the controllers, at which it logs in.
 	SASL map[string]SASL
+	// NodeLogins holds how this node logs in at those listeners of other nodes that have SASL.
+	NodeLogins map[string]NodeLogin
 	// CertificateRules holds ssl.principal.mapping.rules for the listeners with protocol SSL.
 	CertificateRules map[string]principal.CertificateRules
 	// MaxConnections is listener.name.X.max.connections, by listener name.

@@ -19,6 +19,7 @@ var table = []Format{
 	{Name: "DamagedSegment", Where: "files `*.damaged` in a stray directory", Constant: "storage/segments.damagedSuffix"},
 	{Name: "JournalAside", Where: "files `*.journal.log` in a stray directory", Constant: "storage/segments.journalSuffix"},
 	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "vfs/diskwatch.probeFile"},
+	{Name: "Secured", Where: "file `secured`", Constant: "server.securedFile"},
 
 	// Files of the metadata log.
 	{Name: "RaftIndex", Where: "file `raft-index-checkpoint`", Constant: "quorum.raftIndexFile"},
@@ -42,6 +43,7 @@ var table = []Format{
 
 	// Requests of clients.
 	{Name: "Readers", Where: "tag 10001 of ListOffsets", Constant: "types.ReadersTag"},
+	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},
 	{Name: "Denials", Where: "tag 10020 of DescribeCluster", Constant: "acl/denials.QuestionTag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},

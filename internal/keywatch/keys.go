@@ -2,6 +2,7 @@ package keywatch
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"log/slog"
@@ -78,6 +79,9 @@ func (k *Keys) ToPeers() *tls.Config {
 	k.look()
 	return k.current.Load().ToPeers
 }
+
+// Leaf returns the certificate that is in use, or nil if there is none.
+func (k *Keys) Leaf() *x509.Certificate { return k.current.Load().Leaf }
 
 // Stats returns when the certificate expires, and how often a new one was taken and refused.
 func (k *Keys) Stats() (expires time.Time, reloaded, refused int64) {

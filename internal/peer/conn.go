@@ -99,7 +99,11 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, keepVersion bool
 	if !keepVersion {
 		req.SetVersion(min(ours, theirs))
 	}
-	return c.exchange(ctx, req)
+	resp, err := c.exchange(ctx, req)
+	if err == nil {
+		c.opts.Dialer.noteAnswer(c.nc.addr, resp)
+	}
+	return resp, err
 }
 
 func (c *conn) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

@@ -12,6 +12,11 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
 const (
@@ -37,6 +42,7 @@ const sameProtocol = "give this listener the same protocol on all nodes (listene
 var (
 	errNoTLS   = &refusal{"it does not answer the TLS handshake", sameProtocol + ", or set security.transition=true while they are being changed", true}
 	errNoLogin = &refusal{"it has no SASL login", sameProtocol + ", or set security.transition=true while they are being changed", false}
+	errDenied  = &refusal{"it denies this node ClusterAction", "the principal of each node belongs in super.users of all nodes", false}
 	errHangsUp = &refusal{"it closes the connection at the first request, and may expect TLS", sameProtocol, true}
 )
 
@@ -114,7 +120,29 @@ func (d *Dialer) note(addr string, err error) {
 	}
 }
 
-// Trouble returns an error for each node that has refused the last attempt to connect, or nil.
+// noteAnswer takes an answer. It looks at those of the requests that a node makes first and in its own name.
+func (d *Dialer) noteAnswer(addr string, resp kmsg.Response) {
+	var code int16
+	switch r := resp.(type) {
+	case *wire.RaftResponse:
+		code = r.ErrorCode
+	case *kmsg.FetchResponse:
+		code = r.ErrorCode
+	case *kmsg.BrokerRegistrationResponse:
+		code = r.ErrorCode
+	case *kmsg.BrokerHeartbeatResponse:
+		code = r.ErrorCode
+	default:
+		return
+	}
+	if kerrors.Code(code) == kerrors.ClusterAuthorizationFailed {
+		d.note(addr, errDenied)
+	} else {
+		d.note(addr, nil)
+	}
+}
+
+// Trouble returns an error for each node that has refused this one the last time, or nil.
 func (d *Dialer) Trouble() error {
 	d.troubles.mu.Lock()
 	defer d.troubles.mu.Unlock()

@@ -54,7 +54,8 @@ func (f *failover) heard(nodeID int32, closed <-chan struct{}) {
 		return
 	}
 	go func() {
-		ctx, addr := f.c.background, f.voterAddress(nodeID)
+		ctx := f.c.background
+		addr, _ := f.c.voterAddress(nodeID) // a mere broker has none
 		if addr != "" {
 			go f.voters.Meet(ctx, nodeID, addr)
 		}
@@ -107,13 +108,4 @@ func (f *failover) brokerAddress(b *image.Broker) string {
 	}
 	i := slices.IndexFunc(b.Endpoints, func(e types.Endpoint) bool { return e.Listener == f.c.cfg.InterBrokerListener })
 	return address(b.Endpoints[max(i, 0)])
-}
-
-func (f *failover) voterAddress(nodeID int32) string {
-	for _, v := range f.c.node.Status().Voters {
-		if v.NodeID == nodeID {
-			return v.Address()
-		}
-	}
-	return ""
 }

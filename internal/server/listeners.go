@@ -64,6 +64,7 @@ func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protect
 		o.Listeners = append(o.Listeners, l)
 	}
 	s.demandLogins(&o)
+	h = s.allowTransition(&o, h)
 	return network.NewServer(o, h)
 }
 

@@ -57,7 +57,10 @@ func (s *Server) followMetadata(context.Context) error {
 	snapshots := loader.NewSnapshotGenerator(loader.GeneratorOptions{Log: s.node, Config: s.cfg.Snapshots, Logger: s.log})
 	s.onStop(stopMetadata, infallible(snapshots.Wait))
 	s.onStop(stopMetadata, infallible(s.loader.Close))
-	publishers := []loader.Publisher{publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials}, publisher{"quotas", s.quotas.OnMetadata}}
+	publishers := []loader.Publisher{
+		publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
+		publisher{"transition", s.followTransition}, publisher{"quotas", s.quotas.OnMetadata},
+	}
 	listeners := []quorum.Listener{s.loader}
 	if s.broker != nil {
 		publishers = append(publishers, s.broker.publishers()...)

@@ -71,6 +71,8 @@ type base struct {
 	logins                     *authn.Service
 
 	toBrokers, toControllers *peer.Dialer
+	anyController            *peer.Peers
+	transition               transition
 
 	node        *quorum.Node
 	voters      *quorumnet.Client
@@ -184,6 +186,9 @@ func (s *Server) start(ctx context.Context) error {
 		}
 	}
 	s.starting.Store(nil)
+	if open := s.exposed(); open != "" {
+		s.log.Warn(open)
+	}
 	s.banner()
 	s.tellSystemd("READY=1")
 	return nil
@@ -197,6 +202,7 @@ func (s *Server) steps() []step {
 		{"prepare the logins", s.openLogins, true},
 		{"open the listeners", s.openListeners, true},
 		{"open the data directories", s.openDirectories, true},
+		{"look for the end of the transition", s.openTransition, true},
 		{"open the metadata log", s.openQuorum, true},
 		{"prepare the controller", c.open, c != nil},
 		{"open the logs", b.openLogs, b != nil},

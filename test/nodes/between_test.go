@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -147,4 +148,70 @@ func TestNodeReachesItsOwnControllerWhateverItsCertificateNames(t *testing.T) {
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + testkit.WriteFile(t, "node.pem", cert.PEM()),
 	}})
 	c.CreateTopic("t", 1)
+}
+
+// scramBetweenNodes has the nodes log in by SCRAM as a user that is not stored anywhere.
+func scramBetweenNodes(password string) (all []string) {
+	for _, listener := range []string{"listener.name.internal.", "listener.name.controller."} {
+		all = append(all, listener+"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256",
+			fmt.Sprintf(`%sscram-sha-256.sasl.jaas.config=%s required username="node" password=%q;`, listener, rig.LoginModule(rig.Scram256), password))
+	}
+	return append(all, "sasl.mechanism.controller.protocol=SCRAM-SHA-256", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256")
+}
+
+func TestKAFKA15513_SCRAMBetweenAllRolesBeforeAQuorumExists(t *testing.T) {
+	survivesAKill(t, testkit.Start(t, rig.Spec{
+		Nodes: allRoles, Security: &rig.Security{Nodes: rig.SASLSSL}, Settings: slices.Concat(smallTopics, onlyTheProbe, scramBetweenNodes("hush")),
+	}))
+}
+
+// TestKIP368_NodesLogInAgain counts the renewed sessions of a fetcher and of the connections to the
+// controller. A connection that was closed for an expired session would log in anew instead.
+func TestKIP368_NodesLogInAgain(t *testing.T) {
+	c := testkit.Start(t, rig.Spec{
+		Nodes: rig.WithRoles(rig.Both, rig.Broker), Security: &rig.Security{Nodes: rig.SASLPlaintext},
+		Settings: []string{"listener.name.internal.plain.connections.max.reauth.ms=2000", "listener.name.controller.plain.connections.max.reauth.ms=2000"},
+	})
+	testkit.Await(t, "the topic", func(ctx context.Context) error {
+		_, err := c.Admin().CreateTopic(ctx, 2, 2, nil, "t")
+		return err
+	})
+	for _, listener := range []string{rig.InternalListener, rig.ControllerListener} {
+		testkit.Await(t, "renewed sessions on "+listener, func(ctx context.Context) error {
+			text, err := testkit.Metric(ctx, c.Nodes[0].Admin, fmt.Sprintf(`tidemark_logins_total{kind="again",listener=%q,mechanism="PLAIN",outcome="ok"}`, listener))
+			if n, _ := strconv.Atoi(text); n < 2 {
+				return cmp.Or(err, errors.New(text))
+			}
+			return nil
+		})
+	}
+	awaitInSync(t, c.Admin(), "t", 2)
+}
+
+// TestBrokerThatCannotJoinEndsWithTheReason: the last line is all that an operator may see.
+func TestBrokerThatCannotJoinEndsWithTheReason(t *testing.T) {
+	c := testkit.NewCluster(t, rig.Spec{
+		Nodes: rig.WithRoles(rig.Controller, rig.Broker, rig.Broker), Security: &rig.Security{Nodes: rig.SASLSSL},
+		Settings: append(scramBetweenNodes("hush"), "initial.broker.registration.timeout.ms=3000"),
+	})
+	c.Nodes[1].Node.Settings = scramBetweenNodes("mistyped")
+	c.Nodes[2].Node.Settings = []string{"sasl.mechanism.controller.protocol=PLAIN",
+		"listener.name.controller.plain.sasl.jaas.config=" + rig.LoginModule(rig.Plain) + ` required username="other" password="hush";`}
+	c.Nodes[0].Node.Settings = []string{"listener.name.controller.plain.sasl.jaas.config=" + rig.LoginModule(rig.Plain) + ` required user_other="hush";`}
+	for _, s := range c.Nodes {
+		if err := errors.Join(s.Node.Write(), s.Node.Format()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Nodes[0].Start()
+	for node, want := range map[int]string{2: `the login as "node" with SCRAM-SHA-256 fails`, 3: "belongs in super.users"} {
+		testkit.Await(t, want, func(context.Context) error {
+			out, code := tidemark(t, "", c.Nodes[node-1].Node.Command("")[1:]...)
+			_, last, _ := strings.Cut(out, "initial.broker.registration.timeout.ms (")
+			if code != 1 || !strings.Contains(last, want) || strings.Contains(out, "mistyped") {
+				return errors.New(out)
+			}
+			return nil
+		})
+	}
 }
