@@ -15,7 +15,8 @@ trap 'rm -f "$TESTKIT_LEFT_OUT"' EXIT
 
 # Prints each thing that is missing, and below it the tests of each package that lacked it.
 left_out() {
-  sed -E 's|^(.*\t[^ ]+ [^/]+)/.*|\1|' "$TESTKIT_LEFT_OUT" | LC_ALL=C sort -u | awk -F'\t' '
+  awk -F'\t' -v OFS='\t' 'match($3, / [^\/]*/) { $3 = substr($3, 1, RSTART + RLENGTH - 1) } 1' "$TESTKIT_LEFT_OUT" | # without subtests
+    LC_ALL=C sort -u | awk -F'\t' '
     $1 != what { what = $1; pkg = ""; printf "\n  without %s (%s):", $1, $2 }
     { name = $3; sub(/^[^ ]+ /, "", name); split($3, word, " ") }
     word[1] != pkg { pkg = word[1]; printf "\n    %s:", pkg; column = 5 + length(pkg) }

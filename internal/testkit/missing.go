@@ -50,11 +50,21 @@ func LeftOut(t testing.TB, what, howToGet string) {
 	}
 }
 
-// NeedProgram calls Missing unless the program is in the PATH. debian is the package that has it.
+// HasProgram reports whether a program is in the PATH, and calls LeftOut if not. debian is the package that has it.
+func HasProgram(t testing.TB, program, debian string) bool {
+	t.Helper()
+	_, err := exec.LookPath(program)
+	if err != nil {
+		LeftOut(t, program, "apt-get install "+debian)
+	}
+	return err == nil
+}
+
+// NeedProgram is HasProgram for a test that can do nothing without the program.
 func NeedProgram(t testing.TB, program, debian string) {
 	t.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		Missing(t, program, "apt-get install "+debian)
+	if !HasProgram(t, program, debian) {
+		t.SkipNow()
 	}
 }
 

@@ -25,6 +25,7 @@ const compactedTopic = "table"
 // Then Kafka is killed, perhaps in the middle of a compaction, and Tidemark goes on with
 // its files. Consumers must find the newest value of each key every time.
 func TestCompactedFilesChangeHands(t *testing.T) {
+	testkit.NeedJava(t)
 	quick := []string{"log.cleaner.backoff.ms=50", "log.cleaner.min.cleanable.ratio=0.01"}
 	s := testkit.StartServer(t, "", "--set", quick[0], "--set", quick[1])
 	want := map[string]string{}

@@ -124,7 +124,9 @@ func kafkaJSKinds(t *testing.T) []kind {
 // javaKinds is Apache Kafka's own consumer, in kafka-verifiable-consumer.
 func javaKinds(t *testing.T) []kind {
 	t.Helper()
-	testkit.NeedJava(t)
+	if !testkit.HasProgram(t, "java", "default-jre-headless") || !testkit.HasProgram(t, "mvn", "maven") {
+		return nil
+	}
 	var out []kind
 	for name, flags := range map[string][]string{
 		"java-eager":       {"--group-protocol", "classic"},

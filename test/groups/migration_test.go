@@ -18,7 +18,9 @@ func TestMigration(t *testing.T) {
 		for _, k := range javaKinds(t) {
 			java[k.name] = k
 		}
-		ways["java"] = [2]kind{java["java-eager"], java["java-consumer"]}
+		if len(java) > 0 {
+			ways["java"] = [2]kind{java["java-eager"], java["java-consumer"]}
+		}
 		python := map[string]kind{}
 		for _, k := range pythonKinds(t) {
 			python[k.name] = k
