@@ -300,6 +300,9 @@ func ValidateBroker(existing map[string]string, proposed Layer, others ...Layer)
 		if reason := fixedAtRunTime(name, proposed.Source); reason != "" {
 			return &Error{Key: name, Reason: reason}
 		}
+		if err := checkTransition(name, value, proposed.Source); err != nil {
+			return err
+		}
 		if _, known := Lookup(ScopeBroker, name); !known && storedForPlugin(name) {
 			continue // the brokers warn of it
 		}

@@ -69,6 +69,8 @@ type Authorizer struct {
 	enforces bool
 	watcher  Watcher
 	policy   atomic.Pointer[acl.Policy]
+
+	trustsAsNode func(*principal.Identity) bool // nil outside a transition
 }
 
 // NewAuthorizer returns an Authorizer that lets only super users pass until the first call of OnMetadata.
@@ -107,6 +109,9 @@ func (a *Authorizer) Allows(who *principal.Identity, op acl.Operation, res acl.R
 
 // decide is the function through which every decision goes.
 func (a *Authorizer) decide(c Check, ask func(*acl.Policy, acl.Client, acl.Operation, acl.Resource) acl.Decision) bool {
+	if c.Operation == acl.ClusterAction && a.trustsAsNode != nil && a.trustsAsNode(c.Identity) {
+		return true // and the watcher is not told, or it would propose that as an ACL
+	}
 	c.Decision = ask(a.policy.Load(), acl.ClientOf(c.Identity), c.Operation, c.Resource)
 	observed := a.watcher != nil && a.watcher.Decided(c)
 	if c.Purpose == Shortcut {

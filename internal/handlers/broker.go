@@ -43,6 +43,7 @@ type BrokerDeps struct {
 	Transactions *txnservice.Service
 	Quotas       *Quotas
 	Authorizer   *Authorizer
+	Exposure     Exposure
 	Voters       Voters
 	NowMs        func() int64
 	// AwaitImage waits until ready returns true for Image. ready must return quickly.

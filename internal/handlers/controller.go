@@ -34,6 +34,7 @@ type ControllerDeps struct {
 	// AwaitImage waits until ready returns true for Image. ready must return quickly.
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
 	Authorizer *Authorizer
+	Exposure   Exposure
 	Quotas     *Quotas
 	Shell      *quorumcontroller.Shell
 	Quorum     *quorum.Node
@@ -159,7 +160,7 @@ func (c *Controller) describeConfigs(_ context.Context, _ *network.Request, req 
 
 // describeCluster lists the controllers (endpoint type 2) for tools that
 // bootstrap from the controller listener (KIP-919).
-func (c *Controller) describeCluster(_ context.Context, r *network.Request, req *kmsg.DescribeClusterRequest) kmsg.Response {
+func (c *Controller) describeCluster(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = noOperations
 	if err := checkEndpointType(r.Header.Version, req.EndpointType, endpointControllers); err != nil {
@@ -180,6 +181,7 @@ func (c *Controller) describeCluster(_ context.Context, r *network.Request, req 
 		resp.ClusterAuthorizedOperations = c.door.caller(r).clusterOperations()
 	}
 	c.tellDenials(r, req, resp)
+	c.d.Exposure.answer(ctx, c.door.caller(r), req, resp)
 	return resp
 }
 

@@ -28,7 +28,7 @@ var (
 	toFetch              = inHandler("Read T; as a replica, ClusterAction C")
 	toGetMetadata        = inHandler("Describe T; to create it on demand, Create on T or C")
 	toDescribePartitions = inHandler("Describe T")
-	toDescribeCluster    = inHandler("none; Describe C for the authorized operations")
+	toDescribeCluster    = inHandler("none; Describe C for the authorized operations and for the tag of `tidemark security`")
 	toDeleteRecords      = inHandler("Delete T")
 	toDeleteTopics       = inHandler("Delete on T or C")
 

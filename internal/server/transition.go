@@ -52,6 +52,7 @@ func (s *base) openTransition(context.Context) error {
 	case s.cfg.Transition:
 		s.transition.since = time.Now()
 		s.transition.open.Store(true)
+		s.authorizer.TrustAsNode(s.mayBeAnOpenNode)
 	}
 	return nil
 }

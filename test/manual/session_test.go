@@ -81,7 +81,8 @@ func runnable(t *testing.T, blocks []block) []block {
 func newSession(t *testing.T, blocks []block, checkout bool) *session {
 	t.Helper()
 	s := &session{t: t, home: t.TempDir(), state: t.TempDir(), host: "127.0.0.1"}
-	s.ports = ports{free: func() int { return testkit.FreePort(t) }, given: map[[2]int]int{}}
+	// A node from "cluster init" also takes the three ports after its own.
+	s.ports = ports{free: func() int { return testkit.FreePorts(t, 4) }, given: map[[2]int]int{}}
 	if slices.ContainsFunc(blocks, func(b block) bool { return b.nodes != nil }) {
 		s.host = "localhost" // as in the nodes' certificates
 	}

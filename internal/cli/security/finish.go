@@ -1,0 +1,187 @@
+package security
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/exposure"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// askAgain is the pause while the nodes take over the end of the transition.
+const askAgain = 100 * time.Millisecond
+
+type finisher struct {
+	a          *app.App
+	from       *cluster.Reader
+	quiet      time.Duration
+	yes, force bool
+}
+
+func finishCommand(a *app.App, quiet *time.Duration) *cobra.Command {
+	f := &finisher{a: a}
+	cmd := &cobra.Command{
+		Use:   "finish",
+		Short: "End the transition: lock out all that lacks TLS or a login",
+		Long: "End the transition from an open cluster to a secured one, for good. It refuses while a node has its old settings\n" +
+			"or a client lacks TLS or a login, and ends with 3 if a node could not be asked. It shows all stored users\n" +
+			"first, because anybody could create them while the cluster was open.",
+		Example: "  tidemark security finish --command-config admin.properties --quiet-for 1d",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			cl, err := a.Client(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			f.from, f.quiet = cluster.New(cl, a.Timeout), *quiet
+			return f.run(cmd.Context())
+		},
+	}
+	app.BindYes(cmd, &f.yes, "end it without asking")
+	cmd.Flags().BoolVar(&f.force, "force", false, "lock out the clients that still lack TLS or a login")
+	return cmd
+}
+
+func (f *finisher) run(ctx context.Context) error {
+	reports, err := f.check(ctx)
+	if err != nil {
+		return err
+	}
+	users, err := f.users(ctx)
+	if err != nil {
+		return err
+	}
+	if anyIn(reports, exposure.Open) {
+		if err := f.end(ctx); err != nil {
+			return err
+		}
+	}
+	if reports, err = f.awaitClosed(ctx); err != nil {
+		return err
+	}
+	if f.a.JSON() {
+		return f.a.Emit(map[string]any{"nodes": reports, "users": users})
+	}
+	f.a.Printf("the transition has ended on all nodes; remove %s from their settings\n", exposure.Setting)
+	for _, r := range reports {
+		for _, missing := range lacks(r) {
+			f.a.Printf("on node %d, %s\n", r.Node, missing)
+		}
+	}
+	if slices.ContainsFunc(reports, func(r exposure.Report) bool { return r.ACLs != "enforce" }) {
+		f.a.Printf("ACLs are not enforced yet; see docs/acls.md\n")
+	}
+	return nil
+}
+
+// check returns the reports of all nodes, or why the transition cannot end now.
+func (f *finisher) check(ctx context.Context) ([]exposure.Report, error) {
+	reading, err := look(ctx, f.a, f.from)
+	if err != nil {
+		return nil, err
+	}
+	whole, gaps := reading.Whole()
+	if whole == nil {
+		return nil, app.Undecided(gaps)
+	}
+	reports := whole.Data()
+	if !anyIn(reports, exposure.Open, exposure.Closing, exposure.Closed) {
+		return nil, app.Refused("no node has %s=true", exposure.Setting).Fix("\"tidemark security status\" shows what the nodes demand")
+	}
+	if why := behind(reports); why != "" {
+		return nil, app.Refused("%s", why).Fix("restart that node with the new settings")
+	}
+	left := holdovers(reports, f.quiet)
+	if !f.a.JSON() && len(left) > 0 {
+		printHoldovers(f.a, reports, f.quiet)
+	}
+	switch gaps := unwatched(reports, f.quiet); {
+	case f.force:
+	case len(left) > 0:
+		return nil, app.Refused("the end of the transition would lock out %s", words.Of(len(left), "client")).
+			Fix("give them their new settings and wait for --quiet-for, or lock them out with --force")
+	case len(gaps) > 0:
+		return nil, app.Undecided(gaps).Fix("wait, or give a shorter --quiet-for")
+	}
+	return reports, nil
+}
+
+// users shows the stored users.
+func (f *finisher) users(ctx context.Context) ([]string, error) {
+	ctx, cancel := f.a.Request(ctx)
+	defer cancel()
+	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, f.from)
+	if err == nil {
+		err = cluster.Refused(resp.ErrorCode, resp.ErrorMessage, "list the users")
+	}
+	if err != nil {
+		return nil, app.Undecided(cover.Gaps{cluster.GapOf("the users", err)})
+	}
+	names := []string{}
+	for _, r := range resp.Results {
+		names = append(names, r.User)
+	}
+	slices.Sort(names)
+	if !f.a.JSON() {
+		f.a.Printf("Anybody could create users and ACLs while the cluster was open. It has %s:\n", words.Of(len(names), "stored user"))
+		for _, name := range names {
+			f.a.Printf("  %s\n", name)
+		}
+		f.a.Printf("Delete those that you do not know, and look at \"tidemark acl list\".\n")
+	}
+	return names, nil
+}
+
+func (f *finisher) end(ctx context.Context) error {
+	if !f.yes {
+		if err := f.a.Confirm("End the transition for good?", "ending the transition"); err != nil {
+			return err
+		}
+		if _, err := f.check(ctx); err != nil { // the question may have stood for long
+			return err
+		}
+	}
+	ctx, cancel := f.a.Request(ctx)
+	defer cancel()
+	everybody := cluster.Resource{Type: kmsg.ConfigResourceTypeBroker}
+	if err := f.from.Alter(ctx, everybody, cluster.Change{Set: map[string]string{exposure.Setting: "false"}}, false); err != nil {
+		return app.From(err)
+	}
+	return nil
+}
+
+// awaitClosed waits until each node has closed the open way and noted that.
+func (f *finisher) awaitClosed(ctx context.Context) ([]exposure.Report, error) {
+	for deadline := time.Now().Add(f.a.Timeout); ; {
+		reading, err := look(ctx, f.a, f.from)
+		reports, gaps := reading.Seen()
+		if err != nil {
+			gaps = cover.Gaps{cluster.GapOf("the nodes", err)}
+		}
+		for _, r := range reports {
+			if r.Transition == exposure.Open || r.Transition == exposure.Closing {
+				gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: fmt.Sprintf("the end on node %d", r.Node), Why: "it is still " + string(r.Transition)})
+			}
+		}
+		if len(gaps) == 0 {
+			return reports, nil
+		}
+		if time.Now().After(deadline) {
+			return nil, app.Undecided(gaps).Fix("the end is stored, and each node follows when it can; see \"tidemark security status\"")
+		}
+		select {
+		case <-time.After(askAgain):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package security
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/exposure"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+const defaultQuiet = 10 * time.Minute
+
+// Command returns the security command.
+func Command(a *app.App) *cobra.Command {
+	var quiet time.Duration
+	cmd := &cobra.Command{Use: "security", Short: "See who gets in without a login, and finish securing a cluster"}
+	cmd.PersistentFlags().DurationVar(&quiet, "quiet-for", defaultQuiet, "a client that is not connected counts until it has sent nothing for this long")
+	cmd.AddCommand(&cobra.Command{
+		Use:   "status",
+		Short: "Show what each node demands, and the clients that still lack TLS or a login",
+		Long: "Show what the listeners of each node demand. During a transition, also list the clients that its end would lock\n" +
+			"out. It passes if every listener of every node demands TLS and a login. It ends with 2 if one does not, and\n" +
+			"with 3 if a node could not be asked. It needs Describe on the cluster, and works only on Tidemark.",
+		Example: "  tidemark security status --command-config admin.properties",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return status(cmd.Context(), a, quiet) },
+	}, finishCommand(a, &quiet))
+	return cmd
+}
+
+// look reads all nodes within --timeout.
+func look(ctx context.Context, a *app.App, from *cluster.Reader) (cover.Reading[[]exposure.Report], error) {
+	ctx, cancel := a.Request(ctx)
+	defer cancel()
+	reading, err := read(ctx, from)
+	if err != nil {
+		return reading, app.Explain(err, "", "find the nodes")
+	}
+	return reading, nil
+}
+
+func status(ctx context.Context, a *app.App, quiet time.Duration) error {
+	cl, err := a.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	reading, err := look(ctx, a, cluster.New(cl, a.Timeout))
+	if err != nil {
+		return err
+	}
+	reports, _ := reading.Seen()
+	finding, fix := fault(reports, quiet)
+	verdict := cover.Judge(reading, func([]exposure.Report) bool { return finding != "" })
+	if _, gaps := reading.Whole(); len(gaps) > 0 {
+		// An open way is no news during a transition, and a script must not take this for "only that".
+		verdict = cover.Judge(reading, func([]exposure.Report) bool { return false })
+	}
+	return a.End(app.Ending{
+		Verdict: verdict, Finding: finding, Fix: fix,
+		JSON: struct {
+			app.Judged
+			Nodes []exposure.Report `json:"nodes"`
+		}{app.JudgedBy(verdict), append([]exposure.Report{}, reports...)},
+		Text: func() {
+			printNodes(a, reports)
+			printHoldovers(a, reports, quiet)
+			if verdict.Outcome() == cover.Pass {
+				a.Printf("\nevery listener of the %s demands TLS and a login\n", words.Of(len(reports), "node"))
+			}
+		},
+	})
+}
+
+// fault says what keeps a cluster from being secured, and what to do next.
+func fault(reports []exposure.Report, quiet time.Duration) (finding, fix string) {
+	if anyIn(reports, exposure.Open) {
+		const open = "the transition is open"
+		if why := behind(reports); why != "" {
+			return open + ", and " + why, "restart that node with the new settings"
+		}
+		if n := len(holdovers(reports, quiet)); n > 0 {
+			return open + ", and its end would lock out " + words.Of(n, "client"), "give them their new settings"
+		}
+		return open + ", and no client was seen to need that", `end it with "tidemark security finish"`
+	}
+	for _, r := range reports {
+		if r.Transition == exposure.Closing {
+			return fmt.Sprintf("node %d could not note the end of the transition on its disk", r.Node), "see its log"
+		}
+		if missing := lacks(r); len(missing) > 0 {
+			return fmt.Sprintf("on node %d, %s", r.Node, strings.Join(missing, ", and ")), "docs/security.md shows how to secure a running cluster"
+		}
+	}
+	return "", ""
+}
+
+func printNodes(a *app.App, reports []exposure.Report) {
+	if len(reports) == 0 {
+		return
+	}
+	t := app.NewTable(">NODE", "LISTENER", "TLS", "LOGIN", "TRANSITION", "ACLS")
+	for _, r := range reports {
+		demand := func(has bool) string {
+			switch {
+			case !has:
+				return "no"
+			case r.Transition == exposure.Open:
+				return "optional"
+			}
+			return "required"
+		}
+		for _, l := range r.Listeners {
+			t.Row(r.Node, l.Name, demand(l.TLS), demand(l.Login), string(r.Transition), r.ACLs)
+		}
+	}
+	a.Print(t)
+}
+
+func printHoldovers(a *app.App, reports []exposure.Report, quiet time.Duration) {
+	t := app.NewTable(">NODE", "LISTENER", "HOST", "CLIENT ID", "PRINCIPAL", "HAS", ">CONNECTIONS", ">IDLE")
+	for _, h := range holdovers(reports, quiet) {
+		t.Row(h.node, h.Listener, h.Host, h.ClientID, h.Principal, without(h.NoTLS, h.NoLogin), h.Connections, words.Time(time.Duration(h.IdleMs)*time.Millisecond))
+	}
+	if t.Len() > 0 {
+		a.Printf("\nThe end of the transition would lock these out:\n")
+		a.Print(t)
+	}
+	for _, r := range reports {
+		if r.More {
+			a.Printf("node %d has seen more clients than it can list; these are the latest\n", r.Node)
+		}
+	}
+	for _, gap := range unwatched(reports, quiet) {
+		a.Printf("not seen: %s\n", gap.String())
+	}
+}
