@@ -1,5 +1,6 @@
 // Package manual runs the commands of the README and of the pages on installing, clusters and
-// security, as they stand in the Markdown, so that they cannot go stale.
+// security, as they stand in the Markdown, so that they cannot go stale. So it does with any other
+// page of docs/ that has one of the marks below.
 //
 // All code blocks of a page run from top to bottom in one bash, with -e and pipefail, in a new
 // directory that is also $HOME and has tidemark in the PATH. For the README and install.md that

@@ -1,33 +1,43 @@
 package manual
 
 import (
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// pages are run. The value tells whether the reader stands in a checkout.
-var pages = map[string]bool{
+// always are run. The value tells whether the reader stands in a checkout.
+var always = map[string]bool{
 	"README.md":        true,
 	"docs/install.md":  true,
 	"docs/cluster.md":  false,
 	"docs/security.md": false,
 }
 
+// marked finds a mark of doc.go. Any page that has one is run too.
+var marked = regexp.MustCompile(`<!-- (file|append|output|exit|not run|slow|before|afresh|on)\b`)
+
 func TestPages(t *testing.T) {
-	for _, path := range []string{"docs/sasl.md", "docs/acls.md", "docs/audit.md"} {
-		if _, err := os.Stat(filepath.Join(testkit.Root(), path)); err == nil {
-			pages[path] = false
+	paths, err := fs.Glob(os.DirFS(testkit.Root()), "docs/*.md")
+	must(t, err)
+	paths = slices.AppendSeq(paths, maps.Keys(always))
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) {
+		page, err := os.ReadFile(filepath.Join(testkit.Root(), path))
+		must(t, err)
+		checkout, listed := always[path]
+		if !listed && !marked.Match(page) {
+			continue
 		}
-	}
-	for path, checkout := range pages {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".md"), func(t *testing.T) {
 			t.Parallel()
-			page, err := os.ReadFile(filepath.Join(testkit.Root(), path))
-			must(t, err)
 			if err := follow(t, page, checkout); err != nil {
 				t.Errorf("%s, %v", path, err)
 			}
