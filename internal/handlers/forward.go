@@ -65,7 +65,10 @@ func (b *Broker) settle(ctx context.Context, before *image.Image, req kmsg.Reque
 		}
 		for _, t := range resp.Topics {
 			if t.ErrorCode == 0 {
-				b.settled(ctx, func(im *image.Image) bool { _, ok := im.Topics.ByName(t.Topic); return ok })
+				b.settled(ctx, func(im *image.Image) bool {
+					now, ok := im.Topics.ByName(t.Topic)
+					return ok && (t.TopicID == [16]byte{} || now.ID == t.TopicID) // not one that was deleted just before
+				})
 			}
 		}
 	case *kmsg.CreatePartitionsResponse:
