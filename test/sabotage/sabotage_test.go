@@ -21,7 +21,7 @@ type sabotage struct {
 	complaint string
 }
 
-// guard is a test in a package below internal.
+// guard is a test in a package. The path starts at internal.
 type guard struct{ pkg, test string }
 
 var (
@@ -100,14 +100,21 @@ var sabotages = []sabotage{
 		right: "ok && e.hasCopyOf(b.Marker)", wrong: "ok && false",
 		by: transactions, complaint: "is torn|has the wrong result",
 	},
+	{
+		name: "skip the check of a transactional id", file: "handlers/produce.go",
+		right: "&& who.may(acl.Write, acl.TransactionalID.Named(*req.TransactionID))", wrong: "",
+		by: guard{"../test/permissions", "TestEachRouteNeedsItsPermissions/tidemark/Produce_in_a_transaction"}, complaint: "is not denied with TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+	},
 }
 
 func TestSabotageIsCaught(t *testing.T) {
 	for _, s := range sabotages {
 		t.Run(s.name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", s.overlay(t), "-vet=off", "-count=1",
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1",
 				"-run", "^"+s.by.test+"$", "./internal/"+s.by.pkg)
 			cmd.Dir = testkit.Root()
+			// A suite then builds its own binary, with the overlay.
+			cmd.Env = append(os.Environ(), "TESTKIT_BIN=", "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+s.overlay(t))
 			out, err := cmd.CombinedOutput()
 			line := regexp.MustCompile(`\S.*(` + s.complaint + `)`).Find(out)
 			if err == nil || line == nil {

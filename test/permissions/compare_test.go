@@ -1,0 +1,61 @@
+package permissions
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// difference is one that docs/compatibility.md explains. Its expressions match what was asked, and the
+// lines that only one of the systems has.
+type difference struct {
+	why          string
+	asked, lines *regexp.Regexp
+}
+
+func differs(why, asked, lines string) difference {
+	return difference{why, regexp.MustCompile(asked), regexp.MustCompile(lines)}
+}
+
+var intended = []difference{
+	differs("requests between brokers need the listener of brokers", `^(Fetch as a replica|AddPartitionsToTxn as a broker): .* on SSL `, ``),
+}
+
+// compare reports the first answer of each kind of request in which the systems differ.
+func compare(t *testing.T, tidemark, kafka map[string]string) {
+	reported, used := map[string]bool{}, map[string]bool{}
+	for _, asked := range slices.Sorted(maps.Keys(kafka)) {
+		theirs := kafka[asked]
+		for _, line := range onlyInOne(tidemark[asked], theirs) {
+			kind, _, _ := strings.Cut(asked, ":")
+			if i := slices.IndexFunc(intended, func(d difference) bool { return d.asked.MatchString(asked) && d.lines.MatchString(line) }); i >= 0 {
+				used[intended[i].why] = true
+			} else if !reported[kind] {
+				reported[kind] = true
+				t.Errorf("%s\n%s", asked, strings.Join(onlyInOne(tidemark[asked], theirs), "\n"))
+			}
+		}
+	}
+	for _, d := range intended {
+		if !used[d.why] {
+			t.Logf("no answer differs because %s", d.why)
+		}
+	}
+}
+
+func onlyInOne(tidemark, kafka string) (lines []string) {
+	only := func(system, own, other string) {
+		for line := range strings.SplitSeq(own, "\n") {
+			if !slices.Contains(strings.Split(other, "\n"), line) {
+				lines = append(lines, system+line)
+			}
+		}
+	}
+	if tidemark != kafka {
+		only("tidemark: ", tidemark, kafka)
+		only("kafka:    ", kafka, tidemark)
+	}
+	return lines
+}
