@@ -88,7 +88,7 @@ var rows = []row{
 	{"consumers", false, 5, (*Run).consumers},
 	{"replicas", false, 6, (*Run).replicas},
 	{"failover", false, 14, (*Run).failover},
-	{"acls", false, 2, (*Run).acls},
+	{"acls", false, 3, (*Run).acls},
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
 	{"logins", false, 3, (*Run).logins},
 }

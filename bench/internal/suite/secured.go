@@ -47,7 +47,32 @@ func (r *Run) acls() error {
 			return err
 		}
 	}
+	for _, c := range both {
+		if err := r.countAllocations(c); err != nil {
+			return fmt.Errorf("allocations of %s: %w", c.system, err)
+		}
+	}
 	return r.contend("acls", 3*r.o.Pairs, both, 16, 64)
+}
+
+// countAllocations uses the smallest requests. The node's counter is off by some thousands, and
+// reading it allocates too, so only very many requests give a sharp figure.
+func (r *Run) countAllocations(c contender) error {
+	const long = 2 * time.Second
+	wrote, err := r.write(c.p, 1, long)
+	if err != nil {
+		return err
+	}
+	read, err := c.read(1, long)
+	if err != nil {
+		return err
+	}
+	s := report.Series{Row: "acls", Metric: "allocations", Unit: "a request", System: c.system, Less: true}
+	s.Case = "produce, one record"
+	r.add(s, wrote.allocations/float64(wrote.requests))
+	s.Case = "fetch, one batch from eight partitions"
+	r.add(s, read.allocations/float64(read.requests))
+	return nil
 }
 
 // saslSSL compares the systems as most clusters run: with TLS, SCRAM and an authorizer.
@@ -102,7 +127,7 @@ func (r *Run) warmSASLSSL(open peer.Peer) (fetched, error) {
 		return f, err
 	}
 	err = r.untilWarm(func() (float64, error) {
-		wrote, err := r.write(p, 64, 3*time.Second)
+		wrote, err := r.write(p, 64<<10, 3*time.Second)
 		return wrote.megabytesPerSecond(), err
 	})
 	if err != nil {
@@ -116,14 +141,14 @@ func (r *Run) contend(row string, rounds int, all []contender, batchKiB, fetchKi
 	const long = 1200 * time.Millisecond
 	for range r.rounds(row, rounds) {
 		for _, c := range all {
-			read, err := c.read(fetchKiB, long)
+			read, err := c.read(fetchKiB<<10, long)
 			if err != nil {
 				return fmt.Errorf("fetch from %s: %w", c.system, err)
 			}
 			r.addCosts(report.Series{Row: row, Case: fmt.Sprintf("fetch, %d KiB a partition", fetchKiB), System: c.system}, read)
 		}
 		for _, c := range all {
-			wrote, err := r.write(c.p, batchKiB, long)
+			wrote, err := r.write(c.p, batchKiB<<10, long)
 			if err != nil {
 				return fmt.Errorf("produce to %s: %w", c.system, err)
 			}
@@ -149,24 +174,20 @@ func (r *Run) addCosts(s report.Series, w work) {
 	r.add(s, w.megabytesPerSecond())
 	s.Metric, s.Unit, s.Less = "CPU", "s/GB", true
 	r.add(s, w.cpuSeconds/(float64(w.bytes)/1e9))
-	if w.allocations > 0 {
-		s.Metric, s.Unit = "allocations", "a request"
-		r.add(s, w.allocations/float64(w.requests))
-	}
 }
 
-func (f fetched) read(partitionKiB int, long time.Duration) (work, error) {
+func (f fetched) read(partitionBytes int, long time.Duration) (work, error) {
 	return costOf(f.p, func() (work, error) {
-		got, err := f.drain(int32(partitionKiB<<10), long)
+		got, err := f.drain(int32(partitionBytes), long)
 		return work{bytes: got.Bytes, requests: got.Requests, took: got.Took}, err
 	})
 }
 
 // write fills a new topic through the second listener, and waits until the broker has deleted it.
-func (r *Run) write(p peer.Peer, batchKiB int, long time.Duration) (work, error) {
+func (r *Run) write(p peer.Peer, batchBytes int, long time.Duration) (work, error) {
 	const partitions = 16
 	topic, login := r.topic(), peer.Login(p)
-	batch, err := load.Build(load.Shape{RecordBytes: 100, BatchBytes: batchKiB << 10}, 7)
+	batch, err := load.Build(load.Shape{RecordBytes: 100, BatchBytes: batchBytes}, 7)
 	if err != nil {
 		return work{}, err
 	}
@@ -192,6 +213,7 @@ func (r *Run) write(p peer.Peer, batchKiB int, long time.Duration) (work, error)
 // costOf adds the broker's CPU and allocations to what a load reports. Reading the allocations
 // allocates too, so that is measured as well and taken off.
 func costOf(p peer.Peer, do func() (work, error)) (work, error) {
+	_, _ = allocations(p) // the first reading after a pause fills the pools
 	idle, err1 := allocations(p)
 	before, err2 := allocations(p)
 	cpuBefore, err3 := peer.CPUSeconds(p.PID())

@@ -101,7 +101,7 @@ type Spec struct {
 // NodeSpec describes a node. The zero value is a broker and controller on loopback.
 type NodeSpec struct {
 	Roles Roles
-	// Host is the IP address on which it listens.
+	// Host is the name or the IP address on which it listens.
 	Host string
 	// Enter is a command that runs it on that host, for example in a network namespace.
 	Enter []string
