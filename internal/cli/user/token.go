@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 func tokenCommand(a *app.App) *cobra.Command {
@@ -59,14 +60,14 @@ func createTokenCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "create",
 		Short:   "Create a token, and print its secret or write a client file",
-		Example: "  tidemark user token create --owner billing --lifetime 2d --client-file job.properties",
+		Example: "  tidemark user token create --owner billing --renewer admin --max-life 2d --client-file job.properties",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return createToken(cmd, a, &o) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.owner, "owner", "", "the `USER` as whom the token acts; by default you")
 	f.StringArrayVar(&o.renewers, "renewer", nil, "another `USER` who may renew and expire it; may be repeated")
-	f.DurationVar(&o.lifetime, "lifetime", 0, "when it ends whatever renewals it gets; by default delegation.token.max.lifetime.ms")
+	f.DurationVar(&o.lifetime, "max-life", 0, "when it ends whatever renewals it gets; by default delegation.token.max.lifetime.ms")
 	f.StringVar(&o.mechanism, "mechanism", "", "`MECHANISM` in --client-file; by default yours if that is SCRAM, or else SCRAM-SHA-512")
 	o.file.bind(cmd, false) // librdkafka cannot log in with a token
 	return cmd
@@ -80,7 +81,7 @@ func createToken(cmd *cobra.Command, a *app.App, o *tokenOptions) (err error) {
 		}
 	}
 	if o.lifetime < 0 {
-		return app.Usage("--lifetime is negative")
+		return app.Usage("--max-life is negative")
 	}
 	if cmd.Flags().Changed("owner") && o.owner == "" || slices.Contains(o.renewers, "") {
 		return app.Usage("the name of a user is empty")
@@ -105,6 +106,9 @@ func createToken(cmd *cobra.Command, a *app.App, o *tokenOptions) (err error) {
 		}
 		if err := o.file.finish(); err != nil {
 			return err
+		}
+		if t.Requester != "" && t.Requester != t.Owner && !slices.Contains(t.Renewers, t.Requester) {
+			a.Note("note: only %s and its renewers can renew or end this token; to be one, create it with --renewer %s", t.Owner, words.Shell(t.Requester))
 		}
 		return printToken(a, t, o.file.path)
 	})

@@ -311,7 +311,7 @@ func noteRemains(ctx context.Context, a *app.App, r *cluster.Reader, who string)
 	tokens, _ := access.Tokens(ctx, r)
 	for _, t := range tokens {
 		if t.Owner == who {
-			a.Note("note: a token still acts as this user; to end it: tidemark user token expire -- %s", words.Shell(t.ID))
+			a.Note("note: a token acts as this user until %s; one of its renewers can end it: tidemark user token expire -- %s", utc(t.ExpiresMs), words.Shell(t.ID))
 		}
 	}
 }

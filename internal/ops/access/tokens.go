@@ -37,7 +37,7 @@ var tokenFixes = map[int16]string{
 	kerr.DelegationTokenAuthDisabled.Code:        "set the same delegation.token.secret.key on all nodes",
 	kerr.DelegationTokenRequestNotAllowed.Code:   "log in with a password or a certificate; a token or an open listener is not enough",
 	kerr.DelegationTokenAuthorizationFailed.Code: "a token for another user needs CreateTokens on that user",
-	kerr.DelegationTokenOwnerMismatch.Code:       "only its owner, its requester and its renewers may change a token",
+	kerr.DelegationTokenOwnerMismatch.Code:       "only its owner and its renewers may change a token, not even a super user",
 }
 
 func tokenRefused(code int16, what string) error {
