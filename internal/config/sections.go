@@ -5,6 +5,7 @@ package config
 // Sections has a field for every broker setting that goes to one. Sizes are in bytes and
 // times in milliseconds, unless a name says otherwise.
 type Sections struct {
+	Audit          AuditConfig
 	Authorizer     AuthorizerConfig
 	ClassicGroups  ClassicGroupsConfig
 	Cleaner        CleanerConfig
@@ -29,10 +30,19 @@ type Sections struct {
 	Transition                bool     // security.transition
 }
 
+// AuditConfig is the type of ServerConfig.Audit.
+type AuditConfig struct {
+	Events   []string // audit.log.events
+	File     string   // audit.log.file
+	MaxBytes int64    // audit.log.max.bytes
+	MaxFiles int      // audit.log.max.files
+}
+
 // AuthorizerConfig is the type of ServerConfig.Authorizer.
 type AuthorizerConfig struct {
 	AllowIfNoACL bool       // allow.everyone.if.no.acl.found
 	Enabled      bool       // authorizer.class.name
+	Observe      bool       // authorizer.mode
 	SuperUsers   Principals // super.users
 }
 

@@ -51,4 +51,5 @@ func (s *base) demandLogins(o *network.Options) {
 // onLogin is told each login and its result.
 func (s *base) onLogin(l principal.Login) {
 	s.metrics.Network().Login(l.Identity.Listener, l.Identity.Mechanism, l.Again, authn.Outcome(l.Err))
+	s.watch.LoggedIn(l)
 }

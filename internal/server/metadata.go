@@ -58,7 +58,7 @@ func (s *Server) followMetadata(context.Context) error {
 	s.onStop(stopMetadata, infallible(snapshots.Wait))
 	s.onStop(stopMetadata, infallible(s.loader.Close))
 	publishers := []loader.Publisher{
-		publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
+		publisher{"authorizer.mode", s.followMode()}, publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
 		publisher{"transition", s.followTransition}, publisher{"quotas", s.quotas.OnMetadata},
 	}
 	listeners := []quorum.Listener{s.loader}

@@ -78,6 +78,7 @@ type base struct {
 	voters      *quorumnet.Client
 	loader      *loader.Loader
 	authorizer  *handlers.Authorizer
+	watch       *handlers.Watch
 	quotas      *handlers.Quotas
 	channel     *peer.Channel   // to the active controller, for what has no connection of its own
 	channels    []*peer.Channel // all that lead there
@@ -200,6 +201,7 @@ func (s *Server) steps() []step {
 		{"open the keys of the listeners", s.openTLS, true},
 		{"prepare the connections to other nodes", s.openDialers, true},
 		{"prepare the logins", s.openLogins, true},
+		{"open the audit log", s.openWatch, true},
 		{"open the listeners", s.openListeners, true},
 		{"open the data directories", s.openDirectories, true},
 		{"look for the end of the transition", s.openTransition, true},

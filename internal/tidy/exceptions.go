@@ -6,6 +6,14 @@ var faceExceptions = map[string]map[string]string{
 	"internal/cli": {
 		"internal/config": "hands the configuration of a server on",
 	},
+	"internal/cli/acl": {
+		"internal/acl": "the types of ACLs, which are those of the protocol",
+	},
+	"internal/ops/access": {
+		"internal/acl":         "explains and previews with the evaluator of the broker, on ACLs that DescribeAcls gave",
+		"internal/acl/denials": "the format of a tagged field",
+		"internal/principal":   "names the client of a question to the evaluator",
+	},
 	"internal/cli/app/clientfile": {
 		"internal/tlsconf": "reads client.properties, by the rules of a listener's keys",
 		"internal/jaas":    "reads sasl.jaas.config as a listener does",
