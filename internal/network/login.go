@@ -88,11 +88,6 @@ func (c *Conn) abandonLogin() {
 	c.endLogin()
 	c.endTurn()
 	c.releaseAsStranger()
-	if s := c.login.session; s != nil {
-		if o := s.Abandon(); o.Err != nil {
-			c.reportFailure(o)
-		}
-	}
 }
 
 // admitRequest returns errStopReading if the client may not send r, whose body has not been looked at.

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// invalidToken is what Kafka answers to any token that it refuses (RFC 7628, 3.2.2).
+// invalidToken is Kafka's error message for any token that it refuses. Kafka first sends it as a challenge, for the
+// client to confirm (RFC 7628, 3.2.2). We fail at once, because KafkaJS takes that challenge for a success.
 const invalidToken = `{"status":"invalid_token"}`
 
 // Bearer is the mechanism OAUTHBEARER (RFC 7628). It ignores the client's extensions, as Kafka does.
@@ -13,21 +14,14 @@ type Bearer struct {
 	// Check returns what a valid token proves.
 	Check func(token string) (Grant, error)
 
-	name    string
-	refused error // the client was told so, and has to confirm it
+	name string
 }
 
 // Claimed implements Exchange.
 func (b *Bearer) Claimed() string { return b.name }
 
-// Refused returns why the token was refused, while the client has not confirmed that yet. Some never do.
-func (b *Bearer) Refused() error { return b.refused }
-
 // Next implements Exchange.
 func (b *Bearer) Next(message []byte) ([]byte, *Grant, error) {
-	if b.refused != nil {
-		return nil, nil, &Refusal{Told: invalidToken, Err: b.refused}
-	}
 	authorizationID, token, ok := parseBearer(string(message))
 	if !ok {
 		return nil, nil, errors.New("the message does not hold a bearer token")
@@ -35,11 +29,8 @@ func (b *Bearer) Next(message []byte) ([]byte, *Grant, error) {
 	b.name = strings.Clone(authorizationID)
 	grant, err := b.Check(token)
 	switch {
-	case errors.Is(err, ErrUnavailable):
-		return nil, nil, err
 	case err != nil:
-		b.refused = err
-		return []byte(invalidToken), nil, nil
+		return nil, nil, &Refusal{Told: invalidToken, Err: err}
 	case authorizationID != "" && authorizationID != grant.Principal.Name:
 		return nil, nil, errForeignID()
 	}

@@ -229,13 +229,6 @@ func TestAClientIsNotToldThatAnUncheckedCredentialIsWrong(t *testing.T) {
 	}
 }
 
-func TestARefusedTokenCountsIfTheClientJustLeaves(t *testing.T) {
-	s := newSession(0)
-	if o := logIn(s, 1, principal.OAuthBearer, bearer("bad")); string(o.Answer) != invalidToken || s.Abandon().Err == nil || s.Abandon().Err != nil {
-		t.Errorf("%+v", o)
-	}
-}
-
 // Whatever a client sends, its other requests are admitted only while a login is in force, always as the same
 // user, and it cannot go on for ever without one.
 func TestOnlyALoginAdmitsRequests(t *testing.T) {

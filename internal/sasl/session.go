@@ -161,16 +161,6 @@ func (s *Session) Authenticate(message []byte, nowMs func() int64) Outcome {
 	return o
 }
 
-// Abandon ends the session of a connection that is gone. If the client left after its credential was refused,
-// but before the exchange was over, the outcome has that error.
-func (s *Session) Abandon() Outcome {
-	e, ok := s.exchange.(interface{ Refused() error })
-	if !ok || e.Refused() == nil {
-		return Outcome{}
-	}
-	return s.fail(Outcome{Mechanism: s.wanted, Claimed: s.exchange.Claimed(), Again: s.LoggedIn()}, e.Refused())
-}
-
 func toldAsIs(format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	return &Refusal{Told: err.Error(), Err: err}
