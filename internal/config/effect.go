@@ -25,7 +25,6 @@ var (
 	needsTwoPhase  = effect{reason: "waits for InitProducerId version 6, which Apache Kafka 4.3 does not serve either"}
 	needsShare     = effect{reason: "waits for share groups"}
 	needsStreams   = effect{reason: "waits for streams groups"}
-	needsSecurity  = effect{reason: "waits for SASL and ACLs"}
 	needsTiered    = effect{reason: "waits for tiered storage"}
 	needsQuota     = effect{reason: "waits for quotas on replication"}
 	needsThrottle  = effect{reason: "replication is not throttled, so a new throttle is refused"}

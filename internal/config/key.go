@@ -159,6 +159,15 @@ func (k Key) Warning(value string) string {
 	return ""
 }
 
+// WarningOfStored is Warning for a setting in the metadata, where Apache Kafka may have put one that we read only
+// at the start.
+func WarningOfStored(scope Scope, name, value string) string {
+	if scope == ScopeBroker && decidesLogins(name) {
+		return name + " is set but not in force: the settings of SASL count only in the node's own configuration"
+	}
+	return Warning(scope, name, value)
+}
+
 // Warning returns a message if a setting that is stored has no effect, and "" otherwise.
 func Warning(scope Scope, name, value string) string {
 	if k, known := Lookup(scope, name); known {

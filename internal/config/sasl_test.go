@@ -125,6 +125,14 @@ func TestSettingsOfLoginsThatReachNoneAreReported(t *testing.T) {
 	}
 }
 
+func TestAStoredSettingOfSASLIsReported(t *testing.T) {
+	for name, reported := range map[string]bool{"listener.name.a.plain.sasl.jaas.config": true, "sasl.enabled.mechanisms": true, "max.connections": false} {
+		if w := WarningOfStored(ScopeBroker, name, planted); (w != "") != reported || strings.Contains(w, planted) {
+			t.Errorf("%s: %q", name, w)
+		}
+	}
+}
+
 func TestAListenerWithSASLAsksForCertificatesOnlyByItsOwnSetting(t *testing.T) {
 	const base = "listeners=SASL_SSL://:1\nssl.keystore.location=/k\nssl.keystore.type=PEM\nssl.truststore.location=/t\nssl.truststore.type=PEM\n"
 	for line, want := range map[string]tls.ClientAuthType{

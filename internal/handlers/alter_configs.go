@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/network"
 )
@@ -28,7 +29,7 @@ func (b *Broker) alterConfigs(ctx context.Context, r *network.Request, req *kmsg
 	api := alterAPI[resource, answer]{
 		asked: func(res *resource) (key resourceKey, changes []configChange) {
 			for _, c := range res.Configs {
-				changes = append(changes, configChange{c.Name, c.Value == nil})
+				changes = append(changes, configChange{c.Name, c.Value, c.Value == nil})
 			}
 			return resourceKey{res.ResourceType, res.ResourceName}, changes
 		},
@@ -54,7 +55,7 @@ func (b *Broker) incrementalAlterConfigs(ctx context.Context, r *network.Request
 	api := alterAPI[resource, answer]{
 		asked: func(res *resource) (key resourceKey, changes []configChange) {
 			for _, c := range res.Configs {
-				changes = append(changes, configChange{c.Name, c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete})
+				changes = append(changes, configChange{c.Name, c.Value, c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete})
 			}
 			return resourceKey{res.ResourceType, res.ResourceName}, changes
 		},
@@ -114,8 +115,9 @@ func (api alterAPI[Q, A]) alter(b *Broker, resources []Q) []A {
 
 // configChange is a key to change. null is set if a value is required but missing.
 type configChange struct {
-	key  string
-	null bool
+	key   string
+	value *string
+	null  bool
 }
 
 // checkConfigChange returns an error for changes that are wrong whatever the controller's
@@ -148,6 +150,20 @@ func (b *Broker) checkConfigChange(r resourceKey, times int, changes []configCha
 	}
 	if int32(id) != b.d.NodeID {
 		return kerrors.New(kerrors.InvalidRequest, "Unexpected broker id, expected %d, but received %s", b.d.NodeID, r.name)
+	}
+	return b.checkStores(changes)
+}
+
+// checkStores refuses a key or trust store that this broker would not open. Only it knows its own settings.
+func (b *Broker) checkStores(changes []configChange) error {
+	asked := config.Layer{Source: config.SourceDynamicBroker, Values: map[string]string{}}
+	for _, c := range changes {
+		if c.value != nil {
+			asked.Values[c.key] = *c.value
+		}
+	}
+	if err := config.CheckStorePlaces(config.Effective(config.ScopeBroker, asked, b.d.Config.Static), "listener.name."); err != nil {
+		return kerrors.New(kerrors.InvalidRequest, "%v", err)
 	}
 	return nil
 }

@@ -159,7 +159,7 @@ func TestTLSDynamicKeystore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"ssl.keystore.location", "listener.name.out.ssl.client.auth"} {
+	for _, name := range []string{"ssl.keystore.location", "listener.name.out.ssl.client.auth", "listener.name.out.ssl.truststore.location"} {
 		if err := set(name, "none"); !errors.Is(err, kerr.InvalidRequest) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -125,7 +125,7 @@ func libraryReason(f *file, imp string) string {
 		return ""
 	}
 	for _, bad := range forbiddenInCores {
-		if imp == bad || strings.HasPrefix(imp, bad+"/") && imp != "net/netip" {
+		if imp == bad || strings.HasPrefix(imp, bad+"/") && imp != "net/netip" && imp != "net/url" {
 			return "a pure core may not (no I/O, clock, lock, randomness, logging)"
 		}
 	}
