@@ -16,6 +16,9 @@ needs=(
   "javac:default-jdk-headless:compiles the Java example of docs/lines.md"
   "mvn:maven:fetches Apache Kafka's jars"
   "kcat:kcat:a client on librdkafka"
+  "krb5kdc:krb5-kdc:a Kerberos server for the tests of GSSAPI"
+  "kadmin.local:krb5-admin-server:makes its principals and keytabs"
+  "kinit:krb5-user:gets tickets from it"
   "git:git:builds earlier releases"
   "openssl:openssl:the certificates of docs/security.md"
   "curl:curl:the commands of the manual"
@@ -63,6 +66,10 @@ for need in "${headers[@]}"; do
     packages+=("$package")
   fi
 done
+if ! compgen -G '/usr/lib/*/sasl2/libgssapiv2.so' >/dev/null; then
+  missing+=("  libgssapiv2.so (Kerberos for kcat): apt-get install -y libsasl2-modules-gssapi-mit")
+  packages+=(libsasl2-modules-gssapi-mit)
+fi
 # Debian keeps PostgreSQL's server programs out of the PATH, in a directory per version.
 if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then
   missing+=("  initdb (the effect store's tests): apt-get install -y postgresql")
