@@ -266,6 +266,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		Transactions: b.transactions,
 		Quotas:       b.quotas,
 		Authorizer:   b.authorizer,
+		Voters:       voters{b.base},
 		Exposure:     b.exposure,
 		NowMs:        func() int64 { return time.Now().UnixMilli() },
 		AwaitImage:   b.loader.AwaitImage,
