@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/magiconair/properties"
 
@@ -61,9 +62,22 @@ func (s settings) below(prefix string) settings {
 // literalLine is a line of librdkafka's with a secret or a path. Its readers know no escapes.
 var literalLine = pattern.Lazy(`(?m)^[ \t]*(sasl\.(username|password|oauthbearer\.client\.secret)|(ssl\.(ca|key|certificate)|https\.ca)\.location)[ \t]*=.*$`)
 
+// surrogates matches a character that Java writes as two escapes, and an escaped backslash, which begins none.
+var surrogates = pattern.Lazy(`\\\\|\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}`)
+
+// joinSurrogates replaces such a pair by its character. The library would decode each half alone.
+func joinSurrogates(escapes []byte) []byte {
+	var high, low rune
+	if _, err := fmt.Sscanf(string(escapes), `\u%4x\u%4x`, &high, &low); err != nil {
+		return escapes
+	}
+	return []byte(string(utf16.DecodeRune(high, low)))
+}
+
 // parseProperties returns the settings of a text, and their keys in its order.
 func parseProperties(text []byte) (settings, []string, error) {
 	text = literalLine().ReplaceAllFunc(text, func(line []byte) []byte { return bytes.ReplaceAll(line, []byte(`\`), []byte(`\\`)) })
+	text = surrogates().ReplaceAllFunc(text, joinSurrogates)
 	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(append(slices.Clip(text), "\n\n"...))
 	if err != nil {
 		line := regexp.MustCompile(`Line \d+`).FindString(err.Error())

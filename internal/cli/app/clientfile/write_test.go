@@ -17,7 +17,7 @@ func TestAWrittenFileHasTheNewLoginAndTrustButNoSecretOfItsSource(t *testing.T) 
 		t.Fatal(err)
 	}
 	for _, librdkafka := range []bool{false, true} {
-		for _, password := range []string{"plain", `a"b\c' ;#=`, "pässwörd", `\u0041`} {
+		for _, password := range []string{"plain", `a"b\c' ;#=`, "pässwörd 🔑", `\ud83d\udd11`} {
 			text, notes := source.For(Account{Bootstrap: []string{"a:1", "b:2"}, Mechanism: "SCRAM-SHA-256", User: "ann é", Password: password, Librdkafka: librdkafka})
 			f, err := parse([]byte(text), time.Second)
 			if err != nil {
