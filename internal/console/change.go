@@ -23,6 +23,11 @@ type preview struct {
 	Head []string
 	Rows [][]string
 	Bars [][2][]segment // before and after for each row, or nil
+
+	// AskPassword adds a field for a password, so that none has to be sent back and forth.
+	AskPassword bool
+	// Done is shown after the change in place of Back, if it is not nil.
+	Done *page
 }
 
 // change returns a handler for a form that changes the cluster. The first time, without
@@ -35,13 +40,17 @@ func (c *Console) change(nav string, do func(v *viewer, r *http.Request, apply b
 		if err == nil {
 			p, err = do(who.viewer, r, apply)
 		}
-		if err == nil && apply {
-			who.jobs.forget()
-			who.watcher.Refresh()
-			http.Redirect(w, r, p.Back, http.StatusSeeOther)
+		if err != nil || !apply {
+			c.show(w, r, who, page{Template: "preview", Title: p.Title, Nav: nav, Data: p}, refusedBy(err))
 			return
 		}
-		c.show(w, r, who, page{Template: "preview", Title: p.Title, Nav: nav, Data: p}, refusedBy(err))
+		who.jobs.forget()
+		who.watcher.Refresh()
+		if p.Done != nil {
+			c.show(w, r, who, *p.Done, nil)
+			return
+		}
+		http.Redirect(w, r, p.Back, http.StatusSeeOther)
 	}
 }
 

@@ -156,12 +156,12 @@ func TestLiveMessages(t *testing.T) {
 	}
 }
 
-func between(t *testing.T, text, before, after string) string {
+func between(t *testing.T, page, before, after string) string {
 	t.Helper()
-	_, text, ok := strings.Cut(text, before)
+	_, text, ok := strings.Cut(page, before)
 	text, _, ok2 := strings.Cut(text, after)
 	if !ok || !ok2 {
-		t.Fatalf("no %s in the page", before)
+		t.Fatalf("no %s in the page:\n%s", before, page)
 	}
 	return strings.ReplaceAll(text, "&amp;", "&")
 }

@@ -45,7 +45,7 @@ func owns(prefix string) []kfake.ACL {
 func newCompany(t *testing.T, change func(*Options)) *company {
 	t.Helper()
 	looks := kfake.ACL{Resource: kmsg.ACLResourceTypeTopic, Name: "ann-topic", Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationDescribe, Allow: true}
-	fake, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.EnableSASL(), kfake.EnableACLs(), kfake.ClusterID("id-of-the-cluster"),
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.EnableACLs(), kfake.ClusterID("id-of-the-cluster"),
 		kfake.SeedTopics(1, "ann-topic", "bob-topic", "ann-quarantine", "bob-quarantine"), kfake.Superuser(scram512, "root", password("root")),
 		kfake.User(scram512, "ann", password("ann"), owns("ann-")...), kfake.User(scram256, "bob", password("bob"), owns("bob-")...),
 		kfake.User(plainText, "guest", password("guest")), kfake.User(scram512, "viewer", password("viewer"), looks))
@@ -201,7 +201,7 @@ func has(t *testing.T, w *httptest.ResponseRecorder, status int, parts ...string
 // "@" stands for the user's name.
 type probe struct{ request, secret string }
 
-// probes has an entry for each route that needs a login.
+// probes has an entry for each route that needs a login. Those with "#root" are for what only root may see.
 var probes = map[string][]probe{
 	"GET /{$}":    {{"/", "@-group"}},
 	"GET /topics": {{"/topics", "@-topic"}, {"/topics?search=-topic", "@-topic"}},
@@ -217,6 +217,11 @@ var probes = map[string][]probe{
 	"GET /quarantine":         {{"/quarantine", "@-held"}, {"/quarantine?name=@-quarantine", "@-held"}},
 	"GET /compare":            {{"/compare?name=@-quarantine&partition=0&offset=0", "@-record"}},
 	"GET /":                   {{"/anything/else", "Logged in as @"}},
+	"GET /acls":               {{"/acls#root", "tidemark.quarantine.bob-"}},
+	"GET /users":              {{"/users#root", "viewer</strong>"}},
+	"GET /denials":            {{"/denials", "Logged in as @"}},
+	"POST /change/acls":       {{"/change/acls?who=ann&right=consume&name=bob-topic#root", "gains Read"}},
+	"POST /change/user":       {{"/change/user?user=viewer&what=delete#root", "ann-topic"}},
 	"POST /change/setting":    {{"/change/setting?topic=@-topic&setting=retention.ms&value=1000", "604800000"}},
 	"POST /change/offsets":    {{"/change/offsets?group=@-group&topic=@-topic&to=end", "@-topic/0"}},
 	"POST /change/quarantine": {{"/change/quarantine?topic=@-quarantine&record=0:0", "@-topic/0"}},

@@ -84,6 +84,7 @@ var functions = template.FuncMap{
 		}
 		return fmt.Sprint(n)
 	},
+	"rights": rights,
 	"part":   part,
 	"plural": func(n int, noun string) string { return words.Of(n, noun) },
 	"bytes": func(n int64) string {

@@ -31,6 +31,15 @@ func (c *Console) routes() []route {
 		{pattern: "POST /change/offsets", handle: c.change("groups", (*viewer).resetOffsets)},
 		{pattern: "POST /change/quarantine", handle: c.change("quarantine", (*viewer).sendBack)},
 	}
+	if c.hasAccessPages() {
+		routes = append(routes,
+			route{pattern: "GET /acls", handle: c.page((*viewer).acls)},
+			route{pattern: "GET /users", handle: c.page((*viewer).users)},
+			route{pattern: "GET /denials", handle: c.page((*viewer).denials)},
+			route{pattern: "POST /change/acls", handle: c.change("access", (*viewer).changeACLs)},
+			route{pattern: "POST /change/user", handle: c.change("access", (*viewer).changeUser)},
+		)
+	}
 	if c.door != nil {
 		routes = append(routes,
 			route{pattern: "GET /login", public: true, handle: c.loginPage},

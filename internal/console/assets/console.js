@@ -157,7 +157,7 @@ theme.addEventListener("click", () => {
 
 const keys = $("#keys");
 const places = { o: "/", t: "/topics", g: "/groups", c: "/cluster", q: "/quarantine" };
-const buttons = { p: "#pause", d: "#theme", l: "#live" };
+const buttons = { p: "#pause", d: "#theme", l: "#live", a: '.top a[href="/acls"]' };
 $("#help").hidden = false;
 $("#help").addEventListener("click", () => keys.showModal());
 document.addEventListener("keydown", (e) => {

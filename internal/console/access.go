@@ -1,0 +1,176 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// accessPage is the data of the pages of ACLs, users and denials.
+type accessPage struct {
+	Tab     string
+	Running bool
+	// Unread tells why there is no list, or is "". Unseen is what a list lacks.
+	Unread string
+	Unseen cover.Gaps
+
+	ACLs    list[aclRow]
+	Rules   access.Rules
+	Users   list[userRow]
+	Denials list[denialRow]
+	// Own is the visitor's principal if the cluster shows it only its own denials.
+	Own string
+}
+
+// show returns the page. An error becomes a part of it, because the other tabs may work.
+func (d accessPage) show(title string, err error) (page, error) {
+	p := page{Template: "access", Title: title, Nav: "access"} // no refresh: somebody may be typing
+	var refused *cluster.Error
+	switch {
+	case err == nil:
+	case errors.Is(err, kerr.SecurityDisabled):
+		d.Unread = "This cluster has no authorizer. Everybody who can connect may do everything."
+	case errors.Is(err, access.ErrNotKept):
+		d.Unread = "Not known: this cluster keeps no record of its denials. Apache Kafka writes them to kafka-authorizer.log."
+	case forbidden(err):
+		d.Unread = "Not known: your user needs Describe on the cluster to see this."
+	case errors.As(err, &refused):
+		d.Unread = "Not known: " + err.Error()
+	default:
+		return p, err
+	}
+	if d.Running {
+		p.Refresh = refreshSoon
+	}
+	p.Data = d
+	return p, nil
+}
+
+// aclRow is the entries that differ only in their operation.
+type aclRow struct {
+	acl.Entry
+	Operations []acl.Operation
+}
+
+// Denies reports whether the row takes rights away.
+func (r aclRow) Denies() bool { return r.Permission == acl.Deny }
+
+// What names the operations, and On the resources.
+func (r aclRow) What() string { return access.JoinOperations(r.Operations, ", ") }
+func (r aclRow) On() string   { return access.Describe(r.Type, r.Pattern, r.Name) }
+
+// Key names the row in a form. It is plain ASCII, because browsers change line breaks in a field.
+func (r aclRow) Key() string {
+	return url.QueryEscape(r.Principal) + " " + url.QueryEscape(r.Name) + " " + url.QueryEscape(r.Host) + " " +
+		strconv.Itoa(int(r.Permission)) + " " + strconv.Itoa(int(r.Type)) + " " + strconv.Itoa(int(r.Pattern))
+}
+
+// aclRows joins sorted entries.
+func aclRows(entries []acl.Entry) (rows []aclRow) {
+	for _, e := range entries {
+		op := e.Operation
+		if e.Operation = 0; len(rows) == 0 || rows[len(rows)-1].Entry != e {
+			rows = append(rows, aclRow{Entry: e})
+		}
+		rows[len(rows)-1].Operations = append(rows[len(rows)-1].Operations, op)
+	}
+	return rows
+}
+
+// acls lists the ACLs.
+func (v *viewer) acls(r *http.Request) (page, error) {
+	type read struct {
+		rules access.Rules
+		rows  []aclRow
+	}
+	got, running, err := later(v.jobs, "acls", func(ctx context.Context, _ func(*read)) (*read, error) {
+		rules, err := access.ReadRules(ctx, v.reader)
+		return &read{rules, aclRows(rules.Entries)}, err
+	})
+	d := accessPage{Tab: "acls", Running: running}
+	if got != nil {
+		d.Rules = got.rules
+		d.ACLs = newList(r, got.rows, func(a *aclRow) string { return a.Principal + " " + a.Name }, "name", nil)
+	}
+	return d.show("ACLs", err)
+}
+
+type userRow struct {
+	access.User
+	Principal string
+	ACLs      int // -1 if they could not be read
+	Super     bool
+}
+
+// users lists the users whose passwords the cluster stores.
+func (v *viewer) users(r *http.Request) (page, error) {
+	rows, running, err := later(v.jobs, "users", func(ctx context.Context, _ func([]userRow)) (rows []userRow, _ error) {
+		users, err := access.Users(ctx, v.reader)
+		if err != nil {
+			return nil, err
+		}
+		rules, unread := access.ReadRules(ctx, v.reader)
+		counts := map[string]int{}
+		for _, e := range rules.Entries {
+			counts[e.Principal]++
+		}
+		for _, u := range users {
+			row := userRow{User: u, Principal: principalOf(u.Name), ACLs: -1}
+			if unread == nil {
+				row.ACLs, row.Super = counts[row.Principal], slices.Contains(rules.SuperUsers, row.Principal)
+			}
+			rows = append(rows, row)
+		}
+		return rows, nil
+	})
+	return accessPage{Tab: "users", Running: running, Users: newList(r, rows, func(u *userRow) string { return u.Name }, "name", nil)}.show("Users", err)
+}
+
+func principalOf(user string) string { return "User:" + user }
+
+type denialRow struct{ access.Denial }
+
+// Allowed reports whether the ACLs allow the request by now.
+func (d denialRow) Allowed() bool { return d.Status == access.Allowed }
+
+// Allowing returns the command that allows the request, if adding an ACL is all that it takes.
+func (d denialRow) Allowing() string {
+	if len(d.Commands) != 1 || !strings.HasPrefix(d.Commands[0], "tidemark acl allow ") {
+		return ""
+	}
+	return d.Commands[0]
+}
+
+// denials lists what the nodes have refused, the newest first.
+func (v *viewer) denials(r *http.Request) (page, error) {
+	reading, running, err := later(v.jobs, "denials", func(ctx context.Context, _ func(*cover.Reading[access.Denials])) (*cover.Reading[access.Denials], error) {
+		reading, err := access.ReadDenials(ctx, v.reader, "", 0)
+		return &reading, err
+	})
+	d := accessPage{Tab: "denials", Running: running}
+	if reading != nil && err == nil {
+		all, gaps := reading.Seen()
+		rows := make([]denialRow, len(all.List))
+		for i := range all.List {
+			rows[i] = denialRow{all.List[i]}
+		}
+		d.Own, d.Unseen = all.Own, gaps
+		d.Denials = newList(r, rows, func(d *denialRow) string { return d.Principal + " " + d.Resource + " " + d.ClientID }, "newest", nil)
+	}
+	p, err := d.show("Denials", err)
+	if p.Refresh == 0 {
+		p.Refresh = refreshNormally
+	}
+	return p, err
+}

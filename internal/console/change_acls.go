@@ -1,0 +1,176 @@
+package console
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// aclFields are the fields of the forms that change ACLs: rows to remove, the command of a denial,
+// or a right in its parts.
+var aclFields = []string{"remove", "command", "who", "permission", "right", "name", "prefix", "host"}
+
+// maxEffects bounds the gains, and the losses, that a preview names. The rest is counted.
+const maxEffects = 30
+
+// changeACLs adds or removes ACLs. Its preview says who gains and who loses what.
+func (v *viewer) changeACLs(r *http.Request, apply bool) (preview, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
+	defer cancel()
+	rules, err := access.ReadRules(ctx, v.reader)
+	if err != nil {
+		return preview{}, err
+	}
+	change, err := aclChange(r, rules.Entries)
+	if err != nil {
+		return preview{}, err
+	}
+	p := preview{Title: "Add " + words.Of(len(change.Add), "ACL"), Back: "/acls", Action: "/change/acls", Button: "Add", Head: []string{"Who", "Rule", "Operations", "On", "From"}}
+	if r.PostForm.Has("remove") {
+		p.Title, p.Button = "Remove "+words.Of(len(change.Remove), "ACL"), "Remove"
+	} else if r.PostForm.Has("command") {
+		p.Back = "/denials"
+	}
+	if change.Empty() {
+		p.Title, p.Blocked = "Nothing to change", "The ACLs are like that already."
+	}
+	for _, row := range aclRows(slices.Concat(change.Add, change.Remove)) {
+		p.Rows = append(p.Rows, []string{words.Name(row.Principal), row.Permission.String(), row.What(), row.On(), strings.Replace(row.Host, acl.Wildcard, "anywhere", 1)})
+	}
+	seen := p.effects(rules, change, v.user)
+	for _, field := range aclFields {
+		for _, value := range r.PostForm[field] {
+			p.Fields = append(p.Fields, [2]string{field, value})
+		}
+	}
+	if p.Fields = append(p.Fields, [2]string{"seen", seen}); !apply {
+		return p, nil
+	}
+	if r.PostFormValue("seen") != seen {
+		return p, &problem{http.StatusConflict, "Nothing was changed: the ACLs are not as they were at the preview.", "Go back and look at a new preview."}
+	}
+	done, err := access.Apply(ctx, v.reader, change)
+	if n := len(done.Add) + len(done.Remove); err != nil && (n > 0 || !forbidden(err)) {
+		v.jobs.forget()
+		err = &problem{http.StatusBadGateway, "The change is not complete: " + err.Error(), "At least " + words.Of(n, "ACL") + " changed. The list shows what there is now."}
+	}
+	return p, err
+}
+
+// effects adds the consequences of a change. It returns their digest, so that the change can be
+// refused if it would have others by the time it is made.
+func (p *preview) effects(rules access.Rules, change access.Change, user string) string {
+	losses, gains := rules.Effects(change)
+	say := func(effects []access.Effect, verb string) (said []string) {
+		for _, e := range effects[:min(len(effects), maxEffects)] {
+			said = append(said, fmt.Sprintf("%s %s %s on %s.", e.Who(), verb, access.JoinOperations(e.Operations, ", "), e.Scope))
+		}
+		if n := len(effects) - maxEffects; n > 0 {
+			said = append(said, "And "+words.Count(n)+" more like that.")
+		}
+		return said
+	}
+	p.Notes, p.Warnings, p.Danger = say(gains, "gains"), say(losses, "loses"), len(losses) > 0
+	if slices.ContainsFunc(losses, func(e access.Effect) bool {
+		return (e.Principal == principalOf(user) || e.Principal == acl.Everybody || user == "") && e.Scope.Type == acl.Cluster && slices.Contains(e.Operations, acl.Alter)
+	}) {
+		p.Warnings = append(p.Warnings, "Without Alter on the cluster, a user cannot undo this. That may be you.")
+	}
+	for _, caveat := range rules.Caveats(change) {
+		p.Warnings = append(p.Warnings, caveat+".")
+	}
+	if rules.Unsure && len(losses) > 0 {
+		p.Warnings = append(p.Warnings, "The cluster does not tell allow.everyone.if.no.acl.found. This takes it for true.")
+	}
+	if len(losses)+len(gains) == 0 && !change.Empty() {
+		p.Notes = append(p.Notes, "Nobody gains or loses a right.")
+	}
+	if rules.Observing {
+		p.Notes = append(p.Notes, "The cluster only observes: until it enforces, it serves what the ACLs deny.")
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q", change, losses, gains)))
+}
+
+// aclChange returns what a form asks for, without what is so already.
+func aclChange(r *http.Request, present []acl.Entry) (change access.Change, err error) {
+	var wanted []acl.Entry
+	switch form := r.PostForm; {
+	case form.Has("remove"):
+		if len(form["remove"]) > perPage {
+			return change, wrong("Too many rows are chosen.", "Choose those of one page.")
+		}
+		change.Remove = slices.DeleteFunc(slices.Clone(present), func(e acl.Entry) bool { return !slices.Contains(form["remove"], aclRow{Entry: e}.Key()) })
+		return change, nil
+	case form.Has("command"):
+		wanted, err = access.ReadFile("the command", strings.NewReader(form.Get("command")))
+	case form.Has("who"):
+		wanted, err = grantOf(r)
+	default:
+		return change, wrong("No ACL is chosen.", "Mark those that should go.")
+	}
+	if err != nil {
+		return change, wrong("This makes no ACL.", err.Error())
+	}
+	change.Add = access.Without(wanted, present)
+	return change, nil
+}
+
+// right is a choice in the form for a new ACL.
+type right struct {
+	Value, Words string
+	grant        func(g *access.Grant, name string)
+}
+
+// rights are the common tasks first, and then each operation of Kafka.
+func rights() []right {
+	all := []right{
+		{"consume", "read a topic", func(g *access.Grant, name string) { g.Consume = []string{name} }},
+		{"produce", "write to a topic", func(g *access.Grant, name string) { g.Produce = []string{name} }},
+		{"group", "consume in a group", func(g *access.Grant, name string) { g.Groups = []string{name} }},
+		{"transactional-id", "use a transactional id", func(g *access.Grant, name string) { g.TransactionalIDs = []string{name} }},
+		{"admin", "administer everything", func(g *access.Grant, _ string) { g.Admin = true }},
+	}
+	for _, kind := range []acl.ResourceType{acl.Topic, acl.Group, acl.TransactionalID, acl.Cluster} {
+		for _, op := range append(slices.Clone(kind.Operations()), acl.All) {
+			all = append(all, right{kind.String() + "." + op.String(), access.Noun(kind) + ": " + op.String(), func(g *access.Grant, name string) {
+				g.Operations = []string{op.String()}
+				switch kind {
+				case acl.Topic:
+					g.Topics = []string{name}
+				case acl.Group:
+					g.Groups = []string{name}
+				case acl.TransactionalID:
+					g.TransactionalIDs = []string{name}
+				default:
+					g.Cluster = true
+				}
+			}})
+		}
+	}
+	return all
+}
+
+func grantOf(r *http.Request) ([]acl.Entry, error) {
+	field := func(name string) string { return strings.TrimSpace(r.PostFormValue(name)) }
+	g, all := access.Grant{Principal: field("who"), Prefix: field("prefix") != ""}, rights()
+	if host := field("host"); host != "" {
+		g.Hosts = []string{host}
+	}
+	if i := slices.IndexFunc(all, func(c right) bool { return c.Value == field("right") }); i >= 0 {
+		all[i].grant(&g, field("name"))
+	}
+	if (g.Admin || g.Cluster) && field("name") != "" {
+		return nil, fmt.Errorf("this right is about the whole cluster, not only about %s; leave the name empty", field("name"))
+	}
+	if field("permission") == "deny" {
+		return g.Entries(acl.Deny)
+	}
+	return g.Entries(acl.Allow)
+}

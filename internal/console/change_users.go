@@ -1,0 +1,123 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/weblogin"
+)
+
+// changeUser adds a user, gives one a new password, or deletes one.
+func (v *viewer) changeUser(r *http.Request, apply bool) (preview, error) {
+	name, what := r.PostFormValue("user"), r.PostFormValue("what")
+	if err := access.CheckName(name); err != nil && (what == "add" || name == "") {
+		return preview{}, wrong("This cannot be the name of a user.", err.Error())
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
+	defer cancel()
+	user, err := access.FindUser(ctx, v.reader, name)
+	if err != nil {
+		return preview{}, err
+	}
+	p, err := v.previewUser(user, what)
+	if err != nil {
+		return p, err
+	}
+	if p.AskPassword && !weblogin.Private(r) {
+		p.Blocked = "A password needs HTTPS, and this page came without it."
+	}
+	switch {
+	case !apply:
+		v.rightsOf(ctx, &p, name, what)
+		return p, nil
+	case p.Blocked != "":
+		return p, &problem{http.StatusConflict, "Nothing was changed.", p.Blocked}
+	case !p.AskPassword:
+		return p, perhapsInPart(access.DeleteUser(ctx, v.reader, user))
+	}
+	password := r.PostFormValue("password")
+	if password == "" {
+		password = access.NewPassword()
+		p.Done = &page{Template: "password", Title: "The password of " + name, Nav: "access", Data: struct{ User, Password string }{name, password}}
+	}
+	if err := access.CheckPassword(password); err != nil {
+		return p, wrong("Clients could not log in with this password.", err.Error())
+	}
+	want := user.Credentials
+	if len(want) == 0 {
+		want = access.DefaultCredentials()
+	}
+	return p, perhapsInPart(access.SetPassword(ctx, v.reader, user, password, want))
+}
+
+// perhapsInPart is for a change that takes several requests, of which the first may have been done.
+func perhapsInPart(err error) error {
+	if err == nil || forbidden(err) {
+		return err
+	}
+	return &problem{http.StatusBadGateway, "The change is not complete: " + err.Error(), "Look at the list of the users, and repeat it."}
+}
+
+func (v *viewer) previewUser(user access.User, what string) (preview, error) {
+	name, exists := words.Name(user.Name), len(user.Credentials) > 0
+	p := preview{Back: "/users", Action: "/change/user", Fields: [][2]string{{"user", user.Name}, {"what", what}}}
+	const stops = "Tidemark closes the user's connections. Apache Kafka keeps those that are open."
+	switch what {
+	case "add":
+		p.Title, p.Button, p.AskPassword = "Add the user "+name, "Add", true
+	case "password":
+		p.Title, p.Button, p.AskPassword, p.Danger = "Give "+name+" a new password", "Change the password", true, true
+		p.Warnings = []string{"Clients that have the old password cannot log in until they get the new one."}
+	case "delete":
+		p.Title, p.Button, p.Danger = "Delete the user "+name, "Delete", true
+		p.Warnings = []string{"Nobody can log in with this password any more. " + stops}
+		p.Notes = []string{"Delegation tokens of this user stay until they expire."}
+	default:
+		return p, wrong("The form does not say what to do.", "Use a button on the page of the users.")
+	}
+	switch {
+	case what == "add" && exists:
+		p.Blocked = "There is a user of this name already."
+	case what != "add" && !exists:
+		p.Blocked = "There is no such user."
+	case user.Name == v.user:
+		p.Warnings = append(p.Warnings, "This is your own user. Your session will end.")
+	}
+	return p, nil
+}
+
+// rightsOf adds the rights that go with a name. They are the name's, whoever has the password.
+func (v *viewer) rightsOf(ctx context.Context, p *preview, name, what string) {
+	rules, err := access.ReadRules(ctx, v.reader)
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled):
+		p.Warnings = append(p.Warnings, "The cluster has no authorizer, so every user may do everything.")
+		return
+	case err != nil:
+		p.Warnings = append(p.Warnings, "The user's rights are not known: "+err.Error())
+		return
+	}
+	own := slices.DeleteFunc(slices.Clone(rules.Entries), func(e acl.Entry) bool { return e.Principal != principalOf(name) })
+	rows := aclRows(own)
+	p.Head = []string{"Rule", "Operations", "On"}
+	for _, row := range rows[:min(len(rows), perPage)] {
+		p.Rows = append(p.Rows, []string{row.Permission.String(), row.What(), row.On()})
+	}
+	switch {
+	case slices.Contains(rules.SuperUsers, principalOf(name)):
+		p.Danger, p.Warnings = true, append(p.Warnings, "This is the name of a super user, who may do everything. Nodes may log in with it.")
+	case len(own) > 0 && what == "delete":
+		p.Notes = append(p.Notes, "The name keeps its "+words.Of(len(own), "ACL")+", so a later user of this name has those rights.")
+	case len(own) > 0:
+		p.Notes = append(p.Notes, "The name has "+words.Of(len(own), "ACL")+".")
+	case what == "add":
+		p.Notes = append(p.Notes, "No ACL names this user yet, so it may do only what everybody may.")
+	}
+}
