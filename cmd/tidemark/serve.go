@@ -43,12 +43,20 @@ func pages(o server.PagesOptions) server.Pages {
 		if err != nil { // its text may contain a password
 			return console.Options{}, errors.New("admin.console.schema.registry is not a valid URL; write special characters of a password as %NN")
 		}
-		bootstrap, err := o.Bootstrap()
+		way, err := o.Entrance()
 		if err != nil {
 			return console.Options{}, err
 		}
-		pages := console.Options{Registry: registry, AllowChanges: o.AllowChanges, Hosts: o.Hosts, Version: o.Version}
-		pages.Client, err = kgo.NewClient(append(console.ClientOptions(), kgo.SeedBrokers(bootstrap), kgo.Dialer(o.Dial))...)
-		return pages, err
+		pages := console.Options{Registry: registry, AllowChanges: o.AllowChanges, Hosts: o.Hosts, Warning: o.Warning, Version: o.Version}
+		client := append(console.ClientOptions(), kgo.SeedBrokers(way.Bootstrap), kgo.Dialer(way.Dial))
+		if !o.Login {
+			pages.Client, err = kgo.NewClient(client...)
+			return pages, err
+		}
+		pages.Login = &console.Login{Client: client, Mechanisms: way.Mechanisms, Registry: console.RegistryLogin(o.RegistryLogin), Limiter: o.Limiter}
+		if o.Issuer != "" {
+			pages.Login.SSO = &console.SSO{Issuer: o.Issuer, ClientID: o.ClientID, ClientSecret: o.ClientSecret, Scopes: o.Scopes, Logger: o.Logger}
+		}
+		return pages, pages.Login.Check()
 	})
 }

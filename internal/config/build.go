@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +23,7 @@ func (l *loader) build(c *ServerConfig) error {
 	}
 	l.advertiseHostName(c)
 	c.fill(r)
-	return l.checkLast(c)
+	return cmp.Or(l.buildAdmin(c, r), l.checkLast(c))
 }
 
 func (l *loader) buildIdentity(c *ServerConfig, r Resolved) error {

@@ -5,6 +5,7 @@ package config
 // Sections has a field for every broker setting that goes to one. Sizes are in bytes and
 // times in milliseconds, unless a name says otherwise.
 type Sections struct {
+	Admin          AdminConfig
 	Audit          AuditConfig
 	Authorizer     AuthorizerConfig
 	ClassicGroups  ClassicGroupsConfig
@@ -28,6 +29,16 @@ type Sections struct {
 	Rack                      *string  // broker.rack
 	ProducerExpirationCheckMs int64    // producer.id.expiration.check.interval.ms
 	Transition                bool     // security.transition
+}
+
+// AdminConfig is the type of ServerConfig.Admin.
+type AdminConfig struct {
+	OIDCClientID     string   // admin.console.oidc.client.id
+	OIDCClientSecret string   // admin.console.oidc.client.secret
+	OIDCIssuer       string   // admin.console.oidc.issuer
+	OIDCScopes       []string // admin.console.oidc.scopes
+	RegistryLogin    string   // admin.console.schema.registry.login
+	MetricsLogin     bool     // admin.metrics.login
 }
 
 // AuditConfig is the type of ServerConfig.Audit.

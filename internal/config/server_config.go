@@ -47,6 +47,8 @@ type ServerConfig struct {
 	ListenerProtocols       map[string]int16 // listener name -> security protocol id
 	// TLS holds the settings of the listeners with protocol SSL or SASL_SSL, by listener name.
 	TLS map[string]tlsconf.Settings
+	// AdminTLS is the certificate of the admin listener.
+	AdminTLS AdminTLS
 	// SASL holds the settings of the listeners with SASL, by listener name. On a broker, it also has those of
 	// the controllers, at which it logs in.
 	SASL map[string]SASL

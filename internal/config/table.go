@@ -90,7 +90,7 @@ func (t *table) sort() {
 var (
 	brokerTable = newTable(ScopeBroker, brokerLogRows, brokerNetworkRows, brokerQuorumRows, brokerGroupRows,
 		brokerShareRows, brokerTxnRows, brokerSecurityRows, brokerACLRows, brokerTokenRows, brokerPeerRows,
-		brokerRemoteRows, brokerMiscRows, twinRows())
+		brokerAdminRows, brokerRemoteRows, brokerMiscRows, twinRows())
 	topicTable   = newTopicTable()
 	groupTable   = newGroupTable()
 	metricsTable = newTable(ScopeClientMetrics, clientMetricsRows)

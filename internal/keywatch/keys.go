@@ -83,6 +83,9 @@ func (k *Keys) ToPeers() *tls.Config {
 // Leaf returns the certificate that is in use, or nil if there is none.
 func (k *Keys) Leaf() *x509.Certificate { return k.current.Load().Leaf }
 
+// Names returns the host names in the certificate of a listener.
+func (k *Keys) Names() []string { return k.current.Load().Leaf.DNSNames }
+
 // Stats returns when the certificate expires, and how often a new one was taken and refused.
 func (k *Keys) Stats() (expires time.Time, reloaded, refused int64) {
 	return k.current.Load().Expires(), k.taken.Load(), k.refused.Load()

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/keywatch"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -21,13 +22,59 @@ func (s *Server) serveAdmin() error {
 	if s.cfg.AdminListener == "" {
 		return nil
 	}
+	keys, err := s.adminKeys()
+	if err != nil {
+		return err
+	}
 	listener, err := telemetry.ListenAdmin(s.cfg.AdminListener)
 	if err != nil {
 		return err
 	}
-	s.admin = telemetry.ServeAdmin(telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, Pages: s.makePages(listener.Addr()), Logger: s.log})
+	o := telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, Logger: s.log}
+	var names []string
+	if keys != nil {
+		o.Listener, names = tls.NewListener(listener, forHTTPS(keys)), keys.Names()
+	}
+	if o.Pages = s.makePages(listener.Addr(), names); s.cfg.Secured() {
+		o.Admit = s.admit
+		if keys == nil && !onLoopback(listener.Addr()) && (o.Pages != nil || s.cfg.Admin.MetricsLogin) {
+			s.log.Warn("other machines cannot log in to the admin listener, because it has no HTTPS; set admin.ssl.listener or admin.ssl.keystore.location")
+		}
+	}
+	s.admin = telemetry.ServeAdmin(o)
 	s.onRelease(stopLogs, s.admin.Close)
 	return nil
+}
+
+// adminKeys returns the certificate of the admin listener, or nil for plain HTTP.
+func (s *Server) adminKeys() (*keywatch.Keys, error) {
+	if s.cfg.AdminTLS.Own == nil {
+		return s.tls[s.cfg.AdminTLS.Listener], nil
+	}
+	return s.watchKeys(adminName, *s.cfg.AdminTLS.Own)
+}
+
+// forHTTPS returns the TLS configuration of a listener, but lets clients without a certificate in:
+// probes have none, and others log in with a password.
+func forHTTPS(keys *keywatch.Keys) *tls.Config {
+	conf := keys.Server()
+	current := conf.GetConfigForClient
+	conf.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		c, err := current(hello)
+		if err == nil && c.ClientAuth != tls.NoClientCert {
+			c = c.Clone()
+			c.ClientAuth = tls.VerifyClientCertIfGiven
+		}
+		return c, err
+	}
+	return conf
+}
+
+func (s *Server) adminURL() string {
+	if s.cfg.AdminTLS == (config.AdminTLS{}) {
+		return "http://" + s.admin.Addr().String()
+	}
+	return "https://" + s.admin.Addr().String()
 }
 
 // ready is the readiness probe. A running process is not enough: a write to the
@@ -64,10 +111,10 @@ func (s *Server) banner() {
 		row("controllers", fmt.Sprintf("%s (%s)", net.JoinHostPort(e.Host, fmt.Sprint(e.Port)), e.Listener))
 	}
 	if s.admin != nil {
-		row("admin", fmt.Sprintf("http://%s/metrics /healthz /readyz", s.admin.Addr()))
+		row("admin", s.adminURL()+"/metrics /healthz /readyz")
 	}
 	if s.pages != nil {
-		row("console", fmt.Sprintf("http://%s/", s.admin.Addr()))
+		row("console", s.adminURL()+"/")
 	}
 	for _, d := range s.dirs.Dirs {
 		row("data", d.Path)

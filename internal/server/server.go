@@ -25,6 +25,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 	"github.com/tidemark-io/tidemark/internal/vfs/diskwatch"
+	"github.com/tidemark-io/tidemark/internal/weblogin"
 )
 
 // Options configure Run, in addition to the node's configuration.
@@ -49,9 +50,10 @@ type Server struct {
 	broker     *brokerRole     // nil without the role
 	controller *controllerRole // nil without the role
 
-	admin    *telemetry.Admin       // nil without one
-	pages    Pages                  // nil without them
-	starting atomic.Pointer[string] // the step of the start that runs; nil afterwards
+	admin       *telemetry.Admin       // nil without one
+	pages       Pages                  // nil without them
+	adminLogins weblogin.Limiter       // of the admin listener and its pages
+	starting    atomic.Pointer[string] // the step of the start that runs; nil afterwards
 }
 
 // base is what both roles use.

@@ -17,22 +17,31 @@ import (
 func (s *base) openTLS(context.Context) error {
 	s.tls = map[string]*keywatch.Keys{}
 	for _, name := range slices.Sorted(maps.Keys(s.cfg.TLS)) {
-		keys, err := keywatch.Open(name, s.cfg.TLS[name], s.log)
+		keys, err := s.watchKeys(name, s.cfg.TLS[name])
 		if err != nil {
 			return err
 		}
 		s.tls[name] = keys
-		if expires, _, _ := keys.Stats(); expires.IsZero() { // only a trust store, towards the controllers
-			continue
-		}
-		s.collect(func(m *telemetry.Registry) {
-			m.CollectTLS(name, func() (out telemetry.TLSSample) {
-				out.Expires, out.Reloaded, out.Refused = keys.Stats()
-				return out
-			})
-		})
 	}
 	return nil
+}
+
+// watchKeys reads the keys of one listener, and shows its certificate in the metrics.
+func (s *base) watchKeys(name string, settings tlsconf.Settings) (*keywatch.Keys, error) {
+	keys, err := keywatch.Open(name, settings, s.log)
+	if err != nil {
+		return nil, err
+	}
+	if expires, _, _ := keys.Stats(); expires.IsZero() { // only a trust store, towards the controllers
+		return keys, nil
+	}
+	s.collect(func(m *telemetry.Registry) {
+		m.CollectTLS(name, func() (out telemetry.TLSSample) {
+			out.Expires, out.Reloaded, out.Refused = keys.Stats()
+			return out
+		})
+	})
+	return keys, nil
 }
 
 // followKeys applies this node's dynamic ssl.* settings to its TLS listeners

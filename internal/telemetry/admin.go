@@ -35,12 +35,25 @@ type AdminOptions struct {
 	// Ready is the readiness probe; nil means always ready. It may take 5 s, and its
 	// result is reused for half a second.
 	Ready func(ctx context.Context) error
-	// Pages serves all other paths, if it is not nil.
+	// Pages serves all other paths, if it is not nil. With Admit, it must have a login of its own.
 	Pages http.Handler
+	// Admit reports whether a request may have what needs a right, and answers it if not. It is nil
+	// on an open node. With it, the probes tell no details.
+	Admit func(http.ResponseWriter, *http.Request, Need) bool
 	// RemotePprof serves /debug/pprof to other machines too.
 	RemotePprof bool
 	Logger      *slog.Logger // nil: slog.Default()
 }
+
+// Need is what a route of a secured node demands. The zero value is the strictest.
+type Need int
+
+// The needs.
+const (
+	NeedSuperUser Need = iota
+	NeedDescribe       // on the cluster
+	NeedNothing
+)
 
 // Admin is the admin HTTP server: /metrics, /healthz, /readyz, /debug/pprof.
 type Admin struct {
@@ -72,7 +85,7 @@ func ServeAdmin(o AdminOptions) *Admin {
 		o.Logger = slog.Default()
 	}
 	ln := o.Listener
-	if !onLoopback(ln.Addr().String()) {
+	if o.Admit == nil && !onLoopback(ln.Addr().String()) {
 		o.Logger.Warn("the admin listener is reachable from other machines and asks nobody who they are", "addr", ln.Addr())
 	}
 	a := &Admin{ln: ln, done: make(chan struct{}), http: &http.Server{
@@ -112,35 +125,68 @@ func (a *Admin) Close() error {
 	return err
 }
 
-func adminMux(o AdminOptions) http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(o.Registry.Gatherer(), promhttp.HandlerOpts{
-		MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout,
-		ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
-	}))
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+// adminRoute is a row of the table of all that the admin listener serves.
+type adminRoute struct {
+	pattern string
+	need    Need
+	handler http.Handler
+}
+
+func adminRoutes(o AdminOptions) []adminRoute {
 	p := &prober{probe: o.Ready}
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if err := p.ready(); err != nil {
-			http.Error(w, "not ready: "+err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		fmt.Fprintln(w, "ready")
-	})
+	routes := []adminRoute{
+		{"GET /metrics", NeedDescribe, promhttp.HandlerFor(o.Registry.Gatherer(), promhttp.HandlerOpts{
+			MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout,
+			ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
+		})},
+		{"GET /healthz", NeedNothing, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })},
+		{"GET /readyz", NeedNothing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { readiness(w, r, p, o) })},
+	}
 	for path, h := range map[string]http.HandlerFunc{
 		"/debug/pprof/": pprof.Index, "/debug/pprof/cmdline": pprof.Cmdline, "/debug/pprof/profile": pprof.Profile,
 		"/debug/pprof/symbol": pprof.Symbol, "/debug/pprof/trace": pprof.Trace,
 	} {
-		mux.Handle(path, localOnly(h, o.RemotePprof))
+		routes = append(routes, adminRoute{path, NeedSuperUser, localOnly(h, o.RemotePprof)})
 	}
 	if o.Pages != nil {
-		mux.Handle("/", o.Pages)
-		return mux
+		return append(routes, adminRoute{"/", NeedNothing, o.Pages})
 	}
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+	return append(routes, adminRoute{"/", NeedSuperUser, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/" {
+			http.NotFound(w, r)
+			return
+		}
 		fmt.Fprintln(w, "tidemark admin: /metrics /healthz /readyz /debug/pprof/")
-	})
+	})})
+}
+
+func adminMux(o AdminOptions) http.Handler {
+	mux := http.NewServeMux()
+	for _, route := range adminRoutes(o) {
+		mux.HandleFunc(route.pattern, func(w http.ResponseWriter, r *http.Request) {
+			if o.Admit == nil || route.need == NeedNothing || o.Admit(w, r, route.need) {
+				route.handler.ServeHTTP(w, r)
+			}
+		})
+	}
 	return mux
+}
+
+// readiness answers the probe. The reason names paths and nodes, so a secured node tells it only
+// to who may read the metrics, and asks for it with "?verbose".
+func readiness(w http.ResponseWriter, r *http.Request, p *prober, o AdminOptions) {
+	verbose := o.Admit == nil || r.URL.Query().Has("verbose")
+	if o.Admit != nil && verbose && !o.Admit(w, r, NeedDescribe) {
+		return
+	}
+	switch err := p.ready(); {
+	case err == nil:
+		fmt.Fprintln(w, "ready")
+	case verbose:
+		http.Error(w, "not ready: "+err.Error(), http.StatusServiceUnavailable)
+	default:
+		http.Error(w, "not ready", http.StatusServiceUnavailable)
+	}
 }
 
 // localOnly serves h only to clients on this machine, unless remote is set. A profile

@@ -19,6 +19,7 @@ var faceExceptions = map[string]map[string]string{
 		"internal/jaas":    "reads sasl.jaas.config as a listener does",
 	},
 	"internal/console": {
+		"internal/acl":      "shows and changes ACLs, in the types of ops/access",
 		"internal/weblogin": "shares the rules for HTTP logins with the admin listener",
 	},
 	"internal/cli/serve": {

@@ -52,6 +52,7 @@ func startBrowser(t testing.TB) *browser {
 		testkit.Missing(t, "chromium", "apt-get install chromium")
 	}
 	cmd := exec.Command(path, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--no-first-run",
+		"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1", // it would look passwords up
 		"--disable-background-networking", "--disable-component-update", "--lang=en-GB", "--user-data-dir="+t.TempDir(), "--remote-debugging-pipe", "about:blank")
 	cmd.Env = append(os.Environ(), "TZ=UTC")
 	toBrowser, in, err := os.Pipe()

@@ -32,12 +32,12 @@ func startConsole(t testing.TB, bootstrap string, args ...string) string {
 		}
 	})
 	line, err := bufio.NewReader(out).ReadString('\n')
-	_, address, ok := strings.Cut(line, "http://")
+	_, address, ok := strings.Cut(line, "the console is on ")
 	if !ok {
 		t.Fatalf("the console says %q: %v", line, err)
 	}
 	address, _, _ = strings.Cut(address, ";")
-	return "http://" + strings.TrimSpace(address)
+	return address
 }
 
 // clusters are what the console is tested with.
@@ -75,11 +75,18 @@ func TestConsole(t *testing.T) {
 			}
 		})
 	}
+	b.noErrors("status of 404") // tests ask for pages that are not there
+}
+
+// noErrors checks that the pages have reported no errors but the expected ones.
+func (b *browser) noErrors(expected ...string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.log = slices.DeleteFunc(b.log, func(e string) bool { return strings.Contains(e, "status of 404") }) // tests ask for pages that are not there
+	b.log = slices.DeleteFunc(b.log, func(e string) bool {
+		return slices.ContainsFunc(expected, func(text string) bool { return strings.Contains(e, text) })
+	})
 	if len(b.log) > 0 {
-		t.Errorf("the pages have errors:\n%s", strings.Join(b.log, "\n"))
+		b.t.Errorf("the pages have errors:\n%s", strings.Join(b.log, "\n"))
 	}
 }
 

@@ -4,11 +4,16 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 var (
@@ -22,6 +27,11 @@ func TestPictures(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("only with -pictures DIR: it takes two minutes until the scene has a history")
 	}
+	t.Run("open", openPictures)
+	t.Run("secured", securedPictures)
+}
+
+func openPictures(t *testing.T) {
 	server := testkit.StartServer(t, "", "--set", "group.initial.rebalance.delay.ms=0")
 	s := newScene(t, server.Bootstrap())
 	s.orders(0, 4000)
@@ -87,4 +97,44 @@ func TestPictures(t *testing.T) {
 	if len(b.log) > 0 {
 		t.Errorf("the pages have errors: %s", b.log)
 	}
+}
+
+// securedPictures makes the pictures of the login, the users and the ACLs.
+func securedPictures(t *testing.T) {
+	c := startSecured(t, rig.Tidemark, 1)
+	c.AddUser("billing")
+	c.Grant(slices.Concat(
+		testkit.ACLs("billing", kmsg.ACLResourceTypeTopic, "orders", kadm.OpRead), testkit.ACLs("billing", kmsg.ACLResourceTypeGroup, "billing*", kadm.OpRead),
+		testkit.ACLs("shop", kmsg.ACLResourceTypeTopic, "orders", kadm.OpWrite, kadm.OpDescribeConfigs),
+	)...)
+	denial := testkit.ACLs("shop", kmsg.ACLResourceTypeTopic, "audit-log", kadm.OpAll)
+	denial[0].PermissionType = kmsg.ACLPermissionTypeDeny
+	c.Grant(denial...)
+	c.deny("billing", "payments")
+	tab := startBrowser(t).openTrusting(t, "http://"+c.Nodes[0].Admin)
+	take := func(name string) {
+		for suffix, size := range map[string][2]int{"": {1280, 720}, "-phone": {390, 844}} {
+			if name+suffix == "acls" || *all {
+				tab.size(size[0], size[1])
+				tab.must(os.WriteFile(filepath.Join(*pictures, "console-"+name+suffix+".png"), tab.picture(false), 0o644))
+			}
+		}
+	}
+	tab.scheme("light")
+	tab.visit("/login", "Password")
+	take("login")
+	tab.logIn("ann", testkit.PasswordOf("ann"))
+	tab.shows("Not everything could be seen")
+	take("limited")
+	tab.logOut()
+	tab.logIn(testkit.Superuser, testkit.PasswordOf(testkit.Superuser))
+	tab.shows("Logged in as root")
+	for _, name := range []string{"users", "denials", "acls"} {
+		tab.visit("/"+name, "billing")
+		take(name)
+	}
+	tab.click(`input[value*=billing]`)
+	tab.click("#remove button")
+	tab.shows("loses")
+	take("acl-preview")
 }

@@ -1,4 +1,3 @@
-// Package console implements "tidemark console", which serves web pages about a cluster.
 package console
 
 import (

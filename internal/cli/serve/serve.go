@@ -130,8 +130,15 @@ func explain(err error) error {
 // checkStores reads the key and trust stores, as the server does when it starts, and returns
 // what it would warn about.
 func checkStores(cfg *config.ServerConfig) (warnings []string, err error) {
+	var all []tlsconf.Settings
 	for _, name := range slices.Sorted(maps.Keys(cfg.TLS)) {
-		m, err := tlsconf.Load(cfg.TLS[name], os.ReadFile, time.Now())
+		all = append(all, cfg.TLS[name])
+	}
+	if cfg.AdminTLS.Own != nil {
+		all = append(all, *cfg.AdminTLS.Own)
+	}
+	for _, settings := range all {
+		m, err := tlsconf.Load(settings, os.ReadFile, time.Now())
 		if err != nil {
 			return nil, explain(config.TLSError(err))
 		}

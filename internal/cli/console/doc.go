@@ -1,0 +1,2 @@
+// Package console implements "tidemark console", which serves web pages about a cluster.
+package console

@@ -1,0 +1,16 @@
+package config
+
+// brokerAdminRows are the broker settings of the logins and of HTTPS on the admin listener.
+var brokerAdminRows = []row{
+	{"admin.console.oidc.client.id", TypeString, null, readOnly | ours, into("Admin.OIDCClientID"), free, "The id of the console at the provider of admin.console.oidc.issuer."},
+	{"admin.console.oidc.client.secret", TypePassword, null, readOnly | ours, into("Admin.OIDCClientSecret"), free, "The secret of the console at the provider of admin.console.oidc.issuer. Unset for a public client."},
+	{"admin.console.oidc.issuer", TypeString, null, readOnly | ours, into("Admin.OIDCIssuer"), free, "The URL of an OpenID Connect provider, with which people log in to the console. A listener must accept its access tokens by OAUTHBEARER."},
+	{"admin.console.oidc.scopes", TypeList, "profile,email", readOnly | ours, into("Admin.OIDCScopes"), listOf(true), "The scopes that the console asks the provider for, beside openid."},
+	{"admin.console.schema.registry.login", TypeString, "none", readOnly | ours, into("Admin.RegistryLogin"), oneOf("none", "user", "shared"), "Whose credentials the console of a secured node shows to the schema registry: none; user, the password or token of who has logged in; shared, those in admin.console.schema.registry."},
+	{"admin.metrics.login", TypeBool, "true", readOnly | ours, into("Admin.MetricsLogin"), free, "Whether /metrics of a secured node needs a user with Describe on the cluster. A node is secured if it has an authorizer or a listener with SASL."},
+	{"admin.ssl.key.password", TypePassword, null, readOnly | ours, byName, free, "The password of the key in admin.ssl.keystore.location."},
+	{"admin.ssl.keystore.location", TypeString, null, readOnly | ours, byName, free, "A file with a key and a certificate, with which admin.listener serves HTTPS. It is read again when it changes."},
+	{"admin.ssl.keystore.password", TypePassword, null, readOnly | ours, byName, free, "The password of admin.ssl.keystore.location."},
+	{"admin.ssl.keystore.type", TypeString, "PEM", readOnly | ours, byName, free, "The format of admin.ssl.keystore.location: PEM, PKCS12 or JKS."},
+	{"admin.ssl.listener", TypeString, null, readOnly | ours, byName, free, "A listener with TLS whose certificate admin.listener uses for HTTPS. If it has the protocol SSL and asks for client certificates, those count as a login here too."},
+}

@@ -1,0 +1,54 @@
+package telemetry
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestASecuredNodeAsksForEveryRouteButTheProbes(t *testing.T) {
+	var asked []Need
+	o := AdminOptions{
+		Registry: New("test"), Ready: func(context.Context) error { return errors.New("/data/1 is full") },
+		Admit: func(w http.ResponseWriter, r *http.Request, need Need) bool {
+			if asked = append(asked, need); r.Header.Get("Authorization") == "" {
+				w.WriteHeader(http.StatusUnauthorized)
+				return false
+			}
+			return true
+		},
+	}
+	get := func(path, authorization string) *httptest.ResponseRecorder {
+		r, w := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder()
+		r.RemoteAddr, asked = "127.0.0.1:1", nil
+		r.Header.Set("Authorization", authorization)
+		adminMux(o).ServeHTTP(w, r)
+		return w
+	}
+	paths := []string{"/readyz?verbose", "/debug/pprof/heap", "/anything"}
+	for _, route := range adminRoutes(o) {
+		paths = append(paths, strings.TrimPrefix(route.pattern, "GET "))
+	}
+	for _, path := range paths {
+		w := get(path, "")
+		want, body := []Need{NeedSuperUser}, ""
+		switch path {
+		case "/healthz":
+			want, body = nil, "ok\n"
+		case "/readyz":
+			want, body = nil, "not ready\n"
+		case "/metrics", "/readyz?verbose":
+			want = []Need{NeedDescribe}
+		}
+		if !slices.Equal(asked, want) || w.Body.String() != body {
+			t.Errorf("%s needs %v, want %v; it answers %q", path, asked, want, w.Body)
+		}
+	}
+	if w := get("/readyz?verbose", "yes"); !strings.Contains(w.Body.String(), "/data/1 is full") {
+		t.Errorf("with a login, the probe says %q", w.Body)
+	}
+}
