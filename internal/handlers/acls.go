@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"context"
+	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -54,6 +55,16 @@ func describeACLs(auth *Authorizer, req *kmsg.DescribeACLsRequest) *kmsg.Describ
 		res.ACLs = append(res.ACLs, kmsg.DescribeACLsResponseResourceACL{
 			Principal: e.Principal, Host: e.Host, Operation: kmsg.ACLOperation(e.Operation), PermissionType: kmsg.ACLPermissionType(e.Permission),
 		})
+	}
+	return resp
+}
+
+// forwardACLs passes a change of ACLs to the controller. One of release 0.2.0 does not serve these APIs,
+// and has no authorizer either.
+func (b *Broker) forwardACLs(ctx context.Context, r *network.Request, req kmsg.Request) kmsg.Response {
+	resp := b.forward(ctx, r, req)
+	if !b.door.auth.Enforces() && hasCode(reflect.ValueOf(resp).Elem(), kerrors.UnsupportedVersion) {
+		return b.door.refuse(req, kerrors.SecurityDisabled)
 	}
 	return resp
 }

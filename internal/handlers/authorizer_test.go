@@ -73,7 +73,7 @@ func TestObservedDenials(t *testing.T) {
 	w := &watcher{observe: true}
 	a := enforcing(t)
 	a.Watch(w)
-	who := caller{a, from(ann, &kmsg.MetadataRequest{})}
+	who := caller{auth: a, r: from(ann, &kmsg.MetadataRequest{})}
 	if !who.may(acl.Read, acl.Topic.Named("t")) || !who.sees(acl.Read, acl.Topic.Named("t")) {
 		t.Error("an observed denial stands")
 	}
@@ -81,7 +81,7 @@ func TestObservedDenials(t *testing.T) {
 		t.Error("an observed shortcut hides the narrower question")
 	}
 	for _, req := range []kmsg.Request{&kmsg.CreateACLsRequest{}, &kmsg.DeleteACLsRequest{}, &kmsg.AlterUserSCRAMCredentialsRequest{}, &kmsg.CreateDelegationTokenRequest{}} {
-		if (caller{a, from(ann, req)}).may(acl.Alter, acl.TheCluster) {
+		if (caller{auth: a, r: from(ann, req)}).may(acl.Alter, acl.TheCluster) {
 			t.Errorf("%T is only observed", req)
 		}
 	}
@@ -99,7 +99,7 @@ func TestFetchAsksOnceForEachTopic(t *testing.T) {
 		for i := range parts {
 			parts[i].TP.Topic = []string{"a", "b"}[i%2]
 		}
-		denyUnreadable(caller{a, from(ann, &kmsg.FetchRequest{})}, parts)
+		denyUnreadable(caller{auth: a, r: from(ann, &kmsg.FetchRequest{})}, parts)
 		for _, p := range parts {
 			if (p.Code == kerrors.TopicAuthorizationFailed) != (p.TP.Topic == "b") {
 				t.Errorf("%s gets %v", p.TP.Topic, p.Code)

@@ -55,6 +55,8 @@ func checkEndpointType(version int16, asked, served int8) error {
 	switch {
 	case version < 1 && served == endpointBrokers, asked == served:
 		return nil
+	case version < 1: // it has no other code for this
+		return kerrors.New(kerrors.InvalidRequest, "The request was sent to an endpoint of the wrong type.")
 	case asked == endpointBrokers || asked == endpointControllers:
 		return kerrors.New(kerrors.MismatchedEndpointType, "The request was sent to an endpoint of the wrong type.")
 	}

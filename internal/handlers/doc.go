@@ -9,7 +9,12 @@
 // response for that version. Broker has the handlers of broker listeners, and Controller
 // those of the controller listener.
 //
+// Each route states the permission that it needs (permissions.go), and Authorizer makes every decision.
+// A broker forwards a request in an Envelope, so the controller decides for the same client.
+//
 // Invariants:
+//   - Permission is checked before existence, and no response has a forbidden name that the client
+//     has not sent.
 //   - Every request is answered exactly once, or its connection is closed.
 //   - Handlers keep no state between requests, except for the fetch sessions and the topics
 //     that are being created on demand.

@@ -101,9 +101,28 @@ func TestTimeoutOfTheRequest(t *testing.T) {
 	}
 }
 
-// oldController does not serve Envelope, like that of release 0.2.0.
-type oldController struct{ Forwarder }
+// oldController serves neither Envelope nor ACLs, like that of release 0.2.0.
+type oldController struct{}
 
 func (oldController) Send(context.Context, kmsg.Request) (kmsg.Response, error) {
 	return nil, kerrors.UnsupportedVersion
+}
+
+func (oldController) Forward(context.Context, kmsg.Request) (kmsg.Response, error) {
+	return nil, kerrors.UnsupportedVersion
+}
+
+func TestControllerWithoutACLsMeansSecurityDisabled(t *testing.T) {
+	req := asked(int16(kmsg.CreateACLs))
+	resp := forwardingBroker(t, oldController{}).forwardACLs(t.Context(), from(ann, req), req)
+	wantCodes(t, resp.(*kmsg.CreateACLsResponse).Results, kerrors.SecurityDisabled)
+}
+
+func TestCreateTopicsIsNotAnsweredForADeletedTopicOfThatName(t *testing.T) {
+	b, stale := testBroker(t), false
+	b.d.AwaitImage = func(_ context.Context, ready func(*image.Image) bool) error { stale = ready(b.d.Image()); return nil }
+	b.settle(t.Context(), b.d.Image(), createTopic("t"), &kmsg.CreateTopicsResponse{Topics: []kmsg.CreateTopicsResponseTopic{{Topic: "t", TopicID: unknownID}}})
+	if stale {
+		t.Error("the old topic passes for the new one")
+	}
 }

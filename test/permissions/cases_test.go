@@ -222,7 +222,7 @@ func nodeRequests() []request {
 		{build: fetchMetadataLog, needs: node, on: controllers, variant: "of the metadata log"},
 		{build: fixed(&kmsg.FetchSnapshotRequest{ClusterID: new("another")}), needs: node},
 		{build: fixed(sealed(testkit.Superuser, describeQuorum())), needs: node},
-		{build: fixed(&kmsg.AlterPartitionRequest{BrokerID: stranger}), needs: node},
+		{build: fixed(&kmsg.AlterPartitionRequest{BrokerID: stranger, Topics: make([]kmsg.AlterPartitionRequestTopic, 1)}), needs: node},
 		{build: fixed(&kmsg.BrokerRegistrationRequest{BrokerID: stranger, ClusterID: "another", PreviousBrokerEpoch: -1}), needs: node},
 		{build: fixed(&kmsg.BrokerHeartbeatRequest{BrokerID: stranger}), needs: node},
 		{build: fixed(&kmsg.AllocateProducerIDsRequest{BrokerID: stranger}), needs: node},

@@ -68,7 +68,8 @@ func fetch(replica int32) builder {
 
 func fetchMetadataLog(version int16, _ ...things) kmsg.Request {
 	req := fetch(-1)(version, things{topic: types.ClusterMetadataTopic, id: types.MetadataTopicID}).(*kmsg.FetchRequest)
-	req.Topics[0].Partitions[0].CurrentLeaderEpoch = 0 // over, so that both systems refuse it in the same way
+	p := &req.Topics[0].Partitions[0]
+	p.CurrentLeaderEpoch, p.LastFetchedEpoch = 0, 0 // that epoch is over, so both systems refuse it in the same way
 	return req
 }
 
