@@ -137,6 +137,9 @@ func printReason(a *app.App, x access.Explanation) {
 	for _, command := range x.Commands {
 		a.Printf("  to allow it: %s\n", command)
 	}
+	for _, c := range x.Choices {
+		a.Printf("  if %s: %s\n", c.If, c.Command)
+	}
 	if x.Hint != "" {
 		a.Printf("  hint: %s\n", x.Hint)
 	}

@@ -46,7 +46,15 @@ type Explanation struct {
 	Nearest *Record `json:"nearest,omitempty"`
 	// Commands allow the request. They are safe in a POSIX shell.
 	Commands []string `json:"commands"`
-	Hint     string   `json:"hint,omitempty"`
+	// Choices also allow what the client may be about to do.
+	Choices []Choice `json:"choices,omitempty"`
+	Hint    string   `json:"hint,omitempty"`
+}
+
+// Choice is a command, and the case in which it is the right one.
+type Choice struct {
+	If      string `json:"if"`
+	Command string `json:"command"`
 }
 
 // request is a question to the ACLs. Its host may be the wildcard, and its scope wide.
@@ -106,6 +114,8 @@ func (q request) explanation() Explanation {
 func (x *Explanation) allowWith(q request) {
 	_, line, ok := q.allowing()
 	switch {
+	case q.nameless() && q.operation == acl.Write:
+		x.Hint = "an idempotent producer needs --produce for some topic before it can write at all"
 	case q.nameless():
 		x.Hint = "allow it --consume or --produce for the topics that it uses"
 	case !ok:
@@ -113,16 +123,47 @@ func (x *Explanation) allowWith(q request) {
 	default:
 		x.Commands = append(x.Commands, "tidemark acl "+line)
 	}
-	if ok && q.recorded && q.operation == acl.Describe {
-		x.Hint = describeHints[q.scope.Type]
+	switch {
+	case !ok || !q.recorded:
+	case q.operation == acl.DescribeConfigs:
+		x.Hint = "many tools only try this, and go on without it"
+	case q.operation == acl.Describe: // without it, a client does not get as far as to show what it wants
+		for _, next := range afterDescribe[q.scope.Type] {
+			q.operation = next.operation
+			x.offer(next.does, q)
+		}
 	}
 }
 
-// describeHints save a second round: a client that lacks Describe does not get as far as to show what it wants.
-var describeHints = map[acl.ResourceType]string{
-	acl.Topic:           "clients ask this before they read or write; --consume or --produce allows both steps",
-	acl.Group:           "clients ask this before they join; --group without --operation allows both steps",
-	acl.TransactionalID: "producers ask this before a transaction; --transactional-id without --operation allows both steps",
+// afterDescribe is what clients go on to do with a resource. Each of these rights includes Describe.
+var afterDescribe = map[acl.ResourceType][]struct {
+	does      string
+	operation acl.Operation
+}{
+	acl.Topic:           {{"it writes", acl.Write}, {"it reads", acl.Read}},
+	acl.Group:           {{"it joins", acl.Read}},
+	acl.TransactionalID: {{"it runs transactions", acl.Write}},
+}
+
+func (x *Explanation) offer(condition string, q request) {
+	if _, line, ok := q.allowing(); ok {
+		x.Choices = append(x.Choices, Choice{condition, "tidemark acl " + line})
+	}
+}
+
+// maxGuessed bounds the topics that are offered to a producer.
+const maxGuessed = 5
+
+// guessTopics helps an idempotent producer, which is refused its id before it names a topic. It offers the
+// topics that the same client was not allowed to describe.
+func (x *Explanation) guessTopics(producer denials.Key, others []denials.Key) {
+	for _, k := range others {
+		if k.Principal == producer.Principal && k.Host == producer.Host && k.Outcome == producer.Outcome &&
+			k.Resource.Type == acl.Topic && k.Operation == acl.Describe && len(x.Choices) < maxGuessed {
+			k.Operation = acl.Write
+			x.offer("it writes to "+k.Resource.Name, recorded(k))
+		}
+	}
 }
 
 // explainer explains requests by one set of rules.
@@ -299,9 +340,13 @@ func ReadDenials(ctx context.Context, r *cluster.Reader, who string, since time.
 	newestFirst := func(a, b denials.Key) int {
 		return cmp.Or(cmp.Compare(merged[a].LastAgoMs, merged[b].LastAgoMs), a.Compare(b))
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(merged), newestFirst) {
-		merged[k].Explanation = explain(recorded(k))
-		all.List = append(all.List, *merged[k])
+	keys := slices.SortedFunc(maps.Keys(merged), newestFirst)
+	for _, k := range keys {
+		d := *merged[k]
+		if d.Explanation = explain(recorded(k)); recorded(k).nameless() && k.Operation == acl.Write && d.Status != Allowed {
+			d.guessTopics(k, keys)
+		}
+		all.List = append(all.List, d)
 	}
 	return cover.Of(all, gaps...), nil
 }
