@@ -1,0 +1,158 @@
+package access
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+)
+
+const tokenSecret = "planted-secret-of-the-tokens"
+
+// small lets one broker coordinate, and quickly.
+var small = []string{
+	"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
+	"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=1",
+}
+
+func TestCommandsManageUsersTokensAndACLs(t *testing.T) {
+	t.Parallel()
+	testkit.OnEach(t, func(t *testing.T, system rig.System) {
+		c := testkit.Start(t, rig.Spec{System: system, Security: &rig.Security{}, Settings: append([]string{"delegation.token.secret.key=" + tokenSecret}, small...)})
+		c.CreateTopic("orders", 1)
+		for name, run := range map[string]func(person){"users": users, "prompt": prompt, "tokens": tokens} {
+			t.Run(name, func(t *testing.T) { run(personOf(t, c, testkit.Superuser)) })
+		}
+		t.Run("acls", func(t *testing.T) { acls(personOf(t, c, testkit.Superuser)) })
+		t.Run("files", func(t *testing.T) { files(personOf(t, c, testkit.Superuser)) })
+		if system == rig.Kafka {
+			root := personOf(t, c, testkit.Superuser)
+			root.types(3, "tidemark acl why", "keeps none", "tidemark acl why USER", "!no denials")
+			root.types(1, "tidemark acl propose", "no observe mode")
+			// The Java client takes the file that was written for it.
+			root.types(0, "tidemark user add java --password-stdin --client-file java.properties <<'E'\na\"b\\c ${x} é\nE")
+			out, err := testkit.KafkaTool(t, "kafka-topics", "--bootstrap-server", c.Bootstrap(), "--command-config", root.with("java.properties").file, "--list")
+			if err != nil {
+				t.Errorf("%v: %s", err, out)
+			}
+		}
+	})
+}
+
+// logsIn needs a login and no right.
+const logsIn = "tidemark user token list"
+
+func users(root person) {
+	root.types(1, "tidemark user add ann hunter2", "not taken from the command line", "!hunter2")
+	root.types(1, "tidemark user add ann", "--password-stdin")
+	root.types(1, "printf 'one\\ntwo\\n' | tidemark user add ann --password-stdin --client-file ann.properties", "more than one line")
+	root.types(1, "tidemark user add ann --generate --client-file nowhere/ann.properties", "cannot be written")
+	root.types(1, "tidemark user password ann --generate", "there is no user ann")
+	if left, _ := os.ReadDir(root.dir); len(left) > 0 {
+		root.t.Errorf("failures have left %v", left)
+	}
+
+	root.types(0, "umask 0; tidemark user add ann --generate --client-file ann.properties", "SCRAM-SHA-256 and SCRAM-SHA-512", "!password:")
+	if info, err := os.Stat(filepath.Join(root.dir, "ann.properties")); err != nil || info.Mode().Perm() != 0o600 {
+		root.t.Fatalf("the client file: %v, %v", info, err)
+	}
+	ann := root.with("ann.properties")
+	ann.types(0, logsIn)
+	ann.types(1, "tidemark user list", "CLUSTER_AUTHORIZATION_FAILED")
+	root.types(1, "tidemark user add ann --generate", "already there")
+	root.types(0, "tidemark user add ann --generate --if-not-exists", "already there", "!password:")
+	root.types(4, "tidemark user password ann --generate --client-file ann.properties", "--overwrite")
+	ann.types(0, logsIn)
+
+	// The password goes to one mechanism, and the old one ends for both.
+	root.types(0, `printf '\xef\xbb\xbfp"a\\ss é\r\n' >secret; tidemark user password ann --password-file secret --mechanism scram-sha-256 `+
+		"--client-file new.properties --client-style librdkafka && grep -F 'sasl.password=p\"a\\ss é' new.properties")
+	root.with("new.properties").until(0, logsIn)
+	ann.until(1, logsIn)
+	root.types(0, "tidemark user list | grep ann", "SCRAM-SHA-256", "!SCRAM-SHA-512")
+	if got := reads[struct{ Password string }](root, 0, "tidemark user password ann --generate"); len(got.Password) < 20 {
+		root.t.Errorf("the password is %q", got.Password)
+	}
+
+	root.types(0, "tidemark acl allow ann --group g")
+	root.types(4, "tidemark user delete ann", "--yes")
+	root.types(4, "tidemark user delete root --yes", "lock yourself out")
+	root.types(0, "tidemark user delete ann --yes", "deleted user ann", "tidemark acl remove User:ann --all")
+	root.types(1, "tidemark user delete ann --yes", "there is no user")
+	root.types(0, "tidemark user delete ann --yes --if-exists && tidemark acl remove User:ann --all --yes")
+}
+
+func tokens(root person) {
+	root.types(0, "tidemark acl allow job --produce orders")
+	made := reads[struct{ ID, Owner, Secret string }](root, 0, "tidemark user token create --owner job --renewer ops --renewer root --max-life 2d --client-file job.properties")
+	if made.Owner != "User:job" || made.Secret != "" {
+		root.t.Errorf("got %+v", made)
+	}
+	job := root.with("job.properties")
+	job.until(0, "echo by-token | tidemark produce orders")
+	job.types(1, "tidemark user token create", "a token or an open listener is not enough")
+	secret := reads[struct{ Secret string }](root, 0, "tidemark user token create").Secret
+	root.types(0, "tidemark user token list && tidemark user token list --format json", made.ID, "User:ops", "!"+secret)
+	root.types(0, "tidemark user token renew --for 1h -- "+made.ID, "expires at")
+	root.types(0, "tidemark user token expire -- "+made.ID, "has expired")
+	job.until(1, "echo too-late | tidemark produce orders")
+	root.types(0, "tidemark user token create --owner job", "--renewer User:root")
+	root.types(0, "tidemark acl remove job --all --yes")
+}
+
+func acls(root person) {
+	root.types(0, "tidemark user add billing --generate --client-file billing.properties")
+	billing, ask := root.with("billing.properties"), "tidemark acl why billing --consume orders --produce orders --group billing"
+	const work = "echo a | tidemark produce orders && tidemark consume orders --group billing --from start -n 1"
+	billing.types(1, work, "AUTHORIZATION_FAILED")
+	root.types(0, "tidemark acl allow billing --consume orders --dry-run", "+ ALLOW User:billing Read on topic orders", "gains Read, Describe", "also needs --group")
+	root.types(0, "tidemark acl list billing", "no ACLs")
+	root.types(0, advice(root.types(2, ask, "is denied Read on group billing")), "added 1 ACL")
+	root.types(0, ask, "is allowed Write on topic orders")
+	billing.types(0, work)
+	billing.types(1, "tidemark acl allow billing --admin", "CLUSTER_AUTHORIZATION_FAILED")
+	root.types(0, "tidemark acl allow billing --consume orders", "nothing to change")
+
+	root.types(4, "tidemark acl deny '*' --produce ord --prefix", "User:billing loses Write on topic orders", "add --yes")
+	billing.types(0, work)
+	root.types(0, "tidemark acl deny '*' --produce ord --prefix --yes && tidemark acl list --topic orders", "topics that begin with ord", "!group billing")
+	billing.types(1, work, "AUTHORIZATION_FAILED")
+	root.types(0, advice(root.types(2, ask, "why: DENY User:* Write")), "User:billing gains Write on topic orders")
+	billing.types(0, work)
+
+	root.types(1, "tidemark acl remove billing --consume orders --consume ordres --yes", "nothing is removed")
+	root.types(0, "tidemark acl allow billing --consume '*' --host 127.0.0.1 --host ::1 && tidemark acl list billing", "0:0:0:0:0:0:0:1")
+	root.types(0, "tidemark acl remove billing --consume orders --yes", "removed 1 ACL")
+	billing.types(0, work)
+	type result struct {
+		Applied bool
+		Losses  []struct{ Host, Name string }
+	}
+	if got := reads[result](root, 4, "tidemark acl remove billing --consume '*'"); got.Applied || len(got.Losses) != 4 {
+		root.t.Errorf("got %+v", got)
+	}
+	root.types(0, "tidemark acl remove billing --all --yes", "removed 4 ACLs")
+
+	root.types(0, "tidemark acl allow billing --admin")
+	billing.types(0, "tidemark topic create own && tidemark user add helper --generate && tidemark acl remove billing --all --yes", "loses Create, Alter")
+}
+
+func files(root person) {
+	var lines strings.Builder
+	for i := range 2500 { // more than one request takes
+		fmt.Fprintf(&lines, "allow u%d --consume t%d\r\n", i%50, i)
+	}
+	os.WriteFile(filepath.Join(root.dir, "many.txt"), []byte(lines.String()), 0o600)
+	root.types(1, "(cat many.txt; echo allow x --consume) | tidemark acl apply -", "2501")
+	root.types(0, "tidemark acl list", "no ACLs")
+	root.types(0, "tidemark acl apply many.txt && tidemark acl apply many.txt", "added 2,500 ACLs", "nothing to change")
+	root.types(0, "tidemark acl list --as-file >all.txt && tidemark acl apply all.txt --prune", "nothing to change")
+	root.types(4, "tidemark acl apply /dev/null --prune --yes", "would remove all")
+	root.types(4, "head -1 many.txt | tidemark acl apply - --prune", "User:u1 loses Read, Describe on topic t1\n")
+	root.types(0, "head -1 many.txt | tidemark acl apply - --prune --yes", "removed 2,499 ACLs")
+	root.types(0, "tidemark acl list --as-file", "allow User:u0 --consume t0\n", "!u1")
+}
