@@ -109,7 +109,7 @@ var hints = map[*kerr.Error]string{
 	kerr.TopicAlreadyExists:         "use \"tidemark topic describe\" to see it, or pass --if-not-exists",
 	kerr.InvalidReplicationFactor:   "the cluster has fewer brokers than that; see \"tidemark cluster describe\"",
 	kerr.NotEnoughReplicas:          "fewer replicas are in sync than min.insync.replicas asks for; see \"tidemark topic describe\"",
-	kerr.TopicAuthorizationFailed:   "ask for the right to do this on the topic",
+	kerr.TopicAuthorizationFailed:   "ask for the right to do this on the topic; \"tidemark acl why\" tells which",
 	kerr.MessageTooLarge:            "raise max.message.bytes of the topic with \"tidemark topic alter NAME --set max.message.bytes=N\", or send smaller records",
 	kerr.OffsetOutOfRange:           "see \"tidemark offsets TOPIC\" for what is there",
 	kerr.KafkaStorageError:          "the broker's disk failed or is full; look at its log",
@@ -122,9 +122,9 @@ var hints = map[*kerr.Error]string{
 	kerr.LeaderNotAvailable:         "an election is on; try again",
 	kerr.GroupIDNotFound:            "see \"tidemark group list\"",
 	kerr.TransactionalIDNotFound:    "see \"tidemark txn list --ids\"",
-	kerr.GroupAuthorizationFailed:   "ask for the right to do this on the group",
+	kerr.GroupAuthorizationFailed:   "ask for the right to do this on the group; \"tidemark acl why\" tells which",
 	kerr.CoordinatorNotAvailable:    "the coordinator is being elected; try again",
-	kerr.ClusterAuthorizationFailed: "ask for the right to do this on the cluster",
+	kerr.ClusterAuthorizationFailed: "ask for the right to do this on the cluster; \"tidemark acl why\" tells which",
 }
 
 // dialError returns the failed connection attempt that caused err, or nil.
