@@ -42,9 +42,19 @@ type cluster struct {
 	admin *kadm.Client
 }
 
-func newCluster(t *testing.T, nodes int) *cluster {
+// appUser is who Streams and Connect log in as.
+const appUser = "app"
+
+// newCluster starts an open cluster, for the programs that cannot log in.
+func newCluster(t *testing.T, nodes int) *cluster { return startCluster(t, nodes, nil) }
+
+func newSecuredNode(t *testing.T) *cluster {
+	return startCluster(t, 1, &rig.Security{Users: []string{appUser}})
+}
+
+func startCluster(t *testing.T, nodes int, security *rig.Security) *cluster {
 	t.Helper()
-	spec := rig.Spec{Nodes: rig.Combined(nodes), Settings: []string{
+	spec := rig.Spec{Nodes: rig.Combined(nodes), Security: security, Settings: []string{
 		fmt.Sprint("default.replication.factor=", nodes),
 		fmt.Sprint("min.insync.replicas=", (nodes+1)/2),
 		"num.partitions=4",

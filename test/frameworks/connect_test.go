@@ -9,14 +9,17 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-const workerProperties = `bootstrap.servers=%s
-listeners=%s
+const workerProperties = `listeners=%s
 exactly.once.source.support=%s
 group.id=connect
 key.converter=org.apache.kafka.connect.storage.StringConverter
@@ -38,7 +41,7 @@ consumer.session.timeout.ms=10000
 
 func TestConnectSourceWritesExactlyOnce(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
+	c := newSecuredNode(t)
 	n := c.copyFile("enabled")
 	t.Logf("checked: %s", c.read("lines").check(n))
 }
@@ -46,7 +49,7 @@ func TestConnectSourceWritesExactlyOnce(t *testing.T) {
 func TestConnectCopiesAtLeastOnce(t *testing.T) {
 	needSoak(t)
 	t.Parallel()
-	t.Logf("checked: the sink has all %d lines", newCluster(t, 1).copyFile("disabled"))
+	t.Logf("checked: the sink has all %d lines", newSecuredNode(t).copyFile("disabled"))
 }
 
 // copyFile lets a distributed worker copy a growing file through the topic "lines" into another
@@ -60,8 +63,12 @@ func (c *cluster) copyFile(exactlyOnce string) (lines int) {
 	stop := c.feed(0, func(number string) { fmt.Fprintln(source, number) })
 
 	url := fmt.Sprintf("http://127.0.0.1:%d", testkit.FreePort(c.t))
-	worker := c.java(nil, "connect-distributed",
-		testkit.WriteFile(c.t, "worker.properties", fmt.Appendf(nil, workerProperties, c.Bootstrap(), url, exactlyOnce)))
+	settings := []string{fmt.Sprintf(workerProperties, url, exactlyOnce)}
+	for _, s := range c.Login(appUser).Properties() {
+		settings = append(settings, s, "producer."+s, "consumer."+s, "admin."+s)
+	}
+	c.allowConnect(exactlyOnce == "enabled")
+	worker := c.java(nil, "connect-distributed", testkit.WriteProperties(c.t, settings...))
 	c.put(url+"/connectors/source/config", map[string]string{
 		"connector.class": "FileStreamSource", "file": source.Name(), "topic": "lines",
 		"transaction.boundary": "interval", "transaction.boundary.interval.ms": "2500", // so that a kill finds one open
@@ -84,6 +91,25 @@ func (c *cluster) copyFile(exactlyOnce string) (lines int) {
 	c.await("all lines in the sink", func(context.Context) error { return c.readLines(sink).hasAll(lines) })
 	worker.kill()
 	return lines
+}
+
+// allowConnect gives the worker and its two connectors what "ACL requirements" in Kafka's guide to
+// Connect lists for them, and no more.
+func (c *cluster) allowConnect(exactlyOnce bool) {
+	acls := slices.Concat(
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeGroup, "connect", kadm.OpRead),
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeGroup, "connect-sink", kadm.OpRead),
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeTopic, "lines", kadm.OpWrite, kadm.OpRead),
+	)
+	for _, topic := range []string{"connect-configs", "connect-offsets", "connect-status"} {
+		acls = append(acls, testkit.ACLs(appUser, kmsg.ACLResourceTypeTopic, topic, kadm.OpRead, kadm.OpWrite, kadm.OpCreate)...)
+	}
+	if exactlyOnce {
+		for _, id := range []string{"connect-cluster-connect", "connect-source-0"} {
+			acls = append(acls, testkit.ACLs(appUser, kmsg.ACLResourceTypeTransactionalId, id, kadm.OpWrite, kadm.OpDescribe)...)
+		}
+	}
+	c.Grant(acls...)
 }
 
 func (c *cluster) readLines(path string) tally {

@@ -2,21 +2,36 @@ package frameworks
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
+// startStreams gives the application the ACLs of Kafka's guide to the security of Streams: its
+// input, its output, and all that begins with its id.
 func (c *cluster) startStreams() *program {
-	return c.java(nil, "testdata/JoinAndCount.java", c.Bootstrap(), c.t.TempDir())
+	const own = "join-and-count*"
+	c.Grant(slices.Concat(
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeTopic, "numbers", kadm.OpRead),
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeTopic, "joined", kadm.OpWrite),
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeTopic, "counted", kadm.OpWrite),
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeTopic, own, kadm.OpAll),
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeGroup, own, kadm.OpAll),
+		testkit.ACLs(appUser, kmsg.ACLResourceTypeTransactionalId, own, kadm.OpAll),
+	)...)
+	return c.java(nil, "testdata/JoinAndCount.java", c.ConfigOf(appUser), c.t.TempDir())
 }
 
 // The stores are in memory, so after each kill the application restores them from the changelogs.
 // It also has a new transactional id then, and only the timeout ends the old transaction.
 func TestStreamsJoinsAndCountsExactlyOnce(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
+	c := newSecuredNode(t)
 	stop, joined, counted := c.feedTopic(0), c.output("joined"), c.output("counted")
 	streams := c.startStreams()
 	streams.killInTurn(func() { counted.awaitProgress(); c.awaitOpenTransaction("counted") })

@@ -1,3 +1,5 @@
+import java.io.FileReader;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.Properties;
 import org.apache.kafka.common.serialization.Serdes;
@@ -10,7 +12,7 @@ import org.apache.kafka.streams.kstream.KStream;
 class JoinAndCount {
     static final int GROUPS = 16;
 
-    public static void main(String[] args) {
+    public static void main(String[] args) throws IOException {
         var builder = new StreamsBuilder();
         KStream<String, String> numbers = builder.stream("numbers");
 
@@ -27,7 +29,7 @@ class JoinAndCount {
             .to("counted");
 
         var props = new Properties();
-        props.put("bootstrap.servers", args[0]);
+        props.load(new FileReader(args[0])); // the brokers and the login
         props.put("state.dir", args[1]);
         props.put("application.id", "join-and-count");
         props.put("processing.guarantee", "exactly_once_v2");
