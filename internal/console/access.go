@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // accessPage is the data of the pages of ACLs, users and denials.
@@ -66,9 +67,31 @@ type aclRow struct {
 // Denies reports whether the row takes rights away.
 func (r aclRow) Denies() bool { return r.Permission == acl.Deny }
 
-// What names the operations, and On the resources.
-func (r aclRow) What() string { return access.JoinOperations(r.Operations, ", ") }
-func (r aclRow) On() string   { return access.Describe(r.Type, r.Pattern, r.Name) }
+// What names the operations, after "may" or "may not".
+func (r aclRow) What() string {
+	switch all := slices.Contains(r.Operations, acl.All); {
+	case all && r.Denies():
+		return "do anything"
+	case all:
+		return "do everything"
+	}
+	return access.JoinOperations(r.Operations, ", ")
+}
+
+// On names the resources.
+func (r aclRow) On() string { return access.Describe(r.Type, r.Pattern, r.Name) }
+
+// Rule says all but the principal.
+func (r aclRow) Rule() string {
+	text := "may "
+	if r.Denies() {
+		text += "not "
+	}
+	if text += r.What() + " on " + r.On(); r.Host != acl.Wildcard {
+		text += " from " + words.Name(r.Host)
+	}
+	return text
+}
 
 // Key names the row in a form. It is plain ASCII, because browsers change line breaks in a field.
 func (r aclRow) Key() string {

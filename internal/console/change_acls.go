@@ -32,7 +32,7 @@ func (v *viewer) changeACLs(r *http.Request, apply bool) (preview, error) {
 	if err != nil {
 		return preview{}, err
 	}
-	p := preview{Title: "Add " + words.Of(len(change.Add), "ACL"), Back: "/acls", Action: "/change/acls", Button: "Add", Head: []string{"Who", "Rule", "Operations", "On", "From"}}
+	p := preview{Title: "Add " + words.Of(len(change.Add), "ACL"), Back: "/acls", Action: "/change/acls", Button: "Add", Head: []string{"Who", "Rule"}}
 	if r.PostForm.Has("remove") {
 		p.Title, p.Button = "Remove "+words.Of(len(change.Remove), "ACL"), "Remove"
 	} else if r.PostForm.Has("command") {
@@ -42,7 +42,7 @@ func (v *viewer) changeACLs(r *http.Request, apply bool) (preview, error) {
 		p.Title, p.Blocked = "Nothing to change", "The ACLs are like that already."
 	}
 	for _, row := range aclRows(slices.Concat(change.Add, change.Remove)) {
-		p.Rows = append(p.Rows, []string{words.Name(row.Principal), row.Permission.String(), row.What(), row.On(), strings.Replace(row.Host, acl.Wildcard, "anywhere", 1)})
+		p.Rows = append(p.Rows, []string{words.Name(row.Principal), row.Rule()})
 	}
 	seen := p.effects(rules, change, v.user)
 	for _, field := range aclFields {

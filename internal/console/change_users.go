@@ -106,9 +106,9 @@ func (v *viewer) rightsOf(ctx context.Context, p *preview, name, what string) {
 	}
 	own := slices.DeleteFunc(slices.Clone(rules.Entries), func(e acl.Entry) bool { return e.Principal != principalOf(name) })
 	rows := aclRows(own)
-	p.Head = []string{"Rule", "Operations", "On"}
+	p.Head = []string{"Who", "Rule"}
 	for _, row := range rows[:min(len(rows), perPage)] {
-		p.Rows = append(p.Rows, []string{row.Permission.String(), row.What(), row.On()})
+		p.Rows = append(p.Rows, []string{words.Name(row.Principal), row.Rule()})
 	}
 	switch {
 	case slices.Contains(rules.SuperUsers, principalOf(name)):

@@ -10,8 +10,16 @@
 // (jobs.go). A page waits for its job only briefly. If the job takes longer, the page
 // shows what the job has found so far, and is fetched again soon.
 //
+// With a login (login.go, sso.go), the console has no client of its own. Each session keeps
+// credentials, and each principal has a viewer with its own client, snapshot, jobs and schemas.
+//
 // Invariants:
 //   - Without Options.AllowChanges no request changes anything in the cluster.
 //   - Other websites can neither read the pages nor use their forms (guard.go).
-//   - Requests, jobs, and what they keep in memory are limited.
+//   - With a login, a route needs a session unless its row in routes.go says otherwise, and a page
+//     is made from the viewer of that session alone.
+//   - Credentials are taken only where no network can read them, and are written nowhere.
+//   - Requests, sessions, viewers, jobs, and what they keep in memory are limited.
+//
+// Locks: session.confirming is held while a broker is asked, and comes before sessions.mu.
 package console

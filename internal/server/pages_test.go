@@ -109,6 +109,9 @@ func TestTheAdminListenerTakesNoCredentialsInTheClear(t *testing.T) {
 	if s.admit(w, r, telemetry.NeedDescribe) || w.Code != http.StatusForbidden || w.Header().Get("WWW-Authenticate") != "" {
 		t.Errorf("status %d, %v", w.Code, w.Header())
 	}
+	if s.transition.open.Store(true); !s.admit(w, r, telemetry.NeedDescribe) || s.admit(w, r, telemetry.NeedSuperUser) {
+		t.Error("a transition does not leave just the metrics open")
+	}
 	s = withListeners(t, "A:PLAINTEXT,B:SASL_SSL", "admin.metrics.login=false")
 	if !s.admit(w, r, telemetry.NeedDescribe) || s.admit(w, r, telemetry.NeedSuperUser) {
 		t.Error("admin.metrics.login=false does not open just the metrics")

@@ -113,7 +113,7 @@ func securedPictures(t *testing.T) {
 	c.deny("billing", "payments")
 	tab := startBrowser(t).openTrusting(t, "http://"+c.Nodes[0].Admin)
 	take := func(name string) {
-		for suffix, size := range map[string][2]int{"": {1280, 720}, "-phone": {390, 844}} {
+		for suffix, size := range map[string][2]int{"": {1280, 760}, "-phone": {390, 844}} {
 			if name+suffix == "acls" || *all {
 				tab.size(size[0], size[1])
 				tab.must(os.WriteFile(filepath.Join(*pictures, "console-"+name+suffix+".png"), tab.picture(false), 0o644))

@@ -59,6 +59,7 @@ func (c secured) tokenOf(user string) string {
 func (c secured) deny(user, topic string) {
 	c.T.Helper()
 	cl := c.Client(user, kgo.ClientID(user+"-1"), kgo.DisableIdempotentWrite())
+	defer cl.Close()
 	if err := cl.ProduceSync(c.T.Context(), &kgo.Record{Topic: topic}).FirstErr(); err == nil {
 		c.T.Fatalf("%s may write to %s", user, topic)
 	}
@@ -68,6 +69,7 @@ func (c secured) deny(user, topic string) {
 func (b *browser) openTrusting(t *testing.T, base string) *tab {
 	tab := b.open(base)
 	tab.t, tab.checked = t, true
+	tab.call("Network.clearBrowserCookies", nil, nil)
 	tab.call("Security.setIgnoreCertificateErrors", map[string]any{"ignore": true}, nil)
 	t.Cleanup(func() { tab.call("Page.navigate", map[string]any{"url": "about:blank"}, nil) }) // before the console ends
 	return tab
@@ -94,6 +96,10 @@ func (t *tab) everywhere() {
 	t.scheme("dark")
 	t.size(390, 844)
 	t.accessible("color-contrast", "target-size")
+	var hidden int
+	if t.eval(`[...document.querySelectorAll(".top nav a")].filter((a) => a.getBoundingClientRect().right > innerWidth).length`, &hidden); hidden > 0 {
+		t.t.Errorf("on a phone, %d parts of the console are out of sight", hidden)
+	}
 	t.scheme("light")
 	t.size(1280, 900)
 }
@@ -253,9 +259,9 @@ func accessPages(c secured, tab *tab) {
 	c.deny("ann", "payments")
 	tab.visit("/denials")
 	tab.logIn(testkit.Superuser, testkit.PasswordOf(testkit.Superuser))
-	tab.shows("User:ann was denied Write on topic payments", "tidemark acl allow ann")
+	tab.shows("User:ann was denied Write on topic payments", "tidemark acl allow User:ann --produce payments")
 	tab.everywhere()
-	tab.click(`form:has([value*=payments][value*=produce], [value*=payments][value*=Write]) button`)
+	tab.click(`form:has([value$="--produce payments"]) button`)
 	tab.shows("User:ann gains Write on topic payments")
 	tab.click("form.decide button")
 	tab.shows("allowed by now")
