@@ -153,7 +153,7 @@ func groupChanges(c Change, tell teller) {
 // shownSetting writes a setting with its value, unless that is secret or may be, as of a setting that we do not know.
 func shownSetting(kind kmsg.ConfigResourceType, name string, value *string) string {
 	// Both types have the numbers of Kafka's ConfigResource.Type. A URL may have a password or a key in it.
-	if k, known := config.Lookup(config.Scope(kind), name); !known || k.Sensitive || strings.Contains(name, ".url") {
+	if k, known := config.Lookup(config.Scope(kind), name); !known || k.Sensitive || strings.Contains(deref(value), "://") {
 		return name + "=(hidden)"
 	}
 	return name + "=" + deref(value)

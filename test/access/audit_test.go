@@ -73,6 +73,15 @@ func TestTheAuditLogHasLoginsDenialsChangesAndFirstUses(t *testing.T) {
 	for raw, i := dial(t, c, "ann"), 0; i < 40; i++ {
 		describeGroups(raw, "g")
 	}
+	asRoot := dial(t, c, testkit.Superuser)
+	for kind := range kmsg.ConfigResourceType(40) { // most are unknown
+		alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{
+			{ResourceType: kind, ResourceName: "1", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "x", Value: new("y")}}},
+		}
+		alter.Version = 1
+		testkit.Do(asRoot, alter, &kmsg.IncrementalAlterConfigsResponse{Version: 1})
+	}
 	var first kadm.Offsets
 	first.AddOffset("t", 0, 3, -1)
 	adm.DeleteRecords(ctx, first)
@@ -163,6 +172,7 @@ func TestNoPlantedSecretIsInLogsMetricsAuditOrEvidence(t *testing.T) {
 		tidemark config set --broker 1 ssl.key.password=planted-in-a-setting
 		tidemark config set --cluster some.plugin.key=planted-in-an-unknown-setting
 		tidemark config set --topic t some.plugin.key=planted-in-an-unknown-setting
+		tidemark config set --cluster admin.console.schema.registry=http://ann:planted-in-a-url@127.0.0.1:1 2>/dev/null
 		tidemark topic create u -c some.plugin.key=planted-in-an-unknown-setting
 		true`)
 	token := reads[struct{ ID, Secret string }](root, 0, "tidemark user token create")

@@ -82,7 +82,8 @@ type User struct {
 
 // Users returns all users by name.
 func Users(ctx context.Context, r *cluster.Reader) ([]User, error) {
-	return describeUsers(ctx, r, nil)
+	// Null would mean all users too, but Apache Kafka never answers it for a client that it refuses.
+	return describeUsers(ctx, r, []kmsg.DescribeUserSCRAMCredentialsRequestUser{})
 }
 
 // FindUser returns one user. It has no credentials if it does not exist.
