@@ -132,8 +132,11 @@ func (l *loop) beaconOf(p *part, now int64) string {
 	}
 	b := p.a.Snapshot(now)
 	b.AtMs = wallMs()
-	b.Generation, b.Since, b.Paused = p.member.Generation, p.since, p.paused
+	b.Generation, b.Since, b.Paused = p.member.Generation, p.since, l.pausedFor(p)
 	b.Retried, b.StoppedMs = p.retried, p.stoppedMs
+	if l.waitsForOutage(p) {
+		b.LastError = l.outage.reason
+	}
 	if p.held != nil {
 		b.LastError = p.held.Error()
 		if se := (*StartError)(nil); errors.As(p.held, &se) {

@@ -64,6 +64,8 @@ const (
 	EventStale          EventKind = "stale-result"    // a handler returned after its assignment was dropped
 	EventQuarantined    EventKind = "quarantined"
 	EventQuarantineHeld EventKind = "quarantine-held" // no budget, or no topic; once per record and assignment
+	EventPaused         EventKind = "paused"          // a handler returned Pause; once per outage
+	EventResumed        EventKind = "resumed"         // the outage is over
 	EventPoison         EventKind = "poison-head"
 	EventDeadline       EventKind = "processing-deadline"
 	EventStuck          EventKind = "stuck"

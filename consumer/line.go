@@ -37,7 +37,8 @@ type Line struct {
 	// OverDeadline counts running handlers that have passed the processing deadline.
 	OverDeadline int
 	// Paused is the reason why the partition is not fetched: "records", "bytes",
-	// "window", "total", "drain" or "held". It is "" if the partition is fetched.
+	// "window", "total", "drain" or "held". It is "" if the partition is fetched. It is
+	// "outage" while its records wait because a handler returned Pause.
 	Paused string
 	// Held is the reason why the partition is not consumed at all, often a StartError.
 	Held error

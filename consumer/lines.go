@@ -27,7 +27,7 @@ func (l *loop) line(p *part, now int64) Line {
 		Committed: p.commit.Committed, Effect: a.Effect(), Position: a.Position(),
 		Queued: a.Count(assignment.Queued), Running: a.Count(assignment.Running), RetryWait: a.Count(assignment.RetryWait),
 		Quarantining: a.Count(assignment.Quarantining), Bytes: a.Load().Bytes, CompletedAhead: a.CompletedAhead(),
-		Oldest: Oldest{Offset: Absent}, Paused: p.paused, Held: p.held,
+		Oldest: Oldest{Offset: Absent}, Paused: l.pausedFor(p), Held: p.held,
 		Generation: a.Generation, GroupGeneration: p.member.Generation, Quarantined: a.Quarantined(), Expired: p.expired,
 		SourceGone: p.sourceGone, AssignedAt: p.assignedAt, Stopped: ms(p.stoppedMs),
 	}

@@ -59,6 +59,7 @@ type loop struct {
 	stale    int // handlers that still run although their assignment was dropped
 	retries  retryHeap
 	budget   *retry.Budget
+	outage   outage
 	pollStop context.CancelFunc // interrupts the running poll, nil between two polls
 	pollSkip bool               // the next poll must return at once
 	pollMost int                // how many records a poll may return
@@ -235,6 +236,9 @@ func (l *loop) nextWake(now int64) time.Duration {
 	if len(l.retries) > 0 {
 		at = min(at, l.retries[0].dueMs)
 	}
+	if l.outage.dueMs > now {
+		at = min(at, l.outage.dueMs)
+	}
 	if l.release != nil {
 		at = min(at, l.release.nextMs(now))
 	}
@@ -321,7 +325,7 @@ func (l *loop) event(e Event) {
 		args = append(args, "err", e.Err)
 	}
 	switch e.Kind {
-	case EventAssigned, EventRevoked, EventCommitDeferred:
+	case EventAssigned, EventRevoked, EventCommitDeferred, EventResumed:
 		l.cfg.Logger.Info("consumer: "+string(e.Kind), args...)
 	default:
 		l.cfg.Logger.Warn("consumer: "+string(e.Kind), args...)

@@ -42,10 +42,10 @@ func (l *loop) quarantine(p *part, it *assignment.Item, chosen bool, reason stri
 const sourceGone = "retention removes the source before the next attempt: "
 
 // giveUp quarantines a record although its handler has not asked for it. It returns false
-// if there is no topic or no budget for it.
+// if there is no topic or no budget for it, and during an outage.
 func (l *loop) giveUp(p *part, it *assignment.Item, reason string, now int64) bool {
 	w := it.Payload.(*work)
-	if w.quarantine != "" || l.cfg.QuarantineTopic == "" || !l.budget.Take(now) {
+	if w.quarantine != "" || l.outage.on || l.cfg.QuarantineTopic == "" || !l.budget.Take(now) {
 		return false
 	}
 	l.retries.take(it)

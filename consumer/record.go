@@ -17,7 +17,8 @@ type Record struct {
 	// Key is nil if the record has no key. That is not the same as an empty key.
 	Key, Value []byte
 	Headers    []kgo.RecordHeader
-	// Attempt is 1 when the handler is called for the record the first time.
+	// Attempt is 1 when the handler is called for the record the first time. Calls that
+	// returned Pause do not count.
 	Attempt int
 	// GroupGeneration is the generation of the group, or the member epoch with KIP-848,
 	// in which this process was given the partition. The next owner has a higher one. An
@@ -55,9 +56,10 @@ const (
 	outcomeDone outcomeKind = iota
 	outcomeRetry
 	outcomeQuarantine
+	outcomePause
 )
 
-// Outcome is what a handler decided about a record: Done, Retry or Quarantine.
+// Outcome is what a handler decided about a record: Done, Retry, Pause or Quarantine.
 type Outcome struct {
 	kind   outcomeKind
 	after  time.Duration
@@ -71,6 +73,12 @@ var Done = Outcome{}
 // backoff, which grows with every attempt. The record keeps its place: no later record of
 // its key (or partition, depending on Config.Order) is processed before it.
 func Retry(after time.Duration) Outcome { return Outcome{kind: outcomeRetry, after: max(after, 0)} }
+
+// Pause means that a system which all records need is away. The record keeps its place, the
+// attempt does not count, and nothing is quarantined for it. No handler starts for that time, or
+// for a backoff if that is longer. Then one record at a time is tried, until one has another
+// outcome.
+func Pause(after time.Duration) Outcome { return Outcome{kind: outcomePause, after: max(after, 0)} }
 
 // Because adds the cause to an outcome. Line, the commit metadata and the header of a
 // quarantined record show it.
@@ -91,6 +99,8 @@ func (o Outcome) String() string {
 	switch o.kind {
 	case outcomeRetry:
 		return "retry: " + o.reason
+	case outcomePause:
+		return "pause: " + o.reason
 	case outcomeQuarantine:
 		return "quarantine: " + o.reason
 	}

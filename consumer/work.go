@@ -23,6 +23,7 @@ type work struct {
 	// on the append is retried and the handler is not called again.
 	quarantine string
 	appends    int  // how often the append to the quarantine topic failed
+	pauses     int  // how often its handler returned Pause
 	poison     bool // its handler was cancelled because the record holds up the window
 	overtime   bool // the deadline event was sent
 	held       bool // the event about a postponed quarantine was sent
@@ -69,6 +70,7 @@ type result struct {
 	out   Outcome
 	panic any
 	stack []byte
+	probe bool // it was started during an outage
 }
 
 // start calls handlers for queued records while Concurrency allows it, taking the
@@ -78,7 +80,7 @@ func (l *loop) start(now int64) {
 	if !l.deliver || len(l.order) == 0 {
 		return
 	}
-	room := l.cfg.Concurrency - l.runningNow() - max(0, l.stale-l.cfg.Concurrency)
+	room := l.outage.room(l.cfg.Concurrency-l.runningNow()-max(0, l.stale-l.cfg.Concurrency), now)
 	for idle := 0; room > 0 && idle < len(l.order); {
 		l.turn = (l.turn + 1) % len(l.order)
 		p := l.order[l.turn]
@@ -107,8 +109,10 @@ func (l *loop) launch(p *part, it *assignment.Item) {
 	w.cancel, w.overtime = cancel, false
 	rec := w.rec
 	rec.Attempt = it.Attempts + 1
+	probe := l.outage.on
+	l.outage.probing = probe
 	go func() {
-		r := result{p: p, it: it}
+		r := result{p: p, it: it, probe: probe}
 		func() {
 			defer func() {
 				if r.panic = recover(); r.panic != nil {
@@ -129,6 +133,9 @@ func (l *loop) launch(p *part, it *assignment.Item) {
 // finish processes the result of a handler.
 func (l *loop) finish(r result, now int64) {
 	p, it := r.p, r.it
+	if r.probe {
+		l.outage.probing = false
+	}
 	if p.dropped || !p.a.Owns(it) {
 		if p.dropped {
 			l.stale--
@@ -137,8 +144,15 @@ func (l *loop) finish(r result, now int64) {
 		l.partEvent(EventStale, p, it.Offset, fmt.Sprintf("outcome %q of generation %d came after its assignment ended", r.out.String(), p.a.Generation), nil)
 		return
 	}
-	it.Attempts++
 	p.dirtyLine = true
+	if r.out.kind == outcomePause {
+		l.pause(r, now)
+		return
+	}
+	if r.probe {
+		l.resume(now)
+	}
+	it.Attempts++
 	w := it.Payload.(*work)
 	if r.panic != nil {
 		r.out = Outcome{kind: outcomeRetry, reason: fmt.Sprintf("panic: %v", r.panic)}

@@ -22,7 +22,11 @@ const (
 const magic = "tm1"
 
 // pauses are the possible values of Beacon.Paused.
-var pauses = []string{"records", "bytes", "window", "total", "drain", "held"}
+var pauses = []string{"records", "bytes", "window", "total", "drain", "held", PausedOutage}
+
+// PausedOutage is Beacon.Paused while records wait because a system that their handlers need is
+// away. LastError then tells what is wrong with it.
+const PausedOutage = "outage"
 
 // maxErrorBytes bounds LastError, before quoting.
 const maxErrorBytes = 96
@@ -79,8 +83,8 @@ type Beacon struct {
 	// (KAFKA-20030).
 	Since int32
 	// Paused is the reason why the partition is not fetched: "records", "bytes",
-	// "window", "total", "drain" or "held". It is "" if the partition is fetched. Decode
-	// replaces any other word by "other", because everybody can write commit metadata.
+	// "window", "total", "drain", "held" or PausedOutage. It is "" if the partition is fetched.
+	// Decode replaces any other word by "other", because everybody can write commit metadata.
 	Paused string
 	// Done lists the finished records from Effect on. Effect itself is in it only if an
 	// earlier owner has finished it and it was not delivered again yet.

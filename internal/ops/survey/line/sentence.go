@@ -66,7 +66,7 @@ func Summarize(lines []Line) Summary {
 			}
 		}
 	}
-	return t.summary(worst)
+	return withOutage(t.summary(worst), worst, lines)
 }
 
 // topic returns the word of the verdict that a sentence about the line explains. All

@@ -1,0 +1,79 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+func TestPauseTriesOneRecordAtATimeAndQuarantinesNothing(t *testing.T) {
+	cl, _ := fake(t)
+	topic, group := cl.topic(t, 1), unique(t, "group")
+	cl.produce(t, topic, 0, 0, 40, 20)
+	cfg := cl.config(group, topic)
+	cfg.Concurrency, cfg.RetryBackoff, cfg.RetryBackoffMax = 4, time.Millisecond, 4*time.Millisecond
+	cfg.QuarantineTopic, cfg.MaxAttempts, cfg.QuarantineBudget = unique(t, "quarantine"), 1, QuarantineBudget{Unlimited: true}
+	var up atomic.Bool
+	var calls, running atomic.Int64
+	c, ev := start(t, cfg, func(_ context.Context, r Record) Outcome {
+		if r.Attempt != 1 {
+			t.Errorf("attempt %d: a pause was counted", r.Attempt)
+		}
+		if up.Load() {
+			return Done
+		}
+		if calls.Add(1) > int64(cfg.Concurrency) {
+			defer running.Add(-1)
+			if running.Add(1) > 1 {
+				t.Error("two probes run at once")
+			}
+			time.Sleep(time.Millisecond) // the work, during which another probe would show
+		}
+		return Pause(0).Because(errors.New("the database is away"))
+	})
+	testkit.Until(t, "many probes", func() bool { return calls.Load() > 50 })
+	testkit.Until(t, "the outage in the beacon", func() bool {
+		_, text := cl.committed(t, group, topic, 0)
+		return strings.Contains(text, "paused=outage") && strings.Contains(text, "the database is away")
+	})
+	up.Store(true)
+	testkit.Until(t, "all records", func() bool {
+		line, _ := lineOf(t, c, topic, 0)
+		return line.Committed == 40 && line.Paused == ""
+	})
+	if q, paused, resumed := ev.count(EventQuarantined), ev.count(EventPaused), ev.count(EventResumed); q != 0 || paused != 1 || resumed != 1 {
+		t.Errorf("%d records quarantined, %d pauses and %d ends of one; want 0, 1 and 1", q, paused, resumed)
+	}
+}
+
+func TestOneRecordThatAlwaysPausesDoesNotStopTheOthers(t *testing.T) {
+	cl, _ := fake(t)
+	topic := cl.topic(t, 1)
+	cl.produce(t, topic, 0, 0, 1, 100)
+	cfg := cl.config(unique(t, "group"), topic)
+	cfg.Concurrency, cfg.RetryBackoff, cfg.RetryBackoffMax = 1, 4*time.Millisecond, 20*time.Millisecond
+	c, ev := start(t, cfg, func(_ context.Context, r Record) Outcome {
+		if r.Offset == 0 {
+			return Pause(0)
+		}
+		return Done
+	})
+	testkit.Until(t, "the pause", func() bool { return ev.count(EventPaused) > 0 })
+	cl.produce(t, topic, 0, 1, 30, 100)
+	testkit.Until(t, "the records of other keys", func() bool {
+		line, _ := lineOf(t, c, topic, 0)
+		return line.CompletedAhead == 30 && line.Effect == 0
+	})
+}
+
+func TestNoProbeStartsBeforeThePauseIsOver(t *testing.T) {
+	o := outage{on: true, dueMs: 1000}
+	if before, after := o.room(8, 999), o.room(8, 1000); before != 0 || after != 1 {
+		t.Errorf("room for %d handlers before the end and %d at it, want 0 and 1", before, after)
+	}
+}
