@@ -26,6 +26,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/offsets"
 	"github.com/tidemark-io/tidemark/internal/cli/produce"
 	"github.com/tidemark-io/tidemark/internal/cli/provision"
+	"github.com/tidemark-io/tidemark/internal/cli/push"
 	"github.com/tidemark-io/tidemark/internal/cli/quarantine"
 	"github.com/tidemark-io/tidemark/internal/cli/reconcile"
 	"github.com/tidemark-io/tidemark/internal/cli/security"
@@ -105,6 +106,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
 	root.AddCommand(cluster.Command(a, provision.InitCommand(a, node), provision.CertCommand(a, node), serve.FormatCommand(a, node)))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
+	root.AddCommand(push.Command(a))
 	root.InitDefaultCompletionCmd()
 	root.SetFlagErrorFunc(explainFlag)
 	oneGrammar(root)

@@ -1,0 +1,86 @@
+package push
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+)
+
+// maxUnwritten bounds the events that wait for a slow reader of the log.
+const maxUnwritten = 1024
+
+// eventLog writes the events of the consumer, which must not wait for that.
+type eventLog struct {
+	logger  *slog.Logger
+	config  consumer.Config
+	fail    context.CancelCauseFunc
+	events  chan consumer.Event
+	dropped atomic.Int64
+	done    chan struct{}
+}
+
+func newLog(a *app.App, c consumer.Config, fail context.CancelCauseFunc) *eventLog {
+	l := &eventLog{logger: a.Logger(), config: c, fail: fail, events: make(chan consumer.Event, maxUnwritten), done: make(chan struct{})}
+	go l.write()
+	return l
+}
+
+func (l *eventLog) add(e consumer.Event) {
+	select {
+	case l.events <- e:
+	default:
+		l.dropped.Add(1)
+	}
+}
+
+// close may be called once the consumer has ended.
+func (l *eventLog) close() {
+	close(l.events)
+	<-l.done
+}
+
+func (l *eventLog) write() {
+	defer close(l.done)
+	joined := false
+	for e := range l.events {
+		joined = joined || e.Kind == consumer.EventAssigned
+		if lack := denial(e, l.config); lack != nil {
+			// A right that is taken away later may come back, so push waits for it.
+			if e.Err = lack; !joined {
+				l.fail(lack)
+				continue
+			}
+		}
+		l.logger.Log(context.Background(), levelOf(e.Kind), string(e.Kind), attributesOf(e)...)
+		if n := l.dropped.Swap(0); n > 0 {
+			l.logger.Warn("events were left out, because the log is read too slowly", "count", n)
+		}
+	}
+}
+
+func levelOf(kind consumer.EventKind) slog.Level {
+	switch kind {
+	case consumer.EventAssigned, consumer.EventRevoked, consumer.EventResumed, consumer.EventCommitDeferred:
+		return slog.LevelInfo
+	}
+	return slog.LevelWarn
+}
+
+func attributesOf(e consumer.Event) (all []any) {
+	if e.Topic != "" {
+		all = append(all, "topic", e.Topic, "partition", e.Partition)
+	}
+	if e.Offset != consumer.Absent {
+		all = append(all, "offset", e.Offset)
+	}
+	if e.Detail != "" {
+		all = append(all, "detail", e.Detail)
+	}
+	if e.Err != nil {
+		all = append(all, "error", e.Err.Error())
+	}
+	return all
+}

@@ -1,0 +1,75 @@
+package push
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/push"
+)
+
+func run(ctx context.Context, a *app.App, o options) error {
+	to, name, err := o.target(a)
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	if err := checkTopics(ctx, a, o.consumer); err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	log := newLog(a, o.consumer, fail)
+	defer log.close()
+	o.consumer.Brokers, o.consumer.Options, o.consumer.Events = a.Bootstrap, a.Dial(), log.add
+	c, err := consumer.Open(o.consumer)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return lacking("Create", "topic", o.consumer.QuarantineTopic).Fix("let somebody create that topic, or name another with --quarantine")
+	} else if err != nil {
+		return app.Failed("%w", err)
+	}
+	if err = serveMetrics(ctx, a, o, c, fail); err == nil {
+		a.Note("pushing to %s as group %s; stop with Ctrl-C", name, o.consumer.Group)
+		err = c.Handle(push.Handler(to, o.consumer.Group, o.contentType))
+	}
+	if err == nil {
+		_ = c.Wait(ctx) // Close returns the same
+		a.Note("stopping: open deliveries have up to %v for their answers", o.consumer.DrainTimeout)
+	}
+	if err := errors.Join(err, c.Close(context.WithoutCancel(ctx))); err != nil {
+		return err
+	}
+	if failed := (*app.Error)(nil); errors.As(context.Cause(ctx), &failed) {
+		return failed
+	}
+	return nil
+}
+
+func serveMetrics(ctx context.Context, a *app.App, o options, c *consumer.Consumer, fail context.CancelCauseFunc) error {
+	if o.listen.Address == "" {
+		return nil
+	}
+	listener, err := o.listen.Open(ctx, a)
+	if err != nil {
+		return err
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
+		scrape, cancel := a.Request(r.Context())
+		defer cancel()
+		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
+		if err := c.WriteMetrics(scrape, w); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
+	})
+	a.Note("metrics are on %s/metrics", listener.URL())
+	go func() {
+		fail(listener.Serve(ctx, &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 1 << 16}))
+	}()
+	return nil
+}

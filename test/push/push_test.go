@@ -1,0 +1,183 @@
+package push
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// service is a process that a test kills and starts again.
+type service struct {
+	rig.Process
+	t    *testing.T
+	argv []string
+}
+
+func serve(t *testing.T, argv ...string) *service {
+	s := &service{t: t, argv: argv}
+	t.Cleanup(func() {
+		if s.Kill(); t.Failed() {
+			t.Logf("%v:\n%s", argv, s.Tail(30))
+		}
+	})
+	s.start()
+	return s
+}
+
+func (s *service) start() { must(s.t, s.Exec(s.argv...)) }
+
+func (s *service) awaitLog(text string) {
+	s.t.Helper()
+	testkit.Until(s.t, text+" in the log", func() bool { return strings.Contains(s.Log(), text) })
+}
+
+// tool is the command line of tidemark, with the flags that name a cluster.
+type tool struct {
+	t    *testing.T
+	argv []string
+}
+
+func toolOf(t *testing.T, flags ...string) tool {
+	return tool{t, append([]string{testkit.Binary(t)}, flags...)}
+}
+
+func (c tool) serve(args ...string) *service { return serve(c.t, slices.Concat(c.argv, args)...) }
+
+func (c tool) try(code int, text string, args ...string) error {
+	ctx, cancel := context.WithTimeout(c.t.Context(), testkit.Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, c.argv[0], slices.Concat(c.argv[1:], args)...)
+	out, err := cmd.CombinedOutput()
+	if code != anyCode && cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), text) {
+		return fmt.Errorf("%v: %v, want exit code %d and %q in:\n%s", args, err, code, text, out)
+	}
+	return nil
+}
+
+const anyCode = -1
+
+func (c tool) run(code int, text string, args ...string) {
+	c.t.Helper()
+	must(c.t, c.try(code, text, args...))
+}
+
+func (c tool) await(code int, text string, args ...string) {
+	c.t.Helper()
+	testkit.Await(c.t, text, func(context.Context) error { return c.try(code, text, args...) })
+}
+
+func produce(t *testing.T, cl *kgo.Client, values ...string) {
+	for _, v := range values {
+		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte("\xff\n" + v), Value: []byte(v)}).FirstErr())
+	}
+}
+
+func committed(t *testing.T, cl *kgo.Client) (sum int64) {
+	offsets, _ := kadm.NewClient(cl).FetchOffsets(t.Context(), "billing")
+	offsets.Each(func(o kadm.OffsetResponse) { sum += max(o.At, 0) })
+	return sum
+}
+
+func TestRefusedCredentialsPauseAndShowInLinesAndWhy(t *testing.T) {
+	t.Parallel()
+	broker := testkit.StartServer(t, "")
+	cl, tm := testkit.ClientOf(t, broker.Bootstrap()), toolOf(t, "-b", broker.Bootstrap())
+	testkit.CreateTopic(t, cl, "orders", 1)
+	produce(t, cl, "a", "bad", "b", "c")
+	endpoint := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); r.Header.Get("Authorization") != "Bearer s3cret-new" {
+			http.Error(w, r.Header.Get("Authorization"), http.StatusUnauthorized)
+		} else if string(body) == "bad" {
+			http.Error(w, "no price", http.StatusUnprocessableEntity)
+		}
+	}))
+	t.Cleanup(endpoint.Close)
+	headers, ca := filepath.Join(t.TempDir(), "headers"), filepath.Join(t.TempDir(), "ca.pem")
+	must(t, os.WriteFile(headers, []byte("Authorization: Bearer s3cret-old\n"), 0o600))
+	must(t, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: endpoint.Certificate().Raw}), 0o600))
+	metrics := fmt.Sprint("127.0.0.1:", testkit.FreePort(t))
+	push := tm.serve("push", "orders", "--group", "billing", "--to", endpoint.URL, "--to-ca", ca, "--header-file", headers,
+		"--max-attempts", "1", "--max-backoff", "200ms", "--listen", metrics)
+	tm.await(anyCode, "refuses our credentials", "why", "billing", "orders/0")
+	tm.await(anyCode, "goes on by itself", "why", "billing", "orders/0")
+	tm.await(anyCode, "paused: HTTP 401", "lines", "billing")
+	resp, err := http.Get("http://" + metrics + "/metrics")
+	must(t, err)
+	if page, _ := io.ReadAll(resp.Body); !strings.Contains(string(page), `reason="outage"} 1`) {
+		t.Errorf("the metrics do not show the outage:\n%s", page)
+	}
+	must(t, os.WriteFile(headers, []byte("Authorization: Bearer s3cret-new\n"), 0o600))
+	testkit.Until(t, "the commit", func() bool { return committed(t, cl) == 4 })
+	tm.run(anyCode, "no price", "quarantine", "list", "orders.quarantine")
+	if code, log := push.Terminate(), push.Log(); code != 0 || strings.Count(log, "msg=quarantined") != 1 || strings.Contains(log, "s3cret") {
+		t.Errorf("exit code %d; want 0, one record in quarantine and no secret in the log", code)
+	}
+}
+
+func TestAStopWaitsForTheAnswerAndCommitsIt(t *testing.T) {
+	t.Parallel()
+	broker := testkit.StartServer(t, "")
+	cl, tm := testkit.ClientOf(t, broker.Bootstrap()), toolOf(t, "-b", broker.Bootstrap())
+	testkit.CreateTopic(t, cl, "orders", 1)
+	produce(t, cl, "a")
+	var calls atomic.Int64
+	answer := make(chan struct{})
+	endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1); <-answer }))
+	t.Cleanup(endpoint.Close)
+	release := sync.OnceFunc(func() { close(answer) })
+	defer release()
+	tm.run(1, "UNKNOWN_TOPIC_OR_PARTITION", "push", "ordres", "--group", "billing", "--to", endpoint.URL)
+	push := tm.serve("push", "orders", "--group", "billing", "--to", endpoint.URL, "--drain-timeout", "4m", "--answer-timeout", "4m")
+	testkit.Until(t, "the request", func() bool { return calls.Load() == 1 })
+	code := make(chan int)
+	go func() { code <- push.Terminate() }()
+	push.awaitLog("stopping")
+	release()
+	if code, at := <-code, committed(t, cl); code != 0 || at != 1 || calls.Load() != 1 {
+		t.Errorf("exit code %d, commit %d after %d requests; want 0, 1 and 1", code, at, calls.Load())
+	}
+}
+
+func TestEachMissingACLIsNamed(t *testing.T) {
+	t.Parallel()
+	c := testkit.Start(t, rig.Spec{Security: &rig.Security{}})
+	c.CreateTopic("orders", 1)
+	produce(t, c.Root(), "bad")
+	tm := toolOf(t, "--command-config", c.AddUser("billing"))
+	push := []string{"push", "orders", "--group", "billing", "--exec", `read l; echo '{"delivery":"1","outcome":"quarantine"}'`}
+	tm.run(1, "Read on topic orders", push...)
+	c.Allow("billing", kmsg.ACLResourceTypeTopic, "orders", kadm.OpRead)
+	tm.run(1, "Write on topic orders.quarantine", push...)
+	c.Allow("billing", kmsg.ACLResourceTypeTopic, "orders.quarantine", kadm.OpWrite)
+	tm.run(1, "Create on topic orders.quarantine", push...)
+	c.CreateTopic("orders.quarantine", 1)
+	tm.run(1, "Read on group billing", push...)
+	c.Allow("billing", kmsg.ACLResourceTypeGroup, "billing", kadm.OpRead)
+	tm.serve(push...).awaitLog("msg=quarantined")
+	testkit.Until(t, "the commit", func() bool { return committed(t, c.Root()) == 1 })
+}
