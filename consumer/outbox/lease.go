@@ -151,6 +151,11 @@ func (p *Publisher) claim(ctx context.Context, cl *sender, b ends) ([]Row, error
 	if err != nil {
 		return nil, err
 	}
+	if void, err := p.setAside(ctx, round); err != nil {
+		return nil, err
+	} else if void {
+		round = nil
+	}
 	if len(round) == 0 && time.Since(p.renewed) < p.o.Lease/4 {
 		return nil, nil
 	}

@@ -140,6 +140,7 @@ type Row struct {
 	Partition int32 // -1 until published
 	Offset    int64 // -1 until published
 	lane      string
+	flaw      error // why the row is no message
 }
 
 const rowColumns = `position, event_id, topic, lane, record_key, record_value, value_null, headers, status, attempts, error, part, off`
@@ -159,8 +160,8 @@ func (o *Outbox) query(ctx context.Context, q sqlstore.Querier, where string, ar
 		if err := rows.Scan(&r.Position, &m.ID, &m.Topic, &r.lane, &m.Key, &m.Value, &valueNull, &headers, &r.Status, &r.Attempts, &r.Error, &r.Partition, &r.Offset); err != nil {
 			return nil, err
 		}
-		if err := json.Unmarshal([]byte(headers), &m.Headers); err != nil {
-			return nil, fmt.Errorf("headers of outbox message %s: %w", m.ID, err)
+		if m.Headers, r.flaw = parseHeaders(headers); r.flaw == nil {
+			r.flaw = m.check()
 		}
 		if r.lane != "" && m.Key == nil { // SQLite returns an empty blob as null
 			m.Key = []byte{}

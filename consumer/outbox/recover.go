@@ -145,8 +145,9 @@ func searched(ctx context.Context, cl *sender, from ends, topics []string) (logr
 	})
 }
 
+// eventID returns the last id, which is the publisher's. A row may have that header itself.
 func eventID(r *kgo.Record) string {
-	for _, h := range r.Headers {
+	for _, h := range slices.Backward(r.Headers) {
 		if h.Key == consumer.HeaderEventID {
 			return string(h.Value)
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
 	"github.com/tidemark-io/tidemark/internal/cli/logdump"
 	"github.com/tidemark-io/tidemark/internal/cli/offsets"
+	"github.com/tidemark-io/tidemark/internal/cli/outbox"
 	"github.com/tidemark-io/tidemark/internal/cli/produce"
 	"github.com/tidemark-io/tidemark/internal/cli/provision"
 	"github.com/tidemark-io/tidemark/internal/cli/push"
@@ -106,7 +107,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
 	root.AddCommand(cluster.Command(a, provision.InitCommand(a, node), provision.CertCommand(a, node), serve.FormatCommand(a, node)))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
-	root.AddCommand(push.Command(a))
+	root.AddCommand(push.Command(a), outbox.Command(a))
 	root.InitDefaultCompletionCmd()
 	root.SetFlagErrorFunc(explainFlag)
 	oneGrammar(root)

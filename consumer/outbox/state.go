@@ -1,0 +1,49 @@
+package outbox
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"strings"
+)
+
+// Lease tells who may publish in a scope. It is the zero value if nobody does.
+type Lease struct {
+	// Publisher names the host and the process whose lease has not run out.
+	Publisher string
+	// HeldBy is who has called Hold.
+	HeldBy string
+	// Held is true between Hold and Release.
+	Held bool
+}
+
+// Lease returns who may publish now.
+func (o *Outbox) Lease(ctx context.Context) (Lease, error) {
+	var owner string
+	err := o.db.QueryRowContext(ctx, `SELECT owner FROM tidemark_outbox_publisher WHERE scope = $1 AND expires_ms >= `+o.now(), o.scope).Scan(&owner)
+	if errors.Is(err, sql.ErrNoRows) {
+		return Lease{}, nil
+	}
+	if rest, held := strings.CutPrefix(owner, heldBy); held {
+		_, by, _ := strings.Cut(rest, "/")
+		return Lease{HeldBy: by, Held: true}, nil
+	}
+	return Lease{Publisher: owner}, err
+}
+
+// OtherScopes returns at most limit other scopes of the table that have pending rows.
+func (o *Outbox) OtherScopes(ctx context.Context, limit int) (scopes []string, err error) {
+	rows, err := o.db.QueryContext(ctx, `SELECT DISTINCT scope FROM tidemark_outbox WHERE status = 0 AND scope <> $1 ORDER BY scope LIMIT $2`, o.scope, limit)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var scope string
+		if err := rows.Scan(&scope); err != nil {
+			return nil, err
+		}
+		scopes = append(scopes, scope)
+	}
+	return scopes, rows.Err()
+}

@@ -1,0 +1,189 @@
+package outbox
+
+import (
+	"context"
+	"database/sql"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/consumer/effect"
+	"github.com/tidemark-io/tidemark/consumer/outbox"
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// tool is what the subcommands share.
+type tool struct {
+	*app.App
+	scope string
+}
+
+// Command returns the outbox command.
+func Command(a *app.App) *cobra.Command {
+	t := &tool{App: a}
+	cmd := &cobra.Command{
+		Use:   "outbox",
+		Short: "Publish the rows that an application inserts into its outbox table",
+		Long: "An application inserts an event into the table tidemark_outbox in the transaction that changes its data, and\n" +
+			"\"outbox run\" publishes it. DATABASE is sqlite:PATH or postgres://USER@HOST/DATABASE, with the password in\n" +
+			"PGPASSWORD or ~/.pgpass. docs/effects.md has the table.",
+	}
+	cmd.AddCommand(t.initCommand())
+	for _, sub := range []*cobra.Command{t.runCommand(), t.statusCommand(), t.retryCommand(), t.skipCommand()} {
+		sub.Flags().StringVar(&t.scope, "scope", "", "the rows with this `NAME` in the column scope")
+		cmd.AddCommand(sub)
+	}
+	return cmd
+}
+
+// connect opens a database. A file of SQLite is created only if create is set, so that a misspelt
+// path does not become an empty outbox.
+func (t *tool) connect(ctx context.Context, spec string, create bool) (*sql.DB, outbox.Dialect, error) {
+	at, err := source.Locate(spec)
+	if err != nil {
+		return nil, "", app.Usage("%w", err)
+	}
+	if path, ok := strings.CutPrefix(spec, "sqlite:"); ok && path != "" {
+		if _, err := os.Stat(path); err != nil && !create {
+			return nil, "", app.Failed("%w", err).Fix("%s", initHint(spec))
+		}
+		db, err := effect.OpenSQLite(path)
+		return db, outbox.SQLite, err
+	}
+	if at.Driver != "pgx" {
+		return nil, "", app.Usage("the database is %v; it can be sqlite:PATH or postgres://USER@HOST/DATABASE", at)
+	}
+	db, err := sql.Open(at.Driver, at.Name)
+	if err != nil {
+		return nil, "", err
+	}
+	if err := db.PingContext(ctx); err != nil {
+		db.Close()
+		return nil, "", app.Failed("%v: %w", at, err)
+	}
+	return db, outbox.Postgres, nil
+}
+
+func initHint(spec string) string {
+	return "if it is the right database, create the tables: tidemark outbox init " + words.Shell(source.Redact(spec))
+}
+
+// open returns an outbox whose table exists. The caller closes the database.
+func (t *tool) open(ctx context.Context, spec string) (*outbox.Outbox, *sql.DB, error) {
+	ctx, cancel := t.Request(ctx)
+	defer cancel()
+	db, dialect, err := t.connect(ctx, spec, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, err := db.ExecContext(ctx, "SELECT 1 FROM tidemark_outbox WHERE 1 = 0"); err != nil {
+		db.Close()
+		return nil, nil, app.Failed("read the outbox of %s: %w", source.Redact(spec), err).Fix("%s", initHint(spec))
+	}
+	box, err := outbox.Open(ctx, db, dialect, t.scope)
+	if err != nil {
+		db.Close()
+		return nil, nil, err
+	}
+	return box, db, nil
+}
+
+// with calls do, whose context ends after --timeout.
+func (t *tool) with(ctx context.Context, spec string, do func(context.Context, *outbox.Outbox) error) error {
+	box, db, err := t.open(ctx, spec)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	ctx, cancel := t.Request(ctx)
+	defer cancel()
+	return do(ctx, box)
+}
+
+// report tells what a command has done.
+func (t *tool) report(done string) error {
+	if t.JSON() {
+		return t.Emit(map[string]string{"done": done})
+	}
+	t.Printf("%s\n", done)
+	return nil
+}
+
+func (t *tool) initCommand() *cobra.Command {
+	var inbox bool
+	cmd := &cobra.Command{
+		Use:     "init DATABASE",
+		Short:   "Create the tables of an outbox or an inbox, unless they exist",
+		Example: "  tidemark outbox init sqlite:shop.db\n  tidemark outbox init postgres://billing@db/billing --inbox",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, cancel := t.Request(cmd.Context())
+			defer cancel()
+			db, dialect, err := t.connect(ctx, args[0], true)
+			if err != nil {
+				return err
+			}
+			defer db.Close()
+			migrate, table := outbox.Migrate, "tidemark_outbox"
+			if inbox {
+				migrate, table = effect.Migrate, "tidemark_inbox"
+			}
+			if _, err := migrate(ctx, db, dialect); err != nil {
+				return err
+			}
+			return t.report(table + " is ready in " + source.Redact(args[0]))
+		},
+	}
+	cmd.Flags().BoolVar(&inbox, "inbox", false, "create the inbox of a consumer, in place of the outbox")
+	return cmd
+}
+
+func (t *tool) retryCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "retry DATABASE ID",
+		Short:   "Let the publisher try a poison row again",
+		Example: "  tidemark outbox retry sqlite:shop.db order-7/2",
+		Args:    cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return t.with(cmd.Context(), args[0], func(ctx context.Context, box *outbox.Outbox) error {
+				if err := box.Retry(ctx, args[1]); err != nil {
+					return err
+				}
+				return t.report(args[1] + " is pending again")
+			})
+		},
+	}
+}
+
+func (t *tool) skipCommand() *cobra.Command {
+	var why string
+	var yes bool
+	cmd := &cobra.Command{
+		Use:     "skip DATABASE ID",
+		Short:   "Give a poison row up, so that the later rows of its key go on",
+		Example: "  tidemark outbox skip sqlite:shop.db order-7/2 --why 'sent again as order-7/3' --yes",
+		Args:    cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if why == "" {
+				return app.Usage("--why is missing").Fix("give the reason, which stays in the row")
+			}
+			if !yes {
+				if err := t.Confirm(args[1]+" will never be published.", "giving up "+args[1]); err != nil {
+					return err
+				}
+			}
+			return t.with(cmd.Context(), args[0], func(ctx context.Context, box *outbox.Outbox) error {
+				if err := box.Skip(ctx, args[1], why); err != nil {
+					return err
+				}
+				return t.report(args[1] + " is skipped")
+			})
+		},
+	}
+	cmd.Flags().StringVar(&why, "why", "", "the reason, which stays in the row; required")
+	app.BindYes(cmd, &yes, "do not ask")
+	return cmd
+}

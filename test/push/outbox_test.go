@@ -1,0 +1,109 @@
+package push
+
+import (
+	"database/sql"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/consumer/effect"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+)
+
+// documented returns the statement with which docs/effects.md inserts into a table.
+func documented(t *testing.T, table string) string {
+	page, err := os.ReadFile(filepath.Join(testkit.Root(), "docs", "effects.md"))
+	must(t, err)
+	return regexp.MustCompile(`INSERT INTO ` + table + ` [^;]+`).FindString(string(page))
+}
+
+func onBothDatabases(t *testing.T, test func(t *testing.T, spec string, open func() *sql.DB)) {
+	t.Parallel()
+	t.Run("sqlite", func(t *testing.T) {
+		t.Parallel()
+		path := filepath.Join(t.TempDir(), "shop #1.db")
+		test(t, "sqlite:"+path, func() *sql.DB { return openSQLite(t, path) })
+	})
+	t.Run("postgres", func(t *testing.T) {
+		t.Parallel()
+		url := testkit.StartPostgres(t).Database(t)
+		test(t, url, func() *sql.DB {
+			db, err := effect.OpenPostgres(url)
+			must(t, err)
+			t.Cleanup(func() { db.Close() })
+			return db
+		})
+	})
+}
+
+func TestRowsOfPlainSQLArePublishedAndABadOneHoldsOnlyItsKey(t *testing.T) {
+	onBothDatabases(t, func(t *testing.T, spec string, open func() *sql.DB) {
+		broker := testkit.StartServer(t, "")
+		tm := toolOf(t, "-b", broker.Bootstrap())
+		testkit.CreateTopic(t, testkit.ClientOf(t, broker.Bootstrap()), "orders", 1)
+		tm.run(1, "tidemark outbox init", "outbox", "run", spec)
+		tm.run(0, "is ready", "outbox", "init", spec)
+		tm.run(0, "is ready", "outbox", "init", spec, "--inbox")
+		db := open()
+		for _, want := range []int64{1, 0} {
+			r, err := db.Exec(documented(t, "tidemark_inbox"), "billing", "a1", "orders", 0, 0, 1, 1)
+			must(t, err)
+			if n, _ := r.RowsAffected(); n != want {
+				t.Errorf("the inbox took %d rows, want %d", n, want)
+			}
+		}
+		for _, row := range [][4]string{
+			{"a1", "orders", "a", "oops"}, {"a2", "orders", "a", "{}"}, {"b1", "", "b", "{}"}, {"c1", "or ders", "c", "{}"}, {"d1", "orders", "d", `{"h":"ü"}`},
+		} {
+			_, err := db.Exec(documented(t, "tidemark_outbox"), row[0], row[1], row[1]+"/"+row[2], []byte(row[2]), []byte(row[0]), row[3], 1)
+			must(t, err)
+		}
+		tm.run(2, "nobody publishes", "outbox", "status", spec)
+		publisher := tm.serve("outbox", "run", spec)
+		tm.await(2, "1 pending, 0 sending, 1 published, 3 poison", "outbox", "status", spec)
+		_, err := db.Exec(`UPDATE tidemark_outbox SET headers = '[]' WHERE event_id = 'a1'`)
+		must(t, err)
+		tm.run(0, "pending again", "outbox", "retry", spec, "a1")
+		tm.run(4, "needs a yes", "outbox", "skip", spec, "b1", "--why", "no topic")
+		tm.run(0, "skipped", "outbox", "skip", spec, "b1", "--why", "no topic", "--yes")
+		tm.run(0, "skipped", "outbox", "skip", spec, "c1", "--why", "no topic", "--yes")
+		tm.await(0, "0 pending, 0 sending, 3 published", "outbox", "status", spec)
+		tm.run(0, "d d1 h=ü,tm-event-id=d1,|a a1 tm-event-id=a1,|a a2 tm-event-id=a2,|", "consume", "orders", "--from", "0", "-e", "--layout", "%k %v %h{%k=%v,}|")
+		if code := publisher.Terminate(); code != 0 {
+			t.Errorf("exit code %d", code)
+		}
+		tm.serve("outbox", "run", spec, "--keep", "1ms")
+		tm.await(0, "0 published, 0 poison, 0 skipped", "outbox", "status", spec)
+	})
+}
+
+func TestAChangeHoldsThePublisherOfAUserWhoMayOnlyWrite(t *testing.T) {
+	t.Parallel()
+	c := testkit.Start(t, rig.Spec{Security: &rig.Security{}})
+	c.CreateTopic("orders", 1)
+	shop, admin := toolOf(t, "--command-config", c.AddUser("shop")), toolOf(t, "--command-config", c.ConfigOf(testkit.Superuser))
+	c.Allow("shop", kmsg.ACLResourceTypeTopic, "orders", kadm.OpWrite)
+	path, dir := filepath.Join(t.TempDir(), "shop.db"), filepath.Join(t.TempDir(), "change")
+	spec := "sqlite:" + path
+	shop.run(0, "is ready", "outbox", "init", spec)
+	db := openSQLite(t, path)
+	insert := func(id string) {
+		_, err := db.Exec(documented(t, "tidemark_outbox"), id, "orders", "", nil, []byte(id), "{}", 1)
+		must(t, err)
+	}
+	publisher := shop.serve("outbox", "run", spec, "--lease", "4s")
+	insert("before")
+	shop.await(0, "1 published", "outbox", "status", spec)
+	admin.run(0, "", "change", "plan", "partitions", "orders", "--to", "2", "--dir", dir, "--why", "a test", "--loss", "none", "--outbox", spec, "--quiet", "100ms")
+	admin.run(0, "no log end has moved", "change", "run", dir)
+	insert("during")
+	publisher.awaitLog("the outbox is held")
+	shop.run(2, "held by tidemark change, with 1 row waiting", "outbox", "status", spec)
+	admin.run(anyCode, "", "change", "abort", dir, "--why", "a test")
+	shop.await(0, "2 published", "outbox", "status", spec)
+}
