@@ -86,6 +86,7 @@ var rows = []row{
 	{"cleaner", false, 5, (*Run).cleaner},
 	{"transactions", false, 3, (*Run).transactions},
 	{"consumers", false, 5, (*Run).consumers},
+	{"push", false, 2, (*Run).push},
 	{"replicas", false, 6, (*Run).replicas},
 	{"failover", false, 14, (*Run).failover},
 	{"acls", false, 3, (*Run).acls},
