@@ -60,6 +60,10 @@ func filled() *Registry {
 			Topics: map[string]CleanedTopic{"orders": {Runs: 2, ReadBytes: 900, WrittenBytes: 100}},
 		}
 	})
+	r.CollectAuthorizer(func() (int64, int64, bool) { return 2, 1, true })
+	r.CollectAudit(func() (int64, int64) { return 5, 1 })
+	r.CollectKeySets(func() map[string]time.Time { return map[string]time.Time{"SASL": time.Unix(1800000000, 0)} })
+	r.Network().Login("SASL", "PLAIN", false, "ok")
 	r.CollectRecovery(func() int64 { return 3 })
 	r.CollectISRChanges(func() (int64, int64) { return 3, 2 })
 	r.CollectPurgatory("fetch", func() int { return 7 })
