@@ -69,7 +69,7 @@ func users(root person) {
 	ann.types(0, logsIn)
 
 	// The password goes to one mechanism, and the old one ends for both.
-	root.types(0, `printf '\xef\xbb\xbfp"a\\ss é\r\n' >secret; tidemark user password ann --password-file secret --mechanism scram-sha-256 `+
+	root.types(0, `printf '\xef\xbb\xbfp"a\\ss é\r\n \r\n' >secret; tidemark user password ann --password-file secret --mechanism scram-sha-256 `+
 		"--client-file new.properties --client-style librdkafka && grep -F 'sasl.password=p\"a\\ss é' new.properties")
 	root.with("new.properties").until(0, logsIn)
 	ann.until(1, logsIn)

@@ -51,8 +51,14 @@ func (s *passwordSource) read(cmd *cobra.Command, a *app.App) (password string, 
 	if err != nil {
 		return "", app.Usage("read the password: %w", err)
 	}
-	if password = strings.TrimRight(string(text), "\r\n"); strings.Contains(password, "\n") {
-		return "", app.Usage("the password has more than one line")
+	for line := range strings.Lines(string(text)) {
+		switch {
+		case strings.TrimSpace(line) == "":
+		case password != "":
+			return "", app.Usage("the password has more than one line")
+		default:
+			password = strings.TrimRight(line, "\r\n")
+		}
 	}
 	if err := access.CheckPassword(password); err != nil {
 		return "", app.Usage("%w", err)
