@@ -30,7 +30,7 @@ const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 // knownAuthorizer refuses an authorizer whose rules would not be enforced.
 var knownAuthorizer = limit{words: "empty, or Kafka's StandardAuthorizer", check: func(v string) error {
 	if v = trim(v); v != "" && v != StandardAuthorizer {
-		return errors.New("Tidemark runs no Java code, so this authorizer's rules would not be enforced; for Kafka's ACLs write " + StandardAuthorizer)
+		return errors.New("no Java code runs here, so this authorizer's rules would not be enforced; for Kafka's ACLs write " + StandardAuthorizer)
 	}
 	return nil
 }}

@@ -40,7 +40,7 @@ func (b *Broker) sendFor(ctx context.Context, who *principal.Identity, h wire.Re
 // envelope answers Envelope (58), version 0 (KIP-590). The request inside passes the door like any other,
 // with the identity of its client.
 func (c *Controller) envelope(ctx context.Context, r *network.Request, env *kmsg.EnvelopeRequest) *kmsg.EnvelopeResponse {
-	data, err := c.answerSealed(context.WithValue(ctx, forwardedKey{}, true), r, env)
+	data, err := c.answerSealed(ctx, r, env)
 	return &kmsg.EnvelopeResponse{ResponseData: data, ErrorCode: code(err)}
 }
 
@@ -78,14 +78,8 @@ func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *
 }
 
 // forwardable reports whether a request may come in an Envelope. Its handler on the controller listener
-// must return the response, since the request inside has no connection to answer on.
+// must return the response, and leave the connection alone, since that is the broker's.
 func (r *route) forwardable() bool { return r.waits && r.broker != nil && r.controller != nil }
-
-type forwardedKey struct{}
-
-// isForwarded reports whether a controller's handler got its request in an Envelope. The request's Conn
-// is then the broker's, and must not be throttled or closed.
-func isForwarded(ctx context.Context) bool { return ctx.Value(forwardedKey{}) != nil }
 
 // notController reports whether a request was refused because this node is not the active controller.
 func notController(resp kmsg.Response) bool {

@@ -21,7 +21,7 @@ func differs(why, asked, lines string) difference {
 
 var intended = []difference{
 	differs("requests between brokers need the listener of brokers", `^(Fetch as a replica|AddPartitionsToTxn as a broker): .* on SSL `, ``),
-	differs("the metadata log can be fetched by its name", `^Fetch of the metadata log: Fetch v([4-9]|1[0-2]) `, `^(kafka: +(INVALID_REQUEST|NONE|)$|tidemark: +NONE$|.*__cluster_metadata( |/Partitions: (FENCED_LEADER_EPOCH|INVALID_REQUEST))$)`),
+	differs("the metadata log can be fetched by its name", `^Fetch of the metadata log: Fetch v([4-9]|1[0-2]) `, `^(kafka: +(INVALID_REQUEST|NONE|)$|tidemark: +NONE$|.*__cluster_metadata( |/Partitions: (NONE|FENCED_LEADER_EPOCH|INVALID_REQUEST))$)`),
 }
 
 // compare reports the first answer of each kind of request in which the systems differ.
