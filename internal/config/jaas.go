@@ -81,12 +81,17 @@ func (l *loader) loginModule(listener, mechanism string, file jaasFile) (jaas.Mo
 	return m, nil
 }
 
+func (f jaasFile) sectionOf(listener string) string {
+	own := strings.ToLower(listener) + ".KafkaServer"
+	if _, ok := f.sections[own]; ok {
+		return own
+	}
+	return "KafkaServer"
+}
+
 // module returns the options of a mechanism. Where several modules have an option, the first wins.
 func (f jaasFile) module(listener, mechanism string) (jaas.Module, error) {
-	name := strings.ToLower(listener) + ".KafkaServer"
-	if _, own := f.sections[name]; !own {
-		name = "KafkaServer"
-	}
+	name := f.sectionOf(listener)
 	found := jaas.Module{Options: map[string]string{}}
 	for _, m := range slices.Backward(f.sections[name]) {
 		if !slices.Contains(slices.Collect(maps.Values(moduleOf)), m.Class) {

@@ -109,6 +109,10 @@ func (l *loader) buildLogins(c *ServerConfig, r Resolved) error {
 		}
 		c.CertificateRules[e.Listener] = rules
 	}
+	if len(c.TLS) > 0 && (len(names) > 0 || r.String("authorizer.class.name") != "") && strings.Contains(l.env["KAFKA_OPTS"], revocationProperty) {
+		return &Error{Key: revocationProperty, Origin: "environment KAFKA_OPTS",
+			Reason: "Tidemark does not check whether a certificate is revoked; remove the option if that is what you want"}
+	}
 	if len(names) == 0 {
 		return nil
 	}
@@ -138,6 +142,9 @@ func (l *loader) buildLogins(c *ServerConfig, r Resolved) error {
 	return nil
 }
 
+// revocationProperty makes Java refuse revoked certificates.
+const revocationProperty = "-Dcom.sun.net.ssl.checkRevocation=true"
+
 // minLoginBytes is the least that the first requests of a client need.
 const minLoginBytes = 128
 
@@ -151,6 +158,9 @@ func (l *loader) buildSASL(listener string, serves bool, file jaasFile) (s SASL,
 		if m.Class != "" {
 			s.JAAS[mechanism] = m
 		}
+	}
+	if _, found := file.sections[file.sectionOf(listener)]; file.sections != nil && !found && len(s.JAAS) == 0 {
+		l.warn("%s has neither the section %s.KafkaServer nor KafkaServer, so it says nothing about listener %s", file.named.Value, strings.ToLower(listener), listener)
 	}
 	if !serves {
 		return s, nil

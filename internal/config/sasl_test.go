@@ -116,11 +116,21 @@ func TestSettingsOfLoginsThatReachNoneAreReported(t *testing.T) {
 		"listeners=PLAINTEXT://:1\nsasl.server.callback.handler.class=com.shop.Ldap\nsasl.jaas.file=/missing": "sasl.jaas.file is set but not in force: no listener has SASL",
 		"sasl.jaas.config=" + plainModule + " required user_a=hunter2;":                                       "needs the names of a listener and a mechanism",
 		ofSASL + "scram-sha-256.sasl.jaas.config=" + scramModule + " required;":                               "does not have SCRAM-SHA-256",
-		"listeners=SASL_PLAINTEXT://:1":                                                                       "has PLAIN without TLS",
+		"sasl.jaas.file=/client":        "/client has neither the section sasl_plaintext.KafkaServer nor KafkaServer",
+		"listeners=SASL_PLAINTEXT://:1": "has PLAIN without TLS",
 	} {
-		c, err := loadSASL(text, nil)
+		c, err := loadSASL(text, disk{"/client": "KafkaClient { };"})
 		if all := strings.Join(c.Warnings, "\n"); err != nil || !strings.Contains(all, want) || strings.Contains(all, planted) {
 			t.Errorf("%s: %q, %v, want %q", text, all, err, want)
+		}
+	}
+}
+
+func TestACheckOfRevocationStopsOnlyASecuredNode(t *testing.T) {
+	for protocol, refused := range map[string]bool{"SASL_SSL": true, "SSL": false} {
+		_, err := loadSASL("listeners="+protocol+"://:1\nssl.keystore.location=/k\nssl.keystore.type=PEM", nil, "KAFKA_OPTS=-Xmx1G "+revocationProperty)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "checkRevocation") {
+			t.Errorf("%s: %v", protocol, err)
 		}
 	}
 }

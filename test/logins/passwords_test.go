@@ -199,7 +199,7 @@ func TestTheProtocolIsKafkas(t *testing.T) {
 			t.Errorf("a re-authentication: %v", err)
 		}
 		served(conn)
-		if err := rig.LogIn(t.Context(), mustLogIn(t, c, m).C, passwordsOf(root, testkit.PasswordOf(root))[0]); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		if err := rig.LogIn(t.Context(), mustLogIn(t, c, m).C, passwordsOf(root, testkit.PasswordOf(root))[0]); err == nil { // Kafka just closes
 			t.Errorf("a re-authentication with another mechanism: %v", err)
 		}
 		if code := handshake(testkit.Dial(t, c.Rig.Nodes[0].Addr(rig.InternalListener)), 1, rig.Plain).ErrorCode; code != kerr.IllegalSaslState.Code {
