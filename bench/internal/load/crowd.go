@@ -33,7 +33,7 @@ type Arrival struct {
 const (
 	setupTimeout     = 30 * time.Second
 	reconnectBackoff = 100 * time.Millisecond
-	crowdPatience    = 5 * time.Minute
+	crowdPatience    = 2 * time.Minute
 )
 
 // ServeCrowd reads a Crowd as JSON, lets it in, and writes its Arrival. It is meant for a process
@@ -88,7 +88,7 @@ func (c Crowd) arrive(config *tls.Config) (Arrival, error) {
 		conn.Close()
 	}
 	if len(conns) < c.Clients {
-		return Arrival{}, fmt.Errorf("only %d of %d clients got in: %w", len(conns), c.Clients, last)
+		return Arrival{}, fmt.Errorf("only %d of %d clients got in within %v: %w", len(conns), c.Clients, crowdPatience, last)
 	}
 	return Arrival{Half: waits.Quantile(0.5), All: waits.Max(), Retries: retries}, nil
 }

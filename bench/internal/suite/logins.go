@@ -40,7 +40,7 @@ func (r *Run) logins() error {
 			err = load.CreateTopics(p.Addr(), load.Topic{Name: topic, Partitions: 1})
 		}
 		if err == nil { // for the just-in-time compiler
-			_, _, err = r.crowd(p, topic, clients/2)
+			_, _, err = r.crowd(p, topic, clients/4)
 		}
 		if err != nil {
 			return fmt.Errorf("start of %s: %w", open.Name(), err)

@@ -126,7 +126,7 @@ func (r *Run) warmSASLSSL(open peer.Peer) (fetched, error) {
 	if err != nil {
 		return f, err
 	}
-	err = r.untilWarm(func() (float64, error) {
+	err = r.untilWarm(p, 40*time.Second, func() (float64, error) {
 		wrote, err := r.write(p, 64<<10, 3*time.Second)
 		return wrote.megabytesPerSecond(), err
 	})
