@@ -27,9 +27,11 @@ func (s *base) listenersDemand() (all []exposure.Listener) {
 }
 
 // exposed returns a sentence for the operator if other machines can use this node without a login, or "".
-func (s *base) exposed() string {
+func (s *base) exposed() string { return s.exposedBy(s.listenersDemand()) }
+
+func (s *base) exposedBy(listeners []exposure.Listener) string {
 	var names []string
-	for _, l := range s.listenersDemand() {
+	for _, l := range listeners {
 		if !l.Local && (!l.Login || s.inTransition()) {
 			names = append(names, l.Name)
 		}

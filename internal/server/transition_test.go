@@ -1,0 +1,142 @@
+package server
+
+import (
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/exposure"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/vfs"
+	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
+)
+
+// listening returns a node whose listeners are bound and whose directories are open. It accepts nobody.
+func listening(t *testing.T, disk vfs.FS, settings ...string) *Server {
+	t.Helper()
+	cfg, err := config.LoadServer(config.ServerSources{Set: settings, Flags: config.Flags{DataDir: "/data", Admin: "none"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newServer(cfg, Options{fs: disk})
+	t.Cleanup(s.abandon)
+	for _, st := range s.steps() {
+		if st.name == "open the metadata log" {
+			break
+		}
+		if err := st.run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s
+}
+
+func withLogin(listeners string, more ...string) []string {
+	return append([]string{
+		"listeners=" + listeners + ",CONTROLLER://127.0.0.1:0", "listener.security.protocol.map=IN:SASL_PLAINTEXT,OUT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"inter.broker.listener.name=IN", "sasl.enabled.mechanisms=SCRAM-SHA-512",
+	}, more...)
+}
+
+func TestNodeSaysWhenOtherMachinesNeedNoLogin(t *testing.T) {
+	const open = "listeners=PLAINTEXT://127.0.0.1:0"
+	for _, tc := range []struct {
+		settings []string
+		want     string
+	}{
+		{[]string{open}, "to PLAINTEXT, and may then read, change and delete everything"},
+		{[]string{open, "authorizer.class.name=" + config.StandardAuthorizer}, "what the ACLs allow"},
+		{withLogin("IN://127.0.0.1:0"), ""},
+		{withLogin("IN://127.0.0.1:0", "security.transition=true"), `to IN until "tidemark security finish"`},
+	} {
+		s := listening(t, vfs.NewMem(), tc.settings...)
+		if got := s.exposed(); got != "" {
+			t.Errorf("%v, on loopback: %q", tc.settings, got)
+		}
+		listeners := s.listenersDemand()
+		listeners[0].Local = false
+		if got := s.exposedBy(listeners); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			t.Errorf("%v: %q, want %q", tc.settings, got, tc.want)
+		}
+	}
+}
+
+func endOfTransition(t *testing.T) *image.Image {
+	t.Helper()
+	d := image.NewDelta(image.Empty())
+	if err := d.Replay(&recordschema.ConfigRecord{ResourceType: int8(image.ResourceBroker), Name: exposure.Setting, Value: new("false")}, 0); err != nil {
+		t.Fatal(err)
+	}
+	return d.Apply(0, 0)
+}
+
+func TestEndOfTheTransitionSurvivesAFailedWriteAndAPowerCut(t *testing.T) {
+	disk, settings := vfs.NewMem(), withLogin("IN://127.0.0.1:0", "security.transition=true")
+	var full atomic.Bool
+	s := listening(t, errfs.Wrap(disk, errfs.Hooks{Before: func(errfs.Op) *errfs.Fault {
+		if full.Load() {
+			return &errfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	}}), settings...)
+	if s.followTransition(nil, image.Empty()); !s.inTransition() {
+		t.Fatal("the transition is not open")
+	}
+	full.Store(true)
+	if s.followTransition(nil, endOfTransition(t)); s.inTransition() || s.transition.noted.Load() {
+		t.Fatal("it is still open, or counts as noted")
+	}
+	full.Store(false)
+	s.followTransition(nil, image.Empty()) // somebody has unset the cluster's setting meanwhile
+	if s.inTransition() || listening(t, disk.CrashClone(vfs.CrashOptions{}), settings...).inTransition() {
+		t.Error("it is open again")
+	}
+}
+
+func TestOnlyTheListenersOfNodesGiveClusterActionAndOnlyDuringTheTransition(t *testing.T) {
+	s := listening(t, vfs.NewMem(), withLogin("IN://127.0.0.1:0,OUT://127.0.0.1:0", "security.transition=true", "authorizer.class.name="+config.StandardAuthorizer)...)
+	node := &principal.Identity{Principal: principal.Anonymous, Listener: "IN"}
+	client := &principal.Identity{Principal: principal.Anonymous, Listener: "OUT"}
+	user := &principal.Identity{Principal: principal.User("ann"), Listener: "IN", Mechanism: principal.Scram512}
+	may := func(id *principal.Identity, op acl.Operation) bool {
+		return s.authorizer.Allows(id, op, acl.TheCluster)
+	}
+	if !may(node, acl.ClusterAction) || may(node, acl.Alter) || may(client, acl.ClusterAction) || may(user, acl.ClusterAction) {
+		t.Error("ClusterAction is missing for an open node, or more is allowed")
+	}
+	if s.followTransition(nil, endOfTransition(t)); may(node, acl.ClusterAction) {
+		t.Error("an open node is trusted after the end")
+	}
+}
+
+func TestListOfHoldoversIsBoundedAndKeepsTheLatestAndTheConnected(t *testing.T) {
+	var h holdovers
+	now, idle := time.Now(), exposure.Who{ClientID: "idle"}
+	h.saw(idle, now)
+	for i := range 5 * maxHoldovers {
+		now = now.Add(time.Second)
+		h.saw(exposure.Who{ClientID: strconv.Itoa(i)}, now)
+	}
+	clients, more := h.list(map[exposure.Who]int{idle: 2}, now)
+	if !more || len(h.last) > maxHoldovers || clients[0].Connections != 2 || clients[1].ClientID != strconv.Itoa(5*maxHoldovers-1) {
+		t.Errorf("%d remembered, more: %v, first %+v", len(h.last), more, clients[:2])
+	}
+}
+
+func TestControllerThatWouldLockOutItsOwnKindSaysSo(t *testing.T) {
+	const free = "listeners=PLAINTEXT://127.0.0.1:0"
+	acls := "authorizer.class.name=" + config.StandardAuthorizer
+	if err := listening(t, vfs.NewMem(), free, acls).peerTrouble(); err == nil || !strings.Contains(err.Error(), "User:ANONYMOUS on listener CONTROLLER") {
+		t.Errorf("got %v", err)
+	}
+	if err := listening(t, vfs.NewMem(), free, acls, "super.users=User:ANONYMOUS").peerTrouble(); err != nil {
+		t.Error(err)
+	}
+}
