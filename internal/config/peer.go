@@ -29,15 +29,15 @@ var nodeMechanisms = []string{principal.Plain, principal.Scram256, principal.Scr
 // they are the options username and password of its own JAAS entry for that listener.
 func (l *loader) buildNodeLogins(c *ServerConfig, r Resolved) error {
 	c.NodeLogins = map[string]NodeLogin{}
-	for _, to := range []struct{ listener, key string }{
-		{c.ControllerListenerNames[0], "sasl.mechanism.controller.protocol"},
-		{c.InterBrokerListener, "sasl.mechanism.inter.broker.protocol"},
+	for _, to := range []struct{ listener, key, mechanism string }{
+		{c.ControllerListenerNames[0], "sasl.mechanism.controller.protocol", r.String("sasl.mechanism.controller.protocol")},
+		{c.InterBrokerListener, "sasl.mechanism.inter.broker.protocol", r.String("sasl.mechanism.inter.broker.protocol")},
 	} {
 		s, secure := c.SASL[to.listener]
 		if !secure {
 			continue
 		}
-		login, err := l.nodeLogin(s, to.listener, to.key, r.String(to.key))
+		login, err := l.nodeLogin(s, to.listener, to.key, to.mechanism)
 		switch {
 		case err == nil:
 			c.NodeLogins[to.listener] = login
