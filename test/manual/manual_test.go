@@ -19,6 +19,7 @@ var always = map[string]bool{
 	"docs/install.md":  true,
 	"docs/cluster.md":  false,
 	"docs/security.md": false,
+	"docs/tls.md":      false,
 }
 
 // marked finds a mark of doc.go. Any page that has one is run too.
