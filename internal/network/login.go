@@ -56,6 +56,9 @@ func (c *Conn) expectLogin() {
 	if l.open || auth == nil && c.gate.TLS == nil {
 		return
 	}
+	if auth != nil { // in a storm, clients are slow too; the lobby drops them if others need the room
+		c.greetBy = c.acceptedAt.Add(c.srv.opts.LoginTime)
+	}
 	l.stranger = true
 	l.clientSince.Store(int64(c.acceptedAt.Sub(c.srv.started)))
 	c.reader.limit, c.reader.frugal = min(c.reader.limit, c.srv.opts.MaxLoginBytes), true

@@ -138,6 +138,7 @@ func TestALoginHasLimitsOfSizeAndTime(t *testing.T) {
 		}
 		in, stalled := connect(1), connect(1)
 		start = time.Now()
+		<-time.After(2 * DefaultHandshake)
 		logInAs(in, "pw")
 		ask(stalled, loginFrames(principal.Plain, "")[0])
 		if took := closedAfter(t, stalled, start); took != DefaultLoginTime {
