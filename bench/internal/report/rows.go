@@ -20,7 +20,7 @@ var rows = map[string]struct{ code, title string }{
 	"rabbitmq":        {"P12", "The same work with RabbitMQ"},
 	"transactions":    {"TX", "Transactions of ten records"},
 	"consumers":       {"C1", "Consumer libraries: a handler of 1 ms, key order, 64 at once"},
-	"push":            {title: "Push to a local endpoint of 1 ms against the library, key order, 64 at once"},
+	"push":            {title: "Push to a local endpoint of 1 ms against the library, key order"},
 	"acls":            {title: "SCRAM and 100,000 ACLs against an open node"},
 	"sasl-ssl":        {title: "Produce and fetch over SASL_SSL"},
 	"logins":          {title: "Clients that connect at once, by SASL_SSL with SCRAM-SHA-512"},

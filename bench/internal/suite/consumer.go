@@ -184,8 +184,12 @@ func (s *stopwatch) rate(ctx context.Context) (float64, error) {
 }
 
 func rateOurs(ctx context.Context, addr, topic, group string) (float64, error) {
+	return rateOursWith(ctx, addr, topic, group, rateParallel)
+}
+
+func rateOursWith(ctx context.Context, addr, topic, group string, concurrency int) (float64, error) {
 	c, err := consumer.Open(consumer.Config{
-		Brokers: []string{addr}, Group: group, Topics: []string{topic}, Concurrency: rateParallel, FetchWait: rateWait,
+		Brokers: []string{addr}, Group: group, Topics: []string{topic}, Concurrency: concurrency, FetchWait: rateWait,
 		CommitInterval: time.Second, Events: func(consumer.Event) {},
 	})
 	if err != nil {

@@ -20,6 +20,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
+// pushParallel is the default of push. With rateParallel, HTTP alone may need all of a small machine.
+const pushParallel = 16
+
 // The backlog is several times the memory that push may take.
 const (
 	backlogRecords = 100_000
@@ -42,9 +45,6 @@ func (r *Run) push() error {
 }
 
 func (r *Run) pushOn(p peer.Peer) error {
-	add := func(client, metric, unit string, value float64) {
-		r.add(report.Series{Row: "push", Case: client, Metric: metric, Unit: unit, System: p.Name(), Less: unit == "MiB" || metric == rateCPU}, value)
-	}
 	topic, backlog := r.topic(), r.topic()
 	if err := errors.Join(fillForConsumers(p, topic), fillBacklog(p, backlog)); err != nil {
 		return err
@@ -53,34 +53,49 @@ func (r *Run) pushOn(p peer.Peer) error {
 		if r.over("push on " + p.Name()) {
 			break
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), rateTimeout)
-		library, err := rateOurs(ctx, p.Addr(), topic, r.topic())
-		cancel()
+		for _, concurrency := range []int{pushParallel, rateParallel} {
+			if err := r.pushAgainstLibrary(p, topic, concurrency); err != nil {
+				return err
+			}
+		}
+		far, err := r.pushOnce(p, backlog, rateParallel)
 		if err != nil {
 			return err
 		}
-		near, err := r.pushOnce(p, topic)
-		if err != nil {
-			return err
-		}
-		far, err := r.pushOnce(p, backlog)
-		if err != nil {
-			return err
-		}
-		add("package consumer", "rate", "records/s", library)
-		add("push", "rate", "records/s", near.rate)
-		add("push", "share of the library", "×", near.rate/library)
-		add("push", rateCPU, "µs", near.cpuSeconds*1e6/rateRecords)
-		add("push", "peak memory", "MiB", near.peakMiB)
-		add("push, 400 MB behind", "peak memory", "MiB", far.peakMiB)
+		r.add(report.Series{Row: "push", Case: "400 MB behind", Metric: "peak memory", Unit: "MiB", System: p.Name(), Less: true}, far.peakMiB)
 	}
 	return load.DeleteTopic(p.Addr(), backlog)
+}
+
+func (r *Run) pushAgainstLibrary(p peer.Peer, topic string, concurrency int) error {
+	add := func(metric, unit string, value float64) {
+		r.add(report.Series{
+			Row: "push", Case: fmt.Sprint(concurrency, " at once"), Metric: metric, Unit: unit, System: p.Name(), Less: unit == "µs",
+		}, value)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), rateTimeout)
+	defer cancel()
+	library, err := rateOursWith(ctx, p.Addr(), topic, r.topic(), concurrency)
+	if err != nil {
+		return err
+	}
+	before := cpuSelf()
+	got, err := r.pushOnce(p, topic, concurrency)
+	if err != nil {
+		return err
+	}
+	add("rate of the library", "records/s", library)
+	add("rate of push", "records/s", got.rate)
+	add("share of the library", "×", got.rate/library)
+	add("CPU of push a record", "µs", got.cpuSeconds*1e6/rateRecords)
+	add("CPU of the endpoint a record", "µs", (cpuSelf()-before)*1e6/rateRecords)
+	return nil
 }
 
 type pushed struct{ rate, cpuSeconds, peakMiB float64 }
 
 // pushOnce runs push with a new group until the endpoint has handled rateRecords.
-func (r *Run) pushOnce(p peer.Peer, topic string) (pushed, error) {
+func (r *Run) pushOnce(p peer.Peer, topic string, concurrency int) (pushed, error) {
 	s := newStopwatch()
 	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
 		_, _ = io.Copy(io.Discard, req.Body)
@@ -89,7 +104,7 @@ func (r *Run) pushOnce(p peer.Peer, topic string) (pushed, error) {
 	defer endpoint.Close()
 	var process rig.Process
 	if err := process.Exec(r.o.Binary, "push", topic, "-b", p.Addr(), "--group", r.topic(), "--to", endpoint.URL,
-		"--concurrency", strconv.Itoa(rateParallel), "--quarantine", "none"); err != nil {
+		"--concurrency", strconv.Itoa(concurrency), "--quarantine", "none"); err != nil {
 		return pushed{}, err
 	}
 	defer process.Terminate()
