@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,6 +21,8 @@ func TestPauseTriesOneRecordAtATimeAndQuarantinesNothing(t *testing.T) {
 	cfg.QuarantineTopic, cfg.MaxAttempts, cfg.QuarantineBudget = unique(t, "quarantine"), 1, QuarantineBudget{Unlimited: true}
 	var up atomic.Bool
 	var calls, running atomic.Int64
+	var first sync.WaitGroup
+	first.Add(cfg.Concurrency)
 	c, ev := start(t, cfg, func(_ context.Context, r Record) Outcome {
 		if r.Attempt != 1 {
 			t.Errorf("attempt %d: a pause was counted", r.Attempt)
@@ -27,7 +30,10 @@ func TestPauseTriesOneRecordAtATimeAndQuarantinesNothing(t *testing.T) {
 		if up.Load() {
 			return Done
 		}
-		if calls.Add(1) > int64(cfg.Concurrency) {
+		if calls.Add(1) <= int64(cfg.Concurrency) {
+			first.Done() // none returns before all have begun, so every later call is a probe
+			first.Wait()
+		} else {
 			defer running.Add(-1)
 			if running.Add(1) > 1 {
 				t.Error("two probes run at once")

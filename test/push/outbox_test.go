@@ -15,11 +15,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// documented returns the statement with which docs/effects.md inserts into a table.
-func documented(t *testing.T, table string) string {
+// documented returns the statement of docs/effects.md that begins with some words.
+func documented(t *testing.T, begin string) string {
 	page, err := os.ReadFile(filepath.Join(testkit.Root(), "docs", "effects.md"))
 	must(t, err)
-	return regexp.MustCompile(`INSERT INTO ` + table + ` [^;]+`).FindString(string(page))
+	return regexp.MustCompile(begin + ` [^;]+`).FindString(string(page))
 }
 
 func onBothDatabases(t *testing.T, test func(t *testing.T, spec string, open func() *sql.DB)) {
@@ -41,6 +41,27 @@ func onBothDatabases(t *testing.T, test func(t *testing.T, spec string, open fun
 	})
 }
 
+func TestTheDocumentedInboxKnowsRepeatsAndGaps(t *testing.T) {
+	onBothDatabases(t, func(t *testing.T, spec string, open func() *sql.DB) {
+		toolOf(t, "-b", "127.0.0.1:1").run(0, "is ready", "outbox", "init", spec, "--inbox")
+		db := open()
+		changes := func(want int64, begin string, args ...any) {
+			t.Helper()
+			r, err := db.Exec(documented(t, begin), args...)
+			must(t, err)
+			if n, _ := r.RowsAffected(); n != want {
+				t.Errorf("%s %v changed %d rows, want %d", begin, args, n, want)
+			}
+		}
+		for _, want := range []int64{1, 0} {
+			changes(want, "INSERT INTO tidemark_inbox", "billing", "a1", "orders", 0, 0, 1, 1)
+			changes(want, "INSERT INTO tidemark_entity", "billing", "a")
+			changes(0, "UPDATE tidemark_entity", "billing", "a", 3, "a3")
+			changes(want, "UPDATE tidemark_entity", "billing", "a", 1, "a1")
+		}
+	})
+}
+
 func TestRowsOfPlainSQLArePublishedAndABadOneHoldsOnlyItsKey(t *testing.T) {
 	onBothDatabases(t, func(t *testing.T, spec string, open func() *sql.DB) {
 		broker := testkit.StartServer(t, "")
@@ -48,19 +69,11 @@ func TestRowsOfPlainSQLArePublishedAndABadOneHoldsOnlyItsKey(t *testing.T) {
 		testkit.CreateTopic(t, testkit.ClientOf(t, broker.Bootstrap()), "orders", 1)
 		tm.run(1, "tidemark outbox init", "outbox", "run", spec)
 		tm.run(0, "is ready", "outbox", "init", spec)
-		tm.run(0, "is ready", "outbox", "init", spec, "--inbox")
 		db := open()
-		for _, want := range []int64{1, 0} {
-			r, err := db.Exec(documented(t, "tidemark_inbox"), "billing", "a1", "orders", 0, 0, 1, 1)
-			must(t, err)
-			if n, _ := r.RowsAffected(); n != want {
-				t.Errorf("the inbox took %d rows, want %d", n, want)
-			}
-		}
 		for _, row := range [][4]string{
 			{"a1", "orders", "a", "oops"}, {"a2", "orders", "a", "{}"}, {"b1", "", "b", "{}"}, {"c1", "or ders", "c", "{}"}, {"d1", "orders", "d", `{"h":"ü"}`},
 		} {
-			_, err := db.Exec(documented(t, "tidemark_outbox"), row[0], row[1], row[1]+"/"+row[2], []byte(row[2]), []byte(row[0]), row[3], 1)
+			_, err := db.Exec(documented(t, "INSERT INTO tidemark_outbox"), row[0], row[1], row[1]+"/"+row[2], []byte(row[2]), []byte(row[0]), row[3], 1)
 			must(t, err)
 		}
 		tm.run(2, "nobody publishes", "outbox", "status", spec)
@@ -93,7 +106,7 @@ func TestAChangeHoldsThePublisherOfAUserWhoMayOnlyWrite(t *testing.T) {
 	shop.run(0, "is ready", "outbox", "init", spec)
 	db := openSQLite(t, path)
 	insert := func(id string) {
-		_, err := db.Exec(documented(t, "tidemark_outbox"), id, "orders", "", nil, []byte(id), "{}", 1)
+		_, err := db.Exec(documented(t, "INSERT INTO tidemark_outbox"), id, "orders", "", nil, []byte(id), "{}", 1)
 		must(t, err)
 	}
 	publisher := shop.serve("outbox", "run", spec, "--lease", "4s")

@@ -87,6 +87,20 @@ func TestEveryRecordArrivesUnchangedAndCannotForgeItsPlace(t *testing.T) {
 	})
 }
 
+func TestNoHeaderSetsWhatOnlyPushKnows(t *testing.T) {
+	want := EventOf(consumer.Record{Value: []byte("v")}, "g", "text/plain")
+	for _, name := range []string{
+		"ce_kafkakey", "ce_kafkatombstone", "ce_kafkaoffset", "ce_specversion", "ce_data", "ce_data_base64", "ce_datacontenttype",
+		"ce_delivery", "ce_", "ce_a b", "content-type",
+	} {
+		got := EventOf(consumer.Record{Value: []byte("v"), Headers: []kgo.RecordHeader{{Key: name, Value: []byte(StructuredType)}}}, "g", "text/plain")
+		delete(got.Attributes, "kafkaheaders")
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("header %s: %s", name, diff)
+		}
+	}
+}
+
 func TestTheIDIsThatOfTheEventOrElseItsPlaceAndTime(t *testing.T) {
 	ours, theirs := kgo.RecordHeader{Key: consumer.HeaderEventID, Value: []byte("a")}, kgo.RecordHeader{Key: "ce_id", Value: []byte("b")}
 	for want, headers := range map[string][]kgo.RecordHeader{"a": {ours, theirs}, "b": {theirs}, "orders/1/7/1500": nil} {
