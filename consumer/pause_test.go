@@ -19,6 +19,7 @@ func TestPauseTriesOneRecordAtATimeAndQuarantinesNothing(t *testing.T) {
 	cfg := cl.config(group, topic)
 	cfg.Concurrency, cfg.RetryBackoff, cfg.RetryBackoffMax = 4, time.Millisecond, 4*time.Millisecond
 	cfg.QuarantineTopic, cfg.MaxAttempts, cfg.QuarantineBudget = unique(t, "quarantine"), 1, QuarantineBudget{Unlimited: true}
+	cfg.BeaconInterval = 50 * time.Millisecond
 	var up atomic.Bool
 	var calls, running atomic.Int64
 	var first sync.WaitGroup
