@@ -56,7 +56,7 @@ func (l *Line) move(f Finding) string {
 	if (f.Word == Committed || f.Word == Idle) && l.hidden() {
 		return fmt.Sprintf("everything below %v is committed; consumers with read_committed wait there for a transaction that began a short while ago (tidemark txn list --topic %s)", l.LastStable, l.Topic)
 	}
-	if l.inOutage() && slices.Contains([]Word{Stalled, Working, TooSlow, Unread, Uncommitted}, f.Word) {
+	if l.inOutage() && slices.Contains([]Word{Stalled, EffectBehind, Working, TooSlow, Unread, Uncommitted}, f.Word) {
 		return "the consumer has paused, because a system that it needs is away or refuses it: mend what the error says. It quarantines nothing meanwhile, and goes on by itself"
 	}
 	switch f.Word {
