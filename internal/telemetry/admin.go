@@ -151,11 +151,8 @@ func adminRoutes(o AdminOptions) []adminRoute {
 	if o.Pages != nil {
 		return append(routes, adminRoute{"/", NeedNothing, o.Pages})
 	}
-	return append(routes, adminRoute{"/", NeedSuperUser, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/" {
-			http.NotFound(w, r)
-			return
-		}
+	routes = append(routes, adminRoute{"/", NeedSuperUser, http.NotFoundHandler()})
+	return append(routes, adminRoute{"GET /{$}", NeedSuperUser, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "tidemark admin: /metrics /healthz /readyz /debug/pprof/")
 	})})
 }
