@@ -44,18 +44,26 @@ func writeForeign(b *strings.Builder, title, intro string, settings []foreign) {
 	}
 }
 
+// writeSection writes the settings that are in force with all that is known of them, and then the others with the reason.
 func writeSection(b *strings.Builder, title string, keys []Key) {
-	live := 0
-	for _, k := range keys {
-		if k.InForce {
-			live++
+	live := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return !k.InForce })
+	fmt.Fprintf(b, "## %s\n\n%d settings, %d in force.\n\n", title, len(keys), len(live))
+	if len(live) > 0 {
+		b.WriteString("| setting | type | default | limits | change | meaning |\n|---|---|---|---|---|---|\n")
+		for _, k := range live {
+			fmt.Fprintf(b, "| `%s`%s | %s | %s | %s | %s | %s |\n",
+				k.Name, k.remark(), k.Type, k.defaultWords(), escape(k.Limits), k.changeWords(), escape(k.docWords()))
 		}
+		b.WriteString("\n")
 	}
-	fmt.Fprintf(b, "## %s\n\n%d settings, %d in force.\n\n", title, len(keys), live)
-	b.WriteString("| setting | type | default | limits | change | in force | meaning |\n|---|---|---|---|---|---|---|\n")
+	if len(live) == len(keys) {
+		return
+	}
+	fmt.Fprintf(b, "### %s that are not in force\n\n| setting | reason |\n|---|---|\n", title)
 	for _, k := range keys {
-		fmt.Fprintf(b, "| `%s`%s | %s | %s | %s | %s | %s | %s |\n",
-			k.Name, k.remark(), k.Type, k.defaultWords(), escape(k.Limits), k.changeWords(), k.forceWords(), escape(k.docWords()))
+		if !k.InForce {
+			fmt.Fprintf(b, "| `%s`%s | %s |\n", k.Name, k.remark(), escape(k.NotInForce))
+		}
 	}
 	b.WriteString("\n")
 }
@@ -94,18 +102,11 @@ func (k Key) changeWords() string {
 	return "at run time"
 }
 
-func (k Key) forceWords() string {
-	switch {
-	case k.Except != "":
-		return "yes, but not " + k.notInForce()
-	case k.InForce:
-		return "yes"
-	}
-	return "no: " + k.NotInForce
-}
-
 func (k Key) docWords() string {
 	doc := k.Doc
+	if k.Except != "" {
+		doc += " Not in force: " + k.notInForce() + "."
+	}
 	if k.Scope != ScopeBroker && len(k.Synonyms) > 0 {
 		doc += " Broker setting: `" + strings.Join(k.Synonyms, "`, `") + "`."
 	}
