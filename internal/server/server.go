@@ -119,6 +119,7 @@ func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
 }
 
 func newServer(cfg config.ServerConfig, o Options) *Server {
+	cfg = lockOwnController(cfg)
 	s := &Server{base: &base{cfg: &cfg, opts: o, log: o.Logger, fatal: make(chan error, 1)}}
 	s.authorizer = handlers.NewAuthorizer(cfg.Authorizer)
 	s.quotas = handlers.NewQuotas(cfg.Quotas, monotonicMs())

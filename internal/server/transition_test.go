@@ -131,12 +131,12 @@ func TestListOfHoldoversIsBoundedAndKeepsTheLatestAndTheConnected(t *testing.T) 
 }
 
 func TestControllerThatWouldLockOutItsOwnKindSaysSo(t *testing.T) {
-	const free = "listeners=PLAINTEXT://127.0.0.1:0"
+	const free, voters = "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "controller.quorum.voters=1@127.0.0.1:0"
 	acls := "authorizer.class.name=" + config.StandardAuthorizer
-	if err := listening(t, vfs.NewMem(), free, acls).peerTrouble(); err == nil || !strings.Contains(err.Error(), "User:ANONYMOUS on listener CONTROLLER") {
+	if err := listening(t, vfs.NewMem(), free, voters, acls).peerTrouble(); err == nil || !strings.Contains(err.Error(), "User:ANONYMOUS on listener CONTROLLER") {
 		t.Errorf("got %v", err)
 	}
-	if err := listening(t, vfs.NewMem(), free, acls, "super.users=User:ANONYMOUS").peerTrouble(); err != nil {
+	if err := listening(t, vfs.NewMem(), free, voters, acls, "super.users=User:ANONYMOUS").peerTrouble(); err != nil {
 		t.Error(err)
 	}
 }
