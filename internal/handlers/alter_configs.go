@@ -156,6 +156,9 @@ func (b *Broker) checkConfigChange(r resourceKey, times int, changes []configCha
 
 // checkStores refuses a key or trust store that this broker would not open. Only it knows its own settings.
 func (b *Broker) checkStores(changes []configChange) error {
+	if !b.d.Config.Secured() {
+		return nil
+	}
 	asked := config.Layer{Source: config.SourceDynamicBroker, Values: map[string]string{}}
 	for _, c := range changes {
 		if c.value != nil {

@@ -54,20 +54,25 @@ func (s *base) followKeys(d *image.Delta, im *image.Image) {
 			continue
 		}
 		for name, l := range s.tls {
-			l.Follow(reconfigured(s.cfg.Static, im.Configs.Get(r.Type, r.Name), name))
+			l.Follow(reconfigured(s.cfg, im.Configs.Get(r.Type, r.Name), name))
 		}
 	}
 }
 
 // reconfigured returns a listener's settings, including those of dynamic that can
-// change at run time.
-func reconfigured(static config.Layer, dynamic map[string]string, listener string) (tlsconf.Settings, error) {
+// change at run time. Only a secured node restricts where their stores may be. On any other, they
+// count as if they were in the configuration file.
+func reconfigured(cfg *config.ServerConfig, dynamic map[string]string, listener string) (tlsconf.Settings, error) {
 	layer := config.Layer{Source: config.SourceDynamicBroker, Values: map[string]string{}}
+	if !cfg.Secured() {
+		layer.Source = config.SourceStatic
+		maps.Copy(layer.Values, cfg.Static.Values)
+	}
 	for _, key := range tlsconf.Reconfigurable {
 		name := config.ListenerPrefix(listener) + key
 		if v, ok := dynamic[name]; ok {
 			layer.Values[name] = v
 		}
 	}
-	return config.ListenerTLS(config.Effective(config.ScopeBroker, layer, static), listener)
+	return config.ListenerTLS(config.Effective(config.ScopeBroker, layer, cfg.Static), listener)
 }

@@ -159,7 +159,7 @@ func TestTLSDynamicKeystore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"ssl.keystore.location", "listener.name.out.ssl.client.auth", "listener.name.out.ssl.truststore.location"} {
+	for _, name := range []string{"ssl.keystore.location", "listener.name.out.ssl.client.auth"} {
 		if err := set(name, "none"); !errors.Is(err, kerr.InvalidRequest) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -169,11 +169,29 @@ func TestTLSDynamicKeystore(t *testing.T) {
 	if got := serialOf(t, secure, ca); got != first.Cert.SerialNumber.String() {
 		t.Errorf("after a bad setting: serial %s", got)
 	}
-	if err := os.WriteFile(own+".new", second.PEM(), 0o600); err != nil {
+	alter(testkit.WriteFile(t, "elsewhere.pem", second.PEM()))
+	testkit.Until(t, "the new certificate", func() bool { return serialOf(t, secure, ca) == second.Cert.SerialNumber.String() })
+	n.end(t)
+}
+
+func TestSecuredNodeTakesAStoreOnlyBesideAConfiguredOne(t *testing.T) {
+	ca := testkit.NewCA(t)
+	own := testkit.WriteFile(t, "own.pem", ca.Issue(testkit.Leaf{}).PEM())
+	const key = "listener.name.out.ssl.keystore.location"
+	n := startTLS(t, key+"="+own, withAuthorizer, "super.users=User:ANONYMOUS")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(n.out.find(t, `clients +(\S+) \(PLAINTEXT\)`)))
+	if err != nil {
 		t.Fatal(err)
 	}
-	alter(own + ".new")
-	testkit.Until(t, "the new certificate", func() bool { return serialOf(t, secure, ca) == second.Cert.SerialNumber.String() })
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for path, want := range map[string]error{own + ".new": nil, filepath.Join(t.TempDir(), "new.pem"): kerr.InvalidRequest} {
+		r, alterErr := kadm.NewClient(cl).AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &path}}, 1)
+		if alterErr != nil || !errors.Is(r[0].Err, want) {
+			t.Errorf("%s: %v, %v", path, r, alterErr)
+		}
+	}
 	n.end(t)
 }
 
