@@ -1,10 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"crypto/x509"
+	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/authn"
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/principal"
@@ -44,7 +48,27 @@ func (s *base) demandLogins(o *network.Options) {
 		}
 		if rules, ok := s.cfg.CertificateRules[l.Name]; ok {
 			l.Certificates = rules.Principal
+			if !s.needsNames(l.Name) {
+				l.Certificates = orAnonymous(rules)
+			}
 		}
+	}
+}
+
+// needsNames reports whether the name in a certificate decides what the client of a listener may do.
+func (s *base) needsNames(listener string) bool {
+	const key = "ssl.principal.mapping.rules"
+	rules := cmp.Or(s.cfg.Static.Values[config.ListenerPrefix(listener)+key], s.cfg.Static.Values[key], "DEFAULT")
+	return s.cfg.Secured() || strings.TrimSpace(rules) != "DEFAULT"
+}
+
+// orAnonymous also accepts a certificate that gives no name. Those of service meshes often have no subject.
+func orAnonymous(rules principal.CertificateRules) func(*x509.Certificate) (principal.Principal, error) {
+	return func(cert *x509.Certificate) (principal.Principal, error) {
+		if who, err := rules.Principal(cert); err == nil {
+			return who, nil
+		}
+		return principal.Anonymous, nil
 	}
 }
 
