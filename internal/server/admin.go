@@ -130,19 +130,25 @@ func (s *Server) banner() {
 }
 
 // clientFlags returns the flags that a command on this machine needs to reach this
-// broker. It prefers a plaintext listener.
+// broker. It prefers a listener with SASL, and then one without TLS.
 func (s *Server) clientFlags() (string, bool) {
 	all := s.brokerEndpoints()
 	if len(all) == 0 {
 		return "", false
 	}
-	i := slices.IndexFunc(all, func(e types.Endpoint) bool { return s.tls[e.Listener] == nil })
-	e, flags := all[max(i, 0)], ""
+	i := slices.IndexFunc(all, func(e types.Endpoint) bool { return len(s.cfg.SASL[e.Listener].Mechanisms) > 0 })
+	file := "admin.properties"
+	if i < 0 {
+		if i, file = slices.IndexFunc(all, func(e types.Endpoint) bool { return s.tls[e.Listener] == nil }), ""; i < 0 {
+			i, file = 0, "client.properties"
+		}
+	}
+	e, flags := all[i], ""
 	if addr := net.JoinHostPort(e.Host, fmt.Sprint(e.Port)); addr != "127.0.0.1:9092" {
 		flags = " --bootstrap-server " + addr
 	}
-	if i < 0 {
-		flags += " --command-config client.properties"
+	if file != "" {
+		flags += " --command-config " + file
 	}
 	return flags, true
 }
