@@ -136,7 +136,7 @@ func (f *finisher) users(ctx context.Context) ([]string, error) {
 		for _, name := range names {
 			f.a.Printf("  %s\n", name)
 		}
-		f.a.Printf("Delete those that you do not know, and look at \"tidemark acl list\".\n")
+		f.a.Printf("Delete those that you do not know, and look at \"tidemark acl list\" and \"tidemark user token list\".\n")
 	}
 	return names, nil
 }
