@@ -78,6 +78,60 @@ func TestOneRecordThatAlwaysPausesDoesNotStopTheOthers(t *testing.T) {
 	})
 }
 
+func TestALastAttemptThatFailsDuringAnOutageQuarantinesNothing(t *testing.T) {
+	cl, _ := fake(t)
+	topic := cl.topic(t, 1)
+	cl.produce(t, topic, 0, 0, 2, 100)
+	cfg := cl.config(unique(t, "group"), topic)
+	cfg.Concurrency = 2
+	cfg.QuarantineTopic, cfg.MaxAttempts, cfg.QuarantineBudget = unique(t, "quarantine"), 1, QuarantineBudget{Unlimited: true}
+	running, paused := make(chan struct{}), make(chan struct{})
+	c, ev := start(t, cfg, func(_ context.Context, r Record) Outcome {
+		if r.Offset == 0 {
+			<-running
+			return Pause(time.Hour)
+		}
+		close(running)
+		<-paused
+		return Retry(0)
+	})
+	testkit.Until(t, "the pause", func() bool { return ev.count(EventPaused) > 0 })
+	close(paused)
+	testkit.Until(t, "the outcome of the second record", func() bool {
+		line, _ := lineOf(t, c, topic, 0)
+		return line.Running+line.Quarantining == 0
+	})
+	if line, _ := lineOf(t, c, topic, 0); line.Quarantined != 0 {
+		t.Errorf("a record was quarantined: %+v", line)
+	}
+}
+
+// The record waits for some seconds beyond the outage, while all others are done.
+func TestARecordThatOnlyPausedIsNoPoisonHead(t *testing.T) {
+	cl, _ := fake(t)
+	topic := cl.topic(t, 1)
+	cl.produce(t, topic, 0, 0, 100, 100)
+	cfg := cl.config(unique(t, "group"), topic)
+	cfg.Concurrency, cfg.RetryBackoff, cfg.RetryBackoffMax = 1, 2*time.Second, 2*time.Second
+	cfg.PoisonHead, cfg.PartitionWindow = true, 100
+	cfg.QuarantineTopic, cfg.QuarantineBudget = unique(t, "quarantine"), QuarantineBudget{Unlimited: true}
+	var up atomic.Bool
+	c, _ := start(t, cfg, func(context.Context, Record) Outcome {
+		if !up.Swap(true) {
+			return Pause(0)
+		}
+		return Done
+	})
+	var line Line
+	testkit.Until(t, "all records", func() bool {
+		line, _ = lineOf(t, c, topic, 0)
+		return line.Committed == 100
+	})
+	if line.Quarantined != 0 {
+		t.Errorf("a record was quarantined: %+v", line)
+	}
+}
+
 func TestNoProbeStartsBeforeThePauseIsOver(t *testing.T) {
 	o := outage{on: true, dueMs: 1000}
 	if before, after := o.room(8, 999), o.room(8, 1000); before != 0 || after != 1 {

@@ -19,10 +19,12 @@ import (
 // that refuses everything must not move the whole topic into quarantine. chosen says that
 // the handler returned Quarantine, which needs no budget.
 func (l *loop) quarantine(p *part, it *assignment.Item, chosen bool, reason string, now int64) {
-	if l.cfg.QuarantineTopic == "" || !chosen && !l.budget.Take(now) {
+	if l.cfg.QuarantineTopic == "" || !chosen && (l.outage.on || !l.budget.Take(now)) {
 		why := "the budget is spent"
 		if l.cfg.QuarantineTopic == "" {
 			why = "there is no quarantine topic"
+		} else if l.outage.on {
+			why = "the consumer has paused"
 		}
 		l.total.QuarantineHeld++
 		if w := it.Payload.(*work); !w.held { // report it once per record, not for every attempt
@@ -186,8 +188,8 @@ func (l *loop) poison(p *part, now int64) {
 			l.partEvent(EventPoison, p, it.Offset, "the window is full and nearly all of it is completed", nil)
 			w.cancel(ErrPoisonHead)
 		}
-	case assignment.RetryWait:
-		if l.giveUp(p, it, "held up its partition: "+it.LastError, now) {
+	case assignment.RetryWait: // without an attempt, it only waits after a pause
+		if it.Attempts > 0 && l.giveUp(p, it, "held up its partition: "+it.LastError, now) {
 			l.partEvent(EventPoison, p, it.Offset, "the window is full and nearly all of it is completed", nil)
 		}
 	}
