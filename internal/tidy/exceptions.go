@@ -14,6 +14,9 @@ var faceExceptions = map[string]map[string]string{
 		"internal/acl/denials": "the format of a tagged field",
 		"internal/principal":   "names the client of a question to the evaluator",
 	},
+	"internal/ops/cluster": {
+		"internal/acl/denials": "the format of a tagged field",
+	},
 	"internal/cli/app/clientfile": {
 		"internal/tlsconf": "reads client.properties, by the rules of a listener's keys",
 		"internal/jaas":    "reads sasl.jaas.config as a listener does",

@@ -215,3 +215,35 @@ func TestWhatACLsFilterOutIsAGap(t *testing.T) {
 		t.Errorf("without rights on the cluster: %v", gaps)
 	}
 }
+
+// TestWhatIsHiddenWithoutADenyIsAGap has a user who may describe the name of the probe, but not every topic.
+func TestWhatIsHiddenWithoutADenyIsAGap(t *testing.T) {
+	cl := connect(t, testkit.StartServer(t, "", "--set", "allow.everyone.if.no.acl.found=true",
+		"--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer").Bootstrap())
+	ctx, r, adm := t.Context(), cluster.New(cl, time.Minute), kadm.NewClient(cl)
+	must(adm.CreateTopics(ctx, 1, 1, nil, "orders", "orders-eu"))
+	read := func(user, name string, pattern kadm.ACLPattern) *kadm.ACLBuilder {
+		return kadm.NewACLs().Topics(name).ResourcePatternType(pattern).Operations(kadm.OpRead).Allow("User:" + user).AllowHosts("*")
+	}
+	must(adm.CreateACLs(ctx, read("ANONYMOUS", "orders", kadm.ACLPatternLiteral)))
+	for name, acls := range map[string][]*kadm.ACLBuilder{
+		"another user has an ACL for a topic":  {read("bob", "orders-eu", kadm.ACLPatternLiteral)},
+		"another user has an ACL for a prefix": {read("bob", "orders", kadm.ACLPatternPrefixed)},
+		"the user has the prefix of the probe": {read("ANONYMOUS", "tidemark", kadm.ACLPatternPrefixed), read("bob", "*", kadm.ACLPatternLiteral)},
+	} {
+		testkit.Until(t, "all topics without a gap", func() bool {
+			layout, gaps := must(r.Layout(ctx, nil)).Seen()
+			return layout.Topic("orders-eu") != nil && len(gaps) == 0
+		})
+		for _, b := range acls {
+			must(adm.CreateACLs(ctx, b))
+		}
+		testkit.Until(t, "a hidden topic", func() bool { return len(r.HiddenTopics(ctx, []string{"orders-eu"})) > 0 })
+		if gaps := r.HiddenTopics(ctx, nil); !hasGap(gaps, cover.Permission, "may not describe") {
+			t.Errorf("%s: gaps %v", name, gaps)
+		}
+		for _, b := range acls {
+			must(adm.DeleteACLs(ctx, b))
+		}
+	}
+}

@@ -5,11 +5,15 @@ import (
 	"crypto/rand"
 	"errors"
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/acl/denials"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // mayDescribeCluster reports whether the user has Describe on the cluster. With that right
@@ -37,20 +41,14 @@ func (r *Reader) mayDescribeCluster(ctx context.Context) (bool, error) {
 // Denials returns a name for each ACL that denies somebody the description of resources of a
 // type. enforced is false if the cluster has no ACLs at all.
 func (r *Reader) Denials(ctx context.Context, of kmsg.ACLResourceType) (names []string, enforced bool, err error) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = of, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeDeny
-	resp, err := req.RequestWith(ctx, r)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	found, err := r.acls(ctx, of, nil, kmsg.ACLPermissionTypeDeny)
 	switch {
 	case Unsupported(err), errors.Is(err, kerr.SecurityDisabled):
 		return nil, false, nil
 	case err != nil:
 		return nil, true, err
 	}
-	for _, res := range resp.Resources {
+	for _, res := range found {
 		for _, acl := range res.ACLs {
 			if res.ResourceName != "*" && (acl.Operation == kmsg.ACLOperationAll || acl.Operation == kmsg.ACLOperationDescribe) {
 				names = append(names, res.ResourceName) // a prefix matches itself
@@ -60,13 +58,82 @@ func (r *Reader) Denials(ctx context.Context, of kmsg.ACLResourceType) (names []
 	return names, true, nil
 }
 
+// acls returns the ACLs of a type that apply to a name, or all for nil.
+func (r *Reader) acls(ctx context.Context, of kmsg.ACLResourceType, name *string, p kmsg.ACLPermissionType) ([]kmsg.DescribeACLsResponseResource, error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourceName, req.ResourcePatternType = of, name, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, p
+	if name != nil {
+		req.ResourcePatternType = kmsg.ACLResourcePatternTypeMatch
+	}
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Resources, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// unusedSuffix makes a name that nobody uses, alone or after a prefix.
+const unusedSuffix = "-tidemark-probe"
+
+// Doubtful returns the names of a type that the user may be denied although one that begins with
+// types.ProbePrefix is allowed. enforced is false if the cluster has no ACLs at all.
+func (r *Reader) Doubtful(ctx context.Context, of kmsg.ACLResourceType) (names []string, enforced bool, err error) {
+	if names, enforced, err = r.Denials(ctx, of); !enforced || err != nil {
+		return names, enforced, err
+	}
+	found, err := r.acls(ctx, of, new(types.ProbePrefix), kmsg.ACLPermissionTypeAny)
+	if slices.ContainsFunc(found, prefixed) { // the right may be for that prefix only
+		names = append(names, unusedSuffix)
+	}
+	if err != nil || slices.ContainsFunc(found, wildcard) || r.noDefaultHides(ctx) {
+		return names, true, err
+	}
+	// With allow.everyone.if.no.acl.found, any ACL hides its resource from all whom it does not name.
+	found, err = r.acls(ctx, of, nil, kmsg.ACLPermissionTypeAny)
+	for _, res := range found {
+		if prefixed(res) {
+			names = append(names, res.ResourceName+unusedSuffix) // the name itself may have an ACL of its own
+		} else {
+			names = append(names, res.ResourceName)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names))), true, err
+}
+
+func prefixed(res kmsg.DescribeACLsResponseResource) bool {
+	return res.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed
+}
+
+func wildcard(res kmsg.DescribeACLsResponseResource) bool {
+	return res.ResourceName == "*" && !prefixed(res)
+}
+
+// noDefaultHides reports whether the cluster says that allow.everyone.if.no.acl.found is off, or
+// that it only observes. Only Tidemark tells.
+func (r *Reader) noDefaultHides(ctx context.Context) (certain bool) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(denials.QuestionTag, denials.Question{Subject: denials.Settings, Node: denials.Self}.Bytes())
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return false
+	}
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == denials.QuestionTag {
+			a, damaged := denials.ParseAnswer(value)
+			certain = damaged == nil && a.Problem == "" && a.Own == "" && (!a.AllowIfNoACL || a.Observing)
+		}
+	})
+	return certain
+}
+
 // HiddenTopics returns a gap for each of some topics that the user may not describe. For nil it
 // returns one unless the user may describe every topic. A cluster leaves such topics out of its
 // list of topics and of the commits of a group, without an error.
 //
 // No request tells whether there are any. But a cluster checks the right before it looks for a
-// topic. So the user sees all topics if a name that nobody has used is merely unknown, and no
-// name that an ACL denies to somebody is denied to this user.
+// topic. So the user sees all topics if a name that nobody has used is merely unknown, and none
+// of the doubtful names is denied.
 func (r *Reader) HiddenTopics(ctx context.Context, topics []string) cover.Gaps {
 	if topics != nil {
 		l, err := r.layout(ctx, topics)
@@ -76,21 +143,27 @@ func (r *Reader) HiddenTopics(ctx context.Context, topics []string) cover.Gaps {
 		return l.gaps()
 	}
 	const what = "topics that the user may not describe, if there are any"
-	names, enforced, failed := r.Denials(ctx, kmsg.ACLResourceTypeTopic)
+	names, enforced, failed := r.Doubtful(ctx, kmsg.ACLResourceTypeTopic)
 	if !enforced {
 		return nil
 	}
-	unused := "tidemark-probe-" + rand.Text()
-	l, err := r.layout(ctx, append(names, unused))
-	if err != nil {
-		return cover.Gaps{GapOf(what, err)}
-	}
-	for _, t := range l.Topics {
-		switch {
-		case denied(t.Err) && t.Name == unused:
-			return cover.Gaps{{Cause: cover.Permission, What: what, Why: "the user has Describe only on some topics"}}
-		case denied(t.Err):
-			return cover.Gaps{{Cause: cover.Permission, What: what, Why: "an ACL denies the user " + t.Name}}
+	unused := types.ProbePrefix + rand.Text()
+	names = slices.Insert(names, 0, unused)
+	// One denial is enough, and the cluster logs each. So the first request is small.
+	for size := 8; len(names) > 0; size *= 8 {
+		some := names[:min(size, len(names))]
+		names = names[len(some):]
+		l, err := r.layout(ctx, some)
+		if err != nil {
+			return cover.Gaps{GapOf(what, err)}
+		}
+		for _, t := range l.Topics {
+			switch {
+			case denied(t.Err) && (t.Name == unused || strings.HasSuffix(t.Name, unusedSuffix)):
+				return cover.Gaps{{Cause: cover.Permission, What: what, Why: "the user has Describe only on some topics"}}
+			case denied(t.Err):
+				return cover.Gaps{{Cause: cover.Permission, What: what, Why: "an ACL denies the user " + t.Name}}
+			}
 		}
 	}
 	switch {

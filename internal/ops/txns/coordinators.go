@@ -74,9 +74,9 @@ const hidden = "transactional ids that the user may not describe, if there are a
 
 // hiddenIDs returns a gap unless the user may describe every transactional id. A broker checks
 // that right before it looks for the id. So it asks for one that nobody has used, and for each
-// that an ACL denies to somebody.
+// that the ACLs leave in doubt.
 func hiddenIDs(ctx context.Context, r *cluster.Reader) cover.Gaps {
-	denied, enforced, err := r.Denials(ctx, kmsg.ACLResourceTypeTransactionalId)
+	doubtful, enforced, err := r.Doubtful(ctx, kmsg.ACLResourceTypeTransactionalId)
 	if !enforced {
 		return nil
 	}
@@ -84,7 +84,7 @@ func hiddenIDs(ctx context.Context, r *cluster.Reader) cover.Gaps {
 		return cover.Gaps{cluster.GapOf(hidden, err)}
 	}
 	req := kmsg.NewPtrDescribeTransactionsRequest()
-	req.TransactionalIDs = append(denied, "tidemark-probe-"+rand.Text())
+	req.TransactionalIDs = append(doubtful, "tidemark-probe-"+rand.Text())
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		return cover.Gaps{cluster.GapOf(hidden, err)}
