@@ -53,6 +53,13 @@ func newCompany(t *testing.T, change func(*Options)) *company {
 		t.Fatal(err)
 	}
 	t.Cleanup(fake.Close)
+	fake.ControlKey(kmsg.DescribeUserSCRAMCredentials.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		if req := r.(*kmsg.DescribeUserSCRAMCredentialsRequest); len(req.Users) == 0 {
+			req.Users = nil // a broker takes an empty list for all users too, and the fake does not
+		}
+		return nil, nil, false
+	})
 	opts := append(ClientOptions(), kgo.SeedBrokers(fake.ListenAddrs()...))
 	cl, err := kgo.NewClient(slices.Concat(opts, []kgo.Opt{kgo.SASL(credentials{mechanism: scram512, user: "root", secret: password("root")}.sasl())})...)
 	if err != nil {
