@@ -70,7 +70,7 @@ func NewBroker(d BrokerDeps) *Broker {
 		door:   newDoor(apis.Broker, d.Image, func(r *route) handler[*Broker] { return r.broker }),
 		topics: topicCreations{inFlight: map[string]chan struct{}{}},
 	}
-	b.door.quotas, b.door.auth = d.Quotas, d.Authorizer
+	b.door.quotas, b.door.exempt, b.door.auth = d.Quotas, b.fromPeer, d.Authorizer
 	return b
 }
 

@@ -24,6 +24,8 @@ type door[H any] struct {
 	auth       *Authorizer
 	quotas     *Quotas // nil on the controller listener, where only brokers are clients
 	image      func() *image.Image
+	// exempt reports whether no quota applies to a request. It is set where quotas is.
+	exempt func(*network.Request) bool
 }
 
 // entry is a route as one kind of listener serves it.

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,6 +94,15 @@ func clientOf(r *network.Request) quota.Client {
 	return quota.Client{User: r.Identity.Principal.Name, ClientID: r.Header.ClientID}
 }
 
+// fromPeer reports whether a request is one of another broker's own. A pause would hold up the markers and
+// verifications of all clients, which share its connection. The client id counts too, because on an open
+// cluster with one listener fromNode is true of everybody.
+func (b *Broker) fromPeer(r *network.Request) bool {
+	rest, ok := strings.CutPrefix(r.Header.ClientID, "broker-")
+	purpose := strings.TrimLeft(rest, "0123456789")
+	return ok && (purpose == "-txn" || purpose == "-fetcher") && b.fromNode(r, Listing)
+}
+
 // use is what a request takes from a quota besides processor time.
 type use struct {
 	kind      quota.Kind
@@ -104,7 +114,7 @@ type use struct {
 // requests use processor time only.
 func (d *door[H]) throttle(r *network.Request, uses ...use) int32 {
 	q := d.quotas
-	if q == nil || !q.any.Load() {
+	if q == nil || !q.any.Load() || d.exempt(r) {
 		return 0
 	}
 	who, now := clientOf(r), q.nowMs()
