@@ -118,3 +118,14 @@ func TestAProposalCoversWhatOnlyTheLackOfACLsAllowed(t *testing.T) {
 	}
 	work(t, c, ann)
 }
+
+func TestWhatOnlyAConsoleReadIsNotProposed(t *testing.T) {
+	t.Parallel()
+	c := testkit.Start(t, rig.Spec{Security: &rig.Security{Users: []string{"ann"}}, Settings: append([]string{"authorizer.mode=observe"}, small...)})
+	console := dial(t, c, "ann")
+	console.ClientID = "tidemark-console"
+	describeGroups(console, "own", "foreign")
+	describeGroups(dial(t, c, "ann"), "own")
+	describeGroups(console, "own")
+	personOf(t, c, testkit.Superuser).types(2, "tidemark acl propose", "--group own", "!foreign", "LEFT OUT: User:ann used 1 right only in the console")
+}

@@ -29,10 +29,13 @@ type Key struct {
 	Outcome   Outcome
 }
 
+// ConsoleID is the client id of the console, which reads all that it may in the background.
+const ConsoleID = "tidemark-console"
+
 // Entry is a decision and its repeats.
 type Entry struct {
 	Key
-	// API and ClientID are those of the first request.
+	// API and ClientID are those of the first request that was not the console's, if there is one.
 	API      int16
 	ClientID string
 	// Revealing means that the client may not know the name of the resource, because it asked by an id or a group.
@@ -69,6 +72,12 @@ func (l *List) Add(e Entry, nowMs int64) {
 	if known := l.entries[e.index()]; known != nil {
 		known.Count, known.LastMs = known.Count+1, max(known.LastMs, nowMs)
 		known.Revealing = known.Revealing && e.Revealing
+		if known.ClientID == ConsoleID && e.ClientID != ConsoleID {
+			known.API, known.ClientID = e.API, keptClientID(e.ClientID)
+			if l.sizeBytes += len(known.ClientID) - len(ConsoleID); l.sizeBytes > MaxListBytes {
+				l.shrink()
+			}
+		}
 		return
 	}
 	added := &Entry{
@@ -76,7 +85,7 @@ func (l *List) Add(e Entry, nowMs int64) {
 			Principal: principal.Principal{Type: strings.Clone(e.Principal.Type), Name: strings.Clone(e.Principal.Name)},
 			Resource:  e.Resource.Type.Named(strings.Clone(e.Resource.Name)), Host: e.Host, Operation: e.Operation, Outcome: e.Outcome,
 		},
-		API: e.API, ClientID: strings.Clone(e.ClientID[:min(len(e.ClientID), maxClientIDBytes)]), Revealing: e.Revealing,
+		API: e.API, ClientID: keptClientID(e.ClientID), Revealing: e.Revealing,
 		Count: 1, FirstMs: nowMs, LastMs: nowMs,
 	}
 	if l.entries == nil {
@@ -87,6 +96,8 @@ func (l *List) Add(e Entry, nowMs int64) {
 		l.shrink()
 	}
 }
+
+func keptClientID(id string) string { return strings.Clone(id[:min(len(id), maxClientIDBytes)]) }
 
 func (k Key) index() Key {
 	if k.Outcome != Denied {

@@ -19,7 +19,7 @@ import (
 type Proposal struct {
 	Nodes   []Node
 	Entries []acl.Entry
-	// LeftOut are uses that no new ALLOW can permit, each with the reason.
+	// LeftOut are uses that no new ALLOW can permit, or that only a console made, each with the reason.
 	LeftOut []string
 }
 
@@ -36,7 +36,7 @@ func Propose(ctx context.Context, r *cluster.Reader, atLeast time.Duration) (cov
 	}
 	answers, gaps := reading.Seen()
 	var nodes []Node
-	var uses []denials.Key
+	var uses, browsed []denials.Key
 	for _, a := range answers {
 		nodes = append(nodes, nodeOf(a))
 		gap := cover.Gap{Cause: cover.NotRead, What: fmt.Sprintf("the uses of node %d", a.Node)}
@@ -54,11 +54,15 @@ func Propose(ctx context.Context, r *cluster.Reader, atLeast time.Duration) (cov
 			gaps = append(gaps, gap)
 		}
 		for _, e := range a.Entries {
-			uses = append(uses, e.Key)
+			if e.ClientID == denials.ConsoleID {
+				browsed = append(browsed, e.Key)
+			} else {
+				uses = append(uses, e.Key)
+			}
 		}
 	}
 	p := rules.propose(uses)
-	p.Nodes = nodes
+	p.Nodes, p.LeftOut = nodes, append(p.LeftOut, rules.onlyBrowsed(p.Entries, browsed)...)
 	return cover.Of(p, gaps...), nil
 }
 
@@ -92,6 +96,25 @@ func (r Rules) propose(uses []denials.Key) (p Proposal) {
 	slices.Sort(p.LeftOut)
 	p.Entries, p.LeftOut = Sorted(p.Entries), slices.Compact(p.LeftOut)
 	return p
+}
+
+// onlyBrowsed returns a sentence for each principal whose console did more than the proposed entries allow.
+// Observe mode lets a console read everything, which says nothing about what its user needs.
+func (r Rules) onlyBrowsed(proposed []acl.Entry, browsed []denials.Key) (sentences []string) {
+	r.Open = false
+	policy, seen, counts := r.policy(slices.Concat(r.Entries, proposed)), map[denials.Key]bool{}, map[principal.Principal]int{}
+	for _, k := range browsed {
+		right := denials.Key{Principal: k.Principal, Resource: k.Resource, Operation: k.Operation}
+		if !seen[right] && !policy.Decide(recorded(k).asked()).Allowed() {
+			seen[right] = true
+			counts[k.Principal]++
+		}
+	}
+	for who, n := range counts {
+		sentences = append(sentences, fmt.Sprintf("%s used %s only in the console, which reads all that it may", who, words.Of(n, "right")))
+	}
+	slices.Sort(sentences)
+	return sentences
 }
 
 // File returns the proposal as a file of ACLs. Its comments say what it rests on and what it lacks.
