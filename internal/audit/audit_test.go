@@ -120,7 +120,10 @@ func TestAHangingDiskHoldsUpNobodyAndAFloodHidesNoChange(t *testing.T) {
 		for i := range flood {
 			l.Record(Event{Kind: Denial, Resource: fmt.Sprint(i)})
 		}
-		l.Record(Event{Kind: Change})
+		for range flood { // anybody can ask for these
+			l.Record(Event{Kind: Change, Result: "GROUP_AUTHORIZATION_FAILED"})
+		}
+		l.Record(Event{Kind: Change, Result: OK})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := l.Close(ctx); err == nil {
@@ -129,7 +132,7 @@ func TestAHangingDiskHoldsUpNobodyAndAFloodHidesNoChange(t *testing.T) {
 		close(d.hang)
 		l.Close(t.Context())
 		const kept = maxQueued / 4 * 3
-		if diff := cmp.Diff(map[Kind]int{Started: 1, Denial: kept, Change: 1, Dropped: flood - kept, Stopped: 1}, totals(parse(t, d.text))); diff != "" {
+		if diff := cmp.Diff(map[Kind]int{Started: 1, Denial: kept, Change: 1, Dropped: 2*flood - kept, Stopped: 1}, totals(parse(t, d.text))); diff != "" {
 			t.Error(diff)
 		}
 	})

@@ -112,11 +112,11 @@ func (l *Log) Record(e Event) {
 	l.enqueue(line{Time: at, Event: e})
 }
 
-// enqueue needs l.mu. The last quarter of the queue is kept for changes, so that a client
-// cannot hide one behind a flood of denials.
+// enqueue needs l.mu. The last quarter of the queue is kept for changes that were made, so that a
+// client cannot hide one behind a flood of denials or of refused changes.
 func (l *Log) enqueue(ln line) {
 	quarters := 3
-	if ln.Kind == Change {
+	if ln.Kind == Change && ln.Result == OK {
 		quarters = 4
 	}
 	if l.closed || len(l.queue) >= maxQueued/4*quarters || l.queuedBytes >= maxQueuedBytes/4*quarters {

@@ -41,6 +41,11 @@ func (b *Broker) alterConfigs(ctx context.Context, r *network.Request, req *kmsg
 			accepted.Resources = rest
 			return b.forward(ctx, r, &accepted).(*kmsg.AlterConfigsResponse).Resources
 		},
+		refused: func(res resource, a answer) {
+			one := *req
+			one.Resources = []resource{res}
+			b.door.auth.changed(r, &one, &kmsg.AlterConfigsResponse{Resources: []answer{a}})
+		},
 	}
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	resp.Resources = api.alter(b, req.Resources)
@@ -67,6 +72,11 @@ func (b *Broker) incrementalAlterConfigs(ctx context.Context, r *network.Request
 			accepted.Resources = rest
 			return b.forward(ctx, r, &accepted).(*kmsg.IncrementalAlterConfigsResponse).Resources
 		},
+		refused: func(res resource, a answer) {
+			one := *req
+			one.Resources = []resource{res}
+			b.door.auth.changed(r, &one, &kmsg.IncrementalAlterConfigsResponse{Resources: []answer{a}})
+		},
 	}
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	resp.Resources = api.alter(b, req.Resources)
@@ -79,6 +89,7 @@ type alterAPI[Q, A any] struct {
 	asked   func(*Q) (resourceKey, []configChange)
 	answer  func(*A) (kind *kmsg.ConfigResourceType, name *string, errorCode *int16, words **string)
 	forward func([]Q) []A
+	refused func(Q, A) // tells the Watcher of a resource that the controller does not get
 }
 
 // alter returns an answer for each resource, in the order of the request.
@@ -108,6 +119,7 @@ func (api alterAPI[Q, A]) alter(b *Broker, resources []Q) []A {
 		*kind, *name = key.kind, key.name
 		if refused[i] != nil {
 			*errorCode, *words = code(refused[i]), message(refused[i])
+			api.refused(resources[i], out[i])
 		}
 	}
 	return out

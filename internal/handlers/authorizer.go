@@ -42,8 +42,8 @@ type Check struct {
 	ByID bool
 }
 
-// Change is a request that changes the cluster, with its result. Only the node that carries it out
-// reports it, which for most is the active controller.
+// Change is a request that changes the cluster, with its result. Only the node that carries it out or
+// refuses it reports it, which for most is the active controller.
 type Change struct {
 	// Request has the client's identity and header, also if a broker has forwarded it.
 	Request *network.Request

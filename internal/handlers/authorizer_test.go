@@ -110,3 +110,15 @@ func TestFetchAsksOnceForEachTopic(t *testing.T) {
 		t.Errorf("%d decisions for two topics in two requests", len(w.checks))
 	}
 }
+
+func TestAllowingAFetchAllocatesNothing(t *testing.T) {
+	a := enforcing(t, allow(acl.Read, acl.Topic.Named("a")))
+	a.Watch(NewWatch(nil))
+	who, parts := caller{auth: a, r: from(ann, &kmsg.FetchRequest{})}, make([]replica.FetchPartition, 8)
+	for i := range parts {
+		parts[i].TP.Topic = "a"
+	}
+	if n := testing.AllocsPerRun(1000, func() { denyUnreadable(who, parts) }); n != 0 || parts[0].Code != kerrors.None {
+		t.Errorf("%v allocations, and the answer is %v", n, parts[0].Code)
+	}
+}

@@ -62,7 +62,7 @@ func NewController(d ControllerDeps) *Controller {
 	c := &Controller{d: d, door: newDoor(apis.Controller, d.Image, func(r *route) handler[*Controller] { return r.controller })}
 	c.door.auth = d.Authorizer
 	c.door.open[wire.KeyRaft] = &entry[*Controller]{ // not in routes, which has Kafka's APIs
-		route{needs: clusterAction, decode: decodeRaft}, apis.API{Key: wire.KeyRaft}, on((*Controller).raft),
+		route: route{needs: clusterAction, decode: decodeRaft}, api: apis.API{Key: wire.KeyRaft}, handle: on((*Controller).raft),
 	}
 	return c
 }

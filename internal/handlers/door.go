@@ -33,6 +33,8 @@ type entry[H any] struct {
 	route
 	api    apis.API
 	handle handler[H]
+	// forwards means that the controller carries out the change and tells the Watcher, if the request gets there.
+	forwards bool
 }
 
 // newDoor returns a door for the APIs for which handlerOf returns a handler.
@@ -44,8 +46,7 @@ func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func
 			if r.needs = r.needsOn(l); r.needs.words == "" {
 				panic("handlers: the route of " + api.Name + " does not say which permission it needs")
 			}
-			r.changes = r.changes && (l == apis.Controller || r.controller == nil) // otherwise the controller tells
-			d.open[api.Key] = &entry[H]{r, api, h}
+			d.open[api.Key] = &entry[H]{r, api, h, l == apis.Broker && r.controller != nil}
 		}
 	}
 	return d
@@ -94,7 +95,8 @@ var errLoading = errors.New("until the ACLs are loaded, only super.users are ser
 // It returns nil if the request is answered elsewhere.
 func (d *door[H]) answer(ctx context.Context, h H, e *entry[H], r *network.Request, req any) (resp kmsg.Response) {
 	who, loading := d.caller(r), d.auth.loading()
-	switch denial := e.needs.denial(who, req); {
+	denial := e.needs.denial(who, req)
+	switch {
 	case denial != kerrors.None && loading:
 		r.Close(fmt.Errorf("%s: %w", r.Identity.Principal, errLoading))
 	case denial != kerrors.None:
@@ -104,7 +106,7 @@ func (d *door[H]) answer(ctx context.Context, h H, e *entry[H], r *network.Reque
 	default:
 		resp = e.handle(h, ctx, r, req)
 	}
-	if e.changes && resp != nil && !notController(resp) {
+	if e.changes && (!e.forwards || denial != kerrors.None) && resp != nil && !notController(resp) {
 		d.auth.changed(r, req.(kmsg.Request), resp)
 	}
 	return resp

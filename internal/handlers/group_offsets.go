@@ -21,7 +21,11 @@ import (
 // ids.
 func (b *Broker) offsetCommit(ctx context.Context, r *network.Request, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	return b.commitKnown(r, req, r.Header.Version >= 10, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
-		return b.d.Groups.Commit(ctx, known)
+		resp := b.d.Groups.Commit(ctx, known)
+		if req.Generation < 0 && req.MemberID == "" { // as a reset is
+			b.door.auth.changed(r, known, resp)
+		}
+		return resp
 	})
 }
 

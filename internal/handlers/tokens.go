@@ -56,6 +56,7 @@ func tokenRefusal(who caller, req *kmsg.CreateDelegationTokenRequest) kmsg.Respo
 
 func (b *Broker) createToken(ctx context.Context, r *network.Request, req *kmsg.CreateDelegationTokenRequest) kmsg.Response {
 	if resp := tokenRefusal(b.door.caller(r), req); resp != nil {
+		b.door.auth.changed(r, req, resp)
 		return resp
 	}
 	return b.forward(ctx, r, req)

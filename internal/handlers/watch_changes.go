@@ -11,9 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/acl/denials"
 	"github.com/tidemark-io/tidemark/internal/audit"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -24,6 +26,10 @@ import (
 // Changed implements Watcher.
 func (w *Watch) Changed(c Change) {
 	if !w.log.Wants(audit.Change) {
+		return
+	}
+	if resp, ok := c.Answer.(*kmsg.OffsetCommitResponse); ok {
+		w.offsetsSet(c.Request, c.Asked.(*kmsg.OffsetCommitRequest), resp)
 		return
 	}
 	asked, answer := reflect.ValueOf(c.Asked).Elem(), reflect.ValueOf(c.Answer).Elem()
@@ -48,6 +54,33 @@ func (w *Watch) Changed(c Change) {
 	}
 	if !told {
 		tell(acl.TheCluster, 0, "")
+	}
+}
+
+// offsetsSet writes a commit from outside the group. A reset looks the same as the steady commits of a consumer
+// that chooses its partitions itself, so a connection gets one line for each partition and result. The console
+// keeps its connections, and commits nothing but resets.
+func (w *Watch) offsetsSet(r *network.Request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
+	codes := map[types.TopicPartition]int16{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			codes[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode
+		}
+	}
+	e := eventOf(audit.Change, r.Identity, r)
+	e.ResourceType, e.Resource = acl.Group.String(), req.Group
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			tp := types.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			if e.Result = audit.OK; codes[tp] != 0 {
+				e.Result = kerrors.Code(codes[tp]).Name()
+			}
+			use := audit.Use{Kind: audit.Change, Operation: e.Result, ResourceType: tp.String(), Resource: req.Group}
+			if e.ClientID == denials.ConsoleID || w.log.First(r.Conn, use) {
+				e.Detail = fmt.Sprintf("topic %s, partition %d to offset %d", t.Topic, p.Partition, p.Offset)
+				w.log.Record(e)
+			}
+		}
 	}
 }
 
