@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -93,8 +94,7 @@ func TestTheAuditLogHasLoginsDenialsChangesAndFirstUses(t *testing.T) {
 	root.types(0, "tidemark acl remove ann --produce t --yes && tidemark topic delete t --yes")
 	c.Nodes.Stop()
 
-	lines := story(t, path)
-	for start, want := range map[string]int{
+	wantEvents(t, path, map[string]int{
 		"started": 1, "stopped": 1, "dropped": 0, "login ok User:ann": -1, "login failed root": -1,
 		"access ok User:ann Produce Write t": 2, "access ok User:ann Fetch Read t": 2,
 		"denial denied User:ann DescribeGroups Describe g no ACL allows it":                   40,
@@ -113,7 +113,14 @@ func TestTheAuditLogHasLoginsDenialsChangesAndFirstUses(t *testing.T) {
 		"change INVALID_REPLICA_ASSIGNMENT User:root AlterPartitionAssignments t":             1,
 		"change ok User:root AlterClientQuotas kafka-cluster user=ann set producer_byte_rate": 1,
 		"change ok User:root DeleteTopics t":                                                  1,
-	} {
+	})
+}
+
+// wantEvents compares how many events begin with each text.
+func wantEvents(t *testing.T, path string, counts map[string]int) {
+	t.Helper()
+	lines := story(t, path)
+	for start, want := range counts {
 		got := len(slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !strings.HasPrefix(line, start) }))
 		if got != want && (want >= 0 || got == 0) { // -1 is at least one
 			t.Errorf("%d events begin with %q, want %d", got, start, want)
@@ -122,6 +129,46 @@ func TestTheAuditLogHasLoginsDenialsChangesAndFirstUses(t *testing.T) {
 	if t.Failed() {
 		t.Log(strings.Join(slices.Compact(lines), "\n"))
 	}
+}
+
+func TestTheAuditLogHasResetsAndWhatABrokerRefusesByItself(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "audit.log")
+	c := audited(t, path)
+	c.CreateTopic("t", 1)
+	for group, clientID := range map[string]string{"by-app": "app", "by-console": "tidemark-console"} {
+		adm := kadm.NewClient(c.Client(testkit.Superuser, kgo.ClientID(clientID)))
+		for offset := range int64(2) {
+			var to kadm.Offsets
+			to.AddOffset("t", 0, offset, -1)
+			testkit.Await(t, "a commit", func(ctx context.Context) error { return adm.CommitAllOffsets(ctx, group, to) })
+		}
+	}
+	root := personOf(t, c, testkit.Superuser)
+	root.types(0, "echo a | tidemark produce t && tidemark consume t --group member --from start -n 1 && tidemark user token create --client-file token.properties")
+	root.types(1, "tidemark user token create --command-config token.properties")
+	personOf(t, c, "ann").types(1, "tidemark user token create --owner root")
+	raw := dial(t, c, "ann")
+	testkit.Do(raw, &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "root", Mechanism: 1}}},
+		&kmsg.AlterUserSCRAMCredentialsResponse{})
+	alter := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "77", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "max.connections", Value: new("5")}}},
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "segment.ms", Value: new("7000000")}}},
+	}}
+	testkit.Do(dial(t, c, testkit.Superuser), alter, &kmsg.IncrementalAlterConfigsResponse{Version: 1})
+	c.Nodes.Stop()
+
+	wantEvents(t, path, map[string]int{
+		"change ok User:root OffsetCommit by-app topic t, partition 0 to offset 0":                    1,
+		"change ok User:root OffsetCommit by-app":                                                     1,
+		"change ok User:root OffsetCommit by-console":                                                 2,
+		"change ok User:root OffsetCommit member":                                                     0,
+		"change DELEGATION_TOKEN_REQUEST_NOT_ALLOWED User:root CreateDelegationToken":                 1,
+		"change DELEGATION_TOKEN_AUTHORIZATION_FAILED User:ann CreateDelegationToken owner User:root": 1,
+		"change CLUSTER_AUTHORIZATION_FAILED User:ann AlterUserSCRAMCredentials root delete":          1,
+		"change INVALID_REQUEST User:root IncrementalAlterConfigs kafka-cluster broker 77: set":       1,
+		"change ok User:root IncrementalAlterConfigs t":                                               1,
+	})
 }
 
 func TestAnAuditLogThatHangsOrIsFullHoldsUpNoRequestAndNoStop(t *testing.T) {
@@ -167,12 +214,12 @@ func TestNoPlantedSecretIsInLogsMetricsAuditOrEvidence(t *testing.T) {
 		sed s/planted-password/planted-mistake/ bob.properties >wrong.properties
 		sed 's/SCRAM-SHA-.../PLAIN/; s/scram.Scram/plain.Plain/' wrong.properties >plain.properties
 		for file in bob wrong plain; do echo a | tidemark produce t --command-config $file.properties; done
-		exec >/dev/null # a command repeats the settings that it was given
 		tidemark config set --broker 1 listener.name.unused.ssl.keystore.password=planted-in-a-setting
 		tidemark config set --broker 1 ssl.key.password=planted-in-a-setting
 		tidemark config set --cluster some.plugin.key=planted-in-an-unknown-setting
 		tidemark config set --topic t some.plugin.key=planted-in-an-unknown-setting
 		tidemark config set --cluster admin.console.schema.registry=http://ann:planted-in-a-url@127.0.0.1:1 2>/dev/null
+		tidemark config set --broker 1 ssl.key.password=planted-in-a-setting --format json
 		tidemark topic create u -c some.plugin.key=planted-in-an-unknown-setting
 		true`)
 	token := reads[struct{ ID, Secret string }](root, 0, "tidemark user token create")

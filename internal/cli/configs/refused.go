@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
@@ -91,7 +92,21 @@ func unchanged(err error, r cluster.Resource) error {
 	return e.Fix("see the names, the values and what changes at run time with \"tidemark config describe --broker ID --all --docs\"")
 }
 
+// shown returns a value without its secrets, since output ends up in the logs of jobs. Like a broker, it takes
+// an unknown setting for a secret.
+func shown(r cluster.Resource, name, value string) string {
+	// Both types have the numbers of Kafka's ConfigResource.Type.
+	if k, known := config.Lookup(config.Scope(r.Type), name); !known || k.Sensitive || strings.Contains(value, "://") && strings.Contains(value, "@") {
+		return cluster.Setting{Sensitive: true}.Text()
+	}
+	return value
+}
+
 func report(a *app.App, r cluster.Resource, c cluster.Change) error {
+	c.Set = maps.Clone(c.Set)
+	for name, value := range c.Set {
+		c.Set[name] = shown(r, name, value)
+	}
 	if a.JSON() {
 		if c.Unset == nil {
 			c.Unset = []string{}
