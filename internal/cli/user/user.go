@@ -249,7 +249,7 @@ func deleteCommand(a *app.App) *cobra.Command {
 	var yes, ifExists bool
 	cmd := &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a user's password; its ACLs and tokens stay",
+		Short: "Delete a user's password; its ACLs stay",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			u, err := find(cmd, a, args[0])

@@ -190,7 +190,8 @@ func SetPassword(ctx context.Context, r *cluster.Reader, u User, password string
 	return nil
 }
 
-// DeleteUser deletes the credentials of a user as FindUser returned it. Its ACLs and tokens stay.
+// DeleteUser deletes the credentials of a user as FindUser returned it. Its ACLs stay, and on Apache Kafka
+// its tokens too.
 func DeleteUser(ctx context.Context, r *cluster.Reader, u User) error {
 	if err := alterUser(ctx, r, "delete user "+u.Name, deletions(u.Name, u.Credentials)); err != nil {
 		return err
