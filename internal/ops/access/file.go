@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 
@@ -85,6 +86,8 @@ func split(line string) (args []string, err error) {
 			quote, word = c, append([]byte{}, word...)
 		case c == '#' && word == nil:
 			return args, nil
+		case typographic(line[i:]): // it would become part of a name, and a DENY would deny nobody
+			return nil, errors.New(`it has typographic quotes; write plain ones (")`)
 		case c != ' ' && c != '\t':
 			word = append(word, c)
 		case word != nil:
@@ -98,6 +101,12 @@ func split(line string) (args []string, err error) {
 		args = append(args, string(word))
 	}
 	return args, nil
+}
+
+// typographic says whether text begins with a quote as word processors write it.
+func typographic(text string) bool {
+	r, _ := utf8.DecodeRuneInString(text)
+	return strings.ContainsRune("“”„‘’", r)
 }
 
 // Line returns the line of a file that makes exactly this entry, which is also a command after "tidemark
