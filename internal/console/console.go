@@ -49,6 +49,7 @@ type Console struct {
 	everybody visitor
 	door      *door
 	handler   http.Handler
+	slots     chan struct{} // of maxRequests
 }
 
 // visitor is who has sent a request. The zero value has not logged in.
@@ -60,7 +61,7 @@ type visitor struct {
 
 // New returns a console. Its pages have data as soon as Run runs.
 func New(o Options) *Console {
-	c := &Console{o: o}
+	c := &Console{o: o, slots: make(chan struct{}, maxRequests)}
 	if o.Login == nil {
 		c.everybody = visitor{viewer: newViewer(o.Client, o.Registry, o.Watch), token: rand.Text()}
 	} else {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxRequests bounds the requests that are answered at the same time.
+	// maxRequests bounds the pages about the cluster that are made at the same time.
 	maxRequests = 64
 	maxBody     = 1 << 20
 )
@@ -32,7 +32,6 @@ func guard(next http.Handler, hosts []string) http.Handler {
 		hosts = append(hosts, name)
 	}
 	next = http.NewCrossOriginProtection().Handler(next)
-	slots := make(chan struct{}, maxRequests)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Content-Security-Policy", policy)
@@ -44,13 +43,6 @@ func guard(next http.Handler, hosts []string) http.Handler {
 		h.Set("Cache-Control", "no-store")
 		if name := hostName(r.Host); net.ParseIP(name) == nil && !slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, name) }) {
 			http.Error(w, "This console is not known as "+name+". Open it by its IP address, or start it with --host "+name+".", http.StatusMisdirectedRequest)
-			return
-		}
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		default:
-			http.Error(w, "The console has too many requests at once. Try again.", http.StatusServiceUnavailable)
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)

@@ -60,8 +60,7 @@ const (
 )
 
 const (
-	// maxLogins bounds the logins that run at once. It is far below maxRequests, so that strangers
-	// cannot keep out those who have a session.
+	// maxLogins bounds the logins that run at once.
 	maxLogins    = 16
 	maxLoginBody = 16 << 10
 	maxNext      = 2000

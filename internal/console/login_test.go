@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // company is a console with a login for a fake cluster. ann and bob may each do everything with
@@ -497,5 +498,32 @@ func TestSessionsAndReadingsAreBounded(t *testing.T) {
 	}
 	if _, err := open("last"); err != errFull || co.count()[0] != maxSessions {
 		t.Errorf("%v with %d sessions", err, co.count()[0])
+	}
+}
+
+// stalled is the connection of a client that does not take its answer.
+type stalled struct {
+	http.ResponseWriter
+	writing *atomic.Int64
+	gone    <-chan struct{}
+}
+
+func (s stalled) Write([]byte) (int, error) {
+	s.writing.Add(1)
+	<-s.gone
+	return 0, http.ErrHandlerTimeout
+}
+
+func TestSlowStrangersKeepNobodyOut(t *testing.T) {
+	co := newCompany(t, nil)
+	ann := co.logIn("ann")
+	var writing atomic.Int64
+	for range maxRequests {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost:9645/login", nil)
+		go co.c.ServeHTTP(stalled{httptest.NewRecorder(), &writing, t.Context().Done()}, r)
+	}
+	testkit.Until(t, "all strangers", func() bool { return writing.Load() == maxRequests })
+	if w := ann.get("/topics"); w.Code != http.StatusOK {
+		t.Errorf("status %d\n%s", w.Code, w.Body)
 	}
 }

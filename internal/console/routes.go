@@ -59,15 +59,21 @@ func (c *Console) hasAccessPages() bool { return c.door != nil || c.o.Access }
 // serve finds out who has sent a request, and lets only those through who may use the route.
 func (c *Console) serve(rt route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case rt.public:
+		if rt.public { // it takes no slot, because a slow stranger would keep it
 			rt.handle(w, r, visitor{})
-		case c.door == nil:
-			rt.handle(w, r, c.everybody)
+			return
+		}
+		select {
+		case c.slots <- struct{}{}:
+			defer func() { <-c.slots }()
 		default:
-			if who, ok := c.admit(w, r); ok {
-				rt.handle(w, r, who)
-			}
+			http.Error(w, "The console has too many requests at once. Try again.", http.StatusServiceUnavailable)
+			return
+		}
+		if c.door == nil {
+			rt.handle(w, r, c.everybody)
+		} else if who, ok := c.admit(w, r); ok {
+			rt.handle(w, r, who)
 		}
 	})
 }
