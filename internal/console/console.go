@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/tidemark-io/tidemark/internal/acl/denials"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
@@ -37,9 +36,9 @@ type Options struct {
 }
 
 // ClientOptions are options that the client should have. The pages must not wait long for a
-// broker that is away.
+// broker that is away. Nodes know the console by its client id (denials.ConsoleID).
 func ClientOptions() []kgo.Opt {
-	return []kgo.Opt{kgo.ClientID(denials.ConsoleID), kgo.RetryTimeout(10 * time.Second), kgo.MetadataMinAge(time.Second)}
+	return []kgo.Opt{kgo.ClientID("tidemark-console"), kgo.RetryTimeout(10 * time.Second), kgo.MetadataMinAge(time.Second)}
 }
 
 // Console serves the pages. It implements http.Handler.

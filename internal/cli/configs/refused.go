@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
@@ -62,20 +61,21 @@ func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change
 	if err := cluster.New(adm.Raw, a.Timeout).Alter(reqCtx, r, c, false); err != nil {
 		return refused(reqCtx, adm, err, r)
 	}
-	NoteUnused(reqCtx, a, adm, r, c.Set)
+	c.Set = withoutSecrets(c.Set, NoteUnused(reqCtx, a, adm, r, c.Set))
 	return report(a, r, c)
 }
 
 // NoteUnused says which of the settings that were just set the cluster only stores. The
-// change has been made, so it is no error if they cannot be read.
-func NoteUnused(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resource, set map[string]string) {
+// change has been made, so it is no error if they cannot be read. It returns those that it has read.
+func NoteUnused(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resource, set map[string]string) []cluster.Setting {
 	if len(set) == 0 {
-		return
+		return nil
 	}
 	entries, _ := cluster.New(adm.Raw, a.Timeout).Settings(ctx, r, slices.Sorted(maps.Keys(set))...)
 	for _, n := range cluster.Notes(entries) {
 		a.Note("note: %s", n)
 	}
+	return entries
 }
 
 // unchanged explains why the cluster refused a request. Kafka returns the same error code for
@@ -92,21 +92,21 @@ func unchanged(err error, r cluster.Resource) error {
 	return e.Fix("see the names, the values and what changes at run time with \"tidemark config describe --broker ID --all --docs\"")
 }
 
-// shown returns a value without its secrets, since output ends up in the logs of jobs. Like a broker, it takes
-// an unknown setting for a secret.
-func shown(r cluster.Resource, name, value string) string {
-	// Both types have the numbers of Kafka's ConfigResource.Type.
-	if k, known := config.Lookup(config.Scope(r.Type), name); !known || k.Sensitive || strings.Contains(value, "://") && strings.Contains(value, "@") {
-		return cluster.Setting{Sensitive: true}.Text()
+// withoutSecrets hides the values that the cluster calls secret, and URLs with a login, since output ends up in
+// the logs of jobs. A broker may not list a new setting yet, so the ends of names count too.
+func withoutSecrets(set map[string]string, described []cluster.Setting) map[string]string {
+	shown := maps.Clone(set)
+	for name, value := range set {
+		if slices.ContainsFunc(described, func(s cluster.Setting) bool { return s.Name == name && s.Sensitive }) ||
+			slices.ContainsFunc([]string{"password", "secret", ".key", "jaas.config"}, func(end string) bool { return strings.HasSuffix(name, end) }) ||
+			strings.Contains(value, "://") && strings.Contains(value, "@") {
+			shown[name] = cluster.Setting{Sensitive: true}.Text()
+		}
 	}
-	return value
+	return shown
 }
 
 func report(a *app.App, r cluster.Resource, c cluster.Change) error {
-	c.Set = maps.Clone(c.Set)
-	for name, value := range c.Set {
-		c.Set[name] = shown(r, name, value)
-	}
 	if a.JSON() {
 		if c.Unset == nil {
 			c.Unset = []string{}
