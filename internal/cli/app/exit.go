@@ -124,7 +124,7 @@ var hints = map[*kerr.Error]string{
 	kerr.TransactionalIDNotFound:    "see \"tidemark txn list --ids\"",
 	kerr.GroupAuthorizationFailed:   "ask for the right to do this on the group; \"tidemark acl why\" tells which",
 	kerr.CoordinatorNotAvailable:    "the coordinator is being elected; try again",
-	kerr.ClusterAuthorizationFailed: "ask for the right to do this on the cluster; \"tidemark acl why\" tells which",
+	kerr.ClusterAuthorizationFailed: "ask for the right to do this on the cluster, or as a producer for --produce on the topic; \"tidemark acl why\" tells which",
 }
 
 // dialError returns the failed connection attempt that caused err, or nil.

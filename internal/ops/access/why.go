@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Status is what the ACLs say to a request now.
@@ -145,7 +146,11 @@ var afterDescribe = map[acl.ResourceType][]struct {
 	acl.TransactionalID: {{"it runs transactions", acl.Write}},
 }
 
+// offer adds a guess. No guess is a write to an internal topic, which tools only look at.
 func (x *Explanation) offer(condition string, q request) {
+	if q.operation == acl.Write && q.scope.Type == acl.Topic && types.IsInternalTopic(q.scope.Name) {
+		return
+	}
 	if _, line, ok := q.allowing(); ok {
 		x.Choices = append(x.Choices, Choice{condition, "tidemark acl " + line})
 	}
