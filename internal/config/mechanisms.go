@@ -89,7 +89,7 @@ func placeOfKeySet(address string) (web, file string, err error) {
 	case u.Scheme == "https" && u.Host != "", u.Scheme == "http" && isLoopback(u.Hostname()):
 		return address, "", nil
 	case u.Scheme == "http":
-		return "", "", errors.New("has no TLS, so whoever answers at that address could log in as anybody; use https or file:")
+		return "", "", errors.New("has no TLS, so whoever answers at that address could log in as anybody; use an https or a file URL")
 	}
 	return "", "", errors.New("must be https://HOST/PATH or file:///PATH")
 }

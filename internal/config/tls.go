@@ -132,7 +132,7 @@ func (l *loader) checkListenerKeys(c *ServerConfig, _ Resolved) error {
 		name, base, _ := strings.Cut(rest, ".")
 		upper := strings.ToUpper(name)
 		settings, secure := c.TLS[upper]
-		why := ""
+		var why string
 		switch {
 		case !prefixed && strings.HasPrefix(k, "ssl.") && len(c.TLS) == 0:
 			why = "no listener has the protocol SSL"

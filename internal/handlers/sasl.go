@@ -11,7 +11,7 @@ import (
 
 // noSASL answers SaslHandshake (17) and SaslAuthenticate (36) on a listener without SASL. On the others, package
 // network answers them itself.
-func noSASL[H any](_ H, _ context.Context, _ *network.Request, req any) kmsg.Response {
+func noSASL[H any](_ H, _ context.Context, _ *network.Request, req any) kmsg.Response { //nolint:revive // the signature of a handler
 	if _, ok := req.(*kmsg.SASLHandshakeRequest); ok {
 		return &kmsg.SASLHandshakeResponse{ErrorCode: int16(kerrors.IllegalSASLState)}
 	}

@@ -41,12 +41,12 @@ func newAuthority(clusterID string, now time.Time) (keyPair, error) {
 }
 
 // issue returns a new key and certificate for a node. It ends with the authority at the latest.
-func (ca keyPair) issue(n node, now time.Time, life time.Duration) (keyPair, error) {
-	if !now.Before(ca.cert.NotAfter) {
-		return keyPair{}, fmt.Errorf("the authority has expired on %s", ca.cert.NotAfter.Format(time.DateOnly))
+func (p keyPair) issue(n node, now time.Time, life time.Duration) (keyPair, error) {
+	if !now.Before(p.cert.NotAfter) {
+		return keyPair{}, fmt.Errorf("the authority has expired on %s", p.cert.NotAfter.Format(time.DateOnly))
 	}
 	c := &x509.Certificate{
-		Subject: pkix.Name{CommonName: nodeName}, NotBefore: now.Add(-clockSlack), NotAfter: now.Add(min(life, ca.cert.NotAfter.Sub(now))),
+		Subject: pkix.Name{CommonName: nodeName}, NotBefore: now.Add(-clockSlack), NotAfter: now.Add(min(life, p.cert.NotAfter.Sub(now))),
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
@@ -62,19 +62,19 @@ func (ca keyPair) issue(n node, now time.Time, life time.Duration) (keyPair, err
 			c.DNSNames = append(c.DNSNames, name)
 		}
 	}
-	return ca.sign(c)
+	return p.sign(c)
 }
 
 // sign makes a key and a certificate for it. Without an authority, the certificate signs itself.
-func (ca keyPair) sign(template *x509.Certificate) (keyPair, error) {
+func (p keyPair) sign(template *x509.Certificate) (keyPair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return keyPair{}, err
 	}
-	if ca.key == nil {
-		ca = keyPair{template, key}
+	if p.key == nil {
+		p = keyPair{template, key}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, ca.cert, key.Public(), ca.key)
+	der, err := x509.CreateCertificate(rand.Reader, template, p.cert, key.Public(), p.key)
 	if err != nil {
 		return keyPair{}, err
 	}

@@ -136,7 +136,7 @@ func TestSettingsFitTheNumberOfNodes(t *testing.T) {
 			cfg := load(t, all[fmt.Sprintf("node%d/%s", i+1, serverFile)])
 			// The only controller of two nodes notes that it waits for the other.
 			replicas, _ := strconv.Atoi(cfg.Static.Values["default.replication.factor"])
-			if got := [3]int{len(cfg.Voters), replicas, int(cfg.TopicDefaults.MinInsyncReplicas)}; got != want || cfg.IsController != (i < want[0]) || len(cfg.Warnings) > 0 && want[1] != 2 {
+			if got := [3]int{len(cfg.Voters), replicas, cfg.TopicDefaults.MinInsyncReplicas}; got != want || cfg.IsController != (i < want[0]) || len(cfg.Warnings) > 0 && want[1] != 2 {
 				t.Errorf("node %d of %s: %v, want %v; warnings %q", i+1, nodes, got, want, cfg.Warnings)
 			}
 			place := cfg.Advertised[0].Host + cfg.DataDirs[0]

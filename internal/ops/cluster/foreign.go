@@ -70,11 +70,12 @@ func (r *Reader) shares(ctx context.Context, g Listed, topics []string) error {
 	if err != nil {
 		return fmt.Errorf("the topics of the share group: %w", err)
 	}
-	for _, got := range resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
-		if slices.ContainsFunc(got.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool { return slices.Contains(topics, t.Topic) }) {
-			return ErrShareGroup
-		}
-		return kerr.ErrorForCode(got.ErrorCode)
+	groups := resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups
+	if len(groups) == 0 {
+		return logbounds.ErrNoAnswer
 	}
-	return logbounds.ErrNoAnswer
+	if slices.ContainsFunc(groups[0].Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool { return slices.Contains(topics, t.Topic) }) {
+		return ErrShareGroup
+	}
+	return kerr.ErrorForCode(groups[0].ErrorCode)
 }
