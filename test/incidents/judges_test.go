@@ -46,6 +46,7 @@ var judgedElsewhere = map[string]string{
 	"drill/command.go":     "it judges a rehearsal with clients of its own: drill_test.go in this package",
 	"exporter/command.go":  "TestAHiddenPartNeverGivesAFalsePass in test/views",
 	"logdump/command.go":   "it reads files, and no cluster",
+	"outbox/status.go":     "it reads one database and no cluster, and fails if any of its queries does",
 	"security/finish.go":   "TestNodeThatWasNotAskedNeverLetsSecurityPassOrFinish in test/nodes",
 	"security/status.go":   "the same",
 	"quarantine/change.go": "gaps_test.go beside it",
