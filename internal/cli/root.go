@@ -13,7 +13,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/bench"
 	"github.com/tidemark-io/tidemark/internal/cli/change"
-	"github.com/tidemark-io/tidemark/internal/cli/cluster"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
 	"github.com/tidemark-io/tidemark/internal/cli/console"
 	"github.com/tidemark-io/tidemark/internal/cli/consume"
@@ -26,7 +25,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/offsets"
 	"github.com/tidemark-io/tidemark/internal/cli/outbox"
 	"github.com/tidemark-io/tidemark/internal/cli/produce"
-	"github.com/tidemark-io/tidemark/internal/cli/provision"
 	"github.com/tidemark-io/tidemark/internal/cli/push"
 	"github.com/tidemark-io/tidemark/internal/cli/quarantine"
 	"github.com/tidemark-io/tidemark/internal/cli/reconcile"
@@ -105,7 +103,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 		configs.Command(a), log, group.Command(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
-	root.AddCommand(cluster.Command(a, provision.InitCommand(a, node), provision.CertCommand(a, node), serve.FormatCommand(a, node)))
+	root.AddCommand(clusterCommand(a, node))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
 	root.InitDefaultCompletionCmd()

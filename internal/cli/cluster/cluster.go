@@ -9,8 +9,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// Command returns the cluster command. onFiles are its subcommands that work on the files of nodes.
-func Command(a *app.App, onFiles ...*cobra.Command) *cobra.Command {
+// Command returns the cluster command. more are its further subcommands.
+func Command(a *app.App, more ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Form a cluster, and look at it as a whole"}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "describe",
@@ -33,6 +33,6 @@ func Command(a *app.App, onFiles ...*cobra.Command) *cobra.Command {
 			return nil
 		},
 	})
-	cmd.AddCommand(onFiles...)
+	cmd.AddCommand(more...)
 	return cmd
 }

@@ -1,0 +1,19 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/cluster"
+	"github.com/tidemark-io/tidemark/internal/cli/provision"
+	"github.com/tidemark-io/tidemark/internal/cli/serve"
+)
+
+// clusterCommand returns "tidemark cluster" with its subcommands, one on each line.
+func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
+	return cluster.Command(a,
+		provision.InitCommand(a, node),
+		provision.CertCommand(a, node),
+		serve.FormatCommand(a, node),
+	)
+}
