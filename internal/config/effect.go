@@ -29,7 +29,6 @@ var (
 	needsQuota     = effect{reason: "waits for quotas on replication"}
 	needsThrottle  = effect{reason: "replication is not throttled, so a new throttle is refused"}
 	needsDirMoves  = effect{reason: "waits for moving replicas between data directories"}
-	needsTelemetry = effect{reason: "waits for client metrics"}
 	needsReserving = effect{reason: "segment files grow as they are written"}
 	needsQuorum    = effect{reason: "waits for adding and removing voters"}
 	goRuntime      = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}

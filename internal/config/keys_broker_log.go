@@ -17,6 +17,8 @@ var brokerLogRows = []row{
 	{"log.cleaner.threads", TypeInt, "1", clusterWide, into("Cleaner.Threads"), atLeast(0), "Logs that are cleaned at the same time, at most one in each data directory."},
 	{"log.dir", TypeList, "/tmp/kafka-logs", readOnly, byName, listOf(false), "Data directory, used when log.dirs is not set."},
 	{"log.dir.failure.timeout.ms", TypeLong, "30000", readOnly, effect{reason: "the broker keeps trying, and is fenced if it cannot reach the controller"}, atLeast(1), "A broker that cannot tell the controller about a failed data directory within this time, in ms, stops."},
+	{"log.dir.min.free.bytes", TypeLong, "-1", clusterWide | ours, into("Disks.MinFreeBytes"), atLeast(-1), "A data directory with less free space refuses the records of producers and copies of replicas, so that metadata, offsets and transactions can still be written. -1: 1 % of the disk, at most 1 GiB."},
+	{"log.dir.reserve.bytes", TypeLong, "134217728", readOnly | ours, into("Disks.ReserveBytes"), atLeast(0), "Space that each data directory holds back in a file, and frees when another program has filled the disk. At most a sixteenth of the disk; 0 keeps no reserve."},
 	{"log.dirs", TypeList, null, readOnly, byName, listOf(false), "Data directories, comma separated. Partitions are spread over them."},
 	{"log.flush.interval.ms", TypeLong, null, clusterWide, byName, free, "Fsync a record at the latest this long, in ms, after it was written. Unset: log.flush.scheduler.interval.ms. Adds to what durability asks for."},
 	{"log.flush.offset.checkpoint.interval.ms", TypeInt, "60000", readOnly, ownPace, atLeast(0), "How often recovery points are written down, in ms. Tidemark writes them 5 s after an append, or after 64 MiB."},

@@ -7,6 +7,7 @@ var brokerMiscRows = []row{
 	{"alter.log.dirs.replication.quota.window.size.seconds", TypeInt, "1", readOnly, needsQuota, atLeast(1), "Length of one sample of the quota on moving replicas between data directories, in seconds."},
 	{"background.threads", TypeInt, "10", clusterWide, goRuntime, atLeast(1), "Threads for background work."},
 	{"client.quota.callback.class", TypeClass, null, readOnly, javaOnly, free, "Java class that computes client quotas."},
+	{"client.telemetry.enable", TypeBool, "false", readOnly | ours, into("Telemetry.Enabled"), free, "Take the metrics that clients push (KIP-714), and show them on /metrics and in the console. Subscriptions say which clients push what."},
 	{"config.providers", TypeList, "", readOnly, byName, listOf(true), "Names of the providers that replace placeholders in the settings at the start. Each needs config.providers.NAME.class."},
 	{"controller.quota.window.num", TypeInt, "11", readOnly, into("Quotas.MutationSamples"), atLeast(1), "Number of samples kept for the quota on topic and partition mutations."},
 	{"controller.quota.window.size.seconds", TypeInt, "1", readOnly, into("Quotas.MutationSampleSeconds"), atLeast(1), "Length of one sample of the quota on topic and partition mutations, in seconds."},
@@ -24,5 +25,5 @@ var brokerMiscRows = []row{
 	{"replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, null, clusterWide | internal, needsQuota, atLeast(0), "Most bytes a second for moving replicas between data directories."},
 	{"replication.quota.window.num", TypeInt, "11", readOnly, needsQuota, atLeast(1), "Number of samples kept for replication quotas."},
 	{"replication.quota.window.size.seconds", TypeInt, "1", readOnly, needsQuota, atLeast(1), "Length of one sample of replication quotas, in seconds."},
-	{"telemetry.max.bytes", TypeInt, "1048576", readOnly, needsTelemetry, atLeast(1), "Largest metrics push of a client, in bytes (KIP-714)."},
+	{"telemetry.max.bytes", TypeInt, "1048576", readOnly, into("Telemetry.MaxBytes"), atLeast(1), "Largest metrics push of a client, in bytes, also after decompression (KIP-714)."},
 }

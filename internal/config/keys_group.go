@@ -27,7 +27,7 @@ var groupOnlyRows = []row{
 
 // clientMetricsRows are the settings of one client metrics subscription (KIP-714).
 var clientMetricsRows = []row{
-	{"interval.ms", TypeInt, "300000", clusterWide, needsTelemetry, between(100, 3600000), "How often matching clients push their metrics, in ms."},
-	{"match", TypeList, "", clusterWide, needsTelemetry, clientMatch, "Which clients the subscription is for, as NAME=PATTERN; empty matches all."},
-	{"metrics", TypeList, "", clusterWide, needsTelemetry, listOf(true), "Prefixes of the metrics that clients push; * means all, empty none."},
+	{"interval.ms", TypeInt, "300000", clusterWide, byName, between(100, 3600000), "How often matching clients push their metrics, in ms."},
+	{"match", TypeList, "", clusterWide, byName, clientMatch, "Which clients the subscription is for, as NAME=PATTERN; empty matches all."},
+	{"metrics", TypeList, "", clusterWide, byName, listOf(true), "Prefixes of the metrics that clients push; * means all, empty none."},
 }

@@ -12,6 +12,7 @@ type Sections struct {
 	Cleaner        CleanerConfig
 	ConsumerGroups ConsumerGroupsConfig
 	Controller     ControllerConfig
+	Disks          DisksConfig
 	Lifecycle      LifecycleConfig
 	Log            LogConfig
 	Network        NetworkConfig
@@ -21,6 +22,7 @@ type Sections struct {
 	Replica        ReplicaConfig
 	Requests       RequestsConfig
 	Snapshots      SnapshotsConfig
+	Telemetry      TelemetryConfig
 	Transactions   TransactionsConfig
 
 	AdminConsole              string   // admin.console
@@ -96,6 +98,12 @@ type ControllerConfig struct {
 	MaxIdleIntervalMs             int64  // metadata.max.idle.interval.ms
 	NumPartitions                 int    // num.partitions
 	UncleanElectionIntervalMs     int64  // unclean.leader.election.interval.ms
+}
+
+// DisksConfig is the type of ServerConfig.Disks.
+type DisksConfig struct {
+	MinFreeBytes int64 // log.dir.min.free.bytes
+	ReserveBytes int64 // log.dir.reserve.bytes
 }
 
 // LifecycleConfig is the type of ServerConfig.Lifecycle.
@@ -194,6 +202,12 @@ type RequestsConfig struct {
 type SnapshotsConfig struct {
 	MaxBytes      int64 // metadata.log.max.record.bytes.between.snapshots
 	MaxIntervalMs int64 // metadata.log.max.snapshot.interval.ms
+}
+
+// TelemetryConfig is the type of ServerConfig.Telemetry.
+type TelemetryConfig struct {
+	Enabled  bool // client.telemetry.enable
+	MaxBytes int  // telemetry.max.bytes
 }
 
 // TransactionsConfig is the type of ServerConfig.Transactions.
