@@ -35,6 +35,8 @@ type Sections struct {
 
 // AdminConfig is the type of ServerConfig.Admin.
 type AdminConfig struct {
+	Connect          []string // admin.console.connect
+	Masks            []string // admin.console.mask
 	OIDCClientID     string   // admin.console.oidc.client.id
 	OIDCClientSecret string   // admin.console.oidc.client.secret
 	OIDCIssuer       string   // admin.console.oidc.issuer

@@ -40,6 +40,10 @@ type PagesOptions struct {
 	SchemaRegistry []string
 	// RegistryLogin tells whose credentials that registry gets.
 	RegistryLogin string
+	// Connect has the addresses of a Kafka Connect cluster, if there is one.
+	Connect []string
+	// Masks are the rules for what the pages hide of messages.
+	Masks []string
 	// Issuer is the provider of single sign-on, or "". The rest describes the pages as its client.
 	Issuer, ClientID, ClientSecret string
 	Scopes                         []string
@@ -77,6 +81,7 @@ func (s *Server) makePages(admin net.Addr, certified []string) http.Handler {
 		Entrance: s.entrance, Login: s.cfg.Secured(), Limiter: &s.adminLogins, Hosts: slices.Clone(certified), AllowChanges: mode == consoleChange,
 		Version: s.opts.Version, SchemaRegistry: s.cfg.SchemaRegistry, RegistryLogin: a.RegistryLogin, Logger: s.log,
 		Issuer: a.OIDCIssuer, ClientID: a.OIDCClientID, ClientSecret: a.OIDCClientSecret, Scopes: a.OIDCScopes,
+		Connect: a.Connect, Masks: a.Masks,
 		Warning: func() string { return s.openness(admin, s.exposed()) },
 	}
 	for _, e := range s.cfg.Advertised {
