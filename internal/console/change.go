@@ -3,6 +3,7 @@ package console
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
@@ -24,6 +25,8 @@ type preview struct {
 	Rows [][]string
 	Bars [][2][]segment // before and after for each row, or nil
 
+	// Typed is the name that people must type, for a change that loses records. Check it with typed.
+	Typed string
 	// AskPassword adds a field for a password, so that none has to be sent back and forth.
 	AskPassword bool
 	// Done is shown after the change in place of Back, if it is not nil.
@@ -50,8 +53,16 @@ func (c *Console) change(nav string, do func(v *viewer, r *http.Request, apply b
 			c.show(w, r, who, *p.Done, nil)
 			return
 		}
-		http.Redirect(w, r, p.Back, http.StatusSeeOther)
+		c.redirect(w, r, p.Back)
 	}
+}
+
+// typed refuses a change unless its name was typed into the preview.
+func typed(r *http.Request, name string) error {
+	if strings.TrimSpace(r.PostFormValue("typed")) != strings.TrimSpace(name) {
+		return wrong("Nothing was changed: the name that was typed is not "+name+".", "Go back, and type it as it is written.")
+	}
+	return nil
 }
 
 // mayChange refuses changes unless they are allowed and the form comes from a page that this

@@ -13,6 +13,9 @@
 // With a login (login.go, sso.go), the console has no client of its own. Each session keeps
 // credentials, and each principal has a viewer with its own client, snapshot, jobs and schemas.
 //
+// Clusters with names each have a Console of their own, below /c/NAME/ (named.go). Pages write their
+// addresses from the root, and that base is put in front when a page is sent.
+//
 // Invariants:
 //   - Without Options.AllowChanges no request changes anything in the cluster.
 //   - Other websites can neither read the pages nor use their forms (guard.go).

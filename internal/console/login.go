@@ -89,8 +89,12 @@ func newDoor(o Options) *door {
 
 // cookie returns a cookie without a value, which scripts cannot read and which other websites
 // cannot send with a form. Browsers keep no cookies apart by port, so the name has the port.
+// It has the name of the cluster too, because a login is for one cluster.
 func cookie(r *http.Request, purpose string) *http.Cookie {
 	c := &http.Cookie{Name: "tidemark-" + purpose, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: weblogin.HTTPS(r)}
+	if name := mountOf(r).Name; name != "" {
+		c.Name += "-" + name
+	}
 	if _, port, err := net.SplitHostPort(r.Host); err == nil {
 		c.Name += "-" + port
 	}
@@ -145,7 +149,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request) (visitor, bool) 
 		ended = "1"
 		setCookie(w, r, sessionCookie, "")
 	}
-	http.Redirect(w, r, link("/login", "next", next, "ended", ended), http.StatusSeeOther)
+	c.redirect(w, r, link("/login", "next", next, "ended", ended))
 	return who, false
 }
 
@@ -282,7 +286,7 @@ func (d *door) enter(w http.ResponseWriter, r *http.Request, p principal, name s
 		d.sessions.end(old)
 	}
 	setCookie(w, r, sessionCookie, value)
-	w.Header().Set("Location", local(next)) // http.Redirect would rewrite what was just checked
+	w.Header().Set("Location", mountOf(r).Base()+local(next)) // http.Redirect would rewrite what was just checked
 	w.WriteHeader(http.StatusSeeOther)
 	return nil
 }
@@ -297,7 +301,7 @@ func (c *Console) logOut(w http.ResponseWriter, r *http.Request, _ visitor) {
 		c.door.sessions.end(s)
 		setCookie(w, r, sessionCookie, "")
 	}
-	http.Redirect(w, r, "/login", http.StatusSeeOther)
+	c.redirect(w, r, "/login")
 }
 
 // fromOwnPage refuses a form that lacks the visitor's token.
@@ -306,7 +310,7 @@ func fromOwnPage(r *http.Request, token string) error {
 		return wrong("The form could not be read.", "It may be too large.")
 	}
 	if subtle.ConstantTimeCompare([]byte(r.PostFormValue("token")), []byte(token)) != 1 {
-		return &problem{http.StatusForbidden, "This form is from an earlier login or run of the console.", "Go back, load the page again, and repeat it."}
+		return &problem{http.StatusForbidden, "This form is from an earlier login or run of the console, or for another cluster.", "Go back, load the page again, and repeat it."}
 	}
 	return nil
 }

@@ -52,6 +52,8 @@ type frame struct {
 	Access   bool   // there are pages of users and ACLs
 	Warning  string
 	Version  string
+	Mount    mount
+	Path     string // of the page, without the base of its cluster
 }
 
 // RefreshMs is Refresh for the script.
@@ -213,7 +215,7 @@ func (c *Console) show(w http.ResponseWriter, r *http.Request, who visitor, p pa
 }
 
 func (c *Console) write(w http.ResponseWriter, r *http.Request, who visitor, status int, p page) {
-	f := frame{page: p, Now: time.Now(), User: who.name, Token: who.token}
+	f := frame{page: p, Now: time.Now(), User: who.name, Token: who.token, Mount: mountOf(r), Path: r.URL.Path}
 	if who.viewer != nil {
 		f.Snapshot, f.Changes, f.Access, f.Version = who.watcher.Latest(), c.o.AllowChanges, c.hasAccessPages(), c.o.Version
 		if f.Snapshot.At.IsZero() && r.Method != http.MethodPost { // the script would fetch the answer to a form with GET
@@ -233,20 +235,21 @@ func (c *Console) write(w http.ResponseWriter, r *http.Request, who visitor, sta
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, legible(b.String())) // if this fails, the browser is gone
+	_, _ = io.WriteString(w, finish(b.String(), f.Mount.Base())) // if this fails, the browser is gone
 }
 
-// legible escapes control characters and direction marks in the text of a page. A browser would
-// show boxes for them, or turn what follows around. It leaves the tags alone, because forms must
-// send names back as they are. The templates have escaped every other "<" and ">".
-func legible(page string) string {
+// finish escapes control characters and direction marks in the text of a page. A browser would
+// show boxes for them, or turn what follows around. In the tags it only puts base before the
+// addresses, because forms must send names back as they are. The templates have escaped every
+// other "<" and ">".
+func finish(page, base string) string {
 	var b strings.Builder
 	for page != "" {
 		text, rest, opens := strings.Cut(page, "<")
 		b.WriteString(words.Lines(text))
 		tag, rest, _ := strings.Cut(rest, ">")
 		if opens {
-			b.WriteString("<" + tag + ">")
+			b.WriteString("<" + rebase(tag, base) + ">")
 		}
 		page = rest
 	}

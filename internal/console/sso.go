@@ -107,7 +107,7 @@ func (p *provider) discover(r *http.Request) (*oidc.Provider, *oauth2.Config, er
 		}
 		p.found.Store(found)
 	}
-	back := url.URL{Scheme: "http", Host: r.Host, Path: CallbackPath} // the provider accepts only those that are registered
+	back := url.URL{Scheme: "http", Host: r.Host, Path: mountOf(r).Base() + CallbackPath} // the provider accepts only those that are registered
 	if weblogin.HTTPS(r) {
 		back.Scheme = "https"
 	}

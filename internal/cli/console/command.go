@@ -57,9 +57,21 @@ func run(cmd *cobra.Command, a *app.App, o options, version string) error {
 	if err := o.login.check(cmd, a.WithoutLogin); err != nil {
 		return err
 	}
-	registry, err := a.Registry(o.registry)
+	pages, err := pagesOf(ctx, a, o, version)
 	if err != nil {
 		return err
+	}
+	if pages.Client != nil {
+		defer pages.Client.Close()
+	}
+	return serve(ctx, a, o.listen, pages)
+}
+
+// pagesOf connects to the cluster of a. The caller closes the client of the result.
+func pagesOf(ctx context.Context, a *app.App, o options, version string) (console.Options, error) {
+	registry, err := a.Registry(o.registry)
+	if err != nil {
+		return console.Options{}, err
 	}
 	thresholds := line.Options{StalledMs: o.stalledAfter.Milliseconds(), BehindMs: cmp.Or(o.behindAfter.Milliseconds(), -1)}
 	pages := console.Options{
@@ -68,13 +80,10 @@ func run(cmd *cobra.Command, a *app.App, o options, version string) error {
 	}
 	if a.WithoutLogin {
 		pages.Login, err = o.login.open(ctx, a)
-	} else if pages.Client, err = a.Client(ctx, console.ClientOptions()...); err == nil {
-		defer pages.Client.Close()
+	} else {
+		pages.Client, err = a.Client(ctx, console.ClientOptions()...)
 	}
-	if err != nil {
-		return err
-	}
-	return serve(ctx, a, o.listen, pages)
+	return pages, err
 }
 
 func serve(ctx context.Context, a *app.App, flags listen.Flags, pages console.Options) error {

@@ -4,6 +4,7 @@ import { morph } from "./morph.js";
 
 const $ = (selector, within = document) => within.querySelector(selector);
 const main = $("#main");
+const base = document.body.dataset.base ?? ""; // what the addresses of this cluster begin with
 
 // --- times ------------------------------------------------------------------------------
 
@@ -46,10 +47,15 @@ function busy() {
 async function get(url) {
   const answer = await fetch(url, { headers: { Accept: "text/html" }, signal: AbortSignal.timeout(10000) });
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+  if ($("#main", page) && (page.body.dataset.base ?? "") !== base) {
+    // The console was started again with other clusters. Their content must not appear under this name.
+    location.reload();
+    throw new Error("the cluster has changed");
+  }
   if (answer.redirected || (answer.ok && $("#main", page) && page.body.dataset.user !== document.body.dataset.user)) {
     // The session has ended, or somebody else has logged in in another tab.
     main.replaceChildren();
-    location.href = answer.redirected ? `/login?ended=1&next=${encodeURIComponent(location.pathname + location.search)}` : "/";
+    location.href = base + (answer.redirected ? `/login?ended=1&next=${encodeURIComponent(location.pathname.slice(base.length) + location.search)}` : "/");
     throw new Error("the login has changed");
   }
   localize(page);
@@ -132,6 +138,7 @@ function prepare() {
 
 document.addEventListener("change", (e) => e.target.id === "from" && only());
 document.addEventListener("click", (e) => {
+  if (!e.target.closest(".switch")) $(".switch")?.removeAttribute("open");
   const live = e.target.closest("#live");
   if (live) follow(live);
 });
@@ -157,7 +164,7 @@ theme.addEventListener("click", () => {
 
 const keys = $("#keys");
 const places = { o: "/", t: "/topics", g: "/groups", c: "/cluster", q: "/quarantine" };
-const buttons = { p: "#pause", d: "#theme", l: "#live", a: '.top a[href="/acls"]' };
+const buttons = { p: "#pause", d: "#theme", l: "#live", a: '.top a[href$="/acls"]' };
 $("#help").hidden = false;
 $("#help").addEventListener("click", () => keys.showModal());
 document.addEventListener("keydown", (e) => {
@@ -166,7 +173,7 @@ document.addEventListener("keydown", (e) => {
     e.preventDefault();
     $("#search").focus();
   } else if (e.key === "?") keys.showModal();
-  else if (places[e.key]) location.href = places[e.key];
+  else if (places[e.key]) location.href = base + places[e.key];
   else if (buttons[e.key] && $(buttons[e.key]) && !$(buttons[e.key]).hidden) $(buttons[e.key]).click();
 });
 
