@@ -336,6 +336,8 @@ type Dir struct {
 	Broker int32
 	Path   string
 	Err    error // why it is offline
+	// Cordoned is true if it gets no new replicas (KIP-1066).
+	Cordoned bool
 	// Total and Usable describe the volume in bytes. They are -1 if the broker does not tell.
 	Total, Usable int64
 	// Sizes has the bytes of each log, and Size their sum with logs that are being moved here.
@@ -368,7 +370,7 @@ func (r *Reader) LogDirs(ctx context.Context, brokers []int32) cover.Reading[[]D
 
 func dirOf(broker int32, d kmsg.DescribeLogDirsResponseDir) Dir {
 	dir := Dir{
-		Broker: broker, Path: d.Dir, Err: kerr.ErrorForCode(d.ErrorCode),
+		Broker: broker, Path: d.Dir, Err: kerr.ErrorForCode(d.ErrorCode), Cordoned: d.IsCordoned,
 		Total: d.TotalBytes, Usable: d.UsableBytes, Sizes: map[TopicPartition]int64{},
 	}
 	for _, t := range d.Topics {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Quorum is the state of the metadata quorum. It decides about topics, leaders and
@@ -29,17 +31,24 @@ type QuorumReplica struct {
 	LogEnd         int64 `json:"log_end"`
 	LastFetchMs    int64 `json:"last_fetch_ms"`
 	LastCaughtUpMs int64 `json:"last_caught_up_ms"`
+	// Directory is zero for a voter from controller.quorum.voters, and before Kafka 3.9.
+	Directory types.UUID `json:"directory_id,omitzero"`
+	// Address is HOST:PORT of a voter's first controller listener, if the cluster tells.
+	Address string `json:"address,omitempty"`
 }
 
 // Quorum asks the cluster for the state of its metadata quorum. A cluster with ZooKeeper has
 // none; see Unsupported.
-func (r *Reader) Quorum(ctx context.Context) (*Quorum, error) {
+func (r *Reader) Quorum(ctx context.Context) (*Quorum, error) { return QuorumAt(ctx, r) }
+
+// QuorumAt is Reader.Quorum for a certain node, which may also be the active controller.
+func QuorumAt(ctx context.Context, node kmsg.Requestor) (*Quorum, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	t := kmsg.NewDescribeQuorumRequestTopic()
 	t.Topic = "__cluster_metadata"
 	t.Partitions = append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, r)
+	resp, err := req.RequestWith(ctx, node)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -56,13 +65,49 @@ func (r *Reader) Quorum(ctx context.Context) (*Quorum, error) {
 	q := &Quorum{Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, Voters: []int32{}, Observers: []int32{}}
 	for _, v := range p.CurrentVoters {
 		q.Voters = append(q.Voters, v.ReplicaID)
-		q.Replicas = append(q.Replicas, QuorumReplica{v.ReplicaID, v.LogEndOffset, v.LastFetchTimestamp, v.LastCaughtUpTimestamp})
+		q.Replicas = append(q.Replicas, replicaOf(v, resp.Nodes))
 	}
 	for _, o := range p.Observers {
 		q.Observers = append(q.Observers, o.ReplicaID)
-		q.Replicas = append(q.Replicas, QuorumReplica{o.ReplicaID, o.LogEndOffset, o.LastFetchTimestamp, o.LastCaughtUpTimestamp})
+		q.Replicas = append(q.Replicas, replicaOf(o, nil))
 	}
 	return q, nil
+}
+
+func replicaOf(s kmsg.DescribeQuorumResponseTopicPartitionReplicaState, voters []kmsg.DescribeQuorumResponseNode) QuorumReplica {
+	r := QuorumReplica{
+		ID: s.ReplicaID, LogEnd: s.LogEndOffset, LastFetchMs: s.LastFetchTimestamp, LastCaughtUpMs: s.LastCaughtUpTimestamp,
+		Directory: s.ReplicaDirectoryID,
+	}
+	for _, n := range voters {
+		if n.NodeID == r.ID && len(n.Listeners) > 0 {
+			r.Address = Broker{Host: n.Listeners[0].Host, Port: int32(n.Listeners[0].Port)}.Address()
+		}
+	}
+	return r
+}
+
+// Voter returns a voter, or nil if the node is none.
+func (q *Quorum) Voter(id int32) *QuorumReplica {
+	i := slices.IndexFunc(q.Replicas, func(r QuorumReplica) bool { return r.ID == id }) // voters come first
+	if i < 0 || !slices.Contains(q.Voters, id) {
+		return nil
+	}
+	return &q.Replicas[i]
+}
+
+// RemoveVoter takes the vote from a controller (KIP-853). One that has none is no error.
+func (r *Reader) RemoveVoter(ctx context.Context, clusterID string, voter QuorumReplica) error {
+	req := kmsg.NewPtrRemoveRaftVoterRequest()
+	req.ClusterID, req.VoterID, req.VoterDirectoryID = &clusterID, voter.ID, voter.Directory
+	resp, err := req.RequestWith(ctx, once{r})
+	switch {
+	case err != nil:
+		return Failed(err, "remove voter %d", voter.ID)
+	case resp.ErrorCode == kerr.VoterNotFound.Code:
+		return nil
+	}
+	return Refused(resp.ErrorCode, resp.ErrorMessage, "remove voter %d", voter.ID)
 }
 
 // behindMs is how long ago a voter may have caught up before it counts as behind. Voters

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,15 +12,39 @@ import (
 // Reassign moves each partition of a topic to its replicas. Nil cancels a move that is under
 // way (KIP-455).
 func (r *Reader) Reassign(ctx context.Context, topic string, assignment [][]int32) error {
-	t := kmsg.NewAlterPartitionAssignmentsRequestTopic()
-	t.Topic = topic
+	targets := map[TopicPartition][]int32{}
 	for partition, replicas := range assignment {
-		p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		p.Partition, p.Replicas = int32(partition), replicas
-		t.Partitions = append(t.Partitions, p)
+		targets[TopicPartition{topic, int32(partition)}] = replicas
 	}
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.Topics = append(req.Topics, t)
+	return r.Move(ctx, targets)
+}
+
+// maxMovesAtOnce bounds the partitions of one request. A controller takes 10,000 changes at most.
+const maxMovesAtOnce = 1000
+
+// Move is Reassign for any partitions. If the cluster refuses one, others may move all the same.
+func (r *Reader) Move(ctx context.Context, targets map[TopicPartition][]int32) error {
+	for some := range slices.Chunk(slices.Collect(maps.Keys(targets)), maxMovesAtOnce) {
+		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+		for topic, numbers := range byTopic(some) {
+			t := kmsg.NewAlterPartitionAssignmentsRequestTopic()
+			t.Topic = topic
+			for _, number := range slices.Sorted(slices.Values(numbers)) {
+				p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
+				p.Partition, p.Replicas = number, targets[TopicPartition{topic, number}]
+				t.Partitions = append(t.Partitions, p)
+			}
+			req.Topics = append(req.Topics, t)
+		}
+		if err := r.reassign(ctx, req); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Reader) reassign(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest) error {
+	topic := req.Topics[0].Topic
 	resp, err := req.RequestWith(ctx, once{r})
 	if err == nil && resp.ErrorCode == kerr.NotController.Code { // brokers with ZooKeeper pass nothing on
 		resp, err = req.RequestWith(ctx, r.cl)
