@@ -26,9 +26,7 @@ var (
 	needsShare     = effect{reason: "waits for share groups"}
 	needsStreams   = effect{reason: "waits for streams groups"}
 	needsTiered    = effect{reason: "waits for tiered storage"}
-	needsQuota     = effect{reason: "waits for quotas on replication"}
-	needsThrottle  = effect{reason: "replication is not throttled, so a new throttle is refused"}
-	needsDirMoves  = effect{reason: "waits for moving replicas between data directories"}
+	noSamples      = effect{reason: "has no meaning here, a throttle keeps its rate within each second"}
 	needsReserving = effect{reason: "segment files grow as they are written"}
 	needsQuorum    = effect{reason: "waits for adding and removing voters"}
 	goRuntime      = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}

@@ -174,12 +174,8 @@ func TestEverySettingOfKafkaIsKnown(t *testing.T) {
 }
 
 func TestStoredSettingsDoNotBlockOtherChanges(t *testing.T) {
-	const replicas, rate = "leader.replication.throttled.replicas", "follower.replication.throttled.rate"
+	const replicas = "leader.replication.throttled.replicas"
 	stored := values(replicas, "0:1,0:2", "message.format.version", "2.8")
 	checkError(t, "another setting", ValidateTopic(stored, values(replicas, "0:1,0:2", "message.format.version", "2.8", "retention.ms", "1")), "")
-	checkError(t, "fewer replicas", ValidateTopic(stored, values(replicas, "0:2")), "")
-	checkError(t, "no replicas", ValidateTopic(stored, values(replicas, "")), "")
-	checkError(t, "more replicas", ValidateTopic(stored, values(replicas, "0:1,0:2,0:3")), "does not throttle")
-	checkError(t, "the same rate", ValidateBroker(values(rate, "5"), Layer{SourceDynamicBroker, values(rate, "5", "log.retention.ms", "1")}), "")
-	checkError(t, "another rate", ValidateBroker(values(rate, "5"), Layer{SourceDynamicBroker, values(rate, "6")}), "does not throttle")
+	checkError(t, "a new value", ValidateTopic(stored, values(replicas, "0:1,0:2,0:3")), "")
 }

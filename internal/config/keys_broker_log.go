@@ -36,7 +36,7 @@ var brokerLogRows = []row{
 	{"log.roll.ms", TypeLong, null, clusterWide, byName, atLeast(1), "A new segment is started after this time, in ms, even when the old one is not full."},
 	{"num.partitions", TypeInt, "1", readOnly, into("Controller.NumPartitions"), atLeast(1), "Partitions of a topic whose creator does not say."},
 	{"num.recovery.threads.per.data.dir", TypeInt, "2", readOnly, into("Log.RecoveryThreadsPerDataDir"), atLeast(1), "Logs that are loaded and recovered at the same time, per data directory."},
-	{"num.replica.alter.log.dirs.threads", TypeInt, null, readOnly, needsDirMoves, free, "Threads that move replicas between data directories."},
+	{"num.replica.alter.log.dirs.threads", TypeInt, null, readOnly, effect{reason: "a broker moves one replica at a time into each data directory"}, free, "Threads that move replicas between data directories."},
 	{"num.replica.fetchers", TypeInt, "1", clusterWide, effect{reason: "a follower runs one fetcher for each leading broker"}, atLeast(1), "Fetchers per leading broker that a follower runs."},
 	{"producer.id.expiration.check.interval.ms", TypeInt, "600000", readOnly | internal, into("ProducerExpirationCheckMs"), atLeast(1), "How often partitions forget the producers that have expired, in ms."},
 	{"producer.id.expiration.ms", TypeInt, "86400000", clusterWide, into("Log.ProducerIDExpirationMs"), atLeast(1), "State of an idempotent producer that writes nothing for this long, in ms, is forgotten."},

@@ -29,7 +29,7 @@ var brokerNetworkRows = []row{
 	{"replica.fetch.wait.max.ms", TypeInt, "500", readOnly, into("Replica.FetchWaitMaxMs"), free, "A follower's fetch waits at most this long, in ms, for data."},
 	{"replica.high.watermark.checkpoint.interval.ms", TypeLong, "5000", readOnly, into("Replica.HighWatermarkCheckpointIntervalMs"), atLeast(1), "How often high watermarks are written down, in ms."},
 	{"replica.lag.time.max.ms", TypeLong, "30000", readOnly, into("Replica.LagTimeMaxMs"), atLeast(2), "A follower that did not reach the leader's log end for this long, in ms, leaves the in-sync replicas."},
-	{"replica.selector.class", TypeString, null, readOnly, javaOnly, free, "Java class that picks the replica a consumer should read from."},
+	{"replica.selector.class", TypeString, null, readOnly, into("Replica.Selector"), free, "With org.apache.kafka.common.replica.RackAwareReplicaSelector, a leader sends consumers to an in-sync replica in their client.rack. Other classes have no effect."},
 	{"replica.socket.receive.buffer.bytes", TypeInt, "65536", readOnly, effect{reason: "the system sizes this buffer by itself"}, free, "Socket receive buffer of a follower's connections."},
 	{"replica.socket.timeout.ms", TypeInt, "30000", readOnly, into("Replica.SocketTimeoutMs"), free, "Time limit of a follower's requests, in ms, on top of replica.fetch.wait.max.ms."},
 	{"replica.stall.time.max.ms", TypeLong, "1000", readOnly | ours, into("Replica.StallTimeMaxMs"), atLeast(0), "With durability=strict, a follower that keeps records waiting for this long, in ms, without fsyncing any leaves the in-sync replicas, if min.insync.replicas others remain. 0: only replica.lag.time.max.ms counts."},

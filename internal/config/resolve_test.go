@@ -185,8 +185,8 @@ func TestValidateTopic(t *testing.T) {
 		{"message.timestamp.type", "createTime", "CreateTime"},
 		{"preallocate", "True", ""},
 		{"preallocate", "yes", "true or false"},
-		{"leader.replication.throttled.replicas", "0:1,2:3", "does not throttle"},
-		{"leader.replication.throttled.replicas", "*", "does not throttle"},
+		{"leader.replication.throttled.replicas", "0:1,2:3", ""},
+		{"leader.replication.throttled.replicas", "*", ""},
 		{"leader.replication.throttled.replicas", "0-1", "PARTITION:BROKER"},
 		{"durability", "replicated", ""},
 		{"durability", "fast", "strict, replicated or relaxed"},
@@ -260,7 +260,7 @@ func TestValidateBroker(t *testing.T) {
 		{broker, "listener.name.internal.ssl.client.auth", "required", "restart"},
 		{broker, "listener.name.internal.scram-sha-256.sasl.jaas.config", "x", "cannot change at run time"},
 		{broker, "listener.name.internal.nonsense", "x", "no such broker setting"},
-		{broker, "leader.replication.throttled.rate", "100", "does not throttle"},
+		{broker, "leader.replication.throttled.rate", "100", ""},
 	} {
 		checkError(t, tc.key, ValidateBroker(nil, Layer{tc.layer, values(tc.key, tc.value)}), tc.want)
 	}

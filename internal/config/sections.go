@@ -15,6 +15,7 @@ type Sections struct {
 	Disks          DisksConfig
 	Lifecycle      LifecycleConfig
 	Log            LogConfig
+	Moves          MovesConfig
 	Network        NetworkConfig
 	Offsets        OffsetsConfig
 	Quorum         QuorumConfig
@@ -126,6 +127,14 @@ type LogConfig struct {
 	VerifyTransactions        bool     // transaction.partition.verification.enable
 }
 
+// MovesConfig is the type of ServerConfig.Moves.
+type MovesConfig struct {
+	FollowerRate *int64 // follower.replication.throttled.rate
+	LeaderRate   *int64 // leader.replication.throttled.rate
+	DirRate      *int64 // replica.alter.log.dirs.io.max.bytes.per.second
+	Rate         int64  // replication.move.rate
+}
+
 // NetworkConfig is the type of ServerConfig.Network.
 type NetworkConfig struct {
 	FailedLoginDelayMs           int64          // connection.failed.authentication.delay.ms
@@ -179,15 +188,16 @@ type QuotasConfig struct {
 
 // ReplicaConfig is the type of ServerConfig.Replica.
 type ReplicaConfig struct {
-	FetchBackoffMs                    int64 // replica.fetch.backoff.ms
-	FetchMaxBytes                     int   // replica.fetch.max.bytes
-	FetchMinBytes                     int   // replica.fetch.min.bytes
-	FetchResponseMaxBytes             int   // replica.fetch.response.max.bytes
-	FetchWaitMaxMs                    int64 // replica.fetch.wait.max.ms
-	HighWatermarkCheckpointIntervalMs int64 // replica.high.watermark.checkpoint.interval.ms
-	LagTimeMaxMs                      int64 // replica.lag.time.max.ms
-	SocketTimeoutMs                   int64 // replica.socket.timeout.ms
-	StallTimeMaxMs                    int64 // replica.stall.time.max.ms
+	FetchBackoffMs                    int64  // replica.fetch.backoff.ms
+	FetchMaxBytes                     int    // replica.fetch.max.bytes
+	FetchMinBytes                     int    // replica.fetch.min.bytes
+	FetchResponseMaxBytes             int    // replica.fetch.response.max.bytes
+	FetchWaitMaxMs                    int64  // replica.fetch.wait.max.ms
+	HighWatermarkCheckpointIntervalMs int64  // replica.high.watermark.checkpoint.interval.ms
+	LagTimeMaxMs                      int64  // replica.lag.time.max.ms
+	Selector                          string // replica.selector.class
+	SocketTimeoutMs                   int64  // replica.socket.timeout.ms
+	StallTimeMaxMs                    int64  // replica.stall.time.max.ms
 }
 
 // RequestsConfig is the type of ServerConfig.Requests.
@@ -228,32 +238,34 @@ type TransactionsConfig struct {
 
 // TopicConfig holds the settings of one topic.
 type TopicConfig struct {
-	CleanupDelete               bool       // cleanup.policy
-	CleanupCompact              bool       // cleanup.policy
-	CompressionGzipLevel        int        // compression.gzip.level
-	CompressionLZ4Level         int        // compression.lz4.level
-	CompressionType             string     // compression.type
-	CompressionZstdLevel        int        // compression.zstd.level
-	DeleteRetentionMs           int64      // delete.retention.ms
-	Durability                  Durability // durability
-	FileDeleteDelayMs           int64      // file.delete.delay.ms
-	FlushMessages               int64      // flush.messages
-	FlushMs                     int64      // flush.ms
-	IndexIntervalBytes          int        // index.interval.bytes
-	InternalSegmentBytes        int        // internal.segment.bytes
-	MaxCompactionLagMs          int64      // max.compaction.lag.ms
-	MaxMessageBytes             int        // max.message.bytes
-	MessageTimestampAfterMaxMs  int64      // message.timestamp.after.max.ms
-	MessageTimestampBeforeMaxMs int64      // message.timestamp.before.max.ms
-	MessageTimestampLogAppend   bool       // message.timestamp.type
-	MinCleanableDirtyRatio      float64    // min.cleanable.dirty.ratio
-	MinCompactionLagMs          int64      // min.compaction.lag.ms
-	MinInsyncReplicas           int        // min.insync.replicas
-	RetentionBytes              int64      // retention.bytes
-	RetentionMs                 int64      // retention.ms
-	SegmentBytes                int        // segment.bytes
-	SegmentIndexBytes           int        // segment.index.bytes
-	SegmentJitterMs             int64      // segment.jitter.ms
-	SegmentMs                   int64      // segment.ms
-	UncleanLeaderElectionEnable bool       // unclean.leader.election.enable
+	CleanupDelete               bool              // cleanup.policy
+	CleanupCompact              bool              // cleanup.policy
+	CompressionGzipLevel        int               // compression.gzip.level
+	CompressionLZ4Level         int               // compression.lz4.level
+	CompressionType             string            // compression.type
+	CompressionZstdLevel        int               // compression.zstd.level
+	DeleteRetentionMs           int64             // delete.retention.ms
+	Durability                  Durability        // durability
+	FileDeleteDelayMs           int64             // file.delete.delay.ms
+	FlushMessages               int64             // flush.messages
+	FlushMs                     int64             // flush.ms
+	FollowerThrottled           ThrottledReplicas // follower.replication.throttled.replicas
+	IndexIntervalBytes          int               // index.interval.bytes
+	InternalSegmentBytes        int               // internal.segment.bytes
+	LeaderThrottled             ThrottledReplicas // leader.replication.throttled.replicas
+	MaxCompactionLagMs          int64             // max.compaction.lag.ms
+	MaxMessageBytes             int               // max.message.bytes
+	MessageTimestampAfterMaxMs  int64             // message.timestamp.after.max.ms
+	MessageTimestampBeforeMaxMs int64             // message.timestamp.before.max.ms
+	MessageTimestampLogAppend   bool              // message.timestamp.type
+	MinCleanableDirtyRatio      float64           // min.cleanable.dirty.ratio
+	MinCompactionLagMs          int64             // min.compaction.lag.ms
+	MinInsyncReplicas           int               // min.insync.replicas
+	RetentionBytes              int64             // retention.bytes
+	RetentionMs                 int64             // retention.ms
+	SegmentBytes                int               // segment.bytes
+	SegmentIndexBytes           int               // segment.index.bytes
+	SegmentJitterMs             int64             // segment.jitter.ms
+	SegmentMs                   int64             // segment.ms
+	UncleanLeaderElectionEnable bool              // unclean.leader.election.enable
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -222,9 +221,6 @@ func ValidateTopic(stored, overrides map[string]string, brokerLayers ...Layer) e
 	if err := validateEach(ScopeTopic, stored, overrides); err != nil {
 		return err
 	}
-	if err := refuseThrottles(stored, overrides); err != nil {
-		return err
-	}
 	r := Effective(ScopeTopic, append([]Layer{{Source: SourceTopic, Values: overrides}}, brokerLayers...)...)
 	if low, high := r.Long("min.compaction.lag.ms"), r.Long("max.compaction.lag.ms"); low > high {
 		return conflict(overrides, "min.compaction.lag.ms", fmt.Sprintf("is %d, more than max.compaction.lag.ms, which is %d", low, high))
@@ -313,29 +309,7 @@ func ValidateBroker(existing map[string]string, proposed Layer, others ...Layer)
 			return err
 		}
 	}
-	if err := refuseThrottles(existing, proposed.Values); err != nil {
-		return err
-	}
 	return checkTogether(r)
-}
-
-// refuseThrottles refuses a new replication throttle. Nothing would obey it, and Kafka's tool would tell
-// the operator that a move is throttled. A stored throttle may stay, shrink or go.
-func refuseThrottles(stored, values map[string]string) error {
-	for _, name := range changed(stored, values) {
-		value, limits := trim(values[name]), false
-		switch {
-		case strings.HasSuffix(name, "er.replication.throttled.rate"):
-			limits = value != strconv.FormatInt(math.MaxInt64, 10)
-		case strings.HasSuffix(name, "er.replication.throttled.replicas"):
-			limits = slices.ContainsFunc(SplitList(value), func(r string) bool { return r != "" && !slices.Contains(SplitList(stored[name]), r) })
-		}
-		if limits {
-			return &Error{Key: name, Reason: "Tidemark does not throttle replication, so replicas would move at full speed; " +
-				"leave --throttle out, and move a few partitions at a time"}
-		}
-	}
-	return nil
 }
 
 // fixedAtRunTime explains why a broker key cannot change at run time in a layer, or
