@@ -3,6 +3,10 @@ package formats
 // Feature is the name of the feature whose level says which formats a cluster may write.
 const Feature = "tidemark.version"
 
+// StoredLevelTag is a tagged field of ApiVersions. A node that gets it answers with an int64: the highest
+// level that a start would read in its metadata. A release that lacks this level cannot take its place.
+const StoredLevelTag = 10_041
+
 // Name identifies a format. One above level 0 has a constant of the same name, with which
 // its writers ask.
 type Name string

@@ -1,5 +1,8 @@
 package formats
 
+// StopLeases is the name of the format in which the metadata log has the stop leases.
+const StopLeases Name = "StopLeases"
+
 // table has one row for each of our own formats. After a change, run
 // "go test ./internal/formats -update" to rewrite docs/formats/versions.md.
 var table = []Format{
@@ -7,6 +10,10 @@ var table = []Format{
 	{Name: "GrownTime", Where: "tag 10000 of PartitionRecord", Constant: "recordschema.grownTimeTag"},
 	{Name: "Fsynced", Where: "tag 10001 of PartitionRecord and PartitionChangeRecord", Constant: "recordschema.fsyncedTag"},
 	{Name: "Restarted", Where: "tag 10002 of PartitionRecord and PartitionChangeRecord", Constant: "recordschema.restartedTag"},
+	{
+		Name: StopLeases, Level: 1, Where: "tag 10000 of NoOpRecord", Constant: "recordschema.stopLeasesTag",
+		Fields: []string{"StopLeases"}, Copiers: []string{"metadata/image.leases"},
+	},
 
 	// Internal topics.
 	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
@@ -46,5 +53,7 @@ var table = []Format{
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},
 	{Name: "Denials", Where: "tag 10020 of DescribeCluster", Constant: "acl/denials.QuestionTag"},
+	{Name: "StopQuestion", Where: "tag 10040 of ListPartitionReassignments and ElectLeaders", Constant: "stopping.QuestionTag"},
+	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
 }

@@ -30,7 +30,25 @@ type ProducerIdsRecord struct {
 
 // NoOpRecord changes nothing. The controller writes it to show that the quorum can commit
 // (KIP-835).
-type NoOpRecord struct{ UnknownTags []RawTag }
+//
+// It also carries the stop leases, which belong to no record of Apache Kafka. Kafka's tools skip a tag
+// that they do not know, but fail at an unknown record.
+type NoOpRecord struct {
+	// StopLeases replaces all leases, unless it is nil.
+	StopLeases  []StopLease
+	UnknownTags []RawTag
+}
+
+const stopLeasesTag = 10_000
+
+// StopLease is the permission to stop one process of a node.
+type StopLease struct {
+	NodeID        int32
+	IncarnationID types.UUID
+	Holder        string
+	LengthMs      int64
+	UnknownTags   []RawTag
+}
 
 // ZkMigrationStateRecord is left from the migration away from ZooKeeper.
 type ZkMigrationStateRecord struct {
@@ -75,7 +93,17 @@ func (r *ProducerIdsRecord) walk(c *codec, _ int16) {
 	c.tags(&r.UnknownTags)
 }
 
-func (r *NoOpRecord) walk(c *codec, _ int16) { c.tags(&r.UnknownTags) }
+func (r *NoOpRecord) walk(c *codec, _ int16) {
+	c.tags(&r.UnknownTags, tag{stopLeasesTag, r.StopLeases != nil, func() { array(c, &r.StopLeases, true, walkStopLease) }})
+}
+
+func walkStopLease(c *codec, l *StopLease) {
+	c.int32(&l.NodeID)
+	c.uuid(&l.IncarnationID)
+	c.string(&l.Holder)
+	c.int64(&l.LengthMs)
+	c.tags(&l.UnknownTags)
+}
 
 func (r *ZkMigrationStateRecord) walk(c *codec, _ int16) {
 	c.int8(&r.ZkMigrationState)

@@ -66,7 +66,7 @@ func full() []MetadataRecord {
 		&BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 2, Fenced: -1, InControlledShutdown: 1, LogDirs: []types.UUID{u1}, CordonedLogDirs: []types.UUID{}, UnknownTags: tags},
 		&AccessControlEntryRecord{ID: u1, ResourceType: 2, ResourceName: "r", PatternType: 3, Principal: "p", Host: "*", Operation: 4, PermissionType: 3, UnknownTags: tags},
 		&RemoveAccessControlEntryRecord{ID: u1, UnknownTags: tags},
-		&NoOpRecord{UnknownTags: tags},
+		&NoOpRecord{StopLeases: []StopLease{{NodeID: 1, IncarnationID: u1, Holder: "h", LengthMs: 2, UnknownTags: tags}}, UnknownTags: tags},
 		&ZkMigrationStateRecord{ZkMigrationState: 3, UnknownTags: tags},
 		&RemoveUserScramCredentialRecord{Name: "n", Mechanism: 2, UnknownTags: tags},
 		&BeginTransactionRecord{Name: new("n"), UnknownTags: tags},

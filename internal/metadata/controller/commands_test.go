@@ -30,7 +30,7 @@ func (w *world) run(a args, out *strings.Builder) recs {
 		"alter-partition": w.alterPartition, "elect": w.elect, "assign-dirs": w.assignDirs,
 		"reassign": w.reassign, "reassignments": w.reassignments, "inject": w.inject,
 		"features": w.features, "quotas": w.quotas, "producer-ids": w.producerIDs, "show": w.show,
-		"users": w.users, "token": w.token,
+		"users": w.users, "token": w.token, "stop": w.stop, "new-controller": w.newController,
 	}[a.d.Cmd]
 	if !ok {
 		panic(fmt.Sprintf("%s: no command %q", a.d.Pos, a.d.Cmd))
@@ -74,7 +74,7 @@ func (w *world) register(a args, out *strings.Builder) recs {
 	}
 	features := a.str("features", "metadata.version:1-30,group.version:0-1,eligible.leader.replicas.version:0-1")
 	if a.str("release", "0.2.0") == "current" {
-		features += "," + formats.Feature + ":0-0"
+		features += "," + formats.Feature + ":0-1"
 	}
 	for _, f := range strings.FieldsFunc(features, func(r rune) bool { return r == ',' }) {
 		name, span, _ := strings.Cut(f, ":")

@@ -73,6 +73,7 @@ type Core struct {
 	progress      map[int32]*brokerProgress
 	nextUncleanMs int64
 	nextBalanceMs int64
+	leases        stopLeases
 	tokenSecrets  map[string][]byte // by token id; a cache
 }
 
@@ -104,7 +105,7 @@ func New(im *image.Image, opts Options, nowMs int64) *Core {
 		opts: opts.withDefaults(), state: image.NewState(im), index: newPartitionIndex(),
 		collisions: map[string]map[string]struct{}{}, dirOwner: map[types.UUID]int32{},
 		registeredAt: map[int32]int64{}, contacts: map[brokerSession]int64{},
-		progress: map[int32]*brokerProgress{},
+		progress: map[int32]*brokerProgress{}, leases: newStopLeases(im.Leases, nowMs),
 	}
 	for t := range im.Topics.All() {
 		c.addName(t.Name)

@@ -21,7 +21,8 @@
 //
 // Soft state is lost when the leadership changes, as in Kafka. It holds the time of each
 // broker's last heartbeat, how far it has read the log, the progress of controlled
-// shutdowns, and the log ends of replicas that wait for an election.
+// shutdowns, the log ends of replicas that wait for an election, and when stop leases end.
+// At tidemark.version 0 it holds the leases themselves.
 //
 // A Core has no locks. One goroutine uses it.
 package controller

@@ -112,6 +112,9 @@ func (c *Core) Tick(nowMs int64) Result[struct{}] {
 	if records, due := c.fenceExpired(nowMs); due {
 		return Result[struct{}]{Records: records}
 	}
+	if records := c.tickLeases(nowMs); len(records) > 0 {
+		return Result[struct{}]{Records: records}
+	}
 	// Repeat each pass until it returns no records. A call sees the result of the one
 	// before only after its records are replayed.
 	if nowMs >= c.nextUncleanMs {
@@ -136,6 +139,9 @@ func (c *Core) NextTickMs() int64 {
 	next := c.nextUncleanMs
 	if c.opts.Config.AutoRebalance {
 		next = min(next, c.nextBalanceMs)
+	}
+	if c.hasLeases() {
+		next = min(next, c.leases.nextCheckMs)
 	}
 	if _, at, ok := c.oldestSession(); ok {
 		next = min(next, c.expiresMs(at)+1)

@@ -207,6 +207,8 @@ func (c *Core) updateFeature(u kmsg.UpdateFeaturesRequestFeatureUpdate, proposed
 		return metadataVersionUpdate(u, current)
 	case image.FeatureKRaftVersion:
 		return kraftVersionUpdate(u, current)
+	case formats.Feature:
+		return c.ownFormatsUpdate(u)
 	}
 	if u.Feature == image.FeatureEligibleLeaderReplicas && u.MaxVersionLevel >= 1 &&
 		proposed[image.FeatureMetadataVersion] < metadataVersionELR {
@@ -260,7 +262,8 @@ func (c *Core) whyNotSupported(name string, level int16) string {
 		}
 	}
 	for ctl := range c.now().Cluster.Controllers() {
-		if ctl.ID == c.opts.NodeID {
+		// Nothing ends the registration of a controller, so a voter that was removed must not count.
+		if ctl.ID == c.opts.NodeID || len(c.opts.Voters) > 0 && !slices.Contains(c.opts.Voters, ctl.ID) {
 			continue
 		}
 		if why := lacks(level, fmt.Sprintf("Controller %d", ctl.ID), ctl.Features[name]); why != "" {

@@ -159,6 +159,12 @@ func formatRecord(rec recordschema.MetadataRecord) string {
 		return fmt.Sprintf("UnregisterBroker %d epoch=%d", r.BrokerID, r.BrokerEpoch)
 	case *recordschema.ProducerIdsRecord:
 		return fmt.Sprintf("ProducerIds broker=%d epoch=%d next=%d", r.BrokerID, r.BrokerEpoch, r.NextProducerID)
+	case *recordschema.NoOpRecord:
+		if r.StopLeases != nil {
+			return "StopLeases " + list(r.StopLeases, func(l recordschema.StopLease) string {
+				return fmt.Sprintf("%d:%s:%s:%dms", l.NodeID, idName(l.IncarnationID), l.Holder, l.LengthMs)
+			})
+		}
 	case *recordschema.ClearElrRecord:
 		return fmt.Sprintf("ClearElr %q", r.TopicName)
 	case *recordschema.RegisterControllerRecord:

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -27,6 +28,7 @@ type Delta struct {
 	tokens      bool
 	producerIDs bool
 	snapshot    bool
+	ownLevel    int16
 }
 
 // NewDelta starts a delta on base.
@@ -131,9 +133,12 @@ func (d *Delta) note(rec recordschema.MetadataRecord) {
 }
 
 func (d *Delta) noteRest(rec recordschema.MetadataRecord) {
-	switch rec.(type) {
+	switch r := rec.(type) {
 	case *recordschema.FeatureLevelRecord:
 		d.features = true
+		if r.Name == formats.Feature {
+			d.ownLevel = max(d.ownLevel, r.FeatureLevel)
+		}
 	case *recordschema.ClientQuotaRecord:
 		d.quotas = true
 	case *recordschema.AccessControlEntryRecord, *recordschema.RemoveAccessControlEntryRecord:
@@ -202,6 +207,9 @@ func (d *Delta) ChangedConfigs() iter.Seq[Resource] {
 
 // FeaturesChanged reports whether a feature level was written.
 func (d *Delta) FeaturesChanged() bool { return d.features }
+
+// HighestOwnLevel returns the highest tidemark.version that was written, even if it was lowered again.
+func (d *Delta) HighestOwnLevel() int16 { return d.ownLevel }
 
 // ClientQuotasChanged reports whether a quota was written.
 func (d *Delta) ClientQuotasChanged() bool { return d.quotas }

@@ -1,5 +1,7 @@
 package image
 
+import "github.com/tidemark-io/tidemark/internal/recordschema"
+
 // Image is the metadata at one offset. Empty and Delta.Apply create images.
 type Image struct {
 	// Offset is the last offset of the metadata log in the image, or -1 for the empty
@@ -16,6 +18,8 @@ type Image struct {
 	ACLs         ACLs
 	Scram        Scram
 	Tokens       Tokens
+	// Leases are those of the nodes that may stop, by node id.
+	Leases []recordschema.StopLease
 }
 
 // Empty returns the image of an empty metadata log.

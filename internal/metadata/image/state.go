@@ -60,6 +60,8 @@ func (s *State) Replay(rec recordschema.MetadataRecord) error {
 		s.cur.Features = s.cur.Features.with(r.Name, r.FeatureLevel)
 	case *recordschema.ProducerIdsRecord:
 		s.cur.ProducerIDs.Next = r.NextProducerID
+	case *recordschema.NoOpRecord:
+		s.replayLeases(r)
 	default:
 		if handled, err := s.replayNode(rec); handled {
 			return err
@@ -110,7 +112,7 @@ func (s *State) replaySecurity(rec recordschema.MetadataRecord) error {
 		s.cur.Tokens.byID.set(r.TokenID, tokenFromRecord(r))
 	case *recordschema.RemoveDelegationTokenRecord:
 		s.cur.Tokens.byID.del(r.TokenID)
-	case *recordschema.NoOpRecord, *recordschema.ZkMigrationStateRecord,
+	case *recordschema.ZkMigrationStateRecord,
 		*recordschema.BeginTransactionRecord, *recordschema.EndTransactionRecord,
 		*recordschema.AbortTransactionRecord:
 	default:

@@ -22,6 +22,7 @@ func WriteRecords(im *Image, yield func(recordschema.MetadataRecord) bool) {
 		w.put(&recordschema.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: im.ProducerIDs.Next})
 	}
 	w.security(im)
+	w.leases(im)
 }
 
 // recordWriter passes records to yield until yield returns false.

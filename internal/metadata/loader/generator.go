@@ -35,13 +35,25 @@ type SnapshotGenerator struct {
 	// Only the loader's goroutine uses these.
 	bytes  int64
 	lastMs int64
-	// level is the highest tidemark.version since the last snapshot. When the level falls, a
-	// snapshot is due: an older release could not replay the record of the higher one.
-	level int16
 
 	mu      sync.Mutex
 	running bool
-	wg      sync.WaitGroup
+	// stored is the highest tidemark.version in the last snapshot and the log behind it. While the
+	// level is lower, a snapshot is due: an older release could not replay the record of the higher
+	// one. sinceBegun is what stored becomes when the running snapshot is complete.
+	stored, sinceBegun int16
+	failed             bool // the last snapshot
+	wg                 sync.WaitGroup
+}
+
+// retryMs is the pause after a failed snapshot that a lowered level needs.
+const retryMs = 5000
+
+// StoredLevel returns the highest tidemark.version that a start of this node would read.
+func (g *SnapshotGenerator) StoredLevel() int16 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.stored
 }
 
 // NewSnapshotGenerator returns a generator. Pass it to the loader as a publisher.
@@ -60,7 +72,10 @@ func NewSnapshotGenerator(o GeneratorOptions) *SnapshotGenerator {
 func (g *SnapshotGenerator) Name() string { return "SnapshotGenerator" }
 
 // OnMetadata implements Publisher.
-func (g *SnapshotGenerator) OnMetadata(_ *image.Delta, im *image.Image, m Manifest) {
+func (g *SnapshotGenerator) OnMetadata(d *image.Delta, im *image.Image, m Manifest) {
+	g.mu.Lock()
+	g.stored, g.sinceBegun = max(g.stored, d.HighestOwnLevel()), max(g.sinceBegun, d.HighestOwnLevel())
+	g.mu.Unlock()
 	g.consider(im, m)
 }
 
@@ -75,17 +90,14 @@ func (g *SnapshotGenerator) consider(im *image.Image, m Manifest) {
 	now := g.opts.NowMs()
 	due := g.bytes >= g.opts.Config.MaxBytes || g.opts.Config.MaxIntervalMs > 0 && g.bytes > 0 && now-g.lastMs >= g.opts.Config.MaxIntervalMs
 	level := im.Features.Level(formats.Feature)
-	g.level = max(g.level, level)
-	if !due && level == g.level || !m.Aligned || !im.Features.Has(image.FeatureMetadataVersion) {
-		return
-	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.running {
+	due = due || level < g.stored && (!g.failed || now-g.lastMs >= retryMs)
+	if !due || g.running || !m.Aligned || !im.Features.Has(image.FeatureMetadataVersion) {
 		return
 	}
-	g.running = true
-	g.bytes, g.lastMs, g.level = 0, now, level
+	g.running, g.sinceBegun = true, level
+	g.bytes, g.lastMs = 0, now
 	g.wg.Add(1)
 	go g.take(im)
 }
@@ -100,7 +112,10 @@ func (g *SnapshotGenerator) take(im *image.Image) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.running = false
+	g.running, g.failed = false, err != nil
+	if err == nil {
+		g.stored = g.sinceBegun
+	}
 }
 
 // Wait blocks until no snapshot is being taken. Close the loader first.

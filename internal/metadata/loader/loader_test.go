@@ -413,6 +413,36 @@ func TestLoweringOurFormatsTakesASnapshot(t *testing.T) {
 	}
 }
 
+type failingSnapshots struct{ err error }
+
+func (f *failingSnapshots) TakeSnapshot(*image.Image) (quorum.SnapshotID, error) {
+	return quorum.SnapshotID{}, f.err
+}
+
+// A node that was down reads both changes of the level at once, and its first snapshot fails.
+func TestTheStoredLevelFallsOnlyWithASnapshot(t *testing.T) {
+	log, now := &failingSnapshots{errors.New("no space")}, int64(0)
+	g := NewSnapshotGenerator(GeneratorOptions{Log: log, Config: config.SnapshotsConfig{MaxBytes: 1 << 20}, NowMs: func() int64 { return now }})
+	d := image.NewDelta(image.Empty())
+	for _, r := range []*recordschema.FeatureLevelRecord{
+		{Name: image.FeatureMetadataVersion, FeatureLevel: 30}, {Name: "tidemark.version", FeatureLevel: 1}, {Name: "tidemark.version"},
+	} {
+		if err := d.Replay(r, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	im := d.Apply(2, 1)
+	g.OnMetadata(d, im, Manifest{Aligned: true})
+	if g.Wait(); g.StoredLevel() != 1 {
+		t.Fatalf("level %d after a failed snapshot", g.StoredLevel())
+	}
+	log.err, now = nil, retryMs
+	g.OnQuiet(im, Manifest{Aligned: true})
+	if g.Wait(); g.StoredLevel() != 0 {
+		t.Fatalf("level %d after the second try", g.StoredLevel())
+	}
+}
+
 // TestSnapshotsByTimeAreOff sets metadata.log.max.snapshot.interval.ms=0. Snapshots must
 // then depend on bytes alone.
 func TestSnapshotsByTimeAreOff(t *testing.T) {

@@ -155,7 +155,7 @@ func (w *worker) endTransaction(rec recordschema.MetadataRecord) error {
 }
 
 func (w *worker) apply1(rec recordschema.MetadataRecord, offset int64) error {
-	if rec.Key() == recordschema.KeyNoOp {
+	if r, ok := rec.(*recordschema.NoOpRecord); ok && r.StopLeases == nil {
 		return nil
 	}
 	w.noisy = true
