@@ -26,6 +26,7 @@ var table = []Format{
 	{Name: "DamagedSegment", Where: "files `*.damaged` in a stray directory", Constant: "storage/segments.damagedSuffix"},
 	{Name: "JournalAside", Where: "files `*.journal.log` in a stray directory", Constant: "storage/segments.journalSuffix"},
 	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "vfs/diskwatch.probeFile"},
+	{Name: "SpaceReserve", Where: "file `space-reserve`", Constant: "vfs/diskwatch.reserveFile"},
 	{Name: "Secured", Where: "file `secured`", Constant: "server.securedFile"},
 
 	// Files of the metadata log.

@@ -67,7 +67,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	b.logs, err = log.OpenManager(log.ManagerOptions{
 		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, Flusher: flusher.Options{Observer: b.metrics.Storage()},
 		OnDurable: b.replicas.OnDurable, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
-		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs,
+		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
 
 		MaxOpenFiles: min(descriptors/4, maxOpenFiles), MaxJournaledLogs: max(1, descriptors/16/max(1, len(b.dataDirs()))),
 	})
@@ -78,6 +78,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		b.clean, err = b.logs.Close(true)
 		return err
 	})
+	b.keepFree(b.cfg.Disks)
 	b.lifecycle.Cordon(b.logs.Cordoned())
 	b.replicas.Start(b.logs)
 	b.onStop(stopServices, infallible(b.replicas.Close))
@@ -196,6 +197,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 	}
 	b.replicas.SetStraysAside()
 	b.logs.StartRetention()
+	b.startFreeingSpace()
 	b.reportDisks(b.background)
 	b.lifecycle.ReadyToUnfence()
 	return b.awaitOrDie(ctx, "unfencing by the controller", b.lifecycle.Unfenced())

@@ -17,6 +17,7 @@ import (
 
 // openDirectories locks the data directories. A single node formats them at its first start.
 func (s *Server) openDirectories(context.Context) error {
+	s.fs.MakeRoom()
 	clusterID, err := s.formatAtFirstStart()
 	if err != nil {
 		return err
@@ -34,6 +35,7 @@ func (s *Server) openDirectories(context.Context) error {
 	}
 	s.dirs = set
 	s.onRelease(stopDirectories, s.closeDirectories)
+	s.keepReserves()
 	s.collect(func(m *telemetry.Registry) { m.CollectDisks(s.diskSamples) })
 	for path, err := range set.Failed {
 		s.log.Error("a data directory cannot be used; its partitions are offline", "path", path, "error", err)

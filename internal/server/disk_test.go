@@ -132,6 +132,7 @@ func TestFullDiskIsSeen(t *testing.T) {
 		t.Errorf("after the start: %v", r)
 	}
 	full.Off()
+	awaitStatus(t, admin+"/readyz", http.StatusOK)
 	if err := cl.ProduceSync(t.Context(), kgo.StringRecord("later")).FirstErr(); err != nil {
 		t.Errorf("after the start: %v", err)
 	}

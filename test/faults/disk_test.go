@@ -38,7 +38,7 @@ func send(cl *kgo.Client, n int, padding int) error {
 	return cl.ProduceSync(ctx, &kgo.Record{Value: []byte(value)}).FirstErr()
 }
 
-// TestDiskFull fills the disk. Produce must return KAFKA_STORAGE_ERROR, reads must go on,
+// TestDiskFull fills the disk to its last block. Produce must return KAFKA_STORAGE_ERROR, reads must go on,
 // and writes must work again without a restart when there is space.
 func TestDiskFull(t *testing.T) {
 	testkit.OnEachFileSystem(t, testDiskFull)
@@ -46,7 +46,7 @@ func TestDiskFull(t *testing.T) {
 
 func testDiskFull(t *testing.T, fs testkit.FileSystem) {
 	disk := testkit.NewDisk(t, fs, 96)
-	s := testkit.StartServer(t, filepath.Join(disk.Mount, "data"))
+	s := testkit.StartServer(t, filepath.Join(disk.Mount, "data"), withoutReserve...)
 	newTopic(t, s.Bootstrap(), "full", 1)
 	cl, l := producer(t, s.Bootstrap(), "full"), newLedger()
 	ballast := filepath.Join(disk.Mount, "ballast")

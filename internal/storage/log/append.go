@@ -69,6 +69,9 @@ func (l *Log) leaderLocked(in *AppendInput, checked record.Checked, nowMs int64)
 			return duplicate(info, verdict), nil
 		}
 	}
+	if err := l.admit(v.Batch); err != nil {
+		return AppendInfo{}, err
+	}
 	if err := l.epochs.assign(in.LeaderEpoch, info.FirstOffset); err != nil {
 		return AppendInfo{}, l.storage(err, "leader epoch")
 	}

@@ -67,6 +67,9 @@ func (l *Log) followerLocked(records []byte, leaderEpoch int32) (AppendInfo, err
 		return info, err
 	}
 	set := records[:info.SizeBytes]
+	if err := l.admit(set); err != nil {
+		return info, err
+	}
 	first := record.Batch(set)
 	if first.LengthBytes() < len(set) && (len(set) > l.cfg.Load().SegmentBytes || spansEpochs(set)) {
 		// Append one batch at a time. The leader's segments may be larger than ours. And if

@@ -419,12 +419,14 @@ func (m *Manager) StartRetention() {
 
 // DeleteOldSegments applies retention to every log now, and returns how many segments it
 // deleted. Before StartRetention it does nothing.
-func (m *Manager) DeleteOldSegments() int {
+func (m *Manager) DeleteOldSegments() int { return m.deleteOldSegments(m.All()) }
+
+func (m *Manager) deleteOldSegments(logs []*Log) int {
 	if !m.retains.Load() {
 		return 0
 	}
 	n := 0
-	for _, l := range m.All() {
+	for _, l := range logs {
 		gone, err := l.DeleteOldSegments(m.o.Now())
 		if err != nil && l.usable() == nil { // the log was not deleted meanwhile
 			l.home.logger.Warn("retention failed", "partition", l.tp.String(), "error", err)

@@ -44,6 +44,10 @@ type ManagerOptions struct {
 	// OnOffline.
 	Flusher flusher.Options
 
+	// Admit returns an error that vfs.IsFull knows while the data directory at a path must take no
+	// records. It is called for every append.
+	Admit func(path string) error
+
 	// OnDurable is called after an fsync made more of l durable. DurableEndOffset tells
 	// how much; a truncation may have lowered it again. The call comes from the commit
 	// loop's goroutine, with no lock held.
@@ -74,6 +78,9 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 		o.MaxOpenFiles = filecache.DefaultMaxOpen
 	}
 	o.MaxJournaledLogs = cmp.Or(o.MaxJournaledLogs, filecache.DefaultMaxOpen)
+	if o.Admit == nil {
+		o.Admit = func(string) error { return nil }
+	}
 	if o.OnDurable == nil {
 		o.OnDurable = func(*Log) {}
 	}

@@ -1,6 +1,7 @@
 package diskwatch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,13 +30,15 @@ const (
 type FS struct {
 	vfs.FS
 	disks []*Disk
+	named map[string]*Disk // by the names that New got
 }
 
 // New returns a file system that does everything with inner and watches dirs.
 func New(inner vfs.FS, dirs []string, logger *slog.Logger) *FS {
-	f := &FS{FS: inner}
+	f := &FS{FS: inner, named: map[string]*Disk{}}
 	for _, dir := range dirs {
-		f.disks = append(f.disks, &Disk{Path: filepath.Clean(dir), fs: inner, log: logger.With("dir", dir)})
+		d := &Disk{Path: filepath.Clean(dir), fs: inner, log: logger.With("dir", dir)}
+		f.disks, f.named[dir] = append(f.disks, d), d
 	}
 	return f
 }
@@ -99,7 +102,13 @@ type watchedFile struct {
 
 func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.File.WriteAt(p, off)
+	f.disk.room.Add(-int64(n))
 	return n, f.disk.note(err)
+}
+
+func (f *watchedFile) Reserve(from, to int64) error {
+	f.disk.room.Add(from - to)
+	return f.disk.note(f.File.Reserve(from, to))
 }
 
 func (f *watchedFile) Sync() error { return f.disk.sync(f.Name(), f.File.Sync) }
@@ -110,14 +119,19 @@ type Disk struct {
 
 	fs      vfs.FS
 	log     *slog.Logger
-	looking atomic.Bool // a goroutine asks the disk for its free space
+	looking atomic.Bool  // a goroutine asks the disk for its free space
+	room    atomic.Int64 // bytes that may be written until Admit asks for it again
 
-	mu          sync.Mutex
-	syncs       []running // free elements have no path
-	hanging     bool      // it was logged
-	full        error     // the first refused write, or nil
-	fullSince   time.Time
-	total, free int64
+	reserveMu sync.Mutex
+	allocated bool // this process has given the reserve file its space
+
+	mu         sync.Mutex
+	syncs      []running // free elements have no path
+	hanging    bool      // it was logged
+	full       error     // the first refused write, or nil
+	short      error     // why records are refused although the disk is not full yet, or nil
+	shortSince time.Time // of full or short
+	space      space
 }
 
 type running struct {
@@ -147,20 +161,18 @@ func (d *Disk) sync(path string, run func() error) error {
 	return d.note(err)
 }
 
-// note remembers that the disk is full if err says so. It returns err.
+// note remembers that the disk is full if err says so, and frees the reserve. It returns err.
 func (d *Disk) note(err error) error {
 	if err == nil || d == nil || !vfs.IsFull(err) {
 		return err
 	}
-	d.mu.Lock()
-	first := d.full == nil
-	if first {
-		d.full, d.fullSince = err, time.Now()
-	}
-	d.mu.Unlock()
-	if first {
-		d.log.Error("the disk is full: writes are refused or wait until there is space; free some, or delete records. "+
-			"Deleting a topic or lowering its retention works only while the metadata log can still be written", "error", err)
+	var mayHaveReserve bool
+	d.update(func() {
+		mayHaveReserve = d.space.reserved || d.full == nil
+		d.full = cmp.Or(d.full, err)
+	})
+	if mayHaveReserve {
+		d.freeReserve()
 	}
 	return err
 }
@@ -170,8 +182,8 @@ func (d *Disk) Err() error {
 	oldest := d.oldest()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.full != nil {
-		return fmt.Errorf("the disk of %s is full: %w", d.Path, d.full)
+	if d.shortLocked() {
+		return fmt.Errorf("the disk of %s is full: %w", d.Path, d.reasonLocked())
 	}
 	if age := time.Since(oldest.since); oldest.path != "" && age >= hangsAfter {
 		return fmt.Errorf("the disk of %s hangs: an fsync of %s has not returned for %v", d.Path, oldest.path, age.Round(time.Second))
@@ -194,7 +206,7 @@ func (d *Disk) Sample() Sample {
 	oldest := d.oldest()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := Sample{TotalBytes: d.total, FreeBytes: d.free}
+	s := Sample{TotalBytes: d.space.total, FreeBytes: d.space.free}
 	if oldest.path != "" {
 		s.OldestSync = time.Since(oldest.since)
 	}
@@ -246,25 +258,18 @@ func (d *Disk) checkHanging() {
 	}
 }
 
-// look asks the disk for its free space. If it was full, look tries whether it takes writes
-// again.
+// look asks the disk for its free space, and sees to the reserve. If the disk was full, look tries
+// whether it takes writes again.
 func (d *Disk) look() {
 	defer d.looking.Store(false)
-	if total, free, err := d.fs.Usage(d.Path); err == nil {
-		d.mu.Lock()
-		d.total, d.free = total, free
-		d.mu.Unlock()
-	}
+	d.measure()
+	restored := d.restoreReserve()
 	d.mu.Lock()
-	full, since := d.full != nil, d.fullSince
+	full := d.full != nil
 	d.mu.Unlock()
-	if !full || d.probe() != nil {
-		return
+	if full && restored && d.probe() == nil {
+		d.update(func() { d.full = nil })
 	}
-	d.mu.Lock()
-	d.full = nil
-	d.mu.Unlock()
-	d.log.Info("the disk has space again", "after", time.Since(since).Round(time.Second))
 }
 
 // probe reserves space for a file and removes it again.

@@ -1,14 +1,21 @@
-// Package diskwatch notices disks that are full and disks that hang.
+// Package diskwatch notices disks that are full and disks that hang, and keeps the space that it
+// takes to free a full one.
 //
-// Neither is an error of one operation that somebody could report. On a full disk many
+// Neither trouble is an error of one operation that somebody could report. On a full disk many
 // writes fail, each for its own caller, and all are tried again. An fsync that hangs fails
 // nowhere. So FS passes every operation on to another vfs.FS, and remembers for each data
 // directory which fsyncs are running and whether a write was refused for lack of space.
 // Once a second Run looks at that. It logs when a trouble begins and when it ends, and Err
 // returns it to the readiness probe.
 //
-// A full disk counts as full until it takes probeBytes again. Nobody else may write
+// Deleting a topic is a write too. Two things keep space for it:
+//   - The logs ask Admit before they take records, and it refuses below a limit (space.go).
+//   - Other programs do not ask. So a file holds some space back, and the first refused write
+//     frees it (reserve.go).
+//
+// A full disk counts as full until it takes the reserve and probeBytes again. Nobody else may write
 // meanwhile: a broker that is not ready may get no requests.
 //
 // Locks: Disk.mu guards the state of one data directory. It is never held during I/O.
+// Disk.reserveMu comes before it, and is held while the reserve file is made or removed.
 package diskwatch
