@@ -76,7 +76,7 @@ func measure(args []string) error {
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
 	f.BoolVar(&o.Full, "full", false, "produce over the whole grid of sizes, partitions and codecs")
-	f.StringVar(&o.Case, "case", "", "only the cases of produce with this in their names")
+	f.StringVar(&o.Case, "case", "", "only the cases of produce, latency and replicas with this in their names")
 	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, quick 2")
 	f.IntVar(&o.Slow, "slow", 0, "rounds of what takes minutes; 0: 2, quick 1")
 	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h15m, quick 7m")

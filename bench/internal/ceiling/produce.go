@@ -53,7 +53,7 @@ func (s *Server) conn(c net.Conn) error {
 	req, resp := kmsg.NewPtrProduceRequest(), kmsg.NewPtrProduceResponse()
 	req.SetVersion(9)
 	resp.SetVersion(9)
-	resp.Topics = []kmsg.ProduceResponseTopic{{Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)}}
+	resp.Topics = make([]kmsg.ProduceResponseTopic, 1)
 	for {
 		if _, err := io.ReadFull(c, head[:]); err != nil {
 			return err
@@ -76,17 +76,9 @@ func (s *Server) conn(c net.Conn) error {
 		if err := req.UnsafeReadFrom(frame[10+client+1:]); err != nil {
 			return err
 		}
-		t := &req.Topics[0]
-		p, rp := &t.Partitions[0], &resp.Topics[0].Partitions[0]
-		resp.Topics[0].Topic, rp.Partition = t.Topic, p.Partition
-		if err := record.Batch(p.Records).Verify(); err != nil {
+		if err := s.store(&req.Topics[0], &resp.Topics[0]); err != nil {
 			return err
 		}
-		at, err := s.write(t.Topic, p.Partition, p.Records)
-		if err != nil {
-			return err
-		}
-		rp.BaseOffset = at
 		out = append(out[:0], 0, 0, 0, 0)
 		out = append(append(out, frame[4:8]...), 0) // correlation id, no tagged fields
 		out = resp.AppendTo(out)
@@ -95,6 +87,22 @@ func (s *Server) conn(c net.Conn) error {
 			return err
 		}
 	}
+}
+
+// store checks and writes the batches of a request, and fills in the response.
+func (s *Server) store(t *kmsg.ProduceRequestTopic, resp *kmsg.ProduceResponseTopic) error {
+	resp.Topic, resp.Partitions = t.Topic, resp.Partitions[:0]
+	for _, p := range t.Partitions {
+		if err := record.Batch(p.Records).Verify(); err != nil {
+			return err
+		}
+		at, err := s.write(t.Topic, p.Partition, p.Records)
+		if err != nil {
+			return err
+		}
+		resp.Partitions = append(resp.Partitions, kmsg.ProduceResponseTopicPartition{Partition: p.Partition, BaseOffset: at})
+	}
+	return nil
 }
 
 func (s *Server) write(topic string, partition int32, b []byte) (int64, error) {

@@ -18,6 +18,8 @@ type SaturateOptions struct {
 	// InFlight is the number of requests in flight on each connection.
 	InFlight int
 	Batch    Batch
+	// PerRequest is the number of partitions that each request has a batch for. 0 means one.
+	PerRequest int
 	// For is how long to write. Limit ends the run earlier, after that many bytes; 0
 	// means no limit.
 	For   time.Duration
@@ -35,13 +37,14 @@ type Written struct {
 }
 
 // Saturate keeps InFlight Produce requests in flight on every connection. Each has one
-// batch for one partition, and the partitions take turns. The first error ends the run.
+// batch for each of PerRequest partitions, and the partitions take turns. The first error ends the run.
 func Saturate(o SaturateOptions) (Written, error) {
 	var acked atomic.Int64
 	var first atomic.Pointer[error]
+	o.PerRequest = min(max(o.PerRequest, 1), o.Partitions)
 	limit := int64(1) << 62
 	if o.Limit > 0 {
-		limit = o.Limit / int64(len(o.Batch.Bytes))
+		limit = o.Limit / int64(len(o.Batch.Bytes)*o.PerRequest)
 	}
 	var issued atomic.Int64
 	begin := time.Now()
@@ -58,9 +61,9 @@ func Saturate(o SaturateOptions) (Written, error) {
 		})
 	}
 	wg.Wait()
-	n := acked.Load()
+	n := acked.Load() * int64(o.PerRequest)
 	w := Written{
-		Requests: n, Took: time.Since(begin), Bytes: n * int64(len(o.Batch.Bytes)),
+		Requests: acked.Load(), Took: time.Since(begin), Bytes: n * int64(len(o.Batch.Bytes)),
 		PlainBytes: n * int64(o.Batch.PlainBytes), Records: n * int64(o.Batch.Records),
 	}
 	if err := first.Load(); err != nil {
@@ -75,10 +78,7 @@ func saturateConn(o *SaturateOptions, index int, more func() bool, acked *atomic
 		return err
 	}
 	defer c.Close()
-	var frames [][]byte
-	for p := index % o.Partitions; p < o.Partitions; p += o.Conns {
-		frames = append(frames, ProduceFrame(o.Topic, int32(p), o.Batch.Bytes))
-	}
+	frames := o.framesOf(index)
 	// The reader has taken one slot out of the channel while it waits for that response.
 	slots := make(chan struct{}, o.InFlight-1)
 	failed := make(chan error, 1)
@@ -95,6 +95,21 @@ func saturateConn(o *SaturateOptions, index int, more func() bool, acked *atomic
 	}
 	close(slots)
 	return <-failed
+}
+
+// framesOf returns the requests that one connection sends in turn. The partitions are split into
+// groups of PerRequest, and connections share a group only if there are fewer groups than they.
+func (o *SaturateOptions) framesOf(conn int) [][]byte {
+	var frames [][]byte
+	groups := (o.Partitions + o.PerRequest - 1) / o.PerRequest
+	for g := conn % groups; g < groups; g += o.Conns {
+		partitions := make([]int32, o.PerRequest)
+		for i := range partitions {
+			partitions[i] = int32((g*o.PerRequest + i) % o.Partitions)
+		}
+		frames = append(frames, Frame(produceRequest(o.Topic, partitions, o.Batch.Bytes)))
+	}
+	return frames
 }
 
 // acknowledge reads one response for every slot.

@@ -11,7 +11,7 @@ var rows = map[string]struct{ code, title string }{
 	"cpu":             {"P3", "CPU of the broker"},
 	"latency":         {"P4", "End to end latency at a fixed rate, open loop"},
 	"cleaner":         {"P4-C", "Produce latency while a compacted topic is cleaned"},
-	"replicas":        {"P5", "Produce with acks=all and three replicas, three nodes on one machine"},
+	"replicas":        {"P5", "Three replicas on three nodes of one machine"},
 	"failover":        {"P10", "From kill -9 of a leader to the next acknowledged record"},
 	"memory":          {"P6", "Memory"},
 	"start":           {"P7", "Start"},

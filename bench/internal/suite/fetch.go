@@ -8,7 +8,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
-	"github.com/tidemark-io/tidemark/bench/internal/report"
 	"github.com/tidemark-io/tidemark/internal/record"
 )
 
@@ -58,16 +57,15 @@ func (r *Run) fetch() error {
 // fetchRounds reads the topics with three fetch sizes. A whole run also traces one pass.
 // It returns false if the time is used up.
 func (r *Run) fetchRounds(ready []fetched, row, how string) bool {
-	for range r.rounds(row, r.o.Pairs) {
+	for round := range r.rounds(row, r.o.Pairs) {
 		for _, kib := range []int{1024, 256, 64} {
 			what := fmt.Sprintf("%s, %d KiB a partition", how, kib)
 			if r.over("fetch from " + what + " on") {
 				return false
 			}
 			for _, f := range ready {
-				if err := r.fetchOnce(f, what, int32(kib<<10), 1200*time.Millisecond); err != nil {
-					r.fail("fetch "+what+" on "+f.p.Name(), err)
-				}
+				w, err := r.warmed(f.p, round, func(long time.Duration) (work, error) { return r.fetchOnce(f, what, int32(kib<<10), long) })
+				r.addFetched(f, what, w, err)
 			}
 		}
 	}
@@ -78,16 +76,21 @@ func (r *Run) fetchRounds(ready []fetched, row, how string) bool {
 }
 
 // fill fills a topic. The ceiling gets a file instead.
-func (r *Run) fill(p peer.Peer) (fetched, error) {
-	total := int64(1 << 30)
+func (r *Run) fill(p peer.Peer) (fetched, error) { return r.fillOn(peer.Cluster{p}, 0) }
+
+// fillOn fills a topic that one node of a cluster leads. All replicas of all nodes' topics
+// together have the size of a single node's.
+func (r *Run) fillOn(c peer.Cluster, node int) (fetched, error) {
+	p, total := c[node], int64(1<<30)/int64(len(c)*len(c))
 	if r.o.Quick {
 		total /= 2
 	}
-	f := fetched{p: p, topic: r.topic(), bytes: total}
+	f := fetched{p: p, bytes: total}
 	if _, file, ok := peer.Raw(p); ok {
 		return f, writeZeros(file, total)
 	}
-	if err := load.CreateTopics(p.Addr(), load.Topic{Name: f.topic, Partitions: fetchPartitions}); err != nil {
+	var err error
+	if f.topic, err = r.ledTopic(c, node, fetchPartitions); err != nil {
 		return f, err
 	}
 	batch, err := load.Build(load.Shape{RecordBytes: 100, BatchBytes: 16 << 10, Codec: record.None}, 7)
@@ -116,30 +119,24 @@ func writeZeros(name string, size int64) error {
 	return errors.Join(err, f.Close())
 }
 
-func (r *Run) fetchOnce(f fetched, what string, partitionBytes int32, long time.Duration) error {
-	before, err := peer.CPUSeconds(f.p.PID())
-	if err != nil {
-		return err
-	}
+func (r *Run) fetchOnce(f fetched, what string, partitionBytes int32, long time.Duration) (work, error) {
 	defer r.profile(f.p, "fetch "+what)()
-	var got load.Read
-	if addr, _, ok := peer.Raw(f.p); ok {
-		got, err = load.DrainRaw(addr, f.bytes, int(partitionBytes)*fetchPartitions/fetchConns, fetchConns, long)
-	} else {
-		got, err = f.drain(partitionBytes, long)
-	}
+	return onAllNodes(peer.Cluster{f.p}, func(int) (int64, error) {
+		if addr, _, ok := peer.Raw(f.p); ok {
+			got, err := load.DrainRaw(addr, f.bytes, int(partitionBytes)*fetchPartitions/fetchConns, fetchConns, long)
+			return got.Bytes, err
+		}
+		got, err := f.drain(partitionBytes, long)
+		return got.Bytes, err
+	})
+}
+
+func (r *Run) addFetched(f fetched, what string, w work, err error) {
 	if err != nil {
-		return err
+		r.fail("fetch "+what+" on "+f.p.Name(), err)
+		return
 	}
-	after, err := peer.CPUSeconds(f.p.PID())
-	if err != nil {
-		return err
-	}
-	r.add(report.Series{Row: "fetch", Case: what, Metric: "throughput", Unit: "MB/s", System: f.p.Name()},
-		float64(got.Bytes)/1e6/got.Took.Seconds())
-	r.add(report.Series{Row: "cpu", Case: "fetch " + what, Metric: "CPU", Unit: "s/GB", System: f.p.Name(), Less: true},
-		(after-before)/(float64(got.Bytes)/1e9))
-	return nil
+	r.addWorkOf(f.p.Name(), what, names{row: "fetch", cpuRow: "cpu", cpuCase: "fetch "}, w)
 }
 
 // drain reads the topic, through the second listener if the system has one.
@@ -166,9 +163,9 @@ func (r *Run) fetchCold(ready []fetched) error {
 				r.Out.Absent["fetch with a cold cache"] = err.Error()
 				return nil
 			}
-			if err := r.fetchOnce(f, "cold, 1024 KiB a partition", 1<<20, 0); err != nil {
-				r.fail("fetch cold on "+f.p.Name(), err)
-			}
+			const what = "cold, 1024 KiB a partition"
+			w, err := r.fetchOnce(f, what, 1<<20, 0)
+			r.addFetched(f, what, w, err)
 		}
 	}
 	return nil

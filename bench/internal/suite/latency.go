@@ -1,7 +1,10 @@
 package suite
 
 import (
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/load"
@@ -14,55 +17,72 @@ var quantiles = map[string]float64{"p50": .5, "p90": .9, "p99": .99, "p99.9": .9
 // latency measures the latency of messages at a fixed rate.
 func (r *Run) latency() error {
 	r.up()
-	for range r.rounds("latency", r.o.Pairs) {
-		for _, rate := range []int{1000, 20_000, 100_000} {
-			if r.over(fmt.Sprintf("latency from %d msg/s on", rate)) {
-				return nil
+	r.latencyOn(singles(slices.DeleteFunc(slices.Clone(r.running), isCeiling)), "latency", 1000, 20_000, 100_000)
+	return nil
+}
+
+// latencyOn measures all systems in turn, at each of the rates.
+func (r *Run) latencyOn(systems []peer.Cluster, row string, rates ...int) {
+	for round := range r.rounds(row+", fixed rates", r.o.Pairs) {
+		for _, rate := range rates {
+			what := fmt.Sprintf("%d msg/s of 100 B", rate)
+			if !strings.Contains(what, r.o.Case) || r.over(row+" at "+what) {
+				continue
 			}
-			for _, p := range r.running {
-				if isCeiling(p) {
-					continue
-				}
-				if err := r.latencyOnce(p, rate); err != nil {
-					r.fail(fmt.Sprintf("latency %d/s on %s", rate, p.Name()), err)
+			for _, c := range systems {
+				if err := r.addLatency(c, report.Series{Row: row, Case: what, System: c.Name(), Less: true}, rate, round); err != nil {
+					r.fail(fmt.Sprintf("%s at %s on %s", row, what, c.Name()), err)
 				}
 			}
 		}
 	}
+}
+
+// addLatency measures one system at one rate. Before the first round it gets that load until its
+// median has stopped falling.
+func (r *Run) addLatency(c peer.Cluster, s report.Series, rate, round int) error {
+	if round == 0 {
+		err := r.untilWarm(c[0], 0, func() (float64, error) {
+			lat, _, err := r.latencyOnce(c, rate)
+			if err != nil {
+				return 0, err
+			}
+			return 1 / lat.EndToEnd.Quantile(.5).Seconds(), nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	lat, cores, err := r.latencyOnce(c, rate)
+	if err != nil {
+		return err
+	}
+	for _, q := range report.Quantiles {
+		s.Metric, s.Unit = q, "ms"
+		r.add(s, lat.EndToEnd.Quantile(quantiles[q]).Seconds()*1e3)
+	}
+	s.Metric, s.Unit = "CPU", "cores"
+	r.add(s, cores)
 	return nil
 }
 
-func (r *Run) latencyOnce(p peer.Peer, rate int) error {
-	topic := r.topic()
-	if err := load.CreateTopics(p.Addr(), load.Topic{Name: topic, Partitions: 1}); err != nil {
-		return err
+func (r *Run) latencyOnce(c peer.Cluster, rate int) (lat *load.Latencies, cores float64, err error) {
+	defer time.Sleep(deletionTime)
+	topic, err := r.ledTopic(c, 0, 1)
+	if err != nil {
+		return nil, 0, err
 	}
-	defer func() { _ = load.DeleteTopic(p.Addr(), topic) }()
+	defer func() { _ = load.DeleteTopic(c[0].Addr(), topic) }()
 	settle()
 	long := 4 * time.Second
 	if r.o.Quick {
 		long = 3 * time.Second
 	}
-	before, err := peer.CPUSeconds(p.PID())
-	if err != nil {
-		return err
-	}
-	defer r.profile(p, fmt.Sprintf("latency %d", rate))()
-	lat, err := load.OpenLoop(load.OpenLoopOptions{
-		Addr: p.Addr(), Topic: topic, RecordBytes: 100, PerSecond: rate, For: long, Skip: time.Second, InFlight: inFlight,
+	defer r.profile(c[0], fmt.Sprintf("latency %d on %d", rate, len(c)))()
+	before, errBefore := c.CPUSeconds()
+	lat, err = load.OpenLoop(load.OpenLoopOptions{
+		Addr: c[0].Addr(), Topic: topic, RecordBytes: 100, PerSecond: rate, For: long, Skip: time.Second, InFlight: inFlight,
 	})
-	if err != nil {
-		return err
-	}
-	after, err := peer.CPUSeconds(p.PID())
-	if err != nil {
-		return err
-	}
-	what := fmt.Sprintf("%d msg/s of 100 B", rate)
-	for _, q := range report.Quantiles {
-		r.add(report.Series{Row: "latency", Case: what, Metric: q, Unit: "ms", System: p.Name(), Less: true},
-			lat.EndToEnd.Quantile(quantiles[q]).Seconds()*1e3)
-	}
-	r.add(report.Series{Row: "latency", Case: what, Metric: "CPU", Unit: "cores", System: p.Name(), Less: true}, (after-before)/long.Seconds())
-	return nil
+	after, errAfter := c.CPUSeconds()
+	return lat, (after - before) / long.Seconds(), errors.Join(err, errBefore, errAfter)
 }

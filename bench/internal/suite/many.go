@@ -44,7 +44,7 @@ func (r *Run) manyOnce(p peer.Peer) error {
 	if err := load.CreateTopics(p.Addr(), load.Topic{Name: few, Partitions: 10}); err != nil {
 		return err
 	}
-	if err := r.warm(p); err != nil {
+	if err := r.warm(peer.Cluster{p}); err != nil {
 		return err
 	}
 	if err := r.paced(p, "1 of 10 partitions active", few, 1); err != nil {

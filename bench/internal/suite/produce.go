@@ -1,10 +1,14 @@
 package suite
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
@@ -29,6 +33,12 @@ const (
 type produceCase struct {
 	recordBytes, batchKiB, partitions int
 	codec                             record.Codec
+	perRequest                        int // partitions in each request; 0 means one
+}
+
+// goalCases are the loads that have a goal in docs/performance.md. They run on one node and on three.
+var goalCases = []produceCase{
+	{100, 16, 16, record.None, 0}, {100, 16, 16, record.None, 16}, {100, 64, 16, record.None, 0}, {100, 1, 1000, record.None, 50},
 }
 
 func (c produceCase) String() string {
@@ -36,16 +46,20 @@ func (c produceCase) String() string {
 	if c.recordBytes == 1024 {
 		size = "1 KiB"
 	}
-	return fmt.Sprintf("%s in %d KiB, %d p, %s", size, c.batchKiB, c.partitions, c.codec)
+	name := fmt.Sprintf("%s in %d KiB, %d p, %s", size, c.batchKiB, c.partitions, c.codec)
+	if c.perRequest > 1 {
+		name += fmt.Sprintf(", %d a request", c.perRequest)
+	}
+	return name
 }
 
-// produceCases returns the cases that the run was asked for.
-func (r *Run) produceCases() []produceCase {
-	return slices.DeleteFunc(r.allProduceCases(), func(c produceCase) bool { return !strings.Contains(c.String(), r.o.Case) })
+// asked returns those of the cases that the run was asked for.
+func (r *Run) asked(cases []produceCase) []produceCase {
+	return slices.DeleteFunc(slices.Clone(cases), func(c produceCase) bool { return !strings.Contains(c.String(), r.o.Case) })
 }
 
 // allProduceCases returns the cases of this kind of run. A published run varies one value
-// at a time, -full measures the whole grid, and the quick run three points.
+// at a time, -full measures the whole grid, and the quick run those with a goal.
 func (r *Run) allProduceCases() []produceCase {
 	var all []produceCase
 	if r.o.Full {
@@ -53,52 +67,70 @@ func (r *Run) allProduceCases() []produceCase {
 			for _, batch := range []int{16, 64, 256} {
 				for _, partitions := range []int{1, 16, 256} {
 					for _, codec := range []record.Codec{record.None, record.LZ4, record.Zstd} {
-						all = append(all, produceCase{size, batch, partitions, codec})
+						all = append(all, produceCase{size, batch, partitions, codec, 0})
 					}
 				}
 			}
 		}
 		return all
 	}
-	all = []produceCase{{100, 16, 16, record.None}, {100, 64, 16, record.None}, {1024, 256, 16, record.None}}
 	if r.o.Quick {
-		return all
+		return goalCases
 	}
-	return append(all, []produceCase{
-		{100, 64, 1, record.None}, {100, 64, 256, record.None}, {100, 64, 16, record.LZ4}, {100, 256, 16, record.None}, {100, 64, 16, record.Zstd},
-	}...)
+	return slices.Concat(goalCases, []produceCase{
+		{1024, 256, 16, record.None, 0}, {100, 64, 1, record.None, 0}, {100, 64, 256, record.None, 0},
+		{100, 64, 16, record.LZ4, 0}, {100, 256, 16, record.None, 0}, {100, 64, 16, record.Zstd, 0},
+	})
 }
 
 // produce measures the throughput of producers, and the CPU that it costs the broker.
 func (r *Run) produce() error {
 	r.up()
-	cases := r.produceCases()
-	batches := make([]load.Batch, len(cases))
-	for i, c := range cases {
-		var err error
-		if batches[i], err = load.Build(load.Shape{RecordBytes: c.recordBytes, BatchBytes: c.batchKiB << 10, Codec: c.codec}, 7); err != nil {
-			return err
-		}
+	return r.produceOn(singles(r.running), r.allProduceCases(), names{row: "produce", cpuRow: "cpu", cpuCase: "produce "})
+}
+
+// singles makes each node a cluster of one.
+func singles(nodes []peer.Peer) []peer.Cluster {
+	var all []peer.Cluster
+	for _, p := range nodes {
+		all = append(all, peer.Cluster{p})
 	}
-	for range r.rounds("produce", r.o.Pairs) {
-		for i, c := range cases {
-			if r.over("produce from " + c.String() + " on") {
+	return all
+}
+
+// names say where the figures of a load go: the rates into row, and the CPU into cpuRow, with
+// cpuCase in front of the case.
+type names struct{ row, cpuRow, cpuCase string }
+
+// produceOn measures the cases on all systems in turn.
+func (r *Run) produceOn(systems []peer.Cluster, cases []produceCase, to names) error {
+	cases = r.asked(cases)
+	for round := range r.rounds(to.row, r.o.Pairs) {
+		for _, c := range cases {
+			if r.over(to.row + " from " + c.String() + " on") {
 				return nil
 			}
-			r.produceTurn(c, batches[i])
+			batch, err := load.Build(load.Shape{RecordBytes: c.recordBytes, BatchBytes: c.batchKiB << 10, Codec: c.codec}, 7)
+			if err != nil {
+				return err
+			}
+			for _, s := range systems {
+				w, err := r.warmed(s[0], round, func(long time.Duration) (work, error) { return r.saturate(s, c, batch, long) })
+				if err != nil {
+					r.fail(fmt.Sprintf("%s %v on %s", to.row, c, s.Name()), err)
+					continue
+				}
+				r.addWorkOf(s.Name(), c.String(), to, w)
+			}
 		}
 	}
 	return nil
 }
 
-// produceTurn measures one case on every system.
-func (r *Run) produceTurn(c produceCase, batch load.Batch) {
-	for _, p := range r.running {
-		if err := r.produceOnce(p, c, batch); err != nil {
-			r.fail(fmt.Sprintf("produce %v on %s", c, p.Name()), err)
-		}
-	}
-	time.Sleep(deletionTime)
+func (r *Run) addWorkOf(system, what string, to names, w work) {
+	r.add(report.Series{Row: to.row, Case: what, Metric: "throughput", Unit: "MB/s", System: system}, w.megabytesPerSecond())
+	r.add(report.Series{Row: to.cpuRow, Case: to.cpuCase + what, Metric: "CPU", Unit: "s/GB", System: system, Less: true},
+		w.cpuSeconds/(float64(w.bytes)/1e9))
 }
 
 // touch writes one record to each partition. The first append to a new log costs Apache
@@ -116,38 +148,53 @@ func touch(p peer.Peer, topic string, partitions int) error {
 	return load.ProduceOnce(c, topic, partitions, b.Bytes)
 }
 
-func (r *Run) produceOnce(p peer.Peer, c produceCase, batch load.Batch) error {
-	topic := r.topic()
-	if !isCeiling(p) {
-		if err := load.CreateTopics(p.Addr(), load.Topic{Name: topic, Partitions: c.partitions}); err != nil {
-			return err
+// saturate puts the load of a case on every node at once. Each leads its share of the partitions.
+// The bytes count a record once, not for each replica, and the CPU is that of all nodes.
+func (r *Run) saturate(s peer.Cluster, c produceCase, batch load.Batch, long time.Duration) (work, error) {
+	defer time.Sleep(deletionTime)
+	partitions := (c.partitions + len(s) - 1) / len(s)
+	topics := make([]string, len(s))
+	for i, p := range s {
+		if isCeiling(p) {
+			topics[i] = r.topic()
+			continue
 		}
-		defer func() { _ = load.DeleteTopic(p.Addr(), topic) }()
-		if err := touch(p, topic, c.partitions); err != nil {
-			return err
+		var err error
+		if topics[i], err = r.ledTopic(s, i, partitions); err != nil {
+			return work{}, err
+		}
+		defer func() { _ = load.DeleteTopic(p.Addr(), topics[i]) }()
+		if err := touch(p, topics[i], partitions); err != nil {
+			return work{}, err
 		}
 	}
 	settle()
-	o := load.SaturateOptions{
-		Addr: p.Addr(), Topic: topic, Partitions: c.partitions, Conns: conns, InFlight: inFlight, Batch: batch,
-		For: 1200 * time.Millisecond, Limit: maxWritten,
+	defer r.profile(s[0], fmt.Sprintf("produce %v on %d", c, len(s)))()
+	return onAllNodes(s, func(i int) (int64, error) {
+		w, err := load.Saturate(load.SaturateOptions{
+			Addr: s[i].Addr(), Topic: topics[i], Partitions: partitions, PerRequest: c.perRequest, Conns: conns, InFlight: inFlight,
+			Batch: batch, For: long, Limit: maxWritten / int64(len(s)*len(s)),
+		})
+		return w.PlainBytes, err
+	})
+}
+
+// onAllNodes runs a load for each node at the same time, and adds up their bytes and CPU.
+func onAllNodes(s peer.Cluster, do func(node int) (bytes int64, err error)) (work, error) {
+	var g errgroup.Group
+	var bytes atomic.Int64
+	before, errBefore := s.CPUSeconds()
+	begin := time.Now()
+	for i := range s {
+		g.Go(func() error {
+			n, err := do(i)
+			bytes.Add(n)
+			return err
+		})
 	}
-	before, err := peer.CPUSeconds(p.PID())
-	if err != nil {
-		return err
-	}
-	defer r.profile(p, "produce "+c.String())()
-	w, err := load.Saturate(o)
-	if err != nil {
-		return err
-	}
-	after, err := peer.CPUSeconds(p.PID())
-	if err != nil {
-		return err
-	}
-	r.add(report.Series{Row: "produce", Case: c.String(), Metric: "throughput", Unit: "MB/s", System: p.Name()},
-		float64(w.PlainBytes)/1e6/w.Took.Seconds())
-	r.add(report.Series{Row: "cpu", Case: "produce " + c.String(), Metric: "CPU", Unit: "s/GB", System: p.Name(), Less: true},
-		(after-before)/(float64(w.PlainBytes)/1e9))
-	return nil
+	err := g.Wait()
+	w := work{bytes: bytes.Load(), took: time.Since(begin)}
+	after, errAfter := s.CPUSeconds()
+	w.cpuSeconds = after - before
+	return w, errors.Join(err, errBefore, errAfter)
 }

@@ -11,10 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
-	"github.com/tidemark-io/tidemark/internal/record"
 )
 
 // Options configure a run.
@@ -32,7 +30,7 @@ type Options struct {
 	// OtherDurability is strict or replicated.
 	OtherDurability string
 	Pairs           int
-	// Case restricts produce to cases whose names contain it.
+	// Case restricts produce, latency and replicas to cases whose names contain it.
 	Case string
 	// Slow is the number of rounds for measures that take minutes (start, many-partitions).
 	Slow int
@@ -73,7 +71,7 @@ type row struct {
 }
 
 var rows = []row{
-	{"produce", true, 14, (*Run).produce},
+	{"produce", true, 18, (*Run).produce},
 	{"fetch", true, 6, (*Run).fetch},
 	{"latency", true, 8, (*Run).latency},
 	{"start", true, 10, (*Run).start},
@@ -87,7 +85,7 @@ var rows = []row{
 	{"transactions", false, 3, (*Run).transactions},
 	{"consumers", false, 5, (*Run).consumers},
 	{"push", false, 2, (*Run).push},
-	{"replicas", false, 6, (*Run).replicas},
+	{"replicas", false, 14, (*Run).replicas},
 	{"failover", false, 14, (*Run).failover},
 	{"acls", false, 3, (*Run).acls},
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
@@ -236,54 +234,11 @@ func (r *Run) startWarm(p peer.Peer) error {
 	if err := peer.Start(p); err != nil {
 		return err
 	}
-	err := r.warm(p)
+	err := r.warm(peer.Cluster{p})
 	if err != nil {
 		p.Kill()
 	}
 	return err
-}
-
-// warm writes until the system gets no faster. That gives a just-in-time compiler time to
-// compile the code that is measured.
-func (r *Run) warm(p peer.Peer) error {
-	if isCeiling(p) {
-		return nil
-	}
-	const long = 3 * time.Second
-	topic, most := r.topic(), 12
-	if r.o.Quick {
-		most = 4
-	}
-	if err := load.CreateTopics(p.Addr(), load.Topic{Name: topic, Partitions: 16}); err != nil {
-		return err
-	}
-	batch, err := load.Build(load.Shape{RecordBytes: 100, BatchBytes: 16 << 10, Codec: record.None}, 1)
-	if err != nil {
-		return err
-	}
-	for best, tries := 0.0, 0; tries < most; tries++ {
-		w, err := load.Saturate(load.SaturateOptions{
-			Addr: p.Addr(), Topic: topic, Partitions: 16, Conns: conns, InFlight: inFlight, Batch: batch, For: long, Limit: 1 << 29,
-		})
-		if err != nil {
-			return err
-		}
-		rate := float64(w.Bytes) / w.Took.Seconds()
-		if rate < 1.1*best {
-			break
-		}
-		best = rate
-	}
-	ends, err := load.Ends(p.Addr(), topic, 16)
-	if err != nil {
-		return err
-	}
-	if _, err := load.Drain(load.DrainOptions{
-		Addr: p.Addr(), Topic: topic, Partitions: 16, Conns: 2, PartitionBytes: 1 << 20, MaxBytes: 50 << 20, For: long, Ends: ends,
-	}); err != nil {
-		return err
-	}
-	return load.DeleteTopic(p.Addr(), topic)
 }
 
 // down stops the running systems and removes their data.

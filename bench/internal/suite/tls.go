@@ -61,27 +61,3 @@ func (r *Run) warmTLS(f fetched) error {
 		return float64(got.Bytes) / got.Took.Seconds(), err
 	})
 }
-
-// untilWarm repeats a load until its rate has not risen twice in a row. A JVM encrypts many
-// times slower until it has compiled its ciphers, and it takes its time. Its rate may stand still
-// meanwhile, so in a whole run Apache Kafka gets the load for at least jvmTime.
-func (r *Run) untilWarm(p peer.Peer, jvmTime time.Duration, try func() (rate float64, err error)) error {
-	tries := 16
-	if r.o.Quick {
-		tries = 8
-	}
-	if r.o.Quick || p.Name() != peer.Kafka {
-		jvmTime = 0
-	}
-	begin := time.Now()
-	for best, idle := 0.0, 0; tries > 0 && idle < 2 || time.Since(begin) < jvmTime; tries-- {
-		rate, err := try()
-		if err != nil {
-			return err
-		}
-		if idle++; rate > 1.1*best {
-			best, idle = rate, 0
-		}
-	}
-	return nil
-}
