@@ -155,15 +155,13 @@ func (r *Run) saturate(s peer.Cluster, c produceCase, batch load.Batch, long tim
 	partitions := (c.partitions + len(s) - 1) / len(s)
 	topics := make([]string, len(s))
 	for i, p := range s {
-		if isCeiling(p) {
-			topics[i] = r.topic()
-			continue
+		if topics[i] = r.topic(); !isCeiling(p) {
+			var err error
+			if topics[i], err = r.ledTopic(s, i, partitions); err != nil {
+				return work{}, err
+			}
+			defer func() { _ = load.DeleteTopic(p.Addr(), topics[i]) }()
 		}
-		var err error
-		if topics[i], err = r.ledTopic(s, i, partitions); err != nil {
-			return work{}, err
-		}
-		defer func() { _ = load.DeleteTopic(p.Addr(), topics[i]) }()
 		if err := touch(p, topics[i], partitions); err != nil {
 			return work{}, err
 		}
