@@ -22,7 +22,7 @@ func (lockedError) Is(target error) bool { return target == syscall.EWOULDBLOCK 
 //
 // A write may then be repeated. An fsync may not, because the kernel may have dropped the
 // data that it could not write. The exception is an fsync that never began: see
-// IsNotOpened.
+// MayRepeatSync.
 func IsShortage(err error) bool {
 	return IsNotOpened(err) || IsFull(err) || errors.Is(err, syscall.ENOMEM)
 }
@@ -46,10 +46,24 @@ func isAny(err error, targets ...syscall.Errno) bool {
 	return slices.ContainsFunc(targets, func(t syscall.Errno) bool { return errors.Is(err, t) })
 }
 
+// BeforeSync is for the error of a write that had to come before an fsync, which has therefore not
+// begun.
+func BeforeSync(err error) error { return beforeSyncError{err} }
+
+type beforeSyncError struct{ error }
+
+func (e beforeSyncError) Unwrap() error { return e.error }
+
+// MayRepeatSync reports whether an fsync never began because something ran out: its file could
+// not be opened, or a write before it found no room.
+func MayRepeatSync(err error) bool {
+	return err != nil && (IsNotOpened(err) || IsShortage(err) && errors.As(err, new(beforeSyncError)))
+}
+
 // Final is for the error of a step that must not be repeated, such as an fsync. The result
-// does not count as a shortage, unless the step never began (IsNotOpened).
+// does not count as a shortage, unless the step never began (MayRepeatSync).
 func Final(err error) error {
-	if !IsShortage(err) || IsNotOpened(err) {
+	if !IsShortage(err) || MayRepeatSync(err) {
 		return err
 	}
 	return errors.New(err.Error())

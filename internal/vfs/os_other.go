@@ -32,3 +32,5 @@ func usage(dir string) (totalBytes, usableBytes int64, err error) {
 	}
 	return int64(st.Blocks) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), nil
 }
+
+func setDirect(uintptr, bool) error { return errors.ErrUnsupported }

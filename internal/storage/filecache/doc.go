@@ -4,7 +4,7 @@
 // stands for one such file and opens it when needed. The Cache closes the files that were
 // not used for longest when there are too many. A Handle is a counted reference to an
 // open file. It stays valid until Release, even if the file is evicted, renamed or
-// removed meanwhile.
+// removed meanwhile. A Handle can hold small appends in memory, and write them in one piece.
 //
 // Invariants:
 //
@@ -15,5 +15,6 @@
 //   - The limit is soft. Files with a Handle may exceed it.
 //
 // Take Cache.mu before Slot.mu. Neither is held while a file is read, written or fsynced.
-// Slot.mu is held while a file is opened.
+// Slot.mu is held while a file is opened. The lock of what is held is a leaf, and is
+// held while that is written.
 package filecache

@@ -19,6 +19,8 @@ type Cache struct {
 	fs  vfs.FS
 	max int
 
+	heldBytes atomic.Int64 // see held
+
 	mu   sync.Mutex
 	ring []*Handle // open files; hand goes round them to pick the next to close
 	hand int
@@ -103,6 +105,7 @@ func (s *Slot) acquire(create bool) (*Handle, error) {
 	h := &Handle{File: f, slot: s}
 	h.refs.Store(2) // one for the cache, one for the caller
 	h.used.Store(true)
+	h.held.from.Store(nothingHeld)
 	s.h = h
 	s.mu.Unlock()
 	s.cache.add(h)
@@ -218,6 +221,7 @@ type Handle struct {
 	slot *Slot
 	refs atomic.Int32
 	used atomic.Bool
+	held held
 	gone bool // guarded by Cache.mu
 	at   int  // place in the ring, guarded by Cache.mu
 }
@@ -228,6 +232,7 @@ func (h *Handle) Retain() { h.refs.Add(1) }
 // Release drops a reference. The last one closes the file.
 func (h *Handle) Release() {
 	if n := h.refs.Add(-1); n == 0 {
+		h.dropHeld()
 		_ = h.File.Close() // whatever must be durable was fsynced before
 	} else if n < 0 {
 		panic("filecache: released more often than taken")

@@ -33,7 +33,8 @@
 // directories carry on. At the next start, recovery decides what to keep.
 //
 // One error is harmless: the process had no file descriptor or no memory left to open a
-// file (vfs.IsNotOpened). That fsync never began, so the loop tries again a little later.
+// file, or no room for a write that had to come first (vfs.MayRepeatSync). That fsync never
+// began, so the loop tries again a little later.
 //
 // # Invariants
 //

@@ -27,9 +27,8 @@ type Flushable interface {
 	// WriteOut starts writing to disk what a Sync would write now. It does not wait.
 	WriteOut()
 	// Sync fsyncs everything below FlushUpTo, older files first. After an error the loop
-	// never syncs again. The exception is a file that could not be opened
-	// (vfs.IsNotOpened): nothing was fsynced yet, so the loop calls Sync again a little
-	// later.
+	// never syncs again. The exception is an fsync that never began
+	// (vfs.MayRepeatSync): then the loop calls Sync again a little later.
 	Sync() error
 	// OnDurable reports that everything below offset is on disk. It follows each
 	// successful sync; two syncs in quick succession may share one call. The offset is

@@ -59,7 +59,7 @@ func (l *Loop) syncSlot(s *slot) {
 
 	l.mu.Lock()
 	s.syncing = false
-	if l.failed == nil && vfs.IsNotOpened(err) {
+	if l.failed == nil && vfs.MayRepeatSync(err) {
 		s.requests += requests
 		s.waiters = append(waiters, s.waiters...)
 		l.postpone(s, err)

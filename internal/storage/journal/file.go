@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"syscall"
 
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
@@ -18,6 +19,8 @@ var ErrNoRoom = errors.New("no room in the journal")
 const (
 	// growBytes is the step in which a file is filled with zeros ahead of the rounds.
 	growBytes = 256 << 10
+	// blockBytes is the unit of all writes, so that they can bypass the page cache.
+	blockBytes = 4096
 	// maxFileBytes bounds what a start reads. It is half the largest log.journal.bytes.
 	maxFileBytes = 512 << 20
 )
@@ -33,6 +36,12 @@ type File struct {
 	stamp [stampBytes]byte
 	end   int64 // where the next round goes; 0 until the stamp is durable
 	size  int64
+
+	direct bool   // writes bypass the page cache
+	buf    []byte // for the next write; aligned to blockBytes
+	// first is what the first block contains, and last what the block of end contains before end.
+	first [blockBytes]byte
+	last  []byte
 }
 
 // NewFile returns a File that grows to maxBytes at most.
@@ -40,8 +49,8 @@ func NewFile(fs vfs.FS, path string, maxBytes int64) *File {
 	return &File{fs: fs, path: path, maxBytes: min(maxBytes, maxFileBytes)}
 }
 
-// HalfFull reports whether it is time to empty the file.
-func (f *File) HalfFull() bool { return f.end > f.maxBytes/2 }
+// FillsUp reports whether it is time to empty the file.
+func (f *File) FillsUp() bool { return f.end > f.maxBytes/4*3 }
 
 // Append makes r durable. r must not be empty.
 func (f *File) Append(r *Round) error {
@@ -53,14 +62,28 @@ func (f *File) Append(r *Round) error {
 		return ErrNoRoom
 	}
 	seal(b, f.stamp[:])
+	upTo := end
 	if end > f.size {
-		b = append(b, make([]byte, min(growBytes, f.maxBytes-end))...)
+		upTo += growBytes
 	}
-	if err := f.store(b); err != nil {
+	blocks := f.blocks(upTo - f.end + int64(len(f.last)))
+	used := copy(blocks, f.last)
+	used += copy(blocks[used:], b)
+	clear(blocks[used:])
+	if err := f.store(blocks, f.end-int64(len(f.last))); err != nil {
 		return err
 	}
-	f.end = end
+	f.end, f.last = end, append(f.last[:0], blocks[used-used%blockBytes:used]...)
 	return nil
+}
+
+// blocks returns memory for the whole blocks that have room for n bytes.
+func (f *File) blocks(n int64) []byte {
+	n = (n + blockBytes - 1) / blockBytes * blockBytes
+	if int64(len(f.buf)) < n {
+		f.buf = vfs.Aligned(int(n+n/4), blockBytes)
+	}
+	return f.buf[:n]
 }
 
 func (f *File) prepare() error {
@@ -70,6 +93,7 @@ func (f *File) prepare() error {
 			return noRoomIfShort(err)
 		}
 		f.f = created
+		f.direct = f.maxBytes%blockBytes == 0 && vfs.SetDirect(created, true) == nil
 	}
 	if !f.named {
 		if err := f.fs.SyncDir(filepath.Dir(f.path)); vfs.IsNotOpened(err) {
@@ -86,7 +110,8 @@ func (f *File) prepare() error {
 }
 
 // Reset drops all rounds for good. The first frame lies within one sector, so a power cut
-// leaves the old stamp or the new one.
+// leaves the old stamp or the new one. The rest of the block is written as it was, or the old
+// rounds would look damaged.
 func (f *File) Reset() error {
 	if f.f == nil {
 		return nil
@@ -95,18 +120,31 @@ func (f *File) Reset() error {
 	rand.Read(f.stamp[:]) // never fails (crypto/rand)
 	first := append(make([]byte, frameHeader), signature...)
 	seal(first, f.stamp[:])
-	if err := f.store(first); err != nil {
+	block := f.blocks(blockBytes)
+	copy(block, f.first[:])
+	copy(block, first)
+	if err := f.store(block, 0); err != nil {
 		return err
 	}
-	f.end = int64(len(first))
+	f.end, f.last = int64(len(first)), append(f.last[:0], first...)
 	return nil
 }
 
-func (f *File) store(b []byte) error {
-	if _, err := f.f.WriteAt(b, f.end); err != nil {
+// store makes whole blocks durable. It leaves out what lies beyond the limit of the file.
+func (f *File) store(b []byte, pos int64) error {
+	b = b[:min(int64(len(b)), f.maxBytes-pos)]
+	_, err := f.f.WriteAt(b, pos)
+	if f.direct && errors.Is(err, syscall.EINVAL) && vfs.SetDirect(f.f, false) == nil { // the disk has larger blocks
+		f.direct = false
+		_, err = f.f.WriteAt(b, pos)
+	}
+	if err != nil {
 		return noRoomIfShort(err)
 	}
-	f.size = max(f.size, f.end+int64(len(b)))
+	if pos == 0 {
+		copy(f.first[:], b)
+	}
+	f.size = max(f.size, pos+int64(len(b)))
 	return f.f.Sync()
 }
 

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -99,4 +101,28 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%x reads as %v", b, entries)
 		}
 	})
+}
+
+// The directory of the test may or may not allow direct I/O; both must give the same file.
+func TestRoundsOfAnySizeOnARealDisk(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "journal")
+	f := NewFile(vfs.OS(), path, 1<<20)
+	defer f.Close()
+	for _, sizes := range [][]int{{1, blockBytes - 200, 3, 300_000, 3 * blockBytes}, {5, 6}} {
+		var want []Entry
+		for i, n := range sizes {
+			e := first
+			e.Batches = bytes.Repeat([]byte{byte(i + 1)}, n)
+			if err := f.Append(roundOf(e)); err != nil {
+				t.Fatal(err)
+			}
+			want = append(want, e)
+		}
+		if got, err := Read(vfs.OS(), path); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%d of %d entries: %v", len(got), len(want), err)
+		}
+		if err := f.Reset(); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

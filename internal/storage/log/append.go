@@ -75,7 +75,7 @@ func (l *Log) leaderLocked(in *AppendInput, checked record.Checked, nowMs int64)
 	if err := l.epochs.assign(in.LeaderEpoch, info.FirstOffset); err != nil {
 		return AppendInfo{}, l.storage(err, "leader epoch")
 	}
-	return info, l.write(v.Batch, &info, update, nowMs)
+	return info, l.write(info.set(v.Batch, l.mayHold()), update, nowMs)
 }
 
 // duplicate returns the answer for a batch that is already in the log: the offsets and
@@ -88,11 +88,20 @@ func duplicate(info AppendInfo, v producerstate.Verdict) AppendInfo {
 	return info
 }
 
+// set returns the batches that info describes.
+func (info *AppendInfo) set(batches []byte, hold bool) segments.Set {
+	return segments.Set{Bytes: batches, First: info.FirstOffset, Last: info.LastOffset, MaxTimestampMs: info.MaxTimestampMs, Hold: hold}
+}
+
+// mayHold reports whether the leader's appends may stay in memory. In strict durability nobody is
+// told of them, and no consumer reads them, before the journal has an fsynced copy. A follower never
+// holds anything, because its leader may have another durability. The caller holds l.mu.
+func (l *Log) mayHold() bool { return l.home.m.o.Config.JournalBytes > 0 && strict(l, l.cfg.Load()) }
+
 // write appends batches to the active segment, after rolling it if necessary, and then
-// publishes the new log end. info describes the batches. The caller holds l.mu.
-func (l *Log) write(batches []byte, info *AppendInfo, update *producerstate.Update, nowMs int64) error {
+// publishes the new log end. The caller holds l.mu.
+func (l *Log) write(set segments.Set, update *producerstate.Update, nowMs int64) error {
 	cfg := l.cfg.Load()
-	set := segments.Set{Bytes: batches, First: info.FirstOffset, Last: info.LastOffset, MaxTimestampMs: info.MaxTimestampMs}
 	full, err := l.segs.Full(&set, segments.Limits{Bytes: rollBytes(l.tp.Topic, cfg), AgeMs: cfg.SegmentMaxAgeMs(), NowMs: nowMs})
 	if err == nil && full {
 		err = l.roll(l.end.Load())
@@ -116,8 +125,8 @@ func (l *Log) write(batches []byte, info *AppendInfo, update *producerstate.Upda
 	if update != nil {
 		done = l.producers.Commit(update)
 	}
-	l.producers.sinceSnap += int64(len(batches))
-	l.appendedBytes.Add(int64(len(batches)))
+	l.producers.sinceSnap += int64(len(set.Bytes))
+	l.appendedBytes.Add(int64(len(set.Bytes)))
 	l.producers.SetEndOffset(set.Last + 1)
 	err = l.completeTxns(done)
 	if update != nil {

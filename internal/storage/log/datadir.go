@@ -36,6 +36,7 @@ type dataDir struct {
 	stalePoints   atomic.Bool  // a log ended below its recovery point at start
 	lost          atomic.Bool  // see Manager.LostRecords
 	bytes         atomic.Int64 // appended since the last checkpoint
+	dirtyLogs     atomic.Int64 // that these bytes went to
 	shortMs       atomic.Int64 // time of the last message about a shortage; see short
 
 	mu       sync.Mutex
@@ -110,6 +111,13 @@ func strict(l *Log, cfg *config.TopicConfig) bool {
 	return cfg.Durability == config.Strict || types.IsInternalTopic(l.tp.Topic)
 }
 
+// A checkpoint costs an fsync and some writes for each log that has changed. So the bytes between two
+// checkpoints are CheckpointBytes for every logsPerCheckpoint of those, up to maxCheckpointStretch times.
+const (
+	logsPerCheckpoint    = 256
+	maxCheckpointStretch = 4
+)
+
 // appended requests the fsync that the topic's durability calls for, and schedules the
 // next checkpoint. A transaction marker is always fsynced at once, because its coordinator waits.
 func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
@@ -123,10 +131,11 @@ func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 	if !l.dirty.Load() && !l.dirty.Swap(true) {
 		d.mu.Lock()
 		d.dirty = append(d.dirty, l)
+		d.dirtyLogs.Add(1)
 		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
 		d.mu.Unlock()
 	}
-	if d.bytes.Add(int64(sizeBytes)) >= d.m.o.CheckpointBytes {
+	if d.bytes.Add(int64(sizeBytes)) >= d.m.o.CheckpointBytes*min(1+d.dirtyLogs.Load()/logsPerCheckpoint, maxCheckpointStretch) {
 		d.bytes.Store(0)
 		d.mu.Lock()
 		d.due(d.m.o.Uptime())
@@ -201,6 +210,7 @@ func (d *dataDir) checkpoint() error {
 	d.dirty, d.dueMs = nil, none
 	d.mu.Unlock()
 	d.bytes.Store(0)
+	d.dirtyLogs.Store(0)
 	for _, l := range logs {
 		l.dirty.Store(false)
 		l.prepareCheckpoint()

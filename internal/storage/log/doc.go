@@ -8,8 +8,9 @@
 //
 // Invariants:
 //
-//   - Readers see whole batches only. An append publishes the new log end after its bytes
-//     are in the file. The bytes of a failed write are cut off before the next one.
+//   - Readers see whole batches only. An append publishes the new log end after its segment
+//     has the bytes, in its file or held in memory (Log.mayHold). The bytes of a failed write
+//     are cut off before the next one.
 //   - DurableEndOffset never exceeds what a successful fsync covered. The recovery point on
 //     disk never exceeds it either, and never passes a segment whose indexes were not
 //     fsynced. A failed fsync takes the data directory offline.

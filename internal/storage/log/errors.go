@@ -38,7 +38,7 @@ func (d *dataDir) storage(err error, what string) error {
 // write, so even a shortage takes the data directory offline, unless the fsync never
 // began.
 func (d *dataDir) synced(err error, what string) error {
-	if err != nil && !vfs.IsNotOpened(err) {
+	if err != nil && !vfs.MayRepeatSync(err) {
 		d.offline(err)
 	}
 	return d.storage(err, what)

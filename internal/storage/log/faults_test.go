@@ -167,10 +167,10 @@ func TestWhatAPowerCutMayLose(t *testing.T) {
 				}
 				return l.LogEndOffset()
 			}
-			if got := ends(100); got != 5 {
-				t.Errorf("a kill leaves %d of 5 records", got)
-			}
 			if d != config.Strict {
+				if got := ends(100); got != 5 {
+					t.Errorf("a kill leaves %d of 5 records", got)
+				}
 				if got := l.DurableEndOffset(); got != 0 {
 					t.Errorf("%d records are called durable before any sync", got)
 				}

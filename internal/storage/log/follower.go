@@ -84,7 +84,7 @@ func (l *Log) followerLocked(records []byte, leaderEpoch int32) (AppendInfo, err
 	if err := l.epochs.assign(first.PartitionLeaderEpoch(), first.BaseOffset()); err != nil {
 		return info, l.storage(err, "leader epoch")
 	}
-	return info, l.write(set, &info, update, nowMs)
+	return info, l.write(info.set(set, false), update, nowMs)
 }
 
 func spansEpochs(set []byte) bool {

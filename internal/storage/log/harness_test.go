@@ -54,7 +54,8 @@ func start(fs vfs.FS, cfg config.TopicConfig, tune ...func(*ManagerOptions)) (*h
 	}
 	h.dir = dir
 	o := ManagerOptions{
-		FS: fs, Dirs: []*logdir.Dir{dir}, Now: h.now.Load, Uptime: h.now.Load, Logger: slog.New(slog.NewTextHandler(h.logged, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		HoldAfterBytes: 1,
+		FS:             fs, Dirs: []*logdir.Dir{dir}, Now: h.now.Load, Uptime: h.now.Load, Logger: slog.New(slog.NewTextHandler(h.logged, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Jitter: func(int64) int64 { return 0 }, Config: config.Defaults().Log, Cleaner: inForeground(), Defaults: config.DefaultTopicConfig(),
 	}
 	for _, t := range tune {

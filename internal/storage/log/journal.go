@@ -122,7 +122,7 @@ func (j *journaler) Sync() error {
 		c.l.raiseDurable(c.upTo)
 		j.served.add(c.l)
 	}
-	if !j.active.urged && j.active.file.HalfFull() {
+	if !j.active.urged && j.active.file.FillsUp() {
 		j.active.urged = true
 		j.d.checkpointWithin(0)
 	}

@@ -32,7 +32,7 @@ const none int64 = -1
 //   - start: the log start offset, the first offset that may be read. Retention and
 //     DeleteRecords raise it.
 //   - end: the log end offset, which the next record gets. An append stores it last, when
-//     the bytes are in the file and the producer state is up to date. So whatever lies
+//     the segment has the bytes and the producer state is up to date. So whatever lies
 //     below end can be read in whole batches.
 //   - durable: every record below it has been fsynced, in its segment or in the journal
 //     (see journaler). Raising start past it raises it too. A truncation lowers it.
@@ -264,8 +264,21 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (int32, int64) {
 // Reconfigure replaces the topic's configuration. New index sizes and intervals apply
 // from the next segment on.
 func (l *Log) Reconfigure(cfg config.TopicConfig) {
-	if old := l.cfg.Swap(&cfg); strict(l, &cfg) && !strict(l, old) && l.durable.Load() < l.end.Load() {
-		l.home.loop.Request(l) // the high watermark now waits for records that asked for no fsync
+	old := l.cfg.Swap(&cfg)
+	if strict(l, &cfg) == strict(l, old) {
+		return
+	}
+	if strict(l, old) {
+		// The high watermark is about to pass records that are only in memory. The lock waits for an
+		// append that has seen the old setting.
+		l.mu.Lock()
+		if l.usable() == nil {
+			_ = l.storage(l.segs.Active().Spill(), "append to the log") // after a shortage, the fsync below tries again
+		}
+		l.mu.Unlock()
+	}
+	if l.durable.Load() < l.end.Load() {
+		l.home.loop.Request(l) // the high watermark may now wait for records that asked for no fsync
 	}
 }
 
@@ -285,7 +298,7 @@ func (l *Log) Dir() *logdir.Dir { return l.home.dir }
 func (d *dataDir) segmentOptions(dir *segment.Directory, cfg *config.TopicConfig) segment.Options {
 	o := segment.Options{
 		Cache: d.m.cache, Directory: dir, Logger: d.logger, NowMs: d.m.o.Now(),
-		IndexIntervalBytes: cfg.IndexIntervalBytes, IndexBytes: cfg.SegmentIndexBytes,
+		IndexIntervalBytes: cfg.IndexIntervalBytes, IndexBytes: cfg.SegmentIndexBytes, HoldAfterBytes: d.m.o.HoldAfterBytes,
 	}
 	if j := min(cfg.SegmentJitterMs, cfg.SegmentMaxAgeMs()); j > 0 {
 		o.JitterMs = d.m.o.Jitter(j)

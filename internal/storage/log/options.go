@@ -29,11 +29,14 @@ type ManagerOptions struct {
 	// MaxJournaledLogs is how many logs of a data directory may use the journal between two
 	// checkpoints; default 1024. Each keeps a file open until then.
 	MaxJournaledLogs int
+	// HoldAfterBytes is how much a strict log must get between two fsyncs of its own before it
+	// holds appends in memory; default 4096.
+	HoldAfterBytes int64
 	// ProducerExpirationCheckMs is how often expired producers are removed; default 600000.
 	ProducerExpirationCheckMs int64
 	// A data directory writes its checkpoints after CheckpointBytes were appended to it
-	// (default 64 MiB), or CheckpointMs after the first append since the last checkpoint
-	// (default 5000). After a crash, recovery reads what was appended since the last one.
+	// (default 64 MiB, and more if they went to hundreds of logs), or CheckpointMs after the
+	// first append since the last checkpoint (default 5000). After a crash, recovery reads what was appended since the last one.
 	CheckpointBytes, CheckpointMs int64
 
 	// Cleaner configures the cleaner of compacted logs. Without threads it does not run by
@@ -74,6 +77,7 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 	def(&o.ProducerExpirationCheckMs, 600_000)
 	def(&o.CheckpointBytes, 64<<20)
 	def(&o.CheckpointMs, 5000)
+	def(&o.HoldAfterBytes, 4096)
 	if o.MaxOpenFiles <= 0 {
 		o.MaxOpenFiles = filecache.DefaultMaxOpen
 	}

@@ -29,7 +29,7 @@ func (l *Log) FlushUpTo() int64 {
 // explains why.
 //
 // An error is final for the data directory, because the kernel may have dropped what it
-// could not write. The exception is a file that could not be opened (vfs.IsNotOpened):
+// could not write. The exception is an fsync that never began (vfs.MayRepeatSync):
 // then the next Sync does the work that this one did not finish.
 func (l *Log) Sync() error {
 	l.syncMu.Lock()
@@ -106,7 +106,7 @@ func (l *Log) fsync() error {
 	if err == nil || l.gone.Load() {
 		return nil
 	}
-	if !vfs.IsNotOpened(err) {
+	if !vfs.MayRepeatSync(err) {
 		l.syncErr = err
 	}
 	l.mu.Lock()

@@ -17,7 +17,14 @@ var ErrTorn = errors.New("a failed write could not be cut off")
 // Append writes a set of whole batches with a single write and makes them visible. On
 // error nothing is visible, and the file is cut back to its old size. If that fails as
 // well, the error is also ErrTorn. The caller has checked that the last offset Fits.
-func (s *Segment) Append(set []byte) error {
+func (s *Segment) Append(set []byte) error { return s.append(set, false) }
+
+// Hold is like Append, but may keep the batches in memory until the next Sync or Spill. Readers
+// see them all the same. A kill loses them, so the caller promises nothing before it has made a
+// copy durable (ReadTail), or the segment.
+func (s *Segment) Hold(set []byte) error { return s.append(set, true) }
+
+func (s *Segment) append(set []byte, mayHold bool) error {
 	if !s.ready.Load() {
 		if err := s.ensure(); err != nil {
 			return err
@@ -34,11 +41,14 @@ func (s *Segment) Append(set []byte) error {
 		}
 	}
 	pos := s.size.Load()
-	if _, err := h.WriteAt(set, pos); err != nil {
-		s.torn = true
-		if cut := s.cutTorn(h); cut != nil {
-			return fmt.Errorf("%w: %w: %w", ErrTorn, err, cut)
-		}
+	held := false
+	if mayHold && len(set) <= filecache.MaxHoldBytes && s.reserveToHold(h, pos, int64(len(set))) {
+		held, err = h.Hold(set, pos)
+	}
+	if err == nil && !held {
+		err = s.write(h, set, pos)
+	}
+	if err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -47,6 +57,34 @@ func (s *Segment) Append(set []byte) error {
 	s.size.Store(pos + int64(len(set)))
 	s.mu.Unlock()
 	return nil
+}
+
+func (s *Segment) write(h *filecache.Handle, set []byte, pos int64) error {
+	if err := h.Spill(); err != nil {
+		return err
+	}
+	_, err := h.WriteAt(set, pos)
+	if err == nil {
+		return nil
+	}
+	s.torn = true
+	if cut := s.cutTorn(h); cut != nil {
+		return fmt.Errorf("%w: %w: %w", ErrTorn, err, cut)
+	}
+	return err
+}
+
+// Spill writes what Hold has kept in memory.
+func (s *Segment) Spill() error {
+	if s.Size() == 0 {
+		return nil
+	}
+	h, err := s.log.Acquire(false)
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	return h.Spill()
 }
 
 // keepOpen keeps the file open until the next Sync. Sync takes the pin before it fsyncs,
@@ -63,6 +101,7 @@ func (s *Segment) cutTorn(h *filecache.Handle) error {
 		return err
 	}
 	s.torn = false
+	s.forgetReservation()
 	return nil
 }
 

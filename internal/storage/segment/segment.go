@@ -100,6 +100,9 @@ type Options struct {
 	// NoFiles is set if the partition directory has no file of this segment, so that
 	// Create need not look for one.
 	NoFiles bool
+	// HoldAfterBytes is how much a segment must have grown from one fsync to the next before Hold keeps
+	// anything in memory. It spares quiet partitions the buffer and the reserved disk space.
+	HoldAfterBytes int64
 	// Suffix follows the names of the files that Create makes: CleanedSuffix, or nothing.
 	Suffix string
 }
@@ -113,6 +116,7 @@ type Segment struct {
 	logger    *slog.Logger
 	interval  int64
 	jitterMs  int64
+	holdAfter int64
 
 	size    atomic.Int64
 	ready   atomic.Bool // indexes loaded
@@ -137,12 +141,14 @@ type Segment struct {
 	sinceEntry int64 // bytes appended since the last index entry
 	torn       bool  // a failed write may have left bytes after size
 	pin        *filecache.Handle
-	ahead      reservation // used by Sync, which runs once at a time
-	indexDirty bool        // the indexes of a sealed segment need an fsync
-	txnDirty   bool        // the transaction index needs an fsync
-	txnSync    sync.Mutex  // held during SyncAborted, so that a second caller waits for the fsync
+	indexDirty bool       // the indexes of a sealed segment need an fsync
+	txnDirty   bool       // the transaction index needs an fsync
+	txnSync    sync.Mutex // held during SyncAborted, so that a second caller waits for the fsync
 	recent     []boundary
 	recentAt   int
+
+	aheadMu sync.Mutex // a leaf
+	ahead   reservation
 }
 
 // boundary is the position of a batch that starts at offset.
@@ -156,7 +162,7 @@ const (
 func newSegment(base int64, o Options) *Segment {
 	s := &Segment{
 		base: base, directory: o.Directory, cache: o.Cache, logger: o.Logger,
-		interval: int64(o.IndexIntervalBytes), jitterMs: o.JitterMs, createdMs: o.NowMs,
+		interval: int64(o.IndexIntervalBytes), jitterMs: o.JitterMs, holdAfter: o.HoldAfterBytes, createdMs: o.NowMs,
 		firstTs: noFirst, maxTs: index.TimeEntry{TimestampMs: -1, Offset: base}, suffix: o.Suffix,
 	}
 	s.log.Init(o.Cache, s, kindLog)
@@ -217,6 +223,7 @@ func (s *Segment) clear(log *filecache.Handle) error {
 func Open(base, sizeBytes int64, sealed bool, o Options) *Segment {
 	s := newSegment(base, o)
 	s.size.Store(sizeBytes)
+	s.ahead.synced = sizeBytes
 	s.sealed.Store(sealed)
 	return s
 }
@@ -441,6 +448,11 @@ func (s *Segment) SyncRecords() error {
 	}
 	defer h.Release()
 	if err := h.Sync(); err != nil {
+		if vfs.MayRepeatSync(err) && !s.deleted.Load() {
+			s.mu.Lock()
+			s.keepOpen(h)
+			s.mu.Unlock()
+		}
 		return fmt.Errorf("sync %s: %w", s.FilePath(kindLog), err)
 	}
 	s.reserve(h)

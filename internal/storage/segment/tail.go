@@ -15,8 +15,8 @@ type Tail struct {
 }
 
 // ReadTail copies the last n bytes, which must be whole batches, into the memory of buf. It
-// checks them, because the kernel may drop a page that it could not write. Nobody may append
-// meanwhile.
+// checks what it reads from the file, because the kernel may drop a page that it could not
+// write. Nobody may append meanwhile.
 func (s *Segment) ReadTail(buf []byte, n int64) (Tail, error) {
 	h, err := s.log.Acquire(false)
 	if err != nil {
@@ -24,6 +24,9 @@ func (s *Segment) ReadTail(buf []byte, n int64) (Tail, error) {
 	}
 	defer h.Release()
 	t := Tail{BaseOffset: s.base, Position: s.Size() - n, Batches: slices.Grow(buf[:0], int(n))[:n]}
+	if h.ReadHeld(t.Batches, t.Position) {
+		return t, nil
+	}
 	if err := readFull(h, t.Batches, t.Position); err != nil {
 		return Tail{}, err
 	}

@@ -12,6 +12,8 @@ type Set struct {
 	// First and Last are the offsets of the first and the last record.
 	First, Last    int64
 	MaxTimestampMs int64
+	// Hold lets the segment keep the batches in memory; see segment.Segment.Hold.
+	Hold bool
 }
 
 // Limits say when a segment is full: segment.bytes and segment.ms.
@@ -53,6 +55,10 @@ func (l *List) Roll(base int64) (bool, error) {
 			return false, err
 		}
 	}
+	// A kill must not leave a hole before the next segment.
+	if err := old.Spill(); err != nil {
+		return false, err
+	}
 	next, err := segment.Create(base, l.options())
 	if err != nil {
 		return false, err
@@ -69,7 +75,12 @@ func (l *List) Roll(base int64) (bool, error) {
 // Append writes s to the active segment. After an error nothing of it is visible. The
 // caller holds the owner's lock.
 func (l *List) Append(s *Set) error {
-	err := l.Active().Append(s.Bytes)
+	var err error
+	if s.Hold {
+		err = l.Active().Hold(s.Bytes)
+	} else {
+		err = l.Active().Append(s.Bytes)
+	}
 	// Only a full Sync keeps a power cut from bringing back the part that was written.
 	l.newNames = l.newNames || err != nil
 	return err
