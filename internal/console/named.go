@@ -72,7 +72,7 @@ func (n *Named) serve(l Label, e *Embedded) http.Handler {
 		r = r.WithContext(context.WithValue(r.Context(), mountKey{}, mount{l, n.labels}))
 		c, err := e.open()
 		if err != nil {
-			away := &problem{http.StatusServiceUnavailable, "The cluster " + l.Name + " is not available.", err.Error()}
+			away := &problem{http.StatusServiceUnavailable, "The cluster " + l.Name + " is not available.", "It could not be opened: " + err.Error() + "."}
 			new(Console).show(w, r, visitor{}, page{}, away)
 			return
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/cli/app/contexts"
 	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 )
 
@@ -38,15 +39,18 @@ type App struct {
 	Format        string        // --format: text or json
 	Timeout       time.Duration // --timeout, for one request to the cluster
 
+	// Context is the named cluster whose file is CommandConfig. Its name is "" if there is none.
+	Context contexts.Context
 	// File is what --command-config says.
 	File clientfile.File
 	// WithoutLogin leaves the login of that file out, for a command that brings other credentials.
 	WithoutLogin bool
 
-	shared     *pflag.FlagSet // the flags above; nil in tests
-	ownTimeout time.Duration  // Timeout before the client file replaced it, or 0
-	dialOnce   sync.Once
-	dial       *dial.Dialer
+	shared      *pflag.FlagSet // the flags above; nil in tests
+	ownTimeout  time.Duration  // Timeout before the client file replaced it, or 0
+	contextFlag string
+	dialOnce    sync.Once
+	dial        *dial.Dialer
 }
 
 // Default values of the shared flags.
@@ -69,9 +73,14 @@ func (a *App) Bind(root *cobra.Command) {
 	a.shared = f
 	f.StringVar(&a.CommandConfig, "command-config", os.Getenv(envCommandConfig),
 		"`FILE` with the settings of a Kafka client, in Java's names or librdkafka's: addresses, TLS and login; or set "+envCommandConfig)
+	f.StringVar(&a.contextFlag, "context", "", "`NAME` of a cluster of \"tidemark context\", in place of an address and a file; or set "+envContext)
+	_ = root.RegisterFlagCompletionFunc("context", CompleteContexts)
 	f.StringVar(&a.Format, "format", "text", "output: text for people, json for scripts")
 	f.DurationVar(&a.Timeout, "timeout", DefaultTimeout, "how long to wait for the cluster")
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		if err := a.chooseContext(cmd); err != nil {
+			return err
+		}
 		if err := a.check(); err != nil {
 			return err
 		}
@@ -172,7 +181,7 @@ func (a *App) complete(cmd *cobra.Command, args []string, kind string, names fun
 	if len(args) > 0 && cmd.Annotations[kind] != "many" {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	if a.loadSecurity() != nil { // the flags were not checked, because the command does not run
+	if a.Watched = false; a.chooseContext(cmd) != nil || a.loadSecurity() != nil { // the flags were not checked, because the command does not run
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)

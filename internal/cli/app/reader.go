@@ -26,7 +26,7 @@ func (a *App) Confirm(question, what string) error {
 	if !a.Interactive {
 		return Refused("%s needs a yes", what).Fix("add --yes")
 	}
-	a.Note("%s Type yes to go on.", question)
+	a.Note("%s Type yes to go on%s.", question, a.Where())
 	if line, _ := bufio.NewReader(a.In).ReadString('\n'); strings.TrimSpace(line) != "yes" {
 		return Refused("nothing was changed")
 	}

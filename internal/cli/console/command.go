@@ -19,6 +19,7 @@ import (
 type options struct {
 	listen                    listen.Flags
 	login                     loginFlags
+	contexts                  contextFlags
 	allowChanges, access      bool
 	registry                  []string
 	hosts                     []string
@@ -31,19 +32,22 @@ func Command(a *app.App, version string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "console",
 		Short: "Serve web pages about a cluster: health, topics, messages, groups",
-		Long: "Serves web pages about the cluster of --bootstrap-server, which may be Tidemark or any other Kafka.\n\n" +
+		Long: "Serves web pages about the cluster of --bootstrap-server, which may be Tidemark or any other Kafka.\n" +
+			"With --contexts they are about several clusters, each with its name and colour.\n\n" +
 			"With --login, visitors log in as users of the cluster, and see what it allows them. Without it, everybody who\n" +
 			"can open the pages has the rights of --command-config. The pages are served on this machine only, unless\n" +
 			"--listen says otherwise. They change nothing in the cluster without --allow-changes.",
 		Example: "  tidemark console\n  tidemark console -b kafka-1:9092 --schema-registry http://registry:8081\n" +
+			"  tidemark console --contexts test,prod --allow-changes --read-only prod\n" +
 			"  tidemark console --login --command-config trust.properties --listen :9645 --tls-cert console.pem --tls-key console.key",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd, a, o, version) },
 	}
 	o.listen.Bind(cmd, "127.0.0.1:9645")
 	o.login.bind(cmd, a)
+	o.contexts.bind(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&o.allowChanges, "allow-changes", false, "let people change settings, reset offsets and send quarantined records back, and change users and ACLs where they are shown")
+	f.BoolVar(&o.allowChanges, "allow-changes", false, "let people change the cluster, each time after a preview")
 	f.BoolVar(&o.access, "users-and-acls", false, "show users and ACLs without --login too")
 	app.BindRegistry(cmd, &o.registry)
 	f.StringSliceVar(&o.hosts, "host", nil, "`NAME` under which browsers open the pages, beside localhost, this machine's name, IP addresses and the names in --tls-cert")
@@ -57,6 +61,21 @@ func run(cmd *cobra.Command, a *app.App, o options, version string) error {
 	if err := o.login.check(cmd, a.WithoutLogin); err != nil {
 		return err
 	}
+	apps, err := o.contexts.choose(cmd, a)
+	if err != nil {
+		return err
+	}
+	if len(apps) > 0 {
+		return serve(ctx, a, o.listen, func(names []string) (http.Handler, func()) {
+			o.hosts = slices.Concat(o.hosts, names)
+			var clusters []console.Cluster
+			for _, one := range apps {
+				clusters = append(clusters, named(ctx, one, o, version))
+			}
+			all := console.NewNamed(clusters, o.hosts)
+			return all, all.Close
+		})
+	}
 	pages, err := pagesOf(ctx, a, o, version)
 	if err != nil {
 		return err
@@ -64,7 +83,14 @@ func run(cmd *cobra.Command, a *app.App, o options, version string) error {
 	if pages.Client != nil {
 		defer pages.Client.Close()
 	}
-	return serve(ctx, a, o.listen, pages)
+	return serve(ctx, a, o.listen, func(names []string) (http.Handler, func()) {
+		pages.Hosts = slices.Concat(pages.Hosts, names)
+		c := console.New(pages)
+		ctx, stop := context.WithCancel(ctx)
+		reading := make(chan struct{})
+		go func() { defer close(reading); c.Run(ctx) }()
+		return c, func() { stop(); <-reading }
+	})
 }
 
 // pagesOf connects to the cluster of a. The caller closes the client of the result.
@@ -86,23 +112,20 @@ func pagesOf(ctx context.Context, a *app.App, o options, version string) (consol
 	return pages, err
 }
 
-func serve(ctx context.Context, a *app.App, flags listen.Flags, pages console.Options) error {
+// serve listens until ctx ends. start gets the host names of the listener's certificate.
+func serve(ctx context.Context, a *app.App, flags listen.Flags, start func(names []string) (pages http.Handler, stop func())) error {
 	listener, err := flags.Open(ctx, a)
 	if err != nil {
 		return err
 	}
 	defer listener.Close()
-	if pages.Login != nil && !listener.Local() && !listener.HTTPS() {
+	if a.WithoutLogin && !listener.Local() && !listener.HTTPS() {
 		return app.Usage("--login with --listen %s needs --tls-cert: passwords would cross the network in the clear", flags.Address)
 	}
-	pages.Hosts = slices.Concat(pages.Hosts, listener.Names())
-	c := console.New(pages)
-	ctx, stop := context.WithCancel(ctx)
-	reading := make(chan struct{})
-	go func() { defer close(reading); c.Run(ctx) }()
-	defer func() { stop(); <-reading }()
+	c, stop := start(listener.Names())
+	defer stop()
 	a.Note("the console is on %s; stop with Ctrl-C", listener.URL())
-	if pages.Login == nil && listener.Open() {
+	if !a.WithoutLogin && listener.Open() {
 		a.Note("note: it is reachable from other machines, and whoever opens it can read all messages; --login asks who they are")
 	}
 	return listener.Serve(ctx, &http.Server{
