@@ -14,7 +14,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
 	"github.com/tidemark-io/tidemark/internal/cli/listen"
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
@@ -34,7 +33,7 @@ func Command(a *app.App) *cobra.Command {
 		Use:   "exporter",
 		Short: "Serve the lines of consumer groups as Prometheus metrics",
 		Long: "Serves the lines of all consumer groups on /metrics: the offsets, gaps, ages and verdicts of \"tidemark lines\"\n" +
-			"as tidemark_line_*, and kafka_exporter's series of groups, leaders and replicas for what was made for those.\n" +
+			"as tidemark_line_*, and kafka_exporter's series of brokers, topics and groups for what was made for those.\n" +
 			"Every scrape reads the cluster. What was not seen has no series, and is counted in tidemark_survey_gaps.",
 		Example: "  tidemark exporter --listen 127.0.0.1:9308\n  tidemark exporter --groups '^billing' --effects postgres://db/app",
 		Args:    cobra.NoArgs,
@@ -109,7 +108,7 @@ type collector struct {
 	at     time.Time
 	took   time.Duration
 	groups cover.Reading[[]survey.View]
-	layout cover.Reading[cluster.Layout]
+	layout cover.Reading[topics]
 	logged string // the gaps that were last reported
 }
 
@@ -123,25 +122,20 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.at.IsZero() || time.Since(c.at) > c.share {
 		c.survey()
 	}
-	e := &emitter{out: out, topics: map[string]bool{}}
+	e := &emitter{out: out}
 	e.gauge(surveyed, c.took.Seconds())
 	e.gauge(surveyAge, time.Since(c.at).Seconds())
 	e.survey(c.groups, c.layout)
 }
 
-// survey reads every group that can be listed, and the leaders and replicas. What is not seen
+// survey reads every group that can be listed, and all topics. What is not seen
 // gets no series, because old values would look current.
 func (c *collector) survey() {
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(c.ctx, c.timeout)
 	defer cancel()
 	var reading sync.WaitGroup
-	reading.Go(func() {
-		var err error
-		if c.layout, err = c.surveyor.Reader().Layout(ctx, nil); err != nil {
-			c.layout = cover.Of(cluster.Layout{}, cluster.GapOf("leaders and replicas", err))
-		}
-	})
+	reading.Go(func() { c.layout = readTopics(ctx, c.surveyor.Reader()) })
 	c.groups = c.surveyor.Survey(ctx, survey.Scope{Match: c.pattern.MatchString}, c.flags.Options())
 	reading.Wait()
 	c.at, c.took = time.Now(), time.Since(begin)

@@ -1,9 +1,12 @@
 package exporter
 
 import (
+	"context"
 	"strconv"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -18,6 +21,7 @@ var (
 	compatEnd        = desc("kafka_topic_partition_current_offset", "Compatible with kafka_exporter: high watermark.", "topic", "partition")
 	compatStart      = desc("kafka_topic_partition_oldest_offset", "Compatible with kafka_exporter: log start.", "topic", "partition")
 	compatBrokers    = desc("kafka_brokers", "Compatible with kafka_exporter: brokers that are not fenced.")
+	compatBrokerInfo = desc("kafka_broker_info", "Compatible with kafka_exporter: 1 for each broker that is not fenced.", "id", "address")
 	compatPartitions = desc("kafka_topic_partitions", "Compatible with kafka_exporter: partitions of the topic.", "topic")
 	compatLeader     = desc("kafka_topic_partition_leader", "Compatible with kafka_exporter: id of the leader, -1 for none.", "topic", "partition")
 	compatPreferred  = desc("kafka_topic_partition_leader_is_preferred", "Compatible with kafka_exporter: 1 when the first replica leads.", "topic", "partition")
@@ -32,17 +36,6 @@ func (e *emitter) compat(l *line.Line, partition string) {
 	}
 	if n, ok := l.HighWatermark.Minus(l.Committed); ok {
 		e.gauge(compatBehind, float64(max(0, n)), l.Group, l.Topic, partition)
-	}
-	key := l.Topic + "/" + partition
-	if e.topics[key] {
-		return
-	}
-	e.topics[key] = true
-	if v, ok := l.HighWatermark.Get(); ok {
-		e.gauge(compatEnd, float64(v), l.Topic, partition)
-	}
-	if v, ok := l.LogStart.Get(); ok {
-		e.gauge(compatStart, float64(v), l.Topic, partition)
 	}
 }
 
@@ -72,11 +65,36 @@ func (e *emitter) compatGroup(v *survey.View) {
 	}
 }
 
-// compatLayout sends the leaders and replicas, which the nodes of Apache Kafka do not export
-// under these names.
-func (e *emitter) compatLayout(l cluster.Layout) {
+// topics is what kafka_exporter tells about all topics, also those that no group reads.
+type topics struct {
+	cluster.Layout
+	logs *logbounds.Bounds // nil if there is no layout
+}
+
+func readTopics(ctx context.Context, r *cluster.Reader) cover.Reading[topics] {
+	read, err := r.Layout(ctx, nil)
+	if err != nil {
+		return cover.Of(topics{}, cluster.GapOf("leaders and replicas", err))
+	}
+	layout, gaps := read.Seen()
+	var names []string
+	for _, t := range layout.Topics {
+		if t.Err == nil {
+			names = append(names, t.Name)
+		}
+	}
+	logs, unread := r.Bounds(ctx, names...).Seen()
+	return cover.Of(topics{layout, logs}, append(gaps, unread...)...)
+}
+
+// compatTopics sends the brokers, leaders, replicas and offsets, which the nodes of Apache Kafka do
+// not export under these names.
+func (e *emitter) compatTopics(l topics) {
 	if len(l.Brokers) > 0 {
 		e.gauge(compatBrokers, float64(len(l.Brokers)))
+	}
+	for _, b := range l.Brokers {
+		e.gauge(compatBrokerInfo, 1, strconv.Itoa(int(b.ID)), b.Address())
 	}
 	for _, t := range l.Topics {
 		if t.Err != nil {
@@ -90,6 +108,12 @@ func (e *emitter) compatLayout(l cluster.Layout) {
 			e.gauge(compatReplicas, float64(len(p.Replicas)), at...)
 			e.gauge(compatISR, float64(len(p.ISR)), at...)
 			e.gauge(compatUnder, one(len(p.ISR) < len(p.Replicas)), at...)
+			if end, err := l.logs.Find(l.logs.HighWatermark, t.Name, p.ID); err == nil {
+				e.gauge(compatEnd, float64(end.Offset), at...)
+			}
+			if start, err := l.logs.Find(l.logs.LogStart, t.Name, p.ID); err == nil {
+				e.gauge(compatStart, float64(start.Offset), at...)
+			}
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Package exporter implements "tidemark exporter", which returns the state of consumer
 // groups as Prometheus metrics, for any Kafka.
 //
-// There is one series per offset, gap, age and verdict. It also has the four series of
+// There is one series per offset, gap, age and verdict. It also has the series of
 // kafka_exporter, so that dashboards and autoscalers for those still work.
 //
 // Invariants: a value that could not be read has no series; it is never 0. Groups without

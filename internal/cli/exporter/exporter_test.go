@@ -2,10 +2,12 @@ package exporter
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -63,6 +65,12 @@ func testSeries(t *testing.T, broker string) {
 			t.Fatal(err)
 		}
 	}
+	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "unread"); err != nil {
+		t.Fatal(err)
+	}
+	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "unread"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
 	commit := func(group, metadata string) {
 		offsets := kadm.Offsets{}
 		offsets.Add(kadm.Offset{Topic: "orders", At: 180, LeaderEpoch: -1, Metadata: metadata})
@@ -115,6 +123,9 @@ func testSeries(t *testing.T, broker string) {
 		"kafka_consumergroup_members{consumergroup=foreign}":                         0,
 		"kafka_topic_partition_in_sync_replica{partition=0,topic=orders}":            1,
 		"kafka_topic_partition_under_replicated_partition{partition=0,topic=orders}": 0,
+		// Its dashboard takes the rate of every topic from this one.
+		"kafka_topic_partition_current_offset{partition=0,topic=unread}": 1,
+		"kafka_topic_partition_oldest_offset{partition=0,topic=unread}":  0,
 		// Series of the first release.
 		"tidemark_line_quarantined_records" + ours: 2,
 		"tidemark_line_readings_failed" + ours:     0,
@@ -123,6 +134,7 @@ func testSeries(t *testing.T, broker string) {
 			t.Errorf("%s = %v %v, want %v", name, got, ok, want)
 		}
 	}
+	hasAllOfKafkaExporter(t, series)
 	// Unknown values have no series.
 	for _, name := range []string{"position", "effect_watermark", "unread_records", "effect_behind_records", "oldest_inflight_age_seconds", "delivered_total", "poll_age_seconds", "partition_stopped_seconds"} {
 		if v, ok := series["tidemark_line_"+name+foreign]; ok {
@@ -161,6 +173,31 @@ func testSeries(t *testing.T, broker string) {
 	}
 }
 
+// hasAllOfKafkaExporter compares names and labels with those in kafka_exporter.go of
+// github.com/danielqsj/kafka_exporter. Only the series of groups in ZooKeeper is left out.
+func hasAllOfKafkaExporter(t *testing.T, series map[string]float64) {
+	t.Helper()
+	want := []string{"kafka_brokers{}", "kafka_broker_info{address,id}", "kafka_topic_partitions{topic}", "kafka_consumergroup_members{consumergroup}"}
+	for _, name := range []string{"current_offset", "oldest_offset", "leader", "replicas", "in_sync_replica", "leader_is_preferred", "under_replicated_partition"} {
+		want = append(want, "kafka_topic_partition_"+name+"{partition,topic}")
+	}
+	for _, name := range []string{"current_offset", "lag"} {
+		want = append(want, "kafka_consumergroup_"+name+"{consumergroup,partition,topic}", "kafka_consumergroup_"+name+"_sum{consumergroup,topic}")
+	}
+	var got []string
+	values := regexp.MustCompile(`=[^,}]*`)
+	for name := range series {
+		if strings.HasPrefix(name, "kafka_") {
+			got = append(got, values.ReplaceAllString(name, ""))
+		}
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if diff := cmp.Diff(want, slices.Compact(got)); diff != "" {
+		t.Errorf("the series of kafka_exporter (-want +got):\n%s", diff)
+	}
+}
+
 // TestStopped checks that a topic which the group no longer reads is marked, and that a
 // line without members has nothing in flight and no poll age.
 func TestStopped(t *testing.T) {
@@ -168,7 +205,7 @@ func TestStopped(t *testing.T) {
 	r := line.Reading{Group: "g", Topic: "t", State: "Stable", Left: true, LogStart: at(0), HighWatermark: at(9), LastStable: at(9), Committed: at(9)}
 	out := make(chan prometheus.Metric, 200)
 	l := line.Judge(r, line.Options{})
-	(&emitter{out: out, topics: map[string]bool{}}).line(&l)
+	(&emitter{out: out}).line(&l)
 	close(out)
 	seen := map[string]bool{}
 	for m := range out {
@@ -217,7 +254,7 @@ func TestSeriesNameTheTransaction(t *testing.T) {
 		Transaction: &line.Transaction{ID: "shop", ProducerID: 7, Hanging: true},
 	}, line.Options{NowMs: 90_000})
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) { (&emitter{out, map[string]bool{}}).line(&l) }))
+	registry.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) { (&emitter{out}).line(&l) }))
 	series := gather(t, registry)
 	if series["tidemark_line_transaction{group=g,hanging=true,partition=0,producer_id=7,topic=orders,transactional_id=shop}"] != 1 ||
 		series["tidemark_line_unstable_age_seconds{group=g,partition=0,topic=orders}"] != 90 {

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -77,12 +76,8 @@ var (
 	surveyGaps    = desc("tidemark_survey_gaps", "Things that this survey did not see, by cause; no series for none. The log of the exporter names them.", "cause")
 )
 
-// emitter sends the series of one survey. It sends a series that several groups share
-// only once.
-type emitter struct {
-	out    chan<- prometheus.Metric
-	topics map[string]bool
-}
+// emitter sends the series of one survey.
+type emitter struct{ out chan<- prometheus.Metric }
 
 func (e *emitter) gauge(d *prometheus.Desc, v float64, labels ...string) {
 	e.send(d, prometheus.GaugeValue, v, labels)
@@ -121,7 +116,7 @@ func one(is bool) float64 {
 }
 
 // gapsOf returns what a survey and the layout lack, each once.
-func gapsOf(groups cover.Reading[[]survey.View], layout cover.Reading[cluster.Layout]) cover.Gaps {
+func gapsOf(groups cover.Reading[[]survey.View], layout cover.Reading[topics]) cover.Gaps {
 	gaps := groups.Gaps()
 	for _, g := range layout.Gaps() {
 		if !slices.Contains(gaps, g) {
@@ -131,7 +126,7 @@ func gapsOf(groups cover.Reading[[]survey.View], layout cover.Reading[cluster.La
 	return gaps
 }
 
-func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Reading[cluster.Layout]) {
+func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Reading[topics]) {
 	e.gauge(surveyOK, one(len(survey.Unlisted(groups)) == 0))
 	e.gauge(surveyVerdict, 1, string(survey.Judge(groups).Outcome()))
 	causes := map[cover.Cause]float64{}
@@ -146,7 +141,7 @@ func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Readi
 		e.view(&views[i])
 	}
 	seen, _ := layout.Seen()
-	e.compatLayout(seen)
+	e.compatTopics(seen)
 }
 
 func (e *emitter) view(v *survey.View) {
