@@ -9,6 +9,10 @@
 // no record is missed or shown twice. So if only few records match, they are sorted by
 // time only within each window.
 //
-// Invariants: a search reads at most maxRecords records and keeps at most Query.Limit. It
+// A Lens decodes and masks records, and a Filter chooses among the results. Those are exported as lines of
+// JSON, which Import reads again. A Plan tells what writing records would do, before a Writer does it.
+//
+// Invariants: a filter sees only what a mask leaves. An exported line gives back the bytes of its record, or
+// is refused. A search reads at most maxRecords records and keeps at most Query.Limit. It
 // returns only committed records.
 package messages

@@ -3,7 +3,6 @@ package payload
 import (
 	"context"
 	_ "embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -50,8 +49,10 @@ type schema struct {
 	kind string
 	avro *avro.Schema
 	file protoreflect.FileDescriptor
-	err  error
-	at   time.Time
+	// referred has the references of a JSON Schema.
+	referred map[string]string
+	err      error
+	at       time.Time
 }
 
 // decode decodes a part that names its schema.
@@ -84,12 +85,7 @@ func (s *schema) text(b []byte) (string, error) {
 			return "", err
 		}
 	case Protobuf:
-		var header sr.ConfluentHeader
-		index, rest, err := header.DecodeIndex(b, maxNesting)
-		if err != nil {
-			return "", err
-		}
-		kind, err := message(s.file, index)
+		kind, rest, err := s.messageOf(b)
 		if err != nil {
 			return "", err
 		}
@@ -110,6 +106,16 @@ func (s *schema) text(b []byte) (string, error) {
 		return "", errors.New("the data is not JSON")
 	}
 	return string(out), nil
+}
+
+// messageOf returns the message of Protobuf that data begins by naming, and the rest of the data.
+func (s *schema) messageOf(b []byte) (protoreflect.MessageDescriptor, []byte, error) {
+	index, rest, err := new(sr.ConfluentHeader).DecodeIndex(b, maxNesting)
+	if err != nil {
+		return nil, nil, err
+	}
+	kind, err := message(s.file, index)
+	return kind, rest, err
 }
 
 // message follows the indexes from the first level of a file to a nested message.
@@ -167,11 +173,7 @@ func (r *registry) load(parent context.Context, ref reference, s *schema) {
 	if err == nil {
 		err = r.compile(ctx, found, s)
 	}
-	_, notJSON := errors.AsType[*json.SyntaxError](err)
-	if _, otherJSON := errors.AsType[*json.UnmarshalTypeError](err); notJSON || otherJSON {
-		err = errors.New("the answer is not a schema: is this the address of a schema registry?")
-	}
-	s.err = err
+	s.err = explain(err)
 }
 
 func (r *registry) fetch(ctx context.Context, ref reference) (sr.SubjectSchema, error) {
@@ -227,7 +229,7 @@ func (r *registry) compile(ctx context.Context, found sr.SubjectSchema, s *schem
 		s.file = files[0]
 		return nil
 	case sr.TypeJSON:
-		s.kind = JSONSchema
+		s.kind, s.referred = JSONSchema, refs.text
 		return nil
 	}
 	return fmt.Errorf("type %v is not known", found.Type)

@@ -1,0 +1,147 @@
+package messages
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/textfile"
+)
+
+// AnyPartition as the partition of a record lets its key choose one.
+const AnyPartition = -1
+
+// Import tells how the lines of an export become records.
+type Import struct {
+	// Repartition and NewTimestamps pass over the partitions and the timestamps of the lines.
+	Repartition, NewTimestamps bool
+	// MaxLineBytes bounds a line.
+	MaxLineBytes int
+}
+
+// ReadExport calls each with the record of every line. The record has the topic that it was exported
+// from. An error of each is returned as it is; the others name the file and the line.
+func (o Import) ReadExport(name string, src io.Reader, each func(*kgo.Record) error) error {
+	lines := textfile.NewLines(name, src)
+	lines.MaxBytes = o.MaxLineBytes
+	for lines.Next() {
+		r, err := parseLine(lines.Bytes())
+		if err != nil {
+			return lines.Wrap(err)
+		}
+		if o.Repartition {
+			r.Partition = AnyPartition
+		}
+		if o.NewTimestamps {
+			r.Timestamp = time.Time{}
+		}
+		if err := each(r); err != nil {
+			return err
+		}
+	}
+	return lines.Err()
+}
+
+// maxTimestampMs is the last time that franz-go can send.
+const maxTimestampMs = math.MaxInt64 / int64(time.Millisecond)
+
+func parseLine(text []byte) (*kgo.Record, error) {
+	if trimmed := bytes.TrimSpace(text); !bytes.HasPrefix(trimmed, []byte("{")) || len(trimmed) == 1 {
+		return nil, errors.New(`an export has one whole object of JSON in each line, such as {"key":"k","value":"v"}`)
+	}
+	var l line
+	if err := textfile.Unmarshal(text, &l); err != nil {
+		return nil, err
+	}
+	if err := checkFields(text); err != nil {
+		return nil, err
+	}
+	switch {
+	case l.Masked:
+		return nil, errors.New("a mask has hidden something of this record, so it cannot be written back; export it without masks")
+	case l.Decoded:
+		return nil, errors.New("this record was decoded with its schema, so it cannot be written back; export it with \"tidemark consume --export\"")
+	case l.Partition != nil && *l.Partition < AnyPartition:
+		return nil, fmt.Errorf("there is no partition %d", *l.Partition)
+	case l.Timestamp != nil && (*l.Timestamp < -1 || *l.Timestamp > maxTimestampMs):
+		return nil, fmt.Errorf("the timestamp %d is not in milliseconds since 1970", *l.Timestamp)
+	}
+	headers, err := recordHeaders(l.Headers)
+	r := &kgo.Record{Topic: l.Topic, Partition: AnyPartition, Key: either(l.Key, l.KeyBase64), Value: either(l.Value, l.ValueBase64), Headers: headers}
+	if l.Partition != nil {
+		r.Partition = *l.Partition
+	}
+	if l.Timestamp != nil {
+		r.Timestamp = time.UnixMilli(*l.Timestamp)
+	}
+	return r, err
+}
+
+// checkFields refuses lines whose data would be dropped without a word: a record without a value
+// deletes its key.
+func checkFields(text []byte) error {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(text, &fields); err != nil {
+		return err
+	}
+	known := strings.Fields("topic partition offset leader_epoch timestamp key value headers key_base64 value_base64 decoded masked")
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("an export has no field %.40q; it has key, value, headers, partition and timestamp", name)
+		}
+	}
+	if fields["value"] == nil {
+		return errors.New(`there is no "value"; write "value":null for a record without one`)
+	}
+	return nil
+}
+
+// either returns data, or what version 0.1 wrote in another field if it was not UTF-8.
+func either(data, old []byte) []byte {
+	if data == nil {
+		return old
+	}
+	return data
+}
+
+func recordHeaders(headers []Header) ([]kgo.RecordHeader, error) {
+	var out []kgo.RecordHeader
+	for _, h := range headers {
+		if h.Key == nil {
+			return nil, errors.New(`a header has no "key"`)
+		}
+		out = append(out, kgo.RecordHeader{Key: string(h.Key), Value: either(h.Value, h.ValueBase64)})
+	}
+	return out, nil
+}
+
+// ParseHeaders reads headers that are each NAME=VALUE.
+func ParseHeaders(texts []string) ([]kgo.RecordHeader, error) {
+	var out []kgo.RecordHeader
+	for _, text := range texts {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok {
+			return nil, fmt.Errorf("%q is not NAME=VALUE", text)
+		}
+		out = append(out, kgo.RecordHeader{Key: name, Value: []byte(value)})
+	}
+	return out, nil
+}
+
+// ParseHeaderList reads headers as an export has them.
+func ParseHeaderList(text []byte) ([]kgo.RecordHeader, error) {
+	var headers []Header
+	if err := textfile.Unmarshal(text, &headers); err != nil {
+		return nil, err
+	}
+	return recordHeaders(headers)
+}

@@ -1,0 +1,215 @@
+package payload
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/avro"
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/tidemark-io/tidemark/internal/textfile"
+)
+
+// Encoder turns JSON into the data of a schema, with the schema's id before it.
+type Encoder struct {
+	// Choice names the same schema again, also after its subject has got a newer version.
+	Choice string
+	Kind   string
+	ID     int
+
+	prefix []byte
+	body   func(text []byte) ([]byte, error)
+}
+
+// Choices tells how a schema is named.
+const Choices = "SUBJECT, SUBJECT:VERSION, an id, or \"topic\" for the topic's own subject; #MESSAGE after it chooses a message of Protobuf"
+
+// Encoder returns the encoder for a choice of Choices. own is the topic's subject, such as orders-value.
+func (d *Decoder) Encoder(ctx context.Context, choice, own string) (*Encoder, error) {
+	name, messageName, _ := strings.Cut(strings.TrimSpace(choice), "#")
+	found, err := d.choose(ctx, name, own)
+	if err != nil {
+		return nil, err
+	}
+	e := &Encoder{Choice: strconv.Itoa(found.ID), ID: found.ID}
+	if found.Version > 0 {
+		e.Choice = fmt.Sprintf("%s:%d", found.Subject, found.Version)
+	}
+	var s schema
+	var index []int
+	switch err = d.registry.compile(ctx, found, &s); {
+	case err != nil:
+	case s.kind == Protobuf:
+		var m protoreflect.MessageDescriptor
+		if m, index, err = messageNamed(s.file, messageName); err == nil {
+			e.Choice, e.body = e.Choice+"#"+string(m.FullName()), func(text []byte) ([]byte, error) { return encodeProtobuf(m, text) }
+		}
+	case messageName != "":
+		err = fmt.Errorf("it is %s, and only Protobuf has messages to choose from", s.kind)
+	case s.kind == Avro:
+		e.body = func(text []byte) ([]byte, error) { return encodeAvro(s.avro, text) }
+	default:
+		e.body, err = jsonChecker(found.Schema.Schema, s.referred)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("schema %s: %w", e.Choice, explain(err))
+	}
+	e.Kind = s.kind
+	e.prefix, err = new(sr.ConfluentHeader).AppendEncode(nil, e.ID, index)
+	return e, err
+}
+
+func (d *Decoder) choose(ctx context.Context, name, own string) (sr.SubjectSchema, error) {
+	if id, err := strconv.ParseUint(name, 10, 31); err == nil && d.registry != nil {
+		found, err := d.registry.fetch(ctx, reference{id: int(id), subject: own})
+		if found.ID = int(id); err != nil {
+			return found, fmt.Errorf("schema %d: %w", id, explain(err))
+		}
+		return found, nil
+	}
+	version := Latest
+	if at := strings.LastIndexByte(name, ':'); at > 0 { // a subject in a context has colons too
+		if n, err := strconv.ParseUint(name[at+1:], 10, 31); err == nil {
+			name, version = name[:at], int(n)
+		}
+	}
+	switch name {
+	case "":
+		return sr.SubjectSchema{}, errors.New("no schema is named; write " + Choices)
+	case "topic":
+		name = own
+	}
+	return d.version(ctx, name, version)
+}
+
+// Encode returns the data for one value of JSON.
+func (e *Encoder) Encode(text []byte) ([]byte, error) {
+	var err error
+	if text = bytes.TrimSpace(text); string(text) != "null" {
+		err = textfile.Unmarshal(text, new(json.RawMessage))
+	}
+	if err != nil {
+		return nil, err
+	}
+	body, err := e.body(text)
+	if err != nil {
+		return nil, fmt.Errorf("it does not fit schema %s: %w", e.Choice, err)
+	}
+	return slices.Concat(e.prefix, body), nil
+}
+
+func encodeAvro(s *avro.Schema, text []byte) ([]byte, error) {
+	var v any
+	if err := s.DecodeJSON(text, &v, avro.TaggedUnions()); err != nil { // the tags keep the branch that the text has chosen
+		return nil, err
+	}
+	// The library passes over a field that the schema lacks, so a slip in a name would lose its value.
+	kept, err := s.EncodeJSON(v, avro.TaggedUnions())
+	var in, out any
+	if err == nil && json.Unmarshal(text, &in) == nil && json.Unmarshal(kept, &out) == nil {
+		if name := dropped(in, out); name != "" {
+			return nil, fmt.Errorf("there is no field %s", name)
+		}
+	}
+	return s.Encode(v, avro.TaggedUnions())
+}
+
+// dropped returns the quoted name of a field that in has and out lacks, or "". In out, the value of every
+// union is wrapped in an object with the name of its type; in may leave that out, or shorten the name.
+func dropped(in, out any) string {
+	kept, _ := out.(map[string]any)
+	tag, wrapped := "", len(kept) == 1
+	for name := range kept {
+		tag = name
+	}
+	switch in := in.(type) {
+	case []any:
+		if wrapped {
+			return dropped(in, kept[tag])
+		}
+		list, _ := out.([]any)
+		for i := range min(len(in), len(list)) {
+			if name := dropped(in[i], list[i]); name != "" {
+				return name
+			}
+		}
+	case map[string]any:
+		for _, name := range slices.Sorted(maps.Keys(in)) {
+			field, found := kept[name]
+			switch {
+			case found, name == "null" && out == nil:
+			case wrapped && len(in) == 1 && (strings.HasSuffix(tag, "."+name) || strings.HasPrefix(name, tag+".")):
+				field = kept[tag]
+			case wrapped:
+				return dropped(in, kept[tag])
+			default:
+				return strconv.Quote(name)
+			}
+			if name := dropped(in[name], field); name != "" {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+func encodeProtobuf(kind protoreflect.MessageDescriptor, text []byte) ([]byte, error) {
+	m := dynamicpb.NewMessage(kind)
+	if err := protojson.Unmarshal(text, m); err != nil {
+		return nil, err
+	}
+	return proto.MarshalOptions{Deterministic: true}.Marshal(m)
+}
+
+// messageNamed returns a message and its indexes. Without a name, the file must have only one at its first level.
+func messageNamed(file protoreflect.FileDescriptor, name string) (protoreflect.MessageDescriptor, []int, error) {
+	if name == "" && file.Messages().Len() == 1 {
+		return file.Messages().Get(0), []int{0}, nil
+	}
+	var found protoreflect.MessageDescriptor
+	var index []int
+	list := file.Messages()
+	for step := range strings.SplitSeq(strings.TrimPrefix(name, string(file.Package())+"."), ".") {
+		if found = list.ByName(protoreflect.Name(step)); found == nil {
+			var have []string
+			for i := range file.Messages().Len() {
+				have = append(have, "#"+string(file.Messages().Get(i).Name()))
+			}
+			return nil, nil, fmt.Errorf("choose one of its messages: %s", strings.Join(have, ", "))
+		}
+		index, list = append(index, found.Index()), found.Messages()
+	}
+	return found, index, nil
+}
+
+// ChoiceOf returns the choice that encodes data with the schema of a part. It returns "" unless the
+// part begins with the id of a schema that could be loaded.
+func (d *Decoder) ChoiceOf(ctx context.Context, p Part) string {
+	if !d.hasSchema(p) || p.header != nil {
+		return ""
+	}
+	ref, rest, _ := p.split() // only a header can be wrong
+	s := d.registry.schema(ctx, ref)
+	if s.err != nil {
+		return ""
+	}
+	if s.kind != Protobuf {
+		return strconv.Itoa(ref.id)
+	}
+	m, _, err := s.messageOf(rest)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d#%s", ref.id, m.FullName())
+}
