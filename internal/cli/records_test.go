@@ -50,6 +50,8 @@ func TestRecordsGoInAndComeOut(t *testing.T) {
 			"text as people save it": textAsPeopleSaveIt, "bytes that are no text": bytesThatAreNoText,
 			"only the topic limits a record": onlyTheTopicLimitsARecord, "the last N are records": theLastNAreRecords,
 			"a carriage return stays in its record": aCarriageReturnStaysInItsRecord,
+			"an export is written back unchanged":   anExportIsWrittenBackUnchanged, "an export leaves out what is not committed": anExportLeavesOutWhatIsNotCommitted,
+			"schemas, filters and masks": schemasFiltersAndMasks,
 		} {
 			t.Run(name, func(t *testing.T) { test(shell{t, bootstrap}) })
 		}

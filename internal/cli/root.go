@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/bench"
 	"github.com/tidemark-io/tidemark/internal/cli/change"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
+	"github.com/tidemark-io/tidemark/internal/cli/connect"
 	"github.com/tidemark-io/tidemark/internal/cli/console"
 	"github.com/tidemark-io/tidemark/internal/cli/consume"
 	"github.com/tidemark-io/tidemark/internal/cli/contextcmd"
@@ -29,6 +30,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/push"
 	"github.com/tidemark-io/tidemark/internal/cli/quarantine"
 	"github.com/tidemark-io/tidemark/internal/cli/reconcile"
+	"github.com/tidemark-io/tidemark/internal/cli/schema"
 	"github.com/tidemark-io/tidemark/internal/cli/security"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
 	"github.com/tidemark-io/tidemark/internal/cli/topic"
@@ -108,6 +110,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
 	root.AddCommand(contextcmd.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
+	root.AddCommand(schema.Command(a), connect.Command(a))
 	root.InitDefaultCompletionCmd()
 	root.SetFlagErrorFunc(explainFlag)
 	oneGrammar(root)

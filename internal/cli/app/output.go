@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -99,28 +100,8 @@ func asNames(args []any) []any {
 	return names
 }
 
-// Data is a key or a value in JSON: a string if it is valid UTF-8, otherwise an object
-// {"base64": "..."}. So null always means that there is none, as in a tombstone.
-type Data []byte
-
-// MarshalJSON implements json.Marshaler.
-func (d Data) MarshalJSON() ([]byte, error) {
-	switch {
-	case d == nil:
-		return []byte("null"), nil
-	case utf8.Valid(d):
-		return json.Marshal(string(d))
-	}
-	return json.Marshal(map[string][]byte{"base64": d})
-}
-
-// Binary returns the data if it is not UTF-8, and otherwise nil.
-func (d Data) Binary() []byte {
-	if utf8.Valid(d) {
-		return nil
-	}
-	return d
-}
+// Data is a key or a value in JSON.
+type Data = payload.Data
 
 // Emit writes v to Out as indented JSON.
 func (a *App) Emit(v any) error { return a.emit(v, "  ") }

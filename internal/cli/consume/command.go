@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 )
 
@@ -24,10 +25,11 @@ type options struct {
 	isolation  string
 	group      string
 	regex      bool
-	keyHas     string
-	valueHas   string
-	headerHas  string
-	registry   []string
+	filter     messages.Filter
+	// byHeader and byField are the conditions as they were typed.
+	byHeader, byField     []string
+	registry, masks       []string
+	unmasked, export, csv bool
 }
 
 const help = `Read records of topics and print their values, or more.
@@ -37,6 +39,10 @@ commits what it has printed. Other consumers of that group do not get those reco
 
 In JSON, a key or value is a string, {"base64": "..."} if it is not UTF-8, or null
 if the record has none.
+
+A condition is NAME=VALUE, or has one of != ~ (contains) < <= > >= in place of =,
+or is only a NAME that must be there. The name of a field is its path, as in
+customer.city or items.0.name; with key: before it, the field is in the key.
 
 A layout prints each record with percent verbs and backslash escapes:
   %t topic  %p partition  %o offset  %e leader epoch  %k key  %v value
@@ -54,6 +60,8 @@ func Command(a *app.App) *cobra.Command {
   tidemark consume orders --from 1h --keys --timestamps
   tidemark consume orders --partition 0 --from 4200 --count 1 --format json
   tidemark consume orders --key-has c7 --value-has refund --exit-at-end
+  tidemark consume orders --header source=shop --field 'total>=100' --mask value.card
+  tidemark consume orders --from 1d --export > orders.jsonl
   tidemark consume orders --group audit
   tidemark consume --regex 'orders-.*' --schema-registry http://registry:8081
   tidemark consume orders --layout '%p/%o %k: %v\n'`,
@@ -63,6 +71,9 @@ func Command(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.group != "" && !cmd.Flags().Changed("from") {
 				o.from = cmp.Or(a.File.Reset(), o.from)
+			}
+			if o.exitAtEnd = o.exitAtEnd || o.export; o.export && !cmd.Flags().Changed("isolation") {
+				o.isolation = "read_committed" // written back, aborted records would count
 			}
 			return run(cmd.Context(), a, args, o)
 		},
@@ -80,15 +91,22 @@ func Command(a *app.App) *cobra.Command {
 	f.StringVar(&o.isolation, "isolation", "read_uncommitted", "read_uncommitted, or read_committed to see no open or aborted transactions")
 	f.StringVarP(&o.group, "group", "g", "", "read as a member of this `GROUP`, and commit; --from applies only where it has no commit")
 	f.BoolVar(&o.regex, "regex", false, "each TOPIC is a regular expression for whole names; topics that are created later are not read")
-	f.StringVar(&o.keyHas, "key-has", "", "print only records whose key contains this `TEXT`, in upper or lower case")
-	f.StringVar(&o.valueHas, "value-has", "", "print only records whose value contains this `TEXT`, in upper or lower case")
-	f.StringVar(&o.headerHas, "header-has", "", "print only records with a header whose NAME=VALUE contains this `TEXT`, in upper or lower case")
+	f.StringVar(&o.filter.KeyHas, "key-has", "", "print only records whose key contains this `TEXT`, in upper or lower case")
+	f.StringVar(&o.filter.ValueHas, "value-has", "", "print only records whose value contains this `TEXT`, in upper or lower case")
+	f.StringVar(&o.filter.HeaderHas, "header-has", "", "print only records with a header whose NAME=VALUE contains this `TEXT`, in upper or lower case")
+	f.StringArrayVarP(&o.byHeader, "header", "H", nil, "print only records with a header that meets this `CONDITION`; may be repeated")
+	f.StringArrayVar(&o.byField, "field", nil, "print only records with a field of JSON that meets this `CONDITION`; may be repeated")
+	f.BoolVar(&o.export, "export", false, "print the committed records that are there now, as lines that \"tidemark produce --import\" writes back unchanged")
+	f.BoolVar(&o.csv, "csv", false, "print rows for a spreadsheet")
+	f.BoolVar(&o.unmasked, "unmasked", false, "pass over mask.rules of --command-config")
+	app.BindMasks(cmd, &o.masks)
+	cmd.MarkFlagsMutuallyExclusive("mask", "unmasked")
 	app.BindRegistry(cmd, &o.registry)
 	app.BindSetting(cmd, "isolation", "isolation.level")
 	return cmd
 }
 
-func (o *options) searches() bool { return o.keyHas != "" || o.valueHas != "" || o.headerHas != "" }
+func (o *options) searches() bool { return !o.filter.Empty() }
 
 func (o *options) isolationLevel() kgo.IsolationLevel {
 	if o.isolation == "read_committed" {
@@ -97,7 +115,16 @@ func (o *options) isolationLevel() kgo.IsolationLevel {
 	return kgo.ReadUncommitted()
 }
 
-func (o *options) check(a *app.App) error {
+func (o *options) check(a *app.App) (err error) {
+	if o.filter.Headers, err = messages.ParseConditions(o.byHeader...); err != nil {
+		return app.Usage("--header: %v", err)
+	}
+	if o.filter.Fields, err = messages.ParseConditions(o.byField...); err != nil {
+		return app.Usage("--field: %v", err)
+	}
+	if columns := o.layout != "" || o.keys || o.headers || o.timestamps || o.offsets; o.export && (o.csv || columns) || o.csv && (a.JSON() || columns) {
+		return app.Usage("--export and --csv each say what to print already").Fix("drop the other flags for the output")
+	}
 	if o.group != "" && len(o.partitions) > 0 {
 		return app.Usage("a group decides itself which partitions a member reads").Fix("drop --partition or --group")
 	}

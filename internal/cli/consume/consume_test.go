@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
 )
 
 func TestWhereReadingStarts(t *testing.T) {
@@ -46,7 +47,7 @@ func TestATerminalGetsEscapesWhateverTheInputIs(t *testing.T) {
 	} {
 		var out strings.Builder
 		p, err := newPrinter(&app.App{Out: &out, Terminal: tc.terminal, Format: tc.format}, tc.o, false)
-		if err != nil || p.print(r) != nil || p.flush() != nil || !strings.Contains(out.String(), tc.want) {
+		if err != nil || p.print(&messages.Message{Record: *r}) != nil || p.flush() != nil || !strings.Contains(out.String(), tc.want) {
 			t.Errorf("got %q, %v, want %q", &out, err, tc.want)
 		}
 	}

@@ -20,7 +20,7 @@ func keepLast(ctx context.Context, a *app.App, cl *kgo.Client, spans map[partiti
 	open := map[partition]*tail{}
 	for p, s := range spans {
 		if n == 0 {
-			spans[p] = span{s.end, s.end}
+			spans[p] = span{s.end, s.end, s.held}
 		} else if s.end-s.start > n {
 			open[p] = &tail{below: s.end, missing: n}
 		}
@@ -41,7 +41,7 @@ func keepLast(ctx context.Context, a *app.App, cl *kgo.Client, spans map[partiti
 		for p, t := range open {
 			switch t.missing -= int64(len(found[p])); {
 			case t.missing <= 0:
-				spans[p] = span{found[p][-t.missing], spans[p].end}
+				spans[p] = span{found[p][-t.missing], spans[p].end, spans[p].held}
 				delete(open, p)
 			case t.below == spans[p].start:
 				delete(open, p)

@@ -27,7 +27,10 @@ func parseFrom(s string, now time.Time) (where, error) {
 }
 
 // span is the part of a partition to read: from start up to end, end excluded.
-type span struct{ start, end int64 }
+type span struct {
+	start, end int64
+	held       int64 // offsets above end that an open transaction holds back
+}
 
 type partition struct {
 	topic string
@@ -99,7 +102,8 @@ func spans(ctx context.Context, adm *app.Admin, topics []string, o options, from
 			if err := from.CheckEnd(last.Offset, time.Now()); err != nil {
 				return nil, app.Usage("--from in %s-%d: %v", topic, p, err)
 			}
-			out[partition{topic, p}] = span{start: from.resolve(first.Offset, last.Offset, at.Offset), end: last.Offset}
+			high, _ := logs.Find(logs.HighWatermark, topic, p)
+			out[partition{topic, p}] = span{start: from.resolve(first.Offset, last.Offset, at.Offset), end: last.Offset, held: max(0, high.Offset-last.Offset)}
 		}
 	}
 	return out, nil

@@ -2,12 +2,12 @@ package consume
 
 import (
 	"bufio"
-	"encoding/json"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -32,6 +32,9 @@ func newPrinter(a *app.App, o options, several bool) (*printer, error) {
 		}
 		p.layout = f
 	}
+	if o.csv {
+		_, _ = p.w.WriteString(messages.CSVTitles) // flush reports a failure
+	}
 	return p, nil
 }
 
@@ -42,17 +45,17 @@ func (p *printer) flush() error {
 	return nil
 }
 
-func (p *printer) print(r *kgo.Record) error {
+func (p *printer) print(m *messages.Message) error {
 	p.buf = p.buf[:0]
-	switch {
+	switch r := &m.Record; {
+	case p.o.export:
+		p.buf = m.AppendExport(p.buf)
+	case p.o.csv:
+		p.buf = m.AppendCSV(p.buf)
 	case p.layout != nil:
 		p.buf = p.layout.AppendRecord(p.buf, r)
 	case p.json:
-		line, err := json.Marshal(jsonOf(r))
-		if err != nil {
-			return app.Failed("write the output: %w", err)
-		}
-		p.buf = append(append(p.buf, words.JSON(line)...), '\n')
+		p.buf = m.AppendJSON(p.buf)
 	default:
 		p.text(r)
 	}
@@ -106,37 +109,4 @@ func orNull(b []byte) []byte {
 		return []byte("null")
 	}
 	return b
-}
-
-// jsonRecord is one line of JSON output.
-type jsonRecord struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	LeaderEpoch int32        `json:"leader_epoch"`
-	Timestamp   int64        `json:"timestamp"`
-	Key         app.Data     `json:"key"`
-	Value       app.Data     `json:"value"`
-	Headers     []jsonHeader `json:"headers"`
-	// These repeat what is not UTF-8, for scripts of version 0.1. They are deprecated.
-	KeyBase64   []byte `json:"key_base64,omitempty"`
-	ValueBase64 []byte `json:"value_base64,omitempty"`
-}
-
-type jsonHeader struct {
-	Key         string   `json:"key"`
-	Value       app.Data `json:"value"`
-	ValueBase64 []byte   `json:"value_base64,omitempty"` // deprecated, as above
-}
-
-func jsonOf(r *kgo.Record) jsonRecord {
-	out := jsonRecord{
-		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch,
-		Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value, Headers: []jsonHeader{},
-		KeyBase64: app.Data(r.Key).Binary(), ValueBase64: app.Data(r.Value).Binary(),
-	}
-	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, jsonHeader{h.Key, h.Value, app.Data(h.Value).Binary()})
-	}
-	return out
 }

@@ -12,8 +12,10 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // idleLimit bounds the wait for a record below the log end. There may be none, if the
@@ -39,6 +41,12 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if err != nil {
 		return err
 	}
+	lens := messages.Lens{Decoder: payload.New(registry)}
+	if !o.unmasked {
+		if lens.Masks, err = a.Masks(o.masks); err != nil {
+			return err
+		}
+	}
 	out, err := newPrinter(a, o, o.regex || len(topics) > 1)
 	if err != nil {
 		return err
@@ -57,23 +65,48 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if err != nil {
 		return err
 	}
-	r := &reader{a: a, o: o, out: out, decoder: payload.New(registry), spans: todo, next: map[partition]int64{}}
-	return r.read(ctx)
+	r := &reader{a: a, o: o, out: out, lens: lens, spans: todo, next: map[partition]int64{}}
+	if err := cmp.Or(r.read(ctx), out.flush()); err != nil || !o.export {
+		return err
+	}
+	return r.endExport(ctx)
+}
+
+// endExport tells what an export lacks.
+func (r *reader) endExport(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return app.Failed("the export was interrupted after %s, and is not whole", words.Of(r.printed, "record"))
+	}
+	var held int64
+	for _, s := range r.spans {
+		held += s.held
+	}
+	if held > 0 {
+		r.a.Note("note: up to %s lie behind an open transaction, and are not exported; see \"tidemark txn list\"", words.Of(held, "record"))
+	}
+	if r.masked > 0 {
+		r.a.Note("note: masks hide something of %s, so this export cannot be written back", words.Of(r.masked, "record"))
+	}
+	if r.a.Watched {
+		r.a.Note("exported %s", words.Of(r.printed, "record"))
+	}
+	return nil
 }
 
 // reader prints records until it has enough, reaches the end or is interrupted.
 type reader struct {
-	a       *app.App
-	o       options
-	out     *printer
-	decoder *payload.Decoder
-	spans   map[partition]span // never changed
+	a     *app.App
+	o     options
+	out   *printer
+	lens  messages.Lens
+	spans map[partition]span // never changed
 	// assigned is nil while the group rebalances. The client's goroutines replace it.
 	assigned atomic.Pointer[assignment]
 	next     map[partition]int64 // the offset after the last record that arrived
 	progress *app.Progress
 	printed  int64
-	warned   bool // about a record that could not be decoded
+	masked   int64 // of those
+	warned   bool  // about a record that could not be decoded
 }
 
 func (r *reader) read(ctx context.Context) error {
@@ -206,20 +239,23 @@ func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 	if rec.Attrs.IsControl() {
 		return nil
 	}
-	var keyErr, valueErr error
-	rec.Key, keyErr = r.decoder.Plain(ctx, payload.KeyOf(rec))
-	rec.Value, valueErr = r.decoder.Plain(ctx, payload.ValueOf(rec))
-	if err := cmp.Or(valueErr, keyErr); err != nil && !r.warned {
+	m := r.lens.Look(ctx, rec)
+	if err := m.Undecoded; err != nil && !r.warned && (!r.o.export || r.o.searches()) {
 		r.warned = true
 		r.progress.End()
 		r.a.Note("note: %s-%d, offset %d: %v; what cannot be decoded stays as it is", rec.Topic, rec.Partition, rec.Offset, err)
 	}
-	if !payload.Contains(rec.Key, r.o.keyHas) || !payload.Contains(rec.Value, r.o.valueHas) || !payload.HeadersContain(rec.Headers, r.o.headerHas) {
+	if !r.o.filter.Match(m) {
 		return nil
 	}
 	r.progress.End()
-	r.printed++
-	return r.out.print(rec)
+	if r.printed++; m.Masked() {
+		// A program that reads the output may not know about the rules of the file.
+		if r.masked++; r.masked == 1 && len(r.o.masks) == 0 && !r.a.Terminal && !r.o.export {
+			r.a.Note("note: mask.rules hide parts of these records; --unmasked prints them whole")
+		}
+	}
+	return r.out.print(m)
 }
 
 func (r *reader) stuck(p partition) error {

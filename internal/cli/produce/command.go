@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 )
 
 type options struct {
@@ -22,6 +24,13 @@ type options struct {
 	tombstones   bool
 	create       bool
 	maxRecord    int
+
+	registry               []string
+	keySchema, valueSchema string
+
+	again                               []string
+	imports, repartition, newTimestamps bool
+	dryRun, yes                         bool
 }
 
 // Command returns the produce command.
@@ -32,7 +41,10 @@ func Command(a *app.App) *cobra.Command {
 		Short: "Write records to a topic: one for each line of the input or of files",
 		Example: `  echo hello | tidemark produce greetings
   tidemark produce orders -k : -H source=shell < orders.txt
-  tidemark produce images --whole a.png b.png --acks leader`,
+  tidemark produce images --whole a.png b.png --acks leader
+  echo '{"id":7}' | tidemark produce orders --key c7 --value-schema topic
+  tidemark produce orders --again 3:4200
+  tidemark produce orders-copy --import orders.jsonl --dry-run`,
 		Args: cobra.MinimumNArgs(1),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, in string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
@@ -54,12 +66,47 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.tombstones, "tombstones", false, "an empty value is null, which deletes the key of a compacted topic")
 	f.BoolVar(&o.create, "create", true, "let the cluster create the topic when it is not there (auto.create.topics.enable)")
 	f.IntVar(&o.maxRecord, "max-record-bytes", 64<<20, "refuse a longer line or file")
+	o.bindSources(cmd)
 	app.BindSetting(cmd, "acks", "acks")
 	app.BindSetting(cmd, "compression", "compression.type")
 	app.BindSetting(cmd, "max-record-bytes", "max.request.size")
 	_ = cmd.RegisterFlagCompletionFunc("acks", cobra.FixedCompletions([]string{"all", "leader", "none"}, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("compression", cobra.FixedCompletions([]string{"none", "gzip", "snappy", "lz4", "zstd"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
+}
+
+// bindSources adds the flags for records that are more than the bytes of a line.
+func (o *options) bindSources(cmd *cobra.Command) {
+	f := cmd.Flags()
+	app.BindRegistry(cmd, &o.registry)
+	f.StringVar(&o.valueSchema, "value-schema", "", "each value is JSON, to encode with this `SCHEMA` of the registry: "+payload.Choices)
+	f.StringVar(&o.keySchema, "key-schema", "", "each key is JSON, to encode with this `SCHEMA`")
+	f.StringSliceVar(&o.again, "again", nil, "read no input, but send the record at this `PLACE` again: PARTITION:OFFSET, or TOPIC/PARTITION:OFFSET")
+	f.BoolVar(&o.imports, "import", false, "the input is from \"tidemark consume --export\": write its records unchanged, with their partitions and timestamps")
+	f.BoolVar(&o.repartition, "repartition", false, "with --import: let the keys choose the partitions")
+	f.BoolVar(&o.newTimestamps, "new-timestamps", false, "with --import: give the records the present time")
+	f.BoolVar(&o.dryRun, "dry-run", false, "with --import or --again: only tell what would be written, and which groups would get it")
+	app.BindYes(cmd, &o.yes, "with --import or --again: write in spite of warnings")
+}
+
+// copies reports whether records are written that were written before.
+func (o *options) copies() bool { return o.imports || len(o.again) > 0 }
+
+func (o *options) checkSources(files []string) error {
+	changes := o.key+o.keySeparator+o.keySchema+o.valueSchema != "" || len(o.headers) > 0 || o.whole || o.binary || o.tombstones
+	switch {
+	case len(o.again) > 0 && (o.imports || len(files) > 0):
+		return app.Usage("--again reads its records from the cluster, and no input")
+	case o.copies() && changes:
+		return app.Usage("--import and --again write records as they are").Fix("drop the flags for keys, headers, schemas and lines")
+	case !o.imports && (o.repartition || o.newTimestamps):
+		return app.Usage("--repartition and --new-timestamps need --import")
+	case !o.copies() && o.dryRun:
+		return app.Usage("--dry-run needs --import or --again")
+	case o.keySchema != "" && o.key+o.keySeparator == "":
+		return app.Usage("--key-schema has no key to encode").Fix("add --key or --key-separator")
+	}
+	return nil
 }
 
 // codecs are the compression codecs by their names in Kafka.
@@ -93,7 +140,7 @@ func (o *options) check() error {
 	if o.partition < -1 {
 		return app.Usage("--partition is %d; it must be at least 0, or -1", o.partition)
 	}
-	if o.maxRecord = min(o.maxRecord, maxRequestBytes); o.maxRecord < 1 {
+	if o.maxRecord = min(o.maxRecord, messages.MaxRequestBytes); o.maxRecord < 1 {
 		return app.Usage("--max-record-bytes is %d; it must be at least 1", o.maxRecord)
 	}
 	o.keySeparator = strings.NewReplacer(`\t`, "\t", `\\`, `\`).Replace(o.keySeparator)
@@ -121,23 +168,11 @@ func (o *options) clientOptions(topic string, c *counter, timeout time.Duration)
 	case "none":
 		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	}
-	if o.partition >= 0 {
+	if o.partition >= 0 || o.copies() {
 		opts = append(opts, kgo.RecordPartitioner(c.manual()))
 	}
-	if o.create {
+	if o.create && !o.copies() {
 		opts = append(opts, kgo.AllowAutoTopicCreation())
 	}
 	return opts
-}
-
-func (o *options) parseHeaders() ([]kgo.RecordHeader, error) {
-	var out []kgo.RecordHeader
-	for _, h := range o.headers {
-		k, v, ok := strings.Cut(h, "=")
-		if !ok {
-			return nil, app.Usage("--header %q is not NAME=VALUE", h)
-		}
-		out = append(out, kgo.RecordHeader{Key: k, Value: []byte(v)})
-	}
-	return out, nil
 }

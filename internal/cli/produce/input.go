@@ -13,23 +13,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/textfile"
 )
 
 // writer creates records from the input.
 type writer struct {
-	ctx     context.Context
-	cl      *clients
-	o       options
-	headers []kgo.RecordHeader
-	c       *counter
-	notText string // where the first line is that is not UTF-8
+	ctx      context.Context
+	cl       *messages.Writer
+	encoders encoders
+	copies   *copies // replace the input, unless this is nil
+	o        options
+	headers  []kgo.RecordHeader
+	c        *counter
+	notText  string // where the first line is that is not UTF-8
 }
 
 // errRefused ends the reading after the cluster has refused a record. The counter has the reason.
 var errRefused = errors.New("a record was refused")
 
 func (w *writer) all(a *app.App, files []string) error {
+	if w.copies != nil {
+		return w.copies.each(func(r *kgo.Record) error { w.copies.plan.Place(r); return w.send(r) })
+	}
 	if len(files) == 0 {
 		files = []string{"-"}
 	}
@@ -62,16 +68,25 @@ func (w *writer) input(name string, r io.Reader) error {
 	if w.o.whole {
 		return w.whole(name, r)
 	}
-	if f, ok := r.(*os.File); ok {
-		info, err := f.Stat()
-		at, seekErr := f.Seek(0, io.SeekCurrent)
-		if err == nil && seekErr == nil && info.Mode().IsRegular() {
-			if err := w.lines(name, io.NewSectionReader(f, at, info.Size()-at), func(_, _ []byte) error { return w.ctx.Err() }); err != nil {
-				return err
-			}
+	if f, at, size, ok := regularFile(r); ok {
+		if err := w.lines(name, io.NewSectionReader(f, at, size), func(*kgo.Record) error { return w.ctx.Err() }); err != nil {
+			return err
 		}
 	}
 	return w.lines(name, r, w.send)
+}
+
+// regularFile returns what is left of r, if that can be read more than once.
+func regularFile(r io.Reader) (f *os.File, at, size int64, ok bool) {
+	if f, ok = r.(*os.File); !ok {
+		return nil, 0, 0, false
+	}
+	info, err := f.Stat()
+	at, seekErr := f.Seek(0, io.SeekCurrent)
+	if err != nil || seekErr != nil || !info.Mode().IsRegular() {
+		return nil, 0, 0, false
+	}
+	return f, at, info.Size() - at, true
 }
 
 func (w *writer) whole(name string, r io.Reader) error {
@@ -82,7 +97,16 @@ func (w *writer) whole(name string, r io.Reader) error {
 	if len(data) > w.o.maxRecord {
 		return app.Failed("%s is longer than %d bytes", name, w.o.maxRecord).Fix("raise --max-record-bytes and the topic's max.message.bytes")
 	}
-	return w.send(nil, data)
+	if w.encoders.value != nil {
+		if data, err = textfile.ReadAll(name, bytes.NewReader(data)); err != nil {
+			return app.Failed("%w", err)
+		}
+	}
+	record, err := w.record(nil, data)
+	if err != nil {
+		return app.Failed("%s: %w", name, err)
+	}
+	return w.send(record)
 }
 
 // scanner is a textfile.Lines or a bufio.Scanner.
@@ -95,7 +119,7 @@ type scanner struct {
 // scan converts only input that says what it is. Records may hold any bytes, so nothing is guessed.
 func (w *writer) scan(name string, src io.Reader) scanner {
 	r := bufio.NewReader(src)
-	if w.o.binary || !textfile.Marked(r) {
+	if w.encoders.value == nil && (w.o.binary || !textfile.Marked(r)) { // JSON is text
 		s := bufio.NewScanner(r)
 		s.Buffer(make([]byte, 0, min(64<<10, w.o.maxRecord+1)), w.o.maxRecord+1)
 		return scanner{s.Scan, s.Bytes, s.Err}
@@ -107,13 +131,16 @@ func (w *writer) scan(name string, src io.Reader) scanner {
 	return scanner{l.Next, l.Bytes, l.Err}
 }
 
-// lines calls each for the key and the value of every line. They are valid during the call.
-func (w *writer) lines(name string, r io.Reader, each func(key, value []byte) error) error {
+// lines calls each for the record of every line.
+func (w *writer) lines(name string, r io.Reader, each func(*kgo.Record) error) error {
 	s, separator := w.scan(name, r), []byte(w.o.keySeparator)
 	for line := 1; s.next(); line++ {
 		key, value, ok := []byte(nil), s.bytes(), true
 		if w.notText == "" && !w.o.binary && (!utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0) {
 			w.notText = fmt.Sprintf("%s, line %d", name, line)
+		}
+		if w.encoders.value != nil && len(bytes.TrimSpace(value)) == 0 && (len(separator) > 0 || !w.o.tombstones) {
+			continue
 		}
 		if len(separator) > 0 {
 			key, value, ok = bytes.Cut(value, separator)
@@ -124,7 +151,11 @@ func (w *writer) lines(name string, r io.Reader, each func(key, value []byte) er
 		if !ok {
 			return app.Failed("%s, line %d: no separator %q", name, line, separator).Fix("give every line a key, or use another separator with --key-separator")
 		}
-		if err := each(key, value); err != nil {
+		record, err := w.record(key, value)
+		if err != nil {
+			return app.Failed("%s, line %d: %w", name, line, err)
+		}
+		if err := each(record); err != nil {
 			return err
 		}
 	}
@@ -133,6 +164,8 @@ func (w *writer) lines(name string, r io.Reader, each func(key, value []byte) er
 		return nil
 	case errors.Is(err, bufio.ErrTooLong), errors.Is(err, textfile.ErrTooLarge):
 		return app.Failed("%s has a line longer than %d bytes", name, w.o.maxRecord).Fix("raise --max-record-bytes, or use --whole for binary files")
+	case errors.Is(err, textfile.ErrNotText) && w.encoders.value != nil:
+		return app.Failed("%w", err)
 	case errors.Is(err, textfile.ErrNotText):
 		return app.Failed("%w", err).Fix("to write the bytes as they are, add --binary for a record of each line, or --whole for one of all")
 	default:
@@ -140,8 +173,8 @@ func (w *writer) lines(name string, r io.Reader, each func(key, value []byte) er
 	}
 }
 
-// send passes a copy of one record to the client. It blocks while the client's buffer is full.
-func (w *writer) send(key, value []byte) error {
+// record returns a record with copies of a key and a value.
+func (w *writer) record(key, value []byte) (_ *kgo.Record, err error) {
 	r := &kgo.Record{Key: bytes.Clone(key), Value: append([]byte{}, value...), Headers: w.headers, Partition: max(w.o.partition, 0)}
 	if w.o.key != "" {
 		r.Key = []byte(w.o.key)
@@ -149,7 +182,13 @@ func (w *writer) send(key, value []byte) error {
 	if w.o.tombstones && len(r.Value) == 0 {
 		r.Value = nil
 	}
-	w.cl.produce(w.ctx, r, w.c.add)
+	r.Key, r.Value, err = w.encoders.encode(r.Key, r.Value)
+	return r, err
+}
+
+// send passes a record to the client. It blocks while the client's buffer is full.
+func (w *writer) send(r *kgo.Record) error {
+	w.cl.Produce(w.ctx, r, w.c.add)
 	if w.c.firstError() != nil {
 		return errRefused
 	}

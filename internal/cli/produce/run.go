@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -123,13 +124,31 @@ func (c *counter) progress(a *app.App, stop <-chan struct{}) {
 }
 
 func run(ctx context.Context, a *app.App, topic string, files []string, o options) error {
-	if err := o.check(); err != nil {
+	if err := cmp.Or(o.check(), o.checkSources(files)); err != nil {
 		return err
 	}
-	headers, err := o.parseHeaders()
-	if err != nil {
+	ctx, closeFiles := context.WithCancel(ctx)
+	defer closeFiles()
+	w := &writer{o: o}
+	var err error
+	if w.headers, err = messages.ParseHeaders(o.headers); err != nil {
+		return app.Usage("--header %v", err)
+	}
+	if w.encoders, err = loadEncoders(ctx, a, topic, o); err != nil {
 		return err
 	}
+	if o.copies() {
+		w.copies = &copies{o: o}
+		if goOn, err := planCopies(ctx, a, w.copies, topic, files); !goOn {
+			return err
+		}
+	}
+	return write(ctx, a, w, topic, files)
+}
+
+// write lets w write its records, and waits for their answers.
+func write(ctx context.Context, a *app.App, w *writer, topic string, files []string) error {
+	o := w.o
 	if setting := a.File.OtherPartitioner(); setting != "" && o.partition < 0 && o.key+o.keySeparator != "" {
 		a.Note("note: %s is passed over: keys get their partitions as from Java's client, unless --partition names one", setting)
 	}
@@ -138,7 +157,7 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 	if err != nil {
 		return err
 	}
-	defer cl.close()
+	defer cl.Close()
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	stop := make(chan struct{})
@@ -147,14 +166,14 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 		watching.Go(func() { c.progress(a, stop) })
 	}
 	go func() {
-		if c.stalled(ctx, a.Timeout, cl.waiting) {
+		if c.stalled(ctx, a.Timeout, cl.Waiting) {
 			giveUp(app.Explain(c.silence(), "", "write to %s", topic))
 		}
 	}()
-	if a.Interactive && len(files) == 0 {
+	if a.Interactive && len(files) == 0 && !o.copies() {
 		a.Note("each line is a record; Ctrl-D ends")
 	}
-	w := &writer{ctx: ctx, cl: cl, o: o, headers: headers, c: c}
+	w.ctx, w.cl, w.c = ctx, cl, c
 	input := make(chan error, 1)
 	go func() { input <- w.all(a, files) }() // it may wait for the next line for ever
 	var inputErr error
@@ -163,7 +182,7 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 	case <-ctx.Done():
 		inputErr = ctx.Err()
 	}
-	flushErr := cl.flush(ctx)
+	flushErr := cl.Flush(ctx)
 	close(stop)
 	watching.Wait()
 	var silent *app.Error

@@ -100,6 +100,9 @@ func (f *File) checkKeys(keys []string) error {
 	names, nameless := known(), 0
 	for _, k := range keys {
 		bare := strings.TrimPrefix(k, registryPrefix)
+		if rest, ok := strings.CutPrefix(k, connectPrefix); ok && strings.HasPrefix(rest, "ssl.") {
+			bare = rest
+		}
 		switch {
 		case slices.Contains(names, k), slices.Contains(names, bare), strings.HasPrefix(k, "config.providers."), strings.HasPrefix(k, "request.header."):
 		case slices.Contains([]string{"username", "password", "clientId", "clientSecret"}, k) && f.s[jaasKey] != "":

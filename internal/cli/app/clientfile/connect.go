@@ -1,0 +1,47 @@
+package clientfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/connect"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+)
+
+// Settings that Kafka's clients do not have.
+const (
+	connectPrefix = "connect."
+	masksKey      = "mask.rules"
+)
+
+// Connect returns a client of the Kafka Connect workers at addresses, which are separated by commas,
+// or else of the file's. It returns nil if there are none. The file's credentials go only to its own.
+func (f *File) Connect(addresses string, timeout time.Duration) (*connect.Client, error) {
+	s := f.s.below(connectPrefix)
+	if addresses == "" && s["url"] == "" {
+		return nil, nil
+	}
+	ownURLs, ownUser, _ := payload.Addresses(s["url"])
+	urls, user, err := payload.Addresses(cmp.Or(addresses, s["url"]))
+	if err != nil {
+		return nil, errors.New("it is not an address such as http://localhost:8083")
+	}
+	conf, err := f.tlsOf(s, connectPrefix)
+	if err != nil {
+		return nil, err
+	}
+	if s["url"] == "" || !slices.ContainsFunc(urls, func(u string) bool { return !sameServer(u, ownURLs) }) {
+		written, err := f.registryUser(s)
+		if err != nil {
+			return nil, fmt.Errorf("%s%w", connectPrefix, err)
+		}
+		user = cmp.Or(user, ownUser, written)
+	}
+	return connect.New(urls, user, httpClient(conf, timeout)), nil
+}
+
+// Masks returns the file's rules for masks, with commas between them.
+func (f *File) Masks() string { return f.s[masksKey] }

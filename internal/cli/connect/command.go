@@ -1,0 +1,113 @@
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/connect"
+)
+
+// workers is where the subcommands find Kafka Connect.
+type workers struct {
+	a         *app.App
+	addresses []string
+}
+
+// Command returns the connect command.
+func Command(a *app.App) *cobra.Command {
+	w := &workers{a: a}
+	cmd := &cobra.Command{Use: "connect", Short: "Show and restart the connectors of Kafka Connect"}
+	app.BindConnect(cmd, &w.addresses)
+	cmd.AddCommand(&cobra.Command{
+		Use:     "list",
+		Short:   "List the connectors with the states of their tasks",
+		Example: "  tidemark connect list --connect http://worker-1:8083",
+		Args:    cobra.NoArgs,
+		RunE:    w.run(w.list),
+	}, &cobra.Command{
+		Use:     "describe NAME",
+		Short:   "Show the tasks, the failures and the settings of a connector, without what may be secret",
+		Example: "  tidemark connect describe orders-to-s3",
+		Args:    cobra.ExactArgs(1),
+		RunE:    w.run(w.describe),
+	}, w.restartCommand())
+	return cmd
+}
+
+func (w *workers) run(do func(context.Context, *connect.Client, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		cl, err := w.a.Connect(w.addresses)
+		if err != nil {
+			return err
+		}
+		if cl == nil {
+			return app.Usage("no worker of Kafka Connect is named").Fix("add --connect http://HOST:8083, or connect.url to the file of --command-config")
+		}
+		err = do(cmd.Context(), cl, args)
+		if errors.Is(err, connect.ErrNotFound) {
+			return app.Failed("%w", err).Fix("see \"tidemark connect list\"")
+		}
+		return err
+	}
+}
+
+// hideMessages keeps traces from quoting what a mask hides.
+func (w *workers) hideMessages(c *connect.Connector) {
+	if w.a.File.Masks() != "" {
+		c.HideMessages()
+	}
+}
+
+func (w *workers) list(ctx context.Context, cl *connect.Client, _ []string) error {
+	all, err := cl.List(ctx)
+	if err != nil {
+		return err
+	}
+	table := app.NewTable("CONNECTOR", "TYPE", "STATE", "TASKS", "CLASS")
+	for i, c := range all {
+		w.hideMessages(&all[i])
+		table.Row(c.Name, cmp.Or(c.Type, "-"), c.State, c.Summary(), c.Class[strings.LastIndexByte(c.Class, '.')+1:])
+	}
+	switch {
+	case w.a.JSON():
+		return w.a.Emit(all)
+	case len(all) == 0:
+		w.a.Note("no connectors")
+	default:
+		w.a.Print(table)
+	}
+	return nil
+}
+
+func (w *workers) describe(ctx context.Context, cl *connect.Client, args []string) error {
+	a := w.a
+	c, err := cl.Describe(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	if w.hideMessages(&c); a.JSON() {
+		return a.Emit(c)
+	}
+	a.Printf("%s (%s): %s\n\n", c.Name, c.Type, c.Summary())
+	parts := app.NewTable("PART", "STATE", "WORKER", "CAUSE")
+	parts.Row("connector", c.State, c.Worker, c.Cause())
+	for _, t := range c.Tasks {
+		parts.Row(app.Sprintf("task %d", t.ID), t.State, t.Worker, t.Cause())
+	}
+	a.Print(parts)
+	settings := app.NewTable("SETTING", "VALUE")
+	for _, s := range c.Settings {
+		settings.Row(s.Name, *cmp.Or(s.Value, new(connect.Hidden)))
+	}
+	a.Printf("\n")
+	a.Print(settings)
+	if c.HasFailed() {
+		a.Note("--format json has the whole stack traces")
+	}
+	return nil
+}

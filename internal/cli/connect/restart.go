@@ -1,0 +1,75 @@
+package connect
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/connect"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+func (w *workers) restartCommand() *cobra.Command {
+	var yes, all bool
+	var task uint16
+	cmd := &cobra.Command{
+		Use:     "restart NAME",
+		Short:   "Restart what has failed of a connector; shows the plan unless --yes is given",
+		Example: "  tidemark connect restart orders-to-s3 --yes\n  tidemark connect restart orders-to-s3 --task 2\n  tidemark connect restart orders-to-s3 --all",
+		Args:    cobra.ExactArgs(1),
+	}
+	cmd.RunE = w.run(func(ctx context.Context, cl *connect.Client, args []string) error {
+		scope := connect.WhatFailed
+		if all {
+			scope = connect.Everything
+		} else if cmd.Flags().Changed("task") {
+			scope = connect.Scope(task)
+		}
+		return restart(ctx, w.a, cl, args[0], scope, yes)
+	})
+	cmd.Flags().BoolVar(&all, "all", false, "restart the connector and all its tasks, also those that run")
+	cmd.Flags().Uint16Var(&task, "task", 0, "restart only the task with this `ID`")
+	cmd.MarkFlagsMutuallyExclusive("all", "task")
+	app.BindYes(cmd, &yes, "restart it")
+	return cmd
+}
+
+func restart(ctx context.Context, a *app.App, cl *connect.Client, name string, scope connect.Scope, yes bool) error {
+	c, err := cl.Describe(ctx, name)
+	if err != nil {
+		return err
+	}
+	plan, err := c.PlanRestart(scope)
+	needless := errors.Is(err, connect.ErrNothingFailed)
+	if yes = yes && !needless; err == nil && yes {
+		err = cl.Restart(ctx, plan)
+	}
+	switch {
+	case err != nil && !needless:
+		return err
+	case a.JSON():
+		return a.Emit(struct {
+			connect.Restart
+			Executed bool `json:"executed"`
+		}{plan, yes})
+	case needless:
+		a.Note("nothing to restart: %v; --all restarts what runs too", err)
+		return nil
+	}
+	table := app.NewTable("RESTART", "STATE", "WORKER")
+	for _, p := range plan.Parts {
+		table.Row(p.Name, p.State, p.Worker)
+	}
+	a.Print(table)
+	for _, sentence := range plan.Consequences {
+		a.Printf("%s\n", sentence)
+	}
+	if yes {
+		a.Note("the workers have taken the restart on; see how it went with \"tidemark connect describe %s\"", words.Shell(name))
+	} else {
+		a.Note("nothing was changed: add --yes to restart")
+	}
+	return nil
+}

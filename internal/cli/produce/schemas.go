@@ -1,0 +1,51 @@
+package produce
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+)
+
+// encoders has those for the key and the value. One that is nil leaves its part as it is.
+type encoders struct{ key, value *payload.Encoder }
+
+func loadEncoders(ctx context.Context, a *app.App, topic string, o options) (e encoders, err error) {
+	if o.keySchema == "" && o.valueSchema == "" {
+		return e, nil
+	}
+	registry, err := a.Registry(o.registry)
+	if err != nil {
+		return e, err
+	}
+	if registry == nil {
+		return e, app.NoRegistry()
+	}
+	d := payload.New(registry)
+	if o.keySchema != "" {
+		e.key, err = d.Encoder(ctx, o.keySchema, topic+"-key")
+	}
+	if o.valueSchema != "" && err == nil {
+		e.value, err = d.Encoder(ctx, o.valueSchema, topic+"-value")
+	}
+	if err != nil {
+		return e, app.Failed("%w", err).Fix("see \"tidemark schema list\"")
+	}
+	return e, nil
+}
+
+// encode leaves a part that is not there as it is.
+func (e encoders) encode(key, value []byte) (_, _ []byte, err error) {
+	if e.key != nil && key != nil {
+		if key, err = e.key.Encode(key); err != nil {
+			return nil, nil, fmt.Errorf("the key: %w", err)
+		}
+	}
+	if e.value != nil && value != nil {
+		if value, err = e.value.Encode(value); err != nil {
+			return nil, nil, fmt.Errorf("the value: %w", err)
+		}
+	}
+	return key, value, nil
+}

@@ -1,0 +1,106 @@
+package schema
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+)
+
+// Command returns the schema command.
+func Command(a *app.App) *cobra.Command {
+	var addresses []string
+	var version uint32
+	with := func(do func(context.Context, *payload.Decoder, []string) error) func(*cobra.Command, []string) error {
+		return func(cmd *cobra.Command, args []string) error {
+			registry, err := a.Registry(addresses)
+			if err != nil {
+				return err
+			}
+			if registry == nil {
+				return app.NoRegistry()
+			}
+			return do(cmd.Context(), payload.New(registry), args)
+		}
+	}
+	listing := &cobra.Command{
+		Use:     "list [TEXT]",
+		Short:   "List the subjects with their newest versions, or those with TEXT in their names",
+		Example: "  tidemark schema list --schema-registry http://registry:8081\n  tidemark schema list orders",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: with(func(ctx context.Context, d *payload.Decoder, args []string) error {
+			return list(ctx, a, d, strings.Join(args, ""))
+		}),
+	}
+	describing := &cobra.Command{
+		Use:     "describe SUBJECT",
+		Short:   "Print the schema of a subject; its versions and references go to standard error",
+		Example: "  tidemark schema describe orders-value\n  tidemark schema describe orders-value --version 2 > order.avsc",
+		Args:    cobra.ExactArgs(1),
+		RunE: with(func(ctx context.Context, d *payload.Decoder, args []string) error {
+			if version == 0 {
+				return describe(ctx, a, d, args[0], payload.Latest)
+			}
+			return describe(ctx, a, d, args[0], int(version))
+		}),
+	}
+	describing.Flags().Uint32Var(&version, "version", 0, "show this version, not the newest")
+	app.BindRegistry(listing, &addresses)
+	app.BindRegistry(describing, &addresses)
+	cmd := &cobra.Command{Use: "schema", Short: "List and show the schemas of a schema registry"}
+	cmd.AddCommand(listing, describing)
+	return cmd
+}
+
+func list(ctx context.Context, a *app.App, d *payload.Decoder, text string) error {
+	names, err := d.SubjectNames(ctx)
+	if err != nil {
+		return err
+	}
+	subjects := d.Subjects(ctx, slices.DeleteFunc(names, func(name string) bool { return !payload.Contains([]byte(name), text) }))
+	table := app.NewTable("SUBJECT", "TYPE", ">VERSION", ">ID")
+	var unread error
+	for _, s := range subjects {
+		if s.Error == "" {
+			table.Row(s.Name, s.Type, s.Version, s.ID)
+			continue
+		}
+		table.Row(s.Name, "?", "?", "?")
+		unread = app.Failed("not every subject could be read: %s", s.Error)
+	}
+	switch {
+	case a.JSON():
+		if err := a.Emit(subjects); err != nil {
+			return err
+		}
+	case len(subjects) == 0:
+		a.Note("no subjects")
+	default:
+		a.Print(table)
+	}
+	return unread
+}
+
+func describe(ctx context.Context, a *app.App, d *payload.Decoder, name string, version int) error {
+	s, err := d.Describe(ctx, name, version)
+	if err != nil {
+		return app.Failed("%w", err).Fix("see \"tidemark schema list\"")
+	}
+	if a.JSON() {
+		return a.Emit(s)
+	}
+	a.Note("%s: %s, id %d, version %d of %s", s.Name, s.Type, s.ID, s.Version, fmt.Sprint(s.Versions))
+	if s.Compatibility != "" {
+		a.Note("compatibility %s", s.Compatibility)
+	}
+	for _, ref := range s.References {
+		a.Note("refers to %s: version %d of %s", ref.Name, ref.Version, ref.Subject)
+	}
+	a.PrintLines(strings.ReplaceAll(strings.TrimSpace(s.Indented()), "\r\n", "\n") + "\n")
+	return nil
+}
