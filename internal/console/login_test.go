@@ -222,6 +222,7 @@ var probes = map[string][]probe{
 	"GET /group":              {{"/group?name=@-group", "@-topic"}},
 	"GET /why":                {{"/why?group=@-group&topic=@-topic&partition=0", "The record at offset"}},
 	"GET /cluster":            {{"/cluster", "Logged in as @"}},
+	"GET /clients":            {{"/clients", "Logged in as @"}},
 	"GET /quarantine":         {{"/quarantine", "@-held"}, {"/quarantine?name=@-quarantine", "@-held"}},
 	"GET /compare":            {{"/compare?name=@-quarantine&partition=0&offset=0", "@-record"}},
 	"GET /":                   {{"/anything/else", "Logged in as @"}},

@@ -9,6 +9,7 @@ var tabs = []tab{
 	{"topics", "/topics", "Topics"},
 
 	{"cluster", "/cluster", "Nodes"},
+	{"cluster", "/clients", "Clients"},
 }
 
 // Tabs returns the pages of the part that is shown, or nil if it has only one.

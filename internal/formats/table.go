@@ -56,5 +56,6 @@ var table = []Format{
 	{Name: "Denials", Where: "tag 10020 of DescribeCluster", Constant: "acl/denials.QuestionTag"},
 	{Name: "StopQuestion", Where: "tag 10040 of ListPartitionReassignments and ElectLeaders", Constant: "stopping.QuestionTag"},
 	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},
+	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "clientmetrics/report.Tag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
 }

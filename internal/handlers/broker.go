@@ -31,21 +31,22 @@ type ProducerIDs interface {
 
 // BrokerDeps holds what the handlers of broker listeners depend on.
 type BrokerDeps struct {
-	NodeID       int32
-	ClusterID    string
-	Config       *config.ServerConfig
-	Image        func() *image.Image // newest published metadata
-	Replicas     *replica.Manager
-	Sessions     *fetchsession.Cache
-	Controller   Forwarder
-	ProducerIDs  ProducerIDs
-	Groups       Groups
-	Transactions *txnservice.Service
-	Quotas       *Quotas
-	Authorizer   *Authorizer
-	Exposure     Exposure
-	Voters       Voters
-	NowMs        func() int64
+	NodeID        int32
+	ClusterID     string
+	Config        *config.ServerConfig
+	Image         func() *image.Image // newest published metadata
+	Replicas      *replica.Manager
+	Sessions      *fetchsession.Cache
+	Controller    Forwarder
+	ProducerIDs   ProducerIDs
+	Groups        Groups
+	Transactions  *txnservice.Service
+	Quotas        *Quotas
+	Authorizer    *Authorizer
+	Exposure      Exposure
+	ClientMetrics *ClientMetrics // nil without client.telemetry.enable
+	Voters        Voters
+	NowMs         func() int64
 	// AwaitImage waits until ready returns true for Image. ready must return quickly.
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
 	// KRaftVersion is the quorum's kraft.version.
@@ -65,9 +66,15 @@ type Broker struct {
 
 // NewBroker returns the handler for broker listeners.
 func NewBroker(d BrokerDeps) *Broker {
+	served := func(r *route) handler[*Broker] {
+		if r.telemetry && d.ClientMetrics == nil {
+			return nil
+		}
+		return r.broker
+	}
 	b := &Broker{
 		d:      d,
-		door:   newDoor(apis.Broker, d.Image, func(r *route) handler[*Broker] { return r.broker }),
+		door:   newDoor(apis.Broker, d.Image, served),
 		topics: topicCreations{inFlight: map[string]chan struct{}{}},
 	}
 	b.door.quotas, b.door.exempt, b.door.auth = d.Quotas, b.fromPeer, d.Authorizer

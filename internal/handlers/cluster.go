@@ -47,6 +47,7 @@ func (b *Broker) describeCluster(ctx context.Context, r *network.Request, req *k
 		resp.ClusterAuthorizedOperations = b.door.caller(r).clusterOperations()
 	}
 	b.tellDenials(ctx, r, req, resp)
+	b.d.ClientMetrics.answer(b.door.caller(r), req, resp)
 	b.d.Exposure.answer(ctx, b.door.caller(r), req, resp)
 	return resp
 }

@@ -61,6 +61,8 @@ Some are served in part:
 
 - AlterReplicaLogDirs succeeds for the directory that a replica is in. It moves none, and answers
   INVALID_REPLICA_ASSIGNMENT for another directory of the broker.
+- GetTelemetrySubscriptions and PushTelemetry are served and advertised only with
+  [client.telemetry.enable](telemetry.md).
 - AlterClientQuotas takes addresses, but no host names.
 - The requests that change settings refuse [replication throttles](configuration.md#what-is-refused).
 ` + permissionNotes)
@@ -97,6 +99,7 @@ Our own [tagged fields](formats/wire.md) need this:
 | field | permission |
 |---|---|
 | readers of a partition, in ListOffsets | Read T or Describe C; otherwise the field is left out |
+| metrics of clients, in DescribeCluster | Describe C |
 | age of a commit, in OffsetFetch; ended epoch, in DescribeTransactions | that of the API |
 | serial and leader epoch, in WriteTxnMarkers | ClusterAction C, on the listener of brokers; otherwise they are ignored |
 | all others, and raft's messages | ClusterAction C, like the APIs that carry them |

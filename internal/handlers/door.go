@@ -39,7 +39,7 @@ type entry[H any] struct {
 
 // newDoor returns a door for the APIs for which handlerOf returns a handler.
 func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func(*route) handler[H]) door[H] {
-	d := door[H]{open: map[int16]*entry[H]{}, advertised: Advertised(l), image: current}
+	d := door[H]{open: map[int16]*entry[H]{}, image: current}
 	for _, r := range routes {
 		if h := handlerOf(&r); h != nil {
 			api, _ := apis.ByKey(int16(r.key))
@@ -47,6 +47,7 @@ func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func
 				panic("handlers: the route of " + api.Name + " does not say which permission it needs")
 			}
 			d.open[api.Key] = &entry[H]{r, api, h, l == apis.Broker && r.controller != nil}
+			d.advertised = append(d.advertised, advertisedOn(l, r.key))
 		}
 	}
 	return d
@@ -126,19 +127,22 @@ func (d *door[H]) refuse(req kmsg.Request, c kerrors.Code) kmsg.Response {
 	return resp
 }
 
-// Advertised returns the APIs that a kind of listener serves, ordered by key. Min is the
-// lowest version that ApiVersions lists there.
+// Advertised returns the APIs that a kind of listener serves by default, ordered by key.
 func Advertised(l apis.Listener) []apis.API {
 	var out []apis.API
 	for _, r := range routes {
-		if l == apis.Broker && r.broker == nil || l == apis.Controller && r.controller == nil {
-			continue
+		if !r.telemetry && (l == apis.Broker && r.broker != nil || l == apis.Controller && r.controller != nil) {
+			out = append(out, advertisedOn(l, r.key))
 		}
-		a, _ := apis.ByKey(int16(r.key))
-		if l == apis.Broker {
-			a.Min = a.AdvertisedMin
-		}
-		out = append(out, a)
 	}
 	return out
+}
+
+// advertisedOn returns an API whose Min is the lowest version that ApiVersions lists on a kind of listener.
+func advertisedOn(l apis.Listener, key kmsg.Key) apis.API {
+	a, _ := apis.ByKey(int16(key))
+	if l == apis.Broker {
+		a.Min = a.AdvertisedMin
+	}
+	return a
 }

@@ -34,6 +34,8 @@ type route struct {
 	waits bool
 	// anyVersion passes versions that Kafka does not have to the handler.
 	anyVersion bool
+	// telemetry means that the API is served, and advertised, only with client.telemetry.enable.
+	telemetry bool
 	// unserved is the reason why we do not serve an API that Kafka serves.
 	unserved string
 }
@@ -136,8 +138,8 @@ var routes = []route{
 	{key: kmsg.ConsumerGroupHeartbeat, waits: true, broker: on((*Broker).consumerGroupHeartbeat), needs: toConsume},
 	{key: kmsg.ConsumerGroupDescribe, waits: true, broker: on((*Broker).consumerGroupDescribe), needs: toDescribeConsumers},
 	{key: kmsg.ControllerRegistration, controller: command((*controller.Core).RegisterController), needs: clusterAction},
-	{key: kmsg.GetTelemetrySubscriptions, unserved: reasonTelemetry},
-	{key: kmsg.PushTelemetry, unserved: reasonTelemetry},
+	{key: kmsg.GetTelemetrySubscriptions, telemetry: true, broker: on((*Broker).getTelemetrySubscriptions), needs: anybody},
+	{key: kmsg.PushTelemetry, telemetry: true, broker: on((*Broker).pushTelemetry), needs: anybody},
 	{key: kmsg.AssignReplicasToDirs, controller: command((*controller.Core).AssignReplicasToDirs), needs: clusterAction},
 	{key: kmsg.ListConfigResources, broker: on((*Broker).listConfigResources), needs: describeConfigs},
 	{key: kmsg.DescribeTopicPartitions, broker: on((*Broker).describeTopicPartitions), needs: toDescribePartitions},
@@ -162,9 +164,8 @@ var routes = []route{
 
 // Reasons why this release does not serve an API of Apache Kafka 4.3.
 const (
-	reasonVoters    = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
-	reasonRaft      = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
-	reasonTelemetry = "Kafka, too, advertises it only with a telemetry exporter configured"
-	reasonShare     = "share groups come with the share coordinator"
-	reasonStreams   = "streams groups come with the group coordinator"
+	reasonVoters  = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
+	reasonRaft    = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
+	reasonShare   = "share groups come with the share coordinator"
+	reasonStreams = "streams groups come with the group coordinator"
 )

@@ -43,6 +43,8 @@ type brokerRole struct {
 	groups       *groupservice.Service
 	transactions *txnservice.Service
 
+	clientMetrics *handlers.ClientMetrics // nil without client.telemetry.enable
+
 	inForce config.ServerConfig // with changes at run time; used only by followSettings
 	clean   []*logdir.Dir       // the directories whose logs were all closed without an error
 }
@@ -112,6 +114,7 @@ func (b *brokerRole) publishers() []loader.Publisher {
 	return []loader.Publisher{
 		publisher{"keys", b.followKeys},
 		publisher{"settings", b.followSettings},
+		b.openClientMetrics(),
 		publisher{"unused settings", b.warnOfUnusedSettings()},
 		publisher{"metrics", func(d *image.Delta, _ *image.Image) {
 			for t := range d.DeletedTopics() {
@@ -275,5 +278,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		KRaftVersion: b.kraftVersion,
 		Topics:       b.metrics.Topics(),
 		Logger:       b.log,
+
+		ClientMetrics: b.clientMetrics,
 	}
 }

@@ -15,15 +15,17 @@ var faceExceptions = map[string]map[string]string{
 		"internal/principal":   "names the client of a question to the evaluator",
 	},
 	"internal/ops/cluster": {
-		"internal/acl/denials": "the format of a tagged field",
+		"internal/clientmetrics/report": "the format of a tagged field",
+		"internal/acl/denials":          "the format of a tagged field",
 	},
 	"internal/cli/app/clientfile": {
 		"internal/tlsconf": "reads client.properties, by the rules of a listener's keys",
 		"internal/jaas":    "reads sasl.jaas.config as a listener does",
 	},
 	"internal/console": {
-		"internal/acl":      "shows and changes ACLs, in the types of ops/access",
-		"internal/weblogin": "shares the rules for HTTP logins with the admin listener",
+		"internal/clientmetrics/report": "the format of a tagged field",
+		"internal/acl":                  "shows and changes ACLs, in the types of ops/access",
+		"internal/weblogin":             "shares the rules for HTTP logins with the admin listener",
 	},
 	"internal/cli/serve": {
 		"internal/config":  "reads the configuration of a server",

@@ -28,6 +28,7 @@ var layers = map[string]layer{
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
 	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,
 	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/sasl": layer1, "internal/acl": layer1,
+	"internal/clientmetrics": layer1,
 
 	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,
 	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,
@@ -64,7 +65,10 @@ var librariesOf = map[layer][]string{
 		"github.com/klauspost/compress", "github.com/pierrec/lz4", "github.com/magiconair/properties",
 		"software.sslmate.com/src/go-pkcs12",
 	},
-	layer1: {"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/tidwall/btree", "github.com/zeebo/xxh3"},
+	layer1: {
+		"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/tidwall/btree", "github.com/zeebo/xxh3",
+		"google.golang.org/protobuf/encoding/protowire",
+	},
 }
 
 // forbiddenInCores are standard packages that bring a clock, randomness, I/O,

@@ -30,6 +30,8 @@ type request struct {
 	deletes bool
 	// betweenBrokers means that Tidemark denies it on listeners for clients, and Kafka does not.
 	betweenBrokers bool
+	// plugIn means that Kafka serves it only with a plug-in.
+	plugIn bool
 }
 
 func needs(all ...need) []need { return all }
@@ -187,6 +189,8 @@ func adminRequests() []request {
 	hasDirs := func(resp kmsg.Response, _ answer) bool { return len(resp.(*kmsg.DescribeLogDirsResponse).Dirs) > 0 }
 	return []request{
 		{build: fixed(&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"})},
+		{build: fixed(&kmsg.GetTelemetrySubscriptionsRequest{}), plugIn: true},
+		{build: fixed(&kmsg.PushTelemetryRequest{}), plugIn: true},
 		{build: fixed(&kmsg.DescribeClusterRequest{EndpointType: 1, IncludeClusterAuthorizedOperations: true}), on: brokers},
 		{build: fixed(&kmsg.DescribeClusterRequest{EndpointType: 2, IncludeClusterAuthorizedOperations: true}), needs: alter, on: controllers, variant: "of controllers"},
 		{build: fixed(&kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}}), needs: describe, versions: since(3)},

@@ -94,7 +94,7 @@ func TestEachRouteNeedsItsPermissions(t *testing.T) {
 		for _, q := range requests {
 			t.Run(q.name(), func(t *testing.T) {
 				own := slices.DeleteFunc(slices.Clone(routes), func(at route) bool { return !q.covers(at) })
-				if len(own) == 0 {
+				if len(own) == 0 && (system == rig.Tidemark || !q.plugIn) {
 					t.Error("no listener serves this request")
 				}
 				for _, at := range own {

@@ -51,7 +51,7 @@ func start(t *testing.T, system rig.System, node rig.NodeSpec) *scene {
 		Listeners: []rig.Listener{{Protocol: rig.SSL, ClientCert: true}},
 		Settings: []string{
 			"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "delegation.token.secret.key=of-this-test",
-			"group.consumer.max.session.timeout.ms=3600000", "group.consumer.session.timeout.ms=3600000",
+			"group.consumer.max.session.timeout.ms=3600000", "group.consumer.session.timeout.ms=3600000", "client.telemetry.enable=true",
 		},
 	})
 	return &scene{Cluster: c, conns: map[[2]string]*testkit.RawConn{}}

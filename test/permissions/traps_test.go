@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/clientmetrics/report"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
@@ -40,8 +41,20 @@ func TestTraps(t *testing.T) {
 	t.Run("a transaction cannot hide behind another batch", s.secondBatch)
 	t.Run("a cursor names no forbidden topic", s.cursor)
 	t.Run("readers are shown with Read or with Describe on the cluster", s.readers)
+	t.Run("the clients that push metrics are shown with Describe on the cluster", s.pushingClients)
 	t.Run("only a broker's marker keeps its tagged fields", s.markerFields)
 	t.Run("raft's messages need ClusterAction", s.raft)
+}
+
+func (s *scene) pushingClients(t *testing.T) {
+	s.Grant(entry("watcher", acl.Allow, acl.Describe, acl.Cluster, acl.TheCluster.Name))
+	s.ask("stranger", forClients, &kmsg.GetTelemetrySubscriptionsRequest{})
+	for user, allowed := range map[string]bool{"watcher": true, "stranger": false} {
+		a, err := report.In(s.ask(user, forClients, report.Question{}.Request()).(*kmsg.DescribeClusterResponse))
+		if err != nil || a.Denied == allowed || a.Enabled != allowed || (a.Silent > 0) != allowed {
+			t.Errorf("%s gets %+v, %v", user, a, err)
+		}
+	}
 }
 
 func (s *scene) fetchSession(t *testing.T) {
