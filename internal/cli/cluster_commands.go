@@ -6,6 +6,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/cluster"
 	"github.com/tidemark-io/tidemark/internal/cli/provision"
+	"github.com/tidemark-io/tidemark/internal/cli/roll"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
 )
 
@@ -15,5 +16,10 @@ func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
 		provision.InitCommand(a, node),
 		provision.CertCommand(a, node),
 		serve.FormatCommand(a, node),
+		roll.MayStopCommand(a),
+		roll.Command(a),
+		roll.UpgradeCommand(a),
+		roll.DowngradeCommand(a),
+		roll.FeaturesCommand(a),
 	)
 }

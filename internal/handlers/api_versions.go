@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
@@ -25,6 +26,8 @@ type FeatureLevels struct {
 	Finalized image.Features
 	Epoch     int64 // offset of the image they come from
 	KRaft     int16 // kraft.version, which belongs to the quorum and is not in the image
+	// Stored is told only to a client that asks for it; see formats.StoredLevelTag.
+	Stored func() int16
 }
 
 // decodeAPIVersions returns a nil request for an unknown version. The handler then tells
@@ -64,6 +67,9 @@ func apiVersions(r *network.Request, req *kmsg.ApiVersionsRequest, advertised []
 		resp.ApiKeys = append(resp.ApiKeys, versionsOf(a))
 	}
 	addFeatures(resp, version, features)
+	if features.Stored != nil && apis.Flag(formats.StoredLevelTag).In(&req.UnknownTags) {
+		apis.Number(formats.StoredLevelTag).Set(&resp.UnknownTags, int64(features.Stored()))
+	}
 	return resp
 }
 
@@ -100,9 +106,9 @@ func addFeatures(resp *kmsg.ApiVersionsResponse, version int16, f FeatureLevels)
 }
 
 func (b *Broker) apiVersions(_ context.Context, r *network.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
-	return apiVersions(r, req, b.door.advertised, featureLevels(b.d.Image(), b.d.KRaftVersion()))
+	return apiVersions(r, req, b.door.advertised, featureLevels(b.d.Image(), b.d.KRaftVersion(), b.d.StoredLevel))
 }
 
-func featureLevels(im *image.Image, kraft int16) FeatureLevels {
-	return FeatureLevels{Supported: controller.SupportedFeatures(), Finalized: im.Features, Epoch: im.Offset, KRaft: kraft}
+func featureLevels(im *image.Image, kraft int16, stored func() int16) FeatureLevels {
+	return FeatureLevels{Supported: controller.SupportedFeatures(), Finalized: im.Features, Epoch: im.Offset, KRaft: kraft, Stored: stored}
 }

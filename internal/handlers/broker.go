@@ -51,8 +51,10 @@ type BrokerDeps struct {
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
 	// KRaftVersion is the quorum's kraft.version.
 	KRaftVersion func() int16
-	Topics       *telemetry.Topics
-	Logger       *slog.Logger
+	// StoredLevel is the highest tidemark.version that a start of this node would read.
+	StoredLevel func() int16
+	Topics      *telemetry.Topics
+	Logger      *slog.Logger
 }
 
 // Broker answers the requests of broker listeners.

@@ -41,6 +41,8 @@ type ControllerDeps struct {
 	// KRaftVersion is the quorum's kraft.version: 1 when its voters have
 	// directory ids (KIP-853).
 	KRaftVersion func() int16
+	// StoredLevel is the highest tidemark.version that a start of this node would read.
+	StoredLevel func() int16
 	// Heard is called for each heartbeat of a broker and each request of a voter. closed is the
 	// Done channel of its connection. Heard may be nil.
 	Heard  func(nodeID int32, closed <-chan struct{})
@@ -93,7 +95,7 @@ func submit[S kmsg.Response](ctx context.Context, c *Controller, req kmsg.Reques
 func (c *Controller) Handle(ctx context.Context, r *network.Request) { c.door.serve(ctx, c, r) }
 
 func (c *Controller) apiVersions(_ context.Context, r *network.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
-	return apiVersions(r, req, c.door.advertised, featureLevels(c.d.Image(), c.d.KRaftVersion()))
+	return apiVersions(r, req, c.door.advertised, featureLevels(c.d.Image(), c.d.KRaftVersion(), c.d.StoredLevel))
 }
 
 func (c *Controller) createTopics(ctx context.Context, r *network.Request, req *kmsg.CreateTopicsRequest) kmsg.Response {

@@ -49,6 +49,9 @@ func (w *Watch) Changed(c Change) {
 		w.log.Record(e)
 		told = true
 	}
+	if leaseChange(c, tell) {
+		return
+	}
 	for _, describe := range []func(Change, teller){topicChanges, partitionChanges, groupChanges, settingChanges, accessChanges, tokenChanges, clusterChanges} {
 		describe(c, tell)
 	}

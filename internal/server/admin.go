@@ -30,7 +30,7 @@ func (s *Server) serveAdmin() error {
 	if err != nil {
 		return err
 	}
-	o := telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, Logger: s.log}
+	o := telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, InSync: s.inSync, Logger: s.log}
 	var names []string
 	if keys != nil {
 		o.Listener, names = tls.NewListener(listener, forHTTPS(keys)), keys.Names()

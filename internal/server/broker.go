@@ -276,6 +276,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		NowMs:        func() int64 { return time.Now().UnixMilli() },
 		AwaitImage:   b.loader.AwaitImage,
 		KRaftVersion: b.kraftVersion,
+		StoredLevel:  b.snapshots.StoredLevel,
 		Topics:       b.metrics.Topics(),
 		Logger:       b.log,
 

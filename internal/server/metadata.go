@@ -54,8 +54,8 @@ func (s *base) openQuorum(context.Context) (err error) {
 // followMetadata starts the quorum and the publishers, which pass each new metadata
 // image to a part of the node.
 func (s *Server) followMetadata(context.Context) error {
-	snapshots := loader.NewSnapshotGenerator(loader.GeneratorOptions{Log: s.node, Config: s.cfg.Snapshots, Logger: s.log})
-	s.onStop(stopMetadata, infallible(snapshots.Wait))
+	s.snapshots = loader.NewSnapshotGenerator(loader.GeneratorOptions{Log: s.node, Config: s.cfg.Snapshots, Logger: s.log})
+	s.onStop(stopMetadata, infallible(s.snapshots.Wait))
 	s.onStop(stopMetadata, infallible(s.loader.Close))
 	publishers := []loader.Publisher{
 		publisher{"authorizer.mode", s.followMode()}, publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
@@ -73,7 +73,7 @@ func (s *Server) followMetadata(context.Context) error {
 	if s.broker != nil {
 		listeners = append(listeners, onLeadership(s.broker.followController))
 	}
-	s.loader.Start(append(publishers, snapshots)...)
+	s.loader.Start(append(publishers, s.snapshots)...)
 	s.node.Start(listeners...)
 	s.onStop(stopLeadingQuorum, infallible(s.handOver))
 	return nil

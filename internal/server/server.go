@@ -79,6 +79,7 @@ type base struct {
 	node        *quorum.Node
 	voters      *quorumnet.Client
 	loader      *loader.Loader
+	snapshots   *loader.SnapshotGenerator
 	authorizer  *handlers.Authorizer
 	watch       *handlers.Watch
 	quotas      *handlers.Quotas

@@ -35,6 +35,8 @@ type AdminOptions struct {
 	// Ready is the readiness probe; nil means always ready. It may take 5 s, and its
 	// result is reused for half a second.
 	Ready func(ctx context.Context) error
+	// InSync takes the place of Ready for "/readyz?in-sync".
+	InSync func(ctx context.Context) error
 	// Pages serves all other paths, if it is not nil. With Admit, it must have a login of its own.
 	Pages http.Handler
 	// Admit reports whether a request may have what needs a right, and answers it if not. It is nil
@@ -133,14 +135,21 @@ type adminRoute struct {
 }
 
 func adminRoutes(o AdminOptions) []adminRoute {
-	p := &prober{probe: o.Ready}
+	ready, inSync := &prober{probe: o.Ready}, &prober{probe: o.InSync}
+	probe := func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("in-sync") {
+			readiness(w, r, inSync, o)
+		} else {
+			readiness(w, r, ready, o)
+		}
+	}
 	routes := []adminRoute{
 		{"GET /metrics", NeedDescribe, promhttp.HandlerFor(o.Registry.Gatherer(), promhttp.HandlerOpts{
 			MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout,
 			ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
 		})},
 		{"GET /healthz", NeedNothing, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })},
-		{"GET /readyz", NeedNothing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { readiness(w, r, p, o) })},
+		{"GET /readyz", NeedNothing, http.HandlerFunc(probe)},
 	}
 	for path, h := range map[string]http.HandlerFunc{
 		"/debug/pprof/": pprof.Index, "/debug/pprof/cmdline": pprof.Cmdline, "/debug/pprof/profile": pprof.Profile,

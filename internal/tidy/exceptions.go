@@ -18,6 +18,14 @@ var faceExceptions = map[string]map[string]string{
 		"internal/clientmetrics/report": "the format of a tagged field",
 		"internal/acl/denials":          "the format of a tagged field",
 	},
+	"internal/ops/roll": {
+		"internal/stopping": "shares a tagged field and the rule for stopping a node with the controller",
+		"internal/formats":  "names the feature and a tagged field",
+		"internal/apis":     "the format of that tagged field",
+	},
+	"internal/cli/roll": {
+		"internal/stopping": "shows nodes and verdicts, in the types of ops/roll",
+	},
 	"internal/cli/app/clientfile": {
 		"internal/tlsconf": "reads client.properties, by the rules of a listener's keys",
 		"internal/jaas":    "reads sasl.jaas.config as a listener does",

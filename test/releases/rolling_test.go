@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -33,7 +34,8 @@ type rolling struct {
 	topics        []string // that were created on the way
 }
 
-// TestRollingUpgradeAndBack replaces one node after the other, as docs/upgrade.md says.
+// TestRollingUpgradeAndBack replaces one node after the other, as docs/upgrade.md says. It goes back twice:
+// before "cluster upgrade", and after it.
 func TestRollingUpgradeAndBack(t *testing.T) {
 	t.Parallel()
 	last := releases[len(releases)-1].binary(t)
@@ -44,21 +46,63 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 	c.create("copy")
 	c.startLoad()
 	c.awaitProgress()
-	for _, program := range []string{testkit.Binary(t), last} {
-		for _, n := range c.nodes {
-			n.Stop()
-			c.awaitProgress()
-			n.Program = program
-			n.Start()
-			c.create(fmt.Sprint("later-", len(c.topics)))
-			c.leadAgain()
-			c.awaitProgress()
-		}
+	today := testkit.Binary(t)
+	c.expect(4, "no broker has tidemark.version", "upgrade")
+	c.roll(today)
+	c.roll(last)
+
+	c.replace(c.nodes[0], today)
+	c.replace(c.nodes[1], today)
+	c.expect(4, "Broker 3 does not support", "upgrade")
+	c.roll(today, "--nodes", "3", "--upgrade")
+	c.expect(0, "tidemark.version is 1 already", "upgrade")
+	c.refusesToStart(c.nodes[0], last)
+	c.expect(3, "the snapshot of node 1", "downgrade", "--wait", "1s")
+	c.nodes[0].Program = today
+	c.nodes[0].Start()
+	c.expect(0, "a release with level 0 can return", "downgrade", "--wait", patience.String())
+	for _, n := range c.nodes {
+		c.replace(n, last)
 	}
 	c.stopProducing()
 	must(t, c.producer.Flush(patient(t)))
 	for _, topic := range []string{"source", "copy"} {
 		c.checkNumbers(topic)
+	}
+}
+
+func (c *rolling) expect(code int, text string, args ...string) {
+	c.t.Helper()
+	got := execute(c.t, "", testkit.Binary(c.t), append([]string{"--bootstrap-server", c.nodes.Bootstrap(), "--timeout", "1m", "cluster"}, args...)...)
+	if got.code != code || !strings.Contains(got.out+got.complaints, text) {
+		c.t.Fatalf("cluster %v: %+v, want exit code %d and %q", args, got, code, text)
+	}
+}
+
+// roll meets controllers of both releases, of which only one keeps leases.
+func (c *rolling) roll(program string, flags ...string) {
+	c.t.Helper()
+	testkit.StartRoll(c.t, append(flags, "--bootstrap-server", c.nodes.Bootstrap())...).Finish(func(id int) { c.replace(c.nodes[id-1], program) })
+}
+
+func (c *rolling) replace(n *testkit.Server, program string) {
+	c.t.Helper()
+	n.Stop()
+	c.awaitProgress()
+	n.Program = program
+	n.Start()
+	c.create(fmt.Sprint("later-", len(c.topics)))
+	c.leadAgain()
+	c.awaitProgress()
+}
+
+// refusesToStart leaves the node down.
+func (c *rolling) refusesToStart(n *testkit.Server, program string) {
+	c.t.Helper()
+	n.Stop()
+	n.Program = program
+	if err := n.TryStart(patience); err == nil || !strings.Contains(err.Error(), "tidemark.version=1") {
+		c.t.Fatalf("the last release at level 1: %v", err)
 	}
 }
 

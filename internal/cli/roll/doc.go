@@ -1,0 +1,3 @@
+// Package roll has the commands that restart and upgrade a cluster: may-stop, roll, upgrade, downgrade and
+// features, all below "tidemark cluster".
+package roll

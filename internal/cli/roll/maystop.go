@@ -1,0 +1,156 @@
+package roll
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/roll"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/stopping"
+)
+
+type mayStop struct {
+	a            *app.App
+	guard        roll.Guard
+	wait         time.Duration
+	dry, release bool
+}
+
+// MayStopCommand returns "cluster may-stop".
+func MayStopCommand(a *app.App) *cobra.Command {
+	m := &mayStop{a: a}
+	cmd := &cobra.Command{
+		Use:   "may-stop NODE",
+		Short: "Ask whether a node may stop now, and reserve that",
+		Long: "A node may stop if each of its partitions keeps min.insync.replicas without it, and the other voters\n" +
+			"are a majority. A yes is a lease: the node counts as gone until it has restarted and is in sync, or\n" +
+			"the lease ends. Apache Kafka keeps no leases, so there a yes holds only for the moment.\n\n" +
+			"Exit codes: 0 yes, 2 no, 3 the cluster could not be read. See docs/upgrade.md.",
+		Example: "  tidemark cluster may-stop 2 --wait 10m && ssh kafka-2 systemctl restart tidemark",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			node, err := strconv.ParseUint(args[0], 10, 31)
+			if err != nil {
+				return app.Usage("%q is not the id of a node", args[0]).Fix("\"tidemark cluster describe\" lists them")
+			}
+			m.guard.Holder, m.guard.Timeout = cmp.Or(m.guard.Holder, holderOf(os.Getppid())), a.Timeout
+			if err := m.guard.Check(); err != nil {
+				return app.Usage("%v", err)
+			}
+			return connected(cmd.Context(), a, func(from *cluster.Reader) error {
+				m.guard.Reader = from
+				return m.run(cmd.Context(), int32(node))
+			})
+		},
+	}
+	bindGuard(cmd, &m.guard, "the calling shell")
+	cmd.Flags().DurationVar(&m.wait, "wait", 0, "how long to wait for a yes")
+	cmd.Flags().BoolVar(&m.dry, "dry-run", false, "only ask, and take no lease")
+	cmd.Flags().BoolVar(&m.release, "release", false, "end the lease instead; that of somebody else needs --holder")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "release")
+	return cmd
+}
+
+type permission struct {
+	app.Judged
+	Node    int32 `json:"node"`
+	MayStop bool  `json:"may_stop"`
+	stopping.Verdict
+	// Lease is nil if none was taken.
+	Lease *lease `json:"lease"`
+}
+
+type lease struct {
+	Holder string `json:"holder"`
+	Ms     int64  `json:"ms"`
+	Stored bool   `json:"stored"`
+}
+
+func (m *mayStop) run(ctx context.Context, node int32) error {
+	g := &m.guard
+	if m.release {
+		return m.endLease(ctx, node)
+	}
+	ask := g.Take
+	if m.dry {
+		ask = g.Look
+	}
+	reading, err := g.Await(ctx, m.wait, func() (cover.Reading[roll.View], error) { return ask(ctx, node) },
+		func(why string) { m.a.Note("waiting: %s", why) })
+	if err != nil {
+		return err
+	}
+	view, _ := reading.Seen()
+	verdict := cover.Judge(reading, func(v roll.View) bool { return !v.Verdict.Yes(g.Accept) })
+	p := permission{Judged: app.JudgedBy(verdict), Node: node, MayStop: verdict.Outcome() == cover.Pass, Verdict: view.Verdict}
+	if p.MayStop && view.Leases && !m.dry {
+		p.Lease = &lease{g.Holder, g.Lease.Milliseconds(), view.Stored}
+	}
+	end := app.Ending{Verdict: verdict, JSON: p, Text: func() { m.show(p, view) }}
+	switch {
+	case p.NeedsAccept() && !g.Accept:
+		end.Finding, end.Fix = app.Sprintf("node %d may not stop: %s", node, roll.Outage(p.Verdict)), fixOutage
+	case len(p.Waits) > 0:
+		end.Finding, end.Fix = app.Sprintf("node %d may not stop now: %s", node, p.Waits[0]), "ask again later, or add --wait"
+	}
+	return m.a.End(end)
+}
+
+const fixOutage = "add replicas or voters first, or take the outage with --accept"
+
+func (m *mayStop) show(p permission, view roll.View) {
+	showOutage(m.a, p.Node, p.Verdict)
+	for _, n := range view.Nodes {
+		if n.Holder != "" && !p.MayStop {
+			m.a.Printf("%s has the lease of node %d for %s more\n", n.Holder, n.ID, words.Time(time.Duration(n.LeaseMs)*time.Millisecond))
+		}
+	}
+	switch {
+	case !p.MayStop:
+	case !view.Leases:
+		m.a.Printf("node %d may stop now; %s\n", p.Node, noLeases)
+	case p.Lease == nil:
+		m.a.Printf("node %d may stop now; no lease was taken\n", p.Node)
+	default:
+		m.a.Printf("node %d may stop; %s has its lease for %s, or until it is back in sync\n", p.Node, p.Lease.Holder, words.Time(m.guard.Lease))
+		if !p.Lease.Stored {
+			m.a.Note("a change of the active controller would lose this lease, until you have run \"tidemark cluster upgrade\"")
+		}
+	}
+}
+
+// showOutage lists the partitions that can never do without a node.
+func showOutage(a *app.App, node int32, v stopping.Verdict) {
+	if v.Outage.Count == 0 {
+		return
+	}
+	a.Printf("without node %d, too few replicas are left for acks=all in %s:\n", node, words.Of(v.Outage.Count, "partition"))
+	for _, name := range v.Outage.Names {
+		a.Printf("  %s\n", name)
+	}
+	if more := v.Outage.Count - len(v.Outage.Names); more > 0 {
+		a.Printf("  and %s more\n", words.Count(more))
+	}
+}
+
+func (m *mayStop) endLease(ctx context.Context, node int32) error {
+	if err := m.guard.Release(ctx, node); err != nil {
+		return err
+	}
+	if m.a.JSON() {
+		return m.a.Emit(struct {
+			Node  int32  `json:"node"`
+			Lease *lease `json:"lease"`
+		}{Node: node})
+	}
+	m.a.Printf("nobody has the lease of node %d\n", node)
+	return nil
+}

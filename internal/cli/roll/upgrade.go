@@ -1,0 +1,181 @@
+package roll
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/roll"
+)
+
+// newest stands for the highest level that a broker supports.
+const newest = -1
+
+// leveling changes tidemark.version.
+type leveling struct {
+	a   *app.App
+	to  int16
+	dry bool
+	// patience is how long an upgrade is tried again, or a downgrade waits for the snapshots.
+	patience time.Duration
+	emit     func(any) error
+}
+
+type leveled struct {
+	roll.Change
+	DryRun bool `json:"dry_run"`
+}
+
+// UpgradeCommand returns "cluster upgrade".
+func UpgradeCommand(a *app.App) *cobra.Command {
+	l := &leveling{a: a, to: newest, emit: a.Emit}
+	cmd := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Let the cluster use the formats of the release that its nodes run",
+		Long: "Raises tidemark.version to the highest level that the nodes support. Until then the last release can\n" +
+			"return to any node. Afterwards it can only after \"cluster downgrade\". The controller refuses while a\n" +
+			"registered broker or a voter runs an older release. See docs/upgrade.md.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return connected(cmd.Context(), a, func(from *cluster.Reader) error { return l.upgrade(cmd.Context(), from) })
+		},
+	}
+	cmd.Flags().BoolVar(&l.dry, "dry-run", false, "only ask whether the controller would do it")
+	return cmd
+}
+
+// DowngradeCommand returns "cluster downgrade".
+func DowngradeCommand(a *app.App) *cobra.Command {
+	l := &leveling{a: a}
+	cmd := &cobra.Command{
+		Use:   "downgrade",
+		Short: "Make the cluster ready for the return of an older release",
+		Long: "Lowers tidemark.version, which the controller refuses while anything needs the present level. Then it\n" +
+			"waits until every node has a snapshot of its metadata without the higher level. Only after exit code 0\n" +
+			"can an older release, or at level 0 Apache Kafka, start on every node. See docs/upgrade.md.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if l.to < 0 {
+				return app.Usage("--to %d: the lowest level is 0", l.to)
+			}
+			return connected(cmd.Context(), a, func(from *cluster.Reader) error { return l.downgrade(cmd.Context(), from) })
+		},
+	}
+	cmd.Flags().Int16Var(&l.to, "to", 0, "the `level`; release 0.2.0 and Apache Kafka need 0")
+	cmd.Flags().DurationVar(&l.patience, "wait", 30*time.Second, "how long to wait for the snapshots")
+	cmd.Flags().BoolVar(&l.dry, "dry-run", false, "only ask whether the controller would do it")
+	return cmd
+}
+
+func levelsOf(a *app.App, from *cluster.Reader) *roll.Levels {
+	return &roll.Levels{Reader: from, Connect: connect(a), Timeout: a.Timeout}
+}
+
+// plan returns the change. Brokers that do not answer are no obstacle, because the controller knows what all support.
+func (l *leveling) plan(ctx context.Context, levels *roll.Levels) (roll.Change, error) {
+	reading, err := levels.Read(ctx)
+	if err != nil {
+		return roll.Change{}, err
+	}
+	features, gaps := reading.Seen()
+	i := slices.IndexFunc(features, func(f roll.Feature) bool { return f.Name == roll.OwnFeature })
+	switch {
+	case i < 0 && len(gaps) > 0:
+		return roll.Change{}, app.Undecided(gaps)
+	case i < 0:
+		return roll.Change{}, app.Refused("no broker has %s: they run Apache Kafka, or Tidemark 0.2.0 or older", roll.OwnFeature).
+			Fix("Kafka's own levels are changed with \"tidemark cluster features set\"")
+	case l.to == newest:
+		return roll.Change{Feature: roll.OwnFeature, From: features[i].Level, To: max(features[i].Newest, features[i].Level)}, nil
+	}
+	return roll.Change{Feature: roll.OwnFeature, From: features[i].Level, To: l.to}, nil
+}
+
+func (l *leveling) upgrade(ctx context.Context, from *cluster.Reader) error {
+	levels := levelsOf(l.a, from)
+	change, err := l.plan(ctx, levels)
+	if err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(l.patience); change.To > change.From; time.Sleep(time.Second) {
+		if err = levels.Set(ctx, []roll.Change{change}, l.dry); err == nil || time.Now().After(deadline) || ctx.Err() != nil {
+			break
+		}
+	}
+	switch {
+	case errors.As(err, new(*roll.Refusal)):
+		return explain(err).Fix("restart that node with the new release, or remove it if it is gone for good")
+	case err != nil:
+		return err
+	case !l.dry:
+		levels.AwaitSeen(ctx, []roll.Change{change})
+	}
+	if l.a.JSON() {
+		return l.emit(leveled{change, l.dry})
+	}
+	if showChange(l.a, change, l.dry); change.To > change.From && !l.dry {
+		l.a.Printf("an older release can return only after \"tidemark cluster downgrade\"\n")
+	}
+	return nil
+}
+
+func showChange(a *app.App, c roll.Change, dry bool) {
+	switch {
+	case c.From == c.To:
+		a.Printf("%s is %d already\n", c.Feature, c.To)
+	case dry:
+		a.Printf("%s would go from %d to %d\n", c.Feature, c.From, c.To)
+	default:
+		a.Printf("%s has gone from %d to %d\n", c.Feature, c.From, c.To)
+	}
+}
+
+func (l *leveling) downgrade(ctx context.Context, from *cluster.Reader) error {
+	levels := levelsOf(l.a, from)
+	change, err := l.plan(ctx, levels)
+	switch {
+	case err != nil:
+		return err
+	case change.To > change.From:
+		return app.Refused("%s is %d, which is lower than %d", change.Feature, change.From, change.To).Fix("\"tidemark cluster upgrade\" raises it")
+	case change.To < change.From:
+		if err := levels.Set(ctx, []roll.Change{change}, l.dry); err != nil {
+			return err
+		}
+	}
+	if !l.a.JSON() {
+		showChange(l.a, change, l.dry)
+	} else if l.dry {
+		return l.a.Emit(leveled{change, true})
+	}
+	if l.dry {
+		return nil
+	}
+	reading, err := levels.AwaitSnapshots(ctx, change.To, l.patience)
+	if err != nil {
+		return err
+	}
+	holding, _ := reading.Seen()
+	verdict := cover.Judge(reading, func(holding []int32) bool { return len(holding) > 0 })
+	return l.a.End(app.Ending{
+		Verdict: verdict,
+		JSON: struct {
+			leveled
+			app.Judged
+			Holding []int32 `json:"nodes_without_snapshot"`
+		}{leveled{change, false}, app.JudgedBy(verdict), holding},
+		Text: func() {
+			if verdict.Outcome() == cover.Pass {
+				l.a.Printf("no node has a higher level on its disk, so a release with level %d can return\n", change.To)
+			}
+		},
+		Finding: "these nodes still have the higher level on their disks: " + app.Ints(holding),
+		Fix:     "look for \"metadata snapshot failed\" in their logs, and run this again",
+	})
+}

@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// rollCluster changes tidemark.version and restarts all nodes, some by a kill. It accepts the outages of
+// partitions with few replicas.
+func rollCluster(o *operator) *node {
+	config, command := o.kit.ConfigOf(testkit.Superuser), pick(o.random, "upgrade", "upgrade", "downgrade")
+	o.tell("cluster %s, and roll", command)
+	o.await("cluster "+command, func(ctx context.Context) error {
+		if out, err := exec.CommandContext(ctx, testkit.Binary(o.t), "cluster", command, "--command-config", config).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+	killed := o.anyNode()
+	testkit.StartRoll(o.t, "--command-config", config, "--accept").Finish(func(id int) {
+		n := o.nodes[id-1]
+		o.tell("the roll restarts node %d", id)
+		if n == killed {
+			n.Kill()
+		} else {
+			n.Stop()
+		}
+		o.start(n)
+	})
+	return killed
+}
