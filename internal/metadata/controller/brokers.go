@@ -210,6 +210,7 @@ func (c *Core) UnregisterBroker(req *kmsg.UnregisterBrokerRequest) Result[*kmsg.
 	p.updateLeaders(u, c.index.isr[b.ID])
 	p.updateLeaders(u, c.index.elr[b.ID])
 	p.add(&recordschema.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch})
+	c.planUncordoned(p, b.ID)
 	return Result[*kmsg.UnregisterBrokerResponse]{Records: p.records, Response: resp}
 }
 

@@ -73,6 +73,7 @@ type Core struct {
 	progress      map[int32]*brokerProgress
 	nextUncleanMs int64
 	nextBalanceMs int64
+	returning     returning
 	leases        stopLeases
 	tokenSecrets  map[string][]byte // by token id; a cache
 }
@@ -125,6 +126,8 @@ func New(im *image.Image, opts Options, nowMs int64) *Core {
 	}
 	c.nextUncleanMs = nowMs + c.opts.Config.UncleanElectionIntervalMs
 	c.nextBalanceMs = nowMs + c.balanceIntervalMs()
+	c.returning.partitions = newKeySet()
+	c.expectLeaders(recordschema.NoLeader, nowMs)
 	return c
 }
 

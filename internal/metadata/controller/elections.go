@@ -129,7 +129,7 @@ func (c *Core) Tick(nowMs int64) Result[struct{}] {
 		}
 		c.nextBalanceMs = nowMs + c.balanceIntervalMs()
 	}
-	return Result[struct{}]{}
+	return Result[struct{}]{Records: c.returnLeaders(nowMs)}
 }
 
 func (c *Core) balanceIntervalMs() int64 { return c.opts.Config.ImbalanceCheckIntervalSeconds * 1000 }
@@ -139,6 +139,9 @@ func (c *Core) NextTickMs() int64 {
 	next := c.nextUncleanMs
 	if c.opts.Config.AutoRebalance {
 		next = min(next, c.nextBalanceMs)
+	}
+	if c.returning.partitions.Len() > 0 {
+		next = min(next, c.returning.nextMs)
 	}
 	if c.hasLeases() {
 		next = min(next, c.leases.nextCheckMs)

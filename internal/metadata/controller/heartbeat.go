@@ -60,6 +60,9 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	if next != current || next == stateControlledShutdown && c.index.hasLeaderships(b.ID) {
 		c.planState(p, b, next)
 	}
+	if current == stateFenced && next == stateUnfenced {
+		c.expectLeaders(b.ID, in.NowMs)
+	}
 	c.planOfflineDirs(p, b, req.OfflineLogDirs)
 	planCordonedDirs(p, b, req.CordonedLogDirs)
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= c.registeredAt[b.ID]

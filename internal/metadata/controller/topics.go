@@ -367,19 +367,12 @@ func (c *Core) newPartition(replicas []int32) *image.Partition {
 func (c *Core) usableBrokers() []placement.Broker {
 	var out []placement.Broker
 	for b := range c.now().Cluster.All() {
-		if !b.Fenced && b.InControlledShutdown || !hasUncordonedDir(b) {
+		if !b.Fenced && b.InControlledShutdown || !c.hasUncordonedDir(b) {
 			continue
 		}
 		out = append(out, placement.Broker{ID: b.ID, Rack: b.Rack, Fenced: b.Fenced})
 	}
 	return out
-}
-
-func hasUncordonedDir(b *image.Broker) bool {
-	if len(b.LogDirs) == 0 || b.CordonedLogDirs == nil {
-		return true
-	}
-	return slices.ContainsFunc(b.LogDirs, func(dir types.UUID) bool { return !slices.Contains(b.CordonedLogDirs, dir) })
 }
 
 // checkAssignment checks the manual assignment of one partition. rf is the required
@@ -398,7 +391,7 @@ func (c *Core) checkAssignment(replicas []int32, rf int) *kerrors.Error {
 		switch {
 		case !ok:
 			return fail("broker %d, but no such broker is registered.", id)
-		case !hasUncordonedDir(b):
+		case !c.hasUncordonedDir(b):
 			return fail("broker %d, but all its log directories are cordoned.", id)
 		case i > 0 && sorted[i-1] == id:
 			return fail("the broker %d more than once.", id)
