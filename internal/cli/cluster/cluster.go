@@ -12,12 +12,7 @@ import (
 // Command returns the cluster command. more are its further subcommands.
 func Command(a *app.App, more ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Form a cluster, and look at it as a whole"}
-	cmd.AddCommand(&cobra.Command{
-		Use:   "describe",
-		Short: "Show nodes, metadata quorum, features, and partitions that lack replicas",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return describe(cmd.Context(), a) },
-	}, &cobra.Command{
+	cmd.AddCommand(describeCommand(a), movesCommand(a), unregisterCommand(a), &cobra.Command{
 		Use:   "new-id",
 		Short: "Print a random id for a cluster or a directory",
 		Args:  cobra.NoArgs,

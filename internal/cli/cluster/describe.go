@@ -2,10 +2,14 @@ package cluster
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -18,60 +22,144 @@ type description struct {
 	Brokers    []cluster.Broker `json:"brokers"`
 	// Fenced brokers are registered, but lead nothing and are hidden from clients.
 	Fenced []cluster.Broker `json:"fenced_brokers,omitempty"`
+	// Controllers is set if one of them has answered in the place of a broker.
+	Controllers []cluster.Broker `json:"controllers,omitempty"`
 	// Partitions is nil if they could not be read.
-	Partitions *partitions `json:"partitions,omitempty"`
+	Partitions *partitions      `json:"partitions,omitempty"`
+	Moves      []cluster.Move   `json:"moves"`
+	Strays     []cluster.Strays `json:"strays"`
 	// Quorum is nil if the cluster does not tell.
 	Quorum *cluster.Quorum `json:"quorum,omitempty"`
 	// QuorumMs is how long its leader took to answer.
 	QuorumMs float64           `json:"quorum_answered_ms,omitempty"`
 	Features []cluster.Feature `json:"features,omitempty"`
 	Health   *health           `json:"health,omitempty"`
-	// Gaps is what could not be read.
-	Gaps cover.Gaps `json:"gaps"`
+	// Problems make --check fail, and Warnings do not.
+	Problems []string `json:"problems"`
+	Warnings []string `json:"warnings"`
+	app.Judged
+
+	// outage is a problem that fails the command even without --check, and fix is its remedy.
+	outage, fix string
 }
 
-func describe(parent context.Context, a *app.App) error {
-	cl, err := a.Client(parent)
+func describeCommand(a *app.App) *cobra.Command {
+	var check bool
+	var controllers []string
+	cmd := &cobra.Command{
+		Use:   "describe",
+		Short: "Show nodes, quorum, partitions, moves and disks, and check their health",
+		Long: "Shows the nodes, the metadata quorum, the features, the partitions that lack replicas, the moves under way and\n" +
+			"the disks. A controller answers too, with what it knows of the quorum.\n\n" +
+			"With --check, the exit code is 0 only if all is well. It is 2 if a broker is down, a voter is behind, a replica is\n" +
+			"not in sync, or a disk is offline or full, and 3 if something could not be seen. Moves and warnings do not count.\n" +
+			"Without --check, it is 2 only if the quorum has no leader or no broker can be reached.",
+		Example: "  tidemark cluster describe --check\n  tidemark cluster describe --bootstrap-controller node1:9093,node2:9093",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			d, err := describe(cmd.Context(), a, controllers)
+			if err != nil {
+				return err
+			}
+			return conclude(a, d, check)
+		},
+	}
+	cmd.Flags().BoolVar(&check, "check", false, "end with 2 if the cluster has a problem")
+	cmd.Flags().StringSliceVar(&controllers, "bootstrap-controller", nil, "`HOST:PORT` of controllers to ask instead of a broker, comma separated")
+	return cmd
+}
+
+func describe(ctx context.Context, a *app.App, controllers []string) (*description, error) {
+	if len(controllers) > 0 {
+		return askControllers(ctx, a, controllers)
+	}
+	began := time.Now()
+	cl, err := a.Client(ctx)
 	if err != nil {
-		return err
+		// A controller hangs up at the first question for a broker.
+		if time.Since(began) < a.Timeout {
+			if d, notOne := askControllers(ctx, a, a.Bootstrap); notOne == nil {
+				return d, nil
+			}
+		}
+		return nil, err
 	}
 	defer cl.Close()
+	return askBrokers(ctx, a, cluster.New(cl, a.Timeout))
+}
+
+func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*description, error) {
 	ctx, cancel := a.Request(parent)
 	defer cancel()
-	from := cluster.New(cl, a.Timeout)
 	nodes, err := from.Nodes(ctx)
 	if err != nil {
-		return app.Explain(err, "", "describe the cluster")
+		return nil, app.Explain(err, "", "describe the cluster")
 	}
-	d := description{ClusterID: nodes.ID, Controller: nodes.Controller, Brokers: nodes.Brokers}
-	// The quorum may take all the time that there is, so it is asked beside the rest.
+	d := &description{ClusterID: nodes.ID, Controller: nodes.Controller, Brokers: nodes.Brokers}
+	// What the controller answers may take all the time that there is, so it is asked beside the rest.
 	var asking sync.WaitGroup
-	var quorumErr error
-	asking.Go(func() {
-		asked := time.Now()
-		if d.Quorum, quorumErr = from.Quorum(ctx); quorumErr == nil {
-			d.QuorumMs = float64(time.Since(asked).Microseconds()) / 1000
-		}
-	})
-	d.Gaps = append(cover.Gaps{}, d.readReplication(ctx, from)...)
+	var quorumErr, unreached error
+	var ofMoves, ofStrays cover.Gaps
+	asking.Go(func() { quorumErr = d.readQuorum(ctx, from) })
+	asking.Go(func() { d.Moves, ofMoves = readMoves(ctx, from).Seen() })
+	asking.Go(func() { d.Strays, ofStrays = from.Strays(ctx, nodes.IDs()).Seen() })
+	asking.Go(func() { unreached = from.Ping(ctx) })
+	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
 	d.Health = readHealth(ctx, from, nodes)
-	d.Gaps = append(d.Gaps, d.Health.gaps...)
 	asking.Wait()
-	leaderless := false
-	if quorumErr != nil && !cluster.Unsupported(quorumErr) { // clusters with ZooKeeper have none
-		gap := cluster.GapOf("the metadata quorum", quorumErr)
-		if leaderless = gap.Cause == cover.Silent || kerr.IsRetriable(quorumErr); !leaderless {
-			d.Gaps = append(d.Gaps, gap)
+	if d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves); len(d.Health.gaps) == 0 { // else the same brokers are missing
+		d.Gaps = append(d.Gaps, ofStrays...)
+	}
+	if topics != nil {
+		d.Partitions = summarize(topics, minISR, d.Moves)
+		d.Warnings = thinTopics(topics, len(d.Brokers))
+	}
+	if unreached != nil && len(nodes.Brokers) > 0 {
+		again, cancel := a.Request(parent)
+		defer cancel()
+		if d.Quorum, err = cluster.QuorumAt(again, from.Seeds()); err == nil {
+			d.outage = "the cluster works, but none of its brokers answers at the address that it advertises: " + unreached.Error()
+			d.fix = "set advertised.listeners of the brokers to addresses that are reached from here"
+			return d, nil
 		}
 	}
-	end := app.Ending{
-		Verdict: cover.Judge(cover.Of(leaderless, d.Gaps...), func(leaderless bool) bool { return leaderless }),
-		JSON:    d, Text: func() { show(a, d); d.Health.show(a) },
+	d.noteQuorum(quorumErr)
+	return d, nil
+}
+
+func (d *description) readQuorum(ctx context.Context, from kmsg.Requestor) (err error) {
+	asked := time.Now()
+	if d.Quorum, err = cluster.QuorumAt(ctx, from); err == nil {
+		d.QuorumMs = float64(time.Since(asked).Microseconds()) / 1000
 	}
-	if leaderless {
-		end.Finding = "no leader of the metadata quorum answers, so the brokers in the list may be down: " + quorumErr.Error()
-		end.Fix = "start voters until more than half of them run"
+	return err
+}
+
+// noteQuorum says why the quorum was not read.
+func (d *description) noteQuorum(err error) {
+	if err == nil || cluster.Unsupported(err) { // clusters with ZooKeeper have none
+		return
+	}
+	if gap := cluster.GapOf("the metadata quorum", err); gap.Cause != cover.Silent && !kerr.IsRetriable(err) {
+		d.Gaps = append(d.Gaps, gap)
+		return
+	}
+	d.outage = "no leader of the metadata quorum answers, so the brokers in the list may be down: " + err.Error()
+	d.fix = startVoters
+}
+
+const startVoters = "start voters until more than half of them run"
+
+func conclude(a *app.App, d *description, check bool) error {
+	d.Moves, d.Strays = append([]cluster.Move{}, d.Moves...), append([]cluster.Strays{}, d.Strays...)
+	d.Problems, d.Warnings = d.problems(time.Now().UnixMilli()), append(strayWarnings(d.Strays), d.Warnings...)
+	verdict := cover.Judge(cover.Of(d, d.Gaps...), func(d *description) bool { return d.outage != "" || check && len(d.Problems) > 0 })
+	// The outcome in JSON is that of the check, whether or not the exit code is.
+	d.Judged = app.JudgedBy(cover.Judge(cover.Of(d, d.Gaps...), func(d *description) bool { return len(d.Problems) > 0 }))
+	end := app.Ending{Verdict: verdict, JSON: d, Text: func() { show(a, *d); showHealth(a, d) }, Finding: d.outage, Fix: d.fix}
+	if d.outage == "" {
+		end.Finding = strings.Join(d.Problems, "; ")
 	}
 	return a.End(end)
 }
@@ -89,5 +177,11 @@ func show(a *app.App, d description) {
 		a.Printf("feature %s=%d (up to %d)%s\n", f.Name, f.Level, f.Max, release(f))
 	}
 	showNodes(a, d)
-	showPartitions(a, d.Partitions)
+	if d.Controllers == nil {
+		showPartitions(a, d.Partitions)
+	}
+	if len(d.Moves) > 0 {
+		a.Printf("\n")
+		showMoves(a, d.Moves, shownPartitions)
+	}
 }

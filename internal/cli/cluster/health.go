@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -15,7 +17,9 @@ import (
 type health struct {
 	Dirs     []dir    `json:"data_directories"`
 	Findings []string `json:"findings"`
-	gaps     cover.Gaps
+	// faults are the findings that are more than a warning.
+	faults []string
+	gaps   cover.Gaps
 }
 
 type dir struct {
@@ -31,7 +35,10 @@ func readHealth(ctx context.Context, from *cluster.Reader, nodes cluster.Nodes) 
 	h := &health{Dirs: []dir{}, Findings: []string{}, gaps: s.Gaps}
 	for _, b := range s.Cluster.Brokers {
 		for _, d := range b.Dirs {
-			h.Dirs = append(h.Dirs, dir{b.ID, d.Path, d.Size, d.Usable, d.Summary().Text})
+			state := d.Summary()
+			if h.Dirs = append(h.Dirs, dir{b.ID, d.Path, d.Size, d.Usable, state.Text}); state.Level == line.Bad {
+				h.faults = append(h.faults, fmt.Sprintf("broker %d: %s", b.ID, state.Text))
+			}
 		}
 	}
 	for _, f := range s.Findings() {

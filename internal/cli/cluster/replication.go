@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -37,13 +38,13 @@ type lacking struct {
 	State     string  `json:"state"`
 }
 
-// readReplication reads the fenced brokers and the partitions, and returns what is missing.
-func (d *description) readReplication(ctx context.Context, from *cluster.Reader) cover.Gaps {
-	var gaps cover.Gaps
+// readReplication reads the fenced brokers. It returns the topics, nil if they could not be read,
+// and min.insync.replicas of those that lack replicas.
+func (d *description) readReplication(ctx context.Context, from *cluster.Reader) (topics []cluster.Topic, minISR map[string]int, gaps cover.Gaps) {
 	d.Fenced, gaps = from.Fenced(ctx).Seen()
 	reading, err := from.Partitions(ctx, nil)
 	if err != nil {
-		return append(gaps, cluster.GapOf("the partitions", err))
+		return nil, nil, append(gaps, cluster.GapOf("the partitions", err))
 	}
 	layout, hidden := reading.Seen()
 	var weak []string
@@ -53,24 +54,28 @@ func (d *description) readReplication(ctx context.Context, from *cluster.Reader)
 		}
 	}
 	settings, unread := from.TopicSettings(ctx, weak).Seen()
-	minISR := map[string]int{}
+	minISR = map[string]int{}
 	for topic, all := range settings {
 		if i := slices.IndexFunc(all, func(s cluster.Setting) bool { return s.Name == "min.insync.replicas" }); i >= 0 {
 			minISR[topic], _ = strconv.Atoi(all[i].Text())
 		}
 	}
-	d.Partitions = summarize(layout.Topics, minISR)
-	return slices.Concat(gaps, hidden, unread)
+	return append([]cluster.Topic{}, layout.Topics...), minISR, slices.Concat(gaps, hidden, unread)
 }
 
-func summarize(topics []cluster.Topic, minISR map[string]int) *partitions {
+// summarize finds the partitions that lack replicas. One that a move is still copying is not lacking.
+func summarize(topics []cluster.Topic, minISR map[string]int, moves []cluster.Move) *partitions {
+	adding := map[cluster.TopicPartition][]int32{}
+	for _, m := range moves {
+		adding[m.Place()] = m.Adding
+	}
 	var leaderless, belowMin, others []lacking
 	total := 0
 	for _, t := range topics {
 		total += len(t.Partitions)
 		for _, p := range t.Partitions {
 			row := lacking{Topic: t.Name, Partition: p.ID, Leader: p.Leader, ISR: p.ISR, ELR: p.ELR}
-			row.Behind = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.ISR, id) })
+			row.Behind = cluster.Without(p.Replicas, slices.Concat(p.ISR, adding[cluster.TopicPartition{Topic: t.Name, Partition: p.ID}]))
 			switch {
 			case p.Leader < 0:
 				row.State = "no leader"
@@ -124,15 +129,30 @@ func showNodes(a *app.App, d description) {
 	for _, b := range d.Fenced {
 		brokers[b.ID], roles[b.ID] = b, []string{"fenced broker"}
 	}
+	addresses := map[int32]string{}
+	for _, c := range d.Controllers {
+		if addresses[c.ID] = c.Address(); d.Quorum == nil {
+			roles[c.ID] = []string{"controller"}
+		}
+	}
 	if q := d.Quorum; q != nil {
+		behind := q.Behind(time.Now().UnixMilli())
 		for _, id := range q.Voters {
 			role := "controller"
 			if id == q.Leader {
 				role = "active controller"
+			} else if slices.ContainsFunc(behind, func(b cluster.Behind) bool { return b.Voter == id }) {
+				role = "controller that does not follow"
 			}
 			roles[id] = append(roles[id], role)
 		}
+		for _, id := range q.Observers {
+			if d.Controllers != nil && roles[id] == nil { // a controller does not say more of them
+				roles[id] = []string{"observer"}
+			}
+		}
 		for _, r := range q.Replicas {
+			addresses[r.ID] = cmp.Or(addresses[r.ID], r.Address)
 			if r.LogEnd >= 0 {
 				lags[r.ID] = fmt.Sprint(max(0, q.HighWatermark-r.LogEnd))
 			}
@@ -140,7 +160,7 @@ func showNodes(a *app.App, d description) {
 	}
 	t := app.NewTable(">NODE", "ADDRESS", "RACK", "ROLES", ">METADATA-LAG")
 	for _, id := range slices.Sorted(maps.Keys(roles)) {
-		address := "-"
+		address := cmp.Or(addresses[id], "-")
 		if b, ok := brokers[id]; ok {
 			address = b.Address()
 		}

@@ -17,18 +17,19 @@ func TestShowsWhatIsMissing(t *testing.T) {
 		Brokers: []cluster.Broker{{ID: 1, Host: "a", Port: 1}}, Fenced: []cluster.Broker{{ID: 2, Host: "b", Port: 1}},
 		Quorum: &cluster.Quorum{
 			Leader: 1, HighWatermark: 10, Voters: []int32{1, 9},
-			Replicas: []cluster.QuorumReplica{{ID: 1, LogEnd: 11}, {ID: 9, LogEnd: -1}, {ID: 2, LogEnd: 4}},
+			Replicas: []cluster.QuorumReplica{{ID: 1, LogEnd: 11}, {ID: 9, LogEnd: -1, Address: "c:2"}, {ID: 2, LogEnd: 4}},
 		},
 		Partitions: summarize([]cluster.Topic{{Name: "t", Partitions: []cluster.Partition{
 			partition(0, 1, nil, 1, 2, 3), partition(1, 1, nil, 1, 3), partition(2, 1, []int32{2}, 1), partition(3, -1, []int32{2, 3}),
-		}}}, map[string]int{"t": 2}),
+			partition(4, 1, nil, 1, 2),
+		}}}, map[string]int{"t": 2}, []cluster.Move{{Topic: "t", Partition: 4, Adding: []int32{3}}}),
 	})
 	const want = `
 NODE ADDRESS RACK ROLES METADATA-LAG
 1 a:1 - broker, active controller 0
 2 b:1 - fenced broker 6
-9 - - controller -
-1 topic with 4 partitions, internal ones included: lacking replicas 3, below min ISR 1, without a leader 1
+9 c:2 - controller that does not follow -
+1 topic with 5 partitions, internal ones included: lacking replicas 3, below min ISR 1, without a leader 1
 PARTITION LEADER ISR BEHIND ELR STATE
 t/3 - - 1,2,3 2,3 no leader
 t/2 1 1 2,3 2 below min ISR

@@ -111,6 +111,18 @@ func nodesOf(resp *kmsg.MetadataResponse) Nodes {
 // Fenced reads the brokers that are registered, but lead nothing and are hidden from clients.
 // Clusters older than Kafka 4.0 name none.
 func (r *Reader) Fenced(ctx context.Context) cover.Reading[[]Broker] {
+	return cover.Map(r.Registered(ctx), func(all Registered) []Broker { return all.Fenced })
+}
+
+// Registered is what a cluster tells of the brokers that clients do not see.
+type Registered struct {
+	Fenced []Broker
+	// Told is false if the cluster is too old to name them.
+	Told bool
+}
+
+// Registered is Fenced for those who must know whether an empty list means none.
+func (r *Reader) Registered(ctx context.Context) cover.Reading[Registered] {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
 	resp, err := req.RequestWith(ctx, r)
@@ -119,9 +131,9 @@ func (r *Reader) Fenced(ctx context.Context) cover.Reading[[]Broker] {
 	}
 	switch {
 	case Unsupported(err):
-		return cover.Of([]Broker(nil))
+		return cover.Of(Registered{})
 	case err != nil:
-		return cover.Of([]Broker(nil), GapOf("fenced brokers", err))
+		return cover.Of(Registered{}, GapOf("fenced brokers", err))
 	}
 	var fenced []Broker
 	for _, b := range resp.Brokers {
@@ -130,7 +142,7 @@ func (r *Reader) Fenced(ctx context.Context) cover.Reading[[]Broker] {
 		}
 	}
 	slices.SortFunc(fenced, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
-	return cover.Of(fenced)
+	return cover.Of(Registered{Fenced: fenced, Told: resp.Version >= 2})
 }
 
 // Layout reads the brokers and topics. Nil means all topics. The error means that no broker

@@ -43,6 +43,15 @@ func (r *Reader) Move(ctx context.Context, targets map[TopicPartition][]int32) e
 	return nil
 }
 
+// Cancel ends the moves of partitions, which go back to their old replicas. One that does not move is no error.
+func (r *Reader) Cancel(ctx context.Context, partitions []TopicPartition) error {
+	targets := map[TopicPartition][]int32{}
+	for _, at := range partitions {
+		targets[at] = nil
+	}
+	return r.Move(ctx, targets)
+}
+
 func (r *Reader) reassign(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest) error {
 	topic := req.Topics[0].Topic
 	resp, err := req.RequestWith(ctx, once{r})

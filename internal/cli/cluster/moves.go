@@ -1,0 +1,160 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+func movesCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "moves",
+		Short: "List the partitions that move to other brokers, with the bytes that are left",
+		Long: "Lists the moves of replicas that are under way, whoever has begun them, and says what each waits for.\n" +
+			"The exit code is 3 if something could not be read.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.WithReader(cmd.Context(), func(ctx context.Context, from *cluster.Reader) error { return listMoves(a, readMoves(ctx, from)) })
+		},
+	}
+	cmd.AddCommand(cancelCommand(a))
+	return cmd
+}
+
+func readMoves(ctx context.Context, from *cluster.Reader) cover.Reading[[]cluster.Move] {
+	moves, err := from.Moves(ctx)
+	switch {
+	case cluster.Unsupported(err): // before Kafka 2.4
+		return cover.Of([]cluster.Move{})
+	case err != nil:
+		return cover.Of([]cluster.Move{}, cluster.GapOf("the moves under way", err))
+	}
+	return moves
+}
+
+func listMoves(a *app.App, read cover.Reading[[]cluster.Move]) error {
+	moves, gaps := read.Seen()
+	v := cover.Judge(read, func([]cluster.Move) bool { return false })
+	return a.End(app.Ending{
+		Verdict: v,
+		JSON: struct {
+			Moves []cluster.Move `json:"moves"`
+			app.Judged
+		}{moves, app.JudgedBy(v)},
+		Text: func() {
+			if len(moves) > 0 {
+				showMoves(a, moves, len(moves))
+			} else if len(gaps) == 0 {
+				a.Printf("no partition moves\n")
+			}
+		},
+	})
+}
+
+// showMoves prints a table of the first moves.
+func showMoves(a *app.App, moves []cluster.Move, most int) {
+	var leftBytes int64
+	atLeast := ""
+	t := app.NewTable("PARTITION", "TO", "ADDING", "REMOVING", ">LEFT", ">OF", "WAITS-FOR")
+	for i, m := range moves {
+		left, total := words.Bytes(m.LeftBytes), words.Bytes(m.TotalBytes)
+		if leftBytes += max(0, m.LeftBytes); m.LeftBytes < 0 {
+			left, total, atLeast = "?", "?", "at least "
+		}
+		if i < most {
+			t.Row(m.Place().String(), app.Ints(m.To), app.Ints(m.Adding), app.Ints(m.Removing), left, total, m.Waits)
+		}
+	}
+	a.Printf("%s under way, %s%s left to copy\n", words.Of(len(moves), "move"), atLeast, words.Bytes(leftBytes))
+	a.Print(t)
+	if more := len(moves) - most; more > 0 {
+		a.Printf("and %d more; \"tidemark cluster moves\" has all\n", more)
+	}
+}
+
+func cancelCommand(a *app.App) *cobra.Command {
+	var all, yes bool
+	cmd := &cobra.Command{
+		Use:   "cancel [TOPIC | TOPIC/PARTITION]...",
+		Short: "Cancel moves, so that the partitions keep their old replicas",
+		Long: "Cancels the moves of some topics or partitions, or all. What the new replicas have copied is deleted.\n" +
+			"A running \"tidemark change\" whose moves are cancelled stops.",
+		Example: "  tidemark cluster moves cancel orders/3 --yes\n  tidemark cluster moves cancel --all --yes",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all == (len(args) > 0) {
+				return app.Usage("name topics or partitions, or pass --all")
+			}
+			return cancelMoves(cmd.Context(), a, args, yes)
+		},
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "cancel every move in the cluster")
+	app.BindYes(cmd, &yes, "do not ask")
+	return cmd
+}
+
+func cancelMoves(ctx context.Context, a *app.App, names []string, yes bool) error {
+	var chosen []cluster.TopicPartition
+	err := a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) (err error) {
+		chosen, err = choose(ctx, from, names)
+		return err
+	})
+	if err == nil && len(chosen) > 0 && !yes {
+		count := words.Of(len(chosen), "move")
+		err = a.Confirm(fmt.Sprintf("Cancel %s, first that of %v?", count, chosen[0]), "cancelling "+count)
+	}
+	if err != nil {
+		return err
+	}
+	return a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) error {
+		if err := from.Cancel(ctx, chosen); err != nil {
+			return app.From(err)
+		}
+		cancelled := []string{}
+		for _, at := range chosen {
+			cancelled = append(cancelled, at.String())
+		}
+		if a.JSON() {
+			return a.Emit(map[string][]string{"cancelled": cancelled})
+		}
+		a.Printf("cancelled %s\n", words.Of(len(chosen), "move"))
+		return nil
+	})
+}
+
+// choose returns the partitions with a move that some names stand for. No names stand for all. A name
+// without a move is fine if it exists, so that the command can be repeated.
+func choose(ctx context.Context, from *cluster.Reader, names []string) (chosen []cluster.TopicPartition, err error) {
+	moves, err := from.Reassignments(ctx)
+	if err != nil {
+		return nil, app.From(err)
+	}
+	for _, m := range moves {
+		if len(names) == 0 || slices.Contains(names, m.Topic) || slices.Contains(names, m.Place().String()) {
+			chosen = append(chosen, m.Place())
+		}
+	}
+	for _, name := range names {
+		topic, number, single := strings.Cut(name, "/")
+		read, err := from.Layout(ctx, []string{topic})
+		layout, gaps := read.Seen()
+		switch t := layout.Topic(topic); {
+		case err != nil:
+			return nil, app.Explain(err, "", "describe %s", topic)
+		case t == nil || t.Err != nil && len(gaps) == 0:
+			return nil, app.Failed("there is no topic %s", topic).Fix("see \"tidemark cluster moves\"")
+		case t.Err != nil:
+			return nil, app.Explain(t.Err, "", "describe %s", topic)
+		case single && !slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return fmt.Sprint(p.ID) == number }):
+			return nil, app.Failed("topic %s has no partition %s", topic, number).Fix("see \"tidemark cluster moves\"")
+		}
+	}
+	return chosen, nil
+}

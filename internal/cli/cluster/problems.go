@@ -1,0 +1,85 @@
+package cluster
+
+import (
+	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// problems returns what is wrong with a cluster, the worst first.
+func (d *description) problems(nowMs int64) []string {
+	all := []string{}
+	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	if d.outage != "" {
+		add("%s", d.outage)
+	}
+	if p := d.Partitions; p != nil {
+		if p.Leaderless > 0 {
+			add("%s without a leader", words.Of(p.Leaderless, "partition"))
+		}
+		if p.BelowMinISR > 0 {
+			add("%s below min ISR", words.Of(p.BelowMinISR, "partition"))
+		}
+		if others := len(p.Lacking) - p.Leaderless - p.BelowMinISR; others > 0 {
+			add("%s with a replica that is not in sync", words.Of(others, "partition"))
+		}
+	}
+	for _, b := range d.Fenced {
+		add("broker %d is down", b.ID)
+	}
+	if d.Quorum != nil {
+		for _, b := range d.Quorum.Behind(nowMs) {
+			add("%v", b)
+		}
+	}
+	if d.Health != nil {
+		all = append(all, d.Health.faults...)
+	}
+	return all
+}
+
+// usualReplicas is what the internal topics get in a cluster of three or more brokers.
+const usualReplicas = 3
+
+// thinTopics warns of internal topics that have fewer replicas than they could.
+func thinTopics(topics []cluster.Topic, brokers int) (warnings []string) {
+	could := min(usualReplicas, brokers)
+	for _, t := range topics {
+		fewest := could
+		for _, p := range t.Partitions {
+			fewest = min(fewest, len(p.Replicas))
+		}
+		if !t.Internal || fewest == could {
+			continue
+		}
+		command := "tidemark change plan grow"
+		if could != usualReplicas {
+			command += fmt.Sprint(" --to ", could)
+		}
+		warnings = append(warnings, fmt.Sprintf("%s has %s and could have %d: see %q", t.Name, words.Of(fewest, "replica"), could, command))
+	}
+	return warnings
+}
+
+func strayWarnings(strays []cluster.Strays) []string {
+	warnings := []string{}
+	for _, s := range strays {
+		warnings = append(warnings, fmt.Sprintf("broker %d keeps %s of %s in %s/*-stray: nothing serves or deletes them",
+			s.Broker, words.Of(s.Count, "stray log"), words.Bytes(s.SizeBytes), s.Path))
+	}
+	return warnings
+}
+
+func showHealth(a *app.App, d *description) {
+	if d.Health != nil {
+		d.Health.show(a)
+	}
+	for _, w := range d.Warnings {
+		a.Printf("warning: %s\n", w)
+	}
+	for _, p := range d.Problems {
+		a.Printf("problem: %s\n", p)
+	}
+}

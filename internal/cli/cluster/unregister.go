@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+func unregisterCommand(a *app.App) *cobra.Command {
+	var yes, force bool
+	cmd := &cobra.Command{
+		Use:   "unregister BROKER",
+		Short: "Make the cluster forget a broker that has stopped",
+		Long: "Removes the registration of a broker. Until then it counts as down, and may be given replicas of new topics.\n" +
+			"It is refused while the broker runs, or holds replicas. It takes no vote away.\n" +
+			"\"tidemark change plan remove-node\" does all of that in order.",
+		Example: "  tidemark cluster unregister 4 --yes",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := strconv.ParseUint(args[0], 10, 31)
+			if err != nil {
+				return app.Usage("%q is not the id of a broker", args[0])
+			}
+			return unregister(cmd.Context(), a, int32(id), yes, force)
+		},
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "although partitions still name it as a replica; it can then never lead them as a complete one")
+	app.BindYes(cmd, &yes, "do not ask")
+	return cmd
+}
+
+func unregister(ctx context.Context, a *app.App, id int32, yes, force bool) error {
+	registered := false
+	check := func(ctx context.Context, from *cluster.Reader) (err error) {
+		registered, err = mayUnregister(ctx, from, id, force)
+		return err
+	}
+	if !yes {
+		if err := a.WithReader(ctx, check); err != nil {
+			return err
+		}
+		if registered {
+			if err := a.Confirm(fmt.Sprintf("Unregister broker %d?", id), fmt.Sprintf("unregistering broker %d", id)); err != nil {
+				return err
+			}
+			yes = true
+		}
+	}
+	return a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) error {
+		if err := check(ctx, from); err != nil { // the answer may have taken a while
+			return err
+		}
+		text := "broker %d is not registered\n"
+		if registered = registered && yes; registered {
+			if err := from.Unregister(ctx, id); err != nil {
+				return app.From(err)
+			}
+			text = "unregistered broker %d\n"
+		}
+		if a.JSON() {
+			return a.Emit(map[string]any{"broker": id, "unregistered": registered})
+		}
+		a.Printf(text, id)
+		return nil
+	})
+}
+
+// mayUnregister returns an error if a broker must stay, and whether it is registered.
+func mayUnregister(ctx context.Context, from *cluster.Reader, id int32, force bool) (bool, error) {
+	read, err := from.Layout(ctx, nil)
+	if err != nil {
+		return false, app.Explain(err, "", "describe the cluster")
+	}
+	layout, hidden := read.Seen()
+	if slices.Contains(layout.IDs(), id) {
+		return false, app.Refused("broker %d runs, and would register again", id).Fix("see \"tidemark change plan remove-node %d\"", id)
+	}
+	known, unseen := from.Registered(ctx).Seen()
+	if len(unseen) > 0 {
+		return false, app.Undecided(unseen)
+	}
+	if known.Told && !slices.ContainsFunc(known.Fenced, func(b cluster.Broker) bool { return b.ID == id }) {
+		return false, nil
+	}
+	var held []cluster.TopicPartition
+	for _, t := range layout.Topics {
+		for _, p := range t.Partitions {
+			if slices.Contains(p.Replicas, id) {
+				held = append(held, cluster.TopicPartition{Topic: t.Name, Partition: p.ID})
+			}
+		}
+	}
+	switch {
+	case force:
+	case len(held) > 0:
+		return false, app.Refused("broker %d holds %s, first one of %s", id, words.Of(len(held), "replica"), held[0].String()).
+			Fix("move them away with \"tidemark change plan remove-node %d\"", id)
+	case len(hidden) > 0:
+		return false, app.Undecided(hidden)
+	}
+	return true, nil
+}
