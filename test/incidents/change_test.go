@@ -73,6 +73,8 @@ func TestSenderThatWasOnlyPausedIsFound(t *testing.T) {
 	onOne(t, func(s *site) {
 		topic, paused := grownWithSender(s)
 		s.sendWith(paused, topic, ids("k", 30))
+		// No key is in two partitions yet.
+		s.both("change verify grow --watch").wants(2, "6 partitions, before 3; the senders place keys by murmur2$", `producer \d+ has used the old generation`)
 		s.send(topic, ids("k", 30))
 		s.both("change verify grow").wants(2, `the order of \d+ keys is not kept`)
 	})

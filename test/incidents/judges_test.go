@@ -15,10 +15,13 @@ import (
 // judges has a row for each file of internal/cli that can end a command with a verdict. It names
 // the questions by which TestHiddenPartsGiveTheTrueVerdictOrUndecided asks that command.
 var judges = map[string][]string{
+	"change/place.go":         {"change grow", "change remove-node"},
 	"change/plan.go":          kindsOfChange(),
 	"change/run.go":           kindsOfChange(),
 	"change/verify.go":        {"change verify"},
 	"cluster/describe.go":     {"cluster describe"},
+	"cluster/moves.go":        {"cluster moves"},
+	"cluster/unregister.go":   {"cluster unregister"},
 	"evidence/diff.go":        {"evidence diff"},
 	"evidence/take.go":        {"evidence take"},
 	"group/list.go":           {"group list"},

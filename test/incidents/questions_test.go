@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 )
 
 // The requests by which commands read logs, groups, and the partitions of a change.
@@ -19,6 +20,7 @@ var (
 	ofRecords = []kmsg.Key{kmsg.ListOffsets, kmsg.Fetch}
 	ofGroups  = []kmsg.Key{kmsg.ListGroups, kmsg.OffsetFetch, kmsg.FindCoordinator, kmsg.DescribeGroups}
 	ofTopic   = append([]kmsg.Key{kmsg.DescribeTopicPartitions}, ofLogs...)
+	ofMoves   = []kmsg.Key{kmsg.ListPartitionReassignments, kmsg.DescribeLogDirs, kmsg.DescribeCluster}
 	ofAll     = slices.Concat(ofGroups, ofTopic)
 )
 
@@ -57,7 +59,10 @@ func (s *site) asking(format string, args ...any) func(func(...func(kmsg.Respons
 // works on a copy of the change each time, and always has the edits.
 func (s *site) stepping(plan string, steps int, always ...func(kmsg.Response)) func(func(...func(kmsg.Response))) answer {
 	planned := s.t.TempDir()
-	s.tm("change plan %s --dir %s --quiet 1ms --refresh 1ms "+fast, plan, planned).wants(0)
+	if !staged.Kind(strings.Fields(plan)[0]).OfCluster() {
+		plan += " --quiet 1ms --refresh 1ms " + fast
+	}
+	s.tm("change plan %s --dir %s", plan, planned).wants(0)
 	for range steps {
 		s.tm("change run %s", planned).wants(0)
 	}
@@ -196,6 +201,11 @@ func listingQuestions(s *site) []question {
 		list("offsets", `0 +7`, []kmsg.Key{kmsg.ListOffsets}, topic),
 		list("quarantine list", `0:6`, ofRecords, topic),
 		list("cluster describe", "", []kmsg.Key{kmsg.DescribeQuorum, kmsg.DescribeLogDirs}, ""),
+		list("cluster moves", "no partition moves", []kmsg.Key{kmsg.ListPartitionReassignments}, ""),
+		list("cluster unregister", "not registered", []kmsg.Key{kmsg.DescribeCluster}, "9 --yes"),
+		{judge: "change balance", name: "one broker", asks: ofMoves, ask: s.stepping("balance --sample 0", 1), shows: "0 partitions moved"},
+		{judge: "change grow", name: "one broker", truth: 4, asks: ofMoves, ask: s.asking("change plan grow --sample 0")},
+		{judge: "change remove-node", name: "the last", truth: 4, asks: append([]kmsg.Key{kmsg.DescribeQuorum}, ofMoves...), ask: s.asking("change plan remove-node 1")},
 		{judge: "offsets --save", name: "of a group", asks: commits, ask: saving("offsets " + topic + " --group " + group + " --save %s"), shows: `0 +4$`},
 		{judge: "evidence take", name: "of a group", asks: ofGroups, ask: saving("evidence take %s --topic " + topic), shows: group},
 	}

@@ -22,16 +22,19 @@ import (
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "change",
-		Short: "Change a topic in steps, and stop before something is lost",
+		Short: "Change a topic or the cluster in steps, and stop before something is lost",
 		Long: "Makes a change in steps, each with a condition that must hold before the next one begins:\n\n" +
 			"  partitions        stop, drain, switch, reconcile: more partitions, with the order of every key kept\n" +
 			"  dual-publish      publish, stop, drain, reconcile: to a new topic, while senders publish to both\n" +
 			"  retention         check, switch, reconcile: retention.ms or retention.bytes\n" +
 			"  isr               check, switch, reconcile: min.insync.replicas\n" +
 			"  replicas          check, switch, reconcile: more or fewer replicas, or on other brokers\n" +
-			"  unclean-election  check, switch, reconcile: a leader that may lack committed records\n\n" +
-			"The directory of a change has its plan, its journal and an evidence after every step. A change can be\n" +
-			"continued from there after the tool was killed.",
+			"  unclean-election  check, switch, reconcile: a leader that may lack committed records\n" +
+			"  balance           check, move, leaders: replicas and leaders spread evenly over the brokers\n" +
+			"  remove-node       check, cordon, move, vote, shutdown, unregister: a node leaves the cluster\n" +
+			"  grow              check, internal, move, min-isr, leaders: more replicas for all topics, after nodes have joined\n\n" +
+			"The directory of a change has its plan and its journal, and for a topic an evidence after every step. A change\n" +
+			"can be continued from there after the tool was killed.",
 	}
 	cmd.AddCommand(planCommand(a), runCommand(a), statusCommand(a), verifyCommand(a), abortCommand(a))
 	return cmd
@@ -39,35 +42,43 @@ func Command(a *app.App) *cobra.Command {
 
 type planOptions struct {
 	staged.Plan
+	placeOptions
 	dir, loss             string
 	set, stopIf           []string
-	brokers               []int32
 	quiet, watch, refresh time.Duration
 }
 
 func planCommand(a *app.App) *cobra.Command {
 	var o planOptions
 	cmd := &cobra.Command{
-		Use:   "plan KIND TOPIC --why TEXT --loss N",
+		Use:   "plan KIND [TOPIC|NODE] [--why TEXT --loss N]",
 		Short: "Write down what is to change, why, and what may be lost",
 		Long: "Makes the directory of a change, and prints its steps and what can be taken back. It changes nothing.\n" +
-			"KIND is partitions, dual-publish, retention, isr, replicas or unclean-election; see \"tidemark change --help\".",
+			"KIND is partitions, dual-publish, retention, isr, replicas or unclean-election, each with a topic, --why and\n" +
+			"--loss; or balance, grow, or remove-node with the id of a node. See \"tidemark change --help\".\n\n" +
+			"A plan that moves replicas shows each broker before and after, the bytes and the time, and the partitions that\n" +
+			"cannot move. The exit code is 4 if it is refused, and 3 if a part of the cluster could not be seen.",
 		Example: "  tidemark change plan partitions orders --to 6 --why \"billing is behind at noon\" --loss none --group billing\n" +
 			"  tidemark change plan retention orders --set retention.ms=86400000 --why \"the disks are full\" --loss none\n" +
 			"  tidemark change plan replicas orders --to 3 --brokers 2,3,4 --why \"broker 4 replaces broker 1\" --loss none\n" +
-			"  tidemark change plan unclean-election orders --sent sends.ndjson --why \"broker 1 is gone for good\" --loss 20",
-		Args: cobra.ExactArgs(2),
+			"  tidemark change plan unclean-election orders --sent sends.ndjson --why \"broker 1 is gone for good\" --loss 20\n" +
+			"  tidemark change plan balance\n" +
+			"  tidemark change plan remove-node 4",
+		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.Kind, o.Topic = staged.Kind(args[0]), args[1]
+			o.Kind, o.unthrottled = staged.Kind(args[0]), cmd.Flags().Changed("rate") && o.placement.BytesPerSecond == 0
+			if err := cmp.Or(checkFlags(o.Kind, cmd.LocalNonPersistentFlags()), o.subject(args[1:])); err != nil {
+				return err
+			}
 			return plan(cmd.Context(), a, o)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.dir, "dir", "", "`DIR` of the change (change-KIND-TOPIC)")
-	f.StringVar(&o.Why, "why", "", "the purpose, in a sentence; required")
-	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, none or any; required")
-	f.Int32Var(&o.To, "to", 0, "partitions and replicas: the new number")
-	f.Int32SliceVar(&o.brokers, "brokers", nil, "replicas: `IDS` of the brokers that may have them (all that are up)")
+	f.StringVar(&o.Why, "why", "", "the purpose, in a sentence; required for a topic")
+	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, none or any; required for a topic")
+	f.Int32Var(&o.To, "to", 0, "partitions and replicas: the new number; grow: the number of replicas (3)")
+	o.bind(f)
 	f.StringVar(&o.New, "new", "", "dual-publish: the new `TOPIC`")
 	f.StringArrayVar(&o.set, "set", nil, "retention and isr: new setting as `KEY=VALUE`; may be repeated")
 	f.StringVar(&o.Before, "before", "", "unclean-election: `DIR` of an evidence from when there was a leader; it tells how much is lost at least")
@@ -128,9 +139,6 @@ func (o *planOptions) complete() error {
 	if err := o.Validate(); err != nil {
 		return app.Refused("%v", err).Fix("see \"tidemark change plan --help\"")
 	}
-	if o.dir == "" {
-		o.dir = "change-" + string(o.Kind) + "-" + o.Topic
-	}
 	if err := o.absolute(); err != nil {
 		return app.Usage("%v", err)
 	}
@@ -160,18 +168,6 @@ func (o *planOptions) absolute() (err error) {
 	return err
 }
 
-// assign turns --to and --brokers into the replicas of each partition.
-func (o *planOptions) assign(now *evidence.Evidence) (err error) {
-	if len(o.brokers) == 0 {
-		for _, n := range now.Cluster.Nodes {
-			o.brokers = append(o.brokers, n.ID)
-		}
-	}
-	o.Assignment, err = staged.Assign(now.PartitionsOf(o.Topic), o.brokers, int(o.To))
-	o.To = 0 // in a plan it is a number of partitions
-	return err
-}
-
 func plan(ctx context.Context, a *app.App, o planOptions) error {
 	if err := o.complete(); err != nil {
 		return err
@@ -181,6 +177,26 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 		return err
 	}
 	defer closeAll()
+	if !o.Kind.OfCluster() {
+		if err := o.examine(ctx, t); err != nil {
+			return err
+		}
+	}
+	if o.Placement != nil {
+		if err := o.place(ctx, a, t); err != nil {
+			return err
+		}
+	}
+	if err := change.Create(o.dir, o.Plan); errors.Is(err, evidence.ErrNotEmpty) {
+		return app.Refused("%s is not empty", o.dir).Fix("name another directory with --dir")
+	} else if err != nil {
+		return app.Failed("%w", err)
+	}
+	return status(a, o.dir)
+}
+
+// examine finds out whether the change of a topic can be made.
+func (o *planOptions) examine(ctx context.Context, t change.Tools) error {
 	now, err := change.Take(ctx, &o.Plan, t)
 	if err != nil {
 		return app.Explain(err, "", "read %s", o.Topic)
@@ -192,10 +208,6 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 		return app.Failed("there is no topic %s", o.Topic).Fix("see \"tidemark topic list\"")
 	case o.Kind == staged.Partitions && int(o.To) <= have:
 		return app.Refused("%s has %d partitions, and they can only become more", o.Topic, have)
-	case o.Kind == staged.Replicas:
-		if err := o.assign(now); err != nil {
-			return app.Refused("%w", err)
-		}
 	}
 	if gaps, err := change.Try(ctx, &o.Plan, t, now); err != nil {
 		return app.Refused("%w", err)
@@ -203,10 +215,5 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 		return app.Undecided(gaps)
 	}
 	o.Cluster = now.Cluster.ID
-	if err := change.Create(o.dir, o.Plan); errors.Is(err, evidence.ErrNotEmpty) {
-		return app.Refused("%s is not empty", o.dir).Fix("name another directory with --dir")
-	} else if err != nil {
-		return app.Failed("%w", err)
-	}
-	return status(a, o.dir)
+	return nil
 }

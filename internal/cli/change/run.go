@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,7 @@ import (
 type runOptions struct {
 	wait   time.Duration
 	all    bool
+	until  string
 	resume string
 	// patient is true if --wait was given. Then the run also waits that long for what it cannot see.
 	patient      bool
@@ -35,7 +37,9 @@ func runCommand(a *app.App) *cobra.Command {
 		Long: "Waits until the condition of the present step holds, and says what comes next. With --all it goes on until the\n" +
 			"change is done. It can be interrupted at any time, and run again.\n\n" +
 			"A change stops when the logs lack committed records, a group is BEYOND-END, REPLACED, COMMIT-AHEAD or EXPIRED, a\n" +
-			"partition stays without a leader or below min ISR, or a condition of --stop-if holds. It goes on only with --resume.\n\n" +
+			"partition stays without a leader or below min ISR, or a condition of --stop-if holds. Moves of replicas stop when a\n" +
+			"disk fills up, a broker fails, somebody else moves a partition, or they make no progress. A change goes on only\n" +
+			"with --resume.\n\n" +
 			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step still waits or is\n" +
 			"UNDECIDED: something that it depends on could not be seen. Without --wait, it gives up on that after 15 s.",
 		Example: "  tidemark change run change-partitions-orders --all",
@@ -46,8 +50,9 @@ func runCommand(a *app.App) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.DurationVar(&o.wait, "wait", 10*time.Minute, "how long to wait for a step; 0 is for ever")
+	f.DurationVar(&o.wait, "wait", 10*time.Minute, "how long to wait for a step; 0 is for ever. Unless it is given, moves of replicas go on as long as they make progress")
 	f.BoolVar(&o.all, "all", false, "do all steps")
+	f.StringVar(&o.until, "until", "", "do all steps before this `STEP`")
 	f.StringVar(&o.resume, "resume", "", "go on after a stop, for this `REASON`")
 	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions: these running `GROUPS` have auto.offset.reset=earliest, and need no commit in the new partitions")
 	f.BoolVar(&o.sendersEnded, "senders-ended", false, "partitions: the processes of all senders have ended, so do not wait until a paused one knows the new partitions")
@@ -92,7 +97,10 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 		return err
 	}
 	defer c.Close()
+	steps := staged.Steps(c.Plan.Kind)
 	switch {
+	case o.until != "" && !slices.Contains(steps, staged.Name(o.until)):
+		return app.Usage("--until %s: the steps of this change are %v", o.until, steps)
 	case c.State.Over():
 		return app.Refused("%s is over", dir).Fix("see \"tidemark change status %s\"", dir)
 	case c.State.Stopped != "" && o.resume == "":
@@ -109,19 +117,19 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 	defer closeAll()
 	t.Wait, t.FromStart, t.SendersEnded = o.wait, o.fromStart, o.sendersEnded
 	if !o.patient {
-		t.Patience = patience
+		t.Patience, t.WhileMoving = patience, true
 	}
 	if !a.JSON() {
-		t.Say = narrator(a)
+		t.Say = narrator(a, stepWidth(c.Plan.Kind))
 	}
 	if err := c.Begin(ctx, t); err != nil {
 		return explain(err, "the state before the change")
 	}
-	for !c.State.Over() {
+	for !c.State.Over() && (o.until == "" || slices.Index(steps, c.State.Step) < slices.Index(steps, staged.Name(o.until))) {
 		if err := step(ctx, a, c, t); err != nil {
 			return err
 		}
-		if !o.all {
+		if !o.all && o.until == "" {
 			break
 		}
 	}
@@ -138,10 +146,10 @@ var numbers = regexp.MustCompile(`\d+`)
 
 // narrator prints decisions. While only their numbers change, as in a countdown, it prints
 // one in ten seconds.
-func narrator(a *app.App) func(staged.Name, staged.Decision) {
+func narrator(a *app.App, width int) func(staged.Name, staged.Decision) {
 	last, at := "", time.Time{}
 	return func(step staged.Name, d staged.Decision) {
-		text := fmt.Sprintf("%-9s  %-7s  %s", step, d.Word, d.Text)
+		text := fmt.Sprintf("%-*s  %-7s  %s", width, step, d.Word, d.Text)
 		if shape := numbers.ReplaceAllString(text, ""); shape != last || time.Since(at) >= 10*time.Second {
 			a.Printf("%s\n", text)
 			last, at = shape, time.Now()

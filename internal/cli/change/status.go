@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
@@ -34,13 +35,28 @@ func status(a *app.App, dir string) error {
 	if a.JSON() {
 		return a.Emit(view(c))
 	}
-	a.Printf("%s of %s: %s\n", c.Plan.Kind, c.Plan.Topic, c.Plan.Why)
+	a.Printf("%s: %s\n", c.Plan.Title(), c.Plan.Why)
 	a.Printf("%s\n", c.Plan.Allowed())
+	if c.Plan.Placement != nil {
+		showPlacement(a, c.Plan.Placement)
+	}
+	if c.State.Generation != nil {
+		a.Printf("%s\n", c.State.Generation.String())
+	}
 	for _, name := range staged.Steps(c.Plan.Kind) {
-		a.Printf("%-9s  %s\n", name, progress(c, name))
+		a.Printf("%s  %s\n", fmt.Sprintf("%-*s", stepWidth(c.Plan.Kind), name), progress(c, name))
 	}
 	showNext(a, c)
 	return nil
+}
+
+// stepWidth returns the width of the column with the steps.
+func stepWidth(kind staged.Kind) int {
+	width := len(staged.Reconcile)
+	for _, name := range staged.Steps(kind) {
+		width = max(width, len(name))
+	}
+	return width
 }
 
 // view returns a change for scripts. It leaves out the places of ledgers, which may contain
@@ -52,6 +68,14 @@ func view(c *change.Change) map[string]any {
 	}
 	if c.Plan.Kind == staged.Partitions && c.State.SwitchedAtMs > 0 {
 		out["restart_senders_until_ms"] = c.Plan.RefreshedAtMs(&c.State)
+	}
+	if c.State.Generation != nil {
+		out["routing_generation"] = c.State.Generation
+	}
+	if pl := c.Plan.Placement; pl != nil {
+		out["placement"], out["takes_ms"], out["leftover_settings"] = pl, pl.Takes(pl.Moves).Milliseconds(), append([]string{}, c.Leftovers()...)
+		out["copy_bytes"], _ = balance.Cost(pl.Moves)
+		out["moved_partitions"], out["moved_bytes"] = c.State.MovedPartitions, c.State.MovedBytes
 	}
 	return out
 }
@@ -72,15 +96,22 @@ func progress(c *change.Change, name staged.Name) string {
 
 // next says what to do for the steps that people have a part in.
 var next = map[staged.Name]string{
-	staged.Stop:    "stop the senders",
-	staged.Publish: "let the senders publish to both topics",
-	staged.Drain:   "let the consumers run",
+	staged.Stop:     "stop the senders",
+	staged.Publish:  "let the senders publish to both topics",
+	staged.Drain:    "let the consumers run",
+	staged.Shutdown: "stop the node",
 }
 
 func showNext(a *app.App, c *change.Change) {
+	if left := c.Leftovers(); len(left) > 0 {
+		a.Printf("not set back, because the broker was down: %s. If it returns, use \"tidemark config unset\"\n", strings.Join(left, ", "))
+	}
 	switch {
 	case c.State.Aborted:
 		a.Printf("aborted\n")
+		return
+	case c.State.Over() && c.Plan.Kind.OfCluster():
+		a.Printf("done\n")
 		return
 	case c.State.Over():
 		text := "done"
@@ -101,7 +132,7 @@ func showNext(a *app.App, c *change.Change) {
 				moment.Describe(refreshed, time.Now()))
 		}
 		if c.Plan.Kind == staged.Partitions {
-			a.Printf("when they have written again, \"tidemark change verify %s\" checks that every key has gone to one partition\n", words.Shell(c.Dir))
+			a.Printf("when they have written again, \"tidemark change verify %s\" checks that all use the new partitions\n", words.Shell(c.Dir))
 		}
 		return
 	}

@@ -4,29 +4,35 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 func verifyCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var watch bool
+	cmd := &cobra.Command{
 		Use:   "verify DIR",
-		Short: "After more partitions, check that every key goes to one of them",
+		Short: "After more partitions, find senders that still use the old number",
 		Long: "Reads what was written since the switch. A sender that was paused and not restarted goes on with the old number of\n" +
-			"partitions until it refreshes its metadata. Keys are then in two partitions, and their order is lost.\n\n" +
-			"The exit code is 2 if there is such a key, and 3 if it is too early to tell or a record could not be read.",
-		Example: "  tidemark change verify change-partitions-orders",
+			"partitions until it refreshes its metadata. Keys are then in two partitions, and their order is lost. If the switch\n" +
+			"has found the senders' partitioner, such a sender is named at its first record that belongs elsewhere.\n\n" +
+			"The exit code is 2 if there is such a key or sender, and 3 if it is too early to tell or a record could not be read.",
+		Example: "  tidemark change verify change-partitions-orders --watch",
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return verify(cmd.Context(), a, args[0]) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return verify(cmd.Context(), a, args[0], watch) },
 	}
+	cmd.Flags().BoolVar(&watch, "watch", false, "read on until there is a fault, or until every sender must know the new partitions")
+	return cmd
 }
 
-func verify(ctx context.Context, a *app.App, dir string) error {
+func verify(ctx context.Context, a *app.App, dir string, watch bool) error {
 	c, err := open(dir, false)
 	if err != nil {
 		return err
@@ -37,24 +43,40 @@ func verify(ctx context.Context, a *app.App, dir string) error {
 		return err
 	}
 	defer closeAll()
-	read, err := c.Verify(ctx, t)
+	read, err := c.Verify(ctx, t, watch)
 	if errors.Is(err, change.ErrNotGrown) {
 		return app.Refused("%s: %w", dir, err)
 	} else if err != nil {
 		return explain(err, "read "+c.Plan.Topic)
 	}
 	r, _ := read.Seen()
-	v := cover.Judge(read, func(r change.Routing) bool { return r.Split > 0 })
+	v := cover.Judge(read, change.Routing.Faulty)
+	finding := fmt.Sprintf("the order of %s is not kept: %s", words.Of(r.Split, "key"), r.First)
+	if r.Split == 0 && r.Stale > 0 {
+		finding = fmt.Sprintf("%s went where the old number of partitions puts their keys", words.Of(r.Stale, "record"))
+	}
 	return a.End(app.Ending{
 		Verdict: v,
 		JSON: struct {
 			change.Routing
 			app.Judged
 		}{r, app.JudgedBy(v)},
-		Text: func() {
-			a.Printf("%s of %s read since the switch; keys in several partitions: %d\n", words.Of(r.Records, "record"), words.Of(r.Keys, "key"), r.Split)
-		},
-		Finding: fmt.Sprintf("the order of %s is not kept: %s", words.Of(r.Split, "key"), r.First),
-		Fix:     "restart the senders that have run since before the switch",
+		Text: func() { showRouting(a, r) }, Finding: finding,
+		Fix: "restart the senders that have run since before the switch",
 	})
+}
+
+func showRouting(a *app.App, r change.Routing) {
+	if r.Generation != nil {
+		a.Printf("%s\n", r.Generation.String())
+	}
+	a.Printf("%s of %s read since the switch; keys in several partitions: %d\n", words.Of(r.Records, "record"), words.Of(r.Keys, "key"), r.Split)
+	for _, s := range r.Senders {
+		who := fmt.Sprint("producer ", s.ProducerID)
+		if s.ProducerID < 0 {
+			who = "a sender without a producer id"
+		}
+		a.Printf("%s has used the old generation for %s, such as %s; last at %s\n", who, words.Of(s.Records, "record"), s.First,
+			moment.Describe(time.UnixMilli(s.LastMs), time.Now()))
+	}
 }

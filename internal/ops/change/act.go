@@ -23,7 +23,11 @@ import (
 
 // act changes the cluster. It may run again after a crash, and then finds its own work done.
 func (c *Change) act(ctx context.Context, t Tools, cleared cover.Whole[staged.Facts], now *evidence.Evidence) error {
-	if err := c.write(staged.Entry{Step: staged.Switch, Event: staged.Acting, Facts: cleared.Data()}); err != nil {
+	facts := cleared.Data()
+	if c.Plan.Kind == staged.Partitions && c.State.Generation == nil {
+		facts.Generation = c.generation(ctx, t, now)
+	}
+	if err := c.write(staged.Entry{Step: staged.Switch, Event: staged.Acting, Facts: facts}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
@@ -32,6 +36,9 @@ func (c *Change) act(ctx context.Context, t Tools, cleared cover.Whole[staged.Fa
 	case staged.Partitions:
 		return c.grow(ctx, t, now)
 	case staged.Replicas:
+		if c.Plan.Placement != nil { // the waves follow
+			return nil
+		}
 		return t.Cluster.Reassign(ctx, c.Plan.Topic, c.Plan.Assignment)
 	case staged.Unclean:
 		return c.elect(ctx, t, now)
@@ -39,30 +46,28 @@ func (c *Change) act(ctx context.Context, t Tools, cleared cover.Whole[staged.Fa
 	return t.Cluster.Alter(ctx, cluster.OfTopic(c.Plan.Topic), cluster.Change{Set: c.Plan.Settings}, false)
 }
 
-// undo takes back what act did, as far as that is possible.
-func (c *Change) undo(ctx context.Context, t Tools) error {
-	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+// undo takes back what a change did, as far as that is possible. It returns the settings that
+// it could not set back.
+func (c *Change) undo(ctx context.Context, t Tools) (left staged.Facts, err error) {
+	one, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	m, err := t.Cluster.Nodes(ctx)
+	m, err := t.Cluster.Nodes(one)
 	switch {
 	case err != nil:
-		return err
+		return left, err
 	case m.ID != c.Plan.Cluster:
-		return ErrOtherCluster
+		return left, ErrOtherCluster
+	case c.Plan.Placement != nil:
+		return c.withdraw(ctx, t, m.IDs())
 	case c.Plan.Kind == staged.Replicas:
-		return t.Cluster.Reassign(ctx, c.Plan.Topic, make([][]int32, len(c.Plan.Assignment)))
-	case len(c.State.Old) > 0:
-		back := cluster.Change{Set: map[string]string{}}
-		for key, value := range c.State.Old {
-			if value == nil {
-				back.Unset = append(back.Unset, key)
-			} else {
-				back.Set[key] = *value
-			}
-		}
-		return t.Cluster.Alter(ctx, cluster.OfTopic(c.Plan.Topic), back, false)
+		return left, t.Cluster.Reassign(one, c.Plan.Topic, make([][]int32, len(c.Plan.Assignment)))
 	}
-	return nil
+	var back []staged.Setting
+	for key, value := range c.State.Old {
+		back = append(back, staged.Setting{Of: cluster.OfTopic(c.Plan.Topic), Key: key, Value: value})
+	}
+	_, err = configure(ctx, t, back, nil)
+	return left, err
 }
 
 // grow adds the partitions, and commits their start.

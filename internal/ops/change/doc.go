@@ -2,8 +2,8 @@
 // Package change reads the cluster, changes it, and writes the directory of a change.
 //
 // The directory has the plan (change.json), the journal (journal.ndjson), and an evidence
-// from before the first step and after each one. The tool keeps no other state, so a
-// change can continue after the tool was killed.
+// from before the first step and after each one. A change of the whole cluster has no
+// evidence. The tool keeps no other state, so a change can continue after the tool was killed.
 //
 // Invariants: the tool writes to the journal before it changes the cluster. Every change
 // can be repeated, so a kill in between does no harm. Two processes never work on the

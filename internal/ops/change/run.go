@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
@@ -31,6 +29,8 @@ type Tools struct {
 	// Wait is how long Step waits for its condition, 0 for no limit. It never cuts a reading
 	// or the switch short.
 	Wait time.Duration
+	// WhileMoving lets Wait begin again whenever moves of replicas make progress.
+	WhileMoving bool
 	// Patience is how long Step waits for something that it does not see, such as a coordinator
 	// that is being elected. With 0, that is as long as Wait.
 	Patience time.Duration
@@ -96,6 +96,9 @@ func take(ctx context.Context, p *staged.Plan, t Tools, groups []string) (*evide
 
 // Begin saves the state before the first step, unless that was done already.
 func (c *Change) Begin(ctx context.Context, t Tools) error {
+	if c.Plan.Kind.OfCluster() { // the plan has where the replicas were
+		return nil
+	}
 	dir := c.Plan.Before
 	if dir == "" {
 		dir = filepath.Join(c.Dir, beforeDir)
@@ -144,27 +147,35 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 			return staged.Decision{}, fmt.Errorf("hold the outbox: %w", err)
 		}
 	}
+	if c.Plan.Kind.OfCluster() {
+		return c.move(ctx, t, step)
+	}
 	return c.await(ctx, t, step)
 }
 
 // await reads and judges until a step is over. In the step Switch, it changes the cluster as
 // soon as that is cleared.
 func (c *Change) await(ctx context.Context, t Tools, step staged.Name) (staged.Decision, error) {
-	w, last, began := watcher{c: c, t: t}, staged.Decision{}, time.Now()
+	w, m, waited := watcher{c: c, t: t}, &mover{c: c, t: t}, newWait(t, step)
 	mustAct := step == staged.Switch
-	for seen := began; ; {
+	for {
 		r, err := w.read(ctx, mustAct)
-		if ctx.Err() != nil && last.Word != "" {
-			return last, nil
+		if ctx.Err() != nil && waited.last.Word != "" {
+			return waited.last, nil
 		}
 		if err != nil {
-			return last, err
+			return waited.last, err
 		}
 		judge := staged.Judge
 		if mustAct {
 			judge = staged.Ready
 		}
 		d := judge(&c.Plan, &c.State, r)
+		if step == staged.Switch && !mustAct {
+			if d, err = m.beside(ctx, d); err != nil {
+				return d, fmt.Errorf("change %s: %w", c.Plan.Topic, err)
+			}
+		}
 		switch {
 		case d.Cleared() != nil && mustAct:
 			if err := c.act(ctx, t, d.Cleared(), r.Now); err != nil {
@@ -180,25 +191,13 @@ func (c *Change) await(ctx context.Context, t Tools, step staged.Name) (staged.D
 				return d, err
 			}
 		}
-		if d.Text != last.Text && t.Say != nil {
-			t.Say(step, d)
-		}
-		if last = d; d.Cleared() != nil || d.Word == staged.Halt {
+		if waited.tell(d); d.Cleared() != nil || d.Word == staged.Halt {
 			return d, c.end(ctx, step, d, r.Now)
 		}
-		if d.Word != staged.Open {
-			seen = time.Now()
-		}
-		blind := t.Patience > 0 && (time.Since(seen) >= t.Patience || slices.ContainsFunc(d.Gaps, lasting))
-		if blind || t.Wait > 0 && time.Since(began) >= t.Wait || !t.pause(ctx) {
+		if !waited.goesOn(ctx, m) {
 			return d, nil
 		}
 	}
-}
-
-// lasting reports whether waiting cannot close a gap.
-func lasting(g cover.Gap) bool {
-	return slices.Contains([]cover.Cause{cover.Permission, cover.Unused, cover.NoID, cover.Removed}, g.Cause)
 }
 
 // end saves the evidence of a step and writes its result into the journal.
@@ -206,14 +205,19 @@ func (c *Change) end(ctx context.Context, step staged.Name, d staged.Decision, n
 	if err := save(ctx, c.evidenceDir(step), now); err != nil {
 		return err
 	}
-	facts := d.Cleared()
-	if facts == nil {
-		return c.write(staged.Entry{Step: step, Event: staged.Stopped, Note: d.Text})
-	}
-	if step == staged.Reconcile { // after the last entry, no run could make up for it
+	if step == staged.Reconcile && d.Cleared() != nil { // after the last entry, no run could make up for it
 		if err := c.release(ctx); err != nil {
 			return fmt.Errorf("release the outbox: %w", err)
 		}
+	}
+	return c.conclude(step, d)
+}
+
+// conclude writes into the journal that a step is done, or has stopped.
+func (c *Change) conclude(step staged.Name, d staged.Decision) error {
+	facts := d.Cleared()
+	if facts == nil {
+		return c.write(staged.Entry{Step: step, Event: staged.Stopped, Note: d.Text})
 	}
 	return c.write(staged.Entry{Step: step, Event: staged.Done, Note: d.Text, Facts: facts.Data()})
 }
@@ -224,14 +228,15 @@ func (c *Change) Resume(why string) error {
 }
 
 // Abort ends a change, and takes back what can be taken back.
-func (c *Change) Abort(ctx context.Context, t Tools, why string) error {
+func (c *Change) Abort(ctx context.Context, t Tools, why string) (err error) {
+	var left staged.Facts
 	if c.State.Switched {
-		if err := c.undo(ctx, t); err != nil {
-			return fmt.Errorf("take back the change of %s: %w", c.Plan.Topic, err)
+		if left, err = c.undo(ctx, t); err != nil {
+			return fmt.Errorf("take back the %s: %w", c.Plan.Title(), err)
 		}
 	}
 	if err := c.release(ctx); err != nil {
 		return fmt.Errorf("release the outbox: %w", err)
 	}
-	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Aborted, Note: why})
+	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Aborted, Note: why, Facts: left})
 }

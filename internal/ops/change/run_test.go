@@ -185,7 +185,8 @@ func TestGrowthWaitsUntilTheCoordinatorKnowsTheNewPartitions(t *testing.T) {
 func TestChangeThatWasSetBackIsNotDone(t *testing.T) {
 	tools, dir := connect(t, "a"), planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1"}})
 	c := runUntil(t, dir, tools, staged.Reconcile)
-	must(t, c.undo(t.Context(), tools))
+	_, err := c.undo(t.Context(), tools)
+	must(t, err)
 	tools.Wait = time.Nanosecond
 	if d, err := c.Step(t.Context(), tools); err != nil || !strings.Contains(d.Text, "not in force") {
 		t.Errorf("%+v %v", d, err)
@@ -270,7 +271,7 @@ func TestVerifyDoesNotPassATopicThatIsGone(t *testing.T) {
 	adm := kadm.NewClient(tools.Cluster.Client())
 	verify := func(state string, wantGaps int) {
 		t.Helper()
-		if read, err := c.Verify(t.Context(), tools); err != nil || len(read.Gaps()) != wantGaps {
+		if read, err := c.Verify(t.Context(), tools, false); err != nil || len(read.Gaps()) != wantGaps {
 			t.Errorf("the topic is %s: gaps %v, error %v", state, read.Gaps(), err)
 		}
 	}

@@ -5,17 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/client/logread"
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // maxKeys bounds the keys that Verify remembers, at about 30 bytes each.
@@ -29,83 +31,141 @@ type Routing struct {
 	Split int64 `json:"split_keys"`
 	// First names a record whose key is in another partition too.
 	First string `json:"first,omitempty"`
+	// Generation is nil for a change that 0.2.0 has made.
+	Generation *staged.Generation `json:"routing_generation,omitempty"`
+	// Stale counts the records that were placed by the old generation, and Senders names who wrote them.
+	Stale   int64         `json:"stale_records"`
+	Senders []StaleSender `json:"stale_senders"`
 }
+
+// StaleSender is a sender that has gone on with the old number of partitions.
+type StaleSender struct {
+	// ProducerID is -1 for all senders that are not idempotent.
+	ProducerID int64 `json:"producer_id"`
+	Records    int64 `json:"records"`
+	// First is the place of one of them, and LastMs the timestamp of the newest.
+	First  string `json:"first"`
+	LastMs int64  `json:"last_ms"`
+}
+
+// maxSenders bounds the stale senders that are named.
+const maxSenders = 100
+
+// Faulty reports whether the order of a key is lost, or will be when a sender learns of the new partitions.
+func (r Routing) Faulty() bool { return r.Split > 0 || r.Stale > 0 }
 
 // ErrNotGrown means that a change has not added partitions, or not yet.
 var ErrNotGrown = errors.New("the change has not added partitions")
 
-// Verify reads what was written since a change has added partitions, and finds the keys that are
-// in two of them. That happens while one sender knows the new number and another does not.
-func (c *Change) Verify(ctx context.Context, t Tools) (cover.Reading[Routing], error) {
+// Verify reads what was written since a change has added partitions. It finds the senders that
+// still use the old routing generation, and the keys that are in two partitions. With watch it reads
+// on until it finds a fault, or until every sender must know the new partitions.
+func (c *Change) Verify(ctx context.Context, t Tools, watch bool) (cover.Reading[Routing], error) {
 	if c.Plan.Kind != staged.Partitions || c.State.SwitchedAtMs == 0 {
 		return cover.Reading[Routing]{}, ErrNotGrown
 	}
-	began := time.Now()
-	now, err := take(ctx, &c.Plan, t, []string{})
-	if err != nil {
-		return cover.Reading[Routing]{}, err
+	r := &router{
+		Routing: Routing{Generation: c.State.Generation, Senders: []StaleSender{}}, stale: staleness(c.State.Generation),
+		seed: maphash.MakeSeed(), homes: map[uint64]int32{}, next: map[int32]int64{},
 	}
-	var barrier boundary.Boundary
 	for _, e := range c.Journal {
-		if len(e.Barrier) > 0 {
-			barrier.Points = e.Barrier
+		for _, at := range e.Barrier {
+			r.topicID = at.TopicID
+			r.next[at.Partition], _ = at.Next.Get()
 		}
 	}
-	spans, gaps := logread.Spans{}, now.GapsOfTopic(c.Plan.Topic)
-	if was, ok := barrier.Of(c.Plan.Topic, 0); ok && len(gaps) == 0 && now.Topic(c.Plan.Topic).ID != was.TopicID {
-		return cover.Of(Routing{}, cover.Gap{Cause: cover.Removed, What: "the records since the switch", Why: c.Plan.Topic + " was deleted"}), nil
+	refreshed := time.UnixMilli(c.Plan.RefreshedAtMs(&c.State))
+	for {
+		began := time.Now()
+		now, err := take(ctx, &c.Plan, t, []string{})
+		if err != nil {
+			return cover.Reading[Routing]{}, err
+		}
+		gaps := r.catchUp(ctx, t, c.Plan.Topic, now)
+		if !began.Before(refreshed) {
+			return cover.Of(r.Routing, slices.Concat(gaps, r.missed)...), nil
+		}
+		if !watch || r.Faulty() || len(r.missed) > 0 || !t.pause(ctx) {
+			return cover.Of(r.Routing, slices.Concat(gaps, r.missed)...).Lacking(cover.Gap{Cause: cover.NotRead, What: "what the senders will still write",
+				Why: "one that was not restarted may use the old partitions until " + moment.Describe(refreshed, began)}), nil
+		}
 	}
-	for _, at := range now.PartitionsOf(c.Plan.Topic) {
-		from, _ := barrier.Of(at.Topic, at.Partition)
-		first, _ := from.Next.Get()
+}
+
+// router follows a topic from the switch on.
+type router struct {
+	Routing
+	stale   func(*kgo.Record) bool
+	topicID types.UUID
+	next    map[int32]int64 // by partition
+	seed    maphash.Seed
+	homes   map[uint64]int32 // the partition of each key's hash
+	missed  cover.Gaps       // what no later reading makes up for
+}
+
+// catchUp reads to the ends of the logs, and returns those that are not known.
+func (r *router) catchUp(ctx context.Context, t Tools, topic string, now *evidence.Evidence) cover.Gaps {
+	spans, gaps := logread.Spans{}, now.GapsOfTopic(topic)
+	if len(r.next) > 0 && len(gaps) == 0 && now.Topic(topic).ID != r.topicID {
+		r.missed = append(r.missed, cover.Gap{Cause: cover.Removed, What: "the records since the switch", Why: topic + " was deleted"})
+		return nil
+	}
+	for _, at := range now.PartitionsOf(topic) {
 		end, ok := at.HighWatermark.Get()
 		if !ok {
 			gaps = append(gaps, cover.Gap{Cause: cover.NoLeader, What: at.Place().String(), Why: "its end is not known"})
 		}
-		spans.Put(at.Topic, at.Partition, logread.Span{First: first, End: end})
+		spans.Put(at.Topic, at.Partition, logread.Span{First: r.next[at.Partition], End: end})
+		r.topicID, r.next[at.Partition] = now.Topic(topic).ID, max(end, r.next[at.Partition])
 	}
-	if refreshed := time.UnixMilli(c.Plan.RefreshedAtMs(&c.State)); began.Before(refreshed) {
-		gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "what the senders will still write",
-			Why: "one that was not restarted may use the old partitions until " + moment.Describe(refreshed, began)})
-	}
-	return route(ctx, t, spans).Lacking(gaps...), nil
-}
-
-func route(ctx context.Context, t Tools, spans logread.Spans) cover.Reading[Routing] {
-	const several = -1
-	var out Routing
-	var gaps cover.Gaps
-	seed, homes := maphash.MakeSeed(), map[uint64]int32{}
 	log := logread.New(t.Cluster, spans, kgo.ReadUncommitted())
 	log.Patience = t.Timeout
 	for len(log.Left) > 0 {
 		records, err := log.Next(ctx)
-		for _, r := range records {
-			if out.Records++; r.Key == nil {
-				continue
-			}
-			key := maphash.Bytes(seed, r.Key)
-			switch home, known := homes[key]; {
-			case !known:
-				homes[key] = r.Partition
-			case home != r.Partition && home != several:
-				if out.Split++; out.First == "" {
-					out.First = fmt.Sprintf("the key of %s/%d:%d is in partition %d too", r.Topic, r.Partition, r.Offset, home)
-				}
-				homes[key] = several
-			}
+		for _, record := range records {
+			r.add(record)
 		}
-		if err == nil && len(homes) > maxKeys {
+		if err == nil && len(r.homes) > maxKeys {
 			err = fmt.Errorf("there are more than %s", words.Of(maxKeys, "key"))
 		}
 		if err != nil {
-			gaps = append(gaps, cluster.GapOf("the rest of the records", err))
+			r.missed = append(r.missed, cluster.GapOf("the rest of the records", err))
 			break
 		}
 	}
 	if len(log.Removed) > 0 {
-		gaps = append(gaps, cover.Gap{Cause: cover.Removed, What: "the first records since the switch", Why: "retention has deleted them"})
+		r.missed = append(r.missed, cover.Gap{Cause: cover.Removed, What: "the first records since the switch", Why: "retention has deleted them"})
 	}
-	out.Keys = int64(len(homes))
-	return cover.Of(out, gaps...)
+	r.Keys = int64(len(r.homes))
+	return gaps
+}
+
+func (r *router) add(record *kgo.Record) {
+	const several = -1
+	if r.Records++; record.Key == nil {
+		return
+	}
+	place := func() string { return fmt.Sprintf("%s/%d:%d", record.Topic, record.Partition, record.Offset) }
+	key := maphash.Bytes(r.seed, record.Key)
+	switch home, known := r.homes[key]; {
+	case !known:
+		r.homes[key] = record.Partition
+	case home != record.Partition && home != several:
+		if r.Split++; r.First == "" {
+			r.First = fmt.Sprintf("the key of %s is in partition %d too", place(), home)
+		}
+		r.homes[key] = several
+	}
+	if !r.stale(record) {
+		return
+	}
+	r.Stale++
+	i := slices.IndexFunc(r.Senders, func(s StaleSender) bool { return s.ProducerID == record.ProducerID })
+	if i < 0 && len(r.Senders) < maxSenders {
+		i, r.Senders = len(r.Senders), append(r.Senders, StaleSender{ProducerID: record.ProducerID, First: place()})
+	}
+	if i >= 0 {
+		r.Senders[i].Records++
+		r.Senders[i].LastMs = max(r.Senders[i].LastMs, record.Timestamp.UnixMilli())
+	}
 }

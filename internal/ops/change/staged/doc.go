@@ -1,10 +1,14 @@
-// Package staged decides about a change to a topic that is made in steps, such as stop,
-// drain, switch and reconcile.
+// Package staged decides about a change to a topic or a cluster that is made in steps, such as
+// stop, drain, switch and reconcile.
 //
 // Every step has a condition that can be observed, and the next step does not begin
 // before that condition holds. A Plan says what is to change, why, and how many records
 // may be lost. Steps lists the steps of each kind of change. Judge compares a step with
 // what was read, and returns whether it is done, waits, cannot be decided, or must stop.
+//
+// The changes that move replicas have a Placement, which package balance has planned. Next steers
+// them from a Survey of the cluster: it orders one wave of moves after the other, and what else
+// the removal of a node or the growth of a cluster needs.
 //
 // State is computed from a journal. So if the tool is killed, the next run continues at
 // the same step.

@@ -1,9 +1,13 @@
 package staged
 
 import (
+	"maps"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Event is what happened to a step.
@@ -13,6 +17,7 @@ type Event string
 const (
 	Begun   Event = "begun"
 	Acting  Event = "acting"  // the tool is about to change the cluster
+	Acted   Event = "acted"   // the cluster has taken an action of a change that moves replicas
 	Done    Event = "done"    // the condition of the step holds
 	Stopped Event = "stopped" // a stop condition
 	Resumed Event = "resumed" // somebody decided to go on
@@ -25,6 +30,8 @@ type Entry struct {
 	Step  Name   `json:"step"`
 	Event Event  `json:"event"`
 	Note  string `json:"note,omitempty"`
+	// Action is what the tool is about to do or has done, in a change that moves replicas.
+	Action Action `json:"action,omitempty"`
 	Facts
 }
 
@@ -43,6 +50,19 @@ type Facts struct {
 	Ends []boundary.Point `json:"ends,omitempty"`
 	// Old has the settings before the switch, and nil for those that the topic inherited.
 	Old map[string]*string `json:"old_settings,omitempty"`
+	// Generation is recorded at the switch to more partitions.
+	Generation *Generation `json:"routing_generation,omitempty"`
+
+	// Up are the brokers that were up. If one of them fails, moves stop.
+	Up []int32 `json:"up,omitempty"`
+	// Wave has the moves that begin, or with the action Settle those that have ended. TopicIDs
+	// tell their topics from later ones of the same name.
+	Wave     []balance.Move        `json:"wave,omitempty"`
+	TopicIDs map[string]types.UUID `json:"topic_ids,omitempty"`
+	// Throttles have the values from before the tool has throttled. They are set again when the
+	// wave ends. Replaced are set again only if the change is aborted.
+	Throttles []Setting `json:"throttles_were,omitempty"`
+	Replaced  []Setting `json:"settings_were,omitempty"`
 }
 
 // State says where a change is. Only Replay changes it.
@@ -61,6 +81,68 @@ type State struct {
 	Old       map[string]*string
 	// SwitchedAtMs is when the step Switch was done, 0 until then.
 	SwitchedAtMs int64
+	Generation   *Generation
+	Moving
+}
+
+// Moving is the state of a change that moves replicas. Facts explains the fields of the same name.
+type Moving struct {
+	Up        []int32
+	Wave      []balance.Move
+	Submitted bool // the cluster has taken the whole wave
+	TopicIDs  map[string]types.UUID
+	Throttles []Setting
+	Replaced  []Setting
+	// Finished has the last move of each partition since the change began or was resumed.
+	Finished []balance.Move
+	// Did are the actions that the cluster has taken in the present step.
+	Did []Action
+
+	MovedPartitions int
+	MovedBytes      int64
+}
+
+func (m *Moving) replay(e Entry) {
+	if len(e.Up) > 0 {
+		m.Up = e.Up
+	}
+	m.Replaced = append(m.Replaced, e.Replaced...)
+	switch {
+	case e.Event == Resumed: // the operator has accepted the cluster as it is
+		m.Up, m.Finished, m.Submitted = nil, nil, false
+	case e.Event == Done:
+		m.Did = nil
+	case e.Event == Acting && e.Action == Submit:
+		m.begin(e)
+	case e.Event == Acting && e.Action == Cancel:
+		m.Submitted = false
+	case e.Event == Acted && e.Action == Submit:
+		m.Submitted = true
+	case e.Event == Acted && e.Action == Settle:
+		bytes, _ := balance.Cost(e.Wave)
+		m.MovedPartitions, m.MovedBytes = m.MovedPartitions+len(e.Wave), m.MovedBytes+bytes
+		m.Wave, m.Finished, m.Throttles = nil, append(m.Finished, e.Wave...), e.Throttles
+	case e.Event == Acted:
+		m.Did = append(m.Did, e.Action)
+	case e.Event == Aborted:
+		m.Wave, m.Throttles, m.Replaced = nil, e.Throttles, e.Replaced
+	}
+}
+
+func (m *Moving) begin(e Entry) {
+	again := map[cluster.TopicPartition]bool{}
+	for _, move := range e.Wave {
+		again[PlaceOf(move)] = true
+	}
+	m.Finished = slices.DeleteFunc(m.Finished, func(old balance.Move) bool {
+		id, moves := e.TopicIDs[old.Topic]
+		return again[PlaceOf(old)] || moves && id != m.TopicIDs[old.Topic]
+	})
+	if m.TopicIDs == nil {
+		m.TopicIDs = map[string]types.UUID{}
+	}
+	maps.Copy(m.TopicIDs, e.TopicIDs)
+	m.Wave, m.Submitted, m.Throttles = e.Wave, false, append(m.Throttles, e.Throttles...)
 }
 
 // NewState returns the state before the first step.
@@ -83,6 +165,10 @@ func (s *State) Replay(k Kind, e Entry) {
 	if e.Old != nil {
 		s.Old = e.Old
 	}
+	if e.Generation != nil {
+		s.Generation = e.Generation
+	}
+	s.replay(e)
 	switch e.Event {
 	case Begun:
 		s.Begun, s.SinceMs = true, e.AtMs

@@ -28,10 +28,18 @@ const (
 	Replicas Kind = "replicas"
 	// Unclean makes a replica the leader that may lack committed records.
 	Unclean Kind = "unclean-election"
+	// Balance spreads replicas and leaders over the brokers.
+	Balance Kind = "balance"
+	// RemoveNode empties a node, and takes it out of the cluster.
+	RemoveNode Kind = "remove-node"
+	// Grow gives more replicas to every topic of a cluster that has got more nodes.
+	Grow Kind = "grow"
 )
 
 // Kinds lists all kinds.
-func Kinds() []Kind { return []Kind{Partitions, DualPublish, Retention, ISR, Replicas, Unclean} }
+func Kinds() []Kind {
+	return []Kind{Partitions, DualPublish, Retention, ISR, Replicas, Unclean, Balance, RemoveNode, Grow}
+}
 
 // Format is the version of the files of a change.
 const Format = 1
@@ -53,6 +61,9 @@ type Plan struct {
 	Settings map[string]string `json:"settings,omitempty"`   // of Retention and ISR
 	// Assignment has the new replicas of each partition, for Replicas.
 	Assignment [][]int32 `json:"assignment,omitempty"`
+	// Placement is set for the kinds that move replicas. Plans of 0.2.0 have none, and move all
+	// partitions of their topic at once.
+	Placement *Placement `json:"placement,omitempty"`
 
 	// Groups are the consumers that must not miss anything. None means all that read the
 	// topic.
@@ -91,7 +102,7 @@ type Plan struct {
 func (p *Plan) Validate() error {
 	switch {
 	case !slices.Contains(Kinds(), p.Kind):
-		return fmt.Errorf("there is no change %q; it can be partitions, dual-publish, retention, isr, replicas or unclean-election", p.Kind)
+		return fmt.Errorf("there is no change %q; it can be partitions, dual-publish, retention, isr, replicas, unclean-election, balance, remove-node or grow", p.Kind)
 	case strings.TrimSpace(p.Why) == "":
 		return errors.New("the purpose is missing: say it with --why")
 	case p.Loss < 0:
@@ -116,7 +127,7 @@ func (p *Plan) Validate() error {
 			return fmt.Errorf("%s=%s is not a number", key, value)
 		}
 	}
-	return nil
+	return p.validatePlacement()
 }
 
 const minISR = "min.insync.replicas"
@@ -143,6 +154,15 @@ const (
 	Drain     Name = "drain"     // everything that was written is done
 	Switch    Name = "switch"    // the change itself
 	Reconcile Name = "reconcile" // nothing is missing afterwards
+
+	Move       Name = "move"       // the replicas are where they belong
+	Internal   Name = "internal"   // those of the internal topics are
+	MinISR     Name = "min-isr"    // writes need the new replicas
+	Leaders    Name = "leaders"    // the preferred replicas lead
+	Cordon     Name = "cordon"     // the node gets no new replicas
+	Vote       Name = "vote"       // it is no voter
+	Shutdown   Name = "shutdown"   // it has stopped
+	Unregister Name = "unregister" // the cluster has forgotten it
 )
 
 // Steps returns the steps of a kind of change, in their order.
@@ -152,6 +172,12 @@ func Steps(k Kind) []Name {
 		return []Name{Stop, Drain, Switch, Reconcile}
 	case DualPublish:
 		return []Name{Publish, Stop, Drain, Reconcile}
+	case Balance:
+		return []Name{Check, Move, Leaders}
+	case RemoveNode:
+		return []Name{Check, Cordon, Move, Vote, Shutdown, Unregister}
+	case Grow:
+		return []Name{Check, Internal, Move, MinISR, Leaders}
 	}
 	return []Name{Check, Switch, Reconcile}
 }
@@ -167,7 +193,11 @@ func (p *Plan) Undo(switched bool) string {
 		return "the senders can go back to " + p.Topic + ", but consumers there miss what \"tidemark reconcile " + p.Topic + " --pair " + p.New + "\" lists as ONLY NEW"
 	case p.Kind == Retention:
 		return "the settings; records that were deleted in the meantime are gone"
-	case p.Kind == Replicas:
+	case p.Kind == RemoveNode:
+		return "the cordon, and the moves that are still under way; replicas that have left and a vote that was removed do not return"
+	case p.Kind == Grow:
+		return "min.insync.replicas, and the moves that are still under way; replicas that were added stay"
+	case p.Kind == Replicas, p.Kind == Balance:
 		return "the moves that are still under way; a partition that has moved goes back only with another change"
 	case p.Kind == ISR:
 		return "everything: the settings can be set back"

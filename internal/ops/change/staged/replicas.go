@@ -5,43 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
-
-// Assign returns n replicas on the given brokers for each partition. It copies as little as
-// possible: replicas stay where they are, and in their order, so the preferred leader stays
-// too. New ones go to the brokers that have the fewest of this topic.
-func Assign(partitions []*evidence.Partition, brokers []int32, n int) ([][]int32, error) {
-	brokers = slices.Compact(slices.Sorted(slices.Values(brokers)))
-	if n < 1 || n > len(brokers) {
-		return nil, fmt.Errorf("--to must be a number of replicas from 1 to %d, for the brokers %v", len(brokers), brokers)
-	}
-	out, load := make([][]int32, len(partitions)), map[int32]int{}
-	for i, at := range partitions {
-		stay := slices.DeleteFunc(slices.Clone(at.Replicas), func(id int32) bool { return !slices.Contains(brokers, id) })
-		for len(stay) > n { // drop one that is not in sync, or else the last
-			drop := slices.IndexFunc(stay, func(id int32) bool { return !slices.Contains(at.ISR, id) })
-			if drop < 0 {
-				drop = len(stay) - 1
-			}
-			stay = slices.Delete(stay, drop, drop+1)
-		}
-		for _, id := range stay {
-			load[id]++
-		}
-		out[i] = stay
-	}
-	for i := range out {
-		for len(out[i]) < n {
-			free := slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return slices.Contains(out[i], id) })
-			id := slices.MinFunc(free, func(a, b int32) int { return cmp.Compare(load[a], load[b]) })
-			out[i] = append(out[i], id)
-			load[id]++
-		}
-	}
-	return out, nil
-}
 
 // movable checks that every move can finish, and leaves enough replicas.
 func (p *Plan) movable(r *Reading) Decision {

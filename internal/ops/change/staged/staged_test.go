@@ -1,7 +1,6 @@
 package staged
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -261,26 +260,6 @@ func expire(r *Reading, n int64) {
 }
 
 func moveTo(p *Plan, brokers ...int32) { p.Assignment = [][]int32{brokers, brokers, brokers} }
-
-func TestAssignCopiesLittle(t *testing.T) {
-	partitions := []*evidence.Partition{{Replicas: []int32{1, 2}, ISR: []int32{2}}, {Replicas: []int32{2, 1}, ISR: []int32{1, 2}}}
-	for _, c := range []struct {
-		brokers []int32
-		n       int
-		want    string
-	}{
-		{[]int32{1, 2, 3, 4}, 2, "[[1 2] [2 1]]"},
-		{[]int32{1, 2, 3, 4}, 3, "[[1 2 3] [2 1 4]]"},
-		{[]int32{1, 2}, 1, "[[2] [2]]"},
-		{[]int32{2, 3}, 2, "[[2 3] [2 3]]"},
-		{[]int32{2, 2}, 2, "[]"},
-		{[]int32{1}, 0, "[]"},
-	} {
-		if got, err := Assign(partitions, c.brokers, c.n); fmt.Sprint(got) != c.want || (err != nil) != (got == nil) {
-			t.Errorf("%d of %v: %v %v, want %s", c.n, c.brokers, got, err, c.want)
-		}
-	}
-}
 
 // TestSwitchChecksAgain has an election that was checked when it would have lost 15 records.
 func TestSwitchChecksAgain(t *testing.T) {

@@ -1,0 +1,196 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// placeOptions are those of the kinds that move replicas.
+type placeOptions struct {
+	placement     staged.Placement
+	stall, sample time.Duration
+	// unthrottled is true for --rate 0.
+	unthrottled bool
+}
+
+func (o *placeOptions) bind(f *pflag.FlagSet) {
+	f.Int32SliceVar(&o.placement.Among, "brokers", nil, "replicas: `IDS` of the brokers that may have them (all that are up)")
+	f.Int64Var(&o.placement.BytesPerSecond, "rate", 0, "`BYTES` that a broker copies in a second, set as Kafka's throttles; 0 sets none "+
+		"(none on Tidemark, which has replication.move.rate; 64 MiB on Apache Kafka)")
+	f.Int64Var(&o.placement.FillPercent, "fill-limit", 85, "no move makes a disk fuller than this `PERCENT`")
+	f.DurationVar(&o.stall, "stall", 5*time.Minute, "stop if moves make no progress for this long")
+	f.DurationVar(&o.sample, "sample", 2*time.Second, "balance and grow: how long to measure the writes by which leaders are evened out")
+	f.BoolVar(&o.placement.FewerRacks, "fewer-racks", false, "remove-node: go ahead although partitions then lie in fewer racks")
+	f.IntVar(&o.placement.MinISR, "min-isr", 0, "grow: the new min.insync.replicas (2, or 1 with --to 2)")
+}
+
+// checkFlags refuses a flag that would have no effect on the moves of a kind of change.
+func checkFlags(kind staged.Kind, given *pflag.FlagSet) (err error) {
+	common := []string{"rate", "fill-limit", "stall"}
+	own := map[staged.Kind][]string{
+		staged.Balance: {"sample"}, staged.Grow: {"sample", "min-isr", "to"}, staged.RemoveNode: {"fewer-racks"}, staged.Replicas: {},
+	}
+	allowed, moves := own[kind]
+	if moves {
+		allowed = slices.Concat(allowed, common, []string{"dir", "why", "loss"})
+	}
+	given.VisitAll(func(f *pflag.Flag) {
+		ofMoves := slices.Contains(slices.Concat(common, []string{"sample", "min-isr", "fewer-racks"}), f.Name)
+		if f.Changed && (kind.OfCluster() || ofMoves) && !slices.Contains(allowed, f.Name) {
+			err = app.Usage("--%s is no flag of \"change plan %s\"", f.Name, kind).Fix("see \"tidemark change plan --help\"")
+		}
+	})
+	return err
+}
+
+// subject takes the arguments that follow the kind, and fills in what the kind has by default.
+func (o *planOptions) subject(args []string) error {
+	pl := &o.placement
+	pl.StallMs, pl.Replicas = o.stall.Milliseconds(), int(o.To)
+	switch alone := o.Kind == staged.Balance || o.Kind == staged.Grow; {
+	case alone && len(args) > 0:
+		return app.Usage("%s is a change of the whole cluster, and takes no topic", o.Kind)
+	case o.Kind == staged.RemoveNode:
+		node, err := strconv.ParseInt(strings.Join(args, ""), 10, 32)
+		if err != nil {
+			return app.Usage("remove-node needs the id of a node, as in \"tidemark change plan remove-node 4\"")
+		}
+		pl.Node = int32(node)
+	case !alone && len(args) == 0 && slices.Contains(staged.Kinds(), o.Kind):
+		return app.Usage("the topic is missing").Fix("see \"tidemark change plan --help\"")
+	case len(args) > 0:
+		o.Topic = args[0]
+	}
+	if o.Kind == staged.Grow {
+		pl.Replicas = cmp.Or(pl.Replicas, 3)
+		pl.MinISR = cmp.Or(pl.MinISR, min(2, pl.Replicas-1))
+	}
+	if o.Kind == staged.Replicas || o.Kind.OfCluster() {
+		o.Placement, o.To = pl, 0 // in a plan, To is a number of partitions
+	}
+	o.dir = cmp.Or(o.dir, strings.Join(append([]string{"change", string(o.Kind)}, args...), "-"))
+	if o.Kind.OfCluster() {
+		o.Why, o.loss = cmp.Or(o.Why, purposes[o.Kind]), cmp.Or(o.loss, "none")
+	}
+	return nil
+}
+
+// purposes stand for --why where the kind of a change says it all.
+var purposes = map[staged.Kind]string{
+	staged.Balance:    "spread replicas and leaders evenly",
+	staged.RemoveNode: "take it out of the cluster",
+	staged.Grow:       "outlast the loss of a node",
+}
+
+// place plans the moves of a change.
+func (o *planOptions) place(ctx context.Context, a *app.App, t change.Tools) error {
+	if o.Kind != staged.Balance && o.Kind != staged.Grow {
+		o.sample = 0
+	}
+	r, err := change.Survey(ctx, &o.Plan, t, o.sample)
+	if err != nil {
+		return explain(err, "read the cluster")
+	}
+	if len(r.Gaps) > 0 {
+		return app.Undecided(r.Gaps)
+	}
+	if o.Cluster = r.Layout.ID; o.unthrottled && o.Placement.Throttle {
+		o.Placement.Throttle, o.Placement.BytesPerSecond = false, 0
+	}
+	refusal := o.Place(r)
+	switch {
+	case refusal == nil:
+		return nil
+	case a.JSON():
+		if err := a.Emit(map[string]any{"refused": refusal.Error(), "stuck": append([]balance.Stuck{}, o.Placement.Stuck...)}); err != nil {
+			return err
+		}
+	default:
+		showStuck(a, o.Placement.Stuck)
+	}
+	if o.Kind == staged.RemoveNode && len(o.Placement.Stuck) > 0 {
+		return app.Refused("%w", refusal).Fix("start the brokers that are down, or add one; docs/balancing.md has the other ways out")
+	}
+	return app.Refused("%w", refusal)
+}
+
+// showPlacement prints each broker before and after, and what the moves cost.
+func showPlacement(a *app.App, pl *staged.Placement) {
+	from := func(before, after string) string {
+		if before == after {
+			return before
+		}
+		return before + " -> " + after
+	}
+	t := app.NewTable(">BROKER", "RACK", ">REPLICAS", ">LEADERS", ">SIZE", "STATE")
+	for _, b := range pl.Brokers {
+		t.Row(b.Broker, cmp.Or(b.Rack, "-"), from(words.Count(b.Before.Replicas), words.Count(b.After.Replicas)),
+			from(words.Count(b.Before.Leaders), words.Count(b.After.Leaders)), from(words.Bytes(b.Before.SizeBytes), words.Bytes(b.After.SizeBytes)), cmp.Or(b.Closed, "up"))
+	}
+	a.Printf("\n")
+	a.Print(t)
+	a.Printf("%s\n", summary(pl))
+	showStuck(a, pl.Stuck)
+	for _, note := range pl.Notes {
+		a.Printf("note: %s\n", note)
+	}
+	a.Printf("\n")
+}
+
+func summary(pl *staged.Placement) string {
+	if len(pl.Moves) == 0 {
+		return "nothing to move"
+	}
+	copying := 0
+	for _, m := range pl.Moves {
+		if !slices.Equal(slices.Sorted(slices.Values(m.From)), slices.Sorted(slices.Values(m.To))) {
+			copying++
+		}
+	}
+	text := fmt.Sprintf("%s to move, %s", words.Of(copying, "partition"), pl.Cost(pl.Moves))
+	if pl.BytesPerSecond > 0 {
+		text += fmt.Sprintf(" at %s/s for each broker", words.Bytes(pl.BytesPerSecond))
+	}
+	if pl.Throttle {
+		text += ", by Kafka's throttles"
+	}
+	if n := len(pl.Moves) - copying; n > 0 {
+		text += fmt.Sprintf("; %s with only another leader", words.Of(n, "partition"))
+	}
+	return text
+}
+
+// shownStuck bounds the partitions that are named for one reason. JSON has all.
+const shownStuck = 50
+
+func showStuck(a *app.App, stuck []balance.Stuck) {
+	var reasons []string
+	names := map[string][]string{}
+	for _, s := range stuck {
+		if names[s.Why] == nil {
+			reasons = append(reasons, s.Why)
+		}
+		names[s.Why] = append(names[s.Why], fmt.Sprintf("%s/%d", s.Topic, s.Partition))
+	}
+	for _, why := range reasons {
+		all := names[why]
+		list := strings.Join(all[:min(len(all), shownStuck)], ", ")
+		if len(all) > shownStuck {
+			list += fmt.Sprintf(" and %s more (--format json has all)", words.Count(len(all)-shownStuck))
+		}
+		a.Printf("cannot move, because %s: %s\n", why, list)
+	}
+}
