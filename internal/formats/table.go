@@ -57,5 +57,6 @@ var table = []Format{
 	{Name: "StopQuestion", Where: "tag 10040 of ListPartitionReassignments and ElectLeaders", Constant: "stopping.QuestionTag"},
 	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},
 	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "clientmetrics/report.Tag"},
+	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "types.StraysTag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
 }
