@@ -1,58 +1,94 @@
 package fetchsession
 
-import "github.com/tidemark-io/tidemark/internal/types"
+import (
+	"container/list"
+
+	"github.com/tidemark-io/tidemark/internal/types"
+)
 
 // Client is a follower's end of a session (FetchSessionHandler.java). It remembers what the
-// leader knows, so that a request names only the partitions that changed. The zero value
-// has no session yet. After each Next, call Answered or Reset.
+// leader knows, so that a request names only the partitions that changed, and it does not look at
+// the others. The zero value has no session yet. After each Next, call Answered or Reset.
 type Client struct {
 	id, epoch int32
-	round     uint64
-	known     map[key]*told
-	order     []*told // of known, so that requests do not depend on the order of a map
+	parts     map[key]*wish
+	order     list.List // of the wanted ones; those that changed last come last, so that all get their turn
+	changed   []*wish   // since the last request
 }
 
-// told is what the leader knows of a partition, and the last round that wanted it.
-type told struct {
-	Partition
-	round uint64
+// wish is what the follower wants of a partition, and what the leader knows of that.
+type wish struct {
+	want, told Partition
+	place      *list.Element // in Client.order; nil if it is not wanted
+	known      bool          // the leader has told
+	changed    bool          // it is in Client.changed
 }
 
-// Next returns the session's part of a request that fetches exactly the partitions in want.
-func (c *Client) Next(want []Partition) Request {
-	if c.epoch == initialEpoch {
-		c.known, c.order = make(map[key]*told, len(want)), nil
+// Set adds a partition to all further requests, or changes it.
+func (c *Client) Set(p Partition) {
+	w := c.parts[keyOf(p.TP)]
+	switch {
+	case w == nil:
+		if c.parts == nil {
+			c.parts = map[key]*wish{}
+		}
+		w = &wish{}
+		c.parts[keyOf(p.TP)] = w
+	case w.place != nil && w.want == p:
+		return
 	}
-	c.round++
+	if w.want = p; w.place == nil {
+		w.place = c.order.PushBack(w)
+	}
+	c.order.MoveToBack(w.place)
+	c.change(w)
+}
+
+// Forget takes a partition out of all further requests.
+func (c *Client) Forget(tp types.TopicIDPartition) {
+	if w := c.parts[keyOf(tp)]; w != nil && w.place != nil {
+		c.order.Remove(w.place)
+		w.place = nil
+		c.change(w)
+	}
+}
+
+func (c *Client) change(w *wish) {
+	if !w.changed {
+		w.changed, c.changed = true, append(c.changed, w)
+	}
+}
+
+// Len returns the number of partitions that the next request fetches.
+func (c *Client) Len() int { return c.order.Len() }
+
+// Next returns the session's part of the next request.
+func (c *Client) Next() Request {
 	r := Request{SessionID: c.id, Epoch: c.epoch}
-	for _, p := range want {
-		t, ok := c.known[keyOf(p.TP)]
-		if !ok {
-			t = &told{}
-			c.known[keyOf(p.TP)], c.order = t, append(c.order, t)
+	full := c.epoch == initialEpoch
+	for _, w := range c.changed {
+		w.changed = false
+		switch {
+		case w.place == nil:
+			delete(c.parts, keyOf(w.want.TP))
+			if w.known && !full {
+				r.Forgotten = append(r.Forgotten, w.want.TP)
+			}
+		case !full && (!w.known || w.told != w.want):
+			r.Partitions = append(r.Partitions, w.tell())
 		}
-		if !ok || t.Partition != p {
-			r.Partitions = append(r.Partitions, p)
-		}
-		t.Partition, t.round = p, c.round
 	}
-	r.Forgotten = c.forget()
+	clear(c.changed)
+	c.changed = c.changed[:0]
+	for e := c.order.Front(); full && e != nil; e = e.Next() {
+		r.Partitions = append(r.Partitions, e.Value.(*wish).tell())
+	}
 	return r
 }
 
-// forget removes and returns the partitions that this round did not want.
-func (c *Client) forget() (gone []types.TopicIDPartition) {
-	kept := c.order[:0]
-	for _, t := range c.order {
-		if t.round == c.round {
-			kept = append(kept, t)
-			continue
-		}
-		delete(c.known, keyOf(t.TP))
-		gone = append(gone, t.TP)
-	}
-	c.order = kept
-	return gone
+func (w *wish) tell() Partition {
+	w.told, w.known = w.want, true
+	return w.want
 }
 
 // Answered notes a response without an error. Its session id is 0 if the leader has no room

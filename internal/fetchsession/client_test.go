@@ -21,12 +21,17 @@ func TestPropertyLeaderReadsWhatTheClientWants(t *testing.T) {
 			var want []Partition
 			var answers []Answer
 			for p := range int32(5) {
-				if durable := rapid.Int64Range(-1, 1).Draw(t, "durable"); durable >= 0 {
-					tp := types.TopicIDPartition{TopicID: types.UUID{1}, Topic: "t", Partition: p}
+				tp := types.TopicIDPartition{TopicID: types.UUID{1}, Topic: "t", Partition: p}
+				durable := rapid.Int64Range(-1, 1).Draw(t, "durable")
+				if durable < 0 || rapid.Bool().Draw(t, "forgotten first") {
+					client.Forget(tp)
+				}
+				if durable >= 0 {
+					client.Set(Partition{TP: tp, DurableOffset: durable})
 					want, answers = append(want, Partition{TP: tp, DurableOffset: durable}), append(answers, Answer{TP: tp})
 				}
 			}
-			req := client.Next(want)
+			req := client.Next()
 			req.Version = topicIDVersion
 			x, code := cache.Begin(req)
 			if code != kerrors.None {

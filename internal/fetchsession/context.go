@@ -20,6 +20,9 @@ type Request struct {
 	Owner      principal.Principal
 	Partitions []Partition
 	Forgotten  []types.TopicIDPartition
+	// With ChangesOnly, the caller remembers the session's partitions itself. Context.Partitions then
+	// returns only those of this request, and nothing looks at the others.
+	ChangesOnly bool
 	// TopicName returns the name of a topic id, if it is known. It may be nil.
 	TopicName func(types.UUID) (string, bool)
 }
@@ -87,6 +90,9 @@ func (c *Cache) Begin(r Request) (*Context, kerrors.Code) {
 	c.touch(s, r.NowMs)
 	s.resolve(r.TopicName)
 	x.kind, x.session = incremental, s
+	if r.ChangesOnly {
+		return x, kerrors.None
+	}
 	x.partitions = make([]Partition, 0, len(s.partitions))
 	for e := s.order.Front(); e != nil; e = e.Next() {
 		x.partitions = append(x.partitions, e.Value.(*cached).req)

@@ -19,6 +19,9 @@ type Partition struct {
 	CurrentLeaderEpoch int32 // -1: none
 	LastFetchedEpoch   int32 // -1: none
 	MaxBytes           int32
+	// With AwaitsHighWatermark, a follower wants to hear at once of one above HighWatermark (KIP-1166).
+	AwaitsHighWatermark bool
+	HighWatermark       int64
 }
 
 // Answer is the part of a partition's result that the session needs.
@@ -59,7 +62,7 @@ type cached struct {
 // client something new. It notes the offsets of a as sent.
 func (c *cached) mustSend(a *Answer) bool {
 	send := a.RecordsBytes > 0 || a.PreferredReplica >= 0 || a.Diverging
-	if c.highWatermark != a.HighWatermark {
+	if c.highWatermark != a.HighWatermark || c.req.AwaitsHighWatermark && c.req.HighWatermark < a.HighWatermark {
 		send = true
 		c.highWatermark = a.HighWatermark
 	}
@@ -82,7 +85,8 @@ type session struct {
 	epoch        int32 // the epoch that the next request must have
 	createdMs    int64
 	lastUsedMs   int64
-	size         int // number of partitions at the last touch; orders the eviction trees
+	size         int  // number of partitions at the last touch; orders the eviction trees
+	unnamed      bool // some partition may lack the name of its topic
 	partitions   map[key]*cached
 	order        *list.List // of *cached; partitions that just sent data move to the end
 }
@@ -103,6 +107,7 @@ func (s *session) put(p Partition) *cached {
 		c.req = p
 		return c
 	}
+	s.unnamed = s.unnamed || p.TP.Topic == ""
 	c := &cached{req: p, highWatermark: -1, logStart: -1}
 	c.place = s.order.PushBack(c)
 	s.partitions[k] = c
@@ -118,12 +123,14 @@ func (s *session) forget(tp types.TopicIDPartition) {
 
 // resolve sets topic names that were unknown when their partitions were added.
 func (s *session) resolve(name func(types.UUID) (string, bool)) {
-	if !s.usesTopicIDs || name == nil {
+	if !s.usesTopicIDs || name == nil || !s.unnamed {
 		return
 	}
+	s.unnamed = false
 	for e := s.order.Front(); e != nil; e = e.Next() {
 		if c := e.Value.(*cached); c.req.TP.Topic == "" {
 			c.req.TP.Topic, _ = name(c.req.TP.TopicID)
+			s.unnamed = s.unnamed || c.req.TP.Topic == ""
 		}
 	}
 }

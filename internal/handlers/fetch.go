@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"context"
+	"math"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -44,13 +45,16 @@ type fetchCall struct {
 //
 // Version notes: v7 has sessions (KIP-227); v9 leader epochs; v11 the rack; v12 the last
 // fetched epoch and divergence; v13 topic ids; v15 moves the replica id to a tagged field;
-// v16 returns the current leaders (KIP-951).
+// v16 returns the current leaders (KIP-951); v18 has the follower's high watermark (KIP-1166).
 func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchRequest) {
 	im := b.d.Image()
 	in := b.fetchInput(r, req)
 	follower := in.ReplicaID >= 0 && b.fromNode(r, Required)
-	session, c := b.beginFetch(im, r, req, follower)
+	session, c := b.beginFetch(im, r, req, &in, follower)
 	if c != kerrors.None {
+		if in.Feed != nil {
+			in.Feed.Cancel()
+		}
 		respondFetch(r, &wire.FetchResponse{ErrorCode: int16(c)})
 		return
 	}
@@ -118,7 +122,7 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 	in := replica.FetchInput{
 		ReplicaID: replicaID, ReplicaEpoch: replicaEpoch, MaxWaitMs: min(req.MaxWaitMillis, maxFetchWaitMs),
 		MinBytes: req.MinBytes, MaxBytes: req.MaxBytes, Version: r.Header.Version,
-		ReadCommitted: req.IsolationLevel == 1, RackID: req.Rack,
+		ReadCommitted: req.IsolationLevel == 1, RackID: req.Rack, Listener: r.Conn.Listener(),
 	}
 	if replicaID < 0 {
 		in.Client = replica.Client{ID: r.Header.ClientID, Host: r.Conn.RemoteHost(), Conn: r.Conn.ID(), Gone: r.Conn.Done()}
@@ -133,8 +137,9 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 
 // beginFetch starts the request in its fetch session, which returns the partitions to read.
 // From version 13 on, requests name topics by id. An unknown id stays in the session,
-// because the topic may be known when the next request comes.
-func (b *Broker) beginFetch(im *image.Image, r *network.Request, req *kmsg.FetchRequest, follower bool) (*fetchsession.Context, kerrors.Code) {
+// because the topic may be known when the next request comes. A follower's session gets a feed, which
+// beginFetch adds to fetch.
+func (b *Broker) beginFetch(im *image.Image, r *network.Request, req *kmsg.FetchRequest, fetch *replica.FetchInput, follower bool) (*fetchsession.Context, kerrors.Code) {
 	version := r.Header.Version
 	name := func(id types.UUID) (string, bool) {
 		if t, ok := im.Topics.ByID(id); ok {
@@ -162,15 +167,7 @@ func (b *Broker) beginFetch(im *image.Image, r *network.Request, req *kmsg.Fetch
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			want := fetchsession.Partition{
-				TP:                 partition(t.Topic, t.TopicID, p.Partition),
-				CurrentLeaderEpoch: max(p.CurrentLeaderEpoch, -1), // any negative epoch means none (FetchRequest.optionalEpoch)
-				FetchOffset:        p.FetchOffset,
-				LastFetchedEpoch:   max(p.LastFetchedEpoch, -1),
-				LogStartOffset:     p.LogStartOffset,
-				DurableOffset:      wire.DurableOffset(&p.UnknownTags),
-				MaxBytes:           p.PartitionMaxBytes,
-			}
+			want := wantedPartition(partition(t.Topic, t.TopicID, p.Partition), &p, follower && version >= 18)
 			if i, twice := at[want.TP]; twice {
 				in.Partitions[i] = want // the last one counts, at the position of the first
 				continue
@@ -186,15 +183,39 @@ func (b *Broker) beginFetch(im *image.Image, r *network.Request, req *kmsg.Fetch
 			in.Forgotten = append(in.Forgotten, partition(t.Topic, t.TopicID, p))
 		}
 	}
+	if follower && version >= 13 && in.Epoch > 0 {
+		feed, whole := b.d.Replicas.OpenFeed(r.Conn.ID(), r.Conn.Done(), replica.FeedStep{
+			ReplicaID: fetch.ReplicaID, ReplicaEpoch: fetch.ReplicaEpoch, SessionID: in.SessionID, SessionEpoch: in.Epoch,
+		})
+		fetch.Feed, fetch.Forgotten, in.ChangesOnly = feed, in.Forgotten, !whole
+	}
 	b.sessionsMu.Lock()
 	defer b.sessionsMu.Unlock()
 	return b.d.Sessions.Begin(in)
+}
+
+// wantedPartition converts a partition of a request. Only followers tell their high watermark.
+func wantedPartition(tp types.TopicIDPartition, p *kmsg.FetchRequestTopicPartition, withHighWatermark bool) fetchsession.Partition {
+	want := fetchsession.Partition{
+		TP:                 tp,
+		CurrentLeaderEpoch: max(p.CurrentLeaderEpoch, -1), // any negative epoch means none (FetchRequest.optionalEpoch)
+		FetchOffset:        p.FetchOffset,
+		LastFetchedEpoch:   max(p.LastFetchedEpoch, -1),
+		LogStartOffset:     p.LogStartOffset,
+		DurableOffset:      wire.DurableOffset(&p.UnknownTags),
+		MaxBytes:           p.PartitionMaxBytes,
+	}
+	if withHighWatermark && p.HighWatermark != math.MaxInt64 {
+		want.AwaitsHighWatermark, want.HighWatermark = true, p.HighWatermark
+	}
+	return want
 }
 
 func fetchPartition(im *image.Image, p fetchsession.Partition) replica.FetchPartition {
 	out := replica.FetchPartition{
 		TP: p.TP, CurrentLeaderEpoch: p.CurrentLeaderEpoch, FetchOffset: p.FetchOffset,
 		LastFetchedEpoch: p.LastFetchedEpoch, LogStartOffset: p.LogStartOffset, DurableOffset: p.DurableOffset, MaxBytes: p.MaxBytes,
+		AwaitsHighWatermark: p.AwaitsHighWatermark, HighWatermark: p.HighWatermark,
 	}
 	if p.TP.Topic == "" && !p.TP.TopicID.IsZero() {
 		out.Code = kerrors.UnknownTopicID

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/replica"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -38,7 +39,7 @@ func TestFetchOfUnknownPartitions(t *testing.T) {
 		{"partition too high", fetchOf(13, "", knownID, 3), kerrors.UnknownTopicOrPartition},
 		{"negative partition", fetchOf(13, "", knownID, -1), kerrors.UnknownTopicOrPartition},
 	} {
-		session, _ := b.beginFetch(b.d.Image(), inVersion(tc.req.Version), tc.req, false)
+		session, _ := b.beginFetch(b.d.Image(), inVersion(tc.req.Version), tc.req, &replica.FetchInput{}, false)
 		if got := fetchPartition(b.d.Image(), session.Partitions()[0]).Code; got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}
@@ -47,7 +48,7 @@ func TestFetchOfUnknownPartitions(t *testing.T) {
 
 func TestFetchNamesAPartitionTwice(t *testing.T) {
 	b := testBroker(t)
-	session, _ := b.beginFetch(b.d.Image(), inVersion(13), fetchOf(13, "", knownID, 1, 0, 1), false)
+	session, _ := b.beginFetch(b.d.Image(), inVersion(13), fetchOf(13, "", knownID, 1, 0, 1), &replica.FetchInput{}, false)
 	if got := session.Partitions(); len(got) != 2 || got[0].TP.Partition != 1 || got[0].FetchOffset != 2 {
 		t.Errorf("reads %+v, want the last mention at the position of the first", got)
 	}

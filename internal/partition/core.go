@@ -119,6 +119,9 @@ type Core struct {
 	markerEnd int64 // the offset after the newest transaction marker
 	leaderHW  int64 // what a follower last heard from the leader of this epoch
 
+	inISR     bool  // a follower is in the ISR
+	reachedMs int64 // when a follower last had all committed records (see OwnStanding)
+
 	mayMissDeletions bool     // see noteAbsence
 	refusals         refusals // of appends, while leading
 	ownPaces         Paces    // used without Config.Paces

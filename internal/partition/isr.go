@@ -93,8 +93,8 @@ func (c *Core) Tick(nowMs int64) Effects {
 }
 
 func (c *Core) inSync(id int32, nowMs int64) bool {
-	i := slices.IndexFunc(c.remotes, func(r remote) bool { return r.id == id })
-	return i >= 0 && c.caughtUp(&c.remotes[i], nowMs)
+	r := c.remote(id)
+	return r != nil && c.caughtUp(r, nowMs)
 }
 
 func (c *Core) propose(isr []int32) *AlterPartition {
@@ -119,11 +119,10 @@ func (c *Core) memberEpoch(id int32) int64 {
 		}
 		return epochUnsent
 	}
-	i := slices.IndexFunc(c.remotes, func(r remote) bool { return r.id == id })
-	if i < 0 || c.remotes[i].brokerEpoch == epochNone {
-		return epochUnsent
+	if r := c.remote(id); r != nil && r.brokerEpoch != epochNone {
+		return r.brokerEpoch
 	}
-	return c.remotes[i].brokerEpoch
+	return epochUnsent
 }
 
 // AlterPartitionResult applies the outcome of a proposal. It ignores the answer if the

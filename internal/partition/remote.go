@@ -1,8 +1,6 @@
 package partition
 
 import (
-	"slices"
-
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -31,6 +29,16 @@ type remote struct {
 	// See findStalled.
 	awaited, stalled bool
 	awaitedSinceMs   int64
+}
+
+// remote returns a follower of this leader, or nil.
+func (c *Core) remote(id int32) *remote {
+	for i := range c.remotes {
+		if c.remotes[i].id == id {
+			return &c.remotes[i]
+		}
+	}
+	return nil
 }
 
 func (r *remote) reset(nowMs, leaderEnd int64, newLeader, inSync bool) {
@@ -81,15 +89,14 @@ type ReplicaFetch struct {
 // ReplicaFetched records a follower's fetch. It refuses a fetch from an earlier
 // incarnation of the broker (KIP-903).
 func (c *Core) ReplicaFetched(nowMs int64, f ReplicaFetch) (Effects, kerrors.Code) {
-	i := slices.IndexFunc(c.remotes, func(r remote) bool { return r.id == f.ReplicaID })
-	if c.role != RoleLeader || i < 0 {
+	r := c.remote(f.ReplicaID)
+	if c.role != RoleLeader || r == nil {
 		return c.effects(), kerrors.NotLeaderOrFollower
 	}
 	b := c.broker(f.ReplicaID)
 	if f.BrokerEpoch != epochUnsent && b.Known && b.Epoch > f.BrokerEpoch {
 		return c.effects(), kerrors.NotLeaderOrFollower
 	}
-	r := &c.remotes[i]
 	before := r.position(c.strict())
 	r.fetched(nowMs, f, c.strict())
 	if c.watchesStalls() && before != UnknownOffset && r.position(true) > before {

@@ -63,7 +63,7 @@ func (c *Core) BecomeFollower(st State, log LogEnds) Effects {
 	c.setRegistration(st)
 	c.role = RoleFollower
 	c.refusals.open = false
-	if slices.Contains(st.ISR, c.cfg.NodeID) {
+	if c.inISR {
 		c.refusals.restUntilMs = 0 // the leader waits for it
 	}
 	if fx.NewEpoch {
@@ -99,7 +99,7 @@ func (c *Core) clampHighWatermark() {
 }
 
 func (c *Core) setRegistration(st State) {
-	c.leader = st.Leader
+	c.leader, c.inISR = st.Leader, slices.Contains(st.ISR, c.cfg.NodeID)
 	c.fsynced, c.othersEligible = st.Fsynced, st.OthersEligible
 	c.partitionEpoch = st.PartitionEpoch
 	c.replicas = slices.Clone(st.Replicas)

@@ -21,6 +21,8 @@ type View struct {
 	EpochStart int64
 	// Solo is true if there are no other replicas.
 	Solo bool
+	// InSync is true if the metadata has this replica in the ISR.
+	InSync bool
 
 	strict     bool // acknowledged means fsynced
 	enoughISR  bool // the committed ISR is large enough to accept acks=-1
@@ -31,7 +33,7 @@ type View struct {
 func (c *Core) View() View {
 	return View{
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
-		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1,
+		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR,
 		strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
 	}
 }

@@ -71,6 +71,7 @@ func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
 	}
 	start := v.log.LogStartOffset()
 	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(start) })
+	p.m.waker.wake(p) // the followers have to learn it
 	return offset, kerrors.None
 }
 

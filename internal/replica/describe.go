@@ -54,6 +54,10 @@ func (m *Manager) DescribeLogDirs(filter map[types.TopicPartition]bool) []LogDir
 		byDir[l.Dir().Path] = append(byDir[l.Dir().Path], LogDescription{
 			TP: tp, SizeBytes: l.SizeBytes(), OffsetLag: max(0, l.HighWatermark()-l.LogEndOffset()),
 		})
+		if f := l.Future(); f != nil {
+			copied, end := f.Ends()
+			byDir[f.Dir().Path] = append(byDir[f.Dir().Path], LogDescription{TP: tp, SizeBytes: f.SizeBytes(), OffsetLag: max(0, end-copied), Future: true})
+		}
 	}
 	cordoned := m.logs.Cordoned()
 	for _, dir := range m.dirs() {

@@ -21,7 +21,7 @@ const noReplica int32 = -1
 // Fetch reads the requested partitions and calls done exactly once. It answers at once if
 //   - MaxWaitMs is not positive or no partition is requested,
 //   - MinBytes are available, or the reader is in an older segment,
-//   - any partition has an error or a diverging epoch.
+//   - any partition has an error or a diverging epoch, or sends the consumer to a follower.
 //
 // Otherwise it answers when enough bytes have arrived, when something else changed that
 // the reader must know, or after MaxWaitMs. The first partition with data returns at
@@ -29,10 +29,17 @@ const noReplica int32 = -1
 // Fetch keeps in until it calls done, so in must not change. The returned FetchOp can end
 // the wait; it is nil if Fetch has already answered.
 func (m *Manager) Fetch(in *FetchInput, done func([]FetchResult)) *FetchOp {
+	some := len(in.Partitions) > 0
+	if in.Feed != nil {
+		some = in.Feed.begin(in)
+	}
 	results := make([]FetchResult, len(in.Partitions))
 	bytes, urgent := m.read(in, results)
-	if urgent || in.MaxWaitMs <= 0 || len(in.Partitions) == 0 || bytes >= int(in.MinBytes) {
-		done(results)
+	if in.Feed != nil {
+		in.Feed.keepUnsettled(results)
+	}
+	if urgent || in.MaxWaitMs <= 0 || !some || bytes >= int(in.MinBytes) {
+		in.answer(results, done)
 		return nil
 	}
 	release(results)
@@ -40,12 +47,19 @@ func (m *Manager) Fetch(in *FetchInput, done func([]FetchResult)) *FetchOp {
 	return op.park()
 }
 
+func (in *FetchInput) answer(results []FetchResult, done func([]FetchResult)) {
+	if in.Feed != nil {
+		in.Feed.end()
+	}
+	done(results)
+}
+
 // FetchOp is a Fetch request that waits, because there is too little data to answer.
 type FetchOp struct {
 	m     *Manager
 	in    *FetchInput
 	parts []fetchTarget
-	tail  bool        // reads to the log end
+	tail  bool        // counts among the tailReaders
 	gone  atomic.Bool // the client is gone
 	// results is allocated once. A second read overwrites the released results of the
 	// first.
@@ -57,6 +71,10 @@ type FetchOp struct {
 // afterwards.
 func (op *FetchOp) Abandon() {
 	op.gone.Store(true)
+	if op.in.Feed != nil {
+		op.m.feedFetches.Complete(op.in.Feed)
+		return
+	}
 	op.m.waker.wake(op.parts[0].p)
 }
 
@@ -65,6 +83,7 @@ type fetchTarget struct {
 	p           *Partition
 	leaderEpoch int32
 	seenEnd     int64 // the read before the wait could see offsets below this one
+	held        bool  // by a throttle
 }
 
 func (in *FetchInput) fromFollower() bool { return in.ReplicaID >= 0 }
@@ -93,7 +112,8 @@ func (m *Manager) read(in *FetchInput, results []FetchResult) (bytes int, urgent
 		n := res.Records.SizeBytes()
 		bytes += n
 		budget = max(0, budget-n)
-		if res.ErrorCode != 0 || res.DivergingEpoch != nil || res.olderSegment {
+		if res.ErrorCode != 0 || res.DivergingEpoch != nil || res.olderSegment || res.PreferredReadReplica != noReplica ||
+			res.throttled && n > 0 { // those bytes are paid for
 			urgent = true
 		}
 	}
@@ -139,7 +159,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
-	if c := v.readable(fp.CurrentLeaderEpoch, in.leaderOnly()); c != kerrors.None {
+	if c := p.serves(v, in, fp); c != kerrors.None {
 		return c
 	}
 	if in.fromFollower() {
@@ -150,14 +170,52 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	l := v.log
 	end := l.LogEndOffset()
 	res.LogStartOffset, res.LastStableOffset, res.HighWatermark = l.LogStartOffset(), l.LastStableOffset(), l.HighWatermark() // lowest first, because all of them rise
-	code := readLog(l, in, fp, res, maxBytes, minOne)
+	if c := checkPosition(l, fp, res); c != kerrors.None || res.DivergingEpoch != nil {
+		return c
+	}
 	switch {
-	case code != kerrors.None || res.DivergingEpoch != nil:
-	case in.fromFollower() && !in.waited: // by now, a newer fetch may have told more
-		code = p.noteFollower(in, fp, end)
-	case in.ReplicaID == consumerReplica:
+	case in.fromFollower():
+		return p.readForFollower(l, in, fp, res, end, maxBytes, minOne)
+	case in.ReplicaID != consumerReplica:
+		return readLog(l, in, fp, res, maxBytes, minOne)
+	case v.Role == partition.RoleFollower:
+		p.noteConsumer()
+	default:
+		if res.PreferredReadReplica = p.nearReplica(in, fp.FetchOffset); res.PreferredReadReplica != noReplica {
+			return kerrors.None
+		}
+	}
+	code := readLog(l, in, fp, res, maxBytes, minOne)
+	if code == kerrors.None {
 		p.readers.note(v.LeaderEpoch, &in.Client, res.next(fp, maxBytes), in.nowMs)
 	}
+	return code
+}
+
+// readForFollower counts the fetch before it applies a throttle, because this very fetch may show that
+// the follower has caught up.
+func (p *Partition) readForFollower(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, end int64, maxBytes int, minOne bool) kerrors.Code {
+	if !in.waited { // by now, a newer fetch may have told more
+		if c := p.noteFollower(in, fp, res, end); c != kerrors.None {
+			return c
+		}
+	}
+	var a allowance
+	if fp.FetchOffset < l.LogEndOffset() {
+		now := p.m.opts.SteadyMs()
+		p.mu.Lock()
+		a = p.allowanceOf(now, in.ReplicaID, fp.FetchOffset, end)
+		p.mu.Unlock()
+		res.settled = false
+	}
+	if res.throttled = a.by != nil; res.throttled {
+		if res.holdMs = a.holdMs; a.bytes == 0 {
+			return kerrors.None
+		}
+		maxBytes = min(maxBytes, a.bytes)
+	}
+	code := readLog(l, in, fp, res, maxBytes, minOne)
+	p.sent(a, in.ReplicaID, fp.FetchOffset, res.Records.SizeBytes())
 	return code
 }
 
@@ -173,7 +231,8 @@ func (r *FetchResult) next(fp *FetchPartition, maxBytes int) int64 {
 	return fp.FetchOffset
 }
 
-func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, maxBytes int, minOne bool) kerrors.Code {
+// checkPosition finds out whether the log can go on where the reader is.
+func checkPosition(l *log.Log, fp *FetchPartition, res *FetchResult) kerrors.Code {
 	if diverging, c := partition.Divergence(l, l.LogStartOffset(), fp.FetchOffset, fp.LastFetchedEpoch); c != kerrors.None || diverging != nil {
 		res.DivergingEpoch = (*wire.EpochEnd)(diverging)
 		return c
@@ -181,6 +240,10 @@ func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	if fp.FetchOffset < l.LogStartOffset() || fp.FetchOffset > l.LogEndOffset() {
 		return kerrors.OffsetOutOfRange
 	}
+	return kerrors.None
+}
+
+func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, maxBytes int, minOne bool) kerrors.Code {
 	upper := in.visibleEnd(l)
 	res.visibleEnd = upper
 	if in.ReplicaID == -1 && in.ReadCommitted {
@@ -204,6 +267,9 @@ func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, m
 		res.AbortedTransactions = got.Aborted
 	}
 	if got.SizeBytes > 0 {
+		if res.throttled {
+			got.Records.Len = wholeBatches(got.Records)
+		}
 		res.Records.AppendRange(got.Records)
 		res.olderSegment = got.OlderSegment
 	} else {
@@ -234,7 +300,7 @@ func (p *Partition) checkFollower(in *FetchInput, fp *FetchPartition) kerrors.Co
 	return kerrors.NotLeaderOrFollower
 }
 
-func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, leaderEnd int64) kerrors.Code {
+func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, res *FetchResult, leaderEnd int64) kerrors.Code {
 	var code kerrors.Code
 	p.step(func(c *partition.Core, now int64) partition.Effects {
 		var fx partition.Effects
@@ -242,8 +308,10 @@ func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, leaderEnd i
 			ReplicaID: in.ReplicaID, BrokerEpoch: in.ReplicaEpoch, FetchOffset: fp.FetchOffset, LogStart: fp.LogStartOffset,
 			Durable: fp.DurableOffset, LeaderEnd: leaderEnd,
 		})
+		res.settled = code == kerrors.None && c.Settled(in.ReplicaID)
 		return fx
 	})
+	p.overruled(in)
 	if p.m.deletes.Waiting() > 0 {
 		p.m.waker.wake(p) // the follower's log start may have completed a DeleteRecords
 	}
@@ -254,7 +322,8 @@ func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, leaderEnd i
 // has been answered instead.
 func (op *FetchOp) park() *FetchOp {
 	t := op.m.table.Load()
-	op.tail = op.in.ReplicaID != -1
+	op.tail = op.in.ReplicaID != -1 && op.in.Feed == nil
+	waitMs := int64(op.in.MaxWaitMs)
 	op.parts = make([]fetchTarget, len(op.in.Partitions))
 	keys := make([]*Partition, len(op.in.Partitions))
 	for i := range op.in.Partitions {
@@ -265,6 +334,9 @@ func (op *FetchOp) park() *FetchOp {
 			return nil
 		}
 		op.parts[i] = fetchTarget{p: p, leaderEpoch: p.view.Load().LeaderEpoch, seenEnd: op.results[i].visibleEnd}
+		if holdMs := op.results[i].holdMs; holdMs > 0 {
+			op.parts[i].held, waitMs = true, min(waitMs, holdMs)
+		}
 		keys[i] = p
 	}
 	if op.tail {
@@ -272,31 +344,43 @@ func (op *FetchOp) park() *FetchOp {
 			p.tailReaders.Add(1)
 		}
 	}
-	wait := time.Duration(op.in.MaxWaitMs) * time.Millisecond
-	if op.m.fetches.TryCompleteOrWatch(op, wait, keys...) {
+	wait := time.Duration(waitMs) * time.Millisecond
+	var answered bool
+	if op.in.Feed != nil {
+		answered = op.m.feedFetches.TryCompleteOrWatch(op, wait, op.in.Feed)
+	} else {
+		answered = op.m.fetches.TryCompleteOrWatch(op, wait, keys...)
+	}
+	if answered {
 		return nil
 	}
 	return op
 }
 
 // Ready reports whether to answer now: there are enough bytes, or something changed that
-// the client must know. It takes no lock, except that requests with MinBytes above 1 read
+// the client must know. It takes no lock of a partition, except that requests with MinBytes above 1 read
 // the log to count the bytes.
 func (op *FetchOp) Ready() bool {
 	if op.gone.Load() {
 		return true
 	}
+	if op.in.Feed != nil {
+		op.in.Feed.join(op)
+	}
 	have := 0
 	for i := range op.parts {
 		fp, t := &op.in.Partitions[i], &op.parts[i]
 		v := t.p.view.Load()
-		if v.LeaderEpoch != t.leaderEpoch || v.readable(fp.CurrentLeaderEpoch, op.in.leaderOnly()) != kerrors.None {
+		if v.LeaderEpoch != t.leaderEpoch || t.p.serves(v, op.in, fp) != kerrors.None {
 			return true
 		}
 		if fp.FetchOffset < v.log.LogStartOffset() || fp.FetchOffset > v.log.LogEndOffset() {
 			return true
 		}
-		if op.in.visibleEnd(v.log) <= fp.FetchOffset {
+		if fp.AwaitsHighWatermark && v.log.HighWatermark() > fp.HighWatermark {
+			return true
+		}
+		if t.held || op.in.visibleEnd(v.log) <= fp.FetchOffset {
 			continue
 		}
 		if have += op.available(v.log, fp, t.seenEnd); have >= int(op.in.MinBytes) {
@@ -345,8 +429,11 @@ func (op *FetchOp) Finish(purgatory.Reason) {
 
 func (op *FetchOp) respond() {
 	op.in.waited = true
+	if len(op.results) < len(op.in.Partitions) {
+		op.results = make([]FetchResult, len(op.in.Partitions))
+	}
 	op.m.read(op.in, op.results)
-	op.done(op.results)
+	op.in.answer(op.results, op.done)
 }
 
 func release(results []FetchResult) {

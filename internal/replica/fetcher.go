@@ -1,14 +1,11 @@
 package replica
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,26 +35,28 @@ const (
 // reports the fsync. The fetcher waits here instead, briefly, and then asks for an
 // immediate answer. A fast disk is thus reported with the very next fetch, and a slow one
 // does not keep the network idle.
+//
+// It looks only at the partitions that are due: those that were answered or touched since the last
+// fetch, and those that wait for something. The session has the others as they were.
 type fetcher struct {
-	m      *Manager
-	leader int32
+	m *Manager
+	source
 	logger *slog.Logger
 	stop   context.CancelFunc
 	conn   leaderConn
 
 	changed chan struct{} // assigned has changed
 	synced  chan struct{} // one of the logs was fsynced
+	heardMs atomic.Int64  // when the leader last answered
 
 	mu       sync.Mutex
-	assigned map[*Partition]int32 // with the leader epoch
-	stale    bool                 // parts does not show assigned yet
+	assigned map[*Partition]*followed
+	touched  []*followed
 
 	// Only the method run uses the fields below.
 	parts    map[types.PartitionKey]*followed
-	order    []*followed
-	first    int // where in order a request begins
+	due      []*followed
 	session  fetchsession.Client
-	want     []fetchsession.Partition
 	owing    []*Partition // whose fsync the leader waits for
 	syncWait time.Duration
 	timer    *time.Timer
@@ -68,17 +67,26 @@ type fetcher struct {
 type followed struct {
 	p           *Partition
 	leaderEpoch int32
+
+	touched, removed bool // guarded by fetcher.mu
+
+	due         bool // it is in fetcher.due
 	leaderStart int64
 	asked       partition.FetchPosition
 	awaited     bool // the current fetch includes it, and no answer has been applied yet
 	trouble     backoff
+	throttle    *throttle // of the current fetch, or nil
+	credit      partition.Credit
 }
 
-func newFetcher(m *Manager, leader int32, stop context.CancelFunc) *fetcher {
-	return &fetcher{
-		m: m, leader: leader, logger: m.opts.Logger.With("leader", leader), stop: stop, conn: leaderConn{m: m, leader: leader},
-		changed: make(chan struct{}, 1), synced: make(chan struct{}, 1), assigned: map[*Partition]int32{}, timer: time.NewTimer(0),
+func newFetcher(m *Manager, from source, stop context.CancelFunc) *fetcher {
+	f := &fetcher{
+		m: m, source: from, logger: m.opts.Logger.With("leader", from.leader), stop: stop, conn: leaderConn{m: m, leader: from.leader},
+		changed: make(chan struct{}, 1), synced: make(chan struct{}, 1), timer: time.NewTimer(0),
+		assigned: map[*Partition]*followed{}, parts: map[types.PartitionKey]*followed{},
 	}
+	f.heardMs.Store(m.opts.SteadyMs())
+	return f
 }
 
 func signal(c chan<- struct{}) {
@@ -91,12 +99,34 @@ func signal(c chan<- struct{}) {
 func (f *fetcher) add(p *Partition, leaderEpoch int32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if epoch, ok := f.assigned[p]; ok && epoch == leaderEpoch {
+	old := f.assigned[p]
+	if old != nil && old.leaderEpoch == leaderEpoch {
+		f.touchLocked(old)
 		return
 	}
-	f.assigned[p], f.stale = leaderEpoch, true
+	if old != nil {
+		old.removed = true
+		f.touchLocked(old)
+	}
+	f.assigned[p] = &followed{p: p, leaderEpoch: leaderEpoch}
+	f.touchLocked(f.assigned[p])
 	f.conn.hurry(true)
 	signal(f.changed)
+}
+
+// touch makes p due, because what it asks of the leader may have changed.
+func (f *fetcher) touch(p *Partition) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if fp := f.assigned[p]; fp != nil {
+		f.touchLocked(fp)
+	}
+}
+
+func (f *fetcher) touchLocked(fp *followed) {
+	if !fp.touched {
+		fp.touched, f.touched = true, append(f.touched, fp)
+	}
 }
 
 func (f *fetcher) full() bool {
@@ -109,8 +139,11 @@ func (f *fetcher) full() bool {
 func (f *fetcher) remove(p *Partition) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if fp := f.assigned[p]; fp != nil {
+		fp.removed = true
+		f.touchLocked(fp)
+	}
 	delete(f.assigned, p)
-	f.stale = true
 	return len(f.assigned)
 }
 
@@ -119,7 +152,7 @@ func (f *fetcher) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		adopted := f.adopt()
 		maxWait := f.plan()
-		if len(f.want) == 0 {
+		if f.session.Len() == 0 {
 			if len(f.owing) > 0 {
 				f.syncWait = maxSyncWait
 				f.awaitSyncs()
@@ -131,7 +164,7 @@ func (f *fetcher) run(ctx context.Context) {
 		if adopted {
 			maxWait = 0 // such a fetch is never given up, so a stream of changes cannot starve the fetcher
 		}
-		resp, err := f.conn.fetch(ctx, f.session.Next(f.want), maxWait)
+		resp, err := f.conn.fetch(ctx, f.session.Next(), maxWait)
 		if err != nil {
 			f.failed(ctx, err)
 			continue
@@ -139,73 +172,40 @@ func (f *fetcher) run(ctx context.Context) {
 		if f.trouble.passed() {
 			f.logger.Info("the leader answers again")
 		}
+		f.heardMs.Store(f.m.opts.SteadyMs())
 		f.session.Answered(resp.SessionID)
 		f.apply(resp)
 		f.awaitSyncs()
 	}
 }
 
-// adopt brings parts in line with assigned, and reports whether that had changed.
-func (f *fetcher) adopt() bool {
+// adopt makes the touched partitions due, and reports whether there are new ones among them.
+func (f *fetcher) adopt() (news bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.stale {
-		return false
-	}
-	f.stale = false
 	f.conn.hurry(false)
-	old := f.parts
-	f.parts = make(map[types.PartitionKey]*followed, len(f.assigned))
-	for p, epoch := range f.assigned {
-		key := p.tp.Key()
-		fp := old[key]
-		if fp == nil || fp.p != p || fp.leaderEpoch != epoch {
-			fp = &followed{p: p, leaderEpoch: epoch}
-			if rest := p.rest(); rest > 0 {
+	for _, fp := range f.touched {
+		fp.touched = false
+		key := fp.p.tp.Key()
+		switch known := f.parts[key] == fp; {
+		case fp.removed && known:
+			delete(f.parts, key)
+			f.session.Forget(fp.p.tp)
+		case fp.removed:
+		case known:
+			f.makeDue(fp)
+		default:
+			f.parts[key], news = fp, true
+			if rest := fp.p.rest(); rest > 0 {
 				fp.trouble.until = time.Now().Add(rest)
 			}
 			f.session.Reset() // to hear the leader's offsets even if they have not changed
+			f.makeDue(fp)
 		}
-		f.parts[key] = fp
 	}
-	f.order = slices.SortedFunc(maps.Values(f.parts), func(a, b *followed) int {
-		return cmp.Or(bytes.Compare(a.p.tp.TopicID[:], b.p.tp.TopicID[:]), cmp.Compare(a.p.tp.Partition, b.p.tp.Partition))
-	})
-	return true
-}
-
-// plan fills want with the partitions to fetch now. It returns how long the fetch may wait
-// at the leader.
-func (f *fetcher) plan() time.Duration {
-	cfg, now := &f.m.opts.Config, time.Now()
-	maxWait := time.Duration(cfg.FetchWaitMaxMs) * time.Millisecond
-	f.want, f.owing = f.want[:0], f.owing[:0]
-	for i := range f.order {
-		fp := f.order[(f.first+i)%len(f.order)]
-		fp.awaited = false
-		if fp.trouble.until.After(now) {
-			maxWait = min(maxWait, fp.trouble.until.Sub(now)+time.Millisecond)
-			continue
-		}
-		if fp.leaderStart > fp.asked.LogStart {
-			if err := fp.p.followLogStart(fp.leaderEpoch, fp.leaderStart); err != nil {
-				f.note(fp, err)
-			}
-		}
-		at, owes, ok := fp.p.nextFetch()
-		if owes {
-			f.owing, maxWait = append(f.owing, fp.p), 0
-		}
-		if !ok || at.LeaderEpoch != fp.leaderEpoch {
-			continue
-		}
-		fp.asked, fp.awaited = at, true
-		f.want = append(f.want, fetchsession.Partition{
-			TP: fp.p.tp, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: at.Offset, LastFetchedEpoch: at.LastEpoch,
-			LogStartOffset: at.LogStart, DurableOffset: at.Durable, MaxBytes: int32(cfg.FetchMaxBytes),
-		})
-	}
-	return maxWait
+	clear(f.touched)
+	f.touched = f.touched[:0]
+	return news
 }
 
 // apply gives each partition its answer. Appends only write to the page cache, so they run
@@ -220,6 +220,7 @@ func (f *fetcher) apply(resp *kmsg.FetchResponse) {
 			continue
 		}
 		fp.awaited = false
+		f.makeDue(fp)
 		if a.Diverging != nil || a.Code == kerrors.OffsetOutOfRange {
 			// The high watermark in this answer does not hold for this log yet, and the
 			// session would not repeat it.
@@ -230,16 +231,22 @@ func (f *fetcher) apply(resp *kmsg.FetchResponse) {
 		f.answered(fp, a)
 		if len(a.records) > 0 {
 			f.owing, f.syncWait = append(f.owing, fp.p), minSyncWait
-			f.first = (f.first + 1) % len(f.order) // without a session, nobody else gives each partition its turn
 		}
 	}
 	_ = cuts.Wait() // answered handles the errors
 }
 
 func (f *fetcher) answered(fp *followed, a leaderAnswer) {
-	action, err := fp.p.fetched(fp.asked, &a)
+	p := fp.p
+	p.following.Lock()
+	defer p.following.Unlock()
+	if p.fetcher.Load() != f {
+		return
+	}
+	action, err := p.fetched(fp.asked, &a)
 	if action == partition.AppendRecords {
 		fp.leaderStart = a.LogStart
+		f.pay(fp, &a)
 	}
 	f.note(fp, err)
 }
@@ -262,7 +269,7 @@ func (f *fetcher) failed(ctx context.Context, err error) {
 	}
 	if f.trouble.failed(f.m.opts.Config.FetchBackoffMs) {
 		f.logger.Warn("cannot fetch from a leader, so its replicas here fall behind; check that it runs and that its advertised address can be reached",
-			"listener", f.m.opts.Listener, "partitions", len(f.order), "error", err)
+			"listener", f.m.opts.Listener, "partitions", len(f.parts), "error", err)
 	}
 	f.sleep(ctx, time.Until(f.trouble.until))
 }

@@ -38,7 +38,7 @@ type receivedFetch struct {
 	conn   net.Conn
 }
 
-func newFakeLeader(t *testing.T, fs vfs.FS) *fakeLeader {
+func newFakeLeader(t *testing.T, fs vfs.FS, tune ...func(*Options)) *fakeLeader {
 	l := &fakeLeader{rig: newRig(t, fs), fetches: make(chan receivedFetch)}
 	l.opts.Listener, l.opts.BrokerEpoch = "BROKERS", func() int64 { return 11 }
 	l.opts.Config.SocketTimeoutMs = time.Hour.Milliseconds()
@@ -47,6 +47,9 @@ func newFakeLeader(t *testing.T, fs vfs.FS) *fakeLeader {
 		ours, theirs := net.Pipe()
 		go l.serve(ours)
 		return &peer.Conn{Conn: theirs}, nil
+	}
+	for _, change := range tune {
+		change(&l.opts)
 	}
 	l.start()
 	t.Cleanup(func() { l.stop(false) })

@@ -12,8 +12,16 @@ import (
 // fields in a request.
 const maxFetcherPartitions = 4000
 
-// fetchers runs a fetcher for each broker that leads a partition of this one, and more if
-// one is full.
+// source is where a fetcher gets its records.
+type source struct {
+	leader int32
+	// moves is set for the replicas that a reassignment adds or a throttle names, until they are in
+	// sync. Their responses are large and may wait for a throttle. On the connection of the in-sync
+	// replicas, they could hold those up for the one second that takes them out of the ISR.
+	moves bool
+}
+
+// fetchers runs a fetcher for each source, and more if one is full.
 type fetchers struct {
 	mu      sync.Mutex
 	all     []*fetcher
@@ -22,7 +30,7 @@ type fetchers struct {
 }
 
 // follow gives each partition to the fetcher of its current leader, or to none. It does not
-// wait for a fetch that is under way: the core ignores answers from an earlier epoch.
+// wait for a fetch that is under way: a fetcher drops the answers for partitions that it has lost.
 func (m *Manager) follow(parts []*Partition) {
 	fs := &m.fetchers
 	fs.mu.Lock()
@@ -32,30 +40,33 @@ func (m *Manager) follow(parts []*Partition) {
 	}
 	for _, p := range parts {
 		var f *fetcher
-		if v := p.view.Load(); v.Role == partition.RoleFollower && v.Leader != partition.NoLeader {
-			f = m.fetcherOf(p, v.Leader)
+		v := p.view.Load()
+		if v.Role == partition.RoleFollower && v.Leader != partition.NoLeader {
+			f = m.fetcherOf(p, source{leader: v.Leader, moves: p.moving()})
+		}
+		old := p.fetcher.Swap(f)
+		if f != nil {
 			f.add(p, v.LeaderEpoch)
 		}
-		if old := p.fetcher.Swap(f); old != nil && old != f && old.remove(p) == 0 {
+		if old != nil && old != f && old.remove(p) == 0 {
 			old.stop()
 			fs.all = slices.DeleteFunc(fs.all, func(f *fetcher) bool { return f == old })
 		}
 	}
 }
 
-// fetcherOf finds or starts the fetcher for p. A partition keeps its fetcher while the leader
-// stays, so two never write to its log in one epoch. The caller holds m.fetchers.mu.
-func (m *Manager) fetcherOf(p *Partition, leader int32) *fetcher {
-	if f := p.fetcher.Load(); f != nil && f.leader == leader {
+// fetcherOf finds or starts the fetcher for p. The caller holds m.fetchers.mu.
+func (m *Manager) fetcherOf(p *Partition, from source) *fetcher {
+	if f := p.fetcher.Load(); f != nil && f.source == from {
 		return f
 	}
 	for _, f := range m.fetchers.all {
-		if f.leader == leader && !f.full() {
+		if f.source == from && !f.full() {
 			return f
 		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	f := newFetcher(m, leader, stop)
+	f := newFetcher(m, from, stop)
 	m.fetchers.all = append(m.fetchers.all, f)
 	m.fetchers.running.Go(func() { f.run(ctx) })
 	return f

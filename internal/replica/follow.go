@@ -16,18 +16,39 @@ type leaderAnswer struct {
 	records       []byte
 }
 
-// nextFetch returns what to ask of the leader, and whether the leader waits for an fsync of
-// this replica. Both come from one look at the core, so an fsync that ends now is either
-// reported or still owed.
-func (p *Partition) nextFetch() (at partition.FetchPosition, owes, ok bool) {
+// nextFetch is what a follower asks of its leader next.
+type nextFetch struct {
+	at partition.FetchPosition
+	ok bool // there is something to ask
+	// owes is set if the leader waits for an fsync of this replica.
+	owes     bool
+	leaderHW int64     // as far as it is known
+	throttle *throttle // nil: no limit
+}
+
+// nextFetch takes one look at the core, so an fsync that ends now is either reported or still owed.
+func (p *Partition) nextFetch(nowMs int64) (next nextFetch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.view.Load()
 	if v.check() != kerrors.None {
-		return at, false, false
+		return next
 	}
-	at, ok = p.core.NextFetch(v.log)
-	return at, p.core.OwesDurable(), ok
+	next.at, next.ok = p.core.NextFetch(v.log)
+	next.owes, next.leaderHW = p.core.OwesDurable(), p.core.LeaderHighWatermark()
+	if s := p.core.OwnStanding(nowMs); s.Behind {
+		next.throttle = p.m.throttles.fetched.choose(p.named.follower, s.Adding)
+	}
+	return next
+}
+
+// moving reports whether this follower belongs to a fetcher of moves.
+func (p *Partition) moving() bool {
+	now := p.m.opts.SteadyMs()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.core.OwnStanding(now)
+	return !s.InSync && (s.Adding || p.named.follower)
 }
 
 // rest returns how long to wait before the first fetch from a new leader.

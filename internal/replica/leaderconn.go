@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// followerFetchVersion is the first Fetch version with the broker epoch (KIP-903).
-	followerFetchVersion int16 = 15
+	// followerFetchVersion is the first Fetch version with the follower's high watermark (KIP-1166).
+	followerFetchVersion int16 = 18
 	// maxOversizeBytes is how far a response may exceed replica.fetch.response.max.bytes. The
 	// first batch comes whole, whatever its size.
 	maxOversizeBytes = 1 << 30
@@ -203,6 +203,9 @@ func (c *leaderConn) request(s fetchsession.Request, maxWait time.Duration) *kms
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = want.TP.Partition, want.CurrentLeaderEpoch, want.MaxBytes
 		p.FetchOffset, p.LastFetchedEpoch, p.LogStartOffset = want.FetchOffset, want.LastFetchedEpoch, want.LogStartOffset
+		if want.AwaitsHighWatermark {
+			p.HighWatermark = want.HighWatermark
+		}
 		wire.SetDurableOffset(&p.UnknownTags, want.DurableOffset)
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)

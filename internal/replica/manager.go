@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/purgatory"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
+	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -22,15 +24,22 @@ type Manager struct {
 	table   atomic.Pointer[table]
 	image   atomic.Pointer[image.Image]
 
-	produces *purgatory.Purgatory[*Partition]
-	fetches  *purgatory.Purgatory[*Partition]
-	deletes  *purgatory.Purgatory[*Partition]
-	waker    *waker
-	fetchers fetchers
+	produces    *purgatory.Purgatory[*Partition]
+	fetches     *purgatory.Purgatory[*Partition]
+	deletes     *purgatory.Purgatory[*Partition]
+	feedFetches *purgatory.Purgatory[*Feed]
+	feeds       feeds
+	waker       *waker
+	fetchers    fetchers
+
+	dirMoves   dirMoves
+	throttles  throttles
+	ticking    worklist // leaders whose followers may lag or stall
+	unreported worklist // replicas of which the controller may have to learn something (see Reports)
 
 	replicated    chan struct{} // see Replicated
 	setReplicated func()
-	leaderless    chan struct{} // see Leaderless
+	reportDue     chan struct{} // see ReportDue
 
 	paces                     paces
 	isrShrinks, isrExpansions atomic.Int64
@@ -51,14 +60,20 @@ type Manager struct {
 // New returns a manager without logs. First pass its OnDurable and OnDirOffline methods
 // to the log manager's options, then pass the log manager to Start.
 func New(opts Options) *Manager {
-	m := &Manager{opts: opts.withDefaults(), stop: make(chan struct{}), replicated: make(chan struct{}), leaderless: make(chan struct{}, 1)}
+	m := &Manager{opts: opts.withDefaults(), stop: make(chan struct{}), replicated: make(chan struct{}), reportDue: make(chan struct{}, 1)}
 	m.setReplicated = sync.OnceFunc(func() { close(m.replicated) })
-	m.table.Store(&table{byName: map[string]*hosted{}})
+	m.table.Store(&table{})
+	m.feeds.byConn = map[uint64]*Feed{}
+	m.ticking.flag = func(p *Partition) *atomic.Bool { return &p.ticking }
+	m.unreported.flag = func(p *Partition) *atomic.Bool { return &p.unreported }
+	m.throttles.init(m.opts.Moves)
+	m.dirMoves.turns = map[*logdir.Dir]chan struct{}{}
 	m.image.Store(image.Empty())
 	po := purgatory.Options{MaxOperations: m.opts.MaxParked, OnPanic: m.opts.OnPanic}
 	m.produces = purgatory.New[*Partition](po)
 	m.fetches = purgatory.New[*Partition](po)
 	m.deletes = purgatory.New[*Partition](po)
+	m.feedFetches = purgatory.New[*Feed](po)
 	m.waker = newWaker(m.opts.Wakers, m.watched, m.complete)
 	return m
 }
@@ -71,6 +86,12 @@ func (m *Manager) SetLeadership(l ...LeadershipListener) { m.opts.Leadership = l
 // background work. Call it once, before ApplyDelta.
 func (m *Manager) Start(logs *log.Manager) {
 	m.logs = logs
+	if class := m.opts.Config.Selector; class != "" && class != rackAwareSelector {
+		m.opts.Logger.Warn("replica.selector.class names Java code that Tidemark does not have, so consumers read from leaders", "class", class, "known", rackAwareSelector)
+	}
+	if !m.dirFailed() {
+		logs.SetStrandedAside()
+	}
 	m.checkpoints.load(m.dirs(), logs, m.opts.Logger)
 	m.background.Go(func() {
 		m.every(m.opts.Config.HighWatermarkCheckpointIntervalMs, func() {
@@ -88,17 +109,19 @@ func (m *Manager) Start(logs *log.Manager) {
 }
 
 // Replicated returns a channel that is closed when this broker first shares a partition with
-// another one. Until then, nothing needs to wake up to look after replication.
+// another one, or moves one between its directories. Until then, nothing needs to wake up to look after replication.
 func (m *Manager) Replicated() <-chan struct{} { return m.replicated }
 
 // Close stops the background work, answers all waiting operations and writes the high
 // watermarks once more. It leaves the logs open for their owner to close.
 func (m *Manager) Close() {
 	close(m.stop)
+	m.dirMoves.close()
 	m.fetchers.close()
 	m.background.Wait()
 	m.produces.Close()
 	m.fetches.Close()
+	m.feedFetches.Close()
 	m.deletes.Close()
 	m.responding.Wait()
 	m.waker.close()
@@ -122,7 +145,8 @@ func (m *Manager) every(ms int64, do func()) {
 
 // watched reports whether any operation may be waiting for p (see purgatory.MayWatch).
 func (m *Manager) watched(p *Partition) bool {
-	return m.produces.MayWatch(p) || m.fetches.MayWatch(p) || m.deletes.MayWatch(p)
+	return m.produces.MayWatch(p) || m.fetches.MayWatch(p) || m.deletes.MayWatch(p) ||
+		slices.ContainsFunc(p.feeds(), func(e *fed) bool { return m.feedFetches.MayWatch(e.feed) })
 }
 
 // complete checks all operations that wait for p and answers those that are ready.
@@ -130,6 +154,9 @@ func (m *Manager) complete(p *Partition) {
 	m.produces.Complete(p)
 	m.fetches.Complete(p)
 	m.deletes.Complete(p)
+	for _, e := range p.feeds() {
+		m.feedFetches.Complete(e.feed)
+	}
 }
 
 // OnDurable is called by the log manager after an fsync of l. It runs on the flusher,
@@ -182,5 +209,6 @@ func (m *Manager) hintFor(tp types.TopicIDPartition, code kerrors.Code, fenced b
 // Waiting returns, for each kind of operation, a function that counts the waiting ones.
 // Metrics use it.
 func (m *Manager) Waiting() map[string]func() int {
-	return map[string]func() int{"produce": m.produces.Waiting, "fetch": m.fetches.Waiting, "delete_records": m.deletes.Waiting}
+	fetches := func() int { return m.fetches.Waiting() + m.feedFetches.Waiting() }
+	return map[string]func() int{"produce": m.produces.Waiting, "fetch": fetches, "delete_records": m.deletes.Waiting}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
+	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -107,7 +108,13 @@ func (m *Manager) deletePartition(p *Partition) {
 	p.leadership.Unlock()
 	m.announce(p)
 	m.waker.wake(p)
+	if mv := p.move.Load(); mv != nil {
+		mv.cancel()
+	}
 	if v.check() != kerrors.None {
+		if v.log != nil && v.log.Future() != nil {
+			_ = v.log.Future().Discard() // if that fails, the next start sets it aside
+		}
 		return
 	}
 	if err := m.logs.Delete(p.tp.TopicPartition()); err != nil {
@@ -135,6 +142,7 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	m.table.Store(edit.table())
 	m.logs.SyncNames()
 	for _, p := range parts {
+		m.unreported.add(p)
 		// Before the table had p, neither the flusher nor OnDirOffline could find it.
 		if v := p.view.Load(); v.log != nil && v.log.Dir().IsOffline() {
 			m.resign(p)
@@ -144,6 +152,9 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 		m.announce(p)
 	}
 	m.follow(parts)
+	if slices.ContainsFunc(changes.Followers, func(lp image.LocalPartition) bool { return m.awaitsElection(lp.After) }) {
+		signal(m.reportDue)
+	}
 }
 
 // become gives a partition the role that the metadata assigns to this broker.
@@ -199,6 +210,9 @@ func (p *Partition) takeRole(l *log.Log, st partition.State) (fx partition.Effec
 		fx = p.core.BecomeFollower(st, logEnds(l))
 		p.listener.Store(nil) // what that coordinator waits for may be truncated now
 	}
+	if fx.NewEpoch {
+		p.outflows = nil
+	}
 	p.view.Store(&view{View: p.core.View(), log: l})
 	p.settle(l, fx)
 	return fx
@@ -234,11 +248,10 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	}
 	tp := p.tp.TopicPartition()
 	assigned, _ := reg.Directory(m.opts.NodeID)
-	known, failed := false, len(m.opts.FailedDirs) > 0
-	for _, d := range m.dirs() {
-		known = known || d.ID == assigned
-		failed = failed || d.IsOffline()
+	if _, ok := m.logs.Stranded(tp); ok {
+		return nil, kerrors.New(kerrors.KafkaStorageError, "%s was being moved from a directory that is not online", tp)
 	}
+	known, failed := slices.ContainsFunc(m.dirs(), func(d *logdir.Dir) bool { return d.ID == assigned }), m.dirFailed()
 	// If the metadata names no data directory, the log may be in one that has failed. Only a
 	// partition that is still in its first epochs is new and cannot have a log yet.
 	old := reg.LeaderEpoch > 0 || reg.PartitionEpoch > 0
@@ -254,6 +267,10 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 			"partition", tp.String(), "directoryID", assigned.String())
 	}
 	return l, err
+}
+
+func (m *Manager) dirFailed() bool {
+	return len(m.opts.FailedDirs) > 0 || slices.ContainsFunc(m.dirs(), (*logdir.Dir).IsOffline)
 }
 
 // StateOf returns what the core of a partition needs of its registration.
@@ -318,30 +335,29 @@ func (m *Manager) applyConfigs(d *image.Delta, im *image.Image) {
 	for r := range d.ChangedConfigs() {
 		switch {
 		case r.Type == image.ResourceTopic:
-			if h := t.byName[r.Name]; h != nil {
+			if h := t.topic(r.Name); h != nil {
 				m.reconfigure(h.parts, configs(r.Name))
 			}
 		case r.Type == image.ResourceBroker && (r.Name == "" || r.Name == self):
-			for name, h := range t.byName {
-				m.reconfigure(h.parts, configs(name))
+			for h := range t.topics() {
+				m.reconfigure(h.parts, configs(h.name))
 			}
 		}
 	}
 }
 
 func (m *Manager) reconfigure(parts []*Partition, cfg topicConfig) {
+	parts = slices.DeleteFunc(slices.Clone(parts), func(p *Partition) bool { return p == nil })
 	for _, p := range parts {
-		if p == nil {
-			continue
-		}
 		if v := p.view.Load(); v.check() == kerrors.None {
 			v.log.Reconfigure(p.logConfig(cfg))
 		}
 		p.step(func(c *partition.Core, now int64) partition.Effects {
-			p.cfg = cfg
+			p.setConfig(cfg)
 			return c.Configure(now, p.coreConfig(cfg))
 		})
 	}
+	m.follow(parts) // a throttle may name other replicas now
 }
 
 // applyBrokers wakes waiting DeleteRecords requests when brokers changed. The low

@@ -68,12 +68,15 @@ func (m *Manager) propose(p *Partition, a partition.AlterPartition, retry bool) 
 	time.AfterFunc(proposeBackoff, send)
 }
 
-// shrinkISRs lets every leader propose to remove the followers that have fallen behind. One
+// shrinkISRs lets the leaders propose to remove the followers that have fallen behind. One
 // that has no followers any more may still have to take back partition.State.Fsynced.
 func (m *Manager) shrinkISRs() {
-	for _, p := range m.table.Load().all() {
-		if v := p.view.Load(); v.Role == partition.RoleLeader {
-			p.step(func(c *partition.Core, now int64) partition.Effects { return c.Tick(now) })
-		}
-	}
+	m.ticking.each(func(p *Partition) (again bool) {
+		p.stepQuietly(func(c *partition.Core, now int64) partition.Effects {
+			fx := c.Tick(now)
+			again = !c.Idle(now)
+			return fx
+		})
+		return again
+	})
 }

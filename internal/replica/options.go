@@ -49,6 +49,8 @@ type Options struct {
 	// TopicConfig resolves the configuration of a topic. Required.
 	TopicConfig func(im *image.Image, topic string) config.TopicConfig
 	Config      config.ReplicaConfig
+	// Moves has the first rates of the throttles. See SetMoveRates.
+	Moves config.MovesConfig
 	// Controller receives ISR proposals. It is nil if there are no other replicas.
 	Controller AlterPartitionSender
 	// Listener is the name of the listener on which followers reach their leaders, and Dial

@@ -18,10 +18,10 @@ import (
 //
 //  1. Manager.applyMu lets one metadata change run at a time.
 //  2. leadership protects the leader epoch. An append, truncation or read holds it shared,
-//     from the check of the epoch until it is done with the log. A change of role or epoch holds
-//     it exclusively and so waits for them. Without it, an append could pass its check in
-//     epoch 5, and write its batch after this broker had begun epoch 6, or after it had
-//     become a follower and truncated.
+//     from the check of the epoch until it is done with the log. A change of role, epoch or data
+//     directory holds it exclusively and so waits for them. Without it, an append could pass
+//     its check in epoch 5, and write its batch after this broker had begun epoch 6, or after
+//     it had become a follower and truncated.
 //  3. mu guards core and cfg, and every update of view. It is held for work in memory
 //     only, never for disk I/O: after each fsync, the flusher takes it for every log
 //     of the data directory. One slow write under mu would delay all acknowledgements of
@@ -47,20 +47,31 @@ type Partition struct {
 	missing bool // its log could not be created
 	fsynced bool // partition.State.Fsynced (see logConfig)
 
-	mu   sync.Mutex // guards core and cfg
-	core *partition.Core
-	cfg  config.TopicConfig
+	mu       sync.Mutex // guards the fields down to outflows
+	core     *partition.Core
+	cfg      config.TopicConfig
+	named    struct{ leader, follower bool } // by the topic's lists of throttled replicas
+	outflows map[int32]*outflow              // by follower
 
 	view atomic.Pointer[view]
 	// listener is the coordinator of this partition, which follows the high watermark.
 	listener atomic.Pointer[HighWatermarkListener]
 	// tailReaders counts waiting fetches that read up to the log end (followers and
 	// debugging consumers). Only they need to be woken by an append alone.
-	tailReaders atomic.Int32
-	queued      atomic.Bool // true while in the waker's queue
+	tailReaders         atomic.Int32
+	queued              atomic.Bool // true while in the waker's queue
+	ticking, unreported atomic.Bool // true while on the manager's worklist of that name
+
+	// fed has the feeds of the followers. Replacing it takes feedsMu, the last lock that is taken.
+	fed     atomic.Pointer[[]*fed]
+	feedsMu sync.Mutex
 
 	readers readers
 	fetcher atomic.Pointer[fetcher] // nil unless it follows a leader
+	// following is held while a fetcher changes the log. It is taken before leadership.
+	following sync.Mutex
+	move      atomic.Pointer[dirMove] // nil unless it is on its way to another data directory
+	consumed  atomic.Bool             // see noteConsumer
 
 	// announceMu is held while a LeadershipListener is called. It guards announced, the
 	// leader epoch that the listener knows of, or -1.
@@ -77,10 +88,18 @@ type view struct {
 }
 
 func newPartition(m *Manager, tp types.TopicIDPartition, cfg config.TopicConfig, highWatermark int64) *Partition {
-	p := &Partition{tp: tp, m: m, cfg: cfg, announced: -1}
+	p := &Partition{tp: tp, m: m, announced: -1}
+	p.setConfig(cfg)
 	p.core = partition.New(p.coreConfig(cfg), highWatermark)
 	p.view.Store(&view{View: p.core.View()})
 	return p
+}
+
+// setConfig replaces the topic's settings. The caller holds p.mu.
+func (p *Partition) setConfig(cfg config.TopicConfig) {
+	p.cfg = cfg
+	p.named.leader = cfg.LeaderThrottled.Has(p.tp.Partition, p.m.opts.NodeID)
+	p.named.follower = cfg.FollowerThrottled.Has(p.tp.Partition, p.m.opts.NodeID)
 }
 
 func (p *Partition) coreConfig(cfg config.TopicConfig) partition.Config {
@@ -134,6 +153,26 @@ func (p *Partition) settle(l *log.Log, fx partition.Effects) bool {
 // step gives one input to the core and carries out its effects. It only wakes the waker,
 // which completes waiting operations on other goroutines.
 func (p *Partition) step(input func(c *partition.Core, nowMs int64) partition.Effects) {
+	p.stepQuietly(input)
+	p.stirred()
+}
+
+// stirred has the periodic work of the partition's role look at it again.
+func (p *Partition) stirred() {
+	if p.view.Load().Role == partition.RoleLeader {
+		p.m.ticking.add(p)
+	}
+	p.touchFetcher()
+}
+
+func (p *Partition) touchFetcher() {
+	if f := p.fetcher.Load(); f != nil {
+		f.touch(p)
+	}
+}
+
+// stepQuietly is step for the periodic work itself.
+func (p *Partition) stepQuietly(input func(c *partition.Core, nowMs int64) partition.Effects) {
 	now := p.m.opts.SteadyMs()
 	p.mu.Lock()
 	fx := input(p.core, now)
@@ -155,9 +194,10 @@ func (p *Partition) appended(l *log.Log, marker bool) {
 		if marker {
 			c.MarkerAppended(end)
 		}
+		p.vouchForFeeds(c)
 		return c.LocalAppended(now, end)
 	})
-	if p.tailReaders.Load() > 0 {
+	if p.tailReaders.Load() > 0 || len(p.feeds()) > 0 {
 		p.m.waker.wake(p)
 	}
 }

@@ -35,7 +35,7 @@ func (m *Manager) ISRChanges() (shrinks, expansions int64) {
 	return m.isrShrinks.Load(), m.isrExpansions.Load()
 }
 
-// noteChanges feeds ISRChanges and Leaderless.
+// noteChanges feeds ISRChanges.
 func (m *Manager) noteChanges(changes image.LocalChanges) {
 	for _, lp := range changes.Leaders {
 		if lp.Before == nil {
@@ -52,9 +52,6 @@ func (m *Manager) noteChanges(changes image.LocalChanges) {
 			}
 		}
 	}
-	if slices.ContainsFunc(changes.Followers, func(lp image.LocalPartition) bool { return m.awaitsElection(lp.After) }) {
-		signal(m.leaderless)
-	}
 }
 
 // awaitsElection reports whether this broker's replica has crashed and could lead a partition that
@@ -63,8 +60,13 @@ func (m *Manager) awaitsElection(reg *image.Partition) bool {
 	return reg.Leader == partition.NoLeader && slices.Contains(reg.Restarted, m.opts.NodeID)
 }
 
-// Leaderless returns a channel that gets a value when Reports has a new Candidacy.
-func (m *Manager) Leaderless() <-chan struct{} { return m.leaderless }
+// ReportDue returns a channel that gets a value when an election or a move waits for what Reports returns.
+func (m *Manager) ReportDue() <-chan struct{} { return m.reportDue }
+
+func (m *Manager) reportSoon(p *Partition) {
+	m.unreported.add(p)
+	signal(m.reportDue)
+}
 
 // Report is what the controller has to learn about a replica.
 type Report struct {
@@ -87,26 +89,43 @@ type Candidacy struct {
 // Reports returns the replicas that wait to be elected, and those that are in another data
 // directory than the metadata says. The controller needs to know the directory to choose other
 // leaders when one fails (KIP-858), and it elects no replica in a directory that is gone. An only
-// replica for which the metadata names no directory is left out, because neither applies to it.
+// replica for which the metadata names no directory is left out, because neither applies to it. A replica
+// that is about to switch directories is reported in the new one (see dirMove).
 func (m *Manager) Reports() []Report {
 	var out []Report
 	im := m.image.Load()
-	for _, p := range m.table.Load().all() {
-		v := p.view.Load()
-		id, reg := m.assigned(im, p.tp.TopicPartition())
-		if v.log == nil || reg == nil || id != p.tp.TopicID {
-			continue
-		}
-		r := Report{TP: p.tp, Dir: v.log.Dir().ID}
-		if m.awaitsElection(reg) && v.readable(reg.LeaderEpoch, false) == kerrors.None {
-			r.Candidacy = candidacy(v.log, reg)
-		}
-		known, _ := reg.Directory(m.opts.NodeID)
-		if r.Candidacy != nil || known != r.Dir && (len(reg.Replicas) > 1 || !known.Reserved()) {
+	m.unreported.each(func(p *Partition) bool {
+		r, ok := m.report(im, p)
+		if ok {
 			out = append(out, r)
 		}
-	}
+		return ok || m.image.Load() != im
+	})
 	return out
+}
+
+func (m *Manager) report(im *image.Image, p *Partition) (Report, bool) {
+	v := p.view.Load()
+	id, reg := m.assigned(im, p.tp.TopicPartition())
+	if v.deleted || reg == nil || id != p.tp.TopicID {
+		return Report{}, false
+	}
+	known, _ := reg.Directory(m.opts.NodeID)
+	if v.log == nil {
+		// The controller must not elect a replica in a directory that has only a part of it.
+		dir, stranded := m.logs.Stranded(p.tp.TopicPartition())
+		return Report{TP: p.tp, Dir: types.LostDir}, stranded && dir == known
+	}
+	r := Report{TP: p.tp, Dir: v.log.Dir().ID}
+	mv := p.move.Load()
+	moving := mv != nil && mv.announced.Load()
+	if moving {
+		r.Dir = mv.future.Dir().ID
+	}
+	if m.awaitsElection(reg) && v.readable(reg.LeaderEpoch, false) == kerrors.None {
+		r.Candidacy = candidacy(v.log, reg)
+	}
+	return r, r.Candidacy != nil || known != r.Dir && (len(reg.Replicas) > 1 || !known.Reserved() || moving)
 }
 
 // candidacy reads a log that does not change, because it has no leader to follow.

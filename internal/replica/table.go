@@ -1,16 +1,41 @@
 package replica
 
 import (
+	"hash/maphash"
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
+// tableShards is how many maps a table has. A change copies only those of its topics.
+const tableShards = 256
+
 // table is an immutable index of the local partitions. A change copies the topics it
 // touches and publishes a new table, so lookups need no lock.
 type table struct {
-	byName map[string]*hosted
+	shards [tableShards]map[string]*hosted
+}
+
+var tableSeed = maphash.MakeSeed()
+
+func shardOf(topic string) uint64 { return maphash.String(tableSeed, topic) % tableShards }
+
+func (t *table) topic(name string) *hosted { return t.shards[shardOf(name)][name] }
+
+// topics yields every topic, in no particular order.
+func (t *table) topics() iter.Seq[*hosted] {
+	return func(yield func(*hosted) bool) {
+		for i := range t.shards {
+			for _, h := range t.shards[i] {
+				if !yield(h) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // hosted holds the local partitions of one topic.
@@ -20,8 +45,9 @@ type hosted struct {
 	parts []*Partition // indexed by partition id; nil if not on this broker
 }
 
-func (t *table) get(topic string, id int32) *Partition {
-	h := t.byName[topic]
+func (t *table) get(topic string, id int32) *Partition { return t.topic(topic).get(id) }
+
+func (h *hosted) get(id int32) *Partition {
 	if h == nil || id < 0 || int(id) >= len(h.parts) {
 		return nil
 	}
@@ -31,7 +57,7 @@ func (t *table) get(topic string, id int32) *Partition {
 // all returns every partition, in no particular order.
 func (t *table) all() []*Partition {
 	var out []*Partition
-	for _, h := range t.byName {
+	for h := range t.topics() {
 		for _, p := range h.parts {
 			if p != nil {
 				out = append(out, p)
@@ -41,23 +67,18 @@ func (t *table) all() []*Partition {
 	return out
 }
 
-// tableEdit collects changes to a table. It copies the index once and each changed topic
+// tableEdit collects changes to a table. It copies each changed shard once and each changed topic
 // once.
 type tableEdit struct {
-	next    map[string]*hosted
+	next    table
+	copied  [tableShards]bool
 	changed map[string]bool
 }
 
-func editTable(t *table) *tableEdit {
-	e := &tableEdit{next: make(map[string]*hosted, len(t.byName)), changed: map[string]bool{}}
-	for name, h := range t.byName {
-		e.next[name] = h
-	}
-	return e
-}
+func editTable(t *table) *tableEdit { return &tableEdit{next: *t, changed: map[string]bool{}} }
 
 func (e *tableEdit) own(name string) *hosted {
-	h := e.next[name]
+	h := e.next.topic(name)
 	if e.changed[name] {
 		return h
 	}
@@ -66,16 +87,22 @@ func (e *tableEdit) own(name string) *hosted {
 	if h != nil {
 		fresh.id, fresh.parts = h.id, slices.Clone(h.parts)
 	}
-	e.next[name] = fresh
+	i := shardOf(name)
+	if !e.copied[i] {
+		shard := make(map[string]*hosted, len(e.next.shards[i])+1)
+		maps.Copy(shard, e.next.shards[i])
+		e.next.shards[i], e.copied[i] = shard, true
+	}
+	e.next.shards[i][name] = fresh
 	return fresh
 }
 
 func (e *tableEdit) get(tp types.TopicIDPartition) *Partition {
-	h := e.next[tp.Topic]
-	if h == nil || h.id != tp.TopicID || int(tp.Partition) >= len(h.parts) {
+	h := e.next.topic(tp.Topic)
+	if h == nil || h.id != tp.TopicID {
 		return nil
 	}
-	return h.parts[tp.Partition]
+	return h.get(tp.Partition)
 }
 
 func (e *tableEdit) put(p *Partition) {
@@ -97,25 +124,24 @@ func (e *tableEdit) remove(tp types.TopicIDPartition) {
 	h := e.own(tp.Topic)
 	h.parts[tp.Partition] = nil
 	if !slices.ContainsFunc(h.parts, func(p *Partition) bool { return p != nil }) {
-		delete(e.next, tp.Topic)
+		delete(e.next.shards[shardOf(tp.Topic)], tp.Topic)
 		delete(e.changed, tp.Topic)
 	}
 }
 
-func (e *tableEdit) table() *table { return &table{byName: e.next} }
+func (e *tableEdit) table() *table { return new(e.next) }
 
 // lookup finds a partition by name, and compares the topic id if the request has one. It
 // returns mismatch if the ids differ.
 func (m *Manager) lookup(tp types.TopicIDPartition, mismatch kerrors.Code) (*Partition, kerrors.Code) {
-	t := m.table.Load()
-	h := t.byName[tp.Topic]
+	h := m.table.Load().topic(tp.Topic)
 	if h == nil {
 		return nil, m.absent(tp)
 	}
 	if !tp.TopicID.IsZero() && h.id != tp.TopicID {
 		return nil, mismatch
 	}
-	p := t.get(tp.Topic, tp.Partition)
+	p := h.get(tp.Partition)
 	if p == nil {
 		return nil, m.absent(tp)
 	}

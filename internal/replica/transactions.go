@@ -32,6 +32,8 @@ func (m *Manager) Guard(tp types.TopicPartition, producer record.Producer, seque
 	if code != kerrors.None {
 		return Admission{Err: code}
 	}
+	p.leadership.RLock() // a move hands the guards to another log
+	defer p.leadership.RUnlock()
 	v := p.view.Load()
 	if code := v.leading(-1); code != kerrors.None {
 		return Admission{Err: code}

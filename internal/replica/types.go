@@ -62,8 +62,13 @@ type FetchInput struct {
 	ReadCommitted bool
 	waited        bool // this is the read after a wait
 	RackID        string
+	Listener      string // on which the request has arrived
 	Client        Client // of a consumer
 	Partitions    []FetchPartition
+	// Feed, if not nil, comes from OpenFeed. Forgotten are the partitions that leave it. Fetch then
+	// chooses the partitions to read, and has results only for those.
+	Feed      *Feed
+	Forgotten []types.TopicIDPartition
 
 	nowMs int64 // time of the last read, for consumers
 }
@@ -82,6 +87,9 @@ type FetchPartition struct {
 	DurableOffset      int64 // how far a follower has fsynced; -1 if it does not say
 	LastFetchedEpoch   int32 // -1: no divergence check
 	MaxBytes           int32
+	// With AwaitsHighWatermark, the wait ends when the high watermark is above HighWatermark.
+	AwaitsHighWatermark bool
+	HighWatermark       int64
 }
 
 // FetchResult answers one FetchPartition, in request order. With an error, all offsets
@@ -94,6 +102,9 @@ type FetchResult struct {
 
 	olderSegment bool  // the read ended with its segment and more data follows, see log.ReadResult
 	visibleEnd   int64 // the read could see offsets below this one
+	throttled    bool  // a throttle has limited the read
+	holdMs       int64 // if positive, a throttle lets nothing pass for so long
+	settled      bool  // see partition.Core.Settled
 }
 
 // Code is the error code of the partition.
@@ -202,7 +213,7 @@ type LogDirDescription struct {
 type LogDescription struct {
 	TP        types.TopicPartition
 	SizeBytes int64
-	OffsetLag int64 // how far the log end is behind the high watermark; 0 for a leader
+	OffsetLag int64 // how far the log end is behind the high watermark, or a future log behind the current one
 	Future    bool
 }
 

@@ -27,9 +27,10 @@ func newWaker(n int, watched func(*Partition) bool, complete func(*Partition)) *
 	return w
 }
 
-// wake queues p if an operation may be waiting for it. Call it after the change is
-// visible. If p is being completed at that moment, it is queued again.
+// wake tells the feeds of p, and queues p if an operation may be waiting for it. Call it after the
+// change is visible. If p is being completed at that moment, it is queued again.
 func (w *waker) wake(p *Partition) {
+	p.markFeeds()
 	if !w.watched(p) || p.queued.Swap(true) {
 		return
 	}

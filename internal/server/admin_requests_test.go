@@ -27,7 +27,7 @@ func TestRequestsAboutACLsAreAnsweredWithSecurityDisabled(t *testing.T) {
 	}
 }
 
-func TestReplicaMayBeSentOnlyToTheDirectoryThatItIsIn(t *testing.T) {
+func TestKIP113_OnlyReplicaMovesToAnotherDirectory(t *testing.T) {
 	cfg, err := config.LoadServer(config.ServerSources{Flags: config.Flags{DataDir: "/a,/b", Listen: "127.0.0.1:0", Admin: "none"}})
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestReplicaMayBeSentOnlyToTheDirectoryThatItIsIn(t *testing.T) {
 		partition int32
 		want      kerrors.Code
 	}{
-		{"/a", 0, kerrors.None}, {"/b", 0, kerrors.InvalidReplicaAssignment}, {"/c", 0, kerrors.LogDirNotFound}, {"/a", 99, kerrors.ReplicaNotAvailable},
+		{"/a", 0, kerrors.None}, {"/b", 0, kerrors.None}, {"/c", 0, kerrors.LogDirNotFound}, {"/a", 99, kerrors.ReplicaNotAvailable},
 	} {
 		req := &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
 			{Dir: tc.dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{tc.partition}}}},
@@ -52,4 +52,5 @@ func TestReplicaMayBeSentOnlyToTheDirectoryThatItIsIn(t *testing.T) {
 			t.Errorf("t-%d to %s: %s, want %s", tc.partition, tc.dir, got.Name(), tc.want.Name())
 		}
 	}
+	n.logs.find(t, `(moved a log here.* dir=/b )`)
 }

@@ -58,7 +58,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	b.openLifecycle() // first, because a data directory may fail during recovery
 	b.replicas = replica.New(replica.Options{
 		NodeID: b.cfg.NodeID, Dirs: b.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(b.dirs.Failed)), TopicConfig: b.topicConfig,
-		Config: b.cfg.Replica, Logger: b.log, OnPanic: b.contained("purgatory"),
+		Config: b.cfg.Replica, Moves: b.cfg.Moves, Logger: b.log, OnPanic: b.contained("purgatory"),
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch,
 		Dial:        b.toBrokers.Dial,
@@ -199,6 +199,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 		}
 	}
 	b.replicas.SetStraysAside()
+	b.replicas.ResumeMoves()
 	b.logs.StartRetention()
 	b.startFreeingSpace()
 	b.reportDisks(b.background)

@@ -89,7 +89,7 @@ func (b *brokerRole) keepReportingReplicas(ctx context.Context, open []replica.R
 		}
 		select {
 		case <-time.After(diskReportInterval):
-		case <-b.replicas.Leaderless():
+		case <-b.replicas.ReportDue():
 		case <-ctx.Done():
 			return
 		}

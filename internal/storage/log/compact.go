@@ -64,7 +64,7 @@ func (c compacted) CleanView() (cleaner.View, error) {
 	if cutting {
 		return v, errCutting
 	}
-	v.KeepTombstones = l.keepTombstones.Load() // after Decided, so that it holds for all records below
+	v.KeepTombstones = l.keepTombstones.Load() || l.Future() != nil // after Decided, so that it holds for all records below
 	for _, s := range v.Files {
 		seg := cleaner.Segment{BaseOffset: s.BaseOffset(), SizeBytes: s.Size(), FirstMs: -1, NewestMs: -1}
 		if v.Policy.NeedsTimes() && seg.SizeBytes > 0 {

@@ -35,6 +35,7 @@ type dataDir struct {
 	asideBatches  atomic.Int64 // taken out of the logs at start
 	stalePoints   atomic.Bool  // a log ended below its recovery point at start
 	lost          atomic.Bool  // see Manager.LostRecords
+	futures       []source     // found at start; see settleFutures
 	bytes         atomic.Int64 // appended since the last checkpoint
 	dirtyLogs     atomic.Int64 // that these bytes went to
 	shortMs       atomic.Int64 // time of the last message about a shortage; see short

@@ -104,6 +104,8 @@ type Log struct {
 	rolled atomic.Bool
 	// keepTombstones: see KeepTombstones.
 	keepTombstones atomic.Bool
+	// future is the copy that is being made in another data directory, or nil.
+	future atomic.Pointer[Future]
 	// dirty is set while the log is on its data directory's list for the next checkpoint.
 	dirty atomic.Bool
 

@@ -71,7 +71,7 @@ func (d *dataDir) noteLoss(names []string, points map[types.TopicPartition]int64
 	retired := map[types.TopicPartition]bool{}
 	for _, name := range names {
 		tp, suffix, err := ParseDirectoryName(name)
-		if err == nil && d.stale[tp] && (suffix == deleteSuffix || suffix == straySuffix && d.strayReaches(name, points[tp])) {
+		if err == nil && d.stale[tp] && (suffix == deleteSuffix || suffix == futureSuffix || suffix == straySuffix && d.strayReaches(name, points[tp])) {
 			retired[tp] = true
 		}
 	}

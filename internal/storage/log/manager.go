@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,10 +30,11 @@ type Manager struct {
 
 	mu   sync.RWMutex
 	logs map[types.TopicPartition]*Log
-	of   map[*Log]*dataDir
-	// creating counts the logs that are being created in each data directory.
-	creating map[*dataDir]int
+	of   map[*Log]*dataDir // also has the logs of futures
+	// held counts the logs of each data directory, with those that are being created.
+	held     map[*dataDir]int
 	strays   []string
+	stranded []strandedFuture
 
 	retains atomic.Bool // set by StartRetention
 	// Settings that can change at run time: producer.id.expiration.ms, and
@@ -58,7 +60,7 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 	o = o.withDefaults()
 	m := &Manager{
 		o: o, cache: filecache.New(o.FS, o.MaxOpenFiles),
-		logs: map[types.TopicPartition]*Log{}, of: map[*Log]*dataDir{}, creating: map[*dataDir]int{},
+		logs: map[types.TopicPartition]*Log{}, of: map[*Log]*dataDir{}, held: map[*dataDir]int{},
 		kick: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 	m.cleaner = cleaner.New(cleaner.Options{Logs: m.compactedLogs, Now: o.Now, Logger: o.Logger})
@@ -94,7 +96,7 @@ func (m *Manager) All() []*Log {
 }
 
 // Strays returns the paths of partition directories that are not in service: those marked
-// as stray, and kinds that Tidemark does not serve.
+// as stray.
 func (m *Manager) Strays() []string {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -122,20 +124,36 @@ func (m *Manager) detach(d *dataDir) []*Log {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, l := range logs {
-		delete(m.logs, l.tp)
-		delete(m.of, l)
+		m.leave(l)
 	}
 	return logs
 }
 
-func (m *Manager) attach(d *dataDir, l *Log) bool {
+// enter gives a log to its data directory. The caller holds m.mu.
+func (m *Manager) enter(l *Log) {
+	m.of[l] = l.home
+	m.held[l.home]++
+}
+
+// leave removes a log from its data directory and from the table. The caller holds m.mu.
+func (m *Manager) leave(l *Log) {
+	if m.logs[l.tp] == l {
+		delete(m.logs, l.tp)
+	}
+	if _, ok := m.of[l]; ok {
+		delete(m.of, l)
+		m.held[l.home]--
+	}
+}
+
+func (m *Manager) attach(l *Log) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.logs[l.tp]; ok {
 		return false
 	}
 	m.logs[l.tp] = l
-	m.of[l] = d
+	m.enter(l)
 	return true
 }
 
@@ -182,11 +200,11 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 	if err := d.forget(tp); err != nil {
 		return nil, d.storage(err, "checkpoints of "+d.dir.Path)
 	}
-	l, err := d.create(tp, topicID, cfg)
+	l, err := d.create(tp, tp.String(), topicID, cfg)
 	if err != nil {
 		return nil, d.storage(err, "create the log of "+tp.String())
 	}
-	m.attach(d, l)
+	m.attach(l)
 	if !types.IsInternalTopic(tp.Topic) { // the first group or transaction would fill the screen with its 50 logs
 		d.logger.Info("created a log", "partition", tp.String(), "topicID", topicID.String())
 	}
@@ -205,9 +223,10 @@ func (d *dataDir) forget(tp types.TopicPartition) error {
 	return d.checkpoint()
 }
 
-func (d *dataDir) create(tp types.TopicPartition, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
-	path := d.dir.Join(tp.String())
-	if err := d.setAsideLeftover(tp, path); err != nil {
+// create makes an empty log in the partition directory with the given name.
+func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
+	path := d.dir.Join(name)
+	if err := d.setAsideLeftover(tp, d.dir.Join(tp.String())); err != nil {
 		return nil, err
 	}
 	if err := d.m.o.FS.MkdirAll(path); err != nil {
@@ -289,11 +308,8 @@ func (m *Manager) choose(dirID types.UUID) (*dataDir, error) {
 	defer m.mu.Unlock()
 	named := !dirID.IsZero() && dirID != types.UnassignedDir && dirID != types.LostDir
 	var counts map[*dataDir]int
-	if !named && len(m.dirs) > 1 { // counting walks over all logs
-		counts = maps.Clone(m.creating)
-		for _, d := range m.of {
-			counts[d]++
-		}
+	if !named && len(m.dirs) > 1 {
+		counts = maps.Clone(m.held)
 		for _, d := range m.dirs {
 			if m.isCordoned(d) {
 				counts[d] += 1 << 30 // the last resort
@@ -312,7 +328,7 @@ func (m *Manager) choose(dirID types.UUID) (*dataDir, error) {
 	if best == nil {
 		return nil, kerrors.New(kerrors.KafkaStorageError, "no log directory for a new log is online")
 	}
-	m.creating[best]++
+	m.held[best]++
 	return best, nil
 }
 
@@ -339,55 +355,7 @@ func (m *Manager) Cordoned() []types.UUID {
 func (m *Manager) created(d *dataDir) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.creating[d]--
-}
-
-// Delete deletes a partition. Its directory is renamed to "topic-partition.id-delete" at
-// once and removed after the delete delay. Deleting an unknown partition is no error.
-func (m *Manager) Delete(tp types.TopicPartition) error { return m.retire(tp, deleteSuffix) }
-
-// MarkStray takes a partition out of service that is not in the metadata. Its directory
-// is renamed to "topic-partition.id-stray" and kept.
-func (m *Manager) MarkStray(tp types.TopicPartition) error { return m.retire(tp, straySuffix) }
-
-func (m *Manager) retire(tp types.TopicPartition, suffix string) error {
-	defer m.lock(tp)()
-	m.mu.Lock()
-	l, ok := m.logs[tp]
-	d := m.of[l]
-	if ok {
-		delete(m.logs, tp)
-		delete(m.of, l)
-	}
-	m.mu.Unlock()
-	if !ok {
-		return nil
-	}
-	if suffix == straySuffix {
-		_ = l.syncJournaled() // no start restores a stray; a failure takes the directory offline
-	}
-	l.abandon()
-	d.mu.Lock()
-	d.stale[tp] = true
-	d.mu.Unlock()
-	to := d.dir.Join(retiredName(tp, suffix))
-	if err := m.o.FS.Rename(l.dir.Path(), to); err != nil {
-		return d.storage(err, "rename the directory of "+tp.String())
-	}
-	l.dir.Set(to)
-	// A power cut can undo the rename before it is fsynced. The next start then finds a
-	// log that is not in the metadata and marks it as stray.
-	err := d.synced(d.syncNames(), "sync the rename of "+tp.String())
-	d.checkpointWithin(startDelayMs)
-	if suffix == deleteSuffix {
-		d.removeTree(tp, to)
-	} else {
-		m.mu.Lock()
-		m.strays = append(m.strays, to)
-		m.mu.Unlock()
-	}
-	d.logger.Info("took a partition out of service", "partition", tp.String(), "directory", to)
-	return err
+	m.held[d]--
 }
 
 // Reconfigure changes the settings that can change at run time. defaults apply to
@@ -608,6 +576,7 @@ func (m *Manager) loadAll() error {
 	if failed > 0 && failed == len(m.dirs) {
 		return fmt.Errorf("load logs: %w", errors.Join(errs...))
 	}
+	m.settleFutures()
 	m.o.Logger.Info("loaded the logs", "logs", len(m.logs), "recoveredBytes", scanned, "fromJournalBytes", restored, "tookMs", time.Since(started).Milliseconds())
 	return nil
 }
@@ -646,6 +615,10 @@ func (d *dataDir) load() error {
 			if src, ok := d.classify(name); ok {
 				src.recoveryPoint, src.logStart, src.cleaned = points[src.tp], starts[src.tp], cleaned[src.tp]
 				src.holesFrom, src.journaled = holesFrom(src.tp, points, cleaned), journaled[src.tp]
+				if strings.HasSuffix(name, futureSuffix) {
+					d.futures = append(d.futures, src)
+					continue
+				}
 				srcs = append(srcs, src)
 				delete(d.stale, src.tp)
 			}
@@ -713,7 +686,7 @@ func (d *dataDir) classify(name string) (source, bool) {
 	case tp.Topic == types.ClusterMetadataTopic: // belongs to the quorum
 	case suffix == deleteSuffix:
 		d.removeTree(tp, path)
-	case suffix != "":
+	case suffix == straySuffix:
 		d.logger.Warn("a partition directory is out of service and takes space until it is removed by hand", "directory", path)
 		d.m.mu.Lock()
 		d.m.strays = append(d.m.strays, path)
@@ -749,7 +722,7 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 	if err != nil {
 		return fmt.Errorf("load %s: %w", src.path, err)
 	}
-	if !d.m.attach(d, l) {
+	if !d.m.attach(l) {
 		l.abandon()
 		return fmt.Errorf("%s is in two log directories; remove one of them (the one that failed last): %s", src.tp, src.path)
 	}

@@ -198,6 +198,7 @@ func (l *Log) changeFiles(change func() error) error {
 
 // beginCut lets the log end at c.end in memory. The caller holds l.files and l.mu.
 func (l *Log) beginCut(c unfinishedCut) {
+	l.noteCut(c)
 	l.end.Store(c.end)
 	l.start.Store(min(l.start.Load(), c.end))
 	l.hw.Store(min(l.hw.Load(), c.end))
