@@ -256,6 +256,7 @@ func (l *loader) buildQuorum(c *ServerConfig, r Resolved) error {
 		host, port, _ := splitHostPort(address)
 		c.BootstrapServers = append(c.BootstrapServers, types.Endpoint{Listener: listener, Host: host, Port: port})
 	}
+	c.Listed = l.listControllers(c)
 	return nil
 }
 

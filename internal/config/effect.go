@@ -28,7 +28,6 @@ var (
 	needsTiered    = effect{reason: "waits for tiered storage"}
 	noSamples      = effect{reason: "has no meaning here, a throttle keeps its rate within each second"}
 	needsReserving = effect{reason: "segment files grow as they are written"}
-	needsQuorum    = effect{reason: "waits for adding and removing voters"}
 	goRuntime      = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}
 	ownPace        = effect{reason: "has no meaning here, Tidemark does this when there is something to do"}
 	javaOnly       = effect{reason: "has no meaning here, it names Java code or feeds a Java library"}

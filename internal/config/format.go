@@ -21,6 +21,8 @@ type Format struct {
 	// Standalone makes this node the only voter.
 	Standalone         bool
 	InitialControllers []InitialController
+	// NoInitialControllers makes a controller an observer until it is added to the voters.
+	NoInitialControllers bool
 	// NewCluster, our own, says that no controller has ever had metadata of this cluster.
 	NewCluster bool
 	// Users can log in from the first start of the cluster.
@@ -56,6 +58,11 @@ func ParseInitialControllers(v string) ([]InitialController, error) {
 	return out, nil
 }
 
+// Observes reports whether the arguments make a controller that is no voter yet.
+func (f Format) Observes(c *ServerConfig) bool {
+	return f.NoInitialControllers && c.IsController && !c.Alone && len(c.Voters) == 0
+}
+
 // Check reports whether the arguments fit the node's settings.
 func (f Format) Check(c *ServerConfig) error {
 	listed := len(f.InitialControllers) > 0
@@ -71,8 +78,11 @@ func (f Format) Check(c *ServerConfig) error {
 		return fmt.Errorf("--initial-controllers does not contain this node, %d", c.NodeID)
 	case len(f.InitialControllers) > 1 && c.Alone:
 		return errors.New("--initial-controllers names other nodes, and controller.quorum.bootstrap.servers does not: add them there")
-	case !dynamic && c.IsController && !c.Alone && len(c.Voters) == 0:
-		return errors.New("controller.quorum.bootstrap.servers does not say who the voters are: name all of them with --initial-controllers, or make this node the only one with --standalone")
+	case !dynamic && !f.NoInitialControllers && c.IsController && !c.Alone && len(c.Voters) == 0:
+		return errors.New("controller.quorum.bootstrap.servers does not say who the voters are: name all of them with --initial-controllers, " +
+			"make this node the only one with --standalone, or let it wait to be added with --no-initial-controllers")
+	case f.Observes(c) && (f.ClusterID == "" || f.NewCluster):
+		return errors.New("with --no-initial-controllers this node joins a running cluster: give its id with --cluster-id, and leave --new-cluster out")
 	case f.ClusterID == "" && !c.IsController:
 		return errors.New("a broker joins the cluster of its controllers: give their id with --cluster-id")
 	}

@@ -167,6 +167,7 @@ type OffsetsConfig struct {
 
 // QuorumConfig is the type of ServerConfig.Quorum.
 type QuorumConfig struct {
+	AutoJoin              bool  // controller.quorum.auto.join.enable
 	ElectionTimeoutMs     int64 // controller.quorum.election.timeout.ms
 	FetchMaxBytes         int   // controller.quorum.fetch.max.bytes
 	FetchSnapshotMaxBytes int   // controller.quorum.fetch.snapshot.max.bytes

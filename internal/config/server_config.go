@@ -30,6 +30,8 @@ type ServerConfig struct {
 
 	Voters           []Voter          // controller.quorum.voters
 	BootstrapServers []types.Endpoint // controller.quorum.bootstrap.servers
+	// Listed has the addresses of Voters, or else of BootstrapServers.
+	Listed []ListedController
 	// Alone means that this node is a controller and the settings name no other. Only such a
 	// node formats its data directories without being given a cluster id.
 	Alone bool

@@ -34,10 +34,13 @@ var table = []Format{
 	{Name: "DurableEnd", Where: "file `durable-end`", Constant: "quorum.durableEndFile"},
 	{Name: "CommittedEnd", Where: "file `committed-end`", Constant: "quorum.committedEndFile"},
 	{Name: "LogTooShort", Where: "file `log-too-short`", Constant: "quorum.lostFile"},
+	{Name: "JoinVoters", Where: "file `join-voters`", Constant: "quorum.joinFile"},
 	{Name: "CorruptSnapshot", Where: "files `*.checkpoint.corrupt`", Constant: "quorum.corruptSuffix"},
 
 	// Requests between nodes.
 	{Name: "RaftAPI", Where: "API 20000", Constant: "wire.KeyRaft"},
+	{Name: "RaftSender", Where: "field 10000 of a raft message", Constant: "quorum.senderTag"},
+	{Name: "Welcome", Where: "tag 10040 of DescribeCluster", Constant: "quorum/membership.WelcomeTag"},
 	{Name: "FollowerDurableEnd", Where: "tag 10010 of Fetch", Constant: "wire.durableTag"},
 	{Name: "ISRFsynced", Where: "tag 10000 of an AlterPartition request", Constant: "apis.FlagFsynced"},
 	{Name: "OthersEligible", Where: "tag 10005 of an AlterPartition response", Constant: "apis.FlagOthersEligible"},

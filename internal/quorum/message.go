@@ -19,6 +19,8 @@ const (
 	// most maxOtherBytes.
 	entriesField  = 7
 	maxOtherBytes = 4096
+	// senderTag is the number of a field of our own, in which the sender describes itself.
+	senderTag = 10_000
 )
 
 // EncodeMessage returns a raft message as it travels between voters.

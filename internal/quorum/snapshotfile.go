@@ -28,6 +28,9 @@ const (
 	raftIndexFile = "raft-index-checkpoint"
 )
 
+// joinFile is empty. It is there from "cluster join" until the node has become a voter.
+const joinFile = "join-voters"
+
 // name returns the file name without its suffix: 20 digits, a dash and 10 digits.
 func (id SnapshotID) name() string { return fmt.Sprintf("%020d-%010d", id.Offset, id.Epoch) }
 

@@ -27,7 +27,7 @@ var layers = map[string]layer{
 
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
 	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,
-	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/sasl": layer1, "internal/acl": layer1,
+	"internal/quorum/membership": layer1, "internal/fetchsession": layer1, "internal/quota": layer1, "internal/sasl": layer1, "internal/acl": layer1,
 	"internal/clientmetrics": layer1,
 
 	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,

@@ -1,0 +1,77 @@
+package config
+
+import (
+	"errors"
+	"net"
+	"strconv"
+	"time"
+)
+
+// ErrRefused is in the error of a join or a recovery that would do harm, and has changed nothing.
+var ErrRefused = errors.New("refused")
+
+// Join holds the arguments of "tidemark cluster join".
+type Join struct {
+	// Format may have the id of the cluster, and the first users of a new one.
+	Format Format
+	// Replace lets the node take the id of one that is gone for good.
+	Replace bool
+	// Waiting is told each new reason for waiting.
+	Waiting func(reason string)
+	// Losing is told, before anything changes, the partitions of which only the old node had all records.
+	// names may be fewer than count.
+	Losing func(count int, names []string)
+}
+
+// JoinOutcome says what a join has done.
+type JoinOutcome string
+
+// The outcomes.
+const (
+	JoinUnchanged JoinOutcome = "unchanged"
+	JoinNewDisk   JoinOutcome = "new_disk" // the node had its metadata, and an empty data directory
+	JoinFounded   JoinOutcome = "founded"
+	JoinJoined    JoinOutcome = "joined"
+	JoinReplaced  JoinOutcome = "replaced"
+)
+
+// Recovery is what "tidemark cluster recover" has found in the metadata log of a stopped node.
+type Recovery struct {
+	ClusterID string `json:"cluster_id"`
+	NodeID    int32  `json:"node_id"`
+	// Epoch and EndOffset say how new the log is: the higher epoch wins, and then the higher offset.
+	Epoch     int32     `json:"epoch"`
+	EndOffset int64     `json:"end_offset"`
+	WrittenAt time.Time `json:"written_at"`
+	// Incomplete means that the log is known to lack something that this node once had.
+	Incomplete bool `json:"incomplete"`
+	// Dropped are the voters that lose their vote.
+	Dropped []int32 `json:"dropped_voters"`
+	Topics  int     `json:"topics"`
+	// Stranded are the partitions of which only those voters had all records.
+	Stranded []string `json:"stranded_partitions"`
+	// Needed is false if the node is the only voter already. Done means that it has been made so.
+	Needed bool `json:"needed"`
+	Done   bool `json:"done"`
+}
+
+// ListedController is an address in controller.quorum.bootstrap.servers or controller.quorum.voters.
+type ListedController struct {
+	Address string
+	Own     bool // it is that of this node
+}
+
+// listControllers returns the controllers in the order of the settings.
+func (l *loader) listControllers(c *ServerConfig) (out []ListedController) {
+	for _, v := range c.Voters {
+		out = append(out, ListedController{net.JoinHostPort(v.Host, strconv.Itoa(int(v.Port))), v.ID == c.NodeID})
+	}
+	if len(out) > 0 {
+		return out
+	}
+	for _, e := range c.BootstrapServers {
+		address := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+		out = append(out, ListedController{address, c.IsController && !l.isOther(address)})
+	}
+	return out
+}
