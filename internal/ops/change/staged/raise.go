@@ -49,7 +49,8 @@ func (p *Plan) raised(r *Survey) Order {
 	switch {
 	case len(due) == 0 && len(kept) > 0:
 		const shown = 10
-		return order(Holds, "%s is at least %d, except in %d topics that set a lower one themselves: %s", minISR, want, len(kept), strings.Join(kept[:min(len(kept), shown)], ", "))
+		return order(Holds, "%s is at least %d, except where topics set a lower one themselves: %s (%d in all)",
+			minISR, want, strings.Join(kept[:min(len(kept), shown)], ", "), len(kept))
 	case len(due) == 0:
 		return order(Holds, "%s is at least %d for every topic", minISR, want)
 	}
