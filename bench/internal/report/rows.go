@@ -23,6 +23,7 @@ var rows = map[string]struct{ code, title string }{
 	"push":            {title: "Push to a local endpoint of 1 ms against the library, key order"},
 	"acls":            {title: "SCRAM and 100,000 ACLs against an open node"},
 	"sasl-ssl":        {title: "Produce and fetch over SASL_SSL"},
+	"balance":         {title: "A plan for 100,000 partitions on 100 brokers, and a second one"},
 	"logins":          {title: "Clients that connect at once, by SASL_SSL with SCRAM-SHA-512"},
 }
 

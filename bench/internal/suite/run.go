@@ -90,6 +90,7 @@ var rows = []row{
 	{"acls", false, 3, (*Run).acls},
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
 	{"logins", false, 3, (*Run).logins},
+	{"balance", false, 1, (*Run).balance},
 }
 
 // todo returns the rows of this run.
