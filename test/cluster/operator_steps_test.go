@@ -28,6 +28,7 @@ var steps = []step{
 	{"move partitions", 3, movePartitions},
 	{"empty a broker and fill it again", 3, emptyAndRefill},
 	{"begin to move partitions", 1, beginToMovePartitions},
+	{"balance", 1, balanceCluster},
 	{"elect other leaders", 1, electOtherLeaders},
 	{"grow a topic", 1, growTopic},
 	{"delete a topic and create it again", 1, recreateTopic},
