@@ -26,9 +26,13 @@ func (p *Plan) planned(r *Survey) []balance.Move {
 		return p.Placement.Moves
 	}
 	var moves []balance.Move
+	running := map[cluster.TopicPartition]bool{}
+	for _, m := range r.Moves {
+		running[m.Place()] = true
+	}
 	for i, to := range p.Assignment {
 		m := balance.Move{Topic: p.Topic, Partition: int32(i), To: to}
-		if at := r.Layout.Partition(PlaceOf(m)); at != nil && !slices.Equal(at.Replicas, to) {
+		if at := r.Layout.Partition(PlaceOf(m)); at != nil && !running[PlaceOf(m)] && !slices.Equal(at.Replicas, to) {
 			m.From = at.Replicas
 			moves = append(moves, m)
 		}
@@ -91,7 +95,7 @@ func (p *Plan) nextWave(s *State, r *Survey) (Order, bool) {
 	if len(wave) == 0 {
 		return order(Halt, "%v would fill a disk of the brokers %v beyond %d%%", PlaceOf(moves[0]), moves[0].Adding(), p.Placement.FillPercent), true
 	}
-	o := order(Waits, "a wave of %s begins; left with it: %s, %s", words.Of(len(wave), "partition"), words.Count(len(moves)), p.Placement.Cost(moves)).by(Submit)
+	o := order(Waits, "a wave of %s begins; %s still to move, %s", words.Of(len(wave), "partition"), words.Count(len(moves)), p.Placement.Cost(moves)).by(Submit)
 	o.Wave, o.TopicIDs = wave, map[string]types.UUID{}
 	for _, m := range wave {
 		o.TopicIDs[m.Topic] = r.Layout.Topic(m.Topic).ID
