@@ -3,14 +3,19 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/console"
+	"github.com/tidemark-io/tidemark/internal/ops/connect"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/server"
 )
@@ -48,6 +53,16 @@ func pages(o server.PagesOptions) server.Pages {
 			return console.Options{}, err
 		}
 		pages := console.Options{Registry: registry, AllowChanges: o.AllowChanges, Hosts: o.Hosts, Warning: o.Warning, Version: o.Version}
+		if pages.Masks, err = mask.Parse(o.Masks...); err != nil {
+			return pages, fmt.Errorf("admin.console.mask: %w", err)
+		}
+		if len(o.Connect) > 0 {
+			urls, user, err := payload.Addresses(strings.Join(o.Connect, ","))
+			if err != nil {
+				return pages, errors.New("admin.console.connect is not a valid URL")
+			}
+			pages.Connect = connect.New(urls, user, http.DefaultClient) // each request has a deadline
+		}
 		client := append(console.ClientOptions(), kgo.SeedBrokers(way.Bootstrap), kgo.Dialer(way.Dial))
 		if !o.Login {
 			pages.Client, err = kgo.NewClient(client...)

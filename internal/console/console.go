@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/tidemark-io/tidemark/internal/ops/connect"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
@@ -21,6 +23,12 @@ type Options struct {
 	Login *Login
 	// Registry is the client of a schema registry, or nil.
 	Registry *sr.Client
+	// Connect is the client of Kafka Connect, or nil.
+	Connect *connect.Client
+	// Masks hide parts of messages from all visitors.
+	Masks mask.Rules
+	// ChangeDirs are directories of "tidemark change", or have such directories in them.
+	ChangeDirs []string
 	// AllowChanges lets people change the cluster.
 	AllowChanges bool
 	// Access serves the pages of users and ACLs without a login too.
@@ -62,7 +70,7 @@ type visitor struct {
 func New(o Options) *Console {
 	c := &Console{o: o, slots: make(chan struct{}, maxRequests)}
 	if o.Login == nil {
-		c.everybody = visitor{viewer: newViewer(o.Client, o.Registry, o.Watch), token: rand.Text()}
+		c.everybody = visitor{viewer: newViewer(o.Client, o.Registry, o), token: rand.Text()}
 	} else {
 		c.door = newDoor(o)
 	}

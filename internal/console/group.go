@@ -167,7 +167,9 @@ func (v *viewer) why(r *http.Request) (page, error) {
 	group, topic := q.Get("group"), q.Get("topic")
 	p := page{Template: "why", Title: "What holds " + topic + " up", Nav: "groups"}
 	answer, running, err := later(v.jobs, link("why", "g", group, "t", topic, "p", at.partition), func(ctx context.Context, _ func(survey.Answer)) (survey.Answer, error) {
-		return v.watcher.Why(ctx, group, topic, at.partition)
+		answer, err := v.watcher.Why(ctx, group, topic, at.partition)
+		v.maskAnswer(ctx, &answer, topic, at.partition)
+		return answer, err
 	})
 	var none *survey.NoLineError
 	if errors.As(err, &none) {

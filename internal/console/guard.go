@@ -45,7 +45,11 @@ func guard(next http.Handler, hosts []string) http.Handler {
 			http.Error(w, "This console is not known as "+name+". Open it by its IP address, or start it with --host "+name+".", http.StatusMisdirectedRequest)
 			return
 		}
-		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+		limit := int64(maxBody)
+		if strings.HasSuffix(r.URL.Path, importPath) {
+			limit = maxUploadBody
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
 		next.ServeHTTP(w, r)
 	})
 }

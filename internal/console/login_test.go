@@ -234,6 +234,22 @@ var probes = map[string][]probe{
 	"POST /change/setting":    {{"/change/setting?topic=@-topic&setting=retention.ms&value=1000", "604800000"}},
 	"POST /change/offsets":    {{"/change/offsets?group=@-group&topic=@-topic&to=end", "@-topic/0"}},
 	"POST /change/quarantine": {{"/change/quarantine?topic=@-quarantine&record=0:0", "@-topic/0"}},
+
+	"GET /message":             {{"/message?name=@-topic&partition=0&offset=0", "@-record"}},
+	"GET /download":            {{"/download?name=@-topic", "@-record"}, {"/download?name=@-topic&as=csv", "@-record"}},
+	"GET /write":               {{"/write?name=@-topic&partition=0&offset=0", "@-record"}},
+	"GET /written":             {{"/written?partition=0&offset=0", "Logged in as @"}},
+	"GET /schemas":             {{"/schemas", "Logged in as @"}},
+	"GET /schema":              {{"/schema?name=till", "Logged in as @"}},
+	"GET /transactions":        {{"/transactions", "Logged in as @"}},
+	"GET /changes":             {{"/changes#root", "no change of this cluster"}},
+	"GET /connectors":          {{"/connectors#root", "stock/feed"}},
+	"GET /connector":           {{"/connector?name=archive#root", "JdbcSinkConnector"}},
+	"POST /change/message":     {{"/change/message?name=@-topic&value=v", "partition 0 of @-topic"}},
+	"POST /change/again":       {{"/change/again?name=@-topic&partition=0&offset=0", "@-record"}},
+	"POST /change/import":      {{"/change/import?name=@-topic", "Logged in as @"}}, // files: TestRecordsComeBackUnchanged
+	"POST /change/transaction": {{"/change/transaction?name=@-topic&partition=0&offset=0", "has ended meanwhile"}},
+	"POST /change/connector":   {{"/change/connector?name=archive#root", "task 1"}},
 }
 
 // try sends a probe for what belongs to owner. A form's fields are in its query.
@@ -252,7 +268,7 @@ func (p *person) try(method string, pr probe, owner, token string, apply bool) (
 }
 
 func TestEveryRouteWithoutALoginAndAsTwoUsers(t *testing.T) {
-	co := newCompany(t, nil)
+	co := newCompany(t, func(o *Options) { withMocks(t)(o); o.ChangeDirs = []string{t.TempDir()} })
 	people := map[string]*person{"ann": co.logIn("ann"), "bob": co.logIn("bob"), "root": co.logIn("root")}
 	tokens := map[string]string{}
 	for name, p := range people {

@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
 const (
@@ -30,6 +34,8 @@ type finder struct {
 	Time      string // local time of the browser, as an input of type datetime-local has it
 	Zone      string // its minutes west of UTC
 	Key, Text string
+	// Header and Field are conditions.
+	Header, Field string
 	// Rest is where an earlier search ended, and After where live messages begin.
 	Rest, After string
 }
@@ -37,7 +43,7 @@ type finder struct {
 func newFinder(q url.Values) finder {
 	f := finder{
 		Topic: q.Get("name"), Partition: q.Get("partition"), From: q.Get("from"), Offset: q.Get("offset"), Time: q.Get("time"), Zone: q.Get("zone"),
-		Key: q.Get("key"), Text: q.Get("text"), Rest: q.Get("rest"), After: q.Get("after"),
+		Key: q.Get("key"), Text: q.Get("text"), Header: q.Get("header"), Field: q.Get("field"), Rest: q.Get("rest"), After: q.Get("after"),
 	}
 	if f.From == "" {
 		f.From = "newest"
@@ -51,17 +57,21 @@ func (f finder) Link(rest string) string { return f.address("/topic", "rest", re
 // Live returns the address of what is written after a position.
 func (f finder) Live(after string) string { return f.address("/messages", "after", after) }
 
+// Download returns the address of a file with all that the search finds.
+func (f finder) Download(form string) string { return f.address("/download", "as", form) }
+
 func (f finder) address(path, name, value string) string {
-	return link(path, "name", f.Topic, "partition", f.Partition, "from", f.From, "offset", f.Offset, "time", f.Time, "zone", f.Zone, "key", f.Key, "text", f.Text, name, value)
+	return link(path, "name", f.Topic, "partition", f.Partition, "from", f.From, "offset", f.Offset, "time", f.Time, "zone", f.Zone,
+		"key", f.Key, "text", f.Text, "header", f.Header, "field", f.Field, name, value)
 }
 
 // Filtered reports whether only some messages are wanted.
-func (f finder) Filtered() bool { return f.Key != "" || f.Text != "" }
+func (f finder) Filtered() bool { return f.Key+f.Text+f.Header+f.Field != "" }
 
 func wrong(text, fix string) error { return &problem{http.StatusBadRequest, text, fix} }
 
-// query turns the form into a query.
-func (f finder) query(d *payload.Decoder) (messages.Query, error) {
+// query turns the form into a query, without its filter.
+func (f finder) query() (messages.Query, error) {
 	q := messages.Query{Topic: f.Topic, Partition: -1, Limit: messagesPerPage, Forward: f.From != "newest" && f.After == ""}
 	if f.Partition != "" {
 		n, err := strconv.ParseInt(f.Partition, 10, 32)
@@ -89,9 +99,6 @@ func (f finder) query(d *payload.Decoder) (messages.Query, error) {
 			q.FromMs = max(1, t.UnixMilli())
 		}
 	}
-	if f.Filtered() {
-		q.Match = f.match(d)
-	}
 	return q, err
 }
 
@@ -105,20 +112,24 @@ func (f finder) time() (time.Time, error) {
 	return time.Time{}, wrong("This is not a time: "+f.Time, "Choose a date and a time.")
 }
 
-// match looks for text in what people see. It ignores upper and lower case.
-func (f finder) match(d *payload.Decoder) func(*kgo.Record) bool {
-	ctx := context.Background()
-	return func(r *kgo.Record) bool {
-		return d.Has(ctx, payload.KeyOf(r), f.Key) && (d.Has(ctx, payload.ValueOf(r), f.Text) || payload.HeadersContain(r.Headers, f.Text))
+func (f finder) filter() (*messages.Filter, error) {
+	headers, err := messages.ParseConditions(f.Header)
+	fields, err2 := messages.ParseConditions(f.Field)
+	if err := cmp.Or(err, err2); err != nil {
+		return nil, wrong("A condition cannot be read.", err.Error()+".")
 	}
+	return &messages.Filter{KeyHas: f.Key, Text: f.Text, Headers: headers, Fields: fields}, nil
 }
+
+// lens is the only way from a record to a page or a file.
+func (v *viewer) lens() messages.Lens { return messages.Lens{Decoder: v.decoder, Masks: v.masks} }
 
 // message is a record for display.
 type message struct {
-	*kgo.Record
+	*messages.Message
 	KeyView, ValueView payload.View
 	Line               string // the value in one line
-	Size               int
+	Size               int    // 0 if the value is masked
 	HeaderViews        []header
 	Cut                bool // the value is too long for the page
 }
@@ -127,8 +138,9 @@ type header struct{ Key, Value string }
 
 // found is the result of a search.
 type found struct {
-	Messages []message
-	messages.Result
+	Messages        []message
+	messages.Result      // without its records
+	Masks           bool // some apply to the topic
 }
 
 // Older and End are positions for links.
@@ -137,36 +149,58 @@ func (f found) End() string   { return f.Ends.String() }
 
 // find starts a search, or returns what one has found by now.
 func (v *viewer) find(f finder) (found, bool, error) {
-	q, err := f.query(v.decoder)
-	if err != nil {
+	q, err := f.query()
+	filter, err2 := f.filter()
+	if err := cmp.Or(err, err2); err != nil {
 		return found{}, false, err
 	}
 	key := "find " + f.address("", "rest", f.Rest) + " " + f.After
 	result, running, err := later(v.jobs, key, func(ctx context.Context, report func(found)) (found, error) {
+		if f.Filtered() {
+			q.Match = func(r *kgo.Record) bool { return filter.Match(v.lens().Look(ctx, r)) }
+		}
 		got, err := messages.Search(ctx, v.client, q, func(r messages.Result) { report(v.view(ctx, r)) })
 		return v.view(ctx, got), err
 	})
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		err = &problem{http.StatusNotFound, "There is no such topic or partition.", "It may have been deleted. The list of topics has those that exist."}
+	result.Masks = !v.masks.OfTopics(f.Topic).Empty() || slices.ContainsFunc(result.Messages, func(m message) bool { return m.Masked() })
+	return result, running, missing(err)
+}
+
+// missing turns the error about a topic, a partition or a record that is not there into a page.
+func missing(err error) error {
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return &problem{http.StatusNotFound, "There is no such topic or partition.", "It may have been deleted. The list of topics has those that exist."}
+	case errors.Is(err, messages.ErrNoRecord):
+		return &problem{http.StatusNotFound, "There is no such message.", "Retention or compaction may have removed it, or it waits behind an open transaction."}
 	}
-	return result, running, err
+	return err
 }
 
 func (v *viewer) view(ctx context.Context, r messages.Result) found {
 	out := found{Result: r}
+	out.Records = nil
 	for _, record := range r.Records {
 		out.Messages = append(out.Messages, v.message(ctx, record))
 	}
 	return out
 }
 
-// message decodes a record.
+// message decodes and masks a record.
 func (v *viewer) message(ctx context.Context, r *kgo.Record) message {
-	m := message{Record: r, KeyView: v.decoder.Decode(ctx, payload.KeyOf(r)), ValueView: v.decoder.Decode(ctx, payload.ValueOf(r)), Size: len(r.Value)}
+	m := message{Message: v.lens().Look(ctx, r), Size: len(r.Value)}
+	key, value := payload.KeyOf(r), payload.ValueOf(r)
+	if m.KeyMasked {
+		key = payload.Part{Data: m.Key}
+	}
+	if m.ValueMasked {
+		value, m.Size = payload.Part{Data: m.Value}, 0
+	}
+	m.KeyView, m.ValueView = v.decoder.Decode(ctx, key), v.decoder.Decode(ctx, value)
 	if m.Line = m.ValueView.Line(300); len(m.ValueView.Text) > maxText {
 		m.ValueView.Text, m.Cut = m.ValueView.Text[:maxText], true
 	}
-	for _, h := range r.Headers {
+	for _, h := range m.Headers {
 		m.HeaderViews = append(m.HeaderViews, header{h.Key, v.decoder.Decode(ctx, payload.Part{Data: h.Value}).Line(500)})
 	}
 	return m
@@ -181,6 +215,37 @@ func (v *viewer) messages(r *http.Request) (page, error) {
 		Next    string
 		Running bool
 	}{got, f.Live(got.End()), running}}, err
+}
+
+// oneMessage shows a message, and offers to send it again.
+func (v *viewer) oneMessage(r *http.Request) (page, error) {
+	record, err := v.record(r)
+	if err != nil {
+		return page{Nav: "topics"}, err
+	}
+	return page{Template: "message", Title: record.Topic, Nav: "topics", Data: v.message(r.Context(), record)}, nil
+}
+
+// record reads the record that a request names by name, partition and offset.
+func (v *viewer) record(r *http.Request) (*kgo.Record, error) {
+	at, err := place(r.FormValue("partition"), r.FormValue("offset"))
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+	defer cancel()
+	record, err := messages.Get(ctx, v.client, r.FormValue("name"), at.partition, at.offset)
+	return record, missing(err)
+}
+
+// maskAnswer hides the key of the record that holds a partition up. Only the record tells which rules apply.
+func (v *viewer) maskAnswer(ctx context.Context, a *survey.Answer, topic string, partition int32) {
+	if v.masks.Empty() || a.Blocking == nil || a.Blocking.Key == nil {
+		return
+	}
+	if r, err := messages.Get(ctx, v.client, topic, partition, a.Blocking.Offset); err != nil || v.lens().Look(ctx, r).KeyMasked {
+		a.Blocking.Key = new(mask.Hidden)
+	}
 }
 
 // place parses a partition and an offset.

@@ -7,9 +7,13 @@ type tab struct{ Nav, Path, Title string }
 // names its part in page.Nav, and calls the template "tabs" below its heading.
 var tabs = []tab{
 	{"topics", "/topics", "Topics"},
+	{"topics", "/schemas", "Schemas"},
 
 	{"cluster", "/cluster", "Nodes"},
 	{"cluster", "/clients", "Clients"},
+	{"cluster", "/changes", "Changes"},
+	{"cluster", "/transactions", "Transactions"},
+	{"cluster", "/connectors", "Connectors"},
 }
 
 // Tabs returns the pages of the part that is shown, or nil if it has only one.

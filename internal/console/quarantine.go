@@ -23,7 +23,18 @@ type quarantined struct {
 	quarantine.Entry
 	Message message
 	Place   string // PARTITION:OFFSET
+
+	record *kgo.Record
 }
+
+// mask hides the reason of a masked record, because it may quote the record.
+func (q *quarantined) mask(ctx context.Context, v *viewer) {
+	if q.Key = nil; q.Origin != nil && !v.masks.Of(q.record).Empty() && v.lens().Look(ctx, q.record).Masked() {
+		q.Origin.Reason = maskedReason
+	}
+}
+
+const maskedReason = "The reason is masked"
 
 type quarantinePage struct {
 	Topics  []watch.Topic // those that are named like one
@@ -70,7 +81,7 @@ func (v *viewer) quarantine(r *http.Request) (page, error) {
 				d.Handled++
 			}
 			if !e.Handled || d.All {
-				rows = append(rows, quarantined{Entry: e, Place: fmt.Sprintf("%d:%d", e.Partition, e.Offset)})
+				rows = append(rows, quarantined{Entry: e, Place: fmt.Sprintf("%d:%d", e.Partition, e.Offset), record: record})
 			}
 		}
 	}
@@ -79,11 +90,13 @@ func (v *viewer) quarantine(r *http.Request) (page, error) {
 		if q.Origin == nil {
 			return ""
 		}
+		q.mask(r.Context(), v)
 		return q.Origin.Topic + " " + q.Origin.Group + " " + q.Origin.Reason
 	}, "newest", nil)
 	for i := range d.List.Rows {
 		q := &d.List.Rows[i]
-		q.Message = v.message(r.Context(), contents.Find(q.Partition, q.Offset))
+		q.mask(r.Context(), v)
+		q.Message = v.message(r.Context(), q.record)
 	}
 	p.Data = d
 	return p, nil
@@ -127,15 +140,15 @@ func (v *viewer) compare(r *http.Request) (page, error) {
 			return out, &problem{http.StatusNotFound, "The record is not in quarantine any more.", "Retention may have deleted it."}
 		}
 		e := contents.Entry(record)
-		out.Copy = quarantined{Entry: e, Message: v.message(ctx, record), Place: fmt.Sprintf("%d:%d", e.Partition, e.Offset)}
-		if e.Origin == nil {
+		out.Copy = quarantined{Entry: e, Message: v.message(ctx, record), Place: fmt.Sprintf("%d:%d", e.Partition, e.Offset), record: record}
+		if out.Copy.mask(ctx, v); e.Origin == nil {
 			return out, nil
 		}
 		found, err := messages.Search(ctx, v.client, messages.Query{Topic: e.Origin.Topic, Partition: e.Origin.Partition, Forward: true, FromOffset: e.Origin.Offset, Limit: 1}, nil)
 		switch {
 		case err == nil && len(found.Records) == 1 && found.Records[0].Offset == e.Origin.Offset:
 			m := v.message(ctx, found.Records[0])
-			out.Original, out.Differs = &m, differences(record, found.Records[0])
+			out.Original, out.Differs = &m, differences(out.Copy.Message, m)
 		case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
 			out.Unread = err.Error()
 		default:
@@ -151,8 +164,8 @@ func (v *viewer) compare(r *http.Request) (page, error) {
 	return p, err
 }
 
-// differences names the parts in which a copy and its original differ.
-func differences(a, b *kgo.Record) []string {
+// differences names the parts in which a copy and its original differ, as far as masks let them be seen.
+func differences(a, b message) []string {
 	var out []string
 	if string(a.Key) != string(b.Key) {
 		out = append(out, "key")
@@ -161,6 +174,17 @@ func differences(a, b *kgo.Record) []string {
 		out = append(out, "value")
 	}
 	return out
+}
+
+// keepMasked refuses to send records back to a topic in which they would lose their masks.
+func (v *viewer) keepMasked(ctx context.Context, steps []quarantine.Step, records []*kgo.Record) {
+	for i := range steps {
+		if s := &steps[i]; s.To != "" {
+			if err := v.lens().MayCopy(ctx, records[i], &kgo.Record{Topic: s.Origin.Topic}); err != nil {
+				s.Action, s.To = "refused: "+err.Error(), ""
+			}
+		}
+	}
 }
 
 // sendBack redrives or drops the chosen records of a quarantine topic.
@@ -189,6 +213,7 @@ func (v *viewer) sendBack(r *http.Request, apply bool) (preview, error) {
 	}
 	todo := quarantine.Change{Redrive: redrive, MaxRedrives: 3, Rate: 100, Timeout: changeTimeout}
 	steps := contents.Plan(records, todo)
+	v.keepMasked(ctx, steps, records)
 	p := preview{
 		Title: "Send " + words.Of(len(records), "record") + " back", Back: back, Action: "/change/quarantine", Button: "Send back",
 		Fields: [][2]string{{"topic", topic}}, Head: []string{"Record", "What happens", "Where to"},

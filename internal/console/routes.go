@@ -32,6 +32,7 @@ func (c *Console) routes() []route {
 		{pattern: "POST /change/offsets", handle: c.change("groups", (*viewer).resetOffsets)},
 		{pattern: "POST /change/quarantine", handle: c.change("quarantine", (*viewer).sendBack)},
 	}
+	routes = append(routes, c.messageRoutes()...)
 	if c.hasAccessPages() {
 		routes = append(routes,
 			route{pattern: "GET /acls", handle: c.page((*viewer).acls)},

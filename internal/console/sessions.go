@@ -239,7 +239,7 @@ func (t *sessions) startReading(p principal, now time.Time) (*reading, error) {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	r := &reading{viewer: newViewer(client, registry, t.o.Watch), stop: stop}
+	r := &reading{viewer: newViewer(client, registry, t.o), stop: stop}
 	if p.mechanism != oauthBearer {
 		r.user = p.name
 	}

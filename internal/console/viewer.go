@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/connect"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
@@ -24,12 +26,19 @@ type viewer struct {
 	watcher *watch.Watcher
 	decoder *payload.Decoder
 	jobs    *jobs
+
+	// These are the same for all principals. With a login, need guards the last two.
+	loggedIn   bool
+	masks      mask.Rules
+	connect    *connect.Client
+	changeDirs []string
 }
 
-func newViewer(client *kgo.Client, registry *sr.Client, o watch.Options) *viewer {
+func newViewer(client *kgo.Client, registry *sr.Client, o Options) *viewer {
 	return &viewer{
-		client: client, timeout: o.Timeout, reader: cluster.New(client, o.Timeout), watcher: watch.New(client, o),
+		client: client, timeout: o.Watch.Timeout, reader: cluster.New(client, o.Watch.Timeout), watcher: watch.New(client, o.Watch),
 		decoder: payload.New(registry), jobs: newJobs(),
+		loggedIn: o.Login != nil, masks: o.Masks, connect: o.Connect, changeDirs: o.ChangeDirs,
 	}
 }
 

@@ -22,6 +22,7 @@ type options struct {
 	contexts                  contextFlags
 	allowChanges, access      bool
 	registry                  []string
+	connect, masks, changes   []string
 	hosts                     []string
 	stalledAfter, behindAfter time.Duration
 }
@@ -50,6 +51,9 @@ func Command(a *app.App, version string) *cobra.Command {
 	f.BoolVar(&o.allowChanges, "allow-changes", false, "let people change the cluster, each time after a preview")
 	f.BoolVar(&o.access, "users-and-acls", false, "show users and ACLs without --login too")
 	app.BindRegistry(cmd, &o.registry)
+	app.BindConnect(cmd, &o.connect)
+	app.BindMasks(cmd, &o.masks)
+	f.StringArrayVar(&o.changes, "changes", nil, "show the progress of the changes in this `DIR`, or in the directories in it; may be repeated")
 	f.StringSliceVar(&o.hosts, "host", nil, "`NAME` under which browsers open the pages, beside localhost, this machine's name, IP addresses and the names in --tls-cert")
 	f.DurationVar(&o.stalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "time without progress from which a group needs attention, as for \"tidemark lines\"")
 	f.DurationVar(&o.behindAfter, "behind-after", line.DefaultBehindMs*time.Millisecond, "age of the oldest waiting record from which a group that does not catch up is too slow; 0 turns that off")
@@ -66,6 +70,11 @@ func run(cmd *cobra.Command, a *app.App, o options, version string) error {
 		return err
 	}
 	if len(apps) > 0 {
+		for _, one := range apps { // now, and not when somebody opens the cluster
+			if _, err := one.Masks(o.masks); err != nil {
+				return err
+			}
+		}
 		return serve(ctx, a, o.listen, func(names []string) (http.Handler, func()) {
 			o.hosts = slices.Concat(o.hosts, names)
 			var clusters []console.Cluster
@@ -103,6 +112,13 @@ func pagesOf(ctx context.Context, a *app.App, o options, version string) (consol
 	pages := console.Options{
 		Registry: registry, AllowChanges: o.allowChanges, Access: o.access, Hosts: o.hosts, Version: version,
 		Watch: watch.Options{Timeout: a.Timeout, Lines: thresholds},
+	}
+	pages.ChangeDirs = o.changes
+	if pages.Connect, err = a.Connect(o.connect); err != nil {
+		return pages, err
+	}
+	if pages.Masks, err = a.Masks(o.masks); err != nil {
+		return pages, err
 	}
 	if a.WithoutLogin {
 		pages.Login, err = o.login.open(ctx, a)

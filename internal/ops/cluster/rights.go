@@ -16,17 +16,27 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// mayDescribeCluster reports whether the user has Describe on the cluster. With that right
-// ListGroups names every group; without it, only those that the user may describe.
-func (r *Reader) mayDescribeCluster(ctx context.Context) (bool, error) {
+// Allows reports whether the user has a right on the cluster. told is false if the cluster does not
+// list the rights.
+func (r *Reader) Allows(ctx context.Context, right kmsg.ACLOperation) (allowed, told bool, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeClusterAuthorizedOperations = true
 	resp, err := req.RequestWith(ctx, r)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
-	if err == nil && resp.ClusterAuthorizedOperations != math.MinInt32 {
-		return resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0, nil
+	if err != nil || resp.ClusterAuthorizedOperations == math.MinInt32 {
+		return false, false, err
+	}
+	return resp.ClusterAuthorizedOperations&(1<<right) != 0, true, nil
+}
+
+// mayDescribeCluster reports whether the user has Describe on the cluster. With that right
+// ListGroups names every group; without it, only those that the user may describe.
+func (r *Reader) mayDescribeCluster(ctx context.Context) (bool, error) {
+	allowed, told, err := r.Allows(ctx, kmsg.ACLOperationDescribe)
+	if told {
+		return allowed, nil
 	}
 	// The cluster does not list the operations. Reading its ACLs needs the same right.
 	if err == nil || Unsupported(err) {

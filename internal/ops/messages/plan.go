@@ -165,6 +165,13 @@ func (p *Plan) Notes() []string {
 	return append(notes, "A record cannot be taken back.")
 }
 
+func (p *Plan) overflows() bool {
+	return p.limit("retention.bytes") >= 0 && p.policy("delete") && p.Bytes/int64(max(1, len(p.Partitions))) > p.limit("retention.bytes")
+}
+
+// Loses reports whether records that the topic has now may be lost.
+func (p *Plan) Loses() bool { return p.overflows() || p.policy("compact") && p.tombstones+p.copies > 0 }
+
 // Warnings returns sentences about what would be lost or changed.
 func (p *Plan) Warnings() []string {
 	var out []string
@@ -178,8 +185,7 @@ func (p *Plan) Warnings() []string {
 	warn(p.mixed, "The records come from several topics, and would all go to %s.", p.Topic)
 	warn(p.expired > 0, "Retention may delete %s at once, because %s keeps records for %s from their timestamp on.", of(p.expired), p.Topic,
 		words.Time(time.Duration(p.limit("retention.ms"))*time.Millisecond))
-	warn(p.limit("retention.bytes") >= 0 && p.policy("delete") && p.Bytes > p.limit("retention.bytes")*int64(len(p.Partitions)),
-		"The records are larger than retention.bytes, so retention may delete some of them, and all that is there now.")
+	warn(p.overflows(), "The records are larger than retention.bytes, so retention may delete some of them, and all that is there now.")
 	warn(!p.newest.IsZero() && !p.keepsTimestamps(), "The records would lose their timestamps, because %s has message.timestamp.type=LogAppendTime.", p.Topic)
 	warn(p.policy("compact") && p.tombstones > 0, "%s is compacted, so %s without a value would delete what it has for the same key.", p.Topic, of(p.tombstones))
 	warn(p.policy("compact") && p.copies > 0, "%s is compacted, so %s would replace what it has for the same key, also if that is newer.", p.Topic, of(p.copies))

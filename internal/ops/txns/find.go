@@ -109,6 +109,9 @@ func Read(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPart
 	return cover.Of(out, append(gaps, unread...)...)
 }
 
+// Coordinator returns what the coordinator has said about the producer, which may be nothing.
+func (o *Open) Coordinator() kadm.DescribedTransaction { return o.known }
+
 func (o *Open) place() cluster.TopicPartition {
 	return cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 }

@@ -2,7 +2,6 @@ package payload
 
 import (
 	"bytes"
-	"context"
 	"encoding/hex"
 	"slices"
 	"strings"
@@ -36,16 +35,6 @@ func HeadersContain(headers []kgo.RecordHeader, text string) bool {
 	return text == "" || slices.ContainsFunc(headers, func(h kgo.RecordHeader) bool {
 		return Contains(h.Value, text) || Contains(append([]byte(h.Key+"="), h.Value...), text)
 	})
-}
-
-// Has reports whether a key or a value contains a text. What cannot be decoded is searched
-// as it is.
-func (d *Decoder) Has(ctx context.Context, p Part, text string) bool {
-	if text == "" {
-		return true
-	}
-	data, _ := d.Plain(ctx, p)
-	return Contains(data, text)
 }
 
 // showable reports whether r can stand in a string of JSON as it is, and be seen there.

@@ -1,0 +1,200 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// draft is the form for a new message.
+type draft struct {
+	Topic, Partition, Headers string
+	Key, Value                draftPart
+	// Fault tells why the form is shown again, or is "".
+	Fault   string
+	Schemas bool // there is a registry
+}
+
+// draftPart is the key or the value of a draft.
+type draftPart struct {
+	Name, Text string
+	As         string // one of the constants below; "" is text
+	Schema     string
+}
+
+const (
+	asBase64 = "base64"
+	asSchema = "schema"
+	asNull   = "null"
+)
+
+// maxDraftBytes keeps a form within maxBody, although a browser may make three bytes of one.
+const maxDraftBytes = maxBody / 5
+
+func draftOf(r *http.Request) draft {
+	// A browser sends every line break as CRLF.
+	text := func(name string) string { return strings.ReplaceAll(r.PostFormValue(name), "\r\n", "\n") }
+	part := func(name string) draftPart {
+		return draftPart{name, text(name), text(name + "_as"), text(name + "_schema")}
+	}
+	return draft{Topic: text("name"), Partition: text("partition"), Headers: text("headers"), Key: part("key"), Value: part("value")}
+}
+
+func (d *draft) fields() [][2]string {
+	out := [][2]string{{"name", d.Topic}, {"partition", d.Partition}, {"headers", d.Headers}}
+	for _, p := range []draftPart{d.Key, d.Value} {
+		out = append(out, [2]string{p.Name, p.Text}, [2]string{p.Name + "_as", p.As}, [2]string{p.Name + "_schema", p.Schema})
+	}
+	return out
+}
+
+// record returns the record of the form. It sets each schema to the version that it has used.
+func (d *draft) record(ctx context.Context, decoder *payload.Decoder) (r *kgo.Record, err error) {
+	r = &kgo.Record{Topic: d.Topic, Partition: messages.AnyPartition}
+	if text := strings.TrimSpace(d.Partition); text != "" {
+		n, err := strconv.ParseUint(text, 10, 31)
+		if err != nil {
+			return nil, errors.New("the partition is not a number")
+		}
+		r.Partition = int32(n)
+	}
+	if strings.HasPrefix(strings.TrimSpace(d.Headers), "[") {
+		r.Headers, err = messages.ParseHeaderList([]byte(d.Headers))
+	} else {
+		r.Headers, err = messages.ParseHeaders(slices.DeleteFunc(strings.Split(d.Headers, "\n"), func(line string) bool { return strings.TrimSpace(line) == "" }))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the headers: %w", err)
+	}
+	if d.Key.Text != "" || d.Key.As != "" {
+		if r.Key, err = d.Key.data(ctx, decoder, d.Topic); err != nil {
+			return nil, fmt.Errorf("the key: %w", err)
+		}
+	}
+	if r.Value, err = d.Value.data(ctx, decoder, d.Topic); err != nil {
+		return nil, fmt.Errorf("the value: %w", err)
+	}
+	return r, nil
+}
+
+func (p *draftPart) data(ctx context.Context, decoder *payload.Decoder, topic string) ([]byte, error) {
+	switch p.As {
+	case asNull:
+		if p.Text != "" {
+			return nil, errors.New("it is to be null, but has a text")
+		}
+		return nil, nil
+	case asBase64:
+		data, err := base64.StdEncoding.DecodeString(strings.TrimSpace(p.Text))
+		if err != nil {
+			return nil, errors.New("it is not Base64")
+		}
+		return append([]byte{}, data...), nil
+	case asSchema:
+		if p.Schema == "" {
+			p.Schema = "topic"
+		}
+		e, err := decoder.Encoder(ctx, p.Schema, topic+"-"+p.Name)
+		if err != nil {
+			return nil, err
+		}
+		p.Schema = e.Choice
+		return e.Encode([]byte(p.Text))
+	}
+	if p.Schema != "" {
+		return nil, errors.New("a schema is named, but it is to be written as text")
+	}
+	return append([]byte{}, p.Text...), nil
+}
+
+// typeable reports whether data comes back unchanged from a field of several lines.
+func typeable(data []byte) bool {
+	return words.Lines(string(data)) == string(data) && !bytes.ContainsRune(data, '\r')
+}
+
+// copyOf fills a part with data, in a form that gives the same data back.
+func (p *draftPart) copyOf(ctx context.Context, decoder *payload.Decoder, part payload.Part) {
+	view := decoder.Decode(ctx, part)
+	switch choice := decoder.ChoiceOf(ctx, part); {
+	case part.Data == nil && p.Name == "key":
+	case part.Data == nil:
+		p.As = asNull
+	case choice != "" && view.Problem == "" && typeable([]byte(view.Text)):
+		p.Text, p.As, p.Schema = view.Text, asSchema, choice
+	case typeable(part.Data) && (p.Name != "key" || len(part.Data) > 0):
+		p.Text = string(part.Data)
+	default:
+		p.Text, p.As = base64.StdEncoding.EncodeToString(part.Data), asBase64
+	}
+}
+
+// headerText writes headers as lines if those give them back, and otherwise as in an export.
+func headerText(headers []kgo.RecordHeader) string {
+	var lines []string
+	for _, h := range headers {
+		line := h.Key + "=" + string(h.Value)
+		if h.Value == nil || strings.ContainsAny(h.Key, "=[") || words.Name(line) != line {
+			list, _ := json.Marshal(messages.HeadersOf(headers)) // it cannot fail
+			return string(words.JSON(list))
+		}
+		lines = append(lines, line)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (v *viewer) draftPage(d draft) page {
+	d.Schemas = v.decoder.HasRegistry()
+	return page{Template: "write", Title: "Write to " + d.Topic, Nav: "topics", Data: d}
+}
+
+// writeForm shows the forms for a message and for an export. With an offset, the first has a copy of that message.
+func (v *viewer) writeForm(r *http.Request) (page, error) {
+	d := draft{Topic: r.FormValue("name"), Key: draftPart{Name: "key"}, Value: draftPart{Name: "value"}}
+	if r.FormValue("offset") == "" {
+		return v.draftPage(d), nil
+	}
+	record, err := v.record(r)
+	if err != nil {
+		return page{Nav: "topics"}, err
+	}
+	if v.lens().Look(r.Context(), record).Masked() {
+		return page{Nav: "topics"}, &problem{http.StatusForbidden, "A mask hides something of this message, so it cannot be edited.", "It can be sent again as it is."}
+	}
+	d.Partition, d.Headers = strconv.Itoa(int(record.Partition)), headerText(record.Headers)
+	d.Key.copyOf(r.Context(), v.decoder, payload.KeyOf(record))
+	d.Value.copyOf(r.Context(), v.decoder, payload.ValueOf(record))
+	if len(d.Key.Text)+len(d.Value.Text)+len(d.Headers) > maxDraftBytes {
+		return page{Nav: "topics"}, wrong("This message is too large to edit here.", "Download it, edit the file, and import that.")
+	}
+	return v.draftPage(d), nil
+}
+
+// checkDraft shows the form again if it has a fault, so that nothing has to be typed twice.
+func (c *Console) checkDraft(next handler) handler {
+	return func(w http.ResponseWriter, r *http.Request, who visitor) {
+		if c.mayChange(r, who) == nil {
+			ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+			defer cancel()
+			d := draftOf(r)
+			if _, err := new(d).record(ctx, who.decoder); err != nil {
+				d.Fault = err.Error()
+				c.write(w, r, who, http.StatusBadRequest, who.draftPage(d))
+				return
+			}
+		}
+		next(w, r, who)
+	}
+}

@@ -1,0 +1,142 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/txns"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// openTransaction is a transaction in one partition.
+type openTransaction struct {
+	txns.Open
+	Since time.Time // zero if it is not known
+	// Held counts the offsets that consumers with read_committed cannot reach. It is -1 if that is not known.
+	Held int64
+}
+
+// Says tells who will end the transaction.
+func (o openTransaction) Says() string {
+	return map[txns.Verdict]string{
+		txns.Running: "Open. Its producer will end it, or the coordinator after its timeout.",
+		txns.Ending:  "Decided. The coordinator is writing the markers.",
+		txns.Hanging: "It hangs: no coordinator is going to end it.",
+		txns.Unknown: "It is not known whether a coordinator is going to end it.",
+	}[o.Verdict]
+}
+
+type transactionsPage struct {
+	List    list[openTransaction]
+	Unseen  cover.Gaps
+	Running bool
+}
+
+// transactions lists the open transactions: first those that hang, then the oldest.
+func (v *viewer) transactions(r *http.Request) (page, error) {
+	p := page{Template: "transactions", Title: "Transactions", Nav: "cluster", Refresh: refreshNormally}
+	read, running, err := later(v.jobs, "transactions", func(ctx context.Context, _ func(*cover.Reading[[]txns.Open])) (*cover.Reading[[]txns.Open], error) {
+		read, err := txns.Scan(ctx, v.reader)
+		return &read, err
+	})
+	if read == nil || err != nil {
+		if p.Data = (transactionsPage{Running: true}); running {
+			p.Refresh = refreshSoon
+		}
+		return p, err
+	}
+	open, gaps := read.Seen()
+	rows := make([]openTransaction, len(open))
+	for i, o := range open {
+		if rows[i] = (openTransaction{Open: o, Held: -1}); o.SinceMs > 0 {
+			rows[i].Since = time.UnixMilli(o.SinceMs)
+		}
+		if t := v.watcher.Latest().Topic(o.Topic); t != nil && int(o.Partition) < len(t.Partitions) && t.Partitions[o.Partition].End > o.FirstOffset {
+			rows[i].Held = t.Partitions[o.Partition].End - o.FirstOffset
+		}
+	}
+	rank := func(o openTransaction) int {
+		return slices.Index([]txns.Verdict{txns.Unknown, txns.Hanging}, o.Verdict)
+	}
+	slices.SortStableFunc(rows, func(a, b openTransaction) int { return cmp.Or(cmp.Compare(rank(b), rank(a)), a.Since.Compare(b.Since)) })
+	p.Data = transactionsPage{List: newList(r, rows, func(o *openTransaction) string { return o.ID + " " + o.Topic }, "oldest", nil), Unseen: gaps}
+	return p, nil
+}
+
+// abortTransaction aborts the transaction that begins at an offset. A transactional id would also name the next one.
+func (v *viewer) abortTransaction(r *http.Request, apply bool) (preview, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
+	defer cancel()
+	t, err := v.transactionAt(ctx, r)
+	if err != nil {
+		return preview{}, err
+	}
+	p := preview{
+		Title: fmt.Sprint("Abort the transaction of ", cmp.Or(t.ID, fmt.Sprint("producer ", t.ProducerID))), Back: "/transactions", Action: "/change/transaction", Button: "Abort",
+		Danger: true, Typed: t.Topic, Head: []string{"Partition", "Offsets that consumers wait for"},
+		Fields: [][2]string{{"name", t.Topic}, {"partition", fmt.Sprint(t.Partition)}, {"offset", fmt.Sprint(t.FirstOffset)}},
+		Notes:  []string{"Consumers with read_committed will go on, and will never get the records of this transaction."},
+	}
+	partitions := kadm.TopicsSet{t.Topic: {t.Partition: {}}}
+	abort := func() error { return txns.Abort(ctx, v.reader, &t, false) }
+	if t.Verdict == txns.Running {
+		partitions, abort = t.Coordinator().Topics, func() error { return txns.Fence(ctx, v.client, t.Coordinator()) }
+	} else if err := t.Objection(false); err != nil {
+		p.Notes, p.Blocked = []string{"\"tidemark txn abort\" tells what else can be done."}, "It is not aborted: "+err.Error()+"."
+	}
+	if t.Verdict == txns.Running || t.MustFence() {
+		p.Warnings = []string{"Its producer will be fenced. If it still runs, it loses its open transaction and has to start again."}
+	}
+	if !apply {
+		p.Rows = v.heldBack(ctx, partitions)
+		return p, nil
+	}
+	if p.Blocked != "" {
+		return p, wrong(p.Blocked, "Nothing was changed.")
+	}
+	if err := typed(r, p.Typed); err != nil {
+		return p, err
+	}
+	return p, abort()
+}
+
+func (v *viewer) transactionAt(ctx context.Context, r *http.Request) (txns.Open, error) {
+	at, err := place(r.PostFormValue("partition"), r.PostFormValue("offset"))
+	if err != nil {
+		return txns.Open{}, err
+	}
+	seen, gaps := txns.Read(ctx, v.reader, []cluster.TopicPartition{{Topic: r.PostFormValue("name"), Partition: at.partition}}).Whole()
+	if seen == nil {
+		return txns.Open{}, &problem{http.StatusBadGateway, "Nothing was changed, because the transaction could not be seen whole.", "Not seen: " + gaps.String()}
+	}
+	i := slices.IndexFunc(seen.Data(), func(t txns.Open) bool { return t.FirstOffset == at.offset })
+	if i < 0 {
+		return txns.Open{}, &problem{http.StatusConflict, "The transaction has ended meanwhile.", "Nothing was changed."}
+	}
+	return seen.Data()[i], nil
+}
+
+// heldBack returns a row for each partition, with the offsets from its last stable one to its end.
+func (v *viewer) heldBack(ctx context.Context, partitions kadm.TopicsSet) (rows [][]string) {
+	logs, _ := v.reader.Bounds(ctx, partitions.Topics()...).Seen()
+	for _, t := range partitions.Sorted() {
+		for _, id := range t.Partitions {
+			stable, err := logs.Find(logs.LastStable, t.Topic, id)
+			end, err2 := logs.Find(logs.HighWatermark, t.Topic, id)
+			held := words.Count(end.Offset - stable.Offset)
+			if err != nil || err2 != nil {
+				held = "?"
+			}
+			rows = append(rows, []string{fmt.Sprintf("%s/%d", t.Topic, id), held})
+		}
+	}
+	return rows
+}

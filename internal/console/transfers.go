@@ -1,0 +1,197 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/textfile"
+)
+
+// Files of messages are held in memory, so that none is sent or written in part.
+const (
+	maxFileBytes   = 16 << 20
+	maxFileRecords = 100_000
+	maxTransfers   = 2 // at the same time
+	maxUploads     = 4 // between their preview and their confirmation
+	uploadKeep     = 10 * time.Minute
+
+	importPath = "/change/import"
+	// maxUploadBody replaces maxBody for importPath.
+	maxUploadBody = maxFileBytes + maxBody
+)
+
+// transfers limits the downloads and uploads of a console.
+type transfers struct {
+	slots chan struct{}
+
+	mu   sync.Mutex
+	held []*upload // the oldest first
+}
+
+// upload is a file that waits for the confirmation of the viewer who sent it.
+type upload struct {
+	id    string
+	owner *viewer
+	name  string
+	data  []byte
+}
+
+func newTransfers() *transfers { return &transfers{slots: make(chan struct{}, maxTransfers)} }
+
+func (t *transfers) limited(c *Console, next handler) handler {
+	return func(w http.ResponseWriter, r *http.Request, who visitor) {
+		select {
+		case t.slots <- struct{}{}:
+			defer func() { <-t.slots }()
+			next(w, r, who)
+		default:
+			c.show(w, r, who, page{Nav: "topics"}, &problem{http.StatusServiceUnavailable, "The console is busy with other files.", "Try again in a moment."})
+		}
+	}
+}
+
+func tooLarge(fix string) error {
+	return &problem{http.StatusRequestEntityTooLarge, "A file of the console has at most " + words.Bytes(maxFileBytes) + " and " + words.Of(maxFileRecords, "message") + ".", fix}
+}
+
+const importElsewhere = "\"tidemark produce --import\" takes a file of any size."
+
+// download sends all that a search finds, from its start to the end of the topic.
+func (c *Console) download(w http.ResponseWriter, r *http.Request, who visitor) {
+	f, name, kind := newFinder(r.URL.Query()), ".jsonl", "application/x-ndjson"
+	file, add := []byte(nil), (*messages.Message).AppendExport
+	if r.FormValue("as") == "csv" { // without the mark, Excel takes it for Latin-1
+		name, kind, file, add = ".csv", "text/csv; charset=utf-8", []byte("\ufeff"+messages.CSVTitles), (*messages.Message).AppendCSV
+	}
+	count := 0
+	err := who.walk(r.Context(), f, func(m *messages.Message) error {
+		if file, count = add(m, file), count+1; len(file) > maxFileBytes || count > maxFileRecords {
+			return tooLarge("Narrow the search, or use \"tidemark consume --export\", which has no limit.")
+		}
+		return nil
+	})
+	if err != nil {
+		c.show(w, r, who, page{Nav: "topics"}, err)
+		return
+	}
+	w.Header().Set("Content-Type", kind)
+	w.Header().Set("Content-Length", strconv.Itoa(len(file)))
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.Topic + name}))
+	_, _ = w.Write(file) // if this fails, the browser knows it by the length
+}
+
+// walk calls each for every message of a search, whatever page of it is shown.
+func (v *viewer) walk(parent context.Context, f finder, each func(*messages.Message) error) error {
+	ctx, cancel := context.WithTimeout(parent, jobTimeout)
+	defer cancel()
+	f.Rest, f.After = "", ""
+	q, err := f.query()
+	filter, err2 := f.filter()
+	if err := cmp.Or(err, err2); err != nil {
+		return err
+	}
+	err = messages.Walk(ctx, v.client, q, changeTimeout, func(r *kgo.Record) error {
+		if m := v.lens().Look(ctx, r); filter.Match(m) {
+			return each(m)
+		}
+		return nil
+	})
+	if ctx.Err() != nil {
+		return &problem{http.StatusGatewayTimeout, "The search did not end within " + words.Time(jobTimeout) + ".", "Begin it later in the topic, or use \"tidemark consume --export\"."}
+	}
+	return missing(err)
+}
+
+// receive reads a form with a file, without putting anything on a disk.
+func (c *Console) receive(next handler) handler {
+	return func(w http.ResponseWriter, r *http.Request, who visitor) {
+		if _, large := errors.AsType[*http.MaxBytesError](r.ParseMultipartForm(maxUploadBody)); large {
+			c.show(w, r, who, page{Nav: "topics"}, tooLarge(importElsewhere))
+			return
+		}
+		next(w, r, who)
+	}
+}
+
+// importFile writes the records of an export.
+func (t *transfers) importFile(v *viewer, r *http.Request, apply bool) (preview, error) {
+	u, err := t.fileOf(v, r, apply)
+	if err != nil {
+		return preview{}, err
+	}
+	how := messages.Import{Repartition: r.PostFormValue("repartition") != "", NewTimestamps: r.PostFormValue("new_timestamps") != "", MaxLineBytes: maxFileBytes}
+	w := writing{topic: r.PostFormValue("name"), copies: true}
+	text := &io.LimitedReader{R: textfile.NewReader(u.name, bytes.NewReader(u.data)), N: maxFileBytes + 1} // it may be packed
+	err = how.ReadExport(u.name, text, func(record *kgo.Record) error {
+		if w.records = append(w.records, record); len(w.records) > maxFileRecords {
+			return textfile.ErrTooLarge
+		}
+		return nil
+	})
+	switch {
+	case text.N == 0, len(w.records) > maxFileRecords:
+		return preview{}, tooLarge(importElsewhere)
+	case err != nil:
+		return preview{}, wrong("Nothing was written: the file has a fault.", err.Error())
+	}
+	w.preview = preview{Title: "Import " + u.name + " into " + w.topic, Action: importPath, Button: "Import", Fields: [][2]string{{"upload", u.id}}}
+	for _, name := range []string{"name", "repartition", "new_timestamps"} {
+		w.Fields = append(w.Fields, [2]string{name, r.PostFormValue(name)})
+	}
+	p, err := v.send(r, apply, w)
+	if !apply && err == nil && p.Blocked == "" || apply && p.Typed != "" && typed(r, p.Typed) != nil {
+		t.hold(u)
+	}
+	return p, err
+}
+
+// fileOf returns the file of a form. A confirmation takes the one that is held, so a second click finds none.
+func (t *transfers) fileOf(v *viewer, r *http.Request, apply bool) (*upload, error) {
+	if apply {
+		if u := t.take(r.PostFormValue("upload"), v); u != nil {
+			return u, nil
+		}
+		return nil, &problem{http.StatusGone, "The file is no longer here.", "It was imported already, or its preview is too old. Look at the topic before you choose it again."}
+	}
+	f, about, err := r.FormFile("file")
+	if err != nil {
+		return nil, wrong("No file is chosen.", "Choose one that was downloaded as an export.")
+	}
+	defer f.Close()
+	data, err := io.ReadAll(f)
+	return &upload{rand.Text(), v, about.Filename, data}, err
+}
+
+func (t *transfers) hold(u *upload) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.held = append(slices.Delete(t.held, 0, max(0, len(t.held)+1-maxUploads)), u)
+	id, owner := u.id, u.owner // the timer must not keep the data
+	time.AfterFunc(uploadKeep, func() { t.take(id, owner) })
+}
+
+func (t *transfers) take(id string, owner *viewer) *upload {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	i := slices.IndexFunc(t.held, func(u *upload) bool { return u.id == id && u.owner == owner })
+	if i < 0 {
+		return nil
+	}
+	u := t.held[i]
+	t.held = slices.Delete(t.held, i, i+1)
+	return u
+}
