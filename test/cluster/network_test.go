@@ -1,43 +1,22 @@
 package cluster
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"runtime"
 	"strconv"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// isolatedEnv is set for the test process that has a network namespace of its own.
-const isolatedEnv = "TESTKIT_OWN_NETWORK"
-
-// TestMain runs the tests again in a new network namespace, if it may. Their bridges and
-// addresses then never touch the machine's network, and go away however the tests end.
 func TestMain(m *testing.M) {
-	if os.Getenv(isolatedEnv) == "" && inNewNetwork("ip", "link", "add", "name", "probe", "type", "bridge").Run() == nil {
-		cmd := inNewNetwork("sh", append([]string{"-c", `ip link set lo up && exec "$0" "$@"`}, os.Args...)...)
-		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), isolatedEnv+"=1"), os.Stdout, os.Stderr
-		if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
-			fmt.Fprintln(os.Stderr, err)
-		}
-		os.Exit(cmd.ProcessState.ExitCode())
-	}
+	testkit.Isolate()
 	// The random operator runs for a fixed time and mostly waits, so it gets a place of its own.
 	_ = flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+1))
 	os.Exit(m.Run())
-}
-
-func inNewNetwork(name string, args ...string) *exec.Cmd {
-	cmd := exec.Command(name, args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	return cmd
 }
 
 // host is a place in a network: a node's namespace, or that of the test and its clients.
@@ -53,22 +32,18 @@ var networks atomic.Int32
 // newNetwork returns hosts on one bridge. The first is where the test runs.
 func newNetwork(t *testing.T, nodes int) []host {
 	t.Helper()
-	if os.Getenv(isolatedEnv) == "" {
-		testkit.NeedRoot(t)
-		testkit.NeedProgram(t, "ip", "iproute2")
-		testkit.Missing(t, "network namespaces", "run the tests outside a container, or in a privileged one")
-	}
+	testkit.NeedIsolation(t)
 	n := networks.Add(1)
 	bridge := host{t: t, ip: fmt.Sprintf("10.%d.0.254", n), device: fmt.Sprintf("bridge%d", n)}
 	bridge.run("link", "add", "name", bridge.device, "type", "bridge")
 	hosts := []host{bridge}
 	for id := 1; id <= nodes; id++ {
-		keeper := inNewNetwork("sleep", "infinity") // the namespace outlives the node's processes
-		if err := keeper.Start(); err != nil {
+		pid, end, err := testkit.NewNamespace() // which outlives the node's processes
+		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = keeper.Process.Kill(); _ = keeper.Wait() })
-		pid, port := strconv.Itoa(keeper.Process.Pid), fmt.Sprintf("port%d-%d", n, id)
+		t.Cleanup(end)
+		port := fmt.Sprintf("port%d-%d", n, id)
 		bridge.run("link", "add", "name", port, "type", "veth", "peer", "name", "eth0", "netns", pid)
 		bridge.run("link", "set", "dev", port, "master", bridge.device, "up")
 		hosts = append(hosts, host{t: t, ip: fmt.Sprintf("10.%d.0.%d", n, id), device: "eth0", enter: []string{"nsenter", "-t", pid, "-n"}})
