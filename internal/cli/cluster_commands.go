@@ -17,6 +17,7 @@ func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
 		provision.CertCommand(a, node),
 		serve.FormatCommand(a, node),
 		roll.MayStopCommand(a),
+		roll.MayShrinkCommand(a),
 		roll.Command(a),
 		roll.UpgradeCommand(a),
 		roll.DowngradeCommand(a),

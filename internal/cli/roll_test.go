@@ -3,7 +3,6 @@ package cli
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,28 +12,21 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-func (s shell) says(code int, command, want string) {
-	s.t.Helper()
-	if got := s.run(code, nil, command); !strings.Contains(got, want) {
-		s.t.Errorf("%s says %q, want %q", command, got, want)
-	}
-}
-
 // The fake, like Apache Kafka, passes over the question, so the commands depend on what they can read.
 func TestNoNodeStopsOnAPartialView(t *testing.T) {
 	t.Parallel()
 	fake := testkit.StartGuardedFake(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
 	s := shell{t, fake.ListenAddrs()[0]}
-	s.says(0, "cluster may-stop 1", "keeps no leases")
+	s.says(0, "", "cluster may-stop 1", "keeps no leases")
 	fake.ControlKey(kmsg.DescribeConfigs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
 		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "orders", ErrorCode: kerr.TopicAuthorizationFailed.Code}}
 		return resp, nil, true
 	})
-	s.says(3, "cluster may-stop 1", "settings of topic orders")
+	s.says(3, "", "cluster may-stop 1", "settings of topic orders")
 	ran := filepath.Join(t.TempDir(), "ran")
-	s.says(3, "cluster roll --exec >"+ran+"{id}", "settings of topic orders")
+	s.says(3, "", "cluster roll --exec >"+ran+"{id}", "settings of topic orders")
 	if left, _ := os.ReadDir(filepath.Dir(ran)); len(left) > 0 {
 		t.Errorf("the command has run: %v", left)
 	}
@@ -47,24 +39,28 @@ func TestNoNodeStopsOnAPartialView(t *testing.T) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp, nil, true
 	})
-	s.says(3, "cluster features list", "the features of broker 2")
+	s.says(3, "", "cluster features list", "the features of broker 2")
+	s.says(2, "", "cluster may-shrink 1", "node 2 has 1 replica")
+	s.says(0, "", "cluster may-shrink 2", "no node above 2")
+	testkit.DenyTopic(t, fake, "orders")
+	s.says(3, "", "cluster may-shrink 1", "topics")
 }
 
 func TestFeatureLevelsAreShownAndSet(t *testing.T) {
 	testkit.OnBoth(t, func(t *testing.T, bootstrap string) {
 		s := shell{t, bootstrap}
-		s.says(0, "cluster features list", "transaction.version")
-		s.says(4, "cluster features set transaction.version=1", "--yes")
-		s.says(0, "cluster features set transaction.version=1 --dry-run", "would go from 2 to 1")
-		s.says(0, "cluster features set transaction.version=1 --yes", "has gone from 2 to 1")
-		s.says(0, "cluster features set transaction.version=1", "is 1 already")
-		s.says(4, "cluster features set transaction.version=2 group.version=9 --yes", "group.version")
-		s.says(0, "cluster features set transaction.version=2 --yes", "has gone from 1 to 2")
-		s.says(4, "cluster features set no.such=1 --yes", "no broker has the feature")
-		s.says(1, "cluster features set group.version", "NAME=LEVEL")
-		s.says(1, "cluster features set tidemark.version=1", "cluster upgrade")
-		s.says(2, "cluster may-stop 1", "the metadata quorum has no majority")
-		s.says(1, "cluster may-stop one", "not the id of a node")
-		s.says(1, "cluster may-stop 1 --lease 1s", "from 5 seconds")
+		s.says(0, "", "cluster features list", "transaction.version")
+		s.says(4, "", "cluster features set transaction.version=1", "--yes")
+		s.says(0, "", "cluster features set transaction.version=1 --dry-run", "would go from 2 to 1")
+		s.says(0, "", "cluster features set transaction.version=1 --yes", "has gone from 2 to 1")
+		s.says(0, "", "cluster features set transaction.version=1", "is 1 already")
+		s.says(4, "", "cluster features set transaction.version=2 group.version=9 --yes", "group.version")
+		s.says(0, "", "cluster features set transaction.version=2 --yes", "has gone from 1 to 2")
+		s.says(4, "", "cluster features set no.such=1 --yes", "no broker has the feature")
+		s.says(1, "", "cluster features set group.version", "NAME=LEVEL")
+		s.says(1, "", "cluster features set tidemark.version=1", "cluster upgrade")
+		s.says(2, "", "cluster may-stop 1", "the metadata quorum has no majority")
+		s.says(1, "", "cluster may-stop one", "not the id of a node")
+		s.says(1, "", "cluster may-stop 1 --lease 1s", "from 5 seconds")
 	})
 }

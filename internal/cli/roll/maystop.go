@@ -37,9 +37,9 @@ func MayStopCommand(a *app.App) *cobra.Command {
 		Example: "  tidemark cluster may-stop 2 --wait 10m && ssh kafka-2 systemctl restart tidemark",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			node, err := strconv.ParseUint(args[0], 10, 31)
+			node, err := parseNode(args[0])
 			if err != nil {
-				return app.Usage("%q is not the id of a node", args[0]).Fix("\"tidemark cluster describe\" lists them")
+				return err
 			}
 			m.guard.Holder, m.guard.Timeout = cmp.Or(m.guard.Holder, holderOf(os.Getppid())), a.Timeout
 			if err := m.guard.Check(); err != nil {
@@ -47,7 +47,7 @@ func MayStopCommand(a *app.App) *cobra.Command {
 			}
 			return connected(cmd.Context(), a, func(from *cluster.Reader) error {
 				m.guard.Reader = from
-				return m.run(cmd.Context(), int32(node))
+				return m.run(cmd.Context(), node)
 			})
 		},
 	}
@@ -57,6 +57,14 @@ func MayStopCommand(a *app.App) *cobra.Command {
 	cmd.Flags().BoolVar(&m.release, "release", false, "end the lease instead; that of somebody else needs --holder")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "release")
 	return cmd
+}
+
+func parseNode(text string) (int32, error) {
+	node, err := strconv.ParseUint(text, 10, 31)
+	if err != nil {
+		return 0, app.Usage("%q is not the id of a node", text).Fix("\"tidemark cluster describe\" lists them")
+	}
+	return int32(node), nil
 }
 
 type permission struct {
