@@ -20,7 +20,7 @@ const (
 )
 
 // The fields of opentelemetry/proto/metrics/v1/metrics.proto that are read. The generated package would
-// register all of its messages at the start of every node, also of those that take no telemetry.
+// build an object for every point and label of a push, which is many times its size.
 const (
 	dataResources    protowire.Number = 1 // MetricsData.resource_metrics
 	resourceScopes   protowire.Number = 2 // ResourceMetrics.scope_metrics

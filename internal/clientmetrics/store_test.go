@@ -112,10 +112,10 @@ func TestKIP714WhoPushesWhat(t *testing.T) {
 		"metrics=a.,c. interval.ms=5000 match=client_id=shop-.*,client_software_name=java",
 		"metrics=* interval.ms=3600000 match=client_id=x|y,client_source_address=10\\.0\\.0\\.1")
 	for i, c := range []struct{ clientID, want string }{
-		{"shop-1", "[a. b. c.] 5000"}, {"my-shop-1", "[a. b.] 9000"}, {"y", "[*] 9000"}, {"xy", "[a. b.] 9000"},
+		{"shop-1", `["a." "b." "c."] 5000`}, {"my-shop-1", `["a." "b."] 9000`}, {"y", `[""] 9000`}, {"xy", `["a." "b."] 9000`},
 	} {
 		resp := newApp(s, i, c.clientID).ask(0)
-		if got := fmt.Sprint(resp.RequestedMetrics, " ", resp.PushIntervalMillis); got != c.want {
+		if got := fmt.Sprintf("%q %d", resp.RequestedMetrics, resp.PushIntervalMillis); got != c.want {
 			t.Errorf("%s is to push %s, want %s", c.clientID, got, c.want)
 		}
 	}

@@ -101,7 +101,8 @@ func orderFor(all []Subscription, c Caller, id types.UUID) order {
 	slices.Sort(o.prefixes)
 	o.prefixes = slices.Compact(o.prefixes)
 	if slices.Contains(o.prefixes, allMetrics) {
-		o.prefixes = []string{allMetrics}
+		// That is how the protocol says "all". Kafka sends the star, for which franz-go pushes nothing.
+		o.prefixes = []string{""}
 	}
 	o.checksum = crc32.ChecksumIEEE(fmt.Appendf(nil, "%q %d", o.prefixes, o.intervalMs))
 	return o
@@ -113,5 +114,5 @@ func (o order) subscriptionID(id types.UUID) int32 {
 }
 
 func (o order) asksFor(metric string) bool {
-	return slices.ContainsFunc(o.prefixes, func(p string) bool { return p == allMetrics || strings.HasPrefix(metric, p) })
+	return slices.ContainsFunc(o.prefixes, func(p string) bool { return strings.HasPrefix(metric, p) })
 }

@@ -95,14 +95,14 @@ func keepRunning(t *testing.T, input string, command ...string) {
 // pushFromJava also subscribes with Kafka's tool. The pushes must add up to the number of records.
 func pushFromJava(t *testing.T, s *testkit.Server) {
 	if out, err := testkit.KafkaTool(t, "client-metrics", "--bootstrap-server", s.Bootstrap(), "--alter", "--name", "java",
-		"--metrics", "org.apache.kafka.producer.", "--interval", "500", "--match", "client_software_name=apache-kafka-java,client_id=java"); err != nil {
+		"--metrics", "*", "--interval", "500", "--match", "client_software_name=apache-kafka-java,client_id=java"); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	keepRunning(t, strings.Repeat("v\n", 200), "env", "KAFKA_TOOL_OPTS="+testkit.ToolOpts, "bash", testkit.PeerScript(), "run", "console-producer",
 		"--bootstrap-server", s.Bootstrap(), "--topic", "t", "--command-property", "client.id=java", "--command-property", "enable.metrics.push=true")
 	awaitPage(t, s, "/metrics", counterOf("java", "producer.record.send.total")+"200\n")
 	awaitPage(t, s, "/clients?search=apache", "apache-kafka-java", " ms<")
-	awaitPage(t, s, "/clients?name="+pushers(t, s, "apache").Clients[0].Instance, "org.apache.kafka.producer.record.queue.time.avg")
+	awaitPage(t, s, "/clients?search=queue&name="+pushers(t, s, "apache").Clients[0].Instance, "org.apache.kafka.producer.record.queue.time.avg")
 }
 
 func pushFromLibrdkafka(t *testing.T, s *testkit.Server) {
