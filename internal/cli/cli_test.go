@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/cli/serve"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/server"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -31,7 +32,7 @@ func TestMain(m *testing.M) {
 }
 
 // fakeServer prints its configuration.
-type fakeServer struct{}
+type fakeServer struct{ serve.Node }
 
 func (fakeServer) Format(_ config.ServerConfig, f config.Format) (string, error) {
 	return cmp.Or(f.ClusterID, "a-new-id"), nil

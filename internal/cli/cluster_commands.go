@@ -22,5 +22,6 @@ func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
 		roll.UpgradeCommand(a),
 		roll.DowngradeCommand(a),
 		roll.FeaturesCommand(a),
+		serve.AdoptCommand(a, node),
 	)
 }

@@ -76,7 +76,7 @@ func (n *Node) checkDurableEnd(s *store) error {
 	data, err := checkpoint.ReadFile(n.fs, path, maxSmallFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		if s.EndOffset() > 0 {
-			return n.damaged("has no file %s, so it was not written by a voter of a Tidemark quorum, or files are missing", durableEndFile)
+			return n.damaged("has no file %s. If Apache Kafka wrote it, run \"tidemark cluster adopt\" and nothing else (docs/moving.md). Otherwise files are missing", durableEndFile)
 		}
 		err = checkpoint.WriteFile(n.fs, path, encodeDurableEnd(0))
 	}

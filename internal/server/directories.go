@@ -54,9 +54,12 @@ func (s *Server) openDirectories(context.Context) error {
 func (s *Server) closeDirectories() error {
 	var errs []error
 	for _, d := range s.dirs.Dirs {
-		if s.broker != nil && slices.Contains(s.broker.clean, d) {
+		switch {
+		case s.broker != nil && slices.Contains(s.broker.clean, d):
 			errs = append(errs, d.CloseClean(s.broker.lifecycle.Epoch()))
-		} else {
+		case s.node == nil && d.CleanStart: // the start has ended before it opened a log
+			errs = append(errs, d.CloseClean(d.BrokerEpoch))
+		default:
 			errs = append(errs, d.Close())
 		}
 	}

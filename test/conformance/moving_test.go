@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +29,10 @@ func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	committed := commitAll(t, s.Bootstrap())
 	tidemark(t, "", "topic", "create", "payments", "--partitions", "1", "-b", s.Bootstrap())
 	leaveTransactions(t, s.Bootstrap(), "tidemark")
+	testkit.Await(t, "the reserve, which Kafka must pass over", func(context.Context) error {
+		_, err := os.Stat(filepath.Join(s.Dir, "space-reserve"))
+		return err
+	})
 	s.Stop()
 
 	k := testkit.NewCluster(t, rig.Spec{System: rig.Kafka, Quorum: rig.Dynamic, Nodes: []rig.NodeSpec{{Dirs: []string{s.Dir}}}})
@@ -102,7 +108,7 @@ func checkCommitted(t *testing.T, bootstrap string, want kadm.Offsets) {
 
 func admin(t *testing.T, bootstrap string, do func(context.Context, *kadm.Client) error) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(bootstrap, ",")...))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,7 @@ type Node interface {
 	Run(ctx context.Context, cfg config.ServerConfig) error
 	// Format prepares the data directories for a cluster.
 	Format(cfg config.ServerConfig, f config.Format) (clusterID string, err error)
+	Adopter
 }
 
 // envConfig is the environment variable for the configuration file, if --config is not

@@ -1,0 +1,12 @@
+package main
+
+import (
+	"github.com/tidemark-io/tidemark/internal/cli/serve"
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/server"
+)
+
+func (node) Adopt(cfg config.ServerConfig, save, from string) (serve.Adopted, error) {
+	done, err := server.Adopt(cfg, save, from)
+	return serve.Adopted(done), err
+}
