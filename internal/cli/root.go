@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/console"
 	"github.com/tidemark-io/tidemark/internal/cli/consume"
 	"github.com/tidemark-io/tidemark/internal/cli/contextcmd"
+	"github.com/tidemark-io/tidemark/internal/cli/disk"
 	"github.com/tidemark-io/tidemark/internal/cli/drill"
 	"github.com/tidemark-io/tidemark/internal/cli/evidence"
 	"github.com/tidemark-io/tidemark/internal/cli/exporter"
@@ -107,6 +108,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
 	root.AddCommand(clusterCommand(a, node))
+	root.AddCommand(disk.Command(a))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
 	root.AddCommand(contextcmd.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))

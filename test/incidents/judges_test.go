@@ -46,6 +46,8 @@ var judgedElsewhere = map[string]string{
 	"acl/why.go":           "TestWhyAsksAllNodesAndSaysWhichItCouldNot in test/access",
 	"bench/consume.go":     "it measures, and gives up on a log that ends early",
 	"consume/run.go":       "it prints records, and gives up on a log that ends early",
+	"disk/list.go":         "TestListNeverPassesOverWhatItDidNotSee beside it, and TestMovesAndRacks in test/cluster",
+	"disk/move.go":         "it reads one broker, and acts only on a whole reading",
 	"drill/command.go":     "it judges a rehearsal with clients of its own: drill_test.go in this package",
 	"exporter/command.go":  "TestAHiddenPartNeverGivesAFalsePass in test/views",
 	"logdump/command.go":   "it reads files, and no cluster",

@@ -37,6 +37,7 @@ func (r *Reader) Bounds(ctx context.Context, topics ...string) cover.Reading[*lo
 		}
 		return cover.Of(b, GapOf("the bounds of the logs", err))
 	}
+	r.addFollowersReaders(ctx, b)
 	return cover.Of(b, boundsGaps(b)...)
 }
 
@@ -297,9 +298,7 @@ func epochsRequest(partitions []TopicPartition, epochs map[TopicPartition]int32)
 // returns the end of its log instead of its high watermark.
 const debuggingReplica = -2
 
-// LogEnds asks one broker for the log ends of its replicas of some partitions, whether it
-// leads them or not.
-func (r *Reader) LogEnds(ctx context.Context, broker int32, partitions []TopicPartition) cover.Reading[map[TopicPartition]int64] {
+func (r *Reader) logEndsRequest(partitions []TopicPartition) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.TimeoutMillis = debuggingReplica, int32(min(r.patience.Milliseconds(), 1<<30))
 	for topic, numbers := range byTopic(partitions) {
@@ -312,8 +311,14 @@ func (r *Reader) LogEnds(ctx context.Context, broker int32, partitions []TopicPa
 		}
 		req.Topics = append(req.Topics, t)
 	}
+	return req
+}
+
+// LogEnds asks one broker for the log ends of its replicas of some partitions, whether it
+// leads them or not.
+func (r *Reader) LogEnds(ctx context.Context, broker int32, partitions []TopicPartition) cover.Reading[map[TopicPartition]int64] {
 	ends, what := map[TopicPartition]int64{}, fmt.Sprintf("log ends on broker %d", broker)
-	resp, err := r.Ask(ctx, broker, req)
+	resp, err := r.Ask(ctx, broker, r.logEndsRequest(partitions))
 	if err != nil {
 		return cover.Of(ends, GapOf(what, err))
 	}
@@ -343,6 +348,8 @@ type Dir struct {
 	// Sizes has the bytes of each log, and Size their sum with logs that are being moved here.
 	Sizes map[TopicPartition]int64
 	Size  int64
+	// Futures are those logs.
+	Futures map[TopicPartition]Future
 }
 
 // LogDirs reads the data directories of brokers.
@@ -371,12 +378,14 @@ func (r *Reader) LogDirs(ctx context.Context, brokers []int32) cover.Reading[[]D
 func dirOf(broker int32, d kmsg.DescribeLogDirsResponseDir) Dir {
 	dir := Dir{
 		Broker: broker, Path: d.Dir, Err: kerr.ErrorForCode(d.ErrorCode), Cordoned: d.IsCordoned,
-		Total: d.TotalBytes, Usable: d.UsableBytes, Sizes: map[TopicPartition]int64{},
+		Total: d.TotalBytes, Usable: d.UsableBytes, Sizes: map[TopicPartition]int64{}, Futures: map[TopicPartition]Future{},
 	}
 	for _, t := range d.Topics {
 		for _, p := range t.Partitions {
 			if dir.Size += p.Size; !p.IsFuture {
 				dir.Sizes[TopicPartition{t.Topic, p.Partition}] = p.Size
+			} else {
+				dir.Futures[TopicPartition{t.Topic, p.Partition}] = Future{Size: p.Size, Lag: p.OffsetLag}
 			}
 		}
 	}

@@ -44,6 +44,7 @@ type Reader struct {
 
 	mu      sync.Mutex
 	brokers []int32                    // of the last metadata
+	racks   bool                       // one of them has a rack
 	quick   int32                      // the broker that last answered first
 	silent  map[int32]bool             // each has a goroutine that waits for its next answer
 	leaders map[string]map[int32]int32 // of the last metadata of each topic

@@ -1,0 +1,149 @@
+package disk
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+func listCommand(a *app.App) *cobra.Command {
+	var brokers []int32
+	var everyReplica bool
+	cmd := &cobra.Command{
+		Use:   "list [TOPIC | TOPIC/PARTITION]...",
+		Short: "List data directories with their sizes, and the replicas in them",
+		Long: "Lists the data directories of the brokers, and the replicas that move between them. With names or\n" +
+			"--replicas, it also lists where each replica is and how large it is. JSON always has the replicas.\n\n" +
+			"The exit code is 2 if a directory is offline, and 3 if a broker is down or does not answer.",
+		Example:           "  tidemark disk list\n  tidemark disk list orders --brokers 1,2",
+		ValidArgsFunction: a.CompleteTopics,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return a.WithReader(cmd.Context(), func(ctx context.Context, from *cluster.Reader) error {
+				read, err := readDirs(ctx, from, brokers)
+				if err != nil {
+					return err
+				}
+				return list(a, read, names, everyReplica || len(names) > 0)
+			})
+		},
+	}
+	cmd.Flags().Int32SliceVar(&brokers, "brokers", nil, "only these brokers")
+	cmd.Flags().BoolVar(&everyReplica, "replicas", false, "list every replica")
+	return cmd
+}
+
+// readDirs reads the directories of some brokers, or of all.
+func readDirs(ctx context.Context, from *cluster.Reader, wanted []int32) (read cover.Reading[[]cluster.Dir], err error) {
+	nodes, err := from.Nodes(ctx)
+	if err != nil {
+		return read, app.Explain(err, "", "list the brokers")
+	}
+	up := nodes.IDs()
+	if len(wanted) > 0 && !slices.ContainsFunc(wanted, func(id int32) bool { return !slices.Contains(up, id) }) {
+		return from.LogDirs(ctx, slices.Compact(slices.Sorted(slices.Values(wanted)))), nil
+	}
+	fenced, gaps := from.Fenced(ctx).Seen()
+	for _, id := range wanted {
+		if len(gaps) == 0 && !slices.Contains(up, id) && !slices.ContainsFunc(fenced, func(b cluster.Broker) bool { return b.ID == id }) {
+			return read, app.Failed("there is no broker %d", id).Fix("see \"tidemark cluster describe\"")
+		}
+	}
+	unwanted := func(id int32) bool { return len(wanted) > 0 && !slices.Contains(wanted, id) }
+	for _, b := range fenced {
+		if !unwanted(b.ID) {
+			gaps = append(gaps, cover.Gap{What: fmt.Sprintf("the data directories of broker %d", b.ID), Why: "it is down", Cause: cover.Silent})
+		}
+	}
+	return from.LogDirs(ctx, slices.DeleteFunc(up, unwanted)).Lacking(gaps...), nil
+}
+
+// directory is a data directory in the output.
+type directory struct {
+	Broker      int32  `json:"broker"`
+	Path        string `json:"path"`
+	State       string `json:"state"` // online, cordoned or offline
+	Replicas    int    `json:"replicas"`
+	SizeBytes   int64  `json:"size_bytes"`
+	UsableBytes int64  `json:"usable_bytes"` // -1: unknown
+	TotalBytes  int64  `json:"total_bytes"`  // -1: unknown
+}
+
+func directoryOf(d cluster.Dir) directory {
+	out := directory{Broker: d.Broker, Path: d.Path, State: "online", Replicas: len(d.Sizes), SizeBytes: d.Size, UsableBytes: d.Usable, TotalBytes: d.Total}
+	if d.Err != nil {
+		out.State = "offline"
+	} else if d.Cordoned {
+		out.State = "cordoned"
+	}
+	return out
+}
+
+func offline(d cluster.Dir) bool { return d.Err != nil }
+
+func list(a *app.App, read cover.Reading[[]cluster.Dir], names []string, everyReplica bool) error {
+	dirs, gaps := read.Seen()
+	replicas, shown := replicasIn(dirs, names), []directory{}
+	for _, d := range dirs {
+		shown = append(shown, directoryOf(d))
+	}
+	v := cover.Judge(read, func(dirs []cluster.Dir) bool { return slices.ContainsFunc(dirs, offline) })
+	if name, ok := unmatched(names, replicas); ok && len(gaps) == 0 && v.Outcome() == cover.Pass {
+		return app.Failed("these brokers have no replica of %s", name).Fix("see \"tidemark topic list\"")
+	}
+	return a.End(app.Ending{
+		Verdict: v, Finding: "a data directory is offline", Fix: "the log of its broker says why; see docs/disks.md",
+		JSON: struct {
+			Dirs     []directory `json:"dirs"`
+			Replicas []replica   `json:"replicas"`
+			app.Judged
+		}{shown, replicas, app.JudgedBy(v)},
+		Text: func() {
+			printDirs(a, shown)
+			printReplicas(a, slices.DeleteFunc(replicas, func(r replica) bool { return !everyReplica && r.Move == nil }))
+		},
+	})
+}
+
+func printDirs(a *app.App, dirs []directory) {
+	known := func(bytes int64) string {
+		if bytes < 0 {
+			return "?"
+		}
+		return words.Bytes(bytes)
+	}
+	t := app.NewTable(">BROKER", "DIRECTORY", "STATE", ">REPLICAS", ">SIZE", ">FREE", ">DISK")
+	for _, d := range dirs {
+		if d.State == "offline" {
+			t.Row(d.Broker, d.Path, d.State, "?", "?", "?", "?")
+			continue
+		}
+		t.Row(d.Broker, d.Path, d.State, d.Replicas, words.Bytes(d.SizeBytes), known(d.UsableBytes), known(d.TotalBytes))
+	}
+	a.Print(t)
+}
+
+func printReplicas(a *app.App, replicas []replica) {
+	if len(replicas) == 0 {
+		return
+	}
+	t := app.NewTable(">BROKER", "PARTITION", "DIRECTORY", ">SIZE", "MOVES-TO", ">COPIED")
+	for _, r := range replicas {
+		dir, size, to, copied := r.Dir, words.Bytes(r.SizeBytes), "-", "-"
+		if r.Dir == "" {
+			dir, size = "?", "?"
+		}
+		if r.Move != nil {
+			to, copied = r.Move.To, words.Bytes(r.Move.CopiedBytes)
+		}
+		t.Row(r.Broker, r.place().String(), dir, size, to, copied)
+	}
+	a.Printf("\n")
+	a.Print(t)
+}

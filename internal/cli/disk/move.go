@@ -1,0 +1,278 @@
+package disk
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// lookEvery is how often --wait asks the broker.
+const lookEvery = 250 * time.Millisecond
+
+// order is what the operator asks of one broker.
+type order struct {
+	broker       int32
+	names        []string
+	from, to     string
+	wait, dryRun bool
+}
+
+func bindBroker(cmd *cobra.Command, broker *int32) {
+	cmd.Flags().Int32Var(broker, "broker", 0, "the id of the broker")
+	_ = cmd.MarkFlagRequired("broker") // it exists
+}
+
+func moveCommand(a *app.App) *cobra.Command {
+	var o order
+	cmd := &cobra.Command{
+		Use:   "move [TOPIC | TOPIC/PARTITION]... --broker ID --to DIR",
+		Short: "Move replicas to another data directory of their broker",
+		Long: "Has a broker move some replicas, or all in one directory, while they are in use. It copies them at the rate\n" +
+			"of replication.move.rate. The moves go on without this command, and begin again after a restart.\n\n" +
+			"It is refused if the directory is offline, is cordoned, or has no room for them.",
+		Example: "  tidemark disk move orders/3 --broker 1 --to /disk2/tidemark\n" +
+			"  tidemark disk move --broker 1 --from /disk1/tidemark --to /disk2/tidemark --wait",
+		ValidArgsFunction: a.CompleteTopics,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if o.names = names; len(names) == 0 && o.from == "" {
+				return app.Usage("name topics or partitions, or a directory with --from")
+			}
+			return withCluster(cmd.Context(), a, func(s session) error { return s.move(cmd.Context(), o) })
+		},
+	}
+	bindBroker(cmd, &o.broker)
+	cmd.Flags().StringVar(&o.to, "to", "", "the directory to move to, as in the broker's log.dirs")
+	_ = cmd.MarkFlagRequired("to") // it exists
+	cmd.Flags().StringVar(&o.from, "from", "", "only the replicas in this directory")
+	cmd.Flags().BoolVar(&o.wait, "wait", false, "end when the replicas have arrived")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only say what would move")
+	return cmd
+}
+
+func cancelCommand(a *app.App) *cobra.Command {
+	var o order
+	cmd := &cobra.Command{
+		Use:               "cancel [TOPIC | TOPIC/PARTITION]... --broker ID",
+		Short:             "Cancel moves between the data directories of a broker",
+		Long:              "Cancels the moves of some replicas, or of all. They stay where they are, and their copies are deleted.",
+		Example:           "  tidemark disk cancel --broker 1",
+		ValidArgsFunction: a.CompleteTopics,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			o.names = names
+			return withCluster(cmd.Context(), a, func(s session) error { return s.cancel(cmd.Context(), o) })
+		},
+	}
+	bindBroker(cmd, &o.broker)
+	return cmd
+}
+
+// session is a connection that may outlast --timeout, which then holds for each request.
+type session struct {
+	a    *app.App
+	from *cluster.Reader
+}
+
+func withCluster(ctx context.Context, a *app.App, do func(session) error) error {
+	return a.WithReader(ctx, func(_ context.Context, from *cluster.Reader) error { return do(session{a, from}) })
+}
+
+// read returns the directories of the broker, and the replicas that the order names.
+func (s session) read(ctx context.Context, o order) ([]cluster.Dir, []replica, error) {
+	ctx, cancel := s.a.Request(ctx)
+	defer cancel()
+	read, err := readDirs(ctx, s.from, []int32{o.broker})
+	if err != nil {
+		return nil, nil, err
+	}
+	whole, gaps := read.Whole()
+	if len(gaps) > 0 {
+		return nil, nil, app.Undecided(gaps)
+	}
+	replicas := replicasIn(whole.Data(), o.names)
+	if name, ok := unmatched(o.names, replicas); ok {
+		return nil, nil, app.Refused("broker %d has no replica of %s in a directory that is online", o.broker, name).Fix("%s", listHint(o.broker))
+	}
+	return whole.Data(), replicas, nil
+}
+
+// find returns the directory that the operator means.
+func find(dirs []cluster.Dir, broker int32, name string) (cluster.Dir, error) {
+	var paths []string
+	for _, d := range dirs {
+		switch paths = append(paths, d.Path); {
+		case path.Clean(d.Path) != path.Clean(name):
+		case d.Err != nil:
+			return d, app.Refused("%s is offline on broker %d", d.Path, broker).Fix("the broker's log says why")
+		default:
+			return d, nil
+		}
+	}
+	return cluster.Dir{}, app.Refused("broker %d has no data directory %s", broker, name).Fix("it has %s", strings.Join(paths, ", "))
+}
+
+// plan returns the target, and those of the named replicas that the broker has to be asked about.
+func (o order) plan(dirs []cluster.Dir, named []replica) (to cluster.Dir, chosen []replica, err error) {
+	if to, err = find(dirs, o.broker, o.to); err != nil {
+		return to, nil, err
+	}
+	var from cluster.Dir
+	if o.from != "" {
+		if from, err = find(dirs, o.broker, o.from); err != nil {
+			return to, nil, err
+		}
+		if from.Path == to.Path {
+			return to, nil, app.Usage("--from and --to name the same directory")
+		}
+	}
+	var needed int64
+	for _, r := range named {
+		if o.from != "" && r.Dir != from.Path || r.Dir == to.Path && r.Move == nil {
+			continue
+		}
+		if chosen = append(chosen, r); r.movesTo(to.Path) || r.Dir == to.Path {
+			continue
+		}
+		if needed += r.SizeBytes; to.Cordoned {
+			return to, nil, app.Refused("%s is cordoned on broker %d", to.Path, o.broker).Fix("take it out of cordoned.log.dirs")
+		}
+	}
+	free := to.Usable
+	for _, r := range replicasIn(dirs, nil) {
+		if r.movesTo(to.Path) {
+			free -= r.leftBytes(to.Path)
+		}
+	}
+	if needed > max(free, 0) && to.Usable >= 0 {
+		return to, nil, app.Refused("the replicas have %s, and %s has room for %s", words.Bytes(needed), to.Path, words.Bytes(max(free, 0))).
+			Fix("move fewer; %s", listHint(o.broker))
+	}
+	return to, chosen, nil
+}
+
+func leftBytes(replicas []replica, to string) (sum int64) {
+	for _, r := range replicas {
+		sum += r.leftBytes(to)
+	}
+	return sum
+}
+
+func (s session) move(ctx context.Context, o order) error {
+	dirs, named, err := s.read(ctx, o)
+	if err != nil {
+		return err
+	}
+	to, chosen, err := o.plan(dirs, named)
+	if err != nil {
+		return err
+	}
+	state, total := "would move", leftBytes(chosen, to.Path)
+	if !o.dryRun {
+		state, err = "moving", s.ask(ctx, o.broker, to.Path, chosen)
+	}
+	if err == nil && o.wait && !o.dryRun {
+		state, err = "moved", s.await(ctx, o.broker, to.Path, chosen)
+	}
+	switch {
+	case err != nil:
+		return err
+	case s.a.JSON():
+		return s.a.Emit(struct {
+			State      string   `json:"state"`
+			To         string   `json:"to"`
+			Partitions []string `json:"partitions"`
+			SizeBytes  int64    `json:"size_bytes"`
+		}{state, to.Path, namesOf(chosen), total})
+	case len(chosen) == 0:
+		s.a.Printf("nothing to move\n")
+		return nil
+	}
+	s.a.Printf("%s %s with %s to %s on broker %d\n", state, words.Of(len(chosen), "replica"), words.Bytes(total), to.Path, o.broker)
+	if o.dryRun {
+		printReplicas(s.a, chosen)
+	} else if !o.wait {
+		s.a.Note("\"tidemark disk list\" shows how far they are")
+	}
+	return nil
+}
+
+func namesOf(replicas []replica) []string {
+	names := []string{}
+	for _, r := range replicas {
+		names = append(names, r.place().String())
+	}
+	return names
+}
+
+// ask sends the replicas to a directory.
+func (s session) ask(ctx context.Context, broker int32, to string, replicas []replica) error {
+	var places []cluster.TopicPartition
+	for _, r := range replicas {
+		places = append(places, r.place())
+	}
+	refused := s.from.MoveToDir(ctx, broker, to, places)
+	for _, p := range places {
+		if err := refused[p]; err != nil {
+			return app.Explain(err, "", "send %v to %s (%d of %d failed)", p, to, len(refused), len(places))
+		}
+	}
+	return nil
+}
+
+// await waits until the replicas are in a directory.
+func (s session) await(ctx context.Context, broker int32, to string, chosen []replica) error {
+	const mebibyte = 1 << 20
+	total, wanted := leftBytes(chosen, to), map[cluster.TopicPartition]bool{}
+	for _, r := range chosen {
+		wanted[r.place()] = true
+	}
+	progress := s.a.Progress("MiB copied", total/mebibyte)
+	defer progress.End()
+	for doubted := false; ; {
+		_, now, err := s.read(ctx, order{broker: broker})
+		if err != nil {
+			return err
+		}
+		now = slices.DeleteFunc(now, func(r replica) bool { return !wanted[r.place()] })
+		gone := len(now) < len(wanted) || slices.ContainsFunc(now, func(r replica) bool { return r.Dir == "" || r.Dir != to && !r.movesTo(to) })
+		switch {
+		case gone && doubted: // one look may fall into the middle of a switch
+			return app.Failed("not all replicas will reach %s: a move has failed or was cancelled, or a replica has left the broker", to).
+				Fix("%s, and the broker's log", listHint(broker))
+		case !gone && !slices.ContainsFunc(now, func(r replica) bool { return r.Dir != to }):
+			return nil
+		}
+		doubted = gone
+		progress.Done(max(0, total-leftBytes(now, to)) / mebibyte)
+		select {
+		case <-time.After(lookEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (s session) cancel(ctx context.Context, o order) error {
+	dirs, named, err := s.read(ctx, o)
+	if err != nil {
+		return err
+	}
+	moving := slices.DeleteFunc(named, func(r replica) bool { return r.Move == nil || r.Dir == "" })
+	for _, d := range dirs {
+		if err := s.ask(ctx, o.broker, d.Path, slices.DeleteFunc(slices.Clone(moving), func(r replica) bool { return r.Dir != d.Path })); err != nil {
+			return err
+		}
+	}
+	if s.a.JSON() {
+		return s.a.Emit(map[string][]string{"cancelled": namesOf(moving)})
+	}
+	s.a.Printf("cancelled %s\n", words.Of(len(moving), "move"))
+	return nil
+}

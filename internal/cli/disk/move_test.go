@@ -1,0 +1,59 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+func someDirs() []cluster.Dir {
+	at := func(topic string, p int32) cluster.TopicPartition {
+		return cluster.TopicPartition{Topic: topic, Partition: p}
+	}
+	return []cluster.Dir{
+		{Path: "/a", Usable: 0, Sizes: map[cluster.TopicPartition]int64{at("t", 0): 100, at("t", 1): 500, at("u", 0): 600}},
+		{Path: "/b", Usable: 600, Sizes: map[cluster.TopicPartition]int64{at("t", 2): 7}, Futures: map[cluster.TopicPartition]cluster.Future{at("t", 1): {Size: 100}}},
+		{Path: "/cordoned", Usable: 9999, Cordoned: true},
+		{Path: "/large", Usable: -1},
+		{Path: "/offline", Err: errors.New("failed")},
+	}
+}
+
+func TestPlan(t *testing.T) {
+	for _, tc := range []struct{ names, from, to, want string }{
+		{"t", "", "/b/", "[t/0 t/1]"},
+		{"t/2", "", "/b", "[]"},
+		{"t/1", "", "/a", "[t/1]"}, // which cancels its move, and needs no room
+		{"", "/a", "/large", "[t/0 t/1 u/0]"},
+		{"t", "/b", "/large", "[t/2]"},
+		{"u", "", "/b", "has room for 200 B"}, // t/1 needs the rest
+		{"t", "", "/cordoned", "is cordoned"},
+		{"t", "", "/offline", "is offline"},
+		{"", "/offline", "/b", "is offline"},
+		{"t", "", "/c", "has no data directory /c"},
+		{"", "/b", "/b", "the same directory"},
+	} {
+		o := order{names: strings.Fields(tc.names), from: tc.from, to: tc.to}
+		_, chosen, err := o.plan(someDirs(), replicasIn(someDirs(), o.names))
+		if got := fmt.Sprint(namesOf(chosen), err); !strings.Contains(got, tc.want) || (err == nil) != strings.HasPrefix(tc.want, "[") {
+			t.Errorf("%+v: %s", tc, got)
+		}
+	}
+}
+
+func TestListNeverPassesOverWhatItDidNotSee(t *testing.T) {
+	online, gap := someDirs()[:2], cover.Gap{What: "broker 2", Why: "it is down"}
+	for want, read := range map[int]cover.Reading[[]cluster.Dir]{
+		app.ExitPass: cover.Of(online), app.ExitFinding: cover.Of(someDirs()), app.ExitInconclusive: cover.Of(online, gap),
+	} {
+		if got := app.Code(list(&app.App{Out: io.Discard}, read, nil, true)); got != want {
+			t.Errorf("exit code %d, want %d", got, want)
+		}
+	}
+}
