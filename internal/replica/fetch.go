@@ -179,9 +179,10 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	case in.ReplicaID != consumerReplica:
 		return readLog(l, in, fp, res, maxBytes, minOne)
 	case v.Role == partition.RoleFollower:
-		p.noteConsumer()
+		p.noteConsumer(l)
 	default:
 		if res.PreferredReadReplica = p.nearReplica(in, fp.FetchOffset); res.PreferredReadReplica != noReplica {
+			p.readers.forget(&in.Client)
 			return kerrors.None
 		}
 	}

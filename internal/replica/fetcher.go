@@ -123,6 +123,16 @@ func (f *fetcher) touch(p *Partition) {
 	}
 }
 
+// interrupt is like touch, and gives up a fetch that waits at the leader.
+func (f *fetcher) interrupt(p *Partition) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if fp := f.assigned[p]; fp != nil {
+		f.touchLocked(fp)
+		f.conn.hurry(true)
+	}
+}
+
 func (f *fetcher) touchLocked(fp *followed) {
 	if !fp.touched {
 		fp.touched, f.touched = true, append(f.touched, fp)

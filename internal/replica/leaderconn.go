@@ -38,7 +38,7 @@ const (
 	dialTimeout = 5 * time.Second
 )
 
-var errHurried = errors.New("the fetch was given up for one with more partitions")
+var errHurried = errors.New("the fetch was given up for one that asks for more")
 
 // leaderConn is a fetcher's connection. Only hurry may be called from other goroutines.
 type leaderConn struct {
@@ -56,7 +56,7 @@ type leaderConn struct {
 	waiting net.Conn // nc, while a fetch may be waiting at the leader
 }
 
-// hurry tells the connection whether the current fetch lacks newly assigned partitions.
+// hurry tells the connection whether the current fetch lacks something, such as newly assigned partitions.
 // After an election their producers wait for this follower, so a fetch must not sit at the
 // leader for half a second. The protocol's only way to take it back is to close the
 // connection.

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/storage/log"
 )
 
 // rackAwareSelector is the one value of replica.selector.class that has an effect.
@@ -52,8 +53,11 @@ func (p *Partition) serves(v *view, in *FetchInput, fp *FetchPartition) kerrors.
 
 // noteConsumer notes that a consumer reads from this follower. From then on it wants to hear of every
 // new high watermark at once. That doubles its fetches, so other followers do not ask for it.
-func (p *Partition) noteConsumer() {
-	if !p.consumed.Load() && !p.consumed.Swap(true) {
-		p.touchFetcher()
+func (p *Partition) noteConsumer(l *log.Log) {
+	if p.consumed.Load() || p.consumed.Swap(true) {
+		return
+	}
+	if f := p.fetcher.Load(); f != nil && l.HighWatermark() < l.LogEndOffset() {
+		f.interrupt(p) // the fetch that waits at the leader has not asked
 	}
 }

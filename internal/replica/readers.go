@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -61,6 +62,15 @@ func (r *readers) note(epoch int32, c *Client, position, nowMs int64) {
 		known.firstMs = nowMs
 	}
 	known.client, known.position, known.fetchedMs = *c, position, nowMs
+}
+
+// forget removes a consumer that reads from a follower from now on.
+func (r *readers) forget(c *Client) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.list = slices.DeleteFunc(r.list, func(known reader) bool {
+		return known.client.Conn == c.Conn || known.gone() && known.client.ID == c.ID && known.client.Host == c.Host
+	})
 }
 
 // place returns the entry for a new connection: that of an earlier connection of the same

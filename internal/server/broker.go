@@ -90,6 +90,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		}
 		m.CollectRecovery(b.logs.SetAsideBatches)
 		m.CollectISRChanges(b.replicas.ISRChanges)
+		m.CollectMoves(b.replicas.MovedBytes)
 		m.CollectCleaner(b.cleanerSample)
 		m.CollectPartitions(b.partitionSamples)
 	})

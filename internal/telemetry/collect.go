@@ -101,6 +101,16 @@ func (r *Registry) CollectRecovery(setAsideBatches func() int64) {
 	})
 }
 
+// CollectMoves registers a collector for the bytes of replicas that move.
+func (r *Registry) CollectMoves(read func() (sent, fetched, copied int64)) {
+	r.onScrape([]*metric{moveBytes}, nil, func(emit func(*metric, float64, ...string)) {
+		sent, fetched, copied := read()
+		emit(moveBytes, float64(sent), "sent")
+		emit(moveBytes, float64(fetched), "fetched")
+		emit(moveBytes, float64(copied), "copied")
+	})
+}
+
 // CollectISRChanges registers a collector for the changes of in-sync replicas.
 func (r *Registry) CollectISRChanges(read func() (shrinks, expansions int64)) {
 	r.onScrape([]*metric{isrShrinks, isrExpansions}, nil, func(emit func(*metric, float64, ...string)) {

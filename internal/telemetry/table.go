@@ -126,6 +126,8 @@ var (
 		"Offsets that a follower lacks, or in durability=strict has not fsynced; the whole log until it fetches. Reported by the leader.", "topic", "partition", "follower")
 	isrShrinks    = define("tidemark_isr_shrinks_total", counter, "Replicas that have left the in-sync replicas of partitions that this broker leads.")
 	isrExpansions = define("tidemark_isr_expansions_total", counter, "Replicas that have joined the in-sync replicas of partitions that this broker leads.")
+	moveBytes     = define("tidemark_move_bytes_total", counter,
+		"Bytes for replicas that are being added or that a throttle names, until they are in sync: sent or fetched. Also those copied between data directories.", "direction")
 	stableOffset  = define("tidemark_partition_last_stable_offset", gauge, "Last stable offset: where read_committed consumers stop.", "topic", "partition")
 	endOffset     = define("tidemark_partition_log_end_offset", gauge, "Log end offset: the next offset to be appended.", "topic", "partition")
 	durableOffset = define("tidemark_partition_durable_end_offset", gauge, "Offset up to which the log here is fsynced.", "topic", "partition")

@@ -66,6 +66,7 @@ func filled() *Registry {
 	r.Network().Login("SASL", "PLAIN", false, "ok")
 	r.CollectRecovery(func() int64 { return 3 })
 	r.CollectISRChanges(func() (int64, int64) { return 3, 2 })
+	r.CollectMoves(func() (int64, int64, int64) { return 3, 2, 1 })
 	r.CollectPurgatory("fetch", func() int { return 7 })
 	r.CollectPurgatory("produce", func() int { return 0 })
 	r.CollectMetadata(func() MetadataSample {

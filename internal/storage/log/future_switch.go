@@ -64,7 +64,6 @@ func (f *Future) Switch() (*Log, error) {
 	} else if err != nil {
 		return source, errors.Join(err, f.revoke())
 	}
-	source.future.Store(nil)
 	l, err := f.takeOver()
 	d.m.mu.Lock()
 	d.m.leave(source)
