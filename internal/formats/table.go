@@ -25,6 +25,7 @@ var table = []Format{
 	{Name: "LostRecords", Where: "file `lost-records`", Constant: "storage/log.lostFile"},
 	{Name: "DamagedSegment", Where: "files `*.damaged` in a stray directory", Constant: "storage/segments.damagedSuffix"},
 	{Name: "JournalAside", Where: "files `*.journal.log` in a stray directory", Constant: "storage/segments.journalSuffix"},
+	{Name: "CompleteCopy", Where: "a `-future` directory with an id of zeros", Constant: "storage/log.completeSuffix"},
 	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "vfs/diskwatch.probeFile"},
 	{Name: "SpaceReserve", Where: "file `space-reserve`", Constant: "vfs/diskwatch.reserveFile"},
 	{Name: "Secured", Where: "file `secured`", Constant: "server.securedFile"},

@@ -59,12 +59,9 @@ transactional id.
 	w.WriteString(`
 Some are served in part:
 
-- AlterReplicaLogDirs succeeds for the directory that a replica is in. It moves none, and answers
-  INVALID_REPLICA_ASSIGNMENT for another directory of the broker.
 - GetTelemetrySubscriptions and PushTelemetry are served and advertised only with
   [client.telemetry.enable](telemetry.md).
 - AlterClientQuotas takes addresses, but no host names.
-- The requests that change settings refuse [replication throttles](configuration.md#what-is-refused).
 ` + permissionNotes)
 	return w.String()
 }

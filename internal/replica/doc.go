@@ -7,7 +7,11 @@
 // with internal/storage/checkpoint, one file in each internal/storage/logdir.
 //
 // Partitions that other brokers lead are copied by one fetcher for each of those brokers.
-// internal/peer opens their connections.
+// internal/peer opens their connections. Replicas that are being added have fetchers of their own, and
+// throttles limit them on both sides. A dirMove takes a replica to another data directory.
+//
+// Work that repeats does not walk all partitions. A partition tells those who need to know when it
+// changes: its fetcher, the Feed of each follower, and the manager's worklists.
 //
 // Invariants:
 //   - The high watermark of a strict partition never passes its durable end offset.

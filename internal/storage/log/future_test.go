@@ -289,6 +289,18 @@ func TestKIP113_PartOfACopyNeverPassesForTheLog(t *testing.T) {
 	}
 }
 
+func TestKIP113_GoldenNameOfACompleteCopy(t *testing.T) {
+	mem := vfs.NewMem()
+	filledDisks(t, mem).crash()
+	need(t, mem.Rename("/a/t-0", "/b/t-0.00000000000000000000000000000000-future"))
+	d, err := startDisks(mem, "/a", "/b")
+	need(t, err)
+	defer d.crash()
+	if d.l == nil || d.l.Path() != "/b/t-0" || d.end() != 16 {
+		t.Error("the start has not finished the move")
+	}
+}
+
 func TestKIP113_LongNameIsRefused(t *testing.T) {
 	d := filledDisks(t, vfs.NewMem())
 	defer d.crash()
