@@ -21,6 +21,7 @@ var rows = map[string]struct{ code, title string }{
 	"transactions":    {"TX", "Transactions of ten records"},
 	"consumers":       {"C1", "Consumer libraries: a handler of 1 ms, key order, 64 at once"},
 	"push":            {title: "Push to a local endpoint of 1 ms against the library, key order"},
+	"moves":           {title: "A move of replicas at the default rate, beside a producer"},
 	"acls":            {title: "SCRAM and 100,000 ACLs against an open node"},
 	"sasl-ssl":        {title: "Produce and fetch over SASL_SSL"},
 	"balance":         {title: "A plan for 100,000 partitions on 100 brokers, and a second one"},

@@ -87,6 +87,7 @@ var rows = []row{
 	{"push", false, 2, (*Run).push},
 	{"replicas", false, 14, (*Run).replicas},
 	{"failover", false, 14, (*Run).failover},
+	{"moves", false, 4, (*Run).moves},
 	{"acls", false, 3, (*Run).acls},
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
 	{"logins", false, 3, (*Run).logins},
