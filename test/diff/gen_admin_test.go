@@ -43,8 +43,8 @@ func (g *gen) config() (string, *string) {
 		"unclean.leader.election.enable":          {"true", "false", "TRUE", "yes"},
 		"preallocate":                             {"true", "no"},
 		"min.cleanable.dirty.ratio":               {"0.1", "1.1", "-0.1", "1", "abc", "1e-1"},
-		"leader.replication.throttled.replicas":   {"", "bad", "0:1:2"}, // Tidemark refuses a throttle
-		"follower.replication.throttled.replicas": {"x:y", "none"},
+		"leader.replication.throttled.replicas":   {"", "bad", "0:1:2", "*"},
+		"follower.replication.throttled.replicas": {"x:y", "none", "0:1,1:1"},
 		"max.message.bytes":                       {"200", "1000", "0", "-1", "1048588"},
 		"segment.bytes":                           {"1048576", "1024", "14"},
 		"min.insync.replicas":                     {"1", "2", "0"},

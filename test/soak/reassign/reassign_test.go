@@ -25,8 +25,8 @@ func TestKafkasToolMovesAPartitionAndRollsBack(t *testing.T) {
 		file := testkit.WriteFile(t, "plan.json", []byte(plan))
 		return testkit.KafkaTool(t, "reassign-partitions", append(args, "--bootstrap-server", bootstrap, "--reassignment-json-file", file)...)
 	}
-	move := func(plan string) string {
-		out, err := run(plan, "--execute")
+	move := func(plan string, args ...string) string {
+		out, err := run(plan, append(args, "--execute")...)
 		if err != nil {
 			t.Fatalf("--execute %s: %v\n%s", plan, err, out)
 		}
@@ -41,8 +41,8 @@ func TestKafkasToolMovesAPartitionAndRollsBack(t *testing.T) {
 		}
 	}
 	const onBrokers = `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[%s]}]}`
-	if out, err := run(fmt.Sprintf(onBrokers, "1,2"), "--execute", "--throttle", "1000000"); err == nil || !strings.Contains(out, "does not throttle replication") {
-		t.Errorf("with a throttle: %v\n%s", err, out)
+	if out := move(fmt.Sprintf(onBrokers, "1,2"), "--throttle", "1000000", "--replica-alter-log-dirs-throttle", "1000000"); !strings.Contains(out, "throttle limit was set") {
+		t.Errorf("with a throttle:\n%s", out)
 	}
 	move(fmt.Sprintf(onBrokers, "1"))
 	rollback := regexp.MustCompile(`(?m)^\{"version".*`).FindString(move(fmt.Sprintf(onBrokers, "2")))
