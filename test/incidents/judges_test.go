@@ -55,6 +55,7 @@ var judgedElsewhere = map[string]string{
 	"roll/features.go":     "TestNoNodeStopsOnAPartialView in internal/cli",
 	"roll/maystop.go":      "the same",
 	"roll/roll.go":         "the same",
+	"roll/shrink.go":       "the same",
 	"roll/upgrade.go":      "TestRollingUpgradeAndBack in test/releases",
 	"security/finish.go":   "TestNodeThatWasNotAskedNeverLetsSecurityPassOrFinish in test/nodes",
 	"security/status.go":   "the same",
