@@ -22,6 +22,6 @@ EXPOSE 9092 9644
 # clients localhost:9092, unless a setting says otherwise. If clients are on another machine, add
 # "-e TIDEMARK_ADVERTISED_LISTENERS=PLAINTEXT://HOST:9092".
 ENV TIDEMARK_CONTAINER=true \
-    TIDEMARK_ADMIN_LISTENER=:9644
+    TIDEMARK_ADMIN_LISTENER=0.0.0.0:9644
 ENTRYPOINT ["/tidemark"]
 CMD ["server"]
