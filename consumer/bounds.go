@@ -52,6 +52,7 @@ func (l *loop) refreshBounds(now int64) {
 				if !p.a.IntakeClosed() {
 					l.keepCopies(p, nowMs())
 				}
+				l.keepSpares(p)
 			}
 		})
 	}()

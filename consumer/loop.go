@@ -60,6 +60,8 @@ type loop struct {
 	retries  retryHeap
 	budget   *retry.Budget
 	outage   outage
+	marks    []*kgo.Record      // for spare copies that are not needed any more
+	marking  bool               // earlier marks are being written
 	pollStop context.CancelFunc // interrupts the running poll, nil between two polls
 	pollSkip bool               // the next poll must return at once
 	pollMost int                // how many records a poll may return
@@ -223,6 +225,7 @@ func (l *loop) step(now int64) time.Duration {
 	l.stepCommit(now)
 	l.stepDrains()
 	l.refreshBounds(now)
+	l.stepMarks()
 	l.printLines()
 	return l.nextWake(now)
 }

@@ -3,12 +3,16 @@ package consumer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	format "github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -136,5 +140,59 @@ func TestNoProbeStartsBeforeThePauseIsOver(t *testing.T) {
 	o := outage{on: true, dueMs: 1000}
 	if before, after := o.room(8, 999), o.room(8, 1000); before != 0 || after != 1 {
 		t.Errorf("room for %d handlers before the end and %d at it, want 0 and 1", before, after)
+	}
+}
+
+func TestRecordsThatRetentionDeletesDuringAPauseLeaveCopiesAndAreStillHandled(t *testing.T) {
+	cl, _ := fake(t)
+	topic := cl.topic(t, 1)
+	cl.produce(t, topic, 0, 0, 12, 3)
+	cfg := cl.config(unique(t, "group"), topic)
+	cfg.RetryBackoff, cfg.RetryBackoffMax, cfg.BeaconInterval = time.Millisecond, 20*time.Millisecond, 50*time.Millisecond
+	cfg.QuarantineTopic = cl.topic(t, 3)
+	var up atomic.Bool
+	var got seen
+	c, ev := start(t, cfg, func(_ context.Context, r Record) Outcome {
+		if !up.Load() {
+			return Pause(0)
+		}
+		got.add(r.Value)
+		return Done
+	})
+	testkit.Until(t, "the pause", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Position == 12 && ev.count(EventPaused) > 0 })
+	if _, err := cl.admin(t).DeleteRecords(ctxOf(t), offsets(topic, 0, 10)); err != nil {
+		t.Fatal(err)
+	}
+	type place struct {
+		partition int32
+		offset    int64
+	}
+	reader, open := cl.client(t, kgo.ConsumeTopics(cfg.QuarantineTopic)), map[place]int64{}
+	read := func(until int) {
+		ctx, cancel := context.WithTimeout(ctxOf(t), patience)
+		defer cancel()
+		for len(open) != until {
+			if ctx.Err() != nil {
+				t.Fatalf("the quarantine topic has open copies of %v, want %d", open, until)
+			}
+			for _, r := range reader.PollRecords(ctx, 1).Records() {
+				if partition, offset, ok := format.Marked(r.Headers); ok {
+					if delete(open, place{partition, offset}); partition != r.Partition {
+						t.Errorf("the mark for partition %d is in %d", partition, r.Partition)
+					}
+				} else if origin, _, _ := format.Parse(r.Headers); origin.Offset >= 10 || string(r.Value) != fmt.Sprint(origin.Offset) {
+					t.Errorf("a copy of offset %d with the value %q", origin.Offset, r.Value)
+				} else {
+					open[place{r.Partition, r.Offset}] = origin.Offset
+				}
+			}
+		}
+	}
+	read(10)
+	up.Store(true)
+	read(0)
+	testkit.Until(t, "the commit", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Committed == 12 })
+	if got.distinct() != 12 || ev.count(EventQuarantined) != 0 {
+		t.Errorf("%d records were handled and %d quarantined, want 12 and 0", got.distinct(), ev.count(EventQuarantined))
 	}
 }

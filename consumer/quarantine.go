@@ -75,13 +75,18 @@ func (l *loop) backoffMs(attempts int) int64 {
 // below it.
 func (l *loop) appendQuarantine(p *part, it *assignment.Item, now int64) {
 	p.a.Quarantine(it, now)
+	l.appendCopy(p, it, it.Payload.(*work).quarantine, func(_ *kgo.Record, whole bool, err error) { l.quarantined(p, it, whole, err, nowMs()) })
+}
+
+// appendCopy writes a record to the quarantine topic, and calls done on the loop with the result.
+func (l *loop) appendCopy(p *part, it *assignment.Item, reason string, done func(sent *kgo.Record, whole bool, err error)) {
 	w := it.Payload.(*work)
 	rec := &kgo.Record{
 		Topic: l.cfg.QuarantineTopic, Key: w.rec.Key, Value: w.rec.Value,
 		Headers: format.Append(w.rec.Headers, format.Origin{
 			Topic: p.tp.Topic, Partition: p.tp.Partition, Offset: it.Offset, LeaderEpoch: w.rec.LeaderEpoch,
 			TimestampMs: w.rec.Timestamp.UnixMilli(), Group: l.cfg.Group, Attempts: it.Attempts,
-			Reason: w.quarantine, QuarantinedMs: wallMs(),
+			Reason: reason, QuarantinedMs: wallMs(),
 		}),
 	}
 	// Use TryProduce, because Produce waits while the client's buffer is full. The loop
@@ -90,10 +95,10 @@ func (l *loop) appendQuarantine(p *part, it *assignment.Item, now int64) {
 		go func() {
 			whole := true
 			if errors.Is(err, kerr.MessageTooLarge) {
-				whole, err = l.c.appendLarge(p.ctx, *sent)
+				sent, whole, err = l.c.appendLarge(p.ctx, *sent)
 			}
 			l.c.forgetOld(rec.Topic, err)
-			l.call(func() { l.quarantined(p, it, whole, err, nowMs()) })
+			l.call(func() { done(sent, whole, err) })
 		}()
 	})
 }
@@ -106,27 +111,28 @@ const largestBatch = 100 << 20
 // the record. So a client with a higher limit sends it alone and compressed. If the
 // broker refuses even that, only the headers are appended and whole is false. Otherwise
 // the record would hold up its partition for ever.
-func (c *Consumer) appendLarge(ctx context.Context, rec kgo.Record) (whole bool, err error) {
+func (c *Consumer) appendLarge(ctx context.Context, rec kgo.Record) (sent *kgo.Record, whole bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.SendTimeout)
 	defer cancel()
 	select { // one at a time: every record of a refused batch may come here
 	case c.large <- struct{}{}:
 		defer func() { <-c.large }()
 	case <-ctx.Done():
-		return true, ctx.Err()
+		return nil, true, ctx.Err()
 	}
 	cl, err := kgo.NewClient(append(c.cfg.dial(), kgo.AlwaysRetryEOF(), kgo.AllowIdempotentProduceCancellation(),
 		kgo.ProducerBatchMaxBytes(largestBatch), kgo.BrokerMaxWriteBytes(largestBatch),
 		kgo.ProducerBatchCompression(kgo.ZstdCompression()))...)
 	if err != nil {
-		return true, err
+		return nil, true, err
 	}
 	defer cl.Close()
-	err = cl.ProduceSync(ctx, &kgo.Record{Topic: rec.Topic, Key: rec.Key, Value: rec.Value, Headers: rec.Headers}).FirstErr()
+	sent, err = cl.ProduceSync(ctx, &kgo.Record{Topic: rec.Topic, Key: rec.Key, Value: rec.Value, Headers: rec.Headers}).First()
 	if !errors.Is(err, kerr.MessageTooLarge) {
-		return true, err
+		return sent, true, err
 	}
-	return false, cl.ProduceSync(ctx, &kgo.Record{Topic: rec.Topic, Headers: format.WithoutRecord(rec)}).FirstErr()
+	sent, err = cl.ProduceSync(ctx, &kgo.Record{Topic: rec.Topic, Headers: format.WithoutRecord(rec)}).First()
+	return sent, false, err
 }
 
 func (l *loop) quarantined(p *part, it *assignment.Item, whole bool, err error, now int64) {
@@ -149,6 +155,7 @@ func (l *loop) quarantined(p *part, it *assignment.Item, whole bool, err error, 
 		w.quarantine += fmt.Sprintf("; only its headers are kept, since it is larger than max.message.bytes of %s", l.cfg.QuarantineTopic)
 	}
 	p.a.Close(it, now)
+	l.dropSpare(w)
 	l.total.Quarantined++
 	l.partEvent(EventQuarantined, p, it.Offset, w.quarantine, nil)
 }

@@ -27,6 +27,7 @@ type work struct {
 	poison     bool // its handler was cancelled because the record holds up the window
 	overtime   bool // the deadline event was sent
 	held       bool // the event about a postponed quarantine was sent
+	spare      *spare
 }
 
 // recordOverhead is the memory of a delivered record in addition to its data, estimated.
@@ -161,6 +162,7 @@ func (l *loop) finish(r result, now int64) {
 	switch {
 	case r.out.kind == outcomeDone:
 		p.a.Close(it, now)
+		l.dropSpare(w)
 		l.budget.Success(now)
 		l.total.Done++
 	case r.out.kind == outcomeQuarantine:
