@@ -33,6 +33,8 @@ type loader func(ctx context.Context, r request, into *closings) error
 type Effects struct {
 	o     EffectsOptions
 	loads []loader
+	// inboxes are those of the places that know events by their ids.
+	inboxes []*inbox
 	// memory is nil if a user may change the source: a file, or a table that is read by
 	// the user's query.
 	memory *memory
@@ -78,7 +80,8 @@ func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
 		case at.Driver == driverMySQL:
 			return nil, errNeedsQuery
 		default:
-			s.loads = append(s.loads, (&inbox{db: database{at, o.Timeout}, newest: map[string]int64{}}).load)
+			b := &inbox{db: database{at, o.Timeout}, newest: map[string]int64{}}
+			s.loads, s.inboxes = append(s.loads, b.load), append(s.inboxes, b)
 		}
 	}
 	return s, nil
@@ -282,5 +285,5 @@ func (s *Effects) search(ctx context.Context, r request) (Found, error) {
 		}
 		w[cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = walk
 	}
-	return w.run(ctx, s.o), nil
+	return w.run(ctx, s, r.group), nil
 }

@@ -455,6 +455,30 @@ func querySQL(t *testing.T, db *sql.DB, d effect.Dialect, spec string) {
 			t.Errorf("%s was taken", bad)
 		}
 	}
+	repeatsInSQL(t, db, spec)
+}
+
+// repeatsInSQL fills the inbox as an application without the library does: a repeat gets no row.
+func repeatsInSQL(t *testing.T, db *sql.DB, spec string) {
+	c := newCluster(t)
+	if _, err := db.Exec("DELETE FROM tidemark_inbox WHERE scope = 'billing'"); err != nil {
+		t.Fatal(err)
+	}
+	// Only the group mail has applied the event 2, and no text is the last id.
+	for offset, id := range []string{"a", "a", "b", "a", "b", "2", "\xff\x00"} {
+		header := kgo.RecordHeader{Key: []string{"tm-event-id", "ce_id"}[offset%2], Value: []byte(id)}
+		if err := c.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Headers: []kgo.RecordHeader{header}}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := db.Exec(`INSERT INTO tidemark_inbox (scope, event_id, entity, sequence, topic, part, off, applied_ms)
+		VALUES ('billing', 'a', '', 0, 'orders', 0, 0, 1), ('billing', 'b', '', 0, 'orders', 0, 2, 1)`); err != nil {
+		t.Fatal(err)
+	}
+	for committed, want := range map[int64]int64{1: 1, 4: 4, 7: 5} {
+		got, err := c.marks("", committed, spec)
+		c.want(got, err, map[int32]int64{0: want})
+	}
 }
 
 func TestOnlyRegularFilesAreRead(t *testing.T) {

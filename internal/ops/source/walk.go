@@ -67,7 +67,7 @@ func newWalk(commit kadm.Offset, p *partitionState, logs *logbounds.Bounds) *wal
 func (w *walk) take(offset int64) {
 	switch {
 	case offset < w.from:
-		w.Unchecked = true
+		w.Unchecked = w.Unchecked || w.source.set.after(offset) == offset
 	case w.source.next(offset) == offset:
 		if w.InLog < 0 {
 			w.InLog = offset
@@ -120,12 +120,12 @@ func (ws walks) of(topic string, partition int32) *walk {
 	return ws[cluster.TopicPartition{Topic: topic, Partition: partition}]
 }
 
-func (ws walks) run(ctx context.Context, o EffectsOptions) Found {
+func (ws walks) run(ctx context.Context, s *Effects, group string) Found {
 	ctx, cancel := context.WithTimeout(ctx, walkTimeout)
 	defer cancel()
 	found := Found{}
-	log := logread.New(o.Client, nil, kgo.ReadCommitted())
-	log.Patience = o.Timeout
+	log := logread.New(s.o.Client, nil, kgo.ReadCommitted())
+	log.Patience = s.o.Timeout
 	for records := 0; ; {
 		log.Left = logread.Spans{}
 		for key, w := range ws {
@@ -140,6 +140,13 @@ func (ws walks) run(ctx context.Context, o EffectsOptions) Found {
 			return found
 		}
 		got, err := log.Next(ctx)
+		if err := ws.closeRepeats(ctx, group, s.inboxes, got); err != nil {
+			for _, w := range ws {
+				w.stop(err)
+				found.put(w.result())
+			}
+			return found
+		}
 		for _, r := range got {
 			ws.of(r.Topic, r.Partition).take(r.Offset)
 		}
