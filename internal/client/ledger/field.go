@@ -27,13 +27,14 @@ const (
 	FieldGroup     Field = "group"
 	FieldLast      Field = "last"
 	FieldEffect    Field = "effect"
+	FieldValue     Field = "value"
 )
 
 // Fields returns all fields.
 func Fields() []Field {
 	return []Field{
 		FieldID, FieldTopic, FieldPartition, FieldOffset, FieldEpoch, FieldOutcome, FieldAppend, FieldEntity, FieldSeq,
-		FieldAtMs, FieldError, FieldGroup, FieldLast, FieldEffect,
+		FieldAtMs, FieldError, FieldGroup, FieldLast, FieldEffect, FieldValue,
 	}
 }
 
@@ -54,6 +55,8 @@ func (e *Entry) text(f Field) *string {
 		return &e.Error
 	case FieldGroup:
 		return &e.Group
+	case FieldValue:
+		return &e.Value
 	}
 	return nil
 }

@@ -53,7 +53,11 @@ func (f Format) decode(text []byte) (Entry, error) {
 		return e, err
 	}
 	for _, field := range f.fields {
-		value, ok := Scalar(o.find(f.Name(field), true))
+		raw := o.find(f.Name(field), true)
+		value, ok := Scalar(raw)
+		if !ok && field == FieldValue {
+			value, ok = string(raw), true
+		}
 		// Programs note errors as objects too, and only people read them. An object that is
 		// called group is one of the program's own.
 		if _, named := f.names[field]; !ok && field != FieldError && (field != FieldGroup || named) {

@@ -45,6 +45,9 @@ type Entry struct {
 	// A list of effects may close many records with one line: those from Offset to Last, or
 	// all below Effect. AppendTo does not write these two.
 	Last, Effect int64
+	// Value is what a cache has for the key in ID. An object or a list stays JSON. AppendTo does
+	// not write it.
+	Value string
 }
 
 // Blank returns an entry in which everything is absent.

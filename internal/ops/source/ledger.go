@@ -52,6 +52,8 @@ type LedgerOptions struct {
 	Query string
 	// ID finds the id of a quarantined record.
 	ID ID
+	// Values makes it read the field value too.
+	Values bool
 }
 
 // Each is called for every line. The entry is valid until the call returns.
@@ -75,7 +77,7 @@ func OpenLedger(spec string, o LedgerOptions) (*Ledger, error) {
 		return nil, errNeedsQuery
 	}
 	fields := slices.DeleteFunc(ledger.Fields(), func(f ledger.Field) bool {
-		return f == ledger.FieldLast || f == ledger.FieldEffect || f == ledger.FieldGroup && o.Owner == Sender
+		return f == ledger.FieldLast || f == ledger.FieldEffect || f == ledger.FieldGroup && o.Owner == Sender || f == ledger.FieldValue && !o.Values
 	})
 	o.Timeout = cmp.Or(o.Timeout, cluster.DefaultTimeout)
 	return &Ledger{at: at, o: o, shape: shape{ledger.NewFormat(fields, at.names), []ledger.Field{ledger.FieldID}}}, nil
