@@ -17,8 +17,11 @@ const maxCredentialBytes = 16 << 10
 // credentials are the headers that every request carries. All their values count as secret.
 type credentials struct {
 	headers http.Header
+	lines   string   // the same as a request has them, with a User-Agent
 	secrets []string // the longest first
 }
+
+const userAgent = "User-Agent: tidemark-push\r\n"
 
 func readCredentials(path string) (*credentials, error) {
 	text, err := textfile.ReadFile(path)
@@ -57,6 +60,12 @@ func parseCredentials(text string) (*credentials, error) {
 	if len(c.headers) == 0 {
 		return nil, fmt.Errorf("it has no header, such as %q", "Authorization: Bearer TOKEN")
 	}
+	var lines strings.Builder
+	if c.headers.Get("User-Agent") == "" {
+		lines.WriteString(userAgent)
+	}
+	_ = c.headers.Write(&lines) // a Builder cannot fail
+	c.lines = lines.String()
 	slices.SortFunc(c.secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
 	return c, nil
 }

@@ -1,17 +1,18 @@
 package push
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,12 +31,17 @@ type EndpointOptions struct {
 	Concurrency int
 }
 
-// Endpoint is a Target that takes HTTP requests.
+// Endpoint is a Target that takes HTTP requests. It uses no proxy, and follows no redirect.
 type Endpoint struct {
 	o           EndpointOptions
 	url         *url.URL
-	transport   *http.Transport
+	address     string
+	secure      *tls.Config // nil for http
+	start       string      // of every request
 	credentials atomic.Pointer[credentials]
+
+	mu   sync.Mutex
+	idle []*link // they take turns, so that none stays behind half closed
 }
 
 // NewEndpoint checks the options. It does not connect.
@@ -49,20 +55,31 @@ func NewEndpoint(o EndpointOptions) (*Endpoint, error) {
 	case o.TLS != nil && u.Scheme != "https":
 		return nil, errors.New("certificates need a URL that begins with https://")
 	}
-	c := &credentials{}
+	c := &credentials{lines: userAgent}
 	if o.HeaderFile != "" {
 		if c, err = readCredentials(o.HeaderFile); err != nil {
 			return nil, err
 		}
 	}
-	// A transport without a client follows no redirect, and this one uses no proxy.
-	e := &Endpoint{o: o, url: u, transport: &http.Transport{
-		DialContext: (&net.Dialer{Timeout: o.Timeout}).DialContext, TLSClientConfig: o.TLS, TLSHandshakeTimeout: o.Timeout,
-		MaxIdleConnsPerHost: o.Concurrency, MaxConnsPerHost: o.Concurrency, IdleConnTimeout: time.Minute,
-		MaxResponseHeaderBytes: contract.MaxAnswerBytes, DisableCompression: true,
-	}}
+	e := &Endpoint{o: o, url: u, address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme))}
+	if e.start, err = startOf(u); err != nil {
+		return nil, errors.New("the URL cannot be written in a request")
+	}
+	if u.Scheme == "https" {
+		e.secure = cmp.Or(o.TLS, &tls.Config{MinVersion: tls.VersionTLS12}).Clone()
+		e.secure.ServerName = u.Hostname()
+	}
 	e.credentials.Store(c)
 	return e, nil
+}
+
+// startOf returns the request line and the header Host, as package http spells them.
+func startOf(u *url.URL) (string, error) {
+	var text strings.Builder
+	if err := (&http.Request{Method: http.MethodPost, URL: u}).Write(&text); err != nil {
+		return "", err
+	}
+	return strings.Join(strings.SplitAfter(text.String(), "\r\n")[:2], ""), nil
 }
 
 // String names the endpoint without path and query, since some services put a secret there.
@@ -76,16 +93,17 @@ func (e *Endpoint) Exposed() bool {
 
 // Deliver implements Target.
 func (e *Endpoint) Deliver(ctx context.Context, event contract.Event) contract.Answer {
-	ctx, cancel := context.WithTimeout(ctx, e.o.Timeout)
-	defer cancel()
-	c := e.credentials.Load()
-	a, err := e.post(ctx, event, c)
-	var failed *net.OpError
-	switch {
+	c, deadline := e.credentials.Load(), time.Now().Add(e.o.Timeout)
+	r, err := e.post(ctx, event, c, deadline)
+	var a contract.Answer
+	switch failed, _ := errors.AsType[*net.OpError](err); {
 	case err == nil:
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		a = contract.OfResponse(r.status, r.retryAfter, c.hide(string(r.body)), time.Now())
+	case ctx.Err() != nil:
+		a = contract.Unanswered("%v", context.Cause(ctx))
+	case !time.Now().Before(deadline):
 		a = contract.Unanswered("the endpoint gave no answer within %v", e.o.Timeout)
-	case errors.As(err, &failed) && failed.Op == "dial":
+	case failed != nil && failed.Op == "dial":
 		a = contract.Unanswered("the endpoint is down: %v", failed)
 	default:
 		a = contract.Unanswered("the endpoint gave no answer: %s", c.hide(err.Error()))
@@ -96,31 +114,52 @@ func (e *Endpoint) Deliver(ctx context.Context, event contract.Event) contract.A
 	return a
 }
 
-func (e *Endpoint) post(ctx context.Context, event contract.Event, c *credentials) (contract.Answer, error) {
-	headers, body := event.Request(e.o.Structured)
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.o.URL, bytes.NewReader(body))
-	if err != nil {
-		return contract.Answer{}, err
-	}
-	req.Header = headers
-	req.Header.Set("User-Agent", "tidemark-push")
-	// This is not sent. It lets the transport repeat a request if the endpoint has just closed
-	// the idle connection, which is no outage.
-	req.Header["Idempotency-Key"] = nil
-	maps.Copy(req.Header, c.headers)
-	resp, err := e.transport.RoundTrip(req)
-	if err != nil {
-		return contract.Answer{}, err
-	}
-	defer resp.Body.Close()
-	var said []byte
-	if resp.ContentLength != 0 && resp.StatusCode >= http.StatusOK {
-		// A response that breaks off may be that of a handler which failed after its first byte.
-		if said, err = io.ReadAll(io.LimitReader(resp.Body, contract.MaxAnswerBytes)); err != nil {
-			return contract.Answer{}, err
+func (e *Endpoint) post(ctx context.Context, event contract.Event, c *credentials, deadline time.Time) (response, error) {
+	if l := e.take(); l != nil {
+		// The endpoint may have closed the idle link just now, which is no outage.
+		if r, err := e.postOn(ctx, l, event, c, deadline); !errors.Is(err, errUnanswered) {
+			return r, err
 		}
 	}
-	return contract.OfResponse(resp.StatusCode, resp.Header.Get("Retry-After"), c.hide(string(said)), time.Now()), nil
+	dialing, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	l, err := dial(dialing, e.address, e.secure)
+	if err != nil {
+		return response{}, err
+	}
+	return e.postOn(ctx, l, event, c, deadline)
+}
+
+func (e *Endpoint) postOn(ctx context.Context, l *link, event contract.Event, c *credentials, deadline time.Time) (response, error) {
+	head, body := event.Request(append(append(l.out[:0], e.start...), c.lines...), e.o.Structured)
+	l.out = append(strconv.AppendInt(append(head, "Content-Length: "...), int64(len(body)), 10), "\r\n\r\n"...)
+	r, err := l.exchange(ctx, body, deadline)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if r.reusable && len(e.idle) < e.o.Concurrency {
+		l.usedAt, e.idle = time.Now(), append(e.idle, l)
+	} else {
+		l.close()
+	}
+	return r, err
+}
+
+// take returns an idle link that can carry a request, or nil.
+func (e *Endpoint) take() *link {
+	for {
+		e.mu.Lock()
+		if len(e.idle) == 0 {
+			e.mu.Unlock()
+			return nil
+		}
+		l := e.idle[0]
+		e.idle = slices.Delete(e.idle, 0, 1)
+		e.mu.Unlock()
+		if time.Since(l.usedAt) < maxIdle && l.silent() {
+			return l
+		}
+		l.close()
+	}
 }
 
 // renewCredentials reads the file again, which may have a new token. One that is half written
@@ -135,4 +174,11 @@ func (e *Endpoint) renewCredentials() {
 }
 
 // Close implements Target.
-func (e *Endpoint) Close() { e.transport.CloseIdleConnections() }
+func (e *Endpoint) Close() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, l := range e.idle {
+		l.close()
+	}
+	e.idle = nil
+}

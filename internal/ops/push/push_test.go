@@ -1,6 +1,8 @@
 package push
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,6 +74,86 @@ func TestEndpoint(t *testing.T) {
 	e.o.Timeout = testkit.Patience
 	srv.Close()
 	expect(t, e.Deliver(t.Context(), event("")), contract.Pause, "is down")
+}
+
+// scripted is an endpoint that writes the body of each request back as its bytes on the wire. A
+// bar divides that into several writes, of which those after the first wait for next.
+func scripted(t *testing.T, secure bool, next <-chan struct{}, written chan<- struct{}) (*Endpoint, *atomic.Int64) {
+	var links atomic.Int64
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		links.Add(1)
+		script, _ := io.ReadAll(io.LimitReader(r.Body, 200))
+		conn, rest, _ := http.NewResponseController(w).Hijack()
+		t.Cleanup(func() { conn.Close() })
+		for {
+			first, later, more := strings.Cut(string(script), "|")
+			switch first {
+			case "close":
+				conn.Close()
+			case "huge":
+				first = "HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", 70_000) + "\r\n\r\n"
+			}
+			if io.WriteString(conn, strings.TrimRight(first, ".")); strings.HasSuffix(first, ".") {
+				return // without reading the rest of a large request
+			}
+			if more {
+				<-next
+				io.WriteString(conn, later)
+				written <- struct{}{}
+			}
+			r, err := http.ReadRequest(rest.Reader)
+			if err != nil {
+				return
+			}
+			script, _ = io.ReadAll(r.Body)
+		}
+	}))
+	t.Cleanup(srv.Close)
+	o := EndpointOptions{Timeout: testkit.Patience, Concurrency: 1}
+	if secure {
+		srv.StartTLS()
+		o.TLS = srv.Client().Transport.(*http.Transport).TLSClientConfig
+	} else {
+		srv.Start()
+	}
+	o.URL = srv.URL
+	e, err := NewEndpoint(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(e.Close)
+	return e, &links
+}
+
+func TestOnlyTheResponseToARecordIsItsAnswer(t *testing.T) {
+	const ok, failed = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", "HTTP/1.1 500 No\r\nContent-Length: 0\r\n\r\n"
+	for _, secure := range []bool{false, true} {
+		next, written := make(chan struct{}), make(chan struct{})
+		e, links := scripted(t, secure, next, written)
+		step := func(script string, outcome contract.Outcome, reason string, wantLinks int64) {
+			t.Helper()
+			if expect(t, e.Deliver(t.Context(), event(script)), outcome, reason); links.Load() != wantLinks {
+				t.Fatalf("TLS %v: %d connections after %.60q, want %d", secure, links.Load(), script, wantLinks)
+			}
+		}
+		step(ok, contract.Done, "", 1)
+		step("HTTP/1.1 100 Continue\r\n\r\n"+failed, contract.Retry, "HTTP 500", 1)
+		step("HTTP/1.1 422 No\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nno\r\n0\r\n\r\n", contract.Quarantine, "HTTP 422: no", 1)
+		step(ok+ok, contract.Done, "", 1)
+		step(failed, contract.Retry, "HTTP 500", 2)
+		step(ok+"|"+ok, contract.Done, "", 2)
+		next <- struct{}{}
+		<-written
+		step(failed, contract.Retry, "HTTP 500", 3)
+		step("close", contract.Pause, "closed the connection", 4) // it is tried once more, on a new one
+		step("huge", contract.Pause, "more than 64 KiB", 5)
+		step("HTTP/1.1 413 No\r\nContent-Length: 0\r\n\r\n"+strings.Repeat(".", 16<<20), contract.Retry, "HTTP 413", 6)
+		step("HTTP/1.1 204 OK\r\nConnection: close\r\n\r\n", contract.Done, "", 7)
+		step(ok, contract.Done, "", 8)
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(errors.New("the partition has gone"))
+		expect(t, e.Deliver(ctx, event("")), contract.Pause, "the partition has gone")
+	}
 }
 
 func TestAURLWithALoginIsRefusedAndNotQuoted(t *testing.T) {

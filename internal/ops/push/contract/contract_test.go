@@ -73,7 +73,15 @@ func TestEveryRecordArrivesUnchangedAndCannotForgeItsPlace(t *testing.T) {
 		}
 		sent := want
 		sent.Topic, sent.Offset = "orders", 7
-		headers, body := EventOf(sent, "bü ro", "text/plain").Request(rapid.Bool().Draw(t, "structured"))
+		head, body := EventOf(sent, "bü ro", "text/plain").Request(nil, rapid.Bool().Draw(t, "structured"))
+		headers := map[string][]string{}
+		for line := range strings.Lines(string(head)) {
+			name, value, ok := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
+			if !ok || headers[name] != nil {
+				t.Fatalf("the header line %q", line)
+			}
+			headers[name] = []string{value}
+		}
 		at, got := received(t, headers, body)
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Fatal(diff)

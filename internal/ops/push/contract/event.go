@@ -3,7 +3,6 @@ package contract
 import (
 	"encoding/base64"
 	"encoding/json"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -30,13 +29,18 @@ const (
 // StructuredType is the content type of a request whose body is a whole event.
 const StructuredType = "application/cloudevents+json"
 
+// usualAttributes is room for those that every event has, and a few more.
+const usualAttributes = 20
+
 // EventOf returns the event for a record that a group has read. fallbackType is the content type
 // of a record that names none.
 func EventOf(r consumer.Record, group, fallbackType string) Event {
-	at := map[string]string{
-		"id":     fmt.Sprintf("%s/%d/%d/%d", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli()),
-		"source": "/topics/" + r.Topic, "type": "tidemark.record", contentType: fallbackType,
-	}
+	partition, offset, timestamp := strconv.Itoa(int(r.Partition)), strconv.FormatInt(r.Offset, 10), strconv.FormatInt(r.Timestamp.UnixMilli(), 10)
+	at := make(map[string]string, usualAttributes)
+	at["id"] = r.Topic + "/" + partition + "/" + offset + "/" + timestamp
+	at["source"] = "/topics/" + r.Topic
+	at["type"] = "tidemark.record"
+	at[contentType] = fallbackType
 	if t := r.Timestamp.UTC(); t.UnixMilli() >= 0 && t.Year() <= 9999 { // RFC 3339 has four digits
 		at["time"] = t.Format(time.RFC3339Nano)
 	}
@@ -47,9 +51,9 @@ func EventOf(r consumer.Record, group, fallbackType string) Event {
 	at["specversion"] = "1.0"
 	at["kafkagroup"] = group
 	at["kafkatopic"] = r.Topic
-	at["kafkapartition"] = strconv.Itoa(int(r.Partition))
-	at["kafkaoffset"] = strconv.FormatInt(r.Offset, 10)
-	at["kafkatimestamp"] = strconv.FormatInt(r.Timestamp.UnixMilli(), 10)
+	at["kafkapartition"] = partition
+	at["kafkaoffset"] = offset
+	at["kafkatimestamp"] = timestamp
 	at["kafkageneration"] = strconv.Itoa(int(r.GroupGeneration))
 	at["kafkaattempt"] = strconv.Itoa(r.Attempt)
 	if r.Key != nil {
@@ -136,49 +140,42 @@ const (
 	maxHeaders     = 50
 )
 
-// Request returns the headers and the body of the HTTP request for an event. It is in binary mode,
-// unless structured is set or the attributes are too large for headers.
-func (e Event) Request(structured bool) (headers map[string][]string, body []byte) {
+// Request appends the header lines of the HTTP request for an event to head, and returns its body. It
+// is in binary mode, unless structured is set or the attributes are too large for headers.
+func (e Event) Request(head []byte, structured bool) (longer, body []byte) {
 	if !structured && len(e.Attributes) <= maxHeaders {
-		if headers, sizeBytes := e.headers(); sizeBytes <= maxHeaderBytes {
-			return headers, e.Data
+		if longer = e.appendHeaders(head); len(longer)-len(head) <= maxHeaderBytes {
+			return longer, e.Data
 		}
 	}
-	return map[string][]string{"Content-Type": {StructuredType}}, e.JSON()
+	return append(head, "Content-Type: "+StructuredType+"\r\n"...), e.JSON()
 }
 
-func (e Event) headers() (headers map[string][]string, sizeBytes int) {
-	headers = make(map[string][]string, len(e.Attributes)+4)
-	set := func(name, value string) {
-		headers[name] = []string{value}
-		sizeBytes += len(name) + len(value) + len(": \r\n")
-	}
+func (e Event) appendHeaders(b []byte) []byte {
+	plain := func(name, value string) { b = append(append(append(append(b, name...), ": "...), value...), "\r\n"...) }
 	for name, value := range e.Attributes {
 		if name == contentType {
-			set("Content-Type", value)
+			plain("Content-Type", value)
 			continue
 		}
-		set("ce-"+name, percentEncoded(value))
+		b = append(append(append(b, "ce-"...), name...), ": "...)
+		b = append(appendPercentEncoded(b, value), "\r\n"...)
 		if (name == "traceparent" || name == "tracestate") && isPlain(value) { // where tracing libraries look
-			set(name, value)
+			plain(name, value)
 		}
 	}
-	return headers, sizeBytes
+	return b
 }
 
-// percentEncoded follows section 3.1.3.2 of CloudEvents' binding for HTTP.
-func percentEncoded(text string) string {
-	unsafe := func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '%' }
-	if !strings.ContainsFunc(text, unsafe) {
-		return text
-	}
-	var out []byte
-	for _, b := range []byte(text) {
-		if unsafe(rune(b)) {
-			out = fmt.Appendf(out, "%%%02X", b)
+// appendPercentEncoded follows section 3.1.3.2 of CloudEvents' binding for HTTP.
+func appendPercentEncoded(b []byte, text string) []byte {
+	const hex = "0123456789ABCDEF"
+	for _, c := range []byte(text) {
+		if c <= ' ' || c > '~' || c == '"' || c == '%' {
+			b = append(b, '%', hex[c>>4], hex[c&15])
 		} else {
-			out = append(out, b)
+			b = append(b, c)
 		}
 	}
-	return string(out)
+	return b
 }
