@@ -31,7 +31,7 @@ func Command(a *app.App) *cobra.Command {
 			"\"outbox run\" publishes it. DATABASE is sqlite:PATH or postgres://USER@HOST/DATABASE, with the password in\n" +
 			"PGPASSWORD or ~/.pgpass. docs/effects.md has the table.",
 	}
-	cmd.AddCommand(t.initCommand())
+	cmd.AddCommand(t.initCommand(), t.pruneCommand())
 	for _, sub := range []*cobra.Command{t.runCommand(), t.statusCommand(), t.retryCommand(), t.skipCommand()} {
 		sub.Flags().StringVar(&t.scope, "scope", "", "the rows with this `NAME` in the column scope")
 		cmd.AddCommand(sub)

@@ -2,7 +2,6 @@ package push
 
 import (
 	"cmp"
-	"log/slog"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,6 +22,7 @@ type options struct {
 	ca, cert, key                    string
 	order, from, protocol, isolation string
 	queueMiB                         int64
+	logCompletion                    bool
 }
 
 const help = `Consumes topics as a member of a group, and hands each record to your application: as an HTTP request with
@@ -76,10 +76,12 @@ func (o *options) bind(cmd *cobra.Command) {
 	f.DurationVar(&o.endpoint.Timeout, "answer-timeout", 30*time.Second, "how long the application may take for a record")
 	f.IntVar(&c.Concurrency, "concurrency", 16, "how many records the application gets at once; with --exec the default is 1")
 	f.StringVar(&o.order, "order", "key", "which records wait for each other: those of a key, of a partition, or none")
-	f.StringVar(&o.from, "from", "start", "where a partition without a commit begins: start or end")
+	f.StringVar(&o.from, "from", "start", "where a partition without a commit begins: start or end; none holds it, and also one whose commit is outside the log")
 	f.StringVar(&o.isolation, "isolation", "read_committed", "read_committed, or read_uncommitted to get records of open and aborted transactions too")
 	f.StringVar(&c.QuarantineTopic, "quarantine", "", "`TOPIC` for quarantined records, or none; by default the first topic with .quarantine, which is created")
 	f.IntVar(&c.MaxAttempts, "max-attempts", 0, "quarantine a record after this many answers \"try again\", while others succeed; by default never")
+	f.BoolVar(&c.PoisonHead, "poison-head", false, "quarantine a failing record when it alone holds up thousands of finished ones")
+	f.IntVar(&c.QuarantineBudget.Free, "quarantine-budget", 1, "how many failing records may be quarantined in five minutes, beside one for every ten that are done; -1 for all")
 	f.DurationVar(&c.RetryBackoff, "backoff", 100*time.Millisecond, "wait before the second attempt; it doubles with each one")
 	f.DurationVar(&c.RetryBackoffMax, "max-backoff", 30*time.Second, "longest wait between two attempts")
 	f.IntVar(&c.TotalRecords, "queue-records", 10_000, "stop fetching at this many unfinished records")
@@ -88,6 +90,7 @@ func (o *options) bind(cmd *cobra.Command) {
 	f.StringVar(&o.protocol, "protocol", "cooperative", "group protocol: cooperative, eager, or consumer for KIP-848")
 	f.StringVar(&c.InstanceID, "instance-id", "", "be a static member with this `ID`, which gets its partitions back at once after a crash")
 	f.DurationVar(&c.SessionTimeout, "session-timeout", 45*time.Second, "how long the group waits for a member that has died")
+	f.BoolVar(&o.logCompletion, "log-completion", false, "log which offsets of a partition are delivered and done, and which is committed next")
 	o.listen.Bind(cmd, "")
 	f.Lookup("listen").Usage = "serve the consumer's metrics on /metrics at `HOST:PORT`"
 }
@@ -122,6 +125,10 @@ func (o *options) check() error {
 		return app.Usage("--max-attempts is %d; it cannot be negative", c.MaxAttempts)
 	case c.MaxAttempts > 0 && c.QuarantineTopic == "none":
 		return app.Usage("--max-attempts needs a quarantine topic")
+	case c.PoisonHead && c.QuarantineTopic == "none":
+		return app.Usage("--poison-head needs a quarantine topic")
+	case c.QuarantineBudget.Free < -1:
+		return app.Usage("--quarantine-budget is %d; it must be at least 0, or -1 for all", c.QuarantineBudget.Free)
 	}
 	for _, d := range []time.Duration{o.endpoint.Timeout, c.RetryBackoff, c.RetryBackoffMax, c.DrainTimeout, c.SessionTimeout} {
 		if d < time.Millisecond || d > maxWait {
@@ -134,7 +141,9 @@ func (o *options) check() error {
 // complete fills in what the consumer needs beyond the flags that are bound to it.
 func (o *options) complete(topics []string) error {
 	c := &o.consumer
-	c.Topics, c.Logger = topics, slog.New(slog.DiscardHandler)
+	c.Topics, c.LogCompletion = topics, func(string, int32) bool { return o.logCompletion }
+	// The library takes 0 for its default, and -1 for none.
+	c.QuarantineBudget.Free, c.QuarantineBudget.Unlimited = cmp.Or(c.QuarantineBudget.Free, -1), c.QuarantineBudget.Free < 0
 	switch c.QuarantineTopic {
 	case "":
 		c.QuarantineTopic = topics[0] + ".quarantine"
@@ -153,8 +162,8 @@ func (o *options) complete(topics []string) error {
 	return cmp.Or(
 		choose(&c.Order, "order", o.order, "key, partition or none",
 			map[string]consumer.Order{"key": consumer.OrderKey, "partition": consumer.OrderPartition, "none": consumer.OrderNone}),
-		choose(&c.Start, "from", o.from, "start or end",
-			map[string]consumer.Start{"start": consumer.StartEarliest, "end": consumer.StartLatest}),
+		choose(&c.Start, "from", o.from, "start, end or none",
+			map[string]consumer.Start{"start": consumer.StartEarliest, "end": consumer.StartLatest, "none": consumer.StartNone}),
 		choose(&c.Isolation, "isolation", o.isolation, "read_committed or read_uncommitted",
 			map[string]consumer.Isolation{"read_committed": consumer.ReadCommitted, "read_uncommitted": consumer.ReadUncommitted}),
 		choose(&c.Protocol, "protocol", o.protocol, "cooperative, eager or consumer",

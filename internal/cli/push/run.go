@@ -27,6 +27,7 @@ func run(ctx context.Context, a *app.App, o options) error {
 	log := newLog(a, o.consumer, fail)
 	defer log.close()
 	o.consumer.Brokers, o.consumer.Options, o.consumer.Events = a.Bootstrap, a.Dial(), log.add
+	o.consumer.Logger = log.logger
 	c, err := consumer.Open(o.consumer)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return lacking("Create", "topic", o.consumer.QuarantineTopic).Fix("let somebody create that topic, or name another with --quarantine")

@@ -143,7 +143,7 @@ func (l *Line) inHand() string {
 	case f.Total() == 0:
 		return fmt.Sprintf("the consumer holds no record of the partition, so nobody completes the effects from %v on", l.Effect)
 	case strings.HasPrefix(f.LastError, "quarantine held, the budget"):
-		return fmt.Sprintf("the record failed %s and waits until others succeed, because QuarantineBudget lets only some records into quarantine: mend what the error says, raise the budget, or have the handler return Quarantine", times(f.Attempts))
+		return fmt.Sprintf("the record failed %s and waits until others succeed, because QuarantineBudget lets only some records into quarantine: mend what the error says, raise the budget (push --quarantine-budget), or have the handler return Quarantine", times(f.Attempts))
 	case strings.HasPrefix(f.LastError, "quarantine held"):
 		return fmt.Sprintf("the record failed %s and belongs in quarantine, but the consumer has no QuarantineTopic: set one, or mend what the error says", times(f.Attempts))
 	case f.Attempts > 0:
