@@ -51,6 +51,7 @@ type loop struct {
 	calls   chan func()
 	results chan result
 	polled  chan polled
+	jobs    chan func()   // to the goroutines that wait for another handler to run
 	dead    chan struct{} // closed when the loop has returned
 
 	parts    map[types.TopicPartition]*part
@@ -144,7 +145,7 @@ func newLoop(c *Consumer, h Handler) *loop {
 	l := &loop{
 		c: c, cfg: &c.cfg, handler: h, clientReady: make(chan struct{}),
 		calls: make(chan func()), results: make(chan result, c.cfg.Concurrency), polled: make(chan polled), dead: make(chan struct{}),
-		parts: map[types.TopicPartition]*part{}, pollMost: pollRecords, limit: c.cfg.MetadataLimit, deliver: true,
+		jobs: make(chan func()), parts: map[types.TopicPartition]*part{}, pollMost: pollRecords, limit: c.cfg.MetadataLimit, deliver: true,
 		logLines: map[types.TopicPartition]bool{}, random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 	}
 	l.sizer.largest = int32(min(max(c.cfg.PartitionBytes/4, 64<<10), int64(c.cfg.FetchBytes)))
@@ -182,6 +183,7 @@ const resultsBatch = 256
 // run processes messages until the consumer ends. See loop for what it may wait for.
 func (l *loop) run() {
 	defer close(l.dead)
+	defer close(l.jobs)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for !l.stopping {

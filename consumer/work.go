@@ -112,7 +112,7 @@ func (l *loop) launch(p *part, it *assignment.Item) {
 	rec.Attempt = it.Attempts + 1
 	probe := l.outage.on
 	l.outage.probing = probe
-	go func() {
+	l.spawn(func() {
 		r := result{p: p, it: it, probe: probe}
 		func() {
 			defer func() {
@@ -128,7 +128,22 @@ func (l *loop) launch(p *part, it *assignment.Item) {
 		case l.results <- r:
 		case <-l.dead:
 		}
-	}()
+	})
+}
+
+// spawn runs a job on a goroutine that has finished its last one, or else on a new one. Growing the
+// stack of a new goroutine for each record can take as long as a short handler does.
+func (l *loop) spawn(job func()) {
+	select {
+	case l.jobs <- job:
+	default:
+		go func() {
+			job()
+			for next := range l.jobs {
+				next()
+			}
+		}()
+	}
 }
 
 // finish processes the result of a handler.
