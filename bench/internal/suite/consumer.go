@@ -153,6 +153,8 @@ type stopwatch struct {
 	first atomic.Pointer[time.Time]
 	left  atomic.Int64
 	took  chan time.Duration
+	// worked and calls tell how long a millisecond of sleep really is in this process.
+	worked, calls atomic.Int64
 }
 
 func newStopwatch() *stopwatch {
@@ -167,11 +169,17 @@ func (s *stopwatch) work() {
 		now := time.Now()
 		s.first.CompareAndSwap(nil, &now)
 	}
+	began := time.Now()
 	work1ms()
+	s.worked.Add(int64(time.Since(began)))
+	s.calls.Add(1)
 	if s.left.Add(-1) == 0 {
 		s.took <- time.Since(*s.first.Load())
 	}
 }
+
+// workMs returns the mean time of work.
+func (s *stopwatch) workMs() float64 { return float64(s.worked.Load()) / float64(s.calls.Load()) / 1e6 }
 
 // rate waits until all records are handled, and returns records per second.
 func (s *stopwatch) rate(ctx context.Context) (float64, error) {
@@ -184,10 +192,10 @@ func (s *stopwatch) rate(ctx context.Context) (float64, error) {
 }
 
 func rateOurs(ctx context.Context, addr, topic, group string) (float64, error) {
-	return rateOursWith(ctx, addr, topic, group, rateParallel)
+	return rateOursWith(ctx, addr, topic, group, rateParallel, newStopwatch())
 }
 
-func rateOursWith(ctx context.Context, addr, topic, group string, concurrency int) (float64, error) {
+func rateOursWith(ctx context.Context, addr, topic, group string, concurrency int, s *stopwatch) (float64, error) {
 	c, err := consumer.Open(consumer.Config{
 		Brokers: []string{addr}, Group: group, Topics: []string{topic}, Concurrency: concurrency, FetchWait: rateWait,
 		CommitInterval: time.Second, Events: func(consumer.Event) {},
@@ -196,7 +204,6 @@ func rateOursWith(ctx context.Context, addr, topic, group string, concurrency in
 		return 0, err
 	}
 	defer func() { _ = c.Close(context.WithoutCancel(ctx)) }()
-	s := newStopwatch()
 	if err := c.Handle(func(context.Context, consumer.Record) consumer.Outcome { s.work(); return consumer.Done }); err != nil {
 		return 0, err
 	}

@@ -1,13 +1,15 @@
 package suite
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strconv"
 	"strings"
@@ -58,7 +60,7 @@ func (r *Run) pushOn(p peer.Peer) error {
 				return err
 			}
 		}
-		far, err := r.pushOnce(p, backlog, rateParallel)
+		far, err := r.pushOnce(p, backlog, rateParallel, serveBare)
 		if err != nil {
 			return err
 		}
@@ -70,40 +72,93 @@ func (r *Run) pushOn(p peer.Peer) error {
 func (r *Run) pushAgainstLibrary(p peer.Peer, topic string, concurrency int) error {
 	add := func(metric, unit string, value float64) {
 		r.add(report.Series{
-			Row: "push", Case: fmt.Sprint(concurrency, " at once"), Metric: metric, Unit: unit, System: p.Name(), Less: unit == "µs",
+			Row: "push", Case: fmt.Sprint(concurrency, " at once"), Metric: metric, Unit: unit, System: p.Name(), Less: unit == "µs" || unit == "ms",
 		}, value)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rateTimeout)
 	defer cancel()
-	library, err := rateOursWith(ctx, p.Addr(), topic, r.topic(), concurrency)
-	if err != nil {
-		return err
-	}
-	before := cpuSelf()
-	got, err := r.pushOnce(p, topic, concurrency)
+	s := newStopwatch()
+	library, err := rateOursWith(ctx, p.Addr(), topic, r.topic(), concurrency, s)
 	if err != nil {
 		return err
 	}
 	add("rate of the library", "records/s", library)
-	add("rate of push", "records/s", got.rate)
-	add("share of the library", "×", got.rate/library)
-	add("CPU of push a record", "µs", got.cpuSeconds*1e6/rateRecords)
-	add("CPU of the endpoint a record", "µs", (cpuSelf()-before)*1e6/rateRecords)
+	add("work in the library", "ms", s.workMs())
+	for _, e := range []struct {
+		name  string
+		serve endpoint
+	}{{"bare", serveBare}, {"net/http", serveHTTP}} {
+		before := cpuSelf()
+		got, err := r.pushOnce(p, topic, concurrency, e.serve)
+		if err != nil {
+			return err
+		}
+		add("rate of push, "+e.name, "records/s", got.rate)
+		add("share of the library, "+e.name, "×", got.rate/library)
+		add("work in the endpoint, "+e.name, "ms", got.workMs)
+		add("CPU of push a record, "+e.name, "µs", got.cpuSeconds*1e6/rateRecords)
+		add("CPU of the endpoint a record, "+e.name, "µs", (cpuSelf()-before)*1e6/rateRecords)
+	}
 	return nil
 }
 
-type pushed struct{ rate, cpuSeconds, peakMiB float64 }
+// endpoint answers the requests of a listener until that is closed.
+type endpoint func(l net.Listener, work func())
+
+func serveHTTP(l net.Listener, work func()) {
+	_ = http.Serve(l, http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		_, _ = io.Copy(io.Discard, req.Body)
+		work()
+	}))
+}
+
+// serveBare reads only where a request ends. A real server takes as much CPU as push does, and on a
+// small machine takes it away from push.
+func serveBare(l net.Listener, work func()) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go func() {
+			defer conn.Close()
+			for in := bufio.NewReader(conn); skipRequest(in) == nil; {
+				work()
+				_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n") // or else the next read fails
+			}
+		}()
+	}
+}
+
+func skipRequest(in *bufio.Reader) error {
+	for length := 0; ; {
+		line, err := in.ReadSlice('\n')
+		if number, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
+			length, err = strconv.Atoi(string(bytes.TrimSpace(number)))
+		}
+		if err != nil {
+			return err
+		}
+		if string(line) == "\r\n" {
+			_, err = in.Discard(length)
+			return err
+		}
+	}
+}
+
+type pushed struct{ rate, workMs, cpuSeconds, peakMiB float64 }
 
 // pushOnce runs push with a new group until the endpoint has handled rateRecords.
-func (r *Run) pushOnce(p peer.Peer, topic string, concurrency int) (pushed, error) {
+func (r *Run) pushOnce(p peer.Peer, topic string, concurrency int, serve endpoint) (pushed, error) {
 	s := newStopwatch()
-	endpoint := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		_, _ = io.Copy(io.Discard, req.Body)
-		s.work()
-	}))
-	defer endpoint.Close()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return pushed{}, err
+	}
+	defer l.Close()
+	go serve(l, s.work)
 	var process rig.Process
-	if err := process.Exec(r.o.Binary, "push", topic, "-b", p.Addr(), "--group", r.topic(), "--to", endpoint.URL,
+	if err := process.Exec(r.o.Binary, "push", topic, "-b", p.Addr(), "--group", r.topic(), "--to", "http://"+l.Addr().String(),
 		"--concurrency", strconv.Itoa(concurrency), "--quarantine", "none"); err != nil {
 		return pushed{}, err
 	}
@@ -116,7 +171,7 @@ func (r *Run) pushOnce(p peer.Peer, topic string, concurrency int) (pushed, erro
 	}
 	cpu, cpuErr := peer.CPUSeconds(process.Pid())
 	peak, err := peakMiB(process.Pid())
-	return pushed{rate, cpu, peak}, errors.Join(cpuErr, err)
+	return pushed{rate, s.workMs(), cpu, peak}, errors.Join(cpuErr, err)
 }
 
 // peakMiB returns the most resident memory that a process has had.

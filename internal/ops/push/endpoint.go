@@ -115,6 +115,9 @@ func (e *Endpoint) Deliver(ctx context.Context, event contract.Event) contract.A
 }
 
 func (e *Endpoint) post(ctx context.Context, event contract.Event, c *credentials, deadline time.Time) (response, error) {
+	if err := ctx.Err(); err != nil {
+		return response{}, err
+	}
 	if l := e.take(); l != nil {
 		// The endpoint may have closed the idle link just now, which is no outage.
 		if r, err := e.postOn(ctx, l, event, c, deadline); !errors.Is(err, errUnanswered) {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"syscall"
 	"time"
 
@@ -20,11 +21,36 @@ import (
 // two more goroutines, and takes more CPU for that than all the rest of push.
 type link struct {
 	conn   net.Conn
+	wait   patient
 	socket syscall.RawConn
 	limit  io.LimitedReader
 	in     *bufio.Reader
 	out    []byte
 	usedAt time.Time
+}
+
+// patient reads until a deadline, or the end of a context. Looking at the context now and then costs
+// a quick answer nothing, unlike being told of its end.
+type patient struct {
+	conn     net.Conn
+	ctx      context.Context
+	deadline time.Time
+}
+
+const lookEvery = 200 * time.Millisecond
+
+func (p *patient) Read(b []byte) (int, error) {
+	for {
+		if err := p.ctx.Err(); err != nil {
+			return 0, err
+		}
+		now := time.Now()
+		left := p.deadline.Sub(now)
+		p.conn.SetReadDeadline(now.Add(min(left, lookEvery)))
+		if n, err := p.conn.Read(b); n > 0 || left <= lookEvery || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+	}
 }
 
 // response is what counts of an HTTP response.
@@ -60,7 +86,7 @@ func dial(ctx context.Context, address string, secure *tls.Config) (*link, error
 		conn.Close()
 		return nil, err
 	}
-	l.limit.R = l.conn
+	l.wait.conn, l.limit.R = l.conn, &l.wait
 	l.in = bufio.NewReader(&l.limit)
 	return l, nil
 }
@@ -80,9 +106,8 @@ func (l *link) silent() bool {
 
 // exchange sends the head in l.out and a body, and reads the response.
 func (l *link) exchange(ctx context.Context, body []byte, deadline time.Time) (r response, err error) {
-	l.conn.SetDeadline(deadline)
-	stop := context.AfterFunc(ctx, func() { l.conn.SetDeadline(time.Now()) })
-	defer func() { r.reusable = stop() && r.reusable }()
+	l.wait.ctx, l.wait.deadline = ctx, deadline
+	l.conn.SetWriteDeadline(deadline)
 	// A write fails if the endpoint has closed the link, but it may have said why before.
 	if len(l.out)+len(body) <= smallRequest {
 		l.out = append(l.out, body...)
@@ -142,7 +167,7 @@ const maxFramedBytes = 16 * contract.MaxAnswerBytes
 // drained reports whether no buffer has bytes behind the response.
 func (l *link) drained() bool {
 	if _, secure := l.conn.(*tls.Conn); secure {
-		l.conn.SetReadDeadline(time.Now()) // so only what TLS has received already is read
+		l.wait.deadline = time.Now() // so only what TLS has received already is read
 		_, _ = l.in.Peek(1)
 	}
 	return l.in.Buffered() == 0
