@@ -171,3 +171,52 @@ func TestReconcileReadsOnWithoutABroker(t *testing.T) {
 		s.until(`: not read`, "reconcile %s --sent %[1]s.sent --timeout 5s", topic).wants(3, `log +[1-9]`, `the log of `+topic).lacks("LOST")
 	})
 }
+
+func TestReconcileChecksNumbersRefusalsAndValues(t *testing.T) {
+	onOne(t, func(s *site) {
+		topic := s.topic("t", 1)
+		event := func(id, key, value string) {
+			s.send(topic, []string{id}, func(r *kgo.Record) { r.Key, r.Value = []byte(key), []byte(value) })
+		}
+		event("a1", "a", `{"seq": 1, "price": 5}`)
+		event("b1", "b", `{"seq": 1, "price": "1.10"}`)
+		event("a2", "a", `{"seq": 2, "price": 9.50}`)
+		s.both("reconcile %s --seq json:seq", topic).wants(0, `entities +2 `)
+		s.both("reconcile %s --seq json:sequence", topic).wants(3, `the order of 3 records`)
+
+		s.write("cache.csv", "sku;price\r\na;9.5\r\nb;1.10\r\n")
+		s.write("stale.ndjson", `{"id":"a","value":{"price":9.5,"seq":2}}`+"\n"+`{"id":"b","value":{"price":"1.1","seq":1}}`+"\n")
+		s.both("reconcile %s --keys cache.csv#id=sku,value=price --values json:price --grace 0", topic).wants(0, `values +2 `)
+		s.both("reconcile %s --keys cache.csv#id=sku --values json:price --grace 0", topic).wants(3, `no line has a field "value"`)
+		s.both("reconcile %s --keys cache.csv#id=sku,value=price --values json:cost --grace 0", topic).wants(3, `the values of 2 keys`)
+		s.both("reconcile %s --keys stale.ndjson --values whole --grace 0", topic).wants(2, `STALE VALUE +1$`, `b: another value at \S+/0:1`)
+		s.both("reconcile %s --keys stale.ndjson --grace 0", topic).wants(0)
+
+		s.write("late.sent", `{"id":"a1","outcome":"rejected","error":"NotEnoughReplicasAfterAppendException"}`+"\n"+
+			`{"id":"c1","outcome":"rejected","error":"NOT_ENOUGH_REPLICAS"}`+"\n")
+		s.both("reconcile %s --sent late.sent", topic).wants(0, `1 refused before the append and 1 after it, 0 without`, `APPENDED +1$`)
+
+		event("a4", "a", `{"seq": 4}`)
+		s.both("reconcile %s --seq json:seq", topic).wants(2, `SKIPPED +1$`, `a: the log has 1 and 4, but not number 3`)
+		s.both("reconcile %s --seq json:seq --seq-may-skip", topic).wants(0)
+		event("a3", "a", `{"seq": 3}`)
+		s.both("reconcile %s --seq json:seq --sent %[1]s.sent", topic).wants(2, `OUT OF ORDER +1$`, `a: number 3 at \S+/0:4 comes after 4`).lacks("SKIPPED")
+	})
+}
+
+// Below min ISR the high watermark stands still, so the search cannot see what the leader has taken.
+func TestReconcileDoesNotAdviseToResendWhatALeaderWithholds(t *testing.T) {
+	onlyInSoak(t)
+	onThree(t, func(s *site) {
+		topic := s.topic("t", 1, "min.insync.replicas=2")
+		s.move(topic, 1, 2)
+		s.send(topic, ids("a", 1))
+		s.kill(2)
+		s.awaitPartition(topic, "one replica in sync", func(leader int32, isr []int32) bool { return leader == 1 && len(isr) == 1 })
+		s.sendWith(s.client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())), topic, ids("held", 1))
+		s.write("late.sent", `{"id":"held0","outcome":"unknown","append":"leader"}`+"\n")
+		s.both("reconcile %s --sent late.sent", topic).wants(3, `held0: refused after the append; a leader may have it`).lacks("NOT SENT")
+		s.up(2)
+		s.until(`APPENDED +1$`, "reconcile %s --sent late.sent", topic).wants(0)
+	})
+}

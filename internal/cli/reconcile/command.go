@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ type options struct {
 	aliases, others         []string
 	sentQuery, effectsQuery string
 	group, from, id, pair   string
+	entity, seq, values     string
+	maySkip                 bool
 	show                    int
 	grace                   time.Duration
 }
@@ -38,7 +41,8 @@ the events:
   LOST           acknowledged, and not in the log
   REFUSED        refused, and in the log all the same
   RECOVERED      the sender got no answer, and the log has it
-  NOT SENT       the sender got no answer, and the log does not have it: it may be sent again
+  APPENDED       refused after the append (NOT_ENOUGH_REPLICAS_AFTER_APPEND), and the log has it
+  NOT SENT       no answer, or refused after the append, and the log does not have it: it may be sent again
   ABORTED        acknowledged in a transaction that was aborted: do not send it again
   TWICE          the log has it more than once
   NO EFFECT      the group has passed it, or retention removed it, without an effect
@@ -48,14 +52,24 @@ the events:
   DISORDER       done after a later event of the same entity
   UNDECIDED      it may still come, or be where the search could not see it
 
---pair compares two topics to which the same events go, and --keys the last record of each key with a cache.
+--seq checks the numbers of each entity in the log, with or without ledgers:
+
+  OUT OF ORDER   a partition has the number after a higher one
+  SKIPPED        the log lacks a number between others
+  SAME NUMBER    two events have the same number
+  SPLIT          the numbers go back and forth between partitions
+  MOVED          the entity went on in another partition
+
+--pair compares two topics to which the same events go, and --keys the last record of each key with a cache, with
+--values also what the cache has for it.
 
 A file may be JSON Lines, a JSON list, CSV with a header, or one id on each line. If its fields have other names, say
 so after the path: export.csv#id=order_no,offset=pos
 
-The exit code is 2 for LOST, REFUSED, NO EFFECT, NO RECORD, SECOND EFFECT, DISORDER, ONLY OLD, STALE KEY and
-MISSING KEY. Otherwise it is 3 for IN HAND and UNDECIDED, and if anything was not compared: lines of a ledger, records
-without an id, records that retention removed, or a partition that does not answer.`
+The exit code is 2 for LOST, REFUSED, NO EFFECT, NO RECORD, SECOND EFFECT, DISORDER, OUT OF ORDER, SKIPPED,
+SAME NUMBER, SPLIT, ONLY OLD, STALE KEY, MISSING KEY and STALE VALUE. Otherwise it is 3 for IN HAND and UNDECIDED, and if
+anything was not compared: lines of a ledger, records without an id, records that retention removed, or a partition that
+does not answer.`
 
 // Command returns the reconcile command.
 func Command(a *app.App) *cobra.Command {
@@ -67,6 +81,7 @@ func Command(a *app.App) *cobra.Command {
 		Example: "  tidemark reconcile orders --sent sends.ndjson --effects sqlite:billing.db --effects topic:orders.quarantine --group billing\n" +
 			"  tidemark reconcile orders --sent postgres://shop/orders --from 2h\n" +
 			"  tidemark reconcile orders --sent 'export.csv#id=order_no' --id json:order.no\n" +
+			"  tidemark reconcile orders --seq json:entitySequence\n" +
 			"  tidemark reconcile orders --pair orders-v2\n  tidemark reconcile prices --keys sqlite:cache.db --effects-query \"SELECT sku AS id FROM prices\"",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTopics,
@@ -84,6 +99,10 @@ func Command(a *app.App) *cobra.Command {
 	f.StringSliceVar(&o.others, "other-topics", nil, "`NAMES` of topics outside of this cluster whose lines the ledgers have too")
 	f.StringVar(&o.pair, "pair", "", "compare with this newer `TOPIC`, to which the same events go")
 	f.StringArrayVar(&o.keys, "keys", nil, "compare with the keys of a cache in this `SOURCE`, whose lines have a key as id")
+	f.StringVar(&o.values, "values", "", "with --keys: compare the field value of each line with this `PART` of the last record: whole, json:FIELD or header:NAME")
+	f.StringVar(&o.seq, "seq", "", "check the order in the log; `PLACE` is where a record has its number within its entity: header:NAME or json:FIELD")
+	f.StringVar(&o.entity, "entity", "", "with --seq: the `PLACE` of the entity, as in --id; by default the key")
+	f.BoolVar(&o.maySkip, "seq-may-skip", false, "with --seq: the numbers only rise, and need not count up by one")
 	f.IntVar(&o.show, "show", match.MaxItems, "how many events of each kind to name")
 	f.DurationVar(&o.grace, "grace", reconcile.DefaultGrace, "with --pair and --keys: how long a record may take to get there")
 	return cmd
@@ -92,16 +111,20 @@ func Command(a *app.App) *cobra.Command {
 // check refuses flags that do not go together.
 func (o *options) check() error {
 	kinds := 0
-	for _, given := range []bool{len(o.sent)+len(o.effects) > 0, o.pair != "", len(o.keys) > 0} {
+	for _, given := range []bool{len(o.sent)+len(o.effects) > 0 || o.seq != "", o.pair != "", len(o.keys) > 0} {
 		if given {
 			kinds++
 		}
 	}
 	switch {
 	case kinds == 0:
-		return app.Usage("there is nothing to compare the log with").Fix("name a ledger with --sent or --effects, a topic with --pair, or a cache with --keys")
+		return app.Usage("there is nothing to compare the log with").Fix("name a ledger with --sent or --effects, a topic with --pair, a cache with --keys, or the numbers of the events with --seq")
 	case kinds > 1:
-		return app.Usage("--pair, --keys and the ledgers are separate comparisons; give one of them")
+		return app.Usage("--pair, --keys, and the ledgers or --seq are separate comparisons; give one of them")
+	case o.seq == "" && (o.entity != "" || o.maySkip):
+		return app.Usage("--entity and --seq-may-skip need --seq")
+	case o.values != "" && len(o.keys) == 0:
+		return app.Usage("--values needs --keys")
 	case o.grace < 0:
 		return app.Usage("--grace is %v; it must not be negative", o.grace)
 	case o.show < 1:
@@ -130,7 +153,7 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 		return app.Usage("--id: %v", err)
 	}
 	r := reconcile.Options{Topic: topic, Timeout: a.Timeout, ID: id, IDPlace: o.id, Items: o.show, Grace: o.grace, Group: o.group}
-	if err := o.start(&r); err != nil {
+	if err := cmp.Or(o.places(&r), o.start(&r)); err != nil {
 		return err
 	}
 	if r.Client, err = a.Client(ctx); err != nil {
@@ -166,7 +189,7 @@ func explain(err error, topic string) error {
 func (o *options) compare(ctx context.Context, a *app.App, r reconcile.Options) (_ app.Ending, err error) {
 	ledgers := source.LedgerOptions{
 		Client: cluster.New(r.Client, a.Timeout), Timeout: a.Timeout, ID: r.ID, SinceMs: r.SinceMs,
-		Topic: r.Topic, Aliases: o.aliases, Others: o.others, Group: o.group,
+		Topic: r.Topic, Aliases: o.aliases, Others: o.others, Group: o.group, Values: r.Value != nil,
 	}
 	switch {
 	case o.pair != "":
@@ -188,6 +211,25 @@ func (o *options) compare(ctx context.Context, a *app.App, r reconcile.Options) 
 	}
 	res, err := reconcile.Ledgers(ctx, r)
 	return ledgersEnding(a, r, res), err
+}
+
+// places sets where a record has its entity, its number and its value.
+func (o *options) places(r *reconcile.Options) (err error) {
+	if o.values != "" {
+		if r.Value, err = source.ParseValue(o.values); err != nil {
+			return app.Usage("--values: %v", err)
+		}
+	}
+	if r.MaySkip = o.maySkip; o.seq == "" {
+		return nil
+	}
+	if r.Seq, err = source.ParseID(o.seq); err != nil {
+		return app.Usage("--seq: %v", err)
+	}
+	if r.Entity, err = source.ParseID(cmp.Or(o.entity, "key")); err != nil {
+		return app.Usage("--entity: %v", err)
+	}
+	return nil
 }
 
 // start sets where the search begins, as --from says.

@@ -33,7 +33,11 @@ func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
 	a.Printf("%s: %s, ids from %s\n", r.Topic, searched(r.Spans), o.IDPlace)
 	showTime(a, o.SinceMs)
 	if len(o.Sent) > 0 {
-		row(a, "sent", r.Acked+r.Rejected+r.Unknown, "%s acknowledged, %s refused, %s without an answer", words.Count(r.Acked), words.Count(r.Rejected), words.Count(r.Unknown))
+		refused := words.Count(r.Rejected) + " refused"
+		if r.AfterAppend > 0 {
+			refused += " before the append and " + words.Count(r.AfterAppend) + " after it"
+		}
+		row(a, "sent", r.Acked+r.Rejected+r.Unknown, "%s acknowledged, %s, %s without an answer", words.Count(r.Acked), refused, words.Count(r.Unknown-r.AfterAppend))
 	}
 	more := ""
 	if r.NoID > 0 {
@@ -43,6 +47,11 @@ func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
 		more += fmt.Sprintf(", %s ids are not in the sender's ledger", words.Count(r.Unlisted))
 	}
 	row(a, "log", r.Records, "records of %s ids%s", words.Count(r.IDs), more)
+	if q := r.Sequences; q != nil && q.HolesChecked {
+		row(a, "entities", q.Entities, "checked for their order and for skipped numbers")
+	} else if q != nil {
+		row(a, "entities", q.Entities, "checked for their order alone, because compaction or the sender may skip numbers")
+	}
 	if r.Removed > 0 {
 		row(a, "removed", r.Removed, "events of the ledgers are below the log start")
 	}
@@ -133,6 +142,9 @@ func keysEnding(a *app.App, topic string, r reconcile.KeysResult) app.Ending {
 	return ending(a, topic, r.Classes, r.Verdict, json, func() {
 		row(a, "log", r.Live, "keys with a value, in %s records", words.Count(r.Records))
 		row(a, "cache", r.Cached, "keys")
+		if r.Compared > 0 {
+			row(a, "values", r.Compared, "compared")
+		}
 		showTallies(a, r.Ledgers)
 	})
 }
@@ -145,6 +157,11 @@ var hints = map[match.Word]string{
 	match.NoRecord:     "the effects stay; other consumers of the topic miss these events",
 	match.SecondEffect: "undo one of the effects, and apply events only with an inbox (docs/effects.md)",
 	match.Disorder:     "check the entities, and make the version a condition of the update (docs/effects.md)",
+	match.OutOfOrder:   "turn on enable.idempotence in the sender, and let only one sender write an entity at a time",
+	match.Skipped:      "send the missing events; if the numbers need not count up by one, pass --seq-may-skip",
+	match.SameNumber:   "let the sender take the number in the transaction that changes the entity",
+	match.Split:        "give all senders the same key and partitioner, and restart those that ran before a change of the partitions",
+	match.StaleValue:   "load these keys again, or build the cache again",
 	match.OnlyOld:      "publish them to the new topic before consumers move there",
 	match.StaleKey:     "delete these keys from the cache, or build it again",
 	match.MissingKey:   "load these keys, or build the cache again",

@@ -3,6 +3,7 @@ package ledger
 import (
 	"encoding/json"
 	"strconv"
+	"strings"
 )
 
 // Outcomes of a sender's line. They are those of consumer.SendOutcome.
@@ -11,6 +12,9 @@ const (
 	Rejected = "rejected"
 	Unknown  = "unknown"
 )
+
+// AtLeader is the value of Append for a record that only its leader is known to have.
+const AtLeader = "leader"
 
 // Null is the outcome of a row that has NULL there. Its writer has not noted one yet.
 const Null = "null"
@@ -53,6 +57,14 @@ type Entry struct {
 // Blank returns an entry in which everything is absent.
 func Blank() Entry {
 	return Entry{Partition: Absent, Offset: Absent, Epoch: Absent, Seq: Absent, AtMs: Absent, Last: Absent, Effect: Absent}
+}
+
+// RefusedAfterAppend reports of a record without an acknowledgement whether its leader had appended
+// it. Clients spell the error NOT_ENOUGH_REPLICAS_AFTER_APPEND in several ways, or give only its text.
+func (e *Entry) RefusedAfterAppend() bool {
+	said := separators.Replace(strings.ToLower(e.Error))
+	return strings.EqualFold(e.Append, AtLeader) || strings.Contains(said, "afterappend") ||
+		strings.Contains(said, "writtentothelog,buttofewer") || strings.Contains(said, "writtentoinsufficientnumber")
 }
 
 // AppendTo appends the entry to b as a line, with a newline at the end.

@@ -99,3 +99,12 @@ func TestValuesAsPeopleWriteThem(t *testing.T) {
 		}
 	}
 }
+
+func FuzzPlain(f *testing.F) {
+	f.Add([]byte(`{"b": [1.50, 2e3, -0.0], "a": "\u00fc"}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if once := Plain(text); string(Plain(once)) != string(once) {
+			t.Fatalf("%q becomes %q, and then %q", text, once, Plain(once))
+		}
+	})
+}

@@ -39,6 +39,12 @@ type Options struct {
 	// ID finds the id of a record, and IDPlace tells people where that is.
 	ID      source.ID
 	IDPlace string
+	// Entity and Seq find what the event of a record is about, and its number there. If Seq is nil,
+	// the numbers in the log are not checked. MaySkip is that of match.Options.
+	Entity, Seq source.ID
+	MaySkip     bool
+	// Value finds what Keys compares with the value of a cache. If it is nil, only keys count.
+	Value source.Value
 	// Items is how many events of each class are named.
 	Items int
 	// Grace is how old a record must be before Pair and Keys report that it is missing

@@ -7,8 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 // KeysResult is what Keys found.
@@ -32,14 +34,26 @@ func Keys(ctx context.Context, o Options, cache []*source.Ledger) (res KeysResul
 		return r.Timestamp.UnixMilli() > since
 	}
 	k := match.NewKeys(o.Topic, policy.compacted && !policy.deletes, o.Items)
-	if res.Ledgers, err = c.read(ctx, "keys", cache, func(e *ledger.Entry) error { return k.Cached([]byte(e.ID)) }); err != nil {
+	res.Ledgers, err = c.read(ctx, "keys", cache, func(e *ledger.Entry) error {
+		if err := k.Cached([]byte(e.ID)); err != nil || o.Value == nil {
+			return err
+		}
+		return k.CachedValue([]byte(e.ID), []byte(e.Value))
+	})
+	if err != nil {
 		return res, err
 	}
 	log, err := c.open(ctx, o.Topic, start{logStart: o.FromStart})
 	if err != nil {
 		return res, err
 	}
-	err = c.each(ctx, log, nil, func(r *kgo.Record) error { return k.Record(r.Key, r.Value == nil, r.Partition, r.Offset, fresh(r)) })
+	err = c.each(ctx, log, nil, func(r *kgo.Record) error {
+		err := k.Record(r.Key, r.Value == nil, r.Partition, r.Offset, fresh(r))
+		if err == nil && o.Value != nil {
+			k.Value(r.Key, o.Value(r))
+		}
+		return err
+	})
 	if err != nil {
 		return res, err
 	}
@@ -56,6 +70,12 @@ func Keys(ctx context.Context, o Options, cache []*source.Ledger) (res KeysResul
 	res.KeysReport = k.Report()
 	c.lacksRemoved(log)
 	c.lacksIDs(res.NoKey, res.Records, "the key")
+	if k.Blank() {
+		c.lacks(cover.Gap{Cause: cover.Unused, What: "the values of the cache", Why: "no line has a field \"value\"; name it as in FILE#value=NAME, or in the query"})
+	}
+	if res.NoValue > 0 {
+		c.lacks(cover.Gap{Cause: cover.NotRead, What: "the values of " + words.Of(res.NoValue, "key"), Why: "their last records lack the part that is compared"})
+	}
 	c.name(ctx, res.Classes, func(r *kgo.Record) []byte { return r.Key }, log)
 	res.Judgement = c.judge(res.Classes)
 	return res, nil

@@ -30,7 +30,7 @@ func Ledgers(ctx context.Context, o Options) (Result, error) {
 		return res, err
 	}
 	l := match.NewLedgers(match.Options{
-		Topic: o.Topic, Sent: len(o.Sent) > 0, Effects: len(o.Effects) > 0, Items: o.Items,
+		Topic: o.Topic, Sent: len(o.Sent) > 0, Effects: len(o.Effects) > 0, Items: o.Items, Sequences: o.Seq != nil, MaySkip: o.MaySkip,
 		Compacted: c.policy(ctx).compacted, Marks: c.passed(ctx), FromMs: c.fromMs(), NowMs: time.Now().UnixMilli(),
 	})
 	effects, err := c.read(ctx, "effects", o.Effects, l.Effect)
@@ -57,18 +57,35 @@ func Ledgers(ctx context.Context, o Options) (Result, error) {
 
 // search gives every record of the log to l.
 func (c *comparison) search(ctx context.Context, l *match.Ledgers) ([]Span, error) {
+	ends, known := map[int32]int64(nil), true
+	if l.Unsure() {
+		ends, known = c.leaderEnds(ctx) // before the high watermarks, which pass them if all is well
+	}
 	log, err := c.open(ctx, c.Topic, c.start())
 	if err != nil {
 		return nil, err
+	}
+	for partition, span := range log.spans {
+		if !known || !span.Unread && ends[partition] > span.High {
+			l.Withheld()
+		}
 	}
 	aborted := func(r *kgo.Record) { l.Aborted(c.ID(r), r.Partition, r.Offset) }
 	err = c.each(ctx, log, aborted, func(r *kgo.Record) error {
 		if r.Attrs.IsTransactional() {
 			l.Transactional()
 		}
-		return l.Record(c.ID(r), r.Partition, r.Offset, r.Timestamp.UnixMilli())
+		id := c.ID(r)
+		if c.Seq != nil {
+			if err := l.Numbered(id, c.Entity(r), c.Seq(r), r.Partition, r.Offset); err != nil {
+				return err
+			}
+		}
+		return l.Record(id, r.Partition, r.Offset, r.Timestamp.UnixMilli())
 	})
-	l.Search(log.spans)
+	if l.Search(log.spans); c.Seq != nil {
+		c.lacksRemoved(log)
+	}
 	return log.list(), err
 }
 
@@ -97,7 +114,15 @@ func (c *comparison) readAgain(ctx context.Context, what string, ledgers []*sour
 
 // cover notes what the report shows to be missing.
 func (c *comparison) cover(r *match.Report) {
-	c.lacksIDs(r.NoID, r.Records, c.IDPlace)
+	if len(c.Sent)+len(c.Effects) > 0 {
+		c.lacksIDs(r.NoID, r.Records, c.IDPlace)
+	}
+	if q := r.Sequences; q != nil && q.Unnumbered > 0 {
+		c.lacks(cover.Gap{
+			Cause: cover.NotRead, What: "the order of " + words.Of(q.Unnumbered, "record") + " of " + c.Topic,
+			Why: "no entity or no whole number where --entity and --seq say",
+		})
+	}
 	if r.Unaccounted > 0 {
 		c.lacks(cover.Gap{
 			Cause: cover.Removed, What: "at most " + words.Of(r.Unaccounted, "record") + " of " + c.Topic,

@@ -28,7 +28,7 @@ func ParseID(spec string) (ID, error) {
 	case kind == "json" && name != "":
 		return func(r *kgo.Record) []byte { return field(r.Value, name) }, nil
 	}
-	return nil, fmt.Errorf("%q is not a place for an id; write header:NAME, key or json:FIELD", spec)
+	return nil, fmt.Errorf("%q is not a place in a record; write header:NAME, key or json:FIELD", spec)
 }
 
 func headerValue(r *kgo.Record, name string) []byte {
@@ -48,4 +48,22 @@ func field(value []byte, path string) []byte {
 		return []byte(text)
 	}
 	return raw
+}
+
+// Value finds the part of a record that a cache keeps. The result is nil if the record lacks it.
+type Value func(*kgo.Record) []byte
+
+// ParseValue parses "whole", "header:NAME" or "json:FIELD". A field stays JSON, so that a text can be
+// told from a number.
+func ParseValue(spec string) (Value, error) {
+	kind, name, _ := strings.Cut(spec, ":")
+	switch {
+	case spec == "whole":
+		return func(r *kgo.Record) []byte { return r.Value }, nil
+	case kind == "header" && name != "":
+		return func(r *kgo.Record) []byte { return headerValue(r, name) }, nil
+	case kind == "json" && name != "":
+		return func(r *kgo.Record) []byte { return ledger.Find(r.Value, name) }, nil
+	}
+	return nil, fmt.Errorf("%q is not a part of a record; write whole, json:FIELD or header:NAME", spec)
 }

@@ -3,6 +3,7 @@ package match
 import (
 	"encoding/binary"
 	"math"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 )
@@ -11,7 +12,9 @@ import (
 // decide about the ids that are in no log, and to name them.
 func (l *Ledgers) Settle() (sent, effects bool) {
 	r := &l.report
-	l.sinceMs = l.since()
+	if l.sinceMs = l.since(); l.o.Sequences {
+		l.settleNumbers()
+	}
 	l.ids.each(func(s *slot) {
 		if s.state&once == 0 {
 			sent = sent || s.state&outcomes != 0
@@ -29,6 +32,9 @@ func (l *Ledgers) Settle() (sent, effects bool) {
 			if s.state&c.bit != 0 {
 				*c.count++
 			}
+		}
+		if s.state&(unknown|appended) == unknown|appended {
+			r.AfterAppend++
 		}
 		if s.state&(done|quarantined) == quarantined {
 			r.Quarantined++
@@ -196,16 +202,29 @@ func (l *Ledgers) SentAgain(e *ledger.Entry) {
 		}
 	case l.old(e.AtMs, -lateMs):
 	case s.state&unknown != 0:
-		s.state |= settled
-		l.report.Unknown++
-		if s.state&underWay == 0 && l.excuse(missing, e) == "" {
-			l.found(NotSent, e.ID, "the sender got no answer, and the log does not have it")
-		} else {
-			l.found(Undecided, e.ID, "the sender got no answer; it may still come, or be where the search could not see it")
-		}
+		l.absentUnknown(e, s)
 	case s.state&rejected != 0 && !l.recent(e.AtMs) && l.lostSight():
 		s.state |= settled
 		l.found(Undecided, e.ID, "refused; if the log had it all the same, the search could not see it")
+	}
+}
+
+// absentUnknown decides about a record that the sender gave up, and that the search has not found.
+func (l *Ledgers) absentUnknown(e *ledger.Entry, s *slot) {
+	s.state |= settled
+	l.report.Unknown++
+	told := "the sender got no answer"
+	if s.state&appended != 0 {
+		l.report.AfterAppend++
+		told = "refused after the append"
+	}
+	switch {
+	case l.withheld:
+		l.found(Undecided, e.ID, "%s; a leader may have it, and shows it only when enough replicas are in sync", told)
+	case s.state&underWay == 0 && l.excuse(missing, e) == "":
+		l.found(NotSent, e.ID, "%s, and the log does not have it", told)
+	default:
+		l.found(Undecided, e.ID, "%s; it may still come, or be where the search could not see it", told)
 	}
 }
 
@@ -245,8 +264,12 @@ func (l *Ledgers) absentAck(e ledger.Entry, s *slot) {
 		l.removedAck(&e, s, why)
 	case why != "":
 		l.found(Undecided, e.ID, "acknowledged%s; %s", where, why)
+	case l.withheld && (at == missing || at == beyond) && strings.EqualFold(e.Append, ledger.AtLeader):
+		l.found(Undecided, e.ID, "acknowledged%s by the leader alone, which shows it only when enough replicas are in sync", where)
 	case s.state&rolledBack != 0 && (at == missing || l.aborted.full):
 		l.found(Undecided, e.ID, "acknowledged%s; one try was aborted, and another may be lost", where)
+	case strings.EqualFold(e.Append, ledger.AtLeader):
+		l.found(Lost, e.ID, "acknowledged%s by the leader alone, and the log does not have it", where)
 	default:
 		l.found(Lost, e.ID, "acknowledged%s, and the log does not have it", where)
 	}

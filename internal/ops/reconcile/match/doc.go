@@ -11,7 +11,8 @@
 // the input, and Ledgers needs its ledgers a second time if some ids are in no log.
 //
 // Invariants: the package does no I/O and reads no clock. The result does not depend on the
-// order of the lines of different ids. Two ids are confused with a probability below one in
+// order of the lines of different ids. A wrong value of a cache passes once in a billion.
+// Two ids are confused with a probability below one in
 // a billion for a hundred million ids. A fault is only reported if nothing that was not seen
 // could explain it; otherwise the event is undecided.
 package match

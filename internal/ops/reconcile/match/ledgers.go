@@ -18,6 +18,9 @@ type Options struct {
 	// Compacted means that the log may drop old records of a key. Then a record that is not
 	// there may not be lost.
 	Compacted bool
+	// Sequences means that Numbered is called for every record. MaySkip means that the numbers of
+	// an entity only rise, and need not count up by one.
+	Sequences, MaySkip bool
 	// FromMs is when the search begins, in Unix milliseconds, if it does not cover the whole
 	// log. NowMs is the present time.
 	FromMs, NowMs int64
@@ -47,6 +50,7 @@ const (
 	ackedTwice                     // the sender's ledger has several acknowledgements
 	rolledBack                     // an aborted transaction has the event
 	counted                        // the acknowledgement is in the report
+	appended                       // a try was refused after the leader had appended the record
 )
 
 const outcomes = acked | rejected | unknown
@@ -66,6 +70,9 @@ type Ledgers struct {
 	report   Report
 	sinceMs  int64 // every record since then must have been found
 	lack     Lack
+	numbers  sequences
+	unsure   bool
+	withheld bool
 
 	// Where the searched records are that have no id, that are aborted, or both; and on a
 	// compacted topic, where there are records at all.
@@ -112,6 +119,8 @@ type Report struct {
 	Acked    int64 `json:"acked"`
 	Rejected int64 `json:"rejected"`
 	Unknown  int64 `json:"unknown"`
+	// AfterAppend counts those of Unknown that the leader refused after it had appended them.
+	AfterAppend int64 `json:"refused_after_append"`
 	// Records and IDs count what is in the log. NoID counts records without an id, and
 	// Unlisted the ids that the sender's ledger does not have.
 	Records  int64 `json:"records"`
@@ -127,9 +136,11 @@ type Report struct {
 	Earlier int64 `json:"lines_before_the_search"`
 	// Removed counts the events of the ledgers whose records retention has removed. Unaccounted
 	// is an upper bound for further such records, of whose effects no ledger tells.
-	Removed     int64   `json:"removed"`
-	Unaccounted int64   `json:"removed_unaccounted_at_most"`
-	Classes     []Class `json:"classes"`
+	Removed     int64 `json:"removed"`
+	Unaccounted int64 `json:"removed_unaccounted_at_most"`
+	// Sequences is nil unless the numbers in the log were checked.
+	Sequences *SequenceReport `json:"sequences,omitempty"`
+	Classes   []Class         `json:"classes"`
 }
 
 // Count returns the number of events of a class.
@@ -144,11 +155,16 @@ func (r *Report) Count(w Word) int64 {
 
 // NewLedgers returns an empty comparison.
 func NewLedgers(o Options) *Ledgers {
-	return &Ledgers{
+	l := &Ledgers{
 		o: o, ids: newTable(), entities: newTable(), accounted: newTable(),
 		began: map[int32]int64{}, firstDone: map[int32]int64{}, oldBelow: map[int32]int64{},
-		classes: newClasses(o.Items, Lost, Refused, Recovered, NotSent, Aborted, Twice, NoEffect, InHand, NoRecord, SecondEffect, Disorder, Undecided),
+		classes: newClasses(o.Items, Lost, Refused, Recovered, Appended, NotSent, Aborted, Twice, OutOfOrder, Skipped, SameNumber, Split, Moved,
+			NoEffect, InHand, NoRecord, SecondEffect, Disorder, Undecided),
 	}
+	if o.Sequences {
+		l.numbers.entities, l.report.Sequences = newTable(), &SequenceReport{}
+	}
+	return l
 }
 
 // Lacks tells how many lines of the ledgers were left out. A fault that those lines could
@@ -171,8 +187,12 @@ func (l *Ledgers) Sent(e *ledger.Entry) error {
 	default:
 		return fmt.Errorf("the outcome is %q; it can be acked, rejected or unknown", e.Outcome)
 	}
-	if outcome == acked {
+	late := outcome != acked && e.RefusedAfterAppend()
+	switch {
+	case outcome == acked:
 		l.date(e)
+	case late || strings.EqualFold(e.Append, ledger.Unknown):
+		outcome = unknown
 	}
 	if e.ID == "" {
 		l.lack.Sent++
@@ -192,6 +212,13 @@ func (l *Ledgers) Sent(e *ledger.Entry) error {
 		}
 		return nil
 	}
+	if late {
+		s.state |= appended
+	}
+	if outcome == rejected && s.state&appended != 0 { // the record of the earlier try is still there
+		outcome = unknown
+	}
+	l.unsure = l.unsure || outcome == unknown || strings.EqualFold(e.Append, ledger.AtLeader)
 	if s.state = s.state&^outcomes | outcome; outcome == acked && placed(e) {
 		s.put(e.Partition, e.Offset)
 		if s.state&done != 0 {
@@ -203,6 +230,12 @@ func (l *Ledgers) Sent(e *ledger.Entry) error {
 	}
 	return nil
 }
+
+// Unsure reports whether the sender's ledger has a record that only a leader may have.
+func (l *Ledgers) Unsure() bool { return l.unsure }
+
+// Withheld tells that a leader may have records above its high watermark, which stands still.
+func (l *Ledgers) Withheld() { l.withheld = true }
 
 // old reports whether a line was written before the search begins, with a margin in
 // milliseconds.
@@ -338,6 +371,8 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	s.state |= once
 	s.put(partition, offset)
 	switch {
+	case s.state&(unknown|appended) == unknown|appended:
+		l.found(Appended, string(id), "refused after the append, and it is at %v", at)
 	case s.state&unknown != 0:
 		l.found(Recovered, string(id), "the sender got no answer, and it is at %v", at)
 	case s.state&rejected != 0:

@@ -17,8 +17,10 @@ const (
 	Refused Word = "REFUSED"
 	// Recovered: the sender never got an answer, and the log has the record.
 	Recovered Word = "RECOVERED"
-	// NotSent: the sender never got an answer, and the log does not have the record. It can
-	// be sent again without a second copy.
+	// Appended: the leader refused the record after it had appended it, and the log has it.
+	Appended Word = "APPENDED"
+	// NotSent: the sender never got an answer, or a refusal after the append, and the log does not
+	// have the record. It can be sent again without a second copy.
 	NotSent Word = "NOT SENT"
 	// Aborted: the broker acknowledged the record in a transaction that was then aborted. To
 	// send it again would publish what was rolled back.
@@ -39,6 +41,18 @@ const (
 	// Undecided: the record would be outside of what was searched, or may still come.
 	Undecided Word = "UNDECIDED"
 
+	// OutOfOrder: a partition has a number of an entity after a higher one.
+	OutOfOrder Word = "OUT OF ORDER"
+	// Skipped: the log lacks a number of an entity, between others that it has.
+	Skipped Word = "SKIPPED"
+	// SameNumber: two events of an entity have the same number.
+	SameNumber Word = "SAME NUMBER"
+	// Split: the numbers of an entity go back and forth between partitions, so no consumer can
+	// keep their order.
+	Split Word = "SPLIT"
+	// Moved: an entity went on in another partition, as after a change of the partitions.
+	Moved Word = "MOVED"
+
 	// OnlyOld and OnlyNew: only one of two topics has the event.
 	OnlyOld Word = "ONLY OLD"
 	OnlyNew Word = "ONLY NEW"
@@ -47,6 +61,8 @@ const (
 	StaleKey Word = "STALE KEY"
 	// MissingKey: the last record has a value, and the cache does not have the key.
 	MissingKey Word = "MISSING KEY"
+	// StaleValue: the cache has another value for the key than its last record.
+	StaleValue Word = "STALE VALUE"
 )
 
 // Level says what a class means for a check.
@@ -62,7 +78,7 @@ const (
 // Level returns the level of a class.
 func (w Word) Level() Level {
 	switch w {
-	case Lost, Refused, NoEffect, NoRecord, SecondEffect, Disorder, OnlyOld, StaleKey, MissingKey:
+	case Lost, Refused, NoEffect, NoRecord, SecondEffect, Disorder, OutOfOrder, Skipped, SameNumber, Split, OnlyOld, StaleKey, MissingKey, StaleValue:
 		return Finding
 	case InHand, Undecided:
 		return Open
