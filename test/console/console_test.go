@@ -105,7 +105,7 @@ func pages(t *testing.T, _ *scene, tab *tab) {
 		{"/topic?name=orders&tab=settings", []string{"retention.ms", "24 h"}},
 		{"/groups", []string{"search", "shipping", "300 behind"}},
 		{"/group?name=shipping", []string{"shipping-1", "Partitions", "cooperative-sticky"}},
-		{"/why?group=shipping&topic=orders&partition=0", []string{"What would move it"}},
+		{"/why?group=shipping&topic=orders&partition=0", []string{"What would move it", "Would more members help?", "Sample: "}},
 		{"/cluster", []string{"Broker 1", "Metadata quorum", "leader"}},
 		{"/nope", []string{"There is no such page"}},
 	} {

@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/capacity"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -58,7 +59,23 @@ func Explanation(ans survey.Answer) []string {
 	for _, g := range ans.Elsewhere {
 		add("not seen: %s", g)
 	}
-	return out
+	return append(out, moreMembers(ans.MoreMembers)...)
+}
+
+// moreMembers tells whether they would help, and what the answer rests on.
+func moreMembers(a *capacity.Answer) []string {
+	if a == nil {
+		return nil
+	}
+	out := []string{"  would more members help? " + a.Sentence()}
+	if a.Instead != "" {
+		out = append(out, "    what may help: "+a.Instead)
+	}
+	out = append(out, "    "+a.Counts())
+	for _, k := range a.Sample.Hot {
+		out = append(out, fmt.Sprintf("    hot key %s: %s of the sample", k.Key, k.Percent()))
+	}
+	return append(out, "    sample: "+a.Sample.String())
 }
 
 // held describes the record that holds up the partition.

@@ -21,7 +21,8 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "why GROUP [TOPIC/PARTITION]",
 		Short: "Name the record that holds a partition of a group, and what would move it",
-		Long: "Name the record that holds a partition of a group, and what would move it. Without a partition, it takes the worst.\n\n" +
+		Long: "Name the record that holds a partition of a group, and what would move it. Without a partition, it takes the worst.\n" +
+			"It also says whether more members would help that partition, how many are idle, and which keys are hot in a sample.\n\n" +
 			"The exit code is 0 if it could answer, whatever the verdict is, and 3 if it did not see enough for one.",
 		Example:           "  tidemark why billing\n  tidemark why billing orders/0\n  tidemark why billing orders/0 --format json",
 		Args:              cobra.RangeArgs(1, 2),

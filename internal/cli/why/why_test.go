@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -109,6 +110,7 @@ func story(t *testing.T, broker string) {
 	}
 	t.Run("Verdicts", func(t *testing.T) { (&bench{t, broker, b.adm}).verdicts() })
 	t.Run("Why", func(t *testing.T) { (&bench{t, broker, b.adm}).why() })
+	t.Run("MoreMembers", func(t *testing.T) { (&bench{t, broker, b.adm}).moreMembers() })
 	t.Run("Live", func(t *testing.T) { (&bench{t, broker, b.adm}).live() })
 }
 
@@ -170,6 +172,39 @@ func (b *bench) why() {
 	b.want(1, "why idle orders/9", "no line for orders/9")
 	b.want(1, "why idle orders", "TOPIC/PARTITION")
 	b.want(1, "why nobody orders/0", "no commits and no members")
+}
+
+// moreMembers lets a group grow from too few members to too many. They commit nothing.
+func (b *bench) moreMembers() {
+	cl := testkit.ClientOf(b.t, b.broker, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	testkit.CreateTopic(b.t, cl, "clicks", 2)
+	var records []*kgo.Record
+	for i := range 12_000 { // a sample from the beginning alone would not see the hot key
+		r := &kgo.Record{Topic: "clicks", Partition: int32(i % 2), Key: []byte(strconv.Itoa(i))}
+		if i >= 3000 && r.Partition == 0 {
+			r.Key = []byte("bot\x1b")
+		}
+		records = append(records, r)
+	}
+	if err := cl.ProduceSync(b.t.Context(), records...).FirstErr(); err != nil {
+		b.t.Fatal(err)
+	}
+	const ask = "why crowd clicks/0 --stalled-after 24h --behind-after 0"
+	grow := func(members int, until string) {
+		for range members {
+			testkit.ClientOf(b.t, b.broker, kgo.ConsumerGroup("crowd"), kgo.ConsumeTopics("clicks"), kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond))
+		}
+		testkit.Until(b.t, until, func() bool {
+			out, _ := b.run(b.t.Context(), ask)
+			return strings.Contains(out, until) && !strings.Contains(out, "help? not known")
+		})
+	}
+	grow(1, "1 member, 0 idle")
+	b.want(0, ask, "would more members help? yes: its reader has 2 partitions, and 50 %", `hot key "bot\x1b": 75 % of the sample`,
+		"sample: 4,000 of the waiting records, from offset 0 to 5999 in 8 even stretches, with 1,001 keys")
+	grow(2, "3 members, 1 idle")
+	b.want(0, ask, "would more members help? no: a partition has one reader", "what may help: a faster handler or a finer key")
+	b.want(0, ask+" --format json", `"would_help": "no"`, `"idle_members": 1`, `"share": 0.75`)
 }
 
 // live checks that the table is printed again and again until the command is stopped.

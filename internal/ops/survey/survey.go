@@ -188,6 +188,7 @@ type Group struct {
 	// At is when the last offset was read, by the clock of this process.
 	At time.Time
 
+	described        []cluster.Member
 	err, describeErr error
 }
 
@@ -207,7 +208,7 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 		found := &offsets.Groups[i]
 		g := Group{Name: found.Name, At: at, err: found.Err, describeErr: found.DescribeErr}
 		if found.DescribeErr == nil {
-			g.Members = boundary.At(int64(len(found.Members)))
+			g.Members, g.described = boundary.At(int64(len(found.Members))), found.Members
 		}
 		// Without a protocol type, the group holds the commits of a simple consumer, which may
 		// be running. Then "Empty" would wrongly mean that it is stopped.

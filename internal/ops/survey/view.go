@@ -21,6 +21,8 @@ type View struct {
 	// Gaps is what may be missing besides the gaps of the lines.
 	Gaps cover.Gaps `json:"gaps,omitempty"`
 
+	// Described are the members, if they were read.
+	Described []cluster.Member `json:"-"`
 	// Err is the error behind Error, nil if the group was read.
 	Err error `json:"-"`
 }
@@ -32,6 +34,7 @@ func (g *Group) view(lines []line.Line, hidden cover.Gaps) View {
 		return v
 	}
 	v.State, v.Members, v.Lines, v.Gaps = g.State, g.Members, lines, hidden
+	v.Described = g.described
 	if g.describeErr != nil && len(lines) == 0 {
 		v.Gaps = append(slices.Clone(hidden), cluster.GapOf("the members of group "+g.Name, g.describeErr))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/capacity"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -20,6 +21,8 @@ type Answer struct {
 	Blocking *Blocking `json:"blocking,omitempty"`
 	// Moves tells for every word of the verdict what to do about it.
 	Moves []string `json:"moves"`
+	// MoreMembers tells whether they would help this partition. It is nil without a line.
+	MoreMembers *capacity.Answer `json:"more_members,omitempty"`
 	// Verdict judges the partition, or the whole group if the worst partition was asked for.
 	Verdict cover.Verdict `json:"-"`
 	// Elsewhere is what may be missing besides the gaps of the line.
@@ -80,7 +83,7 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	if err != nil {
 		return Answer{Verdict: v.Verdict(), Moves: []string{}}, nil
 	}
-	l := v.Lines[i]
+	l, whole := v.Lines[i], v
 	if topic != "" {
 		v.Lines = v.Lines[i : i+1]
 	}
@@ -90,6 +93,7 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 		answer.Blocking = &Blocking{Offset: offset, What: what}
 		s.readBlocking(ctx, answer.Blocking, &l, v.AtMs)
 	}
+	answer.MoreMembers = s.moreMembers(ctx, &whole, &whole.Lines[i])
 	return answer, nil
 }
 
@@ -134,7 +138,9 @@ func (s *Surveyor) readBlocking(ctx context.Context, b *Blocking, l *line.Line, 
 		b.Offset = r.Offset
 	}
 	if r.Key != nil {
-		key := strconv.QuoteToGraphic(string(r.Key[:min(len(r.Key), 200)]))
-		b.Key = &key
+		b.Key = new(quoted(r.Key))
 	}
 }
+
+// quoted returns the beginning of a key, for people.
+func quoted(key []byte) string { return strconv.QuoteToGraphic(string(key[:min(len(key), 200)])) }

@@ -78,7 +78,7 @@ func (l *Line) move(f Finding) string {
 		if l.NoCommit {
 			return l.unread()
 		}
-		return "the group commits less than is written: make its handlers faster, or add members, up to one for each partition"
+		return "the group commits less than is written: make its handlers faster, or add members if they would help"
 	case Unstable:
 		return l.unstable()
 	case Stalled, EffectBehind:

@@ -1,0 +1,173 @@
+package capacity
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// Help says whether more members would help.
+type Help string
+
+// The answers.
+const (
+	Yes     Help = "yes"
+	No      Help = "no"
+	Unknown Help = "unknown"
+)
+
+// Member is what a member of the group has to do.
+type Member struct {
+	// Owns has the lines of its partitions, in all topics. It is empty if the member is idle.
+	Owns []*line.Line
+	// Subscribes is true if it may be given the partitions of the topic that is asked about.
+	Subscribes bool
+}
+
+// Answer is the answer for one partition.
+type Answer struct {
+	Help    Help   `json:"would_help"`
+	Because string `json:"because"`
+	// Instead is what may help if more members do not.
+	Instead string `json:"instead,omitempty"`
+	// Members and Idle are absent if the group was not described. An idle member has no partition.
+	Members line.Offset `json:"members"`
+	Idle    line.Offset `json:"idle_members"`
+	// Partitions counts those of the topic.
+	Partitions int    `json:"partitions"`
+	Sample     Sample `json:"sample"`
+}
+
+// Sentence returns the answer for people.
+func (a Answer) Sentence() string {
+	if a.Help == Unknown {
+		return "not known: " + a.Because
+	}
+	return string(a.Help) + ": " + a.Because
+}
+
+// Counts tells people of the members and partitions.
+func (a Answer) Counts() string {
+	members, known := a.Members.Get()
+	if !known {
+		return "the members were not read; the topic has " + words.Of(a.Partitions, "partition")
+	}
+	idle, _ := a.Idle.Get()
+	return fmt.Sprintf("%s, %s idle; the topic has %s", words.Of(members, "member"), words.Count(idle), words.Of(a.Partitions, "partition"))
+}
+
+// Judge answers for the line l of a group with these lines. members is nil if they are not known.
+func Judge(l *line.Line, lines []line.Line, members []Member, sample Sample) Answer {
+	a := Answer{Sample: sample}
+	for i := range lines {
+		if lines[i].Topic == l.Topic {
+			a.Partitions++
+		}
+	}
+	if members != nil {
+		a.Members, a.Idle = boundary.At(int64(len(members))), boundary.At(idle(members, false))
+	}
+	if a.Help, a.Because = regardless(l, members); a.Help == "" {
+		a.weigh(l, members)
+	}
+	return a
+}
+
+func idle(members []Member, subscribing bool) (n int64) {
+	for _, m := range members {
+		if len(m.Owns) == 0 && (m.Subscribes || !subscribing) {
+			n++
+		}
+	}
+	return n
+}
+
+// Waiting returns how many offsets of a line are not done, or else not committed.
+func Waiting(l *line.Line) (n int64, known bool) {
+	end, known := l.HighWatermark.Get()
+	from, begins := First(l).Get()
+	if l.OnlyMarkers {
+		return 0, known
+	}
+	return max(0, end-from), known && begins
+}
+
+// First returns the offset from which records wait.
+func First(l *line.Line) line.Offset {
+	start, known := l.LogStart.Get()
+	from, reported := l.Effect.Or(l.Committed).Get()
+	if !known || !reported && !l.NoCommit {
+		return line.Offset{}
+	}
+	return boundary.At(max(start, from))
+}
+
+// regardless gives the answers that do not depend on how the work is shared.
+func regardless(l *line.Line, members []Member) (Help, string) {
+	switch waiting, known := Waiting(l); {
+	case !known:
+		return Unknown, "it is not known how many records wait"
+	case waiting == 0:
+		return No, "nothing waits in this partition"
+	case members == nil:
+		return Unknown, "the members of the group were not read"
+	case l.Verdict.Has(line.Unstable):
+		return No, "an open transaction holds the partition, and every member with read_committed waits for it"
+	case len(members) == 0 && l.State == "":
+		return Unknown, "the offsets were committed without joining the group, so the cluster does not know who reads"
+	case len(members) == 0:
+		return Yes, "the group has no member"
+	case l.State != "Stable":
+		return Unknown, "the group is rebalancing, so it is not settled who reads what"
+	case l.Paused == beacon.PausedOutage:
+		return No, "a system that the consumer needs is away or refuses it, and other members need it too"
+	case l.Away:
+		return No, "the group keeps the partition for a static member that has left"
+	case l.Verdict.Has(line.Stalled):
+		return No, "the partition does not move at all; find out first what holds it"
+	}
+	return "", ""
+}
+
+// littleElse is the share of its owner's waiting records above which a partition would gain less than
+// a quarter from having that owner to itself.
+const littleElse = 0.8
+
+// weigh compares the partition with the other work of its owner.
+func (a *Answer) weigh(l *line.Line, members []Member) {
+	i := slices.IndexFunc(members, func(m Member) bool { return slices.Contains(m.Owns, l) })
+	if i < 0 {
+		a.Help, a.Because = Unknown, "no member owns the partition"
+		if l.Left {
+			a.Help, a.Because = No, "the members of this group do not read the topic"
+		}
+		return
+	}
+	own, _ := Waiting(l)
+	all, complete := int64(0), true
+	for _, other := range members[i].Owns {
+		n, known := Waiting(other)
+		all, complete = all+n, complete && known
+	}
+	spare, share := idle(members, true), float64(own)/float64(all)
+	switch {
+	case len(members[i].Owns) == 1:
+		a.Help, a.Because, a.Instead = No, "a partition has one reader, and this one has its reader to itself", a.Sample.advice()
+	case !complete:
+		a.Help, a.Because = Unknown, "it is not known how much waits in the other partitions of its reader"
+	case share > littleElse:
+		a.Help, a.Instead = No, a.Sample.advice()
+		a.Because = fmt.Sprintf("a partition has one reader, and %s of all that waits for that reader is in this one", Percent(share))
+	case spare > 0:
+		a.Help, a.Instead = No, "an assignor that spreads the partitions of all topics, such as the sticky one or KIP-848's uniform"
+		a.Because = fmt.Sprintf("its reader has %d partitions, but the assignor already leaves %s without any", len(members[i].Owns), words.Of(spare, "member"))
+	default:
+		a.Help = Yes
+		a.Because = fmt.Sprintf("its reader has %d partitions, and %s of what waits for it is in the others. That holds up to one member for each partition, and unless what the members call is the limit",
+			len(members[i].Owns), Percent(1-share))
+	}
+}

@@ -1,0 +1,87 @@
+package capacity
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+)
+
+func waits(n int64) line.Line {
+	end := boundary.At(1000 + n)
+	return line.Line{Topic: "orders", State: "Stable", LogStart: boundary.At(0), Committed: boundary.At(1000), HighWatermark: end, LastStable: end}
+}
+
+func TestWouldMoreMembersHelp(t *testing.T) {
+	var hot, even Sample
+	hot.Count([]Key{{Key: `"a"`, Records: 900}, {Key: `"b"`, Records: 99}}, 1)
+	even.Count([]Key{{Key: `"a"`, Records: 300}, {Key: `"b"`, Records: 300}, {Key: `"c"`, Records: 400}}, 0)
+	for want, c := range map[string]struct {
+		waiting []int64
+		owns    [][]int
+		sample  Sample
+		change  func([]line.Line)
+	}{
+		"yes: its reader has 2 partitions, and 50 %":  {waiting: []int64{500, 500}, owns: [][]int{{0, 1}}},
+		`no: a partition has one reader, and 90 %`:    {waiting: []int64{900, 100}, owns: [][]int{{0, 1}}},
+		`the key "a" has 90 %`:                        {waiting: []int64{500, 500}, owns: [][]int{{0}, {1}}, sample: hot},
+		"more partitions (tidemark change":            {waiting: []int64{500, 500}, owns: [][]int{{0}, {1}}, sample: even},
+		"too few were read":                           {waiting: []int64{500}, owns: [][]int{{0}}},
+		"4 members, 2 idle; the topic has 2":          {waiting: []int64{500, 500}, owns: [][]int{{0}, {1}, {}, {}}},
+		"no: its reader has 2 partitions, but":        {waiting: []int64{500, 500}, owns: [][]int{{0, 1}, {}}},
+		"no: nothing waits":                           {waiting: []int64{0, 500}, owns: [][]int{{0, 1}}},
+		"yes: the group has no member":                {waiting: []int64{500}, owns: [][]int{}},
+		"not known: the members of the group were no": {waiting: []int64{500}},
+		"not known: the group is rebalancing":         {waiting: []int64{500}, owns: [][]int{{0}}, change: func(l []line.Line) { l[0].State = "PreparingRebalance" }},
+		"not known: it is not known how much":         {waiting: []int64{500, 0}, owns: [][]int{{0, 1}}, change: func(l []line.Line) { l[1].HighWatermark = line.Offset{} }},
+		"no: a system that the consumer needs":        {waiting: []int64{500, 500}, owns: [][]int{{0, 1}}, change: func(l []line.Line) { l[0].Paused = "outage" }},
+		"no: the partition does not move":             {waiting: []int64{500, 500}, owns: [][]int{{0, 1}}, change: func(l []line.Line) { l[0].Verdict = line.Verdict{{Word: line.Stalled}} }},
+	} {
+		var lines []line.Line
+		for _, n := range c.waiting {
+			lines = append(lines, waits(n))
+		}
+		if c.change != nil {
+			c.change(lines)
+		}
+		var members []Member
+		if c.owns != nil {
+			members = make([]Member, len(c.owns))
+		}
+		for i, owned := range c.owns {
+			members[i].Subscribes = true
+			for _, p := range owned {
+				members[i].Owns = append(members[i].Owns, &lines[p])
+			}
+		}
+		a := Judge(&lines[0], lines, members, c.sample)
+		if got := fmt.Sprint(a.Sentence(), a.Instead, a.Counts()); !strings.Contains(got, want) {
+			t.Errorf("%s\nlacks %q", got, want)
+		}
+	}
+}
+
+func TestASampleIsBoundedAndReachesEveryPartOfWhatWaits(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		n := rapid.OneOf(rapid.Int64Range(0, 10_000), rapid.Int64Range(0, 1<<62)).Draw(t, "waiting")
+		l := waits(n)
+		s, plan := Plan(&l)
+		if s.End != 1000+n || (s.Of == "waiting") != (n >= fewest) || s.Of == "waiting" && s.First != 1000 || len(plan) > stretches {
+			t.Fatalf("%+v in %v", s, plan)
+		}
+		read, at := int64(0), s.First
+		for _, p := range append(plan, Stretch{s.End, s.End}) {
+			if p.First < at || p.First-at > (s.End-s.First)/stretches || p.End > s.End {
+				t.Fatalf("%v after %d, of %+v", p, at, s)
+			}
+			read, at = read+p.End-p.First, p.End
+		}
+		if whole := s.End - s.First; read > stretches*stretchOffsets || whole <= stretches*stretchOffsets && read != whole {
+			t.Fatalf("%d of %d offsets are read", read, whole)
+		}
+	})
+}
