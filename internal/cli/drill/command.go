@@ -24,7 +24,8 @@ func Command(a *app.App) *cobra.Command {
 		Use:   "drill",
 		Short: "Rehearse changes and failures on a running cluster, and measure what they stop",
 		Long: "Each drill has its own topic and group, and deletes both. It reports which partitions stopped and for how long,\n" +
-			"which commits were refused, and how many records were missed, lost or repeated.",
+			"which commits were refused, and how many records were missed, lost or repeated. With --consumer or --producer, it\n" +
+			"starts and stops a client of your own.",
 	}
 	cmd.AddCommand(
 		groupDrill(a, drill.Rebalance, "Let a member join, one leave and one die while records flow", "tidemark drill rebalance --protocol cooperative,consumer --members 10 --partitions 60"),
@@ -34,6 +35,9 @@ func Command(a *app.App) *cobra.Command {
 			"tidemark drill kill-leader --kill 'ssh $DRILL_HOST systemctl kill -s KILL kafka' --revive 'ssh $DRILL_HOST systemctl start kafka'"),
 		autoCommit(a),
 	)
+	for _, d := range trialDrills() {
+		cmd.AddCommand(d.command(a))
+	}
 	return cmd
 }
 
@@ -57,10 +61,18 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 	cmd := &cobra.Command{
 		Use:     string(scenario),
 		Short:   short,
-		Long:    short + ".\n\n" + columns,
+		Long:    short + ".\n\n" + columns + "\n\n" + consumerHelp,
 		Example: "  tidemark drill " + string(scenario) + "\n  " + example,
 		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), a, o, x) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if o.Consumer != "" {
+				if slices.ContainsFunc([]string{"protocol", "session-timeout", "heartbeat-interval"}, cmd.Flags().Changed) {
+					return app.Usage("with --consumer, the protocol and its timeouts are those of your client: set them there")
+				}
+				x.protocols = []string{string(drill.Own)}
+			}
+			return run(cmd.Context(), a, o, x)
+		},
 	}
 	f := cmd.Flags()
 	protocols := []string{"eager", "cooperative", "consumer"}
@@ -71,9 +83,9 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 		f.BoolVar(&o.Static, "static", false, "give the members an instance id, so that the group waits for them (KIP-345)")
 	case drill.KillLeader:
 		protocols = protocols[2:]
-		f.StringVar(&x.kill, "kill", "", "shell `COMMAND` that kills the broker $DRILL_BROKER at $DRILL_HOST:$DRILL_PORT; without it, the drill asks you to do it, and waits")
-		f.StringVar(&x.revive, "revive", "", "shell `COMMAND` that starts the broker again, as another event")
+		x.bindKill(cmd)
 	}
+	bindConsumer(cmd, &o)
 	f.StringSliceVar(&x.protocols, "protocol", protocols, "protocols to rehearse: eager and cooperative (classic), consumer (KIP-848)")
 	f.IntVarP(&o.Members, "members", "m", o.Members, "members before the first event")
 	f.IntVarP(&o.Partitions, "partitions", "p", o.Partitions, "partitions of the topic")
@@ -87,14 +99,35 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 	return cmd
 }
 
-// prepare checks that the cluster answers, like the other commands.
-func prepare(ctx context.Context, a *app.App, o *drill.Options) error {
-	o.Bootstrap, o.Client = a.Bootstrap, a.Dial()
-	if a.Watched {
-		o.Progress = progress(a, messages(*o)*len(o.Protocols))
+func (x *flags) bindKill(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&x.kill, "kill", "", "shell `COMMAND` that kills the broker $DRILL_BROKER at $DRILL_HOST:$DRILL_PORT; without it, the drill asks you to do it, and waits")
+	cmd.Flags().StringVar(&x.revive, "revive", "", "shell `COMMAND` that starts the broker again, as another event")
+}
+
+// brokerCommands says how a drill ends a broker and starts it again.
+func (x *flags) brokerCommands(a *app.App, o *drill.Options) {
+	if o.Kill = shell(a, x.kill); x.kill == "" {
+		o.Kill = func(ctx context.Context, b drill.Broker) error { return awaitDeath(ctx, a, b) }
 	}
+	if x.revive != "" {
+		o.Revive = shell(a, x.revive)
+	}
+}
+
+// prepare checks the options, and that the cluster answers.
+func prepare(ctx context.Context, a *app.App, o *drill.Options) error {
+	o.Bootstrap = a.Bootstrap
 	if err := o.Validate(); err != nil {
 		return app.Usage("%v", err)
+	}
+	return connect(ctx, a, o)
+}
+
+// connect checks that the cluster answers, like the other commands.
+func connect(ctx context.Context, a *app.App, o *drill.Options) error {
+	o.Bootstrap, o.Client, o.ConfigFile, o.Stderr = a.Bootstrap, a.Dial(), a.CommandConfig, a.Err
+	if a.Watched {
+		o.Progress = progress(a, messages(*o)*len(o.Protocols))
 	}
 	cl, err := a.Client(ctx)
 	if err == nil {
@@ -108,12 +141,7 @@ func run(ctx context.Context, a *app.App, o drill.Options, x flags) error {
 	for _, p := range x.protocols {
 		o.Protocols = append(o.Protocols, drill.Protocol(p))
 	}
-	if o.Kill = shell(a, x.kill); x.kill == "" {
-		o.Kill = func(ctx context.Context, b drill.Broker) error { return awaitDeath(ctx, a, b) }
-	}
-	if x.revive != "" {
-		o.Revive = shell(a, x.revive)
-	}
+	x.brokerCommands(a, &o)
 	if err := prepare(ctx, a, &o); err != nil {
 		return err
 	}
@@ -249,4 +277,13 @@ func verdict(res drill.Result) error {
 		return finding.Fix("set min.insync.replicas to 2 and unclean.leader.election.enable to false")
 	}
 	return finding
+}
+
+// endTrials prints a result, and returns the error for the exit code.
+func endTrials(a *app.App, res drill.Trials) error {
+	v := res.Verdict()
+	return a.End(app.Ending{Verdict: v, Finding: res.Fault(), Text: func() { printTrials(a, res) }, JSON: struct {
+		drill.Trials
+		app.Judged
+	}{res, app.JudgedBy(v)}})
 }

@@ -112,11 +112,8 @@ func resultPage(res drill.Result) *page {
 			for _, g := range e.Gaps {
 				c.add(fmt.Sprintf("partition %d", g.Partition), g.WriteMs, g.ReadMs, seconds(g.WriteMs), seconds(g.ReadMs))
 			}
-			refused := int64(0)
-			for _, n := range e.Commits.Refused {
-				refused += n
-			}
-			s.Facts = append(s.Facts, fact{e.Event + ": commits accepted / refused", fmt.Sprintf("%d / %d", e.Commits.Accepted, refused), false})
+			accepted, refused := commits(proto, e)
+			s.Facts = append(s.Facts, fact{e.Event + ": commits accepted / refused", accepted + " / " + refused, false})
 			s.Charts = append(s.Charts, c.draw())
 		}
 		p.Sections = append(p.Sections, s)

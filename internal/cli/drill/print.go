@@ -26,12 +26,9 @@ func printResult(a *app.App, res drill.Result) {
 	t := app.NewTable("PROTOCOL", "EVENT", ">STOPPED", ">NOT MOVED", ">LONGEST", ">SUM", ">SETTLED", ">TIMEOUT", ">COMMITS", ">REFUSED", ">MISSED", ">REPEATED")
 	for _, p := range res.Protocols {
 		for _, e := range p.Events {
-			refused := int64(0)
-			for _, n := range e.Commits.Refused {
-				refused += n
-			}
+			accepted, refused := commits(p, e)
 			t.Row(p.Protocol, e.Event, fmt.Sprintf("%d/%d", e.StoppedPartitions, res.Partitions), e.KeptStopped, seconds(e.LongestMs),
-				seconds(e.StoppedMs), settled(e), timeout(p.SessionMs), e.Commits.Accepted, refused, "", e.Repeated)
+				seconds(e.StoppedMs), settled(e), timeout(p, p.SessionMs), accepted, refused, "", e.Repeated)
 		}
 		if !p.Unsupported {
 			t.Row(p.Protocol, "all", "", "", "", "", "", "", "", "", p.Missed, p.Repeated)
@@ -49,17 +46,15 @@ func printGaps(a *app.App, res drill.Result) {
 			if len(e.Unseen) > 0 {
 				e.Event += " (not seen)"
 			}
-			still, write, read, refused := 0, 0.0, 0.0, int64(0)
+			still, write, read := 0, 0.0, 0.0
 			for _, g := range e.Gaps {
 				if max(g.WriteMs, g.ReadMs) >= gapMs {
 					still++
 				}
 				write, read = max(write, g.WriteMs), max(read, g.ReadMs)
 			}
-			for _, n := range e.Commits.Refused {
-				refused += n
-			}
-			t.Row(p.Protocol, e.Event, fmt.Sprintf("%d/%d", still, res.Partitions), seconds(write), seconds(read), e.Commits.Accepted, refused, "", "", e.Repeated)
+			accepted, refused := commits(p, e)
+			t.Row(p.Protocol, e.Event, fmt.Sprintf("%d/%d", still, res.Partitions), seconds(write), seconds(read), accepted, refused, "", "", e.Repeated)
 		}
 		if !p.Unsupported {
 			t.Row(p.Protocol, "all", "", "", "", "", "", p.Missed, p.Lost, p.Repeated)
@@ -92,7 +87,7 @@ func printProtocol(a *app.App, p drill.ProtocolResult) {
 		a.Printf("\n%s: not served by this cluster\n", p.Protocol)
 		return
 	}
-	a.Printf("\n%s: session timeout %s, heartbeat %s, %s written\n", p.Protocol, timeout(p.SessionMs), timeout(p.HeartbeatMs), words.Of(p.Produced, "record"))
+	a.Printf("\n%s: session timeout %s, heartbeat %s, %s written\n", p.Protocol, timeout(p, p.SessionMs), timeout(p, p.HeartbeatMs), words.Of(p.Produced, "record"))
 	for _, n := range p.Notes {
 		a.Printf("  note: %s\n", n)
 	}
@@ -114,7 +109,22 @@ func printProtocol(a *app.App, p drill.ProtocolResult) {
 	}
 }
 
-func timeout(ms int64) string {
+// commits returns how many were accepted and refused. Those of the user's consumer are not seen.
+func commits(p drill.ProtocolResult, e drill.Event) (accepted, refused string) {
+	if p.Protocol == drill.Own {
+		return "-", "-"
+	}
+	sum := int64(0)
+	for _, n := range e.Commits.Refused {
+		sum += n
+	}
+	return fmt.Sprint(e.Commits.Accepted), fmt.Sprint(sum)
+}
+
+func timeout(p drill.ProtocolResult, ms int64) string {
+	if p.Protocol == drill.Own {
+		return "its own"
+	}
 	if ms < 0 {
 		return "the broker's"
 	}

@@ -6,6 +6,8 @@ import "time"
 // pass the time.
 type acks struct {
 	parts []ack
+	// replaced counts the acknowledged records whose offset was given to a later one.
+	replaced int64
 }
 
 type ack struct {
@@ -26,6 +28,9 @@ func (a *acks) begin(now time.Duration) {
 func (a *acks) acked(p int32, offset int64, id uint32, now time.Duration) {
 	q := &a.parts[p]
 	q.quiet, q.last = max(q.quiet, now-q.last), now
+	if offset >= 0 && offset < int64(len(q.wrote)) && q.wrote[offset] != 0 && q.wrote[offset] != id {
+		a.replaced++
+	}
 	note(&q.wrote, offset, id)
 }
 
@@ -33,7 +38,7 @@ func (a *acks) acked(p int32, offset int64, id uint32, now time.Duration) {
 func (a *acks) read(p int32, offset int64, id uint32) { note(&a.parts[p].got, offset, id) }
 
 func note(ids *[]uint32, offset int64, id uint32) {
-	if offset >= MaxRecords {
+	if offset < 0 || offset >= MaxRecords {
 		return // the ledger ends the drill
 	}
 	for int64(len(*ids)) <= offset {
@@ -66,7 +71,7 @@ func (a *acks) gaps(now time.Duration, t *timeline) []Gap {
 // lost counts the acknowledged records that the logs do not have: their offsets are beyond
 // the end, or belong to other records.
 func (a *acks) lost(ends []int64) int64 {
-	n := int64(0)
+	n := a.replaced
 	for i, q := range a.parts {
 		for offset, id := range q.wrote {
 			other := offset < len(q.got) && q.got[offset] != 0 && q.got[offset] != id

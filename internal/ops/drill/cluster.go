@@ -34,7 +34,7 @@ type cluster struct {
 
 func connect(ctx context.Context, o Options) (*cluster, error) {
 	cl, err := o.client(
-		kgo.ClientID("drill"), kgo.RetryTimeout(requestTimeout),
+		kgo.ClientID("drill"), kgo.RetryTimeout(requestTimeout), kgo.MetadataMinAge(askAgain),
 		kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
 	)
 	if err != nil {
@@ -182,20 +182,12 @@ func (c *cluster) groupConfig(ctx context.Context, group string) (map[string]int
 // leader until its session ends, and after that the client may ask the old leader at first.
 // So every failure is tried again until ctx ends, except one that a broker answers and that
 // will not pass by itself.
-func (c *cluster) ends(ctx context.Context, topic string, partitions int) ([]int64, error) {
-	t := time.NewTicker(100 * time.Millisecond)
-	defer t.Stop()
-	for {
-		out, err := c.tryEnds(ctx, topic, partitions)
-		if refused, ok := errors.AsType[*kerr.Error](err); err == nil || (ok && !refused.Retriable) {
-			return out, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, err
-		case <-t.C:
-		}
-	}
+func (c *cluster) ends(ctx context.Context, topic string, partitions int) (out []int64, err error) {
+	err = patiently(ctx, func() error {
+		out, err = c.tryEnds(ctx, topic, partitions)
+		return err
+	})
+	return out, err
 }
 
 func (c *cluster) tryEnds(ctx context.Context, topic string, partitions int) ([]int64, error) {

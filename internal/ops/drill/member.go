@@ -41,7 +41,18 @@ type member struct {
 	pending  map[int32]int64 // next offset to commit, by partition
 }
 
-func (r *run) newMember(id int) (*member, error) {
+// participant is a member of the drill's, or of the user's.
+type participant interface {
+	number() int
+	leave()
+	kill()
+	bury()
+}
+
+func (r *run) newMember(id int) (participant, error) {
+	if r.protocol == Own {
+		return r.newOwnMember(id)
+	}
 	m := &member{id: id, run: r, cable: newCable(r.cluster.cl), pending: map[int32]int64{}}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	opts := []kgo.Opt{
@@ -77,6 +88,8 @@ func balancer(p Protocol) []kgo.Opt {
 	}
 	return []kgo.Opt{kgo.Balancers(kgo.StickyBalancer()), kgo.ServerSideBalancer()}
 }
+
+func (m *member) number() int { return m.id }
 
 func (m *member) name() string { return memberName(m.id) }
 

@@ -3,6 +3,7 @@ package drill
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -17,6 +18,8 @@ const (
 	Eager       Protocol = "eager"       // classic; every rebalance revokes all partitions
 	Cooperative Protocol = "cooperative" // classic; only partitions that move are revoked (KIP-429)
 	Consumer    Protocol = "consumer"    // the coordinator assigns the partitions (KIP-848)
+	// Own stands for whatever protocol the user's consumer chooses.
+	Own Protocol = "own"
 )
 
 // Protocols lists all protocols in the order in which a drill runs them.
@@ -74,6 +77,14 @@ type Options struct {
 	Kill func(context.Context, Broker) error
 	// Revive starts that broker again. Without it, the broker stays dead.
 	Revive func(context.Context, Broker) error
+
+	// Consumer and Producer are commands of the shell that run a client of the user. They write
+	// their errors to Stderr, and a consumer is told of ConfigFile, which has the login.
+	Consumer, Producer string
+	Stderr             io.Writer
+	ConfigFile         string
+	// RealRetention makes Retention wait for the broker to delete records.
+	RealRetention bool
 }
 
 // client returns a client with further options.
@@ -111,11 +122,11 @@ func (o Options) Validate() error {
 		return fmt.Errorf("rate is %v; it must be more than 0 and at most 1000", o.Rate)
 	case o.Heartbeat <= 0 || o.Session <= o.Heartbeat:
 		return fmt.Errorf("the session timeout (%v) must be longer than the heartbeat interval (%v)", o.Session, o.Heartbeat)
-	case o.Settle <= 0 || o.Timeout <= o.Session:
+	case o.Settle <= 0 || o.Timeout <= o.Session && o.Consumer == "":
 		return fmt.Errorf("the timeout (%v) must be longer than the session timeout (%v)", o.Timeout, o.Session)
 	}
 	for _, p := range o.Protocols {
-		if !slices.Contains(Protocols(), p) {
+		if (p == Own) != (o.Consumer != "") || p != Own && !slices.Contains(Protocols(), p) {
 			return fmt.Errorf("protocol %q is not one of eager, cooperative, consumer", p)
 		}
 	}

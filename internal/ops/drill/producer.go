@@ -2,8 +2,8 @@ package drill
 
 import (
 	"context"
-	"encoding/binary"
 	"io"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,9 +47,10 @@ func (s *source) run(ctx context.Context, every time.Duration) {
 	t := time.NewTicker(every)
 	defer t.Stop()
 	for n := uint32(0); ; {
+		s.drill.rounds.Add(1)
 		for p := range s.parts {
 			n++
-			s.cl.TryProduce(context.Background(), &kgo.Record{Partition: int32(p), Value: binary.BigEndian.AppendUint32(nil, n)}, s.done)
+			s.cl.TryProduce(context.Background(), &kgo.Record{Partition: int32(p), Value: strconv.AppendUint(nil, uint64(n), 10)}, s.done)
 		}
 		select {
 		case <-ctx.Done():
@@ -71,10 +72,8 @@ func (s *source) done(r *kgo.Record, err error) {
 // number returns the number of a record. It identifies the record even if its offset
 // changes.
 func number(value []byte) uint32 {
-	if len(value) != 4 {
-		return 0
-	}
-	return binary.BigEndian.Uint32(value)
+	n, _ := strconv.ParseUint(string(value), 10, 32)
+	return uint32(n)
 }
 
 // finish stops producing and waits for the records that were sent.

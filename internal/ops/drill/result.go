@@ -97,7 +97,7 @@ type Event struct {
 	// QuietMs is the longest time without a record in a partition that was never given
 	// up. It shows delays that no rebalance callback reports.
 	QuietMs  float64         `json:"longest_quiet_ms"`
-	Commits  CommitResult    `json:"commits"`
+	Commits  CommitResult    `json:"commits,omitzero"` // zero for the user's consumer, whose commits are not seen
 	Repeated int64           `json:"records_repeated"`
 	Stops    []PartitionStop `json:"stops"`
 	Gaps     []Gap           `json:"gaps"`

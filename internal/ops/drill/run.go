@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,9 +22,10 @@ type run struct {
 	topicID  [16]byte
 	group    string
 	start    time.Time
-	live     []*member
-	dead     []*member
+	live     []participant
+	dead     []participant
 	next     int
+	rounds   atomic.Int64 // how many records each partition was sent
 
 	mu       sync.Mutex // guards the fields below
 	timeline *timeline
@@ -83,6 +85,12 @@ func rehearse(ctx context.Context, c *cluster, o Options, p Protocol) (ProtocolR
 	if p == Consumer {
 		c.groupTimeouts(ctx, name, o, &out)
 	}
+	if p == Own {
+		out.SessionMs, out.HeartbeatMs = -1, -1
+		if err := c.commitAll(ctx, name, o.Partitions, 0); err != nil {
+			return out, err
+		}
+	}
 	src, err := newSource(o, name, r)
 	if err != nil {
 		return out, err
@@ -114,8 +122,14 @@ func (r *run) events(ctx context.Context, out *ProtocolResult) error {
 	if ok, err := r.settle(ctx); err != nil || !ok {
 		if err == nil {
 			err = fmt.Errorf("the group did not come together within %v", time.Since(begun).Round(time.Second))
+			if r.protocol == Own {
+				err = fmt.Errorf("%w; %s", err, howToReport)
+			}
 		}
 		return err
+	}
+	if r.protocol == Own {
+		out.Notes = append(out.Notes, r.cluster.protocolOf(ctx, r.group))
 	}
 	for _, e := range r.scenario(ctx) {
 		r.begin()
@@ -147,7 +161,7 @@ func (r *run) join() error {
 	return nil
 }
 
-func (r *run) pop(i int) *member {
+func (r *run) pop(i int) participant {
 	m := r.live[i]
 	r.live = append(r.live[:i:i], r.live[i+1:]...)
 	return m
@@ -198,7 +212,7 @@ func (r *run) still() (bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	running, counts := r.timeline.running()
-	running = running && (r.killed == 0 || r.acks.since(r.killed, r.timeline))
+	running = running && (r.killed == 0 || r.acks.since(r.killed, r.timeline)) && (r.protocol != Own || r.timeline.flowing())
 	return running && len(counts) == min(len(r.live), r.o.Partitions) && time.Since(r.start)-r.timeline.changed >= r.o.Settle, r.broken
 }
 
@@ -210,6 +224,9 @@ func (r *run) report(name string, began time.Time, settled bool) Event {
 	ev := Event{
 		Event: name, Members: len(r.live), Settled: settled, SettledMs: ms(r.timeline.changed - began.Sub(r.start)), QuietMs: ms(quiet),
 		Gaps: r.acks.gaps(now, r.timeline), Commits: r.commits, Repeated: r.ledger.repeated - r.repeated, Stops: list, StoppedPartitions: len(list),
+	}
+	if r.protocol == Own {
+		ev.Commits = CommitResult{}
 	}
 	if !settled {
 		ev.SettledMs = ms(now - began.Sub(r.start))
@@ -256,10 +273,10 @@ func (r *run) account(ctx context.Context, c *cluster, src *source, out *Protoco
 	for waiting := true; waiting; {
 		r.mu.Lock()
 		out.Repeated = r.ledger.repeated
-		waiting = !r.ledger.complete(ends)
+		waiting, err = !r.ledger.complete(ends), r.broken
 		r.mu.Unlock()
-		if !waiting {
-			return nil
+		if !waiting || err != nil {
+			return err
 		}
 		select {
 		case <-ctx.Done():

@@ -138,6 +138,10 @@ func TestLostRecords(t *testing.T) {
 	if n := a.lost([]int64{4, 0}); n != 3 {
 		t.Errorf("%d lost, want those at 0/3, 0/4 and 1/0", n)
 	}
+	a.acked(0, 3, 99, 0)
+	if n := a.lost([]int64{5, 1}); n != 1 {
+		t.Errorf("%d lost, want the one whose offset was acknowledged again", n)
+	}
 }
 
 // wantClean checks that the drill has deleted its topic and its group.

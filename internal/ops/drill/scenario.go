@@ -58,11 +58,11 @@ func (r *run) scenario(ctx context.Context) []event {
 func (r *run) restart() error {
 	m := r.pop(0)
 	m.leave()
-	r.died(m.id) // a static member does not say that it leaves
+	r.died(m.number()) // a static member does not say that it leaves
 	if !r.o.Static {
 		return r.join()
 	}
-	again, err := r.newMember(m.id)
+	again, err := r.newMember(m.number())
 	if err == nil {
 		r.live = append(r.live, again)
 	}

@@ -1,6 +1,9 @@
 package drill
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const nobody = -1
 
@@ -87,6 +90,33 @@ func (t *timeline) processed(p int32, member int, now time.Duration) {
 		q.quiet = max(q.quiet, now-q.last)
 	}
 	q.last = now
+}
+
+// seen is processed for a member that does not tell what it owns. The partition has stopped since its
+// last record if that was another member's, or is older than silence.
+func (t *timeline) seen(p int32, member int, now, silence time.Duration) {
+	q, changed := &t.parts[p], t.changed
+	same := q.owner == member
+	if !same || now-q.last >= silence {
+		t.release(p, q.owner, q.last)
+		t.assign(p, member, now)
+	}
+	if t.processed(p, member, now); same {
+		t.changed = changed // a client that always works in bursts would never settle
+	}
+}
+
+// vanish is releaseAll for such a member.
+func (t *timeline) vanish(member int, now time.Duration) {
+	for p := range t.parts {
+		t.release(int32(p), member, t.parts[p].last)
+	}
+	t.changed = now
+}
+
+// flowing reports whether every partition has had a record since an owner last changed.
+func (t *timeline) flowing() bool {
+	return !slices.ContainsFunc(t.parts, func(q part) bool { return q.last <= t.changed })
 }
 
 // running reports whether every partition has an owner that has processed a record. It
