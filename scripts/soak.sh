@@ -99,6 +99,9 @@ if [ $# -eq 0 ]; then
   TESTKIT_SOAK=1 $GO test -count=1 -parallel 2 -timeout 60m ./test/incidents >"$work/out" 2>&1 || status=1
   report "incidents, on Apache Kafka too" "$status" $((SECONDS - begin))
   begin=$SECONDS status=0
+  TESTKIT_SOAK=1 $GO test -count=1 -parallel 2 -timeout 30m ./test/push >"$work/out" 2>&1 || status=1
+  report "push and the outbox, on Apache Kafka too" "$status" $((SECONDS - begin))
+  begin=$SECONDS status=0
   TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/permissions >"$work/out" 2>&1 || status=1
   report "permissions, compared with Apache Kafka" "$status" $((SECONDS - begin))
   begin=$SECONDS status=0

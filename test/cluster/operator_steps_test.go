@@ -36,6 +36,7 @@ var steps = []step{
 	{"change settings", 2, changeSettings},
 	{"restart a node", 1, restartNode},
 	{"upgrade or downgrade, and roll", 1, rollCluster},
+	{"push through faults", 1, pushThroughFaults},
 	{"work while a node is down", 2, workWhileDown},
 	{"move away and back while a node is down", 1, reassignWhileDown},
 	{"replace a data disk", 1, replaceDataDisk},

@@ -28,7 +28,9 @@ func TestPythonAppliesEachEffectOnce(t *testing.T) {
 	for name, overHTTP := range map[string]bool{"program": false, "endpoint": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			killEachInTurn(t, []string{"python3", example("shop.py")}, []string{"python3", example("billing.py")}, overHTTP)
+			onEach(t, nil, func(t *testing.T, broker *testkit.Cluster) {
+				killEachInTurn(t, broker, []string{"python3", example("shop.py")}, []string{"python3", example("billing.py")}, overHTTP)
+			})
 		})
 	}
 }
@@ -41,7 +43,9 @@ func TestJavaAppliesEachEffectOnce(t *testing.T) {
 	mustRun(t, "javac", "-J-XX:TieredStopAtLevel=1", "-d", classes, example("Shop.java"), example("Billing.java"))
 	// The driver unpacks a library, which a killed process leaves behind.
 	java := slices.Concat([]string{"java", "-Djava.io.tmpdir=" + classes, "-cp", classes + ":" + driver(t) + "/*"}, strings.Fields(testkit.ToolOpts))
-	killEachInTurn(t, slices.Concat(java, []string{"Shop"}), slices.Concat(java, []string{"Billing"}), true)
+	onEach(t, nil, func(t *testing.T, broker *testkit.Cluster) {
+		killEachInTurn(t, broker, slices.Concat(java, []string{"Shop"}), slices.Concat(java, []string{"Billing"}), true)
+	})
 }
 
 func mustRun(t *testing.T, argv ...string) {
@@ -81,8 +85,7 @@ func number(db *sql.DB, query string) (n int64) {
 }
 
 // killEachInTurn kills every process while orders come in, and then compares orders and invoices.
-func killEachInTurn(t *testing.T, shopArgv, billingArgv []string, overHTTP bool) {
-	broker := testkit.StartServer(t, "")
+func killEachInTurn(t *testing.T, broker *testkit.Cluster, shopArgv, billingArgv []string, overHTTP bool) {
 	cl, tm := testkit.ClientOf(t, broker.Bootstrap()), toolOf(t, "-b", broker.Bootstrap())
 	testkit.CreateTopic(t, cl, "orders", 3)
 	shopFile, billingFile := filepath.Join(t.TempDir(), "shop.db"), filepath.Join(t.TempDir(), "billing.db")
@@ -98,7 +101,7 @@ func killEachInTurn(t *testing.T, shopArgv, billingArgv []string, overHTTP bool)
 		newest := number(orders, "SELECT max(id) FROM orders")
 		testkit.Until(t, "new invoices", func() bool { return number(invoices, "SELECT max(order_id) FROM invoices") > newest+10 })
 	}
-	for _, kill := range []func(){killBilling, push.restart, func() { broker.Kill(); broker.Start() }, publisher.restart, shop.restart} {
+	for _, kill := range []func(){killBilling, push.restart, func() { broker.Kill(1); broker.Up(1) }, publisher.restart, shop.restart} {
 		flows()
 		kill()
 	}
@@ -118,6 +121,8 @@ func killEachInTurn(t *testing.T, shopArgv, billingArgv []string, overHTTP bool)
 		}
 		return nil
 	})
+	// The repeated record has no row in the inbox.
+	tm.await(0, "everything is read, done and committed", "lines", "billing", "--once", "--effects", "sqlite:"+billingFile, "--effects", "topic:orders.quarantine")
 	want, got := column(t, orders, "SELECT id || ':' || cents FROM orders ORDER BY id"), column(t, invoices, "SELECT order_id || ':' || cents FROM invoices ORDER BY order_id")
 	if !slices.Equal(want, got) {
 		t.Errorf("%d orders, %d invoices:\n%v\n%v", len(want), len(got), want, got)

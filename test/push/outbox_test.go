@@ -5,7 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,45 +61,62 @@ func TestTheDocumentedInboxKnowsRepeatsAndGaps(t *testing.T) {
 			changes(0, "UPDATE tidemark_entity", "billing", "a", 3, "a3")
 			changes(want, "UPDATE tidemark_entity", "billing", "a", 1, "a1")
 		}
+		changes(1, "INSERT INTO tidemark_inbox", "billing", "a2", "orders", 0, 1, 1, time.Now().UnixMilli())
+		changes(1, "INSERT INTO tidemark_inbox", "mail", "a1", "orders", 0, 0, 1, 1)
+		prune := []string{"outbox", "prune-inbox", spec, "--group", "billing", "--keep", "30d"}
+		toolOf(t).run(4, "needs a yes", prune...)
+		toolOf(t).run(0, "deleted 1 of 2 rows", append(prune, "--yes")...)
+		if left := column(t, db, "SELECT scope || event_id FROM tidemark_inbox ORDER BY 1"); !slices.Equal(left, []string{"billinga2", "maila1"}) {
+			t.Errorf("the inbox still has %v", left)
+		}
 	})
 }
 
 func TestRowsOfPlainSQLArePublishedAndABadOneHoldsOnlyItsKey(t *testing.T) {
-	onBothDatabases(t, func(t *testing.T, spec string, open func() *sql.DB) {
-		broker := testkit.StartServer(t, "")
-		tm := toolOf(t, "-b", broker.Bootstrap())
-		testkit.CreateTopic(t, testkit.ClientOf(t, broker.Bootstrap()), "orders", 1)
-		tm.run(1, "tidemark outbox init", "outbox", "run", spec)
-		tm.run(0, "is ready", "outbox", "init", spec)
-		db := open()
-		for _, row := range [][4]string{
-			{"a1", "orders", "a", "oops"}, {"a2", "orders", "a", "{}"}, {"b1", "", "b", "{}"}, {"c1", "or ders", "c", "{}"}, {"d1", "orders", "d", `{"h":"ü"}`},
-		} {
-			_, err := db.Exec(documented(t, "INSERT INTO tidemark_outbox"), row[0], row[1], row[1]+"/"+row[2], []byte(row[2]), []byte(row[0]), row[3], 1)
-			must(t, err)
-		}
-		tm.run(2, "nobody publishes", "outbox", "status", spec)
-		publisher := tm.serve("outbox", "run", spec)
-		tm.await(2, "1 pending, 0 sending, 1 published, 3 poison", "outbox", "status", spec)
-		_, err := db.Exec(`UPDATE tidemark_outbox SET headers = '[]' WHERE event_id = 'a1'`)
-		must(t, err)
-		tm.run(0, "pending again", "outbox", "retry", spec, "a1")
-		tm.run(4, "needs a yes", "outbox", "skip", spec, "b1", "--why", "no topic")
-		tm.run(0, "skipped", "outbox", "skip", spec, "b1", "--why", "no topic", "--yes")
-		tm.run(0, "skipped", "outbox", "skip", spec, "c1", "--why", "no topic", "--yes")
-		tm.await(0, "0 pending, 0 sending, 3 published", "outbox", "status", spec)
-		tm.run(0, "d d1 h=ü,tm-event-id=d1,|a a1 tm-event-id=a1,|a a2 tm-event-id=a2,|", "consume", "orders", "--from", "0", "-e", "--layout", "%k %v %h{%k=%v,}|")
-		if code := publisher.Terminate(); code != 0 {
-			t.Errorf("exit code %d", code)
-		}
-		tm.serve("outbox", "run", spec, "--keep", "1ms")
-		tm.await(0, "0 published, 0 poison, 0 skipped", "outbox", "status", spec)
+	t.Parallel()
+	testkit.OnEach(t, func(t *testing.T, system rig.System) {
+		onBothDatabases(t, func(t *testing.T, spec string, open func() *sql.DB) {
+			publishRows(t, start(t, system, nil), spec, open)
+		})
 	})
+}
+
+func publishRows(t *testing.T, broker *testkit.Cluster, spec string, open func() *sql.DB) {
+	tm := toolOf(t, "-b", broker.Bootstrap())
+	testkit.CreateTopic(t, testkit.ClientOf(t, broker.Bootstrap()), "orders", 1)
+	tm.run(1, "tidemark outbox init", "outbox", "run", spec)
+	tm.run(0, "is ready", "outbox", "init", spec)
+	db := open()
+	for _, row := range [][4]string{
+		{"a1", "orders", "a", "oops"}, {"a2", "orders", "a", "{}"}, {"b1", "", "b", "{}"}, {"c1", "or ders", "c", "{}"}, {"d1", "orders", "d", `{"h":"ü"}`},
+	} {
+		_, err := db.Exec(documented(t, "INSERT INTO tidemark_outbox"), row[0], row[1], row[1]+"/"+row[2], []byte(row[2]), []byte(row[0]), row[3], 1)
+		must(t, err)
+	}
+	tm.run(2, "nobody publishes", "outbox", "status", spec)
+	publisher := tm.serve("outbox", "run", spec)
+	tm.await(2, "1 pending, 0 sending, 1 published, 3 poison", "outbox", "status", spec)
+	_, err := db.Exec(`UPDATE tidemark_outbox SET headers = '[]' WHERE event_id = 'a1'`)
+	must(t, err)
+	tm.run(0, "pending again", "outbox", "retry", spec, "a1")
+	tm.run(4, "needs a yes", "outbox", "skip", spec, "b1", "--why", "no topic")
+	tm.run(0, "skipped", "outbox", "skip", spec, "b1", "--why", "no topic", "--yes")
+	tm.run(0, "skipped", "outbox", "skip", spec, "c1", "--why", "no topic", "--yes")
+	tm.await(0, "0 pending, 0 sending, 3 published", "outbox", "status", spec)
+	tm.run(0, "d d1 h=ü,tm-event-id=d1,|a a1 tm-event-id=a1,|a a2 tm-event-id=a2,|", "consume", "orders", "--from", "0", "-e", "--layout", "%k %v %h{%k=%v,}|")
+	if code := publisher.Terminate(); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+	tm.serve("outbox", "run", spec, "--keep", "1ms")
+	tm.await(0, "0 published, 0 poison, 0 skipped", "outbox", "status", spec)
 }
 
 func TestAChangeHoldsThePublisherOfAUserWhoMayOnlyWrite(t *testing.T) {
 	t.Parallel()
-	c := testkit.Start(t, rig.Spec{Security: &rig.Security{}})
+	onEach(t, &rig.Security{}, heldPublisher)
+}
+
+func heldPublisher(t *testing.T, c *testkit.Cluster) {
 	c.CreateTopic("orders", 1)
 	shop, admin := toolOf(t, "--command-config", c.AddUser("shop")), toolOf(t, "--command-config", c.ConfigOf(testkit.Superuser))
 	c.Allow("shop", kmsg.ACLResourceTypeTopic, "orders", kadm.OpWrite)

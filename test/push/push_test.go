@@ -2,9 +2,11 @@ package push
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/pem"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -29,6 +31,17 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// onEach runs a test with a new node of Tidemark and, in a soak, of Apache Kafka. security may be nil.
+func onEach(t *testing.T, security *rig.Security, test func(*testing.T, *testkit.Cluster)) {
+	testkit.OnEach(t, func(t *testing.T, system rig.System) { test(t, start(t, system, security)) })
+}
+
+func start(t *testing.T, system rig.System, security *rig.Security) *testkit.Cluster {
+	c := testkit.Start(t, rig.Spec{System: system, Security: security, Settings: []string{"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"}})
+	c.AwaitCoordinator()
+	return c
 }
 
 // service is a process that a test kills and starts again.
@@ -105,7 +118,10 @@ func committed(t *testing.T, cl *kgo.Client) (sum int64) {
 
 func TestRefusedCredentialsPauseAndShowInLinesAndWhy(t *testing.T) {
 	t.Parallel()
-	broker := testkit.StartServer(t, "")
+	onEach(t, nil, refusedCredentials)
+}
+
+func refusedCredentials(t *testing.T, broker *testkit.Cluster) {
 	cl, tm := testkit.ClientOf(t, broker.Bootstrap()), toolOf(t, "-b", broker.Bootstrap())
 	testkit.CreateTopic(t, cl, "orders", 1)
 	produce(t, cl, "a", "bad", "b", "c")
@@ -141,7 +157,10 @@ func TestRefusedCredentialsPauseAndShowInLinesAndWhy(t *testing.T) {
 
 func TestAStopWaitsForTheAnswerAndCommitsIt(t *testing.T) {
 	t.Parallel()
-	broker := testkit.StartServer(t, "")
+	onEach(t, nil, stopDuringARequest)
+}
+
+func stopDuringARequest(t *testing.T, broker *testkit.Cluster) {
 	cl, tm := testkit.ClientOf(t, broker.Bootstrap()), toolOf(t, "-b", broker.Bootstrap())
 	testkit.CreateTopic(t, cl, "orders", 1)
 	produce(t, cl, "a")
@@ -165,7 +184,10 @@ func TestAStopWaitsForTheAnswerAndCommitsIt(t *testing.T) {
 
 func TestEachMissingACLIsNamed(t *testing.T) {
 	t.Parallel()
-	c := testkit.Start(t, rig.Spec{Security: &rig.Security{}})
+	onEach(t, &rig.Security{}, missingACLs)
+}
+
+func missingACLs(t *testing.T, c *testkit.Cluster) {
 	c.CreateTopic("orders", 1)
 	produce(t, c.Root(), "bad")
 	tm := toolOf(t, "--command-config", c.AddUser("billing"))
@@ -180,4 +202,63 @@ func TestEachMissingACLIsNamed(t *testing.T) {
 	c.Allow("billing", kmsg.ACLResourceTypeGroup, "billing", kadm.OpRead)
 	tm.serve(push...).awaitLog("msg=quarantined")
 	testkit.Until(t, "the commit", func() bool { return committed(t, c.Root()) == 1 })
+}
+
+func TestAnEndpointThatAsksForACertificateGetsTheNewest(t *testing.T) {
+	t.Parallel()
+	onEach(t, nil, clientCertificates)
+}
+
+func clientCertificates(t *testing.T, broker *testkit.Cluster) {
+	cl, tm := testkit.ClientOf(t, broker.Bootstrap()), toolOf(t, "-b", broker.Bootstrap())
+	testkit.CreateTopic(t, cl, "orders", 1)
+	produce(t, cl, "a")
+	ca := testkit.NewCA(t)
+	var client atomic.Value
+	endpoint := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		client.Store(r.TLS.PeerCertificates[0].Subject.CommonName)
+	}))
+	own := ca.Issue(testkit.Leaf{})
+	endpoint.TLS = &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{own.Cert.Raw}, PrivateKey: own.Key}}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.Pool(),
+	}
+	endpoint.Config.ErrorLog = log.New(io.Discard, "", 0)
+	endpoint.StartTLS()
+	t.Cleanup(endpoint.Close)
+	stranger := testkit.NewCA(t).Issue(testkit.Leaf{Name: "stranger"})
+	cert, key := testkit.WriteFile(t, "cert.pem", stranger.CertPEM), testkit.WriteFile(t, "key.pem", stranger.KeyPEM)
+	args := []string{"push", "orders", "--group", "billing", "--to", endpoint.URL, "--to-ca", testkit.WriteFile(t, "ca.pem", ca.PEM()), "--to-cert", cert}
+	tm.run(1, "--to-cert", args...)
+	push := tm.serve(append(args, "--to-key", key, "--max-attempts", "1", "--max-backoff", "200ms", "--log-completion")...)
+	push.awaitLog("msg=paused")
+	good := ca.Issue(testkit.Leaf{Name: "billing"})
+	must(t, os.WriteFile(cert, good.CertPEM, 0o600))
+	must(t, os.WriteFile(key, good.KeyPEM, 0o600))
+	testkit.Until(t, "the commit", func() bool { return committed(t, cl) == 1 })
+	push.awaitLog("next=1")
+	if client.Load() != "billing" || strings.Contains(push.Log(), "msg=quarantined") {
+		t.Errorf("the endpoint has seen %v; want billing, and nothing in quarantine", client.Load())
+	}
+}
+
+func TestTheBudgetAndAHeldStartAreThoseOfTheLibrary(t *testing.T) {
+	t.Parallel()
+	onEach(t, nil, func(t *testing.T, broker *testkit.Cluster) {
+		cl, tm := testkit.ClientOf(t, broker.Bootstrap()), toolOf(t, "-b", broker.Bootstrap())
+		testkit.CreateTopic(t, cl, "orders", 1)
+		produce(t, cl, "a", "b", "c")
+		endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }))
+		t.Cleanup(endpoint.Close)
+		push := func(group string, flags ...string) *service {
+			return tm.serve(append([]string{"push", "orders", "--group", group, "--to", endpoint.URL, "--max-attempts", "1"}, flags...)...)
+		}
+		push("held", "--from", "none").awaitLog("no committed offset")
+		none := push("none", "--quarantine-budget", "0")
+		none.awaitLog("the budget is spent")
+		push("billing", "--quarantine-budget", "-1")
+		testkit.Until(t, "all three in quarantine", func() bool { return committed(t, cl) == 3 })
+		if strings.Contains(none.Log(), "msg=quarantined") {
+			t.Error("a record was quarantined without a budget")
+		}
+	})
 }
