@@ -282,7 +282,7 @@ func TestFullDisks(t *testing.T) {
 
 func testFullDisks(t *testing.T, fs testkit.FileSystem) {
 	t.Parallel()
-	newLoad(newCluster(t, layout{disks: allPartitions, fileSystem: fs, settings: impatient})).suffer(0, fault{"fill all disks, pause", func(l *load, n *node) {
+	newLoad(newCluster(t, layout{disks: allPartitions, fileSystem: fs, settings: impatient + withoutReserve})).suffer(0, fault{"fill all disks, pause", func(l *load, n *node) {
 		var frees []func()
 		for _, o := range l.nodes {
 			frees = append(frees, l.fill(o))
@@ -306,11 +306,11 @@ func testFullDisks(t *testing.T, fs testkit.FileSystem) {
 	}})
 }
 
-// TestFullMetadataDisk fills the one disk of a leader. It cannot follow the metadata any more,
+// TestFullMetadataDisk fills the one disk of a leader that has no reserve. It cannot follow the metadata any more,
 // so the others must take over.
 func TestFullMetadataDisk(t *testing.T) {
 	onlySoak(t)
-	newLoad(newCluster(t, layout{disks: everything, settings: "metadata.max.idle.interval.ms=10\n"})).suffer(0, fault{"fill the disk", func(l *load, n *node) {
+	newLoad(newCluster(t, layout{disks: everything, settings: withoutReserve + "metadata.max.idle.interval.ms=10\n"})).suffer(0, fault{"fill the disk", func(l *load, n *node) {
 		free := l.fill(n)
 		defer free()
 		l.awaitPartitions("other leaders", l.others(n), func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return p.Leader != n.id })

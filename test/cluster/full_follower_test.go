@@ -17,7 +17,7 @@ import (
 func TestFullFollowerStartsAgain(t *testing.T) {
 	t.Parallel()
 	const topic = "trimmed"
-	c := newCluster(t, layout{disks: allPartitions, fileSystem: testkit.XFS, settings: impatient})
+	c := newCluster(t, layout{disks: allPartitions, fileSystem: testkit.XFS, settings: impatient + withoutReserve})
 	c.createOn(topic, []int32{1, 2, 3})
 	producer, full := c.client(kgo.ProducerBatchCompression(kgo.NoCompression())), c.nodes[2]
 	send := func(sizeBytes int) {

@@ -44,6 +44,9 @@ var steps = []step{
 	{"restore an old copy of a data disk", 1, restoreDataDisk},
 	{"restore an old copy of the only disk", 1, restoreOnlyDisk},
 	{"carry partitions to a new disk", 1, carryToNewDisk},
+	{"fill a disk", 1, fillDisk},
+	{"run short of space everywhere", 1, runShortEverywhere},
+	{"change a subscription to client metrics", 1, changeSubscription},
 }
 
 // topicKind is a topic of the load, and the values that its settings may take. It is created with

@@ -96,6 +96,7 @@ log.segment.delete.delay.ms=2000
 metadata.log.max.record.bytes.between.snapshots=100000
 metadata.log.segment.bytes=8388608
 metadata.max.retention.bytes=1000000
+client.telemetry.enable=true
 delegation.token.secret.key=the-secret-of-all-tokens
 `
 

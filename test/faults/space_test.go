@@ -77,10 +77,13 @@ func testAFullDiskCanBeFreed(t *testing.T, fs testkit.FileSystem) {
 		}
 		if whileDown {
 			s.Kill()
+		} else {
+			s.Freeze() // or the ballast might get the reserve too
 		}
 		ballast := filepath.Join(disk.Mount, "ballast")
 		takeSpace(t, ballast, 0)
 		if !whileDown {
+			s.Thaw()
 			testkit.Await(t, "a refusal", func(context.Context) error { return refusal(send(cl, 0, 900_000)) })
 			commitOffset(t, kadm.NewClient(cl))
 		}
