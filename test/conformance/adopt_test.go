@@ -123,6 +123,10 @@ func takeOverAll(t *testing.T, c *testkit.Cluster, exchange string) {
 	if err := first.TryStart(testkit.Patience); err == nil || !strings.Contains(first.Log(), "tidemark cluster adopt") {
 		t.Fatalf("a start before the take-over: %v\n%s", err, first.Tail(5))
 	}
+	marker := filepath.Join(first.Dir, ".kafka_cleanshutdown")
+	noError(t, os.Rename(marker, marker+".away"))
+	adopt(t, first, 4, "not stopped cleanly", "--save", exchange)
+	noError(t, os.Rename(marker+".away", marker))
 	adopt(t, first, 0, "next: bring the files of the controllers [1 2 3]", "--save", exchange)
 	adopt(t, first, 4, "lacks the files of the controllers [2 3]", "--from", exchange)
 	for _, s := range c.Nodes {
