@@ -70,7 +70,7 @@ func TestScripts(t *testing.T) {
 		})
 	})
 	t.Run("tidemark", func(t *testing.T) { runScripts(t, "tidemark", all, startTidemark) })
-	for _, name := range []string{"change", "evidence", "position", "reconcile"} {
+	for _, name := range []string{"change", "daily", "evidence", "position", "reconcile"} {
 		t.Run("kafka-"+name, func(t *testing.T) {
 			addr := testkit.SoakKafka(t)
 			runScripts(t, "kafka", []string{"testdata/script/" + name + ".txtar"}, func(*testscript.Env) (string, error) { return addr, seed(t.Context(), addr) })

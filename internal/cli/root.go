@@ -30,6 +30,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/produce"
 	"github.com/tidemark-io/tidemark/internal/cli/push"
 	"github.com/tidemark-io/tidemark/internal/cli/quarantine"
+	"github.com/tidemark-io/tidemark/internal/cli/quota"
 	"github.com/tidemark-io/tidemark/internal/cli/reconcile"
 	"github.com/tidemark-io/tidemark/internal/cli/schema"
 	"github.com/tidemark-io/tidemark/internal/cli/security"
@@ -110,7 +111,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	root.AddCommand(clusterCommand(a, node))
 	root.AddCommand(disk.Command(a))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
-	root.AddCommand(contextcmd.Command(a))
+	root.AddCommand(contextcmd.Command(a), quota.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
 	root.AddCommand(schema.Command(a), connect.Command(a))
 	root.InitDefaultCompletionCmd()

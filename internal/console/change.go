@@ -5,7 +5,11 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // preview is the page before a change. It shows what would happen, and has a form that sends
@@ -84,5 +88,11 @@ func refusedBy(err error) error {
 	if fix == "" {
 		fix = "Nothing was changed."
 	}
-	return &problem{http.StatusConflict, "The cluster refused it. " + tried.Error() + ".", fix}
+	if cluster.GapOf("", err).Cause == cover.Silent || errors.Is(err, kerr.RequestTimedOut) {
+		return &problem{http.StatusGatewayTimeout, "The cluster did not answer in time. " + capital(tried.Error()) + ".", "A change may have been made all the same. Look before you repeat it."}
+	}
+	if errors.As(err, new(*admin.RequestError)) {
+		return wrong(capital(tried.Error())+".", capital(fix))
+	}
+	return &problem{http.StatusConflict, "The cluster refused it. " + tried.Error() + ".", capital(fix)}
 }

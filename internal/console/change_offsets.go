@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,25 +30,28 @@ func (v *viewer) resetOffsets(r *http.Request, apply bool) (preview, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
+	p := preview{
+		Title: "Move the commits of " + group, Back: link("/group", "name", group), Action: "/change/offsets", Button: "Move them",
+		Fields: [][2]string{{"group", group}, {"topic", topic}, {"to", to}, {"value", value}},
+	}
+	return v.moveCommits(ctx, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {
+		moves, err := groups.Plan(ctx, v.reader, view, strings.Fields(topic), where)
+		return moves, []string{"Understood as: " + where.String() + "."}, err
+	})
+}
+
+// moveCommits adds the moves and notes of a plan to a preview. With apply it makes them too.
+func (v *viewer) moveCommits(ctx context.Context, p preview, group string, apply bool, plan func(groups.View) ([]groups.Move, []string, error)) (preview, error) {
 	view, err := groups.Load(ctx, v.reader, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return preview{}, err
 	}
 	view.Group = group
-	var specs []string
-	if topic != "" {
-		specs = []string{topic}
-	}
-	moves, err := groups.Plan(ctx, v.reader, view, specs, where)
+	moves, notes, err := plan(view)
 	if err != nil {
 		return preview{}, err
 	}
-	p := preview{
-		Title: "Move the commits of " + group, Back: link("/group", "name", group), Action: "/change/offsets", Button: "Move them", Danger: true,
-		Fields: [][2]string{{"group", group}, {"topic", topic}, {"to", to}, {"value", value}},
-		Head:   []string{"Partition", "Now", "Then", "What the group will do"},
-		Notes:  []string{"Understood as: " + where.String() + "."},
-	}
+	p.Danger, p.Notes, p.Head = true, notes, []string{"Partition", "Now", "Then", "What the group will do"}
 	if view.Active() {
 		p.Blocked = "The group has " + words.Of(len(view.Members), "member") + ". Stop its consumers first: they would overwrite the change with their next commit, so the cluster refuses it."
 	}

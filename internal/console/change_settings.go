@@ -3,137 +3,124 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/change"
-	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
-// changeTimeout bounds one change, with everything that has to be read for its preview.
-const changeTimeout = 10 * time.Second
+// settingsTable is the data of the template "settings".
+type settingsTable struct {
+	Of       cluster.Resource
+	Settings []cluster.Setting
+	Names    []string // of the settings that can be changed
+	Notes    []string
+	All      bool
+	Running  bool
+}
 
-// changeSetting sets a setting of a topic, or removes it so that the cluster's value
-// applies again.
+// OfTopic reports whether the settings are those of a topic, and not of brokers.
+func (t settingsTable) OfTopic() bool { return t.Of.Type == kmsg.ConfigResourceTypeTopic }
+
+// Link returns the address of the table, with the defaults if show is "all".
+func (t settingsTable) Link(show string) string {
+	if t.OfTopic() {
+		return link("/topic", "name", t.Of.Name, "tab", "settings", "show", show)
+	}
+	return link("/settings", "broker", t.Of.Name, "show", show)
+}
+
+func (v *viewer) settings(of cluster.Resource) ([]cluster.Setting, bool, error) {
+	return later(v.jobs, "settings "+of.String(), func(ctx context.Context, _ func([]cluster.Setting)) ([]cluster.Setting, error) {
+		return v.reader.Settings(ctx, of)
+	})
+}
+
+// settingsTable reads the settings of a topic or of brokers.
+func (v *viewer) settingsTable(r *http.Request, of cluster.Resource) (settingsTable, error) {
+	all, running, err := v.settings(of)
+	t := settingsTable{Of: of, All: r.URL.Query().Get("show") == "all", Running: running, Names: changeable(all), Notes: cluster.Notes(all)}
+	for _, s := range all {
+		if text := s.Text(); s.Value != nil && strings.Contains(text, "://") {
+			s.Value = new(admin.WithoutSecrets(map[string]string{s.Name: text}, nil)[s.Name])
+		}
+		if t.All || s.Layer() != "default" {
+			t.Settings = append(t.Settings, s)
+		}
+	}
+	return t, err
+}
+
+func changeable(all []cluster.Setting) (names []string) {
+	for _, s := range all {
+		if !s.ReadOnly {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+func brokerOf(id string) (cluster.Resource, error) {
+	if _, err := strconv.ParseUint(id, 10, 31); err != nil && id != "" {
+		return cluster.Resource{}, &problem{http.StatusNotFound, "There is no broker " + id + ".", "The page of the cluster lists the brokers."}
+	}
+	return admin.OfBroker(id), nil
+}
+
+// brokerSettings shows the settings of a broker, or those that were set for all.
+func (v *viewer) brokerSettings(r *http.Request) (page, error) {
+	p, s := page{Template: "brokers", Title: "Settings of the brokers", Nav: "cluster"}, v.watcher.Latest()
+	of, err := brokerOf(r.URL.Query().Get("broker"))
+	if err != nil {
+		return p, err
+	}
+	t, err := v.settingsTable(r, of)
+	if of.Name == "" && len(s.Cluster.Brokers) > 0 { // the cluster names only what is set
+		all, running, _ := v.settings(admin.OfBroker(fmt.Sprint(s.Cluster.Brokers[0].ID))) // the names are only suggestions
+		t.Names, t.Running = changeable(all), t.Running || running
+	}
+	if p.Data = t; t.Running {
+		p.Refresh = refreshSoon
+	}
+	return p, err
+}
+
+// changeSetting sets a setting of a topic, or removes it so that the cluster's value applies again.
 func (v *viewer) changeSetting(r *http.Request, apply bool) (preview, error) {
-	topic, name, value := r.PostFormValue("topic"), r.PostFormValue("setting"), strings.TrimSpace(r.PostFormValue("value"))
-	back := link("/topic", "name", topic, "tab", "settings")
-	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
-	defer cancel()
-	entries, err := v.reader.Settings(ctx, cluster.OfTopic(topic), name)
+	return v.alter(r, apply, cluster.OfTopic(r.PostFormValue("topic")))
+}
+
+// guardsAccess has parts of the names of the settings that decide who may do what.
+var guardsAccess = []string{"admin.", "allow.everyone", "audit.", "authorizer", "delegation.", "listener", "principal", "sasl.", "security.", "ssl.", "super.users"}
+
+// changeBrokerSetting is changeSetting for a broker, or for all.
+func (c *Console) changeBrokerSetting(v *viewer, r *http.Request, apply bool) (preview, error) {
+	of, err := brokerOf(r.PostFormValue("broker"))
 	if err != nil {
 		return preview{}, err
 	}
-	i := slices.IndexFunc(entries, func(e cluster.Setting) bool { return e.Name == name })
-	if i < 0 {
-		return preview{}, wrong("Topics have no setting "+name+".", "Choose one from the list.")
+	if name := r.PostFormValue("setting"); !c.hasAccessPages() && slices.ContainsFunc(guardsAccess, func(part string) bool { return strings.Contains(name, part) }) {
+		return preview{}, &problem{http.StatusForbidden, "This console does not change who has access.", "Use one with a login or with --users-and-acls, or \"tidemark config set\"."}
 	}
-	before, edit := entries[i], cluster.Change{Set: map[string]string{name: value}}
-	reset := r.PostFormValue("reset") != ""
-	if reset {
+	return v.alter(r, apply, of)
+}
+
+func (v *viewer) alter(r *http.Request, apply bool, of cluster.Resource) (preview, error) {
+	name := strings.TrimSpace(r.PostFormValue("setting"))
+	edit := cluster.Change{Set: map[string]string{name: strings.TrimSpace(r.PostFormValue("value"))}}
+	if r.PostFormValue("reset") != "" {
 		edit = cluster.Change{Unset: []string{name}}
-		value = inherited(before)
 	}
-	if err := v.reader.Alter(ctx, cluster.OfTopic(topic), edit, !apply); err != nil {
-		return preview{}, err
-	}
-	p := preview{
-		Title: "Change " + name + " of " + topic, Back: back, Action: "/change/setting", Button: "Change it",
-		Fields: [][2]string{{"topic", topic}, {"setting", name}, {"value", value}},
-		Head:   []string{"", "Value", ""},
-		Rows:   [][]string{{"Now", before.Text(), human(name, before.Text())}, {"Then", value, human(name, value)}},
-		Notes:  append([]string{"The cluster accepts this value."}, consequences(name, before.Text(), value)...),
-	}
-	if reset {
-		p.Fields = append(p.Fields, [2]string{"reset", "1"})
-		p.Rows[1][0] = "Then, from the cluster"
-	}
-	if before.Text() == value && !reset {
-		p.Blocked = "It has this value already."
-	}
-	switch {
-	case apply:
-	case name == "retention.ms", name == "retention.bytes":
-		if p.Danger = value == unknownDefault; len(consequences(name, before.Text(), value)) > 0 {
-			v.countRisks(r.Context(), &p, topic, map[string]string{name: value})
-		}
-	case name == "cleanup.policy":
-		p.Danger = len(consequences(name, before.Text(), value)) > 0
-	}
-	return p, nil
-}
-
-// maxRisks bounds the groups that a preview names. The rest is counted.
-const maxRisks = 20
-
-// countRisks adds what a shorter retention may cost each group, as "tidemark change" counts it.
-// The change is a danger unless it is known that no group loses a record.
-func (v *viewer) countRisks(ctx context.Context, p *preview, topic string, settings map[string]string) {
-	reading, err := change.PreviewRetention(ctx, v.client, cmp.Or(v.timeout, changeTimeout), topic, settings)
-	if err != nil {
-		reading = cover.Of([]staged.Risk(nil), cluster.GapOf("the groups", err))
-	}
-	verdict := cover.Judge(reading, func(risks []staged.Risk) bool { return len(risks) > 0 })
-	if p.Danger = verdict.Outcome() != cover.Pass; !p.Danger {
-		p.Notes = append(p.Notes, "No group would lose a record.")
-	}
-	risks, gaps := reading.Seen()
-	for _, risk := range risks[:min(len(risks), maxRisks)] {
-		p.Warnings = append(p.Warnings, risk.String()+".")
-	}
-	if len(risks) > maxRisks {
-		p.Warnings = append(p.Warnings, words.Of(len(risks)-maxRisks, "more group")+" may lose records.")
-	}
-	if len(gaps) > 0 {
-		p.Warnings = append(p.Warnings, "groups may lose records that are not counted here. Not seen: "+gaps.String()+".")
-	}
-}
-
-// unknownDefault stands for an inherited value that the cluster does not tell.
-const unknownDefault = "(the default)"
-
-// inherited returns the value that a topic gets when its own is removed.
-func inherited(e cluster.Setting) string {
-	for _, s := range e.Synonyms {
-		if s.Source != "DYNAMIC_TOPIC_CONFIG" && s.Value != nil {
-			return *s.Value
-		}
-	}
-	return unknownDefault
-}
-
-// consequences tells what a change does beyond the value, where it is easy to overlook.
-func consequences(name, before, after string) []string {
-	was, err := strconv.ParseInt(before, 10, 64)
-	is, err2 := strconv.ParseInt(after, 10, 64)
-	if err != nil || err2 != nil {
-		if name == "cleanup.policy" && strings.Contains(after, "compact") && !strings.Contains(before, "compact") {
-			return []string{"From now on only the newest record of each key is kept, and records without a key are refused."}
-		}
-		if name == "cleanup.policy" && strings.Contains(after, "delete") && !strings.Contains(before, "delete") {
-			return []string{"From now on retention deletes old records, also the last one of a key and those that a group has not read yet."}
-		}
-		return nil
-	}
-	if was < 0 {
-		was = 1<<63 - 1 // no limit
-	}
-	less := is >= 0 && is < was
-	switch {
-	case name == "retention.ms" && less:
-		return []string{"Records older than " + words.Time(time.Duration(is)*time.Millisecond) + " will be deleted, also those that a group has not read yet."}
-	case name == "retention.bytes" && less:
-		return []string{"Each partition keeps about " + words.Bytes(is) + ". Older records will be deleted, also those that a group has not read yet."}
-	case name == "max.message.bytes" && less:
-		return []string{"Producers that send larger batches will get an error."}
-	case name == "min.insync.replicas" && cmp.Compare(is, was) > 0:
-		return []string{"Producers with acks=all get an error while fewer replicas are in sync."}
-	}
-	return nil
+	return planned{
+		button: "Change it", back: settingsTable{Of: of}.Link(""), fields: []string{"topic", "broker", "setting", "value", "reset"},
+		plan: func(ctx context.Context) (*admin.Plan, error) {
+			return admin.PlanSettings(ctx, v.reader, cmp.Or(v.timeout, changeTimeout), of, edit)
+		},
+	}.run(r, apply)
 }

@@ -229,6 +229,10 @@ func TestSettingsAreChangedAfterAPreview(t *testing.T) {
 	}
 	s.wants("/topic?name=orders&tab=settings&show=all", 200, "604800000")
 	form.Set("apply", "1")
+	if code, _ := s.post("/change/setting", form); code != 400 {
+		t.Errorf("records would be lost, and no name was typed: status %d", code)
+	}
+	form.Set("typed", "orders")
 	if code, body := s.post("/change/setting", form); code != 303 {
 		t.Fatalf("status %d:\n%s", code, body)
 	}

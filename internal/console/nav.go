@@ -10,6 +10,8 @@ var tabs = []tab{
 	{"topics", "/schemas", "Schemas"},
 
 	{"cluster", "/cluster", "Nodes"},
+	{"cluster", "/settings", "Settings"},
+	{"cluster", "/quotas", "Quotas"},
 	{"cluster", "/clients", "Clients"},
 	{"cluster", "/changes", "Changes"},
 	{"cluster", "/transactions", "Transactions"},

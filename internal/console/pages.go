@@ -177,9 +177,14 @@ func (v *viewer) cluster(*http.Request) (page, error) {
 		Unseen cover.Gaps
 		Weak   []weak
 		More   int
+		// Displaced counts the partitions that have a leader, and not their first replica.
+		Displaced int
 	}{Cluster: s.Cluster, Unseen: s.Gaps}
 	for i := range s.Topics {
 		for _, p := range s.Topics[i].Partitions {
+			if p.Leader >= 0 && len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
+				d.Displaced++
+			}
 			if p.Healthy() {
 				continue
 			}

@@ -8,17 +8,16 @@ import (
 	"html/template"
 	"io"
 	"io/fs"
-	"math"
 	"net/http"
 	"net/url"
 	"path"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -101,7 +100,7 @@ var functions = template.FuncMap{
 		}
 		return words.Time(now.Sub(at)) + " ago"
 	},
-	"human":   human,
+	"human":   admin.InWords,
 	"name":    words.Name,
 	"summary": func(l line.Line) line.Summary { return l.Summary() },
 	"rate":    words.Rate,
@@ -117,12 +116,17 @@ var functions = template.FuncMap{
 		}
 		return a.(float64) - b
 	},
-	"sentence": func(s string) string { r, n := utf8.DecodeRuneInString(s); return string(unicode.ToUpper(r)) + s[n:] },
+	"sentence": capital,
 	"sub":      func(a, b int64) int64 { return a - b },
 	"atleast":  func(a, b int64) int64 { return max(a, b, 0) },
 	"percent":  func(part, of int64) float64 { return 100 * float64(part) / float64(max(of, 1)) },
 	"duration": func(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond },
 	"list":     func(values ...any) []any { return values },
+}
+
+func capital(s string) string {
+	r, n := utf8.DecodeRuneInString(s)
+	return string(unicode.ToUpper(r)) + s[n:]
 }
 
 // part writes a number that is only a lower bound unless the whole was seen. A zero would then say
@@ -135,20 +139,6 @@ func part(whole bool, number string) string {
 		return "?" + number[len(digits):]
 	}
 	return "≥ " + number
-}
-
-// human explains the value of a setting whose name tells its unit. It returns "" for others.
-func human(name, value string) string {
-	n, err := strconv.ParseInt(value, 10, 64)
-	switch {
-	case err != nil, n < 1000, n == math.MaxInt64, n == math.MaxInt32:
-		return ""
-	case strings.HasSuffix(name, ".ms"):
-		return words.Time(time.Duration(min(n, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond)
-	case strings.HasSuffix(name, ".bytes"):
-		return words.Bytes(n)
-	}
-	return ""
 }
 
 // link returns an address with a query of names and values. Empty values are left out.

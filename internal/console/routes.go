@@ -33,6 +33,7 @@ func (c *Console) routes() []route {
 		{pattern: "POST /change/quarantine", handle: c.change("quarantine", (*viewer).sendBack)},
 	}
 	routes = append(routes, c.messageRoutes()...)
+	routes = append(routes, c.dailyRoutes()...)
 	if c.hasAccessPages() {
 		routes = append(routes,
 			route{pattern: "GET /acls", handle: c.page((*viewer).acls)},
@@ -52,6 +53,26 @@ func (c *Console) routes() []route {
 		)
 	}
 	return routes
+}
+
+// dailyRoutes are those of the everyday changes of topics, groups and brokers.
+func (c *Console) dailyRoutes() []route {
+	return []route{
+		{pattern: "GET /topics/new", handle: c.page((*viewer).newTopic)},
+		{pattern: "GET /commits", handle: c.page((*viewer).commits)},
+		{pattern: "GET /commits/save", handle: c.saveCommits},
+		{pattern: "GET /settings", handle: c.page((*viewer).brokerSettings)},
+		{pattern: "GET /quotas", handle: c.page((*viewer).quotas)},
+		{pattern: "POST /change/create", handle: c.change("topics", (*viewer).createTopic)},
+		{pattern: "POST /change/grow", handle: c.change("topics", (*viewer).growTopic)},
+		{pattern: "POST /change/empty", handle: c.change("topics", (*viewer).emptyTopic)},
+		{pattern: "POST /change/delete", handle: c.change("topics", (*viewer).deleteTopic)},
+		{pattern: "POST /change/commits", handle: c.withUpload(c.change("groups", (*viewer).restoreCommits))},
+		{pattern: "POST /change/group", handle: c.change("groups", (*viewer).deleteGroup)},
+		{pattern: "POST /change/broker", handle: c.change("cluster", c.changeBrokerSetting)},
+		{pattern: "POST /change/quota", handle: c.change("cluster", (*viewer).changeQuota)},
+		{pattern: "POST /change/leaders", handle: c.change("cluster", (*viewer).electLeaders)},
+	}
 }
 
 // hasAccessPages reports whether users and ACLs are shown. Without a login, every visitor would

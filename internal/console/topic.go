@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"slices"
 
@@ -29,10 +28,7 @@ type topicPage struct {
 	// MoreGroups is true if there may be readers that were not seen.
 	MoreGroups bool
 
-	Settings []cluster.Setting
-	Names    []string // of the settings that can be changed
-	All      bool
-	Notes    []string
+	Settings settingsTable
 }
 
 // topicGroup is a group that reads the topic.
@@ -67,17 +63,10 @@ func (v *viewer) topic(r *http.Request) (page, error) {
 		d.groups(r, s)
 	case "settings":
 		p.Refresh = 0 // somebody may be typing
-		d.All = r.URL.Query().Get("show") == "all"
-		d.Settings, d.Running, err = v.settings(name)
-		for _, e := range d.Settings {
-			if !e.ReadOnly {
-				d.Names = append(d.Names, e.Name)
-			}
-		}
-		if !d.All {
-			d.Settings = slices.DeleteFunc(slices.Clone(d.Settings), func(e cluster.Setting) bool { return e.Layer() == "default" })
-		}
-		d.Notes = cluster.Notes(d.Settings)
+		d.Settings, err = v.settingsTable(r, cluster.OfTopic(name))
+		d.Running = d.Settings.Running
+	case "change":
+		p.Refresh = 0
 	default:
 		p.Refresh = 0
 		d.Found, d.Running, err = v.find(d.Finder)
@@ -125,12 +114,5 @@ func (d *topicPage) groups(r *http.Request, s *watch.Snapshot) {
 	}
 	d.Groups = newList(r, rows, func(g *topicGroup) string { return g.Name }, "behind", map[string]order[topicGroup]{
 		"behind": func(a, b *topicGroup) int { return cmp.Compare(b.Here, a.Here) },
-	})
-}
-
-// settings reads the settings of a topic.
-func (v *viewer) settings(topic string) ([]cluster.Setting, bool, error) {
-	return later(v.jobs, "settings "+topic, func(ctx context.Context, _ func([]cluster.Setting)) ([]cluster.Setting, error) {
-		return v.reader.Settings(ctx, cluster.OfTopic(topic))
 	})
 }

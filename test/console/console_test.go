@@ -12,10 +12,14 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// startConsole starts "tidemark console" for a cluster and returns its address.
+// startConsole starts "tidemark console" for a cluster and returns its address. Without
+// bootstrap, args must name the cluster.
 func startConsole(t testing.TB, bootstrap string, args ...string) string {
 	t.Helper()
-	args = append([]string{"console", "-b", bootstrap, "--listen", fmt.Sprintf("127.0.0.1:%d", testkit.FreePort(t))}, args...)
+	if bootstrap != "" {
+		args = append(args, "-b", bootstrap)
+	}
+	args = append([]string{"console", "--listen", fmt.Sprintf("127.0.0.1:%d", testkit.FreePort(t))}, args...)
 	cmd := exec.Command(testkit.Binary(t), args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.StderrPipe()

@@ -94,3 +94,22 @@ func TestElectionOfAReplicaThatHasEverythingPasses(t *testing.T) {
 		s.both("lines %s --once %s", group, effects(group)).wants(0, "everything is read")
 	})
 }
+
+func TestPlainElectionShowsWhatGroupsHaveCommittedAndLose(t *testing.T) {
+	onlyInSoak(t)
+	onThree(t, func(s *site) {
+		group, topic := outage(s)
+		s.send(topic, ids("lost", 20))
+		s.consume(group, topic, 20)
+		leaderless(s, topic)
+		s.until("Groups have committed 20 offsets", "cluster elect --unclean --topic %s --dry-run", topic).wants(0, `0 +2 +100 +2, at 100 +120`)
+		s.tm("cluster elect --unclean --topic %s", topic).wants(4, "needs a yes")
+		s.tm("cluster elect --unclean --topic %s --yes", topic).wants(0, "elected a leader for 1 partition")
+		s.awaitPartition(topic, "node 2 as the leader", func(leader int32, _ []int32) bool { return leader == 2 })
+
+		s.up(1)
+		s.awaitPartition(topic, "both in sync", func(_ int32, isr []int32) bool { return len(isr) == 2 })
+		s.tm("cluster elect --topic %s --yes", topic).wants(0)
+		s.awaitPartition(topic, "node 1 as the leader", func(leader int32, _ []int32) bool { return leader == 1 })
+	})
+}

@@ -135,3 +135,14 @@ func Ints(ids []int32) string {
 	}
 	return strings.Join(parts, ",")
 }
+
+// Deleted reports what a command has deleted. names is not nil.
+func (a *App) Deleted(names []string) error {
+	if a.JSON() {
+		return a.Emit(map[string][]string{"deleted": names})
+	}
+	if len(names) > 0 {
+		a.Printf("deleted %s\n", strings.Join(names, ", "))
+	}
+	return nil
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
@@ -159,6 +160,7 @@ func printEntries(a *app.App, r cluster.Resource, entries []cluster.Setting, doc
 }
 
 func setCommand(a *app.App) *cobra.Command {
+	var dry bool
 	var s selector
 	cmd := &cobra.Command{
 		Use:     "set KEY=VALUE...",
@@ -178,14 +180,16 @@ func setCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return Alter(cmd.Context(), a, r, cluster.Change{Set: values})
+			return Alter(cmd.Context(), a, r, cluster.Change{Set: values}, dry)
 		},
 	}
+	preview.BindDryRun(cmd, &dry)
 	s.bind(cmd, a)
 	return cmd
 }
 
 func unsetCommand(a *app.App) *cobra.Command {
+	var dry bool
 	var s selector
 	cmd := &cobra.Command{
 		Use:     "unset KEY...",
@@ -197,9 +201,10 @@ func unsetCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return Alter(cmd.Context(), a, r, cluster.Change{Set: map[string]string{}, Unset: args})
+			return Alter(cmd.Context(), a, r, cluster.Change{Set: map[string]string{}, Unset: args}, dry)
 		},
 	}
+	preview.BindDryRun(cmd, &dry)
 	s.bind(cmd, a)
 	return cmd
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
@@ -49,8 +51,13 @@ func refused(ctx context.Context, adm *app.Admin, err error, r cluster.Resource)
 }
 
 // Alter sets and unsets settings of a resource in one atomic request and prints the
-// changes.
-func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change) error {
+// changes. If dry is true, it only shows their consequences.
+func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change, dry bool) error {
+	if dry {
+		return preview.Run(ctx, a, preview.Flags{DryRun: true}, "this change", func(ctx context.Context, from *cluster.Reader) (*admin.Plan, error) {
+			return admin.PlanSettings(ctx, from, a.Timeout, r, c)
+		})
+	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -61,7 +68,7 @@ func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change
 	if err := cluster.New(adm.Raw, a.Timeout).Alter(reqCtx, r, c, false); err != nil {
 		return refused(reqCtx, adm, err, r)
 	}
-	c.Set = withoutSecrets(c.Set, NoteUnused(reqCtx, a, adm, r, c.Set))
+	c.Set = admin.WithoutSecrets(c.Set, NoteUnused(reqCtx, a, adm, r, c.Set))
 	return report(a, r, c)
 }
 
@@ -90,20 +97,6 @@ func unchanged(err error, r cluster.Resource) error {
 		return e.Fix("a setting that changes with a restart goes into the server's configuration file; \"tidemark config describe --broker ID --all\" says which do")
 	}
 	return e.Fix("see the names, the values and what changes at run time with \"tidemark config describe --broker ID --all --docs\"")
-}
-
-// withoutSecrets hides the values that the cluster calls secret, and URLs with a login, since output ends up in
-// the logs of jobs. A broker may not list a new setting yet, so the ends of names count too.
-func withoutSecrets(set map[string]string, described []cluster.Setting) map[string]string {
-	shown := maps.Clone(set)
-	for name, value := range set {
-		if slices.ContainsFunc(described, func(s cluster.Setting) bool { return s.Name == name && s.Sensitive }) ||
-			slices.ContainsFunc([]string{"password", "secret", ".key", "jaas.config"}, func(end string) bool { return strings.HasSuffix(name, end) }) ||
-			strings.Contains(value, "://") && strings.Contains(value, "@") {
-			shown[name] = cluster.Setting{Sensitive: true}.Text()
-		}
-	}
-	return shown
 }
 
 func report(a *app.App, r cluster.Resource, c cluster.Change) error {

@@ -8,7 +8,8 @@ import (
 
 // Command returns the group command.
 func Command(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "group", Short: "Look at consumer groups, move and delete their offsets"}
+	cmd := &cobra.Command{Use: "group", Short: "Look at consumer groups, move, save and delete their offsets"}
 	cmd.AddCommand(listCommand(a), describeCommand(a), membersCommand(a), offsetsCommand(a), resetCommand(a), deleteCommand(a))
+	cmd.AddCommand(saveCommand(a), restoreCommand(a), copyCommand(a))
 	return cmd
 }

@@ -1,41 +1,44 @@
 package group
 
 import (
-	"bufio"
+	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 func deleteCommand(a *app.App) *cobra.Command {
-	var yes bool
+	var flags preview.Flags
 	cmd := &cobra.Command{
 		Use:               "delete NAME...",
 		Short:             "Delete groups without members and all their offsets",
+		Long:              "Without --yes it shows what a consumer of the same name would read again or skip, and asks.",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.CompleteGroups,
 		Annotations:       map[string]string{"groups": "many"},
-		RunE:              func(cmd *cobra.Command, args []string) error { return remove(cmd, a, args, yes) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return remove(cmd.Context(), a, slices.Compact(slices.Sorted(slices.Values(args))), flags)
+		},
 	}
-	app.BindYes(cmd, &yes, "do not ask")
+	flags.Bind(cmd)
 	return cmd
 }
 
-func remove(cmd *cobra.Command, a *app.App, names []string, yes bool) error {
-	adm, err := connect(cmd.Context(), a)
-	if err != nil {
-		return err
-	}
-	defer adm.Close()
-	ctx, cancel := a.Request(cmd.Context())
+// deletable checks every group first, so that all are deleted or none.
+func deletable(ctx context.Context, a *app.App, adm *client, names []string) error {
+	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	for _, n := range names { // delete all or none, so check every group first
+	for _, n := range names {
 		v, err := load(ctx, adm, n)
 		if errors.Is(err, kerr.GroupIDNotFound) {
 			return app.Explain(kerr.GroupIDNotFound, "", "delete group %s", n)
@@ -47,30 +50,42 @@ func remove(cmd *cobra.Command, a *app.App, names []string, yes bool) error {
 			return active(v)
 		}
 	}
-	if !yes {
-		if err := confirm(a, "Delete "+strings.Join(names, ", ")+" with all offsets?", "deleting "+strings.Join(names, ", ")); err != nil {
+	return nil
+}
+
+func remove(ctx context.Context, a *app.App, names []string, flags preview.Flags) error {
+	adm, err := connect(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer adm.Close()
+	if err := deletable(ctx, a, adm, names); err != nil {
+		return err
+	}
+	if !flags.Yes {
+		var planners []preview.Planner
+		for _, n := range names {
+			planners = append(planners, func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+				return admin.PlanDeleteGroup(ctx, r, n)
+			})
+		}
+		if _, err := preview.Review(ctx, a, adm.reader, flags, "deleting "+strings.Join(names, ", "), planners...); err != nil || flags.DryRun {
 			return err
 		}
-	}
-	answers, err := adm.DeleteGroups(ctx, names...)
-	if err != nil {
-		return refusedOr(err, "delete groups")
 	}
 	deleted := []string{}
 	var failed error
-	for _, r := range answers.Sorted() {
-		if r.Err == nil {
-			deleted = append(deleted, r.Group)
+	for _, n := range names {
+		ctx, cancel := a.Request(ctx)
+		if err := admin.DeleteGroup(ctx, adm.reader, n); err == nil {
+			deleted = append(deleted, n)
 		} else if failed == nil {
-			failed = refusedOr(r.Err, "delete group %s", r.Group)
+			failed = refused(err)
 		}
+		cancel()
 	}
-	if a.JSON() {
-		if err := a.Emit(map[string]any{"deleted": deleted}); err != nil {
-			return err
-		}
-	} else if len(deleted) > 0 {
-		a.Printf("deleted %s\n", strings.Join(deleted, ", "))
+	if err := a.Deleted(deleted); err != nil {
+		return err
 	}
 	return failed
 }
@@ -79,16 +94,4 @@ func remove(cmd *cobra.Command, a *app.App, names []string, yes bool) error {
 func active(v groups.View) error {
 	return app.Refused("group %s is in use: %s, state %s", v.Group, words.Of(int64(len(v.Members)), "member"), v.State).
 		Fix("stop its members first; see \"tidemark group members %s\"", v.Group)
-}
-
-func confirm(a *app.App, question, what string) error {
-	if !a.Interactive {
-		return app.Refused("%s needs a yes", what).Fix("add --yes")
-	}
-	a.Note("%s Type yes to go on.", question)
-	line, err := bufio.NewReader(a.In).ReadString('\n')
-	if err != nil && line == "" || strings.TrimSpace(line) != "yes" {
-		return app.Refused("nothing was deleted")
-	}
-	return nil
 }

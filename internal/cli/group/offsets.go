@@ -111,9 +111,11 @@ func deleteOffsets(parent context.Context, a *app.App, group string, specs []str
 		return app.Failed("group %s has no commit in %s", group, strings.Join(specs, ", ")).Fix("see \"tidemark group offsets %s\"", group)
 	}
 	if !yes {
-		if err := confirm(a, "Delete the commits of group "+group+" in "+strings.Join(specs, ", ")+"?", "deleting offsets"); err != nil {
+		if err := a.Confirm("Delete the commits of group "+group+" in "+strings.Join(specs, ", ")+"?", "deleting offsets"); err != nil {
 			return err
 		}
+		ctx, cancel = a.Request(parent) // the answer may have taken longer than the timeout
+		defer cancel()
 	}
 	answers, err := adm.DeleteOffsets(ctx, group, set)
 	if err != nil {

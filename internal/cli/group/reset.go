@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
@@ -17,7 +18,6 @@ type resetOptions struct {
 	allTopics bool
 	to        string
 	execute   bool
-	dryRun    bool
 }
 
 func resetCommand(a *app.App) *cobra.Command {
@@ -36,15 +36,20 @@ func resetCommand(a *app.App) *cobra.Command {
 	f.StringArrayVar(&o.topics, "topic", nil, "`TOPIC[:PARTITION,...]` to move in; may be repeated")
 	f.BoolVar(&o.allTopics, "all-topics", false, "move in all topics that the group has commits in")
 	f.StringVar(&o.to, "to", "", "`WHERE`: start, end, an offset, +N or -N from the commit, or a time: "+moment.Forms)
-	app.BindYes(cmd, &o.execute, "do it")
-	f.BoolVar(&o.dryRun, "dry-run", false, "only show what would be done (the default)")
+	bindExecute(cmd, &o.execute)
 	_ = cmd.MarkFlagRequired("to")
-	cmd.MarkFlagsMutuallyExclusive("yes", "execute", "apply", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("topic", "all-topics")
 	return cmd
 }
 
-func reset(parent context.Context, a *app.App, group string, o resetOptions) error {
+// bindExecute adds --yes to a command that shows its plan by default.
+func bindExecute(cmd *cobra.Command, execute *bool) {
+	app.BindYes(cmd, execute, "do it")
+	cmd.Flags().Bool("dry-run", false, "only show what would be done (the default)")
+	cmd.MarkFlagsMutuallyExclusive("yes", "execute", "apply", "dry-run")
+}
+
+func reset(ctx context.Context, a *app.App, group string, o resetOptions) error {
 	to, err := groups.ParseTarget(o.to, time.Now())
 	if err != nil {
 		return app.Usage("--to is %q: %v", o.to, err)
@@ -52,6 +57,20 @@ func reset(parent context.Context, a *app.App, group string, o resetOptions) err
 	if len(o.topics) == 0 && !o.allTopics {
 		return app.Usage("say which topics").Fix("add --topic TOPIC or --all-topics")
 	}
+	return move(ctx, a, group, to.String(), o.execute, func(ctx context.Context, r *cluster.Reader, v groups.View) ([]groups.Move, error) {
+		moves, err := groups.Plan(ctx, r, v, o.topics, to)
+		if err != nil {
+			return nil, app.From(err)
+		}
+		if to.Kind == moment.Time && !a.JSON() {
+			a.Printf("to %s\n", to)
+		}
+		return moves, nil
+	})
+}
+
+// move shows the moves that plan returns, and makes them if execute is true. to names their target.
+func move(parent context.Context, a *app.App, group, to string, execute bool, plan func(context.Context, *cluster.Reader, groups.View) ([]groups.Move, error)) error {
 	adm, err := connect(parent, a)
 	if err != nil {
 		return err
@@ -65,26 +84,26 @@ func reset(parent context.Context, a *app.App, group string, o resetOptions) err
 		return err
 	}
 	v.Group = group
-	if v.Active() && o.execute {
+	if v.Active() && execute {
 		return active(v)
 	}
-	moves, err := groups.Plan(ctx, adm.reader, v, o.topics, to)
+	moves, err := plan(ctx, adm.reader, v)
 	if err != nil {
-		return app.From(err)
+		return err
 	}
-	if o.execute {
+	if execute {
 		if err := groups.Reset(ctx, adm.reader, group, moves); err != nil {
 			return refused(err)
 		}
 	}
-	if err := showMoves(a, group, to, moves, o.execute); err != nil {
+	if err := showMoves(a, group, to, moves, execute); err != nil {
 		return err
 	}
 	switch {
 	case v.Active(): // such a plan cannot be carried out
 		return active(v)
 	case a.JSON():
-	case o.execute:
+	case execute:
 		a.Note("moved %s of group %s", words.Of(int64(len(moves)), "commit"), group)
 	case isNew:
 		a.Note("there is no group %s yet (see \"tidemark group list\"); nothing was changed: add --yes to make it", group)
@@ -94,12 +113,9 @@ func reset(parent context.Context, a *app.App, group string, o resetOptions) err
 	return nil
 }
 
-func showMoves(a *app.App, group string, to groups.Target, moves []groups.Move, done bool) error {
+func showMoves(a *app.App, group, to string, moves []groups.Move, done bool) error {
 	if a.JSON() {
-		return a.Emit(map[string]any{"group": group, "executed": done, "to": to.String(), "partitions": moves})
-	}
-	if to.Kind == moment.Time {
-		a.Printf("to %s\n", to)
+		return a.Emit(map[string]any{"group": group, "executed": done, "to": to, "partitions": moves})
 	}
 	t := app.NewTable("TOPIC", ">PARTITION", ">BEFORE", ">AFTER", "EFFECT")
 	for _, m := range moves {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
@@ -238,6 +239,7 @@ func state(p partition) string {
 
 func alterCommand(a *app.App) *cobra.Command {
 	var set, unset []string
+	var dry bool
 	cmd := &cobra.Command{
 		Use:               "alter NAME --set KEY=VALUE --unset KEY",
 		Short:             "Change settings of a topic",
@@ -253,10 +255,11 @@ func alterCommand(a *app.App) *cobra.Command {
 			if len(values)+len(unset) == 0 {
 				return app.Usage("nothing to change").Fix("add --set KEY=VALUE or --unset KEY")
 			}
-			return configs.Alter(cmd.Context(), a, cluster.OfTopic(args[0]), cluster.Change{Set: values, Unset: unset})
+			return configs.Alter(cmd.Context(), a, cluster.OfTopic(args[0]), cluster.Change{Set: values, Unset: unset}, dry)
 		},
 	}
 	cmd.Flags().StringArrayVar(&set, "set", nil, "setting to give a value, as `KEY=VALUE`; may be repeated")
 	cmd.Flags().StringArrayVar(&unset, "unset", nil, "setting to take from the cluster again; may be repeated")
+	preview.BindDryRun(cmd, &dry)
 	return cmd
 }

@@ -42,6 +42,8 @@ type Move struct {
 	LogEnd    int64  `json:"log_end"`
 	// Clamped is true if the target was outside the log.
 	Clamped bool `json:"clamped,omitempty"`
+	// Metadata is committed with After.
+	Metadata string `json:"-"`
 }
 
 // move computes the new offset of a partition. A target outside the log is replaced by

@@ -74,7 +74,7 @@ func timeIn(ctx context.Context, from *cluster.Reader, rows []Position, ms int64
 func Reset(ctx context.Context, from *cluster.Reader, group string, moves []Move) error {
 	offsets := kadm.Offsets{}
 	for _, m := range moves {
-		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.After, LeaderEpoch: -1})
+		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.After, LeaderEpoch: -1, Metadata: m.Metadata})
 	}
 	answers, err := kadm.NewClient(from.Client()).CommitOffsets(ctx, group, offsets)
 	if err == nil {

@@ -1,0 +1,44 @@
+package elect
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// Command returns the elect command.
+func Command(a *app.App) *cobra.Command {
+	var flags preview.Flags
+	var topic string
+	var partitions []int32
+	var unclean bool
+	cmd := &cobra.Command{
+		Use:   "elect",
+		Short: "Elect the preferred leaders, or any replica where there is no leader",
+		Long: "Makes the first replica of each partition its leader, if it is in sync. That loses nothing.\n\n" +
+			"With --unclean, the partitions of one topic that have no leader get a replica that is up, whatever it lacks. The\n" +
+			"preview shows where the logs end, and asks for the topic's name. See docs/replication.md.",
+		Example: "  tidemark cluster elect\n  tidemark cluster elect --topic orders --partition 0,3 --yes\n  tidemark cluster elect --unclean --topic orders",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			plan := admin.PlanPreferred
+			if unclean {
+				plan = admin.PlanUnclean
+			}
+			return preview.Run(cmd.Context(), a, flags, "electing leaders", func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+				return plan(ctx, r, topic, partitions)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVarP(&topic, "topic", "t", "", "only in the topic with this `NAME`")
+	f.Int32SliceVar(&partitions, "partition", nil, "only in these `PARTITIONS` of the topic, comma separated")
+	f.BoolVar(&unclean, "unclean", false, "elect replicas that are not in sync; this may lose acknowledged records")
+	flags.Bind(cmd)
+	return cmd
+}

@@ -1,0 +1,2 @@
+// Package elect has "tidemark cluster elect", which elects leaders of partitions.
+package elect

@@ -1,0 +1,2 @@
+// Package preview shows the plans of package admin in the terminal, asks, and applies them.
+package preview

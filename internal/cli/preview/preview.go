@@ -1,0 +1,169 @@
+package preview
+
+import (
+	"bufio"
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// Flags say whether a plan is carried out. With neither, a person is asked.
+type Flags struct{ Yes, DryRun bool }
+
+// Bind adds --yes and --dry-run.
+func (f *Flags) Bind(cmd *cobra.Command) {
+	app.BindYes(cmd, &f.Yes, "do not ask")
+	BindDryRun(cmd, &f.DryRun)
+	for _, yes := range []string{"yes", "execute", "apply"} {
+		cmd.MarkFlagsMutuallyExclusive(yes, "dry-run")
+	}
+}
+
+// BindDryRun adds --dry-run to a command that otherwise acts at once.
+func BindDryRun(cmd *cobra.Command, dry *bool) {
+	cmd.Flags().BoolVar(dry, "dry-run", false, "show the consequences, and change nothing")
+}
+
+// Planner makes one plan.
+type Planner func(context.Context, *cluster.Reader) (*admin.Plan, error)
+
+// Run makes plans and shows them. Unless f says otherwise, it asks. Then it applies them. what
+// names the change, as in "deleting orders".
+func Run(ctx context.Context, a *app.App, f Flags, what string, planners ...Planner) error {
+	cl, err := a.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	r := cluster.New(cl, a.Timeout)
+	plans, err := Review(ctx, a, r, f, what, planners...)
+	if err != nil || f.DryRun {
+		return err
+	}
+	executed := false
+	for _, p := range plans {
+		if p.Needless != "" {
+			continue
+		}
+		if err := Apply(ctx, a, p); err != nil {
+			return err
+		}
+		if executed = true; !a.JSON() {
+			a.Printf("%s\n", p.Done)
+		}
+	}
+	if a.JSON() {
+		return a.Emit(result{executed, plans})
+	}
+	return nil
+}
+
+// result is the JSON of a command that plans.
+type result struct {
+	Executed bool          `json:"executed"`
+	Plans    []*admin.Plan `json:"plans"`
+}
+
+// Apply carries a plan out. It gets a whole timeout, however long the person has thought.
+func Apply(ctx context.Context, a *app.App, p *admin.Plan) error {
+	ctx, cancel := a.Request(ctx)
+	defer cancel()
+	if err := p.Apply(ctx); err != nil {
+		return app.From(err)
+	}
+	return nil
+}
+
+// Review is Run up to the answer. It returns an error unless the plans may be applied, or have been
+// shown for --dry-run.
+func Review(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what string, planners ...Planner) ([]*admin.Plan, error) {
+	var plans []*admin.Plan
+	for _, planner := range planners {
+		limited, cancel := context.WithTimeout(ctx, 3*a.Timeout) // a plan takes several readings
+		p, err := planner(limited, r)
+		cancel()
+		if err != nil {
+			return nil, app.From(err)
+		}
+		if p.Blocked != "" {
+			return nil, app.Refused("%s is refused. %s", what, p.Blocked)
+		}
+		plans = append(plans, p)
+	}
+	switch {
+	case f.DryRun && a.JSON():
+		return plans, a.Emit(result{false, plans})
+	case f.DryRun:
+		show(a, a.Where(), plans)
+		a.Note("nothing was changed")
+		return plans, nil
+	case !f.Yes || !a.JSON():
+		show(&app.App{Out: a.Err}, a.Where(), plans) // beside the question, wherever the result goes
+	}
+	if f.Yes {
+		return plans, nil
+	}
+	return plans, ask(a, what, plans)
+}
+
+func show(a *app.App, where string, plans []*admin.Plan) {
+	for _, p := range plans {
+		a.Printf("%s%s\n", p.Title, where)
+		if p.Needless != "" {
+			a.Printf("  %s\n", p.Needless)
+		}
+		for _, text := range p.Warnings {
+			a.Printf("! %s\n", text)
+		}
+		for _, gap := range p.Gaps {
+			a.Printf("! Not seen, and so not counted: %s\n", gap)
+		}
+		for _, text := range p.Notes {
+			a.Printf("  %s\n", text)
+		}
+		if len(p.Rows) == 0 {
+			continue
+		}
+		t := app.NewTable(strings.Split(strings.ToUpper(strings.Join(p.Head, "\n")), "\n")...)
+		for _, row := range p.Rows {
+			cells := make([]any, len(row))
+			for i := range row {
+				cells[i] = row[i]
+			}
+			t.Row(cells...)
+		}
+		a.Printf("\n")
+		a.Print(t)
+		a.Printf("\n")
+	}
+}
+
+// ask wants the name for each plan that may lose records, and else one yes.
+func ask(a *app.App, what string, plans []*admin.Plan) error {
+	var names []string
+	needed := false
+	for _, p := range plans {
+		if needed = needed || p.Needless == ""; p.Typed != "" && p.Needless == "" {
+			names = append(names, p.Typed)
+		}
+	}
+	switch {
+	case !needed:
+		return nil
+	case len(names) == 0 || !a.Interactive:
+		return a.Confirm("Make this change?", what)
+	}
+	in := bufio.NewReader(a.In)
+	for _, name := range names {
+		a.Note("This cannot be undone. Type %s to go on%s.", name, a.Where())
+		if line, _ := in.ReadString('\n'); strings.TrimSpace(line) != name {
+			return app.Refused("nothing was changed: that is not %s", name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+type deleteOptions struct {
+	preview.Flags
+	ifExists bool
+}
+
+func deleteCommand(a *app.App) *cobra.Command {
+	var o deleteOptions
+	cmd := &cobra.Command{
+		Use:               "delete NAME...",
+		Short:             "Delete topics and all their records",
+		Long:              "Without --yes it shows what each topic holds and who still uses it, and asks for its name.",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: a.CompleteTopics,
+		Annotations:       map[string]string{"topics": "many"},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return remove(cmd.Context(), a, slices.Compact(slices.Sorted(slices.Values(args))), o)
+		},
+	}
+	o.Bind(cmd)
+	cmd.Flags().BoolVar(&o.ifExists, "if-exists", false, "succeed when a topic is not there")
+	return cmd
+}
+
+func (o deleteOptions) passesOver(err error) bool {
+	return o.ifExists && errors.Is(err, kerr.UnknownTopicOrPartition)
+}
+
+func (o deleteOptions) review(ctx context.Context, a *app.App, r *cluster.Reader, names []string) ([]*admin.Plan, error) {
+	var planners []preview.Planner
+	for _, name := range names {
+		planners = append(planners, func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+			p, err := admin.PlanDelete(ctx, r, name)
+			if o.passesOver(err) {
+				return &admin.Plan{Title: "Delete topic " + name, Needless: "There is no such topic."}, nil
+			}
+			return p, err
+		})
+	}
+	return preview.Review(ctx, a, r, o.Flags, "deleting "+strings.Join(names, ", "), planners...)
+}
+
+func remove(ctx context.Context, a *app.App, names []string, o deleteOptions) error {
+	cl, err := a.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	r := cluster.New(cl, a.Timeout)
+	var plans []*admin.Plan
+	if !o.Yes { // a script needs neither the time nor the rights for a preview
+		if plans, err = o.review(ctx, a, r, names); err != nil || o.DryRun {
+			return err
+		}
+	}
+	deleted := []string{}
+	var failed error
+	for i, name := range names {
+		ctx, cancel := a.Request(ctx)
+		if o.Yes {
+			err = admin.Delete(ctx, r, name, types.UUID{})
+		} else {
+			err = plans[i].Apply(ctx)
+		}
+		cancel()
+		switch {
+		case err == nil && (o.Yes || plans[i].Needless == ""):
+			deleted = append(deleted, name)
+		case err != nil && failed == nil && !o.passesOver(err):
+			failed = app.From(err)
+		}
+	}
+	if err := a.Deleted(deleted); err != nil {
+		return err
+	}
+	return failed
+}

@@ -1,0 +1,41 @@
+package topic
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
+)
+
+func emptyCommand(a *app.App) *cobra.Command {
+	var flags preview.Flags
+	var e admin.Emptying
+	cmd := &cobra.Command{
+		Use:   "empty NAME",
+		Short: "Delete the records of a topic, or its older ones, and keep the topic",
+		Long: "Shows how many records would go and which groups have not committed them, and asks for the topic's name.\n" +
+			"Records that arrive after that preview stay.",
+		Example: "  tidemark topic empty orders\n  tidemark topic empty orders --before 7d\n" +
+			"  tidemark topic empty orders --partition 3 --before 1200 --yes",
+		SuggestFor:        []string{"purge", "truncate", "trim"},
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.CompleteTopics,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if e.Topic = args[0]; e.Before == "" { // as from a variable that is not set
+				return app.Usage("--before is empty").Fix("leave it out to delete all records")
+			}
+			return preview.Run(cmd.Context(), a, flags, "emptying "+e.Topic, func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+				return admin.PlanEmpty(ctx, r, e)
+			})
+		},
+	}
+	cmd.Flags().Int32SliceVar(&e.Partitions, "partition", nil, "only these `PARTITIONS`, comma separated")
+	cmd.Flags().StringVar(&e.Before, "before", "end", "delete what lies before `WHERE`: end, an offset, -N from the end, or a time: "+moment.Forms)
+	flags.Bind(cmd)
+	return cmd
+}

@@ -1,0 +1,94 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+)
+
+const (
+	// changeTimeout bounds one change. The readings for the preview of a plan get planTimeout.
+	changeTimeout = 10 * time.Second
+	planTimeout   = 3 * changeTimeout
+)
+
+// planned is a form whose change is a plan of package admin.
+type planned struct {
+	button string
+	// back is the page of the form, and next the one after the change, if that is another.
+	back, next string
+	// fields are the names of the values that the plan is made from.
+	fields []string
+	plan   func(context.Context) (*admin.Plan, error)
+}
+
+// run makes the plan and returns its preview. With apply it makes the change too, unless the plan
+// is for something else than the one that was shown.
+func (f planned) run(r *http.Request, apply bool) (preview, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), planTimeout)
+	defer cancel()
+	plan, err := f.plan(ctx)
+	if err != nil {
+		return preview{}, err
+	}
+	p := preview{
+		Title: plan.Title, Back: f.back, Action: r.URL.Path, Button: f.button, Fields: [][2]string{{"basis", plan.Basis}},
+		Danger: plan.Dangerous(), Typed: plan.Typed, Blocked: cmp.Or(plan.Blocked, plan.Needless),
+		Notes: plan.Notes, Warnings: plan.Warnings, Head: plan.Head, Rows: plan.Rows,
+	}
+	for _, gap := range plan.Gaps {
+		p.Warnings = append(p.Warnings, "Not seen, and so not counted: "+gap.String()+".")
+	}
+	for _, name := range f.fields {
+		p.Fields = append(p.Fields, [2]string{name, r.PostFormValue(name)})
+	}
+	switch {
+	case !apply:
+		return p, nil
+	case p.Blocked != "":
+		return p, &problem{http.StatusConflict, "Nothing was changed.", p.Blocked}
+	case r.PostFormValue("basis") != plan.Basis:
+		return p, &problem{http.StatusConflict, "Nothing was changed: the topic is not as it was in the preview.", "Go back, and look at a new preview."}
+	case plan.Typed != "":
+		if err := typed(r, plan.Typed); err != nil {
+			return p, err
+		}
+	}
+	p.Back = cmp.Or(f.next, f.back)
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(r.Context()), changeTimeout) // a browser that leaves must not stop it halfway
+	defer cancel()
+	return p, plan.Apply(ctx)
+}
+
+// numbers reads a field with whole numbers and commas between them. An empty one gives nil.
+func numbers(r *http.Request, field string) ([]int32, error) {
+	text := strings.TrimSpace(r.PostFormValue(field))
+	if text == "" {
+		return nil, nil
+	}
+	var all []int32
+	for part := range strings.SplitSeq(text, ",") {
+		n, err := strconv.ParseInt(strings.TrimSpace(part), 10, 32)
+		if err != nil || n < 0 {
+			return nil, wrong("“"+part+"” is no whole number from 0 up.", "Go back, and correct the "+field+".")
+		}
+		all = append(all, int32(n))
+	}
+	return all, nil
+}
+
+// number reads a field with one number from 1 to most. An empty one gives -1.
+func number(r *http.Request, field string, most int32) (int32, error) {
+	switch all, err := numbers(r, field); {
+	case err != nil || all == nil:
+		return -1, err
+	case len(all) == 1 && all[0] >= 1 && all[0] <= most:
+		return all[0], nil
+	}
+	return -1, wrong("The "+field+" must be one number from 1 to "+strconv.Itoa(int(most))+".", "Go back, and correct it.")
+}

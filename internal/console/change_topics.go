@@ -1,0 +1,84 @@
+package console
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+)
+
+// newTopic shows the form for a new topic.
+func (*viewer) newTopic(*http.Request) (page, error) {
+	return page{Template: "newtopic", Title: "New topic", Nav: "topics"}, nil
+}
+
+func (v *viewer) createTopic(r *http.Request, apply bool) (preview, error) {
+	t := admin.NewTopic{Name: strings.TrimSpace(r.PostFormValue("topic")), Settings: map[string]string{}}
+	replicas, err := number(r, "replicas", math.MaxInt16)
+	if err != nil {
+		return preview{}, err
+	}
+	t.Replicas = int16(replicas)
+	if t.Partitions, err = number(r, "partitions", math.MaxInt32); err != nil {
+		return preview{}, err
+	}
+	for line := range strings.Lines(r.PostFormValue("settings")) {
+		name, value, ok := strings.Cut(line, "=")
+		name = strings.TrimSpace(name)
+		if _, twice := t.Settings[name]; ok && name != "" && !twice {
+			t.Settings[name] = strings.TrimSpace(value)
+		} else if strings.TrimSpace(line) != "" {
+			return preview{}, wrong("“"+strings.TrimSpace(line)+"” is not NAME=VALUE, once for each setting.", "Go back, and write one setting on each line.")
+		}
+	}
+	return planned{
+		button: "Create it", back: "/topics", fields: []string{"topic", "partitions", "replicas", "settings"},
+		plan: func(ctx context.Context) (*admin.Plan, error) { return admin.PlanCreate(ctx, v.reader, t) },
+	}.run(r, apply)
+}
+
+func changeTab(topic string) string { return link("/topic", "name", topic, "tab", "change") }
+
+func (v *viewer) growTopic(r *http.Request, apply bool) (preview, error) {
+	topic := r.PostFormValue("topic")
+	partitions, err := number(r, "partitions", math.MaxInt32)
+	if err != nil {
+		return preview{}, err
+	}
+	return planned{
+		button: "Add the partitions", back: changeTab(topic), next: link("/topic", "name", topic, "tab", "partitions"), fields: []string{"topic", "partitions"},
+		plan: func(ctx context.Context) (*admin.Plan, error) {
+			return admin.PlanGrow(ctx, v.reader, topic, partitions)
+		},
+	}.run(r, apply)
+}
+
+func (v *viewer) emptyTopic(r *http.Request, apply bool) (p preview, err error) {
+	e := admin.Emptying{Topic: r.PostFormValue("topic"), Before: strings.TrimSpace(r.PostFormValue("before")), Basis: r.PostFormValue("basis")}
+	if e.Partitions, err = numbers(r, "partitions"); err != nil {
+		return p, err
+	}
+	return planned{
+		button: "Delete the records", back: changeTab(e.Topic), next: link("/topic", "name", e.Topic, "tab", "partitions"),
+		fields: []string{"topic", "before", "partitions"},
+		plan:   func(ctx context.Context) (*admin.Plan, error) { return admin.PlanEmpty(ctx, v.reader, e) },
+	}.run(r, apply)
+}
+
+func (v *viewer) deleteTopic(r *http.Request, apply bool) (preview, error) {
+	topic := r.PostFormValue("topic")
+	return planned{
+		button: "Delete the topic", back: changeTab(topic), next: "/topics", fields: []string{"topic"},
+		plan: func(ctx context.Context) (*admin.Plan, error) { return admin.PlanDelete(ctx, v.reader, topic) },
+	}.run(r, apply)
+}
+
+// electLeaders elects the preferred leaders. An unclean election is left to the terminal.
+func (v *viewer) electLeaders(r *http.Request, apply bool) (preview, error) {
+	return planned{
+		button: "Elect them", back: "/cluster",
+		plan: func(ctx context.Context) (*admin.Plan, error) { return admin.PlanPreferred(ctx, v.reader, "", nil) },
+	}.run(r, apply)
+}

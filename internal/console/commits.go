@@ -1,0 +1,120 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/groups"
+)
+
+// commits shows the forms to save, restore, copy and delete the commits of a group. The group need
+// not exist, so that it can be restored.
+func (v *viewer) commits(r *http.Request) (page, error) {
+	d := struct {
+		Name   string
+		Topics []string
+	}{Name: r.URL.Query().Get("name")}
+	if g := v.watcher.Latest().Group(d.Name); g != nil {
+		for i := range g.Lines {
+			d.Topics = append(d.Topics, g.Lines[i].Topic)
+		}
+		d.Topics = slices.Compact(slices.Sorted(slices.Values(d.Topics)))
+	}
+	return page{Template: "commits", Title: "Commits of " + cmp.Or(d.Name, "a group"), Nav: "groups", Data: d}, nil
+}
+
+// saveCommits sends the commits of a group as a file.
+func (c *Console) saveCommits(w http.ResponseWriter, r *http.Request, who visitor) {
+	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+	defer cancel()
+	q := r.URL.Query()
+	s, err := groups.Save(ctx, who.reader, q.Get("name"), strings.Fields(q.Get("topic")))
+	if err != nil {
+		c.show(w, r, who, page{Nav: "groups"}, refusedBy(err))
+		return
+	}
+	text, kind, extension := s.JSON(), "application/json", ".json"
+	if q.Get("as") == "csv" {
+		text, kind, extension = s.CSV(), "text/csv", ".csv"
+	}
+	name := strings.TrimPrefix(mountOf(r).Name+"-"+url.PathEscape(s.Group)+s.At.Format("-20060102-150405"), "-") + extension
+	w.Header().Set("Content-Type", kind)
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	_, _ = w.Write(text) // if this fails, the browser is gone
+}
+
+// withUpload lets a form have a file. All of it stays in memory.
+func (c *Console) withUpload(next handler) handler {
+	return func(w http.ResponseWriter, r *http.Request, who visitor) {
+		if err := r.ParseMultipartForm(maxBody); err != nil && !errors.Is(err, http.ErrNotMultipart) {
+			c.show(w, r, who, page{}, errTooManyCommits)
+			return
+		}
+		next(w, r, who)
+	}
+}
+
+var errTooManyCommits = wrong("The form could not be read, or has more than 1 MiB.", "Use \"tidemark group restore\" or \"tidemark group copy\" for so many commits.")
+
+// commitsToRestore returns the commits of the preview, of the uploaded file, or of the group to copy.
+func (v *viewer) commitsToRestore(ctx context.Context, r *http.Request, group string) (groups.Saved, error) {
+	from, name, text := r.PostFormValue("from"), "the preview", []byte(r.PostFormValue("saved"))
+	if file, head, err := r.FormFile("file"); err == nil {
+		defer file.Close()
+		if text, err = io.ReadAll(file); err != nil {
+			return groups.Saved{}, err
+		}
+		name = head.Filename
+	} else if len(text) == 0 && from != "" {
+		return groups.Save(ctx, v.reader, from, strings.Fields(r.PostFormValue("topic")))
+	}
+	s, err := groups.ParseSaved(name, text, cmp.Or(from, group))
+	if errors.Is(err, groups.ErrOtherGroup) {
+		return s, wrong("The file is for another group.", err.Error()+". Go back, and name that group under “Saved from”.")
+	} else if err != nil {
+		return s, wrong("The file could not be read.", err.Error()+".")
+	}
+	return s, nil
+}
+
+// restoreCommits gives a group saved commits, or those of another group.
+func (v *viewer) restoreCommits(r *http.Request, apply bool) (preview, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+	defer cancel()
+	group, anyTopic := r.PostFormValue("group"), r.PostFormValue("anytopic")
+	if group == "" {
+		return preview{}, wrong("The group is missing.", "Go back, and name it.")
+	}
+	s, err := v.commitsToRestore(ctx, r, group)
+	if err != nil {
+		return preview{}, err
+	}
+	saved, err := json.Marshal(s) // the change takes these, however the source has moved on
+	if err != nil || len(url.QueryEscape(string(saved))) > maxBody-maxBody/16 {
+		return preview{}, errTooManyCommits
+	}
+	p := preview{
+		Title: "Set the commits of " + group, Back: "/groups", Action: "/change/commits", Button: "Set them",
+		Fields: [][2]string{{"group", group}, {"from", s.Group}, {"anytopic", anyTopic}, {"saved", string(saved)}},
+	}
+	return v.moveCommits(ctx, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {
+		return groups.PlanRestore(ctx, v.reader, view, s, anyTopic != "")
+	})
+}
+
+func (v *viewer) deleteGroup(r *http.Request, apply bool) (preview, error) {
+	group := r.PostFormValue("group")
+	return planned{
+		button: "Delete the group", back: link("/group", "name", group), next: "/groups", fields: []string{"group"},
+		plan: func(ctx context.Context) (*admin.Plan, error) { return admin.PlanDeleteGroup(ctx, v.reader, group) },
+	}.run(r, apply)
+}

@@ -1,0 +1,107 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+func TestMovingKeysIsWhatCountingGives(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		before := rapid.Int32Range(1, 60).Draw(t, "before")
+		after := rapid.Int32Range(before+1, 120).Draw(t, "after")
+		moved := 0.0
+		for hash := range before * after {
+			if hash%before != hash%after {
+				moved++
+			}
+		}
+		if got, want := float64(movingKeys(before, after)), 100*moved/float64(before*after); got < want-0.51 || got > want+0.51 {
+			t.Fatalf("%v %%, counted %v %%", got, want)
+		}
+	})
+}
+
+func TestParseLimit(t *testing.T) {
+	for text, want := range map[string]float64{
+		"1024": 1024, "10MiB": 10 << 20, "5 MB/s": 5e6, "1.5KiB": 1536, "2kB": 2000,
+		"0": 0, "-1": 0, "NaN": 0, "1e9": 0, "1,000": 0, "10M": 0, "10Mb": 0, "": 0, strings.Repeat("9", 400): 0,
+	} {
+		if got, err := ParseLimit("producer_byte_rate", text); got != want || (err == nil) != (want > 0) {
+			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
+		}
+	}
+}
+
+func TestAnInheritedValueIsConvertedToTheUnitOfItsSetting(t *testing.T) {
+	s := cluster.Setting{Name: "retention.ms", Value: new("-1"), Source: "DYNAMIC_TOPIC_CONFIG", Synonyms: []cluster.Synonym{
+		{Name: "retention.ms", Value: new("-1"), Source: "DYNAMIC_TOPIC_CONFIG"}, {Name: "log.retention.hours", Value: new("2"), Source: "STATIC_BROKER_CONFIG"},
+	}}
+	e, changes := editOf(cluster.OfTopic("t"), s, cluster.Change{Unset: []string{s.Name}})
+	if text, loses := e.consequence(); !changes || !loses || e.after != "7200000" {
+		t.Errorf("%+v, %v: %q, %v", e, changes, text, loses)
+	}
+}
+
+func TestPreferredElectionLeavesOutWhatIsNotInSync(t *testing.T) {
+	l := cluster.Layout{Nodes: cluster.Nodes{Brokers: []cluster.Broker{{ID: 1}, {ID: 2}}}, Topics: []cluster.Topic{{Name: "t", Partitions: []cluster.Partition{
+		{ID: 0, Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}},
+		{ID: 1, Leader: 1, Replicas: []int32{2, 1}, ISR: []int32{1, 2}},
+		{ID: 2, Leader: 1, Replicas: []int32{2, 1}, ISR: []int32{1}},
+		{ID: 3, Leader: -1, Replicas: []int32{3}, ISR: []int32{3}},
+	}}}}
+	p := preferred(l)
+	if want := [][]string{{"1", "3", "2"}, {"2", "0", "1"}}; !cmp.Equal(p.Rows, want) || p.Numbers["partitions_not_in_sync"] != 2 {
+		t.Errorf("%+v", p)
+	}
+	if got := misled(l); len(got) != 1 || got[0].Partition != 1 {
+		t.Errorf("elects in %v", got)
+	}
+}
+
+func TestUncleanElectionNamesTheBetterReplicaAndTheCommittedLoss(t *testing.T) {
+	at, p := cluster.TopicPartition{Topic: "t"}, new(Plan)
+	elected := p.unclean("t", []cluster.Partition{{Leader: -1, Replicas: []int32{1, 2, 3}, ISR: []int32{1}}, {ID: 1, Leader: -1, Replicas: []int32{1}}},
+		map[int32]map[cluster.TopicPartition]int64{2: {at: 10}, 3: {at: 14}}, []reader{{commits: map[int32]int64{0: 17}}})
+	if len(elected) != 1 || p.Numbers["offsets_lost_at_least"] != 7 || !strings.Contains(p.Warnings[0], "broker 3 has 4 offsets more than broker 2") {
+		t.Errorf("elects in %v: %+v", elected, p)
+	}
+}
+
+func TestGroupsThatWereNotSeenAreNotCalledSafe(t *testing.T) {
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer fake.Close()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for _, hidden := range []bool{false, true} {
+		if hidden {
+			fake.ControlKey(kmsg.ListGroups.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+				resp.ErrorCode = kerr.UnknownServerError.Code
+				return resp, nil, true
+			})
+		}
+		p, err := PlanDelete(t.Context(), cluster.New(cl, 0), "orders")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, counted := p.Numbers["groups_behind"]
+		if calm := strings.Contains(strings.Join(p.Notes, " "), "No group reads it"); calm == hidden || counted == hidden || (len(p.Gaps) > 0) != hidden {
+			t.Errorf("hidden %v: %+v", hidden, p)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// maxElections bounds the partitions of one request. A controller writes a limited number of records at once.
+const maxElections = 1000
+
+// chosen reads the topics of an election. An empty topic means all, and nil partitions all of the topic.
+func chosen(ctx context.Context, r *cluster.Reader, topic string, partitions []int32) (cluster.Layout, cover.Gaps, error) {
+	const what = "elect leaders"
+	var names []string
+	if topic != "" {
+		names = []string{topic}
+		if _, _, err := describe(ctx, r, what+" for "+topic, topic); err != nil {
+			return cluster.Layout{}, nil, err
+		}
+	} else if partitions != nil {
+		return cluster.Layout{}, nil, wrong(what, "name the topic", "partitions are those of one topic")
+	}
+	reading, err := r.Partitions(ctx, names)
+	if err != nil {
+		return cluster.Layout{}, nil, cluster.Failed(err, what)
+	}
+	l, gaps := reading.Seen()
+	if t := l.Topic(topic); t != nil && partitions != nil {
+		for _, id := range partitions {
+			if id < 0 || int(id) >= len(t.Partitions) {
+				return l, nil, wrong(what, "", "topic %s has no partition %d", topic, id)
+			}
+		}
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p cluster.Partition) bool { return !slices.Contains(partitions, p.ID) })
+	}
+	return l, gaps, nil
+}
+
+func elect(r *cluster.Reader, how cluster.Election, partitions []cluster.TopicPartition) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for some := range slices.Chunk(partitions, maxElections) {
+			if err := r.Elect(ctx, how, some); err != nil {
+				return &cluster.Error{What: "not all leaders were elected", Err: err, Fix: "a new plan shows what is left"}
+			}
+		}
+		return nil
+	}
+}
+
+// PlanPreferred plans to make the first replica the leader, wherever it is in sync and does not lead.
+func PlanPreferred(ctx context.Context, r *cluster.Reader, topic string, partitions []int32) (*Plan, error) {
+	l, gaps, err := chosen(ctx, r, topic, partitions)
+	if err != nil {
+		return nil, err
+	}
+	p := preferred(l)
+	p.Gaps = gaps
+	p.apply = elect(r, cluster.Preferred, misled(l))
+	return p, nil
+}
+
+// electable reports whether the preferred replica of a partition can take over.
+func electable(p cluster.Partition, brokers []int32) bool {
+	return len(p.Replicas) > 0 && p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) && slices.Contains(brokers, p.Replicas[0])
+}
+
+func misled(l cluster.Layout) (found []cluster.TopicPartition) {
+	brokers := l.IDs()
+	for _, t := range l.Topics {
+		for _, at := range t.Partitions {
+			if electable(at, brokers) {
+				found = append(found, cluster.TopicPartition{Topic: t.Name, Partition: at.ID})
+			}
+		}
+	}
+	return found
+}
+
+// preferred counts what a preferred election does.
+func preferred(l cluster.Layout) *Plan {
+	p := &Plan{Title: "Elect the preferred leaders", Head: []string{"Broker", "Leads now", "Will lead"}}
+	brokers, now, then := l.IDs(), map[int32]int{}, map[int32]int{}
+	all, moving, stuck := 0, 0, 0
+	for _, t := range l.Topics {
+		for _, at := range t.Partitions {
+			next := at.Leader
+			if electable(at, brokers) {
+				next, moving = at.Replicas[0], moving+1
+			} else if len(at.Replicas) > 0 && at.Leader != at.Replicas[0] {
+				stuck++
+			}
+			all++
+			now[at.Leader]++
+			then[next]++
+		}
+	}
+	for _, id := range brokers {
+		p.row(id, words.Count(now[id]), words.Count(then[id]))
+	}
+	p.count("partitions_moving", int64(moving))
+	p.count("partitions_not_in_sync", int64(stuck))
+	if moving == 0 {
+		p.Needless = "No leader would change among the " + words.Of(all, "partition") + " that were seen."
+	} else {
+		p.note("The leader changes for %s of %s. No record is lost or copied; their clients wait for a moment.", words.Count(moving), words.Of(all, "partition"))
+	}
+	if stuck > 0 {
+		p.note("In %s the preferred replica is away or not in sync, so it cannot lead yet.", words.Of(stuck, "partition"))
+	}
+	p.Done = "elected the preferred leader of " + words.Of(moving, "partition")
+	return p
+}
+
+// PlanUnclean plans to give the partitions of a topic that have no leader any replica that is up.
+func PlanUnclean(ctx context.Context, r *cluster.Reader, topic string, partitions []int32) (*Plan, error) {
+	if topic == "" {
+		return nil, wrong("an unclean election", "name the topic", "it may lose records, so it is for one topic at a time")
+	}
+	l, gaps, err := chosen(ctx, r, topic, partitions)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Title: "Elect leaders for " + topic + " that may lack records", Typed: topic, Gaps: gaps}
+	var leaderless []cluster.Partition
+	var asked []cluster.TopicPartition
+	for _, t := range l.Topics {
+		for _, at := range t.Partitions {
+			if at.Leader < 0 {
+				leaderless, asked = append(leaderless, at), append(asked, cluster.TopicPartition{Topic: topic, Partition: at.ID})
+			}
+		}
+	}
+	if len(leaderless) == 0 {
+		p.Needless = "Every partition that was seen has a leader."
+		return p, nil
+	}
+	ends, brokers := map[int32]map[cluster.TopicPartition]int64{}, l.IDs()
+	for i, got := range cluster.Each(brokers, func(id int32) cover.Reading[map[cluster.TopicPartition]int64] { return r.LogEnds(ctx, id, asked) }) {
+		ends[brokers[i]], _ = got.Seen() // a broker lacks the partitions of others; the table says where it matters
+	}
+	readers, unread := readersOf(ctx, r, topic)
+	p.Gaps = append(p.Gaps, unread...)
+	p.apply = elect(r, cluster.Unclean, p.unclean(topic, leaderless, ends, readers))
+	return p, nil
+}
+
+// unclean counts what an unclean election loses at least, and returns the partitions that can get a
+// leader. ends has an entry for each broker that is up.
+func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[int32]map[cluster.TopicPartition]int64, readers []reader) (elected []cluster.TopicPartition) {
+	p.Head = []string{"Partition", "Would lead", "Its log ends at", "Furthest replica that is up", "Highest commit"}
+	up := func(id int32) bool { _, ok := ends[id]; return ok }
+	var lost int64
+	for _, at := range leaderless {
+		place := cluster.TopicPartition{Topic: topic, Partition: at.ID}
+		leader, _ := staged.Elect(&evidence.Partition{Replicas: at.Replicas, ISR: at.ISR, ELR: at.ELR, LastKnownELR: at.LastKnownELR}, up)
+		if leader < 0 {
+			p.row(at.ID, "no replica is up", "-", "-", "-")
+			continue
+		}
+		elected = append(elected, place)
+		end, told := ends[leader][place]
+		if !told {
+			p.row(at.ID, leader, "?", "?", "?")
+			p.Gaps = append(p.Gaps, cover.Gap{Cause: cover.NotRead, What: "the log of " + place.String(), Why: fmt.Sprintf("broker %d does not tell where it ends", leader)})
+			continue
+		}
+		best, committed := leader, int64(0)
+		for _, id := range at.Replicas {
+			if ends[id][place] > ends[best][place] {
+				best = id
+			}
+		}
+		for _, g := range readers {
+			committed = max(committed, g.commits[at.ID])
+		}
+		if lost += max(0, committed-end); best != leader {
+			p.warn("For %s, broker %d has %s more than broker %d. Stop broker %d first to keep them.", place, best, words.Of(ends[best][place]-end, "offset"), leader, leader)
+		}
+		p.row(at.ID, leader, end, fmt.Sprintf("%d, at %d", best, ends[best][place]), committed)
+	}
+	p.shorten()
+	if len(elected) == 0 {
+		p.Blocked = "No replica of the partitions without a leader is up."
+		return nil
+	}
+	p.count("partitions", int64(len(elected)))
+	p.count("offsets_lost_at_least", lost)
+	p.warn("All that the new leaders lack is lost for good, also when a complete replica returns. Groups have committed %s of that; nobody here knows how much more was acknowledged.", words.Of(lost, "offset"))
+	p.note("With the ledgers of the senders, \"tidemark change plan\" bounds the loss and keeps evidence.")
+	p.Done = "elected a leader for " + words.Of(len(elected), "partition") + " of " + topic
+	return elected
+}

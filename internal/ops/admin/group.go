@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/groups"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// DeleteGroup deletes a group with its commits. Its coordinator refuses that while it has members.
+func DeleteGroup(ctx context.Context, r *cluster.Reader, group string) error {
+	req := kmsg.NewPtrDeleteGroupsRequest()
+	req.Groups = []string{group}
+	resp, err := req.RequestWith(ctx, r.Client())
+	if err == nil && len(resp.Groups) != 1 {
+		err = logbounds.ErrNoAnswer
+	}
+	if err != nil {
+		return cluster.Failed(err, "delete group %s", group)
+	}
+	return cluster.Refused(resp.Groups[0].ErrorCode, nil, "delete group %s", group)
+}
+
+// PlanDeleteGroup plans the end of a group.
+func PlanDeleteGroup(ctx context.Context, r *cluster.Reader, group string) (*Plan, error) {
+	v, err := groups.Load(ctx, r, group)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Title: "Delete group " + group, Done: "deleted " + group}
+	p.apply = func(ctx context.Context) error { return DeleteGroup(ctx, r, group) }
+	if v.Active() {
+		p.Blocked = "The group has " + words.Of(len(v.Members), "member") + ". Stop its consumers first."
+		return p, nil
+	}
+	rows, err := groups.Positions(ctx, r, v)
+	if err != nil {
+		return nil, err
+	}
+	var commits, again, skipped int64
+	var unread []string
+	p.Head = []string{"Partition", "Committed", "Log"}
+	for _, at := range rows {
+		name := cluster.TopicPartition{Topic: at.Topic, Partition: at.Partition}.String()
+		if at.Committed != nil {
+			commits++
+		}
+		if at.Unread {
+			unread = append(unread, name)
+		}
+		if at.Committed == nil || at.LogEnd == nil {
+			continue
+		}
+		again += span{*at.LogStart, min(*at.Committed, *at.LogEnd)}.len()
+		skipped += span{max(*at.LogStart, *at.Committed), *at.LogEnd}.len()
+		p.row(name, *at.Committed, words.Count(*at.LogStart)+" to "+words.Count(*at.LogEnd))
+	}
+	p.shorten()
+	if p.Gaps = r.HiddenTopics(ctx, nil); len(unread) > 0 {
+		p.Gaps = append(p.Gaps, cover.Gap{Cause: cover.NotRead, What: strings.Join(unread[:min(len(unread), maxNamed)], ", "), Why: "the offsets could not be read"})
+	}
+	whole := len(p.Gaps) == 0
+	if whole {
+		p.count("commits", commits)
+		p.count("read_again_at_most", again)
+		p.count("skipped_at_most", skipped)
+	}
+	p.warn("This deletes %s. A consumer that comes back under this name starts where its auto.offset.reset says.", words.Of(commits, "commit"))
+	p.note("With earliest it reads %s again. With latest it never reads %s.", atMost(again, whole), atMost(skipped, whole))
+	p.note("Save the commits first if you may need them again.")
+	return p, nil
+}

@@ -1,0 +1,175 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// span is the offsets of a partition from start up to, and without, end.
+type span struct{ start, end int64 }
+
+func (s span) len() int64 { return max(0, s.end-s.start) }
+
+// spans has a span for each partition that could be read.
+type spans map[int32]span
+
+func (ss spans) len() (n int64) {
+	for _, s := range ss {
+		n += s.len()
+	}
+	return n
+}
+
+// spansOf returns the logs of a topic.
+func spansOf(logs *logbounds.Bounds, topic string) spans {
+	found := spans{}
+	for _, p := range logs.Topics[topic].Partitions {
+		start, err := logs.Find(logs.LogStart, topic, p)
+		end, endErr := logs.Find(logs.HighWatermark, topic, p)
+		if err == nil && endErr == nil {
+			found[p] = span{start.Offset, end.Offset}
+		}
+	}
+	return found
+}
+
+// olderThan returns, by topic, the part of each log before its first record of a time.
+func olderThan(ctx context.Context, r *cluster.Reader, logs *logbounds.Bounds, t time.Time) (map[string]spans, cover.Gaps) {
+	listed, found := logs.At(ctx, r, max(0, t.UnixMilli())), map[string]spans{}
+	var gaps cover.Gaps
+	for topic := range logs.Topics {
+		found[topic] = spansOf(logs, topic)
+		for p, s := range found[topic] {
+			switch at, err := logs.Find(listed, topic, p); {
+			case err != nil:
+				delete(found[topic], p)
+				gaps = cover.Gaps{cluster.GapOf("the times of the records", err)}
+			case at.Offset >= 0:
+				found[topic][p] = span{s.start, min(at.Offset, s.end)}
+			}
+		}
+	}
+	return found, gaps
+}
+
+// describe returns a topic that exists, with the brokers.
+func describe(ctx context.Context, r *cluster.Reader, what, name string) (*cluster.Topic, cluster.Nodes, error) {
+	reading, err := r.Layout(ctx, []string{name})
+	if err != nil {
+		return nil, cluster.Nodes{}, cluster.Failed(err, "%s", what)
+	}
+	l, _ := reading.Seen() // its gap is the error of the topic
+	t := l.Topic(name)
+	if t == nil {
+		return nil, l.Nodes, cluster.Failed(kerr.UnknownTopicOrPartition, "%s", what)
+	}
+	return t, l.Nodes, cluster.Failed(t.Err, "%s", what)
+}
+
+// allGroups reads every group.
+func allGroups(ctx context.Context, r *cluster.Reader) ([]cluster.Group, cover.Gaps) {
+	reading, err := r.Groups(ctx)
+	if err != nil {
+		return nil, cover.Gaps{cluster.GapOf("the groups", err)}
+	}
+	listed, gaps := reading.Seen()
+	var names []string
+	for _, g := range listed {
+		if g.Type == "share" { // it has no commits
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "share group " + g.Name, Why: "its progress is not read"})
+			continue
+		}
+		names = append(names, g.Name)
+	}
+	groups, unread := r.ReadGroups(ctx, names).Seen()
+	return groups, append(gaps, unread...)
+}
+
+// reader is a group that reads a topic.
+type reader struct {
+	name    string
+	members int
+	commits map[int32]int64
+}
+
+// readersOf returns the groups that have a commit in a topic, or a member that reads it.
+func readersOf(ctx context.Context, r *cluster.Reader, topic string) ([]reader, cover.Gaps) {
+	groups, gaps := allGroups(ctx, r)
+	var found []reader
+	for _, g := range groups {
+		one := reader{name: g.Name, commits: map[int32]int64{}}
+		for _, c := range g.Commits {
+			if c.Topic == topic && c.Err == nil {
+				one.commits[c.Partition] = c.Offset
+			}
+		}
+		for _, m := range g.Members {
+			if slices.Contains(m.Subscribed, topic) || slices.ContainsFunc(m.Assigned, func(s cluster.Share) bool { return s.Topic == topic }) {
+				one.members++
+			}
+		}
+		if one.members > 0 || len(one.commits) > 0 {
+			found = append(found, one)
+		}
+	}
+	return found, gaps
+}
+
+// uncommitted counts the offsets in some spans that the group has not committed.
+func (g reader) uncommitted(in spans) (n int64) {
+	for p, s := range in {
+		n += span{max(s.start, g.commits[p]), s.end}.len()
+	}
+	return n
+}
+
+// countUncommitted warns of each group that has not committed all of some spans. The sentence takes
+// a number of records and the group. whole tells that the spans lack nothing.
+func (p *Plan) countUncommitted(ctx context.Context, r *cluster.Reader, topic string, in spans, whole bool, sentence string) {
+	readers, gaps := readersOf(ctx, r, topic)
+	behind, members := map[string]int64{}, 0
+	for _, g := range readers {
+		if n := g.uncommitted(in); n > 0 {
+			behind[g.name] = n
+		}
+		members += g.members
+	}
+	names := slices.SortedFunc(maps.Keys(behind), func(a, b string) int { return cmp.Or(cmp.Compare(behind[b], behind[a]), cmp.Compare(a, b)) })
+	for _, name := range names[:min(len(names), maxNamed)] {
+		p.warn(sentence, atMost(behind[name], whole), name)
+	}
+	if more := len(names) - maxNamed; more > 0 {
+		p.warn("The same holds for %s.", words.Of(more, "more group"))
+	}
+	if members > 0 {
+		p.note("It is being read by %s.", words.Of(members, "consumer"))
+	}
+	if p.Gaps = append(p.Gaps, gaps...); len(gaps) > 0 || !whole {
+		return
+	}
+	p.count("groups_behind", int64(len(names)))
+	switch {
+	case len(readers) == 0:
+		p.note("No group reads it.")
+	case len(names) == 0:
+		p.note("Every group that reads it has committed these records.")
+	}
+}
+
+// atMost writes a number of offsets, which bounds that of records if every partition was read.
+func atMost(offsets int64, whole bool) string {
+	if whole {
+		return "at most " + words.Of(offsets, "record")
+	}
+	return words.Of(offsets, "record") + " in the partitions that were seen"
+}

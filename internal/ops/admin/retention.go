@@ -1,0 +1,209 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// topicNames has, for a setting of brokers, that of topics whose default it is.
+var topicNames = map[string]string{
+	"log.retention.ms": "retention.ms", "log.retention.bytes": "retention.bytes", "log.cleanup.policy": "cleanup.policy",
+	"log.segment.bytes": "segment.bytes", "log.roll.ms": "segment.ms", "message.max.bytes": "max.message.bytes",
+	"min.insync.replicas": "min.insync.replicas", "compression.type": "compression.type",
+	"unclean.leader.election.enable": "unclean.leader.election.enable",
+}
+
+// limits returns the values as numbers, where a negative one means no limit.
+func (e edit) limits() (before, after int64, ok bool) {
+	parse := func(value string) (int64, bool) {
+		n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+		if n < 0 {
+			n = math.MaxInt64
+		}
+		return n, err == nil
+	}
+	before, known := parse(e.before)
+	if !known {
+		before = math.MaxInt64
+	}
+	after, ok = parse(e.after)
+	return before, after, ok
+}
+
+// consequence tells what the edit of a topic's setting does where that is easy to overlook, and
+// whether it may lose records.
+func (e edit) consequence() (text string, loses bool) {
+	gains := func(word string) bool { return strings.Contains(e.after, word) && !strings.Contains(e.before, word) }
+	before, after, numeric := e.limits()
+	switch less := numeric && after < before; {
+	case e.after == unknownDefault && (e.name == "cleanup.policy" || e.name == "retention.ms" || e.name == "retention.bytes"):
+		return "The cluster does not tell its default, so records may be deleted.", true
+	case e.name == "cleanup.policy" && gains("compact"):
+		return "From now on only the newest record of each key is kept, and records without a key are refused.", true
+	case e.name == "cleanup.policy" && gains("delete"):
+		return "From now on retention deletes old records, also the last one of a key and those that a group has not read yet.", true
+	case e.name == "unclean.leader.election.enable" && strings.EqualFold(e.after, "true") && !strings.EqualFold(e.before, "true"):
+		return "A replica that lacks acknowledged records may become the leader, at once where a partition has none.", true
+	case e.name == "retention.ms" && less:
+		return "Records older than " + words.Time(milliseconds(after)) + " will be deleted, also those that a group has not read yet.", true
+	case e.name == "retention.bytes" && less:
+		return "Each partition keeps about " + words.Bytes(after) + ". Older records will be deleted, also those that a group has not read yet.", true
+	case e.name == "max.message.bytes" && less:
+		return "Producers that send larger batches will get an error.", false
+	case e.name == "min.insync.replicas" && less:
+		return "A record can be acknowledged with only " + words.Of(after, "replica") + ".", false
+	case e.name == "min.insync.replicas" && numeric && after > before:
+		return "Producers with acks=all get an error while fewer replicas are in sync.", false
+	}
+	return "", false
+}
+
+// weighTopic counts what some edits cost a topic.
+func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.Duration, topic string, edits []edit) {
+	shorter := map[string]string{}
+	for _, e := range edits {
+		if p.weigh(ctx, r, e, []string{topic}) {
+			p.Typed = topic
+		}
+		if before, after, ok := e.limits(); ok && after < before && (e.name == "retention.ms" || e.name == "retention.bytes") {
+			shorter[e.name] = e.after
+		}
+	}
+	if len(shorter) == 0 {
+		return
+	}
+	reading, err := change.PreviewRetention(ctx, r.Client(), timeout, topic, shorter)
+	risks, gaps := reading.Seen()
+	if err != nil {
+		gaps = cover.Gaps{cluster.GapOf("the groups", err)}
+	}
+	for _, risk := range risks[:min(len(risks), maxNamed)] {
+		p.warn("A%s.", strings.TrimPrefix(risk.String(), "a"))
+	}
+	if len(risks) > maxNamed {
+		p.warn("%s may lose records.", words.Of(len(risks)-maxNamed, "more group"))
+	}
+	if p.Gaps = append(p.Gaps, gaps...); len(risks) > 0 || len(gaps) > 0 {
+		p.Typed = topic
+		return
+	}
+	p.note("No group would lose a record.")
+}
+
+// weighBrokers counts what some edits cost the topics that have no value of their own.
+func (p *Plan) weighBrokers(ctx context.Context, r *cluster.Reader, whose string, edits []edit) {
+	edits = slices.DeleteFunc(edits, func(e edit) bool { return topicNames[e.name] == "" })
+	if len(edits) == 0 {
+		return
+	}
+	settings, gaps := allTopicSettings(ctx, r)
+	p.Gaps = append(p.Gaps, gaps...)
+	for _, e := range edits {
+		e.name = topicNames[e.name]
+		var heirs []string
+		for _, topic := range slices.Sorted(maps.Keys(settings)) {
+			if !slices.ContainsFunc(settings[topic], func(s cluster.Setting) bool { return s.Name == e.name && s.Layer() == "topic" }) {
+				heirs = append(heirs, topic)
+			}
+		}
+		p.note("It is the default of %s for %d of the %s that were seen.", e.name, len(heirs), words.Of(len(settings), "topic"))
+		if _, loses := e.consequence(); p.weigh(ctx, r, e, heirs) || loses && len(gaps) > 0 {
+			p.Typed = whose
+		}
+	}
+}
+
+// allTopicSettings reads the settings of all topics but the internal ones.
+func allTopicSettings(ctx context.Context, r *cluster.Reader) (map[string][]cluster.Setting, cover.Gaps) {
+	reading, err := r.Layout(ctx, nil)
+	if err != nil {
+		return nil, cover.Gaps{cluster.GapOf("the topics", err)}
+	}
+	l, gaps := reading.Seen()
+	var names []string
+	for _, t := range l.Topics {
+		if t.Err == nil && !t.Internal {
+			names = append(names, t.Name)
+		}
+	}
+	settings, unread := r.TopicSettings(ctx, names).Seen()
+	return settings, append(gaps, unread...)
+}
+
+// weigh adds the consequence of an edit for some topics, and reports whether it may lose records
+// that they have now.
+func (p *Plan) weigh(ctx context.Context, r *cluster.Reader, e edit, topics []string) bool {
+	text, loses := e.consequence()
+	_, limit, numeric := e.limits()
+	switch {
+	case text == "":
+		return false
+	case !loses:
+		p.note("%s", text)
+		return false
+	case !numeric:
+		p.warn("%s", text)
+		return true
+	}
+	p.note("%s", text)
+	measure, name, amount := overAge, "records_over_limit", func(n int64) string { return words.Of(n, "record") }
+	if e.name == "retention.bytes" {
+		measure, name, amount = overSize, "bytes_over_limit", words.Bytes
+	}
+	over, gaps := measure(ctx, r, topics, limit)
+	var sum int64
+	for _, n := range over {
+		sum += n
+	}
+	if p.Gaps = append(p.Gaps, gaps...); len(gaps) == 0 {
+		p.count(name, sum)
+	}
+	if names := slices.Sorted(maps.Keys(over)); sum > 0 {
+		p.warn("Beyond that limit now: %s, in %s (%s).", amount(sum), words.Of(len(names), "topic"), strings.Join(names[:min(len(names), maxNamed)], ", "))
+	}
+	return sum > 0 || len(gaps) > 0
+}
+
+// overAge counts the offsets before the first record that is younger than ms, for topics that have any.
+func overAge(ctx context.Context, r *cluster.Reader, topics []string, ms int64) (map[string]int64, cover.Gaps) {
+	logs, gaps := r.Bounds(ctx, topics...).Seen()
+	old, unread := olderThan(ctx, r, logs, time.Now().Add(-milliseconds(ms)))
+	over := map[string]int64{}
+	for topic, s := range old {
+		if s.len() > 0 {
+			over[topic] = s.len()
+		}
+	}
+	return over, append(gaps, unread...)
+}
+
+// overSize counts the bytes by which the largest replica of each partition exceeds a limit.
+func overSize(ctx context.Context, r *cluster.Reader, topics []string, limit int64) (map[string]int64, cover.Gaps) {
+	nodes, err := r.Nodes(ctx)
+	if err != nil {
+		return nil, cover.Gaps{cluster.GapOf("the brokers", err)}
+	}
+	dirs, gaps := r.LogDirs(ctx, nodes.IDs()).Seen()
+	largest, over := map[cluster.TopicPartition]int64{}, map[string]int64{}
+	for _, d := range dirs {
+		for at, size := range d.Sizes {
+			largest[at] = max(largest[at], size)
+		}
+	}
+	for at, size := range largest {
+		if _, asked := slices.BinarySearch(topics, at.Topic); asked && size > limit {
+			over[at.Topic] += size - limit
+		}
+	}
+	return over, gaps
+}

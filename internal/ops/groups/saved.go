@@ -1,0 +1,191 @@
+package groups
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// Saved is the commits of a group, apart from it. A file of Kafka's has only the offsets.
+type Saved struct {
+	Group     string        `json:"group,omitempty"`
+	ClusterID string        `json:"cluster_id,omitempty"`
+	At        time.Time     `json:"saved_at,omitzero"`
+	Offsets   []SavedOffset `json:"offsets"`
+}
+
+// SavedOffset is one commit.
+type SavedOffset struct {
+	Topic     string `json:"topic"`
+	TopicID   string `json:"topic_id,omitempty"`
+	Partition int32  `json:"partition"`
+	Committed int64  `json:"committed"`
+	Metadata  string `json:"metadata,omitempty"`
+}
+
+// Save reads the commits of a group. specs are as for Plan. It fails unless it has seen them all.
+func Save(ctx context.Context, from *cluster.Reader, group string, specs []string) (Saved, error) {
+	what := "the commits of group " + group
+	found, gaps := from.ReadGroups(ctx, []string{group}).Seen()
+	if err := found[0].Err; err != nil {
+		return Saved{}, cluster.Failed(err, "%s", what)
+	}
+	if len(gaps) == 0 && found[0].Type == "" && len(found[0].Commits) == 0 {
+		return Saved{}, cluster.Failed(kerr.GroupIDNotFound, "%s", what)
+	}
+	s, topics := Saved{Group: group, At: time.Now().UTC().Truncate(time.Second)}, []string{}
+	for _, c := range found[0].Commits {
+		if c.Err != nil {
+			return Saved{}, cluster.Failed(c.Err, "the commit of group %s in %s", group, c.TopicPartition)
+		}
+		s.Offsets = append(s.Offsets, SavedOffset{Topic: c.Topic, Partition: c.Partition, Committed: c.Offset, Metadata: lasting(c.Metadata)})
+		topics = append(topics, c.Topic)
+	}
+	if len(specs) == 0 {
+		if gaps := from.HiddenTopics(ctx, nil); len(gaps) > 0 {
+			return Saved{}, &cluster.Error{What: what, Err: errors.New("not seen: " + gaps.String()), Fix: "name the topics"}
+		}
+	}
+	reading, err := from.Layout(ctx, topics)
+	if err != nil {
+		return Saved{}, cluster.Failed(err, "%s", what)
+	}
+	l, _ := reading.Seen() // a commit is worth saving without the id of its topic
+	s.ClusterID = l.ID
+	for i, o := range s.Offsets {
+		if t := l.Topic(o.Topic); t != nil && t.ID != (types.UUID{}) {
+			s.Offsets[i].TopicID = t.ID.String()
+		}
+	}
+	return s.Only(specs)
+}
+
+// lasting returns the metadata of a commit, unless it is the report of a consumer that ran then.
+func lasting(metadata string) string {
+	if _, err := beacon.Decode(metadata); err == nil {
+		return ""
+	}
+	return metadata
+}
+
+// Only returns the commits that specs name, or all without any. It fails where there is none.
+func (s Saved) Only(specs []string) (Saved, error) {
+	keep := make([]bool, len(s.Offsets))
+	for _, text := range specs {
+		one, err := parseSpec(text)
+		if err != nil {
+			return Saved{}, err
+		}
+		found := false
+		for i, o := range s.Offsets {
+			if one.has(Position{Topic: o.Topic, Partition: o.Partition}) {
+				keep[i], found = true, true
+			}
+		}
+		if !found {
+			return Saved{}, &cluster.Error{What: text, Err: errors.New("there is no commit in it")}
+		}
+	}
+	all := s.Offsets
+	s.Offsets = nil
+	for i, o := range all {
+		if keep[i] || len(specs) == 0 {
+			s.Offsets = append(s.Offsets, o)
+		}
+	}
+	if len(s.Offsets) == 0 {
+		return Saved{}, &cluster.Error{What: "group " + s.Group, Err: errors.New("it has committed nothing")}
+	}
+	return s, nil
+}
+
+// JSON returns the file that ParseSaved reads back whole.
+func (s Saved) JSON() []byte {
+	text, _ := json.MarshalIndent(s, "", " ") // these types always encode
+	return append(words.JSON(text), '\n')
+}
+
+// CSV returns the file that kafka-consumer-groups takes with --from-file. No name of a topic needs quotes.
+func (s Saved) CSV() (text []byte) {
+	for _, o := range s.Offsets {
+		text = fmt.Appendf(text, "%s,%d,%d\n", o.Topic, o.Partition, o.Committed)
+	}
+	return text
+}
+
+// ErrOtherTopic says that offsets were saved from another topic of the same name.
+var ErrOtherTopic = errors.New("the offsets are from another topic of this name: it was created again, or this is another cluster")
+
+// PlanRestore computes the moves that give a group saved commits, and notes on them. anyTopic lets
+// them be those of another topic with the same name.
+func PlanRestore(ctx context.Context, from *cluster.Reader, v View, s Saved, anyTopic bool) (moves []Move, notes []string, err error) {
+	now, err := Positions(ctx, from, v)
+	if err != nil {
+		return nil, nil, err
+	}
+	saved, byTopic := map[cluster.TopicPartition]SavedOffset{}, map[string][]string{}
+	for _, o := range s.Offsets {
+		saved[cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o
+		byTopic[o.Topic] = append(byTopic[o.Topic], fmt.Sprint(o.Partition))
+	}
+	topics, specs := slices.Sorted(maps.Keys(byTopic)), []string{}
+	for _, topic := range topics {
+		specs = append(specs, topic+":"+strings.Join(byTopic[topic], ","))
+	}
+	rows, err := withTopics(ctx, from, now, specs)
+	if err != nil {
+		return nil, nil, err
+	}
+	reading, err := from.Layout(ctx, topics)
+	if err != nil {
+		return nil, nil, cluster.Failed(err, "the ids of the topics")
+	}
+	l, _ := reading.Seen() // a topic that is not described has no id that fits
+	for _, r := range rows {
+		o := saved[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]
+		if t := l.Topic(r.Topic); o.TopicID != "" && !anyTopic && (t == nil || t.ID.String() != o.TopicID) {
+			return nil, nil, &cluster.Error{What: "topic " + r.Topic, Err: ErrOtherTopic, Fix: "if its records have the same offsets, ignore the ids of topics"}
+		}
+		m, err := Target{Place: moment.Place{Kind: moment.Offset, N: o.Committed}}.move(r, nil)
+		if err != nil {
+			return nil, nil, err
+		}
+		if !m.Clamped {
+			m.Metadata = o.Metadata
+		}
+		moves = append(moves, m)
+	}
+	return moves, s.notes(now, saved), nil
+}
+
+func (s Saved) notes(now []Position, saved map[cluster.TopicPartition]SavedOffset) (notes []string) {
+	if !s.At.IsZero() {
+		notes = append(notes, "The commits are those of group "+s.Group+" at "+moment.Describe(s.At, time.Now())+".")
+	}
+	if slices.ContainsFunc(s.Offsets, func(o SavedOffset) bool { return o.TopicID == "" }) {
+		notes = append(notes, "The file has no ids of topics, so nothing shows that its offsets are from these very topics.")
+	}
+	others := 0
+	for _, r := range now {
+		if _, ok := saved[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]; !ok && r.Committed != nil {
+			others++
+		}
+	}
+	if others > 0 {
+		notes = append(notes, "The group keeps "+words.Of(others, "other commit")+".")
+	}
+	return notes
+}
