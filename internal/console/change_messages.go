@@ -84,6 +84,7 @@ func (v *viewer) send(r *http.Request, apply bool, w writing) (preview, error) {
 	}
 	if !apply {
 		plan.FindReaders(ctx, v.reader)
+		plan.Masked = len(w.records) == 1 && v.lens().Look(ctx, w.records[0]).Masked()
 		p.Notes, p.Warnings = plan.Notes(), plan.Warnings()
 		p.Danger = len(p.Warnings) > 0
 		p.Head, p.Rows = v.contentsOf(ctx, plan, w.records)

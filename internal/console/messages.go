@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
 const (
@@ -156,10 +157,20 @@ func (v *viewer) find(f finder) (found, bool, error) {
 	}
 	key := "find " + f.address("", "rest", f.Rest) + " " + f.After
 	result, running, err := later(v.jobs, key, func(ctx context.Context, report func(found)) (found, error) {
+		unread := 0
 		if f.Filtered() {
-			q.Match = func(r *kgo.Record) bool { return filter.Match(v.lens().Look(ctx, r)) }
+			q.Match = func(r *kgo.Record) bool {
+				m := v.lens().Look(ctx, r)
+				if m.Unread {
+					unread++
+				}
+				return filter.Match(m)
+			}
 		}
 		got, err := messages.Search(ctx, v.client, q, func(r messages.Result) { report(v.view(ctx, r)) })
+		if unread > 0 {
+			got.Problems = append(got.Problems, words.Of(unread, "message")+" could be searched only as bytes, because the schema registry did not give the schema.")
+		}
 		return v.view(ctx, got), err
 	})
 	result.Masks = !v.masks.OfTopics(f.Topic).Empty() || slices.ContainsFunc(result.Messages, func(m message) bool { return m.Masked() })

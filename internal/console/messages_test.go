@@ -133,7 +133,7 @@ func TestAMaskHoldsOnEveryWayToAValue(t *testing.T) {
 		again.Del("to")
 		again.Del("apply")
 		preview := root.post("/change/again", again)
-		has(t, preview, http.StatusOK, "!"+secret, `"card":"***"`)
+		has(t, preview, http.StatusOK, "!"+secret, "! B)", `"card":"***"`)
 		if has(t, root.confirm(preview), http.StatusSeeOther); string(co.read("ann-topic", 4).Value) != `{"card":"4111"}` {
 			t.Error("the copy has the mask in place of the value")
 		}
@@ -191,4 +191,16 @@ func TestRecordsComeBackUnchanged(t *testing.T) {
 	preview = ann.post("/change/message", url.Values{"name": {"ann-table"}, "key": {"k"}, "value_as": {"null"}})
 	has(t, preview, http.StatusOK, "would delete", `class="danger"`)
 	has(t, ann.confirm(preview), http.StatusBadRequest, "the name that was typed")
+}
+
+func TestASearchSaysThatItCouldNotDecode(t *testing.T) {
+	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", http.StatusInternalServerError) }))
+	defer broken.Close()
+	s := newSite(t, func(o *Options) { o.Registry, _ = payload.Registry([]string{broken.URL}) })
+	if err := s.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "empty", Value: []byte{0, 0, 0, 0, 1, 2}}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	s.wants("/topic?name=empty&field=id=1", 200, "1 message could be searched only as bytes")
+	s.wants("/download?name=empty&field=id=1", 502, "might lack messages")
+	s.wants("/download?name=empty", 200, `"offset":0`)
 }

@@ -105,7 +105,10 @@ func (v *viewer) walk(parent context.Context, f finder, each func(*messages.Mess
 		return err
 	}
 	err = messages.Walk(ctx, v.client, q, changeTimeout, func(r *kgo.Record) error {
-		if m := v.lens().Look(ctx, r); filter.Match(m) {
+		switch m := v.lens().Look(ctx, r); {
+		case m.Unread && f.Filtered():
+			return &problem{http.StatusBadGateway, "The file might lack messages, because the schema registry did not give a schema.", m.Undecoded.Error()}
+		case filter.Match(m):
 			return each(m)
 		}
 		return nil

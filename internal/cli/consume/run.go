@@ -240,6 +240,9 @@ func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 		return nil
 	}
 	m := r.lens.Look(ctx, rec)
+	if m.Unread && r.o.export && r.o.searches() {
+		return app.Failed("the export might lack records: %s-%d, offset %d: %w", rec.Topic, rec.Partition, rec.Offset, m.Undecoded)
+	}
 	if err := m.Undecoded; err != nil && !r.warned && (!r.o.export || r.o.searches()) {
 		r.warned = true
 		r.progress.End()

@@ -30,7 +30,7 @@ type options struct {
 
 	again                               []string
 	imports, repartition, newTimestamps bool
-	dryRun, yes                         bool
+	dryRun, yes, unmasked               bool
 }
 
 // Command returns the produce command.
@@ -86,6 +86,7 @@ func (o *options) bindSources(cmd *cobra.Command) {
 	f.BoolVar(&o.repartition, "repartition", false, "with --import: let the keys choose the partitions")
 	f.BoolVar(&o.newTimestamps, "new-timestamps", false, "with --import: give the records the present time")
 	f.BoolVar(&o.dryRun, "dry-run", false, "with --import or --again: only tell what would be written, and which groups would get it")
+	f.BoolVar(&o.unmasked, "unmasked", false, "with --again: also to a topic that lacks the record's masks of mask.rules")
 	app.BindYes(cmd, &o.yes, "with --import or --again: write in spite of warnings")
 }
 

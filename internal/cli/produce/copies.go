@@ -203,8 +203,8 @@ func (c *copies) fetch(ctx context.Context, a *app.App, cl *kgo.Client) error {
 			return app.Explain(err, "", "read the record to send again")
 		}
 		copied := messages.Again(r, c.plan.Topic)
-		if err := lens.MayCopy(ctx, r, copied); err != nil {
-			return app.Refused("%s is not sent: %w", place, err)
+		if err := lens.MayCopy(ctx, r, copied); err != nil && !c.o.unmasked {
+			return app.Refused("%s is not sent: %w", place, err).Fix("add --unmasked if that is meant")
 		}
 		c.again = append(c.again, copied)
 	}

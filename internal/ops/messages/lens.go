@@ -28,6 +28,8 @@ type Message struct {
 	// Decoded is true if a schema was applied. Undecoded tells why one could not be.
 	Decoded   bool
 	Undecoded error
+	// Unread is true if the registry did not give a schema. A filter may then miss the message.
+	Unread bool
 
 	// storedKey and storedValue are the bytes of the log, unless they are masked.
 	storedKey, storedValue []byte
@@ -42,6 +44,7 @@ func (l Lens) Look(ctx context.Context, r *kgo.Record) *Message {
 	key, keyErr := l.Decoder.Plain(ctx, payload.KeyOf(r))
 	value, valueErr := l.Decoder.Plain(ctx, payload.ValueOf(r))
 	m.Decoded, m.Undecoded = !bytes.Equal(key, r.Key) || !bytes.Equal(value, r.Value), cmp.Or(valueErr, keyErr)
+	m.Unread = errors.Is(keyErr, payload.ErrUnread) || errors.Is(valueErr, payload.ErrUnread)
 	rules := l.Masks.Of(r)
 	if m.Key, m.KeyMasked = rules.Key(key); m.KeyMasked {
 		m.storedKey = m.Key

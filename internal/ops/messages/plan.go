@@ -26,6 +26,8 @@ type Plan struct {
 	Partitions map[int32]int64 // the records for each
 	// Readers is a sentence about the groups that get the records, after FindReaders.
 	Readers string
+	// Masked keeps the size out of Notes, because it would tell the length of what is hidden.
+	Masked bool
 
 	now        time.Time
 	partitions int
@@ -155,7 +157,11 @@ func (p *Plan) Notes() []string {
 	if len(p.Partitions) == 1 {
 		where = fmt.Sprint("partition ", slices.Collect(maps.Keys(p.Partitions))[0])
 	}
-	notes := []string{fmt.Sprintf("%s (%s) would be added to %s of %s.", words.Of(p.Records, "record"), words.Bytes(p.Bytes), where, p.Topic)}
+	what := words.Of(p.Records, "record")
+	if !p.Masked {
+		what += " (" + words.Bytes(p.Bytes) + ")"
+	}
+	notes := []string{fmt.Sprintf("%s would be added to %s of %s.", what, where, p.Topic)}
 	if !p.newest.IsZero() && p.keepsTimestamps() {
 		notes = append(notes, fmt.Sprintf("They keep their timestamps, from %s to %s.", stamp(p.oldest), stamp(p.newest)))
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -34,6 +35,8 @@ type View struct {
 	Schema int
 	// Problem tells why the data could not be decoded.
 	Problem string
+
+	unread bool // the problem is the registry's, not the data's
 }
 
 // Line returns the text in one line of at most n characters.
@@ -105,6 +108,9 @@ func (d *Decoder) Decode(ctx context.Context, p Part) View {
 // hasSchema reports whether data names a schema, and there is a registry to ask for it.
 func (d *Decoder) hasSchema(p Part) bool { return d.registry != nil && p.namesSchema() }
 
+// ErrUnread is wrapped by the error about a schema that the registry may have, and did not give.
+var ErrUnread = errors.New("a schema could not be loaded")
+
 // Plain returns data that has a schema as one line of JSON, and all other data as it is. With
 // an error, it also returns the data as it is.
 func (d *Decoder) Plain(ctx context.Context, p Part) ([]byte, error) {
@@ -113,6 +119,9 @@ func (d *Decoder) Plain(ctx context.Context, p Part) ([]byte, error) {
 		return b, nil
 	}
 	v := d.registry.decode(ctx, p)
+	if v.unread {
+		return b, fmt.Errorf("%w: %s", ErrUnread, v.Problem)
+	}
 	if v.Problem != "" {
 		return b, errors.New(v.Problem)
 	}

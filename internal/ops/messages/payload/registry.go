@@ -63,7 +63,8 @@ func (r *registry) decode(ctx context.Context, p Part) View {
 	}
 	s := r.schema(ctx, ref)
 	if s.err != nil {
-		return View{Schema: ref.id, Problem: fmt.Sprintf("%s: %v", ref, s.err)}
+		refused, ok := errors.AsType[*sr.ResponseError](s.err)
+		return View{Schema: ref.id, Problem: fmt.Sprintf("%s: %v", ref, s.err), unread: !ok || refused.StatusCode != http.StatusNotFound}
 	}
 	text, err := s.text(rest)
 	if err != nil {
