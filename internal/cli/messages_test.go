@@ -113,6 +113,7 @@ func schemasFiltersAndMasks(s shell) {
 	s.says(0, "", "produce sales --again 0:0"+file)
 	s.prints("consume sales -e --unmasked --field card=4111 --layout %o"+file, "03")
 	s.says(1, "", "consume sales --mask card", "is no rule")
+	s.says(1, "", "consume sales --command-config "+testkit.WriteProperties(s.t, "mask.rules=key", "mask.rules=value"), "stands twice")
 }
 
 func TestConnectors(t *testing.T) {

@@ -249,9 +249,18 @@ func (v *viewer) record(r *http.Request) (*kgo.Record, error) {
 	return record, missing(err)
 }
 
-// maskAnswer hides the key of the record that holds a partition up. Only the record tells which rules apply.
+// maskAnswer hides the keys that an answer names. Only a record tells which rules apply to it, so hot keys,
+// which come without theirs, are hidden by a rule for any topic.
 func (v *viewer) maskAnswer(ctx context.Context, a *survey.Answer, topic string, partition int32) {
-	if v.masks.Empty() || a.Blocking == nil || a.Blocking.Key == nil {
+	if !v.masks.AboutKeys() {
+		return
+	}
+	if a.MoreMembers != nil {
+		for i := range a.MoreMembers.Sample.Hot {
+			a.MoreMembers.Sample.Hot[i].Key = mask.Hidden
+		}
+	}
+	if a.Blocking == nil || a.Blocking.Key == nil {
 		return
 	}
 	if r, err := messages.Get(ctx, v.client, topic, partition, a.Blocking.Offset); err != nil || v.lens().Look(ctx, r).KeyMasked {

@@ -90,7 +90,8 @@ func TestAMaskHoldsOnEveryWayToAValue(t *testing.T) {
 		"/topic?name=ann-topic": secret, "/messages?name=ann-topic": secret, "/download?name=ann-topic": secret, "/download?name=ann-topic&as=csv": secret,
 		"/message?name=ann-topic&partition=0&offset=1": secret, "/message?name=ann-topic&partition=0&offset=2": secret, "/message?name=ann-topic&partition=0&offset=3": "4111 ",
 		"/write?name=ann-topic&partition=0&offset=1": secret, "/write?name=ann-topic&partition=0&offset=2": secret,
-		"/why?group=ann-group&topic=ann-topic&partition=0": secret, "/connector?name=archive": secret,
+		"/why?group=ann-group&topic=ann-topic&partition=0": secret, "/why?group=ann-group&topic=ann-quarantine&partition=0": secret,
+		"/connector?name=archive":    secret,
 		"/topic?name=ann-quarantine": secret, "/download?name=ann-quarantine": secret, "/quarantine?name=ann-quarantine": secret,
 		"/compare?name=ann-quarantine&partition=0&offset=1": secret, "/compare?name=ann-quarantine&partition=0&offset=2": "They differ",
 		"/quarantine?name=ann-quarantine&search=4111": "data-key", "/topic?name=ann-quarantine&text=refused+4": "data-key",
@@ -113,8 +114,11 @@ func TestAMaskHoldsOnEveryWayToAValue(t *testing.T) {
 		r.Topic, r.Headers = "ann-quarantine", format.Append(r.Headers, format.Origin{Topic: "ann-topic", Offset: 1, Reason: "refused 4111"})
 		co.write(new(r))
 		r.Value = []byte(`{"card":"a guess"}`)
-		co.write(new(r))
+		for range 10 { // a hot key
+			co.write(new(r))
+		}
 		offsets := kadm.Offsets{}
+		offsets.AddOffset("ann-quarantine", 0, 0, -1)
 		offsets.AddOffset("ann-topic", 0, 1, -1)
 		co.root.CommitAllOffsets(t.Context(), "ann-group", offsets)
 

@@ -204,6 +204,7 @@ func (d desk) connectors() {
 
 // changesAndMoves moves a partition to a broker that is down, so that the move stays under way.
 func (d desk) changesAndMoves() {
+	d.write(&kgo.Record{Topic: "audit-log", Value: []byte("something to copy")})
 	d.visit("/changes", "No partition moves", "no change of this cluster")
 	dir := filepath.Join(d.changes, "keep-longer")
 	for _, args := range [][]string{

@@ -125,7 +125,7 @@ func (w *writer) scan(name string, src io.Reader) scanner {
 		return scanner{s.Scan, s.Bytes, s.Err}
 	}
 	text := textfile.NewReader(name, r)
-	text.KeepCR = true // within a record it is data
+	text.KeepCR = w.encoders.value == nil // within a record it is data
 	l := textfile.NewLines(name, text)
 	l.MaxBytes, l.KeepBlank = w.o.maxRecord, true
 	return scanner{l.Next, l.Bytes, l.Err}

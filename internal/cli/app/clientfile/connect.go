@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
 // Settings that Kafka's clients do not have.
@@ -16,6 +17,8 @@ const (
 	connectPrefix = "connect."
 	masksKey      = "mask.rules"
 )
+
+var masksLine = pattern.Lazy(`(?m)^[ \t]*mask\.rules[ \t=:]`)
 
 // Connect returns a client of the Kafka Connect workers at addresses, which are separated by commas,
 // or else of the file's. It returns nil if there are none. The file's credentials go only to its own.

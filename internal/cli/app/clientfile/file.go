@@ -72,6 +72,9 @@ func (f *File) parse(text []byte, timeout time.Duration) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(masksLine().FindAll(text, 2)) > 1 {
+		return nil, errors.New(masksKey + " stands twice, and only the last would hide anything: put all rules into one, with commas between them")
+	}
 	f.s = s
 	if err := f.checkKeys(keys); err != nil {
 		return nil, err

@@ -82,6 +82,11 @@ func fits(glob, name string) bool {
 // Empty reports whether there is no rule.
 func (rs Rules) Empty() bool { return len(rs.list) == 0 }
 
+// AboutKeys reports whether a rule may hide something of a key.
+func (rs Rules) AboutKeys() bool {
+	return slices.ContainsFunc(rs.list, func(r rule) bool { return r.part == key })
+}
+
 // OfTopics returns the rules that apply to any of some topics.
 func (rs Rules) OfTopics(topics ...string) Rules {
 	var out Rules
