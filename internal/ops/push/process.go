@@ -71,7 +71,7 @@ func (p *process) deliver(ctx context.Context, e contract.Event, timeout time.Du
 	p.open[number] = answer
 	p.mu.Unlock()
 	defer p.take(number)
-	e.Attributes[contract.Delivery] = strconv.FormatUint(number, 10)
+	e.Attributes = append(e.Attributes, contract.Attribute{Name: contract.Delivery, Value: strconv.FormatUint(number, 10)})
 	line, lines := append(e.JSON(), '\n'), p.lines
 	late := time.NewTimer(timeout)
 	defer late.Stop()

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -102,7 +103,7 @@ func TestNoHeaderSetsWhatOnlyPushKnows(t *testing.T) {
 		"ce_delivery", "ce_", "ce_a b", "content-type",
 	} {
 		got := EventOf(consumer.Record{Value: []byte("v"), Headers: []kgo.RecordHeader{{Key: name, Value: []byte(StructuredType)}}}, "g", "text/plain")
-		delete(got.Attributes, "kafkaheaders")
+		got.Attributes = slices.DeleteFunc(got.Attributes, func(a Attribute) bool { return a.Name == "kafkaheaders" })
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("header %s: %s", name, diff)
 		}
@@ -113,7 +114,7 @@ func TestTheIDIsThatOfTheEventOrElseItsPlaceAndTime(t *testing.T) {
 	ours, theirs := kgo.RecordHeader{Key: consumer.HeaderEventID, Value: []byte("a")}, kgo.RecordHeader{Key: "ce_id", Value: []byte("b")}
 	for want, headers := range map[string][]kgo.RecordHeader{"a": {ours, theirs}, "b": {theirs}, "orders/1/7/1500": nil} {
 		r := consumer.Record{Topic: "orders", Partition: 1, Offset: 7, Timestamp: time.UnixMilli(1500), Headers: headers}
-		if got := EventOf(r, "g", "text/plain").Attributes["id"]; got != want {
+		if got := EventOf(r, "g", "text/plain").byName()["id"]; got != want {
 			t.Errorf("id %q, want %q", got, want)
 		}
 	}

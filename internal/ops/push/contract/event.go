@@ -14,10 +14,14 @@ import (
 
 // Event is a record as a CloudEvent.
 type Event struct {
-	Attributes map[string]string
+	// Attributes has each name once. A map would take a tenth of the CPU of push.
+	Attributes []Attribute
 	// Data is the value of the record, and nil for a tombstone.
 	Data []byte
 }
+
+// Attribute is one attribute of an event.
+type Attribute struct{ Name, Value string }
 
 // Names of attributes that more than one place needs.
 const (
@@ -29,65 +33,69 @@ const (
 // StructuredType is the content type of a request whose body is a whole event.
 const StructuredType = "application/cloudevents+json"
 
-// usualAttributes is room for those that every event has, and a few more.
-const usualAttributes = 20
+// usualAttributes is room for those that push gives an event.
+const usualAttributes = 18
 
 // EventOf returns the event for a record that a group has read. fallbackType is the content type
 // of a record that names none.
 func EventOf(r consumer.Record, group, fallbackType string) Event {
 	partition, offset, timestamp := strconv.Itoa(int(r.Partition)), strconv.FormatInt(r.Offset, 10), strconv.FormatInt(r.Timestamp.UnixMilli(), 10)
-	at := make(map[string]string, usualAttributes)
-	at["id"] = r.Topic + "/" + partition + "/" + offset + "/" + timestamp
-	at["source"] = "/topics/" + r.Topic
-	at["type"] = "tidemark.record"
-	at[contentType] = fallbackType
+	at := append(make([]Attribute, 0, usualAttributes),
+		Attribute{"specversion", "1.0"}, Attribute{"id", r.Topic + "/" + partition + "/" + offset + "/" + timestamp},
+		Attribute{"source", "/topics/" + r.Topic}, Attribute{"type", "tidemark.record"}, Attribute{contentType, fallbackType},
+		Attribute{"kafkagroup", group}, Attribute{"kafkatopic", r.Topic}, Attribute{"kafkapartition", partition},
+		Attribute{"kafkaoffset", offset}, Attribute{"kafkatimestamp", timestamp},
+		Attribute{"kafkageneration", strconv.Itoa(int(r.GroupGeneration))}, Attribute{"kafkaattempt", strconv.Itoa(r.Attempt)},
+	)
 	if t := r.Timestamp.UTC(); t.UnixMilli() >= 0 && t.Year() <= 9999 { // RFC 3339 has four digits
-		at["time"] = t.Format(time.RFC3339Nano)
+		at = append(at, Attribute{"time", t.Format(time.RFC3339Nano)})
 	}
 	if isText(r.Key) {
-		at["partitionkey"] = string(r.Key)
+		at = append(at, Attribute{"partitionkey", string(r.Key)})
 	}
-	adopt(at, r)
-	at["specversion"] = "1.0"
-	at["kafkagroup"] = group
-	at["kafkatopic"] = r.Topic
-	at["kafkapartition"] = partition
-	at["kafkaoffset"] = offset
-	at["kafkatimestamp"] = timestamp
-	at["kafkageneration"] = strconv.Itoa(int(r.GroupGeneration))
-	at["kafkaattempt"] = strconv.Itoa(r.Attempt)
 	if r.Key != nil {
-		at["kafkakey"] = base64.StdEncoding.EncodeToString(r.Key)
-	}
-	if len(r.Headers) > 0 {
-		at["kafkaheaders"] = headersOf(r)
+		at = append(at, Attribute{"kafkakey", base64.StdEncoding.EncodeToString(r.Key)})
 	}
 	if r.Value == nil {
-		at["kafkatombstone"] = "true"
+		at = append(at, Attribute{"kafkatombstone", "true"})
+	}
+	if len(r.Headers) > 0 {
+		at = adopt(append(at, Attribute{"kafkaheaders", headersOf(r)}), r)
 	}
 	return Event{Attributes: at, Data: r.Value}
 }
 
 // adopt takes what the headers of a record say about its event, as CloudEvents' binding for Kafka
 // has them.
-func adopt(at map[string]string, r consumer.Record) {
+func adopt(at []Attribute, r consumer.Record) []Attribute {
+	said := map[string]string{}
 	for _, h := range r.Headers {
 		name, isAttribute := strings.CutPrefix(h.Key, "ce_")
 		switch {
 		case !isText(h.Value):
 		case isAttribute && mayBeAdopted(name), h.Key == "traceparent", h.Key == "tracestate":
-			at[name] = string(h.Value)
+			said[name] = string(h.Value)
 		case h.Key == "content-type" && IsContentType(string(h.Value)):
-			at[contentType] = string(h.Value)
+			said[contentType] = string(h.Value)
 		}
 	}
 	if id := r.Header(consumer.HeaderEventID); isText(id) {
-		at["id"] = string(id)
+		said["id"] = string(id)
 	}
+	for i, a := range at {
+		if value, ok := said[a.Name]; ok {
+			at[i].Value = value
+			delete(said, a.Name)
+		}
+	}
+	for name, value := range said {
+		at = append(at, Attribute{name, value})
+	}
+	return at
 }
 
 func mayBeAdopted(name string) bool {
-	if name == "" || name == "data" || name == contentType || name == Delivery || strings.HasPrefix(name, "kafka") {
+	if name == "" || name == "data" || name == "specversion" || name == contentType || name == Delivery || strings.HasPrefix(name, "kafka") {
 		return false
 	}
 	return strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789") == ""
@@ -123,9 +131,17 @@ func headersOf(r consumer.Record) string {
 	return string(out)
 }
 
+func (e Event) byName() map[string]string {
+	all := make(map[string]string, len(e.Attributes))
+	for _, a := range e.Attributes {
+		all[a.Name] = a.Value
+	}
+	return all
+}
+
 // JSON returns the event in CloudEvents' JSON format, in one line.
 func (e Event) JSON() []byte {
-	out, _ := json.Marshal(e.Attributes) // strings cannot fail
+	out, _ := json.Marshal(e.byName()) // strings cannot fail
 	if e.Data == nil {
 		return out
 	}
@@ -153,7 +169,8 @@ func (e Event) Request(head []byte, structured bool) (longer, body []byte) {
 
 func (e Event) appendHeaders(b []byte) []byte {
 	plain := func(name, value string) { b = append(append(append(append(b, name...), ": "...), value...), "\r\n"...) }
-	for name, value := range e.Attributes {
+	for _, a := range e.Attributes {
+		name, value := a.Name, a.Value
 		if name == contentType {
 			plain("Content-Type", value)
 			continue
