@@ -145,7 +145,7 @@ func (r *relay) feedOwn(ctx context.Context, t *Trial, refused func() bool) (int
 		}
 		return sent, nil
 	case <-ctx.Done():
-		return sent, fmt.Errorf("it must write each line of its input to $DRILL_TOPIC at $DRILL_BOOTSTRAP, and end with its input: %w", ctx.Err())
+		return sent, fmt.Errorf("it must write each line of its input at once to $DRILL_TOPIC at $DRILL_BOOTSTRAP, and end with its input: %w", ctx.Err())
 	}
 }
 

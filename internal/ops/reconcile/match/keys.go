@@ -10,6 +10,7 @@ const (
 	fresh            // the cache may not have seen the last record yet
 	told             // reported in the second reading of the cache
 	differs          // the cache has another value than its last record
+	unclear          // the cache has a number with separators
 	valueless        // its last record lacks the part that is compared
 	spread           // it has records in several partitions, so the last one is not known
 )
@@ -83,6 +84,8 @@ func (k *Keys) Value(key, value []byte) {
 	case s == nil || s.state&(cached|live) != cached|live || k.values == nil || k.Blank():
 	case value == nil:
 		s.state |= valueless
+	case k.values.unclear(key, value):
+		s.state |= unclear
 	case k.values.differs(key, value):
 		s.state |= differs
 	}
@@ -139,6 +142,8 @@ func (k *Keys) CachedAgain(key []byte) {
 	case s.state&live != 0 && (k.values == nil || k.Blank()):
 	case s.state&valueless != 0:
 		k.report.NoValue++
+	case s.state&unclear != 0:
+		found(Undecided, "the cache has a number in a local spelling: export it with a decimal point and no separators")
 	case s.state&(live|spread) == live|spread:
 		found(Undecided, "it has records in several partitions, so its last value is not known")
 	case s.state&live != 0:

@@ -2,7 +2,10 @@ package match
 
 import (
 	"bytes"
+	"encoding/json"
 	"hash/maphash"
+	"strings"
+	"unicode"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 )
@@ -15,8 +18,24 @@ type values struct {
 	some bool // some value is not empty
 }
 
-// ambiguous is the state of a key for which the cache has several values.
-const ambiguous = used << 1
+const (
+	ambiguous = used << (iota + 1) // the cache has several values for the key
+	localized                      // its value is a number as a spreadsheet shows it, such as 1.200,25
+)
+
+func isLocalized(value []byte) bool {
+	foreign := func(r rune) bool {
+		return !unicode.IsDigit(r) && !unicode.IsSpace(r) && !strings.ContainsRune("+-.,'", r)
+	}
+	return !bytes.ContainsFunc(value, foreign) && bytes.ContainsFunc(value, unicode.IsDigit) && !json.Valid(value)
+}
+
+// unclear reports whether the cache may have the number of a record, in a spelling that can mean
+// two things.
+func (v *values) unclear(key, value []byte) bool {
+	s := v.keys.get(key)
+	return s != nil && s.state&localized != 0 && json.Unmarshal(value, new(float64)) == nil
+}
 
 func (v *values) hash(text []byte) uint32 { return uint32(maphash.Bytes(v.seed, text)) >> 1 } // so never nowhere
 
@@ -28,6 +47,9 @@ func (v *values) add(key, value []byte) error {
 	hashes := [2]uint32{v.hash(value), v.hash(ledger.Plain(value))}
 	if s.at != nowhere && s.at[1] != hashes[1] {
 		s.state |= ambiguous
+	}
+	if isLocalized(value) {
+		s.state |= localized
 	}
 	s.at, v.some = hashes, v.some || len(value) > 0
 	return nil
