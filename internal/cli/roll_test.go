@@ -60,6 +60,7 @@ func TestFeatureLevelsAreShownAndSet(t *testing.T) {
 		s.says(1, "", "cluster features set group.version", "NAME=LEVEL")
 		s.says(1, "", "cluster features set tidemark.version=1", "cluster upgrade")
 		s.says(2, "", "cluster may-stop 1", "the metadata quorum has no majority")
+		s.says(1, "", "cluster roll --exec true --nodes=-1", "not negative")
 		s.says(1, "", "cluster may-stop one", "not the id of a node")
 		s.says(1, "", "cluster may-stop 1 --lease 1s", "from 5 seconds")
 	})

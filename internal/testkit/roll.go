@@ -22,7 +22,7 @@ var turnOf = regexp.MustCompile(`(?m)^turn of (\d+)\n`)
 func StartRoll(t testing.TB, flags ...string) *Roll {
 	t.Helper()
 	r := &Roll{t: t}
-	must(t, r.Exec(append([]string{Binary(t), "cluster", "roll", "--exec", "echo turn of {id}", "--wait", Patience.String()}, flags...)...))
+	must(t, r.Exec(append([]string{Binary(t), "cluster", "roll", "--exec", "echo turn of {id}", "--wait", Patience.String(), "--timeout", "1m"}, flags...)...))
 	t.Cleanup(func() {
 		if r.Kill(); t.Failed() || testing.Verbose() {
 			t.Logf("output of the roll:\n%s", r.Log())

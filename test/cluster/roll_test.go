@@ -210,6 +210,7 @@ func (r *rolled) inSyncProbe() {
 	}
 	awaitStatus("/readyz", http.StatusServiceUnavailable)
 	awaitStatus("/readyz?in-sync", http.StatusOK)
+	r.expect(3, "the controller's answer", "may-stop", "1", "-b", last.Bootstrap(), "--timeout", "3s")
 	last.Kill()
 	r.must(last.Spawn())
 	awaitStatus("/readyz?in-sync", http.StatusServiceUnavailable) // it cannot know what it has missed

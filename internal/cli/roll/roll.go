@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,6 +47,8 @@ func Command(a *app.App) *cobra.Command {
 				return app.Usage("%v", err)
 			case strings.TrimSpace(r.command) == "":
 				return app.Usage("--exec is missing").Fix("give the command that restarts a node, such as 'ssh {host} systemctl restart tidemark'")
+			case slices.ContainsFunc(r.nodes, func(id int32) bool { return id < 0 }):
+				return app.Usage("--nodes: the id of a node is not negative")
 			case r.Wait <= 0:
 				return app.Usage("--wait must be more than 0")
 			}

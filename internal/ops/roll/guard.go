@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -51,8 +52,24 @@ func (g *Guard) Check() error {
 	return q.Check()
 }
 
-// Look judges a node, or none for stopping.NoNode. It changes nothing.
+// Look judges a node, or none for stopping.NoNode. It changes nothing. A cluster that does not answer is a
+// gap. An error means that asking again cannot help.
 func (g *Guard) Look(ctx context.Context, node int32) (cover.Reading[View], error) {
+	reading, err := g.look(ctx, node)
+	if err != nil {
+		return unanswered(ctx, err)
+	}
+	return reading, nil
+}
+
+func unanswered(ctx context.Context, err error) (cover.Reading[View], error) {
+	if ctx.Err() != nil || errors.As(err, new(*Refusal)) || errors.Is(err, kerr.ClusterAuthorizationFailed) || cluster.Unsupported(err) {
+		return cover.Reading[View]{}, cmp.Or(ctx.Err(), err)
+	}
+	return cover.Of(View{}, cluster.GapOf("the controller's answer", err)), nil
+}
+
+func (g *Guard) look(ctx context.Context, node int32) (cover.Reading[View], error) {
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
 	defer cancel()
 	if _, err := g.Reader.Nodes(ctx); err != nil { // which brokers can be asked changes during a roll
@@ -130,7 +147,7 @@ func (g *Guard) Take(ctx context.Context, node int32) (cover.Reading[View], erro
 	}
 	answer, err := g.change(ctx, g.question(stopping.Take, node))
 	if err != nil {
-		return cover.Reading[View]{}, err
+		return unanswered(ctx, err)
 	}
 	return cover.Of(View{Answer: *answer, Leases: true}), nil
 }
@@ -162,10 +179,8 @@ func (g *Guard) Await(ctx context.Context, wait time.Duration, ask func() (cover
 		view, gaps := reading.Seen()
 		var why string
 		switch {
-		case final(err), err == nil && view.Verdict.NeedsAccept() && !g.Accept:
+		case err != nil, view.Verdict.NeedsAccept() && !g.Accept:
 			return reading, err
-		case err != nil:
-			why = err.Error()
 		case len(view.Verdict.Waits) > 0:
 			why = view.Verdict.Waits[0]
 		case len(gaps) == 0 || gaps[0].Cause == cover.Permission:
@@ -174,17 +189,12 @@ func (g *Guard) Await(ctx context.Context, wait time.Duration, ask func() (cover
 			why = gaps.String()
 		}
 		if !time.Now().Before(deadline) {
-			return reading, err
+			return reading, nil
 		}
 		if tell.reason(why); !pause(ctx, poll) {
 			return reading, ctx.Err()
 		}
 	}
-}
-
-// final reports whether asking again cannot help.
-func final(err error) bool {
-	return errors.As(err, new(*Refusal)) || errors.Is(err, kerr.ClusterAuthorizationFailed) || cluster.Unsupported(err)
 }
 
 // teller passes on why something waits. It keeps short waits and repetitions to itself.

@@ -3,13 +3,11 @@ package roll
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/stopping"
@@ -231,10 +229,8 @@ func (r *Roll) awaitReturn(ctx context.Context, before stopping.Node, w *witness
 		halt := &Halt{Node: before.ID}
 		var settles time.Duration
 		switch now := stopping.Find(view.Nodes, before.ID); {
-		case errors.As(err, new(*Refusal)):
-			return false, err
 		case err != nil:
-			halt.Why, halt.Gaps = err.Error(), cover.Gaps{cluster.GapOf("the cluster", err)}
+			return false, err
 		case len(gaps) > 0:
 			halt.Why, halt.Gaps = gaps.String(), gaps
 		case now == nil || before.Broker && !now.Broker:
