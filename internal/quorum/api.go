@@ -63,7 +63,9 @@ type Status struct {
 	HighWatermark  int64
 	LogStartOffset int64
 	LogEndOffset   int64 // durable end
-	Voters         []Voter
+	// Voters are the last ones in the log, committed or not. IsVoter means that this node is among them.
+	Voters  []Voter
+	IsVoter bool
 	// VoterStates and ObserverStates are filled on the leader only.
 	VoterStates    []ReplicaState
 	ObserverStates []ReplicaState

@@ -1,8 +1,6 @@
 package quorum
 
 import (
-	"errors"
-	"io/fs"
 	"math"
 	"path/filepath"
 
@@ -21,6 +19,9 @@ import (
 //     acknowledges now is true, and covers all that came before it in the leader's log.
 //  3. It is a voter again when it has acknowledged a batch of the leader's own term. Raft sends
 //     nothing below what the leader remembers of this voter, so the log has all that again.
+//
+// A controller that is no voter skips the first step when the leader says so: whatever it has promised
+// counts no more. It takes the other two, so it has caught up before anybody can add it.
 //
 // A new cluster looks the same from inside. It is known by the answer of every other voter
 // that its log is empty too. A majority would not do: a voter that was never started and one
@@ -106,9 +107,12 @@ func (n *Node) openCatchUp() error {
 // screen decides whether raft may see a message from another voter. Only the loop calls it.
 func (n *Node) screen(m *raftpb.Message) (admit bool, err error) {
 	n.mu.Lock()
-	c, voters := n.catchUp, len(n.voters.voters)
+	c, voters := n.catchUp, 0
+	if n.isVoterLocked() {
+		voters = len(n.voters.voters)
+	}
 	admit = c == nil || c.admits(m, voters)
-	asking := c != nil && c.term == 0
+	asking := c != nil && c.term == 0 && voters > 1
 	forgot := admit && n.showsForgottenLocked(m)
 	if c != nil && admit && c.committed == 0 && m.GetType() == raftpb.MsgApp {
 		c.committed = m.GetCommit()
@@ -152,10 +156,27 @@ func (n *Node) noteAnswer(c *catchUp, m *raftpb.Message, voters int) error {
 	return nil
 }
 
+// catchUpAsLearner begins the second step, on the word of the leader of an epoch.
+func (n *Node) catchUpAsLearner(epoch uint64) error {
+	n.mu.Lock()
+	c := n.catchUp
+	asking := c != nil && c.term == 0
+	if asking {
+		c.term = epoch
+	}
+	n.mu.Unlock()
+	if !asking {
+		return nil
+	}
+	n.log.Info("this controller is no voter; it copies the metadata from the active one", "epoch", epoch)
+	return n.enqueue(&write{mark: n.markLost}) // before the first term or batch is stored
+}
+
 func (n *Node) setCatchUp(c *catchUp) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.catchUp = c
+	n.broadcastLocked()
 }
 
 func (n *Node) message(kind raftpb.MessageType, to, term uint64) *raftpb.Message {
@@ -166,28 +187,32 @@ func (n *Node) message(kind raftpb.MessageType, to, term uint64) *raftpb.Message
 // every tick.
 func (n *Node) ask() {
 	n.mu.Lock()
-	c, voters, silent := n.catchUp, n.voters.voters, n.silentLocked()
+	c, voters, silent, isVoter := n.catchUp, n.voters.voters, n.silentLocked(), n.isVoterLocked()
 	asking := c != nil && c.term == 0
 	n.mu.Unlock()
 	if !asking {
 		return
 	}
 	for _, v := range voters {
-		if v.raftID() != n.id && n.opts.Transport != nil {
-			n.opts.Transport.Send(v, n.message(raftpb.MsgPreVote, v.raftID(), askEmpty))
-			n.opts.Transport.Send(v, n.message(raftpb.MsgPreVote, v.raftID(), askTerm))
+		if v.raftID() != n.id && isVoter {
+			n.send(n.message(raftpb.MsgPreVote, v.raftID(), askEmpty), n.message(raftpb.MsgPreVote, v.raftID(), askTerm))
 		}
 	}
-	if c.ticks++; c.ticks%complainTicks == 0 {
+	switch c.ticks++; {
+	case c.ticks%complainTicks != 0:
+	case !isVoter:
+		n.log.Warn("this controller is no voter and has found no active controller yet; check controller.quorum.bootstrap.servers, and that a majority of the voters runs")
+	default:
 		n.log.Warn("this controller's metadata log is empty or incomplete, so it does not vote. A new cluster begins when all its controllers run; "+
-			"an existing one needs a majority of controllers that have their metadata (docs/cluster.md)", "waiting_for", silent)
+			"an existing one needs a majority of controllers that have their metadata. If the voters have changed since this log was written, "+
+			"remove this node from them and add it again (docs/voters.md)", "waiting_for", silent)
 	}
 }
 
 // silentLocked returns the voters whose answer this one still waits for.
 func (n *Node) silentLocked() (nodeIDs []int32) {
 	c := n.catchUp
-	if c == nil || c.term > 0 {
+	if c == nil || c.term > 0 || !n.isVoterLocked() {
 		return nil
 	}
 	mayBeNew := c.blank && len(c.terms) == 0
@@ -260,16 +285,14 @@ func (n *Node) finishCatchUp(w *write) error {
 	if !done {
 		return nil
 	}
-	err := n.outlast(lostFile, func() error {
-		if err := n.fs.Remove(filepath.Join(n.dir, lostFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return n.fs.SyncDir(n.dir)
-	})
-	if err != nil {
+	if err := n.outlast(lostFile, func() error { return n.removeMark(lostFile) }); err != nil {
 		return errorf("%w", err)
 	}
 	n.setCatchUp(nil)
-	n.log.Info("this controller has caught up, and votes", "offset", n.durableEnd.Load())
+	if n.Status().IsVoter {
+		n.log.Info("this controller has caught up, and votes", "offset", n.durableEnd.Load())
+	} else {
+		n.log.Info("this controller has caught up, and can be added to the voters", "offset", n.durableEnd.Load())
+	}
 	return nil
 }

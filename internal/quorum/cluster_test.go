@@ -30,6 +30,7 @@ type lossyNet struct {
 	tapes map[int32]*tape
 	cut   map[int32]bool // unreachable
 	apart [2]int32       // cannot reach each other
+	side  [8]bool        // nodes reach only those on their own side
 	loss  int            // percent
 	held  []heldMessage
 }
@@ -44,7 +45,7 @@ type port struct {
 	self int32
 }
 
-func (p port) Send(to Voter, m *raftpb.Message) { p.net.send(p.self, to.NodeID, m) }
+func (p port) Send(to Voter, m *raftpb.Message) { p.net.send(p.self, to, m) }
 
 func (p port) FetchSnapshot(_ context.Context, from Voter, id SnapshotID, position int64, maxBytes int) ([]byte, int64, error) {
 	p.net.mu.Lock()
@@ -55,6 +56,30 @@ func (p port) FetchSnapshot(_ context.Context, from Voter, id SnapshotID, positi
 	}
 	c, err := n.ReadSnapshot(id, position, min(maxBytes, 100))
 	return c.Data, c.TotalBytes, err
+}
+
+func (p port) Announce(_ context.Context, to, self Voter) (Lead, error) {
+	p.net.mu.Lock()
+	id := p.net.at(to)
+	n, apart := p.net.nodes[id], p.net.cut[id] || p.net.cut[p.self] || p.net.side[id] != p.net.side[p.self]
+	p.net.mu.Unlock()
+	if n == nil || apart {
+		return Lead{}, fmt.Errorf("unreachable")
+	}
+	return n.Announced(self)
+}
+
+// at returns the node that listens at a voter's address, or 0. Voters without an address are found by their id.
+func (w *lossyNet) at(v Voter) int32 {
+	if v.Address() == "" {
+		return v.NodeID
+	}
+	for id, n := range w.nodes {
+		if n != nil && n.self().Address() == v.Address() {
+			return id
+		}
+	}
+	return 0
 }
 
 func (p port) FetchLog(_ context.Context, from Voter, in FetchInput) (FetchResult, error) {
@@ -68,10 +93,11 @@ func (p port) FetchLog(_ context.Context, from Voter, in FetchInput) (FetchResul
 	return n.ReadLog(in)
 }
 
-func (w *lossyNet) send(from, to int32, m *raftpb.Message) {
+func (w *lossyNet) send(from int32, receiver Voter, m *raftpb.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.cut[from] || w.cut[to] || w.apart == [2]int32{from, to} || w.apart == [2]int32{to, from} || w.rng.IntN(100) < w.loss {
+	to := w.at(receiver)
+	if w.cut[from] || w.cut[to] || w.side[from] != w.side[to] || w.apart == [2]int32{from, to} || w.apart == [2]int32{to, from} || w.rng.IntN(100) < w.loss {
 		return
 	}
 	w.held = append(w.held, heldMessage{to, m})
@@ -112,7 +138,9 @@ type trio struct {
 	// backups are old copies of the disks.
 	backups [5]*vfs.Mem
 	// fsyncTime is how long an fsync takes on each node. A change also affects those that run.
-	fsyncTime [5]atomic.Int64
+	fsyncTime [8]atomic.Int64
+	// controllers is the highest id of a node that runs raft.
+	controllers int32
 }
 
 func trioVoters() []Voter {
@@ -135,13 +163,17 @@ func withTrio(t *testing.T, seed uint64, test func(*testing.T, *trio)) {
 
 const tickTime = 100 * time.Millisecond
 
-func newTrio(t *testing.T, seed uint64) *trio {
-	c := &trio{
-		t: t, disks: map[int32]*vfs.Mem{}, ticks: map[int32]chan time.Time{},
+func emptyTrio(t *testing.T, seed uint64) *trio {
+	return &trio{
+		t: t, controllers: 3, disks: map[int32]*vfs.Mem{}, ticks: map[int32]chan time.Time{},
 		net: &lossyNet{
 			rng: rand.New(rand.NewPCG(seed, 1)), nodes: map[int32]*Node{}, tapes: map[int32]*tape{}, cut: map[int32]bool{},
 		},
 	}
+}
+
+func newTrio(t *testing.T, seed uint64) *trio {
+	c := emptyTrio(t, seed)
 	for _, v := range trioVoters() {
 		c.newDisk(v.NodeID)
 		c.open(v.NodeID)
@@ -173,7 +205,7 @@ func (c *trio) options(id int32) Options {
 		FS: disk, Dir: testDir, NodeID: id, DirectoryID: types.UUID{0: byte(id)},
 		Config: cfg, Transport: port{c.net, id}, Tick: c.ticks[id],
 	}
-	if id == 4 {
+	if id > c.controllers {
 		o.Fetcher, o.StaticVoters = port{c.net, id}, trioVoters()
 	}
 	return o
@@ -204,7 +236,7 @@ func (c *trio) node(id int32) (*Node, *tape) {
 
 // step advances every node's clock by a tick and delivers messages.
 func (c *trio) step() {
-	for id := int32(1); id <= 3; id++ {
+	for id := int32(1); id <= c.controllers; id++ {
 		if n, _ := c.node(id); n != nil {
 			select {
 			case c.ticks[id] <- time.Time{}:
@@ -254,7 +286,7 @@ func (c *trio) until(what string, cond func() bool) {
 	for !cond() {
 		c.step()
 		if time.Now().After(deadline) {
-			for id := int32(1); id <= 3; id++ {
+			for id := int32(1); id <= c.controllers; id++ {
 				if n, l := c.node(id); n != nil {
 					c.t.Logf("node %d: %+v, %d names", id, n.Status(), len(l.topicNames()))
 				}
@@ -265,7 +297,7 @@ func (c *trio) until(what string, cond func() bool) {
 }
 
 func (c *trio) leader() *Node {
-	for id := int32(1); id <= 3; id++ {
+	for id := int32(1); id <= c.controllers; id++ {
 		n, _ := c.node(id)
 		c.net.mu.Lock()
 		cut := c.net.cut[id]
@@ -323,7 +355,7 @@ func (c *trio) setCut(id int32, cut bool) {
 }
 
 func (c *trio) close() {
-	for id := int32(1); id <= 4; id++ {
+	for id := int32(1); id <= c.controllers+1; id++ {
 		c.fsyncTime[id].Store(0)
 		if n, _ := c.node(id); n != nil {
 			if err := n.Close(); err != nil {

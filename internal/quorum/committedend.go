@@ -34,13 +34,17 @@ func (n *Node) openCommittedEnd() error {
 	} else {
 		n.committed = n.meta.nearest(0)
 	}
-	f, err := n.fs.OpenReadWrite(path, true)
+	return n.keepCommittedEnd(n.committed.end)
+}
+
+func (n *Node) keepCommittedEnd(offset int64) error {
+	f, err := n.fs.OpenReadWrite(filepath.Join(n.dir, committedEndFile), true)
 	if vfs.IsFull(err) {
 		return nil // a full disk must not stop the start
 	} else if err != nil {
 		return errorf("%w", err)
 	}
-	n.meta.store.committed = &durableMark{f, n.committed.end}
+	n.meta.store.committed = &durableMark{f, offset}
 	return nil
 }
 
@@ -69,8 +73,7 @@ func (n *Node) checkHistoryLocked(m *raftpb.Message) error {
 	if !differs {
 		return nil
 	}
-	leader, _ := n.voters.byRaftID(m.GetFrom())
 	return errorf("%w: %s is committed up to offset %d, and node %d has other batches below that. Was a controller restored from a backup? "+
-		"This node has changed nothing. docs/cluster.md describes how to keep its metadata, or that of the others",
-		ErrHistoryDiffers, n.dir, n.committed.end, leader.NodeID)
+		"This node has changed nothing. docs/voters.md describes how to keep its metadata, or that of the others",
+		ErrHistoryDiffers, n.dir, n.committed.end, nodeOf(m.GetFrom()))
 }

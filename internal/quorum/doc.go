@@ -8,6 +8,8 @@
 //   - The empty entry that starts each raft term is Kafka's LeaderChange control batch. A
 //     leader adds KRaftVersion and Voters records to it when the log has none yet, or
 //     when its own endpoints changed (KIP-853).
+//   - Raft's configuration is the last Voters record in the log, and its learners are the
+//     controllers without a vote (see members.go).
 //   - Raft's hard state is the quorum-state file. It holds term and vote. The commit
 //     index is not stored: raft learns it again after a start.
 //
@@ -27,6 +29,7 @@
 //     fsynced batches are missing (see durableMark).
 //   - A voter whose log is empty, or is known to be an old copy, gives no vote until it has
 //     caught up with a leader, unless all voters are empty (see catchup.go).
+//   - The voters change by one node at a time, and a snapshot has those of its own offset.
 //   - A voter stops rather than give up a batch that it knows to be committed (see
 //     committedEndFile).
 //

@@ -25,7 +25,8 @@ const durableEndBytes = 12 // the offset and its CRC
 // almost nothing. After a power cut it may be some seconds old. It is never too high, because
 // it is lowered durably before the log is truncated.
 //
-// Only a voter that has peers keeps one. The methods do nothing on nil.
+// A controller keeps one from the moment when it is not the only voter, and for ever: with the end of its log,
+// it could lose the batch that says so. The methods do nothing on nil.
 type durableMark struct {
 	file   vfs.File
 	offset int64
@@ -34,6 +35,10 @@ type durableMark struct {
 func encodeDurableEnd(offset int64) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, durableEndBytes), uint64(offset))
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+func writeDurableEnd(fsys vfs.FS, dir string, offset int64) error {
+	return checkpoint.WriteFile(fsys, filepath.Join(dir, durableEndFile), encodeDurableEnd(offset))
 }
 
 // decodeDurableEnd returns 0 for a torn file, which proves nothing.
@@ -78,7 +83,7 @@ func (n *Node) checkDurableEnd(s *store) error {
 		if s.EndOffset() > 0 {
 			return n.damaged("has no file %s. If Apache Kafka wrote it, run \"tidemark cluster adopt\" and nothing else (docs/moving.md). Otherwise files are missing", durableEndFile)
 		}
-		err = checkpoint.WriteFile(n.fs, path, encodeDurableEnd(0))
+		err = writeDurableEnd(n.fs, n.dir, 0)
 	}
 	if err != nil {
 		return errorf("%w", err)
@@ -96,10 +101,31 @@ func (n *Node) checkDurableEnd(s *store) error {
 	return f.Sync() // the last process may have been killed in the middle of lower
 }
 
+// openMarks creates durableEndFile and committedEndFile for a voter that has been alone so far. The writer calls
+// it before it appends the batch that adds a second voter.
+func (n *Node) openMarks() error {
+	path, s := filepath.Join(n.dir, durableEndFile), n.meta.store
+	if s.mark == nil { // this may be a second attempt
+		end := n.durableEnd.Load()
+		if err := writeDurableEnd(n.fs, n.dir, end); err != nil {
+			return err
+		}
+		f, err := n.fs.OpenReadWrite(path, false)
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		s.mark = &durableMark{f, end}
+		s.mu.Unlock()
+	}
+	return n.keepCommittedEnd(0)
+}
+
 // ErrDamaged means that a voter has lost data that the others rely on.
 var ErrDamaged = errors.New("this controller must not vote, or metadata that was confirmed could be lost")
 
 func (n *Node) damaged(format string, args ...any) error {
-	return errorf("the metadata log in %s %s: %w. Move that directory away, run \"tidemark cluster format\" and start the node; it then copies the metadata from the others (docs/cluster.md)",
+	return errorf("the metadata log in %s %s: %w. Move that directory away, run \"tidemark cluster join --replace\" and start the node; "+
+		"it then copies the metadata from the others (docs/voters.md)",
 		n.dir, fmt.Sprintf(format, args...), ErrDamaged)
 }

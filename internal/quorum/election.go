@@ -39,7 +39,18 @@ type electionTimers struct {
 // election timeout.
 func (n *Node) tick(r *raft.RawNode) {
 	t, st := &n.timers, r.BasicStatus()
+	n.ticks++
+	if st.RaftState == raft.StateLeader {
+		n.announceAt = n.ticks + announceTicks
+	}
+	if n.changing {
+		n.broadcastLocked()
+	}
+	n.forgetLearnersLocked()
+	n.recordAddressesLocked()
 	switch {
+	case !n.mayTickLocked():
+		return
 	case st.GetTerm() > n.meta.savedTerm():
 		t.saving = min(t.saving+1, 10*electionTicks)
 		return
@@ -67,6 +78,10 @@ func (n *Node) voterGoneLocked(nodeID int32) {
 		return
 	}
 	_ = n.raft.ForgetLeader() // cannot fail
+	if !n.isVoterLocked() {
+		n.announceAt = n.ticks + 2 // the election is over by then, as a rule
+		return
+	}
 	// All voters get the news at the same moment. They become candidates in the order of
 	// their ids, or each would vote for itself.
 	n.timers.orphanedIn, n.timers.turn = st.GetTerm(), 0

@@ -139,7 +139,7 @@ func TestObserverTruncates(t *testing.T) {
 const testLogDir = testDir + "/" + logDirName + "/"
 
 // TestDamagedVoterRefuses damages what a voter has acknowledged. It must refuse every start,
-// until its directory is formatted anew, as docs/cluster.md describes.
+// until its directory is formatted anew, as docs/voters.md describes.
 func TestDamagedVoterRefuses(t *testing.T) {
 	const segment = testLogDir + "00000000000000000000.log"
 	for name, damage := range map[string]func(*vfs.Mem) error{
@@ -200,11 +200,15 @@ func FuzzMessage(f *testing.F) {
 			Entries: []*raftpb.Entry{{Index: &one, Term: &one, Data: data}},
 		})
 		f.Add(b)
+		f.Add(append(b, describe(trioVoters()[1])...))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeMessage(b)
 		if err != nil || n.checkMessage(m) != nil {
 			return
+		}
+		if v, err := decodeSender(senderOf(m)); err == nil && len(describe(v)) > maxOtherBytes {
+			t.Errorf("accepted the sender %v", v)
 		}
 		for _, e := range m.GetEntries() {
 			if batch, err := record.Parse(e.GetData()); err != nil || batch.Verify() != nil {

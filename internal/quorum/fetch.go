@@ -45,7 +45,7 @@ func (n *Node) fetchState() FetchResult {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	out := FetchResult{LeaderID: n.leaderID, LeaderEpoch: n.epoch, HighWatermark: n.hw.Load(), LogEndOffset: n.durableEnd.Load()}
-	if v, ok := n.voters.byRaftID(n.leader); ok {
+	if v, ok := n.findLocked(n.leader); ok {
 		out.LeaderEndpoints = v.Endpoints
 	}
 	out.LogStartOffset = n.meta.store.StartOffset()
@@ -153,14 +153,20 @@ func (n *Node) Status() Status {
 	defer n.mu.Unlock()
 	st.IsLeader, st.Failed = n.leading, n.failed
 	st.CatchingUp, st.WaitingFor = n.catchUp != nil, n.silentLocked()
-	st.Voters = append(st.Voters, n.voters.voters...)
+	st.IsVoter = n.isVoterLocked()
+	for _, v := range n.voters.voters {
+		if n.voters.version == 0 {
+			v.DirectoryID = types.UUID{} // this node knows its own
+		}
+		st.Voters = append(st.Voters, v)
+	}
 	if !n.leading {
 		return st
 	}
 	nowMs := n.opts.NowMs()
-	for _, v := range n.voters.voters {
+	for _, v := range st.Voters {
 		row := stateOf(n.voterSeen, v.NodeID)
-		if v.raftID() == n.id {
+		if v.NodeID == n.opts.NodeID {
 			row.note(f.LogEndOffset, f.HighWatermark, nowMs)
 		}
 		row.DirectoryID = v.DirectoryID
@@ -188,24 +194,33 @@ func (s *ReplicaState) note(endOffset, highWatermark, nowMs int64) {
 	}
 }
 
+// noteVoterLocked records for Status that a controller was heard, with or without a vote.
 func (n *Node) noteVoterLocked(id uint64) {
-	v, ok := n.voters.byRaftID(id)
-	if !ok || n.raft.BasicStatus().RaftState != raft.StateLeader {
+	if n.raft.BasicStatus().RaftState != raft.StateLeader {
 		clear(n.voterSeen)
 		return
 	}
-	s, match, end := stateOf(n.voterSeen, v.NodeID), n.matchLocked(id), int64(-1)
+	match, end := n.matchLocked(id), int64(-1)
 	if p := n.meta.nearest(match); p.index <= match { // else it is behind our oldest entry
 		end = p.end
 	}
-	s.note(end, n.hw.Load(), n.opts.NowMs())
-	n.voterSeen[v.NodeID] = s
+	if v, ok := n.voters.byRaftID(id); ok {
+		s := stateOf(n.voterSeen, v.NodeID)
+		s.note(end, n.hw.Load(), n.opts.NowMs())
+		n.voterSeen[v.NodeID] = s
+	} else if c := n.contacts[id]; c != nil && slices.Contains(n.learners, id) {
+		n.noteObserverLocked(c.NodeID, c.DirectoryID, end)
+	}
 }
 
 // NoteObserver records for Status that a node without a vote has the log up to endOffset.
 func (n *Node) NoteObserver(nodeID int32, dir types.UUID, endOffset int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.noteObserverLocked(nodeID, dir, endOffset)
+}
+
+func (n *Node) noteObserverLocked(nodeID int32, dir types.UUID, endOffset int64) {
 	nowMs := n.opts.NowMs()
 	if _, known := n.observerSeen[nodeID]; !known {
 		if n.forgetObserversLocked(nowMs); len(n.observerSeen) >= maxObservers {

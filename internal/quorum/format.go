@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
@@ -21,6 +22,9 @@ type FormatOptions struct {
 	// NewCluster is the operator's word that no voter has ever had metadata. This one then votes
 	// without having heard that from all others.
 	NewCluster bool
+	// Joins is for a controller that enters a quorum of kraft.version 1 and learns the voters from its log. With
+	// WantsVote, it adds itself to them.
+	Joins, WantsVote bool
 }
 
 // Format creates the metadata log under dir with its bootstrap snapshot (KRaftVersion 1
@@ -29,21 +33,36 @@ type FormatOptions struct {
 // can be repeated.
 func Format(fsys vfs.FS, dir string, o FormatOptions) error {
 	logDir := filepath.Join(dir, logDirName)
+	formatted, err := IsFormatted(fsys, dir)
+	if err != nil {
+		return err
+	}
+	// If the log was moved away, this file must come last again.
+	if stale, _ := exists(fsys, filepath.Join(dir, bootstrapFile)); stale && !formatted && o.Joins {
+		if err := removeDurably(fsys, dir, bootstrapFile); err != nil {
+			return errorf("format: %w", err)
+		}
+	}
 	if err := fsys.MkdirAll(logDir); err != nil {
 		return fmt.Errorf("quorum: format: %w", err)
 	}
 	var set *voterSet
-	if len(o.Voters) > 0 {
+	if len(o.Voters) > 0 || o.Joins {
 		set = &voterSet{voters: o.Voters, version: kraftVersion}
 	}
 	first := filepath.Join(logDir, SnapshotID{}.name()+snapshotSuffix)
-	err := writeOnce(fsys, first, o.NowMs, snapshotContent{lastTimestampMs: o.NowMs, voters: set})
+	err = writeOnce(fsys, first, o.NowMs, snapshotContent{lastTimestampMs: o.NowMs, voters: set})
 	if err != nil {
 		return err
 	}
 	if o.NewCluster {
 		if err := makeFounder(fsys, dir); err != nil {
 			return err
+		}
+	}
+	if o.WantsVote && !formatted {
+		if err := checkpoint.WriteFile(fsys, filepath.Join(logDir, joinFile), nil); err != nil {
+			return errorf("format: %w", err)
 		}
 	}
 	boot := snapshotContent{records: func(yield func(recordschema.MetadataRecord) bool) {
@@ -77,6 +96,14 @@ func makeFounder(fsys vfs.FS, dir string) error {
 	return saveHardState(fsys, logDir, nil, -1, &voterSet{})
 }
 
+// removeDurably removes a file of dir, if it is there.
+func removeDurably(fsys vfs.FS, dir, name string) error {
+	if err := fsys.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
 func exists(fsys vfs.FS, path string) (bool, error) {
 	_, err := fsys.Stat(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -93,6 +120,15 @@ func IsFormatted(fsys vfs.FS, dir string) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// FromFormat reports whether a name in dir is one that an interrupted Format leaves.
+func FromFormat(fsys vfs.FS, dir, name string) bool {
+	if name != logDirName {
+		return name == bootstrapFile+".part"
+	}
+	used, err := exists(fsys, filepath.Join(dir, logDirName, partitionMetadataFile)) // the first start writes it
+	return err == nil && !used
 }
 
 func writeOnce(fsys vfs.FS, path string, nowMs int64, c snapshotContent) error {

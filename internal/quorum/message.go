@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/recordschema"
 )
 
 const (
@@ -45,4 +46,40 @@ func DecodeMessage(b []byte) (*raftpb.Message, error) {
 		return nil, kerrors.Wrap(kerrors.InvalidRequest, err, "decode a raft message")
 	}
 	return m, nil
+}
+
+// describe returns the field with which a controller tells who and where it is: a VotersRecord that has only
+// this node. The receiver may not have the batch that names the sender, and must answer all the same.
+func describe(self Voter) []byte {
+	value := recordschema.AppendControlValue(nil, votersRecord([]Voter{self}))
+	return protowire.AppendBytes(protowire.AppendTag(nil, senderTag, protowire.BytesType), value)
+}
+
+// senderOf returns the value of that field, or nil if the message has none.
+func senderOf(m *raftpb.Message) []byte {
+	for rest := []byte(m.ProtoReflect().GetUnknown()); len(rest) > 0; {
+		number, kind, size := protowire.ConsumeField(rest)
+		if size < 0 {
+			break
+		}
+		if number == senderTag && kind == protowire.BytesType {
+			_, _, head := protowire.ConsumeTag(rest)
+			value, _ := protowire.ConsumeBytes(rest[head:])
+			return value
+		}
+		rest = rest[size:]
+	}
+	return nil
+}
+
+func decodeSender(value []byte) (Voter, error) {
+	r, err := recordschema.ParseControlRecord(recordschema.AppendControlKey(nil, recordschema.ControlKRaftVoters), value)
+	if err != nil {
+		return Voter{}, err
+	}
+	voters := votersFrom(r.(*recordschema.VotersRecord))
+	if len(voters) != 1 {
+		return Voter{}, errorf("a sender describes %d nodes", len(voters))
+	}
+	return voters[0], nil
 }

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
@@ -23,14 +24,18 @@ const (
 	inboxMessages = 1024
 )
 
-// Node is this process's member of the quorum: a voter, or an observer that only follows
-// the log.
+// Node is this process's member of the quorum: a controller, which runs raft with or without
+// a vote, or an observer that only fetches the log.
 type Node struct {
 	opts Options
 	log  *slog.Logger
 	fs   vfs.FS
 	dir  string // the partition directory, __cluster_metadata-0
 	id   uint64 // raft id
+	// description is added to each message; see describe.
+	description []byte
+	// stopped means that the log is open for Stopped.
+	stopped bool
 
 	meta      *metaLog
 	snaps     *snapshots
@@ -42,6 +47,17 @@ type Node struct {
 	raft    *raft.RawNode // nil on an observer
 	voters  voterSet      // the latest of history
 	history voterHistory
+	// contacts are by raft id. learners are those that this node has taken on as a leader.
+	contacts map[uint64]*contact
+	learners []uint64
+	// ticks counts raft's ticks. announceAt and complainAt are the next ones at which this node may announce
+	// itself, and warn of an answer.
+	ticks, announceAt, complainAt uint64
+	announcing                    map[target]bool
+	// changing is true while a change of voters runs. votersEnd is the end of the last set that this node has
+	// proposed in its epoch.
+	changing  bool
+	votersEnd int64
 	// granted holds the last term in which each voter voted for this node.
 	granted map[uint64]uint64
 	// leading is true while Propose is allowed: this node leads epoch, and the listeners
@@ -72,6 +88,8 @@ type Node struct {
 	// Only the loop uses these.
 	epochStart *raftpb.Entry // the LeaderChange batch of the last epoch that this node led
 	timers     electionTimers
+	offered    []recordschema.ControlRecord // the header of the last snapshot that raft was offered
+	shared     bool                         // the log has, or has had, other voters; see openMarks
 	// Only the writer uses this.
 	savedLeader int32 // leader id in quorum-state
 
@@ -87,25 +105,20 @@ type Node struct {
 
 type inMessage struct {
 	m *raftpb.Message
-	// haveSnapshot is true when the snapshot named by a MsgSnap is already on this disk.
-	haveSnapshot bool
-	// gone is the node id that VoterGone reports, if m is nil.
-	gone int32
+	// snapshot is the header of the snapshot that a MsgSnap names, once that is on this disk.
+	snapshot []recordschema.ControlRecord
+	// Without m, either learnerIn is the epoch of a leader that does not count this node as a voter,
+	// or gone is the node id that VoterGone reports.
+	learnerIn uint64
+	gone      int32
 }
 
 // Open reads the metadata log, cuts a torn tail, and returns a node ready for Start.
 func Open(o Options) (*Node, error) {
-	if err := o.fillDefaults(); err != nil {
+	n, err := newNode(o)
+	if err != nil {
 		return nil, err
 	}
-	n := &Node{
-		opts: o, log: o.Logger, fs: o.FS, dir: filepath.Join(o.Dir, logDirName),
-		granted: map[uint64]uint64{}, changed: make(chan struct{}),
-		inbox: make(chan inMessage, inboxMessages), wake: make(chan struct{}, 1),
-		writes: make(chan *write, queuedWrites), done: make(chan struct{}), leaderID: -1,
-		voterSeen: map[int32]ReplicaState{}, observerSeen: map[int32]ReplicaState{},
-	}
-	n.ctx, n.cancel = context.WithCancel(context.Background())
 	store, err := n.recover()
 	if err != nil {
 		return nil, err
@@ -116,6 +129,23 @@ func Open(o Options) (*Node, error) {
 	if err := n.newRaft(); err != nil {
 		return nil, errors.Join(err, store.Close(true))
 	}
+	return n, nil
+}
+
+func newNode(o Options) (*Node, error) {
+	if err := o.fillDefaults(); err != nil {
+		return nil, err
+	}
+	n := &Node{
+		opts: o, log: o.Logger, fs: o.FS, dir: filepath.Join(o.Dir, logDirName), id: raftID(o.NodeID, o.DirectoryID),
+		granted: map[uint64]uint64{}, changed: make(chan struct{}),
+		inbox: make(chan inMessage, inboxMessages), wake: make(chan struct{}, 1),
+		writes: make(chan *write, queuedWrites), done: make(chan struct{}), leaderID: -1,
+		voterSeen: map[int32]ReplicaState{}, observerSeen: map[int32]ReplicaState{},
+		contacts: map[uint64]*contact{}, announcing: map[target]bool{},
+	}
+	n.description = describe(n.self())
+	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n, nil
 }
 
@@ -225,16 +255,19 @@ func (n *Node) loop() error {
 		return n.observe()
 	}
 	n.helpers.Go(func() { n.fail(n.protect(n.writeLoop)) })
-	tick, stopTick := n.ticker()
-	defer stopTick()
-	if n.isOnlyVoter() {
-		var err error
-		n.withRaft(func(r *raft.RawNode) { err = r.Campaign() })
-		if err != nil {
-			return errorf("campaign: %w", err)
+	clock := clock{given: n.opts.Tick, period: time.Duration(n.opts.Config.ElectionTimeoutMs) * time.Millisecond / electionTicks}
+	defer clock.run(false)
+	var err error
+	n.withRaft(func(r *raft.RawNode) {
+		if n.isOnlyVoterLocked() && n.mayTickLocked() {
+			err = r.Campaign()
 		}
+	})
+	if err != nil {
+		return errorf("campaign: %w", err)
 	}
 	n.ask()
+	n.announce()
 	for {
 		if err := n.processReady(); err != nil {
 			return err
@@ -243,9 +276,10 @@ func (n *Node) loop() error {
 		case <-n.ctx.Done():
 			return ErrClosed
 		case <-n.wake:
-		case <-tick:
+		case <-clock.run(n.needsTicks()):
 			n.withRaft(n.tick)
 			n.ask()
+			n.announce()
 		case in := <-n.inbox:
 			if err := n.receive(in); err != nil {
 				return err
@@ -254,23 +288,39 @@ func (n *Node) loop() error {
 	}
 }
 
-// ticker returns the channel that drives elections and heartbeats. A quorum of one needs
-// neither: it elects itself at the start and has no rival.
-func (n *Node) ticker() (<-chan time.Time, func()) {
-	switch {
-	case n.opts.Tick != nil:
-		return n.opts.Tick, func() {}
-	case n.isOnlyVoter():
-		return nil, func() {}
-	}
-	t := time.NewTicker(time.Duration(n.opts.Config.ElectionTimeoutMs) * time.Millisecond / electionTicks)
-	return t.C, t.Stop
-}
-
-func (n *Node) isOnlyVoter() bool {
+// needsTicks is false for a quorum of one that nobody follows: it elects itself at the start, has
+// no rival, and sends no heartbeats.
+func (n *Node) needsTicks() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return len(n.voters.voters) == 1 && n.voters.voters[0].raftID() == n.id
+	if !n.isOnlyVoterLocked() || len(n.learners) > 0 || n.changing {
+		return true
+	}
+	return !n.leading && n.raft.BasicStatus().RaftState == raft.StateFollower
+}
+
+// clock drives elections and heartbeats.
+type clock struct {
+	given  <-chan time.Time // Options.Tick
+	period time.Duration
+	ticker *time.Ticker
+}
+
+// run starts or stops the clock, and returns its channel.
+func (c *clock) run(on bool) <-chan time.Time {
+	switch {
+	case c.given != nil:
+		return c.given
+	case !on && c.ticker != nil:
+		c.ticker.Stop()
+		c.ticker = nil
+	case on && c.ticker == nil:
+		c.ticker = time.NewTicker(c.period)
+	}
+	if c.ticker == nil {
+		return nil
+	}
+	return c.ticker.C
 }
 
 func (n *Node) wakeLoop() {

@@ -13,7 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// observer follows the log on a node without a vote (KIP-595). It fetches from the leader
+// observer follows the log on a node that is no controller (KIP-595). It fetches from the leader
 // into the same files as a voter has, and gives the listeners what is below the leader's high
 // watermark. It needs no raft. The indexes of its entries mean nothing to other nodes.
 type observer struct {
@@ -30,7 +30,7 @@ var errFetch = errors.New("fetch the metadata log")
 // complainEvery is the time between two warnings of an observer that finds no leader.
 const complainEvery = 5 * time.Second
 
-func (n *Node) isObserver() bool { return n.opts.Fetcher != nil }
+func (n *Node) isObserver() bool { return n.opts.Fetcher != nil || n.stopped }
 
 // observe is the loop of an observer.
 func (n *Node) observe() error {
@@ -150,6 +150,9 @@ func (o *observer) append(last point, batches []byte) error {
 	if err := o.appendEntries(ents); err != nil {
 		return err
 	}
+	if err := o.learnVoters(ents); err != nil {
+		return err
+	}
 	return o.makeDurable()
 }
 
@@ -181,6 +184,10 @@ func (o *observer) installSnapshot(from Voter, id SnapshotID) error {
 		return fmt.Errorf("%w: the leader offers snapshot %s, and this node is at offset %d already", errFetch, id.name(), o.delivered.end)
 	}
 	p := point{uint64(id.Offset), id.Offset, id.Epoch}
+	// The index is invented. If this node was a controller once, it cannot be one again with this log.
+	if err := o.outlast(durableEndFile, func() error { return o.removeMark(durableEndFile) }); err != nil {
+		return errorf("%w", err)
+	}
 	o.snaps.writeMu.Lock()
 	err := o.download(o.ctx, from, p)
 	o.snaps.writeMu.Unlock()
@@ -192,6 +199,7 @@ func (o *observer) installSnapshot(from Voter, id SnapshotID) error {
 		return err
 	}
 	o.delivered = p
+	o.restartVoters(p.index, r.control)
 	return o.giveSnapshot(r)
 }
 

@@ -47,16 +47,16 @@ type Options struct {
 	DirectoryID types.UUID
 	ClusterID   string
 	// Endpoints are the addresses at which other nodes reach this node's controller
-	// listeners. A leader whose entry in the voter set differs writes a new Voters record
-	// at the start of its epoch. Nil leaves the recorded ones unchanged.
+	// listeners. If its entry in the voter set differs, the leader writes a new Voters
+	// record. Nil leaves the recorded ones unchanged.
 	Endpoints []types.Endpoint
 
 	// StaticVoters is controller.quorum.voters: the quorum of a log that does not record one
-	// (kraft.version 0).
+	// (kraft.version 0). Otherwise only their addresses count, like BootstrapServers.
 	StaticVoters []Voter
-	// Fetcher makes this node an observer. It then also needs a Transport, for snapshots.
+	// Fetcher makes this node an observer, which can never vote. It then also needs a Transport, for snapshots.
 	Fetcher Fetcher
-	// BootstrapServers are controllers that an observer asks for the leader, beside the voters
+	// BootstrapServers are controllers that a node asks for the leader, beside the voters
 	// that it knows.
 	BootstrapServers []types.Endpoint
 

@@ -69,24 +69,32 @@ func (n *Node) propose(offset int64, records []recordschema.MetadataRecord, atom
 	for i, b := range batches {
 		ents[i] = &raftpb.Entry{Data: b.batch}
 	}
+	if err := n.proposeLocked(ents, len(records)); err != nil {
+		return 0, err
+	}
+	return base, nil
+}
+
+// proposeLocked gives raft the batches, which begin at nextOffset and have so many records.
+func (n *Node) proposeLocked(ents []*raftpb.Entry, records int) error {
 	from := n.id
-	err = n.protect(func() error {
+	err := n.protect(func() error {
 		return n.raft.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &from, Entries: ents})
 	})
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):
 		if st := n.raft.BasicStatus(); st.RaftState != raft.StateLeader || st.LeadTransferee != raft.None {
-			return 0, ErrNotLeader
+			return ErrNotLeader
 		}
-		return 0, ErrBusy
+		return ErrBusy
 	case err != nil:
 		n.failed = err // raft cannot continue after a panic
 		n.wakeLoop()
-		return 0, err
+		return err
 	}
-	n.nextOffset += int64(len(records))
+	n.nextOffset += int64(records)
 	n.wakeLoop()
-	return base, nil
+	return nil
 }
 
 // Probe proves that the quorum can commit. On the leader it commits a NoOpRecord.

@@ -42,10 +42,11 @@ func loadQuorumState(fsys vfs.FS, dir string) (recordschema.QuorumState, error) 
 
 // saveHardState durably writes term and vote. leader is -1 if not known.
 func saveHardState(fsys vfs.FS, dir string, hs *raftpb.HardState, leader int32, voters *voterSet) error {
-	st := recordschema.QuorumState{LeaderID: leader, LeaderEpoch: int32(hs.GetTerm()), VotedID: -1}
-	if vote, ok := voters.byRaftID(hs.GetVote()); ok {
-		st.VotedID, st.VotedDirectoryID = vote.NodeID, vote.DirectoryID
-	}
+	st := recordschema.QuorumState{LeaderID: leader, LeaderEpoch: int32(hs.GetTerm())}
+	// The candidate may have been added by a batch that this node lacks. Its directory is then stored
+	// as zero, and after a restart nobody gets the vote of this term.
+	vote, _ := voters.byRaftID(hs.GetVote())
+	st.VotedID, st.VotedDirectoryID = nodeOf(hs.GetVote()), vote.DirectoryID
 	if voters.version > 0 {
 		st.DataVersion = 1
 	} else {
@@ -69,6 +70,7 @@ func hardState(st recordschema.QuorumState, voters *voterSet, lastEpoch int32, c
 	case st.VotedID >= 0:
 		vote = raftID(st.VotedID, st.VotedDirectoryID)
 	case st.LeaderID >= 0:
+		vote = staticID(st.LeaderID)
 		for _, v := range voters.voters {
 			if v.NodeID == st.LeaderID {
 				vote = v.raftID()

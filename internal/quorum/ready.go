@@ -66,11 +66,14 @@ func (n *Node) handleReady(rd raft.Ready, st raft.BasicStatus) error {
 	if err != nil {
 		return err
 	}
+	if err := n.followVoters(rd.Snapshot, entries); err != nil {
+		return err
+	}
 	w := &write{status: st, snapshot: rd.Snapshot, entries: entries}
 	n.mu.Lock()
 	w.catchUp = n.catchUp
 	n.mu.Unlock()
-	if last := len(rd.CommittedEntries) - 1; last >= 0 && n.meta.store.committed != nil {
+	if last := len(rd.CommittedEntries) - 1; last >= 0 && n.shared {
 		w.committed = n.meta.endOf(rd.CommittedEntries[last].GetIndex())
 	}
 	termSaved := st.GetTerm() <= n.meta.savedTerm()
@@ -100,6 +103,21 @@ func (n *Node) handleReady(rd raft.Ready, st raft.BasicStatus) error {
 	n.send(applied...)
 	n.noteLeader(st, started)
 	return nil
+}
+
+// followVoters puts the voters in force that a Ready brings, before anything of it is sent or stored.
+func (n *Node) followVoters(snapshot *raftpb.Snapshot, entries []*raftpb.Entry) error {
+	if !raft.IsEmptySnap(snapshot) {
+		n.restartVoters(snapshot.GetMetadata().GetIndex(), n.offered)
+	}
+	if err := n.learnVoters(entries); err != nil {
+		return err
+	}
+	if n.shared || len(n.voters.voters) == 1 { // only the loop changes the voters
+		return nil
+	}
+	n.shared = true
+	return n.enqueue(&write{mark: n.openMarks})
 }
 
 // materialize replaces the empty entry with which raft starts a term by the LeaderChange
@@ -178,7 +196,6 @@ func (n *Node) publish(ents []*raftpb.Entry, hw int64) error {
 	n.mu.Lock()
 	n.hw.Store(max(n.hw.Load(), c.HighWatermark))
 	last := ents[len(ents)-1].GetIndex()
-	n.history.commit(last)
 	if last > n.committed.index {
 		n.committed = n.meta.nearest(last)
 	}
@@ -221,13 +238,13 @@ func (n *Node) noteLeader(st raft.BasicStatus, started bool) {
 	}
 	n.epoch, n.leader = epoch, lead
 	out := Leadership{Epoch: epoch, LeaderID: -1}
-	if v, ok := n.voters.byRaftID(lead); ok {
+	if v, ok := n.findLocked(lead); ok {
 		out.LeaderID, out.Address = v.NodeID, v.Address()
 	}
 	n.leaderID = out.LeaderID
 	if started {
 		n.leading = true
-		n.nextOffset = n.meta.last().end
+		n.nextOffset, n.votersEnd = n.meta.last().end, 0
 		out.IsSelf, out.StartOffset = true, n.nextOffset
 	}
 	n.broadcastLocked()

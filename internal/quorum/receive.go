@@ -32,7 +32,12 @@ func (n *Node) checkMessage(m *raftpb.Message) error {
 	n.mu.Lock()
 	voters := n.voters
 	n.mu.Unlock()
-	if _, ok := voters.byRaftID(m.GetFrom()); !ok || m.GetTo() != n.id || m.GetFrom() == n.id {
+	// A sender that this log does not name may be a learner, or may have been added by a batch that is still to come.
+	from, self := m.GetFrom(), nodeOf(n.id)
+	_, known := voters.byRaftID(voters.localID(from))
+	_, isVoter := voters.byRaftID(n.id)
+	fromPeer := nodeOf(from) >= 0 && nodeOf(from) != self && (known || !isStatic(from) && senderOf(m) != nil)
+	if !fromPeer || m.GetTo() != n.id && (!isVoter || m.GetTo() != staticID(self)) {
 		return kerrors.New(kerrors.InconsistentVoterSet, "sender and receiver disagree about the voters: this is node %d, and its voters are %v", n.opts.NodeID, voterNames(voters.voters))
 	}
 	if !slices.Contains(peerMessages, m.GetType()) || m.GetTerm() == 0 || m.GetTerm() > math.MaxInt32 {
@@ -72,9 +77,16 @@ func (n *Node) deliver(ctx context.Context, in inMessage) error {
 // receive passes one message to raft. Only the loop calls it.
 func (n *Node) receive(in inMessage) error {
 	m := in.m
-	if m == nil {
+	switch {
+	case in.learnerIn > 0:
+		return n.catchUpAsLearner(in.learnerIn)
+	case m == nil:
 		n.withRaft(func(*raft.RawNode) { n.voterGoneLocked(in.gone) })
 		return nil
+	case in.snapshot == nil: // otherwise it has been here before
+		if n.withRaft(func(*raft.RawNode) { m = n.incomingLocked(m) }); m == nil {
+			return nil
+		}
 	}
 	if admit, err := n.screen(m); !admit {
 		return err
@@ -83,9 +95,18 @@ func (n *Node) receive(in inMessage) error {
 	if n.withRaft(func(*raft.RawNode) { err = n.checkHistoryLocked(m) }); err != nil {
 		return err
 	}
-	if m.GetType() == raftpb.MsgSnap && !in.haveSnapshot {
-		n.fetchSnapshot(m)
-		return nil
+	if m.GetType() == raftpb.MsgSnap {
+		if in.snapshot == nil {
+			n.fetchSnapshot(m)
+			return nil
+		}
+		// Raft ignores a snapshot whose voters lack the receiver, and this one may be from before the node
+		// was added. followVoters gives raft the real ones.
+		n.offered = in.snapshot
+		meta := m.GetSnapshot().GetMetadata()
+		m.Snapshot = &raftpb.Snapshot{Data: m.GetSnapshot().GetData(), Metadata: &raftpb.SnapshotMetadata{
+			Index: meta.Index, Term: meta.Term, ConfState: &raftpb.ConfState{Voters: []uint64{m.GetFrom()}, Learners: []uint64{n.id}},
+		}}
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,6 +115,9 @@ func (n *Node) receive(in inMessage) error {
 	}
 	if m.GetType() == raftpb.MsgVoteResp && !m.GetReject() {
 		n.granted[m.GetFrom()] = m.GetTerm()
+	}
+	if st := n.raft.BasicStatus(); st.Lead == m.GetFrom() && (m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat) {
+		n.announceAt = n.ticks + announceTicks
 	}
 	n.noteVoterLocked(m.GetFrom())
 	return nil
@@ -107,12 +131,13 @@ func (n *Node) send(msgs ...*raftpb.Message) {
 			continue
 		}
 		n.mu.Lock()
-		to, ok := n.voters.byRaftID(m.GetTo())
+		to, ok := n.findLocked(m.GetTo())
+		out := n.outgoingLocked(m)
 		n.mu.Unlock()
 		if !ok || n.opts.Transport == nil {
 			continue
 		}
-		n.opts.Transport.Send(to, m)
+		n.opts.Transport.Send(to, out)
 		if m.GetType() == raftpb.MsgSnap {
 			// The receiver downloads the file itself and asks again if that fails, so
 			// raft need not pause sending.
@@ -152,16 +177,20 @@ func cloneMessage(m *raftpb.Message) *raftpb.Message {
 func (n *Node) fetchSnapshot(m *raftpb.Message) {
 	id, err := parseSnapshotID(m.GetSnapshot().GetData())
 	n.mu.Lock()
-	from, ok := n.voters.byRaftID(m.GetFrom())
+	from, ok := n.findLocked(m.GetFrom())
 	n.mu.Unlock()
 	if err != nil || !ok || n.opts.Transport == nil || !n.snaps.writeMu.TryLock() {
 		return
 	}
 	n.helpers.Go(func() {
 		err := n.download(n.ctx, from, point{m.GetSnapshot().GetMetadata().GetIndex(), id.Offset, id.Epoch})
+		var r *SnapshotReader
+		if err == nil {
+			r, err = n.snaps.open(id)
+		}
 		n.snaps.writeMu.Unlock()
 		if err == nil {
-			err = n.deliver(n.ctx, inMessage{m: m, haveSnapshot: true})
+			err = errors.Join(r.close(), n.deliver(n.ctx, inMessage{m: m, snapshot: r.control}))
 		}
 		if err != nil && n.ctx.Err() == nil {
 			n.log.Warn("fetching a metadata snapshot failed", "snapshot", id.name(), "from", from.NodeID, "err", err)

@@ -11,7 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 )
 
-// recover opens the partition directory and sets meta, snaps, voters and id.
+// recover opens the partition directory and sets meta, snaps and voters.
 func (n *Node) recover() (*store, error) {
 	if _, err := n.fs.Stat(n.dir); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -51,14 +51,24 @@ func (n *Node) readSnapshotVoters() error {
 			return err
 		}
 	}
-	if len(n.voters.voters) == 0 {
-		n.voters.voters = n.opts.StaticVoters
+	if n.voters.version > 0 {
+		return nil
+	}
+	n.voters.voters = slices.Clone(n.opts.StaticVoters)
+	for i, v := range n.voters.voters {
+		if v.NodeID == n.opts.NodeID {
+			n.voters.voters[i].DirectoryID = n.opts.DirectoryID // see staticID
+		}
 	}
 	return nil
 }
 
 func (n *Node) recoverLog(store *store, newest SnapshotID) error {
-	if n.hasPeers() {
+	marked, err := exists(n.fs, filepath.Join(n.dir, durableEndFile))
+	if err != nil {
+		return err
+	}
+	if n.shared = !n.isObserver() && (marked || len(n.voters.voters) > 1); n.shared {
 		if err := n.checkDurableEnd(store); err != nil {
 			return err
 		}
@@ -82,7 +92,7 @@ func (n *Node) recoverLog(store *store, newest SnapshotID) error {
 	n.meta, err = openMetaLog(store, base, func(index uint64, b record.Batch) error {
 		records, err := controlRecords(b)
 		if err == nil {
-			n.history.apply(index, records, true)
+			n.history.apply(index, records)
 		}
 		return err
 	})
@@ -96,28 +106,33 @@ func (n *Node) recoverLog(store *store, newest SnapshotID) error {
 		n.epoch = n.meta.last().epoch
 		return nil
 	}
-	if err := n.restoreRaftState(); err != nil || !n.hasPeers() {
+	n.shared = n.shared || !n.isOnlyVoterLocked()
+	if err := n.restoreRaftState(); err != nil || !n.shared {
 		return err
+	}
+	if store.mark == nil {
+		if err := n.checkDurableEnd(store); err != nil {
+			return err
+		}
 	}
 	return errors.Join(n.openCatchUp(), n.openCommittedEnd())
 }
-
-// hasPeers reports, during Open, whether this node is one of several voters.
-func (n *Node) hasPeers() bool { return !n.isObserver() && len(n.voters.voters) > 1 }
 
 // checkVoters refuses settings that name other voters than the log has had so far. Two
 // majorities of different sets need not overlap, so each could elect a leader.
 func (n *Node) checkVoters(st recordschema.QuorumState) error {
 	had, set := slices.Sorted(slices.Values(st.CurrentVoters)), nodeIDs(n.opts.StaticVoters)
-	if n.voters.version > 0 {
-		had = nodeIDs(n.voters.voters)
-	}
+	static := n.voters.version == 0
 	switch {
-	case len(n.voters.voters) == 0:
-		return errorf("%s belongs to a node of a larger cluster: start it with the process.roles and controller.quorum.voters that it was formatted with", n.dir)
-	case len(had) > 0 && len(set) > 0 && !slices.Equal(had, set):
-		return errorf("controller.quorum.voters names the nodes %v, but the voters of %s are %v: change the setting back, voters cannot be added or removed yet", set, n.dir, had)
-	case n.hasPeers() && len(n.meta.entries) > 0 && st.LeaderEpoch < n.meta.last().epoch:
+	case static && len(set) == 0 && len(had) > 0 && len(n.opts.BootstrapServers) > 0:
+		return errorf("%s has the static voters %v: keep controller.quorum.voters until \"tidemark cluster voters upgrade\" has been run", n.dir, had)
+	case len(n.voters.voters) == 0 && (static || len(n.othersLocked()) == 0):
+		return errorf("%s belongs to a node of a larger cluster: start it with the process.roles and the controllers that it was formatted with", n.dir)
+	case static && len(had) > 0 && !slices.Equal(had, set):
+		return errorf("controller.quorum.voters names the nodes %v, but the voters of %s are %v: change the setting back; docs/voters.md says how voters are added and removed", set, n.dir, had)
+	case !n.isVoterLocked() && (n.opts.Transport == nil || len(n.othersLocked()) == 0):
+		return errorf("node %d with directory id %s is not among the voters %v of %s", n.opts.NodeID, n.opts.DirectoryID, voterNames(n.voters.voters), n.dir)
+	case n.shared && len(n.meta.entries) > 0 && st.LeaderEpoch < n.meta.last().epoch:
 		return n.damaged("is newer than its file %s, so this node has forgotten whom it voted for", quorumStateFile)
 	}
 	return nil
@@ -173,9 +188,12 @@ func (n *Node) basePoint(store *store, newest SnapshotID) (point, error) {
 			return point{}, err
 		}
 		p.index = count
-	} else if n.hasPeers() {
+	} else if n.shared {
 		return point{}, errorf("%s does not have the raft index of snapshot %s, and the log no longer begins at offset 0, so it cannot be counted. "+
 			"Restore that file, or copy its line for this snapshot from another controller", filepath.Join(n.dir, raftIndexFile), newest.name())
+	}
+	if n.stopped { // a guess must not outlast a mere look
+		return p, nil
 	}
 	n.log.Warn("raft index of the newest snapshot was not recorded, rebuilt it", "snapshot", newest.name(), "index", p.index)
 	n.snaps.indexes[newest] = p.index
@@ -212,15 +230,6 @@ func (n *Node) restoreRaftState() error {
 	}
 	if err := n.checkVoters(st); err != nil {
 		return err
-	}
-	dir := n.opts.DirectoryID
-	if n.voters.version == 0 {
-		dir = [16]byte{}
-	}
-	n.id = raftID(n.opts.NodeID, dir)
-	if _, ok := n.voters.byRaftID(n.id); !ok {
-		return errorf("node %d with directory id %s is not among the voters %v of %s",
-			n.opts.NodeID, dir, voterNames(n.voters.voters), filepath.Join(n.dir))
 	}
 	n.meta.mu.Lock()
 	defer n.meta.mu.Unlock()

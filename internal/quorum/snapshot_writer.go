@@ -95,7 +95,10 @@ func writeSnapshotFile(fsys vfs.FS, part string, epoch int32, nowMs int64, c sna
 	w := newSnapshotWriter(f, epoch, nowMs)
 	head := []recordschema.ControlRecord{&recordschema.SnapshotHeaderRecord{LastContainedLogTimestamp: c.lastTimestampMs}}
 	if c.voters != nil && c.voters.version > 0 {
-		head = append(head, &recordschema.KRaftVersionRecord{KRaftVersion: c.voters.version}, votersRecord(c.voters.voters))
+		head = append(head, &recordschema.KRaftVersionRecord{KRaftVersion: c.voters.version})
+		if len(c.voters.voters) > 0 { // a controller that joins knows none yet
+			head = append(head, votersRecord(c.voters.voters))
+		}
 	}
 	err = w.control(head...)
 	if c.records != nil {

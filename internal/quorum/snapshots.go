@@ -173,7 +173,7 @@ func (n *Node) TakeSnapshot(im *image.Image) (SnapshotID, error) {
 		return id, err
 	}
 	n.mu.Lock()
-	voters := n.voters
+	voters := n.history.at(p.index)
 	n.mu.Unlock()
 	part := filepath.Join(n.dir, id.name()+partSuffix)
 	err = writeSnapshotFile(n.fs, part, id.Epoch, n.opts.NowMs(), snapshotContent{
@@ -187,7 +187,7 @@ func (n *Node) TakeSnapshot(im *image.Image) (SnapshotID, error) {
 	if err != nil {
 		return id, errors.Join(err, n.dropPart(part))
 	}
-	n.compact(p, older, len(voters.voters))
+	n.compact(p, older)
 	return id, n.clean()
 }
 
@@ -231,15 +231,16 @@ func (n *Node) timestampAt(p point) (int64, error) {
 // compact removes from memory the batches that the snapshot covers. With several voters
 // it keeps those after the previous snapshot, so that a voter slightly behind can still
 // catch up from the log.
-func (n *Node) compact(p point, older SnapshotID, voters int) {
+func (n *Node) compact(p point, older SnapshotID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.history.compact(p.index)
 	keep := p
-	if voters > 1 {
+	if len(n.voters.voters)+len(n.learners) > 1 {
 		if q, ok := n.meta.boundary(older.Offset); ok {
 			keep = q
 		}
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
 	n.meta.compact(p, keep)
 }
 
@@ -339,8 +340,6 @@ func (n *Node) resetTo(p point, r *SnapshotReader) error {
 		return errorf("start the log at the snapshot: %w", err)
 	}
 	n.mu.Lock()
-	n.voters.apply(r.control, true)
-	n.history = voterHistory{{p.index, n.voters}}
 	n.committed = p
 	n.durableEnd.Store(p.end)
 	n.hw.Store(max(n.hw.Load(), p.end))

@@ -13,6 +13,15 @@ type Transport interface {
 	// FetchSnapshot reads up to maxBytes of another voter's snapshot, starting at
 	// position. It also returns the size of the whole snapshot.
 	FetchSnapshot(ctx context.Context, from Voter, id SnapshotID, position int64, maxBytes int) (data []byte, totalBytes int64, err error)
+	// Announce returns what Announced returns on another controller. It gives up on one that
+	// does not answer.
+	Announce(ctx context.Context, to, self Voter) (Lead, error)
+}
+
+// Lead names the leader of an epoch. Its node id is -1 if none is known.
+type Lead struct {
+	Leader Voter
+	Epoch  int32
 }
 
 // Fetcher reads the log of a voter for an observer.

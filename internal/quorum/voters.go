@@ -24,6 +24,17 @@ func raftID(nodeID int32, dir types.UUID) uint64 {
 
 func (v Voter) raftID() uint64 { return raftID(v.NodeID, v.DirectoryID) }
 
+func nodeOf(id uint64) int32 { return int32(id>>32 - 1) }
+
+// staticID is the raft id of a voter at kraft.version 0, where nobody knows the directories of the others.
+//
+// The upgrade to version 1 changes the ids, and reaches the nodes at different times. So a node always runs
+// raft under the id with its directory, knows the others as its own log does, and translates the ids of
+// messages (incomingLocked, outgoingLocked). No raft id is stored.
+func staticID(nodeID int32) uint64 { return raftID(nodeID, types.UUID{}) }
+
+func isStatic(id uint64) bool { return id == staticID(nodeOf(id)) }
+
 // voterSet is the current membership: the last one in the log or in the newest snapshot,
 // committed or not.
 type voterSet struct {
@@ -42,6 +53,27 @@ func (s *voterSet) confState() *raftpb.ConfState {
 	return raftpb.EnsureConfState(cs)
 }
 
+// localID returns the raft id under which this set has the sender of a message.
+func (s *voterSet) localID(from uint64) uint64 {
+	for _, v := range s.voters {
+		if v.NodeID == nodeOf(from) && (s.version == 0 || isStatic(from)) {
+			return v.raftID()
+		}
+	}
+	return from
+}
+
+// sentConfState is for a MsgSnap. Only receivers of release 0.2.0 and before look at it.
+func (s *voterSet) sentConfState() *raftpb.ConfState {
+	cs := s.confState()
+	for i, id := range cs.Voters {
+		if s.version == 0 {
+			cs.Voters[i] = staticID(nodeOf(id))
+		}
+	}
+	return cs
+}
+
 func (s *voterSet) byRaftID(id uint64) (Voter, bool) {
 	for _, v := range s.voters {
 		if v.raftID() == id {
@@ -51,17 +83,18 @@ func (s *voterSet) byRaftID(id uint64) (Voter, bool) {
 	return Voter{}, false
 }
 
-// apply updates the membership from the records of a control batch.
-func (s *voterSet) apply(records []recordschema.ControlRecord, inLog bool) {
+// apply updates the membership from the records of a control batch, and reports whether any was about it.
+func (s *voterSet) apply(records []recordschema.ControlRecord, inLog bool) (changed bool) {
 	for _, r := range records {
 		switch r := r.(type) {
 		case *recordschema.KRaftVersionRecord:
-			s.version = r.KRaftVersion
+			s.version, changed = r.KRaftVersion, true
 		case *recordschema.VotersRecord:
 			s.voters = votersFrom(r)
-			s.inLog = inLog
+			s.inLog, changed = inLog, true
 		}
 	}
+	return changed
 }
 
 // voterHistory holds the voter sets of the log, oldest first, with the raft index of the
@@ -76,30 +109,37 @@ type votersAt struct {
 
 func (h voterHistory) latest() voterSet { return h[len(h)-1].set }
 
-// apply adds the voters in a control batch at index.
-func (h *voterHistory) apply(index uint64, records []recordschema.ControlRecord, inLog bool) {
+// at returns the voters in force after the batch at index.
+func (h voterHistory) at(index uint64) voterSet { return h[h.find(index)].set }
+
+func (h voterHistory) find(index uint64) (i int) {
+	for i+1 < len(h) && h[i+1].index <= index {
+		i++
+	}
+	return i
+}
+
+// apply adds the voters in a control batch at index, and reports whether it has any.
+func (h *voterHistory) apply(index uint64, records []recordschema.ControlRecord) bool {
 	set := h.latest()
-	set.apply(records, inLog)
+	if !set.apply(records, true) {
+		return false
+	}
 	*h = append(*h, votersAt{index, set})
+	return true
 }
 
-// truncate removes what came at or after index. The first set always stays: it is from a
-// snapshot.
-func (h *voterHistory) truncate(index uint64) {
+// truncate removes what came at or after index, and reports whether there was any. The first set
+// always stays: it is from a snapshot.
+func (h *voterHistory) truncate(index uint64) (changed bool) {
 	for len(*h) > 1 && (*h)[len(*h)-1].index >= index {
-		*h = (*h)[:len(*h)-1]
+		*h, changed = (*h)[:len(*h)-1], true
 	}
+	return changed
 }
 
-// commit forgets the sets that no truncation can bring back: all before the latest that is
-// committed.
-func (h *voterHistory) commit(index uint64) {
-	n := 0
-	for n+1 < len(*h) && (*h)[n+1].index <= index {
-		n++
-	}
-	*h = slices.Clone((*h)[n:])
-}
+// compact forgets the sets before the one of a snapshot at index.
+func (h *voterHistory) compact(index uint64) { *h = slices.Clone((*h)[h.find(index):]) }
 
 func votersFrom(r *recordschema.VotersRecord) []Voter {
 	out := make([]Voter, 0, len(r.Voters))
@@ -139,13 +179,16 @@ func withEndpoints(voters []Voter, id uint64, endpoints []types.Endpoint) ([]Vot
 		if v.raftID() != id {
 			continue
 		}
-		same := slices.EqualFunc(v.Endpoints, endpoints, func(a, b types.Endpoint) bool {
-			return a.Listener == b.Listener && a.Host == b.Host && a.Port == b.Port
-		})
 		out[i].Endpoints = endpoints
-		return out, !same
+		return out, !sameEndpoints(v.Endpoints, endpoints)
 	}
 	return out, false
+}
+
+func sameEndpoints(a, b []types.Endpoint) bool {
+	return slices.EqualFunc(a, b, func(a, b types.Endpoint) bool {
+		return a.Listener == b.Listener && a.Host == b.Host && a.Port == b.Port
+	})
 }
 
 func leaderChangeVoters(voters []Voter) []recordschema.LeaderChangeVoter {

@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
@@ -108,7 +107,7 @@ func (n *Node) appendEntries(ents []*raftpb.Entry) error {
 	if err := n.outlast("metadata log", func() error { return n.meta.append(ents) }); err != nil {
 		return errorf("append to the metadata log: %w", err)
 	}
-	return n.learnVoters(ents)
+	return nil
 }
 
 func (n *Node) makeDurable() error {
@@ -138,10 +137,7 @@ func (n *Node) persistHardState(st raft.BasicStatus) error {
 	if len(voters.voters) == 1 && hs.GetVote() == n.id {
 		lead = n.id
 	}
-	leader := int32(-1)
-	if v, ok := voters.byRaftID(lead); ok {
-		leader = v.NodeID
-	}
+	leader := nodeOf(lead) // -1 for none
 	n.meta.mu.Lock()
 	old := n.meta.hardState
 	n.meta.mu.Unlock()
@@ -207,26 +203,4 @@ func (n *Node) sync() error {
 		n.opts.OnSync(time.Since(start), err)
 	}
 	return err
-}
-
-// learnVoters applies the voter sets in the appended batches. A voter set is in force as
-// soon as it is appended, not when it commits (KIP-853). If the append replaces batches,
-// their voter sets are forgotten.
-func (n *Node) learnVoters(ents []*raftpb.Entry) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.history.truncate(ents[0].GetIndex())
-	for _, e := range ents {
-		b := record.Batch(e.GetData())
-		if !b.IsControl() {
-			continue
-		}
-		records, err := controlRecords(b)
-		if err != nil {
-			return err
-		}
-		n.history.apply(e.GetIndex(), records, true)
-	}
-	n.voters = n.history.latest()
-	return nil
 }

@@ -22,6 +22,8 @@ const (
 	queuedMessages = 1024
 	// requestBytes is the size at which a request takes no more messages.
 	requestBytes = 1 << 20
+	// idleTime ends the goroutine and the connection for a controller that gets no messages, as after its removal.
+	idleTime = 10 * time.Minute
 )
 
 // Options configure a Client.
@@ -43,12 +45,13 @@ type Client struct {
 	fetches *peer.Channel
 
 	mu      sync.Mutex
-	peers   map[int32]*voter
+	peers   map[uint64]*voter // by raft id: a dead voter and its successor have one node id
 	senders sync.WaitGroup
 }
 
 // voter is another controller.
 type voter struct {
+	raftID  uint64
 	nodeID  int32
 	channel *peer.Channel
 	queue   chan *raftpb.Message
@@ -56,7 +59,7 @@ type voter struct {
 
 // New returns a client. It connects when it first has something to send.
 func New(o Options) *Client {
-	c := &Client{opts: o, peers: map[int32]*voter{}}
+	c := &Client{opts: o, peers: map[uint64]*voter{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fetches = c.newChannel(fetchWaitMs)
 	return c
@@ -81,7 +84,7 @@ func (c *Client) Close() {
 
 // Send implements quorum.Transport.
 func (c *Client) Send(to quorum.Voter, m *raftpb.Message) {
-	p := c.voter(to.NodeID)
+	p := c.voter(m.GetTo(), to.NodeID)
 	if p == nil {
 		return
 	}
@@ -93,13 +96,13 @@ func (c *Client) Send(to quorum.Voter, m *raftpb.Message) {
 }
 
 // voter returns nil after Close.
-func (c *Client) voter(nodeID int32) *voter {
+func (c *Client) voter(raftID uint64, nodeID int32) *voter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := c.peers[nodeID]
+	p := c.peers[raftID]
 	if p == nil && c.ctx.Err() == nil {
-		p = &voter{nodeID, c.newChannel(0), make(chan *raftpb.Message, queuedMessages)}
-		c.peers[nodeID] = p
+		p = &voter{raftID, nodeID, c.newChannel(0), make(chan *raftpb.Message, queuedMessages)}
+		c.peers[raftID] = p
 		c.senders.Go(func() { c.run(p) })
 	}
 	return p
@@ -109,9 +112,16 @@ func (c *Client) voter(nodeID int32) *voter {
 func (c *Client) run(p *voter) {
 	defer p.channel.Close()
 	trouble := kerrors.None
-	for {
+	idle := time.NewTimer(idleTime)
+	defer idle.Stop()
+	for ; ; idle.Reset(idleTime) {
 		var err error
 		select {
+		case <-idle.C: // a message that comes just now is dropped, like any other may be
+			c.mu.Lock()
+			delete(c.peers, p.raftID)
+			c.mu.Unlock()
+			return
 		case m := <-p.queue:
 			err = c.send(p, m)
 		case <-c.ctx.Done():

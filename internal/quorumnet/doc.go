@@ -1,5 +1,5 @@
 // Package quorumnet connects a node of internal/quorum to the controller listeners of the
-// others. It sends a voter's raft messages, and fetches the log and snapshots. The
+// others. It sends raft messages and announcements, and fetches the log and snapshots. The
 // connections are those of internal/peer; package handlers has the receiving side.
 //
 // Invariants:

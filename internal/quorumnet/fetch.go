@@ -17,9 +17,13 @@ const fetchWaitMs = 500
 
 var errNoPartition = errors.New("the answer is not about the metadata log")
 
+func errNoAddress(v quorum.Voter) error {
+	return fmt.Errorf("the address of controller %d is not known", v.NodeID)
+}
+
 func (c *Client) ask(ctx context.Context, v quorum.Voter, req kmsg.Request) (kmsg.Response, error) {
 	if v.Address() == "" {
-		return nil, fmt.Errorf("the address of controller %d is not known", v.NodeID)
+		return nil, errNoAddress(v)
 	}
 	c.fetches.SetAddress(v.Address())
 	return c.fetches.Try(ctx, req)

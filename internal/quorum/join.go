@@ -1,0 +1,25 @@
+package quorum
+
+import (
+	"context"
+	"path/filepath"
+)
+
+// WantsVote reports whether this node was formatted to add itself to the voters, and has not been one yet.
+func (n *Node) WantsVote() (bool, error) { return exists(n.fs, filepath.Join(n.dir, joinFile)) }
+
+// AwaitVote waits until this node is a voter and that is committed. Then it durably ends WantsVote, so that a node
+// that is removed later stays so.
+func (n *Node) AwaitVote(ctx context.Context) error {
+	err := n.wait(ctx, func() bool {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		committed := n.history.at(n.committed.index)
+		_, ok := committed.byRaftID(n.id)
+		return ok && n.catchUp == nil && n.isVoterLocked()
+	})
+	if err != nil {
+		return err
+	}
+	return n.removeMark(joinFile)
+}
