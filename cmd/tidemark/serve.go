@@ -27,6 +27,14 @@ func (node) Format(cfg config.ServerConfig, f config.Format) (string, error) {
 	return server.Format(cfg, f)
 }
 
+func (node) Join(ctx context.Context, cfg config.ServerConfig, j config.Join) (string, config.JoinOutcome, error) {
+	return server.Join(ctx, cfg, j)
+}
+
+func (node) Recover(ctx context.Context, cfg config.ServerConfig, confirm func(config.Recovery) error) (config.Recovery, error) {
+	return server.Recover(ctx, cfg, confirm)
+}
+
 // Run runs a server with its start-up screen on standard output and its log
 // on standard error.
 func (node) Run(ctx context.Context, cfg config.ServerConfig) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/provision"
 	"github.com/tidemark-io/tidemark/internal/cli/roll"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
+	"github.com/tidemark-io/tidemark/internal/cli/voters"
 )
 
 // clusterCommand returns "tidemark cluster" with its subcommands, one on each line.
@@ -18,6 +19,9 @@ func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
 		provision.InitCommand(a, node),
 		provision.CertCommand(a, node),
 		serve.FormatCommand(a, node),
+		serve.JoinCommand(a, node),
+		serve.RecoverCommand(a, node),
+		voters.Command(a),
 		roll.MayStopCommand(a),
 		roll.MayShrinkCommand(a),
 		roll.Command(a),

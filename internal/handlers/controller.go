@@ -182,6 +182,7 @@ func (c *Controller) describeCluster(ctx context.Context, r *network.Request, re
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = c.door.caller(r).clusterOperations()
 	}
+	c.welcome(req, resp)
 	c.tellDenials(r, req, resp)
 	c.d.Exposure.answer(ctx, c.door.caller(r), req, resp)
 	return resp

@@ -83,7 +83,8 @@ func (r *route) forwardable() bool { return r.waits && r.broker != nil && r.cont
 
 // notController reports whether a request was refused because this node is not the active controller.
 func notController(resp kmsg.Response) bool {
-	if _, ok := resp.(*kmsg.DescribeQuorumResponse); ok {
+	switch resp.(type) {
+	case *kmsg.DescribeQuorumResponse, *kmsg.AddRaftVoterResponse, *kmsg.RemoveRaftVoterResponse:
 		return hasCode(reflect.ValueOf(resp).Elem(), kerrors.NotLeaderOrFollower)
 	}
 	return hasCode(reflect.ValueOf(resp).Elem(), kerrors.NotController)

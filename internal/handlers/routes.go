@@ -124,7 +124,7 @@ var routes = []route{
 	{key: kmsg.EndQuorumEpoch, unserved: reasonRaft},
 	{key: kmsg.DescribeQuorum, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).describeQuorum), needs: describeCluster},
 	{key: kmsg.AlterPartition, controller: command((*controller.Core).AlterPartition), needs: clusterAction},
-	{key: kmsg.UpdateFeatures, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UpdateFeatures), needs: alterCluster, changes: true},
+	{key: kmsg.UpdateFeatures, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).updateFeatures), needs: alterCluster, changes: true},
 	{key: kmsg.Envelope, controller: on((*Controller).envelope), needs: clusterAction},
 	{key: kmsg.FetchSnapshot, controller: on((*Controller).fetchSnapshot), needs: clusterAction},
 	{key: kmsg.DescribeCluster, broker: on((*Broker).describeCluster), controller: on((*Controller).describeCluster), needs: toDescribeCluster, controllerNeeds: alterCluster},
@@ -147,9 +147,9 @@ var routes = []route{
 	{key: kmsg.ShareGroupDescribe, unserved: reasonShare},
 	{key: kmsg.ShareFetch, unserved: reasonShare},
 	{key: kmsg.ShareAcknowledge, unserved: reasonShare},
-	{key: kmsg.AddRaftVoter, unserved: reasonVoters},
-	{key: kmsg.RemoveRaftVoter, unserved: reasonVoters},
-	{key: kmsg.UpdateRaftVoter, unserved: reasonVoters},
+	{key: kmsg.AddRaftVoter, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).addVoter), needs: alterCluster, changes: true},
+	{key: kmsg.RemoveRaftVoter, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).removeVoter), needs: alterCluster, changes: true},
+	{key: kmsg.UpdateRaftVoter, controller: on((*Controller).updateVoter), needs: clusterAction},
 	{key: kmsg.InitializeShareGroupState, unserved: reasonShare},
 	{key: kmsg.ReadShareGroupState, unserved: reasonShare},
 	{key: kmsg.WriteShareGroupState, unserved: reasonShare},
@@ -164,7 +164,6 @@ var routes = []route{
 
 // Reasons why this release does not serve an API of Apache Kafka 4.3.
 const (
-	reasonVoters  = "the voters are fixed when the cluster is formatted; adding and removing them comes later"
 	reasonRaft    = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
 	reasonShare   = "share groups come with the share coordinator"
 	reasonStreams = "streams groups come with the group coordinator"

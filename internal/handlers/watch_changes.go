@@ -314,6 +314,12 @@ func clusterChanges(c Change, tell teller) {
 		for _, f := range c.Asked.(*kmsg.UpdateFeaturesRequest).FeatureUpdates {
 			tell(acl.TheCluster, codes[f.Feature], "%s to level %d", f.Feature, f.MaxVersionLevel)
 		}
+	case *kmsg.AddRaftVoterResponse:
+		req := c.Asked.(*kmsg.AddRaftVoterRequest)
+		tell(acl.TheCluster, 0, "voter %d, directory %s", req.VoterID, types.UUID(req.VoterDirectoryID))
+	case *kmsg.RemoveRaftVoterResponse:
+		req := c.Asked.(*kmsg.RemoveRaftVoterRequest)
+		tell(acl.TheCluster, 0, "voter %d, directory %s", req.VoterID, types.UUID(req.VoterDirectoryID))
 	case *kmsg.UnregisterBrokerResponse:
 		tell(acl.TheCluster, 0, "broker %d", c.Asked.(*kmsg.UnregisterBrokerRequest).BrokerID)
 	}

@@ -307,6 +307,9 @@ func (s *Shell) internal(name string, run func(*controller.Core, Input) ([]recor
 		if err != nil || epoch != l.epoch {
 			return errNotController()
 		}
+		if s.opts.Voters != nil {
+			l.core.SetQuorum(s.opts.Voters())
+		}
 		now := s.opts.NowMs()
 		records, err := s.protect(name, run, Input{NowMs: now, NextOffset: next, Epoch: epoch})
 		if err != nil || len(records) == 0 {

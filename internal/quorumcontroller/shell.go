@@ -25,6 +25,8 @@ type Options struct {
 	AwaitImage func(ctx context.Context, offset int64) (*image.Image, error)
 	// Core are the options for each new core.
 	Core controller.Options
+	// Voters, if set, returns the present voters and kraft.version, in place of those in Core.
+	Voters func() ([]int32, int16)
 	// Bootstrap are the records for an empty log, metadata.version first. They are
 	// written as one transaction.
 	Bootstrap []recordschema.MetadataRecord

@@ -274,7 +274,9 @@ func TestNoSecondCluster(t *testing.T) {
 	c.start(2) // a cluster of one
 	c.stop(2)
 	c.set = []string{c.staticVoters(0, 1, 2)}
-	c.refuses(2, "voters cannot be added or removed")
+	c.start(2)
+	c.nodes[2].logs.find(t, `(names nodes that are no voters)`)
+	c.stop(2)
 	c.refuses(0, config.ErrNeedsFormat.Error())
 
 	c.disks[2] = vfs.NewMem()
@@ -282,7 +284,9 @@ func TestNoSecondCluster(t *testing.T) {
 	c.start(0, 1, 2)
 	c.stop(0)
 	c.set = []string{c.staticVoters(0, 2)}
-	c.refuses(0, "voters cannot be added or removed")
+	c.refuses(0, "change the setting back")
+	c.set = []string{"controller.quorum.bootstrap.servers=" + c.voterAddr(1)}
+	c.refuses(0, "keep controller.quorum.voters until")
 	c.set = nil
 	c.refuses(0, "belongs to a node of a larger cluster")
 

@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/metadata/loader"
+	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
 )
@@ -17,6 +18,8 @@ type controllerRole struct {
 	*base
 	shell    *quorumcontroller.Shell
 	failover *failover
+	// voteChannel is nil unless this controller has yet to add itself to the voters.
+	voteChannel *peer.Channel
 }
 
 // open prepares the controller, which is active while this node leads the quorum.
@@ -25,16 +28,14 @@ func (c *controllerRole) open(context.Context) error {
 	if err != nil {
 		return err
 	}
-	core := controller.Options{Node: c.cfg.Node, ClusterID: c.dirs.ClusterID, Config: c.cfg.Controller, IncarnationID: c.incarnation, KRaftVersion: c.kraftVersion()}
-	for _, v := range c.node.Status().Voters {
-		core.Voters = append(core.Voters, v.NodeID)
-	}
+	core := controller.Options{Node: c.cfg.Node, ClusterID: c.dirs.ClusterID, Config: c.cfg.Controller, IncarnationID: c.incarnation}
+	core.Voters, core.KRaftVersion = c.node.Voters()
 	c.shell = quorumcontroller.New(quorumcontroller.Options{
-		Log: c.node, AwaitImage: c.loader.AwaitApplied, Core: core, Bootstrap: bootstrap,
+		Log: c.node, AwaitImage: c.loader.AwaitApplied, Core: core, Voters: c.node.Voters, Bootstrap: bootstrap,
 		NowMs: monotonicMs(), OnFatal: c.die, Logger: c.log,
 	})
 	c.failover = newFailover(c)
-	return nil
+	return c.openVote()
 }
 
 // start starts the controller, and returns what has to follow the metadata and the quorum for it.

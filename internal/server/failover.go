@@ -40,7 +40,7 @@ func (f *failover) meetBrokers(_ *image.Delta, im *image.Image) {
 	for b := range im.Cluster.All() {
 		if b.ID != f.c.cfg.NodeID && f.met[b.ID] != b {
 			f.met[b.ID] = b
-			go f.brokers.Meet(f.c.background, b.ID, f.brokerAddress(b))
+			go f.brokers.Meet(f.c.background, b.ID, f.c.brokerAddress(b))
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (f *failover) newLeader(l quorum.Leadership) {
 func (f *failover) checkBroker(id int32) {
 	c := f.c
 	b, ok := c.loader.Image().Cluster.Broker(id)
-	if !ok || !f.brokers.Gone(c.background, id, f.brokerAddress(b)) {
+	if !ok || !f.brokers.Gone(c.background, id, c.brokerAddress(b)) {
 		return
 	}
 	electedBy := time.Now().Add(3 * time.Duration(c.cfg.Quorum.ElectionTimeoutMs) * time.Millisecond)
@@ -102,10 +102,10 @@ func (f *failover) checkBroker(id int32) {
 }
 
 // brokerAddress prefers the listener that is meant for other nodes.
-func (f *failover) brokerAddress(b *image.Broker) string {
+func (s *base) brokerAddress(b *image.Broker) string {
 	if len(b.Endpoints) == 0 {
 		return ""
 	}
-	i := slices.IndexFunc(b.Endpoints, func(e types.Endpoint) bool { return e.Listener == f.c.cfg.InterBrokerListener })
+	i := slices.IndexFunc(b.Endpoints, func(e types.Endpoint) bool { return e.Listener == s.cfg.InterBrokerListener })
 	return address(b.Endpoints[max(i, 0)])
 }

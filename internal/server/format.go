@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
@@ -27,7 +28,6 @@ func Format(cfg config.ServerConfig, f config.Format) (clusterID string, err err
 }
 
 func (s *base) format(f config.Format) (clusterID string, err error) {
-	o := logdir.Options{FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, ClusterID: f.ClusterID, Format: true, Random: rand.Reader, Now: time.Now()}
 	var voters []quorum.Voter
 	var own types.UUID
 	for _, c := range f.InitialControllers {
@@ -36,9 +36,38 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 			own = c.DirectoryID
 		}
 	}
+	o := s.directoryOptions(f.ClusterID, true)
 	o.IDs = map[string]types.UUID{filepath.Clean(s.cfg.MetadataDir): own}
+	err = s.lockDirectories(o, func() error {
+		switch dir := s.metadataDir(); {
+		case !own.IsZero() && own != dir.ID:
+			return fmt.Errorf("%s is formatted already and has the directory id %s, but --initial-controllers says %s", dir.Path, dir.ID, own)
+		case len(voters) == 0 && (f.Standalone || s.cfg.Alone):
+			voters = []quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.cfg.ControllerAdvertised}}
+		}
+		if !own.IsZero() && len(voters) > 1 {
+			if err := s.distrustNewDisk(); err != nil {
+				return err
+			}
+		}
+		if err := s.formatMetadataLog(voters, f); err != nil {
+			return err
+		}
+		clusterID = s.dirs.ClusterID
+		return s.checkFirstUsers(f.Users)
+	})
+	return clusterID, err
+}
+
+// directoryOptions are for all directories of this node. format allows empty ones to be formatted.
+func (s *base) directoryOptions(clusterID string, format bool) logdir.Options {
+	return logdir.Options{FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, ClusterID: clusterID, Format: format, Random: rand.Reader, Now: time.Now()}
+}
+
+// lockDirectories runs do while dirs are open, for a command that works on a stopped node. All must be usable.
+func (s *base) lockDirectories(o logdir.Options, do func() error) (err error) {
 	if s.dirs, err = logdir.OpenAll(o); err != nil {
-		return "", err
+		return err
 	}
 	defer func() {
 		for _, d := range s.dirs.Dirs {
@@ -50,23 +79,9 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 		}
 	}()
 	if len(s.dirs.Failed) > 0 {
-		return "", errors.Join(slices.Collect(maps.Values(s.dirs.Failed))...)
+		return errors.Join(slices.Collect(maps.Values(s.dirs.Failed))...)
 	}
-	switch dir := s.metadataDir(); {
-	case !own.IsZero() && own != dir.ID:
-		return "", fmt.Errorf("%s is formatted already and has the directory id %s, but --initial-controllers says %s", dir.Path, dir.ID, own)
-	case len(voters) == 0 && (f.Standalone || s.cfg.Alone):
-		voters = []quorum.Voter{{NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Endpoints: s.cfg.ControllerAdvertised}}
-	}
-	if !own.IsZero() && len(voters) > 1 {
-		if err := s.distrustNewDisk(); err != nil {
-			return "", err
-		}
-	}
-	if err := s.formatMetadataLog(voters, f); err != nil {
-		return "", err
-	}
-	return s.dirs.ClusterID, s.checkFirstUsers(f.Users)
+	return do()
 }
 
 // checkFirstUsers returns an error if the directory was formatted before, without one of the users.
@@ -100,12 +115,18 @@ func (s *base) distrustNewDisk() error {
 }
 
 func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
-	return quorum.Format(s.fs, s.metadataDir().Path, quorum.FormatOptions{
-		Voters:     voters,
-		NewCluster: f.NewCluster,
-		Bootstrap:  controller.BootstrapSnapshotRecords(controller.BootstrapInput{MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: f.Users}),
-		NowMs:      time.Now().UnixMilli(),
-	})
+	o := s.formatOptions(f, 0)
+	o.Voters, o.Joins = voters, f.Observes(s.cfg)
+	o.WantsVote = o.Joins && s.cfg.Quorum.AutoJoin
+	return quorum.Format(s.fs, s.metadataDir().Path, o)
+}
+
+// formatOptions has no voters yet. level is the tidemark.version of a new cluster.
+func (s *base) formatOptions(f config.Format, level int16) quorum.FormatOptions {
+	features := controller.DefaultFeatures()
+	features[formats.Feature] = level
+	in := controller.BootstrapInput{Features: features, MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: f.Users}
+	return quorum.FormatOptions{NewCluster: f.NewCluster, Bootstrap: controller.BootstrapSnapshotRecords(in), NowMs: time.Now().UnixMilli()}
 }
 
 func (s *base) voter(v config.Voter, dir types.UUID) quorum.Voter {

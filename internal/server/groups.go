@@ -18,13 +18,16 @@ import (
 
 // openGroups prepares the group coordinator.
 func (b *brokerRole) openGroups() {
+	// Release 0.1.0 was a single node. Its groups move at its first start with a later release, and other voters may
+	// join during that one.
+	isAlone := func() bool { voters, _ := b.node.Voters(); return len(voters) == 1 }
+	wasAlone := isAlone()
 	b.groups = groupservice.New(groupservice.Options{
 		Log: b.replicas, Group: b.groupConfig(), Logger: b.log,
 		GroupConfig:         b.configOfGroup,
 		ConsumerProtocolOff: b.consumerProtocolOff,
 		InDoubt:             b.mayBeDeposed, NodeID: b.cfg.NodeID,
-		// Release 0.1.0 was a single node, and voters cannot be added to one.
-		MayHaveStrays: func() bool { return len(b.node.Status().Voters) <= 1 },
+		MayHaveStrays: func() bool { return wasAlone || isAlone() },
 		Send: func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 			return b.brokers.Try(ctx, broker, req)
 		},

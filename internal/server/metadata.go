@@ -12,7 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// openQuorum opens the metadata log: as a voter on a controller, otherwise as an observer.
+// openQuorum opens the metadata log: with raft on a controller, otherwise as an observer.
 func (s *base) openQuorum(context.Context) (err error) {
 	if err := s.ensureMetadataLog(); err != nil {
 		return err
@@ -25,18 +25,11 @@ func (s *base) openQuorum(context.Context) (err error) {
 		ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Config: s.cfg.Quorum, Dialer: s.toControllers, Logger: s.log,
 	})
 	s.onRelease(stopListeners, infallible(s.voters.Close))
-	o := quorum.Options{
-		FS: s.fs, Dir: dir.Path, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, ClusterID: s.dirs.ClusterID,
-		Endpoints: s.controllerEndpoints(), Config: s.cfg.Quorum, Transport: s.voters,
-		OnFatal: s.die, OnSync: s.metrics.Storage().MetadataSync, Logger: s.log,
-	}
-	if !s.cfg.Alone {
-		for _, v := range s.cfg.Voters {
-			o.StaticVoters = append(o.StaticVoters, s.voter(v, types.UUID{}))
-		}
-	}
+	o := s.quorumOptions()
+	o.Endpoints, o.Transport = s.controllerEndpoints(), s.voters
+	o.OnFatal, o.OnSync = s.die, s.metrics.Storage().MetadataSync
 	if !s.cfg.IsController {
-		o.Fetcher, o.BootstrapServers = s.voters, s.cfg.BootstrapServers
+		o.Fetcher = s.voters
 	}
 	if s.node, err = quorum.Open(o); err != nil {
 		return err
@@ -49,6 +42,21 @@ func (s *base) openQuorum(context.Context) (err error) {
 		m.CollectCluster(s.brokerSamples)
 	})
 	return nil
+}
+
+// quorumOptions returns what the settings and the open directories say about the metadata log.
+func (s *base) quorumOptions() quorum.Options {
+	dir := s.metadataDir()
+	o := quorum.Options{
+		FS: s.fs, Dir: dir.Path, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, ClusterID: s.dirs.ClusterID,
+		BootstrapServers: s.cfg.BootstrapServers, Config: s.cfg.Quorum, Logger: s.log,
+	}
+	if !s.cfg.Alone {
+		for _, v := range s.cfg.Voters {
+			o.StaticVoters = append(o.StaticVoters, s.voter(v, types.UUID{}))
+		}
+	}
+	return o
 }
 
 // followMetadata starts the quorum and the publishers, which pass each new metadata
@@ -98,10 +106,6 @@ func (p publisher) OnMetadata(d *image.Delta, im *image.Image, _ loader.Manifest
 
 // kraftVersion returns 1 if the voters have directory ids (KIP-853), and 0 otherwise.
 func (s *base) kraftVersion() int16 {
-	for _, v := range s.node.Status().Voters {
-		if !v.DirectoryID.IsZero() {
-			return 1
-		}
-	}
-	return 0
+	_, version := s.node.Voters()
+	return version
 }

@@ -182,7 +182,8 @@ type step struct {
 //     the groups follow the metadata (see register). The broker sets aside the logs of
 //     deleted topics and starts retention. Then it waits until the controller unfences it.
 //  8. The client listeners accept connections.
-//  9. The metrics of all parts appear on the admin listener.
+//  9. The metrics of all parts appear on the admin listener. A controller that has just joined
+//     asks for its vote.
 func (s *Server) start(ctx context.Context) error {
 	for _, st := range s.steps() {
 		s.starting.Store(&st.name)
@@ -218,6 +219,7 @@ func (s *Server) steps() []step {
 		{"register with the controller", b.register, b != nil},
 		{"serve clients", b.serveClients, b != nil},
 		{"collect the metrics", s.collectMetrics, true},
+		{"join the voters", c.joinVoters, c != nil},
 	}, func(st step) bool { return !st.needed })
 }
 

@@ -210,6 +210,8 @@ func adminRequests() []request {
 		{needs: describe, build: fixed(&kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 20_000})},
 		{needs: alter, build: fixed(&kmsg.UpdateFeaturesRequest{TimeoutMillis: 20_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "none", MaxVersionLevel: 1, UpgradeType: 1}}})},
 		{needs: alter, build: fixed(&kmsg.UnregisterBrokerRequest{BrokerID: stranger})},
+		{needs: alter, build: fixed(&kmsg.AddRaftVoterRequest{ClusterID: new("another"), TimeoutMillis: 20_000, VoterID: stranger})},
+		{needs: alter, build: fixed(&kmsg.RemoveRaftVoterRequest{ClusterID: new("another"), VoterID: stranger})},
 		{needs: describe, build: fixed(describeQuorum())},
 	}
 }
@@ -231,6 +233,7 @@ func nodeRequests() []request {
 		{build: fixed(&kmsg.BrokerHeartbeatRequest{BrokerID: stranger}), needs: node},
 		{build: fixed(&kmsg.AllocateProducerIDsRequest{BrokerID: stranger}), needs: node},
 		{build: fixed(&kmsg.AssignReplicasToDirsRequest{BrokerID: stranger}), needs: node},
+		{build: fixed(&kmsg.UpdateRaftVoterRequest{ClusterID: new("another"), VoterID: stranger}), needs: node},
 		{build: fixed(&kmsg.ControllerRegistrationRequest{ControllerID: stranger}), needs: node},
 	}
 }

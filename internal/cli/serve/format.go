@@ -23,7 +23,8 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 		Long: "Prepare the data directories of a node for a cluster. Run it once on each node, with the settings of its server and\n" +
 			"the same --cluster-id. It deletes nothing, and leaves directories alone that are formatted already.\n\n" +
 			"If controller.quorum.voters names the voters, that is all. With controller.quorum.bootstrap.servers, controllers also\n" +
-			"need --initial-controllers or --standalone, as in kafka-storage.sh. A single node needs no format.\n\n" +
+			"need --initial-controllers, --standalone or --no-initial-controllers, as in kafka-storage.sh. \"tidemark cluster join\"\n" +
+			"needs none of these, and no id. A single node needs no format.\n\n" +
 			"If \"tidemark cluster init\" has written the settings, the id and the first user come from " + FormatFile + " beside them.",
 		Example: `  tidemark cluster format --config node1.properties
   tidemark cluster format --config node2.properties --cluster-id MkU3OEVBNTcwNTJENDM2Qg`,
@@ -36,15 +37,8 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			if format.InitialControllers, err = config.ParseInitialControllers(controllers); err != nil {
 				return app.Usage("--initial-controllers: %v", err).Fix("\"tidemark cluster new-id\" prints an id for each DIRECTORY")
 			}
-			for _, text := range users {
-				user, err := scram.ParseArgument(text, []byte(rand.Text()))
-				if err != nil {
-					return app.Usage("--add-scram: %v", err).Fix("write it as 'SCRAM-SHA-512=[name=admin,password=SECRET]'")
-				}
-				format.Users = append(format.Users, user)
-			}
-			if format, err = withFormatFile(format, settingsFile(src)); err != nil {
-				return app.Failed("%w", err).Fix("restore that file; move it away if these settings are not from \"tidemark cluster init\"")
+			if format, err = completeFormat(format, users, src, &cfg); err != nil {
+				return err
 			}
 			return runFormat(a, node, cfg, format)
 		},
@@ -56,18 +50,34 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 	f.StringVar(&controllers, "initial-controllers", "", "all voters as a `LIST` of ID@HOST:PORT:DIRECTORY, the same on each of them")
 	f.BoolVar(&format.NewCluster, "new-cluster", false, "let a new cluster begin before all its controllers run; never use it for a replaced disk")
 	f.StringArrayVar(&users, "add-scram", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; the same on each controller, and only the first format counts")
-	f.Bool("no-initial-controllers", false, "name no voters; this is the default, and what brokers need")
+	f.BoolVar(&format.NoInitialControllers, "no-initial-controllers", false, "name no voters: a controller then follows the cluster until it is added to them; brokers need no flag")
 	cmd.MarkFlagsMutuallyExclusive("standalone", "initial-controllers", "no-initial-controllers")
 	return cmd
 }
 
-func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) error {
+// completeFormat adds the users of --add-scram, and what the FormatFile and the environment say.
+func completeFormat(f config.Format, users []string, src config.ServerSources, cfg *config.ServerConfig) (config.Format, error) {
+	for _, text := range users {
+		user, err := scram.ParseArgument(text, []byte(rand.Text()))
+		if err != nil {
+			return f, app.Usage("--add-scram: %v", err).Fix("write it as 'SCRAM-SHA-512=[name=admin,password=SECRET]'")
+		}
+		f.Users = append(f.Users, user)
+	}
+	f, err := withFormatFile(f, settingsFile(src))
+	if err != nil {
+		return f, app.Failed("%w", err).Fix("restore that file; move it away if these settings are not from \"tidemark cluster init\"")
+	}
 	if cfg.FirstStart != nil && f.ClusterID == "" {
 		f.ClusterID = cfg.FirstStart.ClusterID
 	}
 	if f.ClusterID != "" && !config.ValidClusterID(f.ClusterID) {
-		return app.Usage("--cluster-id %q is not an id", f.ClusterID).Fix("\"tidemark cluster new-id\" prints one")
+		return f, app.Usage("--cluster-id %q is not an id", f.ClusterID).Fix("\"tidemark cluster new-id\" prints one")
 	}
+	return f, nil
+}
+
+func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) error {
 	if err := f.Check(&cfg); err != nil {
 		return app.Usage("%v", err)
 	}

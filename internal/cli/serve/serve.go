@@ -21,6 +21,7 @@ import (
 
 // Node is what the commands of this package need of the server.
 type Node interface {
+	Member
 	// Run starts a server and returns when it has stopped. It stops when ctx ends and then
 	// returns nil.
 	Run(ctx context.Context, cfg config.ServerConfig) error
@@ -58,7 +59,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 			}
 			err = node.Run(cmd.Context(), cfg)
 			if errors.Is(err, config.ErrNeedsFormat) {
-				return app.Failed("%w", err).Fix("if this node or its disk is new, run \"%s\" for the same cluster on every node; a controller that has lost its disk needs more, see docs/cluster.md", formatLine(src, &cfg))
+				return app.Failed("%w", err).Fix("if this node or its disk is new, run \"%s\" for the same cluster on every node, or \"tidemark cluster join\"; a node that has lost its disk needs \"tidemark cluster join --replace\", see docs/voters.md", formatLine(src, &cfg))
 			}
 			if err != nil {
 				return explain(err)

@@ -236,19 +236,22 @@ func metadataVersionUpdate(u kmsg.UpdateFeaturesRequestFeatureUpdate, current in
 	return featureRecord(u), nil
 }
 
-// kraftVersionUpdate refuses to change the level, which the quorum keeps in its own
-// control records. A request for the current level succeeds; its NoOpRecord gives the
+// kraftVersionUpdate only checks the request. The quorum keeps the level in its own control
+// records, and raises it before the request is carried out here. The NoOpRecord gives the
 // caller something to wait for.
 func kraftVersionUpdate(u kmsg.UpdateFeaturesRequestFeatureUpdate, current int16) ([]recordschema.MetadataRecord, *kerrors.Error) {
 	switch {
-	case u.MaxVersionLevel == current && u.UpgradeType == upgradeTypeUpgrade:
+	case u.UpgradeType == upgradeTypeUpgrade:
 		return []recordschema.MetadataRecord{&recordschema.NoOpRecord{}}, nil
 	case u.MaxVersionLevel == current:
 		return nil, nil
-	case u.UpgradeType != upgradeTypeUpgrade:
-		return nil, invalidUpdate(u, "Can't downgrade the version of this feature.")
 	}
-	return nil, invalidUpdate(u, "The quorum cannot be upgraded while it runs; format its nodes with a dynamic quorum.")
+	return nil, invalidUpdate(u, "Can't downgrade the version of this feature.")
+}
+
+// SetQuorum replaces Options.Voters and Options.KRaftVersion, which change while the core lives.
+func (c *Core) SetQuorum(voters []int32, kraftVersion int16) {
+	c.opts.Voters, c.opts.KRaftVersion = voters, kraftVersion
 }
 
 // whyNotSupported returns why a node does not support a level, or "" if all nodes do.

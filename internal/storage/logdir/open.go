@@ -272,13 +272,16 @@ func (op *opener) checkEmpty(path string) error {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	for _, n := range names {
-		switch n {
-		case LockFile, MetaPropertiesFile + checkpoint.TempSuffix, "lost+found":
-		default:
+		if !FromFormat(n) {
 			return fatalError{fmt.Errorf("%s has no %s but holds %q: not formatting over it; choose an empty directory, or restore the file", path, MetaPropertiesFile, n)}
 		}
 	}
 	return nil
+}
+
+// FromFormat reports whether a name in a data directory is there before any data is.
+func FromFormat(name string) bool {
+	return slices.Contains([]string{LockFile, MetaPropertiesFile, MetaPropertiesFile + checkpoint.TempSuffix, "lost+found"}, name)
 }
 
 func (op *opener) checkOwner(d *Dir) error {

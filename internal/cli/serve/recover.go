@@ -1,0 +1,84 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/config"
+)
+
+// RecoverCommand returns the recover command of "tidemark cluster".
+func RecoverCommand(a *app.App, node Member) *cobra.Command {
+	var src config.ServerSources
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Make a stopped controller the only voter, when a majority is gone for good",
+		Long: "Make a stopped controller the only voter of its cluster. This is the last resort when a majority of the voters is\n" +
+			"gone for good: changes of the metadata that only they had are lost, and records can be lost with them.\n\n" +
+			"Stop all nodes. Run the command without --yes on each survivor; it shows how new the log is and what may be lost.\n" +
+			"Run it with --yes on the one with the highest epoch, and of those the highest offset, and on no other. Start that\n" +
+			"node, and replace the lost ones with \"tidemark cluster join --replace\". docs/voters.md has the details.",
+		Example: `  tidemark cluster recover --config server.properties
+  tidemark cluster recover --config server.properties --yes`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			cfg, err := load(cmd, src)
+			if err != nil {
+				return err
+			}
+			var declined error
+			r, err := node.Recover(cmd.Context(), cfg, func(r config.Recovery) error {
+				if !a.JSON() {
+					printRecovery(a, r)
+				}
+				if !yes {
+					declined = a.Confirm(fmt.Sprintf("Node %d becomes the only voter.", r.NodeID), "a recovery")
+				}
+				return declined
+			})
+			if err != nil && declined == nil {
+				return memberError(fmt.Errorf("node %d was not recovered: %w", cfg.NodeID, err))
+			}
+			return errors.Join(reportRecovery(a, r), declined)
+		},
+	}
+	settingsFlags(cmd, &src)
+	app.BindYes(cmd, &yes, "recover, and accept what may be lost")
+	return cmd
+}
+
+func printRecovery(a *app.App, r config.Recovery) {
+	at := r.WrittenAt.Format(time.RFC3339)
+	a.Printf("node %d of cluster %s has the metadata up to epoch %d, offset %d, written %s; topics: %d\n", r.NodeID, r.ClusterID, r.Epoch, r.EndOffset, at, r.Topics)
+	if r.Incomplete {
+		a.Printf("this log is incomplete: the node has lost its end, or had not caught up. Prefer another survivor\n")
+	}
+	if len(r.Dropped) > 0 {
+		a.Printf("the voters %s lose their vote\n", app.Ints(r.Dropped))
+	}
+	a.Printf("\nwhat may be lost:\n")
+	a.Printf("  - every change after %s that only other nodes have: new topics and partitions, settings, users, ACLs\n", at)
+	a.Printf("    Brokers set the records of such topics aside as -stray. Users and ACLs that were deleted since then are back.\n")
+	a.Printf("  - acknowledged records, if a replica left the in-sync replicas after that time and now becomes the leader\n")
+	if len(r.Stranded) > 0 {
+		a.Printf("  - the records of %s, unless one of the nodes %s still has its data\n", partitionsInWords(len(r.Stranded), r.Stranded), app.Ints(r.Dropped))
+	}
+	a.Printf("\n")
+}
+
+func reportRecovery(a *app.App, r config.Recovery) error {
+	switch {
+	case a.JSON():
+		return a.Emit(r)
+	case r.Done:
+		a.Printf("node %d is the only voter now. Start it, then the other survivors, and replace the lost nodes with \"tidemark cluster join --replace\"\n", r.NodeID)
+	case !r.Needed:
+		a.Printf("node %d is the only voter already; nothing was changed\n", r.NodeID)
+	}
+	return nil
+}

@@ -1,0 +1,211 @@
+package voters
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// retry is the time between two attempts at a change.
+const retry = 200 * time.Millisecond
+
+// change is one of the subcommands.
+type change struct {
+	// reached reports whether the quorum is as asked.
+	reached func(*cluster.Quorum) bool
+	ask     func(context.Context, *cluster.Reader, *cluster.Quorum) error
+	// already and done are what is printed.
+	already, done string
+}
+
+func addCommand(a *app.App) *cobra.Command {
+	var given []string
+	cmd := &cobra.Command{
+		Use:   "add NODE",
+		Short: "Give a running controller a vote",
+		Long: "Give a running controller a vote. It must have been formatted with --no-initial-controllers, or have been removed\n" +
+			"before; after \"tidemark cluster join\" it adds itself. The command waits until it has caught up.",
+		Example: "  tidemark cluster voters add 4",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := parseNode(args[0])
+			if err != nil {
+				return err
+			}
+			listeners, err := parseListeners(given)
+			if err != nil {
+				return err
+			}
+			return run(cmd.Context(), a, addition(id, listeners))
+		},
+	}
+	cmd.Flags().StringSliceVar(&given, "listener", nil, "the controller's advertised listeners, as `NAME://HOST:PORT`; only Apache Kafka needs them")
+	return cmd
+}
+
+func addition(id int32, listeners []kmsg.AddRaftVoterRequestListener) change {
+	return change{
+		reached: func(q *cluster.Quorum) bool { // the voter may be a dead one, whose successor waits
+			v, o := q.Voter(id), q.Observer(id)
+			return v != nil && (o == nil || o.Directory == v.Directory || o.LastFetchMs <= v.LastFetchMs)
+		},
+		ask: func(ctx context.Context, r *cluster.Reader, q *cluster.Quorum) error {
+			if o := q.Observer(id); o != nil {
+				return r.AddVoter(ctx, *o, listeners)
+			}
+			if q.Static() {
+				return app.Refused("the voters are fixed by controller.quorum.voters").Fix("run \"tidemark cluster voters upgrade\" first")
+			}
+			return &cluster.Error{
+				What: app.Sprintf("add voter %d", id), Err: kerr.RequestTimedOut, Message: "the active controller has not heard of that node",
+				Fix: "start it with the role controller, and with controller.quorum.bootstrap.servers naming this cluster",
+			}
+		},
+		already: app.Sprintf("node %d is a voter already", id), done: app.Sprintf("node %d is a voter now", id),
+	}
+}
+
+func removeCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Take the vote from a controller, running or dead",
+		Long: "Take the vote from a controller, running or dead. The active one first hands over. The command refuses the last\n" +
+			"voter, and a removal after which the voters that answer would be no majority. The node's replicas stay where they are.",
+		Example: "  tidemark cluster voters remove 1",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := parseNode(args[0])
+			if err != nil {
+				return err
+			}
+			return run(cmd.Context(), a, change{
+				reached: func(q *cluster.Quorum) bool { return q.Voter(id) == nil },
+				ask: func(ctx context.Context, r *cluster.Reader, q *cluster.Quorum) error {
+					nodes, err := r.Nodes(ctx)
+					if err != nil {
+						return cluster.Failed(err, "read the cluster's id")
+					}
+					return r.RemoveVoter(ctx, nodes.ID, *q.Voter(id))
+				},
+				already: app.Sprintf("node %d is no voter", id), done: app.Sprintf("node %d is no voter any more", id),
+			})
+		},
+	}
+}
+
+func upgradeCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "upgrade",
+		Short: "Let the voters of controller.quorum.voters change from now on",
+		Long: "Write the voters of controller.quorum.voters to the metadata log (kraft.version 1), so that they can be added and\n" +
+			"removed. All voters must run. Nothing is restarted, and the step cannot be undone.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return run(cmd.Context(), a, change{
+				reached: func(q *cluster.Quorum) bool { return !q.Static() },
+				ask:     func(ctx context.Context, r *cluster.Reader, _ *cluster.Quorum) error { return r.UpgradeVoters(ctx) },
+				already: "the metadata log has the voters already", done: "the metadata log has the voters now",
+			})
+		},
+	}
+}
+
+// run repeats a change until the quorum shows it, the cluster refuses it, or the time is up.
+func run(ctx context.Context, a *app.App, c change) error {
+	return a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
+		said, last := c.already, cluster.Failed(context.DeadlineExceeded, "change the voters")
+		for {
+			q, err := r.Quorum(ctx)
+			switch {
+			case err != nil:
+				err = cluster.Failed(err, "read the quorum")
+			case c.reached(q):
+				return report(a, q, said, said == c.done)
+			default:
+				said, err = c.done, c.ask(ctx, r, q)
+			}
+			if err != nil && ctx.Err() == nil {
+				last = err
+				if final := finalError(err, said == c.done && c.isReached(ctx, r)); final != nil {
+					return final
+				}
+			}
+			select {
+			case <-time.After(retry):
+			case <-ctx.Done():
+				return app.From(last)
+			}
+		}
+	})
+}
+
+func (c change) isReached(ctx context.Context, r *cluster.Reader) bool {
+	q, err := r.Quorum(ctx)
+	return err == nil && c.reached(q)
+}
+
+// finalError returns nil for an error after which the change is tried again. A broker repeats a request when the
+// leader changes, so a refusal may also mean that the quorum is as asked.
+func finalError(err error, reached bool) error {
+	var own *app.Error
+	var code *kerr.Error
+	switch {
+	case reached:
+		return nil
+	case errors.As(err, &own):
+		return own
+	case errors.As(err, &code) && slices.Contains(refusals, code):
+		return app.Refused("%w", err)
+	case cluster.Unsupported(err), code != nil && !code.Retriable:
+		return app.From(err)
+	}
+	return nil
+}
+
+var refusals = []*kerr.Error{kerr.InvalidRequest, kerr.DuplicateVoter, kerr.UnsupportedVersion, kerr.InvalidUpdateVersion}
+
+func report(a *app.App, q *cluster.Quorum, said string, changed bool) error {
+	if a.JSON() {
+		return a.Emit(struct {
+			Changed bool `json:"changed"`
+			listing
+		}{changed, listingOf(q)})
+	}
+	a.Printf("%s; the voters are %s\n", said, app.Ints(slices.Sorted(slices.Values(q.Voters))))
+	if n := len(q.Voters); n%2 == 0 {
+		a.Printf("%d voters survive no more failures than %d; add or remove one more\n", n, n-1)
+	}
+	return nil
+}
+
+func parseNode(text string) (int32, error) {
+	id, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || id < 0 {
+		return 0, app.Usage("%q is not the id of a node", text).Fix("\"tidemark cluster voters\" lists them")
+	}
+	return int32(id), nil
+}
+
+func parseListeners(given []string) (out []kmsg.AddRaftVoterRequestListener, _ error) {
+	for _, text := range given {
+		name, address, _ := strings.Cut(text, "://")
+		host, portText, _ := net.SplitHostPort(address)
+		port, err := strconv.ParseUint(portText, 10, 16)
+		if err != nil || name == "" || host == "" {
+			return nil, app.Usage("--listener %q is not NAME://HOST:PORT", text)
+		}
+		out = append(out, kmsg.AddRaftVoterRequestListener{Name: strings.ToUpper(name), Host: host, Port: uint16(port)})
+	}
+	return out, nil
+}

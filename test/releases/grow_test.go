@@ -1,0 +1,62 @@
+package releases
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+)
+
+// TestASingleNodeOfEachReleaseGrows follows docs/voters.md. The first start with today's binary is also the one with real
+// addresses, and the others join at once. Then the first node gives its vote up, so the metadata comes from theirs.
+func TestASingleNodeOfEachReleaseGrows(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases {
+		t.Run(r.version, func(t *testing.T) {
+			dir := unpack(t, r.version)
+			spec := rig.Spec{Nodes: rig.Combined(3), Quorum: rig.Dynamic}
+			spec.Nodes[0].Dirs = []string{filepath.Join(dir, "data")}
+			for i := 1; i < len(ageless); i += 2 {
+				spec.Settings = append(spec.Settings, ageless[i])
+			}
+			c := testkit.NewCluster(t, spec)
+			c.Nodes[0].Program = testkit.Binary(t)
+			s := &site{t: t, dir: dir, server: c.Nodes[0]}
+			for i, n := range c.Nodes {
+				want := "is formatted for cluster"
+				if i == 0 {
+					want = "nothing was changed"
+				}
+				if out := s.run(0, "cluster join --config "+n.Node.Config()); !strings.Contains(out, want) {
+					t.Fatalf("node %d: %s", i+1, out)
+				}
+				n.Start()
+			}
+			testkit.Await(t, "three voters", func(context.Context) error {
+				if got := s.try("cluster voters"); strings.Count(got.out, " voter ") != 2 {
+					return fmt.Errorf("%+v", got)
+				}
+				return nil
+			})
+			if out := s.run(0, "cluster voters remove 1"); !strings.Contains(out, "node 1 is no voter any more") {
+				t.Error(out)
+			}
+
+			s.cl = newClient(t, c.Bootstrap())
+			s.admin = kadm.NewClient(s.cl)
+			s.checkTopics()
+			s.checkRecords()
+			offsets := map[string]int64{}
+			for i, group := range groups {
+				offsets[group] = int64(60 + i)
+			}
+			s.checkGroups(offsets)
+		})
+	}
+}
