@@ -39,6 +39,8 @@ var steps = []step{
 	{"push through faults", 1, pushThroughFaults},
 	{"work while a node is down", 2, workWhileDown},
 	{"move away and back while a node is down", 1, reassignWhileDown},
+	{"take votes away", 1, takeVotesAway},
+	{"replace a node with join", 1, replaceNode},
 	{"replace a data disk", 1, replaceDataDisk},
 	{"replace the only disk", 1, replaceOnlyDisk},
 	{"restore an old copy of a data disk", 1, restoreDataDisk},

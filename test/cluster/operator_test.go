@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 var (
@@ -47,6 +48,9 @@ type operator struct {
 	story     []string
 	// votersShort is set while a voter may not count yet. The others are both needed.
 	votersShort bool
+	// votersChange is set once the voters are no longer static. voterDirectories are those after the last step.
+	votersChange     bool
+	voterDirectories map[int32]types.UUID
 
 	quiet      sync.RWMutex // a check holds it, and the load shares it
 	writer     *idempotentWriter
@@ -73,6 +77,7 @@ func TestRandomOperator(t *testing.T) {
 			o.strike(touched)
 		}
 		o.check()
+		o.restoreVoters()
 		o.awaitVoters()
 		o.removeStrays()
 		o.linger()

@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+	"github.com/tidemark-io/tidemark/internal/vfs"
+)
+
+// TestKafkasToolsChangeTheVoters (KIP-853) goes through a broker and straight to a controller, under load.
+func TestKafkasToolsChangeTheVoters(t *testing.T) {
+	onlySoak(t)
+	c := newCluster(t, layout{})
+	l := newLoad(c)
+	tool := func(want, name string, args ...string) {
+		t.Helper()
+		c.await(name, func(context.Context) error {
+			if out, err := testkit.KafkaTool(t, name, args...); !strings.Contains(out, want) {
+				return fmt.Errorf("%v: %v: %s", args, err, out)
+			}
+			return nil
+		})
+		l.awaitAcks()
+	}
+	login, err := c.kit.Rig.Login(testkit.Superuser)
+	c.must(err)
+	viaBroker := []string{"--bootstrap-server", c.kit.Bootstrap(), "--command-config", testkit.WriteProperties(t, login.Properties()...)}
+	tool("kraft.version was upgraded to 1", "features", append(viaBroker, "upgrade", "--feature", "kraft.version=1")...)
+
+	n := c.controller()
+	own, err := logdir.ReadMetaProperties(vfs.OS(), n.metadataDir)
+	c.must(err)
+	tool("Removed", "metadata-quorum", append(viaBroker, "remove-controller", "--controller-id", fmt.Sprint(n.id), "--controller-directory-id", own.DirectoryID.String())...)
+	n.Stop()
+
+	// The node returns with a new metadata directory, as one that only knows where to ask.
+	other := c.others(n)[0].Node.Addr(rig.ControllerListener)
+	n.Node.MetadataDir = t.TempDir()
+	n.Node.Settings = []string{"controller.quorum.voters=", "controller.quorum.bootstrap.servers=" + other}
+	c.must(n.Node.Write())
+	testkit.Run(t, testkit.Binary(t), "cluster", "format", "--config", n.Node.Config(), "--cluster-id", rig.ClusterID, "--no-initial-controllers")
+	c.start(n)
+	both := testkit.WriteProperties(t, append(c.kit.LoginAt(rig.ControllerListener, testkit.Superuser).Properties(),
+		fmt.Sprint("node.id=", n.id), "process.roles=broker,controller", "metadata.log.dir="+n.Node.MetadataDir,
+		"controller.listener.names=CONTROLLER", "listeners=CONTROLLER://"+n.Node.Addr(rig.ControllerListener))...)
+	tool("Added controller", "metadata-quorum", "--bootstrap-controller", other, "--command-config", both, "add-controller")
+	tool("is a voter already", "metadata-quorum", "--bootstrap-controller", other, "--command-config", both, "add-controller")
+
+	c.others(n)[1].Kill() // the quorum needs the new voter now
+	c.await("a change of the metadata", func(ctx context.Context) error {
+		_, err := c.admin.CreateTopic(ctx, 1, 2, nil, fmt.Sprint("after-", n.id))
+		return err
+	})
+	c.start(c.others(n)[1])
+	l.awaitHealthy()
+	l.check(1)
+}
