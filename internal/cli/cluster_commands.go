@@ -5,7 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/cluster"
-	"github.com/tidemark-io/tidemark/internal/cli/elect"
+	"github.com/tidemark-io/tidemark/internal/cli/partitions"
 	"github.com/tidemark-io/tidemark/internal/cli/provision"
 	"github.com/tidemark-io/tidemark/internal/cli/roll"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
@@ -15,7 +15,9 @@ import (
 // clusterCommand returns "tidemark cluster" with its subcommands, one on each line.
 func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
 	return cluster.Command(a,
-		elect.Command(a),
+		cluster.APIsCommand(a),
+		partitions.ElectCommand(a),
+		partitions.ReassignCommand(a),
 		provision.InitCommand(a, node),
 		provision.CertCommand(a, node),
 		serve.FormatCommand(a, node),

@@ -52,18 +52,7 @@ func (c *Console) saveCommits(w http.ResponseWriter, r *http.Request, who visito
 	_, _ = w.Write(text) // if this fails, the browser is gone
 }
 
-// withUpload lets a form have a file. All of it stays in memory.
-func (c *Console) withUpload(next handler) handler {
-	return func(w http.ResponseWriter, r *http.Request, who visitor) {
-		if err := r.ParseMultipartForm(maxBody); err != nil && !errors.Is(err, http.ErrNotMultipart) {
-			c.show(w, r, who, page{}, errTooManyCommits)
-			return
-		}
-		next(w, r, who)
-	}
-}
-
-var errTooManyCommits = wrong("The form could not be read, or has more than 1 MiB.", "Use \"tidemark group restore\" or \"tidemark group copy\" for so many commits.")
+var errTooManyCommits = wrong("The form has more than 1 MiB.", "Use \"tidemark group restore\" or \"tidemark group copy\" for so many commits.")
 
 // commitsToRestore returns the commits of the preview, of the uploaded file, or of the group to copy.
 func (v *viewer) commitsToRestore(ctx context.Context, r *http.Request, group string) (groups.Saved, error) {

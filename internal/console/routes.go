@@ -67,7 +67,7 @@ func (c *Console) dailyRoutes() []route {
 		{pattern: "POST /change/grow", handle: c.change("topics", (*viewer).growTopic)},
 		{pattern: "POST /change/empty", handle: c.change("topics", (*viewer).emptyTopic)},
 		{pattern: "POST /change/delete", handle: c.change("topics", (*viewer).deleteTopic)},
-		{pattern: "POST /change/commits", handle: c.withUpload(c.change("groups", (*viewer).restoreCommits))},
+		{pattern: "POST /change/commits", handle: c.receive(errTooManyCommits, c.change("groups", (*viewer).restoreCommits))},
 		{pattern: "POST /change/group", handle: c.change("groups", (*viewer).deleteGroup)},
 		{pattern: "POST /change/broker", handle: c.change("cluster", c.changeBrokerSetting)},
 		{pattern: "POST /change/quota", handle: c.change("cluster", (*viewer).changeQuota)},

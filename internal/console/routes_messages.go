@@ -16,7 +16,7 @@ func (c *Console) messageRoutes() []route {
 		{pattern: "GET /connector", handle: c.page((*viewer).connector)},
 		{pattern: "POST /change/message", handle: c.checkDraft(c.change("topics", (*viewer).writeMessage))},
 		{pattern: "POST /change/again", handle: c.change("topics", (*viewer).sendAgain)},
-		{pattern: "POST " + importPath, handle: t.limited(c, c.receive(c.change("topics", t.importFile)))},
+		{pattern: "POST " + importPath, handle: t.limited(c, c.receive(tooLarge(importElsewhere), c.change("topics", t.importFile)))},
 		{pattern: "POST /change/transaction", handle: c.change("cluster", (*viewer).abortTransaction)},
 		{pattern: "POST /change/connector", handle: c.change("cluster", (*viewer).restartConnector)},
 	}

@@ -120,10 +120,10 @@ func (v *viewer) walk(parent context.Context, f finder, each func(*messages.Mess
 }
 
 // receive reads a form with a file, without putting anything on a disk.
-func (c *Console) receive(next handler) handler {
+func (c *Console) receive(refusal error, next handler) handler {
 	return func(w http.ResponseWriter, r *http.Request, who visitor) {
 		if _, large := errors.AsType[*http.MaxBytesError](r.ParseMultipartForm(maxUploadBody)); large {
-			c.show(w, r, who, page{Nav: "topics"}, tooLarge(importElsewhere))
+			c.show(w, r, who, page{}, refusal)
 			return
 		}
 		next(w, r, who)

@@ -95,7 +95,7 @@ func TestElectionOfAReplicaThatHasEverythingPasses(t *testing.T) {
 	})
 }
 
-func TestPlainElectionShowsWhatGroupsHaveCommittedAndLose(t *testing.T) {
+func TestLeadersAreElectedAndReplicasReassignedAfterAPreview(t *testing.T) {
 	onlyInSoak(t)
 	onThree(t, func(s *site) {
 		group, topic := outage(s)
@@ -111,5 +111,11 @@ func TestPlainElectionShowsWhatGroupsHaveCommittedAndLose(t *testing.T) {
 		s.awaitPartition(topic, "both in sync", func(_ int32, isr []int32) bool { return len(isr) == 2 })
 		s.tm("cluster elect --topic %s --yes", topic).wants(0)
 		s.awaitPartition(topic, "node 1 as the leader", func(leader int32, _ []int32) bool { return leader == 1 })
+
+		s.write("moves.json", `{"version":1,"partitions":[{"topic":"`+topic+`","partition":0,"replicas":[1,3]}]}`)
+		s.tm("cluster reassign moves.json --undo-file undo.json --yes").wants(0, "The new replicas copy [1-9]")
+		s.awaitPartition(topic, "the move", func(_ int32, isr []int32) bool { return slices.Equal(isr, []int32{1, 3}) })
+		s.until("began to reassign", "cluster reassign undo.json --yes")
+		s.awaitPartition(topic, "the move back", func(_ int32, isr []int32) bool { return slices.Equal(isr, []int32{1, 2}) })
 	})
 }

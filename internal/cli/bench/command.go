@@ -35,7 +35,7 @@ type options struct {
 // Command returns the bench command.
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "bench", Short: "Measure how fast a cluster takes and gives records"}
-	cmd.AddCommand(produceCommand(a), consumeCommand(a))
+	cmd.AddCommand(produceCommand(a), consumeCommand(a), latencyCommand(a))
 	return cmd
 }
 

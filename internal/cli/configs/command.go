@@ -59,7 +59,7 @@ func (s *selector) resource() (cluster.Resource, error) {
 // Command returns the config command.
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Look at and change settings of topics, brokers, the cluster and groups"}
-	cmd.AddCommand(describeCommand(a), setCommand(a), unsetCommand(a))
+	cmd.AddCommand(describeCommand(a), setCommand(a), unsetCommand(a), subscriptionsCommand(a))
 	return cmd
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -168,6 +169,8 @@ func (o restoreOptions) restore(ctx context.Context, a *app.App, group string, s
 		switch {
 		case errors.Is(err, groups.ErrOtherTopic):
 			return nil, app.Refused("%w", err).Fix("if its records have the same offsets, add --ignore-topic-ids")
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			return nil, app.From(err).Fix("create the topic, or name the others with --topic")
 		case err != nil:
 			return nil, app.From(err)
 		}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -104,4 +105,48 @@ func TestGroupsThatWereNotSeenAreNotCalledSafe(t *testing.T) {
 			t.Errorf("hidden %v: %+v", hidden, p)
 		}
 	}
+}
+
+const assignment = `{"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [2], "log_dirs": ["any"]}]}`
+
+func TestReassignmentIsRefusedWhereItCannotEndOrMayLoseRecords(t *testing.T) {
+	a, err := ParseAssignment("f", []byte(assignment))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		leader  int32
+		up      int32
+		running []cluster.Move
+		moves   int
+		blocked string
+	}{
+		{leader: 1, up: 2, moves: 1},
+		{leader: 1, up: 2, running: []cluster.Move{{Topic: "t", To: []int32{2}}}},
+		{leader: 1, up: 2, running: []cluster.Move{{Topic: "t", To: []int32{3}}}, blocked: "is moving to [3]"},
+		{leader: 1, up: 3, blocked: "broker 2, which is not up"},
+		{leader: -1, up: 2, blocked: "has no leader"},
+	} {
+		p, l := new(Plan), &cluster.Layout{
+			Nodes:  cluster.Nodes{Brokers: []cluster.Broker{{ID: 1}, {ID: c.up}}},
+			Topics: []cluster.Topic{{Name: "t", Partitions: []cluster.Partition{{Leader: c.leader, Replicas: []int32{1}}}}},
+		}
+		moves, before := p.reassign(l, a, c.running)
+		if len(moves) != c.moves || len(before.Partitions) != c.moves || !strings.Contains(p.Blocked, c.blocked) || c.blocked == "" && p.Blocked != "" {
+			t.Errorf("%+v: %v, %q", c, moves, p.Blocked)
+		}
+	}
+}
+
+func FuzzInput(f *testing.F) {
+	f.Add(assignment)
+	f.Add("1.5 MiB/s")
+	f.Fuzz(func(t *testing.T, text string) {
+		if limit, err := ParseLimit("producer_byte_rate", text); err == nil && (limit <= 0 || limit >= 1<<62) {
+			t.Errorf("the limit %v", limit)
+		}
+		if a, err := ParseAssignment("f", []byte(text)); err == nil && slices.ContainsFunc(a.Partitions, func(r Replicas) bool { return r.Partition == nil }) {
+			t.Errorf("%+v", a)
+		}
+	})
 }

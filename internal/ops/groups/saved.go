@@ -25,6 +25,8 @@ type Saved struct {
 	ClusterID string        `json:"cluster_id,omitempty"`
 	At        time.Time     `json:"saved_at,omitzero"`
 	Offsets   []SavedOffset `json:"offsets"`
+
+	others []string // the groups whose rows in a file were passed over
 }
 
 // SavedOffset is one commit.
@@ -177,6 +179,9 @@ func (s Saved) notes(now []Position, saved map[cluster.TopicPartition]SavedOffse
 	}
 	if slices.ContainsFunc(s.Offsets, func(o SavedOffset) bool { return o.TopicID == "" }) {
 		notes = append(notes, "The file has no ids of topics, so nothing shows that its offsets are from these very topics.")
+	}
+	if len(s.others) > 0 {
+		notes = append(notes, fmt.Sprintf("The file's rows of %s are passed over: %.200q.", words.Of(len(s.others), "other group"), s.others[:min(len(s.others), 5)]))
 	}
 	others := 0
 	for _, r := range now {

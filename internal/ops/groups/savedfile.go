@@ -31,13 +31,14 @@ func ParseSaved(name string, content []byte, group string) (Saved, error) {
 	if err != nil {
 		return Saved{}, err
 	}
-	f := savedFile{want: group, others: map[string]bool{}, at: map[cluster.TopicPartition]int64{}}
+	f := savedFile{want: group, passed: map[string]bool{}, at: map[cluster.TopicPartition]int64{}}
 	if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[') {
 		err = f.readJSON(name, text)
 	} else {
 		err = f.readTable(name, string(text))
 	}
-	switch others := slices.Sorted(maps.Keys(f.others)); {
+	f.others = slices.Sorted(maps.Keys(f.passed))
+	switch others := f.others; {
 	case err != nil:
 		return Saved{}, err
 	case len(f.Offsets) == 0 && len(others) > 0:
@@ -52,7 +53,7 @@ func ParseSaved(name string, content []byte, group string) (Saved, error) {
 type savedFile struct {
 	Saved
 	want   string
-	others map[string]bool
+	passed map[string]bool // other groups
 	at     map[cluster.TopicPartition]int64
 }
 
@@ -66,10 +67,10 @@ func (f *savedFile) add(group string, o SavedOffset) error {
 		return fmt.Errorf("%.80q is no name of a topic", o.Topic)
 	case o.Partition < 0 || o.Committed < 0:
 		return fmt.Errorf("%s: a partition or an offset is negative", place)
-	case len(f.Offsets)+len(f.others) >= maxSaved:
+	case len(f.Offsets)+len(f.passed) >= maxSaved:
 		return fmt.Errorf("there are more than %s", words.Of(maxSaved, "commit"))
 	case group != "" && group != f.want:
-		f.others[group] = true
+		f.passed[group] = true
 	case twice && earlier != o.Committed:
 		return fmt.Errorf("%s has two offsets, %d and %d", place, earlier, o.Committed)
 	case !twice:
@@ -205,11 +206,11 @@ func (f *savedFile) readRow(c columns, row []string) error {
 	if row[c.offset] == "-" { // as Kafka writes that there is no commit
 		return nil
 	}
-	partition, err := strconv.ParseInt(row[c.partition], 10, 32)
+	partition, err := strconv.ParseInt(strings.TrimSuffix(row[c.partition], ".0"), 10, 32)
 	if err != nil {
 		return fmt.Errorf("the partition %.40q is no whole number", row[c.partition])
 	}
-	offset, err := strconv.ParseInt(row[c.offset], 10, 64)
+	offset, err := strconv.ParseInt(strings.TrimSuffix(row[c.offset], ".0"), 10, 64) // as data frames write it
 	if err != nil {
 		return fmt.Errorf("the offset %.40q is no whole number in plain digits; a spreadsheet may have rewritten it", row[c.offset])
 	}

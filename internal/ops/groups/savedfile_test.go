@@ -23,6 +23,7 @@ var sameCommits = []string{
 	"\ufeff\"orders\";0;1200\r\n;;\r\norders; 1; 7\r\n",
 	"billing,orders,0,1200\n\"a,b\",orders,0,1\nbilling,orders,1,7\nbilling,orders,1,7\n",
 	"Offsets of Monday\nOffset\tTopic\tPartition\tNote\n1200\torders\t0\n7\torders\t1\tchecked\n",
+	"topic,partition,offset\norders,0.0,1200.0\norders,1,7.0\n",
 	described,
 	`{"group": "billing", "offsets": [{"topic": "orders", "partition": 0, "committed": 1200}, {"topic": "orders", "partition": 1, "committed": 7}]}`,
 }
@@ -63,8 +64,8 @@ func TestSavedCommitsAreReadBackWhole(t *testing.T) {
 				rapid.Int64Min(0).Draw(t, "offset"), rapid.String().Draw(t, "metadata"),
 			})
 		}
-		if got, err := ParseSaved("f", s.JSON(), s.Group); err != nil || !cmp.Equal(got, s) {
-			t.Fatalf("JSON: %v\n%s", err, cmp.Diff(s, got))
+		if got, err := ParseSaved("f", s.JSON(), s.Group); err != nil || !cmp.Equal(got.JSON(), s.JSON()) {
+			t.Fatalf("JSON: %v\n%s", err, cmp.Diff(s.JSON(), got.JSON()))
 		}
 		if got, err := ParseSaved("f", s.CSV(), s.Group); err != nil || !cmp.Equal(got.CSV(), s.CSV()) {
 			t.Fatalf("%q gives %q, %v", s.CSV(), got.CSV(), err)

@@ -1,4 +1,4 @@
-package elect
+package partitions
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
-// Command returns the elect command.
-func Command(a *app.App) *cobra.Command {
+// ElectCommand returns the elect command.
+func ElectCommand(a *app.App) *cobra.Command {
 	var flags preview.Flags
 	var topic string
 	var partitions []int32

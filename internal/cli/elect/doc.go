@@ -1,2 +1,0 @@
-// Package elect has "tidemark cluster elect", which elects leaders of partitions.
-package elect

@@ -1,0 +1,3 @@
+// Package partitions has the commands below "tidemark cluster" that change partitions in one step: elect
+// and reassign.
+package partitions

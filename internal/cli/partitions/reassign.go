@@ -1,0 +1,65 @@
+package partitions
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/durable"
+	"github.com/tidemark-io/tidemark/internal/textfile"
+)
+
+// ReassignCommand returns the reassign command.
+func ReassignCommand(a *app.App) *cobra.Command {
+	var flags preview.Flags
+	var undo string
+	cmd := &cobra.Command{
+		Use:   "reassign FILE",
+		Short: "Give partitions the replicas that a file names",
+		Long: "FILE is a reassignment as Apache Kafka's tools write it:\n" +
+			"  {\"version\": 1, \"partitions\": [{\"topic\": \"orders\", \"partition\": 0, \"replicas\": [2, 3]}]}\n" +
+			"It begins all moves at once, after a preview, and does not wait for them. \"tidemark change plan balance\" finds\n" +
+			"the replicas itself, and moves them in guarded steps.",
+		Example: "  tidemark cluster reassign moves.json --undo-file undo.json",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			text, err := textfile.ReadFile(args[0])
+			if err != nil {
+				return app.Failed("%w", err)
+			}
+			wanted, err := admin.ParseAssignment(args[0], text)
+			if err != nil {
+				return app.Failed("%w", err)
+			}
+			return preview.Run(cmd.Context(), a, flags, "this reassignment", func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+				p, before, err := admin.PlanReassign(ctx, r, wanted)
+				if err == nil && undo != "" && !flags.DryRun && p.Blocked+p.Needless == "" {
+					err = keep(a, undo, before)
+				}
+				return p, err
+			})
+		},
+	}
+	cmd.Flags().StringVar(&undo, "undo-file", "", "first write the present replicas to this `FILE`, unless it exists")
+	flags.Bind(cmd)
+	return cmd
+}
+
+// keep writes the present replicas. A file of an earlier run has the older ones, and stays.
+func keep(a *app.App, path string, before admin.Assignment) error {
+	if _, err := os.Stat(path); err == nil {
+		a.Note("note: %s exists, and stays as it is", path)
+		return nil
+	}
+	text, err := json.Marshal(before)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(path, append(text, '\n'), 0o644)
+}

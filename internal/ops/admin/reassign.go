@@ -1,0 +1,140 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/textfile"
+)
+
+// Assignment is the file in which Kafka's tools and balancers name the replicas of partitions.
+type Assignment struct {
+	Version    int        `json:"version"`
+	Partitions []Replicas `json:"partitions"`
+}
+
+// Replicas are the brokers of one partition. The first is its preferred leader.
+type Replicas struct {
+	Topic     string   `json:"topic"`
+	Partition *int32   `json:"partition"`
+	Replicas  []int32  `json:"replicas"`
+	Dirs      []string `json:"log_dirs,omitempty"`
+}
+
+func (r Replicas) place() cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: r.Topic, Partition: *r.Partition}
+}
+
+// ParseAssignment reads the content of a file, whose name is for errors.
+func ParseAssignment(name string, content []byte) (Assignment, error) {
+	var a Assignment
+	if err := textfile.DecodeJSON(name, content, &a); err != nil {
+		return a, err
+	}
+	if a.Version > 1 || len(a.Partitions) == 0 {
+		return a, fmt.Errorf(`%s must look like {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [2, 3]}]}`, name)
+	}
+	seen := map[cluster.TopicPartition]bool{}
+	for i, r := range a.Partitions {
+		var err error
+		switch {
+		case r.Topic == "" || r.Partition == nil || len(r.Replicas) == 0:
+			err = errors.New(`it needs "topic", "partition" and "replicas"`)
+		case seen[r.place()]:
+			err = fmt.Errorf("%s is named twice", r.place())
+		case len(slices.Compact(slices.Sorted(slices.Values(r.Replicas)))) < len(r.Replicas):
+			err = errors.New("a broker is named twice")
+		case slices.ContainsFunc(r.Dirs, func(dir string) bool { return dir != "any" }):
+			err = errors.New(`"log_dirs" can only be "any"; "tidemark disk move" moves a replica to a directory`)
+		}
+		if err != nil {
+			return a, fmt.Errorf("%s: entry %d: %w", name, i+1, err)
+		}
+		seen[r.place()] = true
+	}
+	return a, nil
+}
+
+// PlanReassign plans to give partitions the replicas of a. It also returns their present ones.
+func PlanReassign(ctx context.Context, r *cluster.Reader, a Assignment) (*Plan, Assignment, error) {
+	const what = "reassign partitions"
+	var topics []string
+	for _, to := range a.Partitions {
+		topics = append(topics, to.Topic)
+	}
+	reading, err := r.Layout(ctx, topics)
+	if err != nil {
+		return nil, Assignment{}, cluster.Failed(err, what)
+	}
+	l, _ := reading.Seen() // each topic has its error
+	for _, to := range a.Partitions {
+		if t := l.Topic(to.Topic); t != nil && t.Err != nil {
+			return nil, Assignment{}, cluster.Failed(t.Err, "reassign %s", to.place())
+		} else if l.Partition(to.place()) == nil {
+			return nil, Assignment{}, wrong(what, "", "there is no partition %s", to.place())
+		}
+	}
+	running, err := r.Reassignments(ctx)
+	if err != nil {
+		return nil, Assignment{}, err
+	}
+	p := &Plan{Title: "Reassign " + words.Of(len(a.Partitions), "partition")}
+	moves, before := p.reassign(&l, a, running)
+	if len(moves) == 0 || p.Blocked != "" {
+		p.Needless = "Every partition has these replicas, or is on its way to them."
+		return p, before, nil
+	}
+	dirs, gaps := r.LogDirs(ctx, l.IDs()).Seen()
+	cluster.Weigh(moves, &l, dirs)
+	targets, bytes, known := map[cluster.TopicPartition][]int32{}, int64(0), true
+	for _, m := range moves {
+		targets[m.Place()], bytes, known = m.To, bytes+m.TotalBytes, known && m.TotalBytes >= 0
+	}
+	if p.count("partitions", int64(len(moves))); known {
+		p.count("bytes", bytes)
+		p.note("The new replicas copy %s.", words.Bytes(bytes))
+	} else {
+		p.Gaps = gaps
+		p.note("How much the new replicas copy is not known.")
+	}
+	p.note("This sets no throttle: Tidemark keeps to replication.move.rate, and Apache Kafka copies at full speed.")
+	p.Done = "began to reassign " + words.Of(len(moves), "partition") + "; see \"tidemark cluster moves\""
+	p.apply = func(ctx context.Context) error { return r.Move(ctx, targets) }
+	return p, before, nil
+}
+
+// reassign returns the moves that an assignment needs, and what it replaces.
+func (p *Plan) reassign(l *cluster.Layout, a Assignment, running []cluster.Move) (moves []cluster.Move, before Assignment) {
+	p.Head, before.Version = []string{"Partition", "Now", "Then"}, 1
+	moving, brokers, fewer := map[cluster.TopicPartition][]int32{}, l.IDs(), 0
+	for _, m := range running {
+		moving[m.Place()] = m.To
+	}
+	for _, to := range a.Partitions {
+		at := l.Partition(to.place())
+		target, busy := moving[to.place()]
+		switch adding := cluster.Without(to.Replicas, at.Replicas); {
+		case busy && slices.Equal(target, to.Replicas), !busy && slices.Equal(at.Replicas, to.Replicas):
+		case busy:
+			p.Blocked = fmt.Sprintf("%s is moving to %v. Wait for that, or cancel it.", to.place(), target)
+		case len(cluster.Without(adding, brokers)) > 0:
+			p.Blocked = fmt.Sprintf("%s would get broker %d, which is not up.", to.place(), cluster.Without(adding, brokers)[0])
+		case at.Leader < 0:
+			p.Blocked = fmt.Sprintf("%s has no leader, so the replicas that it would give up may have the only copy of records.", to.place())
+		default:
+			moves = append(moves, cluster.Move{Topic: to.Topic, Partition: at.ID, To: to.Replicas, Adding: adding, Removing: cluster.Without(at.Replicas, to.Replicas)})
+			before.Partitions = append(before.Partitions, Replicas{Topic: to.Topic, Partition: to.Partition, Replicas: at.Replicas})
+			if p.row(to.place(), at.Replicas, to.Replicas); len(to.Replicas) < len(at.Replicas) {
+				fewer++
+			}
+		}
+	}
+	if p.shorten(); fewer > 0 {
+		p.warn("There will be fewer replicas of %s. Compare that with min.insync.replicas.", words.Of(fewer, "partition"))
+	}
+	return moves, before
+}
