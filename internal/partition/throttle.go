@@ -6,11 +6,13 @@ import (
 )
 
 const (
-	// portionsPerSecond says how finely a throttle divides its rate. Small portions keep the disks and
-	// the network free for others in between.
-	portionsPerSecond = 16
-	// savedPortions is how much an unused throttle saves up, so that a late transfer loses nothing.
-	savedPortions = 2
+	// A transfer has what the rate gives in portionMs, but at most maxPortionBytes. Other partitions
+	// share the disk, and their fsyncs wait for about as long as it takes to write one portion.
+	portionMs       = 60
+	maxPortionBytes = 256 << 10
+	// savedMs is how long an unused throttle saves up. Transfers that come late are larger, so that a
+	// long way to the other broker does not lower the rate.
+	savedMs = 200
 	// maxHoldMs is the longest wait that a throttle asks for. Its rate may have changed by then.
 	maxHoldMs = 500
 )
@@ -31,14 +33,14 @@ func (t *Throttle) SetRate(nowMs, rate int64) {
 	t.Pay(nowMs, 0)
 }
 
-func (t *Throttle) portion() float64 { return math.Ceil(float64(t.rate) / portionsPerSecond) }
+func (t *Throttle) bytesIn(ms float64) float64 { return math.Ceil(float64(t.rate) * ms / 1000) }
 
 func (t *Throttle) save(nowMs int64) {
 	if nowMs > t.atMs {
 		t.saved += float64(t.rate) * float64(nowMs-t.atMs) / 1000
 		t.atMs = nowMs
 	}
-	t.saved = min(t.saved, savedPortions*t.portion())
+	t.saved = min(t.saved, t.bytesIn(savedMs))
 }
 
 // Allow returns how many bytes the next transfer should have at most. If that is 0, ask again after
@@ -48,7 +50,8 @@ func (t *Throttle) Allow(nowMs, freeBytes int64) (bytes int, holdMs int64) {
 	have := t.saved + float64(freeBytes)
 	switch {
 	case have > 0:
-		return int(min(t.portion()+float64(freeBytes), math.MaxInt32)), 0
+		portion := max(t.saved, min(t.bytesIn(portionMs), maxPortionBytes))
+		return int(min(portion+float64(freeBytes), math.MaxInt32)), 0
 	case t.rate == 0:
 		return 0, maxHoldMs
 	}

@@ -8,7 +8,7 @@ import (
 
 // copyUnder copies a log of batches with one offset each, while producers add some every millisecond.
 // It returns how long that took.
-func copyUnder(t *rapid.T, rate, batchBytes, backlog, writesPerSecond int64) (tookMs int64) {
+func copyUnder(t *rapid.T, rate, batchBytes, backlog, writesPerSecond, tripMs int64) (tookMs int64) {
 	const startMs = 1 << 40
 	var throttle Throttle
 	var credit Credit
@@ -27,18 +27,18 @@ func copyUnder(t *rapid.T, rate, batchBytes, backlog, writesPerSecond int64) (to
 				return tookMs
 			}
 		}
-		tookMs += max(holdMs, 1)
+		tookMs += max(holdMs, tripMs)
 	}
 }
 
-// However fast producers write, the distance shrinks at the rate, and no faster.
+// However fast producers write and however far the leader is, the distance shrinks at the rate, and no faster.
 func TestPropertyCopyEndsWhenItsRateSays(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := rapid.Int64Range(1<<10, 1<<28).Draw(t, "rate")
 		batchBytes := rapid.Int64Range(64, rate/4).Draw(t, "batch")
 		backlog := 20 * rate / batchBytes
 		writes := rapid.Int64Range(0, 10*rate/batchBytes).Draw(t, "writes")
-		tookMs := copyUnder(t, rate, batchBytes, backlog, writes)
+		tookMs := copyUnder(t, rate, batchBytes, backlog, writes, rapid.Int64Range(1, 30).Draw(t, "round trip"))
 		if wantMs := backlog * batchBytes * 1000 / rate; tookMs < wantMs*95/100 || tookMs > wantMs*105/100 {
 			t.Fatalf("took %d ms, want %d", tookMs, wantMs)
 		}
