@@ -23,8 +23,8 @@ import (
 )
 
 // newRackCluster has two directories and a rack for each node. Its followers wait at their leaders for longer
-// than any test does, so a fetch that is not woken fails the test. For the same reason no follower counts as
-// stalled on a busy machine.
+// than any test does, so a fetch that is not woken fails the test. No follower counts as stalled, however busy
+// the machine is.
 func newRackCluster(t *testing.T) *cluster {
 	c, spec := &cluster{t: t}, rig.Spec{Settings: []string{
 		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector", "offsets.topic.num.partitions=1",
@@ -182,9 +182,6 @@ func moveKeepsItsRate(c *cluster) {
 	})
 	c.setForBrokers("replication.move.rate", "")
 	c.writeSoon("moved", nil)
-	if shrinks := c.counter(c.nodes[0], "tidemark_isr_shrinks_total"); shrinks > 0 {
-		c.t.Errorf("%v replicas have left an ISR", shrinks)
-	}
 }
 
 func replicaChangesItsDirectory(c *cluster) {

@@ -29,6 +29,8 @@ var steps = []step{
 	{"empty a broker and fill it again", 3, emptyAndRefill},
 	{"begin to move partitions", 1, beginToMovePartitions},
 	{"balance", 1, balanceCluster},
+	{"move partitions under throttles", 1, moveSlowly},
+	{"move replicas to another directory and back", 1, borrowDisk},
 	{"elect other leaders", 1, electOtherLeaders},
 	{"grow a topic", 1, growTopic},
 	{"delete a topic and create it again", 1, recreateTopic},
