@@ -131,3 +131,13 @@ func TestExample(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestExampleOfGrowth(t *testing.T) {
+	onlySoak(t)
+	cmd := exec.CommandContext(t.Context(), "bash", "examples/grow/run.sh")
+	cmd.Dir, cmd.Env = testkit.Root(), append(cmd.Environ(), fmt.Sprint("PORT=", testkit.FreePorts(t, 8)))
+	out, err := cmd.CombinedOutput()
+	if err != nil || !regexp.MustCompile(`(?s)restart node by node +[1-9].* 0 refused, 0 without an answer.*all replicas in sync`).Match(out) {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
