@@ -51,6 +51,10 @@ func (t *Throttle) Allow(nowMs, freeBytes int64) (bytes int, holdMs int64) {
 	switch {
 	case have > 0:
 		portion := max(t.saved, min(t.bytesIn(portionMs), maxPortionBytes))
+		if t.saved == t.bytesIn(savedMs) {
+			// The rate goes unused. A portion may be less than a batch, and then only free ones would pass.
+			portion = max(portion, float64(freeBytes))
+		}
 		return int(min(portion+float64(freeBytes), math.MaxInt32)), 0
 	case t.rate == 0:
 		return 0, maxHoldMs

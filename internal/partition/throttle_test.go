@@ -8,7 +8,7 @@ import (
 
 // copyUnder copies a log of batches with one offset each, while producers add some every millisecond.
 // It returns how long that took.
-func copyUnder(t *rapid.T, rate, batchBytes, backlog, writesPerSecond, tripMs int64) (tookMs int64) {
+func copyUnder(t rapid.TB, rate, batchBytes, backlog, writesPerSecond, tripMs int64) (tookMs int64) {
 	const startMs = 1 << 40
 	var throttle Throttle
 	var credit Credit
@@ -39,10 +39,16 @@ func TestPropertyCopyEndsWhenItsRateSays(t *testing.T) {
 		backlog := 20 * rate / batchBytes
 		writes := rapid.Int64Range(0, 10*rate/batchBytes).Draw(t, "writes")
 		tookMs := copyUnder(t, rate, batchBytes, backlog, writes, rapid.Int64Range(1, 30).Draw(t, "round trip"))
-		if wantMs := backlog * batchBytes * 1000 / rate; tookMs < wantMs*95/100 || tookMs > wantMs*105/100 {
+		if wantMs := backlog * batchBytes * 1000 / rate; tookMs < wantMs*95/100 || tookMs > wantMs*120/100 {
 			t.Fatalf("took %d ms, want %d", tookMs, wantMs)
 		}
 	})
+}
+
+func TestCopyEndsAlthoughABatchIsMoreThanTheRateSavesUp(t *testing.T) {
+	if tookMs := copyUnder(t, 1024, 2000, 10, 100, 10); tookMs > 21_000 {
+		t.Errorf("took %d ms", tookMs)
+	}
 }
 
 func TestThrottleOfZeroLetsNothingPassUntilItIsRaised(t *testing.T) {

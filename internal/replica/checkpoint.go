@@ -5,7 +5,9 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
@@ -20,6 +22,10 @@ const highWatermarkFile = "replication-offset-checkpoint"
 type checkpoints struct {
 	mu      sync.Mutex
 	written map[*logdir.Dir]map[types.TopicPartition]int64
+	// unsaved has the partitions whose high watermark may have changed. With recount, there may be other
+	// logs than the files have, or a write has failed.
+	unsaved worklist
+	recount atomic.Bool
 }
 
 // load gives every log the high watermark from the checkpoint of its data directory. A
@@ -51,6 +57,8 @@ func (m *Manager) CheckpointHighWatermarks() {
 	c := &m.checkpoints
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.recount.Store(false)
+	c.unsaved.each(func(*Partition) bool { return false })
 	byDir := map[*logdir.Dir]map[types.TopicPartition]int64{}
 	for _, l := range m.logs.All() {
 		d := l.Dir()
@@ -60,14 +68,47 @@ func (m *Manager) CheckpointHighWatermarks() {
 		byDir[d][l.TopicPartition()] = l.HighWatermark()
 	}
 	for _, d := range m.dirs() {
-		if d.IsOffline() || maps.Equal(byDir[d], c.written[d]) {
-			continue
+		if !maps.Equal(byDir[d], c.written[d]) {
+			m.writeHighWatermarks(d, byDir[d])
 		}
-		if err := checkpoint.WriteOffsets(d.FS(), d.Join(highWatermarkFile), byDir[d]); err != nil {
-			m.checkpointFailed(d, err)
-			continue
+	}
+}
+
+// checkpointChanges is like CheckpointHighWatermarks, but looks only at the partitions that have changed.
+func (m *Manager) checkpointChanges() {
+	c := &m.checkpoints
+	if c.recount.Load() {
+		m.CheckpointHighWatermarks()
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	changed := map[*logdir.Dir]bool{}
+	c.unsaved.each(func(p *Partition) bool {
+		if v := p.view.Load(); v.check() == kerrors.None {
+			offsets, tp, hw := c.written[v.log.Dir()], p.tp.TopicPartition(), v.log.HighWatermark()
+			if old, ok := offsets[tp]; ok && old != hw { // a new one is left to the recount
+				offsets[tp], changed[v.log.Dir()] = hw, true
+			}
 		}
-		c.written[d] = byDir[d]
+		return false
+	})
+	for d := range changed {
+		m.writeHighWatermarks(d, c.written[d])
+	}
+}
+
+// writeHighWatermarks is called with m.checkpoints.mu held.
+func (m *Manager) writeHighWatermarks(d *logdir.Dir, offsets map[types.TopicPartition]int64) {
+	c := &m.checkpoints
+	if d.IsOffline() {
+		return
+	}
+	c.written[d] = offsets
+	if err := checkpoint.WriteOffsets(d.FS(), d.Join(highWatermarkFile), offsets); err != nil {
+		m.checkpointFailed(d, err)
+		delete(c.written, d)
+		c.recount.Store(true)
 	}
 }
 

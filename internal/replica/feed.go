@@ -10,8 +10,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// sweepMs is how long a feed takes to look at each of its idle partitions once. That is how followers
-// learn of a log start that retention has raised.
+// sweepMs is how long a feed takes to look at the log start of each of its partitions once. Retention
+// raises that without telling the partition.
 const sweepMs = 10_000
 
 // Feed is a follower's fetch session as the leader's partitions see it. It makes the cost of a fetch
@@ -51,6 +51,7 @@ type fed struct {
 	p        *Partition // nil while this broker has no such partition
 	at       int        // in Feed.all; -1 once it is forgotten
 	round    uint64     // of the last request that read it
+	logStart int64      // as it was then
 	marked   bool
 }
 
@@ -216,7 +217,11 @@ func (f *Feed) sweep(nowMs int64) {
 	f.sweptMs = nowMs
 	for range n {
 		f.swept = (f.swept + 1) % len(f.all)
-		f.include(f.all[f.swept])
+		if e := f.all[f.swept]; e.p != nil {
+			if l := e.p.view.Load().log; l != nil && l.LogStartOffset() != e.logStart {
+				f.include(e)
+			}
+		}
 	}
 }
 
@@ -225,6 +230,9 @@ func (f *Feed) sweep(nowMs int64) {
 func (f *Feed) keepUnsettled(results []FetchResult) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	for i := range results {
+		f.current[i].logStart = results[i].LogStartOffset
+	}
 	for _, served := range []bool{false, true} {
 		for i := range results {
 			if res := &results[i]; !res.settled && served == (res.Records.SizeBytes() > 0) {

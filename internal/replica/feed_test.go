@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
@@ -84,6 +85,42 @@ func TestLeaderLooksOnlyAtPartitionsThatChange(t *testing.T) {
 	reports := r.m.Reports()
 	if r.m.unreported.each(count); len(reports) != 1 || looked != 1 {
 		t.Errorf("%d reports, and the next call looks at %d partitions", len(reports), looked)
+	}
+}
+
+func TestFeedTellsALogStartThatRetentionHasRaised(t *testing.T) {
+	r := newLeaderRig(t, func(*rig) {})
+	records, all := manyPartitions(100, self)
+	r.apply(records...)
+	r.write(1)
+	all[0].FetchOffset = 1
+	s := r.session(all)
+	r.fetchAll(s.request(0))
+	if err := r.m.table.Load().get("t", 0).view.Load().log.IncrementLogStartOffset(1); err != nil {
+		t.Fatal(err)
+	}
+	r.now.Add(sweepMs)
+	if res := r.fetchAll(s.request(0)); len(res) != 1 || res[0].LogStartOffset != 1 {
+		t.Errorf("%+v", res)
+	}
+}
+
+func TestCheckpointOfHighWatermarksLooksOnlyAtThoseThatChange(t *testing.T) {
+	r := newRig(t, vfs.NewMem())
+	r.opts.Config.HighWatermarkCheckpointIntervalMs = 1 << 40
+	defer r.start().stop(false)
+	r.topic("t", topicID(1), 100, 0)
+	r.m.checkpointChanges()
+	r.mustProduce(-1, first, batchOf(t, 1, "x"))
+	looked := 0
+	r.m.checkpoints.unsaved.each(func(*Partition) bool { looked++; return true })
+	if r.m.checkpoints.recount.Load() || looked != 1 {
+		t.Errorf("it will look at %d partitions, or at all", looked)
+	}
+	r.m.checkpointChanges()
+	saved, err := checkpoint.ReadOffsets(r.fs, "/data/"+highWatermarkFile)
+	if err != nil || len(saved) != 100 || saved[first.TopicPartition()] != 1 {
+		t.Errorf("%v: %v", saved, err)
 	}
 }
 

@@ -97,6 +97,7 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 	case partition.Truncate, partition.Restart, partition.Recopy:
 		err = p.cut(l, asked, next)
 		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(l)) })
+		p.m.checkpoints.unsaved.add(p)
 	}
 	return next.Action, err
 }

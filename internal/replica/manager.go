@@ -66,6 +66,7 @@ func New(opts Options) *Manager {
 	m.feeds.byConn = map[uint64]*Feed{}
 	m.ticking.flag = func(p *Partition) *atomic.Bool { return &p.ticking }
 	m.unreported.flag = func(p *Partition) *atomic.Bool { return &p.unreported }
+	m.checkpoints.unsaved.flag = func(p *Partition) *atomic.Bool { return &p.unsaved }
 	m.throttles.init(m.opts.Moves)
 	m.dirMoves.turns = map[*logdir.Dir]chan struct{}{}
 	m.image.Store(image.Empty())
@@ -95,7 +96,7 @@ func (m *Manager) Start(logs *log.Manager) {
 	m.checkpoints.load(m.dirs(), logs, m.opts.Logger)
 	m.background.Go(func() {
 		m.every(m.opts.Config.HighWatermarkCheckpointIntervalMs, func() {
-			m.CheckpointHighWatermarks()
+			m.checkpointChanges()
 			m.retryMissing()
 		})
 	})

@@ -70,6 +70,7 @@ func (m *Manager) SetStraysAside() {
 		}
 	}
 	m.createAll(im, again)
+	m.checkpoints.recount.Store(true)
 }
 
 // assigned returns the partition named tp if this broker has a replica of it.
@@ -96,6 +97,7 @@ func (m *Manager) deleteAll(gone []image.LocalPartition) {
 	m.table.Store(edit.table())
 	m.parallel(len(removed), func(i int) { m.deletePartition(removed[i]) })
 	m.follow(removed)
+	m.checkpoints.recount.Store(true)
 }
 
 func (m *Manager) deletePartition(p *Partition) {
@@ -141,6 +143,7 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	m.parallel(len(locals), func(i int) { m.become(parts[i], locals[i].After) })
 	m.table.Store(edit.table())
 	m.logs.SyncNames()
+	m.checkpoints.recount.Store(true)
 	for _, p := range parts {
 		m.unreported.add(p)
 		// Before the table had p, neither the flusher nor OnDirOffline could find it.

@@ -58,9 +58,9 @@ type Partition struct {
 	listener atomic.Pointer[HighWatermarkListener]
 	// tailReaders counts waiting fetches that read up to the log end (followers and
 	// debugging consumers). Only they need to be woken by an append alone.
-	tailReaders         atomic.Int32
-	queued              atomic.Bool // true while in the waker's queue
-	ticking, unreported atomic.Bool // true while on the manager's worklist of that name
+	tailReaders                  atomic.Int32
+	queued                       atomic.Bool // true while in the waker's queue
+	ticking, unreported, unsaved atomic.Bool // true while on the worklist of that name
 
 	// fed has the feeds of the followers. Replacing it takes feedsMu, the last lock that is taken.
 	fed     atomic.Pointer[[]*fed]
@@ -143,6 +143,7 @@ func (p *Partition) settle(l *log.Log, fx partition.Effects) bool {
 		return false
 	}
 	hw := l.SetHighWatermark(fx.HighWatermark)
+	p.m.checkpoints.unsaved.add(p)
 	// A follower's high watermark may cover other records than the coordinator wrote there.
 	if lis := p.listener.Load(); lis != nil && p.view.Load().Role == partition.RoleLeader {
 		(*lis).OnHighWatermark(p.tp.TopicPartition(), hw)
