@@ -3,13 +3,11 @@ package replica
 import (
 	"errors"
 	"io/fs"
-	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
-
-const straySuffix = "-stray"
 
 // Strays counts the logs that lie aside in each data directory, by its path. It looks at the
 // disk, because operators delete them while the broker runs. A directory that cannot be read is
@@ -33,7 +31,7 @@ func straysIn(dir *logdir.Dir) (strays types.Strays, err error) {
 		return strays, err
 	}
 	for _, name := range names {
-		if !strings.HasSuffix(name, straySuffix) {
+		if !log.IsStray(name) {
 			continue
 		}
 		files, err := dir.FS().List(dir.Join(name))

@@ -41,6 +41,9 @@ func ParseDirectoryName(name string) (tp types.TopicPartition, suffix string, er
 	return types.TopicPartition{Topic: name[:i], Partition: int32(p)}, suffix, nil
 }
 
+// IsStray reports whether name is that of a partition directory that was set aside.
+func IsStray(name string) bool { return strings.HasSuffix(name, straySuffix) }
+
 // retiredName returns a new name for a partition directory that goes out of service.
 func retiredName(tp types.TopicPartition, suffix string) string {
 	return segments.RetiredName(tp.String(), suffix)
