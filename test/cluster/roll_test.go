@@ -214,6 +214,7 @@ func (r *rolled) inSyncProbe() {
 	last.Kill()
 	r.must(last.Spawn())
 	awaitStatus("/readyz?in-sync", http.StatusServiceUnavailable) // it cannot know what it has missed
+	awaitStatus("/healthz", http.StatusOK)                        // and nobody should kill it for that
 	r.start(r.others(last)...)
 	awaitStatus("/readyz?in-sync", http.StatusOK)
 }

@@ -1,0 +1,88 @@
+{{/* A second voter would only add a way to fail. */}}
+{{- define "tidemark.voters" }}{{ ternary 3 1 (ge (int .Values.replicas) 3) }}{{ end }}
+
+{{/* Not empty for a cluster with TLS, logins and ACLs. */}}
+{{- define "tidemark.secured" -}}
+{{- with .Values.security -}}
+{{- if and .secret .issuerRef }}{{ fail "give security.secret or security.issuerRef, not both" }}{{ end -}}
+{{- if or .secret .issuerRef }}true{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* The key and the authority of one node, for a server or a client. It takes (list $ ID). */}}
+{{- define "tidemark.stores" -}}
+{{- $managed := (first .).Values.security.issuerRef -}}
+ssl.keystore.type=PEM
+ssl.keystore.location=/etc/tidemark/{{ if $managed }}tls-combined.pem{{ else }}node-{{ last . }}.pem{{ end }}
+ssl.truststore.type=PEM
+ssl.truststore.location=/etc/tidemark/{{ if $managed }}ca.crt{{ else }}ca.pem{{ end }}
+{{- end }}
+
+{{/* The server.properties of one node. It takes (list $ ID). From three nodes on it does not depend on their
+number, so scaling restarts no pod. */}}
+{{- define "tidemark.server" -}}
+{{- $ := first . -}}
+{{- $id := last . -}}
+{{- $name := include "tidemark.name" $ -}}
+{{- $domain := include "tidemark.domain" $ -}}
+{{- $host := printf "%s-%d.%s" $name $id $domain -}}
+{{- $voters := int (include "tidemark.voters" $) -}}
+{{- $votes := le $id $voters -}}
+{{- $controllers := list -}}
+{{- range untilStep 1 (int (add1 $voters)) 1 }}{{ $controllers = append $controllers (printf "%s-%d.%s:9093" $name . $domain) }}{{ end -}}
+{{- $clients := $.Values.clientAddress | replace "{id}" (toString $id) | default (printf "%s:9092" $host) -}}
+node.id={{ $id }}
+process.roles=broker{{ if $votes }},controller{{ end }}
+log.dirs=/data/log
+controller.quorum.bootstrap.servers={{ join "," $controllers }}
+listeners=CLIENTS://:9092,INTERNAL://:9094{{ if $votes }},CONTROLLER://:9093{{ end }}
+advertised.listeners=CLIENTS://{{ $clients }},INTERNAL://{{ $host }}:9094{{ if $votes }},CONTROLLER://{{ $host }}:9093{{ end }}
+inter.broker.listener.name=INTERNAL
+controller.listener.names=CONTROLLER
+{{- $copies := min 3 (int $.Values.replicas) }}
+{{- $enough := div (add1 $copies) 2 }}
+{{- $settings := dict "default.replication.factor" $copies "offsets.topic.replication.factor" $copies
+      "transaction.state.log.replication.factor" $copies "min.insync.replicas" $enough "transaction.state.log.min.isr" $enough }}
+{{- if include "tidemark.secured" $ }}
+{{ include "tidemark.stores" . }}
+{{- $scram := "org.apache.kafka.common.security.scram.ScramLoginModule required;" }}
+{{- $settings = merge $settings (dict
+      "listener.security.protocol.map" "CLIENTS:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL"
+      "listener.name.internal.ssl.client.auth" "required"
+      "listener.name.controller.ssl.client.auth" "required"
+      "listener.name.clients.sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256"
+      "listener.name.clients.scram-sha-512.sasl.jaas.config" $scram
+      "listener.name.clients.scram-sha-256.sasl.jaas.config" $scram
+      "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+      "super.users" (printf "User:CN=tidemark-node;User:%s" $.Values.security.adminUser)
+      "audit.log.file" "/data/audit.log") }}
+{{- else }}
+{{- $_ := set $settings "listener.security.protocol.map" "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT" }}
+{{- end }}
+{{- range $key, $value := $.Values.settings }}
+{{- $_ := set $settings $key (include "tidemark.setting" (list $key $value)) }}
+{{- end }}
+{{- range $key, $value := $settings }}
+{{ $key }}={{ $value }}
+{{- end }}
+{{- end }}
+
+{{/* Checks one of .Values.settings, and returns its value as a file of properties needs it. It takes
+(list KEY VALUE). */}}
+{{- define "tidemark.setting" -}}
+{{- $key := first . -}}
+{{- $value := last . -}}
+{{- if has $key (list "node.id" "broker.id" "process.roles" "log.dir" "log.dirs" "metadata.log.dir" "listeners" "advertised.listeners"
+      "controller.quorum.voters" "controller.quorum.bootstrap.servers" "controller.listener.names" "inter.broker.listener.name"
+      "admin.listener") -}}
+{{- fail (printf "settings: the chart sets %s itself" $key) -}}
+{{- else if or (kindIs "map" $value) (not (regexMatch "^[A-Za-z0-9._-]+$" $key)) -}}
+{{- fail (printf "settings: %q is not the whole name of a setting; with --set, write \\. for each dot in it" $key) -}}
+{{- else if kindIs "slice" $value -}}
+{{- $value = join "," $value -}}
+{{- else if and (kindIs "float64" $value) (eq (floor $value) $value) -}}
+{{- if gt $value 9007199254740992.0 }}{{ fail (printf "settings: put the value of %s in quotes, or it is rounded" $key) }}{{ end -}}
+{{- $value = int64 $value -}}{{/* which would be printed as 1e+06 */}}
+{{- end -}}
+{{- if not (kindIs "invalid" $value) }}{{ toString $value | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}{{ end -}}
+{{- end }}

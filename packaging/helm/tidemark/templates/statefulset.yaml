@@ -1,0 +1,80 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "tidemark.name" . }}
+  labels: {{- include "tidemark.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ include "tidemark.name" . }}-nodes
+  replicas: {{ .Values.replicas }}
+  ordinals:
+    start: 1
+  # No node is ready before a majority of the voters runs.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: {{ .Values.updateStrategy }}
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector:
+    matchLabels: {{- include "tidemark.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "tidemark.selector" . | nindent 8 }}
+      annotations:
+        checksum/settings: {{ include "tidemark.server" (list $ 1) | sha256sum | quote }}
+        {{- range $key, $value := .Values.podAnnotations }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
+    spec:
+      {{- include "tidemark.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
+      topologySpreadConstraints:
+        {{- range $key, $rule := dict "topology.kubernetes.io/zone" .Values.spread.zones "kubernetes.io/hostname" .Values.spread.machines }}
+        - topologyKey: {{ $key }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ $rule }}
+          labelSelector:
+            matchLabels: {{- include "tidemark.selector" $ | nindent 14 }}
+        {{- end }}
+      initContainers:
+        # Founds the cluster, adds this node, or replaces it after the loss of its volume. It leaves a formatted
+        # volume as it is.
+        - name: join
+          args: [cluster, join, --replace, --config, /etc/tidemark/$(POD_NAME).properties]
+          {{- include "tidemark.node" . | nindent 10 }}
+      containers:
+        - name: tidemark
+          args: [server, --config, /etc/tidemark/$(POD_NAME).properties]
+          {{- include "tidemark.node" . | nindent 10 }}
+          ports:
+            - {name: clients, containerPort: 9092}
+            - {name: controller, containerPort: 9093}
+            - {name: internal, containerPort: 9094}
+            - {name: admin, containerPort: 9644}
+          {{- $https := or (hasKey .Values.settings "admin.ssl.listener") (hasKey .Values.settings "admin.ssl.keystore.location") }}
+          # This paces rollouts and evictions. The plain /readyz would fail on all pods when the quorum is lost.
+          readinessProbe:
+            httpGet: {path: "/readyz?in-sync", port: 9644, scheme: {{ ternary "HTTPS" "HTTP" $https }}}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 2
+          # This answers during a recovery too, however long that takes.
+          livenessProbe:
+            httpGet: {path: /healthz, port: 9644, scheme: {{ ternary "HTTPS" "HTTP" $https }}}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ quote .Values.storage.size }}

@@ -1,0 +1,58 @@
+# docs/containers.md explains the chart.
+
+# The image, built from packaging/Dockerfile and pushed to a registry of yours. It is required.
+image: ""
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The number of nodes. Their ids begin at 1. The first three vote, or only the first if there are fewer.
+replicas: 3
+
+# Settings of all nodes, by the names in docs/configuration.md. A change restarts the pods one by one.
+settings: {}
+
+storage:
+  size: 20Gi
+  # Empty means the default class. Kubernetes allows no later change of either value.
+  className: ""
+
+# Without one of these two, anybody who reaches the pods may do everything.
+security:
+  # A secret with the files of "tidemark cluster init": ca.pem, format.json, and node-N.pem for each node.
+  secret: ""
+  # An issuer of cert-manager, such as {name: tidemark, kind: Issuer}. Whoever gets a certificate from it can
+  # become a super user, so it must serve nothing else.
+  issuerRef: {}
+  # The first user, who may do everything.
+  adminUser: admin
+
+# HOST:PORT under which clients reach a node, with {id} for its id. The default is the name of its pod, which
+# works inside Kubernetes. For another one, route each address to port 9092 of its pod.
+clientAddress: ""
+clusterDomain: cluster.local
+
+# With OnDelete, a change waits for "tidemark cluster roll".
+updateStrategy: RollingUpdate
+minReadySeconds: 5
+terminationGracePeriodSeconds: 120
+
+# DoNotSchedule keeps a pod waiting rather than let it share a zone or a machine unevenly. It needs the label
+# topology.kubernetes.io/zone on the machines.
+spread:
+  zones: ScheduleAnyway
+  machines: ScheduleAnyway
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 512Mi
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+podAnnotations: {}
+
+# For passwords and further files. TIDEMARK_NAME is the setting "name".
+env: []
+volumes: []
+volumeMounts: []
