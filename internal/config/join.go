@@ -2,8 +2,8 @@ package config
 
 import (
 	"errors"
-	"net"
-	"strconv"
+	"fmt"
+	"strings"
 	"time"
 )
 
@@ -64,14 +64,22 @@ type ListedController struct {
 // listControllers returns the controllers in the order of the settings.
 func (l *loader) listControllers(c *ServerConfig) (out []ListedController) {
 	for _, v := range c.Voters {
-		out = append(out, ListedController{net.JoinHostPort(v.Host, strconv.Itoa(int(v.Port))), v.ID == c.NodeID})
+		out = append(out, ListedController{joinHostPort(v.Host, v.Port), v.ID == c.NodeID})
 	}
 	if len(out) > 0 {
 		return out
 	}
 	for _, e := range c.BootstrapServers {
-		address := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+		address := joinHostPort(e.Host, e.Port)
 		out = append(out, ListedController{address, c.IsController && !l.isOther(address)})
 	}
 	return out
+}
+
+// joinHostPort is the inverse of splitHostPort.
+func joinHostPort(host string, port int32) string {
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	return fmt.Sprintf("%s:%d", host, port)
 }

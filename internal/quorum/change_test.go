@@ -500,6 +500,9 @@ func TestAFounderThatCopiesTheLogAgainDoesNotLeadAlone(t *testing.T) {
 		c.must(c.removing(1))
 		c.crash(1, 0)
 		c.restore(1, alone)
+		if _, err := Open(c.options(1)); !errors.Is(err, ErrDamaged) {
+			t.Fatalf("a marked backup from the time when it was alone opens with %v", err)
+		}
 		if err := writeDurableEnd(c.disks[1], testLogDir, 0); err != nil {
 			t.Fatal(err)
 		}

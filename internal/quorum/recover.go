@@ -106,7 +106,11 @@ func (n *Node) recoverLog(store *store, newest SnapshotID) error {
 		n.epoch = n.meta.last().epoch
 		return nil
 	}
-	n.shared = n.shared || !n.isOnlyVoterLocked()
+	restored, err := exists(n.fs, filepath.Join(n.dir, lostFile)) // perhaps from before the quorum has grown
+	if err != nil {
+		return err
+	}
+	n.shared = n.shared || !n.isOnlyVoterLocked() || restored && len(n.othersLocked()) > 0
 	if err := n.restoreRaftState(); err != nil || !n.shared {
 		return err
 	}

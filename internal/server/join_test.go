@@ -115,6 +115,7 @@ func (c *cluster) listControllers(ids ...int) {
 
 func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 	c := newCluster(t, combined, combined, combined, "broker")
+	c.set = []string{"broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500"}
 	c.listControllers(0, 1, 2)
 	c.found()
 	old := c.awaitVoters(0, 0, 1, 2)
@@ -138,7 +139,7 @@ func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 	c.disks[0], c.set = vfs.NewMem(), append(c.set, "broker.session.timeout.ms=1", "controller.quorum.election.timeout.ms=1")
 	c.beginJoin(0, false).isRefused(t, "add --replace")
 	c.beginJoin(0, true).isRefused(t, "is alive")
-	c.set = c.set[:1]
+	c.set = c.set[:3]
 	for id := range 3 {
 		c.stop(id)
 	}
@@ -154,6 +155,18 @@ func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 		t.Errorf("the directories of the voters were %v, and are %v", old, now)
 	}
 
+	// A voter whose log is damaged keeps its directory id, and so does a broker that becomes a controller.
+	c.Nodes[3].Roles = rig.Both
+	for _, id := range []int{2, 3} {
+		c.stop(id)
+		if err := c.disks[id].RemoveAll("/data/__cluster_metadata-0"); err != nil {
+			t.Fatal(err)
+		}
+		c.beginJoin(id, true).ends(t, config.JoinReplaced)
+		c.start(id)
+		c.awaitVote(id)
+	}
+
 	// A removed node does not add itself again.
 	askUntil(c, 3, &kmsg.RemoveRaftVoterRequest{VoterID: 1, VoterDirectoryID: old[1]}, func(r *kmsg.RemoveRaftVoterResponse) bool {
 		return r.ErrorCode == 0 || r.ErrorCode == int16(kerrors.VoterNotFound)
@@ -162,7 +175,7 @@ func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 	c.beginJoin(1, true).ends(t, config.JoinUnchanged)
 	c.start(1)
 	c.createTopic(1, "later")
-	c.awaitVoters(1, 0, 2)
+	c.awaitVoters(1, 0, 2, 3)
 	if _, err := c.disks[1].Stat("/data/__cluster_metadata-0/join-voters"); err == nil {
 		t.Error("the removed node still wants a vote")
 	}

@@ -80,7 +80,7 @@ func (s *base) recoverFrom(ctx context.Context, log *quorum.Stopped, confirm fun
 	if err := confirm(r); err != nil {
 		return r, err
 	}
-	if err := log.Refound(skipAhead(im)); err != nil {
+	if err := log.Refound(recovered(im, r.Dropped)); err != nil {
 		return r, err
 	}
 	r.Done = true
@@ -132,17 +132,38 @@ func (s *base) runningNodes(ctx context.Context, voters []quorum.Voter, im *imag
 	return slices.DeleteFunc(all, func(a string) bool { return a == "" })
 }
 
-// skipAhead returns the records of an image, with the producer ids and the partitions' epochs far ahead.
-func skipAhead(im *image.Image) func(yield func(recordschema.MetadataRecord) bool) {
+// recovered returns the records of an image in which no broker runs, and producer ids and epochs are far ahead. If the
+// lost brokers still counted as alive, each survivor would leave the in-sync replicas to them when it registers.
+func recovered(im *image.Image, lost []int32) func(yield func(recordschema.MetadataRecord) bool) {
 	ahead := *im
 	ahead.ProducerIDs.Next = max(im.ProducerIDs.Next, 0) + skippedProducerIDs
 	return func(yield func(recordschema.MetadataRecord) bool) {
 		image.WriteRecords(&ahead, func(r recordschema.MetadataRecord) bool {
-			if p, ok := r.(*recordschema.PartitionRecord); ok {
-				p.LeaderEpoch += skippedLeaderEpochs
-				p.PartitionEpoch += skippedPartitionEpochs
+			switch r := r.(type) {
+			case *recordschema.RegisterBrokerRecord:
+				r.Fenced, r.InControlledShutdown = true, false
+			case *recordschema.PartitionRecord:
+				r.LeaderEpoch += skippedLeaderEpochs
+				r.PartitionEpoch += skippedPartitionEpochs
+				awaitLeader(r, im.Features.ELREnabled(), lost)
 			}
 			return yield(r)
 		})
 	}
+}
+
+// awaitLeader lets the first in-sync replica that returns lead a partition. Without eligible leader replicas
+// (KIP-966), the last one in the list is elected, so that must be none of the lost.
+func awaitLeader(p *recordschema.PartitionRecord, elr bool, lost []int32) {
+	left := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return slices.Contains(lost, id) })
+	switch {
+	case elr && len(p.ISR) > 0:
+		p.EligibleLeaderReplicas, p.ISR = slices.Sorted(slices.Values(slices.Concat(p.ISR, p.EligibleLeaderReplicas))), []int32{}
+		if p.Leader != recordschema.NoLeader {
+			p.LastKnownElr = []int32{p.Leader}
+		}
+	case len(left) > 0:
+		p.ISR = left
+	}
+	p.Leader = recordschema.NoLeader
 }

@@ -57,6 +57,35 @@ func TestASingleNodeOfEachReleaseGrows(t *testing.T) {
 				offsets[group] = int64(60 + i)
 			}
 			s.checkGroups(offsets)
+			if !r.isFirst() {
+				s.shrinkAndRecover(c)
+			}
 		})
 	}
+}
+
+// shrinkAndRecover leaves the only vote with node 3, and then loses that node.
+func (s *site) shrinkAndRecover(c *testkit.Cluster) {
+	says := func(code int, line, want string) {
+		s.t.Helper()
+		if got := s.try(line); got.code != code || !strings.Contains(got.out+got.complaints, want) {
+			s.t.Fatalf("%s: %+v, want exit code %d and %q", line, got, code, want)
+		}
+	}
+	says(0, "cluster voters remove 1", "node 1 is no voter; the voters are 2,3")
+	says(0, "cluster voters remove 2", "the voters are 3")
+	says(4, "cluster voters remove 3", "node 3 is the last voter")
+	says(1, "cluster voters add three", "is not the id of a node")
+	c.Nodes[0].Stop()
+	c.Nodes[2].Kill()
+	recovery := "cluster recover --config " + c.Nodes[0].Node.Config()
+	says(4, recovery+" --yes", "other nodes still run")
+	c.Nodes[1].Kill()
+	says(4, recovery, "what may be lost")
+	says(0, recovery+" --yes", "node 1 is the only voter now")
+	says(0, recovery+" --yes", "nothing was changed")
+	c.Nodes[0].Start()
+	c.Nodes[1].Start()
+	says(0, "cluster voters add 2", "the voters are 1,2")
+	s.checkRecords()
 }
