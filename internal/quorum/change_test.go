@@ -135,6 +135,7 @@ func (c *pool) calm() {
 		c.fsyncTime[id].Store(0)
 	}
 	c.steps(changeTicks + 2)
+	c.must(c.upgrading) // nodes 4 and 5 cannot follow static voters
 	c.converge()
 }
 

@@ -118,6 +118,9 @@ func (w witness) OnLeadership(l Leadership) {
 }
 
 func (w witness) OnCommitted(c Committed) {
+	if n, _ := w.node(w.id); n == nil {
+		return // its power is cut, and the process has gone on with a disk that nobody will see again
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, b := range c.Batches {
