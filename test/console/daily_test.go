@@ -3,7 +3,6 @@ package console
 import (
 	"fmt"
 	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,7 +26,9 @@ func startNamed(t *testing.T, prod, test string) string {
 func TestDailyWork(t *testing.T) {
 	testkit.OnEach(t, func(t *testing.T, system rig.System) {
 		b := startBrowser(t)
-		c := testkit.Start(t, rig.Spec{System: system, Nodes: rig.Combined(2), Settings: []string{"auto.leader.rebalance.enable=false", "offsets.topic.num.partitions=1"}})
+		c := testkit.Start(t, rig.Spec{System: system, Nodes: rig.Combined(2), Settings: []string{
+			"auto.leader.rebalance.enable=false", "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=2", "min.insync.replicas=1",
+		}})
 		c.AwaitCoordinator()
 		s, other := newScene(t, c.Bootstrap()), newScene(t, testkit.StartServer(t, "").Bootstrap())
 		s.orders(0, 60)
@@ -37,7 +38,7 @@ func TestDailyWork(t *testing.T) {
 			name string
 			run  func(*scene, *tab)
 		}{
-			{"clusters", func(_ *scene, tab *tab) { twoTabs(other, tab, second) }},
+			{"clusters", func(s *scene, tab *tab) { twoTabs(s, other, tab, second) }},
 			{"topics", lifeOfATopic}, {"commits", commits}, {"brokers", brokers}, {"leaders", leaders},
 		} {
 			t.Run(step.name, func(t *testing.T) {
@@ -79,7 +80,7 @@ func (s *scene) hasTopic(name string) bool {
 }
 
 // twoTabs deletes a topic that both clusters have, and switches to the other cluster in another tab in between.
-func twoTabs(test *scene, tab, second *tab) {
+func twoTabs(prod, test *scene, tab, second *tab) {
 	tab.visit("/topic?name=stock&tab=change", "Delete the topic")
 	tab.preview("delete", "Delete the topic in prod")
 
@@ -103,9 +104,7 @@ func twoTabs(test *scene, tab, second *tab) {
 	tab.fill("#typed", "stock")
 	tab.confirm("Records a second")
 	testkit.Until(tab.t, "the end of the topic in prod", func() bool {
-		text := ""
-		tab.eval(`document.body.innerText`, &text)
-		return !strings.Contains(text, "stock")
+		return !prod.hasTopic("stock")
 	})
 	if !test.hasTopic("stock") {
 		tab.t.Error("the topic was deleted in the cluster of the other tab")
@@ -194,7 +193,8 @@ func brokers(_ *scene, tab *tab) {
 	tab.awaits("/settings", "172800000")
 	tab.everywhere()
 
-	tab.visit("/settings?broker=2", "172800000", "Preview")
+	tab.awaits("/settings?broker=2", "172800000")
+	tab.shows("Preview")
 	tab.fill("#setting", "log.cleaner.threads")
 	tab.fill("#value", "2")
 	tab.preview("main", "Change log.cleaner.threads of broker 2")

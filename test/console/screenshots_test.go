@@ -31,6 +31,15 @@ func TestPictures(t *testing.T) {
 	t.Run("secured", securedPictures)
 }
 
+// keep saves a picture of the whole page in a test other than TestPictures, if -pictures and -all ask for that.
+func (t *tab) keep(suffix string) {
+	if *pictures != "" && *all {
+		var name string
+		t.eval(`document.title.concat(location.pathname, location.search).replace(/\W+/g, "-")`, &name)
+		t.must(os.WriteFile(filepath.Join(*pictures, name+"-"+suffix+".png"), t.picture(true), 0o644))
+	}
+}
+
 func openPictures(t *testing.T) {
 	server := testkit.StartServer(t, "", "--set", "group.initial.rebalance.delay.ms=0")
 	s := newScene(t, server.Bootstrap())
@@ -44,7 +53,7 @@ func openPictures(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := startBrowser(t)
-	tab := b.open(startConsole(t, server.Bootstrap(), "--allow-changes"))
+	tab := b.open(startNamed(t, server.Bootstrap(), server.Bootstrap()) + "/c/prod")
 	tab.visit("/", "records a second")
 	time.Sleep(*settle)
 	for _, p := range []struct {
@@ -70,6 +79,7 @@ func openPictures(t *testing.T) {
 		{"quarantine", "/quarantine?name=orders.quarantine", "503", 1280, 620, "light"},
 		{"compare", "/quarantine?name=orders.quarantine", "503", 1280, 760, "dark"},
 		{"preview", "/group?name=reports", "Move the commits", 1280, 680, "light"},
+		{"delete", "/topic?name=orders&tab=change", "Delete the topic", 1280, 620, "light"},
 		{"cluster", "/cluster", "quorum", 1280, 900, "light"},
 		{"cluster-wide", "/cluster", "quorum", 1920, 1000, "dark"},
 	} {
@@ -85,6 +95,8 @@ func openPictures(t *testing.T) {
 			tab.fill("#to", "end")
 			tab.click("form.change button")
 			tab.shows("will never be read")
+		case "delete":
+			tab.preview("delete")
 		case "compare":
 			tab.click(".held summary")
 			tab.click("a[href*=compare]")

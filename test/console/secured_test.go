@@ -93,11 +93,13 @@ func (t *tab) logOut() {
 func (t *tab) everywhere() {
 	t.t.Helper()
 	t.accessible()
+	t.keep("wide")
 	t.scheme("dark")
 	t.size(390, 844)
+	t.keep("phone")
 	t.accessible("color-contrast", "target-size")
 	var hidden int
-	if t.eval(`[...document.querySelectorAll(".top nav a")].filter((a) => a.getBoundingClientRect().right > innerWidth).length`, &hidden); hidden > 0 {
+	if t.eval(`[...document.querySelectorAll(".top nav a, .tabs a")].filter((a) => a.getBoundingClientRect().right > innerWidth).length`, &hidden); hidden > 0 {
 		t.t.Errorf("on a phone, %d parts of the console are out of sight", hidden)
 	}
 	t.scheme("light")
