@@ -19,7 +19,7 @@ else # with the flags of make, so that nothing is compiled twice
 fi
 cd "$dir"
 PATH=$dir:$PATH
-unset TIDEMARK_BOOTSTRAP_SERVER TIDEMARK_COMMAND_CONFIG
+unset TIDEMARK_BOOTSTRAP_SERVER TIDEMARK_COMMAND_CONFIG TIDEMARK_CONTEXT
 
 # show prints a line and runs it. It must end with the exit code in $1.
 show() {

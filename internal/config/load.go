@@ -49,6 +49,8 @@ const EnvPrefix = "TIDEMARK_"
 const (
 	envBootstrapServer = EnvPrefix + "BOOTSTRAP_SERVER"
 	envCommandConfig   = EnvPrefix + "COMMAND_CONFIG"
+	envContext         = EnvPrefix + "CONTEXT"
+	envContextDir      = EnvPrefix + "CONTEXT_DIR"
 )
 
 // These variables stand for flags instead of keys.
@@ -183,7 +185,7 @@ func (l *loader) readEnv() error {
 		}
 		origin := "environment " + name
 		switch name {
-		case envConfig, envBootstrapServer, envCommandConfig, envClusterID, envContainer:
+		case envConfig, envBootstrapServer, envCommandConfig, envContext, envContextDir, envClusterID, envContainer:
 		case envDataDir:
 			l.put("log.dirs", value, origin)
 		case envListen:

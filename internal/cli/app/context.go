@@ -19,8 +19,8 @@ const envContext = "TIDEMARK_CONTEXT"
 // withoutContext are the commands that reach no cluster, so that a broken context cannot stop them.
 // The console may serve several contexts, and chooses them itself.
 var withoutContext = []string{
-	"cluster cert", "cluster format", "cluster init", "completion", "console", "context", "help", "log", "server", "version",
-	cobra.ShellCompRequestCmd,
+	"cluster adopt", "cluster cert", "cluster format", "cluster init", "cluster join", "cluster recover",
+	"completion", "console", "context", "help", "log", "server", "version", cobra.ShellCompRequestCmd,
 }
 
 // ChosenContext returns the name of the context that the flags, the environment or the user's
