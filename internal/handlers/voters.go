@@ -118,7 +118,7 @@ func (c *Controller) updateFeatures(ctx context.Context, r *network.Request, req
 			level = u.MaxVersionLevel // the last one counts
 		}
 	}
-	if level <= c.d.KRaftVersion() {
+	if level == 0 || level <= c.d.KRaftVersion() {
 		return update(c, ctx, r, req)
 	}
 	trial := *req

@@ -134,17 +134,25 @@ func (c *pool) calm() {
 	for id := range c.fsyncTime {
 		c.fsyncTime[id].Store(0)
 	}
+	c.relist(true) // all voters may have moved
+	defer c.relist(false)
 	c.steps(changeTicks + 2)
 	c.must(c.upgrading) // nodes 4 and 5 cannot follow static voters
 	c.converge()
 }
 
-// loseDisk replaces a node if the quorum survives that, and the others can still be found.
+func (c *pool) relist(done bool) {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	c.net.relisted = done
+}
+
+// loseDisk replaces a node if the quorum survives that.
 func (c *pool) loseDisk(id int32) {
 	leader, left := c.awaitLeader(), 0
 	voters := leader.Status().Voters
 	for _, v := range voters {
-		if v.NodeID != id && v.DirectoryID == c.voter(v.NodeID).DirectoryID && (v.NodeID <= 3 || c.port[v.NodeID] == 0) {
+		if v.NodeID != id && v.DirectoryID == c.voter(v.NodeID).DirectoryID {
 			left++
 		}
 	}

@@ -30,9 +30,11 @@ type lossyNet struct {
 	tapes map[int32]*tape
 	cut   map[int32]bool // unreachable
 	apart [2]int32       // cannot reach each other
-	side  [8]bool        // nodes reach only those on their own side
-	loss  int            // percent
-	held  []heldMessage
+	// relisted means that the bootstrap servers of all nodes have the present ports.
+	relisted bool
+	side     [8]bool // nodes reach only those on their own side
+	loss     int     // percent
+	held     []heldMessage
 }
 
 type heldMessage struct {
@@ -75,7 +77,7 @@ func (w *lossyNet) at(v Voter) int32 {
 		return v.NodeID
 	}
 	for id, n := range w.nodes {
-		if n != nil && n.self().Address() == v.Address() {
+		if n != nil && (n.self().Address() == v.Address() || w.relisted && v.NodeID < 0 && n.self().Endpoints[0].Host == v.Endpoints[0].Host) {
 			return id
 		}
 	}
