@@ -66,6 +66,9 @@ func TestAppendsDoNotWaitForSnapshots(t *testing.T) {
 	if written != 2 {
 		t.Errorf("%d snapshots were written, want that of the first roll and that of now", written)
 	}
+	if err := l.Flush(); err != nil { // a kill may lose what was not acknowledged
+		t.Fatal(err)
+	}
 	if err := h.stop(false); err != nil {
 		t.Fatal(err)
 	}
