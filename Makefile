@@ -35,8 +35,8 @@ UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
 # (internal/tidy checks it), so the race detector has nothing to find there and
 # would make the property tests several times slower.
 CORES := $(addprefix ./internal/, \
-	apis config coordinator coordinator/group/... coordinator/txn fetchsession jaas kerrors metadata/controller metadata/image \
-	metadata/placement partition principal record recordschema sasl sim timeline types wire)
+	apis config coordinator coordinator/group/... coordinator/sharestate coordinator/txn fetchsession jaas kerrors metadata/controller metadata/image \
+	metadata/placement ops/balance partition principal record recordschema sasl sharepartition sim timeline types wire)
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
 # How many packages are tested side by side: many tests wait for sessions, restarts

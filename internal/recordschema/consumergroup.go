@@ -31,7 +31,8 @@ type ConsumerGroupKey struct {
 // named reports whether keys of this type have a Name.
 func named(recordType int16) bool {
 	switch recordType {
-	case ConsumerGroupMemberMetadataType, ConsumerGroupTargetMemberType, ConsumerGroupCurrentMemberType, ConsumerGroupRegularExpressionType:
+	case ConsumerGroupMemberMetadataType, ConsumerGroupTargetMemberType, ConsumerGroupCurrentMemberType, ConsumerGroupRegularExpressionType,
+		ShareGroupMemberMetadataType, ShareGroupTargetMemberType, ShareGroupCurrentMemberType:
 		return true
 	}
 	return false

@@ -27,12 +27,13 @@ var layers = map[string]layer{
 
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
 	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,
-	"internal/quorum/membership": layer1, "internal/fetchsession": layer1, "internal/quota": layer1, "internal/sasl": layer1, "internal/acl": layer1,
+	"internal/quorum/membership": layer1, "internal/sharepartition": layer1, "internal/coordinator/sharestate": layer1,
+	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/sasl": layer1, "internal/acl": layer1,
 	"internal/clientmetrics": layer1,
 
 	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,
 	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,
-	"internal/coordinator/txnservice": layer2, "internal/audit": layer2,
+	"internal/coordinator/txnservice": layer2, "internal/coordinator/shareservice": layer2, "internal/sharefetch": layer2, "internal/audit": layer2,
 	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
 	"internal/keywatch": layer2, "internal/peer": layer2, "internal/authn": layer2,
 	"internal/weblogin": layer2,
@@ -114,8 +115,10 @@ func faceMayImport(dir, imported string, to layer) string {
 // siblings are the other engines that an engine may import. vfs is below all of them
 // and needs no naming.
 var siblings = map[string][]string{
-	"internal/coordinator/groupservice": {"internal/coordinator/runtime", "internal/replica"},
+	"internal/coordinator/groupservice": {"internal/coordinator/runtime", "internal/coordinator/shareservice", "internal/replica"},
 	"internal/coordinator/runtime":      {"internal/replica"},
+	"internal/coordinator/shareservice": {"internal/coordinator/runtime", "internal/replica"},
+	"internal/sharefetch":               {"internal/coordinator/runtime", "internal/coordinator/shareservice", "internal/replica"},
 	"internal/coordinator/txnservice":   {"internal/coordinator/runtime", "internal/replica"},
 	"internal/lifecycle":                {"internal/peer"},
 	"internal/metadata/loader":          {"internal/quorum"},
