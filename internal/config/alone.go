@@ -77,14 +77,18 @@ type internalTopic struct{ replicas, minISR string }
 var internalTopics = []internalTopic{
 	{"offsets.topic.replication.factor", ""},
 	{"transaction.state.log.replication.factor", "transaction.state.log.min.isr"},
-	{"share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"},
+	shareStateTopic,
 }
+
+// shareStateTopic is needed by share groups alone. Files that ask for three replicas of it are common
+// where nobody uses them, so its settings never stop a node and say nothing about the cluster's size.
+var shareStateTopic = internalTopic{"share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"}
 
 // needsBrokers reports whether a setting asks for more than one replica of an internal topic.
 func (l *loader) needsBrokers(key string) bool {
 	k, _ := Lookup(ScopeBroker, key)
 	return k.InForce && l.number(key) > 1 && slices.ContainsFunc(internalTopics, func(t internalTopic) bool {
-		return key == t.replicas || key == t.minISR
+		return t != shareStateTopic && (key == t.replicas || key == t.minISR)
 	})
 }
 
@@ -109,8 +113,14 @@ func (l *loader) lowerReplicas() {
 	}
 	expectsMore := l.joinable() &&
 		(l.number("default.replication.factor") > 1 || l.number("min.insync.replicas") > 1 || slices.ContainsFunc(l.keys(), l.needsBrokers))
+	for _, key := range []string{shareStateTopic.replicas, shareStateTopic.minISR} {
+		if l.number(key) > 1 && !l.joinable() {
+			l.warn("%s=%d: this node is the whole cluster, so it uses 1", key, l.number(key))
+			l.put(key, "1", "")
+		}
+	}
 	for _, t := range internalTopics {
-		if k, _ := Lookup(ScopeBroker, t.replicas); expectsMore && k.InForce && l.unset(t.replicas) && l.hasRole("broker") {
+		if expectsMore && t != shareStateTopic && l.unset(t.replicas) && l.hasRole("broker") {
 			l.warn("%s is 3 by default, since other settings ask for several replicas: the topic and its coordinator wait until "+
 				"that many brokers have joined; if there will be fewer, set it to their number", t.replicas)
 		}

@@ -23,7 +23,6 @@ var byName = effect{}
 // Effects of settings that are only stored.
 var (
 	needsTwoPhase  = effect{reason: "waits for InitProducerId version 6, which Apache Kafka 4.3 does not serve either"}
-	needsShare     = effect{reason: "waits for share groups"}
 	needsStreams   = effect{reason: "waits for streams groups"}
 	needsTiered    = effect{reason: "waits for tiered storage"}
 	noSamples      = effect{reason: "has no meaning here, a throttle keeps its rate within each second"}

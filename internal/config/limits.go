@@ -166,16 +166,13 @@ var throttledReplicas = limit{words: "PARTITION:BROKER pairs, or *", check: func
 	return nil
 }}
 
-var isoDuration = regexp.MustCompile(`^P(?:\d+D)?(?:T(?:\d+H)?(?:\d+M)?(?:\d+(?:\.\d+)?S)?)?$`)
-
 // shareReset follows ShareGroupAutoOffsetResetStrategy (KIP-932).
 var shareReset = limit{words: "latest, earliest or by_duration:DURATION", check: func(v string) error {
 	v = trim(v)
 	if v == "latest" || v == "earliest" {
 		return nil
 	}
-	d, ok := strings.CutPrefix(v, "by_duration:")
-	if ok && isoDuration.MatchString(d) && d != "P" && !strings.HasSuffix(d, "T") {
+	if _, ok := ResetAgeMs(v); ok {
 		return nil
 	}
 	return errors.New("must be latest, earliest or by_duration: and an ISO 8601 duration such as PT6H")

@@ -22,6 +22,8 @@ type Sections struct {
 	Quotas         QuotasConfig
 	Replica        ReplicaConfig
 	Requests       RequestsConfig
+	ShareGroups    ShareGroupsConfig
+	ShareState     ShareStateConfig
 	Snapshots      SnapshotsConfig
 	Telemetry      TelemetryConfig
 	Transactions   TransactionsConfig
@@ -206,9 +208,28 @@ type RequestsConfig struct {
 	AutoCreateTopics       bool  // auto.create.topics.enable
 	DeleteTopics           bool  // delete.topic.enable
 	FetchMaxBytes          int   // fetch.max.bytes
+	MaxShareSessions       int   // group.share.max.share.sessions
 	FetchSessionCacheSlots int   // max.incremental.fetch.session.cache.slots
 	MaxPartitionSizeLimit  int   // max.request.partition.size.limit
 	TimeoutMs              int64 // request.timeout.ms
+}
+
+// ShareGroupsConfig is the type of ServerConfig.ShareGroups.
+type ShareGroupsConfig struct {
+	MaxSize int // group.share.max.size
+}
+
+// ShareStateConfig is the type of ServerConfig.ShareState.
+type ShareStateConfig struct {
+	AppendLingerMs         int64 // share.coordinator.append.linger.ms
+	LoadBufferSize         int   // share.coordinator.load.buffer.size
+	UpdatesPerSnapshot     int   // share.coordinator.snapshot.update.records.per.snapshot
+	Codec                  int   // share.coordinator.state.topic.compression.codec
+	TopicMinISR            int   // share.coordinator.state.topic.min.isr
+	TopicPartitions        int   // share.coordinator.state.topic.num.partitions
+	TopicReplicationFactor int   // share.coordinator.state.topic.replication.factor
+	TopicSegmentBytes      int   // share.coordinator.state.topic.segment.bytes
+	WriteTimeoutMs         int64 // share.coordinator.write.timeout.ms
 }
 
 // SnapshotsConfig is the type of ServerConfig.Snapshots.

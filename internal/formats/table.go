@@ -19,6 +19,7 @@ var table = []Format{
 	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
 	{Name: "MetadataOffset", Where: "tag 10003 in `__transaction_state`", Constant: "apis.MetadataOffset"},
 	{Name: "Forced", Where: "tag 10004 in `__transaction_state`", Constant: "apis.FlagForced"},
+	{Name: "QueueNotes", Where: "tag 10000 in `__share_group_state`", Constant: "recordschema.queueNotesTag"},
 
 	// Files of a data directory.
 	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "storage/log.journalFiles"},
@@ -52,8 +53,11 @@ var table = []Format{
 	{Name: "LogsIntact", Where: "tag 10001 of BrokerRegistration", Constant: "apis.FlagLogsIntact"},
 	{Name: "MarkerSerial", Where: "tag 10000 of WriteTxnMarkers", Constant: "apis.MarkerSerial"},
 	{Name: "MarkerLeaderEpoch", Where: "tag 10001 of WriteTxnMarkers", Constant: "apis.MarkerLeaderEpoch"},
+	{Name: "QueueNotesOnTheWire", Where: "tag 10000 of WriteShareGroupState and ReadShareGroupState", Constant: "coordinator/shareservice.notesTag"},
+	{Name: "QueueReplace", Where: "tag 10001 of WriteShareGroupState", Constant: "coordinator/shareservice.replaceTag"},
 
 	// Requests of clients.
+	{Name: "QueueReport", Where: "tag 10050 of ListOffsets", Constant: "types.QueueTag"},
 	{Name: "Readers", Where: "tag 10001 of ListOffsets", Constant: "types.ReadersTag"},
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},

@@ -57,7 +57,7 @@ func (b *Broker) createMissing(ctx context.Context, r *network.Request, req *kms
 			missing = append(missing, topic.Name)
 		}
 	}
-	b.ensureTopics(ctx, requester{r.Identity, r.Header.ClientID}, missing, autoCreateWait)
+	b.ensureTopics(ctx, requester{identity: r.Identity, clientID: r.Header.ClientID}, missing, autoCreateWait)
 	return forbidden
 }
 
@@ -65,6 +65,8 @@ func (b *Broker) createMissing(ctx context.Context, r *network.Request, req *kms
 type requester struct {
 	identity *principal.Identity
 	clientID string
+	// own is set if the broker needs the topic itself. Unless that is an internal one, it is for dead letters.
+	own bool
 }
 
 // ensureTopics creates topics and waits until this broker's metadata contains them, for up
@@ -121,6 +123,9 @@ func (b *Broker) createTopic(by requester, name string) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 10_000
 	req.Topics = append(req.Topics, b.newTopic(name))
+	if by.own && !types.IsInternalTopic(name) {
+		req.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}
+	}
 	resp, err := b.sendCreation(ctx, by, req)
 	if err != nil {
 		b.d.Logger.Warn("a topic could not be created on demand", "topic", name, "error", err)
@@ -139,7 +144,7 @@ func (b *Broker) createTopic(by requester, name string) {
 
 // sendCreation asks for an internal topic in the broker's name, and for any other in the client's.
 func (b *Broker) sendCreation(ctx context.Context, by requester, req *kmsg.CreateTopicsRequest) (kmsg.Response, error) {
-	if types.IsInternalTopic(req.Topics[0].Topic) {
+	if by.own || types.IsInternalTopic(req.Topics[0].Topic) {
 		return b.d.Controller.Send(ctx, req)
 	}
 	api, _ := apis.ByKey(req.Key())
@@ -169,6 +174,15 @@ func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 		set("segment.bytes", strconv.Itoa(c.TopicSegmentBytes))
 		set("min.insync.replicas", strconv.Itoa(c.TopicMinISR))
 		set("unclean.leader.election.enable", "false")
+	case types.ShareGroupStateTopic:
+		c := &settings.ShareState
+		t.NumPartitions, t.ReplicationFactor = int32(c.TopicPartitions), int16(c.TopicReplicationFactor)
+		set("compression.type", "producer")
+		set("cleanup.policy", "delete")
+		set("retention.ms", "-1")
+		set("retention.bytes", "-1")
+		set("segment.bytes", strconv.Itoa(c.TopicSegmentBytes))
+		set("min.insync.replicas", strconv.Itoa(c.TopicMinISR))
 	}
 	return t
 }

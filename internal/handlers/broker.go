@@ -9,11 +9,13 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/coordinator/shareservice"
 	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/replica"
+	"github.com/tidemark-io/tidemark/internal/sharefetch"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 )
 
@@ -41,6 +43,9 @@ type BrokerDeps struct {
 	ProducerIDs   ProducerIDs
 	Groups        Groups
 	Transactions  *txnservice.Service
+	ShareGroups   ShareGroups
+	ShareState    *shareservice.Service
+	Queues        *sharefetch.Manager
 	Quotas        *Quotas
 	Authorizer    *Authorizer
 	Exposure      Exposure

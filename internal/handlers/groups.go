@@ -88,13 +88,29 @@ func (b *Broker) coordinatorNode(ctx context.Context, r *network.Request, keyTyp
 	case 1:
 		topic, kind = types.TransactionStateTopic, acl.TransactionalID
 	case 2:
-		return node{}, kerrors.New(kerrors.UnsupportedVersion, "this release does not serve share groups (share.version is 0)")
+		return b.shareCoordinator(ctx, r, key)
 	default:
 		return node{}, kerrors.New(kerrors.InvalidRequest, "coordinator type %d is unknown", keyType)
 	}
 	if c := b.door.caller(r).denial(acl.Describe, kind.Named(key)); c != kerrors.None {
 		return node{}, c
 	}
+	return b.leaderOfHome(ctx, r, topic, key)
+}
+
+// shareCoordinator returns the broker with the state of a queue. Only brokers may ask.
+func (b *Broker) shareCoordinator(ctx context.Context, r *network.Request, key string) (node, error) {
+	if c := b.door.caller(r).denial(acl.ClusterAction, acl.TheCluster); c != kerrors.None {
+		return node{}, c
+	}
+	k, ok := types.ParseQueueKey(key)
+	if !ok || r.Header.Version < 6 {
+		return node{}, kerrors.New(kerrors.InvalidRequest, "a share coordinator is found with version 6, and a key of the form group:topicId:partition")
+	}
+	return b.leaderOfHome(ctx, r, types.ShareGroupStateTopic, k.String())
+}
+
+func (b *Broker) leaderOfHome(ctx context.Context, r *network.Request, topic, key string) (node, error) {
 	_, leader, err := b.homeOf(ctx, topic, key)
 	if err != nil {
 		return node{}, err

@@ -21,11 +21,11 @@ import (
 // timeout; v11 the earliest offset whose upload is pending. With a tagged field of our own, the
 // leader also tells who reads the partition (docs/formats/wire.md). That names clients and their
 // addresses, so it takes Read on the topic or Describe on the cluster.
-func (b *Broker) listOffsets(_ context.Context, r *network.Request, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
+func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	in := replica.ListOffsetsInput{
 		ReplicaID: req.ReplicaID, ReadCommitted: req.IsolationLevel == 1, Version: r.Header.Version,
 	}
-	count := map[types.TopicPartition]int{}
+	count, queues := map[types.TopicPartition]int{}, map[types.TopicPartition]string{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			count[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
@@ -45,7 +45,11 @@ func (b *Broker) listOffsets(_ context.Context, r *network.Request, req *kmsg.Li
 			switch count[tp] {
 			case 0: // already answered
 			case 1:
-				p.UnknownTags.Each(func(tag uint32, _ []byte) { in.Readers = in.Readers || tag == types.ReadersTag })
+				p.UnknownTags.Each(func(tag uint32, value []byte) {
+					if in.Readers = in.Readers || tag == types.ReadersTag; tag == types.QueueTag {
+						queues[tp] = string(value)
+					}
+				})
 				in.Partitions = append(in.Partitions, replica.ListOffsetsPartition{
 					TP: tp, CurrentLeaderEpoch: p.CurrentLeaderEpoch, Timestamp: p.Timestamp,
 				})
@@ -67,6 +71,9 @@ func (b *Broker) listOffsets(_ context.Context, r *network.Request, req *kmsg.Li
 			op.UnknownTags.Set(types.ReadersTag, types.AppendReaders(nil, res.Readers))
 		}
 		add(in.Partitions[i].TP, op)
+	}
+	if len(queues) > 0 {
+		b.addQueueReports(ctx, who, queues, resp)
 	}
 	return resp
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/coordinator/shareservice"
 	"github.com/tidemark-io/tidemark/internal/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/network"
@@ -100,7 +101,7 @@ var routes = []route{
 	{key: kmsg.CreateACLs, waits: true, broker: on((*Broker).forwardACLs), controller: on((*Controller).createACLs), needs: alterCluster, changes: true, refuse: form(createACLsError)},
 	{key: kmsg.DeleteACLs, waits: true, broker: on((*Broker).forwardACLs), controller: on((*Controller).deleteACLs), needs: alterCluster, changes: true, refuse: form(deleteACLsError)},
 	{key: kmsg.DescribeConfigs, broker: on((*Broker).describeConfigs), controller: on((*Controller).describeConfigs), needs: toDescribeConfigs, refuse: form(describeConfigsError)},
-	{key: kmsg.AlterConfigs, waits: true, broker: on((*Broker).alterConfigs), controller: on((*Controller).alterConfigs), needs: toReplaceConfigs, changes: true, refuse: form(alterConfigsError)},
+	{key: kmsg.AlterConfigs, waits: true, broker: on((*Broker).alterConfigs), controller: on((*Controller).alterConfigs), needs: toReplaceConfigs.forLetters(), changes: true, refuse: form(alterConfigsError)},
 	{key: kmsg.AlterReplicaLogDirs, broker: on((*Broker).alterReplicaLogDirs), needs: alterCluster, changes: true, refuse: form(alterReplicaLogDirsError)},
 	{key: kmsg.DescribeLogDirs, broker: on((*Broker).describeLogDirs), needs: describeCluster},
 	{key: kmsg.SASLAuthenticate, broker: noSASL[*Broker], controller: noSASL[*Controller], needs: anybody},
@@ -111,7 +112,7 @@ var routes = []route{
 	{key: kmsg.DescribeDelegationToken, broker: on((*Broker).describeTokens), controller: on((*Controller).describeTokens), needs: toDescribeTokens},
 	{key: kmsg.DeleteGroups, waits: true, broker: on((*Broker).deleteGroups), needs: toDeleteGroups, changes: true},
 	{key: kmsg.ElectLeaders, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).electLeaders), needs: alterCluster, changes: true, refuse: form(electLeadersError)},
-	{key: kmsg.IncrementalAlterConfigs, waits: true, broker: on((*Broker).incrementalAlterConfigs), controller: on((*Controller).incrementalAlterConfigs), needs: toChangeConfigs, changes: true, refuse: form(incrementalAlterConfigsError)},
+	{key: kmsg.IncrementalAlterConfigs, waits: true, broker: on((*Broker).incrementalAlterConfigs), controller: on((*Controller).incrementalAlterConfigs), needs: toChangeConfigs.forLetters(), changes: true, refuse: form(incrementalAlterConfigsError)},
 	{key: kmsg.AlterPartitionAssignments, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).AlterPartitionReassignments), needs: alterCluster, changes: true},
 	{key: kmsg.ListPartitionReassignments, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).listReassignments), needs: describeCluster},
 	{key: kmsg.OffsetDelete, waits: true, broker: on((*Broker).offsetDelete), needs: toDeleteOffsets, changes: true},
@@ -143,28 +144,27 @@ var routes = []route{
 	{key: kmsg.AssignReplicasToDirs, controller: command((*controller.Core).AssignReplicasToDirs), needs: clusterAction},
 	{key: kmsg.ListConfigResources, broker: on((*Broker).listConfigResources), needs: describeConfigs},
 	{key: kmsg.DescribeTopicPartitions, broker: on((*Broker).describeTopicPartitions), needs: toDescribePartitions},
-	{key: kmsg.ShareGroupHeartbeat, unserved: reasonShare},
-	{key: kmsg.ShareGroupDescribe, unserved: reasonShare},
-	{key: kmsg.ShareFetch, unserved: reasonShare},
-	{key: kmsg.ShareAcknowledge, unserved: reasonShare},
+	{key: kmsg.ShareGroupHeartbeat, waits: true, broker: on((*Broker).shareGroupHeartbeat), needs: toShare},
+	{key: kmsg.ShareGroupDescribe, waits: true, broker: on((*Broker).shareGroupDescribe), needs: toDescribeShares, refuse: form(shareGroupDescribeError)},
+	{key: kmsg.ShareFetch, broker: later((*Broker).shareFetch), needs: toShareFetch},
+	{key: kmsg.ShareAcknowledge, broker: later((*Broker).shareAcknowledge), needs: toShareAcknowledge},
 	{key: kmsg.AddRaftVoter, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).addVoter), needs: alterCluster, changes: true},
 	{key: kmsg.RemoveRaftVoter, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).removeVoter), needs: alterCluster, changes: true},
 	{key: kmsg.UpdateRaftVoter, controller: on((*Controller).updateVoter), needs: clusterAction},
-	{key: kmsg.InitializeShareGroupState, unserved: reasonShare},
-	{key: kmsg.ReadShareGroupState, unserved: reasonShare},
-	{key: kmsg.WriteShareGroupState, unserved: reasonShare},
-	{key: kmsg.DeleteShareGroupState, unserved: reasonShare},
-	{key: kmsg.ReadShareGroupStateSummary, unserved: reasonShare},
+	{key: kmsg.InitializeShareGroupState, broker: onShareState((*shareservice.Service).ServeInitialize), needs: clusterAction, refuse: form(initializeStateError)},
+	{key: kmsg.ReadShareGroupState, broker: onShareState((*shareservice.Service).ServeRead), needs: clusterAction, refuse: form(readStateError)},
+	{key: kmsg.WriteShareGroupState, broker: onShareState((*shareservice.Service).ServeWrite), needs: clusterAction, refuse: form(writeStateError)},
+	{key: kmsg.DeleteShareGroupState, broker: onShareState((*shareservice.Service).ServeDelete), needs: clusterAction, refuse: form(deleteStateError)},
+	{key: kmsg.ReadShareGroupStateSummary, broker: onShareState((*shareservice.Service).ServeSummary), needs: clusterAction, refuse: form(stateSummaryError)},
 	{key: kmsg.StreamsGroupHeartbeat, unserved: reasonStreams},
 	{key: kmsg.StreamsGroupDescribe, unserved: reasonStreams},
-	{key: kmsg.DescribeShareGroupOffsets, unserved: reasonShare},
-	{key: kmsg.AlterShareGroupOffsets, unserved: reasonShare},
-	{key: kmsg.DeleteShareGroupOffsets, unserved: reasonShare},
+	{key: kmsg.DescribeShareGroupOffsets, waits: true, broker: on((*Broker).describeShareGroupOffsets), needs: toDescribeShareOffsets, refuse: form(describeShareOffsetsError)},
+	{key: kmsg.AlterShareGroupOffsets, waits: true, broker: on((*Broker).alterShareGroupOffsets), needs: toAlterShareOffsets, changes: true},
+	{key: kmsg.DeleteShareGroupOffsets, waits: true, broker: on((*Broker).deleteShareGroupOffsets), needs: toDeleteShareOffsets, changes: true},
 }
 
 // Reasons why this release does not serve an API of Apache Kafka 4.3.
 const (
 	reasonRaft    = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
-	reasonShare   = "share groups come with the share coordinator"
 	reasonStreams = "streams groups come with the group coordinator"
 )

@@ -47,6 +47,16 @@ func asked(key int16) kmsg.Request {
 		req.Filters = make([]kmsg.DeleteACLsRequestFilter, 1)
 	case *kmsg.AlterReplicaLogDirsRequest:
 		req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}}}
+	case *kmsg.InitializeShareGroupStateRequest:
+		req.Topics = []kmsg.InitializeShareGroupStateRequestTopic{{Partitions: make([]kmsg.InitializeShareGroupStateRequestTopicPartition, 1)}}
+	case *kmsg.ReadShareGroupStateRequest:
+		req.Topics = []kmsg.ReadShareGroupStateRequestTopic{{Partitions: make([]kmsg.ReadShareGroupStateRequestTopicPartition, 1)}}
+	case *kmsg.WriteShareGroupStateRequest:
+		req.Topics = []kmsg.WriteShareGroupStateRequestTopic{{Partitions: make([]kmsg.WriteShareGroupStateRequestTopicPartition, 1)}}
+	case *kmsg.DeleteShareGroupStateRequest:
+		req.Topics = []kmsg.DeleteShareGroupStateRequestTopic{{Partitions: make([]kmsg.DeleteShareGroupStateRequestTopicPartition, 1)}}
+	case *kmsg.ReadShareGroupStateSummaryRequest:
+		req.Topics = []kmsg.ReadShareGroupStateSummaryRequestTopic{{Partitions: make([]kmsg.ReadShareGroupStateSummaryRequestTopicPartition, 1)}}
 	case *kmsg.ElectLeadersRequest:
 		req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
 	}

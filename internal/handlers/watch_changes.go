@@ -183,6 +183,23 @@ func groupChanges(c Change, tell teller) {
 				tell(group, p.ErrorCode, "topic %s, partition %d", t.Topic, p.Partition)
 			}
 		}
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		req := c.Asked.(*kmsg.DeleteShareGroupOffsetsRequest)
+		codes := codesBy(resp.Topics, func(t *kmsg.DeleteShareGroupOffsetsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
+		for _, t := range req.Topics {
+			tell(acl.Group.Named(req.GroupID), codes[t.Topic], "topic %s", t.Topic)
+		}
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		req := c.Asked.(*kmsg.AlterShareGroupOffsetsRequest)
+		for i, t := range req.Topics {
+			for j, p := range t.Partitions {
+				var errorCode int16
+				if len(resp.Topics) > 0 { // in the order of the request, unless that has failed as a whole
+					errorCode = resp.Topics[i].Partitions[j].ErrorCode
+				}
+				tell(acl.Group.Named(req.GroupID), errorCode, "topic %s, partition %d to offset %d", t.Topic, p.Partition, p.StartOffset)
+			}
+		}
 	}
 }
 

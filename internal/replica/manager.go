@@ -27,6 +27,7 @@ type Manager struct {
 	produces    *purgatory.Purgatory[*Partition]
 	fetches     *purgatory.Purgatory[*Partition]
 	deletes     *purgatory.Purgatory[*Partition]
+	watches     *purgatory.Purgatory[*Partition] // see Led.Watch
 	feedFetches *purgatory.Purgatory[*Feed]
 	feeds       feeds
 	waker       *waker
@@ -74,6 +75,7 @@ func New(opts Options) *Manager {
 	m.produces = purgatory.New[*Partition](po)
 	m.fetches = purgatory.New[*Partition](po)
 	m.deletes = purgatory.New[*Partition](po)
+	m.watches = purgatory.New[*Partition](po)
 	m.feedFetches = purgatory.New[*Feed](po)
 	m.waker = newWaker(m.opts.Wakers, m.watched, m.complete)
 	return m
@@ -124,6 +126,7 @@ func (m *Manager) Close() {
 	m.fetches.Close()
 	m.feedFetches.Close()
 	m.deletes.Close()
+	m.watches.Close()
 	m.responding.Wait()
 	m.waker.close()
 	if m.logs != nil {
@@ -146,7 +149,7 @@ func (m *Manager) every(ms int64, do func()) {
 
 // watched reports whether any operation may be waiting for p (see purgatory.MayWatch).
 func (m *Manager) watched(p *Partition) bool {
-	return m.produces.MayWatch(p) || m.fetches.MayWatch(p) || m.deletes.MayWatch(p) ||
+	return m.produces.MayWatch(p) || m.fetches.MayWatch(p) || m.deletes.MayWatch(p) || m.watches.MayWatch(p) ||
 		slices.ContainsFunc(p.feeds(), func(e *fed) bool { return m.feedFetches.MayWatch(e.feed) })
 }
 
@@ -155,6 +158,7 @@ func (m *Manager) complete(p *Partition) {
 	m.produces.Complete(p)
 	m.fetches.Complete(p)
 	m.deletes.Complete(p)
+	m.watches.Complete(p)
 	for _, e := range p.feeds() {
 		m.feedFetches.Complete(e.feed)
 	}

@@ -42,6 +42,7 @@ type brokerRole struct {
 	brokers      *peer.Peers
 	groups       *groupservice.Service
 	transactions *txnservice.Service
+	shares       shares
 
 	clientMetrics *handlers.ClientMetrics // nil without client.telemetry.enable
 
@@ -101,7 +102,8 @@ func (b *brokerRole) openLogs(context.Context) error {
 func (b *brokerRole) openCoordinators(context.Context) error {
 	b.openGroups()
 	b.openTransactions()
-	b.replicas.SetLeadership(b.groups, b.transactions.Leadership())
+	b.openShares()
+	b.replicas.SetLeadership(b.groups, b.transactions.Leadership(), b.shares.state.Leadership())
 	return nil
 }
 
@@ -214,7 +216,8 @@ func (b *brokerRole) serveClients(ctx context.Context) error {
 	if err := b.awaitOrDie(ctx, "the first metadata", b.seeingItself(ctx, func(br *image.Broker) bool { return !br.Fenced })); err != nil {
 		return err
 	}
-	b.brokerAPIs.Handler = handlers.NewBroker(b.deps())
+	b.shares.creator.Store(handlers.NewBroker(b.deps()))
+	b.brokerAPIs.Handler = b.shares.creator.Load()
 	b.clients.Serve()
 	b.onStop(stopServing, infallible(b.stopServing))
 	return nil
@@ -271,6 +274,9 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		ProducerIDs:  b.producers,
 		Groups:       b.groups,
 		Transactions: b.transactions,
+		ShareGroups:  b.groups,
+		ShareState:   b.shares.state,
+		Queues:       b.shares.queues,
 		Quotas:       b.quotas,
 		Authorizer:   b.authorizer,
 		Voters:       voters{b.base},

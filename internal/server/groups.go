@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/assignor"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/share"
 	"github.com/tidemark-io/tidemark/internal/coordinator/groupservice"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
@@ -26,7 +27,11 @@ func (b *brokerRole) openGroups() {
 		Log: b.replicas, Group: b.groupConfig(), Logger: b.log,
 		GroupConfig:         b.configOfGroup,
 		ConsumerProtocolOff: b.consumerProtocolOff,
-		InDoubt:             b.mayBeDeposed, NodeID: b.cfg.NodeID,
+		ShareConfig: func(im *image.Image, id string) share.GroupConfig {
+			return share.NewGroupConfig(im.Configs.Group(b.cfg.Node, id))
+		},
+		QueueStates: func() groupservice.QueueStates { return b.shares.state },
+		InDoubt:     b.mayBeDeposed, NodeID: b.cfg.NodeID,
 		MayHaveStrays: func() bool { return wasAlone || isAlone() },
 		Send: func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 			return b.brokers.Try(ctx, broker, req)

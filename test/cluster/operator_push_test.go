@@ -105,6 +105,12 @@ func pushThroughFaults(o *operator) *node {
 	if code := push.Terminate(); code != 0 {
 		o.t.Errorf("push has ended with exit code %d", code)
 	}
+	o.dropTopic(topic)
+	return o.anyNode()
+}
+
+// dropTopic deletes a topic that only one step has used.
+func (o *operator) dropTopic(topic string) {
 	delete(o.placement, topic)
 	o.await("the deletion of "+topic, func(ctx context.Context) error {
 		_, refused := o.admin.DeleteTopic(ctx, topic)
@@ -113,7 +119,6 @@ func pushThroughFaults(o *operator) *node {
 		}
 		return nil
 	})
-	return o.anyNode()
 }
 
 // sendNumbers writes 0, 1, 2 and so on until stop is called. sent counts those that are acknowledged.

@@ -38,6 +38,7 @@ var steps = []step{
 	{"change settings", 2, changeSettings},
 	{"restart a node", 1, restartNode},
 	{"upgrade or downgrade, and roll", 1, rollCluster},
+	{"work off a queue through faults", 1, workQueueThroughFaults},
 	{"push through faults", 1, pushThroughFaults},
 	{"work while a node is down", 2, workWhileDown},
 	{"move away and back while a node is down", 1, reassignWhileDown},

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -95,6 +96,7 @@ func TestRandomOperator(t *testing.T) {
 const operatorSettings = impatient + `auto.leader.rebalance.enable=false
 auto.create.topics.enable=false
 transaction.state.log.num.partitions=2
+share.coordinator.state.topic.num.partitions=2
 log.cleaner.backoff.ms=500
 log.retention.check.interval.ms=3000
 log.segment.delete.delay.ms=2000
@@ -144,12 +146,7 @@ func (o *operator) createInternalTopics() {
 			if _, err := o.reader.toCoordinator(ctx, key, kmsg.NewPtrMetadataRequest()); err != nil {
 				return err
 			}
-			all, err := o.partitions(ctx, o.nodes[o.reader.asked])
-			o.placement[topic] = make([][]int32, len(all[topic]))
-			for _, p := range all[topic] {
-				o.placement[topic][p.Partition] = p.Replicas
-			}
-			return err
+			return o.notePlacement(ctx, topic, o.nodes[o.reader.asked])
 		})
 		o.alter(topic, "segment.ms", "3000")
 		o.alter(topic, "min.cleanable.dirty.ratio", "0.1")
@@ -158,6 +155,19 @@ func (o *operator) createInternalTopics() {
 		}
 	}
 	o.assign()
+}
+
+// notePlacement adds a topic to the model that the cluster has placed by itself.
+func (o *operator) notePlacement(ctx context.Context, topic string, witness *node) error {
+	all, err := o.partitions(ctx, witness)
+	if err != nil || len(all[topic]) == 0 {
+		return errors.Join(err, fmt.Errorf("node %d does not show %s", witness.id, topic))
+	}
+	o.placement[topic] = make([][]int32, len(all[topic]))
+	for _, p := range all[topic] {
+		o.placement[topic][p.Partition] = p.Replicas
+	}
+	return nil
 }
 
 // awaitHoles waits for the first cleaning, so that the first steps meet a log with holes.

@@ -86,10 +86,10 @@ func adoptCluster(t *testing.T, spec rig.Spec) {
 func turnOffFeatures(t *testing.T, c *testkit.Cluster, s *testkit.Server) {
 	t.Helper()
 	s.Stop()
-	adopt(t, s, 4, "downgrade --feature share.version=0 --feature streams.version=0")
+	adopt(t, s, 4, "downgrade --feature streams.version=0")
 	s.Start()
 	if out, err := testkit.KafkaTool(t, "features", "--bootstrap-server", c.Bootstrap(), "downgrade",
-		"--feature", "share.version=0", "--feature", "streams.version=0"); err != nil {
+		"--feature", "streams.version=0"); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	awaitAllInSync(t, c)

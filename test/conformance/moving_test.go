@@ -20,7 +20,7 @@ import (
 
 // TestApacheKafkaTakesOverOurData moves a node from Tidemark to Apache Kafka and back, on
 // the same data directory. Each of them reads the records and the committed offsets that
-// the other has left, ends its open transactions, and adds its own.
+// the other has left, ends its open transactions, goes on with its queue, and adds its own.
 func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	testkit.NeedJava(t)
 	s := testkit.StartServer(t, "")
@@ -29,6 +29,8 @@ func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	committed := commitAll(t, s.Bootstrap())
 	tidemark(t, "", "topic", "create", "payments", "--partitions", "1", "-b", s.Bootstrap())
 	leaveTransactions(t, s.Bootstrap(), "tidemark")
+	beginQueue(t, s.Bootstrap())
+	workQueue(t, s.Bootstrap(), []string{"0", "1", "2", "3", "4", "5"}, "0", "2")
 	testkit.Await(t, "the reserve, which Kafka must pass over", func(context.Context) error {
 		_, err := os.Stat(filepath.Join(s.Dir, "space-reserve"))
 		return err
@@ -43,12 +45,14 @@ func TestApacheKafkaTakesOverOurData(t *testing.T) {
 	addRecords(t, k.Bootstrap(), "kafka")
 	finishTransactions(t, k.Bootstrap(), "tidemark", "tidemark-committed", "tidemark-resumed")
 	leaveTransactions(t, k.Bootstrap(), "kafka")
+	workQueue(t, k.Bootstrap(), []string{"1", "3", "4", "5"}, "4")
 	k.Stop()
 
 	s.Start()
 	checkRecords(t, s.Bootstrap(), "tidemark", "kafka")
 	checkCommitted(t, s.Bootstrap(), committed)
 	finishTransactions(t, s.Bootstrap(), "kafka", "tidemark-committed", "tidemark-resumed", "kafka-committed", "kafka-resumed")
+	workQueue(t, s.Bootstrap(), []string{"1", "3", "5"})
 }
 
 const perServer = 100

@@ -58,7 +58,8 @@ var (
 )
 
 func allRequests() []request {
-	return slices.Concat(topicRequests(), configRequests(), groupRequests(), transactionRequests(), tokenRequests(), adminRequests(), nodeRequests())
+	return slices.Concat(topicRequests(), configRequests(), groupRequests(), transactionRequests(), tokenRequests(), adminRequests(), nodeRequests(),
+		shareRequests(), shareStateRequests())
 }
 
 func topicRequests() []request {

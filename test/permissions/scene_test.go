@@ -52,6 +52,7 @@ func start(t *testing.T, system rig.System, node rig.NodeSpec) *scene {
 		Settings: []string{
 			"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "delegation.token.secret.key=of-this-test",
 			"group.consumer.max.session.timeout.ms=3600000", "group.consumer.session.timeout.ms=3600000", "client.telemetry.enable=true",
+			"group.share.max.session.timeout.ms=3600000", "group.share.session.timeout.ms=3600000", "share.coordinator.state.topic.num.partitions=1",
 		},
 	})
 	return &scene{Cluster: c, conns: map[[2]string]*testkit.RawConn{}}
@@ -83,6 +84,7 @@ func (s *scene) furnish() *scene {
 		m := s.member(testkit.Superuser, it.modern())
 		m.SubscribedTopicNames = []string{it.topic}
 		m.await(it.id)
+		s.joinShared(*it)
 	}
 	s.ask(testkit.Superuser, forClients, &kmsg.CreateDelegationTokenRequest{Version: 3, OwnerPrincipalType: new("User"), OwnerPrincipalName: new("u-here")})
 	s.restore()

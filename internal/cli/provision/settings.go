@@ -76,10 +76,10 @@ func (p *plan) serverSettings(n node, dir string) []byte {
 	s.set("audit.log.file", filepath.Join(dataDir, "audit.log"))
 
 	s.comment("Copies of each record.")
-	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor"} {
+	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor"} {
 		s.set(key, strconv.Itoa(p.Replicas))
 	}
-	for _, key := range []string{"min.insync.replicas", "transaction.state.log.min.isr"} {
+	for _, key := range []string{"min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"} {
 		s.set(key, strconv.Itoa((p.Replicas+1)/2))
 	}
 	return []byte(s.String())

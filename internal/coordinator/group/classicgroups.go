@@ -53,6 +53,9 @@ func (s *Shard) JoinGroup(now coordinator.Now, r classic.JoinRequest) coordinato
 		// In a record, a protocol without a name would look like no protocol at all.
 		return coordinator.With(refuseJoin(&r, r.MemberID, kerrors.InconsistentGroupProtocol), struct{}{})
 	}
+	if s.IsShareGroup(r.Group, latest) {
+		return coordinator.With(refuseJoin(&r, r.MemberID, kerrors.InconsistentGroupProtocol), struct{}{})
+	}
 	c := s.classicGroup(now, r.Group)
 	if c != nil {
 		return coordinator.With(c.Join(now, r), struct{}{})

@@ -121,6 +121,8 @@ func (s *Shard) checkCommit(now coordinator.Now, req *kmsg.OffsetCommitRequest, 
 	}
 	_, known := s.group(req.Group, latest)
 	switch {
+	case s.IsShareGroup(req.Group, latest):
+		return open, kerrors.GroupIDNotFound
 	case req.Generation < 0:
 		// A simple group, or a new one. Kafka does not check the member id while the
 		// group has no members (ClassicGroup.validateOffsetCommit).

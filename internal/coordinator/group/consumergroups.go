@@ -30,6 +30,9 @@ func (s *Shard) ConsumerHeartbeat(now coordinator.Now, r consumer.Request) (Hear
 	if err := checkHeartbeat(&r, s.cfg.Consumer.Assignors); err != nil {
 		return HeartbeatResult{}, err
 	}
+	if s.IsShareGroup(r.Group, latest) {
+		return HeartbeatResult{}, notOfKind(r.Group, typeConsumer)
+	}
 	if r.MemberEpoch < consumer.JoinEpoch {
 		return s.consumerLeave(now, &r)
 	}

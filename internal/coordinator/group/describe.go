@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/coordinator"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/classic"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/share"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 )
 
@@ -59,6 +60,12 @@ func (s *Shard) ListGroups(now coordinator.Now, req *kmsg.ListGroupsRequest, com
 			g.ProtocolType, g.GroupState = c.ProtocolType(), c.State().String()
 		}
 		if matches(states, g.GroupState) && matches(groupTypes, g.GroupType) {
+			out = append(out, g)
+		}
+	}
+	for _, id := range s.shares.IDs(committed) {
+		g := kmsg.ListGroupsResponseGroup{Group: id, GroupType: share.Type, ProtocolType: share.Type, GroupState: s.shares.State(id, committed)}
+		if s.IsShareGroup(id, committed) && matches(states, g.GroupState) && matches(groupTypes, g.GroupType) {
 			out = append(out, g)
 		}
 	}

@@ -3,8 +3,9 @@
 //
 // Purpose: turn requests, timers and changes of topics into records of __consumer_offsets
 // and responses (GroupMetadataManager and OffsetMetadataManager of Apache Kafka 4.3). The
-// packages classic and consumer implement one group of each protocol. This package does
-// what concerns both: it finds the group of a request, moves groups between the
+// packages classic and consumer implement one group of each protocol. Package share has
+// the share groups, which commit no offsets. This package does
+// what concerns all: it finds the group of a request, moves groups between the
 // protocols, and stores, expires and deletes offsets.
 //
 // A Shard has two kinds of state. The timeline maps hold what the log says, and only

@@ -66,6 +66,9 @@ func (s *Shard) Replay(offset, producerID int64, key, value []byte) error {
 		recordschema.ConsumerGroupTargetMetadataType, recordschema.ConsumerGroupTargetMemberType, recordschema.ConsumerGroupCurrentMemberType,
 		recordschema.ConsumerGroupRegularExpressionType:
 		return s.replayConsumer(offset, key, value)
+	case recordschema.ShareGroupMemberMetadataType, recordschema.ShareGroupMetadataType, recordschema.ShareGroupTargetMetadataType,
+		recordschema.ShareGroupTargetMemberType, recordschema.ShareGroupCurrentMemberType, recordschema.ShareGroupQueuesType:
+		return s.shares.Replay(offset, key, value)
 	}
 	return nil
 }

@@ -83,6 +83,11 @@ func (g *groupState) has(tp types.TopicPartition) bool {
 // be deleted again, if the broker crashes between two batches.
 func (s *Shard) DeleteGroup(now coordinator.Now, id string) (coordinator.Result[struct{}], error) {
 	out := coordinator.Result[struct{}]{NonAtomic: true}
+	if s.IsShareGroup(id, latest) {
+		s.sync()
+		records, err := s.shares.Delete(id)
+		return coordinator.Result[struct{}]{Records: records}, err
+	}
 	g, ok := s.group(id, latest)
 	c := s.classicGroup(now, id)
 	if !ok && c == nil {

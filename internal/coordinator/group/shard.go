@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/classic"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/share"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/timers"
 	"github.com/tidemark-io/tidemark/internal/timeline"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -18,6 +19,7 @@ type Config struct {
 	Offsets   config.OffsetsConfig
 	Classic   classic.Config
 	Consumer  consumer.Config
+	Share     share.Config
 	Migration Migration
 	// Metadata returns the present topics of the cluster. A request calls it once and
 	// works with the same topics throughout. Default: no topics.
@@ -31,6 +33,7 @@ type Config struct {
 func NewConfig(c config.Sections) Config {
 	return Config{
 		Offsets: c.Offsets, Classic: classic.NewConfig(c.ClassicGroups), Consumer: consumer.NewConfig(c.ConsumerGroups),
+		Share:     share.Config{ShareGroupsConfig: c.ShareGroups, NewPartitionsEarliest: c.Offsets.NewPartitionsEarliest},
 		Migration: MigrationOf(c.ConsumerGroups.MigrationPolicy),
 	}
 }
@@ -41,6 +44,7 @@ type Shard struct {
 	cfg    Config
 	reg    *timeline.Registry
 	groups *timeline.Map[string, *groupState]
+	shares *share.Groups
 	// pendingOffsets holds the offsets of open transactions, and pending their keys by producer id.
 	pendingOffsets *timeline.Map[pendingKey, Offset]
 	pending        *timeline.Map[int64, []pendingKey]
@@ -111,6 +115,7 @@ func NewShard(cfg Config) *Shard {
 	}
 	s.cfg.Classic.Exists = s.exists
 	s.env = consumer.Env{Config: &s.cfg.Consumer, Timers: &s.timers}
+	s.shares = share.New(&s.cfg.Share, reg, &s.timers, func() consumer.Metadata { return s.env.Metadata })
 	s.sync()
 	return s
 }

@@ -22,6 +22,7 @@ func (s *Shard) Loaded(now coordinator.Now) coordinator.Output {
 		}
 		merge(&out, s.resume(now, id))
 	}
+	out.Effects = append(out.Effects, s.shares.Loaded(now)...)
 	return out
 }
 
@@ -61,6 +62,8 @@ func (s *Shard) FireTimer(now coordinator.Now) (coordinator.Output, bool) {
 func (s *Shard) fire(now coordinator.Now, key timers.Key) coordinator.Output {
 	s.sync()
 	switch key.Kind {
+	case timers.ShareSession:
+		return s.shares.SessionOver(now, key)
 	case timers.ClassicSession, timers.ClassicJoin, timers.ClassicSync:
 		if c := s.live[key.Group]; c != nil {
 			return fireClassic(now, c, key)

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/replica"
+	"github.com/tidemark-io/tidemark/internal/timeline"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -121,6 +122,20 @@ func (s *Service) DeleteOffsets(ctx context.Context, req *kmsg.OffsetDeleteReque
 
 // DeleteGroup deletes an empty group and its offsets (DeleteGroups).
 func (s *Service) DeleteGroup(ctx context.Context, id string) error {
-	_, err := remove(ctx, s, id, func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.DeleteGroup(s.runtime.Now(), id) })
+	shared := false
+	deleteGroup := func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.DeleteGroup(s.runtime.Now(), id) }
+	_, err := remove(ctx, s, id, func(g *group.Shard) (coordinator.Result[struct{}], error) {
+		if shared = g.IsShareGroup(id, timeline.Latest); shared {
+			return coordinator.Result[struct{}]{}, nil
+		}
+		return deleteGroup(g)
+	})
+	if err != nil || !shared {
+		return err
+	}
+	if _, err := s.DeleteQueues(ctx, id, nil); err != nil { // first, so that no state is left without its group
+		return err
+	}
+	_, err = remove(ctx, s, id, deleteGroup)
 	return err
 }

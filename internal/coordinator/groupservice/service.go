@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/share"
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
@@ -36,6 +37,10 @@ type Options struct {
 	// ConsumerProtocolOff returns why requests of KIP-848 are refused at this moment, or
 	// "" if they are served. Default: they are served.
 	ConsumerProtocolOff func() string
+	// ShareConfig resolves the settings of one share group, and QueueStates returns the share
+	// coordinator. Both are needed only for share groups.
+	ShareConfig func(im *image.Image, group string) share.GroupConfig
+	QueueStates func() QueueStates
 	// InDoubt is that of runtime.Options.
 	InDoubt func(tp types.TopicPartition) bool
 	// MayHaveStrays reports whether release 0.1.0 may have stored groups in this cluster. Default:
@@ -52,6 +57,7 @@ type Service struct {
 	runtime *runtime.Runtime[*group.Shard]
 	topics  atomic.Pointer[topics]
 	configs groupConfigs
+	turns   turns
 	// stopping is cancelled by halt when the service closes.
 	stopping context.Context
 	halt     context.CancelFunc
@@ -85,6 +91,8 @@ func New(o Options) *Service {
 	}
 	o.Group.Classic.Observe, o.Group.Consumer.Observe = s.observe, s.observe
 	o.Group.Consumer.Resolve = s.resolve
+	o.Group.Share.Observe, o.Group.Share.StartWork = s.observe, s.startWork
+	o.Group.Share.Of = func(id string) share.GroupConfig { return o.ShareConfig(s.topics.Load().im, id) }
 	o.Group.Metadata = func() consumer.Metadata { return s.topics.Load() }
 	offsets := o.Group.Offsets
 	s.runtime = runtime.New(runtime.Options[*group.Shard]{

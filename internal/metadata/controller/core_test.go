@@ -49,7 +49,7 @@ func TestBootstrapEqualsKafka431(t *testing.T) {
 func TestDefaultFeatures(t *testing.T) {
 	got := formatAll(BootstrapRecords(BootstrapInput{MinISR: 2}))
 	want := "BEGIN_TRANSACTION_RECORD\nFeatureLevel metadata.version=30\nFeatureLevel eligible.leader.replicas.version=1\n" +
-		"FeatureLevel group.version=1\nFeatureLevel transaction.version=2\nConfig BROKER/\"\" min.insync.replicas=2\nEND_TRANSACTION_RECORD\n"
+		"FeatureLevel group.version=1\nFeatureLevel share.version=1\nFeatureLevel transaction.version=2\nConfig BROKER/\"\" min.insync.replicas=2\nEND_TRANSACTION_RECORD\n"
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
@@ -60,8 +60,8 @@ func TestDefaultFeatures(t *testing.T) {
 		}
 	}
 	users := []scram.Credential{{User: "u"}}
-	if n := len(BootstrapSnapshotRecords(BootstrapInput{Scram: users})); n != 5 {
-		t.Errorf("%d records in the bootstrap snapshot, want 5", n)
+	if n := len(BootstrapSnapshotRecords(BootstrapInput{Scram: users})); n != 6 {
+		t.Errorf("%d records in the bootstrap snapshot, want 6", n)
 	}
 }
 

@@ -23,7 +23,7 @@ const MetadataVersion int16 = 30
 const metadataVersionELR int16 = 23
 
 // SupportedFeatures returns the levels that this software supports. Features that do not
-// work yet (share and streams groups) are missing, as Kafka omits features
+// work yet (streams groups) are missing, as Kafka omits features
 // whose highest level is 0.
 func SupportedFeatures() map[string]image.FeatureRange {
 	return map[string]image.FeatureRange{
@@ -31,6 +31,7 @@ func SupportedFeatures() map[string]image.FeatureRange {
 		image.FeatureKRaftVersion:           {Min: 0, Max: 1},
 		image.FeatureGroupVersion:           {Min: 0, Max: 1},
 		image.FeatureTransactionVersion:     {Min: 0, Max: 2},
+		image.FeatureShareVersion:           {Min: 0, Max: 1},
 		image.FeatureEligibleLeaderReplicas: {Min: 0, Max: 1},
 		formats.Feature:                     {Min: 0, Max: formats.Newest()},
 	}
@@ -42,6 +43,7 @@ func DefaultFeatures() map[string]int16 {
 		image.FeatureMetadataVersion:        MetadataVersion,
 		image.FeatureGroupVersion:           1,
 		image.FeatureTransactionVersion:     2,
+		image.FeatureShareVersion:           1,
 		image.FeatureEligibleLeaderReplicas: 1,
 	}
 }
@@ -179,7 +181,7 @@ func invalidUpdate(u kmsg.UpdateFeaturesRequestFeatureUpdate, why string) *kerro
 }
 
 // laterFeatures are known features that support only level 0 here.
-var laterFeatures = []string{"share.version", "streams.version"}
+var laterFeatures = []string{"streams.version"}
 
 func (c *Core) updateFeature(u kmsg.UpdateFeaturesRequestFeatureUpdate, proposed map[string]int16) ([]recordschema.MetadataRecord, *kerrors.Error) {
 	current := c.finalizedLevel(u.Feature)

@@ -62,7 +62,8 @@ func newWorld(opts Options, elr bool) *world {
 	w := &world{opts: opts, delta: image.NewState(image.Empty()), nowMs: 0}
 	w.core = New(image.Empty(), opts, 0)
 	features := DefaultFeatures()
-	delete(features, "transaction.version") // no decision of the controller depends on it
+	delete(features, "transaction.version") // no decision of the controller depends on these
+	delete(features, "share.version")
 	if !elr {
 		features[image.FeatureEligibleLeaderReplicas] = 0
 	}

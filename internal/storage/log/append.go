@@ -162,11 +162,11 @@ func (l *Log) completeTxns(done []producerstate.CompletedTxn) error {
 // ownSegmentBytes is the size at which a compacted log of the broker itself is rolled. The
 // cleaner cannot touch the active segment, and a coordinator has to read all of the log
 // before it serves. So the part that is not cleaned must be small, although segment.bytes
-// of these topics is 100 MiB.
+// of these topics is 100 MiB. __share_group_state is not compacted, but frees only whole segments.
 const ownSegmentBytes = 4 << 20
 
 func rollBytes(topic string, cfg *config.TopicConfig) int64 {
-	if cfg.CleanupCompact && types.IsInternalTopic(topic) {
+	if cfg.CleanupCompact && types.IsInternalTopic(topic) || topic == types.ShareGroupStateTopic {
 		return min(ownSegmentBytes, int64(cfg.SegmentBytes))
 	}
 	return int64(cfg.SegmentBytes)

@@ -21,6 +21,8 @@ const (
 	// ConsumerSync removes a classic member of a consumer group that does not send
 	// SyncGroup.
 	ConsumerSync
+	// ShareSession removes a silent member of a share group (KIP-932).
+	ShareSession
 )
 
 // Key identifies a timer. Member is empty for timers of a whole group.

@@ -1,0 +1,18 @@
+// Package sharefetch serves ShareFetch and ShareAcknowledge: it connects the queues of package sharepartition
+// with the logs that this broker leads, the share coordinator and the dead-letter topics (KIP-932, KIP-1191;
+// SharePartitionManager of Apache Kafka 4.4).
+//
+// Invariants:
+//   - An acknowledgement is confirmed only when the share coordinator has committed it.
+//   - A write is repeated until it is stored or fenced. A queue that is fenced, or whose leader epoch is
+//     over, is dropped with all that it holds.
+//   - A queue delivers to a session only after it has read the stored state since that session began. A
+//     reset needs an empty group, so no new member gets records from before one.
+//   - Nothing is acquired for a session that has ended.
+//   - Waiting fetches get records in the order of their arrival. They have no goroutine.
+//   - Records are sent as ranges of the log's files.
+//
+// Locks, in the order in which they are taken: request.mu, held while a fetch acquires; queue.reading, held
+// from reading headers until they are acquired, so that fetches do not read the same ones; Manager.mu for the
+// tables of sessions and queues; queue.mu for one core. No log is read and no callback runs under the last two.
+package sharefetch

@@ -1,0 +1,70 @@
+package sharefetch
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/tidemark-io/tidemark/internal/coordinator/sharestate"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/sharepartition"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// Report describes a group's queue in a partition that this broker leads. It delivers and finishes nothing.
+// If no worker uses the queue, it waits for the stored state.
+func (m *Manager) Report(ctx context.Context, group string, tp types.TopicIDPartition) (*types.QueueReport, error) {
+	led, code := m.opts.Replicas.Lead(tp)
+	if code != kerrors.None {
+		return nil, code
+	}
+	key, s := types.QueueKey{Group: group, TopicID: tp.TopicID, Partition: tp.Partition}, m.settingsOf(m.opts.Image(), group)
+	logStart, end, err := led.Bounds(s.readCommitted)
+	if err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	q := m.queues[key]
+	m.mu.Unlock()
+	if q != nil && q.led == led {
+		if report := q.report(logStart, end); report != nil {
+			return report, nil
+		}
+	}
+	stored, err := m.opts.Store.Read(ctx, key, led.Epoch)
+	if kerrors.CodeOf(err) == kerrors.InvalidRequest || err == nil && stored.StartOffset == sharestate.NotBegun {
+		return &types.QueueReport{Start: -1, Delivered: -1, End: end, DeliveryLimit: s.queue.DeliveryLimit}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	now := m.now()
+	core, err := load(led, s, tp.Topic, stored, now)
+	if err != nil {
+		return nil, err
+	}
+	core.LogStartMoved(now, logStart) // as the next fetch will
+	if _, changed := core.NextWrite(); changed {
+		core.Written()
+	}
+	report := core.Report(now, end)
+	if stored.Notes == nil && report.Notes.Expired == 0 {
+		report.Notes = nil
+	}
+	return report, nil
+}
+
+// report returns nil if the queue is not loaded, or if nobody uses it, so that it may be from before a reset.
+func (q *queue) report(logStart, end int64) (report *types.QueueReport) {
+	q.update(func(now sharepartition.Now) {
+		trouble := cmp.Or(q.storing.writeErr, q.storing.letterErr)
+		if q.core == nil || q.users == 0 && trouble == nil {
+			return
+		}
+		q.core.LogStartMoved(now, logStart)
+		report = q.core.Report(now, end)
+		if report.Loaded = true; trouble != nil {
+			report.Trouble = trouble.Error()
+		}
+	})
+	return report
+}

@@ -1,0 +1,55 @@
+package sharefetch
+
+import (
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/replica"
+	"github.com/tidemark-io/tidemark/internal/sharepartition"
+)
+
+// settings are those of a group in one image. They never change.
+type settings struct {
+	im            *image.Image
+	queue         sharepartition.Config
+	readCommitted bool
+	// reset is share.auto.offset.reset.
+	reset       string
+	letterTopic string
+	copyLetters bool
+}
+
+func (m *Manager) settingsOf(im *image.Image, group string) *settings {
+	r := im.Configs.Group(m.opts.Node, group)
+	return &settings{
+		im: im, readCommitted: strings.TrimSpace(r.String("share.isolation.level")) == "read_committed",
+		reset: strings.TrimSpace(r.String("share.auto.offset.reset")), copyLetters: r.Bool("errors.deadletterqueue.copy.record.enable"),
+		letterTopic: strings.TrimSpace(r.String("errors.deadletterqueue.topic.name")),
+		queue: sharepartition.Config{
+			LockMs: r.Long("share.record.lock.duration.ms"), DeliveryLimit: int16(r.Long("share.delivery.count.limit")),
+			MaxLocks: r.Long("share.partition.max.record.locks"), BackoffMs: r.Long("share.redelivery.backoff.ms"),
+			MayRenew: r.Bool("share.renew.acknowledge.enable"),
+		},
+	}
+}
+
+// forTopic returns the settings of a queue. A group that reads its own dead letters writes no letters about
+// them, which would never end.
+func (s *settings) forTopic(name string) sharepartition.Config {
+	c := s.queue
+	c.DeadLetters = s.letterTopic != "" && s.letterTopic != name
+	return c
+}
+
+// start returns where a group begins in a partition that it has never read.
+func (s *settings) start(led replica.Led, nowMs int64) (int64, error) {
+	if ageMs, ok := config.ResetAgeMs(s.reset); ok {
+		return led.OffsetAt(max(0, nowMs-ageMs))
+	}
+	start, end, err := led.Bounds(s.readCommitted)
+	if s.reset == "earliest" {
+		return start, err
+	}
+	return end, err
+}

@@ -1,0 +1,139 @@
+package sharefetch
+
+import (
+	"errors"
+
+	"github.com/tidemark-io/tidemark/internal/coordinator/shareservice"
+	"github.com/tidemark-io/tidemark/internal/coordinator/sharestate"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/replica"
+	"github.com/tidemark-io/tidemark/internal/sharepartition"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// recheckMs is how often a queue in use reads its stored state. That catches a reset while a member was out
+// of the group but kept its session.
+const recheckMs = 10_000
+
+// errReload is the reason to drop a queue whose stored state was replaced. Its fetches go on with a new one.
+// errReplaced tells it from other errors with the same code.
+var (
+	errReplaced = errors.New("the state of the queue was reset")
+	errReload   = kerrors.Wrap(kerrors.NotLeaderOrFollower, errReplaced, "the queue is loaded again")
+)
+
+// storing is what a queue knows about its stored state. queue.mu guards it.
+type storing struct {
+	// checked is the serial of the newest session from before the last read, which ended at checkedMs.
+	checked, checkedMs int64
+	checking           bool
+	// hasNotes is set once the stored state has notes.
+	hasNotes bool
+	// writeErr and letterErr are those of the last attempt, while it is repeated.
+	writeErr, letterErr error
+}
+
+// current reports whether the queue may deliver to a session, and reads the stored state if that is due. The
+// caller holds q.mu.
+func (q *queue) current(s *session, now sharepartition.Now) bool {
+	st := &q.storing
+	if !st.checking && (st.checked < s.serial || now.TickMs-st.checkedMs > recheckMs) {
+		st.checking = true
+		serial, hadNotes := q.m.opened.Load(), st.hasNotes
+		q.m.work.Go(func() { q.check(serial, hadNotes) })
+	}
+	return st.checked >= s.serial
+}
+
+// check loads the queue, or drops it if the stored state is no longer the one that was loaded. Notes that have
+// vanished show a group that was deleted and has reached the same epoch again.
+func (q *queue) check(serial int64, hadNotes bool) {
+	var stored sharestate.State
+	err := persist(q.life, func() (err error) {
+		stored, err = q.m.opts.Store.Read(q.life, q.key, q.led.Epoch)
+		return err
+	}, shareservice.Temporary)
+	var loaded *sharepartition.Queue
+	if err == nil {
+		loaded, err = load(q.led, q.m.settingsOf(q.m.opts.Image(), q.key.Group), q.topic, stored, q.m.now())
+	}
+	if err != nil {
+		q.kill(notLoaded(err))
+		return
+	}
+	var waiting []*request
+	q.update(func(now sharepartition.Now) {
+		if q.core == nil {
+			q.core, q.stateEpoch = loaded, stored.StateEpoch
+		} else if stored.StateEpoch != q.stateEpoch || hadNotes && stored.Notes == nil {
+			q.kill(errReload)
+		}
+		q.storing.checking, q.storing.checked, q.storing.checkedMs = false, serial, now.TickMs
+		q.storing.hasNotes = q.storing.hasNotes || stored.Notes != nil
+		waiting = append(waiting, q.waiting...)
+	})
+	for _, r := range waiting { // also if there is nothing to deliver: a newer session needs another read
+		r.attempt()
+	}
+}
+
+// notLoaded returns an error after which clients try again.
+func notLoaded(err error) error {
+	if code := kerrors.CodeOf(err); code == kerrors.InvalidRequest || code == kerrors.UnknownTopicOrPartition {
+		return kerrors.Wrap(kerrors.UnknownTopicOrPartition, err, "the partition is not assigned in this group")
+	}
+	return kerrors.Wrap(kerrors.NotLeaderOrFollower, err, "the queue was not loaded")
+}
+
+// load builds a core from the stored state.
+func load(led replica.Led, s *settings, topic string, stored sharestate.State, now sharepartition.Now) (*sharepartition.Queue, error) {
+	if stored.StartOffset == sharestate.NotBegun {
+		start, err := s.start(led, now.WallMs)
+		return sharepartition.Begin(s.forTopic(topic), led.Epoch, start), err
+	}
+	notes, _ := types.ParseQueueNotes(stored.Notes) // without notes, they begin anew and say so
+	core := sharepartition.Load(s.forTopic(topic), led.Epoch, sharepartition.Stored{Start: stored.StartOffset, Batches: stored.Batches, Notes: notes})
+	if notes == nil {
+		return core, nil
+	}
+	end, err := led.EpochEnd(notes.LeaderEpoch)
+	if err == nil {
+		core.Rewind(end)
+	}
+	return core, err
+}
+
+// write stores a change, however long that takes.
+func (q *queue) write(w sharepartition.Write) {
+	c := sharestate.Change{StateEpoch: q.stateEpoch, LeaderEpoch: q.led.Epoch, Start: w.Start, Finished: w.Finished, Batches: w.Batches, Replace: w.Replace}
+	if w.Notes != nil {
+		c.Notes = w.Notes.Append(nil)
+	}
+	err := persist(q.life, func() error { return q.m.opts.Store.Write(q.life, q.key, c) }, func(err error) bool {
+		q.noteTrouble(&q.storing.writeErr, "the state of a queue cannot be stored; its acknowledgements wait", err)
+		return shareservice.Temporary(err)
+	})
+	switch {
+	case kerrors.CodeOf(err) == kerrors.FencedStateEpoch:
+		q.kill(errReload)
+	case err != nil:
+		q.kill(notLoaded(err))
+	default:
+		q.update(func(sharepartition.Now) {
+			q.storing.writeErr, q.storing.hasNotes = nil, q.storing.hasNotes || w.Notes != nil
+			q.core.Written()
+		})
+		q.wake()
+	}
+}
+
+// noteTrouble keeps an error for the report, and logs the first of a series.
+func (q *queue) noteTrouble(last *error, what string, err error) {
+	q.mu.Lock()
+	first := *last == nil
+	*last = err
+	q.mu.Unlock()
+	if first && q.life.Err() == nil && !errors.Is(err, kerrors.CoordinatorLoadInProgress) {
+		q.m.opts.Logger.Warn(what, "group", q.key.Group, "topic", q.topic, "partition", q.key.Partition, "error", err)
+	}
+}
