@@ -108,7 +108,8 @@ func TestDrillShowsWhatAcksAndMinISRPromise(t *testing.T) {
 		}
 		out := <-ended
 		answer{s.t, "drill acks", cmd.ProcessState.ExitCode(), string(out)}.wants(2,
-			`acks=all, min ISR 2 +2 +10 +0 +0 +10 +10$`, `acks=all, min ISR 1 +1 +10 +0 +0 +10 +10$`, `acks=1, min ISR 2 +1 +10 +0 +0 +0 +10$`,
-			`acks=all, min ISR 2 +1 +0 +(10 +0 +0 +0|0 +10 +0 +10)$`, `your producer, min ISR 2 +1 +1 +0 +0 +0 +1$`, `your producer, min ISR 2: it sends with acks=1`)
+			`acks=all, min ISR 2 +2 +10 +0 +0 +0 +10 +10$`, `acks=all, min ISR 1 +1 +10 +0 +0 +0 +10 +10$`, `acks=1, min ISR 2 +1 +10 +0 +0 +0 +0 +10$`,
+			`acks=all, min ISR 2 +1 +0 +10 +0 +0 +0 +0$`, `as it dies +- +0 +(10 +0 +0 +0 +0|0 +(10 +0|0 +10) +0 +10)$`,
+			`your producer, min ISR 2 +1 +1 +0 +0 +0 +0 +1$`, `your producer, min ISR 2: it sends with acks=1`)
 	})
 }

@@ -21,6 +21,7 @@ const (
 	Acknowledged  Column = "acknowledged"
 	RefusedBefore Column = "refused_before_append"
 	RefusedAfter  Column = "refused_after_append"
+	TimedOut      Column = "timed_out"
 	Readable      Column = "readable"
 	AfterReturn   Column = "after_return"
 )
@@ -38,6 +39,7 @@ type ackCase struct {
 // ackDrill has two topics on the same leader and follower, with min.insync.replicas of 1 and 2.
 type ackDrill struct {
 	lax, strict *stage
+	leader      int32
 	follower    Broker
 	senders     map[int16]*kgo.Client // by acks
 	cases       []*ackCase
@@ -46,7 +48,7 @@ type ackDrill struct {
 // Acks shows what an acknowledgement is worth for each value of acks and min.insync.replicas, before
 // and after the follower of a partition with two replicas dies.
 func Acks(ctx context.Context, o Options) (res Trials, err error) {
-	res = Trials{Drill: "acks", Columns: []Column{InSync, Acknowledged, RefusedBefore, RefusedAfter, Readable, AfterReturn}}
+	res = Trials{Drill: "acks", Columns: []Column{InSync, Acknowledged, RefusedBefore, RefusedAfter, TimedOut, Readable, AfterReturn}}
 	c, err := connect(ctx, o)
 	if err != nil {
 		return res, err
@@ -75,9 +77,9 @@ func (d *ackDrill) prepare(ctx context.Context, c *cluster, o Options) error {
 		return errors.New("it needs two brokers, and the cluster has one")
 	}
 	last := brokers[len(brokers)-1]
-	d.follower = Broker{last.NodeID, last.Host, last.Port}
+	d.leader, d.follower = brokers[0].NodeID, Broker{last.NodeID, last.Host, last.Port}
 	for minISR, into := range map[string]**stage{"1": &d.lax, "2": &d.strict} {
-		if *into, err = c.newStage(ctx, o, "acks", map[string]string{"min.insync.replicas": minISR}, []int32{brokers[0].NodeID, last.NodeID}); err != nil {
+		if *into, err = c.newStage(ctx, o, "acks", map[string]string{"min.insync.replicas": minISR}, []int32{d.leader, last.NodeID}); err != nil {
 			return err
 		}
 	}
@@ -137,10 +139,9 @@ func (d *ackDrill) play(ctx context.Context, o Options) error {
 }
 
 func (d *ackDrill) withoutFollower(ctx context.Context, o Options) error {
-	dying := d.try(ctx, "acks=all, min ISR 2, as it dies", d.strict, -1, -1, "until the leader knows, it appends; what it refuses then may still be read later")
-	dying.Unseen = nil // any answer may come
+	k := d.try(ctx, "acks=all, min ISR 2, as it dies", d.strict, -1, dying, "until the leader knows, it appends: a send that fails then may still be read later")
 	if err := d.awaitInSync(ctx, 1); err != nil {
-		dying.lacks(fmt.Sprintf("the death of broker %d", d.follower.ID), err.Error())
+		k.lacks(fmt.Sprintf("the death of broker %d", d.follower.ID), err.Error())
 		return cmp.Or(ctx.Err(), d.count(ctx, Readable))
 	}
 	d.try(ctx, "acks=all, min ISR 1", d.lax, -1, 1, "all is one replica now: if its disk fails, these records are lost")
@@ -165,21 +166,41 @@ func (d *ackDrill) add(name string, s *stage, acks int16, inSync int64, why stri
 
 func (d *ackDrill) try(ctx context.Context, name string, s *stage, acks int16, inSync int64, why string) *ackCase {
 	k := d.add(name, s, acks, inSync, why)
-	v, err := s.send(ctx, d.senders[acks], batchOf(ackValue(len(d.cases)-1), ackRecords))
-	k.note(v, err, ackRecords)
+	within := s.o.Timeout
+	if inSync == dying {
+		within = min(within, dyingTimeout)
+	}
+	v, err := s.send(ctx, d.senders[acks], batchOf(ackValue(len(d.cases)-1), ackRecords), within)
+	if k.note(v, err, ackRecords); inSync == dying {
+		k.Unseen = nil // any answer may come
+	}
 	return k
 }
+
+// dying stands for the number of replicas in sync while the leader may not know of the death. What it
+// appends then waits for the whole timeout of its request, because the high watermark stands still.
+const (
+	dying        = -1
+	dyingTimeout = 3 * time.Second
+)
 
 func ackValue(number int) string { return fmt.Sprint("case-", number) }
 
 // note counts the answer to so many records.
 func (k *ackCase) note(v verdict, err error, records int64) {
-	column := map[int16]Column{0: Acknowledged, kerr.NotEnoughReplicas.Code: RefusedBefore, kerr.NotEnoughReplicasAfterAppend.Code: RefusedAfter}[v.ErrorCode]
-	if err != nil || column == "" {
+	column := map[int16]Column{
+		0: Acknowledged, kerr.NotEnoughReplicas.Code: RefusedBefore, kerr.NotEnoughReplicasAfterAppend.Code: RefusedAfter, kerr.RequestTimedOut.Code: TimedOut,
+	}[v.ErrorCode]
+	if err != nil || column == "" || column == TimedOut {
 		k.lacks("the answer", cmp.Or(err, kerr.ErrorForCode(v.ErrorCode)).Error())
+	}
+	if err != nil || column == "" {
 		return
 	}
-	if k.Counts[Acknowledged], k.Counts[RefusedBefore], k.Counts[RefusedAfter] = 0, 0, 0; k.acks != 0 {
+	for _, c := range []Column{Acknowledged, RefusedBefore, RefusedAfter, TimedOut} {
+		k.Counts[c] = 0
+	}
+	if k.acks != 0 {
 		k.Counts[column] = records
 	}
 }
@@ -217,21 +238,24 @@ func (d *ackDrill) tryOwn(ctx context.Context) error {
 		k.Why = fmt.Sprintf("it sends with acks=%d", sent.acks)
 		k.Fault = k.Why + ", so min.insync.replicas does not protect its records; set acks=all"
 	}
-	v, err := d.strict.send(ctx, cmp.Or(d.senders[sent.acks], d.strict.cl), sent.batches)
+	v, err := d.strict.send(ctx, cmp.Or(d.senders[sent.acks], d.strict.cl), sent.batches, d.strict.o.Timeout)
 	k.note(v, err, 1)
 	return nil
 }
 
-// awaitInSync waits until both partitions have so many replicas in sync.
+// awaitInSync waits until both partitions have so many replicas in sync. It asks their leader, which
+// may learn that later than another broker.
 func (d *ackDrill) awaitInSync(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, d.lax.o.Timeout)
 	defer cancel()
 	return patiently(ctx, func() error {
-		topics, _ := d.lax.adm.ListTopics(ctx, d.lax.name, d.strict.name)
-		for _, s := range []*stage{d.lax, d.strict} {
-			if p := topics[s.name].Partitions[0]; len(p.ISR) != n || n == 1 && slices.Contains(p.ISR, d.follower.ID) {
-				return fmt.Errorf("the partitions have not come to %d in-sync replicas within %v", n, s.o.Timeout)
-			}
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &d.lax.name}, {Topic: &d.strict.name}}
+		resp, err := req.RequestWith(ctx, d.lax.cl.Broker(int(d.leader)))
+		if err != nil || slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
+			return len(t.Partitions) == 0 || len(t.Partitions[0].ISR) != n || !slices.Contains(t.Partitions[0].ISR, d.leader)
+		}) {
+			return fmt.Errorf("the partitions have not come to %d in-sync replicas within %v", n, d.lax.o.Timeout)
 		}
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -194,13 +195,13 @@ func (r *relay) metadata(version int16) *kmsg.MetadataResponse {
 }
 
 // send gives batches to the leader in one request, with the acks of the client, and never repeats it.
-func (s *stage) send(ctx context.Context, cl *kgo.Client, batches []byte) (verdict, error) {
+func (s *stage) send(ctx context.Context, cl *kgo.Client, batches []byte, within time.Duration) (verdict, error) {
 	leader, _, err := s.leader(ctx, s.name)
 	if err != nil {
 		return verdict{}, err
 	}
 	req := kmsg.NewPtrProduceRequest()
-	req.TimeoutMillis = int32(min(s.o.Timeout.Milliseconds(), 1<<30))
+	req.TimeoutMillis = int32(min(within.Milliseconds(), 1<<30))
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: s.name, TopicID: s.id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batches}}}}
 	resp, err := req.RequestWith(ctx, cl.Broker(int(leader.ID)))
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 { // there is none for acks=0

@@ -75,7 +75,7 @@ func (s *stage) refuseOne(ctx context.Context, t *Trial, hold time.Duration, opt
 	var refused, overlapped atomic.Bool
 	r, err := s.newRelay(relaying, func(ctx context.Context, p produced) (verdict, error) {
 		if requests.Add(1) != refusedRequest {
-			return s.send(ctx, s.cl, p.batches)
+			return s.send(ctx, s.cl, p.batches, s.o.Timeout)
 		}
 		overlapped.Store(until(ctx, hold, p.followed))
 		refused.Store(true)
