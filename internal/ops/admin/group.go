@@ -72,7 +72,7 @@ func PlanDeleteGroup(ctx context.Context, r *cluster.Reader, group string) (*Pla
 		p.count("skipped_at_most", skipped)
 	}
 	p.warn("This deletes %s. A consumer that comes back under this name starts where its auto.offset.reset says.", words.Of(commits, "commit"))
-	p.note("With earliest it reads %s again. With latest it never reads %s.", atMost(again, whole), atMost(skipped, whole))
+	p.note("With earliest it reads %s again. With latest it skips %s.", atMost(again, whole), atMost(skipped, whole))
 	p.note("Save the commits first if you may need them again.")
 	return p, nil
 }

@@ -85,10 +85,6 @@ func allGroups(ctx context.Context, r *cluster.Reader) ([]cluster.Group, cover.G
 	listed, gaps := reading.Seen()
 	var names []string
 	for _, g := range listed {
-		if g.Type == "share" { // it has no commits
-			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "share group " + g.Name, Why: "its progress is not read"})
-			continue
-		}
 		names = append(names, g.Name)
 	}
 	groups, unread := r.ReadGroups(ctx, names).Seen()
@@ -105,8 +101,13 @@ type reader struct {
 // readersOf returns the groups that have a commit in a topic, or a member that reads it.
 func readersOf(ctx context.Context, r *cluster.Reader, topic string) ([]reader, cover.Gaps) {
 	groups, gaps := allGroups(ctx, r)
+	groups = slices.DeleteFunc(groups, func(g cluster.Group) bool { return g.Err != nil }) // they are among the gaps
+	r.FlagForeign(ctx, groups, []string{topic})
 	var found []reader
 	for _, g := range groups {
+		if g.Err != nil { // such as a share group, whose progress no commit shows
+			gaps = append(gaps, cluster.GapOf("group "+g.Name, g.Err))
+		}
 		one := reader{name: g.Name, commits: map[int32]int64{}}
 		for _, c := range g.Commits {
 			if c.Topic == topic && c.Err == nil {
