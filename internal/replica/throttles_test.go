@@ -127,7 +127,9 @@ func TestKIP73_LeaderKeepsItsRate(t *testing.T) {
 
 // The high watermark waits for such a follower, so its throttle would be that of every producer.
 func TestLeaderDoesNotThrottleAFollowerThatHasCaughtUp(t *testing.T) {
-	r := newLeaderRig(t, func(r *rig) { r.opts.Moves.Rate = 1 << 10 })
+	r := newLeaderRig(t, func(r *rig) { // Kafka's throttle, because it puts no writes on top
+		r.opts.Moves.LeaderRate, r.cfg["t"] = new(int64(1<<10)), namedConfig("leader.replication.throttled.replicas", "*")
+	})
 	r.apply(sharedPartition(0, self, false, true))
 	r.write(1)
 	r.fetchAll(followerFetch(0, fetchPart(first, 0)))[0].Records.Release()
@@ -175,9 +177,7 @@ func TestKIP73_FollowerKeepsItsRateUntilItHasCaughtUp(t *testing.T) {
 		t.Errorf("asks for %d bytes", asked)
 	}
 	f.answer(l.kilobyte(0, 2))
-	for fetched := int64(0); fetched == 0; _, fetched, _ = l.m.MovedBytes() {
-		time.Sleep(time.Millisecond)
-	}
+	eventually(t, "the append", func() bool { _, fetched, _ := l.m.MovedBytes(); return fetched > 0 })
 	select {
 	case f := <-l.fetches:
 		t.Fatalf("fetches at %d although it is in debt", f.offset())

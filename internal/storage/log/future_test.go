@@ -166,7 +166,14 @@ func TestKIP113_PowerCutAfterEveryOperationOfAMove(t *testing.T) {
 	dry.crash()
 	seen := map[string]int{}
 	need(t, errfs.EachCrash(mem, func(fs vfs.FS, acked func()) error {
-		d := filledDisks(t, fs)
+		var d *disks
+		d = filledDisks(t, errfs.Wrap(fs, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+			// The worst moment for a checkpoint: the source is closed, and its rename is not fsynced.
+			if op.Kind == errfs.SyncDir && op.Path == "/a" && d != nil && d.l.gone.Load() {
+				need(t, d.m.dirs[0].journal.empty())
+			}
+			return nil
+		}}))
 		defer d.crash()
 		for _, step := range moveSteps {
 			acked()
