@@ -236,7 +236,7 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-func TestBrokersOfOneRackAreEvenedOutThoughNoneCanReachItsShare(t *testing.T) {
+func TestBrokersOfALargeRackShareWhatItMustHold(t *testing.T) {
 	plan := Make(Cluster{brokers("abccc"), striped("t", 30, 3, 3, gib)}, Goal{Even: true})
 	for _, b := range plan.Brokers[2:] {
 		if b.After.Replicas != 10 {

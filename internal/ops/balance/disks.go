@@ -13,31 +13,13 @@ const (
 	aim       = 0.05
 )
 
-// setShares divides the weight of the open brokers, and comingBytes more, by the sizes of their
-// disks. If one does not tell that, the shares are equal.
-func (s *state) setShares(comingBytes int64) {
-	total, capacity, known := comingBytes, int64(0), true
-	for _, b := range s.open {
-		total += s.brokers[b].weight
-		capacity += s.brokers[b].CapacityBytes
-		known = known && s.brokers[b].CapacityBytes > 0
-	}
-	for _, b := range s.open {
-		part := 1 / float64(len(s.open))
-		if known {
-			part = float64(s.brokers[b].CapacityBytes) / float64(capacity)
-		}
-		s.brokers[b].share = max(1, part*float64(total))
-	}
-}
-
 // use returns the weight of an open broker, with moreBytes, as a multiple of its share.
 func (s *state) use(b int, moreBytes int64) float64 {
 	return float64(s.brokers[b].weight+moreBytes) / s.brokers[b].share
 }
 
 // unevenness is what the moves between disks lower. It grows with the square of the distance from
-// the aim. So two brokers are evened out even if their racks keep both away from their shares.
+// the aim. So two brokers are evened out even if something keeps both away from their shares.
 func (s *state) unevenness(b int, moreBytes int64) float64 {
 	beyond := max(0, math.Abs(s.use(b, moreBytes)-1)-aim)
 	return beyond * beyond * s.brokers[b].share

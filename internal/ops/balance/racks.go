@@ -30,9 +30,8 @@ func (s *state) racks(on []int) (n int) {
 
 // repairRacks moves replicas that share a rack into racks that their partition does not use.
 func (s *state) repairRacks() {
-	available := s.racks(s.open)
 	for _, p := range s.bySize {
-		for s.free(p) && s.racks(p.on) < min(available, len(p.on)) {
+		for s.free(p) && s.racks(p.on) < min(s.openRacks, len(p.on)) {
 			to, found := s.bestHome(p, p.on)
 			if !found || s.inRackOf(p.on, to) > 0 {
 				break

@@ -11,22 +11,23 @@ import (
 // meetRequired empties the leaving brokers, and gives each partition its number of replicas. The
 // large ones come first, while there is room for them.
 func (s *state) meetRequired() {
-	var due []*partition
-	var comingBytes int64
+	s.setShares(func(p *partition) int {
+		if s.due(p) {
+			return s.wanted(p)
+		}
+		return s.onOpen(p)
+	})
 	for _, p := range s.bySize {
-		if p.stuck = ""; p.excluded {
-			continue
-		}
-		if s.wanted(p) != len(p.on) || slices.ContainsFunc(p.on, func(b int) bool { return s.brokers[b].leaving }) {
-			due = append(due, p)
-			comingBytes += int64(s.wanted(p)-len(s.staying(p))) * p.weight()
+		if p.stuck = ""; s.due(p) {
+			p.stuck = s.replace(p)
 		}
 	}
-	s.setShares(comingBytes)
-	for _, p := range due {
-		p.stuck = s.replace(p)
-	}
-	s.setShares(0)
+	s.setShares(s.onOpen)
+}
+
+// due reports whether the goal requires other replicas for a partition.
+func (s *state) due(p *partition) bool {
+	return !p.excluded && (s.wanted(p) != len(p.on) || slices.ContainsFunc(p.on, func(b int) bool { return s.brokers[b].leaving }))
 }
 
 // wanted returns the number of replicas that a partition is to have.

@@ -28,6 +28,9 @@ type state struct {
 	bySize     []*partition // the largest first
 	topics     []*topic
 	changes    int
+	// rackCapacity is that of the open brokers, by rack. openRacks counts the racks that have any.
+	rackCapacity []float64
+	openRacks    int
 }
 
 type broker struct {
@@ -38,6 +41,7 @@ type broker struct {
 	// that stays.
 	refused, leaving bool
 	weight           int64
+	capacity         float64
 	share            float64 // of the weight on the open brokers
 }
 
@@ -55,6 +59,7 @@ func (p *partition) weight() int64 { return p.SizeBytes + replicaBytes }
 type topic struct {
 	partitions []*partition // the largest first
 	counts     []int32      // its replicas by broker; nil if it has one partition
+	shares     []float32    // of those replicas
 }
 
 // count returns how many replicas of its topic a broker has.
@@ -88,6 +93,7 @@ func newState(c Cluster, g Goal) *state {
 	}
 	slices.SortStableFunc(s.bySize, func(a, b *partition) int { return cmp.Compare(b.SizeBytes, a.SizeBytes) })
 	s.addTopics()
+	s.setCapacities()
 	return s
 }
 
