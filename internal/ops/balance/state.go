@@ -41,6 +41,7 @@ type broker struct {
 	// that stays.
 	refused, leaving bool
 	weight           int64
+	limitBytes       int64 // what it holds and has room for; no move changes that
 	capacity         float64
 	share            float64 // of the weight on the open brokers
 }
@@ -88,12 +89,13 @@ func newState(c Cluster, g Goal) *state {
 				p.lagging = append(p.lagging, index[id])
 			}
 			s.brokers[index[id]].weight += p.weight()
+			s.brokers[index[id]].limitBytes += p.SizeBytes
 		}
 		s.bySize = append(s.bySize, p)
 	}
 	slices.SortStableFunc(s.bySize, func(a, b *partition) int { return cmp.Compare(b.SizeBytes, a.SizeBytes) })
 	s.addTopics()
-	s.setCapacities()
+	s.openRacks = s.racks(s.open)
 	return s
 }
 
@@ -104,7 +106,7 @@ func (s *state) addBrokers(c Cluster) map[int32]int {
 		if _, known := racks[given.Rack]; !known {
 			racks[given.Rack] = len(racks)
 		}
-		b := broker{Broker: given, rack: racks[given.Rack], refused: given.Cordoned, leaving: slices.Contains(s.goal.Leaving, given.ID)}
+		b := broker{Broker: given, rack: racks[given.Rack], limitBytes: given.RoomBytes, refused: given.Cordoned, leaving: slices.Contains(s.goal.Leaving, given.ID)}
 		switch {
 		case b.Down:
 			b.closed = closedDown

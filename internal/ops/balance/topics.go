@@ -62,19 +62,19 @@ func (t *topic) uneven(from, to int) bool {
 
 // spread moves one replica. If the disks do not allow that, it exchanges it for one of a similar size.
 func (s *state) spread(p *partition, from int, held [][]*partition) (moved bool) {
-	harmless := func(to int) bool { return s.gain(from, to, p.weight()) >= 0 }
-	best, changes := -1, s.changes
+	t, best, bestHarmless, changes := p.topic, -1, false, s.changes
 	for _, to := range s.open {
-		if !p.topic.uneven(from, to) || !s.mayMove(p, from, to) {
+		if bestHarmless && t.surplus(to) > t.surplus(best) || !t.uneven(from, to) || !s.mayMove(p, from, to) {
 			continue
 		}
-		if best < 0 || cmp.Or(trueFirst(harmless(to), harmless(best)), cmp.Compare(p.topic.surplus(to), p.topic.surplus(best)), cmp.Compare(s.use(to, 0), s.use(best, 0))) < 0 {
-			best = to
+		harmless := s.gain(from, to, p.weight()) >= 0
+		if best < 0 || cmp.Or(trueFirst(harmless, bestHarmless), cmp.Compare(t.surplus(to), t.surplus(best)), cmp.Compare(s.use(to, 0), s.use(best, 0))) < 0 {
+			best, bestHarmless = to, harmless
 		}
 	}
 	switch {
 	case best < 0:
-	case harmless(best):
+	case bestHarmless:
 		s.move(p, from, best)
 	default:
 		s.exchange(p, from, best, held[best])
