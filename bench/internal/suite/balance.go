@@ -24,16 +24,20 @@ type planCase struct {
 	rackOf     func(broker int) int
 	goal       balance.Goal
 	emptyShare float64 // of the partitions
+	// mixed gives the topics one to three replicas, and the brokers disks of four sizes.
+	mixed bool
 }
 
 // balance measures the planner alone: no broker runs. A plan must be quick, and a second one empty.
 func (r *Run) balance() error {
 	even, thirds := balance.Goal{Even: true, Leaders: true}, func(b int) int { return b % 3 }
+	smallFirst := func(b int) int { return min(b%10, 1+b%2) }
 	for range r.rounds("balance", r.o.Pairs) {
 		for _, c := range []planCase{
 			{name: "20 new brokers, topics of 100", used: 80, perTopic: 100, rackOf: thirds, goal: even},
 			{name: "50 new brokers, topics of 10, half empty", used: 50, perTopic: 10, rackOf: thirds, goal: even, emptyShare: 0.5},
-			{name: "one small rack, topics of 1,000", used: 90, perTopic: 1000, rackOf: func(b int) int { return min(b%10, 1+b%2) }, goal: even},
+			{name: "one small rack, topics of 1,000", used: 90, perTopic: 1000, rackOf: smallFirst, goal: even},
+			{name: "one small rack, mixed disks and replicas", used: 90, perTopic: 100, rackOf: smallFirst, goal: even, mixed: true},
 			{name: "one broker leaves, topics of 1", used: 100, perTopic: 1, rackOf: thirds, goal: balance.Goal{Leaving: []int32{0}}},
 		} {
 			if err := r.planTwice(c); err != nil {
@@ -70,12 +74,15 @@ func (r *Run) planTwice(c planCase) error {
 	return nil
 }
 
-// cluster gives each partition a replica in each of three racks. Sizes and writes vary widely.
+// cluster puts the replicas of each partition into different racks. Sizes and writes vary widely.
 func (c planCase) cluster() (cluster balance.Cluster) {
 	random, racks := rand.New(rand.NewPCG(1, 2)), make([][]int32, 3)
 	for id := range planBrokers {
 		rack := c.rackOf(id)
 		cluster.Brokers = append(cluster.Brokers, balance.Broker{ID: int32(id), Rack: fmt.Sprint(rack), CapacityBytes: 32 << 40, RoomBytes: 16 << 40})
+		if c.mixed {
+			cluster.Brokers[id].CapacityBytes *= int64(1 + id%4)
+		}
 		if id < c.used {
 			racks[rack] = append(racks[rack], int32(id))
 		}
@@ -84,6 +91,9 @@ func (c planCase) cluster() (cluster balance.Cluster) {
 		var on []int32
 		for _, rack := range random.Perm(len(racks)) {
 			on = append(on, racks[rack][random.IntN(len(racks[rack]))])
+		}
+		if c.mixed {
+			on = on[:1+i/c.perTopic%3]
 		}
 		p := balance.Partition{Topic: fmt.Sprint("topic-", i/c.perTopic), ID: int32(i % c.perTopic), Replicas: on, ISR: on, Leader: on[0]}
 		if random.Float64() >= c.emptyShare {
