@@ -82,7 +82,7 @@ func TestTimeoutOfTheRequest(t *testing.T) {
 			for asks, want := range map[int32]time.Duration{3000: 3 * time.Second, 1e9: 30 * time.Second, 0: 30 * time.Second} {
 				req := asked(api.Key)
 				set, ok := req.(kmsg.SetTimeoutRequest)
-				if !ok {
+				if !ok || name == "controller" && api.Key == int16(kmsg.AddRaftVoter) { // the quorum makes that change itself
 					continue
 				}
 				tried++
