@@ -48,6 +48,8 @@ func TestNoPageSendsTheReaderToAScriptOfKafka(t *testing.T) {
 		"moving.md kafka-features":                 "a task on Apache Kafka",
 		"moving.md connect-mirror-maker":           "a client of both clusters, not a tool for one",
 		"groups.md kafka-consumer-groups":          "names a file that Tidemark reads",
+		"voters.md kafka-metadata-quorum":          "stands beside the command of Tidemark",
+		"voters.md kafka-features":                 "the same",
 		"replication.md kafka-reassign-partitions": "says what its throttles do here",
 	}
 	pages, _ := filepath.Glob("../../docs/*.md") // the README is read in any case
