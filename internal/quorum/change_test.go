@@ -61,7 +61,7 @@ func TestVotersChangeAmidFaults(t *testing.T) {
 					c.steps(rng.IntN(electionTicks))
 				}
 				c.calm()
-				if t.Logf("%d changes, %d epochs", changes.Load(), len(c.leaders)); changes.Load() < 3 {
+				if changes.Load() < 3 {
 					t.Error("too few changes went through; the test has lost its point")
 				}
 			})
@@ -436,8 +436,11 @@ func TestAVoterOfAnOlderReleaseStopsAChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.description = nil
-		c.net.nodes[3], c.net.tapes[3] = n, newTape()
-		n.Start(c.net.tapes[3])
+		l := newTape()
+		c.net.mu.Lock()
+		c.net.nodes[3], c.net.tapes[3] = n, l
+		c.net.mu.Unlock()
+		n.Start(l)
 		c.arrive(4)
 		c.converge()
 		refused(t, c.ask(c.adding(4)), kerrors.UnsupportedVersion, "voter 3 runs a release")
