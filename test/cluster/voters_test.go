@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
@@ -53,8 +55,11 @@ func TestKafkasToolsChangeTheVoters(t *testing.T) {
 
 	c.others(n)[1].Kill() // the quorum needs the new voter now
 	c.await("a change of the metadata", func(ctx context.Context) error {
-		_, err := c.admin.CreateTopic(ctx, 1, 2, nil, fmt.Sprint("after-", n.id))
-		return err
+		altered, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, loadTopic)
+		if err != nil {
+			return err
+		}
+		return altered[0].Err
 	})
 	c.start(c.others(n)[1])
 	l.awaitHealthy()
