@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -66,7 +67,7 @@ func (r *Run) movesOf(p peer.Peer) error {
 		return err
 	}
 	for range r.rounds("moves on "+p.Name(), r.o.Pairs) {
-		got, err := m.round()
+		got, err := m.round(r)
 		if err != nil {
 			return err
 		}
@@ -104,8 +105,11 @@ type moveRound struct {
 	shrinks              float64
 }
 
-func (m *mover) round() (got moveRound, err error) {
-	settle()
+func (m *mover) round(r *Run) (got moveRound, err error) {
+	// The records of the fill, or the deletion of the last round's copy, would slow the producer before the move.
+	time.Sleep(deletionTime)
+	syscall.Sync()
+	time.Sleep(deletionTime)
 	shrinks, err := m.shrinks()
 	if err != nil {
 		return got, err
@@ -113,6 +117,8 @@ func (m *mover) round() (got moveRound, err error) {
 	if got.before, err = m.p99(moveSeconds*time.Second, nil); err != nil {
 		return got, err
 	}
+	defer r.profile(m.c[0], "moves, leader")()
+	defer r.profile(m.c[1], "moves, follower")()
 	moving, done := context.WithCancelCause(context.Background())
 	go func() {
 		began := time.Now()
