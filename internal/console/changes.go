@@ -95,7 +95,7 @@ func (v *viewer) readUnderWay(ctx context.Context) (*underWay, error) {
 			u.Faults = append(u.Faults, fmt.Sprintf("%s cannot be read; \"tidemark change status\" tells why.", dir))
 			continue
 		}
-		if c.Close(); c.Plan.Cluster == id {
+		if _ = c.Close(); c.Plan.Cluster == id {
 			u.Changes = append(u.Changes, v.changeView(c))
 		}
 	}

@@ -171,7 +171,7 @@ func takeSpace(t *testing.T, path string, leaveBytes int64) {
 	if err := syscall.Statfs(path, &st); err != nil {
 		t.Fatal(err)
 	}
-	size := int64(st.Bavail)*int64(st.Bsize) - max(leaveBytes, 1<<20)
+	size := int64(st.Bavail*uint64(st.Bsize)) - max(leaveBytes, 1<<20)
 	testkit.Run(t, "fallocate", "-l", strconv.FormatInt(size, 10), path)
 	for step := int64(1 << 20); leaveBytes == 0 && step >= 1024; {
 		if _, err := f.WriteAt(make([]byte, step), size); err != nil {

@@ -75,7 +75,7 @@ func TestDrillsRunTheUsersClients(t *testing.T) {
 				s.t.Run(drill, func(t *testing.T) {
 					here := *s
 					here.t = t
-					check(here.tm("drill " + drill + quick))
+					check(here.tm("drill %s%s", drill, quick))
 				})
 			})
 		}

@@ -132,7 +132,7 @@ func (c *copies) open(ctx context.Context, a *app.App, files []string) error {
 			if err != nil {
 				return app.Failed("%w", err)
 			}
-			context.AfterFunc(ctx, func() { f.Close() })
+			context.AfterFunc(ctx, func() { _ = f.Close() })
 			src = f
 		}
 		e, err := readableTwice(ctx, src)
@@ -154,7 +154,7 @@ func readableTwice(ctx context.Context, src io.Reader) (export, error) {
 	if err != nil {
 		return export{}, err
 	}
-	context.AfterFunc(ctx, func() { spool.Close() })
+	context.AfterFunc(ctx, func() { _ = spool.Close() })
 	if err := os.Remove(spool.Name()); err != nil {
 		return export{}, err
 	}

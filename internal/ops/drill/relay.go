@@ -58,7 +58,7 @@ func (s *stage) newRelay(ctx context.Context, produce func(context.Context, prod
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { listener.Close() })
+	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	r := &relay{stage: s, listener: listener, produce: produce}
 	r.serving.Go(func() {
 		for room := semaphore.NewWeighted(maxRelayed); room.Acquire(ctx, 1) == nil; {
@@ -92,7 +92,7 @@ type request struct {
 func (r *relay) serve(ctx context.Context, conn net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	context.AfterFunc(ctx, func() { conn.Close() })
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	var produces atomic.Int64 // that are read and not answered
 	requests := make(chan request, maxRelayed)
 	r.serving.Go(func() {

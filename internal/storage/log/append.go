@@ -89,8 +89,8 @@ func duplicate(info AppendInfo, v producerstate.Verdict) AppendInfo {
 }
 
 // set returns the batches that info describes.
-func (info *AppendInfo) set(batches []byte, hold bool) segments.Set {
-	return segments.Set{Bytes: batches, First: info.FirstOffset, Last: info.LastOffset, MaxTimestampMs: info.MaxTimestampMs, Hold: hold}
+func (i *AppendInfo) set(batches []byte, hold bool) segments.Set {
+	return segments.Set{Bytes: batches, First: i.FirstOffset, Last: i.LastOffset, MaxTimestampMs: i.MaxTimestampMs, Hold: hold}
 }
 
 // mayHold reports whether the leader's appends may stay in memory. In strict durability nobody is
