@@ -352,15 +352,24 @@ func (m *Manager) applyConfigs(d *image.Delta, im *image.Image) {
 func (m *Manager) reconfigure(parts []*Partition, cfg topicConfig) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p *Partition) bool { return p == nil })
 	for _, p := range parts {
-		if v := p.view.Load(); v.check() == kerrors.None {
-			v.log.Reconfigure(p.logConfig(cfg))
-		}
-		p.step(func(c *partition.Core, now int64) partition.Effects {
-			p.setConfig(cfg)
-			return c.Configure(now, p.coreConfig(cfg))
-		})
+		p.reconfigure(cfg)
 	}
 	m.follow(parts) // a throttle may name other replicas now
+}
+
+func (p *Partition) reconfigure(cfg topicConfig) {
+	if v := p.view.Load(); v.check() == kerrors.None {
+		if cfg.Durability == config.Strict && p.cfg.Durability != config.Strict {
+			// No append may come between the two steps: the log would hold it in memory, and the core not wait.
+			p.leadership.Lock()
+			defer p.leadership.Unlock()
+		}
+		v.log.Reconfigure(p.logConfig(cfg))
+	}
+	p.step(func(c *partition.Core, now int64) partition.Effects {
+		p.setConfig(cfg)
+		return c.Configure(now, p.coreConfig(cfg))
+	})
 }
 
 // applyBrokers wakes waiting DeleteRecords requests when brokers changed. The low

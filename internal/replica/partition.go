@@ -113,9 +113,10 @@ func (p *Partition) coreConfig(cfg config.TopicConfig) partition.Config {
 // logConfig returns the settings for the log. Durability may differ between brokers, for example
 // while it is changed in one file after the other. Once a leader has promised that the partition is
 // fsynced, every acknowledgement waits for this replica's fsync, whatever this broker's setting is.
+// The log does not become strict for that. It would hold appends in memory, and acks=1 does not wait for them.
 func (p *Partition) logConfig(cfg config.TopicConfig) config.TopicConfig {
-	if p.fsynced {
-		cfg.Durability = config.Strict
+	if p.fsynced && cfg.Durability != config.Strict {
+		cfg.FlushMessages = 1
 	}
 	return cfg
 }

@@ -267,10 +267,10 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (int32, int64) {
 // from the next segment on.
 func (l *Log) Reconfigure(cfg config.TopicConfig) {
 	old := l.cfg.Swap(&cfg)
-	if strict(l, &cfg) == strict(l, old) {
+	if strict(l, &cfg) == strict(l, old) && cfg.FlushMessages >= old.FlushMessages {
 		return
 	}
-	if strict(l, old) {
+	if strict(l, old) && !strict(l, &cfg) {
 		// The high watermark is about to pass records that are only in memory. The lock waits for an
 		// append that has seen the old setting.
 		l.mu.Lock()
