@@ -234,7 +234,7 @@ func (d *dataDir) readJournal() (map[types.TopicPartition][]journal.Entry, error
 		}
 	}
 	if d.dir.CleanStart && len(found) > 0 {
-		d.logger.Warn("dropping a journal that Apache Kafka or an older build has ignored; if the power had failed, the last records from before are lost", "partitions", len(found))
+		d.logger.Warn("dropping a journal that Apache Kafka or an older build has ignored; the last records from before the crash or kill may be lost", "partitions", len(found))
 		return nil, d.removeJournal()
 	}
 	return found, nil
