@@ -54,10 +54,21 @@ func (p *Plan) pending(r *Survey) (moves []balance.Move) {
 		}) {
 			continue
 		}
+		if p.Kind == Balance && endangers(m, at.ISR) {
+			continue
+		}
 		m.Source, m.SizeBytes = at.Leader, sizes[PlaceOf(m)]
 		moves = append(moves, m)
 	}
 	return moves
+}
+
+// endangers reports whether a move deletes a complete replica while it keeps one that is not. No
+// balance is planned so, but replicas may have fallen behind since the plan was made.
+func endangers(m balance.Move, inSync []int32) bool {
+	lagging := cluster.Without(m.From, inSync)
+	return len(cluster.Without(cluster.Without(m.From, m.To), lagging)) > 0 &&
+		slices.ContainsFunc(lagging, func(id int32) bool { return slices.Contains(m.To, id) })
 }
 
 // due returns the moves that the present step has still to make. When the planned ones are made,

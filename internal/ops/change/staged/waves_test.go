@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -124,6 +125,26 @@ func TestWhatAWaveMeets(t *testing.T) {
 		c.edit(p, s, r)
 		if o := Next(p, s, r); o.Word != c.word || o.Action != c.action || !strings.Contains(o.Text, c.text) || o.Cleared() != nil {
 			t.Errorf("%s: %s %q %q, want %s %q %q", name, o.Word, o.Action, o.Text, c.word, c.action, c.text)
+		}
+	}
+}
+
+func TestAnOldBalanceLeavesAPartitionThatHasLostReplicasSince(t *testing.T) {
+	p := &Plan{Kind: Balance, Placement: &Placement{FillPercent: 85}}
+	p.Placement.Moves = []balance.Move{{Topic: "orders", From: []int32{1, 2}, To: []int32{3, 2}}}
+	for _, c := range []struct {
+		inSync []int32
+		action Action
+		text   string
+	}{
+		{[]int32{1, 2}, Submit, "a wave of 1 partition"},
+		{[]int32{2}, Submit, "a wave of 1 partition"}, // the move replaces the one that is behind
+		{[]int32{1}, "", "1 move left out"},
+	} {
+		r := threeNodes()
+		r.Layout.Topics[0].Partitions[0] = cluster.Partition{Leader: c.inSync[0], Replicas: []int32{1, 2}, ISR: c.inSync}
+		if o := Next(p, &State{Step: Move}, r); o.Action != c.action || !strings.Contains(o.Text, c.text) {
+			t.Errorf("with %v in sync: %q %q, want %q %q", c.inSync, o.Action, o.Text, c.action, c.text)
 		}
 	}
 }
