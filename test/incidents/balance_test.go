@@ -35,7 +35,8 @@ func TestAClusterIsLookedAfter(t *testing.T) {
 	testkit.OnEach(t, func(t *testing.T, system rig.System) {
 		c := testkit.Start(t, rig.Spec{
 			System: system, Quorum: rig.Dynamic, Nodes: rig.WithRoles(rig.Both, rig.Both, rig.Both, rig.Broker),
-			Settings: append(settingsOf(1), "default.replication.factor=1"), // what a lone node's file may have
+			Settings: append(settingsOf(1), "default.replication.factor=1", // what a lone node's file may have
+				"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"),
 		})
 		s := newSite(t, c.Bootstrap())
 		s.nodes = c.Nodes
@@ -180,7 +181,8 @@ func (s *site) journal(dir string) []staged.Entry {
 func grows(s *site) {
 	s.until(offsetsTopic+" has 1 replica and could have 3", "cluster describe --check").wants(0)
 	s.tm("change plan grow --to 5").wants(4, "5 replicas need as many brokers")
-	s.tm("change plan grow --sample 0"+anyDisk).wants(0, `BROKER +RACK +REPLICAS +LEADERS +SIZE`, `5 partitions to move, .* to copy in about`, "default.replication.factor=1")
+	s.tm("change plan grow --sample 0"+anyDisk).wants(0, `BROKER +RACK +REPLICAS +LEADERS +SIZE`, `5 partitions to move, .* to copy in about`, "default.replication.factor=1",
+		"share.coordinator.state.topic.replication.factor=1, so __share_group_state")
 	s.placed("meanwhile", []int32{2})
 	s.runKilled("change-grow", "")
 	var order []string

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Settings that a plan looks at.
@@ -21,6 +22,7 @@ const (
 	minISRKey   = "min.insync.replicas"
 	moveRateKey = "replication.move.rate"
 	replicasKey = "default.replication.factor"
+	shareKey    = "share.coordinator.state.topic.replication.factor"
 )
 
 // DefaultBytesPerSecond is how fast a broker copies in a cluster that has no rate of its own.
@@ -145,7 +147,7 @@ func Survey(ctx context.Context, p *staged.Plan, t Tools, sample time.Duration) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	if err := inquire(ctx, p, t, r.Layout.IDs()); err != nil {
+	if err := inquire(ctx, p, t, &r.Layout); err != nil {
 		r.Gaps = append(r.Gaps, cluster.GapOf("the settings of the brokers", err))
 	}
 	return r, nil
@@ -161,8 +163,8 @@ func growth(earlier, now *staged.Survey) map[cluster.TopicPartition]int64 {
 }
 
 // inquire finds out how moves are slowed down, and what else a plan depends on.
-func inquire(ctx context.Context, p *staged.Plan, t Tools, brokers []int32) (err error) {
-	pl := p.Placement
+func inquire(ctx context.Context, p *staged.Plan, t Tools, layout *cluster.Layout) (err error) {
+	pl, brokers := p.Placement, layout.IDs()
 	if pl.Throttle = pl.BytesPerSecond > 0; !pl.Throttle {
 		rate, found, err := lowestOf(ctx, t, brokers, moveRateKey)
 		switch {
@@ -179,10 +181,19 @@ func inquire(ctx context.Context, p *staged.Plan, t Tools, brokers []int32) (err
 	case p.Kind == staged.RemoveNode && slices.Contains(brokers, pl.Node):
 		pl.Cordon, err = canCordon(ctx, t, pl.Node)
 	case p.Kind == staged.Grow:
-		var replicas int64
-		if replicas, _, err = lowestOf(ctx, t, brokers, replicasKey); replicas > 0 && replicas < int64(pl.Replicas) {
-			pl.Notes = append(pl.Notes, fmt.Sprintf("a node has %s=%d, so new topics may get fewer than %d replicas: raise it in the files of all nodes", replicasKey, replicas, pl.Replicas))
+		err = noteFewer(ctx, pl, t, brokers, replicasKey, "new topics")
+		if err == nil && layout.Topic(types.ShareGroupStateTopic) == nil { // only a share group has it created
+			err = noteFewer(ctx, pl, t, brokers, shareKey, types.ShareGroupStateTopic)
 		}
+	}
+	return err
+}
+
+// noteFewer notes a setting by which topics that are created later get too few replicas.
+func noteFewer(ctx context.Context, pl *staged.Placement, t Tools, brokers []int32, key, topics string) error {
+	replicas, _, err := lowestOf(ctx, t, brokers, key)
+	if replicas > 0 && replicas < int64(pl.Replicas) {
+		pl.Notes = append(pl.Notes, fmt.Sprintf("a node has %s=%d, so %s may get fewer than %d replicas: raise it in the files of all nodes", key, replicas, topics, pl.Replicas))
 	}
 	return err
 }
