@@ -116,6 +116,17 @@ func schemasFiltersAndMasks(s shell) {
 	s.says(1, "", "consume sales --command-config "+testkit.WriteProperties(s.t, "mask.rules=key", "mask.rules=value"), "stands twice")
 }
 
+func TestAnImportNamesTheShareGroupsThatWouldGetIt(t *testing.T) {
+	s := shell{t, testkit.StartServer(t, "").Bootstrap()}
+	s.run(0, nil, "topic create jobs")
+	s.run(0, nil, "topic create unread")
+	testkit.ClientOf(t, s.bootstrap, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+	testkit.Until(t, "the share group in the preview", func() bool {
+		return strings.Contains(s.says(0, `{"value":"v"}`, "produce jobs --import --dry-run"), "1 group would get that as new: workers")
+	})
+	s.says(0, `{"value":"v"}`, "produce unread --import --dry-run", "No group reads")
+}
+
 func TestConnectors(t *testing.T) {
 	worker := mock.Connect(t)
 	s, at := shell{t, "127.0.0.1:1"}, " --command-config "+testkit.WriteProperties(t, "connect.url="+worker.URL)

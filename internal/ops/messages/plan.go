@@ -209,13 +209,17 @@ func (p *Plan) FindReaders(ctx context.Context, r *cluster.Reader) {
 		names = append(names, g.Name)
 	}
 	groups, unread := r.ReadGroups(ctx, names).Seen()
+	r.FlagForeign(ctx, groups, []string{p.Topic})
+	whole := err == nil && len(unlisted)+len(unread) == 0
 	for _, g := range groups {
+		shares := errors.Is(g.Err, cluster.ErrShareGroup)
+		whole = whole && (shares || g.Err == nil)
 		committed := slices.ContainsFunc(g.Commits, func(c cluster.Commit) bool { return c.Topic == p.Topic })
-		if committed || slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return slices.Contains(m.Subscribed, p.Topic) }) {
+		if shares || committed || slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return slices.Contains(m.Subscribed, p.Topic) }) {
 			readers = append(readers, words.Name(g.Name))
 		}
 	}
-	n, whole := len(readers), err == nil && len(unlisted)+len(unread) == 0
+	n := len(readers)
 	if n > named {
 		readers = append(readers[:named], fmt.Sprintf("and %d more", n-named))
 	}

@@ -52,7 +52,7 @@ func TestASlipIsNoRule(t *testing.T) {
 
 func TestRulesFollowAFailedRecord(t *testing.T) {
 	rs := rules(t, "order*:value.card, pay:header.auth*")
-	for _, origin := range []string{"tm-origin-topic", "__connect.errors.topic", "kafka_dlt-original-topic"} {
+	for _, origin := range []string{"tm-origin-topic", "__connect.errors.topic", "__dlq.errors.topic", "kafka_dlt-original-topic"} {
 		r := &kgo.Record{Topic: "dead", Headers: []kgo.RecordHeader{{Key: origin, Value: []byte("orders")}}}
 		if _, hidden := rs.Of(r).Value([]byte(`{"card":1}`)); !hidden {
 			t.Errorf("the rule does not follow %s", origin)

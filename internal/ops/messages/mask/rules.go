@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/pattern"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Hidden stands in the place of what a rule hides.
@@ -99,7 +100,8 @@ func (rs Rules) OfTopics(topics ...string) Rules {
 }
 
 // Of returns the rules that apply to a record: those of its topic, and of the topic that it is a
-// failed record of, by the headers of the consumer library, Kafka Connect, Kafka Streams or Spring.
+// failed record of, by the headers of the consumer library, a share group, Kafka Connect, Kafka Streams
+// or Spring.
 func (rs Rules) Of(r *kgo.Record) Rules {
 	if rs.Empty() {
 		return rs
@@ -107,7 +109,7 @@ func (rs Rules) Of(r *kgo.Record) Rules {
 	topics := []string{r.Topic}
 	for _, h := range r.Headers {
 		switch h.Key {
-		case quarantine.HeaderTopic, "__connect.errors.topic", "__streams.errors.topic", "kafka_dlt-original-topic":
+		case quarantine.HeaderTopic, types.DeadLetterPrefix + "topic", "__connect.errors.topic", "__streams.errors.topic", "kafka_dlt-original-topic":
 			topics = append(topics, string(h.Value))
 		}
 	}
