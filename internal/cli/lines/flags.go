@@ -71,7 +71,7 @@ func (f *Flags) Surveyor(adm *app.Admin, timeout time.Duration) (*survey.Surveyo
 // another cluster, or judge by other effects.
 func given(cmd *cobra.Command) string {
 	var out strings.Builder
-	for _, name := range []string{"bootstrap-server", "command-config", "effects", "effects-query", "beacon-interval", "stalled-after", "working-up-to", "behind-after"} {
+	for _, name := range []string{"context", "bootstrap-server", "command-config", "effects", "effects-query", "beacon-interval", "stalled-after", "working-up-to", "behind-after"} {
 		f := cmd.Flags().Lookup(name)
 		if f == nil || !f.Changed {
 			continue

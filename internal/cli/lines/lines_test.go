@@ -115,6 +115,15 @@ func TestConclude(t *testing.T) {
 	}
 }
 
+func TestAHintAsksTheSameContext(t *testing.T) {
+	a := &app.App{}
+	cmd := Command(a)
+	a.Bind(cmd)
+	if err := cmd.ParseFlags([]string{"--context", "prod"}); err != nil || given(cmd) != " --context prod" {
+		t.Errorf("the hint has %q; %v", given(cmd), err)
+	}
+}
+
 // TestGivenHidesPasswords: a hint is logged, so it repeats a database without its
 // password; what a shell would split is quoted.
 func TestGivenHidesPasswords(t *testing.T) {
