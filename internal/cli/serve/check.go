@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -49,6 +50,9 @@ var stateWords = map[string]string{
 
 // report prints what a server would do with a configuration.
 func report(a *app.App, cfg *config.ServerConfig) error {
+	if _, err := mask.Parse(cfg.Admin.Masks...); err != nil {
+		return app.Failed("admin.console.mask: %w", err).Fix("change it: with a wrong rule the console serves no page")
+	}
 	notes, err := checkStores(cfg)
 	if err != nil {
 		return err

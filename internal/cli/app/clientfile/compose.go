@@ -1,6 +1,7 @@
 package clientfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -30,7 +31,7 @@ func Values(path string) (map[string]string, error) {
 		return nil, err
 	}
 	s, _, err := parseProperties(text)
-	if err != nil {
+	if err := cmp.Or(err, checkMasksOnce(text)); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return s, nil

@@ -20,6 +20,13 @@ const (
 
 var masksLine = pattern.Lazy(`(?m)^[ \t]*mask\.rules[ \t=:]`)
 
+func checkMasksOnce(text []byte) error {
+	if len(masksLine().FindAll(text, 2)) > 1 {
+		return errors.New(masksKey + " stands twice, and only the last would hide anything: put all rules into one, with commas between them")
+	}
+	return nil
+}
+
 // Connect returns a client of the Kafka Connect workers at addresses, which are separated by commas,
 // or else of the file's. It returns nil if there are none. The file's credentials go only to its own.
 func (f *File) Connect(addresses string, timeout time.Duration) (*connect.Client, error) {

@@ -72,8 +72,8 @@ func (f *File) parse(text []byte, timeout time.Duration) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(masksLine().FindAll(text, 2)) > 1 {
-		return nil, errors.New(masksKey + " stands twice, and only the last would hide anything: put all rules into one, with commas between them")
+	if err := checkMasksOnce(text); err != nil {
+		return nil, err
 	}
 	f.s = s
 	if err := f.checkKeys(keys); err != nil {
