@@ -168,7 +168,7 @@ func (v *viewer) why(r *http.Request) (page, error) {
 	p := page{Template: "why", Title: "What holds " + topic + " up", Nav: "groups"}
 	answer, running, err := later(v.jobs, link("why", "g", group, "t", topic, "p", at.partition), func(ctx context.Context, _ func(survey.Answer)) (survey.Answer, error) {
 		answer, err := v.watcher.Why(ctx, group, topic, at.partition)
-		v.maskAnswer(ctx, &answer, topic, at.partition)
+		answer.MaskKeys(v.masks)
 		return answer, err
 	})
 	var none *survey.NoLineError

@@ -14,9 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
-	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -247,25 +245,6 @@ func (v *viewer) record(r *http.Request) (*kgo.Record, error) {
 	defer cancel()
 	record, err := messages.Get(ctx, v.client, r.FormValue("name"), at.partition, at.offset)
 	return record, missing(err)
-}
-
-// maskAnswer hides the keys that an answer names. Only a record tells which rules apply to it, so hot keys,
-// which come without theirs, are hidden by a rule for any topic.
-func (v *viewer) maskAnswer(ctx context.Context, a *survey.Answer, topic string, partition int32) {
-	if !v.masks.AboutKeys() {
-		return
-	}
-	if a.MoreMembers != nil {
-		for i := range a.MoreMembers.Sample.Hot {
-			a.MoreMembers.Sample.Hot[i].Key = mask.Hidden
-		}
-	}
-	if a.Blocking == nil || a.Blocking.Key == nil {
-		return
-	}
-	if r, err := messages.Get(ctx, v.client, topic, partition, a.Blocking.Offset); err != nil || v.lens().Look(ctx, r).KeyMasked {
-		a.Blocking.Key = new(mask.Hidden)
-	}
 }
 
 // place parses a partition and an offset.

@@ -35,6 +35,7 @@ type viewer struct {
 }
 
 func newViewer(client *kgo.Client, registry *sr.Client, o Options) *viewer {
+	o.Watch.Lines.HideErrors = !o.Masks.Empty()
 	return &viewer{
 		client: client, timeout: o.Watch.Timeout, reader: cluster.New(client, o.Watch.Timeout), watcher: watch.New(client, o.Watch),
 		decoder: payload.New(registry), jobs: newJobs(),

@@ -64,6 +64,10 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 	if o.rate <= 0 {
 		return app.Usage("--rate is %v; it must be more than 0", o.rate)
 	}
+	masks, err := a.Masks(nil)
+	if err != nil {
+		return err
+	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -98,11 +102,11 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 		progress.End()
 		if err != nil {
 			rest := cover.Of(c, cluster.GapOf("what became of the other records", err))
-			_ = report(a, topic, steps[:done], o, cover.All(verdict, faultless(rest)))
+			_ = report(a, topic, maskedSteps(masks, records, steps[:done]), o, cover.All(verdict, faultless(rest)))
 			return explain(err)
 		}
 	}
-	return cmp.Or(report(a, topic, steps, o, verdict), end(verdict))
+	return cmp.Or(report(a, topic, maskedSteps(masks, records, steps), o, verdict), end(verdict))
 }
 
 // choose returns the records that the command line names. --all leaves out those that are

@@ -50,6 +50,10 @@ func listCommand(a *app.App) *cobra.Command {
 }
 
 func list(ctx context.Context, a *app.App, topic string, s selection) error {
+	masks, err := a.Masks(nil)
+	if err != nil {
+		return err
+	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -66,6 +70,7 @@ func list(ctx context.Context, a *app.App, topic string, s selection) error {
 			handled++
 		}
 		if (s.all || !e.Handled) && s.matches(e) {
+			_, e = masked(masks, r, e)
 			entries = append(entries, e)
 		}
 	}
@@ -127,6 +132,10 @@ func showCommand(a *app.App) *cobra.Command {
 }
 
 func show(ctx context.Context, a *app.App, topic, at string) error {
+	masks, err := a.Masks(nil)
+	if err != nil {
+		return err
+	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -140,8 +149,7 @@ func show(ctx context.Context, a *app.App, topic, at string) error {
 	if err != nil {
 		return err
 	}
-	r := picked[0]
-	e := c.Entry(r)
+	r, e := masked(masks, picked[0], c.Entry(picked[0]))
 	headers := make([]map[string]any, len(r.Headers))
 	for i, h := range r.Headers {
 		headers[i] = map[string]any{"key": h.Key, "value": text(h.Value)}

@@ -154,6 +154,12 @@ func story(b *bench) {
 	b.want(0, "list "+dlq+" --reason 503~for~2", "!orders/0:2")
 	b.want(0, "show "+dlq+" 0:1", "value-1", "billing", "tm-reason: 503 for 1", "event-1")
 	b.want(0, "show "+dlq+" 0:5 --format json", `"value": "base64:/wA="`, `"key": null`)
+	masks := " --command-config " + testkit.WriteProperties(b.t, "mask.rules=orders:key,orders:value")
+	for _, command := range []string{"list " + dlq, "show " + dlq + " 0:1", "redrive " + dlq + " 0:1"} {
+		for _, format := range []string{"text", "json"} {
+			b.want(0, command+" --format "+format+masks, "***", "!key-1", "!value-1", "!503 for")
+		}
+	}
 	b.want(1, "show "+dlq+" 0:99", "has no record at 0:99")
 	b.want(1, "show "+dlq+" first", "PARTITION:OFFSET")
 	b.want(1, "list plain", "plain is not a quarantine topic: none of its 1 record has an origin")

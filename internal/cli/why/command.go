@@ -54,6 +54,10 @@ func ParsePartition(s string) (string, int32, error) {
 }
 
 func run(ctx context.Context, a *app.App, f lines.Flags, group, topic string, partition int32) error {
+	masks, err := a.Masks(nil)
+	if err != nil {
+		return err
+	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return err
@@ -63,7 +67,10 @@ func run(ctx context.Context, a *app.App, f lines.Flags, group, topic string, pa
 	if err != nil {
 		return err
 	}
-	ans, err := s.Why(ctx, group, topic, partition, f.Options(), lines.Waiting(a))
+	o := f.Options()
+	o.HideErrors = !masks.Empty()
+	ans, err := s.Why(ctx, group, topic, partition, o, lines.Waiting(a))
+	ans.MaskKeys(masks)
 	var none *survey.NoLineError
 	switch {
 	case errors.As(err, &none):

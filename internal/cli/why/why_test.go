@@ -153,6 +153,7 @@ func (b *bench) why() {
 	})
 	b.want(0, "why stuck orders/0", "STALLED at 175 (1m35s), EFFECT-BEHIND 25", "held by offset 175", `key "kt"`, "Z (2h",
 		"failed attempts: 9", "24 queued, 1 waiting to retry", "last error: dial tcp: connection refused", "failed 9 times")
+	b.want(0, "why stuck orders/0 --command-config "+testkit.WriteProperties(b.t, "mask.rules=orders:key"), ", key ***,", "last error: ***")
 	b.want(0, "why ahead orders/0", "held by offset 175 (effect)", "offsets 175 to 179 are committed and not known to be done", "tidemark group reset ahead --topic orders:0 --to 175")
 	b.want(0, "why ahead", "ahead orders/0: at most 5 records", "will be applied twice")
 	b.want(0, "why unread orders/0", "held by offset 180 (position)", "what moves it: ") // which advice depends on the time since the commit
@@ -205,6 +206,12 @@ func (b *bench) moreMembers() {
 	grow(2, "3 members, 1 idle")
 	b.want(0, ask, "would more members help? no: a partition has one reader", "what may help: a faster handler or a finer key")
 	b.want(0, ask+" --format json", `"would_help": "no"`, `"idle_members": 1`, `"share": 0.75`)
+	for _, format := range []string{"text", "json"} {
+		masked := ask + " --format " + format + " --command-config " + testkit.WriteProperties(b.t, "mask.rules=clicks:key")
+		if out := b.want(0, masked, "because the key *** has 75 %"); strings.Contains(out, `bot\`) {
+			b.t.Errorf("a masked key is shown:\n%s", out)
+		}
+	}
 }
 
 // live checks that the table is printed again and again until the command is stopped.

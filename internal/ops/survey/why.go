@@ -8,7 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/capacity"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -40,6 +43,21 @@ type Blocking struct {
 	TimestampMs *int64  `json:"timestamp_ms"`
 	AgeMs       *int64  `json:"age_ms"`
 	Note        string  `json:"note,omitempty"`
+
+	record *kgo.Record // nil if it was not read
+}
+
+// MaskKeys hides the keys that an answer names. Only a record tells which rules apply to it, so hot keys,
+// which come without theirs, are hidden by a rule for any topic.
+func (a *Answer) MaskKeys(rules mask.Rules) {
+	if a.MoreMembers != nil && rules.AboutKeys() {
+		a.MoreMembers.HideKeys(mask.Hidden)
+	}
+	if b := a.Blocking; b != nil && b.record != nil {
+		if _, hidden := rules.Of(b.record).Key(b.record.Key); hidden {
+			b.Key = new(mask.Hidden)
+		}
+	}
 }
 
 // NoLineError means that a group has nothing to do with a partition.
@@ -138,7 +156,7 @@ func (s *Surveyor) readBlocking(ctx context.Context, b *Blocking, l *line.Line, 
 		b.Offset = r.Offset
 	}
 	if r.Key != nil {
-		b.Key = new(quoted(r.Key))
+		b.Key, b.record = new(quoted(r.Key)), r
 	}
 }
 

@@ -60,6 +60,17 @@ func (a Answer) Counts() string {
 	return fmt.Sprintf("%s, %s idle; the topic has %s", words.Of(members, "member"), words.Count(idle), words.Of(a.Partitions, "partition"))
 }
 
+// HideKeys puts a text in the place of the hot keys, also in the advice that names one.
+func (a *Answer) HideKeys(text string) {
+	advises := a.Instead == a.Sample.advice()
+	for i := range a.Sample.Hot {
+		a.Sample.Hot[i].Key = text
+	}
+	if advises {
+		a.Instead = a.Sample.advice()
+	}
+}
+
 // Judge answers for the line l of a group with these lines. members is nil if they are not known.
 func Judge(l *line.Line, lines []line.Line, members []Member, sample Sample) Answer {
 	a := Answer{Sample: sample}

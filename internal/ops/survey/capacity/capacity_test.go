@@ -65,6 +65,17 @@ func TestWouldMoreMembersHelp(t *testing.T) {
 	}
 }
 
+func TestHiddenKeysAreInNoSentence(t *testing.T) {
+	var hot Sample
+	hot.Count([]Key{{Key: `"4111"`, Records: 900}, {Key: `"5500"`, Records: 100}}, 0)
+	lines := []line.Line{waits(500)}
+	a := Judge(&lines[0], lines, []Member{{Owns: []*line.Line{&lines[0]}}}, hot)
+	a.HideKeys("***")
+	if got := fmt.Sprint(a.Instead, a.Sample.Hot); strings.Contains(got, `"`) || !strings.Contains(got, "the key *** has 90 %") {
+		t.Error(got)
+	}
+}
+
 func TestASampleIsBoundedAndReachesEveryPartOfWhatWaits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.OneOf(rapid.Int64Range(0, 10_000), rapid.Int64Range(0, 1<<62)).Draw(t, "waiting")

@@ -193,6 +193,8 @@ type Options struct {
 	// BehindMs is the age of the oldest waiting record from which a group that does not catch
 	// up is too slow. That takes two readings. If it is zero, the pace is not judged.
 	BehindMs int64
+	// HideErrors leaves out the errors that consumers report, because they may quote a record.
+	HideErrors bool
 }
 
 // Defaults of Options.
@@ -401,6 +403,9 @@ func (l *Line) readBeacon(r Reading, o Options) {
 	l.InFlight = &InFlight{
 		Running: b.Running, Queued: b.Queued, RetryWait: b.RetryWait, Attempts: b.Attempts, LastError: b.LastError,
 		RunningMs: b.RunningAgeMs, QueuedMs: b.QueuedAgeMs, RetryWaitMs: b.RetryAgeMs, PollMs: b.PollAgeMs,
+	}
+	if o.HideErrors {
+		l.InFlight.LastError = withoutCause(b.LastError)
 	}
 	if b.OldestOffset >= 0 {
 		l.InFlight.Oldest, l.InFlight.OldestMs = boundary.At(b.OldestOffset), b.OldestAgeMs

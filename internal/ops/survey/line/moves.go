@@ -154,6 +154,18 @@ func (l *Line) inHand() string {
 	return "the record waits for its turn: handlers are busy with others of its key or partition, or all of them are"
 }
 
+// withoutCause leaves of a consumer's error only what the library has put before it, which inHand goes by.
+func withoutCause(lastError string) string {
+	const hidden = "***"
+	switch own, _, cut := strings.Cut(lastError, ": "); {
+	case lastError == "":
+		return ""
+	case cut && strings.HasPrefix(own, "quarantine held"):
+		return own + ": " + hidden
+	}
+	return hidden
+}
+
 func (l *Line) awaited() string {
 	return fmt.Sprintf("the static member %s has left, and the group keeps its partitions for it until its session.timeout.ms has passed: start it again with the same group.instance.id, or wait", words.Name(l.Owner))
 }
