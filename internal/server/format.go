@@ -65,17 +65,15 @@ func (s *base) directoryOptions(clusterID string, format bool) logdir.Options {
 }
 
 // lockDirectories runs do while dirs are open, for a command that works on a stopped node. All must be usable.
+// The mark of a clean stop stays, so a command that is killed does not make the node look as if it had crashed.
 func (s *base) lockDirectories(o logdir.Options, do func() error) (err error) {
+	o.KeepMarker = true
 	if s.dirs, err = logdir.OpenAll(o); err != nil {
 		return err
 	}
 	defer func() {
 		for _, d := range s.dirs.Dirs {
-			if d.CleanStart { // opening has removed the marker
-				err = errors.Join(err, d.CloseClean(d.BrokerEpoch))
-			} else {
-				err = errors.Join(err, d.Close())
-			}
+			err = errors.Join(err, d.Close())
 		}
 	}()
 	if len(s.dirs.Failed) > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -251,6 +252,24 @@ func (c *cluster) recover(id int, agree bool) (config.Recovery, error) {
 	})
 }
 
+// interruptRecovery sends Ctrl-C at the question. A second one would end the process there, and the node must not look
+// as if it had crashed then: its partitions would wait for the lost nodes.
+func (c *cluster) interruptRecovery(id int) {
+	c.t.Helper()
+	ctx, interrupt := context.WithCancel(c.t.Context())
+	defer interrupt()
+	r, err := newServer(c.config(id), Options{fs: c.disks[id]}).recover(ctx, func(config.Recovery) error {
+		if _, err := c.disks[id].Stat("/data/" + logdir.CleanShutdownFile); err != nil {
+			c.t.Errorf("a kill at the question loses the clean stop: %v", err)
+		}
+		interrupt()
+		return nil
+	})
+	if r.Done || !errors.Is(err, context.Canceled) {
+		c.t.Fatalf("after an interrupt: %+v, %v", r, err)
+	}
+}
+
 // numbers returns a new producer id, and the leader epoch of the topic kept.
 func (c *cluster) numbers(via int) (producerID int64, leaderEpoch int32) {
 	c.t.Helper()
@@ -289,6 +308,7 @@ func TestRecoverFromTheLastVoter(t *testing.T) {
 	for _, id := range []int{3, 1, 2} {
 		c.stop(id)
 	}
+	c.interruptRecovery(0)
 	seen, err := c.recover(0, false)
 	if !errors.Is(err, context.Canceled) || seen.Done || seen.Topics != 1 || !slices.Equal(seen.Dropped, []int32{1, 2}) {
 		t.Fatalf("without a yes: %+v, %v", seen, err)

@@ -80,6 +80,9 @@ func (s *base) recoverFrom(ctx context.Context, log *quorum.Stopped, confirm fun
 	if err := confirm(r); err != nil {
 		return r, err
 	}
+	if err := ctx.Err(); err != nil { // after an interrupt, every node has looked stopped
+		return r, err
+	}
 	if err := log.Refound(recovered(im, r.Dropped)); err != nil {
 		return r, err
 	}

@@ -45,6 +45,8 @@ type Options struct {
 	// Format allows a missing or empty directory to be formatted. Without it, such a
 	// directory is refused with ErrNotFormatted.
 	Format bool
+	// KeepMarker leaves the clean-shutdown marker where it is, and unread. The caller must open no partition.
+	KeepMarker bool
 	// IDs are the ids for directories that get formatted, by clean path. Others get a new one.
 	IDs map[string]types.UUID
 	// Random provides the bytes for new ids, for example crypto/rand.Reader.
@@ -323,6 +325,9 @@ func (op *opener) finish(d *Dir, format bool) error {
 			return err
 		}
 		op.set.Formatted = op.set.Formatted || format
+	}
+	if op.o.KeepMarker {
+		return nil
 	}
 	clean, epoch, report, err := takeCleanShutdown(op.o.FS, d.Path)
 	if err != nil {
