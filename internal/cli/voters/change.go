@@ -1,6 +1,7 @@
 package voters
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -121,19 +122,26 @@ func upgradeCommand(a *app.App) *cobra.Command {
 	}
 }
 
-// run repeats a change until the quorum shows it, the cluster refuses it, or the time is up.
+// run repeats a change until the quorum has committed it, the cluster refuses it, or the time is up.
 func run(ctx context.Context, a *app.App, c change) error {
 	return a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
 		said, last := c.already, cluster.Failed(context.DeadlineExceeded, "change the voters")
+		var written mark
 		for {
 			q, err := r.Quorum(ctx)
 			switch {
 			case err != nil:
 				err = cluster.Failed(err, "read the quorum")
-			case c.reached(q):
+			case !c.reached(q):
+				written = mark{}
+				said, err = c.done, c.ask(ctx, r, q)
+			case written.committed(q):
 				return report(a, q, said, said == c.done)
 			default:
-				said, err = c.done, c.ask(ctx, r, q)
+				err = &cluster.Error{
+					What: "change the voters", Err: kerr.RequestTimedOut, Message: "a majority has not confirmed the end of the metadata log",
+					Fix: "look at the voters that \"tidemark cluster voters\" shows behind, and run this again",
+				}
 			}
 			if err != nil && ctx.Err() == nil {
 				last = err
@@ -148,6 +156,25 @@ func run(ctx context.Context, a *app.App, c change) error {
 			}
 		}
 	})
+}
+
+// mark is where a leader's log ended when it first showed the voters as asked. It shows them before they are
+// committed, and until then an election can undo them.
+type mark struct {
+	set   bool
+	epoch int32
+	end   int64
+}
+
+// committed takes a quorum that is as asked.
+func (m *mark) committed(q *cluster.Quorum) bool {
+	if !m.set || m.epoch != q.LeaderEpoch {
+		*m = mark{set: true, epoch: q.LeaderEpoch}
+		if leader := cmp.Or(q.Voter(q.Leader), q.Observer(q.Leader)); leader != nil { // Kafka's may have removed itself
+			m.end = leader.LogEnd
+		}
+	}
+	return q.HighWatermark >= m.end
 }
 
 func (c change) isReached(ctx context.Context, r *cluster.Reader) bool {
