@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -64,4 +65,14 @@ func TestFeatureLevelsAreShownAndSet(t *testing.T) {
 		s.says(1, "", "cluster may-stop one", "not the id of a node")
 		s.says(1, "", "cluster may-stop 1 --lease 1s", "from 5 seconds")
 	})
+}
+
+func TestADowngradeNamesWhatElseKeepsTheLastReleaseOut(t *testing.T) {
+	t.Parallel()
+	s := shell{t, testkit.StartServer(t, "").Bootstrap()}
+	s.says(0, "", "cluster downgrade", "features set share.version=0")
+	s.says(0, "", "cluster features set share.version=0 --yes", "has gone from 1 to 0")
+	if got := s.says(0, "", "cluster downgrade", "can return"); strings.Contains(got, "share.version") {
+		t.Errorf("without share groups: %s", got)
+	}
 }

@@ -25,6 +25,8 @@ type leveling struct {
 	// patience is how long an upgrade is tried again, or a downgrade waits for the snapshots.
 	patience time.Duration
 	emit     func(any) error
+	// shares is set by plan if share groups are on.
+	shares bool
 }
 
 type leveled struct {
@@ -84,6 +86,7 @@ func (l *leveling) plan(ctx context.Context, levels *roll.Levels) (roll.Change, 
 		return roll.Change{}, err
 	}
 	features, gaps := reading.Seen()
+	l.shares = slices.ContainsFunc(features, func(f roll.Feature) bool { return f.Name == "share.version" && f.Level > 0 })
 	i := slices.IndexFunc(features, func(f roll.Feature) bool { return f.Name == roll.OwnFeature })
 	switch {
 	case i < 0 && len(gaps) > 0:
@@ -148,6 +151,9 @@ func (l *leveling) downgrade(ctx context.Context, from *cluster.Reader) error {
 		if err := levels.Set(ctx, []roll.Change{change}, l.dry); err != nil {
 			return err
 		}
+	}
+	if l.shares && change.To == 0 {
+		l.a.Note("release 0.2.0 does not start while share groups are on. For it, also run \"tidemark cluster features set share.version=0\"")
 	}
 	if !l.a.JSON() {
 		showChange(l.a, change, l.dry)
