@@ -5,7 +5,7 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of nodes. Their ids begin at 1. The first three vote, or only the first if there are fewer.
+# The number of nodes. Their ids begin at 1. The first three vote. Of two nodes, both must run.
 replicas: 3
 
 # Settings of all nodes, by the names in docs/configuration.md. A change restarts the pods one by one.

@@ -44,6 +44,21 @@ func TestWrongValuesAreRefused(t *testing.T) {
 	}
 }
 
+// A pod that changed its role with the number of pods would take a vote out of the quorum, or fail to start.
+func TestScalingChangesNoRole(t *testing.T) {
+	for replicas := 1; replicas <= 4; replicas++ {
+		out, err := run(exec.Command(program(t, "helm"), "template", "a", chart, "--set", fmt.Sprint("image=tidemark,replicas=", replicas)))
+		must(t, err)
+		three := min(replicas, 3)
+		if got := strings.Count(out, "process.roles=broker,controller"); got != three {
+			t.Errorf("of %d pods, %d are controllers", replicas, got)
+		}
+		if want := fmt.Sprint("share.coordinator.state.topic.replication.factor=", three); !strings.Contains(out, want) {
+			t.Errorf("%d pods lack %s", replicas, want)
+		}
+	}
+}
+
 // release is an installation of the chart.
 type release struct {
 	*kubelet

@@ -1,5 +1,6 @@
-{{/* A second voter would only add a way to fail. */}}
-{{- define "tidemark.voters" }}{{ ternary 3 1 (ge (int .Values.replicas) 3) }}{{ end }}
+{{/* The second of two pods votes too, although that survives no more than one voter. A pod must keep its role
+when others come and go: as a mere broker it would take its vote out of the quorum. */}}
+{{- define "tidemark.voters" }}{{ min 3 (int .Values.replicas) }}{{ end }}
 
 {{/* Not empty for a cluster with TLS, logins and ACLs. */}}
 {{- define "tidemark.secured" -}}
@@ -42,7 +43,8 @@ controller.listener.names=CONTROLLER
 {{- $copies := min 3 (int $.Values.replicas) }}
 {{- $enough := div (add1 $copies) 2 }}
 {{- $settings := dict "default.replication.factor" $copies "offsets.topic.replication.factor" $copies
-      "transaction.state.log.replication.factor" $copies "min.insync.replicas" $enough "transaction.state.log.min.isr" $enough }}
+      "transaction.state.log.replication.factor" $copies "min.insync.replicas" $enough "transaction.state.log.min.isr" $enough
+      "share.coordinator.state.topic.replication.factor" $copies "share.coordinator.state.topic.min.isr" $enough }}
 {{- if include "tidemark.secured" $ }}
 {{ include "tidemark.stores" . }}
 {{- $scram := "org.apache.kafka.common.security.scram.ScramLoginModule required;" }}
