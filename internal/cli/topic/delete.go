@@ -66,7 +66,11 @@ func remove(ctx context.Context, a *app.App, names []string, o deleteOptions) er
 	r := cluster.New(cl, a.Timeout)
 	var plans []*admin.Plan
 	if !o.Yes { // a script needs neither the time nor the rights for a preview
-		if plans, err = o.review(ctx, a, r, names); err != nil || o.DryRun {
+		plans, err = o.review(ctx, a, r, names)
+		if !a.Interactive && !o.DryRun && app.Code(err) != app.ExitRefused {
+			err = a.Confirm("", "deleting "+strings.Join(names, ", ")) // a script without --yes is always refused
+		}
+		if err != nil || o.DryRun {
 			return err
 		}
 	}
