@@ -97,26 +97,30 @@ func newTopic(t *testing.T, bootstrap, topic string) {
 	testkit.CreateTopic(t, testkit.ClientOf(t, bootstrap), topic, 1)
 }
 
-// wantCodec checks that all records are on disk, in batches with the codec they were sent with.
+// wantCodec checks that all records reach the segment, in batches with the codec they were sent with. Small
+// appends get there with the next checkpoint.
 func wantCodec(t *testing.T, s *testkit.Server, topic, codec string) {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(s.Dir, topic+"-0", "00000000000000000000.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	stored := 0
-	for b, err := range record.Batches(data) {
+	testkit.Await(t, "the segment of "+topic, func(context.Context) error {
+		data, err := os.ReadFile(filepath.Join(s.Dir, topic+"-0", "00000000000000000000.log"))
 		if err != nil {
-			t.Fatalf("segment of %s: %v", topic, err)
+			return err
 		}
-		stored += int(b.Count())
-		if got := allCodecs[b.Codec()]; got != codec {
-			t.Errorf("%s: the batch at offset %d, %d records, is stored as %s, was sent as %s", topic, b.BaseOffset(), b.Count(), got, codec)
+		stored := 0
+		for b, err := range record.Batches(data) {
+			if err != nil {
+				return err
+			}
+			stored += int(b.Count())
+			if got := allCodecs[b.Codec()]; got != codec {
+				t.Fatalf("%s: the batch at offset %d, %d records, is stored as %s, was sent as %s", topic, b.BaseOffset(), b.Count(), got, codec)
+			}
 		}
-	}
-	if stored != records {
-		t.Errorf("%s has %d records, want %d", topic, stored, records)
-	}
+		if stored != records {
+			return fmt.Errorf("it has %d records, want %d", stored, records)
+		}
+		return nil
+	})
 }
 
 func kgoProduce(t *testing.T, bootstrap, topic, codec string) {

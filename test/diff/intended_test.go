@@ -74,7 +74,7 @@ func ownSetting(name string) bool {
 		"listener.security.protocol.map", "controller.listener.names", "process.roles", "num.recovery.threads.per.data.dir", "config.providers":
 		return false
 	}
-	for _, scope := range []config.Scope{config.ScopeBroker, config.ScopeTopic} {
+	for _, scope := range []config.Scope{config.ScopeBroker, config.ScopeTopic, config.ScopeGroup} {
 		if k, ok := config.Lookup(scope, name); ok && k.Ours {
 			return false
 		}

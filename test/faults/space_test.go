@@ -55,9 +55,7 @@ func testAFullDiskCanBeFreed(t *testing.T, fs testkit.FileSystem) {
 	}
 
 	fillWithRecords(t, s, "first")
-	if !strings.Contains(s.Log(), "log.dir.min.free.bytes") {
-		t.Errorf("the log does not name the limit:\n%s", s.Log())
-	}
+	testkit.Until(t, "the log names the limit", func() bool { return strings.Contains(s.Log(), "log.dir.min.free.bytes") })
 	if err := txn.EndTransaction(halfAMinute(), kgo.TryCommit); err != nil {
 		t.Errorf("a commit on a full disk: %v", err)
 	}
