@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // cluster is a cluster on which the tests run.
@@ -146,6 +147,7 @@ func TestMain(m *testing.M) {
 // kafka is the shared Apache Kafka of this package's tests.
 func kafka(t testing.TB) *cluster {
 	t.Helper()
+	testkit.Need(t, rig.Kafka, false)
 	testkit.NeedJava(t)
 	kafkaOnce.Do(func() {
 		k := testkit.StartKafka(lasting{t}, "group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=1000",

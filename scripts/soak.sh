@@ -93,8 +93,8 @@ if [ $# -eq 0 ]; then
   TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/manual >"$work/out" 2>&1 || status=1
   report "the slow commands of the manual" "$status" $((SECONDS - begin))
   begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -parallel 1 -timeout 60m ./internal/cli/... ./internal/ops/... >"$work/out" 2>&1 || status=1
-  report "the operator's tools on Apache Kafka" "$status" $((SECONDS - begin))
+  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -parallel 1 -timeout 60m ./internal/cli/... ./internal/ops/... ./consumer/... ./examples/... >"$work/out" 2>&1 || status=1
+  report "the operator's tools and the library on Apache Kafka" "$status" $((SECONDS - begin))
   begin=$SECONDS status=0
   TESTKIT_SOAK=1 $GO test -count=1 -parallel 2 -timeout 60m ./test/incidents >"$work/out" 2>&1 || status=1
   report "incidents, on Apache Kafka too" "$status" $((SECONDS - begin))
@@ -105,7 +105,7 @@ if [ $# -eq 0 ]; then
   TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/permissions >"$work/out" 2>&1 || status=1
   report "permissions, compared with Apache Kafka" "$status" $((SECONDS - begin))
   begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -timeout 60m ./internal/testkit ./test/conformance ./test/logins ./test/access ./test/console >"$work/out" 2>&1 || status=1
-  report "logins and ACLs, on Apache Kafka too" "$status" $((SECONDS - begin))
+  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -timeout 60m ./internal/testkit ./test/conformance ./test/logins ./test/access ./test/console ./test/cases >"$work/out" 2>&1 || status=1
+  report "clients, logins, ACLs, the console and the field cases, on Apache Kafka too" "$status" $((SECONDS - begin))
 fi
 exit "$failed"

@@ -22,6 +22,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/internal/sqlstore"
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // bench is one empty outbox and one empty cluster.
@@ -129,6 +130,7 @@ func TestTidemark(t *testing.T) {
 }
 
 func TestKafka(t *testing.T) {
+	testkit.Need(t, rig.Kafka, false)
 	runAll(t, SQLite, sqliteFile, onBroker(testkit.StartKafka(t).Bootstrap()))
 }
 

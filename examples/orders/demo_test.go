@@ -10,12 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // TestDemoTidemark and TestDemoKafka run the demo and check the verdicts of each phase.
 func TestDemoTidemark(t *testing.T) { demoTest(t, testkit.StartServer(t, "").Bootstrap()) }
 
-func TestDemoKafka(t *testing.T) { demoTest(t, testkit.StartKafka(t).Bootstrap()) }
+func TestDemoKafka(t *testing.T) {
+	testkit.Need(t, rig.Kafka, false)
+	demoTest(t, testkit.StartKafka(t).Bootstrap())
+}
 
 // TestDemoLeavesOthersAlone runs the demo on a cluster with another topic "orders", like
 // that of the README. Its records must not be quarantined or counted as booked.

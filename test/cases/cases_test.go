@@ -40,7 +40,7 @@ func TestFieldCases(t *testing.T) {
 		runAll(t, startTidemark(t))
 	})
 	t.Run("kafka", func(t *testing.T) {
-		testkit.Need(t, rig.Kafka, !testing.Short())
+		testkit.Need(t, rig.Kafka, false)
 		runAll(t, testkit.StartKafka(t, props...))
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // startConsole starts "tidemark console" for a cluster and returns its address. Without
@@ -50,6 +51,7 @@ var clusters = map[string]func(testing.TB) string{
 		return testkit.StartServer(t, "", "--set", "group.initial.rebalance.delay.ms=0").Bootstrap()
 	},
 	"Apache Kafka": func(t testing.TB) string {
+		testkit.Need(t, rig.Kafka, false)
 		return testkit.StartKafka(t, "group.initial.rebalance.delay.ms=0").Bootstrap()
 	},
 }
