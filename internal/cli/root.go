@@ -105,7 +105,7 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	log.AddCommand(logdump.Command(a))
 	root.AddCommand(
 		serve.Command(a, node), topic.Command(a), produce.Command(a), consume.Command(a), offsets.Command(a),
-		configs.Command(a), log, group.Command(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
+		configs.Command(a), log, group.Command(a), group.QueueCommand(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
 	root.AddCommand(clusterCommand(a, node))

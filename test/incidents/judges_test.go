@@ -50,6 +50,7 @@ var judgedElsewhere = map[string]string{
 	"disk/move.go":         "it reads one broker, and acts only on a whole reading",
 	"drill/command.go":     "it judges a rehearsal with clients of its own: drill_test.go in this package",
 	"exporter/command.go":  "TestAHiddenPartNeverGivesAFalsePass in test/views",
+	"group/queue.go":       "TestAQueueIsDescribedResetAndDeleted in internal/cli",
 	"logdump/command.go":   "it reads files, and no cluster",
 	"outbox/status.go":     "it reads one database and no cluster, and fails if any of its queries does",
 	"roll/features.go":     "TestNoNodeStopsOnAPartialView in internal/cli",

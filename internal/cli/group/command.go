@@ -13,3 +13,13 @@ func Command(a *app.App) *cobra.Command {
 	cmd.AddCommand(saveCommand(a), restoreCommand(a), copyCommand(a))
 	return cmd
 }
+
+// QueueCommand returns the command for share groups.
+func QueueCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "queue", Short: "Look at share groups, move and delete their offsets",
+		Long: "\"tidemark group list --type share\" lists them. See docs/queues.md.",
+	}
+	cmd.AddCommand(queueDescribeCommand(a), queueResetCommand(a), queueDeleteCommand(a))
+	return cmd
+}

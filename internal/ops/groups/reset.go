@@ -19,6 +19,11 @@ func Plan(ctx context.Context, from *cluster.Reader, v View, specs []string, to 
 	if err != nil {
 		return nil, err
 	}
+	return plan(ctx, from, v.Group, rows, specs, to)
+}
+
+// plan computes the new offsets of a group that stands at rows.
+func plan(ctx context.Context, from *cluster.Reader, group string, rows []Position, specs []string, to Target) (_ []Move, err error) {
 	if len(specs) > 0 {
 		if rows, err = withTopics(ctx, from, rows, specs); err != nil {
 			return nil, err
@@ -40,11 +45,11 @@ func Plan(ctx context.Context, from *cluster.Reader, v View, specs []string, to 
 	}
 	if len(specs) == 0 {
 		if gaps := from.HiddenTopics(ctx, nil); len(gaps) > 0 {
-			return nil, &cluster.Error{What: "all commits of group " + v.Group, Err: errors.New("not seen: " + gaps.String()), Fix: "name the topics"}
+			return nil, &cluster.Error{What: "all commits of group " + group, Err: errors.New("not seen: " + gaps.String()), Fix: "name the topics"}
 		}
 	}
 	if len(moves) == 0 {
-		return nil, &cluster.Error{What: "group " + v.Group, Err: errors.New("it has no commit to move"), Fix: "name a topic"}
+		return nil, &cluster.Error{What: "group " + group, Err: errors.New("it has no commit to move"), Fix: "name a topic"}
 	}
 	return moves, nil
 }
