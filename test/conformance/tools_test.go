@@ -25,6 +25,7 @@ type peer struct {
 // TestKafkaTools runs Apache Kafka's own command-line tools against Tidemark and against
 // Apache Kafka, and compares what they print.
 func TestKafkaTools(t *testing.T) {
+	testkit.NeedSoak(t) // each call starts a JVM
 	testkit.NeedJava(t)
 	s := testkit.StartServer(t, "", "--set", "node.id=1")
 	k := testkit.StartKafka(t)

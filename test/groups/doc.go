@@ -3,7 +3,7 @@
 //
 // Members join, restart, crash, and come back as static members while records are
 // written. A checker verifies that the group misses no record. Apache Kafka's group tools
-// must print the same for both brokers, and a server that is killed during a rebalance
+// must print the same for both brokers (in a soak), and a server that is killed during a rebalance
 // must lose no commit.
 //
 //   - Each scenario has its own topic and group.

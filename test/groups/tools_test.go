@@ -21,6 +21,7 @@ import (
 // what Apache Kafka's own group tools print. It works on both brokers in parallel,
 // because each tool starts a JVM.
 func TestGroupTools(t *testing.T) {
+	testkit.NeedSoak(t)
 	t.Parallel()
 	testkit.NeedJava(t)
 	var peers []peer
