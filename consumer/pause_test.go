@@ -148,7 +148,8 @@ func TestRecordsThatRetentionDeletesDuringAPauseLeaveCopiesAndAreStillHandled(t 
 	topic := cl.topic(t, 1)
 	cl.produce(t, topic, 0, 0, 12, 3)
 	cfg := cl.config(unique(t, "group"), topic)
-	cfg.RetryBackoff, cfg.RetryBackoffMax, cfg.BeaconInterval = time.Millisecond, 20*time.Millisecond, 50*time.Millisecond
+	// Some records still wait when the bounds are next read after the pause.
+	cfg.RetryBackoff, cfg.RetryBackoffMax, cfg.BeaconInterval = 500*time.Millisecond, 500*time.Millisecond, 20*time.Millisecond
 	cfg.QuarantineTopic = cl.topic(t, 3)
 	var up atomic.Bool
 	var got seen

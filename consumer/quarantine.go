@@ -57,10 +57,11 @@ func (l *loop) giveUp(p *part, it *assignment.Item, reason string, now int64) bo
 }
 
 // keepCopies quarantines records that wait for a retry and that retention has deleted
-// from the log. After a restart nobody could read them again.
+// from the log. After a restart nobody could read them again. A record with a spare copy is
+// safe already, and may only be waiting for its turn after an outage.
 func (l *loop) keepCopies(p *part, now int64) {
 	p.a.Each(func(it *assignment.Item) {
-		if it.Stage == assignment.RetryWait && it.Offset < p.logStart {
+		if it.Stage == assignment.RetryWait && it.Offset < p.logStart && it.Payload.(*work).spare == nil {
 			l.giveUp(p, it, sourceGone+it.LastError, now)
 		}
 	})
