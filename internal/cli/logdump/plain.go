@@ -57,7 +57,7 @@ func writeStruct(b *strings.Builder, v reflect.Value) {
 	first := true
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
-		if !f.IsExported() || f.Name == "UnknownTags" && v.Field(i).Len() == 0 {
+		if !f.IsExported() || f.Name == "UnknownTags" && v.Field(i).Len() == 0 || f.Name == "StopLeases" && v.Field(i).IsNil() {
 			continue
 		}
 		if !first {
