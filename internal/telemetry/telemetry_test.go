@@ -20,6 +20,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"go.uber.org/goleak"
+
+	"github.com/tidemark-io/tidemark/internal/clientmetrics"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/metrics.md")
@@ -67,6 +69,11 @@ func filled() *Registry {
 	r.CollectRecovery(func() int64 { return 3 })
 	r.CollectISRChanges(func() (int64, int64) { return 3, 2 })
 	r.CollectMoves(func() (int64, int64, int64) { return 3, 2, 1 })
+	r.CollectClientMetrics(func() clientmetrics.Totals {
+		var counter clientmetrics.Series
+		counter.Counter = true
+		return clientmetrics.Totals{Series: []clientmetrics.Series{{ClientID: "app"}, counter}}
+	})
 	r.CollectPurgatory("fetch", func() int { return 7 })
 	r.CollectPurgatory("produce", func() int { return 0 })
 	r.CollectMetadata(func() MetadataSample {

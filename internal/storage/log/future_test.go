@@ -212,15 +212,17 @@ func TestKIP113_PowerCutAfterEveryOperationOfAMove(t *testing.T) {
 // A full disk must leave the source online. After any error, a start finds all records once.
 func TestKIP113_ErrorAtEveryOperationOfASwitch(t *testing.T) {
 	for _, errno := range []error{syscall.ENOSPC, syscall.EIO} {
-		for n, failed := int64(0), true; failed; n++ {
+		var failed atomic.Bool
+		for n := int64(0); n == 0 || failed.Swap(false); n++ {
 			var armed atomic.Bool
-			failed = false
 			fail, mem := errfs.FailNth(n+1, errno, func(op errfs.Op) bool {
 				return armed.Load() && op.Kind.Changes() && (errno == syscall.EIO || op.Kind != errfs.Sync && op.Kind != errfs.SyncDir)
 			}), vfs.NewMem()
 			d := filledDisks(t, errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
 				fault := fail(op)
-				failed = failed || fault != nil
+				if fault != nil {
+					failed.Store(true)
+				}
 				return fault
 			}}))
 			need(t, d.begin())
