@@ -85,8 +85,11 @@ func Open(dir string, toRun bool) (*Change, error) {
 	return c, nil
 }
 
-// Close lets other processes work on the change.
-func (c *Change) Close() error { return c.lock.Close() }
+// Close lets other processes work on the change. It unlocks first, because a child process that is
+// just starting has a copy of the descriptor, which would keep the lock.
+func (c *Change) Close() error {
+	return errors.Join(syscall.Flock(int(c.lock.Fd()), syscall.LOCK_UN), c.lock.Close())
+}
 
 // replay reads the journal. After a crash the last line may be incomplete. With toRun,
 // replay removes it, so that the next entry starts on a new line.
