@@ -363,3 +363,27 @@ func TestKIP113_PropertyMovesChangeNoRecord(t *testing.T) {
 		})
 	})
 }
+
+// A start without the old disk finishes the switch. When that disk returns, its log lacks the newer records.
+func TestKIP113_NoStartChoosesBetweenTwoLogsOfAPartition(t *testing.T) {
+	mem := vfs.NewMem()
+	d := filledDisks(t, mem)
+	need(t, d.flush(), d.begin(), d.copyAll(), d.l.Future().complete(), d.l.Future().markComplete())
+	d.crash()
+	alone, err := startDisks(mem, "/b")
+	need(t, err)
+	alone.batches = d.batches
+	need(t, alone.put("newer=1"), alone.flush())
+	alone.crash()
+
+	both, err := startDisks(mem.CrashClone(vfs.CrashOptions{}), "/a", "/b")
+	if err == nil {
+		defer both.crash()
+		t.Fatalf("the start has chosen the log in %s", both.l.Dir().Path)
+	}
+	for _, want := range []string{fmt.Sprintf("/a/%s ends at offset %d", testTP, d.end()), fmt.Sprintf("/b/%s ends at offset %d", testTP, alone.end())} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q in it", err, want)
+		}
+	}
+}

@@ -54,8 +54,8 @@ type Manager struct {
 
 // OpenManager loads the logs of all data directories in parallel, recovers those that
 // need it, and starts the background work: retention, checkpoints, removals. A data
-// directory that fails goes offline, and the others go on. OpenManager fails only if all
-// of them did.
+// directory that fails goes offline, and the others go on. OpenManager fails if all of
+// them did, or if two have a log of the same partition (errTwoLogs).
 func OpenManager(o ManagerOptions) (*Manager, error) {
 	o = o.withDefaults()
 	m := &Manager{
@@ -573,8 +573,8 @@ func (m *Manager) loadAll() error {
 			failed++
 		}
 	}
-	if failed > 0 && failed == len(m.dirs) {
-		return fmt.Errorf("load logs: %w", errors.Join(errs...))
+	if err := errors.Join(errs...); failed > 0 && failed == len(m.dirs) || errors.Is(err, errTwoLogs) {
+		return fmt.Errorf("load logs: %w", err)
 	}
 	m.settleFutures()
 	m.o.Logger.Info("loaded the logs", "logs", len(m.logs), "recoveredBytes", scanned, "fromJournalBytes", restored, "tookMs", time.Since(started).Milliseconds())
@@ -724,7 +724,14 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 	}
 	if !d.m.attach(l) {
 		l.abandon()
+		if other, ok := d.m.Get(src.tp); ok && other.TopicID() == l.TopicID() {
+			return fmt.Errorf("%w: %s ends at offset %d, and %s ends at offset %d; move the one away whose disk was missing",
+				errTwoLogs, src.path, l.end.Load(), other.Dir().Join(src.tp.String()), other.end.Load())
+		}
 		return fmt.Errorf("%s is in two log directories; remove one of them (the one that failed last): %s", src.tp, src.path)
 	}
 	return nil
 }
+
+// errTwoLogs stops a start. Chance decides which log is loaded first, and the other may have records that it lacks.
+var errTwoLogs = errors.New("a partition is in two log directories")
