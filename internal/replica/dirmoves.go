@@ -84,7 +84,8 @@ func (m *Manager) MoveToDir(tp types.TopicPartition, path string) error {
 	return m.redirect(p, to)
 }
 
-// redirect replaces the copy of a partition that no dirMove works on. The caller holds m.dirMoves.mu.
+// redirect replaces the copy of a partition that no dirMove works on. A copy in the directory that the
+// metadata names has to stay, so its move goes on instead. The caller holds m.dirMoves.mu.
 func (m *Manager) redirect(p *Partition, to *logdir.Dir) error {
 	m.applyMu.Lock() // so that the log is not deleted, and replaced by that of another topic
 	defer m.applyMu.Unlock()
@@ -93,6 +94,10 @@ func (m *Manager) redirect(p *Partition, to *logdir.Dir) error {
 		return kerrors.ReplicaNotAvailable
 	}
 	if f := v.log.Future(); f != nil {
+		if dir, _ := m.dirInMetadata(p); dir == f.Dir().ID && !f.Dir().IsOffline() {
+			m.startMove(p, f) // from step 1, in which the old directory is reported again
+			return kerrors.New(kerrors.ReplicaNotAvailable, "the controller has %s in %s already", p.tp.TopicPartition(), f.Dir().Path)
+		}
 		if err := f.Discard(); err != nil && !f.Dir().IsOffline() {
 			return err
 		}
@@ -237,13 +242,18 @@ func (mv *dirMove) step() (pause time.Duration, err error) {
 
 // confirmed reports whether the metadata has the replica in the new directory.
 func (mv *dirMove) confirmed() bool {
-	m := mv.p.m
-	_, reg := m.assigned(m.image.Load(), mv.p.tp.TopicPartition())
-	if reg == nil {
-		return false
-	}
-	dir, tracked := reg.Directory(m.opts.NodeID)
+	dir, tracked := mv.p.m.dirInMetadata(mv.p)
 	return !tracked || dir == mv.future.Dir().ID
+}
+
+// dirInMetadata returns where the controller has a replica of this broker. tracked is false if the metadata
+// names no directories.
+func (m *Manager) dirInMetadata(p *Partition) (dir types.UUID, tracked bool) {
+	_, reg := m.assigned(m.image.Load(), p.tp.TopicPartition())
+	if reg == nil {
+		return types.LostDir, true
+	}
+	return reg.Directory(m.opts.NodeID)
 }
 
 // switchLogs is step 3. Appends, reads and changes of the metadata wait for it.

@@ -174,3 +174,19 @@ func TestKIP113_NoEmptyLogTakesThePlaceOfOneThatWasMoving(t *testing.T) {
 		t.Errorf("with the disk back: %q", got)
 	}
 }
+
+// Without the copy, a start that lacks the old disk would make an empty log where the controller expects a complete one.
+func TestKIP113_CopyStaysWhileTheControllerHasTheReplicaThere(t *testing.T) {
+	r := twoDirs(t, vfs.NewMem(), config.MovesConfig{DirRate: new(int64(0))})
+	defer r.stop(true)
+	c := recordschema.NewPartitionChange()
+	c.TopicID, c.Directories = topicID(1), []types.UUID{r.set.Dirs[1].ID}
+	r.apply(c)
+	if err := r.m.MoveToDir(first.TopicPartition(), "/a"); kerrors.CodeOf(err) != kerrors.ReplicaNotAvailable || r.places() != "/a, /b (future)" {
+		t.Fatalf("a cancellation gives %v, and leaves %s", err, r.places())
+	}
+	r.confirm(r.set.Dirs[0].ID)
+	if r.moveTo("/a"); r.places() != "/a" {
+		t.Errorf("after the controller has agreed: %s", r.places())
+	}
+}
