@@ -160,3 +160,13 @@ func FuzzParsers(f *testing.F) {
 		(&Filter{Fields: conditions}).Match(m)
 	})
 }
+
+func TestATombstoneCountsAsALossIfTheSettingsAreUnknown(t *testing.T) {
+	p := newPlan("t", 1, time.Now())
+	if p.Add(&kgo.Record{Key: []byte("k"), Value: []byte("v")}, false); p.Loses() {
+		t.Error("a new value counts as a loss")
+	}
+	if p.Add(&kgo.Record{Key: []byte("k")}, false); !p.Loses() {
+		t.Error("a tombstone counts as no loss, although the topic may be compacted")
+	}
+}

@@ -175,8 +175,11 @@ func (p *Plan) overflows() bool {
 	return p.limit("retention.bytes") >= 0 && p.policy("delete") && p.Bytes/int64(max(1, len(p.Partitions))) > p.limit("retention.bytes")
 }
 
-// Loses reports whether records that the topic has now may be lost.
-func (p *Plan) Loses() bool { return p.overflows() || p.policy("compact") && p.tombstones+p.copies > 0 }
+// Loses reports whether records that the topic has now may be lost. If its settings are unknown, it may be
+// compacted.
+func (p *Plan) Loses() bool {
+	return p.overflows() || (p.settings == nil || p.policy("compact")) && p.tombstones+p.copies > 0
+}
 
 // Warnings returns sentences about what would be lost or changed.
 func (p *Plan) Warnings() []string {
