@@ -169,7 +169,9 @@ func inquire(ctx context.Context, p *staged.Plan, t Tools, layout *cluster.Layou
 		rate, found, err := lowestOf(ctx, t, brokers, moveRateKey)
 		switch {
 		case err != nil && !p.Kind.OfCluster() && cluster.GapOf("", err).Cause == cover.Permission:
-			return nil // who may not read the brokers' settings may not throttle them either
+			// Who may not read the brokers' settings may not throttle them either.
+			pl.Notes = append(pl.Notes, "the brokers' settings cannot be read without DescribeConfigs, so no throttle is set: on Apache Kafka the moves run at full speed")
+			return nil
 		case err != nil:
 			return err
 		}
