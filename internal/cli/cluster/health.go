@@ -51,7 +51,8 @@ func readHealth(ctx context.Context, from *cluster.Reader, nodes cluster.Nodes) 
 	return h
 }
 
-func (h *health) show(a *app.App) {
+// show prints the disks. Those of fenced brokers were not asked for.
+func (h *health) show(a *app.App, someFenced bool) {
 	a.Printf("\n")
 	for _, d := range h.Dirs {
 		a.Printf("broker %d: %s of logs, %s\n", d.Broker, words.Bytes(d.LogsBytes), d.state)
@@ -59,7 +60,10 @@ func (h *health) show(a *app.App) {
 	for _, f := range h.Findings {
 		a.Printf("needs attention: %s\n", f)
 	}
-	if len(h.Findings) == 0 {
+	switch {
+	case someFenced || len(h.gaps) > 0:
+		a.Printf("not all disks were seen\n")
+	case len(h.Findings) == 0:
 		a.Printf("the disks are all right\n")
 	}
 }

@@ -74,7 +74,7 @@ func strayWarnings(strays []cluster.Strays) []string {
 
 func showHealth(a *app.App, d *description) {
 	if d.Health != nil {
-		d.Health.show(a)
+		d.Health.show(a, len(d.Fenced) > 0)
 	}
 	for _, w := range d.Warnings {
 		a.Printf("warning: %s\n", w)
