@@ -71,6 +71,9 @@ func (s *Shard) Replay(offset, _ int64, key, value []byte) error {
 func (st State) with(u *recordschema.ShareUpdateValue) State {
 	st.updates++
 	st.LeaderEpoch, st.Finished = max(st.LeaderEpoch, u.LeaderEpoch), u.Finished
+	if u.Notes == nil && (u.StartOffset > st.StartOffset || len(u.Batches) > 0) && st.notesBehind() {
+		st.Notes = nil
+	}
 	if u.StartOffset != -1 {
 		st.StartOffset = u.StartOffset
 	}
@@ -79,6 +82,13 @@ func (st State) with(u *recordschema.ShareUpdateValue) State {
 		st.Notes = slices.Clone(u.Notes)
 	}
 	return st
+}
+
+// notesBehind reports whether the notes are from an earlier leader. Our leaders renew them with their first write,
+// so one that does not is Apache Kafka. Kept notes would make the next leader rewind to the end of their epoch.
+func (st State) notesBehind() bool {
+	n, err := types.ParseQueueNotes(st.Notes)
+	return err == nil && n.LeaderEpoch < st.LeaderEpoch
 }
 
 // ReplayEndTransaction ignores a marker. No client can write to the topic.

@@ -121,7 +121,7 @@ func TestIdleAndDeletedQueuesDoNotHoldTheLog(t *testing.T) {
 
 func TestEpochsFenceAndCopiesChangeNothing(t *testing.T) {
 	l, k := newLogged(t), types.QueueKey{Group: "g"}
-	notes := func(serial int64) []byte { return (&types.QueueNotes{Serial: serial}).Append(nil) }
+	notes := func(serial int64) []byte { return (&types.QueueNotes{Serial: serial, LeaderEpoch: 5}).Append(nil) }
 	write := func(c Change) func() kerrors.Code { return func() kerrors.Code { return l.do(l.Write(now, k, c)) } }
 	rewind := Change{StateEpoch: 2, LeaderEpoch: 5, Start: 4, Notes: notes(2), Replace: true}
 	for _, step := range []struct {
@@ -144,6 +144,29 @@ func TestEpochsFenceAndCopiesChangeNothing(t *testing.T) {
 		code := step.do()
 		if out, _ := l.Summary(k); code != step.code || out.Response.StartOffset != step.start {
 			t.Fatalf("%s: %s, and the start is %d", step.what, code.Name(), out.Response.StartOffset)
+		}
+	}
+}
+
+// The next leader would take all that was finished after the epoch of the notes for lost, and deliver it again.
+func TestNotesEndWhenApacheKafkaServesTheQueue(t *testing.T) {
+	for _, kafkas := range []recordschema.ShareUpdateValue{
+		{LeaderEpoch: 6, StartOffset: 50},
+		{LeaderEpoch: -1, StartOffset: -1, Batches: []batch{{First: 20, Last: 50, State: recordschema.Acknowledged, Deliveries: 1}}},
+	} {
+		l, k := newLogged(t), types.QueueKey{Group: "g"}
+		l.env.UpdatesPerSnapshot = 500
+		l.do(l.Initialize(now, k, 1, 0))
+		l.do(l.Write(now, k, Change{StateEpoch: 1, LeaderEpoch: 5, Start: 4, Notes: (&types.QueueNotes{Serial: 1, LeaderEpoch: 5}).Append(nil)}))
+		l.do(l.Write(now, k, Change{StateEpoch: 1, LeaderEpoch: 5, Start: 9}))
+		l.do(l.Read(now, k, 6))
+		st, _ := l.latest(k)
+		if st.Notes == nil {
+			t.Fatal("the notes are gone before another leader has written")
+		}
+		l.append(l.update(now, k, st, kafkas)...)
+		if st, _ = l.latest(k); st.Notes != nil {
+			t.Errorf("the notes of epoch 5 outlast %+v", kafkas)
 		}
 	}
 }
