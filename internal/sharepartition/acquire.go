@@ -13,7 +13,7 @@ type Batch struct {
 type Want struct {
 	Holder     *Holder
 	MaxRecords int64
-	// Exact keeps to MaxRecords. Otherwise the last batch is acquired to its end.
+	// Exact keeps to MaxRecords. Otherwise the last batch is acquired to its end, within maxBeyondLocks.
 	Exact bool
 	// Beside is set if the fetch has other records of this queue already.
 	Beside bool
@@ -115,7 +115,7 @@ func (a *acquisition) takeFrom(b Batch, first int64) int64 {
 		at = last + 1
 	}
 	if first <= q.end && q.end <= b.Last && !a.stopped && a.room > 0 {
-		n := min(b.Last-q.end+1, a.most(b, 0))
+		n := min(b.Last-q.end+1, a.most(b, 0), a.room+maxBeyondLocks)
 		if a.want.Exact {
 			n = min(n, a.room)
 		}
@@ -134,7 +134,7 @@ func (a *acquisition) takeFrom(b Batch, first int64) int64 {
 // the deliveries of its neighbours (SharePartition.shouldThrottleRecordsDelivery).
 func (a *acquisition) most(b Batch, deliveries int16) int64 {
 	n, limit := b.Last-b.First+1, a.q.Config.DeliveryLimit
-	if suspectFrom := max(2, (limit+1)/2); deliveries >= suspectFrom {
+	if suspectFrom := min(max(2, (limit+1)/2), limit-1); deliveries >= suspectFrom {
 		if a.stopped = true; a.Count > 0 || a.want.Beside {
 			return 0
 		}

@@ -12,6 +12,9 @@ const (
 	// maxRuns and maxSpan bound the state. The stored count of finished offsets has 32 bits.
 	maxRuns = 10_000
 	maxSpan = 1 << 30
+	// maxBeyondLocks is how far the rest of a batch may pass the limit of locks. Each held offset can become a
+	// run, and the state must fit into one record.
+	maxBeyondLocks = 10_000
 	// maxBackoffMs is the longest wait before a record is delivered again.
 	maxBackoffMs = 15 * 60_000
 )
@@ -20,7 +23,7 @@ const (
 type Config struct {
 	LockMs        int64
 	DeliveryLimit int16
-	// MaxLocks limits the unfinished records that were delivered. A whole batch may pass it.
+	// MaxLocks limits the unfinished records that were delivered. A batch may pass it by maxBeyondLocks.
 	MaxLocks int64
 	// BackoffMs is the wait before the second delivery. It doubles with each one.
 	BackoffMs   int64

@@ -90,6 +90,27 @@ func TestUnfinishedRecordsFillTheQueue(t *testing.T) {
 	}
 }
 
+// A range takes 20 bytes, and a record of the state topic at most 1 MiB.
+func TestHugeBatchCannotMakeAStateTooLargeToStore(t *testing.T) {
+	const records = 100_000
+	b := newBench(t, records, nil)
+	for next := int64(0); next < records; {
+		got := b.fetch("w", 500)
+		if len(got) != 1 || got[0].First != next {
+			t.Fatalf("at %d the worker gets %v", next, got)
+		}
+		answers := slices.Repeat([]int8{Reject, Accept}, records/2)[:got[0].Last-next+1]
+		if _, err := b.q.Acknowledge(b.now, "w", []Ack{{next, got[0].Last, answers}}); err != nil {
+			t.Fatal(err)
+		}
+		if n := len(b.q.runs); n*20 > 1<<20 {
+			t.Fatalf("the state has %d ranges", n)
+		}
+		b.store()
+		next = got[0].Last + 1
+	}
+}
+
 func TestLockDoesNotExpireWhileItsAcceptIsWritten(t *testing.T) {
 	b := newBench(t, 1, nil)
 	b.fetch("w", 1)
@@ -118,19 +139,21 @@ func TestRetriesWaitLongerEachTime(t *testing.T) {
 
 // The worker crashes whenever it gets offset 5.
 func TestPoisonousRecordIsSeparatedFromItsNeighbours(t *testing.T) {
-	b := newBench(t, 16, func(c *Config) { c.MaxLocks = 1 })
-	for i := 0; b.q.Start() < 16 && i < 100; i++ {
-		for _, r := range b.fetch("w", 500) {
-			if r.Last < 5 || r.First > 5 {
-				b.ack("w", r.First, r.Last, Accept)
+	for limit := int16(2); limit <= 10; limit++ {
+		b := newBench(t, 16, func(c *Config) { c.MaxLocks, c.DeliveryLimit = 1, limit })
+		for i := 0; b.q.Start() < 16 && i < 100; i++ {
+			for _, r := range b.fetch("w", 500) {
+				if r.Last < 5 || r.First > 5 {
+					b.ack("w", r.First, r.Last, Accept)
+				}
 			}
+			b.q.Leave(b.now, "w")
+			b.store()
 		}
-		b.q.Leave(b.now, "w")
-		b.store()
-	}
-	want := []types.QueueLoss{{First: 5, Last: 5, Reason: types.LossExhausted, Deliveries: 5}}
-	if !slices.Equal(b.q.notes.Losses, want) || b.q.Start() != 16 {
-		t.Errorf("at %d, given up: %+v", b.q.Start(), b.q.notes.Losses)
+		want := []types.QueueLoss{{First: 5, Last: 5, Reason: types.LossExhausted, Deliveries: limit}}
+		if !slices.Equal(b.q.notes.Losses, want) || b.q.Start() != 16 {
+			t.Errorf("with %d deliveries at %d, given up: %+v", limit, b.q.Start(), b.q.notes.Losses)
+		}
 	}
 }
 
