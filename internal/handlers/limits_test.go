@@ -15,6 +15,13 @@ func TestLongListsAreRefused(t *testing.T) {
 		{3 + maxUnknownPartitions, func(n int) any { return &kmsg.CreateTopicsRequest{Topics: make([]kmsg.CreateTopicsRequestTopic, n)} }},
 		{3 + maxUnknownPartitions, func(n int) any { return &kmsg.DeleteTopicsRequest{Topics: make([]kmsg.DeleteTopicsRequestTopic, n)} }},
 		{3 + maxUnknownPartitions, func(n int) any { return &kmsg.DeleteTopicsRequest{TopicNames: make([]string, n)} }},
+		{3 + maxUnknownPartitions, func(n int) any {
+			return &kmsg.ShareFetchRequest{ForgottenTopicsData: []kmsg.ShareFetchRequestForgottenTopicsData{{Partitions: make([]int32, n)}}}
+		}},
+		{maxRepeats, func(n int) any { return &kmsg.ShareGroupDescribeRequest{GroupIDs: make([]string, n)} }},
+		{maxRepeats, func(n int) any {
+			return &kmsg.DescribeShareGroupOffsetsRequest{Groups: make([]kmsg.DescribeShareGroupOffsetsRequestGroup, n)}
+		}},
 		{maxKeys, func(n int) any { return &kmsg.ListGroupsRequest{StatesFilter: make([]string, n)} }},
 		{maxKeys, func(n int) any { return &kmsg.ListGroupsRequest{TypesFilter: make([]string, n)} }},
 	} {

@@ -20,6 +20,12 @@ func mostRepeats(req any) int {
 		m.addNames(req.Groups...)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		m.addNames(req.Groups...)
+	case *kmsg.ShareGroupDescribeRequest:
+		m.addNames(req.GroupIDs...)
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		for _, g := range req.Groups {
+			m.addNames(g.GroupID)
+		}
 	case *kmsg.DescribeConfigsRequest:
 		for _, r := range req.Resources {
 			name := r.ResourceName

@@ -14,7 +14,8 @@ func sum[T any](entries []T, partitions func(*T) int) (n int) {
 func namedQueues(req kmsg.Request) int {
 	switch req := req.(type) {
 	case *kmsg.ShareFetchRequest:
-		return sum(req.Topics, func(t *kmsg.ShareFetchRequestTopic) int { return len(t.Partitions) })
+		return sum(req.Topics, func(t *kmsg.ShareFetchRequestTopic) int { return len(t.Partitions) }) +
+			sum(req.ForgottenTopicsData, func(t *kmsg.ShareFetchRequestForgottenTopicsData) int { return len(t.Partitions) })
 	case *kmsg.ShareAcknowledgeRequest:
 		return sum(req.Topics, func(t *kmsg.ShareAcknowledgeRequestTopic) int { return len(t.Partitions) })
 	case *kmsg.ShareGroupHeartbeatRequest:
