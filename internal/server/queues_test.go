@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -243,5 +244,25 @@ func TestKIP1191_RejectionIsConfirmedAfterItsLetter(t *testing.T) {
 	}
 	if r := q.report(); r.Loaded || r.Start != 2 || !r.Notes.Losses[0].Lettered {
 		t.Errorf("%+v with %+v", r, r.Notes)
+	}
+}
+
+func TestKIP1191_RecordThatFitsOnlyCompressedGetsItsLetter(t *testing.T) {
+	q := newQueueNode(t, "errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")
+	large := strings.Repeat("x", 2<<20)
+	q.produce(q.client(kgo.ProducerBatchMaxBytes(4<<20), kgo.ProducerBatchCompression(kgo.GzipCompression())), large, "small")
+	w := q.worker("w")
+	testkit.Until(t, "both records to be held", func() bool {
+		_, err := w.fetchRequest(100).RequestWith(w.ctx, w.conn.SeedBrokers()[0])
+		q.must(err)
+		return q.report().Held == 2
+	})
+	w.acknowledge(0, sharepartition.Reject, sharepartition.Reject)
+	var got []string
+	for reader := q.client(kgo.ConsumeTopics("dlq.t")); len(got) < 2; q.must(q.ctx.Err()) {
+		reader.PollFetches(q.ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	if !slices.Equal(got, []string{large, "small"}) {
+		t.Errorf("%d letters, the first of %d bytes", len(got), len(got[0]))
 	}
 }

@@ -86,6 +86,9 @@ func (q *queue) sendBatch(s *settings, letters []sharepartition.Letter) (rest []
 		if b.Count() > 0 && b.SizeBytes()+size > min(maxBytes, letterBatchBytes) {
 			break
 		}
+		if b.Count() == 0 && b.SizeBytes()+size > maxBytes { // the original may have fitted because it was compressed
+			b.Reset(record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch, Codec: record.Zstd})
+		}
 		b.Append(q.m.now().WallMs, r.Key, r.Value, headers...)
 		if l.First++; l.First > l.Last {
 			rest = rest[1:]
