@@ -185,7 +185,7 @@ func TestKIP932_ConfirmedAcceptSurvivesAPowerCut(t *testing.T) {
 	}
 }
 
-func TestKIP932_OnlyCommittedRecordsArrive(t *testing.T) {
+func TestQueueTrap08_OnlyCommittedRecordsArrive(t *testing.T) {
 	q := newQueueNode(t, "share.isolation.level", "read_committed")
 	cl := q.client(kgo.TransactionalID("id"))
 	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
@@ -202,7 +202,7 @@ func TestKIP932_OnlyCommittedRecordsArrive(t *testing.T) {
 	}
 }
 
-func TestKIP932_EndOfAConnectionReleasesAndAcquiresNothing(t *testing.T) {
+func TestQueueTrap09_EndOfAConnectionReleasesAndAcquiresNothing(t *testing.T) {
 	q := newQueueNode(t)
 	q.produce(q.cl, "a")
 	gone := q.worker("gone")
@@ -219,7 +219,7 @@ func TestKIP932_EndOfAConnectionReleasesAndAcquiresNothing(t *testing.T) {
 	w.wantFetch("1:b/1")
 }
 
-func TestKIP932_ResetMeetsAQueueThatIsLoaded(t *testing.T) {
+func TestQueueTrap10_ResetMeetsAQueueThatIsLoaded(t *testing.T) {
 	q := newQueueNode(t)
 	q.produce(q.cl, "a")
 	old := q.worker("old")

@@ -111,7 +111,7 @@ func TestHugeBatchCannotMakeAStateTooLargeToStore(t *testing.T) {
 	}
 }
 
-func TestLockDoesNotExpireWhileItsAcceptIsWritten(t *testing.T) {
+func TestQueueTrap04_LockDoesNotExpireWhileItsAcceptIsWritten(t *testing.T) {
 	b := newBench(t, 1, nil)
 	b.fetch("w", 1)
 	ticket := b.ack("w", 0, 0, Accept)
@@ -173,7 +173,7 @@ func TestRejectionWaitsForItsLetterAndThenForItsWrite(t *testing.T) {
 	}
 }
 
-func TestRetentionPassesHeldRecords(t *testing.T) {
+func TestQueueTrap06_RetentionPassesHeldRecords(t *testing.T) {
 	b := newBench(t, 4, nil)
 	b.fetch("w", 1)
 	b.q.LogStartMoved(b.now, 10)
@@ -186,7 +186,7 @@ func TestRetentionPassesHeldRecords(t *testing.T) {
 	b.wantFetch("w", 1, Acquired{10, 11, 1}) // the start lies within a batch
 }
 
-func TestRewindDeliversNewRecordsAtFinishedOffsets(t *testing.T) {
+func TestQueueTrap02_RewindDeliversNewRecordsAtFinishedOffsets(t *testing.T) {
 	b := newBench(t, 1, nil)
 	b.q = Load(b.q.Config, 2, Stored{Start: 8, Batches: []recordschema.StateBatch{{First: 9, Last: 12, State: recordschema.Acknowledged, Deliveries: 1}}})
 	b.q.Rewind(5)

@@ -79,7 +79,7 @@ func (l *logged) do(out Outcome, err error) kerrors.Code {
 
 var now coordinator.Now
 
-func TestReplayFromWhatIsNeededEqualsTheState(t *testing.T) {
+func TestQueueTrap05_ReplayFromWhatIsNeededEqualsTheState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l, epoch := newLogged(t), int32(0)
 		key := rapid.Custom(func(t *rapid.T) types.QueueKey {
@@ -106,7 +106,7 @@ func TestReplayFromWhatIsNeededEqualsTheState(t *testing.T) {
 	})
 }
 
-func TestIdleAndDeletedQueuesDoNotHoldTheLog(t *testing.T) {
+func TestQueueTrap05_IdleAndDeletedQueuesDoNotHoldTheLog(t *testing.T) {
 	l, idle := newLogged(t), types.QueueKey{Group: "idle"}
 	l.do(l.Initialize(now, idle, 1, 7))
 	l.append(snapshot(types.QueueKey{Group: "gone", Partition: 10}, State{}))
@@ -119,7 +119,7 @@ func TestIdleAndDeletedQueuesDoNotHoldTheLog(t *testing.T) {
 	}
 }
 
-func TestEpochsFenceAndCopiesChangeNothing(t *testing.T) {
+func TestQueueTrap01_EpochsFenceAndCopiesChangeNothing(t *testing.T) {
 	l, k := newLogged(t), types.QueueKey{Group: "g"}
 	notes := func(serial int64) []byte { return (&types.QueueNotes{Serial: serial, LeaderEpoch: 5}).Append(nil) }
 	write := func(c Change) func() kerrors.Code { return func() kerrors.Code { return l.do(l.Write(now, k, c)) } }
