@@ -45,7 +45,7 @@ func TestLibrdkafka(t *testing.T) {
 	conf := fmt.Appendf(nil, "bootstrap.servers=%s\ntest.timeout.multiplier=5\n", newCluster(t, 3).Bootstrap())
 	out := run(t, t.TempDir(), []string{
 		"LD_LIBRARY_PATH=" + filepath.Join(source, "src"), "RDKAFKA_TEST_CONF=" + testkit.WriteFile(t, "test.conf", conf),
-		"TESTS=0103,0129,0137", "TEST_KAFKA_VERSION=4.3.1",
+		"TESTS=0103,0129,0137", "TEST_KAFKA_VERSION=4.4.0",
 	}, runner, "-L", "-Q", "-p1")
 	wantPassed(t, out, " PASSED =================", 3)
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // describe returns details of the machine, and the versions of the systems.
@@ -25,7 +27,7 @@ func describe(o *Options) (box, versions map[string]string) {
 	}
 	if out, err := exec.Command("java", "-version").CombinedOutput(); err == nil {
 		versions["Java"] = strings.TrimSpace(strings.SplitN(string(out), "\n", 2)[0])
-		versions["Apache Kafka"] = "4.3.1 (org.apache.kafka from Maven), -Xmx1G -Xms1G -XX:+UseG1GC as its own scripts have"
+		versions["Apache Kafka"] = rig.KafkaVersion() + " (org.apache.kafka from Maven), -Xmx1G -Xms1G -XX:+UseG1GC as its own scripts have"
 	}
 	if v := command(o.Root, "dpkg-query", "-W", "-f", "${Version}", "rabbitmq-server"); v != "" {
 		versions["RabbitMQ"] = v + " (Debian)"

@@ -93,7 +93,7 @@ func (n *Node) Renew() (Issued, error) {
 // Command returns the command that runs the node. If program is empty, Tidemark is that of the Spec.
 func (n *Node) Command(program string) []string {
 	if n.System == Kafka {
-		return slices.Concat(n.Enter, []string{"env", "KAFKA_JVM_OPTS=" + n.cluster.Spec.JVM, "bash", n.cluster.Spec.script(), "serve", n.Config()})
+		return slices.Concat(n.Enter, n.cluster.Spec.kafka("KAFKA_JVM_OPTS="+n.cluster.Spec.JVM, "serve", n.Config()))
 	}
 	if program == "" {
 		program = n.cluster.Spec.Program
@@ -105,8 +105,8 @@ func (n *Node) Command(program string) []string {
 func (n *Node) Format() error {
 	cmd := exec.Command(n.cluster.Spec.Program, "cluster", "format")
 	if n.System == Kafka {
-		cmd = exec.Command("bash", n.cluster.Spec.script(), "run", "storage", "format", "--ignore-formatted")
-		cmd.Env = append(os.Environ(), "KAFKA_TOOL_OPTS=-Xmx256m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
+		argv := n.cluster.Spec.kafka("KAFKA_TOOL_OPTS=-Xmx256m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC", "run", "storage", "format", "--ignore-formatted")
+		cmd = exec.Command(argv[0], argv[1:]...)
 	}
 	cmd.Args = append(cmd.Args, "--config", n.Config(), "--cluster-id", ClusterID)
 	switch {

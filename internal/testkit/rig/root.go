@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"sync"
@@ -28,3 +29,17 @@ var Root = sync.OnceValue(func() string {
 
 // PeerScript returns the script that installs Apache Kafka and runs its server and its tools.
 func PeerScript() string { return filepath.Join(Root(), "test", "peers", "kafka") }
+
+// The releases of Apache Kafka that PeerScript installs.
+const (
+	// CurrentKafka is the release that Tidemark is compared with, and the default of the script.
+	CurrentKafka = "4.4.0"
+	// PreviousKafka is for tests of older directories and clients.
+	PreviousKafka = "4.3.1"
+)
+
+// KafkaVersionEnv names the variable that chooses another release than CurrentKafka, for servers and tools alike.
+const KafkaVersionEnv = "KAFKA_VERSION"
+
+// KafkaVersion returns the release of Apache Kafka that PeerScript runs in this process's environment.
+func KafkaVersion() string { return cmp.Or(os.Getenv(KafkaVersionEnv), CurrentKafka) }

@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -84,6 +85,8 @@ type Spec struct {
 	Program string
 	// KafkaScript is test/peers/kafka, for a program that runs outside the repository.
 	KafkaScript string
+	// KafkaVersion is the release of Apache Kafka, such as PreviousKafka. The default is what KafkaVersion returns.
+	KafkaVersion string
 	// JVM replaces the options that Apache Kafka's own scripts give to its JVM.
 	JVM   string
 	Nodes []NodeSpec
@@ -157,11 +160,13 @@ const nodeUser = "node"
 // PasswordOf returns the password of a user.
 func PasswordOf(user string) string { return "secret-of-" + user }
 
-func (s Spec) script() string {
-	if s.KafkaScript != "" {
-		return s.KafkaScript
+// kafka returns the command that runs the script of Apache Kafka with one more variable in its environment.
+func (s Spec) kafka(variable string, args ...string) []string {
+	script := s.KafkaScript
+	if script == "" {
+		script = PeerScript()
 	}
-	return PeerScript()
+	return append([]string{"env", KafkaVersionEnv + "=" + cmp.Or(s.KafkaVersion, KafkaVersion()), variable, "bash", script}, args...)
 }
 
 // withDefaults returns a copy in which the defaults are spelled out.
