@@ -71,26 +71,28 @@ type row struct {
 }
 
 var rows = []row{
+	{"replicas", false, 14, (*Run).replicas},
+	// These share the brokers of up, so that Apache Kafka is started and warmed once.
 	{"produce", true, 18, (*Run).produce},
 	{"fetch", true, 6, (*Run).fetch},
 	{"latency", true, 8, (*Run).latency},
-	{"start", true, 10, (*Run).start},
-	{"memory", true, 6, (*Run).memory},
-	{"fetch-tls", true, 4, (*Run).fetchTLS},
-	{"many-partitions", false, 12, (*Run).many},
-	{"large-group", false, 8, (*Run).group},
 	{"rabbitmq", false, 5, (*Run).rabbit},
 	{"other-clients", false, 5, (*Run).foreign},
 	{"cleaner", false, 5, (*Run).cleaner},
 	{"transactions", false, 3, (*Run).transactions},
 	{"consumers", false, 5, (*Run).consumers},
 	{"push", false, 2, (*Run).push},
-	{"replicas", false, 14, (*Run).replicas},
+	{"many-partitions", false, 12, (*Run).many},
+	{"large-group", false, 8, (*Run).group},
+	// These have brokers of their own. The last ones are left out first if the time is short.
+	{"start", true, 10, (*Run).start},
+	{"memory", true, 6, (*Run).memory},
+	{"fetch-tls", true, 4, (*Run).fetchTLS},
+	{"sasl-ssl", false, 3, (*Run).saslSSL},
+	{"logins", false, 3, (*Run).logins},
 	{"failover", false, 14, (*Run).failover},
 	{"moves", false, 4, (*Run).moves},
 	{"acls", false, 3, (*Run).acls},
-	{"sasl-ssl", false, 3, (*Run).saslSSL},
-	{"logins", false, 3, (*Run).logins},
 	{"balance", false, 1, (*Run).balance},
 }
 
