@@ -64,6 +64,12 @@ const (
 	ReplicaLastEpoch Number = 10_005
 	// ReplicaLeaderEpoch goes with ReplicaLogEnd too. It is the epoch in which nobody leads.
 	ReplicaLeaderEpoch Number = 10_006
+	// HeartbeatInterval is set on a BrokerHeartbeat request. The broker promises the next one so
+	// many milliseconds after the answer, and may be fenced before its session ends if none comes.
+	HeartbeatInterval Number = 10_007
+	// HeartbeatLateness goes with HeartbeatInterval. It is how many milliseconds the broker's
+	// process has lately been late at most.
+	HeartbeatLateness Number = 10_008
 )
 
 // Set adds the field to tags.

@@ -3,10 +3,10 @@ package config
 // brokerQuorumRows are the broker settings of roles, the controller and the metadata log.
 var brokerQuorumRows = []row{
 	{"auto.leader.rebalance.enable", TypeBool, "true", readOnly, into("Controller.AutoRebalance"), free, "Hand leadership back to the preferred replica of each partition from time to time."},
-	{"broker.heartbeat.interval.ms", TypeInt, "2000", readOnly, into("Lifecycle.HeartbeatIntervalMs"), atLeast(1), "How often a broker tells the active controller that it is alive, in ms."},
+	{"broker.heartbeat.interval.ms", TypeInt, "2000", readOnly, into("Lifecycle.HeartbeatIntervalMs"), atLeast(1), "How often a broker tells the active controller that it is alive, in ms. Unset: every 250 ms, unless it is the only broker or broker.session.timeout.ms is set."},
 	{"broker.id", TypeInt, "-1", readOnly, byName, free, "Old name of node.id; when both are set they must be equal."},
 	{"broker.rack", TypeString, null, readOnly, into("Rack", pointer), free, "Rack (or zone) of this broker; replicas of one partition are spread over racks."},
-	{"broker.session.timeout.ms", TypeInt, "9000", readOnly, into("Controller.SessionTimeoutMs"), atLeast(1), "A broker that sends no heartbeat for this long, in ms, is fenced and loses its leaderships."},
+	{"broker.session.timeout.ms", TypeInt, "9000", readOnly, into("Controller.SessionTimeoutMs"), atLeast(1), "A broker that sends no heartbeat for this long, in ms, is fenced and loses its leaderships. Unset: already after 2 s, if most other brokers are on time meanwhile."},
 	{"controlled.shutdown.enable", TypeBool, "true", readOnly, into("Lifecycle.ControlledShutdown"), free, "On an orderly stop, move leaderships away before the broker leaves."},
 	{"controller.listener.names", TypeList, null, readOnly, byName, listOf(false), "Names of the listeners that the controller serves on, comma separated; brokers use the first."},
 	{"controller.quorum.append.linger.ms", TypeInt, "25", readOnly, ownPace, atLeast(0), "The metadata leader may wait this long, in ms, to write more records with one fsync. Tidemark writes at once and groups what arrives meanwhile."},

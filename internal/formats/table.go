@@ -51,6 +51,8 @@ var table = []Format{
 	{Name: "ReplicaLastEpoch", Where: "tag 10005 of AssignReplicasToDirs", Constant: "apis.ReplicaLastEpoch"},
 	{Name: "ReplicaLeaderEpoch", Where: "tag 10006 of AssignReplicasToDirs", Constant: "apis.ReplicaLeaderEpoch"},
 	{Name: "LogsIntact", Where: "tag 10001 of BrokerRegistration", Constant: "apis.FlagLogsIntact"},
+	{Name: "HeartbeatInterval", Where: "tag 10007 of BrokerHeartbeat", Constant: "apis.HeartbeatInterval"},
+	{Name: "HeartbeatLateness", Where: "tag 10008 of BrokerHeartbeat", Constant: "apis.HeartbeatLateness"},
 	{Name: "MarkerSerial", Where: "tag 10000 of WriteTxnMarkers", Constant: "apis.MarkerSerial"},
 	{Name: "MarkerLeaderEpoch", Where: "tag 10001 of WriteTxnMarkers", Constant: "apis.MarkerLeaderEpoch"},
 	{Name: "QueueNotesOnTheWire", Where: "tag 10000 of WriteShareGroupState and ReadShareGroupState", Constant: "coordinator/shareservice.notesTag"},
