@@ -151,5 +151,5 @@ func (r *rule) isFor(who principal.Principal) bool {
 
 // isFrom takes an address that is plain.
 func (r *rule) isFrom(a netip.Addr) bool {
-	return r.Host == Wildcard || r.address == a && a.IsValid()
+	return r.Host == Wildcard || r.network.Contains(a)
 }

@@ -13,7 +13,7 @@
 //   - An Index never changes. With and Without return a new one that shares all the rest, so a reader
 //     needs no lock and never sees half of a change.
 //   - A decision walks along the resource's name once, and allocates nothing.
-//   - Hosts are compared as addresses, so it does not matter how one is spelled.
+//   - Hosts are compared as addresses and networks, so it does not matter how one is spelled.
 //
 // The numbers of all enumerations are those of the protocol.
 package acl

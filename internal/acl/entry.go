@@ -163,7 +163,7 @@ func (r Resource) String() string { return r.Type.String() + ":" + r.Name }
 type Entry struct {
 	Name       string // of the resource, or the start of it, or Wildcard
 	Principal  string // TYPE:NAME, or Everybody
-	Host       string // an address, or Wildcard
+	Host       string // an address, a network, or Wildcard
 	Type       ResourceType
 	Pattern    Pattern
 	Operation  Operation
@@ -200,6 +200,10 @@ func (e Entry) Validate() error {
 		return kerrors.New(kerrors.InvalidRequest, "an ACL needs the name of a resource; %s stands for all", Wildcard)
 	case !strings.Contains(e.Principal, ":"):
 		return kerrors.New(kerrors.InvalidRequest, "the principal of an ACL is written TYPE:NAME, for example User:alice")
+	case e.Host == "":
+		return kerrors.New(kerrors.InvalidRequest, "an ACL needs a host; %s stands for all", Wildcard)
+	case strings.Contains(e.Host, "/") && !Network(e.Host).IsValid():
+		return kerrors.New(kerrors.InvalidRequest, "the host %q of an ACL is no network; write one like 10.0.0.0/8 or 2001:db8::/32", e.Host)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ type rule struct {
 	Entry
 	id            types.UUID
 	principalType string
-	address       netip.Addr // zero if Host is Wildcard, or is no address and so matches nobody
+	network       netip.Prefix // of Host
 }
 
 // NewIndex returns an index of entries that have no ids, such as those of a DescribeAcls response.
@@ -46,11 +46,8 @@ func NewIndex(entries ...Entry) Index {
 // With returns the index with one more entry. No other entry may have the id. An entry whose resource
 // type or pattern is unknown applies to nothing, and is left out.
 func (x Index) With(id types.UUID, e Entry) Index {
-	r := &rule{Entry: e, id: id}
+	r := &rule{Entry: e, id: id, network: Network(e.Host)}
 	r.principalType, _, _ = strings.Cut(e.Principal, ":")
-	if a, err := netip.ParseAddr(e.Host); err == nil {
-		r.address = plain(a)
-	}
 	return x.update(id, e, r, func(rules []*rule) []*rule { return append(slices.Clip(rules), r) })
 }
 
@@ -96,9 +93,6 @@ func principalName(principal string) string {
 
 // writerKey returns the start of the keys of a principal's name in Index.writers. The entry's id follows.
 func writerKey(name string) string { return name + "\x00" }
-
-// plain returns an address without what does not identify a host.
-func plain(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 func (x *Index) tree(t ResourceType) *radix[named] {
 	if t < Topic || t > User {

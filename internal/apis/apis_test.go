@@ -82,7 +82,7 @@ func TestTableIsConsistent(t *testing.T) {
 }
 
 func TestRemovedAndUnknownKeys(t *testing.T) {
-	for _, key := range []int16{-32768, -1, 4, 5, 6, 7, 93, 94, 1000, 32767} {
+	for _, key := range []int16{-32768, -1, 4, 5, 6, 7, 95, 1000, 32767} {
 		if a, ok := ByKey(key); ok {
 			t.Errorf("key %d is %s, want none", key, a.Name)
 		}

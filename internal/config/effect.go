@@ -30,6 +30,7 @@ var (
 	goRuntime      = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}
 	ownPace        = effect{reason: "has no meaning here, Tidemark does this when there is something to do"}
 	javaOnly       = effect{reason: "has no meaning here, it names Java code or feeds a Java library"}
+	alwaysChecked  = effect{reason: "has no meaning here, the audience and the issuer of a token are always checked"}
 )
 
 // field is a field of TopicConfig or ServerConfig that gets the value of a setting.

@@ -28,7 +28,7 @@ var ignored = []foreign{
 	{"group.consumer.regex.refresh.interval.ms", "internal: regular expressions are resolved again every 10 minutes, as by default in Kafka"},
 	{"group.coordinator.new.enable", "removed in Kafka 4.0"},
 	{"group.share.assignor.offload.enable", "internal: has no meaning here"},
-	{"group.share.dlq.manager.class.name", "Kafka 4.4 adds it; has no meaning here, it names Java code"},
+	{"group.share.dlq.manager.class.name", "internal: names a Java class"},
 	{"group.share.enable", "removed in Kafka 4.3; the feature share.version turns share groups on"},
 	{"group.share.initialize.retry.interval.ms", "internal: has no meaning here"},
 	{"group.share.max.groups", "removed in Kafka 4.1"},
@@ -53,8 +53,6 @@ var ignored = []foreign{
 	{"log.message.downconversion.enable", "removed in Kafka 4.0"},
 	{"log.message.format.version", "removed in Kafka 4.0"},
 	{"log.message.timestamp.difference.max.ms", "removed in Kafka 4.0: set log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"},
-	{"log.remote.copy.lag.bytes", "Kafka 4.4 adds it; waits for tiered storage"},
-	{"log.remote.copy.lag.ms", "Kafka 4.4 adds it; waits for tiered storage"},
 	{"metadata.log.segment.min.bytes", "removed in Kafka 4.1"},
 	{"metrics.reporter.", "belongs to a Java class that reports metrics"},
 	{"offsets.commit.required.acks", "removed in Kafka 4.0"},
@@ -70,8 +68,6 @@ var ignored = []foreign{
 	{"rlmm.config.", "belongs to a plug-in of tiered storage"},
 	{"rsm.config.", "belongs to a plug-in of tiered storage"},
 	{"sasl.mechanism", "belongs to SASL clients"},
-	{"sasl.oauthbearer.allow.unverified.audience", "Kafka 4.4 adds it; here the audience and the issuer of a token are always checked"},
-	{"sasl.oauthbearer.allow.unverified.issuer", "Kafka 4.4 adds it; here the audience and the issuer of a token are always checked"},
 	{"sasl.oauthbearer.header.urlencode", "belongs to SASL clients"},
 	{"server.max.startup.time.ms", "internal: start-up is bounded by initial.broker.registration.timeout.ms"},
 	{"share.coordinator.cold.partition.snapshot.interval.ms", "internal: has no meaning here"},
@@ -88,8 +84,6 @@ var foreignTopic = []foreign{
 	{"message.downconversion.enable", "removed in Kafka 4.0: records are never converted to older formats"},
 	{"message.format.version", "removed in Kafka 4.0: all records have format 2"},
 	{"message.timestamp.difference.max.ms", "removed in Kafka 4.0: set message.timestamp.before.max.ms and message.timestamp.after.max.ms"},
-	{"remote.copy.lag.bytes", "Kafka 4.4 adds it; waits for tiered storage"},
-	{"remote.copy.lag.ms", "Kafka 4.4 adds it; waits for tiered storage"},
 }
 
 var foreignGroup = []foreign{

@@ -33,6 +33,8 @@ var brokerSecurityRows = []row{
 	{"sasl.login.refresh.window.jitter", TypeDouble, "0.05", perBroker, noTokenClient, free, "Random share added to the token renewal time."},
 	{"sasl.login.retry.backoff.max.ms", TypeLong, "10000", readOnly, noTokenClient, free, "Longest pause between login attempts, in ms."},
 	{"sasl.login.retry.backoff.ms", TypeLong, "100", readOnly, noTokenClient, free, "First pause between login attempts, in ms."},
+	{"sasl.oauthbearer.allow.unverified.audience", TypeBool, "false", readOnly, alwaysChecked, free, "Accept tokens for any audience if none is expected."},
+	{"sasl.oauthbearer.allow.unverified.issuer", TypeBool, "false", readOnly, alwaysChecked, free, "Accept tokens of any issuer if none is expected."},
 	{"sasl.oauthbearer.assertion.algorithm", TypeString, "RS256", readOnly, noTokenClient, oneOfFold("ES256", "RS256"), "Signing algorithm of the client assertion."},
 	{"sasl.oauthbearer.assertion.claim.aud", TypeString, null, readOnly, noTokenClient, free, "Audience claim of the client assertion."},
 	{"sasl.oauthbearer.assertion.claim.exp.seconds", TypeInt, "300", readOnly, noTokenClient, between(0, 86400), "Life of the client assertion, in seconds."},

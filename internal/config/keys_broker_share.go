@@ -2,8 +2,8 @@ package config
 
 // brokerShareRows are the broker settings of share groups.
 var brokerShareRows = []row{
-	{"errors.deadletterqueue.auto.create.topics.enable", TypeBool, "false", clusterWide | ours, byName, free, "Create the dead-letter topic of a share group when its first letter is due (KIP-1191)."},
-	{"errors.deadletterqueue.topic.name.prefix", TypeString, "dlq.", clusterWide | ours, byName, free, "The name of a dead-letter topic must begin with this."},
+	{"errors.deadletterqueue.auto.create.topics.enable", TypeBool, "false", clusterWide, byName, free, "Create the dead-letter topic of a share group when its first letter is due (KIP-1191)."},
+	{"errors.deadletterqueue.topic.name.prefix", TypeString, "dlq.", clusterWide, byName, free, "The name of a dead-letter topic must begin with this."},
 	{"group.share.assignment.interval.ms", TypeInt, "1000", clusterWide, byName, atLeast(0), "Shortest time between two assignments of one share group, in ms (KIP-1263)."},
 	{"group.share.assignors", TypeList, "simple", readOnly, javaOnly, listOf(false), "Server-side assignor for share groups."},
 	{"group.share.delivery.count.limit", TypeInt, "5", readOnly, byName, between(2, 10), "A record is delivered to a share group at most this many times."},

@@ -39,7 +39,7 @@ func decodeAPIVersions(r *network.Request) (any, error) {
 	return decodeRequest(r)
 }
 
-// apiVersions answers ApiVersions (18), versions 0 to 4, on any listener.
+// apiVersions answers ApiVersions (18), versions 0 to 5, on any listener.
 //
 // For an unknown version (req is nil), the response has version 0, UNSUPPORTED_VERSION and
 // the version range of ApiVersions only. The connection stays open, so that the client can
@@ -56,7 +56,7 @@ func apiVersions(r *network.Request, req *kmsg.ApiVersionsRequest, advertised []
 	}
 	resp.FinalizedFeaturesEpoch = -1
 	version := r.Header.Version
-	if version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
+	if !wellFormed(version, req) {
 		resp.ErrorCode = int16(kerrors.InvalidRequest)
 		return resp
 	}
@@ -71,6 +71,14 @@ func apiVersions(r *network.Request, req *kmsg.ApiVersionsRequest, advertised []
 		apis.Number(formats.StoredLevelTag).Set(&resp.UnknownTags, int64(features.Stored()))
 	}
 	return resp
+}
+
+// wellFormed is ApiVersionsRequest.isValid. From version 5 on, a client names both the cluster and the node, or neither.
+func wellFormed(version int16, req *kmsg.ApiVersionsRequest) bool {
+	if version >= 5 && (req.ClusterID == nil) != (req.NodeID == -1) {
+		return false
+	}
+	return version < 3 || softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)
 }
 
 func versionsOf(a apis.API) kmsg.ApiVersionsResponseApiKey {
@@ -105,7 +113,11 @@ func addFeatures(resp *kmsg.ApiVersionsResponse, version int16, f FeatureLevels)
 	resp.FinalizedFeaturesEpoch = f.Epoch
 }
 
+// apiVersions also tells a client that meant another cluster or node to begin again from its bootstrap servers (KIP-1242).
 func (b *Broker) apiVersions(_ context.Context, r *network.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
+	if req != nil && req.ClusterID != nil && wellFormed(r.Header.Version, req) && (*req.ClusterID != b.d.ClusterID || req.NodeID != b.d.NodeID) {
+		return &kmsg.ApiVersionsResponse{ErrorCode: int16(kerrors.RebootstrapRequired), FinalizedFeaturesEpoch: -1}
+	}
 	return apiVersions(r, req, b.door.advertised, featureLevels(b.d.Image(), b.d.KRaftVersion(), b.d.StoredLevel))
 }
 

@@ -73,7 +73,7 @@ func offsetCommitError(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitRes
 
 func txnOffsetCommitError(req *kmsg.TxnOffsetCommitRequest, resp *kmsg.TxnOffsetCommitResponse, c kerrors.Code) {
 	for _, t := range req.Topics {
-		out := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic}
+		out := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			out.Partitions = append(out.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: int16(c)})
 		}

@@ -161,6 +161,8 @@ var routes = []route{
 	{key: kmsg.DescribeShareGroupOffsets, waits: true, broker: on((*Broker).describeShareGroupOffsets), needs: toDescribeShareOffsets, refuse: form(describeShareOffsetsError)},
 	{key: kmsg.AlterShareGroupOffsets, waits: true, broker: on((*Broker).alterShareGroupOffsets), needs: toAlterShareOffsets, changes: true},
 	{key: kmsg.DeleteShareGroupOffsets, waits: true, broker: on((*Broker).deleteShareGroupOffsets), needs: toDeleteShareOffsets, changes: true},
+	{key: kmsg.StreamsGroupTopologyDescriptionUpdate, unserved: reasonStreams},
+	{key: kmsg.UnregisterController, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UnregisterController), needs: alterCluster, changes: true},
 }
 
 // Reasons why this release does not serve an API of Apache Kafka 4.3.

@@ -185,22 +185,26 @@ func partitionsToMark(req *kmsg.WriteTxnMarkersRequest) (named int) {
 	return named
 }
 
-// txnOffsetCommit answers TxnOffsetCommit (28), versions 0 to 5. It is an OffsetCommit whose
+// txnOffsetCommit answers TxnOffsetCommit (28), versions 0 to 6. It is an OffsetCommit whose
 // records are written within a transaction.
 //
 // Version notes: v2 has leader epochs; v3 names the member, so that the group can fence it
-// (KIP-447); v5 needs no AddOffsetsToTxn before it (KIP-890).
+// (KIP-447); v5 needs no AddOffsetsToTxn before it (KIP-890); v6 has the topic ids and the
+// errors of OffsetCommit v10 (KIP-1319).
 func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *kmsg.TxnOffsetCommitRequest) *kmsg.TxnOffsetCommitResponse {
-	plain := kmsg.NewPtrOffsetCommitRequest()
+	plain, byID := kmsg.NewPtrOffsetCommitRequest(), r.Header.Version >= 6
+	if byID {
+		plain.Version = 10
+	}
 	plain.Group, plain.Generation, plain.MemberID, plain.InstanceID = req.Group, req.Generation, req.MemberID, req.InstanceID
 	for _, t := range req.Topics {
-		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Topic}
+		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata})
 		}
 		plain.Topics = append(plain.Topics, topic)
 	}
-	committed := b.commitKnown(r, plain, false, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+	committed := b.commitKnown(r, plain, byID, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 		return b.d.Groups.CommitInTransaction(ctx, known, func(tp types.TopicPartition) (runtime.Transaction, error) {
 			p, a := record.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, replica.Admission{}
 			b.d.Transactions.Admit(ctx, req.TransactionalID, p, dialectOf(r.Header.Version, abortableOffsetCommit), []txnservice.Write{{TP: tp, Admission: &a}})
@@ -209,7 +213,7 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *k
 	})
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	for _, t := range committed.Topics {
-		out := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic}
+		out := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			if r.Header.Version < 2 && p.ErrorCode == int16(kerrors.CoordinatorLoadInProgress) { // KAFKA-7296
 				p.ErrorCode = int16(kerrors.CoordinatorNotAvailable)

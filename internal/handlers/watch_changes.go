@@ -339,5 +339,7 @@ func clusterChanges(c Change, tell teller) {
 		tell(acl.TheCluster, 0, "voter %d, directory %s", req.VoterID, types.UUID(req.VoterDirectoryID))
 	case *kmsg.UnregisterBrokerResponse:
 		tell(acl.TheCluster, 0, "broker %d", c.Asked.(*kmsg.UnregisterBrokerRequest).BrokerID)
+	case *kmsg.UnregisterControllerResponse:
+		tell(acl.TheCluster, 0, "controller %d", c.Asked.(*kmsg.UnregisterControllerRequest).ControllerID)
 	}
 }

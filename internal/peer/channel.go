@@ -336,6 +336,8 @@ func isNotController(resp kmsg.Response) bool {
 		code = r.ErrorCode
 	case *kmsg.UpdateFeaturesResponse:
 		code = r.ErrorCode
+	case *kmsg.UnregisterControllerResponse:
+		code = r.ErrorCode
 	case *kmsg.UnregisterBrokerResponse:
 		code = r.ErrorCode
 	case *kmsg.CreateTopicsResponse:

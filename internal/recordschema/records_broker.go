@@ -90,6 +90,12 @@ type RegisterControllerRecord struct {
 	UnknownTags      []RawTag
 }
 
+// UnregisterControllerRecord removes the registration of a controller (KIP-1312). It needs metadata.version 33.
+type UnregisterControllerRecord struct {
+	ControllerID int32
+	UnknownTags  []RawTag
+}
+
 func walkEndpoint(c *codec, e *NodeEndpoint) {
 	c.string(&e.Name)
 	c.string(&e.Host)
@@ -169,5 +175,10 @@ func (r *RegisterControllerRecord) walk(c *codec, _ int16) {
 	c.bool(&r.ZkMigrationReady)
 	array(c, &r.EndPoints, false, walkEndpoint)
 	array(c, &r.Features, false, walkFeature)
+	c.tags(&r.UnknownTags)
+}
+
+func (r *UnregisterControllerRecord) walk(c *codec, _ int16) {
+	c.int32(&r.ControllerID)
 	c.tags(&r.UnknownTags)
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// TestKeysKafka43 checks keys, newest versions and names against Apache Kafka 4.3.
-func TestKeysKafka43(t *testing.T) {
+// TestKeysAreKafkas checks keys, newest versions and names against Apache Kafka 4.3.
+func TestKeysAreKafkas(t *testing.T) {
 	want := map[int16]int16{
 		0: 4, 1: 0, 2: 0, 3: 2, 4: 0, 5: 2, 7: 0, 8: 0, 9: 0, 10: 0, 11: 0, 12: 0, 14: 0, 15: 0, 17: 3,
-		18: 0, 19: 0, 20: 0, 21: 0, 22: 0, 23: 0, 24: 0, 25: 0, 26: 0, 27: 0, 28: 0,
+		18: 0, 19: 0, 20: 0, 21: 0, 22: 0, 23: 0, 24: 0, 25: 0, 26: 0, 27: 0, 28: 0, 29: 0,
 	}
 	got := map[int16]int16{}
 	for _, k := range Keys() {
@@ -75,6 +75,7 @@ func full() []MetadataRecord {
 		&RemoveDelegationTokenRecord{TokenID: "i", UnknownTags: tags},
 		&RegisterControllerRecord{ControllerID: 1, IncarnationID: u1, ZkMigrationReady: true, EndPoints: endpoints, Features: features, UnknownTags: tags},
 		&ClearElrRecord{TopicName: "t", UnknownTags: tags},
+		&UnregisterControllerRecord{ControllerID: 1, UnknownTags: tags},
 	}
 }
 

@@ -28,17 +28,18 @@ const (
 	KeyRemoveDelegationToken     int16 = 26
 	KeyRegisterController        int16 = 27
 	KeyClearElr                  int16 = 28
+	KeyUnregisterController      int16 = 29
 )
 
 // info describes one record type.
 type info struct {
 	name   string // Kafka's name
-	newest int16  // newest version, the one metadata.version 30 writes
+	newest int16  // newest version, the one that metadata.version 30 to 33 write
 	make   func() MetadataRecord
 }
 
 // infos has the record types by api key. For unused keys, make is nil.
-var infos = [KeyClearElr + 1]info{
+var infos = [KeyUnregisterController + 1]info{
 	KeyRegisterBroker:            {"REGISTER_BROKER_RECORD", 4, func() MetadataRecord { return &RegisterBrokerRecord{Fenced: true} }},
 	KeyUnregisterBroker:          {"UNREGISTER_BROKER_RECORD", 0, func() MetadataRecord { return &UnregisterBrokerRecord{} }},
 	KeyTopic:                     {"TOPIC_RECORD", 0, func() MetadataRecord { return &TopicRecord{} }},
@@ -65,6 +66,7 @@ var infos = [KeyClearElr + 1]info{
 	KeyRemoveDelegationToken:     {"REMOVE_DELEGATION_TOKEN_RECORD", 0, func() MetadataRecord { return &RemoveDelegationTokenRecord{} }},
 	KeyRegisterController:        {"REGISTER_CONTROLLER_RECORD", 0, func() MetadataRecord { return &RegisterControllerRecord{} }},
 	KeyClearElr:                  {"CLEAR_ELR_RECORD", 0, func() MetadataRecord { return &ClearElrRecord{} }},
+	KeyUnregisterController:      {"UNREGISTER_CONTROLLER_RECORD", 0, func() MetadataRecord { return &UnregisterControllerRecord{} }},
 }
 
 // newRecord returns a record with the default values of the schema, or nil if there is
@@ -265,3 +267,9 @@ func (*ClearElrRecord) Key() int16 { return KeyClearElr }
 
 // Version implements MetadataRecord.
 func (*ClearElrRecord) Version() int16 { return 0 }
+
+// Key implements MetadataRecord.
+func (*UnregisterControllerRecord) Key() int16 { return KeyUnregisterController }
+
+// Version implements MetadataRecord.
+func (*UnregisterControllerRecord) Version() int16 { return 0 }

@@ -21,11 +21,11 @@ func (s *Shard) CommitOffsets(now coordinator.Now, req *kmsg.OffsetCommitRequest
 }
 
 // CommitOffsetsInTransaction is like CommitOffsets, for TxnOffsetCommit. The sender is a producer,
-// which may not know the member. It must learn of a stale epoch as ILLEGAL_GENERATION, because it
-// gives up for good on a code that it does not know.
+// which may not know the member. Before version 6, which the caller passes on as an OffsetCommit of version 10,
+// it must learn of a stale epoch as ILLEGAL_GENERATION, because it gives up for good on a code that it does not know.
 func (s *Shard) CommitOffsetsInTransaction(now coordinator.Now, req *kmsg.OffsetCommitRequest) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
 	out, err := s.commitOffsets(now, req, true)
-	if code := kerrors.CodeOf(err); code == kerrors.StaleMemberEpoch || code == kerrors.GroupIDNotFound {
+	if code := kerrors.CodeOf(err); req.Version < groupIDNotFoundVersion && (code == kerrors.StaleMemberEpoch || code == kerrors.GroupIDNotFound) {
 		err = kerrors.IllegalGeneration
 	}
 	return out, err

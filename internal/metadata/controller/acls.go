@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/acl"
@@ -29,7 +31,7 @@ func (c *Core) CreateACLs(req *kmsg.CreateACLsRequest, newID func() types.UUID) 
 	var records []recordschema.MetadataRecord
 	for i := range req.Creations {
 		e := acl.Created(&req.Creations[i])
-		if err := e.Validate(); err != nil {
+		if err := c.checkNewACL(e); err != nil {
 			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = int16(kerrors.CodeOf(err)), new(kerrors.MessageOf(err))
 		} else if !added[e] && !stored.Index().Has(e) {
 			added[e] = true
@@ -102,4 +104,14 @@ func (d *aclDeleter) remove(f acl.Filter, out *kmsg.DeleteACLsResponseResult) *k
 		})
 	}
 	return nil
+}
+
+// checkNewACL refuses a network below the level at which all nodes know them. An older node would pass over a DENY.
+func (c *Core) checkNewACL(e acl.Entry) error {
+	if strings.Contains(e.Host, "/") {
+		if err := c.needLevel(metadataVersionNetworks, "for an ACL whose host is a network"); err != nil {
+			return err
+		}
+	}
+	return e.Validate()
 }

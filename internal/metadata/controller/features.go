@@ -15,8 +15,17 @@ import (
 	"github.com/tidemark-io/tidemark/internal/scram"
 )
 
-// MetadataVersion is the metadata.version this release writes: 4.3-IV0.
-const MetadataVersion int16 = 30
+// The levels of metadata.version that this release runs at. All write the same versions of the records.
+const (
+	// OldestMetadataVersion is that of Apache Kafka 4.3 (4.3-IV0). The level after it (4.4-IV0) adds nothing.
+	OldestMetadataVersion int16 = 30
+	// metadataVersionNetworks allows ACLs whose host is a network (4.4-IV1, KIP-1276).
+	metadataVersionNetworks int16 = 32
+	// metadataVersionUnregister brings UnregisterControllerRecord (4.4-IV2, KIP-1312).
+	metadataVersionUnregister int16 = 33
+	// MetadataVersion is the newest level, which a new cluster gets.
+	MetadataVersion = metadataVersionUnregister
+)
 
 // metadataVersionELR is the metadata.version that eligible.leader.replicas.version 1
 // requires (4.0-IV1).
@@ -27,11 +36,11 @@ const metadataVersionELR int16 = 23
 // whose highest level is 0.
 func SupportedFeatures() map[string]image.FeatureRange {
 	return map[string]image.FeatureRange{
-		image.FeatureMetadataVersion:        {Min: MetadataVersion, Max: MetadataVersion},
+		image.FeatureMetadataVersion:        {Min: OldestMetadataVersion, Max: MetadataVersion},
 		image.FeatureKRaftVersion:           {Min: 0, Max: 1},
 		image.FeatureGroupVersion:           {Min: 0, Max: 1},
 		image.FeatureTransactionVersion:     {Min: 0, Max: 2},
-		image.FeatureShareVersion:           {Min: 0, Max: 1},
+		image.FeatureShareVersion:           {Min: 0, Max: 2},
 		image.FeatureEligibleLeaderReplicas: {Min: 0, Max: 1},
 		formats.Feature:                     {Min: 0, Max: formats.Newest()},
 	}
@@ -43,7 +52,7 @@ func DefaultFeatures() map[string]int16 {
 		image.FeatureMetadataVersion:        MetadataVersion,
 		image.FeatureGroupVersion:           1,
 		image.FeatureTransactionVersion:     2,
-		image.FeatureShareVersion:           1,
+		image.FeatureShareVersion:           2,
 		image.FeatureEligibleLeaderReplicas: 1,
 	}
 }
@@ -224,10 +233,9 @@ func featureRecord(u kmsg.UpdateFeaturesRequestFeatureUpdate) []recordschema.Met
 	return []recordschema.MetadataRecord{&recordschema.FeatureLevelRecord{Name: u.Feature, FeatureLevel: u.MaxVersionLevel}}
 }
 
-// metadataVersionUpdate refuses every downgrade, because older levels cannot read the
-// records of newer ones.
+// metadataVersionUpdate refuses to leave a level that has brought records, which older software would misread.
 func metadataVersionUpdate(u kmsg.UpdateFeaturesRequestFeatureUpdate, current int16) ([]recordschema.MetadataRecord, *kerrors.Error) {
-	if u.MaxVersionLevel < current {
+	if u.MaxVersionLevel < current && current >= metadataVersionNetworks {
 		why := "Refusing to perform the requested downgrade because it might delete metadata information."
 		if u.UpgradeType == upgradeTypeUnsafeDowngrade {
 			why = "Unsafe metadata downgrade is not supported in this version."
@@ -236,6 +244,15 @@ func metadataVersionUpdate(u kmsg.UpdateFeaturesRequestFeatureUpdate, current in
 			current, u.MaxVersionLevel, why)
 	}
 	return featureRecord(u), nil
+}
+
+// needLevel refuses what the cluster's metadata.version does not allow yet.
+func (c *Core) needLevel(level int16, purpose string) *kerrors.Error {
+	if have := c.now().Features.MetadataVersion(); have < level {
+		return kerrors.New(kerrors.UnsupportedVersion, "the cluster has metadata.version %d, and needs %d %s: "+
+			"run \"tidemark cluster features set metadata.version=%[2]d\", which cannot be undone", have, level, purpose)
+	}
+	return nil
 }
 
 // kraftVersionUpdate only checks the request. The quorum keeps the level in its own control
@@ -267,7 +284,7 @@ func (c *Core) whyNotSupported(name string, level int16) string {
 		}
 	}
 	for ctl := range c.now().Cluster.Controllers() {
-		// Nothing ends the registration of a controller, so a voter that was removed must not count.
+		// A voter that was removed stays registered until an operator ends that, and must not count.
 		if ctl.ID == c.opts.NodeID || len(c.opts.Voters) > 0 && !slices.Contains(c.opts.Voters, ctl.ID) {
 			continue
 		}

@@ -89,6 +89,12 @@ func (s *State) replayNode(rec recordschema.MetadataRecord) (bool, error) {
 	case *recordschema.RegisterControllerRecord:
 		s.cur.Cluster.controllers.set(r.ControllerID, controllerFromRecord(r))
 		return true, nil
+	case *recordschema.UnregisterControllerRecord:
+		if _, ok := s.cur.Cluster.Controller(r.ControllerID); !ok {
+			return true, fmt.Errorf("%w: unregister controller %d: it is not registered", ErrReplay, r.ControllerID)
+		}
+		s.cur.Cluster.controllers.del(r.ControllerID)
+		return true, nil
 	}
 	return false, nil
 }
