@@ -37,6 +37,11 @@ func FuzzBatches(f *testing.F) {
 					break
 				}
 			}
+			for r, err := range b.Pick(1<<16, 100, func(offset int64) bool { return offset%2 == 0 }) {
+				if err == nil && (r.Offset%2 != 0 || len(r.Value) > 100) {
+					t.Fatalf("offset %d with %d bytes was picked", r.Offset, len(r.Value))
+				}
+			}
 			if n > 1<<16 {
 				t.Fatalf("%d records from at most 64 KiB", n)
 			}
