@@ -21,7 +21,8 @@ var groupRows = []groupRow{
 // groupOnlyRows are the settings of one group that have no broker setting.
 var groupOnlyRows = []row{
 	{"errors.deadletterqueue.copy.record.enable", TypeBool, "false", clusterWide, byName, free, "Put the key, the value and the headers of a record into its dead letter. Otherwise the letter only says where the record is."},
-	{"errors.deadletterqueue.topic.name", TypeString, "", clusterWide, byName, free, "Topic that gets a letter for each record that the share group rejects or gives up (KIP-1191). Empty: none."},
+	{"errors.deadletterqueue.set.by", TypeString, "", clusterWide | ours | internal, byName, free, "Address and principal of the client that has last chosen the dead-letter topic or turned copying on, unless it was a super user. Only records that it may read are copied. The controller sets this."},
+	{"errors.deadletterqueue.topic.name", TypeString, "", clusterWide, byName, notInternal, "Topic that gets a letter for each record that the share group rejects or gives up (KIP-1191). Empty: none."},
 	{"share.auto.offset.reset", TypeString, "latest", clusterWide, byName, shareReset, "Where a share group starts on a partition it has not read: latest, earliest or by_duration:DURATION (ISO 8601)."},
 	{"share.isolation.level", TypeString, "read_uncommitted", clusterWide, byName, oneOf("read_committed", "read_uncommitted"), "Whether the share group sees records of open and aborted transactions: read_uncommitted or read_committed."},
 	{"share.redelivery.backoff.ms", TypeLong, "0", clusterWide | ours, byName, between(0, 900000), "A record that was released, or whose lock has expired, waits this long, in ms, for its second delivery. The wait doubles with each delivery, up to 15 minutes."},

@@ -112,6 +112,13 @@ var notEmpty = limit{words: "not empty", check: func(v string) error {
 	return nil
 }}
 
+var notInternal = limit{words: "does not begin with __", check: func(v string) error {
+	if strings.HasPrefix(trim(v), "__") {
+		return errors.New("must not begin with __, which marks the internal topics")
+	}
+	return nil
+}}
+
 var gzipLevel = limit{words: "1 to 9, or -1", check: func(v string) error {
 	if n, err := strconv.Atoi(trim(v)); err != nil || n != -1 && (n < 1 || n > 9) {
 		return errors.New("must be between 1 and 9, or -1")

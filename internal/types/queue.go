@@ -45,6 +45,9 @@ func ParseQueueKey(s string) (k QueueKey, ok bool) {
 // partition, offset, group, delivery.count and message.
 const DeadLetterPrefix = "__dlq.errors."
 
+// DeadLetterOmitted is our header on a letter that lacks its record although the group copies records. It says why.
+const DeadLetterOmitted = DeadLetterPrefix + "omitted"
+
 // LossReason says why a queue has finished records that nobody accepted.
 type LossReason string
 
@@ -69,9 +72,9 @@ type QueueLoss struct {
 }
 
 // QueueNotes is what Tidemark stores about a queue beside Kafka's state. A reset of the group's offsets
-// clears it, and so does Apache Kafka when it writes a snapshot.
+// begins it anew, and Apache Kafka drops it when it writes a snapshot.
 type QueueNotes struct {
-	// Serial grows with each change, so that a late copy of a write replaces nothing.
+	// Serial grows with each change, so that a late copy of a write replaces nothing. It is 0 after a reset.
 	Serial int64 `json:"-"`
 	// LeaderEpoch is that of the last leader that has changed the state.
 	LeaderEpoch int32 `json:"-"`
@@ -80,7 +83,8 @@ type QueueNotes struct {
 	Expired int64 `json:"expired"`
 	// CompleteFrom is the start offset when the notes began. They say nothing about lower offsets.
 	CompleteFrom int64 `json:"complete_from"`
-	// Losses are the newest, oldest first. If they add up to less than the counts, older ones are missing.
+	// Losses are the newest, oldest first. If they add up to less than the counts, older ones are missing. The
+	// newest of each reason, with and without a letter, is always there.
 	Losses []QueueLoss `json:"losses,omitempty"`
 }
 
@@ -149,11 +153,16 @@ type QueueWorker struct {
 	ClientID string `json:"client_id"`
 	Host     string `json:"host"`
 	Held     int64  `json:"held"`
+	// Oldest is the first offset of the run that it has held longest, for HeldForMs.
+	Oldest    int64 `json:"oldest"`
+	HeldForMs int64 `json:"held_for_ms"`
 }
 
 // QueueReport is the leader's view of a queue. The counts are of offsets, so Waiting is an upper bound of
 // the records: it includes markers, aborted records and holes that the queue has not reached yet.
 type QueueReport struct {
+	// Error says why the leader cannot describe the queue. All other fields are empty then.
+	Error string `json:"error,omitempty"`
 	// Loaded is false if no worker has fetched from this leader yet. The report then shows the stored state.
 	Loaded bool `json:"loaded"`
 	// Start is the first unfinished offset, or -1 if the group has never read the partition. End is the
@@ -172,7 +181,10 @@ type QueueReport struct {
 	Full          bool  `json:"full"`
 	DeliveryLimit int16 `json:"delivery_limit"`
 	// Trouble is the last error of storing the state or of writing a dead letter, while that goes on.
-	Trouble string `json:"trouble,omitempty"`
+	Trouble   string `json:"trouble,omitempty"`
+	TroubleMs int64  `json:"trouble_ms,omitempty"`
+	// IdleMs is the time since this leader has last finished an offset, or has loaded the queue. It needs Loaded.
+	IdleMs int64 `json:"idle_ms"`
 	// Runs are the oldest MaxQueueRuns. MoreRuns is set if there are others.
 	Runs     []QueueRun    `json:"runs,omitempty"`
 	MoreRuns bool          `json:"more_runs,omitempty"`
