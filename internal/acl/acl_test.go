@@ -63,7 +63,7 @@ var (
 	})
 	anyClient = rapid.Custom(func(t *rapid.T) Client {
 		who, _ := principal.Parse(anyPrincipal.Draw(t, "principal"))
-		return Client{who, netip.MustParseAddr(rapid.SampledFrom([]string{"10.0.0.1", "::1"}).Draw(t, "address"))}
+		return Client{Principal: who, Address: netip.MustParseAddr(rapid.SampledFrom([]string{"10.0.0.1", "::1"}).Draw(t, "address"))}
 	})
 )
 
@@ -148,7 +148,7 @@ func (v version) checkFilter(t *rapid.T) {
 	}
 }
 
-var ann = Client{principal.User("ann"), netip.MustParseAddr("10.0.0.1")}
+var ann = Client{Principal: principal.User("ann"), Address: netip.MustParseAddr("10.0.0.1")}
 
 func annReads(change func(*Entry)) Entry {
 	e := Entry{Name: "orders", Type: Topic, Pattern: Literal, Principal: "User:ann", Host: "*", Operation: Read, Permission: Allow}
@@ -236,7 +236,7 @@ func BenchmarkIndex(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i += 7919 {
 				e := &entries[i%len(entries)]
-				if !p.Decide(Client{principal.User(principalName(e.Principal)), ann.Address}, Read, Topic.Named(e.Name)).Allowed() {
+				if !p.Decide(Client{Principal: principal.User(principalName(e.Principal)), Address: ann.Address}, Read, Topic.Named(e.Name)).Allowed() {
 					b.Fatal("denied")
 				}
 			}

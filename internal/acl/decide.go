@@ -21,10 +21,15 @@ type Policy struct {
 type Client struct {
 	Principal principal.Principal
 	Address   netip.Addr
+	// AnyBits is the number of bits at the end of Address that are left open. The tools ask so about a whole
+	// network, which entries for a part of it do not match.
+	AnyBits int
 }
 
 // ClientOf returns the part of an identity that entries can name.
-func ClientOf(id *principal.Identity) Client { return Client{id.Principal, id.Address.Addr()} }
+func ClientOf(id *principal.Identity) Client {
+	return Client{Principal: id.Principal, Address: id.Address.Addr()}
+}
 
 // Reason is the rule that has decided.
 type Reason int8
@@ -97,7 +102,7 @@ func (p *Policy) DecideWriteAny(who Client) Decision {
 	var d Decision
 	try := func(candidate **rule) bool {
 		r, s := *candidate, everywhere
-		if !r.isFor(s.who.Principal) || !r.isFrom(s.who.Address) {
+		if !r.isFor(s.who.Principal) || !r.isFrom(s.who) {
 			return true
 		}
 		// A DENY of a single name leaves the other names with that prefix.
@@ -123,7 +128,8 @@ type search struct {
 }
 
 func newSearch(who Client, op Operation) search {
-	return search{who: Client{who.Principal, plain(who.Address)}, op: op}
+	who.Address = plain(who.Address)
+	return search{who: who, op: op}
 }
 
 func (s *search) look(set *byPrincipal) {
@@ -132,7 +138,7 @@ func (s *search) look(set *byPrincipal) {
 			switch {
 			case s.found.Reason == DeniedByEntry:
 				return
-			case !r.isFor(s.who.Principal) || !r.isFrom(s.who.Address):
+			case !r.isFor(s.who.Principal) || !r.isFrom(s.who):
 			case r.Permission == Allow:
 				if r.Operation.Implies(s.op) {
 					s.found = Decision{AllowedByEntry, &r.Entry}
@@ -149,7 +155,7 @@ func (r *rule) isFor(who principal.Principal) bool {
 	return r.Principal == Everybody || r.principalType == who.Type && len(r.Principal) > n && r.Principal[n+1:] == who.Name
 }
 
-// isFrom takes an address that is plain.
-func (r *rule) isFrom(a netip.Addr) bool {
-	return r.Host == Wildcard || r.network.Contains(a)
+// isFrom takes a client whose address is plain.
+func (r *rule) isFrom(who Client) bool {
+	return r.Host == Wildcard || r.network.Contains(who.Address) && r.network.Bits()+who.AnyBits <= who.Address.BitLen()
 }

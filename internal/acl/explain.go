@@ -31,10 +31,11 @@ type Miss struct {
 // most similar name. It reads all entries of the resource's type, so it is not for the path of requests.
 func (p *Policy) NearestMiss(who Client, op Operation, res Resource) (Miss, bool) {
 	var best Miss
-	bestShared, address := 0, plain(who.Address)
+	bestShared := 0
+	who.Address = plain(who.Address)
 	consider := func(rules *[]*rule) bool {
 		for _, r := range *rules {
-			part, shared := r.miss(Client{who.Principal, address}, op, res), sharedPrefix(r.Name, res.Name)
+			part, shared := r.miss(who, op, res), sharedPrefix(r.Name, res.Name)
 			if part != 0 && (best.Differs == 0 || part < best.Differs || part == best.Differs && shared > bestShared) {
 				best, bestShared = Miss{r.Entry, part}, shared
 			}
@@ -51,7 +52,7 @@ func (r *rule) miss(who Client, op Operation, res Resource) (only Part) {
 	if r.Permission != Allow || !isFor && !r.resembles(who.Principal) {
 		return 0
 	}
-	matches := [...]bool{PartHost: r.isFrom(who.Address), PartOperation: r.Operation.Implies(op), PartPrincipal: isFor, PartName: r.Covers(res)}
+	matches := [...]bool{PartHost: r.isFrom(who), PartOperation: r.Operation.Implies(op), PartPrincipal: isFor, PartName: r.Covers(res)}
 	for part := PartHost; part <= PartName; part++ {
 		if !matches[part] {
 			if only != 0 {

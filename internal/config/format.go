@@ -25,6 +25,8 @@ type Format struct {
 	NoInitialControllers bool
 	// NewCluster, our own, says that no controller has ever had metadata of this cluster.
 	NewCluster bool
+	// MetadataVersion chooses the feature levels of a new cluster; see ParseReleaseVersion. 0 means the newest.
+	MetadataVersion int16
 	// Users can log in from the first start of the cluster.
 	Users []scram.Credential
 }
@@ -33,6 +35,16 @@ var clusterID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)
 
 // ValidClusterID reports whether we accept an id. Kafka takes any text, so not all ids in use are UUIDs.
 func ValidClusterID(id string) bool { return clusterID.MatchString(id) }
+
+// ParseReleaseVersion returns the metadata.version that --release-version names, as a release of Apache Kafka
+// or as one of its levels.
+func ParseReleaseVersion(v string) (int16, error) {
+	level, ok := map[string]int16{"4.3": 30, "4.3-IV0": 30, "4.4-IV0": 31, "4.4-IV1": 32, "4.4-IV2": 33, "4.4": 33}[v]
+	if !ok {
+		return 0, fmt.Errorf("%q is neither 4.3 nor 4.4, nor one of their levels, such as 4.4-IV1", v)
+	}
+	return level, nil
+}
 
 // InitialController is one element of --initial-controllers.
 type InitialController struct {

@@ -50,8 +50,7 @@ func Format(fsys vfs.FS, dir string, o FormatOptions) error {
 	if len(o.Voters) > 0 || o.Joins {
 		set = &voterSet{voters: o.Voters, version: kraftVersion}
 	}
-	first := filepath.Join(logDir, SnapshotID{}.name()+snapshotSuffix)
-	err = writeOnce(fsys, first, o.NowMs, snapshotContent{lastTimestampMs: o.NowMs, voters: set})
+	err = writeOnce(fsys, firstSnapshot(dir), o.NowMs, snapshotContent{lastTimestampMs: o.NowMs, voters: set})
 	if err != nil {
 		return err
 	}
@@ -113,13 +112,21 @@ func exists(fsys vfs.FS, path string) (bool, error) {
 }
 
 // IsFormatted reports whether a Format of dir has finished, and its log is still there.
+//
+// Apache Kafka writes no bootstrap.checkpoint from 4.4 on (KIP-1170). Its log counts if it has been used or adopted,
+// or if its first snapshot has the records of that file.
 func IsFormatted(fsys vfs.FS, dir string) (bool, error) {
-	for _, name := range []string{logDirName, bootstrapFile} {
-		if ok, err := exists(fsys, filepath.Join(dir, name)); !ok {
-			return false, err
+	logDir := filepath.Join(dir, logDirName)
+	if ok, err := exists(fsys, logDir); !ok {
+		return false, err
+	}
+	for _, path := range []string{filepath.Join(dir, bootstrapFile), filepath.Join(logDir, partitionMetadataFile), filepath.Join(logDir, durableEndFile)} {
+		if ok, err := exists(fsys, path); ok || err != nil {
+			return ok, err
 		}
 	}
-	return true, nil
+	records, err := ReadBootstrap(fsys, dir)
+	return len(records) > 0, err
 }
 
 // FromFormat reports whether a name in dir is one that an interrupted Format leaves.
@@ -146,10 +153,22 @@ func writeOnce(fsys vfs.FS, path string, nowMs int64, c snapshotContent) error {
 	return installSnapshot(fsys, part, path)
 }
 
-// ReadBootstrap returns the records of dir/bootstrap.checkpoint, or none if the file is
-// missing.
-func ReadBootstrap(fsys vfs.FS, dir string) (_ []recordschema.MetadataRecord, err error) {
-	r, err := openSnapshot(fsys, filepath.Join(dir, bootstrapFile), SnapshotID{})
+// ReadBootstrap returns the records with which an empty log begins. They are those of the first snapshot, where
+// Apache Kafka 4.4 puts them, or else those of dir/bootstrap.checkpoint. Both files may be missing.
+func ReadBootstrap(fsys vfs.FS, dir string) ([]recordschema.MetadataRecord, error) {
+	// The log judges its own snapshots, and needs the first only while it has no other.
+	if records, err := recordsOf(fsys, firstSnapshot(dir)); err == nil && len(records) > 0 {
+		return records, nil
+	}
+	return recordsOf(fsys, filepath.Join(dir, bootstrapFile))
+}
+
+func firstSnapshot(dir string) string {
+	return filepath.Join(dir, logDirName, SnapshotID{}.name()+snapshotSuffix)
+}
+
+func recordsOf(fsys vfs.FS, path string) (_ []recordschema.MetadataRecord, err error) {
+	r, err := openSnapshot(fsys, path, SnapshotID{})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -160,7 +179,7 @@ func ReadBootstrap(fsys vfs.FS, dir string) (_ []recordschema.MetadataRecord, er
 	var out []recordschema.MetadataRecord
 	for rec, err := range r.Records() {
 		if err != nil {
-			return nil, fmt.Errorf("quorum: %s: %w", bootstrapFile, err)
+			return nil, fmt.Errorf("quorum: %s: %w", filepath.Base(path), err)
 		}
 		out = append(out, rec)
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/handlers"
 	"github.com/tidemark-io/tidemark/internal/lifecycle"
@@ -53,13 +54,34 @@ func (c *controllerRole) serve(context.Context) error {
 }
 
 // register registers this node's controller in the background. Nothing waits
-// for it, and it retries until the process stops.
+// for it, and it retries until the process stops. If an operator unregisters it (KIP-1312), it registers again.
 func (c *controllerRole) register() {
 	go func() {
-		_ = lifecycle.RegisterController(c.background, lifecycle.ControllerOptions{
+		o := lifecycle.ControllerOptions{
 			Channel: c.channel, NodeID: c.cfg.NodeID, IncarnationID: c.incarnation, Endpoints: c.controllerEndpoints(), Features: supportedFeatures(), Logger: c.log,
-		})
+		}
+		for lifecycle.RegisterController(c.background, o) == nil && c.awaitUnregistered() {
+			c.log.Warn("this controller runs, but is not registered; registering it again")
+		}
 	}()
+}
+
+// registrationLag is how long a controller waits to read its own registration. It may never see one that was
+// removed at once.
+const registrationLag = time.Minute
+
+// awaitUnregistered returns false if the node stops first.
+func (c *controllerRole) awaitUnregistered() bool {
+	ctx, cancel := context.WithTimeout(c.background, registrationLag)
+	defer cancel()
+	_ = c.loader.AwaitImage(ctx, func(im *image.Image) bool {
+		own, ok := im.Cluster.Controller(c.cfg.NodeID)
+		return ok && own.IncarnationID == c.incarnation
+	})
+	return c.loader.AwaitImage(c.background, func(im *image.Image) bool {
+		_, ok := im.Cluster.Controller(c.cfg.NodeID)
+		return !ok
+	}) == nil
 }
 
 func (c *controllerRole) deps() handlers.ControllerDeps {

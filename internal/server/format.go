@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -12,9 +13,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
-	"github.com/tidemark-io/tidemark/internal/scram"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -54,7 +55,7 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 			return err
 		}
 		clusterID = s.dirs.ClusterID
-		return s.checkFirstUsers(f.Users)
+		return s.checkFirstRecords(f)
 	})
 	return clusterID, err
 }
@@ -82,16 +83,22 @@ func (s *base) lockDirectories(o logdir.Options, do func() error) (err error) {
 	return do()
 }
 
-// checkFirstUsers returns an error if the directory was formatted before, without one of the users.
-func (s *base) checkFirstUsers(users []scram.Credential) error {
-	if len(users) == 0 {
+// checkFirstRecords returns an error if the directory was formatted before, without one of the users or at another level.
+func (s *base) checkFirstRecords(f config.Format) error {
+	if len(f.Users) == 0 && f.MetadataVersion == 0 {
 		return nil
 	}
 	records, err := quorum.ReadBootstrap(s.fs, s.metadataDir().Path)
 	if err != nil {
 		return err
 	}
-	for _, u := range users {
+	for _, r := range records {
+		l, ok := r.(*recordschema.FeatureLevelRecord)
+		if ok && l.Name == image.FeatureMetadataVersion && f.MetadataVersion != 0 && l.FeatureLevel != f.MetadataVersion {
+			return fmt.Errorf("%s is formatted already, with metadata.version %d, so --release-version cannot choose %d", s.metadataDir().Path, l.FeatureLevel, f.MetadataVersion)
+		}
+	}
+	for _, u := range f.Users {
 		if !slices.ContainsFunc(records, func(r recordschema.MetadataRecord) bool {
 			c, ok := r.(*recordschema.UserScramCredentialRecord)
 			return ok && c.Name == u.User && c.Mechanism == int8(u.Mechanism)
@@ -121,7 +128,7 @@ func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
 
 // formatOptions has no voters yet. level is the tidemark.version of a new cluster.
 func (s *base) formatOptions(f config.Format, level int16) quorum.FormatOptions {
-	features := controller.DefaultFeatures()
+	features := controller.FeaturesAt(cmp.Or(f.MetadataVersion, controller.MetadataVersion))
 	features[formats.Feature] = level
 	in := controller.BootstrapInput{Features: features, MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: f.Users}
 	return quorum.FormatOptions{NewCluster: f.NewCluster, Bootstrap: controller.BootstrapSnapshotRecords(in), NowMs: time.Now().UnixMilli()}

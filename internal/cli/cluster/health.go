@@ -69,7 +69,7 @@ func (h *health) show(a *app.App, someFenced bool) {
 }
 
 // releases has the first metadata.version of each Kafka release (Kafka's MetadataVersion).
-var releases = map[int16]string{4: "3.3", 8: "3.4", 9: "3.5", 12: "3.6", 15: "3.7", 20: "3.8", 21: "3.9", 22: "4.0", 26: "4.1", 28: "4.2", 30: "4.3", 31: "4.4 or later"}
+var releases = map[int16]string{4: "3.3", 8: "3.4", 9: "3.5", 12: "3.6", 15: "3.7", 20: "3.8", 21: "3.9", 22: "4.0", 26: "4.1", 28: "4.2", 30: "4.3", 31: "4.4", 34: "4.5 or later"}
 
 // release names the Kafka release of a metadata.version. It is empty for other features.
 func release(f cluster.Feature) string {

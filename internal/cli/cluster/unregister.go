@@ -14,24 +14,31 @@ import (
 )
 
 func unregisterCommand(a *app.App) *cobra.Command {
-	var yes, force bool
+	var yes, force, controller bool
 	cmd := &cobra.Command{
 		Use:   "unregister BROKER",
-		Short: "Make the cluster forget a broker that has stopped",
+		Short: "Make the cluster forget a broker or a controller that has stopped",
 		Long: "Removes the registration of a broker. Until then it counts as down, and may be given replicas of new topics.\n" +
 			"It is refused while the broker runs, or holds replicas. It takes no vote away.\n" +
-			"\"tidemark change plan remove-node\" does all of that in order.",
-		Example: "  tidemark cluster unregister 4 --yes",
+			"\"tidemark change plan remove-node\" does all of that in order.\n\n" +
+			"With --controller it removes the registration of a controller, which Kafka's tools list until then.\n" +
+			"That is refused while the controller is a voter, and needs metadata.version 33 (Kafka 4.4).",
+		Example: "  tidemark cluster unregister 4 --yes\n  tidemark cluster unregister 7 --controller",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := strconv.ParseUint(args[0], 10, 31)
 			if err != nil {
-				return app.Usage("%q is not the id of a broker", args[0])
+				return app.Usage("%q is not the id of a node", args[0])
+			}
+			if controller {
+				return unregisterController(cmd.Context(), a, int32(id), yes)
 			}
 			return unregister(cmd.Context(), a, int32(id), yes, force)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "although partitions still name it as a replica; it can then never lead them as a complete one")
+	cmd.Flags().BoolVar(&controller, "controller", false, "the id is that of a controller")
+	cmd.MarkFlagsMutuallyExclusive("force", "controller")
 	app.BindYes(cmd, &yes, "do not ask")
 	return cmd
 }
@@ -106,4 +113,42 @@ func mayUnregister(ctx context.Context, from *cluster.Reader, id int32, force bo
 		return false, app.Undecided(hidden)
 	}
 	return true, nil
+}
+
+func unregisterController(ctx context.Context, a *app.App, id int32, yes bool) error {
+	hasNoVote := func(ctx context.Context, from *cluster.Reader) error {
+		q, err := from.Quorum(ctx)
+		if err != nil {
+			return app.Explain(err, "", "describe the quorum")
+		}
+		if q.Voter(id) != nil {
+			return app.Refused("controller %d is a voter", id).Fix("take its vote first, with \"tidemark cluster voters remove %d\"", id)
+		}
+		return nil
+	}
+	if !yes {
+		if err := a.WithReader(ctx, hasNoVote); err != nil {
+			return err
+		}
+		if err := a.Confirm(fmt.Sprintf("Unregister controller %d?", id), fmt.Sprintf("unregistering controller %d", id)); err != nil {
+			return err
+		}
+	}
+	return a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) error {
+		if err := hasNoVote(ctx, from); err != nil {
+			return err
+		}
+		was, err := from.UnregisterController(ctx, id)
+		switch {
+		case err != nil:
+			return app.From(err)
+		case a.JSON():
+			return a.Emit(map[string]any{"controller": id, "unregistered": was})
+		case was:
+			a.Printf("unregistered controller %d; if it still runs, it registers again\n", id)
+		default:
+			a.Printf("controller %d is not registered\n", id)
+		}
+		return nil
+	})
 }

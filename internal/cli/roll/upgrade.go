@@ -25,8 +25,8 @@ type leveling struct {
 	// patience is how long an upgrade is tried again, or a downgrade waits for the snapshots.
 	patience time.Duration
 	emit     func(any) error
-	// shares is set by plan if share groups are on.
-	shares bool
+	// features are those that plan has read.
+	features []roll.Feature
 }
 
 type leveled struct {
@@ -86,7 +86,7 @@ func (l *leveling) plan(ctx context.Context, levels *roll.Levels) (roll.Change, 
 		return roll.Change{}, err
 	}
 	features, gaps := reading.Seen()
-	l.shares = slices.ContainsFunc(features, func(f roll.Feature) bool { return f.Name == "share.version" && f.Level > 0 })
+	l.features = features
 	i := slices.IndexFunc(features, func(f roll.Feature) bool { return f.Name == roll.OwnFeature })
 	switch {
 	case i < 0 && len(gaps) > 0:
@@ -139,6 +139,23 @@ func showChange(a *app.App, c roll.Change, dry bool) {
 	}
 }
 
+// levelOfKafka43 is the only metadata.version that release 0.2.0 runs at, and the highest of Apache Kafka 4.3.
+const levelOfKafka43 = 30
+
+// noteKafkasLevels says which of Kafka's features keep older software out although tidemark.version is 0.
+func (l *leveling) noteKafkasLevels() {
+	for _, f := range l.features {
+		switch {
+		case f.Name == "metadata.version" && f.Level > levelOfKafka43:
+			l.a.Note("release 0.2.0 and Apache Kafka 4.3 do not start at metadata.version %d. Apache Kafka 4.4 does", f.Level)
+		case f.Name == "share.version" && f.Level > 0:
+			l.a.Note("release 0.2.0 does not start while share groups are on. For it, also run \"tidemark cluster features set share.version=0\"")
+		case f.Name == "streams.version" && f.Level > 0:
+			l.a.Note("release 0.2.0 does not start while streams groups are on. For it, also run \"tidemark cluster features set streams.version=0\"")
+		}
+	}
+}
+
 func (l *leveling) downgrade(ctx context.Context, from *cluster.Reader) error {
 	levels := levelsOf(l.a, from)
 	change, err := l.plan(ctx, levels)
@@ -152,8 +169,8 @@ func (l *leveling) downgrade(ctx context.Context, from *cluster.Reader) error {
 			return err
 		}
 	}
-	if l.shares && change.To == 0 {
-		l.a.Note("release 0.2.0 does not start while share groups are on. For it, also run \"tidemark cluster features set share.version=0\"")
+	if change.To == 0 {
+		l.noteKafkasLevels()
 	}
 	if !l.a.JSON() {
 		showChange(l.a, change, l.dry)

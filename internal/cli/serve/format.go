@@ -13,7 +13,7 @@ import (
 
 // FormatCommand returns the format command of "tidemark cluster".
 func FormatCommand(a *app.App, node Node) *cobra.Command {
-	var controllers string
+	var controllers, release string
 	var users []string
 	var src config.ServerSources
 	var format config.Format
@@ -37,6 +37,9 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			if format.InitialControllers, err = config.ParseInitialControllers(controllers); err != nil {
 				return app.Usage("--initial-controllers: %v", err).Fix("\"tidemark cluster new-id\" prints an id for each DIRECTORY")
 			}
+			if format.MetadataVersion, err = config.ParseReleaseVersion(release); err != nil && cmd.Flags().Changed("release-version") {
+				return app.Usage("--release-version: %v", err)
+			}
 			if format, err = completeFormat(format, users, src, &cfg); err != nil {
 				return err
 			}
@@ -51,6 +54,7 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 	f.BoolVar(&format.NewCluster, "new-cluster", false, "let a new cluster begin before all its controllers run; never use it for a replaced disk")
 	f.StringArrayVar(&users, "add-scram", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; the same on each controller, and only the first format counts")
 	f.BoolVar(&format.NoInitialControllers, "no-initial-controllers", false, "name no voters: a controller then follows the cluster until it is added to them; brokers need no flag")
+	f.StringVar(&release, "release-version", "", "begin at the feature levels of this `RELEASE` of Apache Kafka, 4.3 or 4.4 (the default); the same on each controller")
 	cmd.MarkFlagsMutuallyExclusive("standalone", "initial-controllers", "no-initial-controllers")
 	return cmd
 }

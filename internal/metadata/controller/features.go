@@ -57,6 +57,16 @@ func DefaultFeatures() map[string]int16 {
 	}
 }
 
+// FeaturesAt returns the levels of a new cluster that begins at a metadata.version.
+func FeaturesAt(metadataVersion int16) map[string]int16 {
+	levels := DefaultFeatures()
+	levels[image.FeatureMetadataVersion] = metadataVersion
+	if metadataVersion == OldestMetadataVersion {
+		levels[image.FeatureShareVersion] = 1
+	}
+	return levels
+}
+
 // CheckFeatures returns an error if im has a finalized level that this software does not
 // support. The quorum checks kraft.version itself.
 func CheckFeatures(im *image.Image, supported map[string]image.FeatureRange) error {

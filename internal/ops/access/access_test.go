@@ -32,6 +32,7 @@ func TestLinesBecomeTheEntriesThatTheyTake(t *testing.T) {
 		`deny '*' --operation describe-configs,ALTER --cluster`:           "DENY User:* Alter on the cluster|DENY User:* DescribeConfigs on the cluster",
 		`allow "CN=a b,O=\"c\"" --group it\'s#1 --host ::1`:               `ALLOW User:CN=a b,O="c" Read on group 'it'\''s#1' from 0:0:0:0:0:0:0:1`,
 		"allow Group:staff --consume * --host ::ffff:192.0.2.1":           "ALLOW Group:staff Read on all topics from 192.0.2.1",
+		"allow a --consume t --host 192.0.2.7/24":                         "ALLOW User:a Read on topic t from 192.0.2.0/24",
 		"allow arn:aws:x --operation CreateTokens --user ann":             "ALLOW User:arn:aws:x CreateTokens on user User:ann",
 	} {
 		var got []string
@@ -68,7 +69,7 @@ func TestALineThatWouldNotDoWhatItSeemsToIsRefusedWithItsNumber(t *testing.T) {
 		"allow a --topic t":                       "needs --operation",
 		"allow a --consume t --operation Delete":  "--operation needs",
 		"allow a --group g --operation Write":     "has no operation",
-		"allow a --consume t --host 192.0.2.0/24": "no IP address",
+		"allow a --consume t --host 192.0.2.0/33": "no IP address",
 		"allow a --admin --prefix":                "about all names",
 		"allow a --admin=maybe":                   "--admin cannot be",
 		"allow a --consume t --yes":               "unknown flag",
@@ -142,7 +143,7 @@ func TestADenialNamesTheDenyOrTheNearestMiss(t *testing.T) {
 
 func TestAWideQuestionDoesNotPassWhileADenyTakesAPartOfIt(t *testing.T) {
 	rules := Rules{Entries: mustRead(t, "allow a --consume * --group g", "deny a --consume secret", "deny a --group g --host 192.0.2.1")}
-	for line, gaps := range map[string]int{"--consume t": 0, "--consume s --prefix": 1, "--group g": 1, "--group g --host 192.0.2.2": 0} {
+	for line, gaps := range map[string]int{"--consume t": 0, "--consume s --prefix": 1, "--group g": 1, "--group g --host 192.0.2.2": 0, "--group g --host 192.0.2.0/24": 1} {
 		if got := rules.Explain(mustRead(t, "allow a "+line)).Gaps(); len(got) != gaps {
 			t.Errorf("%s: %v", line, got)
 		}
@@ -155,7 +156,7 @@ func TestAWideQuestionDoesNotPassWhileADenyTakesAPartOfIt(t *testing.T) {
 var someEntries = rapid.Map(rapid.SliceOfN(rapid.Custom(func(t *rapid.T) acl.Entry {
 	pick := func(from ...string) string { return rapid.SampledFrom(from).Draw(t, "") }
 	e := acl.Entry{
-		Principal: "User:" + pick("ann", "bob", "*"), Host: pick("*", "*", "192.0.2.1"), Type: acl.Topic, Name: pick("a", "ab", "abc", "b", "*"), Pattern: acl.Literal,
+		Principal: "User:" + pick("ann", "bob", "*"), Host: pick("*", "*", "192.0.2.0", "192.0.2.0/30"), Type: acl.Topic, Name: pick("a", "ab", "abc", "b", "*"), Pattern: acl.Literal,
 		Operation:  rapid.SampledFrom([]acl.Operation{acl.Read, acl.Describe, acl.All}).Draw(t, ""),
 		Permission: rapid.SampledFrom([]acl.Permission{acl.Allow, acl.Allow, acl.Deny}).Draw(t, ""),
 	}
@@ -168,7 +169,7 @@ var someEntries = rapid.Map(rapid.SliceOfN(rapid.Custom(func(t *rapid.T) acl.Ent
 // everyUse has all that someEntries can tell apart.
 func everyUse() (uses []denials.Key) {
 	for _, user := range []string{"ann", "bob", "other"} {
-		for _, host := range []string{"192.0.2.1", "192.0.2.2"} {
+		for _, host := range []string{"192.0.2.0", "192.0.2.2", "192.0.2.9"} {
 			for _, topic := range []string{"a", "ax", "ab", "abx", "abc", "abcx", "b", "bx", "x"} {
 				for _, op := range []acl.Operation{acl.Read, acl.Describe, acl.Write} {
 					uses = append(uses, use(user, host, op, acl.Topic.Named(topic)))
@@ -180,7 +181,7 @@ func everyUse() (uses []denials.Key) {
 }
 
 func (e Effect) includes(k denials.Key) bool {
-	return (e.Principal == acl.Everybody || e.Principal == k.Principal.String()) && (e.Host == acl.Wildcard || e.Host == k.Host.String()) &&
+	return (e.Principal == acl.Everybody || e.Principal == k.Principal.String()) && (e.Host == acl.Wildcard || acl.Network(e.Host).Contains(k.Host)) &&
 		acl.Entry{Type: e.Scope.Type, Pattern: e.Scope.Pattern, Name: e.Scope.Name}.Covers(k.Resource) && slices.Contains(e.Operations, k.Operation)
 }
 

@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -65,11 +64,11 @@ func clientOf(who, host string) acl.Client {
 	if who == acl.Everybody {
 		p = principal.User(unnamed)
 	}
-	address, _ := netip.ParseAddr(host)
-	return acl.Client{Principal: p, Address: address}
+	n := acl.Network(host)
+	return acl.Client{Principal: p, Address: n.Addr(), AnyBits: n.Addr().BitLen() - max(n.Bits(), 0)}
 }
 
-// Effect is rights that somebody gains or loses. Where it says everybody, all hosts, a prefix or all
+// Effect is rights that somebody gains or loses. Where it says everybody, all hosts, a network, a prefix or all
 // names, it means those for which no narrower ACL decides otherwise.
 type Effect struct {
 	Principal  string // or acl.Everybody
@@ -159,8 +158,10 @@ func within(own, sorted []Scope) []Scope {
 func hostsIn(entries []acl.Entry) []string {
 	hosts := []string{acl.Wildcard}
 	for _, e := range entries {
-		if a, err := netip.ParseAddr(e.Host); err == nil {
-			hosts = append(hosts, a.Unmap().String())
+		if n := acl.Network(e.Host); n.IsSingleIP() {
+			hosts = append(hosts, n.Addr().String())
+		} else if n.IsValid() {
+			hosts = append(hosts, n.String())
 		}
 	}
 	slices.Sort(hosts[1:])

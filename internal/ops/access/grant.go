@@ -33,7 +33,7 @@ type Grant struct {
 
 	// Prefix makes each name stand for all that begin with it.
 	Prefix bool
-	// Hosts are IP addresses. None means all.
+	// Hosts are IP addresses or networks. None means all.
 	Hosts []string
 }
 
@@ -51,7 +51,7 @@ func (g *Grant) Bind(f *pflag.FlagSet) {
 	f.StringArrayVar(&g.Users, "user", nil, "a `USER` whose tokens --operation is about")
 	f.StringArrayVar(&g.Tokens, "token", nil, "the `ID` of a delegation token, for --operation")
 	f.BoolVar(&g.Prefix, "prefix", false, "each name stands for all that begin with it")
-	f.StringArrayVar(&g.Hosts, "host", nil, "only from this IP `ADDRESS`")
+	f.StringArrayVar(&g.Hosts, "host", nil, "only from this IP `ADDRESS`, or from a network such as 10.0.0.0/8")
 }
 
 // maxGrantEntries bounds the product of names, operations and hosts.
@@ -207,11 +207,11 @@ func hostsOf(given []string) (hosts []string, err error) {
 			hosts = append(hosts, text)
 			continue
 		}
-		a, err := netip.ParseAddr(strings.Trim(text, "[]"))
-		if err != nil {
-			return nil, fmt.Errorf("--host %q is no IP address; ACLs know neither names nor ranges", text)
+		host := strings.Trim(text, "[]")
+		if !acl.Network(host).IsValid() {
+			return nil, fmt.Errorf("--host %q is no IP address, nor a network such as 10.0.0.0/8; ACLs know no names", text)
 		}
-		hosts = append(hosts, javaHost(a))
+		hosts = append(hosts, canonicalHost(host))
 	}
 	if hosts == nil {
 		hosts = []string{acl.Wildcard}
@@ -221,10 +221,19 @@ func hostsOf(given []string) (hosts []string, err error) {
 
 // Canonical returns an entry with its host written as Grant.Entries writes it.
 func Canonical(e acl.Entry) acl.Entry {
-	if a, err := netip.ParseAddr(e.Host); err == nil {
-		e.Host = javaHost(a)
-	}
+	e.Host = canonicalHost(e.Host)
 	return e
+}
+
+func canonicalHost(host string) string {
+	switch n := acl.Network(host); {
+	case !n.IsValid():
+		return host
+	case strings.Contains(host, "/"):
+		return n.String()
+	default:
+		return javaHost(n.Addr())
+	}
 }
 
 // javaHost writes an address as Java does, because Apache Kafka compares hosts as text.

@@ -277,7 +277,7 @@ func (ex *explainer) exceptions(e acl.Entry, op acl.Operation) (gaps cover.Gaps)
 	for _, d := range ex.Entries {
 		if d.Permission == acl.Deny && (d.Operation == op || d.Operation == acl.All) &&
 			(d.Principal == e.Principal || d.Principal == acl.Everybody || e.Principal == acl.Everybody) &&
-			(d.Host == acl.Wildcard || e.Host == acl.Wildcard || clientOf("", d.Host) == clientOf("", e.Host)) &&
+			(d.Host == acl.Wildcard || e.Host == acl.Wildcard || acl.Network(d.Host).Overlaps(acl.Network(e.Host))) &&
 			(d.Covers(scopeOf(e).sample()) || e.Covers(scopeOf(d).sample())) {
 			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "which host, name or user is meant", Why: "there is " + Sentence(d)})
 		}

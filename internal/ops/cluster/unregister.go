@@ -21,3 +21,16 @@ func (r *Reader) Unregister(ctx context.Context, broker int32) error {
 	}
 	return Refused(resp.ErrorCode, resp.ErrorMessage, "unregister broker %d", broker)
 }
+
+// UnregisterController makes the cluster forget a controller (KIP-1312), and reports whether it was registered.
+// One that still runs registers again.
+func (r *Reader) UnregisterController(ctx context.Context, controller int32) (bool, error) {
+	resp, err := (&kmsg.UnregisterControllerRequest{ControllerID: controller}).RequestWith(ctx, once{r})
+	switch {
+	case err != nil:
+		return false, Failed(err, "unregister controller %d", controller)
+	case resp.ErrorCode == kerr.ControllerIDNotRegistered.Code:
+		return false, nil
+	}
+	return resp.ErrorCode == 0, Refused(resp.ErrorCode, resp.ErrorMessage, "unregister controller %d", controller)
+}

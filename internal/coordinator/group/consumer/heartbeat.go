@@ -52,6 +52,9 @@ func (g *Group) Heartbeat(now coordinator.Now, r Request) (coordinator.Output, *
 	if err != nil {
 		return coordinator.Output{}, nil, err
 	}
+	if r.ServerAssignor != nil && (before.Assignor == nil || *before.Assignor != *r.ServerAssignor) {
+		bump = bump || c.assignorName() != g.AssignorName(latest) // this vote has changed the majority (KAFKA-20434)
+	}
 	if err := c.advance(resubscribed, bump, ownedIn(r.Topics), r.Topics != nil); err != nil {
 		return coordinator.Output{}, nil, err
 	}

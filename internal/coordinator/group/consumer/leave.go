@@ -93,6 +93,8 @@ func (g *Group) Remove(now coordinator.Now, members []*Member, silent bool) coor
 	c.write(g.epochRecord(m))
 	g.soft.stats.started(now)
 	if len(gone) == g.Size() {
+		// An empty group has nothing to assign. Without a time, the next member need not wait for the interval (KAFKA-20442).
+		c.write(g.targetMetaRecord(targetMeta{epoch: m.epoch}))
 		g.soft.stats.emptied(now)
 	}
 	return c.out
