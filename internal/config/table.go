@@ -70,7 +70,11 @@ type table struct {
 }
 
 func newTable(scope Scope, groups ...[]row) *table {
-	t := &table{byName: map[string]int{}}
+	n := 0
+	for _, rows := range groups {
+		n += len(rows)
+	}
+	t := &table{keys: make([]Key, 0, n), byName: make(map[string]int, n)}
 	for _, rows := range groups {
 		for _, r := range rows {
 			t.keys = append(t.keys, r.key(scope))
