@@ -40,6 +40,8 @@ type Options struct {
 	Version string
 	// Pages makes the web pages that the admin listener serves; nil serves none.
 	Pages func(PagesOptions) Pages
+	// Started, unless it is nil, is called once when the node serves.
+	Started func()
 
 	fs vfs.FS // set by tests; nil is the operating system's
 }
@@ -109,6 +111,9 @@ func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
 			return nil
 		}
 		return err
+	}
+	if o.Started != nil {
+		o.Started()
 	}
 	select {
 	case <-ctx.Done():
