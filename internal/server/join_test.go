@@ -120,7 +120,7 @@ func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 	c.listControllers(0, 1, 2)
 	c.found()
 	old := c.awaitVoters(0, 0, 1, 2)
-	askUntil(c, 1, &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}, func(r *kmsg.ApiVersionsResponse) bool {
+	askUntil(c, 1, &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1", NodeID: -1}, func(r *kmsg.ApiVersionsResponse) bool {
 		return slices.ContainsFunc(r.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == formats.Feature && f.MaxVersionLevel == formats.Newest()
 		})

@@ -21,6 +21,7 @@ type plainClient struct {
 	// leaders and coordinators are forgotten after any error.
 	leaders      map[partitionID]int32
 	coordinators map[coordinatorKey]int32
+	topicIDs     map[string][16]byte // of topics that are never deleted
 }
 
 type partitionID struct {
@@ -41,7 +42,7 @@ func (p *partitionModel) partitionID() partitionID { return partitionID{p.topic.
 func (c *cluster) plainClient(user string) *plainClient {
 	return &plainClient{
 		nodes:   c.clientOf(user, kgo.RequestTimeoutOverhead(20*time.Second), kgo.ProduceRequestTimeout(2*time.Second)).SeedBrokers(),
-		leaders: map[partitionID]int32{}, coordinators: map[coordinatorKey]int32{},
+		leaders: map[partitionID]int32{}, coordinators: map[coordinatorKey]int32{}, topicIDs: map[string][16]byte{},
 	}
 }
 
@@ -157,10 +158,17 @@ func (c *plainClient) commit(ctx context.Context, group string, p partitionID, o
 }
 
 func (c *plainClient) commitInTransaction(ctx context.Context, from producerIdentity, group, topic string, offset int64) error {
+	if c.topicIDs[topic] == [16]byte{} {
+		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(ctx, c.nodes[c.asked])
+		if err != nil {
+			return c.outcome(err)
+		}
+		c.topicIDs[topic] = resp.Topics[0].TopicID
+	}
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch = *from.transactionalID, from.id, from.epoch
 	req.Group, req.Topics = group, []kmsg.TxnOffsetCommitRequestTopic{{
-		Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+		TopicID: c.topicIDs[topic], Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
 	}}
 	resp, err := c.toCoordinator(ctx, groupKey(group), req)
 	if err != nil {

@@ -43,6 +43,7 @@ var steps = []step{
 	{"work while a node is down", 2, workWhileDown},
 	{"move away and back while a node is down", 1, reassignWhileDown},
 	{"take votes away", 1, takeVotesAway},
+	{"unregister a controller that runs", 1, unregisterController},
 	{"replace a node with join", 1, replaceNode},
 	{"replace a data disk", 1, replaceDataDisk},
 	{"replace the only disk", 1, replaceOnlyDisk},

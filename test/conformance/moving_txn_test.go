@@ -33,9 +33,11 @@ func leaveTransactions(t *testing.T, bootstrap, server string) {
 		case "resumed":
 			pid, epoch, err := cl.ProducerID(t.Context())
 			noError(t, err)
+			topics, err := kadm.NewClient(cl).ListTopics(t.Context(), "payments")
+			noError(t, err)
 			resp, err := (&kmsg.TxnOffsetCommitRequest{
 				TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch, Group: server, Generation: -1,
-				Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "payments", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1}}}},
+				Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "payments", TopicID: topics["payments"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1}}}},
 			}).RequestWith(t.Context(), cl)
 			noError(t, err)
 			noError(t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))

@@ -138,11 +138,11 @@ func (b *toolbox) configs(t *testing.T) {
 	b.same(t, "configs", "--alter", "--entity-type", "brokers", "--entity-default", "--delete-config", "log.retention.ms")
 }
 
-// scrubTopicConfigs also removes the topic settings that Apache Kafka 4.3 lacks.
+// scrubTopicConfigs also removes the topic setting that Apache Kafka lacks.
 func scrubTopicConfigs(p peer, out string) string {
 	var keep []string
 	for line := range strings.Lines(scrub(p, out)) {
-		if name, _, _ := strings.Cut(strings.TrimSpace(line), "="); name != "durability" && name != "errors.deadletterqueue.group.enable" {
+		if name, _, _ := strings.Cut(strings.TrimSpace(line), "="); name != "durability" {
 			keep = append(keep, strings.TrimRight(line, "\n"))
 		}
 	}

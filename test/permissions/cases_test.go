@@ -189,7 +189,7 @@ func adminRequests() []request {
 	describe, alter := needs(onC(acl.Describe)), needs(onC(acl.Alter))
 	hasDirs := func(resp kmsg.Response, _ answer) bool { return len(resp.(*kmsg.DescribeLogDirsResponse).Dirs) > 0 }
 	return []request{
-		{build: fixed(&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"})},
+		{build: fixed(&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1", NodeID: -1})},
 		{build: fixed(&kmsg.GetTelemetrySubscriptionsRequest{}), plugIn: true},
 		{build: fixed(&kmsg.PushTelemetryRequest{}), plugIn: true},
 		{build: fixed(&kmsg.DescribeClusterRequest{EndpointType: 1, IncludeClusterAuthorizedOperations: true}), on: brokers},
@@ -211,6 +211,7 @@ func adminRequests() []request {
 		{needs: describe, build: fixed(&kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 20_000})},
 		{needs: alter, build: fixed(&kmsg.UpdateFeaturesRequest{TimeoutMillis: 20_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "none", MaxVersionLevel: 1, UpgradeType: 1}}})},
 		{needs: alter, build: fixed(&kmsg.UnregisterBrokerRequest{BrokerID: stranger})},
+		{needs: alter, build: fixed(&kmsg.UnregisterControllerRequest{ControllerID: stranger})},
 		{needs: alter, build: fixed(&kmsg.AddRaftVoterRequest{ClusterID: new("another"), TimeoutMillis: 20_000, VoterID: stranger})},
 		{needs: alter, build: fixed(&kmsg.RemoveRaftVoterRequest{ClusterID: new("another"), VoterID: stranger})},
 		{needs: describe, build: fixed(describeQuorum())},

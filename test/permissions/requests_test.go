@@ -236,7 +236,7 @@ func commitInTxn(_ int16, all ...things) kmsg.Request {
 	return &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: all[0].txn, Group: all[0].group, ProducerID: unknownProducer, Generation: -1,
 		Topics: each(all, func(it things) kmsg.TxnOffsetCommitRequestTopic {
-			return kmsg.TxnOffsetCommitRequestTopic{Topic: it.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}
+			return kmsg.TxnOffsetCommitRequestTopic{Topic: it.topic, TopicID: it.id, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}
 		}),
 	}
 }

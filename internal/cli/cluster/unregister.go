@@ -140,6 +140,8 @@ func unregisterController(ctx context.Context, a *app.App, id int32, yes bool) e
 		}
 		was, err := from.UnregisterController(ctx, id)
 		switch {
+		case cluster.Unsupported(err):
+			return app.Refused("%v", err).Fix("a controller can be unregistered from metadata.version 33 (Kafka 4.4) on")
 		case err != nil:
 			return app.From(err)
 		case a.JSON():

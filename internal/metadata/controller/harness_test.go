@@ -61,8 +61,8 @@ type world struct {
 func newWorld(opts Options, elr bool) *world {
 	w := &world{opts: opts, delta: image.NewState(image.Empty()), nowMs: 0}
 	w.core = New(image.Empty(), opts, 0)
-	features := DefaultFeatures()
-	delete(features, "transaction.version") // no decision of the controller depends on these
+	features := FeaturesAt(OldestMetadataVersion) // a cluster from before this release
+	delete(features, "transaction.version")       // no decision of the controller depends on these
 	delete(features, "share.version")
 	if !elr {
 		features[image.FeatureEligibleLeaderReplicas] = 0
