@@ -14,7 +14,7 @@ const (
 	// second, and every coordinator has to load that topic when it starts.
 	DefaultLimit = 1024
 	// BrokerLimit is the longest metadata that brokers accept by default
-	// (offset.metadata.max.bytes, 4096 in Apache Kafka 4.3).
+	// (offset.metadata.max.bytes, 4096 in Apache Kafka 4.4).
 	BrokerLimit = 4096
 )
 

@@ -1,4 +1,4 @@
-// Package acl decides who may do what, as StandardAuthorizer does in Apache Kafka 4.3.
+// Package acl decides who may do what, as StandardAuthorizer does in Apache Kafka 4.4.
 //
 // An Index holds the access control entries, and a Policy adds the settings. Policy.Decide answers
 // one question, and Policy.NearestMiss says which entry came closest to allowing it. The rules, in order:

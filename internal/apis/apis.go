@@ -25,7 +25,7 @@ const NeverFlexible int16 = 1<<15 - 1
 type API struct {
 	Key  int16
 	Name string // as the protocol guide spells it, for example OffsetForLeaderEpoch
-	// Min and Max are the versions that Apache Kafka 4.3 serves. Tidemark serves the same
+	// Min and Max are the versions that Apache Kafka 4.4 serves. Tidemark serves the same
 	// ones.
 	Min, Max int16
 	// FirstFlexible is the first version with compact types and tagged fields. From it
@@ -44,7 +44,7 @@ func (a API) Supports(version int16) bool { return version >= a.Min && version <
 // Flexible reports whether version has compact types and tagged fields.
 func (a API) Flexible(version int16) bool { return version >= a.FirstFlexible }
 
-// ByKey returns the API with a key. It returns false for keys that Kafka 4.3 does not
+// ByKey returns the API with a key. It returns false for keys that Kafka 4.4 does not
 // have, including the removed ones (4 to 7).
 func ByKey(key int16) (API, bool) {
 	if key < 0 || int(key) >= len(index) || index[key] < 0 {

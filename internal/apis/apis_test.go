@@ -12,7 +12,7 @@ type kafkaRow struct {
 	min, max int16
 }
 
-// readTSV reads which APIs a running Apache Kafka 4.3.1 advertises on one listener.
+// readTSV reads which APIs a running Apache Kafka 4.4.0 advertises on one listener.
 func readTSV(t *testing.T, path string) map[int16]kafkaRow {
 	t.Helper()
 	raw, err := os.ReadFile(path)

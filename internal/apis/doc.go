@@ -2,8 +2,8 @@
 // kinds of listener that serve them.
 //
 // Header parsing, version checks and the ApiVersions response all use this one table, so
-// they always agree. The versions are those of Apache Kafka 4.3; a test compares them
-// with what a running 4.3.1 advertises on each listener. The routes of package handlers
+// they always agree. The versions are those of Apache Kafka 4.4; a test compares them
+// with what a running 4.4.0 advertises on each listener. The routes of package handlers
 // decide which of the APIs Tidemark serves.
 //
 // The table never changes at run time.

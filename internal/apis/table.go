@@ -21,7 +21,7 @@ func row(key int16, name string, minV, maxV, flexible int16, on listeners) API {
 	return a
 }
 
-// table lists every API of Apache Kafka 4.3 by key. Kafka has removed the missing keys.
+// table lists every API of Apache Kafka 4.4 by key. Kafka has removed the missing keys.
 var table = []API{
 	row(0, "Produce", 3, 13, 9, brokers),
 	row(1, "Fetch", 4, 18, 12, brokers|controllers),

@@ -11,8 +11,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 )
 
-// kafkasScripts are the files *.sh in bin/ of Apache Kafka 4.3.
-var kafkasScripts = strings.Fields(`connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-acls
+// kafkasScripts are the files *.sh in bin/ of Apache Kafka 4.4.
+var kafkasScripts = strings.Fields(`connect-distributed connect-internal-topics connect-mirror-maker connect-plugin-path connect-standalone kafka-acls
 	kafka-broker-api-versions kafka-client-metrics kafka-cluster kafka-configs kafka-console-consumer kafka-console-producer
 	kafka-console-share-consumer kafka-consumer-groups kafka-consumer-perf-test kafka-delegation-tokens kafka-delete-records
 	kafka-dump-log kafka-e2e-latency kafka-features kafka-get-offsets kafka-groups kafka-jmx kafka-leader-election kafka-log-dirs

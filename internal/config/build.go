@@ -10,7 +10,7 @@ import (
 )
 
 // build converts the settings to their types and checks them against each other
-// (KafkaConfig.validateValues of Apache Kafka 4.3, and limits of our own).
+// (KafkaConfig.validateValues of Apache Kafka 4.4, and limits of our own).
 func (l *loader) build(c *ServerConfig) error {
 	r := Effective(ScopeBroker, c.Static)
 	for _, step := range []func(*ServerConfig, Resolved) error{

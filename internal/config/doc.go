@@ -2,7 +2,7 @@
 // documentation, and where its value comes from.
 //
 // There is one table for each scope (topic, broker, group, client metrics), with the
-// names of Apache Kafka 4.3 and a few of our own. LoadServer reads the settings of a
+// names of Apache Kafka 4.4 and a few of our own. LoadServer reads the settings of a
 // server at start. Effective decides which of several layers wins. ServerConfig and
 // TopicConfig hold the results as typed fields, and each part of the server gets its
 // section of them.

@@ -8,7 +8,7 @@ import (
 )
 
 // Type is the type of a setting. The numbers are those of DescribeConfigs
-// (ConfigEntry.ConfigType of Apache Kafka 4.3).
+// (ConfigEntry.ConfigType of Apache Kafka 4.4).
 type Type int8
 
 // Types of settings.

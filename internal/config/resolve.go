@@ -153,7 +153,7 @@ func (r Resolved) Source(name string) Source {
 }
 
 // Synonyms returns every value that the layers have for a key, under any of its names, as
-// DescribeConfigs lists them (ConfigHelper of Apache Kafka 4.3). The first one is in
+// DescribeConfigs lists them (ConfigHelper of Apache Kafka 4.4). The first one is in
 // force.
 //
 // For a topic key, the topic's own value comes first. The values of its broker keys

@@ -22,7 +22,7 @@ const (
 func sameAs(broker string) []synonym { return []synonym{{name: broker}} }
 
 // These topic settings have several broker settings, in order of precedence
-// (ServerTopicConfigSynonyms of Apache Kafka 4.3). Each has its own row.
+// (ServerTopicConfigSynonyms of Apache Kafka 4.4). Each has its own row.
 var (
 	segmentMs       = []synonym{{"log.roll.ms", 0}, {"log.roll.hours", hoursToMs}}
 	segmentJitterMs = []synonym{{"log.roll.jitter.ms", 0}, {"log.roll.jitter.hours", hoursToMs}}

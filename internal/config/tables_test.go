@@ -17,14 +17,14 @@ import (
 
 var updateDocs = flag.Bool("update", false, "rewrite the generated documentation")
 
-// tables were read off a running Apache Kafka 4.3.1.
+// tables were read off a running Apache Kafka 4.4.0.
 //
 //go:embed testdata/config-*.tsv
 var tables embed.FS
 
 // kafkaDefault holds the defaults of keys that were set on the broker from which the
 // tables were read (ServerLogConfigs, KRaftConfigs, SocketServerConfigs and others of
-// Apache Kafka 4.3). "-" means none.
+// Apache Kafka 4.4). "-" means none.
 var kafkaDefault = map[string]string{
 	"broker.id": "-1", "node.id": "-", "process.roles": "-", "controller.listener.names": "-",
 	"controller.quorum.bootstrap.servers": "''", "default.replication.factor": "1", "inter.broker.listener.name": "-",
@@ -37,7 +37,7 @@ var kafkaDefault = map[string]string{
 // fixedHere lists settings that can change at run time in Kafka, but need a restart here.
 var fixedHere = []string{"config.providers", "listeners", "listener.security.protocol.map", "num.recovery.threads.per.data.dir"}
 
-// TestTablesMatchKafka compares every key with DescribeConfigs of Apache Kafka 4.3.1:
+// TestTablesMatchKafka compares every key with DescribeConfigs of Apache Kafka 4.4.0:
 // name, type, default, update mode, and synonyms in order.
 func TestTablesMatchKafka(t *testing.T) {
 	for scope, file := range map[Scope]string{

@@ -7,7 +7,7 @@ import (
 
 // checkTogether checks settings that depend on each other, and limits of values that come
 // from several keys (KafkaConfig.validateValues, GroupCoordinatorConfig and
-// ShareGroupConfig of Apache Kafka 4.3). It runs when the server starts, and before each
+// ShareGroupConfig of Apache Kafka 4.4). It runs when the server starts, and before each
 // change at run time. r contains the change.
 func checkTogether(r Resolved) error {
 	for _, check := range []func(Resolved) error{

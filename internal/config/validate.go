@@ -215,7 +215,7 @@ func ValidateClientMetrics(values map[string]string) error {
 }
 
 // ValidateTopic checks the settings of one topic, first each alone, then together with
-// the broker's values (LogConfig.validate of Apache Kafka 4.3).
+// the broker's values (LogConfig.validate of Apache Kafka 4.4).
 // stored are its settings before the change.
 func ValidateTopic(stored, overrides map[string]string, brokerLayers ...Layer) error {
 	if err := validateEach(ScopeTopic, stored, overrides); err != nil {
@@ -284,7 +284,7 @@ func storedForPlugin(name string) bool {
 }
 
 // ValidateBroker checks a change of dynamic broker settings, of one broker or the cluster
-// (DynamicBrokerConfig.validate of Apache Kafka 4.3). It checks each changed setting
+// (DynamicBrokerConfig.validate of Apache Kafka 4.4). It checks each changed setting
 // alone, and then everything that would be in force together.
 //
 // proposed is the layer after the change, and existing its values before. others are the

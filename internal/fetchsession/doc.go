@@ -5,7 +5,7 @@
 // Purpose: decide from the session id and epoch of a Fetch request which partitions it
 // asks for, which results the response has to list, and which session is evicted when the
 // cache is full (FetchManager, FetchContext, FetchSession and FetchSessionCacheShard of
-// Apache Kafka 4.3).
+// Apache Kafka 4.4).
 //
 // Invariants:
 //   - A session uses topic ids (Fetch v13 and later) or topic names for its whole life.

@@ -152,7 +152,7 @@ func (b *Broker) sendCreation(ctx context.Context, by requester, req *kmsg.Creat
 }
 
 // newTopic describes a topic that is created on demand. Internal topics get their own settings
-// (DefaultAutoTopicCreationManager in Apache Kafka 4.3).
+// (DefaultAutoTopicCreationManager in Apache Kafka 4.4).
 func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	set := func(name, value string) {

@@ -1,7 +1,7 @@
 // Package handlers answers the requests of clients and brokers.
 //
 // It connects the protocol to the layers below. routes.go has one row for each API of
-// Apache Kafka 4.3. Every request goes through the same steps (door.go): check the version,
+// Apache Kafka 4.4. Every request goes through the same steps (door.go): check the version,
 // decode the body, check the client's permission, call the handler, apply the client's
 // quotas, send the response.
 //

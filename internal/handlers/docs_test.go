@@ -32,7 +32,7 @@ func renderDocs() string {
 	var w strings.Builder
 	w.WriteString(`# APIs
 
-Every API of Apache Kafka 4.3: the versions it has there, and where this release serves it, at exactly those versions. "-" is a listener on which Kafka
+Every API of Apache Kafka 4.4: the versions it has there, and where this release serves it, at exactly those versions. "-" is a listener on which Kafka
 does not have the API either. Generated from ` + "`internal/handlers`" + `.
 
 The permission counts where [ACLs](#permissions) are enforced. C is the cluster, T a topic, G the group and X the

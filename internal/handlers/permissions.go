@@ -7,7 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 )
 
-// This file has the permissions of the routes, as in KafkaApis and ControllerApis of Apache Kafka 4.3.
+// This file has the permissions of the routes, as in KafkaApis and ControllerApis of Apache Kafka 4.4.
 // In their words, C is the cluster, T a topic, G the group and X the transactional id.
 
 // anybody is for the requests that a client needs before it can have any permission.

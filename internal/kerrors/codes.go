@@ -1,4 +1,4 @@
-// Code generated from the error table of Apache Kafka 4.3 (Errors.java); complete for -1..136. DO NOT EDIT.
+// Code generated from the error table of Apache Kafka 4.4 (Errors.java); complete for -1..136. DO NOT EDIT.
 
 package kerrors
 

@@ -1,7 +1,7 @@
 // Package lifecycle connects a broker to the controller: it registers the broker, sends
 // heartbeats, runs a controlled shutdown and gets blocks of producer ids
 // (BrokerLifecycleManager and RPCProducerIdManager in
-// Apache Kafka 4.3). It uses Kafka's own RPCs, so the controller may also be Apache
+// Apache Kafka 4.4). It uses Kafka's own RPCs, so the controller may also be Apache
 // Kafka's. The connections are those of internal/peer.
 //
 // Invariants:

@@ -1,7 +1,7 @@
 // Package partition decides for one partition replica: who leads, which replicas are in
 // sync, where the high watermark is, whether an append may be accepted, and what a follower
 // does with its leader's answers. It is the logic of Partition.scala, Replica.java and
-// AbstractFetcherThread.scala in Apache Kafka 4.3, without any I/O.
+// AbstractFetcherThread.scala in Apache Kafka 4.4, without any I/O.
 //
 // Core holds the state. Inputs are method calls, with the time as nowMs. Each returns
 // Effects for the caller to carry out. View is an immutable copy of the state, which

@@ -1,6 +1,6 @@
 // Package peer is the one way in which a node reaches another. A Dialer opens a connection and makes it
 // ready for requests: TLS, API versions, login. A Channel sends requests to one address (NodeToControllerChannelManager in Apache
-// Kafka 4.3), and Peers to any node by its id. Fetchers use a Dialer with buffers of their own. A Prober
+// Kafka 4.4), and Peers to any node by its id. Fetchers use a Dialer with buffers of their own. A Prober
 // finds out that a node's process has ended.
 //
 // Invariants:

@@ -1,7 +1,7 @@
 // Package quorumcontroller runs the active controller: it gives commands to the
 // controller core one at a time, proposes the resulting records to the quorum, and
 // answers when they are committed. It corresponds to QuorumController in Apache Kafka
-// 4.3.
+// 4.4.
 //
 // Invariants:
 //   - One goroutine runs every command and every replay, so the core needs no lock.

@@ -1,5 +1,5 @@
 // Package quota decides how long a client must pause so that it stays within its quota. It
-// has the rules of ClientQuotaManager and DefaultQuotaCallback in Apache Kafka 4.3
+// has the rules of ClientQuotaManager and DefaultQuotaCallback in Apache Kafka 4.4
 // (KIP-13, KIP-55, KIP-124, KIP-219).
 //
 // A quota is an average rate. A client that was idle for a while may use the quota of a

@@ -3,7 +3,7 @@
 //
 // It knows the 61-byte batch header, the varint-encoded records, the four codecs with
 // their peculiar framing, and the rules by which a leader accepts a batch (LogValidator
-// and UnifiedLog of Apache Kafka 4.3). docs/formats/record-batch.md has the byte table.
+// and UnifiedLog of Apache Kafka 4.4). docs/formats/record-batch.md has the byte table.
 //
 // Invariants:
 //

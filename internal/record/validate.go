@@ -71,7 +71,7 @@ const MaxRecordErrors = 1000
 // unchanged.
 //
 // Order and error codes follow ProduceRequest.validateRecords, UnifiedLog.append and
-// LogValidator of Apache Kafka 4.3. Like Kafka, Validate reads every record, and streams
+// LogValidator of Apache Kafka 4.4. Like Kafka, Validate reads every record, and streams
 // compressed ones through a small window. It does not trust the producer's counts,
 // offsets and timestamps, because later lookups depend on them.
 // docs/formats/record-batch.md lists under "validation" where we differ from Kafka.

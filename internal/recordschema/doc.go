@@ -9,8 +9,8 @@
 //
 // Invariants:
 //
-//   - Every version that Apache Kafka 4.3 can read can be read. AppendFrame writes the
-//     version that belongs to metadata.version 30 (4.3-IV0).
+//   - Every version that Apache Kafka 4.4 can read can be read. AppendFrame writes the
+//     version that belongs to metadata.version 30 to 33 (4.3-IV0 to 4.4-IV2).
 //   - Reading the newest version and writing it again gives the same bytes, unknown
 //     tagged fields included.
 //   - Bad input gives an error that wraps ErrMalformed, ErrUnknownRecord or

@@ -29,11 +29,11 @@ batches. The value of every data record is a frame:
 Strings and arrays are compact (KIP-482): an unsigned varint of length + 1, 0 for null. ` + "`[]`" + ` before a type is an
 array. Every struct and every body ends with tagged fields: a varint count, then tag, size and value of each, ascending.
 A field with a tag is left out when it has its default. *Since* is the first version that has the field. The key of a
-data record is null. Every version up to the newest is readable; written is what metadata.version 30 (4.3-IV0) calls for
+data record is null. Every version up to the newest is readable; written is what metadata.version 30 to 33 call for
 (BrokerRegistrationChange: the lowest version that holds the change). Tag 10000 is Tidemark's own; Kafka skips it.
 
-Source of the facts: the message definitions of Apache Kafka 4.3, checked byte for byte against logs and snapshots that
-Kafka 4.3.1 wrote (internal/recordschema/testdata).
+Source of the facts: the message definitions of Apache Kafka 4.4, checked byte for byte against logs and snapshots that
+Kafka 4.3.1 and 4.4.0 wrote (internal/recordschema/testdata).
 
 `
 

@@ -3,7 +3,7 @@ package recordschema
 import "fmt"
 
 // frameVersion is the version of the frame around every metadata record
-// (AbstractApiMessageSerde in Apache Kafka 4.3).
+// (AbstractApiMessageSerde in Apache Kafka 4.4).
 const frameVersion = 1
 
 // MetadataRecord is one record of the __cluster_metadata log. Only pointers to the record
@@ -12,7 +12,7 @@ type MetadataRecord interface {
 	// Key returns the record's api key.
 	Key() int16
 	// Version returns the version that AppendFrame writes, which is the one of
-	// metadata.version 30.
+	// metadata.version 30 to 33.
 	Version() int16
 
 	walk(c *codec, version int16)

@@ -10,7 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// TestKeysAreKafkas checks keys, newest versions and names against Apache Kafka 4.3.
+// TestKeysAreKafkas checks keys, newest versions and names against Apache Kafka 4.4.
 func TestKeysAreKafkas(t *testing.T) {
 	want := map[int16]int16{
 		0: 4, 1: 0, 2: 0, 3: 2, 4: 0, 5: 2, 7: 0, 8: 0, 9: 0, 10: 0, 11: 0, 12: 0, 14: 0, 15: 0, 17: 3,

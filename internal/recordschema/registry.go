@@ -1,6 +1,6 @@
 package recordschema
 
-// Api keys of the metadata records (MetadataRecordType in Apache Kafka 4.3).
+// Api keys of the metadata records (MetadataRecordType in Apache Kafka 4.4).
 const (
 	KeyRegisterBroker            int16 = 0
 	KeyUnregisterBroker          int16 = 1

@@ -1,6 +1,6 @@
 // Package replica runs the partitions that this broker hosts. It applies metadata changes
 // to them, appends and reads for clients and coordinators, and advances high watermarks.
-// It corresponds to ReplicaManager and Partition in Apache Kafka 4.3.
+// It corresponds to ReplicaManager and Partition in Apache Kafka 4.4.
 //
 // internal/partition decides and internal/storage/log stores; this package connects them.
 // Operations that must wait are parked in internal/purgatory. High watermarks are saved

@@ -126,7 +126,7 @@ type ListOffsetsPartition struct {
 	Timestamp          int64 // >= 0 or one of the Timestamp constants
 }
 
-// Special timestamps of ListOffsets (ListOffsetsRequest in Apache Kafka 4.3).
+// Special timestamps of ListOffsets (ListOffsetsRequest in Apache Kafka 4.4).
 const (
 	TimestampLatest                int64 = -1
 	TimestampEarliest              int64 = -2

@@ -1,7 +1,7 @@
 // Package tlsconf converts Kafka's ssl.* settings to a crypto/tls configuration.
 //
 // It implements the rules of SslConfigs, SslFactory and DefaultSslEngineFactory in
-// Apache Kafka 4.3: which settings can be combined, the formats of key and trust stores
+// Apache Kafka 4.4: which settings can be combined, the formats of key and trust stores
 // (PEM, PKCS12, JKS), Java's names of protocols and cipher suites, and which new
 // certificate may replace an old one. Brokers and the command line share it, because
 // they have the same settings.

@@ -12,7 +12,7 @@ import (
 // prints as unpadded base64url, like Kafka's Uuid.toString.
 type UUID [16]byte
 
-// Reserved UUIDs (Uuid.java, DirectoryId.java in Apache Kafka 4.3).
+// Reserved UUIDs (Uuid.java, DirectoryId.java in Apache Kafka 4.4).
 var (
 	// ZeroUUID means "none"; as a directory id it means MIGRATING.
 	ZeroUUID = UUID{}
@@ -139,7 +139,7 @@ const (
 )
 
 // IsInternalTopic reports whether clients must not write the topic directly
-// (Topic.java in Apache Kafka 4.3).
+// (Topic.java in Apache Kafka 4.4).
 func IsInternalTopic(name string) bool {
 	switch name {
 	case ConsumerOffsetsTopic, TransactionStateTopic, ShareGroupStateTopic:

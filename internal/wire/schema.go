@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// requestSchemas lists the fields of every request body in Kafka 4.3. With it, a body
+// requestSchemas lists the fields of every request body in Kafka 4.4. With it, a body
 // can be checked and its memory charged before kmsg allocates anything.
 //
 //go:embed requests.schema
@@ -70,7 +70,7 @@ type body struct {
 }
 
 // structSlackBytes covers what a kmsg struct has in addition to the fields of Kafka
-// 4.3: tags, the version, and fields of versions that Kafka has removed.
+// 4.4: tags, the version, and fields of versions that Kafka has removed.
 const structSlackBytes = 48
 
 // bodies returns the parsed schemas by API key.

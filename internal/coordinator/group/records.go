@@ -14,7 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// Record versions that Apache Kafka 4.3 writes (GroupCoordinatorRecordHelpers).
+// Record versions that Apache Kafka 4.4 writes (GroupCoordinatorRecordHelpers).
 const (
 	offsetKeyVersion           int16 = 1
 	offsetValueVersion         int16 = 4

@@ -187,7 +187,7 @@ func TestC041_ShapeOfOffsetFetch(t *testing.T) {
 	}
 }
 
-// TestRecordBytes compares records with the bytes that the schemas of Apache Kafka 4.3
+// TestRecordBytes compares records with the bytes that the schemas of Apache Kafka 4.4
 // prescribe (OffsetCommitKey.json, OffsetCommitValue.json).
 func TestRecordBytes(t *testing.T) {
 	h := newHost(t)

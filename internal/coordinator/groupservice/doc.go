@@ -1,6 +1,6 @@
 // Package groupservice is the group coordinator as request handlers see it. It finds the
 // shard of a group, runs the operation of the core on it, and puts errors into the shape
-// of each response (GroupCoordinatorService of Apache Kafka 4.3).
+// of each response (GroupCoordinatorService of Apache Kafka 4.4).
 //
 // Purpose: connect internal/coordinator/group, which decides, with
 // internal/coordinator/runtime, which appends and answers. It also runs the work that no

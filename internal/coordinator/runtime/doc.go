@@ -1,6 +1,6 @@
 // Package runtime runs coordinator cores. Each partition of an internal topic that
 // this broker leads is one shard: a state machine that is replicated through the
-// partition's log (CoordinatorRuntime of Apache Kafka 4.3).
+// partition's log (CoordinatorRuntime of Apache Kafka 4.4).
 //
 // Purpose: load a shard from its log when the broker is elected, run one request at a
 // time on it, append the records that requests produce, and answer each request once

@@ -1,5 +1,5 @@
 // Package txn is the pure core of the transaction coordinator: the transactional ids of one
-// partition of __transaction_state (TransactionCoordinator in Apache Kafka 4.3; KIP-98,
+// partition of __transaction_state (TransactionCoordinator in Apache Kafka 4.4; KIP-98,
 // KIP-360, KIP-890).
 //
 // Each id goes round these states, with one record for each step:

@@ -22,7 +22,7 @@ const (
 )
 
 // change builds the PartitionChangeRecord that leads from a partition's current state to
-// a target (PartitionChangeBuilder in Apache Kafka 4.3; KIP-631, KIP-704, KIP-858,
+// a target (PartitionChangeBuilder in Apache Kafka 4.4; KIP-631, KIP-704, KIP-858,
 // KIP-966). Set the target fields and call build.
 type change struct {
 	core *Core

@@ -57,7 +57,7 @@ var besideKafka = []struct{ command, text string }{
 	{"incremental", "broker/1 min.insync.replicas=1"},
 }
 
-// TestBesideKafka sends the same requests to Apache Kafka 4.3.1 and the core, and
+// TestBesideKafka sends the same requests to Apache Kafka 4.4.0 and the core, and
 // compares error codes and messages.
 func TestBesideKafka(t *testing.T) {
 	if testing.Short() {

@@ -1,6 +1,6 @@
 // Package image holds the metadata of the whole cluster as one immutable value: brokers,
 // topics, configs, features, quotas, ACLs and credentials at one offset of the metadata
-// log. It corresponds to MetadataImage and MetadataDelta in Apache Kafka 4.3.
+// log. It corresponds to MetadataImage and MetadataDelta in Apache Kafka 4.4.
 //
 // Readers keep an *Image for as long as they like and need no lock. A writer forks it,
 // replays records, and publishes the result as the next image.

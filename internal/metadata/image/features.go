@@ -8,7 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/formats"
 )
 
-// Names of the features that Kafka 4.3 finalizes.
+// Names of the features that Kafka 4.4 finalizes.
 const (
 	FeatureMetadataVersion        = "metadata.version"
 	FeatureKRaftVersion           = "kraft.version"

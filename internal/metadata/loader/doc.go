@@ -1,6 +1,6 @@
 // Package loader builds metadata images from the batches and snapshots that the quorum
 // delivers. It calls every publisher (replica manager, configs, coordinators and others)
-// with each new image. It corresponds to MetadataLoader in Apache Kafka 4.3.
+// with each new image. It corresponds to MetadataLoader in Apache Kafka 4.4.
 //
 // Invariants:
 //   - The offsets of images only grow, except when a snapshot replaces everything.

@@ -27,7 +27,7 @@ type GeneratorOptions struct {
 }
 
 // SnapshotGenerator is a publisher that takes a snapshot of the metadata log after a
-// number of bytes or a time (SnapshotGenerator in Apache Kafka 4.3). Each snapshot runs
+// number of bytes or a time (SnapshotGenerator in Apache Kafka 4.4). Each snapshot runs
 // on its own goroutine, one at a time.
 type SnapshotGenerator struct {
 	opts GeneratorOptions

@@ -1,7 +1,7 @@
 // Package checkpoint reads and writes Kafka's small text files: the four offset
 // checkpoints of a data directory and the leader-epoch-checkpoint of a partition
 // (CheckpointFile.java, OffsetCheckpointFile.java and LeaderEpochCheckpointFile.java in
-// Apache Kafka 4.3). Other packages use WriteFile and ReadFile for their own small files.
+// Apache Kafka 4.4). Other packages use WriteFile and ReadFile for their own small files.
 //
 // Invariants:
 //

@@ -1,5 +1,5 @@
 // Package cleaner compacts logs: it removes records that a newer one with the same key has
-// replaced (Cleaner, LogCleaner and LogCleanerManager of Apache Kafka 4.3).
+// replaced (Cleaner, LogCleaner and LogCleanerManager of Apache Kafka 4.4).
 //
 // The dirty part of a log is what was appended since its last cleaning. It can be cleaned
 // as far as it is decided: committed, fsynced, and in no open transaction.

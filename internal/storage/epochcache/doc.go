@@ -1,5 +1,5 @@
 // Package epochcache stores at which offset each leader epoch of a partition began:
-// LeaderEpochFileCache of Apache Kafka 4.3 (KIP-101, KIP-279, KIP-320).
+// LeaderEpochFileCache of Apache Kafka 4.4 (KIP-101, KIP-279, KIP-320).
 //
 // It answers OffsetForLeaderEpoch, and tells a follower where to truncate.
 //

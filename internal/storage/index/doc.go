@@ -1,5 +1,5 @@
 // Package index reads and writes the three index files of a segment. The bytes are those
-// of Apache Kafka 4.3 (OffsetIndex, TimeIndex, TransactionIndex, AbortedTxn).
+// of Apache Kafka 4.4 (OffsetIndex, TimeIndex, TransactionIndex, AbortedTxn).
 //
 //	.index      8 bytes:  i32 offset - base, i32 file position
 //	.timeindex 12 bytes:  i64 timestamp, i32 offset - base

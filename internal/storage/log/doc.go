@@ -1,5 +1,5 @@
 // Package log stores the records of each partition: UnifiedLog, LocalLog, LogLoader and
-// LogManager of Apache Kafka 4.3. File names and bytes are Kafka's.
+// LogManager of Apache Kafka 4.4. File names and bytes are Kafka's.
 //
 // A Log appends batches, returns them as ranges of files, finds offsets by time and by
 // leader epoch, rolls segments, truncates, and deletes what retention no longer keeps.

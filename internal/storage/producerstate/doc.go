@@ -1,6 +1,6 @@
 // Package producerstate remembers what each idempotent or transactional producer last
 // wrote to a partition: ProducerStateManager, ProducerAppendInfo and ProducerStateEntry
-// of Apache Kafka 4.3 (KIP-98, KIP-360, KIP-890).
+// of Apache Kafka 4.4 (KIP-98, KIP-360, KIP-890).
 //
 // With it the leader rejects batches that leave a gap or come from a fenced producer, and
 // answers a repeated batch with the offsets it got the first time. It also knows the open

@@ -1,5 +1,5 @@
 // Package segment stores one segment of a partition's log: the .log file and its three
-// indexes (LogSegment and FileRecords of Apache Kafka 4.3).
+// indexes (LogSegment and FileRecords of Apache Kafka 4.4).
 //
 // It appends batches with a single write, finds them by offset and time, hands out file
 // ranges for reading, and repairs the files after a crash.

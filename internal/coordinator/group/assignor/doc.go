@@ -1,5 +1,5 @@
 // Package assignor computes target assignments of consumer groups on the coordinator
-// (KIP-848: UniformAssignor and RangeAssignor of Apache Kafka 4.3).
+// (KIP-848: UniformAssignor and RangeAssignor of Apache Kafka 4.4).
 //
 // Purpose: decide which member gets which partition. The input is the members'
 // subscriptions, their present targets, and the partitions of the topics.

@@ -1,6 +1,6 @@
 // Package classic is the state machine of one group that uses the classic protocol:
 // JoinGroup, SyncGroup, Heartbeat and LeaveGroup (ClassicGroup and the classic part of
-// GroupMetadataManager of Apache Kafka 4.3).
+// GroupMetadataManager of Apache Kafka 4.4).
 //
 // Purpose: decide who is a member, in which generation the group is, and how each parked
 // request is answered.

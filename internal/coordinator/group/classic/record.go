@@ -7,7 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/timers"
 )
 
-// Record versions that Apache Kafka 4.3 writes. Version 4 of the value exists, but Kafka
+// Record versions that Apache Kafka 4.4 writes. Version 4 of the value exists, but Kafka
 // never writes it.
 const (
 	keyVersion   int16 = 2

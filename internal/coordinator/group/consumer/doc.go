@@ -1,6 +1,6 @@
 // Package consumer is the state machine of one consumer group, which uses the protocol of
 // KIP-848 (ConsumerGroup, CurrentAssignmentBuilder, TargetAssignmentBuilder and the
-// consumer part of GroupMetadataManager of Apache Kafka 4.3).
+// consumer part of GroupMetadataManager of Apache Kafka 4.4).
 //
 // Purpose: turn ConsumerGroupHeartbeat requests into records and responses. The
 // coordinator computes a target assignment for the whole group. Each member then moves

@@ -6,7 +6,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 )
 
-// The records are those of Apache Kafka 4.3 (GroupCoordinatorRecordHelpers). Topics and
+// The records are those of Apache Kafka 4.4 (GroupCoordinatorRecordHelpers). Topics and
 // partitions are sorted, while Kafka writes them in the order of a hash map.
 
 func (g *Group) record(recordType int16, name string, v recordschema.ConsumerGroupValue) coordinator.Record {
