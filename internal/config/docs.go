@@ -104,9 +104,6 @@ func (k Key) changeWords() string {
 
 func (k Key) docWords() string {
 	doc := k.Doc
-	if k.Except != "" {
-		doc += " Not in force: " + k.notInForce() + "."
-	}
 	if k.Scope != ScopeBroker && len(k.Synonyms) > 0 {
 		doc += " Broker setting: `" + strings.Join(k.Synonyms, "`, `") + "`."
 	}

@@ -13,7 +13,6 @@ import (
 type effect struct {
 	fields []field
 	reason string
-	part   string // if set, only this value or list element has no effect
 }
 
 // byName is the effect of settings without a field: code finds them by their names. Most
@@ -23,7 +22,7 @@ var byName = effect{}
 // Effects of settings that are only stored.
 var (
 	needsTwoPhase  = effect{reason: "waits for InitProducerId version 6, which Apache Kafka 4.3 does not serve either"}
-	needsStreams   = effect{reason: "waits for streams groups"}
+	noWarmUps      = effect{reason: "no warm-up tasks are assigned, as in Apache Kafka 4.4"}
 	needsTiered    = effect{reason: "waits for tiered storage"}
 	noSamples      = effect{reason: "has no meaning here, a throttle keeps its rate within each second"}
 	needsReserving = effect{reason: "segment files grow as they are written"}
@@ -54,12 +53,6 @@ func into(path string, parse ...field) effect {
 // and sends the setting to a second field.
 func (e effect) and(path string, parse field) effect {
 	e.fields = append(slices.Clip(e.fields), into(path, parse).fields...)
-	return e
-}
-
-// except names a value, or an element of a list, that has no effect yet.
-func (e effect) except(part, reason string) effect {
-	e.part, e.reason = part, reason
 	return e
 }
 

@@ -33,15 +33,7 @@ var ignored = []foreign{
 	{"group.share.initialize.retry.interval.ms", "internal: has no meaning here"},
 	{"group.share.max.groups", "removed in Kafka 4.1"},
 	{"group.share.persister.class.name", "internal: names a Java class"},
-	{"group.streams.acceptable.recovery.lag", "Kafka 4.4 adds it; waits for streams groups"},
-	{"group.streams.assignor.offload.enable", "internal: waits for streams groups"},
-	{"group.streams.assignors", "Kafka 4.4 adds it; waits for streams groups"},
-	{"group.streams.max.warmup.replicas", "Kafka 4.4 adds it; waits for streams groups"},
-	{"group.streams.min.task.offset.interval.ms", "Kafka 4.4 adds it; waits for streams groups"},
-	{"group.streams.num.warmup.replicas", "Kafka 4.4 adds it; waits for streams groups"},
-	{"group.streams.rack.aware.assignment.tags", "Kafka 4.4 adds it; waits for streams groups"},
-	{"group.streams.task.offset.interval.ms", "Kafka 4.4 adds it; waits for streams groups"},
-	{"group.streams.topology.description.plugin.class", "Kafka 4.4 adds it; waits for streams groups"},
+	{"group.streams.assignor.offload.enable", "internal: assignments are computed by the coordinator itself"},
 	{"host.name", "removed in Kafka 3.0: set listeners"},
 	{"inter.broker.protocol.version", "removed in Kafka 4.0: the feature metadata.version replaces it"},
 	{"internal.metadata.delete.delay.millis", "internal: for Kafka's own tests"},
@@ -89,12 +81,7 @@ var foreignTopic = []foreign{
 var foreignGroup = []foreign{
 	{"consumer.assignor.offload.enable", "internal: assignments are computed by the coordinator itself"},
 	{"share.assignor.offload.enable", "internal: has no meaning here"},
-	{"streams.acceptable.recovery.lag", "Kafka 4.4 adds it; waits for streams groups"},
-	{"streams.assignor.name", "Kafka 4.4 adds it; waits for streams groups"},
-	{"streams.assignor.offload.enable", "internal: waits for streams groups"},
-	{"streams.num.warmup.replicas", "Kafka 4.4 adds it; waits for streams groups"},
-	{"streams.rack.aware.assignment.tags", "Kafka 4.4 adds it; waits for streams groups"},
-	{"streams.task.offset.interval.ms", "Kafka 4.4 adds it; waits for streams groups"},
+	{"streams.assignor.offload.enable", "internal: assignments are computed by the coordinator itself"},
 }
 
 // whyForeign returns why a setting that Kafka has or had means nothing here, or "" if it is not one.

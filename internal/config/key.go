@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 )
 
@@ -98,15 +97,12 @@ type Key struct {
 	Default *string // nil if there is none (null in DescribeConfigs)
 	Doc     string
 
-	Sensitive bool // the value is never returned
-	ReadOnly  bool // a broker key that changes only with a restart
-	PerBroker bool // a broker key that can change at run time, but only for one named broker
-	Internal  bool // accepted, but not in DescribeConfigs (ConfigDef.defineInternal)
-	InForce   bool // the setting has an effect; the others are only stored
-	// NotInForce explains why InForce is false. If Except is set, it explains why that
-	// part has no effect.
-	NotInForce string
-	Except     string // a value, or list element, without effect yet
+	Sensitive  bool   // the value is never returned
+	ReadOnly   bool   // a broker key that changes only with a restart
+	PerBroker  bool   // a broker key that can change at run time, but only for one named broker
+	Internal   bool   // accepted, but not in DescribeConfigs (ConfigDef.defineInternal)
+	InForce    bool   // the setting has an effect; the others are only stored
+	NotInForce string // explains why InForce is false
 	Ours       bool   // Tidemark's own, unknown to Apache Kafka
 
 	// Synonyms are the broker keys that provide the value if the scope itself has none,
@@ -138,22 +134,12 @@ func (k Key) Documentation() string {
 	if k.NotInForce == "" {
 		return k.Doc
 	}
-	return k.Doc + " Not in force here: " + k.notInForce() + "."
-}
-
-func (k Key) notInForce() string {
-	if k.Except != "" {
-		return k.Except + ": " + k.NotInForce
-	}
-	return k.NotInForce
+	return k.Doc + " Not in force here: " + k.NotInForce + "."
 }
 
 // Warning returns a message if value is stored but has no effect, and "" otherwise.
 func (k Key) Warning(value string) string {
-	switch {
-	case k.Except != "" && slices.Contains(SplitList(value), k.Except):
-		return fmt.Sprintf("%s=%s is set but not in force: %s", k.Name, value, k.notInForce())
-	case !k.InForce && !isBuiltInClass(k.Name, value):
+	if !k.InForce && !isBuiltInClass(k.Name, value) {
 		return fmt.Sprintf("%s is set but not in force: %s", k.Name, k.NotInForce)
 	}
 	return ""

@@ -11,11 +11,15 @@ var groupRows = []groupRow{
 	{"share.partition.max.record.locks", atLeast(100), "Most records of one partition that the share group holds locked at once (KIP-1240)."},
 	{"share.record.lock.duration.ms", atLeast(1000), "A record handed to a member stays locked this long, in ms."},
 	{"share.session.timeout.ms", atLeast(1), "A member without a heartbeat for this long, in ms, is removed."},
+	{"streams.acceptable.recovery.lag", atLeast(0), "Members are told that a copy of a task's state counts as caught up if it lacks at most this many records."},
 	{"streams.assignment.interval.ms", atLeast(0), "Shortest time between two assignments of the streams group, in ms."},
 	{"streams.heartbeat.interval.ms", atLeast(1), "Heartbeat interval given to members of the streams group, in ms."},
 	{"streams.initial.rebalance.delay.ms", atLeast(0), "A new streams group waits this long, in ms, for more members before its first assignment."},
 	{"streams.num.standby.replicas", atLeast(0), "Standby tasks per stateful task."},
+	{"streams.num.warmup.replicas", atLeast(0), "Warm-up tasks of the group at a time."},
+	{"streams.rack.aware.assignment.tags", listOf(true), "Client tags, such as a zone, in whose values a task and its standby tasks should differ."},
 	{"streams.session.timeout.ms", atLeast(1), "A member without a heartbeat for this long, in ms, is removed."},
+	{"streams.task.offset.interval.ms", atLeast(1), "How often members report how far the state of their tasks is, in ms."},
 }
 
 // groupOnlyRows are the settings of one group that have no broker setting.
@@ -27,6 +31,7 @@ var groupOnlyRows = []row{
 	{"share.isolation.level", TypeString, "read_uncommitted", clusterWide, byName, oneOf("read_committed", "read_uncommitted"), "Whether the share group sees records of open and aborted transactions: read_uncommitted or read_committed."},
 	{"share.redelivery.backoff.ms", TypeLong, "0", clusterWide | ours, byName, between(0, 900000), "A record that was released, or whose lock has expired, waits this long, in ms, for its second delivery. The wait doubles with each delivery, up to 15 minutes."},
 	{"share.renew.acknowledge.enable", TypeBool, "true", clusterWide, byName, free, "Let members renew the lock of a record they still work on."},
+	{"streams.assignor.name", TypeString, null, clusterWide, javaOnly, oneOf("sticky"), "Assignor of the streams group (KIP-1357)."},
 }
 
 // clientMetricsRows are the settings of one client metrics subscription (KIP-714).

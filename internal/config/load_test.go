@@ -91,27 +91,6 @@ log.retention.hours=168
 	}
 }
 
-// TestPartlyInForce: if only one value of a setting has no effect, there is a warning for
-// that value and for no other.
-func TestPartlyInForce(t *testing.T) {
-	const key = "group.coordinator.rebalance.protocols"
-	for value, want := range map[string]string{
-		"classic, consumer": "",
-		"classic, streams":  key + "=classic, streams is set but not in force: streams: waits for streams groups",
-	} {
-		c, err := LoadServer(ServerSources{Set: []string{key + "=" + value}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := strings.Join(c.Warnings, "\n"); got != want {
-			t.Errorf("%q: %q", value, got)
-		}
-	}
-	if k, _ := Lookup(ScopeBroker, key); !k.InForce || !strings.HasSuffix(k.Documentation(), "Not in force here: streams: waits for streams groups.") {
-		t.Errorf("in force %v, %q", k.InForce, k.Documentation())
-	}
-}
-
 func TestLoadServerRefuses(t *testing.T) {
 	for _, tc := range []struct{ file, want string }{
 		{"admin.console.schema.registry=me:secret@registry:8081", "=[hidden]: must be addresses such as"},

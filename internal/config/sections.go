@@ -25,6 +25,7 @@ type Sections struct {
 	ShareGroups    ShareGroupsConfig
 	ShareState     ShareStateConfig
 	Snapshots      SnapshotsConfig
+	StreamsGroups  StreamsGroupsConfig
 	Telemetry      TelemetryConfig
 	Transactions   TransactionsConfig
 
@@ -236,6 +237,12 @@ type ShareStateConfig struct {
 type SnapshotsConfig struct {
 	MaxBytes      int64 // metadata.log.max.record.bytes.between.snapshots
 	MaxIntervalMs int64 // metadata.log.max.snapshot.interval.ms
+}
+
+// StreamsGroupsConfig is the type of ServerConfig.StreamsGroups.
+type StreamsGroupsConfig struct {
+	Enabled bool // group.coordinator.rebalance.protocols
+	MaxSize int  // group.streams.max.size
 }
 
 // TelemetryConfig is the type of ServerConfig.Telemetry.

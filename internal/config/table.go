@@ -48,7 +48,7 @@ type groupRow struct {
 func (r row) key(scope Scope) Key {
 	k := Key{
 		Name: r.name, Scope: scope, Type: r.typ, Doc: r.doc, Sensitive: r.typ == TypePassword,
-		InForce: r.effect.reason == "" || r.effect.part != "", NotInForce: r.effect.reason, Except: r.effect.part,
+		InForce: r.effect.reason == "", NotInForce: r.effect.reason,
 		Ours: r.change&ours != 0, Internal: r.change&internal != 0,
 		Validate: r.limit.check, Limits: r.limit.words, distinct: r.limit.distinct, fields: r.effect.fields,
 	}
@@ -93,7 +93,7 @@ func (t *table) sort() {
 
 var (
 	brokerTable = newTable(ScopeBroker, brokerLogRows, brokerNetworkRows, brokerQuorumRows, brokerGroupRows,
-		brokerShareRows, brokerTxnRows, brokerSecurityRows, brokerACLRows, brokerTokenRows, brokerPeerRows,
+		brokerShareRows, brokerStreamsRows, brokerTxnRows, brokerSecurityRows, brokerACLRows, brokerTokenRows, brokerPeerRows,
 		brokerAdminRows, brokerRemoteRows, brokerMiscRows, twinRows())
 	topicTable   = newTopicTable()
 	groupTable   = newGroupTable()
@@ -132,7 +132,7 @@ func newGroupTable() *table {
 		t.keys = append(t.keys, Key{
 			Name: r.name, Scope: ScopeGroup, Type: k.Type, Default: k.Default, Doc: r.doc, InForce: k.InForce, NotInForce: k.NotInForce,
 			Validate: r.limit.check, Limits: r.limit.words, distinct: r.limit.distinct, Synonyms: []string{k.Name},
-			Low: groupLimit("min", r.name), High: groupLimit("max", r.name),
+			Internal: k.Internal, Low: groupLimit("min", r.name), High: groupLimit("max", r.name),
 		})
 	}
 	t.sort()
@@ -199,7 +199,7 @@ func Lookup(scope Scope, name string) (Key, bool) {
 	k := t.keys[i]
 	k.Name, k.Default, k.Synonyms = name, nil, []string{name, base}
 	if k.InForce && base != "max.connections" && !strings.HasPrefix(base, "ssl.") && !perLogin(base) {
-		k.InForce, k.NotInForce, k.Except = false, "only max.connections, ssl.* and the settings of SASL mechanisms can differ between listeners", ""
+		k.InForce, k.NotInForce = false, "only max.connections, ssl.* and the settings of SASL mechanisms can differ between listeners"
 	}
 	return k, true
 }
