@@ -1,9 +1,20 @@
 package coordinator
 
+import "github.com/tidemark-io/tidemark/internal/recordschema"
+
 // Record is one record of an internal topic. A nil Value is a tombstone.
 type Record struct {
 	Key   []byte
 	Value []byte
+}
+
+// GroupRecord returns a record of a group that is not classic. A nil value makes a tombstone.
+func GroupRecord(key recordschema.ConsumerGroupKey, value recordschema.ConsumerGroupValue) Record {
+	r := Record{Key: key.Append(nil)}
+	if value != nil {
+		r.Value = recordschema.AppendConsumerGroupValue(nil, value)
+	}
+	return r
 }
 
 // Effect is something that a core does only after its records are committed or have

@@ -63,6 +63,7 @@ var table = []Format{
 	{Name: "Readers", Where: "tag 10001 of ListOffsets", Constant: "types.ReadersTag"},
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},
+	{Name: "StreamsStatus", Where: "tag 10080 of StreamsGroupDescribe", Constant: "types.StreamsStatusTag"},
 	{Name: "Denials", Where: "tag 10020 of DescribeCluster", Constant: "acl/denials.QuestionTag"},
 	{Name: "StopQuestion", Where: "tag 10040 of ListPartitionReassignments and ElectLeaders", Constant: "stopping.QuestionTag"},
 	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},

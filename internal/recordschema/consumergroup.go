@@ -32,7 +32,8 @@ type ConsumerGroupKey struct {
 func named(recordType int16) bool {
 	switch recordType {
 	case ConsumerGroupMemberMetadataType, ConsumerGroupTargetMemberType, ConsumerGroupCurrentMemberType, ConsumerGroupRegularExpressionType,
-		ShareGroupMemberMetadataType, ShareGroupTargetMemberType, ShareGroupCurrentMemberType:
+		ShareGroupMemberMetadataType, ShareGroupTargetMemberType, ShareGroupCurrentMemberType,
+		StreamsGroupMemberMetadataType, StreamsGroupTargetMemberType, StreamsGroupCurrentMemberType:
 		return true
 	}
 	return false

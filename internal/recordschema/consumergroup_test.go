@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 func groupValues() []ConsumerGroupValue {
 	s := func(v string) *string { return &v }
 	parts := []ConsumerGroupTopicPartitions{{TopicID: types.UUID{1}, Partitions: []int32{0, 2}, AssignmentEpochs: []int32{3, 4}}}
+	pairs := []KeyValue{{"k", "v"}}
 	return []ConsumerGroupValue{
 		&ConsumerGroupMetadataValue{Epoch: 2}, &ConsumerGroupMetadataValue{Epoch: 2, MetadataHash: -5},
 		&ConsumerGroupMemberMetadataValue{ClientID: "c", ClientHost: "/h", RebalanceTimeoutMs: 5},
@@ -26,24 +28,21 @@ func groupValues() []ConsumerGroupValue {
 		&ConsumerGroupTargetMemberValue{TopicPartitions: []ConsumerGroupTopicPartitions{{TopicID: types.UUID{1}, Partitions: []int32{1}}}},
 		&ConsumerGroupCurrentMemberValue{MemberEpoch: 3, PreviousMemberEpoch: 2, State: 1, Assigned: parts, PendingRevocation: parts},
 		&ConsumerGroupRegularExpressionValue{Topics: []string{"a"}, Version: 4, Timestamp: 5},
+		&StreamsGroupMetadataValue{Epoch: 2, ValidatedTopologyEpoch: -1, StoredDescriptionEpoch: -1, FailedDescriptionEpoch: -1},
+		&StreamsGroupMetadataValue{Epoch: 2, MetadataHash: 3, AssignmentConfigs: pairs, StoredDescriptionEpoch: -2},
+		&StreamsGroupMemberMetadataValue{ProcessID: "p"},
+		&StreamsGroupMemberMetadataValue{InstanceID: s("i"), RackID: s("r"), Endpoint: &StreamsEndpoint{"h", 65535}, ClientTags: pairs},
+		&StreamsGroupTargetMemberValue{Tasks: StreamsAssignment{1: {{Subtopology: "0", Partitions: []int32{1}}}}},
+		&StreamsGroupCurrentMemberValue{State: 2, PendingRevocation: StreamsAssignment{{{"0", []int32{1}, []int32{4}}}}},
+		&StreamsGroupTopologyValue{Epoch: 1, Subtopologies: []Subtopology{{
+			ID: "0", Sources: []string{"a"}, Changelogs: []StreamsTopic{{"c", 0, 3, pairs}}, Copartitions: []Copartition{{Sources: []int16{0}}},
+		}}},
 	}
 }
 
 // empty returns a new value of the same type as v.
 func empty(v ConsumerGroupValue) ConsumerGroupValue {
-	switch v.(type) {
-	case *ConsumerGroupMetadataValue:
-		return &ConsumerGroupMetadataValue{}
-	case *ConsumerGroupMemberMetadataValue:
-		return &ConsumerGroupMemberMetadataValue{}
-	case *ConsumerGroupTargetMetadataValue:
-		return &ConsumerGroupTargetMetadataValue{}
-	case *ConsumerGroupTargetMemberValue:
-		return &ConsumerGroupTargetMemberValue{}
-	case *ConsumerGroupCurrentMemberValue:
-		return &ConsumerGroupCurrentMemberValue{}
-	}
-	return &ConsumerGroupRegularExpressionValue{}
+	return reflect.New(reflect.TypeOf(v).Elem()).Interface().(ConsumerGroupValue)
 }
 
 func TestConsumerGroupValues(t *testing.T) {

@@ -16,6 +16,10 @@ const ReadersTag = 10_001
 // partitions of the response.
 const CommittedSinceTag = 10_002
 
+// StreamsStatusTag is the tagged field of StreamsGroupDescribe in which a coordinator repeats the status of a
+// group's heartbeats, as text. The request has it empty.
+const StreamsStatusTag = 10_080
+
 // Reader is a consumer as the leader of a partition sees it: by its fetches.
 type Reader struct {
 	ClientID string

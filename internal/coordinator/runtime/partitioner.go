@@ -2,7 +2,8 @@ package runtime
 
 import (
 	"math"
-	"unicode/utf16"
+
+	"github.com/tidemark-io/tidemark/internal/coordinator"
 )
 
 // PartitionFor returns which of the n partitions of an internal topic holds key. It is
@@ -10,7 +11,7 @@ import (
 // directory that changes hands: the absolute value of Java's String.hashCode, modulo n.
 // The smallest number has no absolute value, and counts as 0.
 func PartitionFor(key string, n int) int32 {
-	h := javaHash(key)
+	h := coordinator.JavaHash(key)
 	if n <= 0 || h == math.MinInt32 {
 		return 0
 	}
@@ -23,7 +24,7 @@ func FormerPartitionFor(key string, n int) int32 {
 	if n <= 0 {
 		return 0
 	}
-	return (javaHash(key) & math.MaxInt32) % int32(n)
+	return (coordinator.JavaHash(key) & math.MaxInt32) % int32(n)
 }
 
 // PartnerOf returns the only other partition in which release 0.1.0 kept groups of partition p.
@@ -34,18 +35,4 @@ func PartnerOf(p int32, n int) int32 {
 		return 0
 	}
 	return int32((1<<31 - int64(p)) % int64(n))
-}
-
-// javaHash is Java's String.hashCode: over UTF-16 units, in 32-bit arithmetic.
-func javaHash(s string) int32 {
-	var h int32
-	for _, r := range s {
-		if r > 0xffff {
-			hi, lo := utf16.EncodeRune(r)
-			h = 31*(31*h+hi) + lo
-			continue
-		}
-		h = 31*h + r
-	}
-	return h
 }

@@ -22,7 +22,7 @@ func TestJavaHashPartition(t *testing.T) {
 	// Values of String.hashCode: "" 0, "a" 97, "hello" 99162322,
 	// "polygenelubricants" -2147483648, and two UTF-16 units for U+1F30A.
 	for s, want := range map[string]int32{"": 0, "a": 97, "hello": 99162322, "polygenelubricants": -2147483648, "\U0001f30a": 31*0xd83c + 0xdf0a} {
-		if got := javaHash(s); got != want {
+		if got := coordinator.JavaHash(s); got != want {
 			t.Errorf("hash of %q is %d, want %d", s, got, want)
 		}
 	}

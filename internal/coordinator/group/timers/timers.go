@@ -23,6 +23,10 @@ const (
 	ConsumerSync
 	// ShareSession removes a silent member of a share group (KIP-932).
 	ShareSession
+	// StreamsSession removes a silent member of a streams group (KIP-1071).
+	StreamsSession
+	// StreamsRebalance removes a member that does not give up its tasks.
+	StreamsRebalance
 )
 
 // Key identifies a timer. Member is empty for timers of a whole group.
