@@ -142,7 +142,8 @@ func (s *shard) pass(ms int64) {
 	}
 }
 
-func TestMembersGetAllPartitionsAndOnlyInitializedOnes(t *testing.T) {
+// A share group has no tasks that could meet. Its property after every heartbeat is that all it assigns has a state.
+func TestQueueTrap15_MembersGetAllPartitionsAndOnlyInitializedOnes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, initialized := newShard(t, topics{"a": 1, "b": 3}), map[types.PartitionKey]bool{}
 		clients := []*client{{topics: []string{"a"}}, {topics: []string{"a", "b"}}, {topics: []string{"b", "c"}}}
