@@ -21,7 +21,7 @@ var brokerLogRows = []row{
 	{"log.dir.reserve.bytes", TypeLong, "134217728", readOnly | ours, into("Disks.ReserveBytes"), atLeast(0), "Space that each data directory holds back in a file, and frees when another program has filled the disk. At most a sixteenth of the disk; 0 keeps no reserve."},
 	{"log.dirs", TypeList, null, readOnly, byName, listOf(false), "Data directories, comma separated. Partitions are spread over them."},
 	{"log.flush.interval.ms", TypeLong, null, clusterWide, byName, free, "Fsync a record at the latest this long, in ms, after it was written. Unset: log.flush.scheduler.interval.ms. Adds to what durability asks for."},
-	{"log.flush.offset.checkpoint.interval.ms", TypeInt, "60000", readOnly, ownPace, atLeast(0), "How often recovery points are written down, in ms. Tidemark writes them 5 s after an append, or after 64 MiB."},
+	{"log.flush.offset.checkpoint.interval.ms", TypeInt, "60000", readOnly, ownPace, atLeast(0), "How often recovery points are written down, in ms. Tidemark writes them 5 s after an append, or after 256 MiB."},
 	{"log.flush.scheduler.interval.ms", TypeLong, "9223372036854775807", readOnly, byName, free, "How often the flusher looks for logs whose log.flush.interval.ms has passed, in ms."},
 	{"log.flush.start.offset.checkpoint.interval.ms", TypeInt, "60000", readOnly, ownPace, atLeast(0), "How often log start offsets are written down, in ms. Tidemark writes them right after they change."},
 	{"log.initial.task.delay.ms", TypeLong, "30000", readOnly | internal, ownPace, atLeast(0), "Background work on logs starts this long, in ms, after the server."},

@@ -23,9 +23,10 @@ func syncData(f *os.File) error {
 	}
 }
 
-// writeOut ignores errors, because the next fsync reports them.
-func writeOut(f *os.File) {
-	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+// writeOut starts writing n bytes at pos; 0 means up to the end. It must not wait for them: the
+// wait would take an error of the disk away from the next fsync, which has to report it.
+func writeOut(fd uintptr, pos, n int64) {
+	_ = unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE)
 }
 
 func setDirect(fd uintptr, on bool) error {

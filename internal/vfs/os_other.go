@@ -12,7 +12,7 @@ import (
 func syncData(f *os.File) error { return f.Sync() }
 
 func reserve(*os.File, int64, int64) error { return errors.ErrUnsupported }
-func writeOut(*os.File)                    {}
+func writeOut(uintptr, int64, int64)       {}
 func unreserve(*os.File) error             { return nil }
 
 // lockFile uses flock, because there are no open-file-description locks here. It keeps
