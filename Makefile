@@ -44,7 +44,7 @@ SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
 UNIT_JOBS ?= 4
 SUITE_JOBS ?= 3
 # Modules of their own: clients that must not be in the broker's go.mod.
-NESTED := bench/rabbitclient test/conformance/clients
+NESTED := bench/natsclient bench/rabbitclient test/conformance/clients
 # What "make test" runs, in this order.
 STAGES := needs lint nested tidy cores unit fuzz platforms suites
 
@@ -152,12 +152,12 @@ $(SUITES): build # "make help" lists them
 	TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test -count=1 -timeout 15m ./test/$@
 
 .PHONY: bench
-bench: build ## speed and memory beside Apache Kafka and RabbitMQ, an hour (BENCH_FLAGS=)
+bench: build ## speed and memory beside Apache Kafka, RabbitMQ and NATS, over an hour (BENCH_FLAGS=)
 	$(GO) run ./bench/cmd/bench $(BENCH_FLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## "make bench" into bench/results/published.*, and from there into the README
-	$(GO) run ./bench/cmd/bench -name published $(BENCH_FLAGS); s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
+bench-publish: build ## every row in half an hour, into bench/results/published.* and the README
+	$(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS); s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
 
 .PHONY: bench-quick
 bench-quick: build ## the same in eight minutes, fewer cases and rounds

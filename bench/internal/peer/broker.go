@@ -3,17 +3,19 @@ package peer
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// deleteSoon makes all brokers remove deleted files after a second. With the default of a
+// deleteSoon makes all brokers remove deleted files after 100 ms. With the default of a
 // minute, the benchmark could fill the disk.
-const deleteSoon = "log.segment.delete.delay.ms=1000"
+const deleteSoon = "log.segment.delete.delay.ms=100"
 
 // broker is a node of Tidemark, or of Apache Kafka with Kafka's own JVM settings. Its first
 // listener is always open and plaintext, so that every row sets the scene in the same way.
@@ -103,6 +105,16 @@ func Admin(p Peer) (string, bool) {
 		return b.node.Admin(), true
 	}
 	return "", false
+}
+
+// HasLogs reports whether a broker has a directory of a topic, be it one that waits for its removal.
+func HasLogs(p Peer, topic string) bool {
+	b, ok := p.(*broker)
+	if !ok {
+		return false
+	}
+	entries, _ := os.ReadDir(b.node.Dirs[0]) // without the directory, there are none
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), topic+"-") })
 }
 
 func (b *broker) Prepare() error {

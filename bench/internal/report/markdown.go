@@ -53,6 +53,9 @@ func (r *Results) rows() []string {
 			out = append(out, s.Row)
 		}
 	}
+	if i := slices.Index(out, "latency"); i > 0 && out[0] == "replicas" { // it runs first, but reads better after one node
+		out = slices.Insert(out[1:], i, "replicas")
+	}
 	return out
 }
 

@@ -10,10 +10,11 @@ import (
 
 func sample() *Results {
 	r := &Results{Date: time.Date(2026, 11, 30, 0, 0, 0, 0, time.UTC), Box: map[string]string{"CPU": "2 × X"},
-		Versions: map[string]string{"Apache Kafka": "4.3.1 (Maven)"}}
+		Versions: map[string]string{"Apache Kafka": "4.3.1 (Maven)", "Tidemark": "commit abc"}}
 	for i, system := range []string{peer.Replicated, peer.Kafka} {
 		for round := range 3 {
 			r.Add(Series{Row: "produce", Case: "100 B in 64 KiB, 16 p, none", Metric: "throughput", Unit: "MB/s", System: system}, float64((2-i)*(100+round)))
+			r.Add(Series{Row: "latency", Case: "1000 msg/s of 100 B", Metric: "p99", Unit: "ms", System: system, Less: true}, float64(3-i))
 		}
 	}
 	return r
@@ -41,14 +42,15 @@ func TestIntoReadme(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"# T\n" + readmeBegin + "| |", "| produce in 64 KiB batches, MB/s | 202 | not measured | 101 |",
-		"2026-11-30, beside Apache Kafka 4.3.1", "(bench/results/x.md)", readmeEnd + "\nrest\n",
+		"# T\n" + readmeBegin + "| load |", "| produce in 64 KiB batches | 101 MB/s | 2.00 | not measured |",
+		"(lower is better) | 2.00 ms | **1.50** | not measured |", "| fetch, 1 MiB a partition | not measured | not measured |",
+		"where a figure is bold", "2 cores,\nat commit abc, beside a warm Kafka 4.3.1", "(bench/results/x.md)", readmeEnd + "\nrest\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
-	if strings.Contains(got, "old") {
+	if strings.Contains(got, "\nold\n") {
 		t.Error("the old text is still in it")
 	}
 	if _, err := IntoReadme("no marks", "x", sample()); err == nil {

@@ -16,7 +16,7 @@ import (
 // dark pages.
 var colors = map[string]string{
 	peer.Replicated: "#1f8a9e", peer.Strict: "#14505c", peer.Kafka: "#c8553d", peer.Ceiling: "#9a9a9a", peer.CeilingF: "#c4c4c4",
-	peer.Other: "#7fb9c4", peer.RabbitQ: "#d8a03c", peer.RabbitS: "#8a6d1f",
+	peer.Other: "#7fb9c4", peer.RabbitQ: "#d8a03c", peer.RabbitS: "#8a6d1f", peer.NATS: "#5a9e4b", peer.NATSAlways: "#35632b",
 }
 
 const (
@@ -86,6 +86,9 @@ func header(out *strings.Builder, height int, title string) {
 func legend(out *strings.Builder, systems []string, y int) {
 	x := 12
 	for _, s := range systems {
+		if x+17+7*len(s) > plotWidth {
+			x, y = 12, y+18
+		}
 		fmt.Fprintf(out, `<rect x="%d" y="%d" width="12" height="12" fill="%s"/><text x="%d" y="%d">%s</text>`+"\n", x, y-10, colors[s], x+17, y, html.EscapeString(s))
 		x += 30 + 7*len(s)
 	}
@@ -166,7 +169,7 @@ func (r *Results) WritePlots(dir, name string) error {
 	for file, c := range map[string][3]string{
 		"produce": {"Produce, acks=all", "produce", "throughput"}, "fetch": {"Fetch, plaintext", "fetch", "throughput"},
 		"cpu": {"CPU of the broker", "cpu", "CPU"}, "memory": {"Resident memory of the broker", "memory", "memory"},
-		"start": {"Start", "start", "time"}, "rabbitmq": {"The same work with RabbitMQ", "rabbitmq", "throughput"},
+		"start": {"Start", "start", "time"}, "rabbitmq": {"The same work with RabbitMQ and NATS", "rabbitmq", "throughput"},
 	} {
 		if chart, ok := r.barsOf(c[0], c[1], c[2], all); ok {
 			files[file] = chart.svg()

@@ -10,9 +10,16 @@ import (
 // the row skips its remaining rounds, but never the first. After the end of the budget,
 // nothing new begins, and the run lists what it left out. A measure that has begun is
 // always finished, so a run may take a little longer.
+//
+// A brief run has no shares, because no row has a round to spare. It leaves out a row that would
+// not end in time, so that a shorter one may still run.
 
 // shareOut sets the deadline of row i of todo.
 func (r *Run) shareOut(todo []row, i int) {
+	if r.o.Brief {
+		r.rowEnd = r.end
+		return
+	}
 	all := 0
 	for _, t := range todo[i:] {
 		all += t.share
@@ -43,6 +50,15 @@ func (r *Run) over(what string) bool {
 	}
 	r.leaveOut(what)
 	return true
+}
+
+// fits reports whether a row may begin, and otherwise records that it is left out.
+func (r *Run) fits(row string) bool {
+	if r.o.Brief && len(r.o.Rows) == 0 && time.Until(r.end) < briefTime(row) {
+		r.leaveOut(row)
+		return false
+	}
+	return !r.over(row)
 }
 
 func (r *Run) leaveOut(what string) {

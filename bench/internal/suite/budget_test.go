@@ -5,15 +5,17 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
 )
 
 func testRun(o Options) *Run {
 	o.Log = io.Discard
-	return &Run{o: o, Out: &report.Results{Absent: map[string]string{}}}
+	return &Run{o: o, rabbitNode: new(atomic.Pointer[peer.RabbitMQ]), Out: &report.Results{Absent: map[string]string{}}}
 }
 
 func TestRounds(t *testing.T) {

@@ -24,7 +24,7 @@ func (r *Run) cleaner() error {
 	r.up()
 	for range r.rounds("cleaner", r.o.Pairs) {
 		for _, p := range r.running {
-			if isCeiling(p) {
+			if isCeiling(p) || r.spares(p, peer.Kafka) { // its cleaner rests for longer than a short measure takes
 				continue
 			}
 			for _, policy := range []string{"delete", "compact"} {
@@ -57,9 +57,13 @@ func (r *Run) besideCleaner(p peer.Peer, policy string) error {
 		})
 	}()
 	time.Sleep(2 * time.Second) // until there is something to clean
+	long := 10 * time.Second
+	if r.short() {
+		long /= 2
+	}
 	defer r.profile(p, "cleaner "+policy)()
 	lat, err := load.OpenLoop(load.OpenLoopOptions{
-		Addr: p.Addr(), Topic: topic, RecordBytes: 100, PerSecond: 20_000, For: 10 * time.Second, Skip: time.Second, InFlight: inFlight,
+		Addr: p.Addr(), Topic: topic, RecordBytes: 100, PerSecond: 20_000, For: long, Skip: time.Second, InFlight: inFlight,
 	})
 	cancel()
 	if err := errors.Join(err, <-fail); err != nil {

@@ -47,6 +47,9 @@ func (r *Run) consumers() error {
 		if isCeiling(p) || p.Name() == peer.Strict { // reading does not wait for fsyncs, so strict would show the same
 			continue
 		}
+		if r.spares(p, peer.Kafka) {
+			continue
+		}
 		topics[p.Name()] = r.topic()
 		if err := fillForConsumers(p, topics[p.Name()]); err != nil {
 			return fmt.Errorf("on %s: %w", p.Name(), err)

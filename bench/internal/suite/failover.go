@@ -47,6 +47,9 @@ func (r *Run) failoverOf(p peer.Peer) error {
 	}
 	var pauses latency.Histogram
 	kills := killsPerRound * r.o.Pairs
+	if r.spares(p, peer.Kafka) { // each takes it half a minute
+		kills = 1
+	}
 	for kill := range kills {
 		pause, err := killLeader(c, producers, kill%len(c))
 		if err != nil {
@@ -56,6 +59,9 @@ func (r *Run) failoverOf(p peer.Peer) error {
 		r.add(report.Series{Row: "failover", Case: "each kill", Metric: "pause", Unit: "s", System: p.Name(), Less: true}, pause.Seconds())
 	}
 	for _, q := range []string{"p50", "p90", "max"} {
+		if kills == 1 {
+			break
+		}
 		r.add(report.Series{Row: "failover", Case: fmt.Sprint(kills, " kills"), Metric: q, Unit: "s", System: p.Name(), Less: true}, pauses.Quantile(quantiles[q]).Seconds())
 	}
 	for _, producer := range producers {

@@ -11,8 +11,6 @@ import (
 
 const (
 	groupMembers = 1000
-	groupTopics  = 10
-	groupEach    = 1000 // partitions of each topic
 	groupConns   = 50
 	groupJoins   = 5 // many, because the result depends on how far the next heartbeat is away
 	groupEvery   = time.Second
@@ -22,41 +20,40 @@ const (
 // group measures how long one large KIP-848 consumer group takes to settle, and how many
 // heartbeats the broker can handle.
 func (r *Run) group() error {
-	r.down()
 	for range r.rounds("large-group", r.o.Slow) {
-		for _, p := range r.brokers {
-			if r.over("large-group on " + p.Name()) {
-				return nil
-			}
-			if err := r.groupOnce(p); err != nil {
-				r.fail("large-group on "+p.Name(), err)
-			}
-			p.Kill()
-			peer.Remove(p)
+		if r.large == nil {
+			r.down()
+			r.large = map[string][]string{}
 		}
+		r.onEach("large-group", r.brokers, r.groupOnce)
+		r.down()
 	}
 	return nil
 }
 
+// groupOnce takes the broker of many-partitions, or else starts one.
 func (r *Run) groupOnce(p peer.Peer) error {
-	if err := peer.Start(p); err != nil {
-		return err
+	defer p.Kill()
+	if r.spares(p, peer.Strict) { // heartbeats do not wait for the disk
+		return nil
 	}
-	var topics []string
-	for range groupTopics {
-		t := load.Topic{Name: r.topic(), Partitions: groupEach}
-		if err := load.CreateTopics(p.Addr(), t); err != nil {
+	if r.large[p.Name()] == nil {
+		p.Kill()
+		r.running = append(r.running, p)
+		if err := peer.Start(p); err != nil {
 			return err
 		}
-		topics = append(topics, t.Name)
+		if err := r.createLarge(p); err != nil {
+			return err
+		}
+		time.Sleep(quiet)
 	}
-	time.Sleep(quiet)
 	before, err := peer.RSSMiB(p.PID())
 	if err != nil {
 		return err
 	}
 	g, err := load.StartGroup(load.GroupOptions{
-		Addr: p.Addr(), Group: "large", Topics: topics, Partitions: groupTopics * groupEach, Conns: groupConns, Every: groupEvery,
+		Addr: p.Addr(), Group: "large", Topics: r.large[p.Name()], Partitions: manyTopics * manyEach, Conns: groupConns, Every: groupEvery,
 	})
 	if err != nil {
 		return err
@@ -65,7 +62,11 @@ func (r *Run) groupOnce(p peer.Peer) error {
 	if err := r.joined(p, g, groupMembers, "1,000 members join at once"); err != nil {
 		return err
 	}
-	for range groupJoins {
+	joins := groupJoins
+	if r.short() {
+		joins = 2
+	}
+	for range joins {
 		time.Sleep(2*groupEvery + groupEvery/3) // the next assignment comes a second after the last at the earliest (KIP-1263)
 		if err := r.joined(p, g, 1, "one more joins, heartbeats each second"); err != nil {
 			return err
@@ -76,8 +77,8 @@ func (r *Run) groupOnce(p peer.Peer) error {
 		return err
 	}
 	r.addGroup(p, "1,000 members, 10,000 partitions", "memory", "MiB", after, true)
-	r.addGroup(p, "1,000 members, 10,000 partitions", "of it since the topics were made", "MiB", after-before, true)
-	cpu, err := cores(p.PID(), quiet)
+	r.addGroup(p, "1,000 members, 10,000 partitions", "of it since the first member joined", "MiB", after-before, true)
+	cpu, err := cores(p.PID(), r.calm())
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (r *Run) beatNonstop(p peer.Peer, g *load.Group) error {
 		return err
 	}
 	at, beats := time.Now(), g.Beats()
-	time.Sleep(quiet)
+	time.Sleep(r.calm())
 	took, done := time.Since(at), g.Beats()-beats
 	after, err := peer.CPUSeconds(p.PID())
 	if err != nil {

@@ -17,7 +17,11 @@ var quantiles = map[string]float64{"p50": .5, "p90": .9, "p99": .99, "p99.9": .9
 // latency measures the latency of messages at a fixed rate.
 func (r *Run) latency() error {
 	r.up()
-	r.latencyOn(singles(slices.DeleteFunc(slices.Clone(r.running), isCeiling)), "latency", 1000, 20_000, 100_000)
+	rates := []int{1000, 20_000, 100_000}
+	if r.o.Brief {
+		rates = rates[:2]
+	}
+	r.latencyOn(singles(slices.DeleteFunc(slices.Clone(r.running), isCeiling)), "latency", rates...)
 	return nil
 }
 
@@ -43,7 +47,7 @@ func (r *Run) latencyOn(systems []peer.Cluster, row string, rates ...int) {
 func (r *Run) addLatency(c peer.Cluster, s report.Series, rate, round int) error {
 	if round == 0 {
 		err := r.untilWarm(c[0], 0, func() (float64, error) {
-			lat, _, err := r.latencyOnce(c, rate)
+			lat, _, err := r.latencyOnce(c, rate, warmTurn(c[0]))
 			if err != nil {
 				return 0, err
 			}
@@ -53,7 +57,11 @@ func (r *Run) addLatency(c peer.Cluster, s report.Series, rate, round int) error
 			return err
 		}
 	}
-	lat, cores, err := r.latencyOnce(c, rate)
+	long := 4 * time.Second
+	if r.o.Quick {
+		long = 3 * time.Second
+	}
+	lat, cores, err := r.latencyOnce(c, rate, long)
 	if err != nil {
 		return err
 	}
@@ -66,22 +74,18 @@ func (r *Run) addLatency(c peer.Cluster, s report.Series, rate, round int) error
 	return nil
 }
 
-func (r *Run) latencyOnce(c peer.Cluster, rate int) (lat *load.Latencies, cores float64, err error) {
-	defer time.Sleep(deletionTime)
+func (r *Run) latencyOnce(c peer.Cluster, rate int, long time.Duration) (lat *load.Latencies, cores float64, err error) {
 	topic, err := r.ledTopic(c, 0, 1)
 	if err != nil {
 		return nil, 0, err
 	}
+	defer awaitRemoval(c, 1, topic)
 	defer func() { _ = load.DeleteTopic(c[0].Addr(), topic) }()
 	settle()
-	long := 4 * time.Second
-	if r.o.Quick {
-		long = 3 * time.Second
-	}
 	defer r.profile(c[0], fmt.Sprintf("latency %d on %d", rate, len(c)))()
 	before, errBefore := c.CPUSeconds()
 	lat, err = load.OpenLoop(load.OpenLoopOptions{
-		Addr: c[0].Addr(), Topic: topic, RecordBytes: 100, PerSecond: rate, For: long, Skip: time.Second, InFlight: inFlight,
+		Addr: c[0].Addr(), Topic: topic, RecordBytes: 100, PerSecond: rate, For: long, Skip: min(time.Second, long/3), InFlight: inFlight,
 	})
 	after, errAfter := c.CPUSeconds()
 	return lat, (after - before) / long.Seconds(), errors.Join(err, errBefore, errAfter)

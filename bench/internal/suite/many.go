@@ -3,6 +3,7 @@ package suite
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,59 +19,61 @@ const (
 	manyEach   = 1000
 )
 
-// many measures ten thousand partitions on one node.
+// many measures ten thousand partitions on one node. It leaves the brokers to the row large-group.
 func (r *Run) many() error {
-	r.down()
-	for range r.rounds("many-partitions", r.o.Slow) {
-		for _, p := range r.brokers {
-			if r.over("many-partitions on " + p.Name()) {
-				return nil
+	const row = "many-partitions"
+	for range r.rounds(row, r.o.Slow) {
+		r.up()
+		r.large = map[string][]string{}
+		few := r.topic()
+		systems := r.onEach(row, slices.DeleteFunc(slices.Clone(r.running), isCeiling), func(p peer.Peer) error { return r.grow(p, few) })
+		r.addIdle(systems, "10,000 partitions, idle")
+		systems = r.onEach(row, systems, func(p peer.Peer) error {
+			if err := r.paced(p, "1 of 10,000 partitions active", few, 1); err != nil {
+				return err
 			}
-			if err := r.manyOnce(p); err != nil {
-				r.fail("many-partitions on "+p.Name(), err)
-			}
-			p.Kill()
-			peer.Remove(p)
-		}
+			return r.paced(p, "1,000 of 10,000 partitions active", r.large[p.Name()][0], manyEach)
+		})
+		r.idleConsumers(systems)
 	}
 	return nil
 }
 
-func (r *Run) manyOnce(p peer.Peer) error {
-	if err := peer.Start(p); err != nil {
-		return err
+// grow measures a small topic, and then creates the large ones. Apache Kafka stays as warm as it is.
+// Tidemark begins anew, so that its memory is that of the partitions and not of earlier rows.
+func (r *Run) grow(p peer.Peer, few string) error {
+	if p.Name() != peer.Kafka {
+		p.Kill()
+		if err := peer.Start(p); err != nil {
+			return err
+		}
 	}
-	few := r.topic()
 	if err := load.CreateTopics(p.Addr(), load.Topic{Name: few, Partitions: 10}); err != nil {
-		return err
-	}
-	if err := r.warm(peer.Cluster{p}); err != nil {
 		return err
 	}
 	if err := r.paced(p, "1 of 10 partitions active", few, 1); err != nil {
 		return err
 	}
-	topics := make([]load.Topic, manyTopics)
-	for i := range topics {
-		topics[i] = load.Topic{Name: r.topic(), Partitions: manyEach}
-	}
 	at := time.Now()
-	for _, t := range topics {
-		if err := load.CreateTopics(p.Addr(), t); err != nil {
-			return err
-		}
+	if err := r.createLarge(p); err != nil {
+		return err
 	}
 	r.add(report.Series{Row: "many-partitions", Case: "create 10,000 partitions", Metric: "time", Unit: "s", System: p.Name(), Less: true}, time.Since(at).Seconds())
-	if err := r.addIdle(p, "memory", "10,000 partitions, idle"); err != nil {
-		return err
+	return nil
+}
+
+// createLarge creates ten topics of a thousand partitions, and notes them in r.large.
+func (r *Run) createLarge(p peer.Peer) error {
+	topics := make([]string, manyTopics)
+	for i := range topics {
+		topics[i] = r.topic()
+		if err := load.CreateTopics(p.Addr(), load.Topic{Name: topics[i], Partitions: manyEach}); err != nil {
+			return err
+		}
+		r.stillWorking()
 	}
-	if err := r.paced(p, "1 of 10,000 partitions active", few, 1); err != nil {
-		return err
-	}
-	if err := r.paced(p, "1,000 of 10,000 partitions active", topics[0].Name, manyEach); err != nil {
-		return err
-	}
-	return r.idleConsumers(p, topics)
+	r.large[p.Name()] = topics
+	return nil
 }
 
 // paced measures the latency of 1,000 single messages per second.
@@ -88,31 +91,28 @@ func (r *Run) paced(p peer.Peer, what, topic string, partitions int) error {
 	return nil
 }
 
-// idleConsumers measures the broker while ten consumers wait for records, on a thousand
+// idleConsumers measures the brokers while ten consumers of each wait for records, on a thousand
 // partitions each.
-func (r *Run) idleConsumers(p peer.Peer, topics []load.Topic) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+func (r *Run) idleConsumers(systems []peer.Peer) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	for _, t := range topics {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(p.Addr()), kgo.ConsumeTopics(t.Name), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
-		if err != nil {
-			return err
-		}
-		wg.Go(func() {
-			defer cl.Close()
-			for ctx.Err() == nil {
-				cl.PollFetches(ctx)
+	systems = r.onEach("many-partitions", systems, func(p peer.Peer) error {
+		for _, topic := range r.large[p.Name()] {
+			cl, err := kgo.NewClient(kgo.SeedBrokers(p.Addr()), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+			if err != nil {
+				return err
 			}
-		})
-	}
+			wg.Go(func() {
+				defer cl.Close()
+				for ctx.Err() == nil {
+					cl.PollFetches(ctx)
+				}
+			})
+		}
+		return nil
+	})
 	time.Sleep(2 * quiet) // until the fetch sessions exist
-	cpu, err := cores(p.PID(), 2*quiet)
-	if err != nil {
-		return err
-	}
-	r.add(report.Series{Row: "many-partitions", Case: "10,000 idle partitions, 10 consumers", Metric: "CPU", Unit: "cores", System: p.Name(), Less: true}, cpu)
-	return nil
+	r.addCores(systems, report.Series{Row: "many-partitions", Case: "10,000 idle partitions, 10 consumers"}, 2*r.calm())
 }

@@ -2,6 +2,8 @@ package suite
 
 import (
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/load"
@@ -12,9 +14,9 @@ import (
 // quiet is how long a system rests before it counts as idle.
 const quiet = 4 * time.Second
 
-// calm returns quiet, or less in a quick run.
+// calm returns quiet, or less in a shorter run.
 func (r *Run) calm() time.Duration {
-	if r.o.Quick {
+	if r.short() {
 		return quiet / 2
 	}
 	return quiet
@@ -22,49 +24,71 @@ func (r *Run) calm() time.Duration {
 
 // memory measures the resident memory of a new node, and of one with idle partitions.
 func (r *Run) memory() error {
-	r.down()
+	defer r.down()
 	for range r.rounds("memory", r.o.Slow) {
-		for _, p := range r.brokers {
-			if r.over("memory on " + p.Name()) {
-				return nil
-			}
-			if err := r.memoryOnce(p); err != nil {
-				r.fail("memory on "+p.Name(), err)
-			}
-			p.Kill()
-			peer.Remove(p)
+		r.down()
+		r.running = slices.Clone(r.brokers)
+		up := r.onEach("memory", r.brokers, peer.Start)
+		r.addIdle(up, "idle, no topic")
+		r.addIdle(r.onEach("memory", up, func(p peer.Peer) error {
+			return load.CreateTopics(p.Addr(), load.Topic{Name: r.topic(), Partitions: 1000})
+		}), "1,000 partitions, idle")
+	}
+	return nil
+}
+
+// onEach does a step of a row on each system in turn, and returns those on which it worked.
+func (r *Run) onEach(row string, systems []peer.Peer, step func(peer.Peer) error) (worked []peer.Peer) {
+	for _, p := range systems {
+		if r.over(row + " on " + p.Name()) {
+			continue
 		}
+		if err := step(p); err != nil {
+			r.fail(row+" on "+p.Name(), err)
+			continue
+		}
+		worked = append(worked, p)
 	}
-	return nil
+	return worked
 }
 
-func (r *Run) memoryOnce(p peer.Peer) error {
-	if err := peer.Start(p); err != nil {
-		return err
+// addIdle lets the systems rest, and then records their CPU use and their memory. Anonymous memory
+// is a process's own. Pages of files are in the page cache, and the kernel may take them back.
+func (r *Run) addIdle(systems []peer.Peer, what string) {
+	rest := quiet
+	if r.o.Quick {
+		rest /= 2
 	}
-	if err := r.addIdle(p, "memory", "idle, no topic"); err != nil {
-		return err
-	}
-	if err := load.CreateTopics(p.Addr(), load.Topic{Name: r.topic(), Partitions: 1000}); err != nil {
-		return err
-	}
-	return r.addIdle(p, "memory", "1,000 partitions, idle")
+	time.Sleep(rest)
+	r.addCores(systems, report.Series{Row: "memory", Case: what}, rest)
+	r.onEach("memory", systems, func(p peer.Peer) error {
+		for _, m := range [][2]string{{"memory", "VmRSS"}, {"of it anonymous", "RssAnon"}, {"of it mapped files", "RssFile"}} {
+			mib, err := peer.StatusMiB(p.PID(), m[1])
+			if err != nil {
+				return err
+			}
+			r.add(report.Series{Row: "memory", Case: what, Metric: m[0], Unit: "MiB", System: p.Name(), Less: true}, mib)
+		}
+		return nil
+	})
 }
 
-// addIdle lets a system rest, and then records its memory and CPU use.
-func (r *Run) addIdle(p peer.Peer, row, what string) error {
-	time.Sleep(r.calm())
-	cpu, err := cores(p.PID(), r.calm())
-	if err != nil {
-		return err
+// addCores records the CPU that resting systems use, all over the same period.
+func (r *Run) addCores(systems []peer.Peer, s report.Series, long time.Duration) {
+	used, errs := make([]float64, len(systems)), make([]error, len(systems))
+	var all sync.WaitGroup
+	for i, p := range systems {
+		all.Go(func() { used[i], errs[i] = cores(p.PID(), long) })
 	}
-	rss, err := peer.RSSMiB(p.PID())
-	if err != nil {
-		return err
+	all.Wait()
+	for i, p := range systems {
+		if errs[i] != nil {
+			r.fail(s.Row+" on "+p.Name(), errs[i])
+			continue
+		}
+		s.Metric, s.Unit, s.System, s.Less = "CPU", "cores", p.Name(), true
+		r.add(s, used[i])
 	}
-	r.add(report.Series{Row: row, Case: what, Metric: "memory", Unit: "MiB", System: p.Name(), Less: true}, rss)
-	r.add(report.Series{Row: row, Case: what, Metric: "CPU", Unit: "cores", System: p.Name(), Less: true}, cpu)
-	return nil
 }
 
 // cores measures how much CPU a process uses over a period.

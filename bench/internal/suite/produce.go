@@ -24,8 +24,7 @@ const (
 	// maxWritten ends a measure before there are so many dirty pages that the kernel
 	// slows writers down. Otherwise the measure would show the speed of the disk.
 	maxWritten = 3 << 29
-	// deletionTime is the wait after a measure. Brokers remove deleted logs after a second,
-	// which would disturb the next one.
+	// deletionTime is ample for a broker to remove the logs of a few deleted partitions.
 	deletionTime = 1300 * time.Millisecond
 )
 
@@ -59,7 +58,7 @@ func (r *Run) asked(cases []produceCase) []produceCase {
 }
 
 // allProduceCases returns the cases of this kind of run. A published run varies one value
-// at a time, -full measures the whole grid, and the quick run those with a goal.
+// at a time, -full measures the whole grid, and the shorter runs those with a goal.
 func (r *Run) allProduceCases() []produceCase {
 	var all []produceCase
 	if r.o.Full {
@@ -74,7 +73,7 @@ func (r *Run) allProduceCases() []produceCase {
 		}
 		return all
 	}
-	if r.o.Quick {
+	if r.short() {
 		return goalCases
 	}
 	return slices.Concat(goalCases, []produceCase{
@@ -115,7 +114,7 @@ func (r *Run) produceOn(systems []peer.Cluster, cases []produceCase, to names) e
 				return err
 			}
 			for _, s := range systems {
-				w, err := r.warmed(s[0], round, func(long time.Duration) (work, error) { return r.saturate(s, c, batch, long) })
+				w, err := r.produceOnce(s, c, batch, round)
 				if err != nil {
 					r.fail(fmt.Sprintf("%s %v on %s", to.row, c, s.Name()), err)
 					continue
@@ -125,6 +124,22 @@ func (r *Run) produceOn(systems []peer.Cluster, cases []produceCase, to names) e
 		}
 	}
 	return nil
+}
+
+// produceOnce measures a case on new topics. Before the first round, it warms the system with it.
+func (r *Run) produceOnce(s peer.Cluster, c produceCase, batch load.Batch, round int) (work, error) {
+	if round == 0 {
+		if err := r.warmProduce(s, c, batch, 0); err != nil {
+			return work{}, err
+		}
+	}
+	t, err := r.newTarget(s, c)
+	defer t.remove()
+	if err != nil {
+		return work{}, err
+	}
+	defer r.profile(s[0], fmt.Sprintf("produce %v on %d", c, len(s)))()
+	return t.saturate(batch, measureTime)
 }
 
 func (r *Run) addWorkOf(system, what string, to names, w work) {
@@ -148,33 +163,77 @@ func touch(p peer.Peer, topic string, partitions int) error {
 	return load.ProduceOnce(c, topic, partitions, b.Bytes)
 }
 
-// saturate puts the load of a case on every node at once. Each leads its share of the partitions.
-// The bytes count a record once, not for each replica, and the CPU is that of all nodes.
-func (r *Run) saturate(s peer.Cluster, c produceCase, batch load.Batch, long time.Duration) (work, error) {
-	defer time.Sleep(deletionTime)
-	partitions := (c.partitions + len(s) - 1) / len(s)
-	topics := make([]string, len(s))
+// target is the topics of a case: one for each node, which leads its share of the partitions.
+type target struct {
+	s          peer.Cluster
+	c          produceCase
+	topics     []string
+	partitions int // of each topic
+}
+
+// newTarget creates the topics, and writes to each partition once. Even after an error, the caller
+// removes them.
+func (r *Run) newTarget(s peer.Cluster, c produceCase) (*target, error) {
+	t := &target{s: s, c: c, partitions: (c.partitions + len(s) - 1) / len(s)}
 	for i, p := range s {
-		if topics[i] = r.topic(); !isCeiling(p) {
+		topic := r.topic()
+		if !isCeiling(p) {
 			var err error
-			if topics[i], err = r.ledTopic(s, i, partitions); err != nil {
-				return work{}, err
+			if topic, err = r.ledTopic(s, i, t.partitions); err != nil {
+				return t, err
 			}
-			defer func() { _ = load.DeleteTopic(p.Addr(), topics[i]) }()
 		}
-		if err := touch(p, topics[i], partitions); err != nil {
-			return work{}, err
+		t.topics = append(t.topics, topic)
+		if err := touch(p, topic, t.partitions); err != nil {
+			return t, err
 		}
 	}
 	settle()
-	defer r.profile(s[0], fmt.Sprintf("produce %v on %d", c, len(s)))()
-	return onAllNodes(s, func(i int) (int64, error) {
+	return t, nil
+}
+
+// saturate puts the load on every node at once. The bytes count a record once, not for each
+// replica, and the CPU is that of all nodes.
+func (t *target) saturate(batch load.Batch, long time.Duration) (work, error) {
+	return onAllNodes(t.s, func(i int) (int64, error) {
 		w, err := load.Saturate(load.SaturateOptions{
-			Addr: s[i].Addr(), Topic: topics[i], Partitions: partitions, PerRequest: c.perRequest, Conns: conns, InFlight: inFlight,
-			Batch: batch, For: long, Limit: maxWritten / int64(len(s)*len(s)),
+			Addr: t.s[i].Addr(), Topic: t.topics[i], Partitions: t.partitions, PerRequest: t.c.perRequest, Conns: conns, InFlight: inFlight,
+			Batch: batch, For: long, Limit: maxWritten / int64(len(t.s)*len(t.s)),
 		})
 		return w.PlainBytes, err
 	})
+}
+
+// remove deletes the topics, and waits until their logs are gone.
+func (t *target) remove() {
+	if isCeiling(t.s[0]) {
+		t.replace()
+		return
+	}
+	for i, topic := range t.topics {
+		_ = load.DeleteTopic(t.s[i].Addr(), topic)
+	}
+	awaitRemoval(t.s, t.c.partitions, t.topics...)
+}
+
+// replace makes a ceiling remove its files, which it does when it sees another topic. Otherwise
+// the kernel would write them out during the measure of another system.
+func (t *target) replace() { _ = touch(t.s[0], topicPrefix+"none", 1) }
+
+// awaitRemoval waits until the logs of deleted topics have left the disks, since their removal
+// would disturb the next measure. The wait has a limit, because Apache Kafka removes nothing
+// during its first 30 s.
+func awaitRemoval(c peer.Cluster, partitions int, topics ...string) {
+	const pause = 50 * time.Millisecond
+	deadline := time.Now().Add(deletionTime + time.Duration(partitions)*10*time.Millisecond)
+	for _, p := range c {
+		for _, topic := range topics {
+			for peer.HasLogs(p, topic) && time.Now().Before(deadline) {
+				time.Sleep(pause)
+			}
+		}
+	}
+	time.Sleep(2 * pause) // the kernel frees the pages when the last descriptor is closed
 }
 
 // onAllNodes runs a load for each node at the same time, and adds up their bytes and CPU.

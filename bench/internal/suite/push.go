@@ -10,9 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -36,7 +34,7 @@ const (
 func (r *Run) push() error {
 	r.up()
 	for _, p := range r.running {
-		if isCeiling(p) || p.Name() == peer.Strict { // reading does not wait for fsyncs
+		if isCeiling(p) || p.Name() == peer.Strict || r.spares(p, peer.Kafka) { // reading does not wait for fsyncs
 			continue
 		}
 		if err := r.pushOn(p); err != nil {
@@ -170,20 +168,8 @@ func (r *Run) pushOnce(p peer.Peer, topic string, concurrency int, serve endpoin
 		return pushed{}, fmt.Errorf("%w\n%s", err, process.Tail(10))
 	}
 	cpu, cpuErr := peer.CPUSeconds(process.Pid())
-	peak, err := peakMiB(process.Pid())
+	peak, err := peer.StatusMiB(process.Pid(), "VmHWM")
 	return pushed{rate, s.workMs(), cpu, peak}, errors.Join(cpuErr, err)
-}
-
-// peakMiB returns the most resident memory that a process has had.
-func peakMiB(pid int) (float64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	var kib float64
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
-	_, err = fmt.Sscan(rest, &kib)
-	return kib / 1024, err
 }
 
 // fillBacklog writes records that compress to about a quarter, as text does.

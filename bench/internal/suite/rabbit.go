@@ -1,9 +1,7 @@
 package suite
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -31,7 +29,7 @@ func (r *Run) rabbitMessages() int {
 
 // rabbit compares with RabbitMQ: a client library gets messages of 100 B one by one, the broker confirms
 // each, and they are consumed. RabbitMQ uses a quorum queue and a stream over AMQP 0-9-1,
-// and the Kafka brokers use franz-go. Each has one partition or queue.
+// and the Kafka brokers use franz-go. Each has one partition or queue. NATS is in nats.go.
 func (r *Run) rabbit() error {
 	r.up()
 	client := filepath.Join(r.o.Dir, "rabbitclient")
@@ -55,7 +53,9 @@ func (r *Run) rabbit() error {
 			node.Stop()
 		}()
 	}
+	nats := r.buildNATS()
 	for range r.rounds("rabbitmq", max(r.o.Pairs/2, 1)) {
+		r.natsRound(nats)
 		if node != nil && err == nil {
 			r.rabbitOnce(client, "quorum", node.AMQP(), peer.RabbitQ)
 			r.rabbitOnce(client, "stream", node.AMQP(), peer.RabbitS)
@@ -75,27 +75,18 @@ func (r *Run) rabbit() error {
 	return nil
 }
 
-func (r *Run) addWork(system string, publish, consume float64) {
+func (r *Run) addWork(system string, messages int, publish, consume float64) {
 	for what, took := range map[string]float64{"publish, confirmed": publish, "consume": consume} {
 		r.add(report.Series{Row: "rabbitmq", Case: what + ", 100 B one by one", Metric: "throughput", Unit: "thousand msg/s", System: system},
-			float64(r.rabbitMessages())/took/1e3)
+			float64(messages)/took/1e3)
 	}
 }
 
 func (r *Run) rabbitOnce(client, mode, url, system string) {
 	cmd := exec.Command(client, mode, url, r.topic(), strconv.Itoa(r.rabbitMessages()), strconv.Itoa(rabbitBytes))
-	var said bytes.Buffer
-	cmd.Stderr = &said
-	out, err := cmd.Output()
-	var took struct{ Publish, Consume float64 }
-	if err == nil {
-		err = json.Unmarshal(out, &took)
+	if err := r.workOf(cmd, system, r.rabbitMessages()); err != nil {
+		r.fail("rabbitmq on "+system, err)
 	}
-	if err != nil {
-		r.fail("rabbitmq on "+system, fmt.Errorf("%w: %s", err, tail(said.Bytes())))
-		return
-	}
-	r.addWork(system, took.Publish, took.Consume)
 }
 
 // sameWork does the same as the RabbitMQ client, with franz-go.
@@ -138,6 +129,6 @@ func (r *Run) sameWork(p peer.Peer) error {
 		}
 		got += fetches.NumRecords()
 	}
-	r.addWork(p.Name(), publish.Seconds(), time.Since(at).Seconds())
+	r.addWork(p.Name(), r.rabbitMessages(), publish.Seconds(), time.Since(at).Seconds())
 	return nil
 }

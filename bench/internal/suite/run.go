@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -22,6 +21,7 @@ type Options struct {
 	Self   string // this program, which also is the ceiling server
 	Dir    string // for the data of all systems, on the disk to measure
 	Quick  bool
+	Brief  bool // see brief.go
 	Full   bool // measure the whole grid of produce
 	// Budget is how long the run may take; see budget.go.
 	Budget time.Duration
@@ -55,10 +55,15 @@ type Run struct {
 	ceilings []peer.Peer
 	running  []peer.Peer
 	topics   int
+	// large has the topics of each running broker that has ten thousand partitions. While it is
+	// set, the running systems are no longer those that up starts.
+	large map[string][]string
+	// progress is set in the copy on which a row works; see hang.go.
+	progress *progress
 	// end is when the run should be over, and rowEnd when the current row should be.
 	end, rowEnd time.Time
 	// rabbitNode is set while RabbitMQ runs.
-	rabbitNode atomic.Pointer[peer.RabbitMQ]
+	rabbitNode *atomic.Pointer[peer.RabbitMQ]
 }
 
 // row is one measure. quick is set if the quick run includes it. share is its part of the
@@ -87,6 +92,7 @@ var rows = []row{
 	// These have brokers of their own. The last ones are left out first if the time is short.
 	{"start", true, 10, (*Run).start},
 	{"memory", true, 6, (*Run).memory},
+	{"clients", false, 2, (*Run).clients},
 	{"fetch-tls", true, 4, (*Run).fetchTLS},
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
 	{"logins", false, 3, (*Run).logins},
@@ -115,9 +121,20 @@ func New(o Options) (*Run, error) {
 			return nil, fmt.Errorf("there is no row %q; bench/README.md lists them", given)
 		}
 	}
-	r := &Run{o: o, Out: &report.Results{
+	r := &Run{o: o, rabbitNode: new(atomic.Pointer[peer.RabbitMQ]), Out: &report.Results{
 		Date: time.Now(), Quick: o.Quick, Settings: map[string][]string{}, Absent: map[string]string{},
 	}}
+	if err := r.findSystems(); err != nil {
+		return nil, err
+	}
+	r.Out.Box, r.Out.Versions = describe(&o)
+	return r, nil
+}
+
+// findSystems lays out the brokers and the ceilings, without starting them.
+func (r *Run) findSystems() error {
+	o := r.o
+	r.brokers, r.ceilings = nil, nil
 	add := func(p peer.Peer) {
 		if r.wanted(p.Name()) {
 			r.brokers = append(r.brokers, p)
@@ -131,7 +148,7 @@ func New(o Options) (*Run, error) {
 	for _, t := range ours {
 		p, err := peer.NewTidemark(t[0], t[1], t[2], o.Dir)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		add(p)
 	}
@@ -146,10 +163,9 @@ func New(o Options) (*Run, error) {
 		}
 	}
 	if len(r.brokers) == 0 {
-		return nil, errors.New("no system to measure")
+		return errors.New("no system to measure")
 	}
-	r.Out.Box, r.Out.Versions = describe(&o)
-	return r, nil
+	return nil
 }
 
 func (r *Run) wanted(name string) bool {
@@ -173,7 +189,7 @@ func (r *Run) All() {
 	for i, row := range todo {
 		at := time.Now()
 		r.shareOut(todo, i)
-		if !r.over(row.name) {
+		if r.fits(row.name) {
 			r.one(row)
 		}
 		r.logf("%s took %.0f s", row.name, time.Since(at).Seconds())
@@ -185,30 +201,18 @@ func (r *Run) All() {
 	}
 }
 
-// one runs a row. A panic counts as a failure of that row.
-func (r *Run) one(row row) {
-	defer func() {
-		if p := recover(); p != nil {
-			r.fail(row.name, fmt.Errorf("panic: %v\n%s", p, debug.Stack()))
-		}
-	}()
-	if err := row.f(r); err != nil {
-		r.fail(row.name, err)
-	}
-}
-
 func (r *Run) logf(format string, args ...any) {
 	fmt.Fprintf(r.o.Log, time.Now().Format("15:04:05 ")+format+"\n", args...)
 }
 
 func (r *Run) fail(what string, err error) {
+	r.record(func() { r.Out.Failed = append(r.Out.Failed, fmt.Sprintf("%s: %v", what, err)) })
 	r.logf("%s FAILED: %v", what, err)
-	r.Out.Failed = append(r.Out.Failed, fmt.Sprintf("%s: %v", what, err))
 }
 
 // add records a value and prints it.
 func (r *Run) add(s report.Series, value float64) {
-	r.Out.Add(s, value)
+	r.record(func() { r.Out.Add(s, value) })
 	r.logf("%-15s %-34s %-22s %-12s %s %s", s.Row, s.Case, s.System, s.Metric, report.Figure(value), s.Unit)
 }
 
@@ -222,9 +226,10 @@ func (r *Run) topic() string {
 
 // up starts and warms the systems that do not run yet.
 func (r *Run) up() {
-	if r.running != nil {
+	if r.running != nil && r.large == nil {
 		return
 	}
+	r.down()
 	for _, p := range slices.Concat(r.brokers, r.ceilings) {
 		if err := r.startWarm(p); err != nil {
 			r.fail("start of "+p.Name(), err)
@@ -251,17 +256,7 @@ func (r *Run) down() {
 		p.Kill()
 		peer.Remove(p)
 	}
-	r.running = nil
-}
-
-// Abort ends every process of an interrupted run.
-func (r *Run) Abort() {
-	for _, p := range slices.Concat(r.brokers, r.ceilings, r.running) {
-		p.Kill()
-	}
-	if node := r.rabbitNode.Load(); node != nil {
-		node.Stop()
-	}
+	r.running, r.large = nil, nil
 }
 
 func isCeiling(p peer.Peer) bool { return p.Name() == peer.Ceiling || p.Name() == peer.CeilingF }

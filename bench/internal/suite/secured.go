@@ -127,7 +127,7 @@ func (r *Run) warmSASLSSL(open peer.Peer) (fetched, error) {
 		return f, err
 	}
 	err = r.untilWarm(p, 40*time.Second, func() (float64, error) {
-		wrote, err := r.write(p, 64<<10, 3*time.Second)
+		wrote, err := r.write(p, 64<<10, warmTurn(p))
 		return wrote.megabytesPerSecond(), err
 	})
 	if err != nil {
@@ -206,7 +206,7 @@ func (r *Run) write(p peer.Peer, batchBytes int, long time.Duration) (work, erro
 		return work{bytes: w.PlainBytes, requests: w.Requests, took: w.Took}, err
 	})
 	err = cmp.Or(err, load.DeleteTopic(p.Addr(), topic))
-	time.Sleep(deletionTime)
+	awaitRemoval(peer.Cluster{p}, partitions, topic)
 	return wrote, err
 }
 

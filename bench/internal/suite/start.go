@@ -15,7 +15,7 @@ import (
 func (r *Run) start() error {
 	r.down()
 	bytes, partitions := int64(10)<<30, 2000
-	if r.o.Quick {
+	if r.short() {
 		bytes, partitions = 1<<30, 200
 	}
 	for range r.rounds("start", r.o.Pairs) {

@@ -18,6 +18,9 @@ func (r *Run) fetchTLS() error {
 		if p.Name() == peer.Strict {
 			continue // reading does not depend on the durability
 		}
+		if r.spares(p, peer.Kafka) {
+			continue // sasl-ssl compares with it
+		}
 		s, err := peer.WithListener(p, rig.SSL)
 		var f fetched
 		if err == nil {
@@ -34,13 +37,13 @@ func (r *Run) fetchTLS() error {
 	return nil
 }
 
-// fillTLS starts a broker, warms it with and without TLS, and fills a topic. It records
+// fillTLS starts a broker, fills a topic, and warms the broker by reading it. It records
 // the negotiated cipher suite among the settings.
 func (r *Run) fillTLS(p peer.Peer) (fetched, error) {
-	if err := r.startWarm(p); err != nil {
+	r.running = append(r.running, p)
+	if err := peer.Start(p); err != nil {
 		return fetched{}, err
 	}
-	r.running = append(r.running, p)
 	f, err := r.fill(p)
 	if err != nil {
 		return f, err
@@ -57,7 +60,7 @@ func (r *Run) warmTLS(f fetched) error {
 	c.Close()
 	r.Out.Settings[f.p.Name()+" for TLS"] = []string{"a second listener with a certificate of ECDSA P-256: " + c.Cipher()}
 	return r.untilWarm(f.p, 20*time.Second, func() (float64, error) {
-		got, err := f.drain(1<<20, 2*time.Second)
+		got, err := f.drain(1<<20, warmTurn(f.p))
 		return float64(got.Bytes) / got.Took.Seconds(), err
 	})
 }

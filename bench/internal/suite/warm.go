@@ -8,15 +8,24 @@ import (
 )
 
 const (
-	// measureTime is how long a saturating load runs in a round, and warmTime in a turn of warming.
+	// measureTime is how long a saturating load runs in a round, and warmTime in a turn of
+	// warming Apache Kafka.
 	measureTime = 1200 * time.Millisecond
 	warmTime    = 3 * time.Second
 	// jvmWarmTime is how long Apache Kafka gets its first load at least. Its rate doubles in that time.
 	jvmWarmTime = time.Minute
 )
 
-// warm writes until a system that has just started gets no faster, and reads the records once.
-// That gives a just-in-time compiler time to compile the code that all rows use.
+// warmTurn returns how long a system gets a load in one turn of warming.
+func warmTurn(p peer.Peer) time.Duration {
+	if p.Name() == peer.Kafka {
+		return warmTime
+	}
+	return time.Second
+}
+
+// warm writes until a system that has just started gets no faster. Apache Kafka also gets readers.
+// That gives its just-in-time compiler time to compile the code that all rows use.
 func (r *Run) warm(c peer.Cluster) error {
 	if isCeiling(c[0]) {
 		return nil
@@ -25,11 +34,7 @@ func (r *Run) warm(c peer.Cluster) error {
 	if err != nil {
 		return err
 	}
-	err = r.untilWarm(c[0], jvmWarmTime, func() (float64, error) {
-		w, err := r.saturate(c, goalCases[0], batch, warmTime)
-		return w.megabytesPerSecond(), err
-	})
-	if err != nil {
+	if err := r.warmProduce(c, goalCases[0], batch, jvmWarmTime); err != nil || c.Name() != peer.Kafka {
 		return err
 	}
 	f, err := r.fillOn(c, 0)
@@ -39,7 +44,31 @@ func (r *Run) warm(c peer.Cluster) error {
 	if _, err := f.drain(1<<20, warmTime); err != nil {
 		return err
 	}
+	defer awaitRemoval(c, fetchPartitions, f.topic)
 	return load.DeleteTopic(c[0].Addr(), f.topic)
+}
+
+// warmProduce gives a system the load of a case until it gets no faster. The turns share their
+// topics until those are large, because creating 1,000 partitions takes longer than a turn.
+func (r *Run) warmProduce(s peer.Cluster, c produceCase, batch load.Batch, jvmTime time.Duration) error {
+	t, err := r.newTarget(s, c)
+	defer func() { t.remove() }()
+	if err != nil {
+		return err
+	}
+	var written int64
+	return r.untilWarm(s[0], jvmTime, func() (float64, error) {
+		if written*int64(len(s)) > maxWritten {
+			t.remove()
+			written = 0
+			if t, err = r.newTarget(s, c); err != nil {
+				return 0, err
+			}
+		}
+		w, err := t.saturate(batch, warmTurn(s[0]))
+		written += w.bytes
+		return w.megabytesPerSecond(), err
+	})
 }
 
 // warmed measures a load. Before the first round, the system gets that load until it is no faster:
@@ -47,7 +76,7 @@ func (r *Run) warm(c peer.Cluster) error {
 func (r *Run) warmed(p peer.Peer, round int, do func(long time.Duration) (work, error)) (work, error) {
 	if round == 0 {
 		err := r.untilWarm(p, 0, func() (float64, error) {
-			w, err := do(warmTime)
+			w, err := do(warmTurn(p))
 			return w.megabytesPerSecond(), err
 		})
 		if err != nil {
@@ -74,6 +103,7 @@ func (r *Run) untilWarm(p peer.Peer, jvmTime time.Duration, try func() (rate flo
 		if err != nil {
 			return err
 		}
+		r.stillWorking()
 		if idle++; rate > 1.05*best {
 			best, idle = rate, 0
 		}
