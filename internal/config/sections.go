@@ -283,6 +283,7 @@ type TopicConfig struct {
 	InternalSegmentBytes        int               // internal.segment.bytes
 	LeaderThrottled             ThrottledReplicas // leader.replication.throttled.replicas
 	MaxCompactionLagMs          int64             // max.compaction.lag.ms
+	MaxDecompressedMessageBytes int               // max.decompressed.message.bytes
 	MaxMessageBytes             int               // max.message.bytes
 	MessageTimestampAfterMaxMs  int64             // message.timestamp.after.max.ms
 	MessageTimestampBeforeMaxMs int64             // message.timestamp.before.max.ms

@@ -74,7 +74,7 @@ func newOracle(t *testing.T, addr string) *oracle {
 func (k *oracle) topic(t *testing.T, d *datadriven.TestData) string {
 	t.Helper()
 	configs := map[string]*string{}
-	for arg, key := range map[string]string{"before": "message.timestamp.before.max.ms", "after": "message.timestamp.after.max.ms", "max": "max.message.bytes", "target": "compression.type"} {
+	for arg, key := range map[string]string{"before": "message.timestamp.before.max.ms", "after": "message.timestamp.after.max.ms", "max": "max.message.bytes", "record-max": "max.decompressed.message.bytes", "target": "compression.type"} {
 		if d.HasArg(arg) {
 			var v string
 			d.ScanArgs(t, arg, &v)

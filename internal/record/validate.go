@@ -35,6 +35,9 @@ type ValidateOptions struct {
 	Level int
 	// MaxMessageBytes is max.message.bytes. 0 or less means no limit.
 	MaxMessageBytes int
+	// MaxRecordBytes is max.decompressed.message.bytes, for one record of a client's compressed batch, without its
+	// length field. 0 or less means no limit.
+	MaxRecordBytes int
 	// SegmentBytes is segment.bytes. 0 or less means no limit.
 	SegmentBytes int
 	NowMs        int64

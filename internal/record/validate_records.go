@@ -1,6 +1,7 @@
 package record
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -64,11 +65,23 @@ func (o *ValidateOptions) decompressLimit() int {
 	return DefaultDecompressLimitBytes
 }
 
+// longestOrdinary is the size of the largest record whose length has two bytes, with those.
+const longestOrdinary = 2 + 1<<13 - 1
+
+// longestRecord returns the largest size that a record of b may have, with its length field.
+func (o *ValidateOptions) longestRecord(b Batch) int64 {
+	if o.MaxRecordBytes <= 0 || o.Origin != OriginClient || b.Codec() == None {
+		return math.MaxInt64
+	}
+	var length [binary.MaxVarintLen64]byte
+	return int64(o.MaxRecordBytes + binary.PutVarint(length[:], int64(o.MaxRecordBytes)))
+}
+
 // scanRecords checks every record of b and copies the decompressed bytes to tee.
 func scanRecords(b Batch, o *ValidateOptions, tee io.Writer) (finding, error) {
 	f := finding{maxTimestamp: NoTimestamp}
 	check := recordCheck{b: b, o: o, f: &f, appendTimeBatch: b.TimestampType() == LogAppendTime,
-		baseTimestamp: b.BaseTimestamp(), compressed: b.Codec() != None,
+		baseTimestamp: b.BaseTimestamp(), compressed: b.Codec() != None, longest: o.longestRecord(b),
 		earliest: satSub(o.NowMs, o.TimestampBeforeMaxMs), latest: satAdd(o.NowMs, o.TimestampAfterMaxMs)}
 	// Most batches without compression have only ordinary records, and need no scanner.
 	first, skipped := int32(0), 0
@@ -94,8 +107,12 @@ func scanRecords(b Batch, o *ValidateOptions, tee io.Writer) (finding, error) {
 		if i += n; i == count {
 			break
 		}
+		start := s.position()
 		if err := s.next(&m); err != nil {
 			return f, refusal(err)
+		}
+		if s.position()-start > check.longest {
+			return f, invalid(kerrors.InvalidRecord, "record %d of the batch is larger than max.decompressed.message.bytes, which is %d", i, o.MaxRecordBytes)
 		}
 		if m.offsetDelta != i {
 			return f, invalid(kerrors.InvalidRecord, "record %d of the batch has offset delta %d", i, m.offsetDelta)
@@ -149,6 +166,7 @@ type recordCheck struct {
 	baseTimestamp   int64
 	earliest        int64 // lowest and highest timestamp that the topic accepts
 	latest          int64
+	longest         int64 // see longestRecord
 	appendTimeBatch bool
 	compressed      bool
 }
@@ -161,7 +179,7 @@ type recordCheck struct {
 // Without this loop, a tenth of a produce request's CPU time was spent on these checks
 // (bench/README.md).
 func (c *recordCheck) ordinary(b []byte, i, count int32) (n int32, used int) {
-	if c.appendTimeBatch || c.o.TimestampType != CreateTime {
+	if c.appendTimeBatch || c.o.TimestampType != CreateTime || c.longest < longestOrdinary {
 		return 0, 0
 	}
 	var mask byte // attribute bits that are not ordinary

@@ -219,6 +219,8 @@ func applyOption(t *testing.T, d *datadriven.TestData, o *ValidateOptions, key, 
 		o.TargetCodec = parseCodec(t, val)
 	case "max":
 		o.MaxMessageBytes = int(number(t, d, val))
+	case "record-max":
+		o.MaxRecordBytes = int(number(t, d, val))
 	case "segment":
 		o.SegmentBytes = int(number(t, d, val))
 	case "limit":

@@ -129,6 +129,8 @@ func checkQuota(entity image.QuotaEntity, key string, value float64) *kerrors.Er
 	switch {
 	case !slices.Contains(keys, key):
 		return kerrors.New(kerrors.InvalidRequest, "Invalid configuration key %s", key)
+	case math.IsNaN(value) || math.IsInf(value, 0):
+		return kerrors.New(kerrors.InvalidRequest, "Quota %s must be a finite number", key)
 	case !(value > 0):
 		return kerrors.New(kerrors.InvalidRequest, "Quota %s must be greater than 0", key)
 	case key == image.QuotaRequest || key == image.QuotaMutations:

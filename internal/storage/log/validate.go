@@ -13,6 +13,7 @@ func checkOptions(cfg *config.TopicConfig, in *AppendInput, nowMs int64) record.
 		TimestampAfterMaxMs:  cfg.MessageTimestampAfterMaxMs,
 		TargetCodec:          record.CodecProducer,
 		MaxMessageBytes:      cfg.MaxMessageBytes,
+		MaxRecordBytes:       cfg.MaxDecompressedMessageBytes,
 		SegmentBytes:         cfg.SegmentBytes,
 		NowMs:                nowMs,
 		Origin:               in.Origin,
