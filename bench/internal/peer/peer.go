@@ -72,6 +72,10 @@ func Up(p Peer) error {
 // Remove deletes the directory of a stopped peer.
 func Remove(p Peer) { _ = os.RemoveAll(p.Dir()) }
 
+// SetAside renames the directory of a stopped peer, so that it is removed only when the run ends.
+// Removing thousands of partitions takes long, and makes creating the next ones slow.
+func SetAside(p Peer) { _ = os.Rename(p.Dir(), fmt.Sprint(p.Dir(), "-", time.Now().UnixNano())) }
+
 // freePort returns a free port. The port after it is free too, because some peers use
 // both.
 func freePort() int {

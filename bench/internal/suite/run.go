@@ -254,6 +254,9 @@ func (r *Run) startWarm(p peer.Peer) error {
 func (r *Run) down() {
 	for _, p := range r.running {
 		p.Kill()
+		if r.large[p.Name()] != nil {
+			peer.SetAside(p)
+		}
 		peer.Remove(p)
 	}
 	r.running, r.large = nil, nil
