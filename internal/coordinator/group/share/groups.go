@@ -18,7 +18,7 @@ const latest = timeline.Latest
 // Config is the settings of share groups. None of its functions may wait.
 type Config struct {
 	config.ShareGroupsConfig
-	// NewPartitionsEarliest starts a partition that was added to a group's topic at offset 0.
+	// NewPartitionsEarliest starts a topic of the group that was deleted and created again at offset 0.
 	NewPartitionsEarliest bool
 	// Of returns the settings of one group.
 	Of func(group string) GroupConfig

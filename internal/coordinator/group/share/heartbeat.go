@@ -138,9 +138,9 @@ func (b *beat) subscribe() {
 		b.meta.Epoch, b.meta.MetadataHash = b.meta.Epoch+1, hash
 		b.write(rs.ShareGroupMetadataType, "", &b.meta)
 	}
-	var changed bool
-	if b.queues, changed = b.gs.withMissing(b.g, topics); changed {
-		b.write(rs.ShareGroupQueuesType, "", &b.queues)
+	var change *rs.ShareGroupQueuesValue
+	if b.queues, change = b.gs.withMissing(b.g, topics); change != nil {
+		b.write(rs.ShareGroupQueuesType, "", change)
 	}
 	if b.pending = len(b.queues.Initializing)+len(b.queues.Deleting) > 0; b.pending {
 		b.out.Effects = append(b.out.Effects, startWork{b.gs, b.g.id})

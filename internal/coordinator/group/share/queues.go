@@ -49,21 +49,43 @@ func upTo(n int32) []int32 {
 }
 
 // queuesOf returns a group's queues without the topics that were deleted. The share coordinator drops those
-// by itself.
-func (gs *Groups) queuesOf(g *group, asOf int64) (q rs.ShareGroupQueuesValue, changed bool) {
+// by itself. former are those of them that were initialized.
+func (gs *Groups) queuesOf(g *group, asOf int64) (q rs.ShareGroupQueuesValue, former []rs.QueueTopic) {
 	q = valueOf(g.queues, "", asOf)
 	gone := func(t rs.QueueTopic) bool { _, ok := gs.metadata().Name(t.TopicID); return !ok }
-	for _, list := range []*[]rs.QueueTopic{&q.Initializing, &q.Initialized, &q.Deleting} {
-		if slices.ContainsFunc(*list, gone) {
-			*list, changed = slices.DeleteFunc(slices.Clone(*list), gone), true
+	for _, t := range q.Initialized {
+		if gone(t) {
+			former = append(former, t)
 		}
 	}
-	return q, changed
+	for _, list := range []*[]rs.QueueTopic{&q.Initializing, &q.Initialized, &q.Deleting} {
+		if slices.ContainsFunc(*list, gone) {
+			*list = slices.DeleteFunc(slices.Clone(*list), gone)
+		}
+	}
+	return q, former
 }
 
-// withMissing returns a group's queues with the intent to initialize all partitions of its topics.
-func (gs *Groups) withMissing(g *group, topics []string) (q rs.ShareGroupQueuesValue, changed bool) {
-	q, changed = gs.queuesOf(g, latest)
+func hasName(topics []rs.QueueTopic, name string) bool {
+	return slices.ContainsFunc(topics, func(t rs.QueueTopic) bool { return t.Name == name })
+}
+
+// stored returns q as it is written. A deleted topic stays until a new one of its name is initialized, because
+// that one begins at offset 0.
+func stored(q rs.ShareGroupQueuesValue, former []rs.QueueTopic) *rs.ShareGroupQueuesValue {
+	for _, t := range former {
+		if !hasName(q.Initialized, t.Name) {
+			q.Initialized = with(q.Initialized, t)
+		}
+	}
+	return &q
+}
+
+// withMissing returns a group's queues with the intent to initialize all partitions of its topics, and the value
+// to write if that is a change. It forgets the deleted topics that nobody subscribes to.
+func (gs *Groups) withMissing(g *group, topics []string) (q rs.ShareGroupQueuesValue, change *rs.ShareGroupQueuesValue) {
+	q, former := gs.queuesOf(g, latest)
+	changed := false
 	for _, name := range topics {
 		t, ok := gs.metadata().Topic(name)
 		ready, _ := partitionsOf(q.Initialized, t.ID)
@@ -75,7 +97,15 @@ func (gs *Groups) withMissing(g *group, topics []string) (q rs.ShareGroupQueuesV
 			q.Initializing, changed = with(withoutTopic(q.Initializing, t.ID), missing), true
 		}
 	}
-	return q, changed
+	next := stored(q, slices.DeleteFunc(former, func(t rs.QueueTopic) bool { return !slices.Contains(topics, t.Name) }))
+	if old := valueOf(g.queues, "", latest); !changed && entries(next) == entries(&old) {
+		return q, nil
+	}
+	return q, next
+}
+
+func entries(q *rs.ShareGroupQueuesValue) int {
+	return len(q.Initializing) + len(q.Initialized) + len(q.Deleting)
 }
 
 // startWork is the effect that follows an intent.
@@ -97,19 +127,21 @@ type Work struct {
 	// Epoch is the group's. It is the state epoch of what is initialized.
 	Epoch              int32
 	Initialize, Delete []rs.QueueTopic
-	// FromZero are those to initialize that begin at offset 0. The others begin where the group's settings say.
+	// FromZero are those to initialize that begin at offset 0: new partitions of a topic that the group has, as
+	// in Apache Kafka 4.4, and those of a topic that has replaced one. The others begin where the group's settings say.
 	FromZero map[types.PartitionKey]bool
 }
 
 // Work returns the work of a group, which is empty if it has none.
 func (gs *Groups) Work(id string) Work {
 	g := gs.orNew(id)
-	q, _ := gs.queuesOf(g, latest)
+	q, former := gs.queuesOf(g, latest)
 	w := Work{Epoch: valueOf(g.meta, "", latest).Epoch, Initialize: q.Initializing, FromZero: map[types.PartitionKey]bool{}}
 	for _, t := range q.Initializing {
 		_, read := partitionsOf(q.Initialized, t.TopicID)
+		recreated := gs.cfg.NewPartitionsEarliest && hasName(former, t.Name)
 		for _, p := range t.Partitions {
-			w.FromZero[types.PartitionKey{TopicID: t.TopicID, Partition: p}] = read && gs.cfg.NewPartitionsEarliest && gs.metadata().GrownTimeMs(t.Name, p) != 0
+			w.FromZero[types.PartitionKey{TopicID: t.TopicID, Partition: p}] = read || recreated
 		}
 	}
 	for _, t := range q.Deleting {
@@ -126,7 +158,7 @@ func (gs *Groups) Done(id string, w Work) []coordinator.Record {
 		return nil
 	}
 	g := gs.orNew(id)
-	q, _ := gs.queuesOf(g, latest)
+	q, former := gs.queuesOf(g, latest)
 	for _, t := range w.Initialize {
 		if _, wanted := partitionsOf(q.Initializing, t.TopicID); wanted {
 			q.Initializing, q.Initialized = without(q.Initializing, t), with(q.Initialized, t)
@@ -135,7 +167,7 @@ func (gs *Groups) Done(id string, w Work) []coordinator.Record {
 	for _, t := range w.Delete {
 		q.Deleting = withoutTopic(q.Deleting, t.TopicID)
 	}
-	return []coordinator.Record{g.record(rs.ShareGroupQueuesType, "", &q), g.nextEpoch()}
+	return []coordinator.Record{g.record(rs.ShareGroupQueuesType, "", stored(q, former)), g.nextEpoch()}
 }
 
 func (g *group) checkEmpty() error {
@@ -152,11 +184,11 @@ func (gs *Groups) BeginReset(id string, topics []rs.QueueTopic) (out coordinator
 	if id == "" || len(id) > maxIDBytes {
 		return out, kerrors.InvalidGroupID
 	}
-	q, _ := gs.queuesOf(g, latest)
+	q, former := gs.queuesOf(g, latest)
 	for _, t := range topics {
 		q.Initializing, q.Initialized = with(q.Initializing, t), without(q.Initialized, t)
 	}
-	out.Records = []coordinator.Record{g.nextEpoch(), g.record(rs.ShareGroupQueuesType, "", &q)}
+	out.Records = []coordinator.Record{g.nextEpoch(), g.record(rs.ShareGroupQueuesType, "", stored(q, former))}
 	out.Response = Work{Epoch: valueOf(g.meta, "", latest).Epoch + 1, Initialize: topics}
 	return out, g.checkEmpty()
 }
@@ -168,14 +200,15 @@ func (gs *Groups) BeginDelete(id string, names []string) (out coordinator.Result
 		return out, NotFound(id)
 	}
 	g := gs.orNew(id)
-	q, _ := gs.queuesOf(g, latest)
+	q, former := gs.queuesOf(g, latest)
+	former = slices.DeleteFunc(former, func(t rs.QueueTopic) bool { return names == nil || slices.Contains(names, t.Name) })
 	for _, t := range slices.Concat(q.Initializing, q.Initialized, q.Deleting) {
 		if name, _ := gs.metadata().Name(t.TopicID); names == nil || slices.Contains(names, name) {
 			q.Initializing, q.Initialized = withoutTopic(q.Initializing, t.TopicID), withoutTopic(q.Initialized, t.TopicID)
 			q.Deleting, out.Response = with(q.Deleting, rs.QueueTopic{TopicID: t.TopicID, Name: name}), append(out.Response, name)
 		}
 	}
-	out.Records = []coordinator.Record{g.record(rs.ShareGroupQueuesType, "", &q)}
+	out.Records = []coordinator.Record{g.record(rs.ShareGroupQueuesType, "", stored(q, former))}
 	return out, g.checkEmpty()
 }
 
@@ -183,7 +216,7 @@ func (gs *Groups) BeginDelete(id string, names []string) (out coordinator.Result
 // needs to load them.
 func (gs *Groups) Delete(id string) (records []coordinator.Record, err error) {
 	g := gs.orNew(id)
-	if q, _ := gs.queuesOf(g, latest); g.members.Len()+len(q.Initializing)+len(q.Initialized)+len(q.Deleting) > 0 {
+	if q, _ := gs.queuesOf(g, latest); g.members.Len()+entries(&q) > 0 {
 		return nil, kerrors.NonEmptyGroup
 	}
 	for _, member := range slices.Sorted(maps.Keys(maps.Collect(g.targets.All(latest)))) {
