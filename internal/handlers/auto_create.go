@@ -124,7 +124,9 @@ func (b *Broker) createTopic(by requester, name string) {
 	req.TimeoutMillis = 10_000
 	req.Topics = append(req.Topics, b.newTopic(name))
 	if by.own && !types.IsInternalTopic(name) {
-		req.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}
+		req.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{
+			{Name: "errors.deadletterqueue.group.enable", Value: new("true")}, {Name: "message.timestamp.type", Value: new("CreateTime")},
+		}
 	}
 	resp, err := b.sendCreation(ctx, by, req)
 	if err != nil {

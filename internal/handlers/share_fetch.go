@@ -231,8 +231,11 @@ func (b *Broker) answerShareAcknowledge(r *network.Request, got sharefetch.Respo
 }
 
 // addQueueReports answers the tags of a ListOffsets that ask about queues (docs/formats/wire.md). They take
-// Describe on the group. A partition whose queue cannot be described gets no tag.
+// Describe on the group. While share groups are off, there are no tags.
 func (b *Broker) addQueueReports(ctx context.Context, who caller, groups map[types.TopicPartition]string, resp *kmsg.ListOffsetsResponse) {
+	if b.sharesOff() != nil {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	var g errgroup.Group
@@ -247,9 +250,10 @@ func (b *Broker) addQueueReports(ctx context.Context, who caller, groups map[typ
 			}
 			g.Go(func() error {
 				report, err := b.d.Queues.Report(ctx, group, types.TopicIDPartition{TopicID: topic.ID, Topic: t.Topic, Partition: p.Partition})
-				if err == nil {
-					p.UnknownTags.Set(types.QueueTag, report.Append(nil))
+				if err != nil { // without a tag, it would look like Apache Kafka
+					report = &types.QueueReport{Error: err.Error()}
 				}
+				p.UnknownTags.Set(types.QueueTag, report.Append(nil))
 				return nil
 			})
 		}

@@ -1,9 +1,7 @@
 package handlers
 
 import (
-	"cmp"
 	"context"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -86,38 +84,4 @@ func shareGroupDescribeError(req *kmsg.ShareGroupDescribeRequest, resp *kmsg.Sha
 	for _, id := range req.GroupIDs {
 		resp.Groups = append(resp.Groups, kmsg.ShareGroupDescribeResponseGroup{GroupID: id, ErrorCode: int16(c), AuthorizedOperations: noOperations})
 	}
-}
-
-// letterTopicSetting names a group's dead-letter topic. The broker writes there with its own rights, so
-// whoever sets it must be allowed to.
-const letterTopicSetting = "errors.deadletterqueue.topic.name"
-
-func letterTopicDenial(who caller, req kmsg.Request) kerrors.Code {
-	denial := kerrors.None
-	ask := func(name string, value *string) {
-		if topic := strings.TrimSpace(deref(value)); name == letterTopicSetting && topic != "" {
-			denial = cmp.Or(denial, who.denial(acl.Write, acl.Topic.Named(topic)))
-		}
-	}
-	switch q := req.(type) {
-	case *kmsg.AlterConfigsRequest:
-		for _, r := range q.Resources {
-			for _, c := range r.Configs {
-				ask(c.Name, c.Value)
-			}
-		}
-	case *kmsg.IncrementalAlterConfigsRequest:
-		for _, r := range q.Resources {
-			for _, c := range r.Configs {
-				ask(c.Name, c.Value)
-			}
-		}
-	}
-	return denial
-}
-
-// forLetters adds the permission for a dead-letter topic to that for settings.
-func (p permission) forLetters() permission {
-	p.words, p.whole = p.words+"; Write on a dead-letter topic", []demand{letterTopicDenial}
-	return p
 }

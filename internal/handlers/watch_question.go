@@ -222,6 +222,7 @@ func guardMode[Q kmsg.Request, S kmsg.Response](
 		if refused || validateOnly {
 			result.Records = nil
 		}
+		result.Records = withLetterSetters(result.Records, r.Identity, super)
 		return result
 	})
 }

@@ -230,7 +230,7 @@ func TestQueueTrap10_ResetMeetsAQueueThatIsLoaded(t *testing.T) {
 }
 
 func TestKIP1191_RejectionIsConfirmedAfterItsLetter(t *testing.T) {
-	q := newQueueNode(t, "errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")
+	q := newLetterNode(t)
 	q.produce(q.cl, "a", "poison")
 	w := q.worker("w")
 	w.wantFetch("0:a/1", "1:poison/1")
@@ -248,15 +248,11 @@ func TestKIP1191_RejectionIsConfirmedAfterItsLetter(t *testing.T) {
 }
 
 func TestKIP1191_RecordThatFitsOnlyCompressedGetsItsLetter(t *testing.T) {
-	q := newQueueNode(t, "errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")
+	q := newLetterNode(t)
 	large := strings.Repeat("x", 2<<20)
 	q.produce(q.client(kgo.ProducerBatchMaxBytes(4<<20), kgo.ProducerBatchCompression(kgo.GzipCompression())), large, "small")
 	w := q.worker("w")
-	testkit.Until(t, "both records to be held", func() bool {
-		_, err := w.fetchRequest(100).RequestWith(w.ctx, w.conn.SeedBrokers()[0])
-		q.must(err)
-		return q.report().Held == 2
-	})
+	w.hold(2)
 	w.acknowledge(0, sharepartition.Reject, sharepartition.Reject)
 	var got []string
 	for reader := q.client(kgo.ConsumeTopics("dlq.t")); len(got) < 2; q.must(q.ctx.Err()) {

@@ -47,8 +47,11 @@ func (q *queue) deliver(r *request, to *Answer) error {
 	defer q.reading.Unlock()
 	sent := int64(-1) // the last offset of the batches in the answer
 	for range maxReads {
+		if r.full() {
+			return nil
+		}
 		from, ok, err := q.next(r)
-		if !ok || from <= sent || r.full() {
+		if !ok || from <= sent {
 			return err
 		}
 		d, last, err := q.deliverFrom(r, to, from)

@@ -1,7 +1,6 @@
 package sharefetch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,10 +23,8 @@ import (
 const (
 	// letterBatchBytes is the size at which a batch of letters is sent, if the topic allows that much.
 	letterBatchBytes = 256 << 10
-	// maxDecodedBytes bounds what a compressed batch may become when records are copied from it.
-	maxDecodedBytes = 128 << 20
-	letterTimeoutMs = 5000
-	produceVersion  = 12
+	letterTimeoutMs  = 5000
+	produceVersion   = 12
 )
 
 // causes are the words of Apache Kafka, which programs may look for.
@@ -45,110 +42,88 @@ func (q *queue) sendLetters(letters []sharepartition.Letter) {
 			if written = s.forTopic(q.topic).DeadLetters; !written {
 				return nil
 			}
-			rest, err := q.sendBatch(s, letters)
-			if err != nil {
+			next, err := q.sendSome(s, letters)
+			if letters = lettersFrom(letters, next); err != nil {
 				return fmt.Errorf("dead letter to %s: %w", s.letterTopic, err)
 			}
-			letters = rest
 		}
 		return nil
 	}, func(err error) bool {
-		q.noteTrouble(&q.storing.letterErr, "a dead letter cannot be written; its record stays unfinished", err)
+		q.noteTrouble(&q.storing.letter, "a dead letter cannot be written; its record stays unfinished", err)
+		q.update(func(sharepartition.Now) { q.core.LettersDelayed() })
 		return true
 	})
 	if err == nil {
 		q.update(func(now sharepartition.Now) {
-			q.storing.letterErr = nil
+			q.storing.letter = trouble{}
 			q.core.LettersDone(now, written)
 		})
 	}
 }
 
-// sendBatch writes the first letters, and returns the others.
-func (q *queue) sendBatch(s *settings, letters []sharepartition.Letter) (rest []sharepartition.Letter, err error) {
+// sendSome writes the first letters. It returns the offset below which all are written, also with an error.
+func (q *queue) sendSome(s *settings, letters []sharepartition.Letter) (next int64, err error) {
+	next = letters[0].First
 	topic, maxBytes, err := q.m.letterTopic(q.life, s)
 	if err != nil {
-		return nil, err
+		return next, err
 	}
-	rest = slices.Clone(letters)
-	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch})
-	var source originals
-	for len(rest) > 0 {
-		l := &rest[0]
-		var r record.Record
-		if s.copyLetters {
-			if r, err = source.at(q.led, l.First); err != nil {
-				return nil, err
-			}
-		}
-		headers := slices.Concat(r.Headers, q.letterHeaders(l))
-		size := len(record.AppendRecord(nil, 0, int32(b.Count()), r.Key, r.Value, headers)) + 10 // the time may differ
-		if b.Count() > 0 && b.SizeBytes()+size > min(maxBytes, letterBatchBytes) {
-			break
-		}
-		if b.Count() == 0 && b.SizeBytes()+size > maxBytes { // the original may have fitted because it was compressed
-			b.Reset(record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch, Codec: record.Zstd})
-		}
-		b.Append(q.m.now().WallMs, r.Key, r.Value, headers...)
-		if l.First++; l.First > l.Last {
-			rest = rest[1:]
+	drafts, err := q.draft(s, letters, maxBytes)
+	for limit := min(maxBytes, letterBatchBytes); err == nil && len(drafts) > 0; {
+		var n int
+		n, err = q.sendBatch(topic, drafts, limit, maxBytes)
+		code := kerrors.CodeOf(err)
+		tooLarge := code == kerrors.MessageTooLarge || code == kerrors.RecordListTooLarge
+		switch {
+		case err == nil:
+			next, drafts = drafts[n-1].offset+1, drafts[n:]
+		case tooLarge && n > 1: // the topic has a codec of its own, or small segments
+			limit, err = limit/2, nil
+		case tooLarge && drafts[0].copied: // or it would hold up all later letters
+			q.omit(&drafts[0], omittedTooLarge)
+			err = nil
 		}
 	}
-	batch, err := b.Build()
-	if err != nil {
-		return nil, err
-	}
-	return rest, q.m.produce(q.life, topic, q.key.Partition%int32(len(topic.Partitions)), batch)
+	return next, err
 }
 
-func (q *queue) letterHeaders(l *sharepartition.Letter) []record.Header {
+// sendBatch writes as many drafts as fit into limitBytes, at least one, and returns their number.
+func (q *queue) sendBatch(topic *image.Topic, drafts []draft, limitBytes, maxBytes int) (int, error) {
+	b, nowMs := record.NewBuilder(record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch}), q.m.now().WallMs
+	for i := range drafts {
+		d := &drafts[i]
+		headers := slices.Concat(d.original.Headers, q.letterHeaders(d))
+		size := b.SizeBytes() + sizeOf(record.Record{Key: d.original.Key, Value: d.original.Value, Headers: headers})
+		if i > 0 && size > limitBytes {
+			break
+		}
+		if size > maxBytes { // the original may have fitted because it was compressed
+			b.Reset(record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch, Codec: record.Zstd})
+		}
+		b.Append(nowMs, d.original.Key, d.original.Value, headers...)
+	}
+	batch, err := b.Build()
+	switch {
+	case err != nil:
+		return b.Count(), err
+	case len(batch) > maxBytes:
+		return b.Count(), kerrors.New(kerrors.MessageTooLarge, "it has %d bytes, and the topic's max.message.bytes is %d", len(batch), maxBytes)
+	}
+	return b.Count(), q.m.produce(q.life, topic, q.key.Partition%int32(len(topic.Partitions)), batch)
+}
+
+func (q *queue) letterHeaders(d *draft) []record.Header {
 	header := func(name, value string) record.Header {
 		return record.Header{Key: types.DeadLetterPrefix + name, Value: []byte(value)}
 	}
-	return []record.Header{
-		header("topic", q.topic), header("partition", strconv.Itoa(int(q.key.Partition))), header("offset", strconv.FormatInt(l.First, 10)),
-		header("group", q.key.Group), header("delivery.count", strconv.Itoa(int(l.Deliveries))), header("message", causes[l.Reason]),
+	headers := []record.Header{
+		header("topic", q.topic), header("partition", strconv.Itoa(int(q.key.Partition))), header("offset", strconv.FormatInt(d.offset, 10)),
+		header("group", q.key.Group), header("delivery.count", strconv.Itoa(int(d.deliveries))), header("message", causes[d.reason]),
 	}
-}
-
-// originals reads the records that letters are about, one batch at a time.
-type originals struct {
-	first, next int64 // the offsets that records covers
-	records     []record.Record
-}
-
-// at returns the record at offset. It is empty if compaction or retention has taken it, or if it cannot be
-// decoded, which may be why it was given up.
-func (o *originals) at(led replica.Led, offset int64) (record.Record, error) {
-	if offset < o.first || offset >= o.next {
-		got, _, err := led.Read(offset, 0, false)
-		if got.File == nil {
-			if kerrors.CodeOf(err) == kerrors.OffsetOutOfRange {
-				err = nil
-			}
-			return record.Record{}, err
-		}
-		defer got.File.Release()
-		b := make(record.Batch, got.Len)
-		if n, err := got.File.ReadAt(b, got.Pos); n < len(b) {
-			return record.Record{}, err
-		}
-		*o = originals{first: offset, next: b.NextOffset()}
-		for r, err := range b.Records(maxDecodedBytes) {
-			if err != nil {
-				break
-			}
-			r.Key, r.Value, r.Headers = slices.Clone(r.Key), slices.Clone(r.Value), slices.Clone(r.Headers)
-			for i := range r.Headers {
-				r.Headers[i].Value = slices.Clone(r.Headers[i].Value)
-			}
-			o.records = append(o.records, r)
-		}
+	if d.omitted != "" {
+		headers = append(headers, record.Header{Key: types.DeadLetterOmitted, Value: []byte(d.omitted)})
 	}
-	if i, ok := slices.BinarySearchFunc(o.records, offset, func(r record.Record, offset int64) int { return cmp.Compare(r.Offset, offset) }); ok {
-		return o.records[i], nil
-	}
-	return record.Record{}, nil
+	return headers
 }
 
 // letterTopic returns a group's dead-letter topic and the size of its largest batch. The broker writes with its

@@ -26,6 +26,8 @@ type queue struct {
 	reading sync.Mutex
 	// wakes counts the calls of wake that serve has not dealt with. One goroutine serves while it is above 0.
 	wakes atomic.Int64
+	// lastOmitted belongs to sendLetters, of which one runs at a time.
+	lastOmitted string
 
 	mu         sync.Mutex
 	core       *sharepartition.Queue // nil until it is loaded
@@ -122,6 +124,9 @@ func (q *queue) follow(now sharepartition.Now) (settled []pendingAck) {
 	if q.core == nil {
 		return nil
 	}
+	if p := q.core.Progress(); p != q.storing.progress {
+		q.storing.progress, q.storing.progressMs = p, now.TickMs
+	}
 	if letters, ok := q.core.NextLetters(); ok {
 		q.m.work.Go(func() { q.sendLetters(letters) })
 	}
@@ -155,10 +160,12 @@ func (q *queue) tick() {
 // acknowledge calls done once, when the acknowledgements are stored or have failed.
 func (q *queue) acknowledge(member string, s *settings, acks []sharepartition.Ack, done func(error)) {
 	var err error = kerrors.New(kerrors.InvalidRecordState, "this leader has delivered nothing to the member; the records will be delivered again")
+	awaited := false
 	q.update(func(now sharepartition.Now) {
 		if q.core == nil {
 			return
 		}
+		awaited = len(q.waiting) > 0 // a fetch that comes later looks for itself
 		q.core.Config = s.forTopic(q.topic)
 		var ticket sharepartition.Ticket
 		if ticket, err = q.core.Acknowledge(now, member, acks); err == nil {
@@ -167,9 +174,9 @@ func (q *queue) acknowledge(member string, s *settings, acks []sharepartition.Ac
 	})
 	if err != nil {
 		done(err)
-		return
+	} else if awaited {
+		q.wake() // there may be room again
 	}
-	q.wake() // there may be room again
 }
 
 // wake lets the fetches that wait try again. It does not wait.

@@ -30,9 +30,13 @@ func (m *Manager) Report(ctx context.Context, group string, tp types.TopicIDPart
 			return report, nil
 		}
 	}
+	notBegun := &types.QueueReport{Start: -1, Delivered: -1, End: end, DeliveryLimit: s.queue.DeliveryLimit}
+	if _, ok := s.im.Topics.ByName(types.ShareGroupStateTopic); !ok { // a read would create it
+		return notBegun, nil
+	}
 	stored, err := m.opts.Store.Read(ctx, key, led.Epoch)
 	if kerrors.CodeOf(err) == kerrors.InvalidRequest || err == nil && stored.StartOffset == sharestate.NotBegun {
-		return &types.QueueReport{Start: -1, Delivered: -1, End: end, DeliveryLimit: s.queue.DeliveryLimit}, nil
+		return notBegun, nil
 	}
 	if err != nil {
 		return nil, err
@@ -56,14 +60,15 @@ func (m *Manager) Report(ctx context.Context, group string, tp types.TopicIDPart
 // report returns nil if the queue is not loaded, or if nobody uses it, so that it may be from before a reset.
 func (q *queue) report(logStart, end int64) (report *types.QueueReport) {
 	q.update(func(now sharepartition.Now) {
-		trouble := cmp.Or(q.storing.writeErr, q.storing.letterErr)
-		if q.core == nil || q.users == 0 && trouble == nil {
+		stuck := cmp.Or(q.storing.write, q.storing.letter)
+		if q.core == nil || q.users == 0 && stuck.err == nil {
 			return
 		}
 		q.core.LogStartMoved(now, logStart)
 		report = q.core.Report(now, end)
-		if report.Loaded = true; trouble != nil {
-			report.Trouble = trouble.Error()
+		report.Loaded, report.IdleMs = true, now.TickMs-q.storing.progressMs
+		if stuck.err != nil {
+			report.Trouble, report.TroubleMs = stuck.err.Error(), now.TickMs-stuck.sinceMs
 		}
 	})
 	return report

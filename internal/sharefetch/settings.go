@@ -18,6 +18,8 @@ type settings struct {
 	reset       string
 	letterTopic string
 	copyLetters bool
+	// lettersSetBy is errors.deadletterqueue.set.by.
+	lettersSetBy string
 }
 
 func (m *Manager) settingsOf(im *image.Image, group string) *settings {
@@ -25,11 +27,11 @@ func (m *Manager) settingsOf(im *image.Image, group string) *settings {
 	return &settings{
 		im: im, readCommitted: strings.TrimSpace(r.String("share.isolation.level")) == "read_committed",
 		reset: strings.TrimSpace(r.String("share.auto.offset.reset")), copyLetters: r.Bool("errors.deadletterqueue.copy.record.enable"),
-		letterTopic: strings.TrimSpace(r.String("errors.deadletterqueue.topic.name")),
+		letterTopic: strings.TrimSpace(r.String("errors.deadletterqueue.topic.name")), lettersSetBy: r.String("errors.deadletterqueue.set.by"),
 		queue: sharepartition.Config{
 			LockMs: r.Long("share.record.lock.duration.ms"), DeliveryLimit: int16(r.Long("share.delivery.count.limit")),
 			MaxLocks: r.Long("share.partition.max.record.locks"), BackoffMs: r.Long("share.redelivery.backoff.ms"),
-			MayRenew: r.Bool("share.renew.acknowledge.enable"),
+			MayRenew: r.Bool("share.renew.acknowledge.enable"), StoreArchiving: im.Features.Level(image.FeatureShareVersion) >= 2,
 		},
 	}
 }

@@ -27,10 +27,18 @@ type storing struct {
 	// checked is the serial of the newest session from before the last read, which ended at checkedMs.
 	checked, checkedMs int64
 	checking           bool
-	// hasNotes is set once the stored state has notes.
+	// hasNotes is set once the stored state has notes that a leader has written.
 	hasNotes bool
-	// writeErr and letterErr are those of the last attempt, while it is repeated.
-	writeErr, letterErr error
+	// write and letter are set while an attempt is repeated.
+	write, letter trouble
+	// progress is that of the core, which has last changed at progressMs.
+	progress, progressMs int64
+}
+
+// trouble is the last error of a series that began at sinceMs.
+type trouble struct {
+	err     error
+	sinceMs int64
 }
 
 // current reports whether the queue may deliver to a session, and reads the stored state if that is due. The
@@ -64,12 +72,12 @@ func (q *queue) check(serial int64, hadNotes bool) {
 	var waiting []*request
 	q.update(func(now sharepartition.Now) {
 		if q.core == nil {
-			q.core, q.stateEpoch = loaded, stored.StateEpoch
-		} else if stored.StateEpoch != q.stateEpoch || hadNotes && stored.Notes == nil {
+			q.core, q.stateEpoch, q.storing.progressMs = loaded, stored.StateEpoch, now.TickMs
+		} else if stored.StateEpoch != q.stateEpoch || hadNotes && !stored.Served() {
 			q.kill(errReload)
 		}
 		q.storing.checking, q.storing.checked, q.storing.checkedMs = false, serial, now.TickMs
-		q.storing.hasNotes = q.storing.hasNotes || stored.Notes != nil
+		q.storing.hasNotes = q.storing.hasNotes || stored.Served()
 		waiting = append(waiting, q.waiting...)
 	})
 	for _, r := range waiting { // also if there is nothing to deliver: a newer session needs another read
@@ -93,7 +101,7 @@ func load(led replica.Led, s *settings, topic string, stored sharestate.State, n
 	}
 	notes, _ := types.ParseQueueNotes(stored.Notes) // without notes, they begin anew and say so
 	core := sharepartition.Load(s.forTopic(topic), led.Epoch, sharepartition.Stored{Start: stored.StartOffset, Batches: stored.Batches, Notes: notes})
-	if notes == nil {
+	if notes == nil || !stored.Served() && notes.LeaderEpoch >= led.Epoch { // a reset may be to an offset that is yet to come
 		return core, nil
 	}
 	end, err := led.EpochEnd(notes.LeaderEpoch)
@@ -110,7 +118,7 @@ func (q *queue) write(w sharepartition.Write) {
 		c.Notes = w.Notes.Append(nil)
 	}
 	err := persist(q.life, func() error { return q.m.opts.Store.Write(q.life, q.key, c) }, func(err error) bool {
-		q.noteTrouble(&q.storing.writeErr, "the state of a queue cannot be stored; its acknowledgements wait", err)
+		q.noteTrouble(&q.storing.write, "the state of a queue cannot be stored; its acknowledgements wait", err)
 		return shareservice.Temporary(err)
 	})
 	switch {
@@ -120,7 +128,7 @@ func (q *queue) write(w sharepartition.Write) {
 		q.kill(notLoaded(err))
 	default:
 		q.update(func(sharepartition.Now) {
-			q.storing.writeErr, q.storing.hasNotes = nil, q.storing.hasNotes || w.Notes != nil
+			q.storing.write, q.storing.hasNotes = trouble{}, q.storing.hasNotes || w.Notes != nil
 			q.core.Written()
 		})
 		q.wake()
@@ -128,10 +136,12 @@ func (q *queue) write(w sharepartition.Write) {
 }
 
 // noteTrouble keeps an error for the report, and logs the first of a series.
-func (q *queue) noteTrouble(last *error, what string, err error) {
+func (q *queue) noteTrouble(last *trouble, what string, err error) {
 	q.mu.Lock()
-	first := *last == nil
-	*last = err
+	first := last.err == nil
+	if last.err = err; first {
+		last.sinceMs = q.m.now().TickMs
+	}
 	q.mu.Unlock()
 	if first && q.life.Err() == nil && !errors.Is(err, kerrors.CoordinatorLoadInProgress) {
 		q.m.opts.Logger.Warn(what, "group", q.key.Group, "topic", q.topic, "partition", q.key.Partition, "error", err)

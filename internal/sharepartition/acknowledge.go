@@ -127,6 +127,7 @@ func (q *Queue) answer(now Now, r *run, answer int8) {
 
 func (q *Queue) finish(r *run, state recordschema.DeliveryState) {
 	r.marks = marks{state: state, deliveries: r.deliveries, write: q.collect()}
+	q.finishes++
 }
 
 // release ends a delivery that has not finished the records.

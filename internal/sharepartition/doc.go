@@ -13,7 +13,8 @@
 //   - A run whose write is pending cannot be acquired, and has no lock that could expire.
 //   - The start of a queue is stored before its first delivery.
 //   - An offset is finished only if it was accepted, has no record to deliver, or is counted in the notes
-//     as given up or expired. With dead letters it is given up only after its letter is written.
+//     as given up or expired. With dead letters it is given up only after its letter is written. Its
+//     rejection is settled before that only if it is stored as archiving, so that the next leader writes the letter.
 //   - Only unfinished records count against the limit of locks, so one slow record stops nothing.
 //
 // The package has no clock, lock or I/O.

@@ -29,10 +29,13 @@ func (r *rounds) begin() bool {
 }
 
 // giveUp finishes records that nobody has accepted. With dead letters they stay unfinished until
-// LettersDone. That state is never stored: after a crash they are delivered once more.
+// LettersDone. That state is stored only after LettersDelayed. Otherwise a crash delivers them once more.
 func (q *Queue) giveUp(now Now, r *run, reason types.LossReason) {
 	if q.Config.DeadLetters {
 		r.marks = marks{state: recordschema.Archiving, deliveries: r.deliveries, letter: q.letters.collect(), reason: reason}
+		if r.letter <= q.parked.letters {
+			r.write = q.collect()
+		}
 		return
 	}
 	q.lose(now, r, reason, false)
@@ -53,9 +56,20 @@ func (q *Queue) lose(now Now, r *run, reason types.LossReason, lettered bool) {
 	if n := len(losses) - 1; n >= 0 && losses[n].Last == r.first-1 && losses[n].Reason == reason && losses[n].Deliveries == r.deliveries && losses[n].Lettered == lettered {
 		loss.First, losses = losses[n].First, losses[:n]
 	} else if len(losses) == types.MaxQueueRuns {
-		losses = slices.Delete(losses, 0, 1)
+		losses = dropOne(losses)
 	}
 	q.notes.Losses = append(losses, loss)
+}
+
+// dropOne removes the oldest loss that is not the newest of its kind. So many rejections cannot hide that
+// a record has expired.
+func dropOne(losses []types.QueueLoss) []types.QueueLoss {
+	for i, old := range losses {
+		if slices.ContainsFunc(losses[i+1:], func(l types.QueueLoss) bool { return l.Reason == old.Reason && l.Lettered == old.Lettered }) {
+			return slices.Delete(losses, i, i+1)
+		}
+	}
+	return losses[1:]
 }
 
 // LogStartMoved finishes all below the start of the log, and counts what was unfinished as expired.
@@ -94,6 +108,24 @@ func (q *Queue) NextLetters() ([]Letter, bool) {
 		}
 	}
 	return letters, true
+}
+
+// parked says that the records of all rounds of letters up to one are stored as archiving, with a write.
+type parked struct{ letters, write int64 }
+
+// LettersDelayed tells the queue that the letters of NextLetters cannot be written for now. If it may, it
+// stores which records wait for one. That settles their rejections, so the workers can go on.
+func (q *Queue) LettersDelayed() {
+	if !q.Config.StoreArchiving || q.parked.letters > q.letters.begun {
+		return
+	}
+	q.parked = parked{q.letters.begun + 1, q.collect()}
+	for i := range q.runs {
+		if r := &q.runs[i]; r.state == recordschema.Archiving {
+			r.write = q.parked.write
+		}
+	}
+	q.merge()
 }
 
 // LettersDone finishes the records of the last NextLetters. written is false if the group has no

@@ -21,7 +21,8 @@ type offset struct {
 	lockEnds  int64
 	// accepted is set once a worker has said so, and confirmed once it was told that this is stored.
 	accepted, confirmed bool
-	lettered            bool
+	// refused is set once a worker was told that its rejection is stored.
+	lettered, refused bool
 }
 
 // world runs a queue and the real share coordinator beside a model with one entry for each offset.
@@ -41,18 +42,20 @@ type world struct {
 	sent    []sharestate.Change // any of them may arrive again
 	letters []Letter
 	sending bool
-	waiting []waitingAccept
+	waiting []waitingAck
 }
 
-type waitingAccept struct {
+type waitingAck struct {
 	ticket Ticket
 	offset int64
+	reject bool
 }
 
 func newWorld(t *rapid.T) *world {
 	w := &world{t: t, now: Now{TickMs: 1}, cfg: Config{
 		LockMs: 100, DeliveryLimit: rapid.Int16Range(2, 5).Draw(t, "limit"), MaxLocks: rapid.Int64Range(1, 20).Draw(t, "locks"),
 		BackoffMs: rapid.Int64Range(0, 30).Draw(t, "backoff"), MayRenew: true, DeadLetters: rapid.Bool().Draw(t, "letters"),
+		StoreArchiving: rapid.Bool().Draw(t, "level 2"),
 	}}
 	w.shard = sharestate.NewShard(sharestate.Env{UpdatesPerSnapshot: 3, Exists: func(types.PartitionKey) bool { return true }})
 	w.commit(w.shard.Initialize(coordinator.Now{}, testKey, 1, sharestate.NotBegun))
@@ -118,7 +121,7 @@ func (w *world) fetch(member string, maxRecords int64, exact bool) Delivery {
 			for _, i := range d.Batches {
 				sent = sent || batches[i].First <= at && at <= batches[i].Last
 			}
-			if !sent || !o.hasRecord || o.confirmed || o.holder != "" || at < w.start || r.Deliveries > w.cfg.DeliveryLimit {
+			if !sent || !o.hasRecord || o.confirmed || o.refused || o.holder != "" || at < w.start || r.Deliveries > w.cfg.DeliveryLimit {
 				w.t.Fatalf("%s gets offset %d in delivery %d (sent: %v): %+v", member, at, r.Deliveries, sent, *o)
 			}
 			o.holder, o.lockEnds = member, w.now.TickMs+w.cfg.LockMs
@@ -146,7 +149,9 @@ func (w *world) acknowledge(member string, first int64, answers []int8) {
 		case answers[i] == Renew:
 			o.lockEnds = w.now.TickMs + w.cfg.LockMs
 		case answers[i] == Accept:
-			o.holder, o.accepted, w.waiting = "", true, append(w.waiting, waitingAccept{ticket, at})
+			o.holder, o.accepted, w.waiting = "", true, append(w.waiting, waitingAck{ticket, at, false})
+		case answers[i] == Reject:
+			o.holder, w.waiting = "", append(w.waiting, waitingAck{ticket, at, true})
 		default:
 			o.holder = ""
 		}
@@ -182,7 +187,20 @@ func (w *world) follow() {
 		w.sent = append(w.sent, *w.writing)
 	}
 	for _, a := range w.waiting {
-		w.offsets[a.offset].confirmed = w.offsets[a.offset].confirmed || w.q.Settled(a.ticket)
+		if o := &w.offsets[a.offset]; w.q.Settled(a.ticket) {
+			o.confirmed, o.refused = o.confirmed || !a.reject, o.refused || a.reject
+		}
+	}
+}
+
+// delayLetters lets the letters fail, and stores what follows from that.
+func (w *world) delayLetters(*rapid.T) {
+	if w.sending {
+		w.q.LettersDelayed()
+		w.follow()
+		w.sending = false
+		w.finishWork()
+		w.sending = true
 	}
 }
 
@@ -282,7 +300,7 @@ func TestQueueAgainstAModel(t *testing.T) {
 		}
 		work := func(*rapid.T) { w.finishWork() }
 		step := rapid.SampledFrom([]func(*rapid.T){
-			w.produce, w.produce, fetch, fetch, fetch, acknowledge, acknowledge, acknowledge, work, work, work, w.arriveLate,
+			w.produce, w.produce, fetch, fetch, fetch, acknowledge, acknowledge, acknowledge, work, work, work, w.arriveLate, w.delayLetters,
 			func(t *rapid.T) { w.pass(rapid.Int64Range(1, 120).Draw(t, "ms")) },
 			func(t *rapid.T) {
 				m := member(t)

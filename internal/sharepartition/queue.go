@@ -29,6 +29,8 @@ type Config struct {
 	BackoffMs   int64
 	MayRenew    bool
 	DeadLetters bool
+	// StoreArchiving lets LettersDelayed store that records wait for their letters (share.version 2).
+	StoreArchiving bool
 }
 
 // Now is the time of an input.
@@ -78,6 +80,9 @@ type Queue struct {
 	notes       types.QueueNotes
 	writes      writes
 	letters     rounds
+	parked      parked
+	// finishes counts the calls of finish.
+	finishes int64
 }
 
 // Stored is the state of a queue as the share coordinator has it.
@@ -102,14 +107,14 @@ func Load(cfg Config, leaderEpoch int32, s Stored) *Queue {
 		q.notes = *s.Notes
 		q.notes.Losses = slices.Clone(s.Notes.Losses)
 	}
-	q.writes.notes = s.Notes == nil || s.Notes.LeaderEpoch != leaderEpoch
+	q.writes.notes = s.Notes == nil || s.Notes.Serial == 0 || s.Notes.LeaderEpoch != leaderEpoch
 	for _, b := range s.Batches {
 		if b.Last < q.end {
 			continue
 		}
 		q.extend(b.First-1, marks{state: recordschema.Available})
 		m := marks{state: b.State, deliveries: b.Deliveries}
-		if b.State == recordschema.Archiving { // Apache Kafka stores it before it writes a dead letter
+		if b.State == recordschema.Archiving { // its letter is due; the reason is not stored, so guess as Apache Kafka does
 			m.letter, m.reason = q.letters.collect(), types.LossRejected
 			if b.Deliveries >= cfg.DeliveryLimit {
 				m.reason = types.LossExhausted
@@ -205,3 +210,6 @@ func (q *Queue) room() int64 {
 
 // Start returns the first offset that is not known to be finished after a crash.
 func (q *Queue) Start() int64 { return q.start }
+
+// Progress returns a number that grows whenever offsets are finished.
+func (q *Queue) Progress() int64 { return q.finishes }

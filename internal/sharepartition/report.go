@@ -33,10 +33,15 @@ func (q *Queue) Report(now Now, end int64) *types.QueueReport {
 			continue
 		}
 		if at, listed := workers[r.holder.Member]; listed {
-			rep.Workers[at].Held += r.count()
+			w := &rep.Workers[at]
+			if w.Held += r.count(); shown.HeldForMs > w.HeldForMs {
+				w.Oldest, w.HeldForMs = r.first, shown.HeldForMs
+			}
 		} else if len(workers) < maxWorkers {
 			workers[r.holder.Member] = len(rep.Workers)
-			rep.Workers = append(rep.Workers, types.QueueWorker{Member: r.holder.Member, ClientID: r.holder.ClientID, Host: r.holder.Host, Held: r.count()})
+			rep.Workers = append(rep.Workers, types.QueueWorker{
+				Member: r.holder.Member, ClientID: r.holder.ClientID, Host: r.holder.Host, Held: r.count(), Oldest: r.first, HeldForMs: shown.HeldForMs,
+			})
 		}
 	}
 	return rep

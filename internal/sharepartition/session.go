@@ -39,7 +39,8 @@ func (s *Session) Advance(epoch int32) error {
 
 // Update adds and removes partitions. After an error the session is as it was.
 func (s *Session) Update(add, forget []types.PartitionKey) error {
-	if len(add)+len(forget) == 0 {
+	// A request names each partition that it acknowledges, which is mostly one.
+	if len(forget) == 0 && (len(add) == 0 || len(add) == 1 && slices.Contains(s.partitions, add[0])) {
 		return nil
 	}
 	left := make(map[types.PartitionKey]bool, len(s.partitions))

@@ -51,7 +51,7 @@ func (q *Queue) NextWrite() (Write, bool) {
 		case r.finished():
 			finished += r.count()
 		}
-		if r.write == q.writes.begun || w.Replace && r.state != recordschema.Archiving {
+		if r.write == q.writes.begun || w.Replace {
 			w.Batches = append(w.Batches, recordschema.StateBatch{First: r.first, Last: r.last, State: r.state, Deliveries: r.deliveries})
 		}
 	}
@@ -85,7 +85,7 @@ func (q *Queue) Written() {
 
 // Settled reports whether an acknowledgement is stored.
 func (q *Queue) Settled(t Ticket) bool {
-	return t.write <= q.writes.done && t.letter <= q.writes.lettersStored
+	return t.write <= q.writes.done && (t.letter <= q.writes.lettersStored || t.letter <= q.parked.letters && q.parked.write <= q.writes.done)
 }
 
 // Idle reports whether the stored state has all that the queue knows, so that it may be dropped.

@@ -57,6 +57,11 @@ func New(o Options) *Service {
 	env := sharestate.Env{UpdatesPerSnapshot: o.Config.UpdatesPerSnapshot, Exists: func(k types.PartitionKey) bool {
 		_, ok := o.Image().Topics.Partition(k.TopicID, k.Partition)
 		return ok
+	}, LeaderEpoch: func(k types.PartitionKey) int32 {
+		if p, ok := o.Image().Topics.Partition(k.TopicID, k.Partition); ok {
+			return p.LeaderEpoch
+		}
+		return 0
 	}}
 	s.runtime = runtime.New(runtime.Options[*sharestate.Shard]{
 		Topic: types.ShareGroupStateTopic, Log: o.Replicas, WriteTimeout: time.Duration(o.Config.WriteTimeoutMs) * time.Millisecond,

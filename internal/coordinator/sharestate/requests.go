@@ -59,6 +59,10 @@ func (s *Shard) Initialize(now coordinator.Now, k types.QueueKey, stateEpoch int
 	if start == NotBegun {
 		st.Finished = -1
 	}
+	if start > 0 && s.env.LeaderEpoch != nil { // so that a leader who has lost the records below start goes back
+		epoch := s.env.LeaderEpoch(types.PartitionKey{TopicID: k.TopicID, Partition: k.Partition})
+		st.Notes = (&types.QueueNotes{LeaderEpoch: epoch, CompleteFrom: start}).Append(nil)
+	}
 	if known {
 		st.SnapshotEpoch = old.SnapshotEpoch + 1
 	}
@@ -100,6 +104,9 @@ func (s *Shard) Summary(k types.QueueKey) (Outcome, error) {
 
 // Write stores a change.
 func (s *Shard) Write(now coordinator.Now, k types.QueueKey, c Change) (Outcome, error) {
+	if c.StateEpoch < 0 && c.LeaderEpoch >= 0 {
+		return Outcome{}, kerrors.New(kerrors.InvalidRequest, "The state epoch cannot be a negative number.")
+	}
 	st, err := s.forLeader(k, c.LeaderEpoch)
 	if err != nil {
 		return Outcome{}, err

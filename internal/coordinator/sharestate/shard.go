@@ -16,6 +16,8 @@ type Env struct {
 	UpdatesPerSnapshot int
 	// Exists reports whether the cluster has a partition. It must not wait.
 	Exists func(types.PartitionKey) bool
+	// LeaderEpoch returns that of a partition which exists. It must not wait. If it is nil, a reset stores no notes.
+	LeaderEpoch func(types.PartitionKey) int32
 }
 
 // State is the stored state of a queue. Do not change its batches or notes.
@@ -24,6 +26,9 @@ type State struct {
 	snapshotOffset int64
 	updates        int // since the snapshot
 }
+
+// Served reports whether a leader of ours has written the state since its last reset.
+func (st State) Served() bool { return serial(st.Notes) > 0 }
 
 // Shard holds the queues of one partition of the topic. The caller makes one call at a time.
 type Shard struct {
