@@ -5,11 +5,16 @@
 //
 //	rabbitclient quorum|stream URL NAME MESSAGES BYTES
 //
-// It prints {"Publish": seconds, "Consume": seconds}.
+// It prints {"Publish": seconds, "Consume": seconds}. The row queues fills a quorum queue, and runs a
+// queuework.Plan on it:
+//
+//	rabbitclient fill URL NAME MESSAGES BYTES
+//	rabbitclient work URL NAME PLAN
 package main
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,19 +35,25 @@ func main() {
 }
 
 func run(args []string) error {
-	if len(args) != 5 {
-		return errors.New("usage: rabbitclient quorum|stream URL NAME MESSAGES BYTES")
+	switch {
+	case len(args) == 4 && args[0] == "work":
+		return workOn(args[1], args[2], args[3])
+	case len(args) != 5:
+		return errors.New("usage: rabbitclient quorum|stream|fill URL NAME MESSAGES BYTES, or work URL NAME PLAN")
 	}
 	messages, err1 := strconv.Atoi(args[3])
 	size, err2 := strconv.Atoi(args[4])
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	publish, consume, err := work(args[1], args[2], args[0], messages, make([]byte, size))
+	if args[0] == "fill" {
+		return fill(args[1], args[2], messages, make([]byte, size))
+	}
+	published, consume, err := work(args[1], args[2], args[0], messages, make([]byte, size))
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(map[string]float64{"Publish": publish.Seconds(), "Consume": consume.Seconds()})
+	return json.NewEncoder(os.Stdout).Encode(map[string]float64{"Publish": published.Seconds(), "Consume": consume.Seconds()})
 }
 
 // work publishes persistent messages to a quorum queue or a stream, with publisher
@@ -51,41 +62,19 @@ func run(args []string) error {
 //
 // Both use AMQP 0-9-1. The Go client of the stream protocol (1.8.3) stalls after 10,000
 // messages with the server that Debian has (3.10).
-func work(url, name, kind string, messages int, body []byte) (publish, consume time.Duration, err error) {
-	conn, err := amqp091.Dial(url)
+func work(url, name, kind string, messages int, body []byte) (published, consume time.Duration, err error) {
+	conn, ch, err := open(url)
 	if err != nil {
 		return 0, 0, err
 	}
 	defer conn.Close()
-	ch, err := conn.Channel()
-	if err != nil {
+	if published, err = publish(ch, name, kind, messages, body); err != nil {
 		return 0, 0, err
 	}
-	if _, err := ch.QueueDeclare(name, true, false, false, false, amqp091.Table{"x-queue-type": kind}); err != nil {
-		return 0, 0, err
-	}
-	if err := ch.Confirm(false); err != nil {
-		return 0, 0, err
-	}
-	at := time.Now()
-	confirms := make([]*amqp091.DeferredConfirmation, messages)
-	for i := range confirms {
-		confirms[i], err = ch.PublishWithDeferredConfirmWithContext(context.Background(), "", name, false, false,
-			amqp091.Publishing{DeliveryMode: amqp091.Persistent, Body: body})
-		if err != nil {
-			return 0, 0, err
-		}
-	}
-	for _, c := range confirms {
-		if !c.Wait() {
-			return 0, 0, errors.New("a message was refused")
-		}
-	}
-	publish = time.Since(at)
 	if err := ch.Qos(2000, 0, false); err != nil {
 		return 0, 0, err
 	}
-	at = time.Now()
+	at := time.Now()
 	var from amqp091.Table
 	if kind == "stream" {
 		from = amqp091.Table{"x-stream-offset": "first"}
@@ -111,5 +100,41 @@ func work(url, name, kind string, messages int, body []byte) (publish, consume t
 	}
 	consume = time.Since(at)
 	_, err = ch.QueueDelete(name, false, false, false)
-	return publish, consume, err
+	return published, consume, err
+}
+
+func open(url string) (*amqp091.Connection, *amqp091.Channel, error) {
+	conn, err := amqp091.Dial(url)
+	if err != nil {
+		return nil, nil, err
+	}
+	ch, err := conn.Channel()
+	return conn, ch, err
+}
+
+// publish declares a queue, and returns how long it took until all messages were confirmed. Each begins with its number.
+func publish(ch *amqp091.Channel, name, kind string, messages int, body []byte) (time.Duration, error) {
+	if _, err := ch.QueueDeclare(name, true, false, false, false, amqp091.Table{"x-queue-type": kind}); err != nil {
+		return 0, err
+	}
+	if err := ch.Confirm(false); err != nil {
+		return 0, err
+	}
+	at := time.Now()
+	confirms := make([]*amqp091.DeferredConfirmation, messages)
+	for i := range confirms {
+		binary.BigEndian.PutUint64(body, uint64(i))
+		var err error
+		confirms[i], err = ch.PublishWithDeferredConfirmWithContext(context.Background(), "", name, false, false,
+			amqp091.Publishing{DeliveryMode: amqp091.Persistent, Body: body})
+		if err != nil {
+			return 0, err
+		}
+	}
+	for _, c := range confirms {
+		if !c.Wait() {
+			return 0, errors.New("a message was refused")
+		}
+	}
+	return time.Since(at), nil
 }

@@ -19,6 +19,7 @@ var rows = map[string]struct{ code, title string }{
 	"many-partitions": {"P8", "Ten thousand partitions"},
 	"large-group":     {"P9b", "One consumer group (KIP-848) of 1,000 members and 10,000 partitions"},
 	"rabbitmq":        {"P12", "The same work with RabbitMQ and NATS JetStream"},
+	"queues":          {title: "Queues: share groups and RabbitMQ's quorum queue"},
 	"transactions":    {"TX", "Transactions of ten records"},
 	"consumers":       {"C1", "Consumer libraries: a handler of 1 ms, key order, 64 at once"},
 	"push":            {title: "Push to a local endpoint of 1 ms against the library, key order"},

@@ -81,16 +81,24 @@ func (r *Run) natsOnce(n *natsPrograms, system string, messages int) error {
 
 // workOf runs a client that prints how long it took to publish and to consume.
 func (r *Run) workOf(client *exec.Cmd, system string, messages int) error {
-	var said bytes.Buffer
-	client.Stderr = &said
-	out, err := client.Output()
+	out, err := outputOf(client)
 	var took struct{ Publish, Consume float64 }
 	if err == nil {
 		err = json.Unmarshal(out, &took)
 	}
-	if err != nil {
-		return fmt.Errorf("%w: %s", err, tail(said.Bytes()))
+	if err == nil {
+		r.addWork(system, messages, took.Publish, took.Consume)
 	}
-	r.addWork(system, messages, took.Publish, took.Consume)
-	return nil
+	return err
+}
+
+// outputOf runs a program. An error has the end of what it has written to stderr.
+func outputOf(cmd *exec.Cmd) ([]byte, error) {
+	var said bytes.Buffer
+	cmd.Stderr = &said
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", err, tail(said.Bytes()))
+	}
+	return out, nil
 }

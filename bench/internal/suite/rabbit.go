@@ -32,15 +32,7 @@ func (r *Run) rabbitMessages() int {
 // and the Kafka brokers use franz-go. Each has one partition or queue. NATS is in nats.go.
 func (r *Run) rabbit() error {
 	r.up()
-	client := filepath.Join(r.o.Dir, "rabbitclient")
-	build := exec.Command("go", "build", "-o", client, ".")
-	build.Dir = filepath.Join(r.o.Root, "bench", "rabbitclient")
-	node, err := peer.NewRabbitMQ(r.o.Root, r.o.Dir)
-	if err == nil {
-		if out, buildErr := build.CombinedOutput(); buildErr != nil {
-			err = fmt.Errorf("client: %w: %s", buildErr, tail(out))
-		}
-	}
+	node, client, err := r.newRabbit()
 	if err != nil {
 		r.Out.Absent["RabbitMQ"] = err.Error()
 	} else if err := node.Start(); err != nil {
@@ -80,6 +72,20 @@ func (r *Run) addWork(system string, messages int, publish, consume float64) {
 		r.add(report.Series{Row: "rabbitmq", Case: what + ", 100 B one by one", Metric: "throughput", Unit: "thousand msg/s", System: system},
 			float64(messages)/took/1e3)
 	}
+}
+
+// newRabbit returns RabbitMQ and the path of its client, or the reason why they cannot run.
+func (r *Run) newRabbit() (node *peer.RabbitMQ, client string, err error) {
+	if node, err = peer.NewRabbitMQ(r.o.Root, r.o.Dir); err != nil {
+		return nil, "", err
+	}
+	client = filepath.Join(r.o.Dir, "rabbitclient")
+	build := exec.Command("go", "build", "-o", client, ".")
+	build.Dir = filepath.Join(r.o.Root, "bench", "rabbitclient")
+	if _, err := outputOf(build); err != nil {
+		return nil, "", fmt.Errorf("client: %w", err)
+	}
+	return node, client, nil
 }
 
 func (r *Run) rabbitOnce(client, mode, url, system string) {

@@ -92,6 +92,7 @@ var rows = []row{
 	// These have brokers of their own. The last ones are left out first if the time is short.
 	{"start", true, 10, (*Run).start},
 	{"memory", true, 6, (*Run).memory},
+	{"queues", false, 5, (*Run).queues},
 	{"clients", false, 2, (*Run).clients},
 	{"fetch-tls", true, 4, (*Run).fetchTLS},
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
