@@ -70,6 +70,7 @@ type Loop struct {
 	idle       *sync.Cond // workers reached zero
 	slots      map[Flushable]*slot
 	queue      []*slot // slots for a worker to take, oldest request first
+	deferred   deadlines
 	workers    int
 	dirtyBytes int64       // of all deferred slots
 	timer      *time.Timer // set while a slot is deferred
@@ -98,6 +99,7 @@ type slot struct {
 
 	deferred   bool
 	deadline   time.Time
+	at         int // in Loop.deferred
 	dirtyBytes int64
 
 	notifying bool  // a goroutine is calling OnDurable or OnFailed
@@ -187,50 +189,10 @@ func (l *Loop) Defer(f Flushable, delay time.Duration, sizeBytes int64) {
 	}
 	deadline := time.Now().Add(min(delay, l.o.DirtyDelay))
 	if !s.deferred || deadline.Before(s.deadline) {
-		s.deferred, s.deadline = true, deadline
-		l.wakeAt(deadline)
+		l.deferTo(s, deadline)
 	}
 	if l.dirtyBytes >= l.o.DirtyBytes {
 		l.enqueueDeferred(time.Time{})
-	}
-}
-
-func (l *Loop) wakeAt(t time.Time) {
-	if l.timer != nil && !t.Before(l.timerAt) {
-		return
-	}
-	if l.timer != nil {
-		l.timer.Stop()
-	}
-	l.timerAt = t
-	l.timer = time.AfterFunc(time.Until(t), l.onTimer)
-}
-
-func (l *Loop) onTimer() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.failed != nil {
-		return
-	}
-	l.timer = nil
-	l.enqueueDeferred(time.Now())
-}
-
-// enqueueDeferred queues the deferred slots whose deadline has passed, or all of them if
-// now is zero. It sets the timer for the others.
-func (l *Loop) enqueueDeferred(now time.Time) {
-	var next time.Time
-	for _, s := range l.slots {
-		switch {
-		case !s.deferred:
-		case now.IsZero() || !s.deadline.After(now):
-			l.enqueue(s)
-		case next.IsZero() || s.deadline.Before(next):
-			next = s.deadline
-		}
-	}
-	if !next.IsZero() {
-		l.wakeAt(next)
 	}
 }
 
@@ -247,7 +209,7 @@ func (l *Loop) slotOf(f Flushable) *slot {
 // there may be one more. A slot that is being synced enters the queue when that sync
 // ends.
 func (l *Loop) enqueue(s *slot) {
-	s.deferred = false
+	l.undefer(s)
 	if s.queued {
 		return
 	}

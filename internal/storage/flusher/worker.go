@@ -86,8 +86,7 @@ func (l *Loop) syncSlot(s *slot) {
 func (l *Loop) postpone(s *slot, err error) {
 	s.queued = false
 	if !l.closing {
-		s.deferred, s.deadline = true, time.Now().Add(openRetry)
-		l.wakeAt(s.deadline)
+		l.deferTo(s, time.Now().Add(openRetry))
 		return
 	}
 	l.notOpened = err
@@ -151,7 +150,7 @@ func (l *Loop) forget(s *slot) {
 // holds l.mu.
 func (l *Loop) fail(err error) {
 	l.failed = err
-	l.queue, l.dirtyBytes = nil, 0
+	l.queue, l.deferred, l.dirtyBytes = nil, nil, 0
 	if l.timer != nil {
 		l.timer.Stop()
 		l.timer = nil
