@@ -3,7 +3,6 @@ package cleaner
 import (
 	"errors"
 	"log/slog"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,6 +36,8 @@ type Cleaner struct {
 	// log, and the loser would rest although another data directory is due. It is held
 	// while the logs are read and rolled, and comes before mu.
 	choosing sync.Mutex
+	ranking  ranking      // guarded by choosing
+	lookTook atomic.Int64 // how long the last look at all logs took, in ns
 
 	mu      sync.Mutex // guards the fields below
 	started int        // threads
@@ -93,7 +94,7 @@ func (c *Cleaner) Configure(s config.CleanerConfig) {
 	c.Wake()
 }
 
-// Wake makes an idle cleaner look for something to clean, after minPause at the latest.
+// Wake makes an idle cleaner look for something to clean, once it has rested (see minPause).
 func (c *Cleaner) Wake() {
 	select {
 	case c.kick <- struct{}{}:
@@ -107,9 +108,13 @@ func (c *Cleaner) Close() {
 	c.threads.Wait()
 }
 
-// minPause is how long a thread waits at least when it has found nothing to clean.
-// Looking at thousands of logs takes a while.
-const minPause = 200 * time.Millisecond
+// A thread that has found nothing to clean waits for minPause at least. Looking at thousands of
+// logs takes a while, so it also waits restFactor times as long as that took, up to
+// log.cleaner.backoff.ms.
+const (
+	minPause   = 200 * time.Millisecond
+	restFactor = 100
+)
 
 // maxPause bounds log.cleaner.backoff.ms, which may be more than a Duration holds.
 const maxPause = 365 * 24 * time.Hour
@@ -121,7 +126,8 @@ func (c *Cleaner) run(thread int) {
 			continue
 		}
 		pause := time.Duration(min(s.BackoffMs, maxPause.Milliseconds())) * time.Millisecond
-		if !c.wait(minPause, nil) || !c.wait(pause-minPause, c.kick) {
+		rest := max(minPause, min(restFactor*time.Duration(c.lookTook.Load()), pause))
+		if !c.wait(rest, nil) || !c.wait(pause-rest, c.kick) {
 			return
 		}
 	}
@@ -204,51 +210,4 @@ func (c *Cleaner) fail(j *job, err error) {
 	c.o.Logger.Error("a compacted log could not be cleaned and keeps growing", "partition", tp.String(), "nextTryIn", f.pause, "error", err)
 	f.pause = min(2*f.pause, lastPause)
 	j.log.Fault(err)
-}
-
-// choose returns the log with the largest dirty share among those that are due. Logs in a
-// data directory where a cleaning is running have to wait.
-func (c *Cleaner) choose() (best job, ok bool) {
-	c.choosing.Lock()
-	defer c.choosing.Unlock()
-	c.mu.Lock()
-	busy, failed := maps.Clone(c.busy), maps.Clone(c.failed)
-	c.mu.Unlock()
-	now, nowMs := time.Now(), c.o.Now()
-	var ratio float64
-	var lateMs int64
-	for _, l := range c.o.Logs() {
-		v, err := l.CleanView()
-		if err != nil {
-			continue // closed or deleted, or its data directory is offline
-		}
-		j := job{log: l, view: v}
-		if f := failed[l.TopicPartition()]; f != nil {
-			delete(failed, l.TopicPartition())
-			if j.single = f.single; now.Before(f.next) {
-				j.part = true
-				j.view.Decided = min(v.Decided, f.readable)
-			}
-		}
-		j.plan = Make(j.view.State, nowMs)
-		ratio, lateMs = max(ratio, j.plan.Ratio()), max(lateMs, j.plan.LateMs)
-		if j.plan.Roll {
-			if err := l.RollNow(); err != nil {
-				c.o.Logger.Warn("a segment was not rolled for max.compaction.lag.ms", "partition", l.TopicPartition().String(), "error", err)
-			}
-		}
-		if j.plan.Due && !busy[l.DirPath()] && (!ok || j.plan.Ratio() > best.plan.Ratio()) {
-			best, ok = j, true
-		}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for tp := range failed { // these logs are gone, or not compacted any more
-		delete(c.failed, tp)
-	}
-	c.stats.DirtiestRatio, c.stats.LateMs, c.stats.LastLook = ratio, lateMs, now
-	if ok {
-		c.busy[best.log.DirPath()] = true
-	}
-	return best, ok
 }
