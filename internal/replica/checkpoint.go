@@ -2,7 +2,6 @@ package replica
 
 import (
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,10 +19,10 @@ const highWatermarkFile = "replication-offset-checkpoint"
 // checkpoints remembers the content of each checkpoint file, so that only changed files
 // are written.
 type checkpoints struct {
-	mu      sync.Mutex
-	written map[*logdir.Dir]map[types.TopicPartition]int64
-	// unsaved has the partitions whose high watermark may have changed. With recount, there may be other
-	// logs than the files have, or a write has failed.
+	mu    sync.Mutex
+	files map[*logdir.Dir]*checkpoint.Table
+	// unsaved has the partitions whose high watermark may have changed. With recount, the files may
+	// have logs that are gone.
 	unsaved worklist
 	recount atomic.Bool
 }
@@ -32,7 +31,9 @@ type checkpoints struct {
 // missing or unreadable file is not fatal, because a leader determines its high watermark
 // again.
 func (c *checkpoints) load(dirs []*logdir.Dir, logs *log.Manager, logger *slog.Logger) {
-	c.written = map[*logdir.Dir]map[types.TopicPartition]int64{}
+	c.files = map[*logdir.Dir]*checkpoint.Table{}
+	c.recount.Store(true)
+	found := map[*logdir.Dir]map[types.TopicPartition]int64{}
 	for _, d := range dirs {
 		if d.IsOffline() {
 			continue
@@ -42,10 +43,10 @@ func (c *checkpoints) load(dirs []*logdir.Dir, logs *log.Manager, logger *slog.L
 			logger.Warn("high watermark checkpoint is unreadable, starting from the log start", "dir", d.Path, "err", err)
 			continue
 		}
-		c.written[d] = offsets
+		found[d], c.files[d] = offsets, checkpoint.TableOf(offsets)
 	}
 	for _, l := range logs.All() {
-		if hw, ok := c.written[l.Dir()][l.TopicPartition()]; ok {
+		if hw, ok := found[l.Dir()][l.TopicPartition()]; ok {
 			l.SetHighWatermark(hw)
 		}
 	}
@@ -59,19 +60,25 @@ func (m *Manager) CheckpointHighWatermarks() {
 	defer c.mu.Unlock()
 	c.recount.Store(false)
 	c.unsaved.each(func(*Partition) bool { return false })
-	byDir := map[*logdir.Dir]map[types.TopicPartition]int64{}
+	for d, file := range c.files {
+		for _, tp := range file.Partitions() {
+			if l, ok := m.logs.Get(tp); !ok || l.Dir() != d {
+				file.Delete(tp)
+			}
+		}
+	}
 	for _, l := range m.logs.All() {
-		d := l.Dir()
-		if byDir[d] == nil {
-			byDir[d] = map[types.TopicPartition]int64{}
-		}
-		byDir[d][l.TopicPartition()] = l.HighWatermark()
+		c.note(l)
 	}
-	for _, d := range m.dirs() {
-		if !maps.Equal(byDir[d], c.written[d]) {
-			m.writeHighWatermarks(d, byDir[d])
-		}
+	m.writeHighWatermarks()
+}
+
+// note puts the high watermark of l into its file's content. The caller holds c.mu.
+func (c *checkpoints) note(l *log.Log) {
+	if c.files[l.Dir()] == nil {
+		c.files[l.Dir()] = &checkpoint.Table{}
 	}
+	c.files[l.Dir()].Set(l.TopicPartition(), l.HighWatermark())
 }
 
 // checkpointChanges is like CheckpointHighWatermarks, but looks only at the partitions that have changed.
@@ -83,32 +90,24 @@ func (m *Manager) checkpointChanges() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	changed := map[*logdir.Dir]bool{}
 	c.unsaved.each(func(p *Partition) bool {
 		if v := p.view.Load(); v.check() == kerrors.None {
-			offsets, tp, hw := c.written[v.log.Dir()], p.tp.TopicPartition(), v.log.HighWatermark()
-			if old, ok := offsets[tp]; ok && old != hw { // a new one is left to the recount
-				offsets[tp], changed[v.log.Dir()] = hw, true
-			}
+			c.note(v.log)
 		}
 		return false
 	})
-	for d := range changed {
-		m.writeHighWatermarks(d, c.written[d])
-	}
+	m.writeHighWatermarks()
 }
 
 // writeHighWatermarks is called with m.checkpoints.mu held.
-func (m *Manager) writeHighWatermarks(d *logdir.Dir, offsets map[types.TopicPartition]int64) {
-	c := &m.checkpoints
-	if d.IsOffline() {
-		return
-	}
-	c.written[d] = offsets
-	if err := checkpoint.WriteOffsets(d.FS(), d.Join(highWatermarkFile), offsets); err != nil {
-		m.checkpointFailed(d, err)
-		delete(c.written, d)
-		c.recount.Store(true)
+func (m *Manager) writeHighWatermarks() {
+	for d, file := range m.checkpoints.files {
+		if d.IsOffline() {
+			continue
+		}
+		if err := file.Save(d.FS(), d.Join(highWatermarkFile)); err != nil {
+			m.checkpointFailed(d, err)
+		}
 	}
 }
 

@@ -3,8 +3,8 @@ package replica
 import (
 	"slices"
 	"strconv"
-
-	"golang.org/x/sync/errgroup"
+	"sync"
+	"sync/atomic"
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
@@ -143,8 +143,8 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	m.parallel(len(locals), func(i int) { m.become(parts[i], locals[i].After) })
 	m.table.Store(edit.table())
 	m.logs.SyncNames()
-	m.checkpoints.recount.Store(true)
 	for _, p := range parts {
+		m.checkpoints.unsaved.add(p)
 		m.unreported.add(p)
 		// Before the table had p, neither the flusher nor OnDirOffline could find it.
 		if v := p.view.Load(); v.log != nil && v.log.Dir().IsOffline() {
@@ -390,11 +390,16 @@ func (m *Manager) applyBrokers(d *image.Delta) {
 	}
 }
 
+// parallel calls do for 0 to n-1. A goroutine for each would cost more than most changes of a role.
 func (m *Manager) parallel(n int, do func(i int)) {
-	var g errgroup.Group
-	g.SetLimit(applyParallel)
-	for i := range n {
-		g.Go(func() error { do(i); return nil })
+	var next atomic.Int64
+	var wg sync.WaitGroup
+	for range min(n, applyParallel) {
+		wg.Go(func() {
+			for i := int(next.Add(1)); i <= n; i = int(next.Add(1)) {
+				do(i - 1)
+			}
+		})
 	}
-	_ = g.Wait() // do reports errors itself
+	wg.Wait()
 }

@@ -123,7 +123,10 @@ func (e *tableEdit) remove(tp types.TopicIDPartition) {
 	}
 	h := e.own(tp.Topic)
 	h.parts[tp.Partition] = nil
-	if !slices.ContainsFunc(h.parts, func(p *Partition) bool { return p != nil }) {
+	for len(h.parts) > 0 && h.parts[len(h.parts)-1] == nil {
+		h.parts = h.parts[:len(h.parts)-1]
+	}
+	if len(h.parts) == 0 {
 		delete(e.next.shards[shardOf(tp.Topic)], tp.Topic)
 		delete(e.changed, tp.Topic)
 	}

@@ -3,7 +3,6 @@ package checkpoint
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -52,19 +51,18 @@ func WriteOffsets(fs vfs.FS, path string, offsets map[types.TopicPartition]int64
 
 // EncodeOffsets returns the file content. The partitions are sorted, so equal maps give
 // equal bytes. Kafka writes them in hash order.
-func EncodeOffsets(offsets map[types.TopicPartition]int64) []byte {
-	tps := make([]types.TopicPartition, 0, len(offsets))
-	for tp := range offsets {
-		tps = append(tps, tp)
-	}
-	slices.SortFunc(tps, func(a, b types.TopicPartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	lines := make([]string, len(tps))
-	for i, tp := range tps {
-		lines[i] = tp.Topic + " " + strconv.Itoa(int(tp.Partition)) + " " + strconv.FormatInt(offsets[tp], 10)
-	}
-	return encode(lines)
+func EncodeOffsets(offsets map[types.TopicPartition]int64) []byte { return TableOf(offsets).encode() }
+
+// compare orders the lines of an offset checkpoint.
+func compare(a, b types.TopicPartition) int {
+	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// appendOffset appends one line of an offset checkpoint.
+func appendOffset(b []byte, tp types.TopicPartition, offset int64) []byte {
+	b = append(append(b, tp.Topic...), ' ')
+	b = append(strconv.AppendInt(b, int64(tp.Partition), 10), ' ')
+	return append(strconv.AppendInt(b, offset, 10), '\n')
 }
 
 // DecodeOffsets parses the content of an offset checkpoint.

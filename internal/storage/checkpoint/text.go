@@ -21,16 +21,17 @@ func encode(lines []string) []byte {
 	for _, l := range lines {
 		size += len(l) + 1
 	}
-	b := make([]byte, 0, size)
-	b = strconv.AppendInt(b, version, 10)
-	b = append(b, '\n')
-	b = strconv.AppendInt(b, int64(len(lines)), 10)
-	b = append(b, '\n')
+	b := appendHeader(make([]byte, 0, size), len(lines))
 	for _, l := range lines {
 		b = append(b, l...)
 		b = append(b, '\n')
 	}
 	return b
+}
+
+func appendHeader(b []byte, entries int) []byte {
+	b = append(strconv.AppendInt(b, version, 10), '\n')
+	return append(strconv.AppendInt(b, int64(entries), 10), '\n')
 }
 
 // decode checks the version and the number of entries, and calls entry for each line. As

@@ -54,6 +54,9 @@ func (c compacted) CleanView() (cleaner.View, error) {
 		return cleaner.View{}, err
 	}
 	cfg := l.cfg.Load()
+	if !cfg.CleanupCompact { // the cleaner may have chosen the log a while ago
+		return cleaner.View{}, cleaner.ErrChanged
+	}
 	v := cleaner.View{SegmentBytes: int64(cfg.SegmentBytes), DeleteRetentionMs: cfg.DeleteRetentionMs}
 	v.Policy = cleaner.Policy{MinDirtyRatio: cfg.MinCleanableDirtyRatio, MinLagMs: cfg.MinCompactionLagMs, MaxLagMs: cfg.MaxCompactionLagMs}
 	l.mu.Lock()
@@ -168,6 +171,7 @@ func (c compacted) SetCleaned(v *cleaner.View, offset int64) {
 	defer l.mu.Unlock()
 	if l.segs.Generation() == v.Generation {
 		l.cleaned.Store(offset)
+		l.home.noteChanged(l.tp)
 		l.home.checkpointWithin(l.home.m.o.CheckpointMs)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +28,8 @@ type dataDir struct {
 	journal *journaler
 	logger  *slog.Logger
 
+	logs map[types.TopicPartition]*Log // also those of futures; guarded by Manager.mu
+
 	// err is offlineErr. A test replaces it to do something just after it was called.
 	err    func() error
 	failed atomic.Pointer[error]
@@ -41,9 +45,11 @@ type dataDir struct {
 	shortMs       atomic.Int64 // time of the last message about a shortage; see short
 
 	mu       sync.Mutex
-	dirty    []*Log // appended to since the last checkpoint
-	dueMs    int64  // when the next checkpoint is due, or none
-	removals []removal
+	dirty    []*Log    // appended to since the last checkpoint
+	dueMs    int64     // when the next checkpoint is due, or none
+	removals []removal // the first that is due comes first
+	// changed holds the partitions whose rows in the checkpoint files may be out of date; see offsetFiles.
+	changed map[types.TopicPartition]bool
 	// stale holds partitions that have no log here but are still in the checkpoint files.
 	// A new partition of the same name must wait until they are rewritten. Otherwise,
 	// after a kill, it would get the recovery point and the log start of the old one.
@@ -56,9 +62,8 @@ type dataDir struct {
 
 	cuts groupSync // writes the checkpoint that truncations wait for
 
-	checkpointMu sync.Mutex                     // lets one goroutine at a time write the checkpoint files
-	starts       map[types.TopicPartition]int64 // contents of the log start file; nil if unknown
-	cleaned      map[types.TopicPartition]int64 // contents of the file with the cleaner's offsets
+	checkpointMu sync.Mutex  // lets one goroutine at a time write the checkpoint files
+	offsetFiles  offsetFiles // guarded by checkpointMu
 }
 
 // removal is a file or directory to remove once dueMs has passed.
@@ -70,7 +75,8 @@ type removal struct {
 func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 	d := &dataDir{
 		m: m, dir: dir, logger: m.o.Logger.With(slog.String("dir", dir.Path)),
-		dueMs: none, stale: map[types.TopicPartition]bool{},
+		dueMs: none, stale: map[types.TopicPartition]bool{}, changed: map[types.TopicPartition]bool{},
+		logs: map[types.TopicPartition]*Log{}, offsetFiles: offsetFiles{cleaned: checkpoint.TableOf(nil)},
 	}
 	d.err = d.offlineErr
 	o := m.o.Flusher
@@ -194,12 +200,13 @@ func (d *dataDir) checkpointWithin(delayMs int64) {
 func (d *dataDir) later(delayMs int64, remove func() error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.removals = append(d.removals, removal{d.m.o.Uptime() + delayMs, remove})
+	dueMs := d.m.o.Uptime() + delayMs
+	d.removals = slices.Insert(d.removals, d.removalsBy(dueMs), removal{dueMs, remove})
 	d.m.wake()
 }
 
 // checkpoint empties the journal, and writes the recovery points, the log starts and the
-// cleaner's offsets of all logs.
+// cleaner's offsets.
 func (d *dataDir) checkpoint() error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
@@ -209,6 +216,9 @@ func (d *dataDir) checkpoint() error {
 	d.mu.Lock()
 	logs, stale := d.dirty, maps.Clone(d.stale)
 	d.dirty, d.dueMs = nil, none
+	for _, l := range logs {
+		d.changed[l.tp] = true
+	}
 	d.mu.Unlock()
 	d.bytes.Store(0)
 	d.dirtyLogs.Store(0)
@@ -218,9 +228,6 @@ func (d *dataDir) checkpoint() error {
 	}
 	err := d.journal.empty()
 	if err == nil {
-		err = d.flushEpochs()
-	}
-	if err == nil {
 		err = d.writeCheckpoints()
 	}
 	d.mu.Lock()
@@ -229,6 +236,9 @@ func (d *dataDir) checkpoint() error {
 		// None of these partitions was created again meanwhile, because forget waits for
 		// this checkpoint.
 		maps.DeleteFunc(d.stale, func(tp types.TopicPartition, _ bool) bool { return stale[tp] })
+		if len(d.stale) == 0 {
+			d.stale = map[types.TopicPartition]bool{} // a map that was large stays slow to copy
+		}
 	}
 	d.redirty(logs, err != nil)
 	return err
@@ -255,63 +265,15 @@ func (d *dataDir) redirty(logs []*Log, all bool) {
 	}
 }
 
-// flushEpochs writes the epoch files that the recovery points wait for. After a start
-// that can be all of them. Each takes two fsyncs, so many are written in parallel.
-func (d *dataDir) flushEpochs() error {
-	var behind []*Log
-	for _, l := range d.m.logsOf(d) {
-		if l.epochs.UnflushedFrom() < l.durable.Load() {
-			behind = append(behind, l)
-		}
-	}
-	return each(behind, syncsAtOnce, func(l *Log) error {
-		l.files.Lock() // appends go on
-		defer l.files.Unlock()
-		if l.gone.Load() {
-			return nil // its directory may belong to a new log
-		}
-		return l.epochs.FlushBelow(l.durable.Load())
-	})
-}
-
-func (d *dataDir) writeCheckpoints() error {
-	points := map[types.TopicPartition]int64{}
-	starts := map[types.TopicPartition]int64{}
-	cleaned := map[types.TopicPartition]int64{}
-	for _, l := range d.m.logsOf(d) {
-		points[l.tp] = l.recoveryPoint()
-		// Kafka leaves out a log start that equals the base offset of the first segment.
-		// We need it, because the renames that removed the older segments may not be on
-		// disk yet.
-		if start := l.start.Load(); start > 0 {
-			starts[l.tp] = start
-		}
-		if offset := l.cleaned.Load(); offset > 0 {
-			cleaned[l.tp] = offset
-		}
-	}
-	if d.starts == nil || !maps.Equal(starts, d.starts) {
-		if err := checkpoint.WriteOffsets(d.m.o.FS, d.dir.Join(checkpoint.LogStartFile), starts); err != nil {
-			return err
-		}
-		d.starts = starts
-	}
-	if !maps.Equal(cleaned, d.cleaned) {
-		if err := checkpoint.WriteOffsets(d.m.o.FS, d.dir.Join(checkpoint.CleanerFile), cleaned); err != nil {
-			return err
-		}
-		d.cleaned = cleaned
-	}
-	return checkpoint.WriteOffsets(d.m.o.FS, d.dir.Join(checkpoint.RecoveryPointFile), points)
-}
-
 // tick does the work that is due. It returns the uptime at which the next work is due, or
 // none.
 func (d *dataDir) tick(uptimeMs int64) int64 {
 	d.mu.Lock()
 	due := d.dueMs != none && d.dueMs <= uptimeMs
-	var ready []removal
-	d.removals, ready = splitDue(d.removals, uptimeMs)
+	n := min(d.removalsBy(uptimeMs), removalsAtOnce)
+	ready := slices.Clone(d.removals[:n])
+	clear(d.removals[:n])
+	d.removals = d.removals[n:]
 	d.mu.Unlock()
 	if d.err() != nil {
 		return none
@@ -326,13 +288,10 @@ func (d *dataDir) tick(uptimeMs int64) int64 {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	next := d.dueMs
-	for _, r := range d.removals {
-		if next == none || r.dueMs < next {
-			next = r.dueMs
-		}
+	if len(d.removals) > 0 && (d.dueMs == none || d.removals[0].dueMs < d.dueMs) {
+		return d.removals[0].dueMs
 	}
-	return next
+	return d.dueMs
 }
 
 // retryCheckpoint schedules another checkpoint after one that failed for a shortage.
@@ -343,15 +302,12 @@ func (d *dataDir) retryCheckpoint(err error) {
 	}
 }
 
-func splitDue(rs []removal, uptimeMs int64) (wait, ready []removal) {
-	for _, r := range rs {
-		if r.dueMs <= uptimeMs {
-			ready = append(ready, r)
-		} else {
-			wait = append(wait, r)
-		}
-	}
-	return wait, ready
+// removalsAtOnce is how many removals a checkpoint may have to wait for. A deleted topic can bring thousands.
+const removalsAtOnce = 256
+
+// removalsBy returns how many removals are due at uptimeMs. The caller holds d.mu.
+func (d *dataDir) removalsBy(uptimeMs int64) int {
+	return sort.Search(len(d.removals), func(i int) bool { return d.removals[i].dueMs > uptimeMs })
 }
 
 // removeTree schedules the removal of a deleted partition's directory.
@@ -384,6 +340,7 @@ func (d *dataDir) lowerRecoveryPoint(l *Log) error {
 	if !l.pointAhead.Load() {
 		return nil
 	}
+	d.noteChanged(l.tp)
 	err := d.cuts.do(d.checkpointNow)
 	l.pointAhead.Store(err != nil)
 	return err

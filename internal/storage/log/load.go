@@ -42,8 +42,8 @@ func (s *source) tails() (tails []segment.Tail) {
 // Call settle before anyone sees the log: it fsyncs what was recovered.
 func open(home *dataDir, src source) (*Log, error) {
 	l := &Log{tp: src.tp, home: home, dir: segment.NewDirectory(src.path)}
-	l.cfg.Store(&src.cfg)
-	l.topicID.Store(&src.topicID)
+	l.cfg.Store(new(src.cfg)) // copies, or the log would keep all of src, with its part of the journal
+	l.topicID.Store(new(src.topicID))
 	// After a kill, the topic id may not be on disk. If anything above the log start is
 	// durable, the fsync that made it so included the id.
 	l.newID = !src.clean && !src.topicID.IsZero() && src.recoveryPoint <= src.logStart

@@ -30,7 +30,6 @@ type Manager struct {
 
 	mu   sync.RWMutex
 	logs map[types.TopicPartition]*Log
-	of   map[*Log]*dataDir // also has the logs of futures
 	// held counts the logs of each data directory, with those that are being created.
 	held     map[*dataDir]int
 	strays   []string
@@ -60,7 +59,7 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 	o = o.withDefaults()
 	m := &Manager{
 		o: o, cache: filecache.New(o.FS, o.MaxOpenFiles),
-		logs: map[types.TopicPartition]*Log{}, of: map[*Log]*dataDir{}, held: map[*dataDir]int{},
+		logs: map[types.TopicPartition]*Log{}, held: map[*dataDir]int{},
 		kick: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 	m.cleaner = cleaner.New(cleaner.Options{Logs: m.compactedLogs, Now: o.Now, Logger: o.Logger})
@@ -109,13 +108,7 @@ func (m *Manager) OpenFiles() int { return m.cache.Open() }
 func (m *Manager) logsOf(d *dataDir) []*Log {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	var out []*Log
-	for l, of := range m.of {
-		if of == d {
-			out = append(out, l)
-		}
-	}
-	return out
+	return slices.Collect(maps.Values(d.logs))
 }
 
 // detach removes all logs of a data directory from the table and returns them.
@@ -131,8 +124,9 @@ func (m *Manager) detach(d *dataDir) []*Log {
 
 // enter gives a log to its data directory. The caller holds m.mu.
 func (m *Manager) enter(l *Log) {
-	m.of[l] = l.home
+	l.home.logs[l.tp] = l
 	m.held[l.home]++
+	l.home.noteChanged(l.tp)
 }
 
 // leave removes a log from its data directory and from the table. The caller holds m.mu.
@@ -140,9 +134,10 @@ func (m *Manager) leave(l *Log) {
 	if m.logs[l.tp] == l {
 		delete(m.logs, l.tp)
 	}
-	if _, ok := m.of[l]; ok {
-		delete(m.of, l)
-		m.held[l.home]--
+	if d := l.home; d.logs[l.tp] == l {
+		delete(d.logs, l.tp)
+		m.held[d]--
+		d.noteChanged(l.tp)
 	}
 }
 
@@ -504,6 +499,9 @@ func (d *dataDir) close(clean bool) error {
 	if err := d.removeJournal(); err != nil {
 		return err
 	}
+	for _, l := range logs {
+		d.noteChanged(l.tp)
+	}
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	return d.writeCheckpoints()
@@ -604,7 +602,10 @@ func (d *dataDir) load() error {
 		return err
 	}
 	d.markStale(points, starts, cleaned)
-	d.cleaned = cleaned
+	d.offsetFiles.cleaned = checkpoint.TableOf(cleaned)
+	for tp := range cleaned {
+		d.noteChanged(tp)
+	}
 	var srcs []source
 	for _, name := range names {
 		info, err := d.m.o.FS.Stat(d.dir.Join(name))

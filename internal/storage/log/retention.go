@@ -41,6 +41,7 @@ func (l *Log) raiseStart(offset int64) (bool, error) {
 	l.epochs.TruncateFromStart(offset)
 	l.producers.OnLogStartOffset(offset)
 	l.updateUnstable()
+	l.home.noteChanged(l.tp)
 	return true, nil
 }
 

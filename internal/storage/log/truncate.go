@@ -209,6 +209,7 @@ func (l *Log) beginCut(c unfinishedCut) {
 	l.epochs.drop(c.end)
 	l.cutting = &c
 	l.pointAhead.Store(true)
+	l.home.noteChanged(l.tp)
 }
 
 // beginRestart is like beginCut, and empties the log. A shortage changes nothing.
