@@ -131,6 +131,10 @@ func (s *Slot) drop(forGood bool) {
 	}
 }
 
+// maxTries bounds the work for one new file. Thousands may be in use, because they wait for their fsync.
+// The next file goes on where this one has stopped.
+const maxTries = 256
+
 // add counts a newly opened file and evicts others if there are too many.
 func (c *Cache) add(h *Handle) {
 	c.mu.Lock()
@@ -140,7 +144,7 @@ func (c *Cache) add(h *Handle) {
 	}
 	h.at = len(c.ring)
 	c.ring = append(c.ring, h)
-	victims := c.evict(c.max, h)
+	victims := c.evict(c.max, h, min(2*len(c.ring), maxTries))
 	c.mu.Unlock()
 	release(victims)
 }
@@ -149,18 +153,18 @@ func (c *Cache) add(h *Handle) {
 // closed any.
 func (c *Cache) CloseIdle() bool {
 	c.mu.Lock()
-	victims := c.evict(len(c.ring)/2, nil)
+	victims := c.evict(len(c.ring)/2, nil, 2*len(c.ring))
 	c.mu.Unlock()
 	release(victims)
 	return len(victims) > 0
 }
 
 // evict removes idle files from the ring until at most most are left, beginning with
-// those not used for long (clock algorithm). It never removes keep. The caller holds
-// c.mu, and must release the result after unlocking it.
-func (c *Cache) evict(most int, keep *Handle) []*Handle {
+// those not used for long (clock algorithm). It looks at tries files at most, and never
+// removes keep. The caller holds c.mu, and must release the result after unlocking it.
+func (c *Cache) evict(most int, keep *Handle, tries int) []*Handle {
 	var victims []*Handle
-	for tries := 2 * len(c.ring); len(c.ring) > most && tries > 0; tries-- {
+	for ; len(c.ring) > most && tries > 0; tries-- {
 		if c.hand >= len(c.ring) {
 			c.hand = 0
 		}
