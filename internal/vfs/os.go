@@ -1,11 +1,13 @@
 package vfs
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"slices"
+	"syscall"
 )
 
 // OS returns the file system of the machine. It creates files with mode 0644 and
@@ -32,8 +34,22 @@ func (f osFile) Size() (int64, error) {
 
 func (f osFile) Fd() (uintptr, bool) { return f.File.Fd(), true }
 
+// openFile is os.OpenFile without its attempt to poll the file, which takes five system calls and
+// fails for files on a disk. A start opens several files for each partition.
+func openFile(name string, flag int) (*os.File, error) {
+	for {
+		fd, err := syscall.Open(name, flag|syscall.O_CLOEXEC, 0o644)
+		if err == nil {
+			return os.NewFile(uintptr(fd), name), nil
+		}
+		if !errors.Is(err, syscall.EINTR) {
+			return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+		}
+	}
+}
+
 func open(name string, flag int) (File, error) {
-	f, err := os.OpenFile(name, flag, 0o644)
+	f, err := openFile(name, flag)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +76,7 @@ func (osFS) MkdirAll(dir string) error             { return os.MkdirAll(dir, 0o7
 func (osFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
 
 func (osFS) List(dir string) ([]string, error) {
-	d, err := os.Open(dir)
+	d, err := openFile(dir, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +90,7 @@ func (osFS) List(dir string) ([]string, error) {
 }
 
 func (osFS) SyncDir(dir string) error {
-	d, err := os.Open(dir)
+	d, err := openFile(dir, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
