@@ -11,8 +11,6 @@ import (
 	"net/netip"
 	"sync"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 const (
@@ -144,10 +142,7 @@ func adminRoutes(o AdminOptions) []adminRoute {
 		}
 	}
 	routes := []adminRoute{
-		{"GET /metrics", NeedDescribe, promhttp.HandlerFor(o.Registry.Gatherer(), promhttp.HandlerOpts{
-			MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout,
-			ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
-		})},
+		{"GET /metrics", NeedDescribe, newScraper(o.Registry)},
 		{"GET /healthz", NeedNothing, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })},
 		{"GET /readyz", NeedNothing, http.HandlerFunc(probe)},
 	}

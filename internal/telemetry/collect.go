@@ -37,6 +37,12 @@ func (c *funcCollector) Collect(ch chan<- prometheus.Metric) {
 func (r *Registry) onScrape(metrics []*metric, constLabels prometheus.Labels,
 	collect func(emit func(m *metric, v float64, labels ...string)),
 ) {
+	r.prom.MustRegister(newCollector(metrics, constLabels, collect))
+}
+
+func newCollector(metrics []*metric, constLabels prometheus.Labels,
+	collect func(emit func(m *metric, v float64, labels ...string)),
+) *funcCollector {
 	c := &funcCollector{collect: collect, byName: map[*metric]*prometheus.Desc{}}
 	for _, m := range metrics {
 		var labels []string
@@ -49,7 +55,7 @@ func (r *Registry) onScrape(metrics []*metric, constLabels prometheus.Labels,
 		c.descs = append(c.descs, d)
 		c.byName[m] = d
 	}
-	r.prom.MustRegister(c)
+	return c
 }
 
 // CollectSockets registers a collector for a network server. The label server tells
@@ -186,7 +192,7 @@ func (r *Registry) CollectPartitions(all func() iter.Seq[PartitionSample]) {
 		underReplicated, stableOffset, endOffset, durableOffset, partitionSize, notDurable,
 		leaderEpoch, eligible, underMinISR, followerLag,
 	}
-	r.onScrape(metrics, nil, func(emit func(*metric, float64, ...string)) {
+	r.streamOnScrape(metrics, func(emit func(*metric, float64, ...string)) {
 		var unsafeBytes int64
 		topic, count := "", 0
 		endTopic := func() {

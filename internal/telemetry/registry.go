@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -23,6 +24,8 @@ type Registry struct {
 	network *Network
 	storage *Storage
 	topics  *Topics
+
+	streamed atomic.Pointer[streamed] // nil until a broker has logs
 }
 
 // New returns a registry with all metric sets.
@@ -54,7 +57,12 @@ func (r *Registry) Topics() *Topics { return r.topics }
 func (r *Registry) Panicked(where string) { r.network.Panicked(where) }
 
 // Gatherer returns the metrics for an exporter.
-func (r *Registry) Gatherer() prometheus.Gatherer { return r.prom }
+func (r *Registry) Gatherer() prometheus.Gatherer {
+	if s := r.streamed.Load(); s != nil {
+		return prometheus.Gatherers{r.prom, s.registry}
+	}
+	return r.prom
+}
 
 func (r *Registry) counterVec(m *metric) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: m.name, Help: m.help}, m.labels)
