@@ -52,7 +52,7 @@ func TestUnknownVersions(t *testing.T) {
 	req.Version = 99
 	resp := kmsg.NewPtrApiVersionsResponse() // of version 0
 	testkit.Read(conn, conn.Send(req), resp)
-	if resp.ErrorCode != int16(kerrors.UnsupportedVersion) || len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MaxVersion != 4 {
+	if resp.ErrorCode != int16(kerrors.UnsupportedVersion) || len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MaxVersion != 5 {
 		t.Errorf("ApiVersions v99 answers %+v", resp)
 	}
 	old := kmsg.NewPtrDescribeClusterRequest()

@@ -11,7 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
-// kafkaDirectory loads a metadata log directory that Apache Kafka 4.3.1 wrote.
+// kafkaDirectory loads a metadata log directory that Apache Kafka wrote.
 func kafkaDirectory(t *testing.T, from string) vfs.FS {
 	t.Helper()
 	fsys := vfs.NewMem()
@@ -93,13 +93,20 @@ func TestOpensWhatKafkaWrote(t *testing.T) {
 	}
 }
 
+// TestReadsKafkasBootstrap: Apache Kafka 4.4 has these records in its first snapshot, and no bootstrap.checkpoint (KIP-1170).
 func TestReadsKafkasBootstrap(t *testing.T) {
-	records, err := ReadBootstrap(kafkaDirectory(t, "kafka-4.3.1"), testDir)
-	if err != nil || len(records) != 6 {
-		t.Fatalf("%d records, %v", len(records), err)
-	}
-	first, ok := records[0].(*recordschema.FeatureLevelRecord)
-	if !ok || first.Name != "metadata.version" || first.FeatureLevel != 30 {
-		t.Fatalf("first record %+v", records[0])
+	for from, level := range map[string]int16{"kafka-4.3.1": 30, "kafka-4.4.0-formatted": 33} {
+		fsys := kafkaDirectory(t, from)
+		if formatted, err := IsFormatted(fsys, testDir); !formatted || err != nil {
+			t.Errorf("%s is not formatted: %v", from, err)
+		}
+		records, err := ReadBootstrap(fsys, testDir)
+		if err != nil || len(records) != 6 {
+			t.Fatalf("%s: %d records, %v", from, len(records), err)
+		}
+		first, ok := records[0].(*recordschema.FeatureLevelRecord)
+		if !ok || first.Name != "metadata.version" || first.FeatureLevel != level {
+			t.Errorf("%s: first record %+v", from, records[0])
+		}
 	}
 }

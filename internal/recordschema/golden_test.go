@@ -101,6 +101,28 @@ func TestGoldenKafka431(t *testing.T) {
 	}
 }
 
+// TestGoldenKafka440 does the same for the log of a new node of Apache Kafka 4.4.0, which has unregistered a controller.
+func TestGoldenKafka440(t *testing.T) {
+	const name = "00000000000000000000.log"
+	data, err := os.ReadFile(filepath.Join("testdata", "kafka-4.4.0", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	seen := map[int16]int{}
+	for bi, b := range readBatches(t, data) {
+		for ri, r := range b.records {
+			if b.control {
+				checkControl(t, name, bi, ri, r)
+			} else {
+				seen[checkMetadata(t, name, bi, ri, r)]++
+			}
+		}
+	}
+	if seen[KeyUnregisterController] != 1 || seen[KeyRegisterBroker] == 0 {
+		t.Errorf("records by key: %v", seen)
+	}
+}
+
 func checkMetadata(t *testing.T, file string, batch, rec int, r rawRecord) int16 {
 	t.Helper()
 	m, err := ParseFrame(r.value)

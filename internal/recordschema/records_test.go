@@ -158,7 +158,7 @@ func TestErrorsNameTheRecord(t *testing.T) {
 		{"empty", nil, ErrMalformed, "frame"},
 		{"frame version", []byte{0, 2, 0}, ErrUnsupportedVersion, "frame version 0"},
 		{"unknown key", []byte{1, 6, 0}, ErrUnknownRecord, "key 6 (version 0)"},
-		{"key of 4.4", []byte{1, 29, 0}, ErrUnknownRecord, "key 29"},
+		{"key of a later release", []byte{1, 30, 0}, ErrUnknownRecord, "key 30"},
 		{"unknown version", []byte{1, 2, 1}, ErrUnsupportedVersion, "TOPIC_RECORD (key 2) has versions 0-0, not 1"},
 		{"cut", whole[:len(whole)-3], ErrMalformed, "TOPIC_RECORD (key 2) version 0"},
 		{"left over", append(whole[:len(whole):len(whole)], 0), ErrMalformed, "1 bytes left over"},

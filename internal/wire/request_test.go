@@ -128,7 +128,7 @@ func TestVersionIsCheckedFirst(t *testing.T) {
 		want         error
 	}{
 		{0, 2, ErrUnsupportedVersion}, {0, 14, ErrUnsupportedVersion}, {1, 3, ErrUnsupportedVersion}, {3, -1, ErrUnsupportedVersion},
-		{3, 99, ErrUnsupportedVersion}, {22, 6, ErrUnsupportedVersion}, {4, 0, ErrUnknownKey}, {93, 0, ErrUnknownKey}, {999, 0, ErrUnknownKey}, {-1, 0, ErrUnknownKey},
+		{3, 99, ErrUnsupportedVersion}, {22, 6, ErrUnsupportedVersion}, {4, 0, ErrUnknownKey}, {95, 0, ErrUnknownKey}, {999, 0, ErrUnknownKey}, {-1, 0, ErrUnknownKey},
 	} {
 		h := RequestHeader{Key: c.key, Version: c.version}
 		if _, err := DecodeRequest(h, []byte{0, 0, 0, 0}); !errors.Is(err, c.want) {
