@@ -31,7 +31,7 @@ var groupOnlyRows = []row{
 	{"share.isolation.level", TypeString, "read_uncommitted", clusterWide, byName, oneOf("read_committed", "read_uncommitted"), "Whether the share group sees records of open and aborted transactions: read_uncommitted or read_committed."},
 	{"share.redelivery.backoff.ms", TypeLong, "0", clusterWide | ours, byName, between(0, 900000), "A record that was released, or whose lock has expired, waits this long, in ms, for its second delivery. The wait doubles with each delivery, up to 15 minutes."},
 	{"share.renew.acknowledge.enable", TypeBool, "true", clusterWide, byName, free, "Let members renew the lock of a record they still work on."},
-	{"streams.assignor.name", TypeString, null, clusterWide, javaOnly, oneOf("sticky"), "Assignor of the streams group (KIP-1357)."},
+	{"streams.assignor.name", TypeString, "sticky", clusterWide, javaOnly, oneOf("sticky"), "Assignor of the streams group (KIP-1357)."},
 }
 
 // clientMetricsRows are the settings of one client metrics subscription (KIP-714).

@@ -136,6 +136,7 @@ func newGroupTable() *table {
 		})
 	}
 	t.sort()
+	t.keys[t.byName["streams.assignor.name"]].Synonyms = []string{"group.streams.assignors"} // one of that list
 	return t
 }
 

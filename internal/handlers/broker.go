@@ -44,6 +44,7 @@ type BrokerDeps struct {
 	Groups        Groups
 	Transactions  *txnservice.Service
 	ShareGroups   ShareGroups
+	StreamsGroups StreamsGroups
 	ShareState    *shareservice.Service
 	Queues        *sharefetch.Manager
 	Quotas        *Quotas
@@ -67,6 +68,8 @@ type Broker struct {
 	d      BrokerDeps
 	door   door[*Broker]
 	topics topicCreations
+
+	streamsTopics streamsTopics
 
 	sessionsMu sync.Mutex // guards d.Sessions, a pure core
 }

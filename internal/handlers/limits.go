@@ -21,7 +21,7 @@ const maxKeys = 1000
 // checkLimits returns an error for a request that would cost far more than its size suggests.
 func checkLimits(req any, current func() *image.Image) error {
 	plain, _ := req.(kmsg.Request) // all but Produce
-	if n := named(req) + namedQueues(plain); n > maxUnknownPartitions {
+	if n := named(req) + namedQueues(plain) + namedByStreams(plain); n > maxUnknownPartitions {
 		if there := current().Topics.PartitionCount(); n > there+maxUnknownPartitions {
 			return fmt.Errorf("names %d partitions or resources, where the cluster has %d partitions", n, there)
 		}

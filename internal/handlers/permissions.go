@@ -108,9 +108,13 @@ var (
 
 func groupNamed(id *string) acl.Resource { return acl.Group.Named(*id) }
 
-// subscriptionDenial asks about all topics, so that the record of denials names each that is missing.
-func subscriptionDenial(who caller, req *kmsg.ConsumerGroupHeartbeatRequest) (c kerrors.Code) {
-	for _, topic := range req.SubscribedTopicNames {
+func subscriptionDenial(who caller, req *kmsg.ConsumerGroupHeartbeatRequest) kerrors.Code {
+	return topicsDenial(who, req.SubscribedTopicNames)
+}
+
+// topicsDenial asks whether the client may describe all topics, so that the record of denials names each that is missing.
+func topicsDenial(who caller, topics []string) (c kerrors.Code) {
+	for _, topic := range topics {
 		if !who.may(acl.Describe, acl.Topic.Named(topic)) {
 			c = kerrors.TopicAuthorizationFailed
 		}

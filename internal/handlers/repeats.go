@@ -20,6 +20,8 @@ func mostRepeats(req any) int {
 		m.addNames(req.Groups...)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		m.addNames(req.Groups...)
+	case *kmsg.StreamsGroupDescribeRequest:
+		m.addNames(req.Groups...)
 	case *kmsg.ShareGroupDescribeRequest:
 		m.addNames(req.GroupIDs...)
 	case *kmsg.DescribeShareGroupOffsetsRequest:

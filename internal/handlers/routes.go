@@ -156,17 +156,14 @@ var routes = []route{
 	{key: kmsg.WriteShareGroupState, broker: onShareState((*shareservice.Service).ServeWrite), needs: clusterAction, refuse: form(writeStateError)},
 	{key: kmsg.DeleteShareGroupState, broker: onShareState((*shareservice.Service).ServeDelete), needs: clusterAction, refuse: form(deleteStateError)},
 	{key: kmsg.ReadShareGroupStateSummary, broker: onShareState((*shareservice.Service).ServeSummary), needs: clusterAction, refuse: form(stateSummaryError)},
-	{key: kmsg.StreamsGroupHeartbeat, unserved: reasonStreams},
-	{key: kmsg.StreamsGroupDescribe, unserved: reasonStreams},
+	{key: kmsg.StreamsGroupHeartbeat, waits: true, broker: on((*Broker).streamsGroupHeartbeat), needs: toStream},
+	{key: kmsg.StreamsGroupDescribe, waits: true, broker: on((*Broker).streamsGroupDescribe), needs: toDescribeStreams, refuse: form(streamsGroupDescribeError)},
 	{key: kmsg.DescribeShareGroupOffsets, waits: true, broker: on((*Broker).describeShareGroupOffsets), needs: toDescribeShareOffsets, refuse: form(describeShareOffsetsError)},
 	{key: kmsg.AlterShareGroupOffsets, waits: true, broker: on((*Broker).alterShareGroupOffsets), needs: toAlterShareOffsets, changes: true},
 	{key: kmsg.DeleteShareGroupOffsets, waits: true, broker: on((*Broker).deleteShareGroupOffsets), needs: toDeleteShareOffsets, changes: true},
-	{key: kmsg.StreamsGroupTopologyDescriptionUpdate, unserved: reasonStreams},
+	{key: kmsg.StreamsGroupTopologyDescriptionUpdate, broker: on((*Broker).streamsTopologyDescriptionUpdate), needs: toPushTopology},
 	{key: kmsg.UnregisterController, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UnregisterController), needs: alterCluster, changes: true},
 }
 
-// Reasons why this release does not serve an API of Apache Kafka 4.3.
-const (
-	reasonRaft    = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"
-	reasonStreams = "streams groups come with the group coordinator"
-)
+// reasonRaft is why this release does not serve an API of Apache Kafka 4.3.
+const reasonRaft = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"

@@ -27,13 +27,13 @@ func TestAdoptNamesEveryObstacle(t *testing.T) {
 	tiered := func(value string) recordschema.MetadataRecord {
 		return &recordschema.ConfigRecord{ResourceType: int8(image.ResourceTopic), ResourceName: "archive", Name: "remote.storage.enable", Value: &value}
 	}
-	got := obstacles(level("metadata.version", 27), level("streams.version", 1), tiered("TRUE"))
-	for _, want := range []string{"upgrade --feature metadata.version=30", "downgrade --feature streams.version=0", "tiered storage, which Tidemark cannot read: archive"} {
+	got := obstacles(level("metadata.version", 27), level("streams.version", 2), tiered("TRUE"))
+	for _, want := range []string{"upgrade --feature metadata.version=30", "downgrade --feature streams.version=1", "tiered storage, which Tidemark cannot read: archive"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in:\n%s", want, got)
 		}
 	}
-	if got := obstacles(level("metadata.version", 30), level("streams.version", 0), tiered("false")); got != "" {
+	if got := obstacles(level("metadata.version", 30), level("streams.version", 1), tiered("false")); got != "" {
 		t.Errorf("when all is mended: %s", got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/assignor"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/share"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/coordinator/groupservice"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
@@ -29,6 +30,9 @@ func (b *brokerRole) openGroups() {
 		ConsumerProtocolOff: b.consumerProtocolOff,
 		ShareConfig: func(im *image.Image, id string) share.GroupConfig {
 			return share.NewGroupConfig(im.Configs.Group(b.cfg.Node, id))
+		},
+		StreamsConfig: func(im *image.Image, id string) streams.GroupConfig {
+			return streams.NewGroupConfig(im.Configs.Group(b.cfg.Node, id))
 		},
 		QueueStates: func() groupservice.QueueStates { return b.shares.state },
 		InDoubt:     b.mayBeDeposed, NodeID: b.cfg.NodeID,

@@ -29,20 +29,20 @@ func (s *Shard) classicGroup(now coordinator.Now, id string) *classic.Group {
 	return c
 }
 
-// endGroup returns the records and effects that delete an empty group of either protocol.
+// endGroup returns the records and effects that delete an empty group of any protocol.
 // It discards the soft state immediately. If the records cannot be written, the next
 // request builds it again from the log.
 func (s *Shard) endGroup(now coordinator.Now, id string) ([]coordinator.Record, []coordinator.Effect) {
-	if g := s.consumerGroup(id, latest); g != nil {
+	if g := s.assignedGroup(id, latest); g != nil {
 		g.Forget()
-		return g.Tombstones(), nil
+		return append(g.Tombstones(), s.skippedStreams(id)...), nil
 	}
 	var effects []coordinator.Effect
 	if c := s.live[id]; c != nil {
 		effects = c.Kill(now)
 		delete(s.live, id)
 	}
-	return []coordinator.Record{groupTombstone(id)}, effects
+	return append([]coordinator.Record{groupTombstone(id)}, s.skippedStreams(id)...), effects
 }
 
 // JoinGroup handles a JoinGroup request (versions 0 to 9) and answers it through r.To.
@@ -53,7 +53,7 @@ func (s *Shard) JoinGroup(now coordinator.Now, r classic.JoinRequest) coordinato
 		// In a record, a protocol without a name would look like no protocol at all.
 		return coordinator.With(refuseJoin(&r, r.MemberID, kerrors.InconsistentGroupProtocol), struct{}{})
 	}
-	if s.IsShareGroup(r.Group, latest) {
+	if g := s.streamsGroup(r.Group, latest); g != nil && g.Size() > 0 || s.IsShareGroup(r.Group, latest) {
 		return coordinator.With(refuseJoin(&r, r.MemberID, kerrors.InconsistentGroupProtocol), struct{}{})
 	}
 	c := s.classicGroup(now, r.Group)
@@ -61,17 +61,15 @@ func (s *Shard) JoinGroup(now coordinator.Now, r classic.JoinRequest) coordinato
 		return coordinator.With(c.Join(now, r), struct{}{})
 	}
 	var old coordinator.Output
-	if cg := s.consumerGroup(r.Group, latest); cg != nil {
-		if cg.Size() > 0 {
-			return coordinator.With(s.joinConsumerGroup(now, cg, r), struct{}{})
-		}
-		if r.MemberID == "" {
-			old.Records, _ = s.endGroup(now, r.Group) // no effects: it has no parked requests
-		}
+	if cg := s.consumerGroup(r.Group, latest); cg != nil && cg.Size() > 0 {
+		return coordinator.With(s.joinConsumerGroup(now, cg, r), struct{}{})
+	}
+	if r.MemberID == "" && s.assignedGroup(r.Group, latest) != nil {
+		old.Records, _ = s.endGroup(now, r.Group) // no effects: it has no parked requests
 	}
 	g, known := s.group(r.Group, latest)
 	if r.MemberID != "" {
-		known = known && s.consumerGroup(r.Group, latest) == nil
+		known = known && s.assignedGroup(r.Group, latest) == nil
 	}
 	if !known && r.MemberID != "" {
 		return coordinator.With(refuseJoin(&r, r.MemberID, kerrors.UnknownMemberID), struct{}{})

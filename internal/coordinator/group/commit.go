@@ -67,7 +67,7 @@ func (s *Shard) commitOffsets(now coordinator.Now, req *kmsg.OffsetCommitRequest
 			rp := kmsg.NewOffsetCommitResponseTopicPartition()
 			rp.Partition = p.Partition
 			o, ok := s.offsetOf(nowMs, expire, t, p)
-			if code := fence(t.TopicID, p.Partition); code != kerrors.None {
+			if code := fence(t, p.Partition); code != kerrors.None {
 				if transactional {
 					return out, code
 				}
@@ -104,17 +104,27 @@ func (s *Shard) offsetOf(nowMs, expire int64, t *kmsg.OffsetCommitRequestTopic, 
 	return o, charCount(o.Metadata) <= s.cfg.Offsets.MetadataMaxBytes
 }
 
+// partitionFence returns the error code for the offset of one partition.
+type partitionFence func(*kmsg.OffsetCommitRequestTopic, int32) kerrors.Code
+
 // checkCommit checks whether the group accepts offsets from the sender of req
 // (OffsetMetadataManager.validateOffsetCommit). code concerns the whole request. fence
 // then returns the error code of each partition.
-func (s *Shard) checkCommit(now coordinator.Now, req *kmsg.OffsetCommitRequest, transactional bool) (fence func(types.UUID, int32) kerrors.Code, code kerrors.Code) {
-	open := func(types.UUID, int32) kerrors.Code { return kerrors.None }
+func (s *Shard) checkCommit(now coordinator.Now, req *kmsg.OffsetCommitRequest, transactional bool) (fence partitionFence, code kerrors.Code) {
+	open := func(*kmsg.OffsetCommitRequestTopic, int32) kerrors.Code { return kerrors.None }
 	if g := s.consumerGroup(req.Group, latest); g != nil {
-		fence, code = g.CheckCommit(req.MemberID, req.InstanceID, req.Generation, transactional, req.Version)
-		if fence == nil {
-			fence = open
+		byID, code := g.CheckCommit(req.MemberID, req.InstanceID, req.Generation, transactional, req.Version)
+		if byID == nil {
+			return open, code
 		}
-		return fence, code
+		return func(t *kmsg.OffsetCommitRequestTopic, p int32) kerrors.Code { return byID(t.TopicID, p) }, code
+	}
+	if g := s.streamsGroup(req.Group, latest); g != nil {
+		byName, code := g.CheckCommit(req.MemberID, req.InstanceID, req.Generation, transactional, req.Version)
+		if byName == nil {
+			return open, code
+		}
+		return func(t *kmsg.OffsetCommitRequestTopic, p int32) kerrors.Code { return byName(t.Topic, p) }, code
 	}
 	if g := s.classicGroup(now, req.Group); g != nil {
 		return open, g.CheckCommit(now, req.MemberID, req.InstanceID, req.Generation, transactional)

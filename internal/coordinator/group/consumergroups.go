@@ -30,7 +30,7 @@ func (s *Shard) ConsumerHeartbeat(now coordinator.Now, r consumer.Request) (Hear
 	if err := checkHeartbeat(&r, s.cfg.Consumer.Assignors); err != nil {
 		return HeartbeatResult{}, err
 	}
-	if s.IsShareGroup(r.Group, latest) {
+	if s.IsShareGroup(r.Group, latest) || s.streamsGroup(r.Group, latest) != nil {
 		return HeartbeatResult{}, notOfKind(r.Group, typeConsumer)
 	}
 	if r.MemberEpoch < consumer.JoinEpoch {

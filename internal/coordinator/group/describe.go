@@ -22,7 +22,7 @@ const (
 	typeConsumer = "consumer"
 )
 
-// DescribeGroup answers DescribeGroups for one group. It does not find consumer groups,
+// DescribeGroup answers DescribeGroups for one group. It does not find consumer or streams groups,
 // like Kafka (docs/cases.md, C034), nor simple groups that are not committed yet.
 func (s *Shard) DescribeGroup(now coordinator.Now, id string, version int16, committed int64) kmsg.DescribeGroupsResponseGroup {
 	if c := s.classicGroup(now, id); c != nil {
@@ -30,7 +30,7 @@ func (s *Shard) DescribeGroup(now coordinator.Now, id string, version int16, com
 	}
 	d := kmsg.NewDescribeGroupsResponseGroup()
 	d.Group = id
-	if _, ok := s.group(id, committed); ok && s.consumerGroup(id, latest) == nil {
+	if _, ok := s.group(id, committed); ok && s.assignedGroup(id, latest) == nil {
 		d.State = classic.Empty.String()
 		return d
 	}
@@ -54,8 +54,9 @@ func (s *Shard) ListGroups(now coordinator.Now, req *kmsg.ListGroupsRequest, com
 		}
 		g := kmsg.NewListGroupsResponseGroup()
 		g.Group, g.GroupType, g.GroupState = id, typeClassic, classic.Empty.String()
-		if cg := s.consumerGroup(id, committed); cg != nil {
-			g.GroupType, g.ProtocolType, g.GroupState = typeConsumer, classic.ProtocolType, cg.StateName(committed)
+		if cg := s.assignedGroup(id, committed); cg != nil {
+			g.GroupType, g.ProtocolType = typesOf(cg)
+			g.GroupState = cg.StateName(committed)
 		} else if c := s.classicGroup(now, id); c != nil {
 			g.ProtocolType, g.GroupState = c.ProtocolType(), c.State().String()
 		}

@@ -1,11 +1,11 @@
 // Package group is the core of the group coordinator. It holds the groups of one
-// partition of __consumer_offsets, of both group protocols, with their committed offsets.
+// partition of __consumer_offsets, of all group protocols, with their committed offsets.
 //
 // Purpose: turn requests, timers and changes of topics into records of __consumer_offsets
 // and responses (GroupMetadataManager and OffsetMetadataManager of Apache Kafka 4.3). The
-// packages classic and consumer implement one group of each protocol. Package share has
-// the share groups, which commit no offsets. This package does
-// what concerns all: it finds the group of a request, moves groups between the
+// packages classic and consumer implement one group of each protocol, and package streams one of
+// Kafka Streams. Package share has the share groups, which commit no offsets. This package
+// does what concerns all: it finds the group of a request, moves groups between the
 // protocols, and stores, expires and deletes offsets.
 //
 // A Shard has two kinds of state. The timeline maps hold what the log says, and only

@@ -41,7 +41,7 @@ func (s *Shard) FetchOffsets(req *kmsg.OffsetFetchRequestGroup, committed int64,
 		return resp
 	}
 	g, _ := s.group(req.Group, asOf)
-	if c := s.consumerGroup(req.Group, asOf); c != nil {
+	if c := s.assignedGroup(req.Group, asOf); c != nil {
 		if resp.ErrorCode = int16(c.CheckFetch(req.MemberID, req.MemberEpoch, asOf)); resp.ErrorCode != 0 {
 			return resp
 		}

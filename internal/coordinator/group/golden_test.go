@@ -19,8 +19,12 @@ import (
 // wrote. Console consumers of both protocols, one of them static, read the topic gt with
 // 4 partitions.
 func kafkaLog(t *testing.T) []record.Record {
+	return recordsIn(t, "testdata/kafka-4.3.1/__consumer_offsets.log")
+}
+
+func recordsIn(t *testing.T, segment string) []record.Record {
 	t.Helper()
-	data, err := os.ReadFile("testdata/kafka-4.3.1/__consumer_offsets.log")
+	data, err := os.ReadFile(segment)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -69,6 +69,9 @@ func (s *Shard) Replay(offset, producerID int64, key, value []byte) error {
 	case recordschema.ShareGroupMemberMetadataType, recordschema.ShareGroupMetadataType, recordschema.ShareGroupTargetMetadataType,
 		recordschema.ShareGroupTargetMemberType, recordschema.ShareGroupCurrentMemberType, recordschema.ShareGroupQueuesType:
 		return s.shares.Replay(offset, key, value)
+	case recordschema.StreamsGroupMetadataType, recordschema.StreamsGroupMemberMetadataType, recordschema.StreamsGroupTargetMetadataType,
+		recordschema.StreamsGroupTargetMemberType, recordschema.StreamsGroupCurrentMemberType, recordschema.StreamsGroupTopologyType:
+		return s.replayStreams(offset, key, value)
 	}
 	return nil
 }

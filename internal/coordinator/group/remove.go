@@ -23,7 +23,7 @@ func (s *Shard) DeleteOffsets(now coordinator.Now, req *kmsg.OffsetDeleteRequest
 	out := coordinator.Result[*kmsg.OffsetDeleteResponse]{NonAtomic: true}
 	s.sync()
 	g, ok := s.group(req.Group, latest)
-	c, cg := s.classicGroup(now, req.Group), s.consumerGroup(req.Group, latest)
+	c, cg := s.classicGroup(now, req.Group), s.assignedGroup(req.Group, latest)
 	if !ok && c == nil {
 		return out, kerrors.GroupIDNotFound
 	}
@@ -93,7 +93,7 @@ func (s *Shard) DeleteGroup(now coordinator.Now, id string) (coordinator.Result[
 	if !ok && c == nil {
 		return out, kerrors.GroupIDNotFound
 	}
-	cg := s.consumerGroup(id, latest)
+	cg := s.assignedGroup(id, latest)
 	if c != nil && c.State() != classic.Empty || cg != nil && cg.Size() > 0 {
 		return out, kerrors.NonEmptyGroup
 	}
@@ -143,7 +143,7 @@ func (s *Shard) sortedGroups() []string {
 //
 //   - for a simple group, at the commit of each offset,
 //   - for an empty classic group, when it became empty,
-//   - for a consumer group, and a stable classic group of consumers, at the commit of
+//   - for a consumer or streams group, and a stable classic group of consumers, at the commit of
 //     each offset. Offsets of topics that members subscribe to do not expire.
 //
 // Other groups keep their offsets, and so do partitions with a commit in an open
@@ -178,7 +178,7 @@ type expiry struct {
 // expiryOf returns the rule for a group, or false if its offsets do not expire now.
 func (s *Shard) expiryOf(now coordinator.Now, id string) (e expiry, ok bool) {
 	e = expiry{sinceMs: -1, subscribed: func(string) bool { return false }}
-	if cg := s.consumerGroup(id, latest); cg != nil {
+	if cg := s.assignedGroup(id, latest); cg != nil {
 		e.subscribed, e.deletable = cg.SubscribedTo, cg.Size() == 0
 		return e, true
 	}

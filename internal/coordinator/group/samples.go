@@ -14,17 +14,18 @@ type Sample struct {
 	RebalanceMs        int64
 	StoppedMs          int64 // the sum over all partitions
 	StaticWaitMs       int64
-	Stopped            int // number of partitions without an owner now
+	Stopped            int // number of partitions, or tasks of a streams group, without an owner now
 }
 
 // Samples returns the metrics of all groups of consumers, except simple groups.
 func (s *Shard) Samples(now coordinator.Now) []Sample {
 	var out []Sample
 	for _, id := range s.sortedGroups() {
-		if g := s.consumerGroup(id, latest); g != nil {
+		if g := s.assignedGroup(id, latest); g != nil {
 			st := g.Stats(now)
+			groupType, _ := typesOf(g)
 			out = append(out, Sample{
-				Group: id, Type: typeConsumer, State: g.StateName(latest), Epoch: g.Epoch(latest), Members: g.Size(),
+				Group: id, Type: groupType, State: g.StateName(latest), Epoch: g.Epoch(latest), Members: g.Size(),
 				Rebalances: st.Rebalances, RebalanceMs: st.RebalanceMs, StoppedMs: st.StoppedMs, StaticWaitMs: st.StaticWaitMs, Stopped: st.Stopped,
 			})
 		} else if c := s.classicGroup(now, id); c != nil && c.ProtocolType() == classic.ProtocolType {

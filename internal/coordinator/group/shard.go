@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/classic"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/share"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/timers"
 	"github.com/tidemark-io/tidemark/internal/timeline"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -20,6 +21,7 @@ type Config struct {
 	Classic   classic.Config
 	Consumer  consumer.Config
 	Share     share.Config
+	Streams   streams.Config
 	Migration Migration
 	// Metadata returns the present topics of the cluster. A request calls it once and
 	// works with the same topics throughout. Default: no topics.
@@ -34,6 +36,7 @@ func NewConfig(c config.Sections) Config {
 	return Config{
 		Offsets: c.Offsets, Classic: classic.NewConfig(c.ClassicGroups), Consumer: consumer.NewConfig(c.ConsumerGroups),
 		Share:     share.Config{ShareGroupsConfig: c.ShareGroups, NewPartitionsEarliest: c.Offsets.NewPartitionsEarliest},
+		Streams:   streams.NewConfig(c.StreamsGroups),
 		Migration: MigrationOf(c.ConsumerGroups.MigrationPolicy),
 	}
 }
@@ -51,9 +54,10 @@ type Shard struct {
 	next           int64 // offset of the next record
 
 	// Soft state: not in the log, and built again when the shard is loaded.
-	timers timers.Set
-	live   map[string]*classic.Group // classic groups, once a request has asked for them
-	env    consumer.Env              // shared by all consumer groups
+	timers     timers.Set
+	live       map[string]*classic.Group // classic groups, once a request has asked for them
+	env        consumer.Env              // shared by all consumer groups
+	streamsEnv streams.Env
 }
 
 // groupState is what the log contains about one group.
@@ -67,6 +71,8 @@ type groupState struct {
 	classic *timeline.Map[struct{}, *kmsg.GroupMetadataValue]
 	// consumer is the group under KIP-848, or nil if it never used that protocol.
 	consumer *consumer.Group
+	// streams is the group under KIP-1071, or nil if it never used that protocol.
+	streams *streams.Group
 }
 
 // Offset is one committed offset.
@@ -115,6 +121,7 @@ func NewShard(cfg Config) *Shard {
 	}
 	s.cfg.Classic.Exists = s.exists
 	s.env = consumer.Env{Config: &s.cfg.Consumer, Timers: &s.timers}
+	s.streamsEnv = streams.Env{Config: &s.cfg.Streams, Shard: &s.env}
 	s.shares = share.New(&s.cfg.Share, reg, &s.timers, func() consumer.Metadata { return s.env.Metadata })
 	s.sync()
 	return s
@@ -180,7 +187,8 @@ func (s *Shard) newGroup() *groupState {
 
 // bare reports whether the log contains nothing about the group any more.
 func (g *groupState) bare() bool {
-	return g.offsets.Len() == 0 && g.open.Len() == 0 && g.classic.Len() == 0 && (g.consumer == nil || !g.consumer.Known(latest))
+	return g.offsets.Len() == 0 && g.open.Len() == 0 && g.classic.Len() == 0 &&
+		(g.consumer == nil || !g.consumer.Known(latest)) && (g.streams == nil || !g.streams.Known(latest))
 }
 
 // charCount returns the length of s in UTF-16 code units, like Java's String.length.

@@ -114,7 +114,7 @@ func (s *Shard) lacking(id string, stray, home *Shard) []types.TopicPartition {
 // hasMembership reports whether a group has more than offsets.
 func (s *Shard) hasMembership(id string) bool {
 	g, ok := s.group(id, latest)
-	return s.live[id] != nil || ok && (g.classic.Len() > 0 || s.consumerGroup(id, latest) != nil)
+	return s.live[id] != nil || ok && (g.classic.Len() > 0 || s.assignedGroup(id, latest) != nil)
 }
 
 // AdoptMembership copies the generation, members and assignments of a stray, unless the group

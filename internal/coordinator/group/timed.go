@@ -29,7 +29,7 @@ func (s *Shard) Loaded(now coordinator.Now) coordinator.Output {
 // resume starts the timers of a group from what the log contains about it. A classic
 // group may have to rebalance.
 func (s *Shard) resume(now coordinator.Now, id string) coordinator.Output {
-	if g := s.consumerGroup(id, latest); g != nil {
+	if g := s.assignedGroup(id, latest); g != nil {
 		g.Loaded(now)
 		return coordinator.Output{}
 	}
@@ -64,6 +64,8 @@ func (s *Shard) fire(now coordinator.Now, key timers.Key) coordinator.Output {
 	switch key.Kind {
 	case timers.ShareSession:
 		return s.shares.SessionOver(now, key)
+	case timers.StreamsSession, timers.StreamsRebalance:
+		return s.fireStreams(now, key)
 	case timers.ClassicSession, timers.ClassicJoin, timers.ClassicSync:
 		if c := s.live[key.Group]; c != nil {
 			return fireClassic(now, c, key)

@@ -164,7 +164,7 @@ func TestGroupSettingsAreNeverOld(t *testing.T) {
 	joined := make(chan *kmsg.ConsumerGroupHeartbeatResponse, 1)
 	go func() { joined <- n.beat("m", 0) }()
 	stacks := make([]byte, 1<<20)
-	for deadline := time.Now().Add(time.Minute); !bytes.Contains(stacks[:goruntime.Stack(stacks, true)], []byte("(*groupConfigs).get(")); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !bytes.Contains(stacks[:goruntime.Stack(stacks, true)], []byte("(*groupConfigs[...]).get(")); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Error("the heartbeat does not ask for settings")
 			break

@@ -7,7 +7,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/assignor"
-	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -93,6 +92,7 @@ func (s *Service) OnMetadata(d *image.Delta, im *image.Image) {
 	}
 	s.topics.Store(next)
 	s.configs.reset()
+	s.streamsConfigs.reset()
 	s.onTopicsDeleted(d)
 }
 
@@ -129,33 +129,33 @@ func (s *Service) onTopicsGrown(d *image.Delta) {
 
 // groupConfigs caches the settings of groups until the metadata changes, because every
 // heartbeat needs them.
-type groupConfigs struct {
+type groupConfigs[C any] struct {
 	// of looks up the settings of a group in the newest metadata. It runs with mu held.
 	// If it still finds old settings, the reset that follows the change waits for mu and
 	// removes them from the cache.
-	of func(group string) consumer.GroupConfig
+	of func(group string) C
 
 	mu    sync.Mutex // guards cache
-	cache map[string]consumer.GroupConfig
+	cache map[string]C
 }
 
 // maxCachedConfigs bounds the cache. A full cache is emptied.
 const maxCachedConfigs = 10_000
 
-func (c *groupConfigs) reset() {
+func (c *groupConfigs[C]) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cache = nil
 }
 
-func (c *groupConfigs) get(id string) consumer.GroupConfig {
+func (c *groupConfigs[C]) get(id string) C {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v, ok := c.cache[id]
 	if !ok {
 		v = c.of(id)
 		if c.cache == nil || len(c.cache) >= maxCachedConfigs {
-			c.cache = map[string]consumer.GroupConfig{}
+			c.cache = map[string]C{}
 		}
 		c.cache[id] = v
 	}

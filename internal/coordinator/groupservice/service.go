@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/share"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
@@ -41,6 +42,8 @@ type Options struct {
 	// coordinator. Both are needed only for share groups.
 	ShareConfig func(im *image.Image, group string) share.GroupConfig
 	QueueStates func() QueueStates
+	// StreamsConfig resolves the settings of one streams group. Default: Group.Streams.Of.
+	StreamsConfig func(im *image.Image, group string) streams.GroupConfig
 	// InDoubt is that of runtime.Options.
 	InDoubt func(tp types.TopicPartition) bool
 	// MayHaveStrays reports whether release 0.1.0 may have stored groups in this cluster. Default:
@@ -53,11 +56,12 @@ type Options struct {
 
 // Service is the group coordinator of one broker. It is safe for concurrent use.
 type Service struct {
-	opts    Options
-	runtime *runtime.Runtime[*group.Shard]
-	topics  atomic.Pointer[topics]
-	configs groupConfigs
-	turns   turns
+	opts           Options
+	runtime        *runtime.Runtime[*group.Shard]
+	topics         atomic.Pointer[topics]
+	configs        groupConfigs[consumer.GroupConfig]
+	streamsConfigs groupConfigs[streams.GroupConfig]
+	turns          turns
 	// stopping is cancelled by halt when the service closes.
 	stopping context.Context
 	halt     context.CancelFunc
@@ -89,7 +93,11 @@ func New(o Options) *Service {
 		s.configs.of = func(id string) consumer.GroupConfig { return o.GroupConfig(s.topics.Load().im, id) }
 		o.Group.Consumer.Of = s.configs.get
 	}
-	o.Group.Classic.Observe, o.Group.Consumer.Observe = s.observe, s.observe
+	if o.StreamsConfig != nil {
+		s.streamsConfigs.of = func(id string) streams.GroupConfig { return o.StreamsConfig(s.topics.Load().im, id) }
+		o.Group.Streams.Of = s.streamsConfigs.get
+	}
+	o.Group.Classic.Observe, o.Group.Consumer.Observe, o.Group.Streams.Observe = s.observe, s.observe, s.observe
 	o.Group.Consumer.Resolve = s.resolve
 	o.Group.Share.Observe, o.Group.Share.StartWork = s.observe, s.startWork
 	o.Group.Share.Of = func(id string) share.GroupConfig { return o.ShareConfig(s.topics.Load().im, id) }

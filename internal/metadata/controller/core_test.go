@@ -49,7 +49,7 @@ func TestBootstrapEqualsKafka431(t *testing.T) {
 func TestDefaultFeatures(t *testing.T) {
 	got := formatAll(BootstrapRecords(BootstrapInput{MinISR: 2}))
 	want := "BEGIN_TRANSACTION_RECORD\nFeatureLevel metadata.version=33\nFeatureLevel eligible.leader.replicas.version=1\n" +
-		"FeatureLevel group.version=1\nFeatureLevel share.version=2\nFeatureLevel transaction.version=2\nConfig BROKER/\"\" min.insync.replicas=2\nEND_TRANSACTION_RECORD\n"
+		"FeatureLevel group.version=1\nFeatureLevel share.version=2\nFeatureLevel streams.version=1\nFeatureLevel transaction.version=2\nConfig BROKER/\"\" min.insync.replicas=2\nEND_TRANSACTION_RECORD\n"
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}

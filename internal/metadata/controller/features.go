@@ -31,9 +31,7 @@ const (
 // requires (4.0-IV1).
 const metadataVersionELR int16 = 23
 
-// SupportedFeatures returns the levels that this software supports. Features that do not
-// work yet (streams groups) are missing, as Kafka omits features
-// whose highest level is 0.
+// SupportedFeatures returns the levels that this software supports.
 func SupportedFeatures() map[string]image.FeatureRange {
 	return map[string]image.FeatureRange{
 		image.FeatureMetadataVersion:        {Min: OldestMetadataVersion, Max: MetadataVersion},
@@ -41,6 +39,7 @@ func SupportedFeatures() map[string]image.FeatureRange {
 		image.FeatureGroupVersion:           {Min: 0, Max: 1},
 		image.FeatureTransactionVersion:     {Min: 0, Max: 2},
 		image.FeatureShareVersion:           {Min: 0, Max: 2},
+		image.FeatureStreamsVersion:         {Min: 0, Max: 1},
 		image.FeatureEligibleLeaderReplicas: {Min: 0, Max: 1},
 		formats.Feature:                     {Min: 0, Max: formats.Newest()},
 	}
@@ -53,6 +52,7 @@ func DefaultFeatures() map[string]int16 {
 		image.FeatureGroupVersion:           1,
 		image.FeatureTransactionVersion:     2,
 		image.FeatureShareVersion:           2,
+		image.FeatureStreamsVersion:         1,
 		image.FeatureEligibleLeaderReplicas: 1,
 	}
 }
@@ -199,9 +199,6 @@ func invalidUpdate(u kmsg.UpdateFeaturesRequestFeatureUpdate, why string) *kerro
 	return kerrors.New(kerrors.InvalidUpdateVersion, "Invalid update version %d for feature %s. %s", u.MaxVersionLevel, u.Feature, why)
 }
 
-// laterFeatures are known features that support only level 0 here.
-var laterFeatures = []string{"streams.version"}
-
 func (c *Core) updateFeature(u kmsg.UpdateFeaturesRequestFeatureUpdate, proposed map[string]int16) ([]recordschema.MetadataRecord, *kerrors.Error) {
 	current := c.finalizedLevel(u.Feature)
 	switch {
@@ -210,7 +207,7 @@ func (c *Core) updateFeature(u kmsg.UpdateFeaturesRequestFeatureUpdate, proposed
 	case u.MaxVersionLevel < 0:
 		return nil, invalidUpdate(u, "A feature version cannot be less than 0.")
 	}
-	if _, known := c.opts.Features[u.Feature]; !known && !slices.Contains(laterFeatures, u.Feature) {
+	if _, known := c.opts.Features[u.Feature]; !known {
 		return nil, invalidUpdate(u, fmt.Sprintf("Local controller %d does not support this feature.", c.opts.NodeID))
 	}
 	if why := c.whyNotSupported(u.Feature, u.MaxVersionLevel); why != "" {

@@ -64,6 +64,7 @@ func newWorld(opts Options, elr bool) *world {
 	features := FeaturesAt(OldestMetadataVersion) // a cluster from before this release
 	delete(features, "transaction.version")       // no decision of the controller depends on these
 	delete(features, "share.version")
+	delete(features, "streams.version")
 	if !elr {
 		features[image.FeatureEligibleLeaderReplicas] = 0
 	}

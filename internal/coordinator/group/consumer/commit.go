@@ -5,8 +5,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// commitVersion is the first OffsetCommit that members of this protocol may use.
-const commitVersion = 9
+// CommitVersion is the first OffsetCommit that members of consumer and streams groups may use.
+const CommitVersion = 9
 
 // CheckCommit checks whether a member may commit offsets
 // (ConsumerGroup.validateOffsetCommit). code concerns the whole request.
@@ -33,7 +33,7 @@ func (g *Group) CheckCommit(memberID string, instance *string, epoch int32, tran
 		stale = kerrors.IllegalGeneration
 	}
 	switch {
-	case !transactional && !m.UsesClassic() && version < commitVersion:
+	case !transactional && !m.UsesClassic() && version < CommitVersion:
 		return nil, kerrors.UnsupportedVersion
 	case epoch == m.Epoch:
 		return nil, kerrors.None

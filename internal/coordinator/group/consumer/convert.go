@@ -59,18 +59,12 @@ func (g *Group) takenHash(topics []string, members []*Member) int64 {
 			assigned[o.TopicID] += len(o.Partitions)
 		}
 	}
-	var hashes []int64
 	for _, name := range topics {
-		h, ok := g.env.hash(name)
-		if !ok {
-			continue
-		}
 		if t, _ := g.env.Metadata.Topic(name); assigned[t.ID] < int(t.Partitions) {
 			return 0
 		}
-		hashes = append(hashes, h)
 	}
-	return g.env.groupHash(hashes)
+	return g.env.HashOf(topics)
 }
 
 func (c *change) fromClassic(cg *classic.Group, cm *classic.Member) (*Member, error) {

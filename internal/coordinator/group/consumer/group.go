@@ -100,6 +100,17 @@ func (e *Env) hash(name string) (int64, bool) {
 	return h, true
 }
 
+// HashOf returns the metadata hash of those topics that exist. The names must be sorted.
+func (e *Env) HashOf(names []string) int64 {
+	var hashes []int64
+	for _, name := range names {
+		if h, ok := e.hash(name); ok {
+			hashes = append(hashes, h)
+		}
+	}
+	return metahash.Group(hashes)
+}
+
 // meta is the group epoch, with the hash of the metadata that it belongs to.
 type meta struct {
 	epoch int32
@@ -321,5 +332,3 @@ func (g *Group) cancelTimers(member string) {
 	}
 	delete(g.soft.revoking, member)
 }
-
-func (e *Env) groupHash(topics []int64) int64 { return metahash.Group(topics) }

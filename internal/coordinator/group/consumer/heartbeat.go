@@ -141,7 +141,7 @@ func (c *change) replace(old *Member, id string) {
 		c.removed = old.ID
 		c.out.Effects = append(c.out.Effects, departed{g: c.g, id: old.ID})
 	}
-	c.g.soft.stats.returned(c.now, old)
+	c.g.soft.stats.Returned(c.now, old.ID)
 }
 
 func fencedInstance(memberID, instance, owner string) error {
@@ -248,7 +248,7 @@ func (c *change) advance(resubscribed, bump bool, owned []Owned, says bool) erro
 	c.g.watchRevocation(c.now, n)
 	c.g.soft.stats.moved(c.now, c.member, n, epoch)
 	if n.reconciledTo(groupEpoch) {
-		c.g.soft.stats.settled(c.now)
+		c.g.soft.stats.Settled(c.now)
 	}
 	c.member = n
 	return nil

@@ -51,7 +51,7 @@ func (g *Group) Pause(now coordinator.Now, m *Member) (coordinator.Output, *kmsg
 		// Epoch 0: when the instance comes back, all of its commits are accepted.
 		n.Assigned[i] = Owned{TopicID: o.TopicID, Partitions: o.Partitions, Epochs: make([]int32, len(o.Epochs))}
 	}
-	g.soft.stats.paused(now, m)
+	g.soft.stats.Paused(now, m.ID)
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch = &n.ID, LeaveStaticEpoch
 	return coordinator.Output{Records: []coordinator.Record{g.currentRecord(&n)}}, resp
@@ -89,13 +89,13 @@ func (g *Group) Remove(now coordinator.Now, members []*Member, silent bool) coor
 			c.regexes[r] = nil
 		}
 	}
-	m := meta{epoch: g.metaAt(latest).epoch + 1, hash: g.env.groupHash(g.hashesWithout(gone, c))}
+	m := meta{epoch: g.metaAt(latest).epoch + 1, hash: g.env.HashOf(g.topicsWithout(gone, c))}
 	c.write(g.epochRecord(m))
-	g.soft.stats.started(now)
+	g.soft.stats.Started(now)
 	if len(gone) == g.Size() {
 		// An empty group has nothing to assign. Without a time, the next member need not wait for the interval (KAFKA-20442).
 		c.write(g.targetMetaRecord(targetMeta{epoch: m.epoch}))
-		g.soft.stats.emptied(now)
+		g.soft.stats.Emptied(now)
 	}
 	return c.out
 }
@@ -120,9 +120,8 @@ func (d departed) Deliver(now coordinator.Now, err error) coordinator.Output {
 	return coordinator.Output{}
 }
 
-// hashesWithout returns the hashes of the topics that members other than gone subscribe
-// to.
-func (g *Group) hashesWithout(gone map[string]bool, c *change) []int64 {
+// topicsWithout returns the topics that members other than gone subscribe to, sorted.
+func (g *Group) topicsWithout(gone map[string]bool, c *change) []string {
 	rest := &change{g: g, regexes: c.regexes}
 	seen := map[string]struct{}{}
 	for _, m := range g.members.All(latest) {
@@ -133,13 +132,7 @@ func (g *Group) hashesWithout(gone map[string]bool, c *change) []int64 {
 			seen[t] = struct{}{}
 		}
 	}
-	var out []int64
-	for _, t := range slices.Sorted(maps.Keys(seen)) {
-		if h, ok := g.env.hash(t); ok {
-			out = append(out, h)
-		}
-	}
-	return out
+	return slices.Sorted(maps.Keys(seen))
 }
 
 // Overdue returns the member whose timer has fired, for removal. A member that has given

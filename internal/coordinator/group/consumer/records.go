@@ -10,13 +10,11 @@ import (
 // partitions are sorted, while Kafka writes them in the order of a hash map.
 
 func (g *Group) record(recordType int16, name string, v recordschema.ConsumerGroupValue) coordinator.Record {
-	r := g.tombstone(recordType, name)
-	r.Value = recordschema.AppendConsumerGroupValue(nil, v)
-	return r
+	return coordinator.GroupRecord(recordschema.ConsumerGroupKey{Type: recordType, Group: g.id, Name: name}, v)
 }
 
 func (g *Group) tombstone(recordType int16, name string) coordinator.Record {
-	return coordinator.Record{Key: recordschema.ConsumerGroupKey{Type: recordType, Group: g.id, Name: name}.Append(nil)}
+	return g.record(recordType, name, nil)
 }
 
 func (g *Group) memberRecord(m *Member) coordinator.Record {

@@ -181,27 +181,18 @@ func (g *Group) countMember(offset int64, m *Member, by int) {
 		return
 	}
 	for _, t := range m.Topics {
-		add(g.byTopic, offset, t, by)
+		timeline.Add(g.byTopic, offset, t, by)
 	}
 	if r := m.regex(); r != "" {
-		add(g.byRegex, offset, r, by)
+		timeline.Add(g.byRegex, offset, r, by)
 	}
 	if m.Assignor != nil {
-		add(g.byChoice, offset, *m.Assignor, by)
+		timeline.Add(g.byChoice, offset, *m.Assignor, by)
 	}
 	if m.Classic != nil {
-		add(g.classics, offset, struct{}{}, by)
+		timeline.Add(g.classics, offset, struct{}{}, by)
 		for _, p := range m.Classic.SupportedProtocols {
-			add(g.protocols, offset, p.Name, by)
+			timeline.Add(g.protocols, offset, p.Name, by)
 		}
-	}
-}
-
-func add[K comparable](m *timeline.Map[K, int], offset int64, k K, by int) {
-	n, _ := m.Get(k, latest)
-	if n += by; n == 0 {
-		m.Delete(offset, k)
-	} else {
-		m.Set(offset, k, n)
 	}
 }

@@ -100,13 +100,7 @@ func (c *change) topics() []string {
 
 // metadataHash returns the hash of the topics that members subscribe to.
 func (c *change) metadataHash() int64 {
-	var hashes []int64
-	for _, t := range c.topics() {
-		if h, ok := c.g.env.hash(t); ok {
-			hashes = append(hashes, h)
-		}
-	}
-	return c.g.env.groupHash(hashes)
+	return c.g.env.HashOf(c.topics())
 }
 
 // bump starts a new group epoch if force is set or the hash of the metadata has changed.
@@ -117,7 +111,7 @@ func (c *change) bump(force bool) meta {
 	if force || hash != m.hash {
 		m = meta{epoch: m.epoch + 1, hash: hash}
 		c.write(c.g.epochRecord(m))
-		c.g.soft.stats.started(c.now)
+		c.g.soft.stats.Started(c.now)
 	}
 	c.g.soft.fresh, c.g.soft.freshVersion, c.g.soft.freshEpoch = true, c.g.env.Metadata.Version(), m.epoch
 	return m

@@ -1,0 +1,109 @@
+package streams
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	rs "github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/testkit/streamsapp"
+)
+
+func internalTopics(names ...string) []rs.StreamsTopic {
+	return convert(names, func(name string) rs.StreamsTopic { return rs.StreamsTopic{Name: name} })
+}
+
+func topologyWith(subtopologies ...rs.Subtopology) *topology {
+	return newTopology(rs.StreamsGroupTopologyValue{Subtopologies: subtopologies})
+}
+
+func TestPlans(t *testing.T) {
+	// The stream a is repartitioned, and joined with the stream b.
+	join := func(fixed int32) *topology {
+		return topologyWith(rs.Subtopology{ID: "0", Sources: []string{"a"}, RepartitionSinks: []string{"r"}}, rs.Subtopology{
+			ID: "1", Sources: []string{"b"}, RepartitionSources: []rs.StreamsTopic{{Name: "r", Partitions: fixed}}, Changelogs: internalTopics("c"),
+			Copartitions: []rs.Copartition{{Sources: []int16{0}, RepartitionSources: []int16{0}}},
+		})
+	}
+	plainJoin := topologyWith(rs.Subtopology{ID: "0", Sources: []string{"b", "a"}, Copartitions: []rs.Copartition{{Sources: []int16{0, 1}}}})
+	bothRepartitioned := topologyWith(
+		rs.Subtopology{ID: "0", RepartitionSources: internalTopics("r", "s"), Copartitions: []rs.Copartition{{RepartitionSources: []int16{0, 1}}}},
+		rs.Subtopology{ID: "1", Sources: []string{"a"}, RepartitionSinks: []string{"r"}}, rs.Subtopology{ID: "2", Sources: []string{"b"}, RepartitionSinks: []string{"s"}})
+	// A HashMap yields 11 before 2, so the first decides.
+	twoWriters := topologyWith(rs.Subtopology{ID: "2", Sources: []string{"a"}, RepartitionSinks: []string{"r"}},
+		rs.Subtopology{ID: "11", Sources: []string{"b"}, RepartitionSinks: []string{"r"}}, rs.Subtopology{ID: "3", RepartitionSources: internalTopics("r")})
+	type topics = map[string]int32
+	for _, c := range []struct {
+		topology *topology
+		topics   topics
+		want     string
+	}{
+		{join(0), topics{"a": 2}, "1 Source topics b are missing."},
+		{join(0), topics{"a": 2, "b": 5}, "3 Internal topics are missing: c, r; c=5; r=5"},
+		{join(0), topics{"a": 2, "b": 5, "r": 5}, "3 Internal topics are missing: c; c=5"},
+		{join(0), topics{"a": 2, "b": 5, "r": 5, "c": 5}, "map[0:2 1:5]"},
+		{join(0), topics{"a": 2, "b": 6, "r": 5, "c": 5}, "2 Existing topic r has different number of partitions: expected 6, found 5"},
+		{join(4), topics{"a": 2, "b": 5}, "2 Number of partitions [4] of repartition topic [r] doesn't match number of partitions [5] of the source topic."},
+		{plainJoin, topics{"a": 2, "b": 5}, "2 Following topics do not have the same number of partitions: [{a=2, b=5}]"},
+		{plainJoin, topics{"a": maxTasks + 1, "b": maxTasks + 1}, "2 The partitions of the topics make 50001 tasks; 50000 are allowed."},
+		{bothRepartitioned, topics{"a": 2, "b": 5}, "3 Internal topics are missing: r, s; r=5; s=5"},
+		{twoWriters, topics{"a": 7, "b": 5}, "3 Internal topics are missing: r; r=5"},
+	} {
+		if err := c.topology.check(); err != nil {
+			t.Fatal(err)
+		}
+		p := makePlan(c.topology, func(name string) int32 { return c.topics[name] })
+		got := fmt.Sprint(p.tasks)
+		if p.obstacle != nil {
+			got = fmt.Sprint(p.obstacle.StatusCode, " ", p.obstacle.StatusDetail)
+		}
+		for _, topic := range p.missing {
+			got += fmt.Sprintf("; %s=%d", topic.Topic, topic.NumPartitions)
+		}
+		if got != c.want {
+			t.Errorf("with %v:\n got %s\nwant %s", c.topics, got, c.want)
+		}
+	}
+}
+
+func TestATopologyThatCanNeverRunIsRefused(t *testing.T) {
+	type copartition = kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup
+	for want, spoil := range map[string]func(t *streamsapp.Topology, reader, counter *streamsapp.Subtopology){
+		"loops": func(_ *streamsapp.Topology, r, c *streamsapp.Subtopology) {
+			r.RepartitionSinkTopics, c.RepartitionSinkTopics = nil, r.RepartitionSinkTopics
+		},
+		"never used as a sink": func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) { r.RepartitionSinkTopics = nil },
+		"No source topics":     func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) { r.SourceTopics = nil },
+		"same id":              func(_ *streamsapp.Topology, r, c *streamsapp.Subtopology) { r.SubtopologyID = c.SubtopologyID },
+		"256 bytes":            func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) { r.SubtopologyID = strings.Repeat("x", 256) },
+		"-1 partitions": func(_ *streamsapp.Topology, _, c *streamsapp.Subtopology) {
+			c.RepartitionSourceTopics[0].NumPartitions = -1
+		},
+		"undefined partition": func(_ *streamsapp.Topology, _, c *streamsapp.Subtopology) {
+			c.StateChangelogTopics[0].NumPartitions = 1
+		},
+		"prohibited": func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) { r.SourceTopics[0] = "__consumer_offsets" },
+		"not valid":  func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) { r.SourceTopics[0] = "" },
+		"negative":   func(t *streamsapp.Topology, _, _ *streamsapp.Subtopology) { t.Epoch = -1 },
+		"does not read": func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) {
+			r.CopartitionGroups = []copartition{{SourceTopics: []int16{1}}}
+		},
+		"10000 are allowed": func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) {
+			r.CopartitionGroups = []copartition{{SourceTopics: make([]int16, maxTopics)}}
+		},
+		"1000 are allowed": func(t *streamsapp.Topology, _, _ *streamsapp.Subtopology) {
+			for i := range maxSubtopologies {
+				t.Subtopologies = append(t.Subtopologies, streamsapp.Subtopology{SubtopologyID: fmt.Sprint("s", i), SourceTopics: []string{"in"}})
+			}
+		},
+	} {
+		m := streamsapp.Member{Group: "g", ID: "m", Topology: streamsapp.Counting("g", "in")}
+		spoil(m.Topology, &m.Topology.Subtopologies[0], &m.Topology.Subtopologies[1])
+		if _, err := NewRequest(m.Heartbeat(), "", ""); kerrors.CodeOf(err) != kerrors.StreamsInvalidTopology || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}
