@@ -101,6 +101,9 @@ func printHead(a *app.App, v groups.View) {
 	}
 	parts = append(parts, words.Of(int64(len(v.Members)), "member"), fmt.Sprintf("coordinator %d", v.Coordinator))
 	a.Printf("%s\n", strings.Join(parts, "  "))
+	if v.Obstacle != "" {
+		a.Printf("it does not run: %s\n", v.Obstacle)
+	}
 	if n := classicMembers(v); n > 0 && v.Type == groups.Consumer {
 		a.Printf("note: %s still speak the classic protocol: the group is in migration\n", words.Of(int64(n), "member"))
 	}

@@ -15,6 +15,9 @@ func conclude(a *app.App, all reading, end app.Ending, given string) error {
 	end.Verdict = all.verdict
 	more, unknown := 0, ""
 	for _, v := range all.Groups {
+		if name := words.Shell(v.Group); v.Obstacle != "" && end.Finding == "" {
+			end.Finding, end.Fix = name+" does not run", `see "tidemark why `+name+given+`"`
+		}
 		for _, l := range v.Lines {
 			name := fmt.Sprintf("%s %s/%d", words.Shell(l.Group), l.Topic, l.Partition)
 			why := `see "tidemark why ` + name + given + `"`

@@ -16,6 +16,9 @@ import (
 // Explanation returns the text of "tidemark why", line by line.
 func Explanation(ans survey.Answer) []string {
 	l := &ans.Line
+	if len(l.Verdict) == 0 && ans.Obstacle != "" {
+		return []string{ans.Obstacle}
+	}
 	if len(l.Verdict) == 0 {
 		return []string{"not seen: " + ans.Verdict.Gaps().String()}
 	}

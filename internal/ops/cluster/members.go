@@ -30,6 +30,8 @@ type Description struct {
 	// Epoch and AssignmentEpoch are nil for a classic group.
 	Epoch, AssignmentEpoch *int32
 	Members                []Member
+	// Obstacle tells why a streams group that has members does not run.
+	Obstacle string
 }
 
 // Member is one member of a group.
@@ -156,38 +158,4 @@ func (m *Member) decode(subscription, assignment []byte) {
 			m.Assigned = append(m.Assigned, Share{Topic: t.Topic, Partitions: t.Partitions})
 		}
 	}
-}
-
-func (r *Reader) describeStreams(ctx context.Context, coordinator int32, names []string) (map[string]answer[Description], error) {
-	req := kmsg.NewPtrStreamsGroupDescribeRequest()
-	req.Groups = names
-	resp, err := r.Ask(ctx, coordinator, req)
-	if err != nil {
-		return nil, err
-	}
-	found := map[string]answer[Description]{}
-	for _, g := range resp.(*kmsg.StreamsGroupDescribeResponse).Groups {
-		sources := map[string][]string{}
-		if g.Topology != nil {
-			for _, sub := range g.Topology.Subtopologies {
-				topics := sub.SourceTopics
-				for _, t := range sub.RepartitionSourceTopics {
-					topics = append(topics, t.Topic)
-				}
-				sources[sub.SubtopologyID] = topics
-			}
-		}
-		d := Description{Type: Streams, State: g.State, ProtocolType: "streams", Epoch: &g.Epoch, AssignmentEpoch: &g.AssignmentEpoch}
-		for _, m := range g.Members {
-			member := Member{ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Protocol: Streams, Epoch: &m.MemberEpoch}
-			for _, task := range m.Assignment.ActiveTasks {
-				for _, topic := range sources[task.SubtopologyID] {
-					member.Assigned = append(member.Assigned, Share{Topic: topic, Partitions: task.Partitions})
-				}
-			}
-			d.Members = append(d.Members, member)
-		}
-		found[g.Group] = answer[Description]{d, kerr.ErrorForCode(g.ErrorCode)}
-	}
-	return found, nil
 }

@@ -34,6 +34,8 @@ type View struct {
 	Epoch           *int32   `json:"epoch,omitempty"`
 	AssignmentEpoch *int32   `json:"assignment_epoch,omitempty"`
 	Members         []Member `json:"members"`
+	// Obstacle tells why a streams group that has members does not run.
+	Obstacle string `json:"obstacle,omitempty"`
 }
 
 // Member is one member of a group.
@@ -101,7 +103,7 @@ func (m Member) Unobserved() bool { return m.Instance != nil && m.Epoch == nil }
 func viewOf(g *cluster.Group) View {
 	v := View{
 		Group: g.Name, Type: g.Type, State: g.State, Coordinator: g.Coordinator, ProtocolType: g.ProtocolType,
-		Assignor: g.Assignor, Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Members: []Member{},
+		Assignor: g.Assignor, Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Members: []Member{}, Obstacle: g.Obstacle,
 	}
 	if g.Type == Classic {
 		v.Protocol = g.Assignor
@@ -113,7 +115,7 @@ func viewOf(g *cluster.Group) View {
 			Epoch: m.Epoch, Subscribed: slices.Sorted(slices.Values(m.Subscribed)), Regex: m.Regex,
 			State: classicState(g.State), Assigned: fromSet(has),
 		}
-		if g.Type == Consumer {
+		if g.Type == Consumer || g.Type == cluster.Streams {
 			row.State, row.Target = reconciliation(has, shall, *m.Epoch, *g.AssignmentEpoch), fromSet(shall)
 		}
 		v.Members = append(v.Members, row)

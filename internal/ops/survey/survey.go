@@ -189,6 +189,7 @@ type Group struct {
 	At time.Time
 
 	described        []cluster.Member
+	obstacle         string
 	err, describeErr error
 }
 
@@ -206,7 +207,7 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 	groups := make([]Group, len(names))
 	for i := range offsets.Groups {
 		found := &offsets.Groups[i]
-		g := Group{Name: found.Name, At: at, err: found.Err, describeErr: found.DescribeErr}
+		g := Group{Name: found.Name, At: at, err: found.Err, describeErr: found.DescribeErr, obstacle: found.Obstacle}
 		if found.DescribeErr == nil {
 			g.Members, g.described = boundary.At(int64(len(found.Members))), found.Members
 		}

@@ -18,6 +18,8 @@ type View struct {
 	AtMs    int64           `json:"at_ms"`
 	Error   string          `json:"error,omitempty"`
 	Lines   []line.Line     `json:"lines"`
+	// Obstacle tells why a streams group that has members does not run.
+	Obstacle string `json:"obstacle,omitempty"`
 	// Gaps is what may be missing besides the gaps of the lines.
 	Gaps cover.Gaps `json:"gaps,omitempty"`
 
@@ -34,7 +36,7 @@ func (g *Group) view(lines []line.Line, hidden cover.Gaps) View {
 		return v
 	}
 	v.State, v.Members, v.Lines, v.Gaps = g.State, g.Members, lines, hidden
-	v.Described = g.described
+	v.Described, v.Obstacle = g.described, g.obstacle
 	if g.describeErr != nil && len(lines) == 0 {
 		v.Gaps = append(slices.Clone(hidden), cluster.GapOf("the members of group "+g.Name, g.describeErr))
 	}
@@ -104,7 +106,7 @@ func Unlisted(r cover.Reading[[]View]) cover.Gaps {
 func Judge(r cover.Reading[[]View]) cover.Verdict {
 	return cover.Judge(r, func(views []View) bool {
 		return slices.ContainsFunc(views, func(v View) bool {
-			return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.NeedsAttention() })
+			return v.Obstacle != "" || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.NeedsAttention() })
 		})
 	})
 }
@@ -117,6 +119,9 @@ func (v *View) Verdict() cover.Verdict { return Judge(Covering([]View{*v})) }
 func (v *View) Summary() line.Summary {
 	if v.Error != "" {
 		return line.Summary{Level: line.Warning, Text: "not read: " + v.Error}
+	}
+	if v.Obstacle != "" {
+		return line.Summary{Level: line.Bad, Text: "does not run", Detail: v.Obstacle}
 	}
 	s := line.Summarize(v.Lines)
 	switch verdict := v.Verdict(); verdict.Outcome() {

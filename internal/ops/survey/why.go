@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ type Answer struct {
 	Blocking *Blocking `json:"blocking,omitempty"`
 	// Moves tells for every word of the verdict what to do about it.
 	Moves []string `json:"moves"`
+	// Obstacle says that a streams group does not run, and why. Such a group may have no line.
+	Obstacle string `json:"obstacle,omitempty"`
 	// MoreMembers tells whether they would help this partition. It is nil without a line.
 	MoreMembers *capacity.Answer `json:"more_members,omitempty"`
 	// Verdict judges the partition, or the whole group if the worst partition was asked for.
@@ -95,17 +98,24 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 			v.Lines, v.Gaps = nil, s.from.HiddenTopics(ctx, []string{topic})
 		}
 	}
-	if err != nil && len(v.Gaps) == 0 {
+	obstacle := ""
+	if v.Obstacle != "" {
+		obstacle = fmt.Sprintf("the streams group %s does not run: %s", group, v.Obstacle)
+	}
+	if err != nil && len(v.Gaps) == 0 && (obstacle == "" || topic != "") {
 		return Answer{}, err
 	}
 	if err != nil {
-		return Answer{Verdict: v.Verdict(), Moves: []string{}}, nil
+		return Answer{Verdict: v.Verdict(), Moves: []string{}, Obstacle: obstacle}, nil
 	}
 	l, whole := v.Lines[i], v
 	if topic != "" {
 		v.Lines = v.Lines[i : i+1]
 	}
-	answer := Answer{Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps}
+	answer := Answer{Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
+	if obstacle != "" {
+		answer.Moves = movesOfObstacle(&l, obstacle)
+	}
 	if at, what := l.Blocking(); at.Present() {
 		offset, _ := at.Get()
 		answer.Blocking = &Blocking{Offset: offset, What: what}
@@ -113,6 +123,15 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	}
 	answer.MoreMembers = s.moreMembers(ctx, &whole, &whole.Lines[i])
 	return answer, nil
+}
+
+// movesOfObstacle replaces the advice for a consumer that is slow or hangs. That about lost records stays.
+func movesOfObstacle(l *line.Line, obstacle string) []string {
+	moves := []string{obstacle}
+	if slices.ContainsFunc([]line.Word{line.BeyondEnd, line.Replaced, line.CommitAhead, line.Expired}, l.Verdict.Has) {
+		moves = append(moves, l.Moves()...)
+	}
+	return moves
 }
 
 // maxNamed bounds the partitions that a NoLineError names.
