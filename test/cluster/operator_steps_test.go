@@ -39,6 +39,7 @@ var steps = []step{
 	{"restart a node", 1, restartNode},
 	{"upgrade or downgrade, and roll", 1, rollCluster},
 	{"work off a queue through faults", 1, workQueueThroughFaults},
+	{"rebalance a streams group through faults", 1, rebalanceStreamsThroughFaults},
 	{"push through faults", 1, pushThroughFaults},
 	{"work while a node is down", 2, workWhileDown},
 	{"move away and back while a node is down", 1, reassignWhileDown},

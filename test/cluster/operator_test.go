@@ -93,7 +93,7 @@ func TestRandomOperator(t *testing.T) {
 }
 
 // operatorSettings let the cleaner and retention work within seconds, and keep the metadata log small.
-const operatorSettings = impatient + `auto.leader.rebalance.enable=false
+const operatorSettings = impatient + streamsSettings + `auto.leader.rebalance.enable=false
 auto.create.topics.enable=false
 transaction.state.log.num.partitions=2
 share.coordinator.state.topic.num.partitions=2

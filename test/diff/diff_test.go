@@ -39,6 +39,7 @@ func TestAgainstKafka(t *testing.T) {
 	}
 	b := start(t)
 	b.compareCodecs(t)
+	t.Run("streams groups", b.compareStreams)
 	seed := *seedFlag
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano()) % 1_000_000_000
@@ -61,6 +62,7 @@ func TestAgainstKafka(t *testing.T) {
 func start(t *testing.T) *both {
 	ours, kafka := os.Getenv("TESTKIT_TIDEMARK"), os.Getenv("TESTKIT_KAFKA")
 	props := []string{"group.initial.rebalance.delay.ms=0", "num.partitions=3", "auto.create.topics.enable=false"}
+	props = append(props, streamsSettings...)
 	if kafka == "" {
 		kafka = testkit.StartKafka(t, props...).Bootstrap()
 	}

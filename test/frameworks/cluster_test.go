@@ -61,6 +61,10 @@ func startCluster(t *testing.T, nodes int, security *rig.Security) *cluster {
 		"offsets.topic.num.partitions=3",
 		"transaction.state.log.num.partitions=3",
 		"group.initial.rebalance.delay.ms=0",
+		// Streams waits for the session of its killed predecessor, and takes each step with a heartbeat.
+		"group.streams.initial.rebalance.delay.ms=0",
+		"group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000",
+		"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
 	}}
 	if *kafka || !testkit.Wants(t, rig.Tidemark, true) {

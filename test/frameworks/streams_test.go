@@ -14,7 +14,7 @@ import (
 
 // startStreams gives the application the ACLs of Kafka's guide to the security of Streams: its
 // input, its output, and all that begins with its id.
-func (c *cluster) startStreams() *program {
+func (c *cluster) startStreams(protocol string) *program {
 	const own = "join-and-count*"
 	c.Grant(slices.Concat(
 		testkit.ACLs(appUser, kmsg.ACLResourceTypeTopic, "numbers", kadm.OpRead),
@@ -24,21 +24,31 @@ func (c *cluster) startStreams() *program {
 		testkit.ACLs(appUser, kmsg.ACLResourceTypeGroup, own, kadm.OpAll),
 		testkit.ACLs(appUser, kmsg.ACLResourceTypeTransactionalId, own, kadm.OpAll),
 	)...)
-	return c.java(nil, "testdata/JoinAndCount.java", c.ConfigOf(appUser), c.t.TempDir())
+	return c.java(nil, "testdata/JoinAndCount.java", c.ConfigOf(appUser), c.t.TempDir(), protocol)
 }
 
 // The stores are in memory, so after each kill the application restores them from the changelogs.
 // It also has a new transactional id then, and only the timeout ends the old transaction.
 func TestStreamsJoinsAndCountsExactlyOnce(t *testing.T) {
 	t.Parallel()
-	c := newSecuredNode(t)
-	stop, joined, counted := c.feedTopic(0), c.output("joined"), c.output("counted")
-	streams := c.startStreams()
-	streams.killInTurn(func() { counted.awaitProgress(); c.awaitOpenTransaction("counted") })
-	n := stop()
-	counted.awaitAll(n)
-	streams.kill()
-	t.Logf("checked: %s, %s", joined.check(n), counted.check(n))
+	for _, protocol := range []string{"streams", "classic"} {
+		t.Run(protocol, func(t *testing.T) {
+			if protocol == "classic" { // Connect and the copier use it in the gate
+				needSoak(t)
+			}
+			c := newSecuredNode(t)
+			stop, joined, counted := c.feedTopic(0), c.output("joined"), c.output("counted")
+			streams := c.startStreams(protocol)
+			streams.killInTurn(func() { counted.awaitProgress(); c.awaitOpenTransaction("counted") })
+			n := stop()
+			counted.awaitAll(n)
+			if *soak && protocol == "streams" {
+				streams.manageWithKafkasTool()
+			}
+			streams.kill()
+			t.Logf("checked: %s, %s", joined.check(n), counted.check(n))
+		})
+	}
 }
 
 // A node is killed every 20 seconds, but only when both programs have got over the last kill.
@@ -49,7 +59,7 @@ func TestExactlyOnceWhileNodesAreKilled(t *testing.T) {
 	c := newCluster(t, 3)
 	stop := c.feedTopic(copierBacklog)
 	copied, joined, counted := c.output("copied"), c.output("joined"), c.output("counted")
-	copier, streams := c.startCopier(), c.startStreams()
+	copier, streams := c.startCopier(), c.startStreams("streams")
 	awaitProgress := func() { counted.awaitProgress(); copied.awaitProgress() }
 	awaitProgress()
 

@@ -59,7 +59,7 @@ var (
 
 func allRequests() []request {
 	return slices.Concat(topicRequests(), configRequests(), groupRequests(), transactionRequests(), tokenRequests(), adminRequests(), nodeRequests(),
-		shareRequests(), shareStateRequests())
+		shareRequests(), shareStateRequests(), streamsRequests())
 }
 
 func topicRequests() []request {

@@ -104,6 +104,7 @@ func TestEachRouteNeedsItsPermissions(t *testing.T) {
 				}
 			})
 		}
+		t.Run("internal topics of a streams group", r.checkInternalTopics)
 		t.Logf("%d routes, %d answers", len(routes), len(r.answers))
 		r.keep(t)
 	})

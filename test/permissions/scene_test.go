@@ -53,6 +53,7 @@ func start(t *testing.T, system rig.System, node rig.NodeSpec) *scene {
 			"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "delegation.token.secret.key=of-this-test",
 			"group.consumer.max.session.timeout.ms=3600000", "group.consumer.session.timeout.ms=3600000", "client.telemetry.enable=true",
 			"group.share.max.session.timeout.ms=3600000", "group.share.session.timeout.ms=3600000", "share.coordinator.state.topic.num.partitions=1",
+			"group.streams.max.session.timeout.ms=3600000", "group.streams.session.timeout.ms=3600000", "group.streams.initial.rebalance.delay.ms=0",
 		},
 	})
 	return &scene{Cluster: c, conns: map[[2]string]*testkit.RawConn{}}
@@ -85,6 +86,7 @@ func (s *scene) furnish() *scene {
 		m.SubscribedTopicNames = []string{it.topic}
 		m.await(it.id)
 		s.joinShared(*it)
+		s.joinStreams(*it)
 	}
 	s.ask(testkit.Superuser, forClients, &kmsg.CreateDelegationTokenRequest{Version: 3, OwnerPrincipalType: new("User"), OwnerPrincipalName: new("u-here")})
 	s.restore()

@@ -38,7 +38,10 @@ class JoinAndCount {
         props.put("default.value.serde", Serdes.StringSerde.class);
         props.put("default.dsl.store", "in_memory");
         props.put("statestore.cache.max.bytes", "0"); // a cache would skip counts
-        props.put("main.consumer.group.instance.id", "only"); // a restart need not wait for the old session
+        props.put("group.protocol", args[2]);
+        if (args[2].equals("classic")) { // a streams group refuses the instance id of a member that was killed
+            props.put("main.consumer.group.instance.id", "only"); // a restart need not wait for the old session
+        }
 
         var streams = new KafkaStreams(builder.build(), props);
         streams.setStateListener((now, before) -> {
