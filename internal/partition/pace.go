@@ -1,6 +1,9 @@
 package partition
 
-import "github.com/tidemark-io/tidemark/internal/types"
+import (
+	"github.com/tidemark-io/tidemark/internal/lateness"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
 
 const (
 	// slowFactor says how much longer a partition waits for a disk that makes progress on others.
@@ -37,7 +40,26 @@ type PaceKeeper interface {
 // Paces tells a disk that stands still from one that is slow, by what it does on all partitions
 // that a broker leads. On an overloaded cluster every replica is slow. Removing them gains nothing,
 // and thousands of ISR changes add to the load. The zero value is ready for use.
-type Paces struct{ disks map[Disk]*pace }
+type Paces struct {
+	disks map[Disk]*pace
+
+	checkedMs int64         // the last call of Checking
+	absentMs  int64         // when this broker last came back from a pause
+	late      lateness.Peak // of its checks
+}
+
+// Checking notes that the leader begins its regular look at the followers, which is due every everyMs.
+// A leader that is late has not read their fetches either, so its own pauses do not count against
+// them. And where it is slow, it expects them to be slow too.
+func (ps *Paces) Checking(nowMs, everyMs int64) {
+	if lateMs := nowMs - ps.checkedMs - everyMs; ps.checkedMs != 0 {
+		ps.late.NoteOwn(nowMs, lateMs)
+		if lateMs > everyMs {
+			ps.absentMs = nowMs
+		}
+	}
+	ps.checkedMs = nowMs
+}
 
 type pace struct {
 	movedMs   int64 // its last progress on any partition
@@ -83,7 +105,9 @@ func (ps *Paces) Stalled(d Disk, nowMs int64, w Wait) bool {
 	for range p.doublings {
 		limitMs += min(limitMs, w.LagTimeMaxMs-limitMs)
 	}
-	stillMs := max(nowMs-max(w.SinceMs, p.movedMs), (nowMs-w.SinceMs)/slowFactor)
+	limitMs = max(limitMs, min(lateness.Patience(ps.late.Ms(nowMs)), w.LagTimeMaxMs))
+	sinceMs := max(w.SinceMs, ps.absentMs)
+	stillMs := max(nowMs-max(sinceMs, p.movedMs), (nowMs-sinceMs)/slowFactor)
 	if w.InSync && stillMs >= limitMs/2 {
 		p.troubleMs = nowMs
 	}

@@ -16,13 +16,14 @@ const (
 type leaders struct {
 	nowMs    int64
 	cores    []*Core
+	paces    Paces
 	removals int
 }
 
 func newLeaders(n int) *leaders {
 	l := &leaders{nowMs: 1_000_000}
 	cfg := Config{
-		NodeID: 1, MinISR: 2, Strict: true, StallTimeMaxMs: testStallMs, LagTimeMaxMs: testLagMs, Paces: &Paces{},
+		NodeID: 1, MinISR: 2, Strict: true, StallTimeMaxMs: testStallMs, LagTimeMaxMs: testLagMs, Paces: &l.paces,
 		Brokers: func(int32) Broker { return Broker{Known: true} },
 	}
 	for range n {
@@ -56,6 +57,7 @@ func (l *leaders) fetch(c *Core, id int32) {
 func (l *leaders) run(forMs int64, does func(tick, partition int) bool) {
 	for tick := 1; int64(tick)*testTickMs <= forMs; tick++ {
 		l.nowMs += testTickMs
+		l.paces.Checking(l.nowMs, testTickMs)
 		for i, c := range l.cores {
 			c.LocalAppended(l.nowMs, c.logEnd+1)
 			c.LocalDurable(l.nowMs, c.logEnd)
@@ -102,4 +104,30 @@ func TestPropertySlowFollowerDoesNotFlap(t *testing.T) {
 			t.Fatalf("when it hangs, it is removed from %d partitions", l.removals)
 		}
 	})
+}
+
+func TestOwnPauseOfALeaderDoesNotCountAgainstAFollower(t *testing.T) {
+	l := newLeaders(1)
+	l.run(2*testTickMs, never)
+	l.nowMs += 5 * testStallMs
+	if l.run(testTickMs, never); l.removals > 0 {
+		t.Fatal("it was removed when the leader woke")
+	}
+	if l.run(testStallMs, never); l.removals != 1 {
+		t.Errorf("when it goes on standing still, it is removed %d times", l.removals)
+	}
+}
+
+func TestSlowLeaderIsPatientForAWhile(t *testing.T) {
+	l := newLeaders(1)
+	l.run(testTickMs, always)
+	l.nowMs += testStallMs
+	l.run(testTickMs, always)
+	if l.run(2*testStallMs, never); l.removals > 0 {
+		t.Fatal("it was removed for a pause like the leader's own")
+	}
+	l.run(forgiveMs, always)
+	if l.run(testStallMs+2*testTickMs, never); l.removals != 1 {
+		t.Errorf("after a calm time, it is removed %d times", l.removals)
+	}
 }

@@ -71,6 +71,7 @@ func (m *Manager) propose(p *Partition, a partition.AlterPartition, retry bool) 
 // shrinkISRs lets the leaders propose to remove the followers that have fallen behind. One
 // that has no followers any more may still have to take back partition.State.Fsynced.
 func (m *Manager) shrinkISRs() {
+	m.paces.checking(m.opts.SteadyMs(), isrCheckMs)
 	m.ticking.each(func(p *Partition) (again bool) {
 		p.stepQuietly(func(c *partition.Core, now int64) partition.Effects {
 			fx := c.Tick(now)

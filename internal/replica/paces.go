@@ -26,3 +26,10 @@ func (p *paces) Stalled(d partition.Disk, nowMs int64, w partition.Wait) bool {
 	defer p.mu.Unlock()
 	return p.all.Stalled(d, nowMs, w)
 }
+
+// checking calls partition.Paces.Checking.
+func (p *paces) checking(nowMs, everyMs int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.all.Checking(nowMs, everyMs)
+}
