@@ -67,6 +67,8 @@ type Node struct {
 	leader     uint64 // raft id, 0 none
 	leaderID   int32  // node id, -1 none
 	nextOffset int64  // of the next proposal; valid while leading
+	// predecessor is the raft id of the last leader other than this node.
+	predecessor uint64
 	// installed is a snapshot that the writer has installed and the listeners have not seen.
 	installed *SnapshotReader
 	// catchUp is set while this voter may have forgotten votes or batches.

@@ -35,7 +35,7 @@ func (n *Node) isObserver() bool { return n.opts.Fetcher != nil || n.stopped }
 // observe is the loop of an observer.
 func (n *Node) observe() error {
 	o := observer{Node: n, delivered: n.meta.nearest(0), leaderHW: -1}
-	from, quietSince := o.nextVoter(), time.Now()
+	from, quietSince := o.nextVoter(Voter{}), time.Now()
 	for n.ctx.Err() == nil {
 		res, err := o.fetch(from)
 		if err == nil {
@@ -52,7 +52,7 @@ func (n *Node) observe() error {
 		if leader := (Voter{NodeID: res.LeaderID, Endpoints: res.LeaderEndpoints}); leader.Address() != "" && leader.Address() != from.Address() {
 			from = leader
 		} else {
-			from = o.nextVoter()
+			from = o.nextVoter(from)
 		}
 		select {
 		case <-time.After(time.Duration(max(n.opts.Config.RetryBackoffMs, 1)) * time.Millisecond):
@@ -62,13 +62,18 @@ func (n *Node) observe() error {
 	return ErrClosed
 }
 
-// nextVoter returns each known controller in turn.
-func (o *observer) nextVoter() Voter {
+// nextVoter returns each known controller in turn. It passes over the one that has just failed, which
+// would cost another timeout if its machine is silent.
+func (o *observer) nextVoter(failed Voter) Voter {
 	known := slices.Concat(o.opts.StaticVoters, o.Status().Voters)
 	for _, e := range o.opts.BootstrapServers {
 		known = append(known, Voter{NodeID: -1, Endpoints: []types.Endpoint{e}})
 	}
-	o.asked++
+	for range known {
+		if o.asked++; failed.Address() == "" || known[o.asked%len(known)].Address() != failed.Address() {
+			break
+		}
+	}
 	return known[o.asked%len(known)]
 }
 

@@ -48,31 +48,50 @@ func (n *Node) ProposeAt(offset int64, records []recordschema.MetadataRecord) er
 	return err
 }
 
-func (n *Node) propose(offset int64, records []recordschema.MetadataRecord, atomic bool) (base int64, err error) {
+// propose encodes the records without mu, which raft needs for its heartbeats meanwhile. So another
+// proposal may take their offset. Unless the caller has named one, they are encoded again then.
+func (n *Node) propose(offset int64, records []recordschema.MetadataRecord, atomic bool) (int64, error) {
 	if len(records) == 0 {
 		return 0, errorf("no records to propose")
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if err := n.leadingLocked(); err != nil {
-		return 0, err
+	for {
+		base, epoch, err := n.NextOffset()
+		if err != nil {
+			return 0, err
+		}
+		if offset >= 0 && offset != base {
+			return 0, ErrOffsetMoved
+		}
+		batches, err := encodeRecords(records, base, epoch, n.opts.NowMs(), atomic)
+		if err != nil {
+			return 0, err
+		}
+		switch err := n.proposeEncoded(base, epoch, batches, len(records)); {
+		case err == nil:
+			return base, nil
+		case !errors.Is(err, ErrOffsetMoved):
+			return 0, err
+		}
 	}
-	if offset >= 0 && offset != n.nextOffset {
-		return 0, ErrOffsetMoved
-	}
-	base = n.nextOffset
-	batches, err := encodeRecords(records, base, n.epoch, n.opts.NowMs(), atomic)
-	if err != nil {
-		return 0, err
-	}
+}
+
+// proposeEncoded returns ErrOffsetMoved if the batches were made for another place in the log than the next.
+func (n *Node) proposeEncoded(base int64, epoch int32, batches []encoded, records int) error {
 	ents := make([]*raftpb.Entry, len(batches))
 	for i, b := range batches {
 		ents[i] = &raftpb.Entry{Data: b.batch}
 	}
-	if err := n.proposeLocked(ents, len(records)); err != nil {
-		return 0, err
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch err := n.leadingLocked(); {
+	case err != nil:
+		return err
+	case epoch != n.epoch:
+		return ErrNotLeader
+	case base != n.nextOffset:
+		return ErrOffsetMoved
 	}
-	return base, nil
+	return n.proposeLocked(ents, records)
 }
 
 // proposeLocked gives raft the batches, which begin at nextOffset and have so many records.

@@ -117,7 +117,7 @@ func (n *Node) receive(in inMessage) error {
 		n.granted[m.GetFrom()] = m.GetTerm()
 	}
 	if st := n.raft.BasicStatus(); st.Lead == m.GetFrom() && (m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat) {
-		n.announceAt = n.ticks + announceTicks
+		n.announceAt, n.predecessor = n.ticks+announceTicks, st.Lead
 	}
 	n.noteVoterLocked(m.GetFrom())
 	return nil
