@@ -147,7 +147,7 @@ func (c *Controller) registerBroker(ctx context.Context, _ *network.Request, req
 func (c *Controller) brokerHeartbeat(ctx context.Context, r *network.Request, req *kmsg.BrokerHeartbeatRequest) kmsg.Response {
 	c.d.Heard(req.BrokerID, r.Conn.Done())
 	return submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.BrokerHeartbeatResponse] {
-		return core.BrokerHeartbeat(controller.BrokerHeartbeatInput{NowMs: in.NowMs, Req: req, NextOffset: in.NextOffset})
+		return core.BrokerHeartbeat(controller.BrokerHeartbeatInput{NowMs: in.NowMs, Req: req, NextOffset: in.NextOffset, CommittedOffset: in.CommittedOffset})
 	})
 }
 

@@ -55,6 +55,10 @@ type BrokerOptions struct {
 	// The last stop then does not count as clean. It is called after Start, and may be nil.
 	LostRecords func() bool
 	Config      config.LifecycleConfig
+	// Static has the settings that the operator has set.
+	Static config.Layer
+	// Alone reports whether this broker is the whole cluster. Nil means that it is.
+	Alone func() bool
 	// MetadataOffset returns the last offset of the newest metadata image that the
 	// broker has published.
 	MetadataOffset func() int64
@@ -92,6 +96,7 @@ type Broker struct {
 	rejoining    bool         // the metadata has shown the id as free since then; only run uses it
 	refusal      kerrors.Code // of the last registration; only run uses it
 	fenced       atomic.Bool
+	punctuality  punctuality
 
 	registered   chan struct{}
 	unfenced     chan struct{}
@@ -116,6 +121,7 @@ func NewBroker(o BrokerOptions) *Broker {
 	b := &Broker{
 		opts: o, log: o.Logger, done: make(chan struct{}), kick: make(chan struct{}, 1),
 		registered: make(chan struct{}), unfenced: make(chan struct{}), released: make(chan struct{}),
+		punctuality: punctuality{start: time.Now()},
 	}
 	b.epoch.Store(-1)
 	b.fenced.Store(true)
@@ -255,6 +261,7 @@ func (b *Broker) run() {
 			if b.note(resp, sent) {
 				return
 			}
+			waitMs = apis.HeartbeatInterval.Or(&sent.UnknownTags, waitMs)
 			if sent.WantShutdown {
 				if shutdownAnswers++; shutdownAnswers == 1 {
 					waitMs = min(waitMs, shutdownPollMs)
@@ -317,6 +324,7 @@ func (b *Broker) joined() {
 // pause waits for ms. If kickable, a kick ends the wait early. It returns false if the
 // broker was closed.
 func (b *Broker) pause(ms int64, kickable bool) bool {
+	dueMs := b.punctuality.nowMs() + ms
 	t := time.NewTimer(time.Duration(ms) * time.Millisecond)
 	defer t.Stop()
 	var kick <-chan struct{}
@@ -329,6 +337,8 @@ func (b *Broker) pause(ms int64, kickable bool) bool {
 	case <-b.ctx.Done():
 		return false
 	}
+	nowMs := b.punctuality.nowMs()
+	b.punctuality.peak.NoteOwn(nowMs, nowMs-dueMs)
 	return b.ctx.Err() == nil
 }
 
@@ -419,7 +429,8 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 		req.OfflineLogDirs = append(req.OfflineLogDirs, d)
 	}
 	b.mu.Unlock()
-	// Give up after two intervals: a newer heartbeat replaces this one.
+	b.promise(req)
+	// Give up after two intervals of the setting: a newer heartbeat replaces this one.
 	ctx, cancel := context.WithTimeout(b.ctx, 2*time.Duration(b.opts.Config.HeartbeatIntervalMs)*time.Millisecond)
 	defer cancel()
 	resp, err := b.opts.Channel.Send(ctx, req)

@@ -34,6 +34,9 @@ const (
 	// retryMs is the minimum time between two runs of the core's timer. It also delays
 	// the retry when the records of a timer could not be proposed.
 	retryMs = 20
+	// oversleptMs is how late the loop must be to take itself for paused. It then gives the heartbeats that
+	// have piled up as long again to arrive, before the core's timer ends any session.
+	oversleptMs = 1000
 	// activationRetry is the time between two attempts to write a controller's first records.
 	activationRetry = 500 * time.Millisecond
 	// minISRKey is the setting that must exist for the whole cluster when eligible leader
@@ -57,7 +60,8 @@ const (
 // A command without records waits in the same way. If it answers "this topic exists",
 // that may rest on a record that is not committed yet. If this controller then failed,
 // the topic would never have existed and the answer would have been false. Waiting only
-// for a command's own records is therefore not enough.
+// for a command's own records is therefore not enough. The exception is a result that
+// the core calls settled, which is that of nearly every heartbeat.
 //
 // When the leadership is lost, waiters are answered with NOT_CONTROLLER. Their records
 // may still commit under the next leader, so the client must ask again.
@@ -73,6 +77,8 @@ type loop struct {
 	lastWriteMs int64 // when records were last proposed
 	nextTimerMs int64 // do not run the core's timer before this time
 	nextSweepMs int64 // when expired delegation tokens are removed next
+	wakeMs      int64 // when the loop meant to look at its timers again
+	excused     bool  // the core's timer was put off for a pause, and was not free to run since
 }
 
 // waiter is a command whose answer waits until offset is committed. Waiters are sorted by
@@ -101,8 +107,8 @@ func (s *Shell) run() {
 		for _, c := range commands {
 			s.runCommand(c)
 		}
-		if len(events)+len(commands) > 0 {
-			continue
+		if len(events) > 0 {
+			continue // the commands come before the timers, or a session might end while its heartbeat waits
 		}
 		timer.Reset(s.runTimers())
 		select {
@@ -192,7 +198,8 @@ func (s *Shell) activate(e imageLoaded) {
 	}
 	now := s.opts.NowMs()
 	l.core = controller.New(e.im, s.opts.Core, now)
-	l.lastWriteMs, l.nextTimerMs = now, now
+	l.lastWriteMs, l.nextTimerMs, l.wakeMs, l.excused = now, now, now, false
+	s.tellPredecessor()
 	records := activationRecords(e.im, l.inTxn, s.opts.Bootstrap, s.minISR())
 	if len(records) > 0 {
 		if err := s.internal("activate", func(*controller.Core, Input) ([]recordschema.MetadataRecord, bool) { return records, false }); err != nil {
@@ -290,7 +297,7 @@ func (s *Shell) runCommand(c *command) {
 	switch {
 	case err != nil:
 		c.finish(err)
-	case l.proposed <= l.committed:
+	case l.proposed <= l.committed || c.settled:
 		c.finish(nil)
 	default:
 		l.waiting = append(l.waiting, waiter{l.proposed, c.finish})
@@ -311,7 +318,7 @@ func (s *Shell) internal(name string, run func(*controller.Core, Input) ([]recor
 			l.core.SetQuorum(s.opts.Voters())
 		}
 		now := s.opts.NowMs()
-		records, err := s.protect(name, run, Input{NowMs: now, NextOffset: next, Epoch: epoch})
+		records, err := s.protect(name, run, Input{NowMs: now, NextOffset: next, CommittedOffset: l.committed, Epoch: epoch})
 		if err != nil || len(records) == 0 {
 			return err
 		}
@@ -377,7 +384,13 @@ func (s *Shell) runTimers() time.Duration {
 		return time.Hour
 	}
 	now := s.opts.NowMs()
+	if now-l.wakeMs >= oversleptMs && !l.excused {
+		l.nextTimerMs, l.excused = now+oversleptMs, true
+	} else if now >= l.nextTimerMs {
+		l.excused = false
+	}
 	if due, ok := s.timerDue(); ok && due <= now {
+		s.tellPredecessor()
 		err := s.internal("timer", func(c *controller.Core, in Input) ([]recordschema.MetadataRecord, bool) {
 			r := c.Tick(in.NowMs)
 			return r.Records, r.Atomic
@@ -385,7 +398,9 @@ func (s *Shell) runTimers() time.Duration {
 		if err != nil {
 			s.log.Warn("the controller's timer failed, it is tried again", "err", err)
 		}
-		l.nextTimerMs = now + retryMs
+		if err != nil || !l.core.Sweeping() {
+			l.nextTimerMs = now + retryMs
+		}
 	}
 	s.sweepTokens(now)
 	if idle := s.opts.Core.Config.MaxIdleIntervalMs; idle > 0 && l.core != nil && now-l.lastWriteMs >= idle {
@@ -397,7 +412,15 @@ func (s *Shell) runTimers() time.Duration {
 			s.log.Debug("no-op not written", "err", err)
 		}
 	}
-	return time.Duration(s.nextDue(now)-now) * time.Millisecond
+	l.wakeMs = s.nextDue(now)
+	return time.Duration(l.wakeMs-now) * time.Millisecond
+}
+
+func (s *Shell) tellPredecessor() {
+	if s.opts.Predecessor != nil {
+		id, silentMs := s.opts.Predecessor()
+		s.loop.core.SetPredecessor(controller.Predecessor{NodeID: id, SilentMs: silentMs})
+	}
 }
 
 // sweepTokens removes expired delegation tokens if that is due. No login depends on it.

@@ -27,6 +27,9 @@ type Options struct {
 	Core controller.Options
 	// Voters, if set, returns the present voters and kraft.version, in place of those in Core.
 	Voters func() ([]int32, int16)
+	// Predecessor, if set, returns the last leader of the quorum and how long it has been silent
+	// (quorum.Node.SilentPredecessor).
+	Predecessor func() (nodeID int32, silentMs int64)
 	// Bootstrap are the records for an empty log, metadata.version first. They are
 	// written as one transaction.
 	Bootstrap []recordschema.MetadataRecord
@@ -46,7 +49,9 @@ type Input struct {
 	// NextOffset is the offset of the first record in the command's result. It is used as
 	// a broker epoch, for example. A transaction around the result shifts it by one.
 	NextOffset int64
-	Epoch      int32
+	// CommittedOffset is that of the last committed record.
+	CommittedOffset int64
+	Epoch           int32
 }
 
 // Shell runs the controller core while this node leads the quorum. It implements
@@ -122,6 +127,8 @@ type command struct {
 	name string
 	// run calls the core and returns the records. It keeps the response for Submit.
 	run func(c *controller.Core, in Input) (records []recordschema.MetadataRecord, atomic bool)
+	// settled is controller.Result.Settled of the last run.
+	settled bool
 	// finish makes Submit return. It never blocks.
 	finish func(err error)
 }
@@ -134,17 +141,14 @@ type command struct {
 func Submit[T any](ctx context.Context, s *Shell, name string, do func(c *controller.Core, in Input) controller.Result[T]) (T, error) {
 	var response T
 	done := make(chan error, 1)
-	c := &command{
-		name: name,
-		run: func(core *controller.Core, in Input) ([]recordschema.MetadataRecord, bool) {
-			if ctx.Err() != nil {
-				return nil, false // nobody waits for it any more
-			}
-			r := do(core, in)
-			response = r.Response
-			return r.Records, r.Atomic
-		},
-		finish: func(err error) { done <- err },
+	c := &command{name: name, finish: func(err error) { done <- err }}
+	c.run = func(core *controller.Core, in Input) ([]recordschema.MetadataRecord, bool) {
+		if ctx.Err() != nil {
+			return nil, false // nobody waits for it any more
+		}
+		r := do(core, in)
+		response, c.settled = r.Response, r.Settled
+		return r.Records, r.Atomic
 	}
 	var zero T
 	if err := s.enqueue(c); err != nil {

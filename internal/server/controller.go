@@ -33,7 +33,7 @@ func (c *controllerRole) open(context.Context) error {
 	core.Voters, core.KRaftVersion = c.node.Voters()
 	c.shell = quorumcontroller.New(quorumcontroller.Options{
 		Log: c.node, AwaitImage: c.loader.AwaitApplied, Core: core, Voters: c.node.Voters, Bootstrap: bootstrap,
-		NowMs: monotonicMs(), OnFatal: c.die, Logger: c.log,
+		Predecessor: c.node.SilentPredecessor, NowMs: monotonicMs(), OnFatal: c.die, Logger: c.log,
 	})
 	c.failover = newFailover(c)
 	return c.openVote()

@@ -17,8 +17,8 @@ import (
 // connection from that node breaks, it probes the node's listeners (see peer.Prober). If
 // the quorum's leader is gone, an election begins at once. If a broker is gone, it is fenced.
 //
-// This only saves time. A machine that fails as a whole breaks no connection, and the
-// timeouts deal with it.
+// This only saves time. A machine that fails as a whole breaks no connection. Raft's timeout
+// and the controller's rules for silence deal with it.
 type failover struct {
 	c               *controllerRole
 	voters, brokers *peer.Prober

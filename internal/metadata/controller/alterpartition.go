@@ -66,7 +66,7 @@ func (c *Core) alterPartition(
 		return alterError(rp.Partition, code)
 	}
 	b := p.change(k, part, topic.Name)
-	if c.uncleanElectionEnabled(topic.Name) {
+	if p.rules(topic.Name).unclean {
 		b.election = electUnclean
 	}
 	b.isr = isrIDs(isr)

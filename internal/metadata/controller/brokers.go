@@ -188,7 +188,7 @@ func (c *Core) planShutdown(p *plan, in RegisterBrokerInput, clean bool) {
 // planFenced fences a broker and removes it from ISRs and as leader. silent may be nil (see
 // change.holds).
 func (c *Core) planFenced(p *plan, b *image.Broker, reason string, silent func(int32) bool) {
-	p.updateLeaders(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader, silent: silent}, c.index.isr[b.ID])
+	c.planLeaving(p, b.ID, silent)
 	if !b.Fenced {
 		c.progress[b.ID].fencedFor = reason
 		p.add(&recordschema.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: recordschema.FencingFence})
@@ -253,19 +253,27 @@ func (c *Core) afterBroker(rec recordschema.MetadataRecord, offset int64, before
 		c.registeredAt[r.BrokerID] = offset
 		c.moveDirs(r.BrokerID, before)
 		if before == nil || before.Epoch != r.BrokerEpoch {
+			c.endPace(r.BrokerID)
+			c.endSweep(r.BrokerID)
 			c.progress[r.BrokerID] = &brokerProgress{metadataOffset: -1, shutdownOffset: -1}
 			if before != nil {
 				delete(c.contacts, brokerSession{r.BrokerID, before.Epoch})
 			}
 		}
 	case *recordschema.UnregisterBrokerRecord:
+		c.endPace(r.BrokerID)
+		c.endSweep(r.BrokerID)
 		delete(c.registeredAt, r.BrokerID)
 		delete(c.progress, r.BrokerID)
 		delete(c.contacts, brokerSession{r.BrokerID, r.BrokerEpoch})
 		c.moveDirs(r.BrokerID, before)
 	case *recordschema.BrokerRegistrationChangeRecord:
 		c.moveDirs(r.BrokerID, before)
-		if r.Fenced == recordschema.FencingFence {
+		switch r.Fenced {
+		case recordschema.FencingUnfence:
+			c.endSweep(r.BrokerID)
+		case recordschema.FencingFence:
+			c.endPace(r.BrokerID)
 			// A fenced broker has no session, so a new incarnation may register at once.
 			delete(c.contacts, brokerSession{r.BrokerID, r.BrokerEpoch})
 			c.progress[r.BrokerID].shutdownOffset = -1

@@ -22,6 +22,9 @@ type Result[T any] struct {
 	// Refused is the reason for an error, for the controller's log. It is set if the
 	// response carries an error code but has no field for a message.
 	Refused string
+	// Settled means that there are no Records, and that Response rests only on committed ones. It need
+	// not wait for the records of other commands.
+	Settled bool
 }
 
 // Options are the settings of a Core. A zero value means Kafka's default.
@@ -71,6 +74,9 @@ type Core struct {
 	// Soft state.
 	contacts      map[brokerSession]int64 // time of the last heartbeat
 	progress      map[int32]*brokerProgress
+	silence       silence
+	sweeps        []*sweep // in the order in which they began
+	sliceSize     int      // partitionsPerSlice; tests lower it
 	nextUncleanMs int64
 	nextBalanceMs int64
 	returning     returning
@@ -97,6 +103,7 @@ type brokerProgress struct {
 	logEnds map[types.PartitionKey]logEnd
 	// fencedFor is the reason of the last fencing that was planned, for the controller's log.
 	fencedFor string
+	pace      pace
 }
 
 // New returns a Core that starts from the committed image, when this node becomes leader.
@@ -107,8 +114,9 @@ func New(im *image.Image, opts Options, nowMs int64) *Core {
 		collisions: map[string]map[string]struct{}{}, dirOwner: map[types.UUID]int32{},
 		registeredAt: map[int32]int64{}, contacts: map[brokerSession]int64{},
 		progress: map[int32]*brokerProgress{}, leases: newStopLeases(im.Leases, nowMs),
+		silence: silence{unanswered: map[int32]int64{}}, sliceSize: partitionsPerSlice,
 	}
-	for t := range im.Topics.All() {
+	for t := range im.Topics.AllByID() { // the order of the index, which makes it several times faster
 		c.addName(t.Name)
 		for i, p := range t.Partitions {
 			c.index.update(types.PartitionKey{TopicID: t.ID, Partition: int32(i)}, nil, p)
@@ -128,6 +136,7 @@ func New(im *image.Image, opts Options, nowMs int64) *Core {
 	c.nextBalanceMs = nowMs + c.balanceIntervalMs()
 	c.returning.partitions = newKeySet()
 	c.expectLeaders(recordschema.NoLeader, nowMs)
+	c.resumeSweeps()
 	return c
 }
 
@@ -195,10 +204,8 @@ func (c *Core) before(rec recordschema.MetadataRecord) beforeReplay {
 // place.
 func topicsToClear(im *image.Image, name string) []*image.Topic {
 	var out []*image.Topic
-	for t := range im.Topics.All() {
-		if name == "" || t.Name == name {
-			out = append(out, &image.Topic{ID: t.ID, Name: t.Name, Partitions: append([]*image.Partition(nil), t.Partitions...)})
-		}
+	for t := range im.Topics.Named(name) {
+		out = append(out, &image.Topic{ID: t.ID, Name: t.Name, Partitions: append([]*image.Partition(nil), t.Partitions...)})
 	}
 	return out
 }

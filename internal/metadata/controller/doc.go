@@ -9,7 +9,8 @@
 //  2. Append Result.Records to the metadata log, in one batch if Result.Atomic is set.
 //  3. Call Replay for each record at once, in order. No other command may run before
 //     that.
-//  4. Send Result.Response after the records have committed.
+//  4. Send Result.Response after the records have committed, and those of all earlier
+//     commands unless Result.Settled is set.
 //
 // Invariants:
 //   - Only Replay changes the metadata, so the state is a function of the records alone.
@@ -20,8 +21,9 @@
 //     topic id is never used twice.
 //
 // Soft state is lost when the leadership changes, as in Kafka. It holds the time of each
-// broker's last heartbeat, how far it has read the log, the progress of controlled
-// shutdowns, the log ends of replicas that wait for an election, and when stop leases end.
+// broker's last heartbeat and its pace (silence.go), how far it has read the log, the progress
+// of controlled shutdowns and of sweeps (sweep.go), the log ends of replicas that wait for an
+// election, and when stop leases end.
 // At tidemark.version 0 it holds the leases themselves.
 //
 // A Core has no locks. One goroutine uses it.

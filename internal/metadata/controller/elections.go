@@ -106,10 +106,17 @@ func (c *Core) electLeader(p *plan, topicName string, id int32, electionType int
 }
 
 // Tick does the work that has become due, one step per call. It first fences brokers
-// whose session has expired, then retries unclean elections, then elects preferred
-// leaders. Call it at NextTickMs, and again as long as it returns records.
+// whose session has expired or that are silent, then goes on with sweeps, then retries
+// unclean elections, then elects preferred leaders. Call it at NextTickMs, and again as
+// long as it returns records.
 func (c *Core) Tick(nowMs int64) Result[struct{}] {
 	if records, due := c.fenceExpired(nowMs); due {
+		return Result[struct{}]{Records: records}
+	}
+	if records := c.fenceSilent(nowMs); len(records) > 0 {
+		return Result[struct{}]{Records: records}
+	}
+	if records := c.sweepOn(); len(records) > 0 {
 		return Result[struct{}]{Records: records}
 	}
 	if records := c.tickLeases(nowMs); len(records) > 0 {
@@ -136,7 +143,10 @@ func (c *Core) balanceIntervalMs() int64 { return c.opts.Config.ImbalanceCheckIn
 
 // NextTickMs returns the time at which Tick has work to do.
 func (c *Core) NextTickMs() int64 {
-	next := c.nextUncleanMs
+	if c.Sweeping() {
+		return 0
+	}
+	next := min(c.nextUncleanMs, c.nextSilenceMs())
 	if c.opts.Config.AutoRebalance {
 		next = min(next, c.nextBalanceMs)
 	}
@@ -157,7 +167,7 @@ func (c *Core) NextTickMs() int64 {
 func (c *Core) retryUncleanElections() []recordschema.MetadataRecord {
 	p := c.newPlan()
 	c.eachPartition(c.index.leaderless(), p, func(t *image.Topic, k types.PartitionKey) {
-		if c.uncleanElectionEnabled(t.Name) {
+		if p.rules(t.Name).unclean {
 			_ = c.electLeader(p, t.Name, k.Partition, electionTypeUnclean)
 		}
 	})
@@ -167,10 +177,17 @@ func (c *Core) retryUncleanElections() []recordschema.MetadataRecord {
 // balanceLeaders elects preferred replicas again where they can lead.
 func (c *Core) balanceLeaders() []recordschema.MetadataRecord {
 	p := c.newPlan()
-	c.eachPartition(c.index.imbalanced, p, func(t *image.Topic, k types.PartitionKey) {
-		_ = c.electLeader(p, t.Name, k.Partition, electionTypePreferred)
-	})
+	c.eachPartition(c.index.imbalanced, p, p.electPreferred)
 	return p.records
+}
+
+// electPreferred lets the preferred replica lead if it can. While a broker is down, it cannot on all of
+// that broker's partitions, so this is found out quickly.
+func (p *plan) electPreferred(t *image.Topic, k types.PartitionKey) {
+	part := t.Partitions[k.Partition]
+	if part.Leader == recordschema.NoLeader || part.InISR(part.PreferredReplica()) {
+		_ = p.c.electLeader(p, t.Name, k.Partition, electionTypePreferred)
+	}
 }
 
 // eachPartition visits the partitions of a set until the plan has enough records.

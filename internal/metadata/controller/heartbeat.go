@@ -18,6 +18,8 @@ type BrokerHeartbeatInput struct {
 	Req   *kmsg.BrokerHeartbeatRequest
 	// NextOffset is the offset of the next record to be appended.
 	NextOffset int64
+	// CommittedOffset is that of the last committed record.
+	CommittedOffset int64
 }
 
 // brokerState is the controller's view of a broker (BrokerControlState).
@@ -49,7 +51,7 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	pr := c.progress[b.ID]
 	pr.heard, pr.metadataOffset = true, req.CurrentMetadataOffset
 	current := brokerStateOf(b)
-	if current == stateControlledShutdown && pr.shutdownOffset < 0 {
+	if current == stateControlledShutdown && pr.shutdownOffset < 0 && c.sweepOf(b.ID) == nil {
 		// The other brokers must first read the records that removed this broker from its
 		// ISRs.
 		pr.shutdownOffset = in.NextOffset - 1
@@ -68,7 +70,13 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= c.registeredAt[b.ID]
 	resp.IsFenced = next.fenced()
 	resp.ShouldShutdown = next == stateShutdownNow
-	return Result[*kmsg.BrokerHeartbeatResponse]{Records: p.records, Response: resp}
+	result := Result[*kmsg.BrokerHeartbeatResponse]{Records: p.records, Response: resp}
+	if next == stateUnfenced {
+		result.Settled = c.notePace(in, len(p.records))
+	} else {
+		c.endPace(b.ID) // its answer waits for other commands
+	}
+	return result
 }
 
 // brokerStateOf derives the state from the registration. Kafka also keeps controlled
@@ -108,7 +116,7 @@ func (c *Core) nextBrokerState(b *image.Broker, pr *brokerProgress, req *kmsg.Br
 			return stateShutdownNow
 		}
 	case stateControlledShutdown:
-		if !c.index.hasLeaderships(b.ID) && pr.shutdownOffset <= c.lowestActiveOffset() {
+		if !c.index.hasLeaderships(b.ID) && pr.shutdownOffset >= 0 && pr.shutdownOffset <= c.lowestActiveOffset() {
 			return stateShutdownNow
 		}
 	}
@@ -144,7 +152,7 @@ func (c *Core) planState(p *plan, b *image.Broker, next brokerState) {
 				BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: recordschema.ControlledShutdownEntered,
 			})
 		}
-		p.updateLeaders(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, c.index.isr[b.ID])
+		c.planLeaving(p, b.ID, nil)
 	}
 }
 

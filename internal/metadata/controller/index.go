@@ -55,40 +55,56 @@ func (ix *partitionIndex) update(k types.PartitionKey, prev, next *image.Partiti
 	if prev == next {
 		return
 	}
-	if prev != nil {
-		for _, id := range prev.ISR {
-			removeKey(ix.isr, id, k)
+	was, is := entriesOf(prev), entriesOf(next)
+	moveKey(ix.isr, was.isr, is.isr, k)
+	moveKey(ix.elr, was.elr, is.elr, k)
+	moveKey(ix.dirs, was.dirs, is.dirs, k)
+	moveKey(ix.leader, was.leader, is.leader, k)
+	markKey(ix.imbalanced, was.imbalanced, is.imbalanced, k)
+	markKey(ix.reassigning, was.reassigning, is.reassigning, k)
+}
+
+// entries says where the index has a partition.
+type entries struct {
+	isr, elr, leader        []int32
+	dirs                    []types.UUID
+	imbalanced, reassigning bool
+}
+
+func entriesOf(p *image.Partition) entries {
+	if p == nil {
+		return entries{}
+	}
+	e := entries{
+		isr: p.ISR, elr: slices.Concat(p.ELR, p.Restarted), leader: []int32{p.Leader}, dirs: p.Directories,
+		imbalanced: p.Leader != p.PreferredReplica(), reassigning: p.Reassigning(),
+	}
+	if slices.ContainsFunc(e.dirs, types.UUID.Reserved) {
+		e.dirs = slices.DeleteFunc(slices.Clone(e.dirs), types.UUID.Reserved)
+	}
+	return e
+}
+
+// moveKey touches only the sets that a partition leaves or joins.
+func moveKey[K comparable](m map[K]*keySet, from, to []K, k types.PartitionKey) {
+	for _, id := range from {
+		if !slices.Contains(to, id) {
+			removeKey(m, id, k)
 		}
-		for _, id := range slices.Concat(prev.ELR, prev.Restarted) {
-			removeKey(ix.elr, id, k)
-		}
-		for _, dir := range prev.Directories {
-			removeKey(ix.dirs, dir, k)
-		}
-		removeKey(ix.leader, prev.Leader, k)
-		ix.imbalanced.Delete(k)
-		ix.reassigning.Delete(k)
 	}
-	if next == nil {
-		return
-	}
-	for _, id := range next.ISR {
-		addKey(ix.isr, id, k)
-	}
-	for _, id := range slices.Concat(next.ELR, next.Restarted) {
-		addKey(ix.elr, id, k)
-	}
-	for _, dir := range next.Directories {
-		if !dir.Reserved() {
-			addKey(ix.dirs, dir, k)
+	for _, id := range to {
+		if !slices.Contains(from, id) {
+			addKey(m, id, k)
 		}
 	}
-	addKey(ix.leader, next.Leader, k)
-	if next.Leader != next.PreferredReplica() {
-		ix.imbalanced.Set(k)
-	}
-	if next.Reassigning() {
-		ix.reassigning.Set(k)
+}
+
+func markKey(s *keySet, was, is bool, k types.PartitionKey) {
+	switch {
+	case is && !was:
+		s.Load(k)
+	case was && !is:
+		s.Delete(k)
 	}
 }
 
@@ -98,7 +114,7 @@ func addKey[K comparable](m map[K]*keySet, id K, k types.PartitionKey) {
 		s = newKeySet()
 		m[id] = s
 	}
-	s.Set(k)
+	s.Load(k) // like Set, but faster for keys in order
 }
 
 func removeKey[K comparable](m map[K]*keySet, id K, k types.PartitionKey) {

@@ -15,6 +15,24 @@ type plan struct {
 	c       *Core
 	records []recordschema.MetadataRecord
 	changed map[types.PartitionKey]*image.Partition
+
+	ruled     string // the topic that lastRules belongs to
+	lastRules topicRules
+}
+
+// topicRules are the settings of a topic that elections depend on.
+type topicRules struct {
+	minISR  int
+	unclean bool
+}
+
+// rules remembers the last topic, because finding a setting takes longer than changing a partition.
+func (p *plan) rules(topic string) topicRules {
+	if p.ruled != topic {
+		settings := p.c.now().Configs.Topic(p.c.opts.Node, topic)
+		p.ruled, p.lastRules = topic, topicRules{minISR: max(1, settings.Int(configMinISR)), unclean: settings.Bool(configUncleanElection)}
+	}
+	return p.lastRules
 }
 
 func (c *Core) newPlan() *plan { return &plan{c: c} }
@@ -33,7 +51,7 @@ func (p *plan) partition(k types.PartitionKey) (*image.Partition, bool) {
 func (p *plan) change(k types.PartitionKey, part *image.Partition, topic string) *change {
 	c := p.c
 	b := &change{
-		core: c, part: part, key: k, election: electOnline, minISR: c.minISR(topic), elr: c.now().Features.ELREnabled(),
+		core: c, part: part, key: k, election: electOnline, minISR: p.rules(topic).minISR, elr: c.now().Features.ELREnabled(),
 		isr: part.ISR, replicas: part.Replicas, adding: part.AddingReplicas, removing: part.RemovingReplicas,
 		recovery: part.LeaderRecoveryState, fsynced: part.Fsynced,
 	}
@@ -107,13 +125,7 @@ func (c *Core) defaultDir(id int32) types.UUID {
 	return types.ZeroUUID // MIGRATING: the broker's directories are unknown
 }
 
-func (c *Core) minISR(topic string) int {
-	return max(1, c.now().Configs.Topic(c.opts.Node, topic).Int(configMinISR))
-}
-
-func (c *Core) uncleanElectionEnabled(topic string) bool {
-	return c.now().Configs.Topic(c.opts.Node, topic).Bool("unclean.leader.election.enable")
-}
+func (c *Core) minISR(topic string) int { return c.newPlan().rules(topic).minISR }
 
 // leaderUpdate describes what happened to brokers. NoLeader means that a field does not
 // apply.
@@ -129,32 +141,37 @@ type leaderUpdate struct {
 // updateLeaders adjusts ISR, ELR and leader of each partition in set after a change of
 // brokers (ReplicationControlManager.generateLeaderAndIsrUpdates).
 func (p *plan) updateLeaders(u leaderUpdate, set *keySet) {
-	alive := func(id int32) bool {
-		return id != u.remove && id != u.unclean && (id == u.add || p.c.isActive(id))
-	}
 	for k := range keys(set) {
-		part, ok := p.partition(k)
-		if !ok {
-			continue
-		}
-		topic, ok := p.c.now().Topics.ByID(k.TopicID)
-		if !ok {
-			continue
-		}
-		b := p.change(k, part, topic.Name)
-		b.acceptable = p.c.acceptableLeader(part, alive)
-		b.silent = u.silent
-		if p.c.uncleanElectionEnabled(topic.Name) {
-			b.election = electUnclean
-		}
-		if u.unclean != recordschema.NoLeader {
-			b.uncleanShutdown, b.intactDirs = []int32{u.unclean}, u.intactDirs
-			// It has lost fsynced records. If it led again, the others would truncate theirs.
-			b.forgetLastLeader = u.intactDirs == nil && len(part.Replicas) > 1 && (part.Leader == u.unclean || slices.Contains(part.LastKnownELR, u.unclean))
-		}
-		if slices.Contains(part.ISR, u.remove) || slices.Contains(part.ISR, u.unclean) {
-			b.isr = without(part.ISR, u.remove, u.unclean)
-		}
-		p.commit(b)
+		p.updateLeader(u, k)
 	}
+}
+
+func (p *plan) updateLeader(u leaderUpdate, k types.PartitionKey) {
+	p.catchUp(u, k)
+	p.changeLeader(u, k)
+}
+
+func (p *plan) changeLeader(u leaderUpdate, k types.PartitionKey) {
+	part, ok := p.partition(k)
+	if !ok {
+		return
+	}
+	topic, _ := p.c.now().Topics.ByID(k.TopicID)
+	b := p.change(k, part, topic.Name)
+	b.acceptable = p.c.acceptableLeader(part, func(id int32) bool {
+		return id != u.remove && id != u.unclean && (id == u.add || p.c.isActive(id))
+	})
+	b.silent = u.silent
+	if p.rules(topic.Name).unclean {
+		b.election = electUnclean
+	}
+	if u.unclean != recordschema.NoLeader {
+		b.uncleanShutdown, b.intactDirs = []int32{u.unclean}, u.intactDirs
+		// It has lost fsynced records. If it led again, the others would truncate theirs.
+		b.forgetLastLeader = u.intactDirs == nil && len(part.Replicas) > 1 && (part.Leader == u.unclean || slices.Contains(part.LastKnownELR, u.unclean))
+	}
+	if slices.Contains(part.ISR, u.remove) || slices.Contains(part.ISR, u.unclean) {
+		b.isr = without(part.ISR, u.remove, u.unclean)
+	}
+	p.commit(b)
 }

@@ -43,6 +43,9 @@ func newMachine(t *rapid.T) *machine {
 	}
 	m.elrEver = m.chance(2)
 	m.world = newWorld(testOptions(1), m.elrEver)
+	if m.chance(2) {
+		m.core.sliceSize = 1
+	}
 	for b := range int32(3) {
 		m.apply(m.register(b+1, false))
 		m.apply(m.heartbeat(b+1, func(*kmsg.BrokerHeartbeatRequest) {}))
@@ -369,7 +372,7 @@ func (m *machine) wrong(im *image.Image, k types.PartitionKey, p *image.Partitio
 	switch {
 	case p.Leader != -1 && !p.InISR(p.Leader):
 		return "the leader is not in the ISR"
-	case p.Leader != -1 && !m.core.isActive(p.Leader):
+	case p.Leader != -1 && !m.core.isActive(p.Leader) && m.core.sweepOf(p.Leader) == nil:
 		return "the leader is not active"
 	case !validISR(p.Replicas, p.ISR) || !validISR(p.Replicas, p.ELR):
 		return "ISR or ELR is not a set of replicas"

@@ -92,7 +92,7 @@ func (c *Core) cancelMove(b *change, topic string) *kerrors.Error {
 	if len(b.isr) > 0 {
 		return nil
 	}
-	if !c.uncleanElectionEnabled(topic) || !slices.ContainsFunc(b.replicas, b.acceptable) {
+	if !c.newPlan().rules(topic).unclean || !slices.ContainsFunc(b.replicas, b.acceptable) {
 		return kerrors.New(kerrors.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d "+
 			"because it would require an unclean leader election.", topic, b.key.Partition)
 	}

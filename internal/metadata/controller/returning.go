@@ -1,9 +1,7 @@
 package controller
 
 import (
-	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
-	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // returnCheckMs is how often a broker that has come back is offered its partitions.
@@ -30,7 +28,7 @@ func (c *Core) expectLeaders(broker int32, nowMs int64) {
 	}
 	for k := range keys(c.index.imbalanced) {
 		if part, ok := c.now().Topics.Partition(k.TopicID, k.Partition); ok && (broker == recordschema.NoLeader || part.PreferredReplica() == broker) {
-			c.returning.partitions.Set(k)
+			c.returning.partitions.Load(k)
 		}
 	}
 }
@@ -43,14 +41,12 @@ func (c *Core) returnLeaders(nowMs int64) []recordschema.MetadataRecord {
 	waiting := newKeySet()
 	for k := range keys(c.returning.partitions) {
 		if _, imbalanced := c.index.imbalanced.Get(k); imbalanced {
-			waiting.Set(k)
+			waiting.Load(k)
 		}
 	}
 	c.returning.partitions = waiting
 	p := c.newPlan()
-	c.eachPartition(waiting, p, func(t *image.Topic, k types.PartitionKey) {
-		_ = c.electLeader(p, t.Name, k.Partition, electionTypePreferred)
-	})
+	c.eachPartition(waiting, p, p.electPreferred)
 	if len(p.records) == 0 {
 		c.returning.nextMs = nowMs + returnCheckMs
 	}

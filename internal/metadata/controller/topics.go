@@ -49,7 +49,7 @@ func (c *Core) CreateTopics(in CreateTopicsInput) Result[*kmsg.CreateTopicsRespo
 		seen[t.Topic]++
 	}
 	var refused []kmsg.CreateTopicsResponseTopic // Kafka puts these last
-	creator := &topicCreator{c: c, in: in, p: c.newPlan()}
+	creator := &topicCreator{c: c, in: in, p: c.newPlan(), ids: map[types.UUID]bool{}}
 	for i := range in.Req.Topics {
 		t := &in.Req.Topics[i]
 		switch {
@@ -131,6 +131,8 @@ type topicCreator struct {
 	c  *Core
 	in CreateTopicsInput
 	p  *plan
+	// ids are those of the topics so far.
+	ids map[types.UUID]bool
 }
 
 func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
@@ -176,15 +178,10 @@ func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopi
 func (tc *topicCreator) newID() (types.UUID, *kerrors.Error) {
 	for range 100 {
 		id := tc.in.NewID()
-		if _, taken := tc.c.now().Topics.ByID(id); taken || id.Reserved() {
+		if _, taken := tc.c.now().Topics.ByID(id); taken || id.Reserved() || tc.ids[id] {
 			continue
 		}
-		if slices.ContainsFunc(tc.p.records, func(r recordschema.MetadataRecord) bool {
-			t, ok := r.(*recordschema.TopicRecord)
-			return ok && t.TopicID == id
-		}) {
-			continue
-		}
+		tc.ids[id] = true
 		return id, nil
 	}
 	return types.UUID{}, kerrors.New(kerrors.UnknownServerError, "the source of topic ids repeats itself")

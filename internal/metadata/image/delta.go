@@ -155,10 +155,7 @@ func (d *Delta) noteRest(rec recordschema.MetadataRecord) {
 // noteClearElr must run before the replay. Afterwards it would no longer be visible which
 // partitions had an ELR.
 func (d *Delta) noteClearElr(r *recordschema.ClearElrRecord) {
-	for t := range d.state.cur.Topics.All() {
-		if r.TopicName != "" && r.TopicName != t.Name {
-			continue
-		}
+	for t := range d.state.cur.Topics.Named(r.TopicName) {
 		for i, p := range t.Partitions {
 			if p.hasELR() {
 				d.touch(t.ID, int32(i))

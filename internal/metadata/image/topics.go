@@ -89,6 +89,18 @@ func (t Topics) ByID(id types.UUID) (*Topic, bool) { return t.byID.get(uuidKey(i
 // All yields the topics sorted by name.
 func (t Topics) All() iter.Seq[*Topic] { return t.byName.values() }
 
+// Named yields the topic with a name, or all if the name is empty, as in a ClearElrRecord.
+func (t Topics) Named(name string) iter.Seq[*Topic] {
+	if name == "" {
+		return t.All()
+	}
+	return func(yield func(*Topic) bool) {
+		if topic, ok := t.ByName(name); ok {
+			yield(topic)
+		}
+	}
+}
+
 // From yields the topics from name first on, sorted by name.
 func (t Topics) From(first string) iter.Seq[*Topic] { return t.byName.from(first) }
 
