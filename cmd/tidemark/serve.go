@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/cmd/tidemark/internal/unmap"
 	"github.com/tidemark-io/tidemark/internal/cli"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/console"
@@ -46,6 +47,7 @@ func (node) Run(ctx context.Context, cfg config.ServerConfig) error {
 		Logger:  slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Version: cli.Version(),
 		Pages:   pages,
+		Started: unmap.Binary,
 	})
 }
 

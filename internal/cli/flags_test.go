@@ -36,7 +36,7 @@ func TestEveryFlagExplainsItselfAndEveryDurationKnowsDays(t *testing.T) {
 			visit(sub)
 		}
 	}
-	visit(newRoot(&app.App{}, nil))
+	visit(newRoot(&app.App{}, nil, false))
 	if durations == 0 {
 		t.Error("no flag takes a duration")
 	}

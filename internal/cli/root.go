@@ -56,7 +56,7 @@ func Main(ctx context.Context, args []string, s Streams, node serve.Node) int {
 		In: s.In, Out: s.Out, Err: s.Err, Watched: isTerminal(s.Err), Interactive: isTerminal(s.Err) && isTerminal(s.In),
 		Terminal: isTerminal(s.Out), Screen: isTerminal(s.Out) && isTerminal(s.In) && os.Getenv("TERM") != "dumb",
 	}
-	root := newRoot(a, node)
+	root := newRoot(a, node, len(args) > 0 && args[0] == "server")
 	root.SetArgs(args)
 	root.SetIn(s.In)
 	root.SetOut(s.Out)
@@ -83,9 +83,13 @@ func isTerminal(stream any) bool {
 }
 
 // Commands returns the tree of all commands, for the reference and the manual pages. They cannot be run.
-func Commands() *cobra.Command { return newRoot(&app.App{Out: io.Discard, Err: io.Discard}, nil) }
+func Commands() *cobra.Command {
+	return newRoot(&app.App{Out: io.Discard, Err: io.Discard}, nil, false)
+}
 
-func newRoot(a *app.App, node serve.Node) *cobra.Command {
+// newRoot builds the tree of commands. With serverOnly it has no others, because a node would keep
+// them in memory for as long as it runs.
+func newRoot(a *app.App, node serve.Node, serverOnly bool) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "tidemark",
 		Short: "An event-streaming platform that speaks the Kafka protocol",
@@ -100,11 +104,23 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	}
 	root.SetVersionTemplate("tidemark {{.Version}}\n")
 	a.Bind(root)
+	root.AddCommand(serve.Command(a, node))
+	if !serverOnly {
+		addTools(root, a, node)
+	}
+	root.InitDefaultCompletionCmd()
+	root.SetFlagErrorFunc(explainFlag)
+	oneGrammar(root)
+	return root
+}
+
+// addTools adds every command but the server.
+func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	root.AddCommand(console.Command(a, Version()))
 	log := &cobra.Command{Use: "log", Short: "Look into log directories"}
 	log.AddCommand(logdump.Command(a))
 	root.AddCommand(
-		serve.Command(a, node), topic.Command(a), produce.Command(a), consume.Command(a), offsets.Command(a),
+		topic.Command(a), produce.Command(a), consume.Command(a), offsets.Command(a),
 		configs.Command(a), log, group.Command(a), group.QueueCommand(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
@@ -114,8 +130,4 @@ func newRoot(a *app.App, node serve.Node) *cobra.Command {
 	root.AddCommand(contextcmd.Command(a), quota.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
 	root.AddCommand(schema.Command(a), connect.Command(a))
-	root.InitDefaultCompletionCmd()
-	root.SetFlagErrorFunc(explainFlag)
-	oneGrammar(root)
-	return root
 }

@@ -1,0 +1,59 @@
+package faults
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/network"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// TestMemoryOfAnIdleNodeAndOfItsClients holds the two promises of docs/performance.md. It has fewer
+// clients than the benchmark, so each bears more of what a busy node costs anyway.
+func TestMemoryOfAnIdleNodeAndOfItsClients(t *testing.T) {
+	const idleBytes, clientBytes, clients = 32 << 20, 32 << 10, 4000
+	if network.DescriptorLimit() < 2*clients {
+		testkit.Missing(t, "8,000 descriptors", "ulimit -n 8192")
+	}
+	s := testkit.StartServer(t, "")
+	testkit.Await(t, "an idle node within 32 MiB", func(context.Context) error { // it answers before its start has ended
+		if got := rss(t, s.Pid()); got > idleBytes {
+			return fmt.Errorf("it takes %d KiB", got>>10)
+		}
+		return nil
+	})
+
+	newTopic(t, s.Bootstrap(), "written", 1)
+	newTopic(t, s.Bootstrap(), "awaited", 1)
+	before := rss(t, s.Pid())
+	conns, fetches := make([]*testkit.RawConn, clients), make([]int32, clients)
+	for first := 0; first < clients; first += 100 {
+		wave := conns[first : first+100] // shares its fsyncs
+		for i := range wave {
+			wave[i] = testkit.Dial(t, s.Bootstrap())
+			testkit.Do(wave[i], &kmsg.ApiVersionsRequest{Version: 2}, &kmsg.ApiVersionsResponse{})
+			testkit.Do(wave[i], &kmsg.MetadataRequest{Version: 12}, &kmsg.MetadataResponse{})
+			fetches[first+i] = wave[i].Send(oneRecord("written"))
+		}
+		for i, c := range wave {
+			if p := testkit.Read(c, fetches[first+i], &kmsg.ProduceResponse{Version: 9}).Topics[0].Partitions[0]; p.ErrorCode != 0 {
+				t.Fatalf("produce: error %d", p.ErrorCode)
+			}
+		}
+	}
+	for i, c := range conns {
+		fetches[i] = c.Send(patientFetch("awaited", 1))
+	}
+	testkit.Do(testkit.Dial(t, s.Bootstrap()), oneRecord("awaited"), &kmsg.ProduceResponse{})
+	for i, c := range conns {
+		fetchedBytes(t, c, fetches[i])
+	}
+	each := (rss(t, s.Pid()) - before) / clients
+	t.Logf("%d KiB before, and %d bytes for each client", before>>10, each)
+	if each > clientBytes {
+		t.Errorf("a client costs %d bytes, and %d are allowed", each, clientBytes)
+	}
+}
