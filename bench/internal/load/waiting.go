@@ -13,8 +13,8 @@ const (
 	// arrivingAtOnce is how many clients connect at the same time. More would overflow the
 	// backlog of Apache Kafka's listener, which costs each of them a second.
 	arrivingAtOnce = 40
-	// patientMs is how long a fetch waits: longer than the row takes.
-	patientMs = 300_000
+	// patientMs is how long a fetch waits, which is the most that Tidemark allows.
+	patientMs = 60_000
 )
 
 // Waiting is clients that each have a fetch waiting for the first record of partition 1.
@@ -26,7 +26,7 @@ type Waiting struct {
 }
 
 // ConnectAndWait connects clients to a new topic with two partitions. Each asks for the versions and
-// the metadata, writes a full batch to partition 0, and sends a fetch for partition 1.
+// the metadata, and writes a full batch to partition 0. Then all send a fetch for partition 1.
 func ConnectAndWait(login rig.Login, topic string, clients int) (*Waiting, error) {
 	batch, err := Build(Shape{RecordBytes: 100, BatchBytes: 16 << 10}, 1)
 	if err != nil {
@@ -44,7 +44,12 @@ func ConnectAndWait(login rig.Login, topic string, clients int) (*Waiting, error
 			return nil
 		})
 	}
-	if err := g.Wait(); err != nil {
+	err = g.Wait()
+	fetch := Frame(fetchRequest(topic, map[int32]int64{1: 0}, 50<<20, 1<<20, patientMs))
+	for i := 0; i < clients && err == nil; i++ {
+		err = w.conns[i].Write(fetch)
+	}
+	if err != nil {
 		w.Close()
 		return nil, err
 	}
@@ -63,10 +68,7 @@ func (w *Waiting) connect(i int) error {
 	if err := awaitLeaders(c, Topic{Name: w.topic, Partitions: 2}); err != nil {
 		return err
 	}
-	if err := ProduceOnce(c, w.topic, 1, w.batch); err != nil {
-		return err
-	}
-	return c.Write(Frame(fetchRequest(w.topic, map[int32]int64{1: 0}, 50<<20, 1<<20, patientMs)))
+	return ProduceOnce(c, w.topic, 1, w.batch)
 }
 
 // Wake writes the batch that the clients wait for. It fails unless each of them gets it, which

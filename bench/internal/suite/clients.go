@@ -46,6 +46,8 @@ func (r *Run) clientsOnce(p peer.Peer) error {
 	count, topic, login := 10_000, r.topic(), peer.Login(p)
 	if r.o.Quick {
 		count = 1000
+	} else if login.TLS != nil && r.o.Brief {
+		count = 2500
 	}
 	if err := load.CreateTopics(p.Addr(), load.Topic{Name: topic, Partitions: 2}); err != nil {
 		return err
