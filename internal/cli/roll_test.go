@@ -71,7 +71,7 @@ func TestADowngradeNamesWhatElseKeepsTheLastReleaseOut(t *testing.T) {
 	t.Parallel()
 	s := shell{t, testkit.StartServer(t, "").Bootstrap()}
 	s.says(0, "", "cluster downgrade", "features set share.version=0")
-	s.says(0, "", "cluster features set share.version=0 --yes", "has gone from 1 to 0")
+	s.says(0, "", "cluster features set share.version=0 --yes", "has gone from 2 to 0")
 	if got := s.says(0, "", "cluster downgrade", "can return"); strings.Contains(got, "share.version") {
 		t.Errorf("without share groups: %s", got)
 	}

@@ -14,7 +14,7 @@ func TestUnsupportedFeaturesComeWithTheCommandThatTurnsThemOff(t *testing.T) {
 		want   string
 	}{
 		{map[string]int16{image.FeatureGroupVersion: 1, image.FeatureMetadataVersion: 30}, ""},
-		{map[string]int16{image.FeatureShareVersion: 9, image.FeatureGroupVersion: 1}, "downgrade --feature share.version=1"},
+		{map[string]int16{image.FeatureShareVersion: 9, image.FeatureGroupVersion: 1}, "downgrade --feature share.version=2"},
 		{map[string]int16{"tidemark.version": 99}, "as docs/upgrade.md describes"},
 		{map[string]int16{"of.the.future": 1}, "downgrade --feature of.the.future=0"},
 	} {
