@@ -63,7 +63,7 @@ func (r *reader) read(ctx context.Context, done func(n, of int)) (reading, error
 			return reading{}, app.Explain(err, "", "list groups")
 		}
 	}
-	if r.group != "" && len(all.Groups[0].Lines) == 0 && len(all.Gaps) == 0 {
+	if r.group != "" && len(all.Groups[0].Lines) == 0 && all.Groups[0].Obstacle == "" && len(all.Gaps) == 0 {
 		e := app.Failed("group %s: %w%s", r.group, errNoGroup, inTopics(r.o.topics))
 		return reading{}, e.Fix("see \"tidemark lines\" for all groups, or watch for it without --once")
 	}
