@@ -167,7 +167,7 @@ func (a *application) awaitTopics(t *testing.T, names ...string) {
 func (a *application) askWrongly() {
 	type heartbeat = kmsg.StreamsGroupHeartbeatRequest
 	good := a.member("good")
-	a.beat("a new group", good)
+	a.beat("a new group", good, good) // after the first, Kafka describes the internal topics without their sizes
 	task := func(subtopology string, p int32) []kmsg.TaskIDs {
 		return []kmsg.TaskIDs{{SubtopologyID: subtopology, Partitions: []int32{p}}}
 	}

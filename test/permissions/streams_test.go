@@ -52,15 +52,14 @@ func streamsRequests() []request {
 // checkInternalTopics: the broker creates them with the rights of the member, and none while it lacks one.
 func (s *scene) checkInternalTopics(t *testing.T) {
 	const user = "streamer"
-	s.Grant(testkit.ACLs(user, kmsg.ACLResourceTypeGroup, "app", kadm.OpRead)...)
-	s.Grant(testkit.ACLs(user, kmsg.ACLResourceTypeTopic, "app-*", kadm.OpDescribe)...)
-	s.Grant(testkit.ACLs(user, kmsg.ACLResourceTypeTopic, "app-repartition", kadm.OpCreate)...)
+	s.Grant(entry(user, acl.Allow, acl.Read, acl.Group, "app"), entry(user, acl.Allow, acl.Describe, acl.Topic, "app-*"),
+		entry(user, acl.Allow, acl.Create, acl.Topic, "app-repartition"))
 	s.CreateTopic("app-input", 1)
 	m := &streamsapp.Member{Group: "app", ID: "member", Topology: streamsapp.Counting("app", "app-input")}
 	s.stream(user, m, "Unauthorized to CREATE on topics app-changelog.")
 	if topics, err := kadm.NewClient(s.Root()).ListTopics(t.Context(), "app-changelog", "app-repartition"); err != nil || topics.Has("app-changelog") || topics.Has("app-repartition") {
 		t.Errorf("without the permission: %v, %v", topics, err)
 	}
-	s.Grant(testkit.ACLs(user, kmsg.ACLResourceTypeTopic, "app-changelog", kadm.OpCreate)...)
+	s.Grant(entry(user, acl.Allow, acl.Create, acl.Topic, "app-changelog"))
 	s.stream(user, m, "1_0")
 }
