@@ -35,6 +35,9 @@ func workOn(url, name, plan string) error {
 	if err := json.Unmarshal([]byte(plan), &p); err != nil {
 		return err
 	}
+	if err := awaitBacklog(url, name); err != nil {
+		return err
+	}
 	result, err := queuework.Run(p, func(int) (queuework.Worker, error) {
 		conn, ch, err := open(url)
 		if err == nil {
@@ -46,6 +49,24 @@ func workOn(url, name, plan string) error {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(result)
+}
+
+// awaitBacklog waits until a queue has messages. After a restart, the node takes connections before that.
+func awaitBacklog(url, name string) error {
+	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		var q amqp091.Queue
+		conn, ch, err := open(url)
+		if err == nil {
+			q, err = ch.QueueDeclarePassive(name, true, false, false, false, nil)
+			_ = conn.Close()
+		}
+		if q.Messages > 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return errors.Join(errors.New("the queue has no messages"), err)
+		}
+	}
 }
 
 // worker has one batch at a time. AMQP confirms no acknowledgement, but a quorum queue sends the next messages
