@@ -23,6 +23,9 @@ type queue struct {
 	life context.Context
 	kill context.CancelCauseFunc
 
+	// writes hands a write to the queue's goroutine, if that is idle. A new goroutine has to grow its stack first.
+	writes chan sharepartition.Write
+
 	reading sync.Mutex
 	// wakes counts the calls of wake that serve has not dealt with. One goroutine serves while it is above 0.
 	wakes atomic.Int64
@@ -49,13 +52,18 @@ type pendingAck struct {
 
 // newQueue returns a queue with one user. The caller holds m.mu.
 func (m *Manager) newQueue(key types.QueueKey, topic string, led replica.Led) *queue {
-	q := &queue{m: m, key: key, topic: topic, led: led, users: 1}
+	q := &queue{m: m, key: key, topic: topic, led: led, users: 1, writes: make(chan sharepartition.Write)}
 	q.life, q.kill = context.WithCancelCause(context.Background())
 	m.work.Go(func() {
-		stop := led.Watch(q.wake, func() { q.kill(kerrors.NotLeaderOrFollower) })
-		select {
-		case <-q.life.Done():
-		case <-m.stopping.Done():
+		end := func() { q.kill(kerrors.NotLeaderOrFollower) }
+		defer context.AfterFunc(m.stopping, end)()
+		stop := led.Watch(q.wake, end)
+		for q.life.Err() == nil {
+			select {
+			case w := <-q.writes:
+				q.write(w)
+			case <-q.life.Done():
+			}
 		}
 		stop()
 		q.drop(kerrors.NotLeaderOrFollower)
@@ -131,7 +139,11 @@ func (q *queue) follow(now sharepartition.Now) (settled []pendingAck) {
 		q.m.work.Go(func() { q.sendLetters(letters) })
 	}
 	if w, ok := q.core.NextWrite(); ok {
-		q.m.work.Go(func() { q.write(w) })
+		select {
+		case q.writes <- w:
+		default: // it still answers those who waited for the last write
+			q.m.work.Go(func() { q.write(w) })
+		}
 	}
 	if due, ok := q.core.NextDeadline(); ok && (q.timerMs == 0 || due < q.timerMs) {
 		if q.timerMs = due; q.timer != nil {

@@ -127,11 +127,15 @@ func (q *queue) write(w sharepartition.Write) {
 	case err != nil:
 		q.kill(notLoaded(err))
 	default:
+		awaited := false
 		q.update(func(sharepartition.Now) {
+			awaited = len(q.waiting) > 0
 			q.storing.write, q.storing.hasNotes = trouble{}, q.storing.hasNotes || w.Notes != nil
 			q.core.Written()
 		})
-		q.wake()
+		if awaited {
+			q.wake()
+		}
 	}
 }
 
