@@ -81,7 +81,7 @@ func (t *topic) checkMetadata(im *image.Image) {
 // topic allows any replica, n is the last known leader, so it must have lost them itself. If it
 // has reported the loss of fsynced ones, it may be elected only as the only replica.
 func (t *topic) mayLose(n *node) bool {
-	return t.index == uncleanTopic || n.hasLossToReport(true) || n.lostDisk > 0 && t.wasAlone || n.lostCache > 0 && t.index != strictTopic
+	return t.index == uncleanTopic || n.hasLossToReport(true) || n.lostDisk > 0 && t.wasAlone || n.lostCache > 0 && !t.alwaysStrict()
 }
 
 // needsOperator reports whether lost disks have left no replica that the controller trusts.
@@ -145,7 +145,7 @@ func (t *topic) checkElectable() {
 		return
 	}
 	p := t.registration
-	fsynced := t.index == strictTopic || p.Fsynced
+	fsynced := t.alwaysStrict() || p.Fsynced
 	for _, ids := range [][]int32{p.ISR, p.ELR, p.Restarted} {
 		for _, id := range ids {
 			n := t.w.node(id)
@@ -181,7 +181,7 @@ func (t *topic) checkAcked(r *replica, a waitingAppend) {
 			t.violated("n%d acknowledges offset %d, which is not committed", r.id(), rec.offset)
 		}
 	}
-	if have := bits.OnesCount(rec.fsyncedBy); t.index == strictTopic && have < copies {
+	if have := bits.OnesCount(rec.fsyncedBy); t.alwaysStrict() && have < copies {
 		t.violated("n%d acknowledges offset %d, which is fsynced on %d of %d replicas", r.id(), rec.offset, have, copies)
 	}
 }

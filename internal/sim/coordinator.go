@@ -19,13 +19,16 @@ const (
 	writeTimeoutMs = 5000
 )
 
-// leadership is what a replica holds for transactions during one leader epoch. It is the model of
-// coordinator/runtime and txnservice, around the real coordinator core and producer state.
+// leadership is what a replica holds for transactions and queues during one leader epoch. It is the
+// model of coordinator/runtime and txnservice, around the real coordinator core and producer state.
 type leadership struct {
 	*replica
 	epoch     int32
 	shard     *txn.Shard
 	producers *producerstate.State
+
+	states *stateShard  // once a queue has asked for its state
+	engine *queueEngine // once a worker has asked for records
 }
 
 // txnBatch is the content of a record that a producer has written, or of a marker.

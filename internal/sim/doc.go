@@ -20,6 +20,10 @@
 //     disks of all replicas that were known to be complete.
 //   - A transaction ends, with the same result in all its partitions, and that is the one
 //     that its producer was told (transactions.go).
+//   - In a queue, which runs the cores of sharepartition and coordinator/sharestate, an offset
+//     has one holder in a leader epoch. Once an accept or a rejection is confirmed, the record
+//     is not delivered in that epoch or a later one. Every record ends as accepted, given up
+//     or expired (queue_check.go).
 //
 // A run is a function of its seed. To watch one:
 //

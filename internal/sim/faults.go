@@ -177,13 +177,17 @@ func (w *world) configure(name, value string) {
 	})
 }
 
-// deleteRecords lets retention run on one node.
+// deleteRecords lets retention run on one node. The state of queues has none.
 func deleteRecords(w *world, n *node, _ int64) {
-	for _, t := range w.topics {
-		t.eachReplica(func(r *replica) {
-			if r.id() == n.id {
-				r.deleteBelow(r.log.end() - w.between(0, 30))
-			}
-		})
+	for _, t := range w.topics[:queueStateTopic] {
+		t.applyRetention(n)
 	}
+}
+
+func (t *topic) applyRetention(n *node) {
+	t.eachReplica(func(r *replica) {
+		if r.id() == n.id {
+			r.deleteBelow(r.log.end() - t.w.between(0, 30))
+		}
+	})
 }

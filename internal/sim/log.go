@@ -15,7 +15,9 @@ type record struct {
 	previous *record
 	// fsyncedBy has a bit for each node that has ever fsynced it.
 	fsyncedBy uint
-	// content is nil, a txnBatch or a coordinator.Record.
+	// cleanedBy has a bit for each node on which compaction has removed it. Only queues look at that.
+	cleanedBy uint
+	// content is nil, a txnBatch, a coordinator.Record or a stateRecord.
 	content any
 }
 

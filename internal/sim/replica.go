@@ -33,7 +33,7 @@ type replica struct {
 	fetches  int // counts the fetches sent; only the answer to the last leads to another
 	appends  []waitingAppend
 	parked   []*fetch
-	leads    *leadership // only with transactions
+	leads    *leadership // only with transactions or queues
 }
 
 type waitingAppend struct {

@@ -17,6 +17,8 @@ const (
 	replicatedTopic // durability=replicated
 	changingTopic   // an operator keeps changing its durability and min.insync.replicas
 	uncleanTopic    // allows unclean elections
+	// queueStateTopic stands for __share_group_state. Only a cluster with queues has it.
+	queueStateTopic
 	topicCount
 )
 
@@ -29,24 +31,27 @@ type topic struct {
 	history
 }
 
-func (w *world) createTopics() {
-	for i := range topicCount {
-		t := &topic{w: w, index: i, name: fmt.Sprint("t", i), id: types.UUID{'t', byte(i)}, history: newHistory()}
-		w.topics = append(w.topics, t)
-		rt := kmsg.CreateTopicsRequestTopic{Topic: t.name, NumPartitions: 1, ReplicationFactor: int16(w.shape.replicas)}
-		switch i {
-		case replicatedTopic, changingTopic:
-			rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "durability", Value: new("replicated")}}
-		case uncleanTopic:
-			rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "unclean.leader.election.enable", Value: new("true")}}
-		}
-		administer(w, func(c *controller.Core) controller.Result[*kmsg.CreateTopicsResponse] {
-			req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{rt}}
-			return c.CreateTopics(controller.CreateTopicsInput{Req: req, NewID: func() types.UUID { return t.id }, Random: w.rng.Uint64()})
-		})
-		t.runClients()
+// createTopic creates the next topic of the list above.
+func (w *world) createTopic() {
+	i := len(w.topics)
+	t := &topic{w: w, index: i, name: fmt.Sprint("t", i), id: types.UUID{'t', byte(i)}, history: newHistory()}
+	w.topics = append(w.topics, t)
+	rt := kmsg.CreateTopicsRequestTopic{Topic: t.name, NumPartitions: 1, ReplicationFactor: int16(w.shape.replicas)}
+	switch i {
+	case replicatedTopic, changingTopic:
+		rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "durability", Value: new("replicated")}}
+	case uncleanTopic:
+		rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "unclean.leader.election.enable", Value: new("true")}}
 	}
+	administer(w, func(c *controller.Core) controller.Result[*kmsg.CreateTopicsResponse] {
+		req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{rt}}
+		return c.CreateTopics(controller.CreateTopicsInput{Req: req, NewID: func() types.UUID { return t.id }, Random: w.rng.Uint64()})
+	})
+	t.runClients()
 }
+
+// alwaysStrict reports whether the checks may count on strict durability at all times.
+func (t *topic) alwaysStrict() bool { return t.index == strictTopic || t.index == queueStateTopic }
 
 func (t *topic) strictIn(im *image.Image) bool {
 	value, ok := im.Configs.Value(image.ResourceTopic, t.name, "durability")

@@ -28,21 +28,23 @@ var transactionFaults = []fault{
 
 // RunTransactions is like Run, with transactional producers of the old and the new protocol.
 func RunTransactions(seed uint64, trace io.Writer) (Result, error) {
-	return simulate(seed, trace, func(w *world) {
-		w.runCoordinators()
-		var producers []*producer
-		for i := range 4 {
-			p := &producer{w: w, id: fmt.Sprint("p", i), version: int16(i%2) * txn.EpochPerTransaction}
-			p.start()
-			producers = append(producers, p)
-		}
-		w.injectFaults(transactionFaults)
-		for _, p := range producers {
-			p.kill()
-		}
-		w.heal()
-		w.checkTransactions()
-	})
+	return simulate(seed, trace, func(w *world) { w.transactAmidFaults() })
+}
+
+func (w *world) transactAmidFaults(always ...fault) {
+	w.runCoordinators()
+	var producers []*producer
+	for i := range 4 {
+		p := &producer{w: w, id: fmt.Sprint("p", i), version: int16(i%2) * txn.EpochPerTransaction}
+		p.start()
+		producers = append(producers, p)
+	}
+	w.injectFaults(transactionFaults, always...)
+	for _, p := range producers {
+		p.kill()
+	}
+	w.heal()
+	w.checkTransactions()
 }
 
 func (w *world) runCoordinators() {

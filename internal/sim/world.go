@@ -27,6 +27,7 @@ type Result struct {
 	Truncations  int
 	Transactions int
 	OldCopies    int
+	Queues       QueueCounts
 }
 
 // Add adds the counts of another run.
@@ -38,12 +39,13 @@ func (r *Result) Add(other Result) {
 	r.Truncations += other.Truncations
 	r.Transactions += other.Transactions
 	r.OldCopies += other.OldCopies
+	r.Queues.add(other.Queues)
 }
 
 // String returns the counts.
 func (r Result) String() string {
-	return fmt.Sprintf("%d simulated seconds, %d faults, %d elections, %d truncations, %d acknowledged records, %d transactions",
-		r.SimulatedMs/1000, r.Faults, r.Elections, r.Truncations, r.Acked, r.Transactions)
+	return fmt.Sprintf("%d simulated seconds, %d faults, %d elections, %d truncations, %d acknowledged records, %d transactions, %d confirmed accepts",
+		r.SimulatedMs/1000, r.Faults, r.Elections, r.Truncations, r.Acked, r.Transactions, r.Queues.Confirmed)
 }
 
 // Run simulates the cluster that seed stands for. It returns an error for the first broken
@@ -99,6 +101,7 @@ type world struct {
 	net    network
 	quorum *quorum
 	topics []*topic
+	queues []*queue
 
 	nodes, brokers, voters []*node
 
@@ -143,7 +146,9 @@ func (w *world) form(s shape) {
 			return !ok || b.Fenced
 		})
 	})
-	w.createTopics()
+	for range queueStateTopic {
+		w.createTopic()
+	}
 	w.awaitRecovery()
 }
 

@@ -101,6 +101,16 @@ var sabotages = []sabotage{
 		by: transactions, complaint: "is torn|has the wrong result",
 	},
 	{
+		name: "confirm an acknowledgement before it is written", file: "sharepartition/write.go",
+		right: "return t.write <= q.writes.done && ", wrong: "return ",
+		by: guard{"sim", "TestConfirmedAcceptSurvivesAPowerCutOfAllNodes"}, complaint: "after its end was confirmed",
+	},
+	{
+		name: "let a deposed leader write the state of a queue", file: "coordinator/sharestate/requests.go",
+		right: "case leaderEpoch < st.LeaderEpoch:", wrong: "case false:",
+		by: guard{"sim", "TestQueueTrap01.*"}, complaint: "the deposed leader of epoch|after its end was confirmed",
+	},
+	{
 		name: "skip the check of a transactional id", file: "handlers/produce.go",
 		right: "&& who.may(acl.Write, acl.TransactionalID.Named(*req.TransactionID))", wrong: "",
 		by: guard{"../test/permissions", "TestEachRouteNeedsItsPermissions/tidemark/Produce_in_a_transaction"}, complaint: "is not denied with TRANSACTIONAL_ID_AUTHORIZATION_FAILED",

@@ -17,8 +17,11 @@ func TestNewSeeds(t *testing.T) {
 	first := testkit.Seed(t) << 20 // so that neighbouring seeds share no run
 	for seed := first; sum.SimulatedMs < *seconds*1000 && violations < enough; seed++ {
 		run, test := sim.Run, "TestSeeds"
-		if seed%4 == 0 {
+		switch seed % 8 {
+		case 0, 4:
 			run, test = sim.RunTransactions, "TestTxnTrap07"
+		case 1, 2:
+			run, test = sim.RunQueues, "TestQueuesKeep"
 		}
 		r, err := run(seed, nil)
 		if err != nil {
