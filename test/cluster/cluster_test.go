@@ -86,7 +86,7 @@ func newCluster(t *testing.T, l layout) *cluster {
 		Settings: append([]string{
 			"min.insync.replicas=2", "default.replication.factor=3", "offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3",
 			"initial.broker.registration.timeout.ms=180000",
-		}, strings.Fields(l.settings)...),
+		}, slices.Concat(queueSettings, strings.Fields(l.settings))...),
 	}
 	if !*open {
 		spec.Listeners[0].Protocol, spec.Security = rig.SASLSSL, &rig.Security{Users: []string{loadUser}}
@@ -130,6 +130,13 @@ func (c *cluster) must(err error) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
+	}
+}
+
+// violation fails the test from any goroutine. Many follow from the first, so only that one is shown.
+func (c *cluster) violation(format string, args ...any) {
+	if c.t.Context().Err() == nil && !c.t.Failed() {
+		c.t.Errorf(time.Now().Format(clock)+" "+format, args...)
 	}
 }
 

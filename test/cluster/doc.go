@@ -13,6 +13,9 @@
 //
 //	go test ./test/cluster -v -artifacts -timeout 90m -run TestRandomOperator -operator.for=1h
 //
+// TestQueues adds a share group on a compacted topic with transactions. With -queues or -soak, the
+// tests of faults have one too.
+//
 // Networks are cut between network namespaces and power on loop disks, which needs root. With
 // -soak, each test adds many faults in a random order, and the slow tests run too.
 package cluster

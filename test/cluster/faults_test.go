@@ -30,13 +30,19 @@ type fault struct {
 }
 
 // suffer runs each fault once on a leader. With -soak, as many as more follow, drawn at random,
-// on any node and at any moment.
+// on any node and at any moment, and a queue suffers too.
 func (l *load) suffer(more int, faults ...fault) {
 	l.t.Helper()
+	var q *queue
+	if *soak || *withQueues {
+		q = l.newQueue("jobs", [][]int32{{1, 2, 3}, {2, 3, 1}})
+	}
 	run := func(f fault, n *node) {
 		l.t.Logf("%s %s, node %d", time.Now().Format("15:04:05.000"), f.name, n.id)
 		f.run(l, n)
-		l.awaitHealthy()
+		if l.awaitHealthy(); q != nil {
+			q.awaitAccepts()
+		}
 	}
 	for _, f := range faults {
 		run(f, l.leader(loadTopic))
@@ -48,6 +54,9 @@ func (l *load) suffer(more int, faults ...fault) {
 	for range more {
 		time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond)
 		run(faults[random.IntN(len(faults))], l.nodes[random.IntN(len(l.nodes))])
+	}
+	if q != nil {
+		q.check()
 	}
 	l.check(len(faults) + more)
 }

@@ -75,13 +75,6 @@ func newLoad(c *cluster, settings ...string) *load {
 	return l
 }
 
-// violation fails the test. Many follow from the first, so only that one is shown.
-func (l *load) violation(format string, args ...any) {
-	if l.t.Context().Err() == nil && !l.t.Failed() {
-		l.t.Errorf(format, args...)
-	}
-}
-
 func (l *load) produce() {
 	for p := range int32(loadPartitions) {
 		if l.sent[p].Load()-l.acked[p].Load() >= 200 {

@@ -95,8 +95,6 @@ func TestRandomOperator(t *testing.T) {
 // operatorSettings let the cleaner and retention work within seconds, and keep the metadata log small.
 const operatorSettings = impatient + streamsSettings + `auto.leader.rebalance.enable=false
 auto.create.topics.enable=false
-transaction.state.log.num.partitions=2
-share.coordinator.state.topic.num.partitions=2
 log.cleaner.backoff.ms=500
 log.retention.check.interval.ms=3000
 log.segment.delete.delay.ms=2000
@@ -302,13 +300,6 @@ func (o *operator) tell(format string, args ...any) {
 	if testing.Verbose() {
 		o.t.Helper()
 		o.t.Log(o.story[len(o.story)-1])
-	}
-}
-
-// violation fails the test from any goroutine. Many follow from the first, so only that one is shown.
-func (o *operator) violation(format string, args ...any) {
-	if o.t.Context().Err() == nil && !o.t.Failed() {
-		o.t.Errorf(time.Now().Format(clock)+" "+format, args...)
 	}
 }
 
