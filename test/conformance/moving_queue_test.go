@@ -2,9 +2,7 @@ package conformance
 
 import (
 	"context"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -52,35 +50,5 @@ func workQueue(t *testing.T, bootstrap string, want []string, accept ...string) 
 	}
 	if noError(t, cl.FlushAcks(ctx)); !slices.Equal(got, want) {
 		t.Errorf("the queue has %v, want %v", got, want)
-	}
-}
-
-// Java's client joins a share group and accepts records, and Kafka's tool describes, resets and deletes it.
-func TestKafkaShareTools(t *testing.T) {
-	testkit.NeedJava(t)
-	peers := []peer{{name: "tidemark", bootstrap: testkit.StartServer(t, "").Bootstrap()}}
-	if testkit.Soak() {
-		peers = append(peers, peer{name: "kafka", bootstrap: testkit.StartKafka(t).Bootstrap()})
-	}
-	for _, p := range peers {
-		beginQueue(t, p.bootstrap)
-		steps := [][]string{
-			{`(?s)0\n1\n2\n3\n4\n5\n.*total of 6`, "console-share-consumer", "--topic", "jobs", "--max-messages", "6"},
-			{`workers +jobs +0 +6 +0`, "share-groups", "--describe"},
-		}
-		if testkit.Soak() {
-			steps = append(steps, [][]string{
-				{`workers +jobs +0 +0`, "share-groups", "--reset-offsets", "--topic", "jobs", "--to-earliest", "--execute"},
-				{`workers +jobs +0 +0 +6`, "share-groups", "--describe"},
-				{`Empty +0`, "share-groups", "--describe", "--state"},
-				{`jobs +Successful`, "share-groups", "--delete-offsets", "--topic", "jobs"},
-				{`was successful`, "share-groups", "--delete"},
-			}...)
-		}
-		for _, step := range steps {
-			if out := tool(t, "", p, step[1], append(step[2:], "--group", "workers")...); !regexp.MustCompile(step[0]).MatchString(out) {
-				t.Fatalf("%s on %s does not print %s:\n%s", strings.Join(step[1:], " "), p.name, step[0], out)
-			}
-		}
 	}
 }

@@ -18,12 +18,21 @@ import (
 // TestFranzGo runs chains of transactional consumers in both group protocols. franz-go uses
 // version 2 of transactions (KIP-890).
 func TestFranzGo(t *testing.T) {
+	wantPassed(t, runFranzGo(t, "^TestTxnEtl$"), "--- PASS: TestTxnEtl/", 6)
+}
+
+// TestFranzGoQueues runs all tests of franz-go's share consumer that need a broker.
+func TestFranzGoQueues(t *testing.T) {
+	wantPassed(t, runFranzGo(t, "^Test(ShareGroup.*|ConsumeRegexShareSkipsInternal)$"), "\n--- PASS: Test", 5)
+}
+
+func runFranzGo(t *testing.T, tests string) []byte {
+	t.Helper()
 	needSoak(t)
 	runner := filepath.Join(t.TempDir(), "runner")
 	testkit.Run(t, "go", "test", "-c", "-vet=off", "-o", runner, "github.com/twmb/franz-go/pkg/kgo")
 	env := []string{"KGO_SEEDS=" + newCluster(t, 1).Bootstrap(), "KGO_TEST_RF=1", "KGO_TEST_RECORDS=20000", "KGO_LOG_LEVEL=none"}
-	out := run(t, t.TempDir(), env, runner, "-test.v", "-test.run=^TestTxnEtl$", "-test.timeout=15m")
-	wantPassed(t, out, "--- PASS: TestTxnEtl/", 6)
+	return run(t, t.TempDir(), env, runner, "-test.v", "-test.run="+tests, "-test.timeout=15m")
 }
 
 // TestLibrdkafka runs tests from the source that comes with confluent-kafka-javascript. librdkafka
