@@ -40,6 +40,7 @@ func TestAgainstKafka(t *testing.T) {
 	b := start(t)
 	b.compareCodecs(t)
 	t.Run("streams groups", b.compareStreams)
+	t.Run("queues", b.compareQueues)
 	seed := *seedFlag
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano()) % 1_000_000_000

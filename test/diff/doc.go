@@ -8,4 +8,6 @@
 // again under other topic names. Values that always differ (ids, ports, clocks, paths)
 // are replaced by names before comparing. Intended differences are listed with their
 // reasons in intended_test.go.
+//
+// Share groups have scripts instead, and a list of their own (queues_test.go).
 package diff
