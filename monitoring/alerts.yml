@@ -115,6 +115,25 @@ groups:
         annotations:
           summary: "retention deleted records of {{ $labels.topic }}/{{ $labels.partition }} before {{ $labels.group }} committed them"
           description: "Raise retention.ms of the topic until the group has caught up."
+      - alert: QueueGaveUpWithoutLetter
+        expr: tidemark_queue_given_up_without_letter > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}/{{ $labels.partition }}, and has no dead letters"
+          description: "They used up their deliveries. `tidemark queue describe {{ $labels.group }}` lists them; read them before retention does."
+      - alert: QueueGivesUpRecords
+        expr: increase(tidemark_queue_given_up_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} gives up records of {{ $labels.topic }}/{{ $labels.partition }}"
+          description: "`tidemark queue describe {{ $labels.group }}` says which and why, and `tidemark quarantine redrive` sends dead letters again."
+      - alert: QueueFull
+        expr: tidemark_line_verdict{verdict="FULL"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} gets no new records of {{ $labels.topic }}/{{ $labels.partition }}, because too many are unfinished"
+          description: "`tidemark why {{ $labels.group }} {{ $labels.topic }}/{{ $labels.partition }}` tells whether they are held or wait for retries."
       - alert: LogWasTruncated
         expr: tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1
         for: 1m

@@ -55,12 +55,15 @@ func (v *viewer) moveCommits(ctx context.Context, p preview, group string, apply
 	if view.Active() {
 		p.Blocked = "The group has " + words.Of(len(view.Members), "member") + ". Stop its consumers first: they would overwrite the change with their next commit, so the cluster refuses it."
 	}
+	if view.Type == groups.Share {
+		p.Notes = append(p.Notes, "This is a share group: all records from the new start on are delivered, also those that are finished.")
+	}
 	p.moves(moves)
 	if apply && p.Blocked != "" {
 		return preview{}, &problem{http.StatusConflict, "Nothing was changed. " + p.Blocked, "Then repeat it."}
 	}
 	if apply {
-		err = groups.Reset(ctx, v.reader, group, moves)
+		err = groups.Reset(ctx, v.reader, view, moves)
 	}
 	return p, err
 }

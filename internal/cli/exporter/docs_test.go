@@ -85,15 +85,14 @@ func writeMetrics(t *testing.T) map[string]bool {
 // that a broker and the exporter have. A rule about a series that does not exist never
 // fires, and nobody would notice.
 func TestMonitoringUsesRealSeries(t *testing.T) {
-	source, err := os.ReadFile("series.go")
-	if err != nil {
-		t.Fatal(err)
+	var source []byte
+	for _, file := range []string{"series.go", "compat.go", "queues.go"} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source = append(source, text...)
 	}
-	compat, err := os.ReadFile("compat.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	source = append(source, compat...)
 	real := map[string]bool{}
 	for _, m := range regexp.MustCompile(`ours\("([a-z_]+)"`).FindAllSubmatch(source, -1) {
 		real["tidemark_line_"+string(m[1])] = true

@@ -147,7 +147,9 @@ func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Readi
 func (e *emitter) view(v *survey.View) {
 	e.gauge(unread, one(v.Error != ""), v.Group)
 	e.gauge(groupVerdict, 1, v.Group, string(v.Verdict().Outcome()))
-	e.compatGroup(v)
+	if !v.IsQueue() { // kafka_exporter knows no share groups
+		e.compatGroup(v)
+	}
 	if n, ok := v.Members.Get(); ok {
 		e.gauge(members, float64(n), v.Group)
 	}
@@ -180,6 +182,10 @@ func (e *emitter) line(l *line.Line) {
 	e.counter(effects, l.Quarantined, append(labels[:3:3], "quarantined")...)
 	if l.InFlight != nil {
 		e.inFlight(l, labels)
+	}
+	if l.Queue != nil {
+		e.queue(l.Queue, labels)
+		return
 	}
 	e.compat(l, partition)
 }

@@ -96,13 +96,16 @@ func printHead(a *app.App, v groups.View) {
 	if v.Assignor != "" {
 		parts = append(parts, "assignor "+v.Assignor)
 	}
-	if v.ProtocolType != "" && v.ProtocolType != "consumer" {
+	if v.ProtocolType != "" && v.ProtocolType != "consumer" && v.Type != groups.Share {
 		parts = append(parts, "protocol type "+v.ProtocolType)
 	}
 	parts = append(parts, words.Of(int64(len(v.Members)), "member"), fmt.Sprintf("coordinator %d", v.Coordinator))
 	a.Printf("%s\n", strings.Join(parts, "  "))
 	if v.Obstacle != "" {
 		a.Printf("it does not run: %s\n", v.Obstacle)
+	}
+	if v.Type == groups.Share {
+		a.Printf("note: COMMITTED is the first unfinished offset, and later ones may be finished: see \"tidemark queue describe %s\"\n", words.Shell(v.Group))
 	}
 	if n := classicMembers(v); n > 0 && v.Type == groups.Consumer {
 		a.Printf("note: %s still speak the classic protocol: the group is in migration\n", words.Of(int64(n), "member"))

@@ -89,6 +89,9 @@ func deleteOffsets(parent context.Context, a *app.App, group string, specs []str
 	if err != nil {
 		return err
 	}
+	if v.Type == groups.Share {
+		return app.Failed("%s is a share group, which forgets only whole topics", group).Fix("use \"tidemark queue delete %s --topic TOPIC\"", words.Shell(group))
+	}
 	rows, err := positions(ctx, adm, v)
 	if err != nil {
 		return err

@@ -2,26 +2,33 @@ package group
 
 import (
 	"context"
+	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
+const deliveredAgain = "Records beyond the new start are delivered again, even if they are finished"
+
 func queueDescribeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe NAME", Short: "Show the workers of a share group, and what it has not finished", Args: cobra.ExactArgs(1),
+		Use: "describe NAME", Short: "Show the workers of a share group, what they hold, and what was given up", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
 				q, err := groups.LoadQueue(ctx, r, args[0])
+				if _, answered := errors.AsType[*kerr.Error](err); answered && !groups.StartsNew(err) {
+					return app.Undecided(cover.Gaps{cluster.GapOf("the queue", err)})
+				}
 				if err != nil {
 					return app.From(err)
 				}
@@ -32,26 +39,6 @@ func queueDescribeCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
-}
-
-func showQueue(a *app.App, q *groups.Queue) error {
-	if a.JSON() {
-		return a.Emit(q)
-	}
-	a.Printf("share group %s: %s, %s\n", q.Group, q.State, words.Of(len(q.Workers), "worker"))
-	t := app.NewTable("TOPIC", ">PARTITION", ">START", ">LOG-END", ">UNFINISHED", "NOTE")
-	for _, p := range q.Partitions {
-		t.Row(p.Topic, p.Partition, number(p.Start), number(p.LogEnd), number(p.Unfinished), p.Problem)
-	}
-	if a.Print(t); len(q.Workers) > 0 {
-		t = app.NewTable("WORKER", "CLIENT", "HOST", "TOPICS")
-		for _, w := range q.Workers {
-			t.Row(w.Member, w.ClientID, w.Host, strings.Join(w.Topics, ","))
-		}
-		a.Printf("\n")
-		a.Print(t)
-	}
-	return nil
 }
 
 // idleQueue reads a share group that is to be changed, and refuses one with workers.
@@ -109,7 +96,7 @@ func resetQueue(ctx context.Context, a *app.App, r *cluster.Reader, name string,
 	if err := showMoves(a, name, to.String(), moves, o.execute); err != nil || o.execute || a.JSON() {
 		return err
 	}
-	a.Note("nothing was changed: add --yes to move to %s. Records beyond the new start are delivered again, even if they are finished", to)
+	a.Note("nothing was changed: add --yes to move to %s. %s", to, deliveredAgain)
 	return nil
 }
 

@@ -92,7 +92,7 @@ func move(parent context.Context, a *app.App, group, to string, execute bool, pl
 		return err
 	}
 	if execute {
-		if err := groups.Reset(ctx, adm.reader, group, moves); err != nil {
+		if err := groups.Reset(ctx, adm.reader, v, moves); err != nil {
 			return refused(err)
 		}
 	}
@@ -107,6 +107,8 @@ func move(parent context.Context, a *app.App, group, to string, execute bool, pl
 		a.Note("moved %s of group %s", words.Of(int64(len(moves)), "commit"), group)
 	case isNew:
 		a.Note("there is no group %s yet (see \"tidemark group list\"); nothing was changed: add --yes to make it", group)
+	case v.Type == groups.Share:
+		a.Note("nothing was changed: add --yes to move. %s", deliveredAgain)
 	default:
 		a.Note("nothing was changed: add --yes to move")
 	}

@@ -17,6 +17,8 @@ type options struct {
 	topics   []string
 	// given are the flags of the command line that "why" needs too.
 	given string
+	// connection are those that every command needs.
+	connection string
 }
 
 // Command returns the lines command.
@@ -50,8 +52,15 @@ With --format json and in the metrics of "tidemark exporter", every partition ha
   UNSTABLE n       n offsets are behind an old open transaction, which read_committed cannot pass
   UNKNOWN          a reading failed
 
+A share group counts what is finished as committed, and has three more words:
+
+  RETRYING n       n records wait for another delivery
+  FULL             so many records are unfinished that no new one is delivered
+  GIVEN-UP n       n records were given up, the last of them within an hour
+
 With --once the exit code is 2 when a partition is BEYOND-END, REPLACED, COMMIT-AHEAD, EXPIRED, STALLED, DESERTED,
-TOO-SLOW, or UNSTABLE with an age. Otherwise it is 3 when something was not seen, and the message names it.`,
+TOO-SLOW, UNSTABLE with an age, or GIVEN-UP because a record used up its deliveries and has no dead letter. Otherwise it
+is 3 when something was not seen, and the message names it.`,
 		Example: "  tidemark lines\n  tidemark lines billing --once --format json\n  tidemark lines billing --effects sqlite:billing.db\n" +
 			"  tidemark lines billing --effects postgres://db/app --effects-query \"SELECT topic, partition, max(done)+1 AS effect FROM progress GROUP BY 1, 2\"",
 		Args:              cobra.MaximumNArgs(1),
@@ -61,7 +70,7 @@ TOO-SLOW, or UNSTABLE with an age. Otherwise it is 3 when something was not seen
 			if len(args) > 0 {
 				group = args[0]
 			}
-			o.given = given(cmd)
+			o.given, o.connection = given(cmd), Connection(cmd)
 			o.once = o.once || !a.Screen && !cmd.Flags().Changed("interval")
 			return run(cmd.Context(), a, group, o)
 		},

@@ -26,6 +26,11 @@ const (
 	readPart
 	unreadPart
 	openPart
+	finishedPart // those of a queue
+	heldPart
+	retryPart
+	waitPart
+	unfinishedPart
 )
 
 // piece is text at a place of a row. Later pieces cover earlier ones.
@@ -51,7 +56,11 @@ var parts = []struct {
 	name  string
 }{
 	{committedPart, "━", "committed"}, {donePart, "█", "done"}, {readPart, "▓", "read"}, {openPart, "▒", "not committed"}, {unreadPart, "░", "not read"},
+	{finishedPart, "━", "finished"}, {heldPart, "▓", "held"}, {retryPart, "█", "retrying"}, {unfinishedPart, "▒", "unfinished"}, {waitPart, "░", "waiting"},
 }
+
+// queueParts is the index of the first part of a queue's bar.
+const queueParts = 5
 
 // view returns the rows of the screen.
 func (m *model) view() []row {
@@ -195,8 +204,14 @@ func drawBar(l *line.Line, x, width int, scale int64) []piece {
 		}
 		return max(1, int(float64(n)/float64(scale)*float64(width-2)))
 	}
-	sizes := make([]int, len(parts))
+	sizes, kinds := make([]int, queueParts), parts
+	if l.Queue != nil {
+		kinds = parts[queueParts:]
+	}
 	switch {
+	case l.Queue != nil && l.Queue.Begun():
+		r := l.Queue.Report
+		sizes[1], sizes[2], sizes[4] = cells(boundary.At(r.Held+r.Letters+r.Storing)), cells(boundary.At(r.Retrying)), cells(l.Unread)
 	case l.Effect.Present() && l.Position.Present():
 		sizes[1], sizes[2], sizes[4] = cells(l.CommitBehind), cells(l.EffectBehind), cells(l.Unread)
 	case l.Position.Present():
@@ -214,7 +229,7 @@ func drawBar(l *line.Line, x, width int, scale int64) []piece {
 	var out []piece
 	for i, n := range sizes {
 		if n > 0 {
-			out = append(out, piece{x, strings.Repeat(parts[i].char, n), parts[i].style})
+			out = append(out, piece{x, strings.Repeat(kinds[i].char, n), kinds[i].style})
 		}
 		x += n
 	}

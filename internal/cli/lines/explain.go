@@ -22,13 +22,16 @@ func Explanation(ans survey.Answer) []string {
 	if len(l.Verdict) == 0 {
 		return []string{"not seen: " + ans.Verdict.Gaps().String()}
 	}
-	out := []string{
-		fmt.Sprintf("%s %s/%d: %s", l.Group, l.Topic, l.Partition, l.Summary()),
-		"  verdict: " + l.Verdict.String(),
-		fmt.Sprintf("  log start %s, committed %s, done %s, read %s, log end %s (last stable %s)",
-			read(l.LogStart), committed(l), reported(l.Effect), reported(l.Position), read(l.HighWatermark), read(l.LastStable)),
-	}
+	out := []string{fmt.Sprintf("%s %s/%d: %s", l.Group, l.Topic, l.Partition, l.Summary()), "  verdict: " + l.Verdict.String()}
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf("  "+format, args...)) }
+	holds := "held by"
+	if l.Queue != nil {
+		holds = "look at" // in a queue, workers hold records
+		add("log start %s, first unfinished %s, log end %s (last stable %s)", read(l.LogStart), committed(l), read(l.HighWatermark), read(l.LastStable))
+	} else {
+		add("log start %s, committed %s, done %s, read %s, log end %s (last stable %s)",
+			read(l.LogStart), committed(l), reported(l.Effect), reported(l.Position), read(l.HighWatermark), read(l.LastStable))
+	}
 	if l.Owner != "" {
 		text := "read by " + l.Owner
 		if age := line.Age(l.FetchAgeMs); age != "" {
@@ -37,10 +40,13 @@ func Explanation(ans survey.Answer) []string {
 		add("%s", text)
 	}
 	if b := ans.Blocking; b != nil {
-		add("held by %s", held(b))
+		add("%s %s", holds, held(b))
 		if b.Note != "" {
 			add("%s", b.Note)
 		}
+	}
+	for _, text := range ans.Account {
+		add("%s", text)
 	}
 	if f := l.InFlight; f != nil && f.Oldest.Present() {
 		add("delivered %s before the last report, failed attempts: %d; in flight: %d running, %d queued, %d waiting to retry",
@@ -54,7 +60,7 @@ func Explanation(ans survey.Answer) []string {
 	}
 	switch {
 	case l.NotReported == "":
-	case l.Effect.Present():
+	case l.Effect.Present(), l.Queue != nil:
 		add("not reported: %s", l.NotReported)
 	default:
 		add("not reported: %s; --effects names where it is stored", l.NotReported)

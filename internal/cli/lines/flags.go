@@ -2,7 +2,9 @@ package lines
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -70,8 +72,33 @@ func (f *Flags) Surveyor(adm *app.Admin, timeout time.Duration) (*survey.Surveyo
 // given repeats flags of a command line for the next one, which would otherwise ask
 // another cluster, or judge by other effects.
 func given(cmd *cobra.Command) string {
+	return Connection(cmd) + repeat(cmd, "effects", "effects-query", "beacon-interval", "stalled-after", "working-up-to", "behind-after")
+}
+
+// Connection returns the flags of a command line that choose the cluster, each after a space.
+func Connection(cmd *cobra.Command) string {
+	return repeat(cmd, "context", "bootstrap-server", "command-config")
+}
+
+// advised finds a command in parentheses. Its quoted arguments may have any character.
+var advised = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\(tidemark (?:'[^']*'|\\'|[^'()])*\)`) })
+
+// Aim adds connection to the commands that an answer advises, which would otherwise go to another cluster.
+func Aim(ans *survey.Answer, connection string) {
+	aim := func(text string) string {
+		return advised().ReplaceAllStringFunc(text, func(command string) string { return strings.TrimSuffix(command, ")") + connection + ")" })
+	}
+	for i := range ans.Moves {
+		ans.Moves[i] = aim(ans.Moves[i])
+	}
+	if ans.MoreMembers != nil {
+		ans.MoreMembers.Instead = aim(ans.MoreMembers.Instead)
+	}
+}
+
+func repeat(cmd *cobra.Command, names ...string) string {
 	var out strings.Builder
-	for _, name := range []string{"context", "bootstrap-server", "command-config", "effects", "effects-query", "beacon-interval", "stalled-after", "working-up-to", "behind-after"} {
+	for _, name := range names {
 		f := cmd.Flags().Lookup(name)
 		if f == nil || !f.Changed {
 			continue

@@ -27,7 +27,7 @@ func show(a *app.App, all reading, whole bool) {
 		}
 		gap = long
 		a.PrintLines(text.String())
-		silent = silent || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.NotReported != "" && !l.Effect.Present() })
+		silent = silent || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.NotReported != "" && !l.Effect.Present() && l.Queue == nil })
 	}
 	if silent && !slices.ContainsFunc(all.Groups, hasSource) {
 		a.Printf("\n%s\n", notReported)
@@ -69,7 +69,11 @@ func showView(a *app.App, v survey.View, whole bool) {
 	if whole || quiet < 0 {
 		quiet = len(lines)
 	}
-	showLines(a, lines[:quiet])
+	if v.IsQueue() {
+		showQueues(a, lines[:quiet])
+	} else {
+		showLines(a, lines[:quiet])
+	}
 	if rest := lines[quiet:]; len(rest) > 0 && quiet > 0 {
 		a.Printf("  %s: %s\n", words.Of(len(rest), "more partition"), line.Summarize(rest))
 	}
@@ -84,6 +88,8 @@ func showView(a *app.App, v survey.View, whole bool) {
 func state(v survey.View) string {
 	n, known := v.Members.Get()
 	switch {
+	case known && v.IsQueue():
+		return "share group, " + words.Of(n, "worker")
 	case known && v.State != "":
 		return v.State + ", " + words.Of(n, "member")
 	case known:

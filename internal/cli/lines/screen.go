@@ -25,6 +25,12 @@ var styles = [...]tcell.Style{
 	readPart:      tcell.StyleDefault.Foreground(tcell.ColorOlive),
 	unreadPart:    tcell.StyleDefault.Foreground(tcell.ColorBlue),
 	openPart:      tcell.StyleDefault.Foreground(tcell.ColorTeal),
+
+	finishedPart:   tcell.StyleDefault.Dim(true),
+	heldPart:       tcell.StyleDefault.Foreground(tcell.ColorOlive),
+	retryPart:      tcell.StyleDefault.Foreground(tcell.ColorMaroon),
+	waitPart:       tcell.StyleDefault.Foreground(tcell.ColorBlue),
+	unfinishedPart: tcell.StyleDefault.Foreground(tcell.ColorTeal),
 }
 
 // update changes the model. The readers send updates, because only the loop may touch it.
@@ -141,6 +147,7 @@ func (r *reader) explain(ctx context.Context, t target, updates chan<- update) {
 	request, cancel := r.a.Request(ctx)
 	defer cancel()
 	answer, err := r.surveyor.Why(request, t.group, t.topic, t.partition, r.o.Options(), nil)
+	Aim(&answer, r.o.connection)
 	lines := Explanation(answer)
 	if err != nil {
 		lines = []string{err.Error()}

@@ -1,7 +1,6 @@
 package why
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -29,13 +28,13 @@ func Command(a *app.App) *cobra.Command {
 		ValidArgsFunction: a.CompleteGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				return run(cmd.Context(), a, f, args[0], "", 0)
+				return run(cmd, a, f, args[0], "", 0)
 			}
 			topic, partition, err := ParsePartition(args[1])
 			if err != nil {
 				return app.Usage("%v", err)
 			}
-			return run(cmd.Context(), a, f, args[0], topic, partition)
+			return run(cmd, a, f, args[0], topic, partition)
 		},
 	}
 	f.BindWithPace(cmd)
@@ -53,7 +52,8 @@ func ParsePartition(s string) (string, int32, error) {
 	return "", 0, fmt.Errorf("%q is not TOPIC/PARTITION, such as orders/0", s)
 }
 
-func run(ctx context.Context, a *app.App, f lines.Flags, group, topic string, partition int32) error {
+func run(cmd *cobra.Command, a *app.App, f lines.Flags, group, topic string, partition int32) error {
+	ctx, connection := cmd.Context(), lines.Connection(cmd)
 	masks, err := a.Masks(nil)
 	if err != nil {
 		return err
@@ -71,10 +71,11 @@ func run(ctx context.Context, a *app.App, f lines.Flags, group, topic string, pa
 	o.HideErrors = !masks.Empty()
 	ans, err := s.Why(ctx, group, topic, partition, o, lines.Waiting(a))
 	ans.MaskKeys(masks)
+	lines.Aim(&ans, connection)
 	var none *survey.NoLineError
 	switch {
 	case errors.As(err, &none):
-		return app.Failed("%v", err).Fix("see \"tidemark lines\" for all groups and their partitions")
+		return app.Failed("%v", err).Fix("see \"tidemark lines%s\" for all groups and their partitions", connection)
 	case err != nil:
 		return app.Explain(err, "", "group %s", group)
 	}

@@ -102,10 +102,10 @@ type reader struct {
 func readersOf(ctx context.Context, r *cluster.Reader, topic string) ([]reader, cover.Gaps) {
 	groups, gaps := allGroups(ctx, r)
 	groups = slices.DeleteFunc(groups, func(g cluster.Group) bool { return g.Err != nil }) // they are among the gaps
-	r.FlagForeign(ctx, groups, []string{topic})
+	r.FlagForeign(ctx, groups)
 	var found []reader
 	for _, g := range groups {
-		if g.Err != nil { // such as a share group, whose progress no commit shows
+		if g.Err != nil { // no commit shows its progress
 			gaps = append(gaps, cluster.GapOf("group "+g.Name, g.Err))
 		}
 		one := reader{name: g.Name, commits: map[int32]int64{}}

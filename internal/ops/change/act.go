@@ -102,7 +102,13 @@ func (c *Change) commitStarts(ctx context.Context, t Tools, now *evidence.Eviden
 			continue
 		}
 		// A member may have joined since. The step then goes on waiting for a commit.
-		if err := commitNew(ctx, t, g.Group, commits); err != nil && !errors.Is(err, kerr.UnknownMemberID) {
+		var err error
+		if g.IsQueue() {
+			err = t.Cluster.StartQueues(ctx, g.Group, commits)
+		} else {
+			err = commitNew(ctx, t, g.Group, commits)
+		}
+		if err != nil && !errors.Is(err, kerr.UnknownMemberID) && !errors.Is(err, kerr.NonEmptyGroup) {
 			return fmt.Errorf("commit the start of the new partitions for group %s: %w", g.Group, err)
 		}
 	}

@@ -244,8 +244,8 @@ func TestChangeStopsAtAGroupThatIsTooSlow(t *testing.T) {
 	}
 }
 
-func TestRetentionIsUndecidedWhileAShareGroupReadsTheTopic(t *testing.T) {
-	for topic, want := range map[string]cover.Outcome{"orders": cover.Undecided, "other": cover.Pass} {
+func TestRetentionGuardsWhatAShareGroupHasNotFinished(t *testing.T) {
+	for topic, want := range map[string]cover.Outcome{"orders": cover.Fail, "other": cover.Pass} {
 		tools := connect(t, "a")
 		_, err := kadm.NewClient(tools.Cluster.Client()).CreateTopic(t.Context(), 1, 1, nil, "other")
 		must(t, err)

@@ -2,21 +2,9 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 )
-
-// shareType is the type of a share group (KIP-932).
-const shareType = "share"
-
-// ErrShareGroup means that a group reads records without commits.
-var ErrShareGroup = errors.New("it is a share group, and what waits for one is not counted")
 
 // OnlyCoordinates reports whether the members of a group with a protocol type are known to read
 // nothing through it. Workers of Kafka Connect and schema registries only divide their work.
@@ -24,9 +12,9 @@ func OnlyCoordinates(protocolType string) bool {
 	return protocolType == "connect" || protocolType == "sr"
 }
 
-// FlagForeign sets Err in each group that may read one of the topics, or any topic for nil, in a
-// way that its commits do not show. ReadGroups returns such a group as if nothing waited for it.
-func (r *Reader) FlagForeign(ctx context.Context, groups []Group, topics []string) {
+// FlagForeign sets Err in each group that may read records in a way that its commits do not show.
+// ReadGroups returns such a group as if nothing waited for it.
+func (r *Reader) FlagForeign(ctx context.Context, groups []Group) {
 	lists := map[int32]answer[[]Listed]{}
 	for i := range groups {
 		g := &groups[i]
@@ -38,7 +26,7 @@ func (r *Reader) FlagForeign(ctx context.Context, groups []Group, topics []strin
 			}
 			list := lists[g.Coordinator]
 			if at := slices.IndexFunc(list.value, func(l Listed) bool { return l.Name == g.Name }); at >= 0 {
-				g.Err = r.foreignType(ctx, list.value[at], topics)
+				g.Err = foreignType(list.value[at])
 			} else {
 				g.Err = list.err
 			}
@@ -48,34 +36,11 @@ func (r *Reader) FlagForeign(ctx context.Context, groups []Group, topics []strin
 	}
 }
 
-// foreignType returns an error if the type of a group hides what it reads of the topics.
-func (r *Reader) foreignType(ctx context.Context, g Listed, topics []string) error {
+// foreignType returns an error if the type of a group that was listed and not described hides what it reads.
+func foreignType(g Listed) error {
 	switch g.Type {
 	case "", Classic, Consumer, Streams: // it was created after it had been described
 		return nil
-	case shareType:
-		if topics == nil {
-			return ErrShareGroup
-		}
-		return r.shares(ctx, g, topics)
 	}
-	return fmt.Errorf("groups of the type %.40q cannot be read", g.Type)
-}
-
-// shares returns ErrShareGroup if a share group has offsets in one of the topics.
-func (r *Reader) shares(ctx context.Context, g Listed, topics []string) error {
-	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: g.Name}} // no topics means all
-	resp, err := r.Ask(ctx, g.Coordinator, req)
-	if err != nil {
-		return fmt.Errorf("the topics of the share group: %w", err)
-	}
-	groups := resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups
-	if len(groups) == 0 {
-		return logbounds.ErrNoAnswer
-	}
-	if slices.ContainsFunc(groups[0].Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool { return slices.Contains(topics, t.Topic) }) {
-		return ErrShareGroup
-	}
-	return kerr.ErrorForCode(groups[0].ErrorCode)
+	return fmt.Errorf("it is a group of the type %.40q, and the cluster does not describe it", g.Type)
 }

@@ -31,6 +31,8 @@ type Group struct {
 	// Commits are sorted by topic and partition. The cluster leaves out those in topics that
 	// the user may not describe; see Reader.HiddenTopics.
 	Commits []Commit
+	// Queues are the partitions of a share group, in the same order. Its commits are their starts.
+	Queues []Queue
 	// Err tells why there are no commits.
 	Err error
 }
@@ -101,6 +103,7 @@ func (r *Reader) askCoordinators(ctx context.Context, groups []*Group) {
 		for some := range slices.Chunk(held[coordinator], maxGroups) {
 			r.describe(ctx, coordinator, some)
 			r.commits(ctx, coordinator, some)
+			r.queues(ctx, coordinator, some)
 		}
 		return struct{}{}
 	})

@@ -20,7 +20,7 @@ const (
 
 // Description is the state of a group and its members.
 type Description struct {
-	// Type is empty if there is no group of one of the three types with the name.
+	// Type is empty if there is no group of a known type with the name.
 	Type  string
 	State string
 	// ProtocolType is empty for a classic group that has never had members. It holds the
@@ -64,7 +64,7 @@ type Share struct {
 func (r *Reader) describe(ctx context.Context, coordinator int32, groups []*Group) {
 	groups = slices.Clone(groups)
 	for _, ask := range []func(context.Context, int32, []string) (map[string]answer[Description], error){
-		r.describeConsumers, r.describeClassic, r.describeStreams,
+		r.describeConsumers, r.describeClassic, r.describeStreams, r.describeShares,
 	} {
 		names := make([]string, len(groups))
 		for i, g := range groups {

@@ -75,7 +75,7 @@ func absent(ctx context.Context, from *cluster.Reader, name string) error {
 	if i := slices.IndexFunc(groups, func(g cluster.Listed) bool { return g.Name == name }); i >= 0 {
 		return &cluster.Error{
 			What: "describe group " + name, Err: fmt.Errorf("it is a %s group in state %s", groups[i].Type, groups[i].State),
-			Fix: "only classic, consumer and streams groups can be described here",
+			Fix: "only classic, consumer, share and streams groups can be described here",
 		}
 	}
 	return cluster.Failed(kerr.GroupIDNotFound, "describe group %s", name)

@@ -1,16 +1,21 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Queue is a share group (KIP-932).
@@ -19,7 +24,9 @@ type Queue struct {
 	State      string           `json:"state"`
 	Workers    []Worker         `json:"workers"`
 	Partitions []QueuePartition `json:"partitions"`
-	Gaps       cover.Gaps       `json:"gaps,omitempty"`
+	// DeadLetterTopic is empty if the group has none, or its settings could not be read.
+	DeadLetterTopic string     `json:"dead_letter_topic,omitempty"`
+	Gaps            cover.Gaps `json:"gaps,omitempty"`
 
 	rows []Position // with the start offsets as commits
 }
@@ -30,6 +37,11 @@ type Worker struct {
 	ClientID string   `json:"client_id"`
 	Host     string   `json:"host"`
 	Topics   []string `json:"topics"`
+	// Held is nil unless all leaders tell. Longest is the record that it has held longest, as
+	// TOPIC/PARTITION:OFFSET, and LongestMs for how long.
+	Held      *int64 `json:"held"`
+	Longest   string `json:"held_longest,omitempty"`
+	LongestMs int64  `json:"held_longest_ms,omitempty"`
 }
 
 // QueuePartition is the state of a share group in one partition. Numbers that are unknown are nil.
@@ -42,67 +54,147 @@ type QueuePartition struct {
 	// Unfinished counts offsets, so markers and holes are in it.
 	Unfinished *int64 `json:"unfinished_at_most"`
 	Problem    string `json:"problem,omitempty"`
+	// Report is the leader's view. Apache Kafka gives none.
+	Report *types.QueueReport `json:"report,omitempty"`
 }
 
-// LoadQueue reads a share group. If there is none, StartsNew is true of the error.
+// LoadQueue reads a share group. If there is no group of the name, StartsNew is true of the error.
 func LoadQueue(ctx context.Context, from *cluster.Reader, group string) (Queue, error) {
-	q, adm := Queue{Group: group, Workers: []Worker{}, Partitions: []QueuePartition{}}, kadm.NewClient(from.Client())
-	described, err := adm.DescribeShareGroups(ctx, group)
-	d, answered := described[group]
-	if err = firstError(err, answered, d.Err); err != nil {
-		return q, cluster.Failed(err, "share group %s", group)
+	q, what := Queue{Group: group, Workers: []Worker{}, Partitions: []QueuePartition{}}, "share group "+group
+	o := survey.ReadOffsets(ctx, from, []string{group}, nil)
+	g := &o.Groups[0]
+	switch {
+	case g.DescribeErr != nil:
+		return q, cluster.Failed(g.DescribeErr, "%s", what)
+	case g.Type == "":
+		return q, absent(ctx, from, group)
+	case g.Type != Share:
+		return q, &cluster.Error{
+			What: what, Err: fmt.Errorf("it is a group of the type %s, which commits offsets", g.Type),
+			Fix: "use \"tidemark group\" for it, as in \"tidemark group describe " + words.Shell(group) + "\"",
+		}
+	case g.Err != nil:
+		return q, cluster.Failed(g.Err, "offsets of %s", what)
 	}
-	q.State = d.GroupState
-	for _, m := range d.Members {
-		q.Workers = append(q.Workers, Worker{m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopicNames})
-	}
-	all, err := adm.DescribeShareGroupOffsets(ctx, group)
-	o, answered := all[group]
-	if err = firstError(err, answered, o.Err); err != nil {
-		return q, cluster.Failed(err, "offsets of share group %s", group)
-	}
-	if len(o.Offsets) > 0 {
-		logs, _ := from.Bounds(ctx, slices.Sorted(maps.Keys(o.Offsets))...).Seen() // each row gets its own error
-		q.addPartitions(logs, o.Offsets)
-	}
+	q.State = g.State
+	q.addPartitions(o.Logs, g.Queues)
+	q.addWorkers(g.Members)
+	q.DeadLetterTopic, _ = from.DeadLetterTopic(ctx, group) // nothing depends on it
 	q.Gaps = append(q.Gaps, from.HiddenTopics(ctx, nil)...)
 	return q, nil
 }
 
-func firstError(ofRequest error, answered bool, ofGroup error) error {
-	switch {
-	case ofRequest != nil:
-		return ofRequest
-	case !answered:
-		return logbounds.ErrNoAnswer
+func optional(o boundary.Offset) *int64 {
+	if n, ok := o.Get(); ok {
+		return &n
 	}
-	return ofGroup
+	return nil
 }
 
-func (q *Queue) addPartitions(logs *logbounds.Bounds, offsets kadm.ShareOffsets) {
-	seen := map[string]map[int32]*Position{}
-	for topic, partitions := range offsets {
-		seen[topic] = map[int32]*Position{}
-		for p, o := range partitions {
-			row := &Position{Topic: topic, Partition: p, Epoch: -1}
-			if o.Err != nil {
-				row.Problem, row.Unread = o.Err.Error(), true
-			} else if o.StartOffset >= 0 {
-				row.Committed = &o.StartOffset
+func (q *Queue) addPartitions(logs *logbounds.Bounds, queues []cluster.Queue) {
+	for _, at := range queues {
+		row := Position{Topic: at.Topic, Partition: at.Partition, Epoch: -1, Committed: optional(at.Start)}
+		if err := cmp.Or(at.Err, at.ReportErr); err != nil {
+			row.Problem, row.Unread = err.Error(), at.Err != nil
+		}
+		row.logs(logs)
+		if row.Unread || at.ReportErr != nil {
+			q.Gaps = append(q.Gaps, cover.Gap{Cause: cover.NotRead, What: at.String(), Why: row.Problem})
+		}
+		p := QueuePartition{at.Topic, at.Partition, row.Committed, row.LogEnd, cmp.Or(optional(at.Unfinished), row.Uncommitted), row.Problem, at.Report}
+		if at.Report != nil {
+			p.Problem = cmp.Or(p.Problem, at.Report.Trouble)
+		}
+		q.rows, q.Partitions = append(q.rows, row), append(q.Partitions, p)
+	}
+}
+
+// addWorkers adds the members with what they hold, those first that have held a record longest.
+func (q *Queue) addWorkers(members []cluster.Member) {
+	at := map[string]int{}
+	for i, m := range members {
+		q.Workers, at[m.ID] = append(q.Workers, Worker{Member: m.ID, ClientID: m.ClientID, Host: m.Host, Topics: m.Subscribed}), i
+		if q.Reported() {
+			q.Workers[i].Held = new(int64)
+		}
+	}
+	for _, p := range q.Partitions {
+		if p.Report == nil {
+			continue
+		}
+		for _, holder := range p.Report.Workers {
+			i, member := at[holder.Member]
+			if !member { // it has left or just come; Runs names it
+				continue
 			}
-			seen[topic][p] = row
+			w := &q.Workers[i]
+			if w.Held != nil {
+				*w.Held += holder.Held
+			}
+			if w.Longest == "" || holder.HeldForMs > w.LongestMs {
+				w.Longest, w.LongestMs = fmt.Sprintf("%s/%d:%d", p.Topic, p.Partition, holder.Oldest), holder.HeldForMs
+			}
 		}
 	}
-	q.rows = withLogs(logs, seen)
-	for _, r := range q.rows {
-		p := QueuePartition{Topic: r.Topic, Partition: r.Partition, Start: r.Committed, LogEnd: r.LogEnd, Unfinished: r.Uncommitted, Problem: r.Problem}
-		if o := offsets[r.Topic][r.Partition]; r.Committed != nil && o.Lag >= 0 {
-			p.Unfinished = &o.Lag // without those that are finished beyond the start
+	slices.SortFunc(q.Workers, func(a, b Worker) int {
+		return cmp.Or(cmp.Compare(b.LongestMs, a.LongestMs), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Member, b.Member))
+	})
+}
+
+// Reported tells whether the leaders of all partitions have told who holds what.
+func (q *Queue) Reported() bool {
+	return !slices.ContainsFunc(q.Partitions, func(p QueuePartition) bool { return p.Report == nil })
+}
+
+// Run is a range of unfinished records with its description.
+type Run struct {
+	cluster.TopicPartition
+	types.QueueRun
+	Text string
+}
+
+// Runs returns the unfinished ranges that the leaders list, those first that have been held longest or
+// delivered most often. whole is false if there are others.
+func (q *Queue) Runs() (runs []Run, whole bool) {
+	whole = q.Reported()
+	for _, p := range q.Partitions {
+		if p.Report == nil {
+			continue
 		}
-		if q.Partitions = append(q.Partitions, p); r.Unread {
-			q.Gaps = append(q.Gaps, cover.Gap{Cause: cover.NotRead, What: fmt.Sprintf("%s/%d", r.Topic, r.Partition), Why: r.Problem})
+		whole = whole && !p.Report.MoreRuns
+		for _, run := range p.Report.Runs {
+			runs = append(runs, Run{cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}, run, line.TellRun(p.Report, run)})
 		}
 	}
+	slices.SortStableFunc(runs, func(a, b Run) int {
+		return cmp.Or(cmp.Compare(b.HeldForMs/1000, a.HeldForMs/1000), cmp.Compare(b.Deliveries, a.Deliveries))
+	})
+	return runs, whole
+}
+
+// Loss is a range of records that ended without being accepted.
+type Loss struct {
+	cluster.TopicPartition
+	types.QueueLoss
+}
+
+// Losses returns those that the leaders remember, the newest first. whole is false if there may be others.
+func (q *Queue) Losses() (losses []Loss, whole bool) {
+	whole = true
+	for _, p := range q.Partitions {
+		if p.Report == nil || p.Report.Notes == nil {
+			whole = whole && p.Report != nil && p.Report.Start < 0
+			continue
+		}
+		unlisted := p.Report.Notes.GivenUp + p.Report.Notes.Expired
+		for _, loss := range slices.Backward(p.Report.Notes.Losses) {
+			losses = append(losses, Loss{cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}, loss})
+			unlisted -= loss.Last - loss.First + 1
+		}
+		whole = whole && unlisted <= 0
+	}
+	slices.SortStableFunc(losses, func(a, b Loss) int { return cmp.Compare(b.AtMs, a.AtMs) })
+	return losses, whole
 }
 
 // Plan computes the new start offsets, as Plan does for the commits of a consumer group.
@@ -110,18 +202,9 @@ func (q *Queue) Plan(ctx context.Context, from *cluster.Reader, specs []string, 
 	return plan(ctx, from, q.Group, q.rows, specs, to)
 }
 
-// Reset sets the start offsets. All records from there on are delivered again, finished ones too.
+// Reset sets the start offsets, and creates the group if there is none.
 func (q *Queue) Reset(ctx context.Context, from *cluster.Reader, moves []Move) error {
-	offsets := kadm.Offsets{}
-	for _, m := range moves {
-		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.After})
-	}
-	answers, err := kadm.NewClient(from.Client()).AlterShareGroupOffsets(ctx, q.Group, offsets)
-	for _, m := range moves {
-		refusal, answered := answers.Lookup(m.Topic, m.Partition)
-		err = firstError(err, answered, refusal)
-	}
-	return cluster.Failed(err, "move offsets of share group %s", q.Group)
+	return Reset(ctx, from, View{Group: q.Group, Type: Share}, moves)
 }
 
 // Forget deletes what the group has finished in some topics.
@@ -129,7 +212,9 @@ func (q *Queue) Forget(ctx context.Context, from *cluster.Reader, topics []strin
 	answers, err := kadm.NewClient(from.Client()).DeleteShareGroupOffsets(ctx, q.Group, topics...)
 	for _, topic := range topics {
 		refusal, answered := answers.Lookup(topic)
-		err = firstError(err, answered, refusal)
+		if err = cmp.Or(err, refusal); err == nil && !answered {
+			err = logbounds.ErrNoAnswer
+		}
 	}
 	return cluster.Failed(err, "delete offsets of share group %s", q.Group)
 }

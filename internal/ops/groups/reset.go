@@ -75,15 +75,19 @@ func timeIn(ctx context.Context, from *cluster.Reader, rows []Position, ms int64
 }
 
 // Reset commits the new offsets without a member id and with generation -1. Coordinators
-// accept that only for a group without members.
-func Reset(ctx context.Context, from *cluster.Reader, group string, moves []Move) error {
+// accept that only for a group without members. A share group gets all records from its new
+// starts on, finished ones too.
+func Reset(ctx context.Context, from *cluster.Reader, v View, moves []Move) error {
 	offsets := kadm.Offsets{}
 	for _, m := range moves {
 		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.After, LeaderEpoch: -1, Metadata: m.Metadata})
 	}
-	answers, err := kadm.NewClient(from.Client()).CommitOffsets(ctx, group, offsets)
+	if v.Type == Share {
+		return cluster.Failed(from.StartQueues(ctx, v.Group, offsets), "move offsets of share group %s", v.Group)
+	}
+	answers, err := kadm.NewClient(from.Client()).CommitOffsets(ctx, v.Group, offsets)
 	if err == nil {
 		err = answers.Error()
 	}
-	return cluster.Failed(err, "move offsets of group %s", group)
+	return cluster.Failed(err, "move offsets of group %s", v.Group)
 }

@@ -48,6 +48,12 @@ func Save(ctx context.Context, from *cluster.Reader, group string, specs []strin
 	if len(gaps) == 0 && found[0].Type == "" && len(found[0].Commits) == 0 {
 		return Saved{}, cluster.Failed(kerr.GroupIDNotFound, "%s", what)
 	}
+	if found[0].Type == Share {
+		return Saved{}, &cluster.Error{
+			What: what, Err: errors.New("it is a share group, and offsets cannot tell which records it has finished"),
+			Fix: "see \"tidemark queue describe " + words.Shell(group) + "\"",
+		}
+	}
 	s, topics := Saved{Group: group, At: time.Now().UTC().Truncate(time.Second)}, []string{}
 	for _, c := range found[0].Commits {
 		if c.Err != nil {

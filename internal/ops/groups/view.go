@@ -14,6 +14,7 @@ import (
 const (
 	Classic  = cluster.Classic
 	Consumer = cluster.Consumer
+	Share    = cluster.ShareGroup
 )
 
 // View is a group of either type as its coordinator describes it.

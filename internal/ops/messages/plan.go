@@ -212,13 +212,12 @@ func (p *Plan) FindReaders(ctx context.Context, r *cluster.Reader) {
 		names = append(names, g.Name)
 	}
 	groups, unread := r.ReadGroups(ctx, names).Seen()
-	r.FlagForeign(ctx, groups, []string{p.Topic})
+	r.FlagForeign(ctx, groups)
 	whole := err == nil && len(unlisted)+len(unread) == 0
 	for _, g := range groups {
-		shares := errors.Is(g.Err, cluster.ErrShareGroup)
-		whole = whole && (shares || g.Err == nil)
+		whole = whole && g.Err == nil
 		committed := slices.ContainsFunc(g.Commits, func(c cluster.Commit) bool { return c.Topic == p.Topic })
-		if shares || committed || slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return slices.Contains(m.Subscribed, p.Topic) }) {
+		if committed || slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return slices.Contains(m.Subscribed, p.Topic) }) {
 			readers = append(readers, words.Name(g.Name))
 		}
 	}

@@ -21,7 +21,7 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].replaced, all[i].unread} {
 			switch {
 			case p == nil:
-			case p == all[i].unread, p == all[i].committed && l.Pace != nil && l.Pace.Cleared:
+			case p == all[i].unread && l.Queue == nil, p == all[i].committed && l.Pace != nil && l.Pace.Cleared:
 				wanted = append(wanted, *p) // no verdict depends on it
 			default:
 				needed = append(needed, *p)
@@ -45,6 +45,9 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		}
 		d := found[*at.committed]
 		r.UncommittedMs, r.AgeFailed = d.ms, !d.ms.Present() && !d.blank
+		if at.unread != nil && r.Queue != nil {
+			r.AgeFailed = r.AgeFailed || !r.UnreadMs.Present() && !found[*at.unread].blank
+		}
 		if d.blank && !expired[i] && at.committed.Offset < at.committed.Stable {
 			r.OnlyMarkers = true
 			s.history.nothingWaits(r)
@@ -64,6 +67,12 @@ func momentsOf(l *line.Line, r *line.Reading) moments {
 		return nil
 	}
 	m := moments{unread: place(l.Position, l.Unread), committed: place(l.Committed, l.Waiting())}
+	if l.Queue != nil { // its position may be at a retry, with nothing unread behind it
+		ahead, _ := l.HighWatermark.Minus(l.Position)
+		if m.unread = nil; l.Queue.Begun() && !l.Queue.Rests() {
+			m.unread = place(l.Position, boundary.At(ahead))
+		}
+	}
 	if l.NoCommit {
 		m.committed = place(l.LogStart, l.Waiting())
 	}

@@ -73,7 +73,8 @@ func (h *history) see(readings []line.Reading, nowMs int64, o line.Options) {
 	defer h.mu.Unlock()
 	for i := range readings {
 		r := &readings[i]
-		end, ok := r.LastStable.Or(r.HighWatermark).Get()
+		reached, logEnd := moved(r)
+		end, ok := logEnd.Get()
 		if !ok || !r.Committed.Present() && !r.NoCommit {
 			continue // a reading failed
 		}
@@ -87,11 +88,14 @@ func (h *history) see(readings []line.Reading, nowMs int64, o line.Options) {
 		}
 		s.topicID = r.Log.TopicID
 		if nowMs >= s.last.ms { // else a reading that began later has ended first
-			committed, _ := r.Committed.Or(r.LogStart).Get()
+			committed, _ := reached.Get()
 			if r.Beacon != nil {
 				s.beacon(r, known)
 			}
 			s.add(sample{nowMs, committed, end}, known)
+			if r.Queue != nil && r.Queue.Rests() { // what is held or retried later does not wait yet
+				s.stillMs, s.emptyMs = 0, nowMs
+			}
 			s.epoch.add(r)
 			h.known[key] = s
 		}

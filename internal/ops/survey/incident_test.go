@@ -205,10 +205,8 @@ func TestGroupsThatCannotBeJudgedAreGaps(t *testing.T) {
 		}
 	}
 	for want, scope := range map[string]survey.Scope{
-		"group homemade, group share": {},
-		"group homemade":              {Topics: []string{"other"}},
-		"group share":                 {Groups: []string{"share", "connect", "nobody"}, Topics: []string{"orders"}},
-		"":                            {Match: func(group string) bool { return group == "connect" }},
+		"group homemade": {},
+		"":               {Groups: []string{"share", "connect", "nobody"}, Topics: []string{"orders"}},
 	} {
 		var named []string
 		for _, g := range survey.New(c.cl, survey.Options{}).Survey(t.Context(), scope, line.Options{}).Gaps() {

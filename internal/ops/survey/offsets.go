@@ -33,6 +33,7 @@ type Offsets struct {
 // a commit that is still below the first log start has expired.
 func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []string) Offsets {
 	o := Offsets{Groups: readGroups(ctx, from, groups, topics)}
+	from.ReadReports(ctx, o.Groups)
 	o.Logs, _ = from.Bounds(ctx, topicsOf(o.Groups)...).Seen()
 	var suspects []string
 	var at []int
@@ -45,6 +46,7 @@ func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []str
 		return o
 	}
 	again := readGroups(ctx, from, suspects, topics)
+	from.ReadReports(ctx, again)
 	for i, g := range again {
 		o.Groups[at[i]] = g
 	}
@@ -67,13 +69,14 @@ func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []str
 
 func readGroups(ctx context.Context, from *cluster.Reader, names, topics []string) []cluster.Group {
 	groups, _ := from.ReadGroups(ctx, names).Seen()
-	from.FlagForeign(ctx, groups, topics)
+	from.FlagForeign(ctx, groups)
 	if topics == nil {
 		return groups
 	}
 	for i := range groups {
 		g := &groups[i]
 		g.Commits = slices.DeleteFunc(g.Commits, func(c cluster.Commit) bool { return !slices.Contains(topics, c.Topic) })
+		g.Queues = slices.DeleteFunc(g.Queues, func(q cluster.Queue) bool { return !slices.Contains(topics, q.Topic) })
 		for j := range g.Members {
 			m := &g.Members[j]
 			// An empty share still shows that the member has work.
@@ -93,6 +96,9 @@ func topicsOf(groups []cluster.Group) []string {
 	for i := range groups {
 		for _, c := range groups[i].Commits {
 			topics[c.Topic] = true
+		}
+		for _, q := range groups[i].Queues {
+			topics[q.Topic] = true
 		}
 		for p := range ownersOf(&groups[i]) {
 			topics[p.Topic] = true
@@ -153,6 +159,9 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 	for _, c := range g.Commits {
 		partitions[c.Topic], commits[c.TopicPartition] = append(partitions[c.Topic], c.Partition), c
 	}
+	for _, q := range g.Queues {
+		partitions[q.Topic] = append(partitions[q.Topic], q.Partition)
+	}
 	// During a rebalance, a topic without an owner may only be moving to the next one.
 	settled := state == "Stable" && slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return len(m.Assigned) > 0 })
 	var readings []line.Reading
@@ -169,7 +178,7 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 				readOwner(&r, m)
 				r.Fetches = fetchesOf(m, o.Logs.Readers[topic][number])
 			}
-			if c, ok := commits[at]; ok {
+			if c, ok := commits[at]; ok && g.Type != cluster.ShareGroup {
 				readCommit(&r, c)
 				if e, older := o.olderEpoch(c); older {
 					readEpoch(&r, e, epochs)
@@ -178,6 +187,9 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 			o.readBounds(&r)
 			readings = append(readings, r)
 		}
+	}
+	if g.Type == cluster.ShareGroup {
+		readQueues(g, readings)
 	}
 	return readings
 }

@@ -43,6 +43,9 @@ func (g *Group) view(lines []line.Line, hidden cover.Gaps) View {
 	return v
 }
 
+// IsQueue reports whether the lines are those of a share group.
+func (v *View) IsQueue() bool { return len(v.Lines) > 0 && v.Lines[0].Queue != nil }
+
 // allGaps returns the gaps of the view and of its lines. It names partitions that lack the same
 // together.
 func (v *View) allGaps() cover.Gaps {

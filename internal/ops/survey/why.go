@@ -23,11 +23,13 @@ type Answer struct {
 	Line line.Line `json:"line,omitzero"`
 	// Blocking is the record that holds up the partition, nil if there is none.
 	Blocking *Blocking `json:"blocking,omitempty"`
+	// Account tells who holds what in a queue, and what it has given up.
+	Account []string `json:"account,omitempty"`
 	// Moves tells for every word of the verdict what to do about it.
 	Moves []string `json:"moves"`
 	// Obstacle says that a streams group does not run, and why. Such a group may have no line.
 	Obstacle string `json:"obstacle,omitempty"`
-	// MoreMembers tells whether they would help this partition. It is nil without a line.
+	// MoreMembers tells whether they would help this partition. It is nil without a line, and for a queue.
 	MoreMembers *capacity.Answer `json:"more_members,omitempty"`
 	// Verdict judges the partition, or the whole group if the worst partition was asked for.
 	Verdict cover.Verdict `json:"-"`
@@ -121,7 +123,14 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 		answer.Blocking = &Blocking{Offset: offset, What: what}
 		s.readBlocking(ctx, answer.Blocking, &l, v.AtMs)
 	}
-	answer.MoreMembers = s.moreMembers(ctx, &whole, &whole.Lines[i])
+	if l.Queue == nil { // the advice for a queue says when more workers help
+		answer.MoreMembers = s.moreMembers(ctx, &whole, &whole.Lines[i])
+	} else if first := int64(-1); l.Queue.Begun() {
+		if answer.Blocking != nil {
+			first = answer.Blocking.Offset
+		}
+		answer.Account = l.Queue.Account(first, v.AtMs)
+	}
 	return answer, nil
 }
 

@@ -9,6 +9,9 @@
 // If committed is below the log start, the verdict is EXPIRED. If committed is above the
 // effect, it is COMMIT-AHEAD, and a restart would skip records.
 //
+// A share group finishes records in any order, so its line has counts where a consumer group has ranges
+// (queue.go).
+//
 // Invariants: the package does no I/O and reads no clock. If one end of a gap is absent,
 // the gap is absent and not 0. If the verdict depends on a value that could not be read,
 // it contains UNKNOWN, and Line.Unknown names the value. A group that has read everything

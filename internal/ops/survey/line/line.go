@@ -90,6 +90,9 @@ type Reading struct {
 	// were none.
 	Pace *Pace
 
+	// Queue is nil unless the group is a share group.
+	Queue *Queue
+
 	// Problems describes what could not be read or understood. Gaps are those of them
 	// without which there is no verdict.
 	Problems []string
@@ -270,6 +273,9 @@ type Line struct {
 	// Ledger is that of the reading.
 	Ledger *Ledger `json:"ledger,omitempty"`
 
+	// Queue is nil unless the group is a share group. Uncommitted then counts the unfinished offsets.
+	Queue *Queue `json:"queue,omitempty"`
+
 	// InFlight is nil if it is not known which records the consumer holds.
 	InFlight    *InFlight `json:"in_flight,omitempty"`
 	Quarantined Offset    `json:"quarantined"`
@@ -300,7 +306,7 @@ type Line struct {
 	// PositionAtLeast is true if the consumer may have read further without reporting it.
 	PositionAtLeast bool `json:"position_at_least,omitempty"`
 	// EffectSource is "beacon" or "effects". PositionSource is "beacon", "fetches" or, if
-	// nobody reads, "commit".
+	// nobody reads, "commit"; for a queue it is "leader".
 	EffectSource   string `json:"effect_source,omitempty"`
 	PositionSource string `json:"position_source,omitempty"`
 	// FetchAgeMs is the time since the owner last fetched from the leader. A consumer that
@@ -350,6 +356,10 @@ func Judge(r Reading, o Options) Line {
 		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
 		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
 		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Pace: r.Pace,
+	}
+	if r.Queue != nil {
+		l.judgeQueue(r, o)
+		return l
 	}
 	l.readBeacon(r, o)
 	l.readFetches(r)
@@ -449,6 +459,9 @@ func (l *Line) idleAtEnd(b *beacon.Beacon) bool {
 // consumer's isolation level. If its position is above the last stable offset, it must be
 // read_uncommitted.
 func (l *Line) end() Offset {
+	if l.Queue != nil && l.Queue.Begun() && l.HighWatermark.Present() {
+		return boundary.At(l.Queue.Report.End)
+	}
 	if n, ok := l.Position.Minus(l.LastStable); ok && n > 0 {
 		return l.HighWatermark
 	}
@@ -559,6 +572,9 @@ func (l *Line) read() int64 {
 // Waiting returns how many offsets that are still in the log the group has not committed.
 func (l *Line) Waiting() Offset {
 	expired, _ := l.Expired.Get()
+	if l.Queue != nil && l.Queue.Begun() { // its start has moved past them
+		expired = 0
+	}
 	n, ok := l.Uncommitted.Get()
 	if !ok {
 		return Offset{}

@@ -11,11 +11,13 @@ import (
 )
 
 // Blocking returns the offset that holds up the partition, and which one it is: "in
-// flight", "effect", "log start", "last stable offset", "position" or "committed". The
-// offset is absent if nothing holds the partition up.
+// flight", "effect", "log start", "last stable offset", "position" or "committed", and in a queue
+// "unfinished" or "given up". The offset is absent if nothing holds the partition up.
 func (l *Line) Blocking() (at Offset, what string) {
 	positive := func(o Offset) bool { n, _ := o.Get(); return n > 0 }
 	switch {
+	case l.Queue != nil && !l.Verdict.Has(Unstable):
+		return l.blockingInQueue()
 	case l.InFlight != nil && l.InFlight.Oldest.Present():
 		return l.InFlight.Oldest, "in flight"
 	case positive(l.EffectBehind), positive(l.CommitAhead):
@@ -40,6 +42,9 @@ func (l *Line) Moves() []string {
 		if covered && (f.Word == Uncommitted || f.Word == Unread && l.Paused == "") {
 			continue // the advice for the worse word covers it
 		}
+		if f.Word == Working && l.Queue != nil && len(out) > 0 {
+			continue // there is something to do
+		}
 		if text := l.move(f); !slices.Contains(out, text) {
 			out = append(out, text)
 		}
@@ -53,6 +58,11 @@ func (l *Line) Moves() []string {
 }
 
 func (l *Line) move(f Finding) string {
+	if l.Queue != nil {
+		if text := l.moveInQueue(f); text != "" {
+			return text
+		}
+	}
 	if (f.Word == Committed || f.Word == Idle) && l.hidden() {
 		return fmt.Sprintf("everything below %v is committed; consumers with read_committed wait there for a transaction that began a short while ago (tidemark txn list --topic %s)", l.LastStable, l.Topic)
 	}
@@ -103,7 +113,7 @@ func (l *Line) skipped() string {
 	reset := fmt.Sprintf("tidemark group reset %s --topic %s:%d --to %v", words.Shell(l.Group), l.Topic, l.Partition, l.Effect)
 	const cause = "Then look at who commits early: autocommit, or a reset"
 	if l.Ledger != nil && l.Ledger.Done > 0 {
-		return fmt.Sprintf("the record at %v is committed and not done, and a restart skips it. Apply what is missing by itself (tidemark reconcile %s lists it). Only if the consumer recognizes repeats, stop the group and set its offset back (%s): that applies %s twice. %s",
+		return fmt.Sprintf("the record at %v is committed and not done, and a restart skips it. List what is missing (tidemark reconcile %s), and apply it by itself. Only if the consumer recognizes repeats, stop the group and set its offset back (%s): that applies %s twice. %s",
 			l.Effect, l.Topic, reset, words.Of(l.Ledger.Done, "record"), cause)
 	}
 	text := fmt.Sprintf("offsets %v to %s are committed and not known to be done: a restart skips them. Stop the group and set its offset back (%s)", l.Effect, minusOne(l.Committed), reset)

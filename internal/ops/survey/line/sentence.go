@@ -66,6 +66,9 @@ func Summarize(lines []Line) Summary {
 			}
 		}
 	}
+	if lines[0].Queue != nil {
+		return t.summarizeQueue(worst, lines)
+	}
 	return withOutage(t.summary(worst), worst, lines)
 }
 
@@ -73,7 +76,14 @@ func Summarize(lines []Line) Summary {
 // words that only mean that records wait are returned as Uncommitted.
 func (l *Line) topic() Word {
 	first := l.Verdict[0].Word
+	if first == GivenUp && !l.Verdict[0].Unlettered && len(l.Verdict) > 1 {
+		first = l.Verdict[1].Word
+	}
 	switch first {
+	case GivenUp:
+		if l.Verdict[0].Unlettered {
+			return first
+		}
 	case BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Committed, Idle:
 		return first
 	case Unstable:
@@ -88,7 +98,7 @@ func (l *Line) topic() Word {
 }
 
 // ranks lists the results of topic, the worst first.
-var ranks = []Word{BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Unstable, Unknown, Uncommitted, Committed, Idle}
+var ranks = []Word{BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Unknown, Uncommitted, Committed, Idle}
 
 func rank(w Word) int {
 	for i, r := range ranks {

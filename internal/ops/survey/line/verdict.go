@@ -39,9 +39,15 @@ const (
 	// TooSlow n (age): the oldest of n waiting offsets is that old, and the group does not
 	// catch up.
 	TooSlow Word = "TOO-SLOW"
+	// GivenUp n (age): a queue has given up n records, the last of them within RecentMs.
+	GivenUp Word = "GIVEN-UP"
 	// Unstable n (age): a transaction has been open for long, or for an unknown time.
 	// Consumers with read_committed cannot read the n offsets behind its start.
 	Unstable Word = "UNSTABLE"
+	// Full: a queue has as many unfinished records as it may, and delivers no new ones.
+	Full Word = "FULL"
+	// Retrying n: n records of a queue wait for another delivery.
+	Retrying Word = "RETRYING"
 	// EffectBehind n: n offsets are read, but not all of them are finished.
 	EffectBehind Word = "EFFECT-BEHIND"
 	// Working n: n records are being processed. None is old and none has failed.
@@ -66,7 +72,7 @@ const (
 // Words lists every word, the worst first.
 func Words() []Word {
 	return []Word{
-		BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Unstable,
+		BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Full, Retrying,
 		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Unknown, Committed, Idle,
 	}
 }
@@ -75,10 +81,12 @@ func Words() []Word {
 type Finding struct {
 	Word Word `json:"word"`
 	// N is the number that belongs to the word. STALLED has Offset and AgeMs instead.
-	// DESERTED, TOO-SLOW and UNSTABLE have N and AgeMs.
+	// DESERTED, TOO-SLOW, GIVEN-UP and UNSTABLE have N and AgeMs.
 	N      Offset `json:"n"`
 	Offset Offset `json:"offset"`
 	AgeMs  Offset `json:"age_ms"`
+	// Unlettered marks a GIVEN-UP for which Queue.Unlettered is above 0.
+	Unlettered bool `json:"without_letter,omitempty"`
 }
 
 // String returns the finding as text: "UNREAD 20", "STALLED at 175 (2m3s)", "UNSTABLE 30
@@ -147,6 +155,10 @@ func (v Verdict) Damaged() bool {
 		switch f.Word {
 		case BeyondEnd, Replaced, CommitAhead, Expired, Stalled:
 			return true
+		case GivenUp:
+			if f.Unlettered {
+				return true
+			}
 		case Unstable:
 			return f.AgeMs.Present() // without an age, it may have started just now
 		}
@@ -276,6 +288,9 @@ func (l *Line) empty() bool {
 func (l *Line) hidden() bool {
 	unstable, _ := l.Unstable.Get()
 	above, _ := l.Position.Or(l.Committed).Minus(l.LastStable)
+	if l.Queue != nil && l.Queue.Begun() {
+		above, _ = l.end().Minus(l.LastStable)
+	}
 	return unstable > 0 && above <= 0
 }
 

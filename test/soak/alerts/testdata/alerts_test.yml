@@ -23,6 +23,8 @@ tests:
       - {series: 'tidemark_line_transaction{group="billing",topic="orders",partition="0",producer_id="7",hanging="false"}', values: 1x20}
       - {series: 'tidemark_group_verdict{group="billing",verdict="PASS"}', values: 1x20}
       - {series: 'tidemark_survey_ok', values: 1x18 0 0}
+      - {series: 'tidemark_queue_given_up_total{group="resize",topic="images",partition="0"}', values: 3x20}
+      - {series: 'tidemark_queue_given_up_without_letter{group="resize",topic="images",partition="0"}', values: 0x20}
       - {series: 'up{job="tidemark-exporter"}', values: 1x20}
     promql_expr_test:
       - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
@@ -124,6 +126,21 @@ tests:
       - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="EXPIRED"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsExpiredUnread"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_queue_given_up_without_letter{group="resize",topic="images",partition="0"}', values: 0x15 1x5}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="QueueGaveUpWithoutLetter"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_queue_given_up_total{group="resize",topic="images",partition="0"}', values: 3x15 4x5}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="QueueGivesUpRecords"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="resize",topic="images",partition="0",verdict="FULL"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="QueueFull"}', value: 1}]}
   - interval: 1m
     input_series:
       - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="BEYOND-END"}', values: 1x20}

@@ -1,0 +1,218 @@
+package line
+
+import (
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// RecentMs is for how long a record that a queue has lost stays in the verdict.
+const RecentMs = 3_600_000
+
+// Queue is what a share group has in a partition beyond what every group has. Its committed offset is the first
+// unfinished one, and its position the first that waits for a worker or for the broker.
+type Queue struct {
+	// Assigned counts the workers that may take records of the partition.
+	Assigned int64 `json:"assigned_workers"`
+	// Unfinished counts offsets, so markers and holes are in it.
+	Unfinished Offset `json:"unfinished_at_most"`
+	// Report is the leader's view. Apache Kafka gives none.
+	Report *types.QueueReport `json:"report,omitempty"`
+
+	// Judge sets the rest. All of it is absent if the leader does not tell.
+
+	// GivenUp counts the records since the group's last reset, and GivenUpAgeMs is the time since the last.
+	GivenUp      Offset `json:"given_up"`
+	GivenUpAgeMs Offset `json:"given_up_age_ms"`
+	// Unlettered counts those that have used up their deliveries within RecentMs, and have no dead letter.
+	Unlettered Offset `json:"given_up_without_letter"`
+	// Longest is the offset that has been held longest, and LongestMs for how long.
+	Longest   Offset `json:"held_longest"`
+	LongestMs Offset `json:"held_longest_ms"`
+}
+
+// Begun reports whether there is a report of a queue that has a start.
+func (q *Queue) Begun() bool { return q.Report != nil && q.Report.Start >= 0 }
+
+// Losses returns the ranges that are known to have ended without being accepted, oldest first.
+func (q *Queue) Losses() []types.QueueLoss {
+	if q.Report == nil || q.Report.Notes == nil {
+		return nil
+	}
+	return q.Report.Notes.Losses
+}
+
+// next returns the first offset that does not wait for the worker that holds it, nor for the time of a retry.
+func (q *Queue) next() int64 {
+	for _, run := range q.Report.Runs {
+		if run.State != types.RunHeld && (run.State != types.RunRetrying || run.DueInMs == 0) {
+			return run.First
+		}
+	}
+	return q.Report.Delivered
+}
+
+// Rests reports whether it is known that no record waits for a worker or for the broker.
+func (q *Queue) Rests() bool { return q.Begun() && q.next() == q.Report.End }
+
+// judgeQueue is the rest of Judge for a share group.
+func (l *Line) judgeQueue(r Reading, o Options) {
+	l.Queue = new(*r.Queue)
+	if r.Effect.Present() {
+		l.Effect, l.EffectSource = r.Effect, "effects"
+	}
+	l.measureQueue(r, o)
+	q, waits := l.Queue, l.judgeWaiting(r, o)
+	say := func(w Word, n Offset) {
+		if v, _ := n.Get(); v > 0 {
+			l.Verdict = append(l.Verdict, Finding{Word: w, N: n})
+		}
+	}
+	say(BeyondEnd, l.BeyondEnd)
+	say(CommitAhead, l.undone())
+	say(Expired, l.Expired)
+	if at, age := l.stuck(); age >= o.StalledMs {
+		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: at, AgeMs: boundary.At(age)})
+	}
+	for _, f := range waits {
+		if !l.Verdict.Has(f.Word) {
+			l.Verdict = append(l.Verdict, f)
+		}
+	}
+	if age, ok := q.GivenUpAgeMs.Get(); ok && age < RecentMs {
+		unlettered, _ := q.Unlettered.Get()
+		l.Verdict = append(l.Verdict, Finding{Word: GivenUp, N: q.GivenUp, AgeMs: q.GivenUpAgeMs, Unlettered: unlettered > 0})
+	}
+	if age, known := l.UnstableMs.Get(); l.hidden() && (!known || age >= o.StalledMs) {
+		l.Verdict = append(l.Verdict, Finding{Word: Unstable, N: l.Unstable, AgeMs: l.UnstableMs})
+	}
+	if report := q.Report; q.Begun() {
+		if report.Full {
+			l.Verdict = append(l.Verdict, Finding{Word: Full})
+		}
+		say(Retrying, boundary.At(report.Retrying))
+		say(Working, boundary.At(report.Held+report.Letters+report.Storing))
+		say(Unread, l.Unread)
+	} else if !l.failed(r) {
+		say(Uncommitted, l.Waiting())
+	}
+	l.concludeQueue(r)
+}
+
+// concludeQueue adds what was not seen, and the word for a queue of which there is nothing else to say.
+func (l *Line) concludeQueue(r Reading) {
+	l.explain(r)
+	switch q := l.Queue; {
+	case l.NoCommit, len(r.Gaps) > 0:
+	case q.Report == nil:
+		l.NotReported = "the cluster does not tell who holds which record, nor which were given up"
+	case !q.GivenUp.Present():
+		l.NotReported = "Apache Kafka has served the queue, and does not tell which records were given up"
+	}
+	if l.NotReported != "" {
+		l.Unknown = append(l.Unknown, l.NotReported)
+	}
+	switch {
+	case len(l.Gaps) > 0:
+		l.Verdict = append(l.Verdict, Finding{Word: Unknown})
+	case len(l.Verdict) > 0:
+	case l.NotReported == "":
+		l.Verdict = Verdict{{Word: Idle}}
+	default:
+		l.Verdict = Verdict{{Word: Committed}}
+	}
+}
+
+func (l *Line) measureQueue(r Reading, o Options) {
+	q := l.Queue
+	if q.Begun() {
+		l.Position, l.PositionSource = boundary.At(q.next()), "leader"
+		if q.Report.Loaded {
+			r.CommittedSinceMs = boundary.At(o.NowMs - q.Report.IdleMs)
+		}
+	}
+	l.measure(r, o)
+	l.EffectBehind, l.CommitBehind = Offset{}, Offset{} // neither is a range of offsets here
+	if span, ok := l.Uncommitted.Get(); ok && (span > 0 || !l.OnlyMarkers) {
+		l.Uncommitted = q.Unfinished.Or(l.Uncommitted)
+	}
+	if !l.NoCommit {
+		q.Unfinished = l.Uncommitted
+	}
+	if l.LeftMs, l.Growing = (Offset{}), 0; r.Pace != nil {
+		l.pace(r.Pace)
+	}
+	if !q.Begun() {
+		return
+	}
+	if n, _ := l.Unread.Get(); n > 0 || !l.OnlyMarkers {
+		l.Unread = boundary.At(q.Report.Waiting)
+	}
+	for _, w := range q.Report.Workers {
+		if longest, ok := q.LongestMs.Get(); !ok || w.HeldForMs > longest {
+			q.Longest, q.LongestMs = boundary.At(w.Oldest), boundary.At(w.HeldForMs)
+		}
+	}
+	if notes := q.Report.Notes; notes != nil {
+		l.measureLosses(notes, o.NowMs)
+	} else {
+		l.Expired = Offset{}
+	}
+}
+
+func (l *Line) measureLosses(notes *types.QueueNotes, nowMs int64) {
+	var expired, unlettered int64
+	for _, loss := range notes.Losses {
+		age, recent := max(0, nowMs-loss.AtMs), loss.Last-loss.First+1
+		if age >= RecentMs {
+			recent = 0
+		}
+		switch {
+		case loss.Reason == types.LossExpired:
+			expired += recent
+			continue
+		case loss.Reason == types.LossExhausted && !loss.Lettered:
+			unlettered += recent
+		}
+		l.Queue.GivenUpAgeMs = boundary.At(age)
+	}
+	l.Expired, l.Queue.Unlettered, l.Queue.GivenUp = boundary.At(expired), boundary.At(unlettered), boundary.At(notes.GivenUp)
+}
+
+// judgeWaiting returns what is wrong with the records that wait for a worker. They are judged like those of a
+// consumer that has committed up to the first of them, so a held record or a retry is not taken for a backlog.
+func (l *Line) judgeWaiting(r Reading, o Options) Verdict {
+	if q := l.Queue; q.Begun() {
+		r.Committed, r.UncommittedMs, r.LastStable = l.Position, r.UnreadMs, boundary.At(q.Report.End)
+		if q.Report.Loaded {
+			r.CommittedSinceMs = boundary.At(o.NowMs - q.Report.IdleMs)
+		}
+		if q.Rests() {
+			r.Pace = nil // it may be from before
+		}
+	}
+	r.Queue, r.Gaps, r.Effect, r.OwnerMovedMs = nil, nil, Offset{}, Offset{}
+	like := Judge(r, o)
+	l.StillMs, l.Unrated = like.StillMs, like.Unrated
+	if !like.failed(r) {
+		l.Gaps = like.Gaps
+	}
+	found := slices.DeleteFunc(like.Verdict, func(f Finding) bool { return f.Word != Stalled && f.Word != Deserted && f.Word != TooSlow })
+	for i, f := range found {
+		if f.N.Present() {
+			found[i].N = l.Waiting()
+		}
+	}
+	return found
+}
+
+// stuck returns the record that a worker has held longest, or that the broker has failed to finish for longer.
+func (l *Line) stuck() (at Offset, ageMs int64) {
+	q := l.Queue
+	ageMs, _ = q.LongestMs.Get()
+	if q.Begun() && q.Report.TroubleMs > ageMs {
+		return l.Position, q.Report.TroubleMs
+	}
+	return q.Longest, ageMs
+}

@@ -1,0 +1,124 @@
+package line
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// queueCase edits a queue that has finished all of its 200 records.
+type queueCase struct {
+	name, verdict, says string
+	alarm               bool
+	edit                func(*Reading, *types.QueueReport)
+}
+
+func hold(rep *types.QueueReport, offset, forMs int64) {
+	rep.Start, rep.Held = min(rep.Start, offset), rep.Held+1
+	rep.Runs = append(rep.Runs, types.QueueRun{First: offset, Last: offset, State: types.RunHeld, Deliveries: 3, Member: "m", HeldForMs: forMs, Renewals: 1})
+	rep.Workers = []types.QueueWorker{{Member: "m", ClientID: "resize-7", Host: "10.0.0.7", Held: 1, Oldest: offset, HeldForMs: forMs}}
+}
+
+func retry(r *Reading, rep *types.QueueReport, dueInMs int64) {
+	rep.Start, rep.Retrying, rep.IdleMs, r.UncommittedMs = min(rep.Start, 150), rep.Retrying+2, 600_000, ago(900)
+	rep.Runs = append(rep.Runs, types.QueueRun{First: 150, Last: 151, State: types.RunRetrying, Deliveries: 2, DueInMs: dueInMs})
+	if dueInMs == 0 {
+		r.UnreadMs = ago(900)
+	}
+}
+
+func backlog(r *Reading, rep *types.QueueReport, seconds int64) {
+	rep.Start, rep.Delivered, rep.Waiting, r.UnreadMs = min(rep.Start, 180), 180, 20, ago(seconds)
+}
+
+func lose(rep *types.QueueReport, reason types.LossReason, lettered bool, seconds int64) {
+	if rep.Notes == nil {
+		return
+	}
+	rep.Notes.Losses = append(rep.Notes.Losses, types.QueueLoss{First: 9, Last: 9, AtMs: now - seconds*1000, Reason: reason, Deliveries: 5, Lettered: lettered})
+	if reason == types.LossExpired {
+		rep.Notes.Expired++
+	} else {
+		rep.Notes.GivenUp++
+	}
+}
+
+var queueCases = func() []queueCase {
+	type (
+		R = *Reading
+		Q = *types.QueueReport
+	)
+	return []queueCase{
+		{"idle", "IDLE", "nothing is unfinished", false, func(R, Q) {}},
+		{"held", "WORKING 1", "offset 8 is held by resize-7 (10.0.0.7) for 41 s, renewed once, in delivery 3 of 5", false, func(_ R, q Q) { hold(q, 8, 41_000) }},
+		{"held for long", "STALLED at 8 (2m0s), WORKING 1", "a worker keeps the record", true, func(_ R, q Q) { hold(q, 8, 120_000) }},
+		{"an old retry that is not due", "RETRYING 2", "delivery 3 of 5, due in 5 min", false, func(r R, q Q) { retry(r, q, 300_000) }},
+		{"an old retry that nobody takes", "STALLED at 150 (10m0s), RETRYING 2", "no worker finishes any", true, func(r R, q Q) { retry(r, q, 0) }},
+		{"new records behind an old retry", "RETRYING 2, UNREAD 20", "20 wait, 2 retrying", false, func(r R, q Q) { retry(r, q, 300_000); backlog(r, q, 1) }},
+		{"full", "FULL, RETRYING 2, UNREAD 20", "full: no new record", false, func(r R, q Q) { retry(r, q, 300_000); backlog(r, q, 1); q.Full = true }},
+		{"too slow", "TOO-SLOW 20 (10m0s), UNREAD 20", "add workers", true, func(r R, q Q) {
+			backlog(r, q, 600)
+			r.Pace = &Pace{Rated: true, CommittedPerSec: 2, AppendedPerSec: 5}
+		}},
+		{"deserted", "DESERTED 20 (10m0s), UNREAD 20", "workers have gone", true, func(r R, q Q) { backlog(r, q, 600); r.State, q.Loaded = "Empty", false }},
+		{"a letter that cannot be written", "STALLED at 5 (2m0s), WORKING 1", "no such topic", true, func(_ R, q Q) {
+			q.Start, q.Letters, q.Trouble, q.TroubleMs = 5, 1, "no such topic", 120_000
+			q.Runs = append(q.Runs, types.QueueRun{First: 5, Last: 5, State: types.RunLetter})
+		}},
+		{"rejected", "GIVEN-UP 1 (4m0s)", "1 given up 4 min ago", false, func(_ R, q Q) { lose(q, types.LossRejected, false, 240) }},
+		{"used up, with a letter", "GIVEN-UP 1 (4m0s)", "quarantine redrive", false, func(_ R, q Q) { lose(q, types.LossExhausted, true, 240) }},
+		{"used up", "GIVEN-UP 1 (4m0s)", "without a dead letter", true, func(_ R, q Q) { lose(q, types.LossExhausted, false, 240) }},
+		{"used up long ago", "IDLE", "1 given up 2 h ago", false, func(_ R, q Q) { lose(q, types.LossExhausted, false, 7200) }},
+		{"expired", "EXPIRED 1", "deleted by retention", true, func(_ R, q Q) { lose(q, types.LossExpired, false, 240) }},
+		{"behind a transaction", "UNSTABLE 9 (10m0s)", "hidden by", true, func(r R, _ Q) { r.HighWatermark, r.UnstableMs = boundary.At(209), ago(600) }},
+		{"after Apache Kafka", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes = nil }},
+		{"on Apache Kafka", "COMMITTED", "not reported", false, func(r R, _ Q) { r.Queue.Report = nil }},
+		{"on Apache Kafka, unfinished", "UNCOMMITTED 1", "1 unfinished", false, func(r R, q Q) { hold(q, 8, 0); r.Queue.Report = nil }},
+		{"no answer of the leader", "UNKNOWN", "not known", false, func(r R, _ Q) {
+			r.Queue.Report = nil
+			r.Lacks(cover.Gap{Cause: cover.Silent, What: "the view", Why: "silence"})
+		}},
+	}
+}()
+
+func judgeQueueCases(cases ...queueCase) Line {
+	rep := &types.QueueReport{Loaded: true, Start: 200, Delivered: 200, End: 200, DeliveryLimit: 5, Notes: &types.QueueNotes{}}
+	r := Reading{Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(200), LastStable: boundary.At(200)}
+	r.Queue = &Queue{Assigned: 2, Report: rep}
+	for _, c := range cases {
+		c.edit(&r, rep)
+	}
+	r.Committed, r.Queue.Unfinished = boundary.At(rep.Start), boundary.At(rep.Waiting+rep.Held+rep.Retrying+rep.Letters)
+	return Judge(r, watching)
+}
+
+func TestVerdictsOfAQueue(t *testing.T) {
+	for _, c := range queueCases {
+		l := judgeQueueCases(c)
+		text := strings.Join(append(append(l.Moves(), l.Queue.Account(-1, now)...), l.Summary().String()), "\n")
+		if l.Verdict.String() != c.verdict || l.Verdict.NeedsAttention() != c.alarm || !strings.Contains(text, c.says) {
+			t.Errorf("%s: %v, alarm %v\n%s\nwant %s, %v and %q", c.name, l.Verdict, l.Verdict.NeedsAttention(), text, c.verdict, c.alarm, c.says)
+		}
+	}
+}
+
+func TestAQueueIsGoodOnlyIfItsLossesWereSeen(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l := judgeQueueCases(rapid.SliceOfN(rapid.SampledFrom(queueCases), 1, 4).Draw(t, "cases")...)
+		var stored Line // as in an evidence
+		text, err := json.Marshal(l)
+		if err != nil || json.Unmarshal(text, &stored) != nil || stored.Summary() != l.Summary() {
+			t.Fatalf("%s: %v", text, err)
+		}
+		level, seen := l.Summary().Level, l.Queue.Report != nil && l.Queue.Report.Notes != nil
+		if (level == Bad) != l.Verdict.NeedsAttention() || !seen && (level == Good || l.Verdict.Has(Idle)) {
+			t.Fatalf("%v is %v: %v", l.Verdict, level, l.Summary())
+		}
+	})
+}

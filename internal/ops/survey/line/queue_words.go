@@ -1,0 +1,314 @@
+package line
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+func took(ms int64) string { return words.Time(time.Duration(ms) * time.Millisecond) }
+
+// QueueTotal adds up the lines of a share group.
+type QueueTotal struct {
+	// Waiting, Held, Retrying and Finishing are of the partitions that have a report, and Unfinished of the others.
+	Waiting, Held, Retrying, Finishing, Unfinished int64
+	GivenUp, Unlettered                            int64
+	// Holders counts the workers that hold records.
+	Holders int
+	// Reported is false if it is not known for some partition what is held or was given up.
+	Reported bool
+
+	givenUpAgeMs int64
+	notBegun     int64 // records of partitions that the group has never read
+	full         int
+	trouble      string
+}
+
+// TotalOfQueues adds up the lines of a share group.
+func TotalOfQueues(lines []Line) QueueTotal {
+	t, holders := QueueTotal{Reported: true, givenUpAgeMs: -1}, map[string]bool{}
+	for i := range lines {
+		l, q := &lines[i], lines[i].Queue
+		t.Reported = t.Reported && (l.NoCommit || q.GivenUp.Present())
+		switch n, _ := l.Waiting().Get(); {
+		case l.NoCommit:
+			t.notBegun += n
+			continue
+		case !q.Begun():
+			t.Unfinished += n
+			continue
+		}
+		waiting, _ := l.Unread.Get()
+		givenUp, _ := q.GivenUp.Get()
+		unlettered, _ := q.Unlettered.Get()
+		t.Waiting += waiting
+		t.Held += q.Report.Held
+		t.Retrying += q.Report.Retrying
+		t.Finishing += q.Report.Letters + q.Report.Storing
+		t.GivenUp += givenUp
+		t.Unlettered += unlettered
+		t.trouble = cmp.Or(t.trouble, q.Report.Trouble)
+		if age, ok := q.GivenUpAgeMs.Get(); ok && (t.givenUpAgeMs < 0 || age < t.givenUpAgeMs) {
+			t.givenUpAgeMs = age
+		}
+		if q.Report.Full {
+			t.full++
+		}
+		for _, w := range q.Report.Workers {
+			holders[w.Member] = true
+		}
+	}
+	t.Holders = len(holders)
+	return t
+}
+
+// amounts tells where the unfinished records are, and what was given up.
+func (t *QueueTotal) amounts() string {
+	var parts []string
+	add := func(n int64, text string) {
+		if n > 0 {
+			parts = append(parts, words.Count(n)+" "+text)
+		}
+	}
+	if t.Waiting == 1 {
+		add(t.Waiting, "waits")
+	} else {
+		add(t.Waiting, "wait")
+	}
+	add(t.Held, "held by "+words.Of(t.Holders, "worker"))
+	add(t.Retrying, "retrying")
+	add(t.Finishing, "being finished")
+	add(t.Unfinished, "unfinished")
+	add(t.notBegun, "in partitions that it has not begun")
+	if len(parts) == 0 {
+		parts = []string{"nothing is unfinished"}
+	}
+	switch {
+	case t.givenUpAgeMs < 0:
+		add(t.GivenUp, "given up")
+	case t.GivenUp == 1:
+		add(t.GivenUp, "given up "+took(t.givenUpAgeMs)+" ago")
+	default:
+		add(t.GivenUp, "given up (the last "+took(t.givenUpAgeMs)+" ago)")
+	}
+	if !t.Reported {
+		parts = append(parts, "what is held or given up is not reported")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// summarizeQueue returns the summary of a share group. t has its lines, and topic is the worst of them.
+func (t *total) summarizeQueue(topic Word, lines []Line) Summary {
+	q := TotalOfQueues(lines)
+	s := Summary{Bad, "", q.amounts()}
+	switch topic {
+	case Expired:
+		s.Text = atMost(t.expired) + " deleted by retention unfinished" + t.where()
+	case Stalled:
+		s.Text = "stalled for " + took(t.ageMs) + t.where()
+	case Deserted:
+		s.Text = "the workers have gone and records have waited for " + took(t.ageMs) + t.where()
+	case TooSlow:
+		s.Text = "too slow" + t.where()
+	case GivenUp:
+		s.Text = words.Of(q.Unlettered, "record") + " used up all deliveries without a dead letter" + t.where()
+	case BeyondEnd, CommitAhead, Unstable, Unknown:
+		return t.summary(topic)
+	default:
+		return t.summarizeQuietQueue(&q)
+	}
+	return s
+}
+
+func (t *total) summarizeQuietQueue(q *QueueTotal) Summary {
+	switch amounts := q.amounts(); {
+	case q.trouble != "":
+		return Summary{Warning, "the broker cannot finish records: " + words.Name(q.trouble), amounts}
+	case q.full > 0:
+		return Summary{Warning, "full: no new record is delivered until others are finished", amounts}
+	case t.gone:
+		return Summary{Note, "no worker is there", amounts}
+	case t.waiting == 0 && q.Reported && (q.givenUpAgeMs < 0 || q.givenUpAgeMs >= RecentMs):
+		return Summary{Good, amounts, ""}
+	case t.waiting == 0:
+		return Summary{Note, amounts, ""}
+	default:
+		t.none = 0 // amounts has them
+		return Summary{Note, amounts, strings.Replace(t.trend(), "the oldest ", "the oldest unfinished record ", 1)}
+	}
+}
+
+// blockingInQueue is Blocking for a share group.
+func (l *Line) blockingInQueue() (at Offset, what string) {
+	q := l.Queue
+	if i := slices.IndexFunc(l.Verdict, func(f Finding) bool { return f.Word == Stalled }); i >= 0 {
+		return l.Verdict[i].Offset, "unfinished"
+	}
+	unfinished, _ := q.Unfinished.Get()
+	unlettered, _ := q.Unlettered.Get()
+	if l.Verdict.Has(GivenUp) && (unfinished == 0 || unlettered > 0) {
+		for _, loss := range slices.Backward(q.Losses()) {
+			if loss.Reason != types.LossExpired && (unlettered == 0 || loss.Reason == types.LossExhausted && !loss.Lettered) {
+				return boundary.At(loss.Last), "given up"
+			}
+		}
+	}
+	if unfinished > 0 {
+		return l.Committed, "unfinished"
+	}
+	return Offset{}, ""
+}
+
+// moveInQueue is move for a share group. It returns "" for a word whose advice is that for every group.
+func (l *Line) moveInQueue(f Finding) string {
+	group := words.Shell(l.Group)
+	switch f.Word {
+	case CommitAhead:
+		return fmt.Sprintf("the record at %v is finished and has no effect. Tell what was accepted from what was given up (tidemark reconcile %s --group %s --effects ...)", l.Effect, l.Topic, group)
+	case Expired:
+		return "retention has deleted records before they were finished, and the queue goes on behind them. Decide about the loss, and raise retention before it happens again"
+	case Stalled:
+		return l.stalledQueue(f)
+	case Deserted:
+		return fmt.Sprintf("the group has no workers: start them. If it is not used any more, delete it (tidemark queue delete %s)", group)
+	case TooSlow:
+		return "the workers finish less than is written: add workers, which may be more than there are partitions, or make them faster"
+	case GivenUp:
+		return l.givenUp(f)
+	case Full:
+		return "the queue has as many unfinished records as it may. If they wait for retries, mend what makes them fail; if workers hold them, raise share.partition.max.record.locks of the group"
+	case Retrying:
+		return "workers have released records or let their locks expire, and they are delivered again: the workers' logs say why"
+	case Working:
+		if q := l.Queue; q.Report.Trouble != "" {
+			return l.stalledQueue(Finding{Offset: l.Position})
+		}
+		return "the workers are at it; there is nothing to do"
+	case Unread, Uncommitted:
+		return l.waitingInQueue()
+	case Committed, Idle:
+		if !l.hidden() {
+			return "nothing has to move: no record is unfinished"
+		}
+	}
+	return ""
+}
+
+func (l *Line) stalledQueue(f Finding) string {
+	switch q := l.Queue; {
+	case q.Begun() && q.Report.Trouble != "" && f.Offset == l.Position:
+		return "the broker cannot finish the record, and tries again until this is mended: " + words.Name(q.Report.Trouble)
+	case q.Begun() && f.Offset == q.Longest:
+		return "a worker keeps the record: look at what it does with it. If you stop that worker, the record goes to another. If records may take so long, raise --stalled-after"
+	case q.Begun():
+		return "records wait, and no worker finishes any: look whether the workers still poll, and why they release what they get"
+	}
+	return fmt.Sprintf("the first unfinished offset stays at %v: a worker keeps that record, or none polls any more. Look at the workers' logs", f.Offset)
+}
+
+func (l *Line) givenUp(f Finding) string {
+	group := words.Shell(l.Group)
+	if !f.Unlettered && slices.ContainsFunc(l.Queue.Losses(), func(loss types.QueueLoss) bool { return loss.Lettered }) {
+		return fmt.Sprintf("mend what made the records fail, and send them again from the group's dead-letter topic (tidemark quarantine redrive TOPIC --all), which its description names (tidemark queue describe %s)", group)
+	}
+	return fmt.Sprintf("nobody gets these records again, and they have no dead letter. Read them before retention takes them (tidemark consume %s --partition %d --from OFFSET --count 1), and give the group a dead-letter topic (docs/queues.md)", l.Topic, l.Partition)
+}
+
+func (l *Line) waitingInQueue() string {
+	switch group := words.Shell(l.Group); {
+	case l.Left:
+		return fmt.Sprintf("no worker reads the topic: subscribe to it again or, if that is meant, delete its offsets (tidemark queue delete %s --topic %s)", group, l.Topic)
+	case l.Stopped():
+		return "the group has no workers: start them"
+	case l.NoCommit:
+		return "the group has stored no start here, so it begins where its share.auto.offset.reset says, and by default skips these records"
+	}
+	return "the workers go on by themselves; if the number keeps growing, add workers, which may be more than there are partitions"
+}
+
+// maxTold bounds the runs, the workers and the losses of an Account.
+const maxTold = 5
+
+// Account tells in sentences who holds what in a queue, and what it has given up. It begins with the run that has
+// the offset first.
+func (q *Queue) Account(first, nowMs int64) (out []string) {
+	if !q.Begun() {
+		return nil
+	}
+	runs := slices.Clone(q.Report.Runs)
+	if i := slices.IndexFunc(runs, func(run types.QueueRun) bool { return run.First <= first && first <= run.Last }); i > 0 {
+		runs = slices.Concat(runs[i:i+1], runs[:i], runs[i+1:])
+	}
+	for _, run := range runs[:min(len(runs), maxTold)] {
+		out = append(out, TellRun(q.Report, run))
+	}
+	if len(runs) > maxTold || q.Report.MoreRuns {
+		out = append(out, "more ranges are unfinished")
+	}
+	losses := q.Losses()
+	for _, loss := range slices.Backward(losses[max(0, len(losses)-maxTold):]) {
+		out = append(out, Offsets(loss.First, loss.Last)+": "+TellLoss(loss, nowMs))
+	}
+	if len(losses) > maxTold {
+		out = append(out, "more ranges were lost before")
+	}
+	return out
+}
+
+// Offsets names a range of offsets.
+func Offsets(first, last int64) string {
+	if first == last {
+		return fmt.Sprint("offset ", first)
+	}
+	return fmt.Sprintf("offsets %d to %d", first, last)
+}
+
+// TellRun describes unfinished records of a report.
+func TellRun(report *types.QueueReport, run types.QueueRun) string {
+	text := Offsets(run.First, run.Last) + " is "
+	if run.First != run.Last {
+		text = Offsets(run.First, run.Last) + " are "
+	}
+	switch run.State {
+	case types.RunHeld:
+		who := run.Member
+		if i := slices.IndexFunc(report.Workers, func(w types.QueueWorker) bool { return w.Member == run.Member }); i >= 0 {
+			who = fmt.Sprintf("%s (%s)", report.Workers[i].ClientID, strings.TrimPrefix(report.Workers[i].Host, "/"))
+		}
+		if text += "held by " + words.Name(who) + " for " + took(run.HeldForMs); run.Renewals > 0 {
+			text += ", renewed " + times(int(run.Renewals))
+		}
+		return fmt.Sprintf("%s, in delivery %d of %d", text, run.Deliveries, report.DeliveryLimit)
+	case types.RunRetrying:
+		if text += fmt.Sprintf("waiting for delivery %d of %d", run.Deliveries+1, report.DeliveryLimit); run.DueInMs > 0 {
+			text += ", due in " + took(run.DueInMs)
+		}
+		return text
+	case types.RunLetter:
+		return text + "given up, and waiting for the dead letter to be written"
+	case types.RunStoring:
+		return text + "finished, and waiting for that to be stored"
+	}
+	return text + "waiting for a worker"
+}
+
+// TellLoss says when and why records ended without being accepted.
+func TellLoss(loss types.QueueLoss, nowMs int64) string {
+	ago, letter := took(nowMs-loss.AtMs)+" ago", "no dead letter"
+	if loss.Lettered {
+		letter = "with a dead letter"
+	}
+	switch loss.Reason {
+	case types.LossExpired:
+		return "deleted by retention unfinished, noticed " + ago
+	case types.LossRejected:
+		return fmt.Sprintf("rejected %s in delivery %d, %s", ago, loss.Deliveries, letter)
+	}
+	return fmt.Sprintf("given up %s after %s, %s", ago, words.Of(int(loss.Deliveries), "delivery"), letter)
+}

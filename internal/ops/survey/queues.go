@@ -1,0 +1,49 @@
+package survey
+
+import (
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// readQueues turns the readings of a share group into those of queues.
+func readQueues(g *cluster.Group, readings []line.Reading) {
+	queues, workers := map[cluster.TopicPartition]cluster.Queue{}, map[cluster.TopicPartition]int64{}
+	for _, q := range g.Queues {
+		queues[q.TopicPartition] = q
+	}
+	for _, m := range g.Members {
+		for _, share := range m.Assigned {
+			for _, p := range share.Partitions {
+				workers[cluster.TopicPartition{Topic: share.Topic, Partition: p}]++
+			}
+		}
+	}
+	for i := range readings {
+		r := &readings[i]
+		at := cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+		q := queues[at]
+		r.Queue, r.Fetches = &line.Queue{Assigned: workers[at], Unfinished: q.Unfinished, Report: q.Report}, nil
+		r.Committed, r.NoCommit = q.Start, q.Err == nil && !q.Start.Present()
+		if workers[at] > 1 {
+			r.Owner = words.Of(workers[at], "worker")
+		}
+		if q.Err != nil {
+			r.Lacks(cluster.GapOf("start of the queue", q.Err))
+		}
+		if q.ReportErr != nil {
+			r.Lacks(cluster.GapOf("the leader's view of the queue", q.ReportErr))
+		}
+	}
+}
+
+// moved returns how far a group has come in a partition and where the log ends, to compare two readings. The
+// start of a queue may stand while later records are finished, so those count where they are known exactly.
+func moved(r *line.Reading) (committed, end boundary.Offset) {
+	if r.Queue != nil && r.Queue.Begun() {
+		report := r.Queue.Report
+		return boundary.At(report.Start + report.Finished), boundary.At(report.End)
+	}
+	return r.Committed.Or(r.LogStart), r.LastStable.Or(r.HighWatermark)
+}
