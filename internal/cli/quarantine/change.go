@@ -29,7 +29,8 @@ func redriveCommand(a *app.App) *cobra.Command {
 		Use: "redrive TOPIC [PARTITION:OFFSET...]", Short: "Send quarantined records back to the topics they came from",
 		Long: "Appends a copy of each record to the partition it came from, with its key, value and own headers, and a count of how often\n" +
 			"it went back. Consumers tell it from a new event by its event id, which stays. Records that are handled already\n" +
-			"are left out, so the command can be run again after an interruption.\n\nWithout --yes it prints what it would do.",
+			"are left out, so the command can be run again after an interruption. What a dead letter lacks of its record is taken\n" +
+			"from the original.\n\nWithout --yes it prints what it would do.",
 		Example: "  tidemark quarantine redrive orders.quarantine 0:17 --yes\n  tidemark quarantine redrive orders.quarantine --all --reason 503 --rate 20 --yes",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error { return change(cmd.Context(), a, args[0], args[1:], o) },
@@ -89,6 +90,9 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 		verdict = o.verdict(a, c)
 	}
 	todo := quarantine.Change{Redrive: o.redrive, MaxRedrives: o.maxRedrives, Rate: o.rate, Timeout: a.Timeout}
+	if o.redrive {
+		c.ReadOriginals(ctx, cluster.New(adm.Raw, a.Timeout), a.Timeout, records)
+	}
 	steps := c.Plan(records, todo)
 	if o.apply {
 		cl, err := a.Client(ctx, quarantine.ClientOptions()...)

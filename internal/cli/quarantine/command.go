@@ -26,10 +26,10 @@ import (
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "quarantine",
-		Short: "List, show, redrive and drop quarantined records",
-		Long: "Works on a quarantine topic of the consumer library. A quarantined record is not a success: it waits here\n" +
-			"until somebody redrives it to where it came from, or drops it. Both only mark it as handled; retention of the\n" +
-			"topic removes it. Nothing is changed without --yes.\n\n" +
+		Short: "List, show, redrive and drop quarantined records and dead letters",
+		Long: "Works on a quarantine topic of the consumer library, or on the dead-letter topic of a share group. Such a record is\n" +
+			"not a success: it waits here until somebody redrives it to where it came from, or drops it. Both only mark it as\n" +
+			"handled; retention of the topic removes it. Nothing is changed without --yes.\n\n" +
 			"The exit code is 3 if a part of the topic could not be read, or if retention has removed records of which it is not\n" +
 			"known whether anybody handled them.",
 	}
@@ -173,6 +173,9 @@ func show(ctx context.Context, a *app.App, topic, at string) error {
 		a.Printf("header %s: %v\n", h.Key, text(h.Value))
 	}
 	a.Printf("value: %v\n", text(r.Value))
+	if o := e.Origin; o != nil && e.NoCopy {
+		a.Note("the letter has no copy of its record: see \"tidemark consume %s --partition %d --from %d --count 1\"", words.Shell(o.Topic), o.Partition, o.Offset)
+	}
 	return end(verdict)
 }
 
@@ -205,7 +208,7 @@ func load(ctx context.Context, a *app.App, adm *app.Admin, topic string) (*quara
 	c, _ := reading.Seen() // it has its gaps, by their kinds
 	if c.Foreign() {
 		return nil, app.Failed("%s is not a quarantine topic: none of its %s has an origin", topic, words.Of(int64(len(c.Records)), "record")).
-			Fix("name the QuarantineTopic of the consumers; see \"tidemark topic list\"")
+			Fix("name the QuarantineTopic of the consumers, or the dead-letter topic of a share group; see \"tidemark topic list\"")
 	}
 	return c, nil
 }

@@ -46,6 +46,7 @@ the events:
   ABORTED        acknowledged in a transaction that was aborted: do not send it again
   TWICE          the log has it more than once
   NO EFFECT      the group has passed it, or retention removed it, without an effect
+  GIVEN UP       a share group has rejected it or used up its deliveries, and there is no effect
   IN HAND        no effect yet, and the group has not passed it
   NO RECORD      done, and not in the log
   SECOND EFFECT  done more than once
@@ -66,7 +67,7 @@ the events:
 A file may be JSON Lines, a JSON list, CSV with a header, or one id on each line. If its fields have other names, say
 so after the path: export.csv#id=order_no,offset=pos
 
-The exit code is 2 for LOST, REFUSED, NO EFFECT, NO RECORD, SECOND EFFECT, DISORDER, OUT OF ORDER, SKIPPED,
+The exit code is 2 for LOST, REFUSED, NO EFFECT, GIVEN UP, NO RECORD, SECOND EFFECT, DISORDER, OUT OF ORDER, SKIPPED,
 SAME NUMBER, SPLIT, ONLY OLD, STALE KEY, MISSING KEY and STALE VALUE. Otherwise it is 3 for IN HAND and UNDECIDED, and if
 anything was not compared: lines of a ledger, records without an id, records that retention removed, or a partition that
 does not answer.`
@@ -92,7 +93,7 @@ func Command(a *app.App) *cobra.Command {
 	f.StringVar(&o.sentQuery, "sent-query", "", "`SQL` of a database with --sent: columns id, and if known topic, partition, offset, outcome and at_ms; $1 is the topic; default: the outbox of consumer/outbox")
 	f.StringArrayVar(&o.effects, "effects", nil, "`SOURCE` of a consumer's ledger: "+source.Forms+" (an inbox), or a quarantine topic; may be repeated")
 	f.StringVar(&o.effectsQuery, "effects-query", "", "`SQL` of a database with --effects or --keys: columns as in --sent-query, and entity and seq; $1 is the group; default: the inbox of consumer/effect")
-	f.StringVar(&o.group, "group", "", "the consumer's group: a record that it has passed must have an effect")
+	f.StringVar(&o.group, "group", "", "the consumer group or share group: a record that it has passed must have an effect")
 	f.StringVar(&o.from, "from", "", "begin at this `POSITION`: start, for only what the log still has; a time; an age such as 2h; a file of \"tidemark offsets --save\"; or the directory of an evidence, for its log starts")
 	f.StringVar(&o.id, "id", source.DefaultID, "where a record has its id: header:NAME, key or json:FIELD, such as json:order.id")
 	f.StringSliceVar(&o.aliases, "ledger-topic", nil, "another `NAME` by which the ledgers call the topic")

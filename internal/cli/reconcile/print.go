@@ -154,6 +154,7 @@ var hints = map[match.Word]string{
 	match.Lost:         "send the lost events again with their ids",
 	match.Refused:      "treat these events as sent",
 	match.NoEffect:     "apply them by hand, or deliver them again with \"tidemark group reset\" and an inbox that skips the others",
+	match.GivenUp:      "mend what made them fail, and send them again: with \"tidemark quarantine redrive\" if they have dead letters",
 	match.NoRecord:     "the effects stay; other consumers of the topic miss these events",
 	match.SecondEffect: "undo one of the effects, and apply events only with an inbox (docs/effects.md)",
 	match.Disorder:     "check the entities, and make the version a condition of the update (docs/effects.md)",

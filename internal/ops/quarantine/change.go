@@ -44,7 +44,8 @@ type Step struct {
 	// To is where the copy belongs, and after the redrive also its offset.
 	To string `json:"to,omitempty"`
 
-	record *kgo.Record
+	record  *kgo.Record
+	content *kgo.Record // what a redrive sends
 }
 
 // Refused reports whether the record must not be changed.
@@ -58,6 +59,10 @@ func (c *Contents) Plan(records []*kgo.Record, o Change) []Step {
 		if o.Redrive {
 			s.Action = "would be redriven"
 		}
+		var lacking string
+		if s.content, lacking = c.content(r); s.content != nil && s.Origin != nil {
+			s.Origin.Redrives = format.Redrives(s.content.Headers) // a letter may lack the header
+		}
 		switch {
 		case s.Handled:
 			s.Action = "refused: it is handled already"
@@ -68,6 +73,8 @@ func (c *Contents) Plan(records []*kgo.Record, o Change) []Step {
 			s.Action = "refused: its origin is the quarantine topic itself"
 		case s.Origin.LeftOutBytes > 0:
 			s.Action = fmt.Sprintf("refused: its %d bytes were too large for this topic, and only where it came from is kept", s.Origin.LeftOutBytes)
+		case lacking != "":
+			s.Action = "refused: " + lacking
 		case s.Origin.Redrives >= o.MaxRedrives:
 			s.Action = fmt.Sprintf("refused: it went back %d times already", s.Origin.Redrives)
 		default:
@@ -144,7 +151,7 @@ func (c *Contents) do(ctx context.Context, cl *kgo.Client, s *Step, o Change) er
 	defer cancel()
 	r, err := cl.ProduceSync(ctx, &kgo.Record{
 		Topic: s.Origin.Topic, Partition: s.Origin.Partition,
-		Key: s.record.Key, Value: s.record.Value, Headers: format.ForRedrive(s.record.Headers),
+		Key: s.content.Key, Value: s.content.Value, Headers: format.ForRedrive(s.content.Headers),
 	}).First()
 	if err != nil {
 		return &Error{fmt.Sprintf("redrive %s %d:%d to %s", c.Topic, s.Partition, s.Offset, s.To), err}

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
-	format "github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/letter"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
@@ -40,6 +40,8 @@ type Contents struct {
 	marks map[place]bool // the handled records
 	// old are the handled records that are only marked by the offsets of handledGroup.
 	old []*kgo.Record
+	// originals are set by ReadOriginals, for dead letters.
+	originals map[*kgo.Record]original
 }
 
 // maxRecords bounds how many records are loaded.
@@ -81,7 +83,7 @@ func Read(ctx context.Context, r *cluster.Reader, timeout time.Duration, topic s
 }
 
 func (c *Contents) add(r *kgo.Record) error {
-	if partition, offset, ok := format.Marked(r.Headers); ok {
+	if partition, offset, ok := letter.Marked(r); ok {
 		c.marks[place{partition, offset}] = true
 		return nil
 	}
@@ -157,7 +159,9 @@ type Entry struct {
 	Offset    int64   `json:"offset"`
 	Handled   bool    `json:"handled"`
 	Key       *string `json:"key"`
-	// Origin is null if the record was not written by package consumer.
+	// NoCopy is true for a dead letter that has nothing but its origin.
+	NoCopy bool `json:"no_copy,omitempty"`
+	// Origin is null if the record is neither from package consumer nor a dead letter.
 	Origin *Origin `json:"origin"`
 	Error  string  `json:"error,omitempty"`
 }
@@ -177,12 +181,12 @@ type Origin struct {
 
 // Entry returns the description of one of the records.
 func (c *Contents) Entry(r *kgo.Record) Entry {
-	e := Entry{Partition: r.Partition, Offset: r.Offset, Handled: c.handled(r)}
+	e := Entry{Partition: r.Partition, Offset: r.Offset, Handled: c.handled(r), NoCopy: incomplete(r) && r.Key == nil && r.Value == nil}
 	if r.Key != nil {
 		key := string(r.Key)
 		e.Key = &key
 	}
-	o, ok, err := format.Parse(r.Headers)
+	o, ok, err := letter.Origin(r)
 	switch {
 	case err != nil:
 		e.Error = err.Error()
@@ -194,8 +198,8 @@ func (c *Contents) Entry(r *kgo.Record) Entry {
 	return e
 }
 
-// Foreign reports whether none of the records was quarantined by package consumer. Such a
-// topic is probably not a quarantine topic.
+// Foreign reports whether none of the records tells where it came from. Such a topic
+// is probably not a quarantine topic.
 func (c *Contents) Foreign() bool {
 	return len(c.Records) > 0 && !slices.ContainsFunc(c.Records, func(r *kgo.Record) bool { return c.Entry(r).Origin != nil })
 }

@@ -1,5 +1,5 @@
-// Package quarantine reads the quarantine topics of the consumer library, and redrives or
-// drops their records.
+// Package quarantine reads the quarantine topics of the consumer library and the dead-letter
+// topics of share groups, and redrives or drops their records.
 //
 // Invariants: a record that was redriven or dropped is marked by another record in the
 // same partition, so that retention keeps the mark as long as the record. The mark is

@@ -168,14 +168,15 @@ func lacking(tallies []source.Tally) int64 {
 }
 
 // passed returns the offsets below which the group will not read again, because
-// everything there is committed, or reported as finished in the beacon.
-func (c *comparison) passed(ctx context.Context) map[int32]int64 {
+// everything there is committed, or reported as finished in the beacon. For a share group
+// it returns the queues too.
+func (c *comparison) passed(ctx context.Context) (map[int32]int64, map[int32]*match.Queue) {
 	if c.Group == "" {
-		return nil
+		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
+	asking, cancel := context.WithTimeout(ctx, 2*c.Timeout)
 	defer cancel()
-	groups, gaps := c.cluster.ReadGroups(ctx, []string{c.Group}).Seen()
+	groups, gaps := c.cluster.ReadGroups(asking, []string{c.Group}).Seen()
 	c.lacks(gaps...)
 	marks := map[int32]int64{}
 	for _, commit := range groups[0].Commits {
@@ -187,7 +188,10 @@ func (c *comparison) passed(ctx context.Context) map[int32]int64 {
 			marks[commit.Partition] = max(commit.Offset, b.Effect)
 		}
 	}
-	return marks
+	if groups[0].Type == cluster.ShareGroup {
+		return marks, c.queues(ctx, groups)
+	}
+	return marks, nil
 }
 
 // policy says which records a topic removes.

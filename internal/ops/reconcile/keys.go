@@ -25,7 +25,8 @@ type KeysResult struct {
 // starts in the options only FromStart counts.
 func Keys(ctx context.Context, o Options, cache []*source.Ledger) (res KeysResult, err error) {
 	c := newComparison(o)
-	policy, marks := c.policy(ctx), c.passed(ctx)
+	policy := c.policy(ctx)
+	marks, _ := c.passed(ctx)
 	since := time.Now().Add(-o.Grace).UnixMilli()
 	fresh := func(r *kgo.Record) bool {
 		if mark, ok := marks[r.Partition]; ok {

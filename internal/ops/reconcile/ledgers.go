@@ -29,9 +29,10 @@ func Ledgers(ctx context.Context, o Options) (Result, error) {
 	if err := c.checkPosition(ctx); err != nil {
 		return res, err
 	}
+	marks, queues := c.passed(ctx)
 	l := match.NewLedgers(match.Options{
 		Topic: o.Topic, Sent: len(o.Sent) > 0, Effects: len(o.Effects) > 0, Items: o.Items, Sequences: o.Seq != nil, MaySkip: o.MaySkip,
-		Compacted: c.policy(ctx).compacted, Marks: c.passed(ctx), FromMs: c.fromMs(), NowMs: time.Now().UnixMilli(),
+		Compacted: c.policy(ctx).compacted, Marks: marks, Queues: queues, FromMs: c.fromMs(), NowMs: time.Now().UnixMilli(),
 	})
 	effects, err := c.read(ctx, "effects", o.Effects, l.Effect)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/letter"
 )
 
 // request is what a loader is asked for.
@@ -114,7 +114,7 @@ func (s *Effects) fromTopic(at Place) loader {
 		}
 		waiting := map[place]*partitionState{}
 		read, err := ReadTopic(ctx, s.o.Client, s.o.Timeout, at.Name, func(r *kgo.Record) error {
-			if partition, offset, ok := quarantine.Marked(r.Headers); ok {
+			if partition, offset, ok := letter.Marked(r); ok {
 				delete(waiting, place{partition, offset}) // a mark follows its record
 				return nil
 			}

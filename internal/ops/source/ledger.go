@@ -11,11 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/letter"
 )
 
 // Owner is who writes a ledger.
@@ -158,7 +158,7 @@ func (l *Ledger) readFile(ctx context.Context, t *counter, each Each) error {
 func (l *Ledger) readTopic(ctx context.Context, t *counter, each Each) error {
 	plain := l.o.Owner == Sender
 	read, err := ReadTopic(ctx, l.o.Client, l.o.Timeout, l.at.Name, func(r *kgo.Record) error {
-		if _, _, ok := quarantine.Marked(r.Headers); ok {
+		if _, _, ok := letter.Marked(r); ok {
 			return nil // it says what was done with another record
 		}
 		e, quarantined, err := entryOfRecord(r, l.shape.format, l.o.ID)

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
+	"github.com/tidemark-io/tidemark/internal/ops/letter"
 )
 
 // TopicReading says what a reading of a topic lacks.
@@ -88,10 +88,10 @@ func readBounds(ctx context.Context, cl logread.Client, timeout time.Duration, t
 	return logbounds.Read(ctx, cl, topics...)
 }
 
-// entryOfRecord returns the origin of a quarantined record, or else the line in the value of
-// the record. id may be nil.
+// entryOfRecord returns the origin of a quarantined record or a dead letter, or else the line in
+// the value of the record. id may be nil.
 func entryOfRecord(r *kgo.Record, format ledger.Format, id ID) (e ledger.Entry, quarantined bool, err error) {
-	origin, ok, err := quarantine.Parse(r.Headers)
+	origin, ok, err := letter.Origin(r)
 	switch {
 	case err != nil:
 		return ledger.Blank(), false, errors.New("the headers that tell its origin are damaged")

@@ -15,6 +15,8 @@ type Options struct {
 	// Marks has an offset for each partition: the consumer has passed everything below it.
 	// Without one, no missing effect is final.
 	Marks map[int32]int64
+	// Queues tells more than Marks about a share group.
+	Queues map[int32]*Queue
 	// Compacted means that the log may drop old records of a key. Then a record that is not
 	// there may not be lost.
 	Compacted bool
@@ -159,7 +161,7 @@ func NewLedgers(o Options) *Ledgers {
 		o: o, ids: newTable(), entities: newTable(), accounted: newTable(),
 		began: map[int32]int64{}, firstDone: map[int32]int64{}, oldBelow: map[int32]int64{},
 		classes: newClasses(o.Items, Lost, Refused, Recovered, Appended, NotSent, Aborted, Twice, OutOfOrder, Skipped, SameNumber, Split, Moved,
-			NoEffect, InHand, NoRecord, SecondEffect, Disorder, Undecided),
+			NoEffect, GivenUp, InHand, NoRecord, SecondEffect, Disorder, Undecided),
 	}
 	if o.Sequences {
 		l.numbers.entities, l.report.Sequences = newTable(), &SequenceReport{}
@@ -344,7 +346,7 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	if l.o.Compacted {
 		l.present.add(partition, offset)
 	}
-	if offset < l.o.Marks[partition] {
+	if q := l.o.Queues[partition]; offset < l.o.Marks[partition] || q != nil && q.finished(offset) {
 		l.report.Passed++
 	}
 	if _, ok := l.began[partition]; !ok {
@@ -382,7 +384,8 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	case s.state&doneTwice != 0:
 		l.found(SecondEffect, string(id), "applied more than once, from %v", at)
 	case l.o.Effects && s.state&(done|quarantined) == 0:
-		l.found(l.noEffect(partition, offset), string(id), "%v", at)
+		class, note := l.noEffect(partition, offset)
+		l.found(class, string(id), "%v%s", at, note)
 	}
 	return nil
 }
@@ -393,12 +396,15 @@ func (l *Ledgers) found(w Word, id, format string, args ...any) {
 	l.classes.name(w, id, format, args...)
 }
 
-// noEffect returns the class of a record without an effect.
-func (l *Ledgers) noEffect(partition int32, offset int64) Word {
-	if mark, ok := l.o.Marks[partition]; ok && offset < mark {
-		return NoEffect
+// noEffect returns the class of a record without an effect, and what to say about it.
+func (l *Ledgers) noEffect(partition int32, offset int64) (_ Word, note string) {
+	if q := l.o.Queues[partition]; q != nil {
+		return q.fate(offset)
 	}
-	return InHand
+	if mark, ok := l.o.Marks[partition]; ok && offset < mark {
+		return NoEffect, ""
+	}
+	return InHand, ""
 }
 
 // Report returns the result.
@@ -409,7 +415,9 @@ func (l *Ledgers) Report() Report {
 			unexplained-- // it is the line of a record that has no id either
 		}
 	}
-	l.classes.doubt(NoEffect, l.lack.Effects+unexplained, "its effect may be among the lines that were not used")
+	for _, w := range []Word{NoEffect, GivenUp} {
+		l.classes.doubt(w, l.lack.Effects+unexplained, "its effect may be among the lines that were not used")
+	}
 	l.classes.doubt(Refused, l.lack.Sent, "a later try may be among the lines that were not used")
 	l.report.Classes = l.classes.list()
 	return l.report

@@ -32,6 +32,8 @@ const (
 	NoEffect Word = "NO EFFECT"
 	// InHand: there is no effect yet, and the consumer has not passed the record.
 	InHand Word = "IN HAND"
+	// GivenUp: a share group has finished the record without a worker accepting it, and there is no effect.
+	GivenUp Word = "GIVEN UP"
 	// NoRecord: there is an effect, and the log has no such record.
 	NoRecord Word = "NO RECORD"
 	// SecondEffect: the event was applied more than once.
@@ -78,7 +80,7 @@ const (
 // Level returns the level of a class.
 func (w Word) Level() Level {
 	switch w {
-	case Lost, Refused, NoEffect, NoRecord, SecondEffect, Disorder, OutOfOrder, Skipped, SameNumber, Split, OnlyOld, StaleKey, MissingKey, StaleValue:
+	case Lost, Refused, NoEffect, GivenUp, NoRecord, SecondEffect, Disorder, OutOfOrder, Skipped, SameNumber, Split, OnlyOld, StaleKey, MissingKey, StaleValue:
 		return Finding
 	case InHand, Undecided:
 		return Open
