@@ -59,6 +59,10 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 		s.run(1, nil, "queue delete readers --yes")
 		s.run(1, nil, "queue reset readers --topic jobs --to end --yes")
 		s.run(0, nil, "group describe readers")
+		s.comesTo(1, "queue describe readers", "(?s)commits offsets.*tidemark group describe readers")
+		s.comesTo(1, "consume jobs --share readers", "commits offsets")
+		s.comesTo(1, "consume jobs --share workers --from end", "tidemark queue reset workers")
+		s.comesTo(1, "consume jobs --share workers --key-has a", "would lose the records")
 	})
 	t.Run("a hidden topic", func(t *testing.T) {
 		s := shell{t, testkit.StartServer(t, "", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",

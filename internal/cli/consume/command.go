@@ -24,6 +24,7 @@ type options struct {
 	offsets    bool
 	isolation  string
 	group      string
+	share      string
 	regex      bool
 	filter     messages.Filter
 	// byHeader and byField are the conditions as they were typed.
@@ -36,6 +37,7 @@ const help = `Read records of topics and print their values, or more.
 
 With --group, the command joins a consumer group, continues at its commits, and
 commits what it has printed. Other consumers of that group do not get those records.
+With --share, it is a worker of a share group, and accepts what it has printed.
 
 In JSON, a key or value is a string, {"base64": "..."} if it is not UTF-8, or null
 if the record has none.
@@ -63,12 +65,16 @@ func Command(a *app.App) *cobra.Command {
   tidemark consume orders --header source=shop --field 'total>=100' --mask value.card
   tidemark consume orders --from 1d --export > orders.jsonl
   tidemark consume orders --group audit
+  tidemark consume images --share resize --count 1
   tidemark consume --regex 'orders-.*' --schema-registry http://registry:8081
   tidemark consume orders --layout '%p/%o %k: %v\n'`,
 		Args:              cobra.MinimumNArgs(1),
 		Annotations:       map[string]string{"topics": "many"},
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.checkShare(cmd.Flags().Changed); err != nil {
+				return err
+			}
 			if o.group != "" && !cmd.Flags().Changed("from") {
 				o.from = cmp.Or(a.File.Reset(), o.from)
 			}
@@ -90,6 +96,7 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.offsets, "offsets", false, "print partition and offset before the value, and the topic if there may be several")
 	f.StringVar(&o.isolation, "isolation", "read_uncommitted", "read_uncommitted, or read_committed to see no open or aborted transactions")
 	f.StringVarP(&o.group, "group", "g", "", "read as a member of this `GROUP`, and commit; --from applies only where it has no commit")
+	f.StringVar(&o.share, "share", "", "read as a worker of this share `GROUP`, and accept each record after it is printed")
 	f.BoolVar(&o.regex, "regex", false, "each TOPIC is a regular expression for whole names; topics that are created later are not read")
 	f.StringVar(&o.filter.KeyHas, "key-has", "", "print only records whose key contains this `TEXT`, in upper or lower case")
 	f.StringVar(&o.filter.ValueHas, "value-has", "", "print only records whose value contains this `TEXT`, in upper or lower case")
@@ -128,8 +135,8 @@ func (o *options) check(a *app.App) (err error) {
 	if o.group != "" && len(o.partitions) > 0 {
 		return app.Usage("a group decides itself which partitions a member reads").Fix("drop --partition or --group")
 	}
-	if o.group != "" && o.searches() {
-		return app.Usage("group %s would lose the records that the search leaves out", o.group).Fix("search without --group")
+	if group := cmp.Or(o.group, o.share); group != "" && o.searches() {
+		return app.Usage("group %s would lose the records that the search leaves out", group).Fix("search without --group or --share")
 	}
 	if o.isolation != "read_uncommitted" && o.isolation != "read_committed" {
 		return app.Usage("--isolation is %q; it can be read_uncommitted or read_committed", o.isolation)

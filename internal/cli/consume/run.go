@@ -110,6 +110,9 @@ type reader struct {
 }
 
 func (r *reader) read(ctx context.Context) error {
+	if r.o.share != "" {
+		return r.work(ctx)
+	}
 	assign := r.alone
 	if r.o.group != "" {
 		assign = r.member
@@ -202,6 +205,8 @@ func (r *reader) explain(e kgo.FetchError) error {
 		return app.Failed("the members of group %s use neither the range nor the roundrobin assignor", r.o.group).Fix("name another group, or read without --group")
 	case e.Topic == "" && r.o.group != "":
 		return app.Explain(e.Err, "", "read as a member of group %s", r.o.group)
+	case r.o.share != "":
+		return app.Explain(e.Err, "", "read as a worker of share group %s", r.o.share)
 	case !errors.Is(e.Err, kerr.OffsetOutOfRange):
 		return app.Explain(e.Err, "", "read %s", e.Topic)
 	case r.o.group != "":

@@ -1,0 +1,152 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/groups"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// checkShare refuses the flags that a share group decides itself, or that would lose records for it.
+func (o *options) checkShare(given func(flag string) bool) error {
+	if o.share == "" {
+		return nil
+	}
+	switch group := words.Shell(o.share); {
+	case o.group != "" || len(o.partitions) > 0 || o.export:
+		return app.Usage("a share group decides itself which records a worker gets").Fix("drop --group, --partition and --export, or --share")
+	case given("from"):
+		return app.Usage("a share group has one start for all its workers").Fix("set it with \"tidemark queue reset %s\"", group)
+	case given("isolation"):
+		return app.Usage("a share group has one isolation level for all its workers").Fix("see \"tidemark config set --group %s share.isolation.level=...\"", group)
+	}
+	return nil
+}
+
+// worker is a reader that is a member of a share group.
+type worker struct {
+	*reader
+	cl      *kgo.Client
+	cluster *cluster.Reader
+	refusal atomic.Pointer[error] // of the first acknowledgement that failed
+}
+
+// work prints what a share group hands out, and accepts each record after it is printed.
+func (r *reader) work(ctx context.Context) error {
+	w := &worker{reader: r}
+	adm, err := r.a.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	defer adm.Close()
+	w.cluster = cluster.New(adm.Raw, r.a.Timeout)
+	if _, err := groups.LoadQueue(ctx, w.cluster, r.o.share); groups.StartsNew(err) {
+		r.a.Note("note: share group %s is new, and by default skips the records that are there; see \"tidemark queue reset --help\"", r.o.share)
+	} else if err != nil {
+		return app.From(err)
+	}
+	tuning, err := r.a.Tuning(clientfile.Consumer)
+	if err != nil {
+		return err
+	}
+	if w.cl, err = r.a.Client(ctx, append(w.options(), tuning...)...); err != nil {
+		return err
+	}
+	defer w.cl.Close()
+	r.progress = r.a.Progress("records", 0)
+	return w.loop(ctx)
+}
+
+func (w *worker) options() []kgo.Opt {
+	var topics []string
+	for p := range w.spans {
+		topics = append(topics, p.topic)
+	}
+	// A record that is taken and not printed has used up a delivery.
+	most := int32(500)
+	if w.o.count > 0 {
+		most = 1
+	}
+	return []kgo.Opt{
+		kgo.ShareGroup(w.o.share), kgo.ConsumeTopics(slices.Compact(slices.Sorted(slices.Values(topics)))...),
+		kgo.ShareMaxRecords(most), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(500 * time.Millisecond),
+		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+			if err := results.Error(); err != nil {
+				w.refusal.CompareAndSwap(nil, &err)
+			}
+		}),
+	}
+}
+
+func (w *worker) loop(ctx context.Context) error {
+	for active := time.Now(); ctx.Err() == nil && !w.enough(); {
+		records, err := w.poll(ctx, w.cl)
+		if err != nil {
+			w.cl.MarkAcks(kgo.AckRelease)
+			return err
+		}
+		if err := w.take(ctx, records); err != nil {
+			return err
+		}
+		beyond := slices.ContainsFunc(records, func(r *kgo.Record) bool { return r.Offset >= w.spans[partition{r.Topic, r.Partition}].end })
+		if len(records) > 0 {
+			active = time.Now()
+		}
+		if !w.o.exitAtEnd || len(records) > 0 && !beyond || ctx.Err() != nil {
+			continue
+		}
+		if open := w.unfinished(ctx); open == nil {
+			return nil
+		} else if time.Since(active) > max(idleLimit, w.a.Timeout) {
+			return app.Inconclusive("no more records come, yet share group %s is not known to have finished %s-%d", w.o.share, open.topic, open.id).
+				Fix("other workers may hold them, or they wait for a retry; see \"tidemark why %s\"", words.Shell(w.o.share))
+		}
+	}
+	return nil
+}
+
+// unfinished returns a partition in which the group has not reached the end, or nil.
+func (w *worker) unfinished(ctx context.Context) *partition {
+	found, _ := w.cluster.ReadGroups(ctx, []string{w.o.share}).Seen() // what was not read is not finished
+	starts := map[partition]int64{}
+	for _, q := range found[0].Queues {
+		starts[partition{q.Topic, q.Partition}], _ = q.Start.Get()
+	}
+	for p, s := range w.spans {
+		if max(starts[p], s.start) < s.end {
+			return &p
+		}
+	}
+	return nil
+}
+
+// take prints records and accepts them. It gives back those that it could not print.
+func (w *worker) take(parent context.Context, records []*kgo.Record) (err error) {
+	shown := 0
+	for ; shown < len(records) && err == nil && !w.enough() && parent.Err() == nil; shown++ {
+		err = w.show(parent, records[shown])
+	}
+	if err = cmp.Or(err, w.out.flush()); err == nil && shown > 0 {
+		w.cl.MarkAcks(kgo.AckAccept, records[:shown]...)
+	}
+	w.cl.MarkAcks(kgo.AckRelease)
+	ctx, cancel := w.a.Request(context.WithoutCancel(parent))
+	defer cancel()
+	failed := w.cl.FlushAcks(ctx)
+	if refusal := w.refusal.Load(); refusal != nil {
+		failed = *refusal
+	}
+	if err == nil && failed != nil {
+		return app.Explain(failed, "", "share group %s may get the last records again: acknowledge", w.o.share)
+	}
+	return err
+}
