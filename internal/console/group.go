@@ -72,6 +72,11 @@ func (v *viewer) group(r *http.Request) (page, error) {
 	if left, ok := g.Left(); ok {
 		d.Left = words.Time(left)
 	}
+	d.Unseen = g.Verdict().Gaps()
+	d.rows(r, slices.Clone(g.Lines))
+	if g.IsQueue() {
+		return v.queue(p, d), nil
+	}
 	view, running, err := later(v.jobs, "group "+name, func(ctx context.Context, _ func(groups.View)) (groups.View, error) {
 		return groups.Load(ctx, v.reader, name)
 	})
@@ -79,8 +84,6 @@ func (v *viewer) group(r *http.Request) (page, error) {
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		d.ViewProblem = err.Error()
 	}
-	d.Unseen = g.Verdict().Gaps()
-	d.rows(r, slices.Clone(g.Lines))
 	if d.Running {
 		p.Refresh = refreshSoon
 	}
@@ -131,6 +134,9 @@ func window(n int64) int64 {
 // unread. Its right end is the end of the log. If the consumer does not report an offset,
 // its segment is left out, and the next segment covers its place.
 func bar(l *line.Line, window int64) []segment {
+	if l.Queue != nil {
+		return queueBar(l, window)
+	}
 	end, ok := l.HighWatermark.Get()
 	if !ok {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,6 +92,7 @@ func TestAMaskHoldsOnEveryWayToAValue(t *testing.T) {
 		"/message?name=ann-topic&partition=0&offset=1": secret, "/message?name=ann-topic&partition=0&offset=2": secret, "/message?name=ann-topic&partition=0&offset=3": "4111 ",
 		"/write?name=ann-topic&partition=0&offset=1": secret, "/write?name=ann-topic&partition=0&offset=2": secret,
 		"/why?group=ann-group&topic=ann-topic&partition=0": secret, "/why?group=ann-group&topic=ann-quarantine&partition=0": secret,
+		"/quarantine?name=bob-topic": secret,
 		"/connector?name=archive":    secret,
 		"/topic?name=ann-quarantine": secret, "/download?name=ann-quarantine": secret, "/quarantine?name=ann-quarantine": secret,
 		"/compare?name=ann-quarantine&partition=0&offset=1": secret, "/compare?name=ann-quarantine&partition=0&offset=2": "They differ",
@@ -111,6 +113,9 @@ func TestAMaskHoldsOnEveryWayToAValue(t *testing.T) {
 		co.write(new(r))
 		co.write(&kgo.Record{Topic: "ann-topic", Timestamp: at, Value: []byte("\x00\x00\x00\x00\x01\x80\x01\x02\x084111")})
 		co.write(&kgo.Record{Topic: "ann-topic", Timestamp: at, Value: []byte(`{"card":"4111 and the rest is cut`)})
+		co.write(&kgo.Record{Topic: "bob-topic", Timestamp: at, Key: r.Key, Value: r.Value, Headers: append(slices.Clone(r.Headers),
+			kgo.RecordHeader{Key: "__dlq.errors.topic", Value: []byte("ann-topic")}, kgo.RecordHeader{Key: "__dlq.errors.partition", Value: []byte("0")},
+			kgo.RecordHeader{Key: "__dlq.errors.offset", Value: []byte("1")})})
 		r.Topic, r.Headers = "ann-quarantine", format.Append(r.Headers, format.Origin{Topic: "ann-topic", Offset: 1, Reason: "refused 4111"})
 		co.write(new(r))
 		r.Value = []byte(`{"card":"a guess"}`)

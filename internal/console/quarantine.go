@@ -52,7 +52,7 @@ func (v *viewer) quarantine(r *http.Request) (page, error) {
 	d := quarantinePage{Topic: r.URL.Query().Get("name"), All: r.URL.Query().Get("show") == "all"}
 	p := page{Template: "quarantine", Title: "Quarantine", Nav: "quarantine", Refresh: refreshNormally}
 	for _, t := range v.watcher.Latest().Topics {
-		if strings.Contains(strings.ToLower(t.Name), "quarantine") {
+		if strings.Contains(strings.ToLower(t.Name), "quarantine") || strings.HasPrefix(t.Name, "dlq.") {
 			d.Topics = append(d.Topics, t)
 		}
 	}
@@ -148,7 +148,9 @@ func (v *viewer) compare(r *http.Request) (page, error) {
 		switch {
 		case err == nil && len(found.Records) == 1 && found.Records[0].Offset == e.Origin.Offset:
 			m := v.message(ctx, found.Records[0])
-			out.Original, out.Differs = &m, differences(out.Copy.Message, m)
+			if out.Original = &m; !e.NoCopy {
+				out.Differs = differences(out.Copy.Message, m)
+			}
 		case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
 			out.Unread = err.Error()
 		default:
@@ -212,6 +214,9 @@ func (v *viewer) sendBack(r *http.Request, apply bool) (preview, error) {
 		return preview{}, wrong("No record is chosen.", "Mark those that should go.")
 	}
 	todo := quarantine.Change{Redrive: redrive, MaxRedrives: 3, Rate: 100, Timeout: changeTimeout}
+	if redrive {
+		contents.ReadOriginals(ctx, v.reader, changeTimeout, records)
+	}
 	steps := contents.Plan(records, todo)
 	v.keepMasked(ctx, steps, records)
 	p := preview{

@@ -52,7 +52,7 @@ var clusters = map[string]func(testing.TB) string{
 	},
 	"Apache Kafka": func(t testing.TB) string {
 		testkit.Need(t, rig.Kafka, false)
-		return testkit.StartKafka(t, "group.initial.rebalance.delay.ms=0").Bootstrap()
+		return testkit.StartKafka(t, "group.initial.rebalance.delay.ms=0", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1").Bootstrap()
 	},
 }
 
@@ -71,7 +71,7 @@ func TestConsole(t *testing.T) {
 				name string
 				run  func(*testing.T, *scene, *tab)
 			}{
-				{"pages", pages}, {"messages", messages}, {"keyboard", keyboard}, {"changes", changes},
+				{"pages", pages}, {"messages", messages}, {"keyboard", keyboard}, {"changes", changes}, {"queue", queue},
 			} {
 				t.Run(test.name, func(t *testing.T) {
 					tab := *page // with the test that is running
