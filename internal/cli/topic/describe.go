@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"context"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -148,6 +149,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 		}
 		out = append(out, summarize(d, entries))
 	}
+	askLeaders(cmd.Context(), a, adm, names, out)
 	if a.JSON() {
 		return a.Emit(out)
 	}
@@ -158,6 +160,23 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 		printDescription(a, d)
 	}
 	return nil
+}
+
+// askLeaders marks the partitions whose leaders do not answer. The metadata names such a leader until its
+// session has ended.
+func askLeaders(ctx context.Context, a *app.App, adm *app.Admin, names []string, topics []description) {
+	ctx, cancel := a.Request(ctx)
+	defer cancel()
+	logs, _ := cluster.New(adm.Raw, a.Timeout).Bounds(ctx, names...).Seen()
+	for _, d := range topics {
+		for i := range d.Partitions {
+			p := &d.Partitions[i]
+			_, err := logs.Find(logs.HighWatermark, d.Topic, p.Partition)
+			if err != nil && p.Error == "" && cluster.GapOf("", err).Cause == cover.Silent {
+				p.Error = "the leader does not answer"
+			}
+		}
+	}
 }
 
 func summarize(d kadm.TopicDetail, entries []cluster.Setting) description {
