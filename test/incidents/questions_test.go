@@ -30,7 +30,7 @@ func allQuestions(s *site) (all []question) {
 		if damaged {
 			c.stem = "damaged"
 		}
-		all = slices.Concat(all, c.recovery(), c.comparisons(), c.guards(), c.moves())
+		all = slices.Concat(all, c.recovery(), c.comparisons(), c.guards(), c.moves(), c.queues())
 	}
 	return slices.Concat(transactionQuestions(s), all, listingQuestions(s)) // a transaction does not stay open for ever
 }

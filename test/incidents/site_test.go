@@ -28,7 +28,7 @@ const patience = 3 * time.Minute
 // settings let a cluster notice things soon.
 var settings = []string{
 	"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-	"log.retention.check.interval.ms=500", "log.cleaner.backoff.ms=200",
+	"log.retention.check.interval.ms=500", "log.cleaner.backoff.ms=200", "share.coordinator.state.topic.num.partitions=1",
 	"broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=500",
 }
 
@@ -89,7 +89,8 @@ func on(t *testing.T, n int, incident func(*site)) {
 
 func settingsOf(n int) []string {
 	return append(slices.Clone(settings), fmt.Sprint("offsets.topic.replication.factor=", n),
-		fmt.Sprint("transaction.state.log.replication.factor=", n), "transaction.state.log.min.isr=1")
+		fmt.Sprint("transaction.state.log.replication.factor=", n), "transaction.state.log.min.isr=1",
+		fmt.Sprint("share.coordinator.state.topic.replication.factor=", n), "share.coordinator.state.topic.min.isr=1")
 }
 
 // onlyInSoak leaves out what takes too long for the gate.
