@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -63,6 +64,10 @@ func (r *Run) one(row row) {
 	own, out := *r, *r.Out
 	out.Versions, out.Settings, out.Absent = maps.Clone(out.Versions), maps.Clone(out.Settings), maps.Clone(out.Absent)
 	own.o, own.Out, own.progress = r.o.forRow(row.name), &out, &progress{last: time.Now()}
+	if r.withoutKafka(row.name) {
+		own.brokers = slices.DeleteFunc(slices.Clone(r.brokers), func(p peer.Peer) bool { return p.Name() == peer.Kafka })
+		own.leaveOut(peer.Kafka + " in " + row.name)
+	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -74,7 +79,7 @@ func (r *Run) one(row row) {
 		return
 	}
 	*r.Out = out
-	own.o, own.Out, own.progress = r.o, r.Out, nil
+	own.o, own.Out, own.brokers, own.progress = r.o, r.Out, r.brokers, nil
 	*r = own
 }
 

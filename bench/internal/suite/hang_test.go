@@ -79,3 +79,17 @@ func TestBriefRun(t *testing.T) {
 		t.Errorf("ran %v, left out %v", ran, r.Out.Absent)
 	}
 }
+
+// TestKafkaMakesRoomForLaterRows: only as long as the time is short.
+func TestKafkaMakesRoomForLaterRows(t *testing.T) {
+	r := testRun(Options{Brief: true, Rows: []string{"sasl-ssl", "failover", "balance"}})
+	needed := briefTime("sasl-ssl") + leastTime("failover") + briefTime("balance")
+	r.end = time.Now().Add(needed - time.Second)
+	if !r.withoutKafka("sasl-ssl") || r.withoutKafka("balance") {
+		t.Error("with too little time, sasl-ssl must run without Kafka, and balance has no other form")
+	}
+	r.end = time.Now().Add(needed + time.Hour)
+	if r.withoutKafka("sasl-ssl") {
+		t.Error("Kafka is left out although there is time")
+	}
+}

@@ -26,7 +26,8 @@ func (r *Run) many() error {
 		r.up()
 		r.large = map[string][]string{}
 		few := r.topic()
-		systems := r.onEach(row, slices.DeleteFunc(slices.Clone(r.running), isCeiling), func(p peer.Peer) error { return r.grow(p, few) })
+		started := slices.DeleteFunc(slices.Clone(r.brokers), func(p peer.Peer) bool { return !slices.Contains(r.running, p) })
+		systems := r.onEach(row, started, func(p peer.Peer) error { return r.grow(p, few) })
 		r.addIdle(systems, "10,000 partitions, idle")
 		systems = r.onEach(row, systems, func(p peer.Peer) error {
 			if err := r.paced(p, "1 of 10,000 partitions active", few, 1); err != nil {
