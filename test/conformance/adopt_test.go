@@ -50,9 +50,6 @@ func adoptCluster(t *testing.T, spec rig.Spec) {
 	leaveTransactions(t, c.Bootstrap(), "kafka")
 	awaitCompaction(t, filepath.Join(first.Dir, compactedTopic+"-0"))
 	adopt(t, first, 4, "is in use", "--save", exchange)
-	if spec.System == rig.Kafka {
-		turnOffFeatures(t, c, early)
-	}
 	early.Stop()
 	testkit.Await(t, "a user", func(ctx context.Context) error {
 		made, err := c.Admin().AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "late", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "p"}})
@@ -80,19 +77,6 @@ func adoptCluster(t *testing.T, spec rig.Spec) {
 	awaitAllInSync(t, c)
 	awaitCompaction(t, filepath.Join(first.Dir, compactedTopic+"-0"))
 	wantTable(t, c.Bootstrap(), table, "the adopted cluster, later")
-}
-
-// turnOffFeatures first shows that a node with them is refused.
-func turnOffFeatures(t *testing.T, c *testkit.Cluster, s *testkit.Server) {
-	t.Helper()
-	s.Stop()
-	adopt(t, s, 4, "downgrade --feature streams.version=0")
-	s.Start()
-	if out, err := testkit.KafkaTool(t, "features", "--bootstrap-server", c.Bootstrap(), "downgrade",
-		"--feature", "streams.version=0"); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	awaitAllInSync(t, c)
 }
 
 // stopBrokersFirst lets the nodes that are only controllers see the others off.

@@ -130,8 +130,6 @@ func TestUsersAndACLsMoveInAndBack(t *testing.T) {
 	deny := testkit.ACLs("dan", kmsg.ACLResourceTypeTopic, "orders", kadm.OpAll)[0]
 	deny.PermissionType = kmsg.ACLPermissionTypeDeny
 	g.Grant(deny)
-	g.tool(testkit.Superuser, "streams.version was downgraded", "features", // as docs/moving.md asks
-		"downgrade", "--feature", "streams.version=0")
 
 	handTo(rig.Tidemark)
 	for user, want := range map[string]error{"ann": nil, "bob": nil, "cid": nil, "dan": kerr.TopicAuthorizationFailed, "eve": kerr.SaslAuthenticationFailed} {

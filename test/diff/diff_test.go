@@ -41,6 +41,7 @@ func TestAgainstKafka(t *testing.T) {
 	b.compareCodecs(t)
 	t.Run("streams groups", b.compareStreams)
 	t.Run("queues", b.compareQueues)
+	t.Run("fixed sequences", b.compareFixed)
 	seed := *seedFlag
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano()) % 1_000_000_000
@@ -62,7 +63,7 @@ func TestAgainstKafka(t *testing.T) {
 // start starts both brokers, or uses running ones named in the environment.
 func start(t *testing.T) *both {
 	ours, kafka := os.Getenv("TESTKIT_TIDEMARK"), os.Getenv("TESTKIT_KAFKA")
-	props := []string{"group.initial.rebalance.delay.ms=0", "num.partitions=3", "auto.create.topics.enable=false"}
+	props := []string{"group.initial.rebalance.delay.ms=0", "num.partitions=3", "auto.create.topics.enable=false", "group.consumer.assignment.interval.ms=0"}
 	props = append(props, streamsSettings...)
 	if kafka == "" {
 		kafka = testkit.StartKafka(t, props...).Bootstrap()

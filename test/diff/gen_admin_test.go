@@ -271,7 +271,7 @@ func (g *gen) listReassignments() step {
 
 func (g *gen) updateFeatures() step {
 	version := max(1, g.version(kmsg.UpdateFeatures)) // version 0 has no validate-only flag
-	name, level, kind := pick(g, "metadata.version", "metadata.version", "group.version", "transaction.version", "eligible.leader.replicas.version", "nope", ""), pick(g, int16(30), 29, 7, 6, 31, 0, -1, 1, 2), pick(g, int8(1), 1, 2, 3, 0, 9)
+	name, level, kind := pick(g, "metadata.version", "metadata.version", "group.version", "transaction.version", "eligible.leader.replicas.version", "nope", ""), pick(g, int16(33), 32, 7, 6, 34, 0, -1, 1, 2), pick(g, int8(1), 1, 2, 3, 0, 9)
 	return g.step(kmsg.UpdateFeatures, version, func(*side) kmsg.Request {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
 		req.ValidateOnly, req.TimeoutMillis = true, 5000

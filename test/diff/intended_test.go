@@ -12,6 +12,8 @@ import (
 // tidy removes from a response what belongs to other sequences or to the set-up.
 func (s *side) tidy(req kmsg.Request, resp kmsg.Response) {
 	switch r := resp.(type) {
+	case *kmsg.ApiVersionsResponse: // Kafka also runs at older levels
+		r.SupportedFeatures, r.FinalizedFeaturesEpoch = nil, min(r.FinalizedFeaturesEpoch, 0)
 	case *kmsg.MetadataResponse:
 		if all := req.(*kmsg.MetadataRequest); len(all.Topics) == 0 {
 			r.Topics = keep(r.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic != nil && strings.HasPrefix(*t.Topic, s.run) })

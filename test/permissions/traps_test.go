@@ -213,10 +213,6 @@ func TestACLsOfApacheKafkaTakeEffect(t *testing.T) {
 	s.revoke(removed)
 	req := in(7, createTopics, things{topic: "t-allowed"}, things{topic: "t-denied"}, things{topic: "removed"})
 	before := s.answerOf(s.ask("ann", forClients, req))
-	off := &kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 20_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: "streams.version", UpgradeType: 2}, // as docs/moving.md asks
-	}}
-	wantCode(t, "turning features off", s.ask(testkit.Superuser, forClients, off).(*kmsg.UpdateFeaturesResponse).ErrorCode, kerrors.None)
 	s.Nodes.Stop()
 	s.Nodes[0].Node.System, s.Nodes[0].Program = rig.Tidemark, testkit.Binary(t)
 	s.Nodes.Start()

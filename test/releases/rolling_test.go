@@ -54,6 +54,7 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 	c.replace(c.nodes[0], today)
 	c.replace(c.nodes[1], today)
 	c.expect(4, " 3 does not support", "upgrade")
+	c.expect(4, " 3 only supports versions 30", "features", "set", "metadata.version=33", "--yes")
 	c.roll(today, "--nodes", "3", "--upgrade")
 	c.expect(0, "tidemark.version is 1 already", "upgrade")
 	c.refusesToStart(c.nodes[0], last)
