@@ -2,6 +2,7 @@ package filecache
 
 import (
 	"errors"
+	"io/fs"
 	"sync"
 	"sync/atomic"
 
@@ -56,10 +57,11 @@ type Namer interface {
 // Slot is one file that is opened on demand. Call Init before using it, and do not copy
 // it.
 type Slot struct {
-	cache  *Cache
-	namer  Namer
-	kind   uint8
-	closed bool
+	cache   *Cache
+	namer   Namer
+	kind    uint8
+	closed  bool
+	missing bool // see NoteMissing
 
 	mu sync.Mutex
 	h  *Handle
@@ -69,6 +71,10 @@ type Slot struct {
 func (s *Slot) Init(c *Cache, n Namer, kind uint8) {
 	s.cache, s.namer, s.kind = c, n, kind
 }
+
+// NoteMissing says that the file does not exist, so that Acquire need not ask the file system until it
+// has created it. Call it before the slot is used.
+func (s *Slot) NoteMissing() { s.missing = true }
 
 // Acquire returns a reference to the open file, and opens it if necessary. With create it
 // creates a missing file. Call Release on the result. If the process has no descriptor
@@ -93,6 +99,11 @@ func (s *Slot) acquire(create bool) (*Handle, error) {
 		s.mu.Unlock()
 		return nil, ErrClosed
 	}
+	if s.missing && !create {
+		s.mu.Unlock()
+		return nil, fs.ErrNotExist
+	}
+	s.missing = false
 	var f vfs.File
 	err := s.namer.WithPath(s.kind, func(path string) (err error) {
 		f, err = s.cache.fs.OpenReadWrite(path, create)

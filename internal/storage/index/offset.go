@@ -25,6 +25,9 @@ func (x *Offset) Init(fc *filecache.Cache, name filecache.Namer, kind uint8, bas
 // Create starts an empty index. The file is created with the first entries.
 func (x *Offset) Create() { x.c.create() }
 
+// NoteMissing says that there is no file; see filecache.Slot.NoteMissing.
+func (x *Offset) NoteMissing() { x.c.slot.NoteMissing() }
+
 // Load opens an existing file. If the file was not trimmed because the broker was killed,
 // it keeps the entries at the start that grow. The error is ErrCorrupt if the file cannot
 // be an index.

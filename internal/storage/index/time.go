@@ -29,6 +29,9 @@ func (x *Time) Create() {
 	x.c.create()
 }
 
+// NoteMissing says that there is no file; see filecache.Slot.NoteMissing.
+func (x *Time) NoteMissing() { x.c.slot.NoteMissing() }
+
 // Load opens an existing file; see Offset.Load.
 func (x *Time) Load() error {
 	trimmed, err := x.c.load()

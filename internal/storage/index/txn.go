@@ -31,6 +31,9 @@ func (x *Txn) Init(fc *filecache.Cache, name filecache.Namer, kind uint8, base i
 // Create starts an empty index without a file.
 func (x *Txn) Create() { x.loaded, x.none, x.size, x.last = true, true, 0, -1 }
 
+// NoteMissing says that there is no file; see filecache.Slot.NoteMissing.
+func (x *Txn) NoteMissing() { x.slot.NoteMissing() }
+
 // Load reads and checks the file. Without a file the index is empty.
 func (x *Txn) Load() error {
 	x.Create()

@@ -20,6 +20,8 @@ type source struct {
 	cfg     config.TopicConfig
 	// clean is set if the last process closed the log properly.
 	clean bool
+	// isNew is set if the directory was just created.
+	isNew bool
 	// recoveryPoint, logStart and cleaned are the checkpoints' offsets, 0 when absent.
 	recoveryPoint, logStart, cleaned int64
 	// holesFrom is the offset from which on a hole between two segments means lost
@@ -42,8 +44,8 @@ func (s *source) tails() (tails []segment.Tail) {
 // Call settle before anyone sees the log: it fsyncs what was recovered.
 func open(home *dataDir, src source) (*Log, error) {
 	l := &Log{tp: src.tp, home: home, dir: segment.NewDirectory(src.path)}
-	l.cfg.Store(new(src.cfg)) // copies, or the log would keep all of src, with its part of the journal
-	l.topicID.Store(new(src.topicID))
+	l.cfg.Store(home.m.share(src.cfg))
+	l.topicID.Store(new(src.topicID)) // a copy, or the log would keep all of src, with its part of the journal
 	// After a kill, the topic id may not be on disk. If anything above the log start is
 	// durable, the fsync that made it so included the id.
 	l.newID = !src.clean && !src.topicID.IsZero() && src.recoveryPoint <= src.logStart
@@ -56,7 +58,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
 		Offset: src.logStart, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
-		OnLoss: home.markLoss,
+		OnLoss: home.markLoss, New: src.isNew,
 	})
 	if err != nil {
 		return nil, err
@@ -74,7 +76,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	if err := l.epochs.settle(l.segs, start, opened.End); err != nil {
 		return nil, err
 	}
-	l.producers, err = openProducers(fs, l.segs, src.tp, home.m.cfg.Load().ProducerIDExpirationMs, home.logger)
+	l.producers, err = openProducers(fs, l.segs, opened.Names, src.tp, home.m.cfg.Load().ProducerIDExpirationMs, home.logger)
 	if err != nil {
 		return nil, err
 	}

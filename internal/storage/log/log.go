@@ -266,7 +266,7 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (int32, int64) {
 // Reconfigure replaces the topic's configuration. New index sizes and intervals apply
 // from the next segment on.
 func (l *Log) Reconfigure(cfg config.TopicConfig) {
-	old := l.cfg.Swap(&cfg)
+	old := l.cfg.Swap(l.home.m.share(cfg))
 	if strict(l, &cfg) == strict(l, old) && cfg.FlushMessages >= old.FlushMessages {
 		return
 	}

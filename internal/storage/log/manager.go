@@ -40,6 +40,7 @@ type Manager struct {
 	// log.segment.delete.delay.ms for deleted partitions.
 	cfg      atomic.Pointer[config.LogConfig]
 	defaults atomic.Pointer[config.TopicConfig]
+	shared   atomic.Pointer[config.TopicConfig] // see share
 
 	cleaner *cleaner.Cleaner
 
@@ -228,7 +229,7 @@ func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUI
 		return nil, err
 	}
 	made := d.made.Add(1)
-	l, err := open(d, source{tp: tp, path: path, cfg: cfg, clean: true})
+	l, err := open(d, source{tp: tp, path: path, cfg: cfg, clean: true, isNew: true})
 	if err != nil {
 		return nil, err
 	}
@@ -359,6 +360,17 @@ func (m *Manager) Reconfigure(c config.LogConfig, cleaner config.CleanerConfig, 
 	m.cfg.Store(&c)
 	m.defaults.Store(&defaults)
 	m.cleaner.Configure(cleaner)
+}
+
+// share returns a copy of a topic's settings that must not be changed. Logs that get the same
+// settings one after the other, as the partitions of a topic do, get the same copy.
+func (m *Manager) share(cfg config.TopicConfig) *config.TopicConfig {
+	last := m.shared.Load()
+	if last == nil || *last != cfg {
+		last = new(cfg)
+		m.shared.Store(last)
+	}
+	return last
 }
 
 // Checkpoint writes the recovery points and log starts of all data directories now.
@@ -524,15 +536,15 @@ const maxErrors = 3
 
 // each calls fn for every item on n goroutines and joins the first errors.
 func each[T any](items []T, n int, fn func(T) error) error {
-	work := make(chan T)
+	var next atomic.Int64
 	var mu sync.Mutex
 	var errs []error
 	failed := 0
 	var wg sync.WaitGroup
 	for range min(n, len(items)) {
 		wg.Go(func() {
-			for it := range work {
-				if err := fn(it); err != nil {
+			for i := int(next.Add(1)); i <= len(items); i = int(next.Add(1)) {
+				if err := fn(items[i-1]); err != nil {
 					mu.Lock()
 					if failed++; failed <= maxErrors {
 						errs = append(errs, err)
@@ -542,10 +554,6 @@ func each[T any](items []T, n int, fn func(T) error) error {
 			}
 		})
 	}
-	for _, it := range items {
-		work <- it
-	}
-	close(work)
 	wg.Wait()
 	if failed > maxErrors {
 		errs = append(errs, fmt.Errorf("and %d more errors", failed-maxErrors))
@@ -606,7 +614,7 @@ func (d *dataDir) load() error {
 	for tp := range cleaned {
 		d.noteChanged(tp)
 	}
-	var srcs []source
+	srcs := make([]source, 0, len(names))
 	for _, name := range names {
 		info, err := d.m.o.FS.Stat(d.dir.Join(name))
 		if err != nil {

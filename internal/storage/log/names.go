@@ -19,12 +19,15 @@ const (
 // ParseDirectoryName reads the name of a partition directory. It is "topic-partition", or
 // "topic-partition.id-delete" and the like; then the suffix is returned too.
 func ParseDirectoryName(name string) (tp types.TopicPartition, suffix string, err error) {
-	bad := fmt.Errorf("directory %q is not named topic-partition or topic-partition.id-delete", name)
+	whole := name
+	bad := func() error {
+		return fmt.Errorf("directory %q is not named topic-partition or topic-partition.id-delete", whole)
+	}
 	for _, s := range []string{deleteSuffix, straySuffix, futureSuffix} {
 		if rest, ok := strings.CutSuffix(name, s); ok {
 			i := strings.LastIndexByte(rest, '.')
 			if i < 0 {
-				return tp, "", bad
+				return tp, "", bad()
 			}
 			name, suffix = rest[:i], s
 			break
@@ -32,11 +35,11 @@ func ParseDirectoryName(name string) (tp types.TopicPartition, suffix string, er
 	}
 	i := strings.LastIndexByte(name, '-')
 	if i <= 0 {
-		return tp, "", bad
+		return tp, "", bad()
 	}
 	p, perr := strconv.ParseInt(name[i+1:], 10, 32)
 	if perr != nil || p < 0 {
-		return tp, "", bad
+		return tp, "", bad()
 	}
 	return types.TopicPartition{Topic: name[:i], Partition: int32(p)}, suffix, nil
 }

@@ -33,12 +33,12 @@ type producers struct {
 	partial   bool                    // the last reload has failed
 }
 
-// openProducers lists the snapshots. The state stays empty until reload.
-func openProducers(fs vfs.FS, segs *segments.List, tp types.TopicPartition, expirationMs int64, logger *slog.Logger) (producers, error) {
+// openProducers finds the snapshots among names. The state stays empty until reload.
+func openProducers(fs vfs.FS, segs *segments.List, names []string, tp types.TopicPartition, expirationMs int64, logger *slog.Logger) (producers, error) {
 	p := producers{tp: tp, segs: segs, logger: logger, strayOf: none}
 	var err error
 	p.Manager, err = producerstate.Open(producerstate.Options{
-		FS: fs, Dir: segs.Path(""), ExpirationMs: expirationMs,
+		FS: fs, Dir: segs.Path(""), Names: names, ExpirationMs: expirationMs,
 		OnCorrupt: func(path string, reason error) {
 			logger.Warn("a producer snapshot does not verify; its producers are read from the log", "file", filepath.Base(path),
 				"partition", tp.String(), "reason", reason)

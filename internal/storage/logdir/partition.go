@@ -80,9 +80,8 @@ func WritePartitionMetadata(fsys vfs.FS, partitionDir string, topicID types.UUID
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	if _, err = f.WriteAt(EncodePartitionMetadata(topicID), 0); err == nil {
-		f.WriteOut() // start now: the first record will wait for the fsync
-	}
+	// No write-out begins here. With thousands of new partitions, the fsyncs of others would wait for it.
+	_, err = f.WriteAt(EncodePartitionMetadata(topicID), 0)
 	if err = errors.Join(err, f.Close()); err != nil {
 		_ = fsys.Remove(path) // do not leave a part of the file
 		return fmt.Errorf("write %s: %w", path, err)

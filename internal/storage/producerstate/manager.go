@@ -20,6 +20,8 @@ const maxSnapshotBytes = 1 << 30
 type Options struct {
 	FS  vfs.FS
 	Dir string // the partition directory
+	// Names are the files in Dir. If it is nil, Open lists them.
+	Names []string
 	// ExpirationMs is producer.id.expiration.ms.
 	ExpirationMs int64
 	// OnCorrupt is called for each snapshot that fails its checksum. The file has been
@@ -42,18 +44,17 @@ func Open(o Options) (*Manager, error) {
 	if o.OnCorrupt == nil {
 		o.OnCorrupt = func(string, error) {}
 	}
+	names := o.Names
+	o.Names = nil // the manager must not keep them
 	m := &Manager{State: NewState(), o: o}
-	return m, m.list()
+	return m, m.list(names)
 }
 
-func (m *Manager) list() error {
-	m.snapshots = m.snapshots[:0]
-	names, err := m.o.FS.List(m.o.Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("list producer snapshots: %w", err)
+func (m *Manager) list(names []string) (err error) {
+	if names == nil {
+		if names, err = m.o.FS.List(m.o.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("list producer snapshots: %w", err)
+		}
 	}
 	for _, name := range names {
 		if offset, ok := ParseSnapshotName(name); ok {

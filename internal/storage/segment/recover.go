@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/storage/index"
@@ -40,6 +41,13 @@ const maxStepsBack = 16
 func (s *Segment) Recover(durable int64, visit func(record.Batch), beforeCut func(Rest) error) (Recovered, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.sealed.Store(false)
+	if s.Size() == 0 { // there is no need to open the file
+		if err := s.resetIndexes(); err != nil {
+			return Recovered{}, err
+		}
+		return Recovered{NextOffset: s.base}, s.recovered()
+	}
 	h, err := s.log.Acquire(false)
 	if err != nil {
 		return Recovered{}, err
@@ -49,7 +57,6 @@ func (s *Segment) Recover(durable int64, visit func(record.Batch), beforeCut fun
 	if err != nil {
 		return Recovered{}, err
 	}
-	s.sealed.Store(false)
 	c := &scanner{r: h, limit: fileSize}
 	from, err := s.resume(c, durable, visit)
 	if err != nil {
@@ -74,17 +81,22 @@ func (s *Segment) Recover(durable int64, visit func(record.Batch), beforeCut fun
 	}
 	r.TruncatedBytes = fileSize - end
 	s.size.Store(end)
+	return r, s.recovered()
+}
+
+// recovered is the last step of Recover, when the .log and the sparse indexes agree.
+func (s *Segment) recovered() error {
 	s.torn = false
 	s.maxKnown = true
 	if err := s.truncateTxns(); err != nil {
-		return r, err
+		return err
 	}
 	// Write the entries now, so that a second crash does not make us scan the segment
 	// again.
 	s.indexError(s.offsets.Flush())
 	s.indexError(s.times.Flush())
 	s.ready.Store(true)
-	return r, nil
+	return nil
 }
 
 // truncateTxns removes the entries of transactions that end in the part that was cut off.
@@ -220,6 +232,24 @@ func (s *Segment) acceptable(b record.Batch) error {
 		return fmt.Errorf("%w: offsets %d to %d after %d in a segment of base %d", errNotBatch, b.BaseOffset(), b.LastOffset(), s.next, s.base)
 	}
 	return nil
+}
+
+// NoteFiles gives a segment that was just opened the sorted names in its directory. Small segments have
+// no indexes, and looking for them took a fifth of the start with many partitions.
+func (s *Segment) NoteFiles(names []string) {
+	lacks := func(suffix string) bool {
+		_, found := slices.BinarySearch(names, FileName(s.base, suffix))
+		return !found
+	}
+	if lacks(IndexSuffix) {
+		s.offsets.NoteMissing()
+	}
+	if lacks(TimeIndexSuffix) {
+		s.times.NoteMissing()
+	}
+	if lacks(TxnIndexSuffix) {
+		s.txns.NoteMissing()
+	}
 }
 
 // Unseal makes a segment writable again: the newest one of a log that was loaded.

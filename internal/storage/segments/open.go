@@ -18,6 +18,8 @@ type Start struct {
 	// Clean is set if the last process closed the log properly. Then Open scans nothing,
 	// unless it finds that the newest segment is damaged.
 	Clean bool
+	// New is set if the owner has just created the directory, so that Open need not look into it.
+	New bool
 	// RecoveryPoint is the offset below which everything was fsynced.
 	RecoveryPoint int64
 	// HolesFrom tells two kinds of holes between segments apart. At or above this offset, a
@@ -50,6 +52,8 @@ type Opened struct {
 	Gap           bool
 	// Aside is what the log could not keep.
 	Aside Aside
+	// Names are the files that were in the directory before the recovery. It is not nil.
+	Names []string
 }
 
 // Open opens the segments in a partition directory, which exists but may be empty. It
@@ -60,7 +64,11 @@ type Opened struct {
 func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 	o := options()
 	l := &List{options: options, fs: o.Cache.FS(), dir: o.Directory, logger: o.Logger}
-	v, err := l.load()
+	names, err := l.names(from.New)
+	if err != nil {
+		return nil, Opened{}, err
+	}
+	v, err := l.load(names)
 	if err != nil {
 		return nil, Opened{}, err
 	}
@@ -71,7 +79,7 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 		if err := l.setTailsAside(from.Offset, &from); err != nil {
 			return nil, Opened{}, err
 		}
-		return l, Opened{End: from.Offset, Gap: len(from.Tails) > 0, Aside: l.aside}, l.create(from.Offset)
+		return l, Opened{End: from.Offset, Gap: len(from.Tails) > 0, Aside: l.aside, Names: names}, l.create(from.Offset)
 	}
 	l.publish(v)
 	opened, err := l.findEnd(from)
@@ -81,7 +89,7 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 	if err == nil && opened.Gap {
 		err = l.setTailsAside(max(opened.End, from.Offset), &from)
 	}
-	opened.Aside = l.aside
+	opened.Aside, opened.Names = l.aside, names
 	switch {
 	case err != nil:
 	case opened.End < from.Offset:
@@ -97,15 +105,21 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 	return l, opened, nil
 }
 
-// load removes what a crash left behind, and opens the segments. It reads no segment.
-func (l *List) load() (View, error) {
+// names removes what a crash left behind, and returns the other names in the directory, sorted.
+func (l *List) names(isNew bool) ([]string, error) {
+	if isNew {
+		return []string{}, nil
+	}
 	names, err := l.fs.List(l.dir.Path())
 	if err != nil {
 		return nil, err
 	}
-	if names, err = l.sweep(names); err != nil {
-		return nil, err
-	}
+	names, err = l.sweep(names)
+	return append([]string{}, names...), err
+}
+
+// load opens the segments. It reads none.
+func (l *List) load(names []string) (View, error) {
 	var v View
 	logs := map[int64]bool{}
 	for _, name := range names {
@@ -118,7 +132,9 @@ func (l *List) load() (View, error) {
 			return nil, err
 		}
 		logs[base] = true
-		v = append(v, segment.Open(base, info.Size(), true, l.options()))
+		seg := segment.Open(base, info.Size(), true, l.options())
+		seg.NoteFiles(names)
+		v = append(v, seg)
 	}
 	for _, name := range names {
 		base, suffix, ok := segment.ParseName(name)
