@@ -40,7 +40,7 @@ type Feed struct {
 	current   []*fed // what the request reads, in the order of its partitions
 	unsettled []*fed // for the next request
 	marked    []*fed // have changed since the request began
-	joined    int    // how many of marked the waiting request has seen
+	stirred   []*fed // of those, the ones that have changed since the waiting request last looked
 }
 
 // fed is a partition of a feed. Feed.mu guards it, but feed and follower never change.
@@ -52,7 +52,9 @@ type fed struct {
 	at       int        // in Feed.all; -1 once it is forgotten
 	round    uint64     // of the last request that read it
 	logStart int64      // as it was then
-	marked   bool
+	part     int        // its place among the partitions of that request
+
+	marked, stirred bool // it is on the list of that name
 }
 
 // FeedStep says who sends a request, and where in which session.
@@ -134,7 +136,7 @@ func (f *Feed) clear() {
 		e.at = -1
 		e.listenTo(nil)
 	}
-	f.entries, f.all, f.current, f.unsettled, f.marked = nil, nil, nil, nil, nil
+	f.entries, f.all, f.current, f.unsettled, f.marked, f.stirred = nil, nil, nil, nil, nil, nil
 	f.sweptMs = f.m.opts.SteadyMs()
 }
 
@@ -155,14 +157,14 @@ func (f *Feed) begin(in *FetchInput) bool {
 		f.forget(tp.Key())
 	}
 	for _, e := range f.marked {
-		e.marked = false
+		e.marked, e.stirred = false, false
 	}
 	for _, list := range [][]*fed{f.unsettled, named, f.marked} {
 		for _, e := range list {
 			f.include(e)
 		}
 	}
-	f.unsettled, f.marked, f.joined = f.unsettled[:0], f.marked[:0], 0
+	f.unsettled, f.marked, f.stirred = f.unsettled[:0], f.marked[:0], f.stirred[:0]
 	f.sweep(now)
 	t := f.m.table.Load()
 	in.Partitions = in.Partitions[:0]
@@ -205,7 +207,7 @@ func (f *Feed) include(e *fed) bool {
 	if e.at < 0 || e.round == f.round {
 		return false
 	}
-	e.round, f.current = f.round, append(f.current, e)
+	e.round, e.part, f.current = f.round, len(f.current), append(f.current, e)
 	return true
 }
 
@@ -242,17 +244,23 @@ func (f *Feed) keepUnsettled(results []FetchResult) {
 	}
 }
 
-// join adds the partitions that have changed meanwhile to the request that waits.
+// join adds the partitions that have changed meanwhile to the request that waits, and lists them in
+// op.stirred. After an election, thousands change one by one, and each wakes the request.
 func (f *Feed) join(op *FetchOp) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, e := range f.marked[f.joined:] {
+	op.stirred = op.stirred[:0]
+	for _, e := range f.stirred {
+		e.stirred = false
 		if f.include(e) {
 			op.in.Partitions = append(op.in.Partitions, e.want)
 			op.parts = append(op.parts, fetchTarget{p: e.p, leaderEpoch: e.want.CurrentLeaderEpoch, seenEnd: e.want.FetchOffset})
 		}
+		if e.round == f.round {
+			op.stirred = append(op.stirred, e.part)
+		}
 	}
-	f.joined = len(f.marked)
+	f.stirred = f.stirred[:0]
 }
 
 // listenTo makes p, and no other partition, tell e of its changes.
@@ -293,7 +301,11 @@ func (e *fed) mark() {
 	f := e.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !e.marked && e.at >= 0 {
+	if e.stirred || e.at < 0 {
+		return
+	}
+	e.stirred, f.stirred = true, append(f.stirred, e)
+	if !e.marked {
 		e.marked, f.marked = true, append(f.marked, e)
 	}
 }

@@ -88,6 +88,30 @@ func TestLeaderLooksOnlyAtPartitionsThatChange(t *testing.T) {
 	}
 }
 
+func TestWaitingFetchLooksOnlyAtThePartitionThatWakesIt(t *testing.T) {
+	r := newLeaderRig(t, func(*rig) {})
+	records, all := manyPartitions(idlePartitions, self)
+	r.apply(records...)
+	s, answered := r.session(all), make(chan []FetchResult, 1)
+	r.m.waker.close() // the test checks the fetch itself
+	op := r.m.Fetch(s.request(600_000, all...), func(res []FetchResult) { answered <- res })
+	if op == nil {
+		t.Fatal("the fetch does not wait")
+	}
+	op.parts[1].leaderEpoch++ // a look at this one would end the wait
+	for range 3 {
+		r.m.waker.wake(op.parts[0].p)
+		if op.Ready() || len(op.stirred) != 1 {
+			t.Fatalf("it has looked at other partitions; %d have changed", len(op.stirred))
+		}
+	}
+	r.write(1)
+	r.m.complete(op.parts[0].p)
+	if res := <-answered; len(r.values(&res[0])) != 1 {
+		t.Error("the record is not sent")
+	}
+}
+
 func TestFeedTellsALogStartThatRetentionHasRaised(t *testing.T) {
 	r := newLeaderRig(t, func(*rig) {})
 	records, all := manyPartitions(100, self)

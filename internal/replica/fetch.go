@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -59,8 +60,11 @@ type FetchOp struct {
 	m     *Manager
 	in    *FetchInput
 	parts []fetchTarget
-	tail  bool        // counts among the tailReaders
-	gone  atomic.Bool // the client is gone
+	// stirred has the places in parts that Feed.join has found changed, and checked is set once Ready has seen all.
+	stirred []int
+	checked bool
+	tail    bool        // counts among the tailReaders
+	gone    atomic.Bool // the client is gone
 	// results is allocated once. A second read overwrites the released results of the
 	// first.
 	results []FetchResult
@@ -369,26 +373,36 @@ func (op *FetchOp) Ready() bool {
 		op.in.Feed.join(op)
 	}
 	have := 0
+	if op.checked && op.in.Feed != nil && op.in.MinBytes <= 1 { // the others still have nothing
+		return slices.ContainsFunc(op.stirred, func(i int) bool { return op.readyAt(i, &have) })
+	}
+	op.checked = true
 	for i := range op.parts {
-		fp, t := &op.in.Partitions[i], &op.parts[i]
-		v := t.p.view.Load()
-		if v.LeaderEpoch != t.leaderEpoch || t.p.serves(v, op.in, fp) != kerrors.None {
-			return true
-		}
-		if fp.FetchOffset < v.log.LogStartOffset() || fp.FetchOffset > v.log.LogEndOffset() {
-			return true
-		}
-		if fp.AwaitsHighWatermark && v.log.HighWatermark() > fp.HighWatermark {
-			return true
-		}
-		if t.held || op.in.visibleEnd(v.log) <= fp.FetchOffset {
-			continue
-		}
-		if have += op.available(v.log, fp, t.seenEnd); have >= int(op.in.MinBytes) {
+		if op.readyAt(i, &have) {
 			return true
 		}
 	}
 	return false
+}
+
+// readyAt is Ready for one partition. It adds the bytes that it finds to have.
+func (op *FetchOp) readyAt(i int, have *int) bool {
+	fp, t := &op.in.Partitions[i], &op.parts[i]
+	v := t.p.view.Load()
+	if v.LeaderEpoch != t.leaderEpoch || t.p.serves(v, op.in, fp) != kerrors.None {
+		return true
+	}
+	if fp.FetchOffset < v.log.LogStartOffset() || fp.FetchOffset > v.log.LogEndOffset() {
+		return true
+	}
+	if fp.AwaitsHighWatermark && v.log.HighWatermark() > fp.HighWatermark {
+		return true
+	}
+	if t.held || op.in.visibleEnd(v.log) <= fp.FetchOffset {
+		return false
+	}
+	*have += op.available(v.log, fp, t.seenEnd)
+	return *have >= int(op.in.MinBytes)
 }
 
 // available returns how many bytes the partition would add to an answer. For a reader in

@@ -186,7 +186,7 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	}
 	if p.fsynced != st.Fsynced {
 		p.fsynced = st.Fsynced
-		l.Reconfigure(p.logConfig(p.cfg))
+		l.Reconfigure(p.logConfig(*p.cfg))
 	}
 	if fx := p.takeRole(l, st); fx.NewEpoch && st.Leader == m.opts.NodeID {
 		// Record the epoch before p.leadership is released and appends can begin. Do it
@@ -259,12 +259,12 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	// partition that is still in its first epochs is new and cannot have a log yet.
 	old := reg.LeaderEpoch > 0 || reg.PartitionEpoch > 0
 	if _, here := m.logs.Get(tp); known || here || assigned.Reserved() && !(failed && old) {
-		return m.logs.CreateIn(assigned, tp, p.tp.TopicID, p.cfg)
+		return m.logs.CreateIn(assigned, tp, p.tp.TopicID, *p.cfg)
 	}
 	if failed {
 		return nil, kerrors.New(kerrors.KafkaStorageError, "%s may be in a directory that is not online (assigned to %s)", tp, assigned)
 	}
-	l, err := m.logs.Create(tp, p.tp.TopicID, p.cfg)
+	l, err := m.logs.Create(tp, p.tp.TopicID, *p.cfg)
 	if err == nil && len(reg.Replicas) == 1 {
 		m.opts.Logger.Warn("the only replica of a partition was in a data directory that this broker does not have any more; it begins again empty",
 			"partition", tp.String(), "directoryID", assigned.String())
@@ -314,12 +314,12 @@ func (m *Manager) announce(p *Partition) {
 }
 
 // configsOf returns a lookup that resolves the configuration of each topic once.
-func (m *Manager) configsOf(im *image.Image) func(topic string) topicConfig {
-	known := map[string]topicConfig{}
-	return func(topic string) topicConfig {
+func (m *Manager) configsOf(im *image.Image) func(topic string) *topicConfig {
+	known := map[string]*topicConfig{}
+	return func(topic string) *topicConfig {
 		cfg, ok := known[topic]
 		if !ok {
-			cfg = m.opts.TopicConfig(im, topic)
+			cfg = new(m.opts.TopicConfig(im, topic))
 			if types.IsInternalTopic(topic) {
 				cfg.Durability = config.Strict // internal topics are always strict
 			}
@@ -349,7 +349,7 @@ func (m *Manager) applyConfigs(d *image.Delta, im *image.Image) {
 	}
 }
 
-func (m *Manager) reconfigure(parts []*Partition, cfg topicConfig) {
+func (m *Manager) reconfigure(parts []*Partition, cfg *topicConfig) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p *Partition) bool { return p == nil })
 	for _, p := range parts {
 		p.reconfigure(cfg)
@@ -357,14 +357,14 @@ func (m *Manager) reconfigure(parts []*Partition, cfg topicConfig) {
 	m.follow(parts) // a throttle may name other replicas now
 }
 
-func (p *Partition) reconfigure(cfg topicConfig) {
+func (p *Partition) reconfigure(cfg *topicConfig) {
 	if v := p.view.Load(); v.check() == kerrors.None {
 		if cfg.Durability == config.Strict && p.cfg.Durability != config.Strict {
 			// No append may come between the two steps: the log would hold it in memory, and the core not wait.
 			p.leadership.Lock()
 			defer p.leadership.Unlock()
 		}
-		v.log.Reconfigure(p.logConfig(cfg))
+		v.log.Reconfigure(p.logConfig(*cfg))
 	}
 	p.step(func(c *partition.Core, now int64) partition.Effects {
 		p.setConfig(cfg)

@@ -49,7 +49,7 @@ type Partition struct {
 
 	mu       sync.Mutex // guards the fields down to outflows
 	core     *partition.Core
-	cfg      config.TopicConfig
+	cfg      *config.TopicConfig             // shared by the partitions of a topic
 	named    struct{ leader, follower bool } // by the topic's lists of throttled replicas
 	outflows map[int32]*outflow              // by follower
 
@@ -87,7 +87,7 @@ type view struct {
 	deleted bool
 }
 
-func newPartition(m *Manager, tp types.TopicIDPartition, cfg config.TopicConfig, highWatermark int64) *Partition {
+func newPartition(m *Manager, tp types.TopicIDPartition, cfg *config.TopicConfig, highWatermark int64) *Partition {
 	p := &Partition{tp: tp, m: m, announced: -1}
 	p.setConfig(cfg)
 	p.core = partition.New(p.coreConfig(cfg), highWatermark)
@@ -96,13 +96,13 @@ func newPartition(m *Manager, tp types.TopicIDPartition, cfg config.TopicConfig,
 }
 
 // setConfig replaces the topic's settings. The caller holds p.mu.
-func (p *Partition) setConfig(cfg config.TopicConfig) {
+func (p *Partition) setConfig(cfg *config.TopicConfig) {
 	p.cfg = cfg
 	p.named.leader = cfg.LeaderThrottled.Has(p.tp.Partition, p.m.opts.NodeID)
 	p.named.follower = cfg.FollowerThrottled.Has(p.tp.Partition, p.m.opts.NodeID)
 }
 
-func (p *Partition) coreConfig(cfg config.TopicConfig) partition.Config {
+func (p *Partition) coreConfig(cfg *config.TopicConfig) partition.Config {
 	return partition.Config{
 		NodeID: p.m.opts.NodeID, LagTimeMaxMs: p.m.opts.Config.LagTimeMaxMs, MinISR: max(cfg.MinInsyncReplicas, 1),
 		Strict: cfg.Durability == config.Strict, StallTimeMaxMs: p.m.opts.Config.StallTimeMaxMs, Brokers: p.m.broker,

@@ -40,7 +40,7 @@ func TestDurableEndFromBeforeATruncation(t *testing.T) {
 	}
 	m := New(opts)
 	defer m.Close()
-	p = newPartition(m, led.tp, config.DefaultTopicConfig(), 0)
+	p = newPartition(m, led.tp, new(config.DefaultTopicConfig()), 0)
 	p.view.Store(&view{log: l})
 	p.durable()
 	if l.LogEndOffset() != 0 {
