@@ -50,10 +50,6 @@ type brokerRole struct {
 	clean   []*logdir.Dir       // the directories whose logs were all closed without an error
 }
 
-// maxOpenFiles bounds the files that the logs keep open, however many descriptors there are. It is
-// enough for the active segments of some thousand busy partitions.
-const maxOpenFiles = 16_384
-
 // openLogs opens the partitions' logs and recovers them after a crash.
 func (b *brokerRole) openLogs(context.Context) error {
 	b.openLifecycle() // first, because a data directory may fail during recovery
@@ -65,6 +61,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Dial:        b.toBrokers.Dial,
 		OnDirFailed: func(id types.UUID, _ error) { b.lifecycle.DirOffline(id) },
 	})
+	// Files that nobody uses get a quarter of the descriptors. The rest is for connections, and for files in use.
 	descriptors := int(min(network.DescriptorLimit(), 1<<20))
 	var err error
 	b.logs, err = log.OpenManager(log.ManagerOptions{
@@ -72,7 +69,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		OnDurable: b.replicas.OnDurable, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
 		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
 
-		MaxOpenFiles: min(descriptors/4, maxOpenFiles), MaxJournaledLogs: max(1, descriptors/16/max(1, len(b.dataDirs()))),
+		MaxOpenFiles: descriptors / 4, MaxJournaledLogs: max(1, descriptors/16/max(1, len(b.dataDirs()))),
 	})
 	if err != nil {
 		return err

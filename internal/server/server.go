@@ -98,6 +98,7 @@ type base struct {
 // Run starts a node, serves until ctx ends, and then stops it. It returns nil after a
 // clean stop.
 func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
+	limitGarbage()
 	s := newServer(cfg, o)
 	watching, stopWatching := context.WithCancel(context.Background())
 	defer stopWatching()
