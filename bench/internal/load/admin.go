@@ -28,12 +28,28 @@ func CreateTopics(addr string, topics ...Topic) error {
 		return err
 	}
 	defer c.Close()
+	if err := create(c, 1, topics...); err != nil {
+		return err
+	}
+	for _, t := range topics {
+		if err := awaitLeaders(c, t); err != nil {
+			return err
+		}
+		if err := awaitServed(c, t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// create sends the request. factor is the number of replicas of topics that name none.
+func create(c *Conn, factor int, topics ...Topic) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(5)
 	req.TimeoutMillis = adminTimeoutMs
 	for _, t := range topics {
 		rt := kmsg.NewCreateTopicsRequestTopic()
-		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.Name, int32(t.Partitions), 1
+		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.Name, int32(t.Partitions), int16(factor)
 		if t.Replicas != nil {
 			rt.NumPartitions, rt.ReplicationFactor = -1, -1
 			for i := range int32(t.Partitions) {
@@ -56,14 +72,6 @@ func CreateTopics(addr string, topics ...Topic) error {
 			return fmt.Errorf("create topic %s: error %d", t.Topic, t.ErrorCode)
 		}
 	}
-	for _, t := range topics {
-		if err := awaitLeaders(c, t); err != nil {
-			return err
-		}
-		if err := awaitServed(c, t); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
@@ -80,16 +88,21 @@ func awaitServed(c *Conn, t Topic) error {
 	}
 }
 
+func describeTopic(c *Conn, name string) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.SetVersion(5)
+	rt := kmsg.NewMetadataRequestTopic()
+	rt.Topic = &name
+	req.Topics = append(req.Topics, rt)
+	resp := kmsg.NewPtrMetadataResponse()
+	return resp, c.Do(req, resp)
+}
+
 func awaitLeaders(c *Conn, want Topic) error {
 	deadline := time.Now().Add(adminTimeoutMs * time.Millisecond)
 	for {
-		req := kmsg.NewPtrMetadataRequest()
-		req.SetVersion(5)
-		rt := kmsg.NewMetadataRequestTopic()
-		rt.Topic = &want.Name
-		req.Topics = append(req.Topics, rt)
-		resp := kmsg.NewPtrMetadataResponse()
-		if err := c.Do(req, resp); err != nil {
+		resp, err := describeTopic(c, want.Name)
+		if err != nil {
 			return err
 		}
 		led := 0
@@ -133,14 +146,19 @@ func DeleteTopic(addr, name string) error {
 	return nil
 }
 
-// ProduceOnce writes one batch to each of partitions 0 to n-1 with one request, and waits
-// until all are acknowledged.
-func ProduceOnce(c *Conn, topic string, n int, batch []byte) error {
+// firstIDs returns the partitions 0 to n-1.
+func firstIDs(n int) []int32 {
 	ids := make([]int32, n)
 	for i := range ids {
 		ids[i] = int32(i)
 	}
-	if err := c.Write(Frame(produceRequest(topic, ids, batch))); err != nil {
+	return ids
+}
+
+// ProduceOnce writes one batch to each of partitions 0 to n-1 with one request, and waits
+// until all are acknowledged.
+func ProduceOnce(c *Conn, topic string, n int, batch []byte) error {
+	if err := c.Write(Frame(produceRequest(topic, firstIDs(n), batch))); err != nil {
 		return err
 	}
 	b, err := c.Read()
@@ -216,20 +234,25 @@ func Ends(addr, topic string, n int) ([]int64, error) {
 	return ends(c, topic, n)
 }
 
-func ends(c *Conn, topic string, n int) ([]int64, error) {
+func listEnds(c *Conn, topic string, ids []int32) (*kmsg.ListOffsetsResponse, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.SetVersion(4)
 	req.ReplicaID = -1
 	t := kmsg.NewListOffsetsRequestTopic()
 	t.Topic = topic
-	for i := range n {
+	for _, id := range ids {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = int32(i), -1, -1
+		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = id, -1, -1
 		t.Partitions = append(t.Partitions, p)
 	}
 	req.Topics = append(req.Topics, t)
 	resp := kmsg.NewPtrListOffsetsResponse()
-	if err := c.Do(req, resp); err != nil {
+	return resp, c.Do(req, resp)
+}
+
+func ends(c *Conn, topic string, n int) ([]int64, error) {
+	resp, err := listEnds(c, topic, firstIDs(n))
+	if err != nil {
 		return nil, err
 	}
 	out := make([]int64, n)

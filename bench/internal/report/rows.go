@@ -27,6 +27,8 @@ var rows = map[string]struct{ code, title string }{
 	"acls":            {title: "SCRAM and 100,000 ACLs against an open node"},
 	"sasl-ssl":        {title: "Produce and fetch over SASL_SSL"},
 	"balance":         {title: "A plan for 100,000 partitions on 100 brokers, and a second one"},
+	"idle-partitions": {title: "Three nodes with many idle partitions of three replicas"},
+	"huge-node":       {title: "One node with very many partitions"},
 	"logins":          {title: "Clients that connect at once, by SASL_SSL with SCRAM-SHA-512"},
 }
 

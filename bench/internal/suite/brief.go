@@ -19,6 +19,7 @@ var briefSeconds = map[string]int{
 	"replicas": 480, "produce": 300, "fetch": 55, "latency": 105,
 	"rabbitmq": 45, "other-clients": 25, "cleaner": 30, "transactions": 50, "consumers": 20, "push": 30,
 	"many-partitions": 115, "large-group": 40, "start": 55, "memory": 35, "clients": 35, "fetch-tls": 10,
+	"idle-partitions": 110, "huge-node": 80,
 	"sasl-ssl": 85, "logins": 35, "failover": 65, "moves": 25, "acls": 40, "balance": 20, "queues": 290,
 }
 

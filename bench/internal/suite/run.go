@@ -94,6 +94,8 @@ var rows = []row{
 	{"memory", true, 6, (*Run).memory},
 	{"queues", false, 5, (*Run).queues},
 	{"clients", false, 2, (*Run).clients},
+	{"idle-partitions", false, 2, (*Run).idlePartitions},
+	{"huge-node", false, 2, (*Run).hugeNode},
 	{"fetch-tls", true, 4, (*Run).fetchTLS},
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
 	{"logins", false, 3, (*Run).logins},
