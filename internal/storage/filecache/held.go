@@ -172,6 +172,14 @@ func (h *Handle) WriteOut() {
 	h.File.WriteOut()
 }
 
+// WriteBehind starts writing to disk those whole steps of the first size bytes that are in the file,
+// from position from on. It returns where they end. What is held stays in memory.
+func (h *Handle) WriteBehind(from, size, step int64) int64 {
+	to := min(size, h.held.from.Load()) / step * step
+	vfs.WriteBehind(h.File, from, to)
+	return max(from, to)
+}
+
 // Truncate implements vfs.File.
 func (h *Handle) Truncate(sizeBytes int64) error {
 	if err := h.Spill(); err != nil {

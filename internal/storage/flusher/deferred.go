@@ -64,7 +64,7 @@ func (l *Loop) onTimer() {
 	l.enqueueDeferred(time.Now())
 }
 
-// enqueueDeferred queues the deferred slots whose deadline has passed, or all of them if
+// enqueueDeferred lines up the deferred slots whose deadline has passed, or all of them if
 // now is zero. It sets the timer for the others.
 func (l *Loop) enqueueDeferred(now time.Time) {
 	for len(l.deferred) > 0 {
@@ -73,6 +73,6 @@ func (l *Loop) enqueueDeferred(now time.Time) {
 			l.wakeAt(s.deadline)
 			return
 		}
-		l.enqueue(s)
+		l.lineUp(s)
 	}
 }

@@ -1,6 +1,7 @@
 package flusher
 
 import (
+	"container/list"
 	"errors"
 	"sync"
 	"time"
@@ -54,7 +55,7 @@ type Options struct {
 	// DirtyDelay is the longest time that Defer may put off a sync; 0 means 1 s.
 	DirtyDelay time.Duration
 	// DirtyBytes is how much deferred data may pile up before all of it is synced; 0
-	// means 64 MiB.
+	// means 256 MiB.
 	DirtyBytes int64
 	// OnOffline is called once, with the first error, before any OnFailed. May be nil.
 	OnOffline func(error)
@@ -71,6 +72,8 @@ type Loop struct {
 	slots      map[Flushable]*slot
 	queue      []*slot // slots for a worker to take, oldest request first
 	deferred   deadlines
+	turns      list.List // of *slot: background syncs that are due, and have no room yet
+	weight     int64     // of the background syncs that are queued or under way
 	workers    int
 	dirtyBytes int64       // of all deferred slots
 	timer      *time.Timer // set while a slot is deferred
@@ -88,7 +91,7 @@ type Loop struct {
 //
 // A slot is in the loop's queue if queued is set and syncing is not. If both are set, a
 // request came during the fsync, and the slot enters the queue again when that fsync
-// ends. A deferred slot waits for its deadline instead; it is not queued.
+// ends. A deferred slot waits for its deadline instead, and then for its turn; it is not queued.
 type slot struct {
 	f        Flushable
 	queued   bool
@@ -101,6 +104,9 @@ type slot struct {
 	deadline   time.Time
 	at         int // in Loop.deferred
 	dirtyBytes int64
+
+	turn   *list.Element // in Loop.turns, or nil
+	weight int64         // its part of Loop.weight while it is queued
 
 	notifying bool  // a goroutine is calling OnDurable or OnFailed
 	durable   int64 // FlushUpTo of the last successful sync
@@ -127,7 +133,7 @@ func New(o Options) *Loop {
 		o.DirtyDelay = time.Second
 	}
 	if o.DirtyBytes <= 0 {
-		o.DirtyBytes = 64 << 20
+		o.DirtyBytes = 256 << 20
 	}
 	l := &Loop{o: o, slots: map[Flushable]*slot{}}
 	l.idle = sync.NewCond(&l.mu)
@@ -171,9 +177,9 @@ func (l *Loop) request(f Flushable, done chan error) {
 	l.enqueue(s)
 }
 
-// Defer records that f has sizeBytes more to sync, but not at once. The sync happens
-// after delay (at most DirtyDelay), when DirtyBytes are waiting in all logs together, or
-// with the next Request for f, whichever comes first.
+// Defer records that f has sizeBytes more to sync, but not at once. The sync becomes due
+// after delay (at most DirtyDelay), or when DirtyBytes are waiting in all logs together. It then
+// runs in the Background, unless a Request for f comes first.
 func (l *Loop) Defer(f Flushable, delay time.Duration, sizeBytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,7 +190,7 @@ func (l *Loop) Defer(f Flushable, delay time.Duration, sizeBytes int64) {
 	}
 	s.dirtyBytes += sizeBytes
 	l.dirtyBytes += sizeBytes
-	if s.queued {
+	if s.queued || s.turn != nil {
 		return
 	}
 	deadline := time.Now().Add(min(delay, l.o.DirtyDelay))
@@ -210,6 +216,7 @@ func (l *Loop) slotOf(f Flushable) *slot {
 // ends.
 func (l *Loop) enqueue(s *slot) {
 	l.undefer(s)
+	l.leaveLine(s)
 	if s.queued {
 		return
 	}
@@ -236,7 +243,7 @@ func (l *Loop) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	st := l.stats
-	st.Queued, st.DirtyBytes = len(l.queue), l.dirtyBytes
+	st.Queued, st.DirtyBytes = len(l.queue)+l.turns.Len(), l.dirtyBytes
 	var oldest time.Time
 	for _, s := range l.slots {
 		if s.syncing {
@@ -259,6 +266,7 @@ func (l *Loop) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closing = true
+	l.takeTurns()
 	l.enqueueDeferred(time.Time{})
 	for l.workers > 0 {
 		l.idle.Wait()

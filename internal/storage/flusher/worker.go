@@ -37,8 +37,8 @@ func (l *Loop) work() {
 // not on disk.
 func (l *Loop) syncSlot(s *slot) {
 	s.queued, s.syncing, s.since = false, true, time.Now()
-	requests, waiters := s.requests, s.waiters
-	s.requests, s.waiters = 0, nil
+	requests, waiters, weight := s.requests, s.waiters, s.weight
+	s.requests, s.waiters, s.weight = 0, nil, 0
 	l.dirtyBytes -= s.dirtyBytes
 	s.dirtyBytes = 0
 	start := s.since
@@ -59,10 +59,12 @@ func (l *Loop) syncSlot(s *slot) {
 
 	l.mu.Lock()
 	s.syncing = false
+	l.weight -= weight
 	if l.failed == nil && vfs.MayRepeatSync(err) {
 		s.requests += requests
 		s.waiters = append(waiters, s.waiters...)
 		l.postpone(s, err)
+		l.takeTurns()
 		return
 	}
 	if err != nil && l.failed == nil {
@@ -74,6 +76,7 @@ func (l *Loop) syncSlot(s *slot) {
 		l.stats.Syncs++
 		s.durable, s.news = upTo, true
 		l.requeue(s)
+		l.takeTurns()
 	}
 	for _, w := range waiters {
 		w <- err
@@ -84,7 +87,9 @@ func (l *Loop) syncSlot(s *slot) {
 // postpone schedules another attempt after openRetry. If the loop is closing, it gives up
 // and reports err to those who wait.
 func (l *Loop) postpone(s *slot, err error) {
-	s.queued = false
+	l.leaveLine(s)
+	l.weight -= s.weight
+	s.queued, s.weight = false, 0
 	if !l.closing {
 		l.deferTo(s, time.Now().Add(openRetry))
 		return
@@ -139,7 +144,7 @@ func (l *Loop) tell(s *slot) {
 
 func (l *Loop) forget(s *slot) {
 	owedFailure := l.failed != nil && !s.failTold
-	if !s.queued && !s.syncing && !s.deferred && !owedFailure && l.slots[s.f] == s {
+	if !s.queued && !s.syncing && !s.deferred && s.turn == nil && !owedFailure && l.slots[s.f] == s {
 		delete(l.slots, s.f)
 	}
 }
@@ -161,6 +166,7 @@ func (l *Loop) fail(err error) {
 		}
 		s.waiters = nil
 		s.queued, s.deferred = false, false
+		l.leaveLine(s)
 	}
 	if l.o.OnOffline != nil {
 		l.mu.Unlock()

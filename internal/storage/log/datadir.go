@@ -26,6 +26,7 @@ type dataDir struct {
 	dir     *logdir.Dir
 	loop    *flusher.Loop
 	journal *journaler
+	trickle trickle
 	logger  *slog.Logger
 
 	logs map[types.TopicPartition]*Log // also those of futures; guarded by Manager.mu
@@ -41,7 +42,6 @@ type dataDir struct {
 	lost          atomic.Bool  // see Manager.LostRecords
 	futures       []source     // found at start; see settleFutures
 	bytes         atomic.Int64 // appended since the last checkpoint
-	dirtyLogs     atomic.Int64 // that these bytes went to
 	shortMs       atomic.Int64 // time of the last message about a shortage; see short
 
 	mu       sync.Mutex
@@ -81,6 +81,7 @@ func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 	d.err = d.offlineErr
 	o := m.o.Flusher
 	o.OnOffline = d.offline
+	d.trickle.logs.kind = forTrickle
 	d.loop = flusher.New(o)
 	d.journal = newJournaler(d)
 	return d
@@ -118,13 +119,6 @@ func strict(l *Log, cfg *config.TopicConfig) bool {
 	return cfg.Durability == config.Strict || types.IsInternalTopic(l.tp.Topic)
 }
 
-// A checkpoint costs an fsync and some writes for each log that has changed. So the bytes between two
-// checkpoints are CheckpointBytes for every logsPerCheckpoint of those, up to maxCheckpointStretch times.
-const (
-	logsPerCheckpoint    = 256
-	maxCheckpointStretch = 4
-)
-
 // appended requests the fsync that the topic's durability calls for, and schedules the
 // next checkpoint. A transaction marker is always fsynced at once, because its coordinator waits.
 func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
@@ -135,14 +129,16 @@ func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 	case cfg.Durability == config.Replicated, cfg.FlushMs < int64(time.Hour/time.Millisecond):
 		d.loop.Defer(l, time.Duration(min(cfg.FlushMs, 1000))*time.Millisecond, int64(sizeBytes))
 	}
+	if l.segs.Active().WaitingBytes() >= trickleBytes && strict(l, cfg) {
+		d.trickle.add(l)
+	}
 	if !l.dirty.Load() && !l.dirty.Swap(true) {
 		d.mu.Lock()
 		d.dirty = append(d.dirty, l)
-		d.dirtyLogs.Add(1)
 		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
 		d.mu.Unlock()
 	}
-	if d.bytes.Add(int64(sizeBytes)) >= d.m.o.CheckpointBytes*min(1+d.dirtyLogs.Load()/logsPerCheckpoint, maxCheckpointStretch) {
+	if d.bytes.Add(int64(sizeBytes)) >= d.m.o.CheckpointBytes {
 		d.bytes.Store(0)
 		d.mu.Lock()
 		d.due(d.m.o.Uptime())
@@ -221,7 +217,6 @@ func (d *dataDir) checkpoint() error {
 	}
 	d.mu.Unlock()
 	d.bytes.Store(0)
-	d.dirtyLogs.Store(0)
 	for _, l := range logs {
 		l.dirty.Store(false)
 		l.prepareCheckpoint()
@@ -257,7 +252,7 @@ func (d *dataDir) redirty(logs []*Log, all bool) {
 			d.dirty = append(d.dirty, l)
 		}
 		if l.durable.Load() < l.end.Load() || l.tailBytes() > 0 {
-			d.loop.Request(l)
+			d.loop.Background(l, l.tailBytes())
 		}
 	}
 	if len(d.dirty) > 0 {

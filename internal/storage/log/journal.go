@@ -81,7 +81,10 @@ func newJournaler(d *dataDir) *journaler {
 	half := func(name string) journalHalf {
 		return journalHalf{file: journal.NewFile(d.m.o.FS, d.dir.Join(name), d.m.o.Config.JournalBytes/2), logs: map[*Log]bool{}}
 	}
-	return &journaler{d: d, active: half(journalFiles[0]), spare: half(journalFiles[1])}
+	return &journaler{
+		d: d, waiting: logQueue{kind: forRound}, served: logQueue{kind: forTelling},
+		active: half(journalFiles[0]), spare: half(journalFiles[1]),
+	}
 }
 
 // request makes l durable soon, in one way or the other.
@@ -254,34 +257,4 @@ func (d *dataDir) removeJournal() error {
 		return nil
 	}
 	return d.syncNames()
-}
-
-// logQueue holds logs in the order of their arrival, each at most once.
-type logQueue struct {
-	mu          sync.Mutex
-	logs, taken []*Log
-	has         map[*Log]bool
-}
-
-func (q *logQueue) add(l *Log) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.has == nil {
-		q.has = map[*Log]bool{}
-	}
-	if !q.has[l] {
-		q.has[l], q.logs = true, append(q.logs, l)
-	}
-}
-
-// take empties the queue. The result is valid until the next call.
-func (q *logQueue) take() []*Log {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	clear(q.taken)
-	q.logs, q.taken = q.taken[:0], q.logs
-	for _, l := range q.taken {
-		delete(q.has, l)
-	}
-	return q.taken
 }

@@ -108,6 +108,8 @@ type Log struct {
 	future atomic.Pointer[Future]
 	// dirty is set while the log is on its data directory's list for the next checkpoint.
 	dirty atomic.Bool
+	// queued says which logQueues of the data directory have the log.
+	queued [queueKinds]atomic.Bool
 
 	// mu guards all fields down to flushing. Reading the segments and the epochs needs
 	// no lock, and made does not change once the log is in use.

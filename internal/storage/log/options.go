@@ -35,8 +35,8 @@ type ManagerOptions struct {
 	// ProducerExpirationCheckMs is how often expired producers are removed; default 600000.
 	ProducerExpirationCheckMs int64
 	// A data directory writes its checkpoints after CheckpointBytes were appended to it
-	// (default 64 MiB, and more if they went to hundreds of logs), or CheckpointMs after the
-	// first append since the last checkpoint (default 5000). After a crash, recovery reads what was appended since the last one.
+	// (default 256 MiB), or CheckpointMs after the first append since the last checkpoint
+	// (default 5000). After a crash, recovery reads what was appended since the last one.
 	CheckpointBytes, CheckpointMs int64
 
 	// Cleaner configures the cleaner of compacted logs. Without threads it does not run by
@@ -75,7 +75,7 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 		}
 	}
 	def(&o.ProducerExpirationCheckMs, 600_000)
-	def(&o.CheckpointBytes, 64<<20)
+	def(&o.CheckpointBytes, 256<<20)
 	def(&o.CheckpointMs, 5000)
 	def(&o.HoldAfterBytes, 4096)
 	if o.MaxOpenFiles <= 0 {

@@ -12,7 +12,7 @@ import (
 // WriteOut implements flusher.Flushable.
 func (l *Log) WriteOut() {
 	if !l.gone.Load() {
-		l.segs.WriteOut()
+		l.segs.NextToDisk().WriteOut()
 	}
 }
 

@@ -119,9 +119,10 @@ type Segment struct {
 	holdAfter int64
 
 	size    atomic.Int64
-	ready   atomic.Bool // indexes loaded
-	deleted atomic.Bool // renamed to .deleted, or removed
-	sealed  atomic.Bool // rolled: nothing is appended any more
+	behind  atomic.Int64 // what lies before it is on its way to the disk; only a hint
+	ready   atomic.Bool  // indexes loaded
+	deleted atomic.Bool  // renamed to .deleted, or removed
+	sealed  atomic.Bool  // rolled: nothing is appended any more
 
 	naming sync.RWMutex // held for reading while a file is opened, so that nobody renames it
 	suffix string       // follows the names of all files; guarded by naming
@@ -223,6 +224,7 @@ func (s *Segment) clear(log *filecache.Handle) error {
 func Open(base, sizeBytes int64, sealed bool, o Options) *Segment {
 	s := newSegment(base, o)
 	s.size.Store(sizeBytes)
+	s.behind.Store(sizeBytes)
 	s.ahead.synced = sizeBytes
 	s.sealed.Store(sealed)
 	return s
@@ -442,6 +444,7 @@ func (s *Segment) SyncRecords() error {
 	s.mu.Lock()
 	h := s.pin
 	s.pin = nil
+	s.behind.Store(s.size.Load())
 	s.mu.Unlock()
 	if h == nil {
 		return nil
@@ -464,21 +467,6 @@ func (s *Segment) Unsynced() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.pin != nil
-}
-
-// WriteOut starts writing to disk what was appended since the last Sync. It does not
-// wait.
-func (s *Segment) WriteOut() {
-	s.mu.Lock()
-	h := s.pin
-	if h != nil {
-		h.Retain()
-	}
-	s.mu.Unlock()
-	if h != nil {
-		h.WriteOut()
-		h.Release()
-	}
 }
 
 // SyncAborted fsyncs the transaction index if it is dirty, and reports whether it had to.

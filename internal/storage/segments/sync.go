@@ -32,15 +32,15 @@ func (l *List) PutBack(u Unsynced) {
 	l.unsynced = append(u.sealed, l.unsynced...)
 }
 
-// WriteOut starts writing the oldest segment that waits for its fsync. A newer one must not
-// reach the disk first: after a power cut, its batches would have to be set aside.
-func (l *List) WriteOut() {
+// NextToDisk returns the oldest segment that waits for its fsync, or the active one. A newer one must
+// not reach the disk first: after a power cut, its batches would have to be set aside.
+func (l *List) NextToDisk() *segment.Segment {
 	v := l.View()
 	i := len(v) - 1
 	for i > 0 && v[i-1].Unsynced() {
 		i--
 	}
-	v[i].WriteOut()
+	return v[i]
 }
 
 // SyncRecords fsyncs only the .log files, so that they need not stay open. Sync is still due.
