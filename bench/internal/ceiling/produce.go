@@ -18,7 +18,7 @@ import (
 // Server writes the batches of each partition to a file in Dir.
 type Server struct {
 	Dir  string
-	Sync bool // fdatasync before each response
+	Sync bool // all partitions share one file, and each response waits for its fdatasync
 
 	mu    sync.Mutex
 	topic string
@@ -29,6 +29,9 @@ type file struct {
 	f   *os.File
 	mu  sync.Mutex
 	end int64
+
+	syncMu  sync.Mutex
+	durable int64
 }
 
 // Serve handles Produce requests of version 9 on l.
@@ -54,6 +57,12 @@ func (s *Server) conn(c net.Conn) error {
 	req.SetVersion(9)
 	resp.SetVersion(9)
 	resp.Topics = make([]kmsg.ProduceResponseTopic, 1)
+	answer := func(b []byte) error { _, err := c.Write(b); return err }
+	if s.Sync {
+		durable := s.answerWhenDurable(c)
+		defer close(durable)
+		answer = func(b []byte) error { durable <- s.owed(b); return nil }
+	}
 	for {
 		if _, err := io.ReadFull(c, head[:]); err != nil {
 			return err
@@ -83,7 +92,7 @@ func (s *Server) conn(c net.Conn) error {
 		out = append(append(out, frame[4:8]...), 0) // correlation id, no tagged fields
 		out = resp.AppendTo(out)
 		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-		if _, err := c.Write(out); err != nil {
+		if err := answer(out); err != nil {
 			return err
 		}
 	}
@@ -106,21 +115,19 @@ func (s *Server) store(t *kmsg.ProduceRequestTopic, resp *kmsg.ProduceResponseTo
 }
 
 func (s *Server) write(topic string, partition int32, b []byte) (int64, error) {
+	if s.Sync {
+		partition = 0
+	}
 	f, err := s.file(topic, partition)
 	if err != nil {
 		return 0, err
 	}
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	at := f.end
 	f.end += int64(len(b))
-	f.mu.Unlock()
-	if _, err := f.f.WriteAt(b, at); err != nil {
-		return 0, err
-	}
-	if s.Sync {
-		return at, fdatasync(f.f)
-	}
-	return at, nil
+	_, err = f.f.WriteAt(b, at)
+	return at, err
 }
 
 // file opens the file of a partition. A new topic replaces the last one.

@@ -24,6 +24,9 @@ const (
 	// maxWritten ends a measure before there are so many dirty pages that the kernel
 	// slows writers down. Otherwise the measure would show the speed of the disk.
 	maxWritten = 3 << 29
+	// produceTime is long enough to include work that a broker puts off: the fsyncs of replicated
+	// after a second, and a checkpoint that empties the journal.
+	produceTime = 2 * time.Second
 	// deletionTime is ample for a broker to remove the logs of a few deleted partitions.
 	deletionTime = 1300 * time.Millisecond
 )
@@ -139,7 +142,7 @@ func (r *Run) produceOnce(s peer.Cluster, c produceCase, batch load.Batch, round
 		return work{}, err
 	}
 	defer r.profile(s[0], fmt.Sprintf("produce %v on %d", c, len(s)))()
-	return t.saturate(batch, measureTime)
+	return t.saturate(batch, produceTime)
 }
 
 func (r *Run) addWorkOf(system, what string, to names, w work) {
