@@ -60,8 +60,8 @@ func TestDefaultFeatures(t *testing.T) {
 		}
 	}
 	users := []scram.Credential{{User: "u"}}
-	if n := len(BootstrapSnapshotRecords(BootstrapInput{Scram: users})); n != 6 {
-		t.Errorf("%d records in the bootstrap snapshot, want 6", n)
+	if n := len(BootstrapSnapshotRecords(BootstrapInput{Scram: users})); n != 7 {
+		t.Errorf("%d records in the bootstrap snapshot, want 7", n)
 	}
 }
 
