@@ -346,9 +346,6 @@ func formatIndex(c *Core) string {
 	for b, s := range c.index.leader {
 		set(fmt.Sprintf("leader %d:", b), s)
 	}
-	for dir, s := range c.index.dirs {
-		set(fmt.Sprintf("dir %s:", idName(dir)), s)
-	}
 	set("imbalanced:", c.index.imbalanced)
 	set("reassigning:", c.index.reassigning)
 	for dir, owner := range c.dirOwner {

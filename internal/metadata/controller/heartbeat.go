@@ -164,8 +164,11 @@ func (c *Core) planOfflineDirs(p *plan, b *image.Broker, offline [][16]byte) {
 	if len(failed) == 0 {
 		return
 	}
-	for _, dir := range failed {
-		p.updateLeaders(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, c.index.dirs[dir])
+	for k := range keys(c.index.isr[b.ID]) {
+		part, _ := p.partition(k)
+		if dir, _ := part.Directory(b.ID); slices.Contains(failed, dir) {
+			p.updateLeader(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, k)
+		}
 	}
 	if online := dirsIn(b.LogDirs, offline, false); len(online) > 0 {
 		p.add(&recordschema.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: online})

@@ -27,16 +27,15 @@ func newKeySet() *keySet {
 	return btree.NewBTreeGOptions(lessPartKey, btree.Options{NoLocks: true, Degree: 16})
 }
 
-// partitionIndex finds partitions by broker, directory or state without reading all of
-// them. It has the role of BrokersToIsrs, BrokersToElrs, directoriesToPartitions,
-// imbalancedPartitions and reassigningTopics in ReplicationControlManager.
+// partitionIndex finds partitions by broker or state without reading all of
+// them. It has the role of BrokersToIsrs, BrokersToElrs, imbalancedPartitions and
+// reassigningTopics in ReplicationControlManager.
 //
 // Invariant: its content depends only on the partitions in the image.
 type partitionIndex struct {
 	isr    map[int32]*keySet // by broker in the ISR
 	elr    map[int32]*keySet // by broker in the ELR or in Restarted
 	leader map[int32]*keySet // by leader; NoLeader for partitions without one
-	dirs   map[types.UUID]*keySet
 
 	imbalanced  *keySet // the leader is not the preferred replica
 	reassigning *keySet
@@ -45,7 +44,7 @@ type partitionIndex struct {
 func newPartitionIndex() *partitionIndex {
 	return &partitionIndex{
 		isr: map[int32]*keySet{}, elr: map[int32]*keySet{}, leader: map[int32]*keySet{},
-		dirs: map[types.UUID]*keySet{}, imbalanced: newKeySet(), reassigning: newKeySet(),
+		imbalanced: newKeySet(), reassigning: newKeySet(),
 	}
 }
 
@@ -58,7 +57,6 @@ func (ix *partitionIndex) update(k types.PartitionKey, prev, next *image.Partiti
 	was, is := entriesOf(prev), entriesOf(next)
 	moveKey(ix.isr, was.isr, is.isr, k)
 	moveKey(ix.elr, was.elr, is.elr, k)
-	moveKey(ix.dirs, was.dirs, is.dirs, k)
 	moveKey(ix.leader, was.leader, is.leader, k)
 	markKey(ix.imbalanced, was.imbalanced, is.imbalanced, k)
 	markKey(ix.reassigning, was.reassigning, is.reassigning, k)
@@ -67,7 +65,6 @@ func (ix *partitionIndex) update(k types.PartitionKey, prev, next *image.Partiti
 // entries says where the index has a partition.
 type entries struct {
 	isr, elr, leader        []int32
-	dirs                    []types.UUID
 	imbalanced, reassigning bool
 }
 
@@ -75,18 +72,14 @@ func entriesOf(p *image.Partition) entries {
 	if p == nil {
 		return entries{}
 	}
-	e := entries{
-		isr: p.ISR, elr: slices.Concat(p.ELR, p.Restarted), leader: []int32{p.Leader}, dirs: p.Directories,
+	return entries{
+		isr: p.ISR, elr: slices.Concat(p.ELR, p.Restarted), leader: []int32{p.Leader},
 		imbalanced: p.Leader != p.PreferredReplica(), reassigning: p.Reassigning(),
 	}
-	if slices.ContainsFunc(e.dirs, types.UUID.Reserved) {
-		e.dirs = slices.DeleteFunc(slices.Clone(e.dirs), types.UUID.Reserved)
-	}
-	return e
 }
 
 // moveKey touches only the sets that a partition leaves or joins.
-func moveKey[K comparable](m map[K]*keySet, from, to []K, k types.PartitionKey) {
+func moveKey(m map[int32]*keySet, from, to []int32, k types.PartitionKey) {
 	for _, id := range from {
 		if !slices.Contains(to, id) {
 			removeKey(m, id, k)
@@ -108,7 +101,7 @@ func markKey(s *keySet, was, is bool, k types.PartitionKey) {
 	}
 }
 
-func addKey[K comparable](m map[K]*keySet, id K, k types.PartitionKey) {
+func addKey(m map[int32]*keySet, id int32, k types.PartitionKey) {
 	s := m[id]
 	if s == nil {
 		s = newKeySet()
@@ -117,7 +110,7 @@ func addKey[K comparable](m map[K]*keySet, id K, k types.PartitionKey) {
 	s.Load(k) // like Set, but faster for keys in order
 }
 
-func removeKey[K comparable](m map[K]*keySet, id K, k types.PartitionKey) {
+func removeKey(m map[int32]*keySet, id int32, k types.PartitionKey) {
 	s := m[id]
 	if s == nil {
 		return
