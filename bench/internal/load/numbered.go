@@ -27,9 +27,9 @@ type Numbered struct {
 }
 
 // StartNumbered starts to produce. Call Close in the end.
-func StartNumbered(addrs []string, topic string) (*Numbered, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
-		kgo.MaxBufferedRecords(1<<20), kgo.MetadataMinAge(retryBackoff), kgo.RetryBackoffFn(func(int) time.Duration { return retryBackoff }))
+func StartNumbered(addrs []string, topic string, more ...kgo.Opt) (*Numbered, error) {
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addrs...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
+		kgo.MaxBufferedRecords(1 << 20), kgo.MetadataMinAge(retryBackoff), kgo.RetryBackoffFn(func(int) time.Duration { return retryBackoff })}, more...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -29,6 +29,8 @@ var rows = map[string]struct{ code, title string }{
 	"balance":         {title: "A plan for 100,000 partitions on 100 brokers, and a second one"},
 	"idle-partitions": {title: "Three nodes with many idle partitions of three replicas"},
 	"huge-node":       {title: "One node with very many partitions"},
+	"controller":      {title: "The controller of 200 brokers and a million partitions"},
+	"silence":         {title: "From SIGSTOP of a node until all partitions acknowledge records again"},
 	"logins":          {title: "Clients that connect at once, by SASL_SSL with SCRAM-SHA-512"},
 }
 

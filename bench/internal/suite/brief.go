@@ -21,6 +21,7 @@ var briefSeconds = map[string]int{
 	"many-partitions": 115, "large-group": 40, "start": 55, "memory": 35, "clients": 35, "fetch-tls": 10,
 	"idle-partitions": 110, "huge-node": 80,
 	"sasl-ssl": 85, "logins": 35, "failover": 65, "moves": 25, "acls": 40, "balance": 20, "queues": 290,
+	"silence": 85, "controller": 60,
 }
 
 // briefTime returns how long a row of a brief run should take.

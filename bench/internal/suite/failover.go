@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
@@ -30,20 +32,10 @@ func (r *Run) failover() error {
 // failoverOf kills the nodes in turn, so some kills hit the active controller as well.
 func (r *Run) failoverOf(p peer.Peer) error {
 	defer r.down()
-	c, err := r.startCluster(p)
+	c, producers, err := r.numberedCluster(p)
+	defer closeAll(producers)
 	if err != nil {
 		return err
-	}
-	producers := make([]*load.Numbered, len(c))
-	for i := range c {
-		topic, err := r.ledTopic(c, i, 1)
-		if err != nil {
-			return err
-		}
-		if producers[i], err = load.StartNumbered(c.Addrs(), topic); err != nil {
-			return err
-		}
-		defer producers[i].Close()
 	}
 	var pauses latency.Histogram
 	kills := killsPerRound * r.o.Pairs
@@ -64,12 +56,55 @@ func (r *Run) failoverOf(p peer.Peer) error {
 		}
 		r.add(report.Series{Row: "failover", Case: fmt.Sprint(kills, " kills"), Metric: q, Unit: "s", System: p.Name(), Less: true}, pauses.Quantile(quantiles[q]).Seconds())
 	}
+	return r.verify("failover", p, producers)
+}
+
+// numberedCluster starts a cluster, and for each node a producer to a topic that it leads. The caller
+// closes the producers, also after an error.
+func (r *Run) numberedCluster(p peer.Peer, opts ...kgo.Opt) (c peer.Cluster, producers []*load.Numbered, err error) {
+	if c, err = r.startCluster(p); err != nil {
+		return nil, nil, err
+	}
+	for i := range c {
+		topic, err := r.ledTopic(c, i, 1)
+		if err != nil {
+			return nil, producers, err
+		}
+		producer, err := load.StartNumbered(c.Addrs(), topic, opts...)
+		if err != nil {
+			return nil, producers, err
+		}
+		producers = append(producers, producer)
+	}
+	return c, producers, nil
+}
+
+func closeAll(producers []*load.Numbered) {
+	for _, p := range producers {
+		p.Close()
+	}
+}
+
+// restore waits until the cluster is healthy, and each node leads its topic.
+func restore(producers []*load.Numbered) error {
+	for _, p := range producers {
+		if err := p.Restore(); err != nil {
+			return err
+		}
+		if err := p.AwaitAck(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Run) verify(row string, p peer.Peer, producers []*load.Numbered) error {
 	for _, producer := range producers {
 		records, err := producer.Verify()
 		if err != nil {
 			return err
 		}
-		r.logf("failover  %s has each of %d acknowledged records once and in order", p.Name(), records)
+		r.logf("%s  %s has each of %d acknowledged records once and in order", row, p.Name(), records)
 	}
 	return nil
 }
@@ -77,13 +112,8 @@ func (r *Run) failoverOf(p peer.Peer) error {
 // killLeader kills c[i] in a healthy cluster and starts it again. It returns how long the
 // producer of the topic that it led had to wait.
 func killLeader(c peer.Cluster, producers []*load.Numbered, i int) (time.Duration, error) {
-	for _, p := range producers {
-		if err := p.Restore(); err != nil {
-			return 0, err
-		}
-		if err := p.AwaitAck(); err != nil {
-			return 0, err
-		}
+	if err := restore(producers); err != nil {
+		return 0, err
 	}
 	killed := time.Now()
 	c[i].Kill()

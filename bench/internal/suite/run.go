@@ -100,9 +100,11 @@ var rows = []row{
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
 	{"logins", false, 3, (*Run).logins},
 	{"failover", false, 14, (*Run).failover},
+	{"silence", false, 5, (*Run).silence},
 	{"moves", false, 4, (*Run).moves},
 	{"acls", false, 3, (*Run).acls},
 	{"balance", false, 1, (*Run).balance},
+	{"controller", false, 1, (*Run).controller},
 }
 
 // todo returns the rows of this run.
