@@ -22,6 +22,9 @@ type observer struct {
 	leaderHW  int64
 	told      Leadership
 	asked     int // counts the voters that were asked in vain
+	// slow is the address of the last controller that took long to fail. It is passed over until slowUntil.
+	slow      string
+	slowUntil time.Time
 }
 
 // errFetch marks a failure that says nothing about this node. Another fetch may succeed.
@@ -30,13 +33,17 @@ var errFetch = errors.New("fetch the metadata log")
 // complainEvery is the time between two warnings of an observer that finds no leader.
 const complainEvery = 5 * time.Second
 
+// slowFailure is longer than a leader holds a fetch. One that fails after that has probably timed out.
+const slowFailure = time.Second
+
 func (n *Node) isObserver() bool { return n.opts.Fetcher != nil || n.stopped }
 
 // observe is the loop of an observer.
 func (n *Node) observe() error {
 	o := observer{Node: n, delivered: n.meta.nearest(0), leaderHW: -1}
-	from, quietSince := o.nextVoter(Voter{}), time.Now()
+	from, quietSince := o.nextVoter(), time.Now()
 	for n.ctx.Err() == nil {
+		epoch, began := o.fetchState().LeaderEpoch, time.Now()
 		res, err := o.fetch(from)
 		if err == nil {
 			quietSince = time.Now()
@@ -49,11 +56,7 @@ func (n *Node) observe() error {
 			quietSince = time.Now()
 			n.log.Warn("this broker gets no metadata; check that a majority of the controllers runs and can be reached", "asked", from.Address(), "err", err)
 		}
-		if leader := (Voter{NodeID: res.LeaderID, Endpoints: res.LeaderEndpoints}); leader.Address() != "" && leader.Address() != from.Address() {
-			from = leader
-		} else {
-			from = o.nextVoter(from)
-		}
+		from = o.afterFailure(from, epoch, res, time.Since(began))
 		select {
 		case <-time.After(time.Duration(max(n.opts.Config.RetryBackoffMs, 1)) * time.Millisecond):
 		case <-n.ctx.Done():
@@ -62,15 +65,27 @@ func (n *Node) observe() error {
 	return ErrClosed
 }
 
-// nextVoter returns each known controller in turn. It passes over the one that has just failed, which
-// would cost another timeout if its machine is silent.
-func (o *observer) nextVoter(failed Voter) Voter {
+// afterFailure returns whom to ask after a fetch in epoch has failed with res. It keeps away from a controller that
+// may be silent, because each fetch from that one costs a whole timeout.
+func (o *observer) afterFailure(from Voter, epoch int32, res FetchResult, took time.Duration) Voter {
+	if took >= slowFailure {
+		o.slow, o.slowUntil = from.Address(), time.Now().Add(took)
+	}
+	leader := Voter{NodeID: res.LeaderID, Endpoints: res.LeaderEndpoints}
+	if leader.Address() != "" && (leader.Address() != from.Address() || res.LeaderEpoch > epoch) {
+		return leader // from itself, if it has refused only the old epoch
+	}
+	return o.nextVoter()
+}
+
+// nextVoter returns each known controller in turn, but the slow one only if there is no other.
+func (o *observer) nextVoter() Voter {
 	known := slices.Concat(o.opts.StaticVoters, o.Status().Voters)
 	for _, e := range o.opts.BootstrapServers {
 		known = append(known, Voter{NodeID: -1, Endpoints: []types.Endpoint{e}})
 	}
 	for range known {
-		if o.asked++; failed.Address() == "" || known[o.asked%len(known)].Address() != failed.Address() {
+		if o.asked++; known[o.asked%len(known)].Address() != o.slow || !time.Now().Before(o.slowUntil) {
 			break
 		}
 	}

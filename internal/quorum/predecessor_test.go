@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"testing"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -25,17 +26,28 @@ func TestNewLeaderKnowsHowLongItsPredecessorIsSilent(t *testing.T) {
 	})
 }
 
-func TestObserverDoesNotAskASilentVoterTwiceInARow(t *testing.T) {
+func TestObserverKeepsAwayFromASilentVoter(t *testing.T) {
 	withTrio(t, 1, func(t *testing.T, c *trio) {
 		c.addObserver()
 		c.crash(4, 0)
 		opts := c.options(4)
-		opts.BootstrapServers = []types.Endpoint{{Host: "silent", Port: 1}, {Host: "silent", Port: 1}}
-		o, failed := observer{Node: c.openWith(opts)}, Voter{NodeID: 1, Endpoints: opts.BootstrapServers}
-		for range 20 {
-			if v := o.nextVoter(failed); v.Address() == failed.Address() {
-				t.Fatalf("it asks %s again", v.Address())
+		opts.BootstrapServers = []types.Endpoint{{Host: "silent", Port: 1}, {Host: "next", Port: 1}}
+		silent, next := Voter{Endpoints: opts.BootstrapServers[:1]}, Voter{Endpoints: opts.BootstrapServers[1:]}
+		o := observer{Node: c.openWith(opts)}
+		asksSilent := func(from Voter) bool {
+			for i := 0; i < 20 && from.Address() != silent.Address(); i++ {
+				from = o.afterFailure(from, 1, FetchResult{LeaderID: -1}, 0)
 			}
+			return from.Address() == silent.Address()
+		}
+		if asksSilent(o.afterFailure(silent, 1, FetchResult{}, slowFailure)) {
+			t.Error("it asks the silent one again while the others elect")
+		}
+		if v := o.afterFailure(next, 1, FetchResult{LeaderEpoch: 2, LeaderEndpoints: next.Endpoints}, 0); v.Address() != next.Address() {
+			t.Errorf("it leaves the new leader for %q", v.Address())
+		}
+		if time.Sleep(slowFailure); !asksSilent(next) {
+			t.Error("it never asks the silent one again")
 		}
 	})
 }
