@@ -108,7 +108,8 @@ func TestOverloadFencesNobody(t *testing.T) {
 	l := newLoad(newCluster(t, layout{}))
 	const shrinking, elected = "leftISR=", `msg="active controller"`
 	fencings, shrinks, elections := l.logged(fencing), l.logged(shrinking), l.logged(elected)
-	began, seed := time.Now(), testkit.Seed(t)
+	seed := testkit.Seed(t)
+	began := time.Now()
 	for phase := range uint64(max(2, *overloadFor/time.Minute)) {
 		until := time.Now().Add(min(time.Minute, *overloadFor/2))
 		if phase%2 == 1 {

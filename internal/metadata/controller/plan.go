@@ -30,7 +30,7 @@ type topicRules struct {
 func (p *plan) rules(topic string) topicRules {
 	if p.ruled != topic {
 		settings := p.c.now().Configs.Topic(p.c.opts.Node, topic)
-		p.ruled, p.lastRules = topic, topicRules{minISR: max(1, settings.Int(configMinISR)), unclean: settings.Bool(configUncleanElection)}
+		p.ruled, p.lastRules = topic, topicRules{minISR: max(1, settings.Int(configMinISR)), unclean: settings.Bool("unclean.leader.election.enable")}
 	}
 	return p.lastRules
 }
