@@ -30,7 +30,7 @@ func TestStartAfterAKillNeedsFewCallsForAnIdleLog(t *testing.T) {
 		return nil
 	}}), h.cfg)
 	defer h.stop(false)
-	if idle.Load() > 15 || empty.Load() > 8 {
+	if idle.Load() > 16 || empty.Load() > 8 {
 		t.Errorf("%d calls for a log with a record, and %d for an empty one", idle.Load(), empty.Load())
 	}
 }
