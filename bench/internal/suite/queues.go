@@ -141,8 +141,8 @@ func workQueues(s queueSystem, p queuework.Plan) (queueRate, error) {
 		if err := errors.Join(err1, err2, err3); err != nil {
 			return queueRate{}, err
 		}
-		if got.Accepted == 0 || p.SlowEvery > 0 && got.Accepted >= q.measured {
-			return queueRate{}, fmt.Errorf("%d records of %d were accepted, which gives no rate", got.Accepted, q.measured)
+		if p.SlowEvery > 0 && got.Accepted >= q.measured {
+			return queueRate{}, fmt.Errorf("the backlog of %d records ran out", q.measured)
 		}
 		accepted, seconds, cpu = accepted+float64(got.Accepted), seconds+got.Took.Seconds(), cpu+after-before
 		p99s = append(p99s, got.P99.Seconds()*1e3)
@@ -158,6 +158,9 @@ func (r *Run) queueCase(s queueSystem, name string, p queuework.Plan) error {
 	got, err := workQueues(s, p)
 	if err != nil {
 		return err
+	}
+	if got.perSecond == 0 { // while it is warmed, that may happen to a JVM
+		return errors.New("no accept was confirmed")
 	}
 	r.add(report.Series{Row: "queues", Case: name, Metric: "confirmed accepts", Unit: "thousand/s", System: s.Name()}, got.perSecond/1e3)
 	r.add(report.Series{Row: "queues", Case: name, Metric: "p99 delay", Unit: "ms", System: s.Name(), Less: true}, got.p99Ms)
