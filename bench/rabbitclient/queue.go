@@ -35,20 +35,27 @@ func workOn(url, name, plan string) error {
 	if err := json.Unmarshal([]byte(plan), &p); err != nil {
 		return err
 	}
-	if err := awaitBacklog(url, name); err != nil {
+	result, err := runPlan(url, name, p)
+	if err != nil && result.Accepted == 0 { // after a kill, the queue of RabbitMQ 3.10 may crash once at its first delivery
+		result, err = runPlan(url, name, p)
+	}
+	if err != nil {
 		return err
 	}
-	result, err := queuework.Run(p, func(int) (queuework.Worker, error) {
+	return json.NewEncoder(os.Stdout).Encode(result)
+}
+
+func runPlan(url, name string, p queuework.Plan) (queuework.Result, error) {
+	if err := awaitBacklog(url, name); err != nil {
+		return queuework.Result{}, err
+	}
+	return queuework.Run(p, func(int) (queuework.Worker, error) {
 		conn, ch, err := open(url)
 		if err == nil {
 			err = ch.Qos(p.Batch, 0, false)
 		}
 		return &worker{conn: conn, ch: ch, queue: name, batch: p.Batch, timer: time.NewTimer(0)}, err
 	})
-	if err != nil {
-		return err
-	}
-	return json.NewEncoder(os.Stdout).Encode(result)
 }
 
 // awaitBacklog waits until a queue has messages. After a restart, the node takes connections before that.
