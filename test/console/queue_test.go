@@ -2,6 +2,7 @@ package console
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -42,7 +43,14 @@ func (s *scene) queue() {
 			if seen++; !special {
 				answer = kgo.AckAccept
 			}
-			r.Ack(answer)
+			if r.Ack(answer); answer == kgo.AckRenew {
+				go func() {
+					for worker.Context().Err() == nil {
+						time.Sleep(5 * time.Second)
+						r.Ack(kgo.AckRenew)
+					}
+				}()
+			}
 		}
 	}
 	if err := worker.FlushAcks(s.t.Context()); err != nil {
@@ -57,7 +65,7 @@ func queue(t *testing.T, s *scene, tab *tab) {
 	s.queue()
 	texts := []string{"invoicer", "Not reported: the cluster does not tell"}
 	if tab.checked {
-		texts = []string{"invoicer", "30 wait, 1 held by 1 worker, 1 retrying, 1 given up", "offset 28 is held by invoicer", `"order":7003`}
+		texts = []string{"invoicer", "30 wait, 1 held by 1 worker, 1 retrying, 1 given up", "offset 28 is held by invoicer", `"order":8003`}
 	}
 	tab.awaits("/group?name=invoices", texts[1])
 	tab.shows(texts...)
