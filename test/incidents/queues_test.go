@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,12 +43,26 @@ func (s *site) work(group, topic string, n int, answers map[string]kgo.AckStatus
 			if n--; !special {
 				answer, done = kgo.AckAccept, fmt.Appendf(done, "%s\n", r.Key)
 			}
-			r.Ack(answer)
+			if r.Ack(answer); answer == kgo.AckRenew {
+				go keep(cl, r)
+			}
 		}
 		s.must(cl.FlushAcks(ctx))
 	}
 	s.write(group+".done", string(done))
 	return cl
+}
+
+// keep renews the lock of a record until its client is closed.
+func keep(cl *kgo.Client, r *kgo.Record) {
+	for {
+		select {
+		case <-cl.Context().Done():
+			return
+		case <-time.After(5 * time.Second):
+			r.Ack(kgo.AckRenew)
+		}
+	}
 }
 
 // queues has a share group that has accepted all records, or has used up the deliveries of one.
@@ -97,13 +112,13 @@ func seeIntoQueue(s *site, reported bool) {
 	// The worker rejects a2, accepts a4 without an effect, and keeps a6.
 	worker := s.work(group, topic, 10, map[string]kgo.AckStatus{"a2": kgo.AckReject, "a4": kgo.AckAccept, "a6": kgo.AckRenew})
 	s.until(topic+"/0:2 +"+group, "quarantine list %s", letters)
-	s.until(topic+" +0 +6 +10 +1 ", "queue describe %s", group)
+	s.until(topic+` +0 +\d +10 +1 `, "queue describe %s", group)
 	const patient = "--stalled-after 2h --behind-after 0"
 	reconcile := fmt.Sprintf("reconcile %s --group %s --effects %[2]s.done", topic, group)
 	if reported {
 		s.both("lines %s --once "+patient, group).wants(0, "1 held by 1 worker, 1 given up .* ago")
 		s.both("lines --once --stalled-after 1ms").wants(2, "stalled for")
-		s.both("why %s "+patient, group).wants(0, `offset 6 is held by resizer \(127.0.0.1\) for .*, renewed once, in delivery 1 of 2`, `key "a6"`,
+		s.both("why %s "+patient, group).wants(0, `offset 6 is held by resizer \(127.0.0.1\) for .*, renewed .*, in delivery 1 of 2`, `key "a6"`,
 			"offset 2: rejected .* with a dead letter")
 		s.both("%s", reconcile).wants(2, `NO EFFECT +1\n +a4`, `GIVEN UP +1\n +a2`, `IN HAND +1\n +a6`)
 		for flags, key := range map[string]string{"": "a2", "--mask " + topic + ":key": `\*\*\*`} {
@@ -114,7 +129,7 @@ func seeIntoQueue(s *site, reported bool) {
 	} else {
 		s.both("lines %s --once "+patient, group).wants(0, "1 unfinished, what is held or given up is not reported")
 		s.both("why %s "+patient, group).wants(0, "not reported: .*who holds")
-		s.both("%s", reconcile).wants(2, `UNDECIDED +1\n +a4`, `GIVEN UP +1\n +a2`, `IN HAND +\d+\n +a6`)
+		s.both("%s", reconcile).wants(2, `GIVEN UP +1\n +a2`, "^  a4: ", "^  a6: ").lacks("NO EFFECT")
 	}
 
 	// The letter has no copy, so the original goes back, with its id.
@@ -127,10 +142,14 @@ func seeIntoQueue(s *site, reported bool) {
 	}
 	s.until("nothing is unfinished", "lines %s --once", group).wants(0)
 
-	s.tm("group reset %s --all-topics --to 8 --yes", group).wants(0)
+	s.tm(grow+"--to 2 --dir grow --commits-are-effects", topic).wants(0)
+	s.tm("change run grow --all").wants(0)
+	s.tm("queue describe %s", group).wants(0, topic+" +1 +0 +0 ")
+
+	s.tm("group reset %s --topic %s:0 --to 8 --yes", group, topic).wants(0)
 	s.tm("consume %s --share %s --count 1 --layout %%k", topic, group).wants(0, "^a8$")
 	s.expire(topic, 10)
-	s.until("at most 1 record deleted by retention", "lines %s --once", group).wants(2)
+	s.until("at most [12] records? deleted by retention", "lines %s --once", group).wants(2)
 	s.tm("group describe %s", group).wants(0, "tidemark queue describe")
 	s.tm("group save %s saved.json", group).wants(1, "share group")
 	s.tm("group offsets %s --delete %s --yes", group, topic).wants(1, "tidemark queue delete")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
@@ -119,7 +120,10 @@ func (w *worker) unfinished(ctx context.Context) *partition {
 	found, _ := w.cluster.ReadGroups(ctx, []string{w.o.share}).Seen() // what was not read is not finished
 	starts := map[partition]int64{}
 	for _, q := range found[0].Queues {
-		starts[partition{q.Topic, q.Partition}], _ = q.Start.Get()
+		p := partition{q.Topic, q.Partition}
+		if starts[p], _ = q.Start.Get(); q.Unfinished == boundary.At(0) { // on Apache Kafka the start may trail
+			starts[p] = w.spans[p].end
+		}
 	}
 	for p, s := range w.spans {
 		if max(starts[p], s.start) < s.end {

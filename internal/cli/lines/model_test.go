@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // text returns what the screen shows, without colours. The selected row starts with ">".
@@ -172,5 +173,22 @@ func TestTheTrendFitsInto80Columns(t *testing.T) {
 	s := line.Summary{Text: "1,526 not committed, 64 of them read", Detail: "the oldest 2 min old, growing by 3 a second"}
 	if got, want := fit(s, 70), "1,526 not committed, "+s.Detail; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAQueueHasABarOfItsOwn(t *testing.T) {
+	m := scene()
+	l := line.Judge(line.Reading{
+		Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(200), Committed: boundary.At(100),
+		Queue: &line.Queue{Unfinished: boundary.At(70), Report: &types.QueueReport{
+			Start: 100, Delivered: 160, End: 200, Waiting: 40, Held: 20, Retrying: 10, Finished: 30, Workers: make([]types.QueueWorker, 1), Notes: &types.QueueNotes{},
+		}},
+	}, line.Options{NowMs: now})
+	m.all.Groups = []survey.View{{Group: "resize", Lines: []line.Line{l}}}
+	m.refresh()
+	for _, want := range []string{"40 wait, 20 held by 1 worker, 10 retrying", "━━▓▓▓▓██░░░░░░░░", "━ finished  ▓ held  █ retrying  ░ waiting"} {
+		if got := text(m); !strings.Contains(got, want) {
+			t.Errorf("the screen lacks %q:\n%s", want, got)
+		}
 	}
 }

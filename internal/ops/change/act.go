@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -102,12 +103,7 @@ func (c *Change) commitStarts(ctx context.Context, t Tools, now *evidence.Eviden
 			continue
 		}
 		// A member may have joined since. The step then goes on waiting for a commit.
-		var err error
-		if g.IsQueue() {
-			err = t.Cluster.StartQueues(ctx, g.Group, commits)
-		} else {
-			err = commitNew(ctx, t, g.Group, commits)
-		}
+		err := commitNew(ctx, t, &g, commits)
 		if err != nil && !errors.Is(err, kerr.UnknownMemberID) && !errors.Is(err, kerr.NonEmptyGroup) {
 			return fmt.Errorf("commit the start of the new partitions for group %s: %w", g.Group, err)
 		}
@@ -116,9 +112,13 @@ func (c *Change) commitStarts(ctx context.Context, t Tools, now *evidence.Eviden
 }
 
 // commitNew commits offsets of partitions that the group's coordinator may not have heard of yet.
-func commitNew(ctx context.Context, t Tools, group string, commits kadm.Offsets) error {
+func commitNew(ctx context.Context, t Tools, g *survey.View, commits kadm.Offsets) error {
+	commit := kadm.NewClient(t.Cluster.Client()).CommitAllOffsets
+	if g.IsQueue() {
+		commit = t.Cluster.StartQueues
+	}
 	for {
-		err := kadm.NewClient(t.Cluster.Client()).CommitAllOffsets(ctx, group, commits)
+		err := commit(ctx, g.Group, commits)
 		if !errors.Is(err, kerr.UnknownTopicOrPartition) || !t.pause(ctx) {
 			return err
 		}

@@ -139,6 +139,7 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 			return unseen(place(l), "its effects are not known. Abort the change, and plan it again with --effects, "+
 				"or with --commits-are-effects if the group commits only what is done")
 		case l.OnlyMarkers && reached == l.Committed && l.LastStable == at.Next: // no record is left, only the end of a transaction
+		case p.CommitsAreEffects && l.Queue != nil && l.Queue.Unfinished == boundary.At(0): // on Apache Kafka its start may trail
 		case left > 0:
 			text := fmt.Sprintf("%s: %s %v, barrier %v", place(l), name, reached, at.Next)
 			if l.InFlight != nil && l.InFlight.RetryWait > 0 {

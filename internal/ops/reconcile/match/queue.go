@@ -70,7 +70,7 @@ func (q *Queue) fate(offset int64) (_ Word, note string) {
 	switch {
 	case q.noted(offset) && !q.letters[offset]:
 		return GivenUp, ""
-	case q.letters[offset] && q.noted(offset):
+	case q.letters[offset] && (q.noted(offset) || q.report == nil): // on Apache Kafka the start may trail
 		return GivenUp, ", with a dead letter"
 	case !q.finished(offset):
 		return InHand, ""

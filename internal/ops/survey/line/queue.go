@@ -54,7 +54,9 @@ func (q *Queue) next() int64 {
 }
 
 // Rests reports whether it is known that no record waits for a worker or for the broker.
-func (q *Queue) Rests() bool { return q.Begun() && q.next() == q.Report.End }
+func (q *Queue) Rests() bool {
+	return q.Unfinished == boundary.At(0) || q.Begun() && q.next() == q.Report.End
+}
 
 // judgeQueue is the rest of Judge for a share group.
 func (l *Line) judgeQueue(r Reading, o Options) {
@@ -144,6 +146,10 @@ func (l *Line) measureQueue(r Reading, o Options) {
 		l.pace(r.Pace)
 	}
 	if !q.Begun() {
+		// The start that Apache Kafka tells trails behind until its next write, and finished records do not expire.
+		if more, _ := l.Expired.Minus(q.Unfinished); more > 0 && q.Unfinished.Present() {
+			l.Expired = q.Unfinished
+		}
 		return
 	}
 	if n, _ := l.Unread.Get(); n > 0 || !l.OnlyMarkers {
@@ -183,13 +189,14 @@ func (l *Line) measureLosses(notes *types.QueueNotes, nowMs int64) {
 // judgeWaiting returns what is wrong with the records that wait for a worker. They are judged like those of a
 // consumer that has committed up to the first of them, so a held record or a retry is not taken for a backlog.
 func (l *Line) judgeWaiting(r Reading, o Options) Verdict {
+	if l.Queue.Rests() {
+		l.StillMs = Offset{}
+		return nil
+	}
 	if q := l.Queue; q.Begun() {
 		r.Committed, r.UncommittedMs, r.LastStable = l.Position, r.UnreadMs, boundary.At(q.Report.End)
 		if q.Report.Loaded {
 			r.CommittedSinceMs = boundary.At(o.NowMs - q.Report.IdleMs)
-		}
-		if q.Rests() {
-			r.Pace = nil // it may be from before
 		}
 	}
 	r.Queue, r.Gaps, r.Effect, r.OwnerMovedMs = nil, nil, Offset{}, Offset{}

@@ -80,6 +80,9 @@ var queueCases = func() []queueCase {
 		{"after Apache Kafka", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes = nil }},
 		{"on Apache Kafka", "COMMITTED", "not reported", false, func(r R, _ Q) { r.Queue.Report = nil }},
 		{"on Apache Kafka, unfinished", "UNCOMMITTED 1", "1 unfinished", false, func(r R, q Q) { hold(q, 8, 0); r.Queue.Report = nil }},
+		{"on Apache Kafka, with a start that trails", "COMMITTED", "nothing is unfinished", false, func(r R, q Q) {
+			q.Start, r.LogStart, r.UncommittedMs, r.State, r.Queue.Report = min(q.Start, 3), boundary.At(4), ago(900), "Empty", nil
+		}},
 		{"no answer of the leader", "UNKNOWN", "not known", false, func(r R, _ Q) {
 			r.Queue.Report = nil
 			r.Lacks(cover.Gap{Cause: cover.Silent, What: "the view", Why: "silence"})
