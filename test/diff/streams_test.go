@@ -167,7 +167,8 @@ func (a *application) awaitTopics(t *testing.T, names ...string) {
 func (a *application) askWrongly() {
 	type heartbeat = kmsg.StreamsGroupHeartbeatRequest
 	good := a.member("good")
-	a.beat("a new group", good, good) // after the first, Kafka describes the internal topics without their sizes
+	// This group is not described: Kafka shows the sizes of its internal topics only after a later record.
+	a.send("a new group", good, good.Heartbeat())
 	task := func(subtopology string, p int32) []kmsg.TaskIDs {
 		return []kmsg.TaskIDs{{SubtopologyID: subtopology, Partitions: []int32{p}}}
 	}
@@ -207,6 +208,6 @@ func (a *application) askWrongly() {
 		spoil(req)
 		a.send(fmt.Sprint("wrong heartbeat ", i), m, req)
 	}
-	a.describe("after the wrong heartbeats", good.Group)
+	a.send("after the wrong heartbeats", good, good.Heartbeat())
 	a.ask("a description", &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: good.Group, MemberID: good.ID})
 }
