@@ -93,7 +93,7 @@ func (k *oracle) topic(t *testing.T, d *datadriven.TestData) string {
 		configs["message.timestamp.type"] = &v
 	}
 	id := ""
-	for _, key := range []string{"cleanup.policy", "message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms", "max.message.bytes", "compression.type"} {
+	for _, key := range []string{"cleanup.policy", "message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms", "max.message.bytes", "max.decompressed.message.bytes", "compression.type"} {
 		if v := configs[key]; v != nil {
 			id += key + "=" + *v + ";"
 		}
