@@ -572,10 +572,10 @@ func (l *Line) read() int64 {
 // Waiting returns how many offsets that are still in the log the group has not committed.
 func (l *Line) Waiting() Offset {
 	expired, _ := l.Expired.Get()
-	if l.Queue != nil && l.Queue.Begun() { // its start has moved past them
-		expired = 0
-	}
 	n, ok := l.Uncommitted.Get()
+	if length, known := l.HighWatermark.Minus(l.LogStart); l.Queue != nil && known {
+		n, expired = min(n, length), 0 // the expired offsets may not be among the unfinished ones
+	}
 	if !ok {
 		return Offset{}
 	}
