@@ -25,6 +25,8 @@ const (
 	repeatedInit    intent = "a repeated initialization does not undo what was done since"
 	writeFences     intent = "a write fences earlier leaders, as a read does"
 	unknownEpoch    intent = "a write with a higher state epoch is from a deleted group of the same name"
+	neverAssigned   intent = "a group that has never had a member has no assignment, and so no epoch of one"
+	negativeLag     intent = "a start beyond the end gives no negative lag; -1 would mean that it is unknown"
 	negativeStart   intent = "no start is below -1"
 )
 
@@ -116,7 +118,9 @@ func (c *script) offsets() {
 	c.createTopic("u", 1)
 	c.same(produceJobs(5), describeOffsets("t"), describeOffsets("t", 0), describeOffsets("never", 0), deleteOffsets("t"))
 	c.same(alterOffset("t", 0, 2), alterOffset("u", 0, 0), alterOffset("t", 7, 0), alterOffset("t", -1, 0), alterOffset("never", 0, 0))
-	c.same(describeOffsets("t"), inVersion(0, describeOffsets("t")), describeOffsets("t", 0, 1), describeShares("g"), alterOffset("t", 0, 9), describeOffsets("t", 0))
+	c.same(describeOffsets("t"), inVersion(0, describeOffsets("t")), describeOffsets("t", 0, 1), alterOffset("t", 0, 9))
+	c.differs(neverAssigned, describeShares("g"), ".AssignmentEpoch=0", ".AssignmentEpoch=1")
+	c.differs(negativeLag, describeOffsets("t", 0), ".Lag=0", ".Lag=-4")
 	c.same(alterOffset("t", 0, -1), describeOffsets("t", 0), deleteOffsets(), deleteOffsets("t", "never"), deleteOffsets("t"), describeOffsets("t"))
 	c.same(
 		but(alterOffset("t", 0, 0), func(r *kmsg.AlterShareGroupOffsetsRequest, _ *shareSide) { r.GroupID = "" }),
@@ -200,7 +204,7 @@ func (c *script) acknowledgements() {
 		r.IsRenewAck, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords = true, 0, 0, 0, 0
 	}))
 	c.same(acknowledge("a", say(0, 1, accept)), acknowledge("a", say(2, 5, release, reject, gap, release)))
-	c.wantLag(4)
+	c.wantLag(5)
 	c.until(secondDelivery, shareFetch("b"))
 	c.same(shareFetch("a", say(0, 0, accept), say(6, 7, accept)), acknowledge("a", say(0, 0, reject)), inVersion(1, acknowledge("b", say(2, 2, accept), say(5, 5, accept))))
 	c.wantLag(0)

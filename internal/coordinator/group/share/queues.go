@@ -196,6 +196,9 @@ func (gs *Groups) BeginReset(id string, topics []rs.QueueTopic) (out coordinator
 // BeginDelete stores the intent to delete the state of some topics, or of all if names is nil. The response
 // has the names of those that had one.
 func (gs *Groups) BeginDelete(id string, names []string) (out coordinator.Result[[]string], err error) {
+	if id == "" {
+		return out, kerrors.InvalidGroupID
+	}
 	if !gs.Has(id, latest) {
 		return out, NotFound(id)
 	}
