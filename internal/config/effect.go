@@ -21,7 +21,7 @@ var byName = effect{}
 
 // Effects of settings that are only stored.
 var (
-	needsTwoPhase  = effect{reason: "waits for InitProducerId version 6, which Apache Kafka 4.3 does not serve either"}
+	needsTwoPhase  = effect{reason: "waits for InitProducerId version 6, which Apache Kafka 4.4 does not serve either"}
 	noWarmUps      = effect{reason: "no warm-up tasks are assigned, as in Apache Kafka 4.4"}
 	needsTiered    = effect{reason: "waits for tiered storage"}
 	noSamples      = effect{reason: "has no meaning here, a throttle keeps its rate within each second"}

@@ -71,7 +71,7 @@ var ignored = []foreign{
 	{"zookeeper.", "removed in Kafka 4.0: the controllers keep the metadata"},
 }
 
-// foreignTopic and foreignGroup are refused, as by Kafka 4.3, but with their reasons.
+// foreignTopic and foreignGroup are refused, as by Kafka 4.4, but with their reasons.
 var foreignTopic = []foreign{
 	{"message.downconversion.enable", "removed in Kafka 4.0: records are never converted to older formats"},
 	{"message.format.version", "removed in Kafka 4.0: all records have format 2"},

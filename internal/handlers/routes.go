@@ -12,7 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/network"
 )
 
-// route is how Tidemark serves one API of Apache Kafka 4.3.
+// route is how Tidemark serves one API of Apache Kafka 4.4.
 type route struct {
 	key kmsg.Key
 	// broker and controller are the handlers for each kind of listener. nil means that
@@ -69,7 +69,7 @@ func later[H any, Q kmsg.Request](handle func(H, context.Context, *network.Reque
 	}
 }
 
-// routes has one row for each API of Apache Kafka 4.3, ordered by key. To serve another
+// routes has one row for each API of Apache Kafka 4.4, ordered by key. To serve another
 // API, write its handler and name it in its row.
 var routes = []route{
 	{key: kmsg.Produce, decode: decodeProduce, broker: (*Broker).produce, needs: toProduce},
@@ -165,5 +165,5 @@ var routes = []route{
 	{key: kmsg.UnregisterController, waits: true, broker: (*Broker).forwarded, controller: command((*controller.Core).UnregisterController), needs: alterCluster, changes: true},
 }
 
-// reasonRaft is why this release does not serve an API of Apache Kafka 4.3.
+// reasonRaft is why this release does not serve an API of Apache Kafka 4.4.
 const reasonRaft = "voters elect with raft messages of their own, so a quorum cannot mix Tidemark and Apache Kafka"

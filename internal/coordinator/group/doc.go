@@ -2,7 +2,7 @@
 // partition of __consumer_offsets, of all group protocols, with their committed offsets.
 //
 // Purpose: turn requests, timers and changes of topics into records of __consumer_offsets
-// and responses (GroupMetadataManager and OffsetMetadataManager of Apache Kafka 4.3). The
+// and responses (GroupMetadataManager and OffsetMetadataManager of Apache Kafka 4.4). The
 // packages classic and consumer implement one group of each protocol, and package streams one of
 // Kafka Streams. Package share has the share groups, which commit no offsets. This package
 // does what concerns all: it finds the group of a request, moves groups between the
@@ -17,7 +17,7 @@
 //   - The timeline maps always equal the replay of the log.
 //   - Reads are made as of an offset, so clients see committed state only. The exception
 //     is a fetch that requires stable offsets, which reads the newest state.
-//   - Records have the same bytes as those of Apache Kafka 4.3: OffsetCommitKey v1, and
+//   - Records have the same bytes as those of Apache Kafka 4.4: OffsetCommitKey v1, and
 //     OffsetCommitValue v4 with the topic id as a tagged field, or v1 if the client sent
 //     a retention time.
 //

@@ -2,7 +2,7 @@
 // topics, leaders, configs and features. A command goes in; metadata records and a
 // response come out. It corresponds to ReplicationControlManager, ClusterControlManager,
 // ConfigurationControlManager, FeatureControlManager and ProducerIdControlManager in
-// Apache Kafka 4.3.
+// Apache Kafka 4.4.
 //
 // The caller (quorumcontroller) must do this for each command:
 //  1. Call the command.
