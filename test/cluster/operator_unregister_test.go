@@ -13,7 +13,7 @@ func unregisterController(o *operator) *node {
 	o.tell("unregister controller %d", n.id)
 	for range 2 {
 		o.await("a registered controller", func(ctx context.Context) error {
-			resp, err := (&kmsg.UnregisterControllerRequest{ControllerID: int32(n.id)}).RequestWith(ctx, o.cl)
+			resp, err := (&kmsg.UnregisterControllerRequest{ControllerID: n.id}).RequestWith(ctx, o.cl)
 			if err != nil || resp.ErrorCode == kerr.InvalidRequest.Code { // the active controller refuses
 				return err
 			}
