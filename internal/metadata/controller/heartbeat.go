@@ -164,10 +164,13 @@ func (c *Core) planOfflineDirs(p *plan, b *image.Broker, offline [][16]byte) {
 	if len(failed) == 0 {
 		return
 	}
-	for k := range keys(c.index.isr[b.ID]) {
-		part, _ := p.partition(k)
-		if dir, _ := part.Directory(b.ID); slices.Contains(failed, dir) {
-			p.updateLeader(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, k)
+	// If this heartbeat also unfences the broker, the plan may have elected it where the index has no leader.
+	for _, set := range []*keySet{c.index.isr[b.ID], c.index.leaderless()} {
+		for k := range keys(set) {
+			part, _ := p.partition(k)
+			if dir, _ := part.Directory(b.ID); part.InISR(b.ID) && slices.Contains(failed, dir) {
+				p.updateLeader(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, k)
+			}
 		}
 	}
 	if online := dirsIn(b.LogDirs, offline, false); len(online) > 0 {
