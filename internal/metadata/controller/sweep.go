@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -28,7 +29,7 @@ type sweep struct {
 // change.holds).
 func (c *Core) planLeaving(p *plan, id int32, silent func(int32) bool) {
 	u := leaderUpdate{remove: id, add: recordschema.NoLeader, unclean: recordschema.NoLeader, silent: silent}
-	if set := c.index.isr[id]; set == nil || set.Len() <= c.sliceSize {
+	if set := c.index.isr[id]; set == nil || set.Len() <= c.sliceSize || !c.votersResumeSweeps() {
 		p.updateLeaders(u, set)
 		return
 	}
@@ -36,6 +37,15 @@ func (c *Core) planLeaving(p *plan, id int32, silent func(int32) bool) {
 		c.sweeps = append(c.sweeps, &sweep{update: u})
 	}
 	c.planSlice(p, c.sweepOf(id))
+}
+
+// votersResumeSweeps reports whether every node that may be the next controller would finish a sweep. One of
+// release 0.2.0 or older would leave the fenced broker as a leader. Those know no newer metadata.version.
+func (c *Core) votersResumeSweeps() bool {
+	return !slices.ContainsFunc(c.opts.Voters, func(id int32) bool {
+		ctl, ok := c.now().Cluster.Controller(id)
+		return ok && id != c.opts.NodeID && ctl.Features[image.FeatureMetadataVersion].Max <= OldestMetadataVersion
+	})
 }
 
 // resumeSweeps finds what the last controller has left undone.
