@@ -19,8 +19,9 @@ const (
 	// creationPause is the least time between two attempts for one group. Each of its members asks for one in
 	// each heartbeat.
 	creationPause = time.Second
-	// maxTopicsAtOnce limits one attempt. The next heartbeat goes on.
-	maxTopicsAtOnce = 100
+	// maxTopicsAtOnce and maxRecordsAtOnce limit one attempt. The next heartbeat goes on. The controller refuses
+	// a whole request that takes more than 10,000 records.
+	maxTopicsAtOnce, maxRecordsAtOnce = 100, 5000
 	// maxFailures limits how many groups' failures are remembered.
 	maxFailures = 1000
 )
@@ -113,9 +114,21 @@ func (b *Broker) createForStreams(r *network.Request, group string, topics []kms
 	}
 	by := requester{identity: r.Identity, clientID: r.Header.ClientID}
 	go func() {
-		note(b.createTopicsFor(by, topics[:min(len(topics), maxTopicsAtOnce)]))
+		note(b.createTopicsFor(by, oneAttempt(topics)))
 		time.AfterFunc(creationPause, func() { b.streamsTopics.end(group) })
 	}()
+}
+
+// oneAttempt returns the first topics, as many as one request can create, and at least one.
+func oneAttempt(topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsRequestTopic {
+	records := 0
+	for i, t := range topics {
+		records += 1 + int(t.NumPartitions) + len(t.Configs)
+		if i == maxTopicsAtOnce || i > 0 && records > maxRecordsAtOnce {
+			return topics[:i]
+		}
+	}
+	return topics
 }
 
 // createTopicsFor returns what has failed, or "".
