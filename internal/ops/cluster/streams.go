@@ -52,7 +52,7 @@ func obstacleOf(g *kmsg.StreamsGroupDescribeResponseGroup) (text string) {
 		text = "Topics of its topology are missing or have the wrong number of partitions. The application's log says which."
 	}
 	g.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == types.StreamsStatusTag {
+		if tag == types.StreamsStatusTag && len(value) > 0 { // a group that is not ready does not run, with or without a reason
 			text = strings.ReplaceAll(string(value), "\n", " ")
 		}
 	})
