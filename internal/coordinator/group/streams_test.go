@@ -142,6 +142,20 @@ func TestAStaticStreamsMemberRestartsWithoutARebalance(t *testing.T) {
 	wantSame(t, "its predecessor", w.beat(a), kerrors.FencedInstanceID)
 }
 
+func TestARebalanceEndsAlthoughAStaticStreamsMemberWasReplacedDuringIt(t *testing.T) {
+	w := newStreamsWorld(t)
+	a := w.thread("a")
+	a.Instance = new("one")
+	w.settle()
+	before := w.s.Samples(wall(w.now))[0].Rebalances
+	w.leave(a)
+	w.beat(w.thread("b"))
+	w.thread("a").Instance = a.Instance
+	w.settle()
+	wantSame(t, "the group", w.kind(), "streams Stable")
+	wantSame(t, "rebalances", w.s.Samples(wall(w.now))[0].Rebalances, before+1)
+}
+
 func TestOnlyAnEmptyStreamsGroupAcceptsANewTopology(t *testing.T) {
 	w := newStreamsWorld(t)
 	old := w.thread("a")

@@ -224,7 +224,9 @@ func (b *beat) note() {
 	if r.Joins() {
 		for _, old := range b.own {
 			delete(s.members, old.id)
-			s.meter.Returned(b.now, old.id)
+			if s.meter.Returned(b.now, old.id); old.id != r.MemberID {
+				s.meter.Arrived(b.now, old.id) // or the rebalance would wait for it forever
+			}
 		}
 	}
 	m := s.members[r.MemberID]
