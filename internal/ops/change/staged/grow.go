@@ -139,7 +139,7 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 			return unseen(place(l), "its effects are not known. Abort the change, and plan it again with --effects, "+
 				"or with --commits-are-effects if the group commits only what is done")
 		case l.OnlyMarkers && reached == l.Committed && l.LastStable == at.Next: // no record is left, only the end of a transaction
-		case p.CommitsAreEffects && l.Queue != nil && l.Queue.Unfinished == boundary.At(0): // on Apache Kafka its start may trail
+		case p.CommitsAreEffects && finishedUnreported(l) && l.LastStable == at.Next:
 		case left > 0:
 			text := fmt.Sprintf("%s: %s %v, barrier %v", place(l), name, reached, at.Next)
 			if l.InFlight != nil && l.InFlight.RetryWait > 0 {
@@ -149,6 +149,12 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 		}
 	}
 	return is(Holds, "everything below the barrier is done")
+}
+
+// finishedUnreported reports whether a queue of Apache Kafka, whose start may trail, has nothing unfinished. The
+// start in a leader's report is exact, and its count leaves out what an open transaction hides.
+func finishedUnreported(l *line.Line) bool {
+	return l.Queue != nil && !l.Queue.Begun() && l.Queue.Unfinished == boundary.At(0)
 }
 
 // grown waits until every group has a commit in each new partition. To own it is not enough: with

@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 var at = boundary.At
@@ -81,6 +82,10 @@ func TestJudge(t *testing.T) {
 			r.Now.Groups[0].Lines[1] = judged(1, 100, 100, 101)
 			r.Now.Groups[0].Lines[1].OnlyMarkers = true
 		}, Holds, ""},
+		{"a transaction hides records from a queue", Partitions, Drain, func(p *Plan, _ *State, r *Reading) {
+			queueAt90(p, r, 90, &types.QueueReport{Start: 90, Delivered: 90, End: 90})
+		}, Waits, "committed 90, barrier 101"},
+		{"the start of a queue trails on Apache Kafka", Partitions, Drain, func(p *Plan, _ *State, r *Reading) { queueAt90(p, r, 101, nil) }, Holds, ""},
 		{"a group is missing", Partitions, Drain, func(p *Plan, _ *State, _ *Reading) { p.Groups = []string{"billing", "mail"} }, Open, "group mail: it does not exist"},
 		{"somebody writes again", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[2].HighWatermark = at(103) }, Halt, "orders/2 got 2 records after the senders had stopped"},
 
@@ -228,6 +233,15 @@ func TestJudge(t *testing.T) {
 			t.Errorf("%s %s, %s: %s %q, want %s %q", c.kind, c.step, c.name, d.Word, d.Text, c.want, c.text)
 		}
 	}
+}
+
+// queueAt90 makes the group a share group that starts at 90 in partition 1, and counts nothing as unfinished.
+func queueAt90(p *Plan, r *Reading, lastStable int64, report *types.QueueReport) {
+	p.CommitsAreEffects = true
+	r.Now.Groups[0].Lines[1] = line.Judge(line.Reading{
+		Group: "billing", Topic: "orders", Partition: 1, State: "Stable", LogStart: at(0), HighWatermark: at(101), LastStable: at(lastStable),
+		Committed: at(90), UnstableMs: at(99_000), Queue: &line.Queue{Unfinished: at(0), Report: report},
+	}, line.Options{NowMs: 100_000})
 }
 
 // limitBytes plans a retention.bytes that keeps partition 0 from an offset on, while 11 records wait there.
