@@ -7,15 +7,22 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	format "github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/letter"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 )
 
 // quarantineSample is how many records at each end of a log tell whether it is a quarantine.
 const quarantineSample = 10
+
+// ofQuarantine reports whether a record is quarantined, is a dead letter, or marks one of those as handled.
+func ofQuarantine(r *kgo.Record) bool {
+	_, _, marks := letter.Marked(r)
+	_, has, damaged := letter.Origin(r)
+	return marks || has || damaged != nil
+}
 
 // quarantined returns the records that wait in the topic of a plan, if it is a quarantine topic.
 // No group reads them, so no commit protects them. The gaps tell why there may be more.
@@ -25,8 +32,7 @@ func quarantined(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading
 	}
 	found := errors.New("a record of a quarantine topic")
 	err := sample(ctx, t, r.Now.PartitionsOf(p.Topic), quarantineSample, func(record *kgo.Record) error {
-		_, _, marks := format.Marked(record.Headers)
-		if _, has, damaged := format.Parse(record.Headers); marks || has || damaged != nil {
+		if ofQuarantine(record) {
 			return found
 		}
 		return nil
