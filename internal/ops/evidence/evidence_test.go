@@ -119,6 +119,15 @@ func TestCompare(t *testing.T) {
 				e.Groups[0].Lines[0].Verdict = line.Verdict{{Word: line.Expired, N: boundary.At(60)}}
 			}
 		}, "committed finding: billing orders/2: EXPIRED 60\n"},
+		"a queue has lost records more than an hour ago": {func(before, after *Evidence) {
+			for e, notes := range map[*Evidence]*types.QueueNotes{before: {Expired: 1}, after: {Expired: 61, GivenUp: 2}} {
+				end := boundary.At(1423)
+				e.Groups[0].Lines[0] = line.Judge(line.Reading{
+					Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end, Effect: end,
+					Queue: &line.Queue{Unfinished: boundary.At(0), Report: &types.QueueReport{Start: 1423, Delivered: 1423, End: 1423, Notes: notes}},
+				}, line.Options{NowMs: 99_000})
+			}
+		}, "committed finding: billing orders/2: EXPIRED 60 in between\ncommitted info: billing orders/2: 2 given up in between\n"},
 		"an older release has not noticed a coordinator without a leader": {func(before, _ *Evidence) {
 			before.Partitions = append([]Partition{{Topic: "__consumer_offsets", Leader: -1}}, before.Partitions...)
 		}, "assignment finding: __consumer_offsets/0 is GONE\ncommitted unknown: before, the groups in __consumer_offsets/0: it has no leader\n"},

@@ -43,6 +43,14 @@ func (q *Queue) Losses() []types.QueueLoss {
 	return q.Report.Notes.Losses
 }
 
+// ExpiredSinceReset counts the offsets that retention is known to have taken unfinished.
+func (q *Queue) ExpiredSinceReset() int64 {
+	if q.Report == nil || q.Report.Notes == nil {
+		return 0
+	}
+	return q.Report.Notes.Expired
+}
+
 // next returns the first offset that does not wait for the worker that holds it, nor for the time of a retry.
 func (q *Queue) next() int64 {
 	for _, run := range q.Report.Runs {
