@@ -66,3 +66,17 @@ func TestReportNamesWhatAWorkerHasHeldLongest(t *testing.T) {
 		t.Errorf("%+v", w)
 	}
 }
+
+func TestNewNotesSayNothingOfWhatApacheKafkaHasArchived(t *testing.T) {
+	b := newBench(t, 1, nil)
+	stored := Stored{Start: 3, Batches: []recordschema.StateBatch{
+		{First: 5, Last: 6, State: recordschema.Archived, Deliveries: 1}, {First: 7, Last: 9, State: recordschema.Acknowledged, Deliveries: 1},
+	}}
+	if from := Load(b.q.Config, 2, stored).Report(b.now, 10).Notes.CompleteFrom; from != 7 {
+		t.Errorf("new notes are complete from %d", from)
+	}
+	stored.Notes = &types.QueueNotes{CompleteFrom: 1}
+	if from := Load(b.q.Config, 2, stored).Report(b.now, 10).Notes.CompleteFrom; from != 1 {
+		t.Errorf("stored notes are complete from %d", from)
+	}
+}

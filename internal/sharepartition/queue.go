@@ -121,6 +121,8 @@ func Load(cfg Config, leaderEpoch int32, s Stored) *Queue {
 			}
 		} else if !m.finished() {
 			m.state = recordschema.Available
+		} else if s.Notes == nil && b.State == recordschema.Archived { // Apache Kafka may have given it up
+			q.notes.CompleteFrom = b.Last + 1
 		}
 		q.extend(b.Last, m)
 	}

@@ -81,7 +81,7 @@ type QueueNotes struct {
 	// GivenUp and Expired count offsets.
 	GivenUp int64 `json:"given_up"`
 	Expired int64 `json:"expired"`
-	// CompleteFrom is the start offset when the notes began. They say nothing about lower offsets.
+	// CompleteFrom is above all that may have been given up before the notes began. They may lack lower offsets.
 	CompleteFrom int64 `json:"complete_from"`
 	// Losses are the newest, oldest first. If they add up to less than the counts, older ones are missing. The
 	// newest of each reason, with and without a letter, is always there.
