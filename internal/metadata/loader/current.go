@@ -6,8 +6,8 @@ import "time"
 // half a second by default. So images that keep coming show that this node hears of every change.
 const (
 	// silence is the time without an image after which the node may have missed something. It is
-	// well below the brokers' session timeout.
-	silence = 2 * time.Second
+	// below the two seconds after a heartbeat at which a silent broker may be fenced.
+	silence = 1500 * time.Millisecond
 	// settling is how long images must have come again. The first ones may be old news that
 	// waited in a socket while the process was paused.
 	settling = 500 * time.Millisecond

@@ -11,8 +11,8 @@ func TestMetadataIsCurrentWhileImagesKeepComing(t *testing.T) {
 		atMs          int64
 		image, steady bool
 	}{
-		{0, false, false}, {0, true, false}, {500, true, true}, {2400, false, true},
-		{2600, false, false},                     // cut off
+		{0, false, false}, {0, true, false}, {500, true, true}, {1900, false, true},
+		{2100, false, false},                     // cut off
 		{9000, true, false}, {9001, true, false}, // what waited in the socket
 		{9500, true, true},
 	} {
