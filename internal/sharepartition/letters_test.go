@@ -75,6 +75,13 @@ func TestNewNotesSayNothingOfWhatApacheKafkaHasArchived(t *testing.T) {
 	if from := Load(b.q.Config, 2, stored).Report(b.now, 10).Notes.CompleteFrom; from != 7 {
 		t.Errorf("new notes are complete from %d", from)
 	}
+	w := Load(b.q.Config, 2, stored).Report(b.now, 10)
+	if back, err := types.ParseQueueNotes(w.Notes.Append(nil)); err != nil || !back.Inherited {
+		t.Errorf("the stored notes claim to know all losses: %+v, %v", back, err)
+	}
+	if Begin(b.q.Config, 2, 3).Report(b.now, 10).Notes.Inherited {
+		t.Error("a queue that begins here has inherited something")
+	}
 	stored.Notes = &types.QueueNotes{CompleteFrom: 1}
 	if from := Load(b.q.Config, 2, stored).Report(b.now, 10).Notes.CompleteFrom; from != 1 {
 		t.Errorf("stored notes are complete from %d", from)

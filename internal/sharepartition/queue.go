@@ -96,7 +96,7 @@ type Stored struct {
 // that is stored.
 func Begin(cfg Config, leaderEpoch int32, start int64) *Queue {
 	q := Load(cfg, leaderEpoch, Stored{Start: start})
-	q.writes.gate = q.collect()
+	q.writes.gate, q.notes.Inherited = q.collect(), false
 	return q
 }
 
@@ -125,6 +125,9 @@ func Load(cfg Config, leaderEpoch int32, s Stored) *Queue {
 			q.notes.CompleteFrom = b.Last + 1
 		}
 		q.extend(b.Last, m)
+	}
+	if s.Notes == nil {
+		q.notes.Inherited = q.notes.CompleteFrom > 0
 	}
 	q.merge()
 	return q

@@ -83,6 +83,8 @@ type QueueNotes struct {
 	Expired int64 `json:"expired"`
 	// CompleteFrom is above all that may have been given up before the notes began. They may lack lower offsets.
 	CompleteFrom int64 `json:"complete_from"`
+	// Inherited is set if the notes began after Apache Kafka had finished records, which it may have given up.
+	Inherited bool `json:"inherited,omitempty"`
 	// Losses are the newest, oldest first. If they add up to less than the counts, older ones are missing. The
 	// newest of each reason, with and without a letter, is always there.
 	Losses []QueueLoss `json:"losses,omitempty"`
@@ -96,6 +98,9 @@ func (n *QueueNotes) Append(dst []byte) []byte {
 	for _, l := range n.Losses {
 		dst = kbin.AppendVarlong(kbin.AppendVarlong(kbin.AppendVarlong(dst, l.First), l.Last-l.First), l.AtMs)
 		dst = kbin.AppendBool(kbin.AppendInt16(kbin.AppendInt8(dst, int8(slices.Index(lossReasons, l.Reason))), l.Deliveries), l.Lettered)
+	}
+	if n.Inherited {
+		dst = kbin.AppendBool(dst, true)
 	}
 	return dst
 }
@@ -115,6 +120,7 @@ func ParseQueueNotes(b []byte) (*QueueNotes, error) {
 		l.Reason, l.Deliveries, l.Lettered = lossReasons[reason], r.Int16(), r.Bool()
 		n.Losses = append(n.Losses, l)
 	}
+	n.Inherited = len(r.Src) > 0 && r.Bool()
 	if !r.Ok() || count < 0 || count > MaxQueueRuns {
 		return nil, errors.New("the notes of a queue are cut short or too long")
 	}

@@ -191,7 +191,7 @@ func (q *Queue) Losses() (losses []Loss, whole bool) {
 			losses = append(losses, Loss{cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}, loss})
 			unlisted -= loss.Last - loss.First + 1
 		}
-		whole = whole && unlisted <= 0
+		whole = whole && unlisted <= 0 && !p.Report.Notes.Inherited
 	}
 	slices.SortStableFunc(losses, func(a, b Loss) int { return cmp.Compare(b.AtMs, a.AtMs) })
 	return losses, whole

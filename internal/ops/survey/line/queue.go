@@ -117,7 +117,7 @@ func (l *Line) concludeQueue(r Reading) {
 	case l.NoCommit, len(r.Gaps) > 0:
 	case q.Report == nil:
 		l.NotReported = "the cluster does not tell who holds which record, nor which were given up"
-	case !q.GivenUp.Present():
+	case !q.GivenUp.Present(), q.Report.Notes != nil && q.Report.Notes.Inherited:
 		l.NotReported = "Apache Kafka has served the queue, and does not tell which records were given up"
 	}
 	if l.NotReported != "" {
