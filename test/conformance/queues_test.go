@@ -114,7 +114,7 @@ const consumeAll = "--group $Q --topic $Q --max-messages 6"
 
 func (q sharedTopic) console() {
 	q.wantTool(`(?s)0\n1\n2\n3\n4\n5\n.*total of 6`, "console-share-consumer", consumeAll)
-	q.wantTool(`$Q +$Q +0 +6 +0`, "share-groups", "--group $Q --describe")
+	q.wantTool(`$Q +$Q +0 +[06] +0`, "share-groups", "--group $Q --describe") // Kafka moves the start with its next write
 }
 
 func (q sharedTopic) consoleRefuses() {
