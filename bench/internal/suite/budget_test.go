@@ -85,7 +85,7 @@ func TestQuickRows(t *testing.T) {
 	for _, row := range testRun(Options{Quick: true}).todo() {
 		names = append(names, row.name)
 	}
-	if !slices.Equal(names, []string{"produce", "fetch", "latency", "start", "memory", "fetch-tls"}) { // cpu is part of produce and fetch
+	if !slices.Equal(names, []string{"produce", "fetch", "latency", "memory", "start", "fetch-tls"}) { // cpu is part of produce and fetch
 		t.Errorf("rows of the quick run: %v", names)
 	}
 }

@@ -90,21 +90,21 @@ var rows = []row{
 	{"many-partitions", false, 12, (*Run).many},
 	{"large-group", false, 8, (*Run).group},
 	// These have brokers of their own. The last ones are left out first if the time is short.
-	{"start", true, 10, (*Run).start},
 	{"memory", true, 6, (*Run).memory},
-	{"queues", false, 5, (*Run).queues},
 	{"clients", false, 2, (*Run).clients},
-	{"idle-partitions", false, 2, (*Run).idlePartitions},
+	{"silence", false, 5, (*Run).silence},
+	{"controller", false, 1, (*Run).controller},
+	{"queues", false, 5, (*Run).queues},
 	{"huge-node", false, 2, (*Run).hugeNode},
+	{"idle-partitions", false, 2, (*Run).idlePartitions},
+	{"start", true, 10, (*Run).start},
+	{"failover", false, 14, (*Run).failover},
+	{"moves", false, 4, (*Run).moves},
 	{"fetch-tls", true, 4, (*Run).fetchTLS},
 	{"sasl-ssl", false, 3, (*Run).saslSSL},
 	{"logins", false, 3, (*Run).logins},
-	{"failover", false, 14, (*Run).failover},
-	{"silence", false, 5, (*Run).silence},
-	{"moves", false, 4, (*Run).moves},
 	{"acls", false, 3, (*Run).acls},
 	{"balance", false, 1, (*Run).balance},
-	{"controller", false, 1, (*Run).controller},
 }
 
 // todo returns the rows of this run.
