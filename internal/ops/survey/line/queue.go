@@ -35,6 +35,11 @@ type Queue struct {
 // Begun reports whether there is a report of a queue that has a start.
 func (q *Queue) Begun() bool { return q.Report != nil && q.Report.Start >= 0 }
 
+// allLossesCounted is false if Apache Kafka has served the queue since its last reset.
+func (q *Queue) allLossesCounted() bool {
+	return q.GivenUp.Present() && (q.Report == nil || q.Report.Notes == nil || !q.Report.Notes.Inherited)
+}
+
 // Losses returns the ranges that are known to have ended without being accepted, oldest first.
 func (q *Queue) Losses() []types.QueueLoss {
 	if q.Report == nil || q.Report.Notes == nil {
@@ -117,7 +122,7 @@ func (l *Line) concludeQueue(r Reading) {
 	case l.NoCommit, len(r.Gaps) > 0:
 	case q.Report == nil:
 		l.NotReported = "the cluster does not tell who holds which record, nor which were given up"
-	case !q.GivenUp.Present(), q.Report.Notes != nil && q.Report.Notes.Inherited:
+	case !q.allLossesCounted():
 		l.NotReported = "Apache Kafka has served the queue, and does not tell which records were given up"
 	}
 	if l.NotReported != "" {

@@ -78,7 +78,7 @@ var queueCases = func() []queueCase {
 		{"expired", "EXPIRED 1", "deleted by retention", true, func(_ R, q Q) { lose(q, types.LossExpired, false, 240) }},
 		{"behind a transaction", "UNSTABLE 9 (10m0s)", "hidden by", true, func(r R, _ Q) { r.HighWatermark, r.UnstableMs = boundary.At(209), ago(600) }},
 		{"after Apache Kafka", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes = nil }},
-		{"after Apache Kafka and a write", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes.Inherited = true }},
+		{"after Apache Kafka and a write", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes = &types.QueueNotes{Inherited: true} }},
 		{"on Apache Kafka", "COMMITTED", "not reported", false, func(r R, _ Q) { r.Queue.Report = nil }},
 		{"on Apache Kafka, unfinished", "UNCOMMITTED 1", "1 unfinished", false, func(r R, q Q) { hold(q, 8, 0); r.Queue.Report = nil }},
 		{"on Apache Kafka, with a start that trails", "COMMITTED", "nothing is unfinished", false, func(r R, q Q) {

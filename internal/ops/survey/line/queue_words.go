@@ -35,7 +35,7 @@ func TotalOfQueues(lines []Line) QueueTotal {
 	t, holders := QueueTotal{Reported: true, givenUpAgeMs: -1}, map[string]bool{}
 	for i := range lines {
 		l, q := &lines[i], lines[i].Queue
-		t.Reported = t.Reported && (l.NoCommit || q.GivenUp.Present())
+		t.Reported = t.Reported && (l.NoCommit || q.allLossesCounted())
 		switch n, _ := l.Waiting().Get(); {
 		case l.NoCommit:
 			t.notBegun += n
