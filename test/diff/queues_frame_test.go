@@ -45,11 +45,15 @@ func (b *both) newScript(t *testing.T) *script {
 	return c
 }
 
+// createTopic returns when the coordinators know the topic too. Apache Kafka tells them after its broker, but
+// before it applies the next change. So a second topic follows.
 func (c *script) createTopic(name string, partitions int32) {
 	for _, s := range []*shareSide{c.ours, c.kafka} {
-		s.answer(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{
-			{Topic: s.topic(name), NumPartitions: partitions, ReplicationFactor: 1},
-		}})
+		for _, topic := range []string{name, "after-" + name} {
+			s.answer(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{
+				{Topic: s.topic(topic), NumPartitions: partitions, ReplicationFactor: 1},
+			}})
+		}
 	}
 }
 

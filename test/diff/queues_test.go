@@ -129,11 +129,12 @@ func (c *script) offsets() {
 	)
 }
 
-// open gives each member a session, in a queue that has nothing to deliver.
+// open gives each member a session, in a queue that has nothing to deliver. Apache Kafka leaves a partition out of its
+// answer while it loads the queue, which may take longer than the fetch waits.
 func (c *script) open(members ...string) {
 	c.Helper()
 	for _, m := range members {
-		c.same(shareFetch(m))
+		c.until(".Partitions=1 entries", but(shareFetch(m), func(r *kmsg.ShareFetchRequest, _ *shareSide) { r.ShareSessionEpoch = 0 }))
 	}
 }
 
@@ -285,7 +286,8 @@ func (c *script) storedState() {
 	c.differs(unknownEpoch, k.write(6, 6, 3, 0), ".ErrorCode=124", noError)
 	c.same(k.remove, k.summary, k.read(6))
 
-	c.same(produceJobs(2), k.initialize(1, -1), shareFetch("a"))
+	c.same(produceJobs(2), k.initialize(1, -1))
+	c.open("a")
 	c.ours.await(".StartOffset=2", k.summary)
 	c.differs(storedStart, k.summary, ".StartOffset=2", ".StartOffset=-1")
 }
