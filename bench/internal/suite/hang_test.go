@@ -82,8 +82,8 @@ func TestBriefRun(t *testing.T) {
 
 // TestKafkaMakesRoomForLaterRows: only as long as the time is short.
 func TestKafkaMakesRoomForLaterRows(t *testing.T) {
-	r := testRun(Options{Brief: true, Rows: []string{"sasl-ssl", "failover", "balance"}})
-	needed := briefTime("sasl-ssl") + leastTime("failover") + briefTime("balance")
+	r := testRun(Options{Brief: true, Rows: []string{"sasl-ssl", "logins", "balance"}})
+	needed := briefTime("sasl-ssl") + leastTime("logins") + briefTime("balance")
 	r.end = time.Now().Add(needed - time.Second)
 	if !r.withoutKafka("sasl-ssl") || r.withoutKafka("balance") {
 		t.Error("with too little time, sasl-ssl must run without Kafka, and balance has no other form")
