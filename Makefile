@@ -157,7 +157,7 @@ bench: build ## speed and memory beside Apache Kafka, RabbitMQ and NATS, over an
 
 .PHONY: bench-publish
 bench-publish: build ## every row in half an hour, into bench/results/published.* and the README
-	$(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS); s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
+	s=0; $(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
 
 .PHONY: bench-quick
 bench-quick: build ## the same in eight minutes, fewer cases and rounds
