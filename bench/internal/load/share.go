@@ -67,10 +67,11 @@ func (c *Conn) produceFrames(frames []byte, n int) error {
 type Queue struct {
 	addr, group string
 	topicID     [16]byte
+	recordBytes int
 }
 
 // NewQueue lets a new share group begin at offset 0. addr is that of the partition's leader.
-func NewQueue(addr, group, topic string) (*Queue, error) {
+func NewQueue(addr, group, topic string, recordBytes int) (*Queue, error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		return nil, err
@@ -88,7 +89,7 @@ func NewQueue(addr, group, topic string) (*Queue, error) {
 		}
 		if err == nil {
 			if err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); err == nil {
-				return &Queue{addr, group, resp.Topics[0].TopicID}, nil
+				return &Queue{addr, group, resp.Topics[0].TopicID, recordBytes}, nil
 			}
 		}
 		if ctx.Err() != nil {
@@ -101,10 +102,13 @@ func NewQueue(addr, group, topic string) (*Queue, error) {
 // Work lets workers fetch and accept. They send no heartbeats, which no broker needs for that.
 func (q *Queue) Work(p queuework.Plan) (queuework.Result, error) {
 	run := time.Now().UnixNano()
+	// Room for one batch and not for two. Apache Kafka reads the header of every batch that fits into a fetch,
+	// however few records it hands out, so the clients' default of 50 MiB would measure only that.
+	maxBytes := int32(2*p.Batch*q.recordBytes + 64)
 	return queuework.Run(p, func(i int) (queuework.Worker, error) {
 		c, err := Dial(q.addr)
 		return &shareWorker{Conn: c, req: kmsg.ShareFetchRequest{
-			Version: 1, GroupID: &q.group, MemberID: new(fmt.Sprintf("%x-%d", run, i)), MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 50 << 20,
+			Version: 1, GroupID: &q.group, MemberID: new(fmt.Sprintf("%x-%d", run, i)), MaxWaitMillis: 500, MinBytes: 1, MaxBytes: maxBytes,
 			MaxRecords: int32(p.Batch), BatchSize: int32(p.Batch),
 			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: q.topicID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}},
 		}}, err

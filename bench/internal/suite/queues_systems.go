@@ -96,7 +96,7 @@ func (s *shareSystem) queue(p queuework.Plan, records int) (queue, error) {
 		}
 		s.topics[b] = topic
 	}
-	q, err := load.NewQueue(addr, s.r.topic(), s.topics[b])
+	q, err := load.NewQueue(addr, s.r.topic(), s.topics[b], queueRecordBytes)
 	// The last accepts are confirmed only when their fetches have waited in vain.
 	return queue{measured: records - min(records/10, 2*p.Workers*p.Batch), work: q.Work}, err
 }
