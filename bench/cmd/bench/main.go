@@ -75,12 +75,12 @@ func measure(args []string) error {
 	f.StringVar(&o.Root, "root", ".", "root directory of the repository")
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
-	f.BoolVar(&o.Brief, "brief", false, "every row in half an hour: the loads with a goal get three rounds, the other rows one")
+	f.BoolVar(&o.Brief, "brief", false, "every row in 45 minutes: the loads with a goal get three rounds, the other rows one")
 	f.BoolVar(&o.Full, "full", false, "produce over the whole grid of sizes, partitions and codecs")
 	f.StringVar(&o.Case, "case", "", "only the cases of produce, latency and replicas with this in their names")
 	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, brief 3, quick 2")
 	f.IntVar(&o.Slow, "slow", 0, "rounds of what takes minutes; 0: 2, quick 1")
-	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h15m, brief 31m, quick 7m")
+	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h15m, brief 50m, quick 7m")
 	f.StringVar(&o.Other, "other", "", "a second tidemark binary, measured in turn with the one under test")
 	f.StringVar(&o.OtherDurability, "other-durability", "replicated", "durability of the second binary: strict or replicated")
 	f.StringVar(&o.Profiles, "profiles", "", "directory for CPU profiles of Tidemark; measures are slower with them")
@@ -151,7 +151,7 @@ func defaults(o *suite.Options, name *string) {
 	if o.Quick {
 		pairs, slow, file, budget = 2, 1, "quick", 7*time.Minute
 	} else if o.Brief {
-		pairs, budget = 3, 31*time.Minute
+		pairs, budget = 3, 50*time.Minute
 	}
 	if o.Budget == 0 {
 		o.Budget = budget
