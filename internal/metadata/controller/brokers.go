@@ -171,23 +171,26 @@ func (c *Core) finalizedLevel(name string) int16 {
 // shutdown, it also removes it from the ELRs (KIP-966).
 func (c *Core) planShutdown(p *plan, in RegisterBrokerInput, clean bool) {
 	broker := in.Req.BrokerID
+	p.beforeEnding(broker)
 	if c.now().Features.ELREnabled() && !clean {
 		last, _ := c.now().Cluster.Broker(broker)
 		u := leaderUpdate{
 			remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: broker,
 			intactDirs: intactDirs(in.Req, last), silent: c.silentAt(in.NowMs),
 		}
-		p.updateLeaders(u, c.index.isr[broker])
-		p.updateLeaders(u, c.index.elr[broker])
-		p.updateLeaders(u, c.index.leaderless()) // it may be their last known leader
+		// It may be the last known leader of those without one.
+		for _, set := range []*keySet{p.inISR(broker), p.eligible(broker), p.leaderless()} {
+			p.updateLeaders(u, set)
+		}
 		return
 	}
-	p.updateLeaders(leaderUpdate{remove: broker, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, c.index.isr[broker])
+	p.updateLeaders(leaderUpdate{remove: broker, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, p.inISR(broker))
 }
 
 // planFenced fences a broker and removes it from ISRs and as leader. silent may be nil (see
 // change.holds).
 func (c *Core) planFenced(p *plan, b *image.Broker, reason string, silent func(int32) bool) {
+	p.beforeLeaving(b.ID)
 	c.planLeaving(p, b.ID, silent)
 	if !b.Fenced {
 		c.progress[b.ID].fencedFor = reason
@@ -207,8 +210,10 @@ func (c *Core) UnregisterBroker(req *kmsg.UnregisterBrokerRequest) Result[*kmsg.
 	}
 	p := c.newPlan()
 	u := leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}
-	p.updateLeaders(u, c.index.isr[b.ID])
-	p.updateLeaders(u, c.index.elr[b.ID])
+	p.beforeEnding(b.ID)
+	for _, set := range []*keySet{p.inISR(b.ID), p.eligible(b.ID)} {
+		p.updateLeaders(u, set)
+	}
 	p.add(&recordschema.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch})
 	c.planUncordoned(p, b.ID)
 	return Result[*kmsg.UnregisterBrokerResponse]{Records: p.records, Response: resp}

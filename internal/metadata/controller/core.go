@@ -75,8 +75,9 @@ type Core struct {
 	contacts      map[brokerSession]int64 // time of the last heartbeat
 	progress      map[int32]*brokerProgress
 	silence       silence
-	sweeps        []*sweep // in the order in which they began
-	sliceSize     int      // partitionsPerSlice; tests lower it
+	sweeps        []*sweep             // in the order in which they began
+	unelected     []types.PartitionKey // had no leader but an active replica when this core began
+	sliceSize     int                  // partitionsPerSlice; tests lower it
 	nextUncleanMs int64
 	nextBalanceMs int64
 	returning     returning
@@ -136,7 +137,7 @@ func New(im *image.Image, opts Options, nowMs int64) *Core {
 	c.nextBalanceMs = nowMs + c.balanceIntervalMs()
 	c.returning.partitions = newKeySet()
 	c.expectLeaders(recordschema.NoLeader, nowMs)
-	c.resumeSweeps()
+	c.resumeSweeps(nowMs)
 	return c
 }
 

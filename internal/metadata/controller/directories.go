@@ -58,8 +58,8 @@ func (c *Core) assignDir(p *plan, broker *image.Broker, k types.PartitionKey, di
 	if !ok {
 		return kerrors.UnknownTopicID
 	}
-	part, ok := p.partition(k)
-	if !ok {
+	part := p.catchUp(k)
+	if part == nil {
 		return kerrors.UnknownTopicOrPartition
 	}
 	if !part.HasReplica(broker.ID) {

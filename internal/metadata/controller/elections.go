@@ -88,7 +88,13 @@ func (c *Core) electLeader(p *plan, topicName string, id int32, electionType int
 		return kerrors.New(kerrors.UnknownTopicOrPartition, "No such partition as %s-%d", topicName, id)
 	}
 	preferred := electionType == electionTypePreferred
-	if preferred && part.Leader == part.PreferredReplica() || !preferred && part.Leader != recordschema.NoLeader {
+	needed := func() bool {
+		return preferred && part.Leader != part.PreferredReplica() || !preferred && part.Leader == recordschema.NoLeader
+	}
+	if needed() || !c.isActive(part.Leader) {
+		part = p.catchUp(k)
+	}
+	if !needed() {
 		return kerrors.New(kerrors.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
 	b := p.change(k, part, topicName)

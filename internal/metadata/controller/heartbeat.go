@@ -142,11 +142,13 @@ func (c *Core) planState(p *plan, b *image.Broker, next brokerState) {
 	case stateShutdownNow:
 		c.planFenced(p, b, reasonStops, nil)
 	case stateUnfenced:
+		p.overtake(b.ID)
 		p.add(&recordschema.BrokerRegistrationChangeRecord{
 			BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: recordschema.FencingUnfence,
 		})
-		p.updateLeaders(leaderUpdate{remove: recordschema.NoLeader, add: b.ID, unclean: recordschema.NoLeader}, c.index.leaderless())
+		p.updateLeaders(leaderUpdate{remove: recordschema.NoLeader, add: b.ID, unclean: recordschema.NoLeader}, p.leaderless())
 	case stateControlledShutdown:
+		p.beforeLeaving(b.ID)
 		if !b.InControlledShutdown {
 			p.add(&recordschema.BrokerRegistrationChangeRecord{
 				BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: recordschema.ControlledShutdownEntered,
@@ -164,13 +166,11 @@ func (c *Core) planOfflineDirs(p *plan, b *image.Broker, offline [][16]byte) {
 	if len(failed) == 0 {
 		return
 	}
-	// If this heartbeat also unfences the broker, the plan may have elected it where the index has no leader.
-	for _, set := range []*keySet{c.index.isr[b.ID], c.index.leaderless()} {
-		for k := range keys(set) {
-			part, _ := p.partition(k)
-			if dir, _ := part.Directory(b.ID); part.InISR(b.ID) && slices.Contains(failed, dir) {
-				p.updateLeader(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, k)
-			}
+	p.overtake(b.ID)
+	for k := range keys(p.inISR(b.ID)) {
+		part, _ := p.partition(k)
+		if dir, _ := part.Directory(b.ID); slices.Contains(failed, dir) {
+			p.updateLeader(leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, k)
 		}
 	}
 	if online := dirsIn(b.LogDirs, offline, false); len(online) > 0 {

@@ -46,6 +46,42 @@ func (p *plan) partition(k types.PartitionKey) (*image.Partition, bool) {
 	return p.c.now().Topics.Partition(k.TopicID, k.Partition)
 }
 
+// inISR returns the partitions that have a broker in their ISR after the changes planned so far.
+func (p *plan) inISR(id int32) *keySet {
+	return p.adjusted(p.c.index.isr[id], func(part *image.Partition) bool { return part.InISR(id) })
+}
+
+// eligible is like inISR, for the ELR and Restarted.
+func (p *plan) eligible(id int32) *keySet {
+	return p.adjusted(p.c.index.elr[id], func(part *image.Partition) bool {
+		return slices.Contains(part.ELR, id) || slices.Contains(part.Restarted, id)
+	})
+}
+
+// leaderless is like inISR, for the partitions without a leader.
+func (p *plan) leaderless() *keySet {
+	return p.adjusted(p.c.index.leaderless(), func(part *image.Partition) bool { return part.Leader == recordschema.NoLeader })
+}
+
+// adjusted returns a set of the index as it will be after the plan.
+func (p *plan) adjusted(set *keySet, belongs func(*image.Partition) bool) *keySet {
+	if len(p.changed) == 0 {
+		return set
+	}
+	out := newKeySet()
+	if set != nil {
+		out = set.Copy()
+	}
+	for k, part := range p.changed {
+		if belongs(part) {
+			out.Set(k)
+		} else {
+			out.Delete(k)
+		}
+	}
+	return out
+}
+
 // change starts a change of part. Without further settings, it leaves everything as it
 // is.
 func (p *plan) change(k types.PartitionKey, part *image.Partition, topic string) *change {
@@ -147,7 +183,7 @@ func (p *plan) updateLeaders(u leaderUpdate, set *keySet) {
 }
 
 func (p *plan) updateLeader(u leaderUpdate, k types.PartitionKey) {
-	p.catchUp(u, k)
+	p.catchUp(k)
 	p.changeLeader(u, k)
 }
 

@@ -42,14 +42,13 @@ func (c *Core) reassign(p *plan, name string, id int32, target []int32, mayChang
 		return kerrors.New(kerrors.UnknownTopicOrPartition, "Unable to find a topic named %.249s.", name)
 	}
 	k := types.PartitionKey{TopicID: topic.ID, Partition: id}
-	part, ok := p.partition(k)
-	if !ok {
+	if _, ok := p.partition(k); !ok {
 		return kerrors.New(kerrors.UnknownTopicOrPartition, "Unable to find partition %s:%d.", name, id)
 	}
 	if len(p.records) >= maxRecordsPerUserOp {
 		return kerrors.New(kerrors.PolicyViolation, errExcessivelyLargeBatch)
 	}
-	b := p.change(k, part, name)
+	b := p.change(k, p.catchUp(k), name)
 	var err *kerrors.Error
 	if target == nil {
 		err = c.cancelMove(b, name)

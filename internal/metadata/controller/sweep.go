@@ -18,6 +18,10 @@ const partitionsPerSlice = 1000
 // partitions that it leads, then those that it follows. Meanwhile it is a member of ISRs like any broker
 // whose end has not been noticed yet, so nothing is acknowledged without it. But it is elected nowhere.
 // A new controller sees in the metadata what is left to do.
+//
+// The result is that of one command, because others finish the sweep wherever they would change it (catchUp,
+// overtake). Only the topic's settings are those of the partition's turn, and a broker that is unfenced
+// again stays where it still is.
 type sweep struct {
 	update leaderUpdate
 	// from is where the next slice begins. Without ELR, the last member stays in an ISR, so the
@@ -26,12 +30,15 @@ type sweep struct {
 }
 
 // planLeaving removes a broker from its ISRs and as leader, or begins to. silent may be nil (see
-// change.holds).
+// change.holds). Call beforeLeaving first.
 func (c *Core) planLeaving(p *plan, id int32, silent func(int32) bool) {
 	u := leaderUpdate{remove: id, add: recordschema.NoLeader, unclean: recordschema.NoLeader, silent: silent}
-	if set := c.index.isr[id]; set == nil || set.Len() <= c.sliceSize || !c.votersResumeSweeps() {
+	if set := p.inISR(id); set == nil || set.Len() <= c.sliceSize || !c.votersResumeSweeps() {
 		p.updateLeaders(u, set)
 		return
+	}
+	if c.isActive(id) {
+		c.endSweep(id) // one whose first slice could not be appended
 	}
 	if c.sweepOf(id) == nil {
 		c.sweeps = append(c.sweeps, &sweep{update: u})
@@ -48,18 +55,39 @@ func (c *Core) votersResumeSweeps() bool {
 	})
 }
 
-// resumeSweeps finds what the last controller has left undone.
-func (c *Core) resumeSweeps() {
+// resumeSweeps finds what the last controller has left undone. Its last write may have been cut, too: that of
+// an unfencing has the elections at its end.
+func (c *Core) resumeSweeps(nowMs int64) {
 	for b := range c.now().Cluster.All() {
 		if !c.isActive(b.ID) && c.index.isr[b.ID] != nil {
-			c.sweeps = append(c.sweeps, &sweep{update: leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}})
+			u := leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader, silent: c.silentAt(nowMs)}
+			c.sweeps = append(c.sweeps, &sweep{update: u})
+		}
+	}
+	for k := range keys(c.index.leaderless()) {
+		if part, ok := c.now().Topics.Partition(k.TopicID, k.Partition); ok && slices.ContainsFunc(part.Replicas, c.isActive) {
+			c.unelected = append(c.unelected, k)
 		}
 	}
 }
 
-// Sweeping reports whether a broker is being taken out of its ISRs. Tick should then be called again
-// as soon as the commands that wait have run.
-func (c *Core) Sweeping() bool { return len(c.sweeps) > 0 }
+// electOn tries the next slice of the elections that the last controller may have left undone.
+func (c *Core) electOn() []recordschema.MetadataRecord {
+	p, slice := c.newPlan(), c.unelected[:min(len(c.unelected), c.sliceSize)]
+	for _, k := range slice {
+		if part, ok := p.partition(k); ok && part.Leader == recordschema.NoLeader {
+			p.updateLeader(leaderUpdate{remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, k)
+		}
+	}
+	if len(p.records) == 0 { // the caller may fail to append them
+		c.unelected = c.unelected[len(slice):]
+	}
+	return p.records
+}
+
+// Sweeping reports whether a broker is being taken out of its ISRs, or a new controller looks for missing leaders.
+// Tick should then be called again as soon as the commands that wait have run.
+func (c *Core) Sweeping() bool { return len(c.sweeps)+len(c.unelected) > 0 }
 
 func (c *Core) sweepOf(id int32) *sweep {
 	if i := slices.IndexFunc(c.sweeps, func(s *sweep) bool { return s.update.remove == id }); i >= 0 {
@@ -76,7 +104,10 @@ func (c *Core) endSweep(id int32) {
 func (c *Core) sweepOn() []recordschema.MetadataRecord {
 	// A broker is still active if its first slice could not be appended.
 	c.sweeps = slices.DeleteFunc(c.sweeps, func(s *sweep) bool { return c.isActive(s.update.remove) })
-	if !c.Sweeping() {
+	if len(c.unelected) > 0 {
+		return c.electOn()
+	}
+	if len(c.sweeps) == 0 {
 		return nil
 	}
 	leads := slices.IndexFunc(c.sweeps, func(s *sweep) bool { return c.index.hasLeaderships(s.update.remove) })
@@ -91,7 +122,7 @@ func (c *Core) planSlice(p *plan, s *sweep) {
 	id, left, before := s.update.remove, c.sliceSize, len(p.records)
 	if c.index.hasLeaderships(id) {
 		for k := range keys(c.index.leader[id]) {
-			p.updateLeader(s.update, k)
+			p.sweepPartition(s, k)
 			if left--; left == 0 {
 				break
 			}
@@ -105,7 +136,7 @@ func (c *Core) planSlice(p *plan, s *sweep) {
 				s.from = k
 			}
 			if more = left == 0; !more {
-				p.updateLeader(s.update, k)
+				p.sweepPartition(s, k)
 				left--
 			}
 			return !more
@@ -116,16 +147,55 @@ func (c *Core) planSlice(p *plan, s *sweep) {
 	}
 }
 
-// catchUp does on one partition what the sweeps that began before u have yet to do. So brokers leave an
-// ISR in the order in which they were fenced, and the last one that was alive stays eligible.
-func (p *plan) catchUp(u leaderUpdate, k types.PartitionKey) {
+// sweepPartition does a sweep's work on one partition, unless that is done.
+func (p *plan) sweepPartition(s *sweep, k types.PartitionKey) {
+	part, ok := p.partition(k)
+	if ok && part.InISR(s.update.remove) && (len(part.ISR) > 1 || part.Leader != recordschema.NoLeader || p.c.now().Features.ELREnabled()) {
+		p.changeLeader(s.update, k)
+	}
+}
+
+// catchUp does on one partition what the sweeps have yet to do, and returns the result. Call it before any other
+// decision about the partition, which would count a fenced broker as in sync.
+func (p *plan) catchUp(k types.PartitionKey) *image.Partition {
 	for _, s := range p.c.sweeps {
-		id := s.update.remove
-		if id == u.remove {
-			return
+		if !p.c.isActive(s.update.remove) {
+			p.sweepPartition(s, k)
 		}
-		if part, ok := p.partition(k); ok && part.InISR(id) && id != u.add && !p.c.isActive(id) {
-			p.changeLeader(s.update, k)
+	}
+	part, _ := p.partition(k)
+	return part
+}
+
+// overtake finishes the sweeps of other brokers on the partitions of one that is about to become active or
+// inactive, or to lose a directory. So their elections see it as it was, and no partition waits for two sweeps.
+// That is why a new controller need not know their order, which decides who stays eligible.
+func (p *plan) overtake(broker int32) {
+	for _, s := range p.c.sweeps {
+		if s.update.remove == broker {
+			continue
+		}
+		for k := range keys(p.c.index.isr[s.update.remove]) {
+			if part, ok := p.partition(k); ok && part.HasReplica(broker) {
+				p.catchUp(k)
+			}
+		}
+	}
+}
+
+// beforeLeaving is overtake for a broker that will not be active afterwards.
+func (p *plan) beforeLeaving(broker int32) {
+	if p.c.isActive(broker) {
+		p.overtake(broker)
+	}
+}
+
+// beforeEnding is beforeLeaving for a registration that is replaced or removed. Its own sweep ends with it.
+func (p *plan) beforeEnding(broker int32) {
+	p.beforeLeaving(broker)
+	if p.c.sweepOf(broker) != nil {
+		for k := range keys(p.c.index.isr[broker]) {
+			p.catchUp(k)
 		}
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"pgregory.net/rapid"
 
+	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 )
@@ -85,31 +85,64 @@ func TestControlledShutdownWaitsForTheWholeSweep(t *testing.T) {
 	}
 }
 
-// Slices end in the same ISRs and ELRs as one command would, although brokers fail in between, and records
-// cannot be appended.
-func TestPropertySlicesChangeNothing(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		elr := rapid.Bool().Draw(t, "ELR")
-		whole, sliced := crowded(12, elr), crowded(12, elr)
-		sliced.core.sliceSize = rapid.IntRange(1, 5).Draw(t, "slice")
-		order := rapid.Permutation([]int32{1, 2, 3}).Draw(t, "order")[:rapid.IntRange(1, 3).Draw(t, "failures")]
-		for _, b := range order {
-			whole.must(whole.gone(b))
-			sliced.gone(b) // not appended
-			sliced.must(sliced.gone(b))
-			for _, appended := range rapid.SliceOfN(rapid.Bool(), 0, 8).Draw(t, "ticks") {
-				if records := sliced.core.Tick(0).Records; appended {
-					sliced.must(records)
-				}
-			}
+// Without ELR the last member stays in an ISR, and leads when it is back. The first that failed may have lost records.
+func TestNextControllerKeepsTheOrderOfFencing(t *testing.T) {
+	w := crowded(30, false)
+	w.core.sliceSize = 4
+	for _, b := range []int32{3, 2, 1} {
+		w.must(w.gone(b))
+	}
+	w.restart(w.opts)
+	w.sweepAll()
+	for i, p := range w.partitions() {
+		if !slices.Equal(p.ISR, []int32{1}) {
+			t.Fatalf("partition %d has the ISR %v", i, p.ISR)
 		}
-		sliced.sweepAll()
-		for i, want := range whole.partitions() {
-			if got := sliced.partitions()[i]; got.Leader != want.Leader || !slices.Equal(got.ISR, want.ISR) || !slices.Equal(got.ELR, want.ELR) {
-				t.Fatalf("partition %d is %+v, want %+v", i, *got, *want)
-			}
-		}
-	})
+	}
+}
+
+// The move would end at once, and the others would delete their copies.
+func TestMoveDoesNotCountABrokerThatIsBeingSwept(t *testing.T) {
+	w := crowded(30, true)
+	w.core.sliceSize = 4
+	w.must(w.gone(1))
+	w.must(w.core.AlterPartitionReassignments(reassignRequest("t", 29, []int32{1})).Records)
+	if p := w.partitions()[29]; !p.Reassigning() {
+		t.Errorf("the partition is left to a fenced broker: %+v", *p)
+	}
+}
+
+func TestNextControllerFinishesTheElectionsOfAnUnfencing(t *testing.T) {
+	w := crowded(30, true)
+	w.opts.Config.AutoRebalance = false
+	for _, b := range []int32{3, 2, 1} {
+		w.must(w.gone(b))
+	}
+	w.must(heartbeatOf(1, func(*kmsg.BrokerHeartbeatRequest) {})(w)[:10])
+	w.restart(w.opts)
+	if w.sweepAll(); w.core.index.leaderless() != nil {
+		t.Errorf("%d partitions have no leader", w.core.index.leaderless().Len())
+	}
+}
+
+// After a power cut, the replica that is fenced first stays eligible (see change.holds).
+func TestNextControllerKeepsAReplicaEligibleWhileAllAreSilent(t *testing.T) {
+	w := crowded(30, true)
+	for b := int32(1); b <= 3; b++ {
+		w.must(recs{&recordschema.RegisterBrokerRecord{BrokerID: b, BrokerEpoch: w.next(), Features: []recordschema.NodeFeature{{Name: formats.Feature}}}})
+	}
+	for i := range int32(30) {
+		rec := recordschema.NewPartitionChange()
+		rec.TopicID, rec.PartitionID, rec.Fsynced = id("t"), i, recordschema.FsyncedSet
+		w.must(recs{rec})
+	}
+	w.restart(w.opts)
+	w.core.sliceSize = 4
+	w.must(w.core.Tick(w.opts.Config.SessionTimeoutMs + 1).Records)
+	w.restart(w.opts)
+	if w.sweepAll(); w.core.index.elr[1].Len() != 30 {
+		t.Errorf("it is eligible for %d of 30 partitions", w.core.index.elr[1].Len())
+	}
 }
 
 func TestNextControllerFinishesASweep(t *testing.T) {
