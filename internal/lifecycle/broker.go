@@ -95,6 +95,7 @@ type Broker struct {
 	unregistered bool
 	rejoining    bool         // the metadata has shown the id as free since then; only run uses it
 	refusal      kerrors.Code // of the last registration; only run uses it
+	complainAtMs int64        // see complain; only run uses it
 	fenced       atomic.Bool
 	punctuality  punctuality
 
@@ -256,16 +257,15 @@ func (b *Broker) run() {
 			}
 			continue
 		}
-		waitMs := b.opts.Config.HeartbeatIntervalMs
-		if resp != nil {
-			if b.note(resp, sent) {
-				return
-			}
-			waitMs = apis.HeartbeatInterval.Or(&sent.UnknownTags, waitMs)
-			if sent.WantShutdown {
-				if shutdownAnswers++; shutdownAnswers == 1 {
-					waitMs = min(waitMs, shutdownPollMs)
-				}
+		waitMs := apis.HeartbeatInterval.Or(&sent.UnknownTags, b.opts.Config.HeartbeatIntervalMs)
+		switch {
+		case resp == nil: // the session, and the promise of the last heartbeat, run on
+			waitMs = min(waitMs, quickIntervalMs)
+		case b.note(resp, sent):
+			return
+		case sent.WantShutdown:
+			if shutdownAnswers++; shutdownAnswers == 1 {
+				waitMs = min(waitMs, shutdownPollMs)
 			}
 		}
 		if !b.pause(waitMs, true) {
@@ -436,7 +436,7 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	resp, err := b.opts.Channel.Send(ctx, req)
 	if err != nil {
 		if !errors.Is(err, peer.ErrClosed) && b.ctx.Err() == nil {
-			b.log.Warn("heartbeat to the controller failed", "err", err)
+			b.complain("heartbeat to the controller failed", slog.Any("err", err))
 		}
 		if ctx.Err() != nil {
 			b.kickNow() // the next one is overdue, and a pause would use up the session
@@ -445,18 +445,26 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	}
 	r, ok := resp.(*kmsg.BrokerHeartbeatResponse)
 	if !ok {
-		b.log.Error("heartbeat: answer of another kind")
+		b.complain("heartbeat to the controller failed", slog.String("err", "answer of another kind"))
 		return nil, req
 	}
 	if code := kerrors.Code(r.ErrorCode); code != kerrors.None {
 		if !b.unregistered {
-			b.log.Warn("the controller refused the heartbeat", "err", code)
+			b.complain("the controller refused the heartbeat", slog.Any("err", code))
 		}
 		b.unregistered = code == kerrors.StaleBrokerEpoch
 		return nil, req
 	}
 	b.unregistered = false
 	return r, req
+}
+
+// complain logs why a heartbeat failed, but only once in an interval of the setting. Retries are quicker.
+func (b *Broker) complain(what string, why slog.Attr) {
+	if nowMs := b.punctuality.nowMs(); nowMs >= b.complainAtMs {
+		b.complainAtMs = nowMs + b.opts.Config.HeartbeatIntervalMs
+		b.log.Warn(what, why)
+	}
 }
 
 // note applies the answer to a heartbeat. It returns true if the broker may stop.

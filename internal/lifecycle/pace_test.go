@@ -1,11 +1,16 @@
 package lifecycle
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/peer/peertest"
 )
 
@@ -38,6 +43,35 @@ func TestPace(t *testing.T) {
 			sent := heartbeats(f)[before:]
 			if got := apis.HeartbeatInterval.Or(&sent[0].UnknownTags, 0); got != tc.promised || int64(len(sent)) != 10_000/tc.everyMs {
 				t.Errorf("%s: %d heartbeats in ten seconds, which promise %d ms", tc.name, len(sent), got)
+			}
+		})
+	}
+}
+
+// The controller fences a broker that is silent for two seconds after a promise.
+func TestRefusedHeartbeatIsRepeatedSoon(t *testing.T) {
+	for _, set := range []string{"", "broker.heartbeat.interval.ms", "broker.session.timeout.ms"} {
+		synctest.Test(t, func(t *testing.T) {
+			f, m := peertest.New(t), newMetadata()
+			b, c := newTestBroker(f, m, &brain{epoch: 5})
+			defer c.Close()
+			var logged strings.Builder
+			b.log = slog.New(slog.NewTextHandler(&logged, nil))
+			b.opts.Static.Values, b.opts.Alone = map[string]string{set: "2000"}, func() bool { return false }
+			c.SetAddress("a:1")
+			b.Start()
+			synctest.Wait()
+			f.SetAnswer(func(kmsg.Request) kmsg.Response {
+				return &kmsg.BrokerHeartbeatResponse{ErrorCode: int16(kerrors.RequestTimedOut)}
+			})
+			b.ControllerMoved()
+			synctest.Wait()
+			before := len(heartbeats(f))
+			time.Sleep(time.Second)
+			synctest.Wait()
+			b.Close()
+			if got, warnings := len(heartbeats(f))-before, strings.Count(logged.String(), "refused"); got != 4 || warnings != 1 {
+				t.Errorf("with %q set: %d heartbeats and %d warnings in the second after a refusal", set, got, warnings)
 			}
 		})
 	}
