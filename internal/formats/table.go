@@ -19,6 +19,7 @@ var table = []Format{
 	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
 	{Name: "MetadataOffset", Where: "tag 10003 in `__transaction_state`", Constant: "apis.MetadataOffset"},
 	{Name: "Forced", Where: "tag 10004 in `__transaction_state`", Constant: "apis.FlagForced"},
+	{Name: "Emptied", Where: "tag 10000 in `__consumer_offsets`", Constant: "coordinator/group/consumer.emptiedTag"},
 	{Name: "QueueNotes", Where: "tag 10000 in `__share_group_state`", Constant: "recordschema.queueNotesTag"},
 
 	// Files of a data directory.

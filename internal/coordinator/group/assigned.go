@@ -13,6 +13,7 @@ import (
 type assigned interface {
 	Size() int
 	Epoch(asOf int64) int32
+	EmptiedMs() int64
 	StateName(asOf int64) string
 	Stats(now coordinator.Now) cost.Stats
 	SubscribedTo(topic string) bool

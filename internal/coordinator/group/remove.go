@@ -143,8 +143,10 @@ func (s *Shard) sortedGroups() []string {
 //
 //   - for a simple group, at the commit of each offset,
 //   - for an empty classic group, when it became empty,
-//   - for a consumer or streams group, and a stable classic group of consumers, at the commit of
-//     each offset. Offsets of topics that members subscribe to do not expire.
+//   - for an empty consumer or streams group, when it became empty or at the commit, whichever is
+//     later. Kafka counts from the commit, although a member commits nothing while its topic is quiet,
+//   - for those with members, and a stable classic group of consumers, at the commit of each
+//     offset. Offsets of topics that members subscribe to do not expire.
 //
 // Other groups keep their offsets, and so do partitions with a commit in an open
 // transaction. One call writes about maxRecords tombstones. The next call continues.
@@ -171,6 +173,7 @@ func (s *Shard) Expire(now coordinator.Now, maxRecords int) coordinator.Result[i
 // expiry is the rule by which the offsets of one group expire.
 type expiry struct {
 	sinceMs    int64 // when the retention time starts; -1: at the commit of each offset
+	earliestMs int64 // it does not start before this
 	subscribed func(topic string) bool
 	deletable  bool // delete the group with its last offset
 }
@@ -179,7 +182,7 @@ type expiry struct {
 func (s *Shard) expiryOf(now coordinator.Now, id string) (e expiry, ok bool) {
 	e = expiry{sinceMs: -1, subscribed: func(string) bool { return false }}
 	if cg := s.assignedGroup(id, latest); cg != nil {
-		e.subscribed, e.deletable = cg.SubscribedTo, cg.Size() == 0
+		e.earliestMs, e.subscribed, e.deletable = cg.EmptiedMs(), cg.SubscribedTo, cg.Size() == 0
 		return e, true
 	}
 	c := s.classicGroup(now, id)
@@ -221,7 +224,7 @@ func (s *Shard) expireGroup(now coordinator.Now, id string, limit int) (records 
 	for _, tp := range partitions {
 		o, ok := g.offsets.Get(tp, latest)
 		_, open := g.open.Get(tp, latest)
-		since := o.CommitTimeMs
+		since := max(o.CommitTimeMs, rule.earliestMs)
 		if rule.sinceMs >= 0 {
 			since = rule.sinceMs
 		}

@@ -48,7 +48,8 @@ func (kafkasTopics) Topic(name string) (assignor.Topic, bool) {
 	return assignor.Topic{ID: id, Partitions: 2}, err == nil
 }
 
-// The same requests make the same records. Only the times of the assignments are taken from Kafka's.
+// The same requests make the same records. Only the times of the assignments are taken from Kafka's, and the last
+// has our field with the time at which the group became empty.
 func TestStreamsRecordsAreThoseOfKafka(t *testing.T) {
 	want, w := recordsIn(t, "testdata/kafka-4.4.0/streams.log"), newStreamsWorld(t)
 	w.settings.Standbys, w.cfg.Metadata = 1, func() consumer.Metadata { return kafkasTopics{} }
@@ -72,6 +73,8 @@ func TestStreamsRecordsAreThoseOfKafka(t *testing.T) {
 		}
 		return answer.StreamsGroupHeartbeatResponse
 	})
+	emptied := &want[len(w.log)-1].Value // it ends with the number of its tags, which is 0
+	*emptied = binary.BigEndian.AppendUint64(append(bytes.Clone((*emptied)[:len(*emptied)-1]), 1, 0x90, 0x4e, 8), uint64(w.now))
 	res, err := w.s.DeleteGroup(wall(w.now), "g")
 	if run(w.world, res, err); len(w.log) != len(want) {
 		t.Errorf("we have written %d records, and Kafka %d", len(w.log), len(want))

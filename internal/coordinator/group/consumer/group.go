@@ -121,6 +121,7 @@ type meta struct {
 type targetMeta struct {
 	epoch       int32
 	timestampMs int64
+	emptiedMs   int64 // see EmptyTarget
 }
 
 // The epochs of a new group, which has no records yet.

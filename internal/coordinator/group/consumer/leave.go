@@ -93,8 +93,7 @@ func (g *Group) Remove(now coordinator.Now, members []*Member, silent bool) coor
 	c.write(g.epochRecord(m))
 	g.soft.stats.Started(now)
 	if len(gone) == g.Size() {
-		// An empty group has nothing to assign. Without a time, the next member need not wait for the interval (KAFKA-20442).
-		c.write(g.targetMetaRecord(targetMeta{epoch: m.epoch}))
+		c.write(g.record(recordschema.ConsumerGroupTargetMetadataType, "", EmptyTarget(m.epoch, now.WallMs)))
 		g.soft.stats.Emptied(now)
 	}
 	return c.out

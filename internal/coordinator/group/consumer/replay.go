@@ -20,7 +20,7 @@ func (g *Group) Replay(offset int64, key recordschema.ConsumerGroupKey, value []
 	case recordschema.ConsumerGroupTargetMetadataType:
 		err = replayOne(g.targetMeta, offset, struct{}{}, value, &recordschema.ConsumerGroupTargetMetadataValue{},
 			func(v *recordschema.ConsumerGroupTargetMetadataValue) targetMeta {
-				return targetMeta{v.AssignmentEpoch, v.AssignmentTimestamp}
+				return targetMeta{v.AssignmentEpoch, v.AssignmentTimestamp, EmptiedIn(v)}
 			})
 	case recordschema.ConsumerGroupPartitionMetadataType:
 		// Kafka has not used this record since 4.1. Remember that it exists, to delete

@@ -212,6 +212,9 @@ func (g *Group) targetAt(asOf int64) rs.ConsumerGroupTargetMetadataValue {
 	return rs.ConsumerGroupTargetMetadataValue{AssignmentEpoch: 1}
 }
 
+// EmptiedMs returns when the last member was removed, or 0 if that is unknown or there has been an assignment since.
+func (g *Group) EmptiedMs() int64 { return consumer.EmptiedIn(new(g.targetAt(latest))) }
+
 func sortedByID(members map[string]member) []member {
 	return convert(slices.Sorted(maps.Keys(members)), func(id string) member { return members[id] })
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/coordinator"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/timers"
 	rs "github.com/tidemark-io/tidemark/internal/recordschema"
 )
@@ -47,8 +48,7 @@ func (g *Group) remove(now coordinator.Now, m *member, sinceMs int64) []coordina
 		return records
 	}
 	s.meter.Emptied(now)
-	// Without a time, so that the next member does not wait for the assignment interval.
-	return append(records, g.record(rs.StreamsGroupTargetMetadataType, "", &rs.ConsumerGroupTargetMetadataValue{AssignmentEpoch: meta.Epoch}))
+	return append(records, g.record(rs.StreamsGroupTargetMetadataType, "", consumer.EmptyTarget(meta.Epoch, now.WallMs)))
 }
 
 func (g *Group) heard(now coordinator.Now, member string, sessionMs int64) {
