@@ -139,7 +139,7 @@ func (c *change) replace(old *Member, id string) {
 	c.old, c.member = old, &n
 	if id != old.ID {
 		c.removed = old.ID
-		c.out.Effects = append(c.out.Effects, departed{g: c.g, id: old.ID})
+		c.out.Effects = append(c.out.Effects, departed{g: c.g, id: old.ID, successor: id})
 	}
 	c.g.soft.stats.Returned(c.now, old.ID)
 }

@@ -103,8 +103,9 @@ func (g *Group) Remove(now coordinator.Now, members []*Member, silent bool) coor
 // If the records could not be written, the member still exists, and departed starts its
 // session again.
 type departed struct {
-	g  *Group
-	id string
+	g         *Group
+	id        string
+	successor string // the member that replaces a static one; "": none
 }
 
 // Deliver implements coordinator.Effect.
@@ -113,6 +114,9 @@ func (d departed) Deliver(now coordinator.Now, err error) coordinator.Output {
 	switch {
 	case !still:
 		d.g.cancelTimers(d.id)
+		if d.successor != "" {
+			d.g.succeeded(now, d.id, d.successor)
+		}
 	case err != nil:
 		d.g.startTimers(now, m)
 	}

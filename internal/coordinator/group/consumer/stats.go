@@ -33,6 +33,20 @@ func (s *stats) moved(now coordinator.Now, old, m *Member, epoch int32) {
 	}
 }
 
+// succeeded records that a static member was replaced. A rebalance that has waited for it now waits for its
+// successor, unless that has reached the target meanwhile, or is gone too.
+func (g *Group) succeeded(now coordinator.Now, old, successor string) {
+	s := &g.soft.stats
+	s.Replaced(old, successor)
+	m, ok := g.members.Get(successor, latest)
+	if !ok || m.reconciledTo(g.AssignmentEpoch(latest)) {
+		s.Arrived(now, successor)
+	}
+	if ok && m.reconciledTo(g.Epoch(latest)) {
+		s.Settled(now)
+	}
+}
+
 // removed records that a member was removed. Its partitions have stopped at the time
 // since.
 func (s *stats) removed(now coordinator.Now, m *Member, since int64) {

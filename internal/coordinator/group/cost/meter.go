@@ -63,6 +63,14 @@ func (m *Meter[U]) Arrived(now coordinator.Now, member string) {
 	}
 }
 
+// Replaced records that a static member has a successor, who has to reach the target in its place.
+func (m *Meter[U]) Replaced(member, successor string) {
+	if _, ok := m.behind[member]; ok {
+		delete(m.behind, member)
+		m.behind[successor] = struct{}{}
+	}
+}
+
 func (m *Meter[U]) end(now coordinator.Now) {
 	if m.startedMs != 0 {
 		m.ended.Rebalances++

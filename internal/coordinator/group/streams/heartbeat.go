@@ -224,9 +224,8 @@ func (b *beat) note() {
 	if r.Joins() {
 		for _, old := range b.own {
 			delete(s.members, old.id)
-			if s.meter.Returned(b.now, old.id); old.id != r.MemberID {
-				s.meter.Arrived(b.now, old.id) // or the rebalance would wait for it forever
-			}
+			s.meter.Returned(b.now, old.id)
+			s.meter.Replaced(old.id, r.MemberID)
 		}
 	}
 	m := s.members[r.MemberID]
