@@ -85,6 +85,16 @@ type softMember struct {
 	told bool
 }
 
+// follow takes the newest plan, and drops the offsets of tasks that no longer exist.
+func (s *soft) follow(next planned) {
+	if old := s.planned.plan; old != nil && old != next.plan && !maps.Equal(old.tasks, next.tasks) {
+		for _, m := range s.members {
+			m.offsets, m.endOffsets = next.existingOf(m.offsets), next.existingOf(m.endOffsets)
+		}
+	}
+	s.planned = next
+}
+
 // planned is a plan, and what it was made from.
 type planned struct {
 	*plan

@@ -220,7 +220,7 @@ func (b *beat) note() {
 	if old := s.planned.plan; b.planned.obstacle != nil && (old == nil || !reflect.DeepEqual(old.obstacle, b.planned.obstacle)) {
 		b.tell("the streams group cannot run: "+b.planned.obstacle.StatusDetail, "", b.planned.obstacle.StatusCode == MissingInternalTopics)
 	}
-	s.planned = b.planned
+	s.follow(b.planned)
 	if r.Joins() {
 		for _, old := range b.own {
 			delete(s.members, old.id)
@@ -234,10 +234,10 @@ func (b *beat) note() {
 		s.members[r.MemberID] = m
 	}
 	if r.offsets != nil {
-		m.offsets = r.offsets
+		m.offsets = b.planned.existingOf(r.offsets)
 	}
 	if r.endOffsets != nil {
-		m.endOffsets = r.endOffsets
+		m.endOffsets = b.planned.existingOf(r.endOffsets)
 	}
 	b.noteShutdown(s, r)
 	b.heard(b.now, r.MemberID, b.cfg.SessionMs)

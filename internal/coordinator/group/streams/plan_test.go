@@ -94,6 +94,15 @@ func TestATopologyThatCanNeverRunIsRefused(t *testing.T) {
 		"10000 are allowed": func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) {
 			r.CopartitionGroups = []copartition{{SourceTopics: make([]int16, maxTopics)}}
 		},
+		"10001 times": func(_ *streamsapp.Topology, r, _ *streamsapp.Subtopology) {
+			r.CopartitionGroups = make([]copartition, maxTopics-3)
+		},
+		"100001 settings": func(_ *streamsapp.Topology, _, c *streamsapp.Subtopology) {
+			c.RepartitionSourceTopics[0].Configs = make([]kmsg.TopicInfoConfig, maxTopicSettings)
+		},
+		"bytes in all": func(_ *streamsapp.Topology, _, c *streamsapp.Subtopology) {
+			c.StateChangelogTopics[0].Configs[0].Value = strings.Repeat("x", maxTopicSettingsBytes)
+		},
 		"1000 are allowed": func(t *streamsapp.Topology, _, _ *streamsapp.Subtopology) {
 			for i := range maxSubtopologies {
 				t.Subtopologies = append(t.Subtopologies, streamsapp.Subtopology{SubtopologyID: fmt.Sprint("s", i), SourceTopics: []string{"in"}})
@@ -103,6 +112,31 @@ func TestATopologyThatCanNeverRunIsRefused(t *testing.T) {
 		m := streamsapp.Member{Group: "g", ID: "m", Topology: streamsapp.Counting("g", "in")}
 		spoil(m.Topology, &m.Topology.Subtopologies[0], &m.Topology.Subtopologies[1])
 		if _, err := NewRequest(m.Heartbeat(), "", ""); kerrors.CodeOf(err) != kerrors.StreamsInvalidTopology || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}
+
+func TestARequestWithTooMuchInItIsRefused(t *testing.T) {
+	type request = kmsg.StreamsGroupHeartbeatRequest
+	type tag = kmsg.StreamsGroupHeartbeatRequestClientTag
+	long := strings.Repeat("x", maxNameBytes+1)
+	for want, spoil := range map[string]func(r *request){
+		"offsets of 50001 tasks": func(r *request) { r.TaskOffsets = make([]kmsg.TaskOffset, maxTasks+1) },
+		"offsets of 50002 tasks": func(r *request) { r.TaskEndOffsets = make([]kmsg.TaskOffset, maxTasks+2) },
+		"lists 50001 tasks":      func(r *request) { r.ActiveTasks = []kmsg.TaskIDs{{Partitions: make([]int32, maxTasks+1)}} },
+		"lists 50002 tasks":      func(r *request) { r.WarmupTasks = make([]kmsg.TaskIDs, maxTasks+2) },
+		"101 client tags":        func(r *request) { r.ClientTags = make([]tag, maxClientTags+1) },
+		"key of a client tag":    func(r *request) { r.ClientTags = []tag{{Key: long}, {}} },
+		"value of a client tag":  func(r *request) { r.ClientTags = []tag{{Value: long}, {}} },
+		"instance id has 1025":   func(r *request) { r.InstanceID = &long },
+		"rack id":                func(r *request) { r.RackID = &long },
+		"process id":             func(r *request) { r.ProcessID = &long },
+		"host":                   func(r *request) { r.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: long} },
+	} {
+		req := (&streamsapp.Member{Group: "g", ID: "m", Epoch: 2}).Heartbeat()
+		spoil(req)
+		if _, err := NewRequest(req, "", ""); kerrors.CodeOf(err) != kerrors.InvalidRequest || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
 		}
 	}

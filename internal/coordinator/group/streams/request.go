@@ -30,7 +30,7 @@ func invalid(format string, args ...any) error {
 
 // NewRequest checks all that does not depend on the group. That can take a while, so it is done outside the shard.
 func NewRequest(req *kmsg.StreamsGroupHeartbeatRequest, clientID, clientHost string) (r *Request, err error) {
-	if err := cmp.Or(checkNames(TopicsOf(req.Topology)), checkFields(req)); err != nil {
+	if err := cmp.Or(checkNames(TopicsOf(req.Topology)), checkFields(req), checkSizes(req)); err != nil {
 		return nil, err
 	}
 	r = &Request{StreamsGroupHeartbeatRequest: req, clientID: clientID, clientHost: clientHost, owned: reported(req)}
@@ -95,9 +95,6 @@ func checkJoin(r *kmsg.StreamsGroupHeartbeatRequest) error {
 func offsetsOf(list []kmsg.TaskOffset) (map[task]int64, error) {
 	if list == nil {
 		return nil, nil
-	}
-	if len(list) > maxTasks {
-		return nil, invalid("The request has the offsets of %d tasks; %d are allowed.", len(list), maxTasks)
 	}
 	out := make(map[task]int64, len(list))
 	for _, o := range list {

@@ -13,14 +13,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-// Limits of a topology. The records of a member with all tasks still fit one batch.
-const (
-	maxSubtopologies      = 1000
-	maxSubtopologyIDBytes = 255
-	maxTopics             = 10_000 // each mention counts
-	maxTasks              = 50_000
-)
-
 // topology is a stored topology. It is never changed.
 type topology struct {
 	rs.StreamsGroupTopologyValue
@@ -141,24 +133,17 @@ func checkNames(names []string) error {
 
 // check refuses a topology that cannot run, whatever topics there are.
 func (t *topology) check() error {
-	mentions := 0
+	if err := t.checkSize(); err != nil {
+		return err
+	}
 	for i := range t.Subtopologies {
-		s := &t.Subtopologies[i]
-		if err := checkSubtopology(s); err != nil {
+		if err := checkSubtopology(&t.Subtopologies[i]); err != nil {
 			return err
-		}
-		mentions += len(s.Sources) + len(s.Changelogs) + len(s.RepartitionSinks) + len(s.RepartitionSources)
-		for _, g := range s.Copartitions {
-			mentions += len(g.Sources) + len(g.RepartitionSources)
 		}
 	}
 	switch {
 	case t.Epoch < 0:
 		return invalidTopology("The topology has the epoch %d, which is negative.", t.Epoch)
-	case len(t.Subtopologies) > maxSubtopologies:
-		return invalidTopology("The topology has %d subtopologies; %d are allowed.", len(t.Subtopologies), maxSubtopologies)
-	case mentions > maxTopics:
-		return invalidTopology("The topology names topics %d times; %d are allowed.", mentions, maxTopics)
 	case len(t.inputs) < len(t.Subtopologies):
 		return invalidTopology("Two subtopologies have the same id.")
 	}

@@ -1,0 +1,66 @@
+package group
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/assignor"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
+)
+
+func TestOnlyTheOffsetsOfRealTasksAreKept(t *testing.T) {
+	w := newStreamsWorld(t)
+	m := w.thread("a")
+	req := m.Heartbeat()
+	for _, subtopology := range []string{"1", "made up"} {
+		for p := int32(-1); p < 100; p++ {
+			req.TaskOffsets = append(req.TaskOffsets, kmsg.TaskOffset{SubtopologyID: subtopology, Partition: p, Offset: 5})
+		}
+	}
+	req.TaskEndOffsets = req.TaskOffsets
+	answer, _ := w.send(req)
+	m.Take(answer.StreamsGroupHeartbeatResponse)
+	kept := func() string {
+		d := w.described().Members[0]
+		return fmt.Sprint(len(d.TaskOffsets), len(d.TaskEndOffsets))
+	}
+	wantSame(t, "of four tasks", kept(), "4 4")
+	for _, topic := range []string{"in", "g-repartition", "g-changelog"} {
+		w.c.set(topic, 2)
+	}
+	m.Active = nil
+	w.beat(m)
+	wantSame(t, "when two are left", kept(), "2 2")
+}
+
+// countedTopics counts how often a topic is looked up.
+type countedTopics struct {
+	*cluster
+	looks int
+}
+
+func (c *countedTopics) Topic(name string) (assignor.Topic, bool) {
+	c.looks++
+	return c.cluster.Topic(name)
+}
+
+func TestDescribingAStreamsGroupAgainMakesNoNewPlan(t *testing.T) {
+	w := newStreamsWorld(t)
+	topics := &countedTopics{cluster: w.c}
+	w.cfg.Metadata = func() consumer.Metadata { return topics }
+	m := w.thread("a")
+	w.beat(m)
+	w.leave(m)
+	w.move()
+	for _, n := range []int32{4, 6} {
+		for _, topic := range []string{"in", "g-repartition", "g-changelog"} {
+			w.c.set(topic, n)
+		}
+		w.described()
+		topics.looks = 0
+		wantSame(t, "partitions of the changelog", w.described().Topology.Subtopologies[1].StateChangelogTopics[0].NumPartitions, n)
+		wantSame(t, "topics looked up", topics.looks, 0)
+	}
+}
