@@ -23,10 +23,7 @@ func (g *Group) Describe(asOf int64) Description {
 	d.Epoch, d.AssignmentEpoch = g.Epoch(asOf), g.targetAt(asOf).AssignmentEpoch
 	var p planned
 	if t, ok := g.topology.Get("", asOf); ok {
-		var err error
-		if p, err = g.env.plan(t, s.planned); err != nil {
-			p = planned{}
-		}
+		p = g.planToDescribe(t, s)
 		d.Topology = describeTopology(t, p.plan)
 	}
 	for _, m := range g.sortedMembers(asOf) {
@@ -37,6 +34,23 @@ func (g *Group) Describe(asOf int64) Description {
 		d.Status = s.lasting(p.plan)
 	}
 	return d
+}
+
+// planToDescribe returns the plan for t, or none if t cannot run. It keeps it for the next time, because the
+// heartbeats make none while the group is empty.
+func (g *Group) planToDescribe(t *topology, s *soft) planned {
+	last := s.planned
+	if s.described.topology == t && (last.topology != t || last.version < s.described.version) {
+		last = s.described
+	}
+	p, err := g.env.plan(t, last)
+	if err != nil {
+		return planned{}
+	}
+	if s.described = p; g.Known(latest) { // else its deletion is under way, and nobody would forget it again
+		g.keep(s)
+	}
+	return p
 }
 
 // describeTopology gives the internal topics their sizes if the application can run.

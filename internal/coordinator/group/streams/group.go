@@ -71,10 +71,11 @@ type Env struct {
 
 // soft is the state of a group that is not in the log.
 type soft struct {
-	planned       planned
-	delayUntilMs  int64  // an empty group waits for more members until then
-	shutdownBy    string // the member that has asked the application to stop
-	endpointEpoch int32  // grows when the answer to "who has which partition?" changes
+	planned       planned // of the last heartbeat
+	described     planned // of the last description
+	delayUntilMs  int64   // an empty group waits for more members until then
+	shutdownBy    string  // the member that has asked the application to stop
+	endpointEpoch int32   // grows when the answer to "who has which partition?" changes
 	members       map[string]*softMember
 	meter         cost.Meter[task]
 }

@@ -86,27 +86,58 @@ func (t *topology) fixedSizes() map[string]int32 {
 	return sizes
 }
 
-// repartitionSizes gives each other repartition topic the size of the largest input of its writer.
+// sizeSinks gives each repartition topic without a size that of the largest input of its writer.
+//
+// Apache Kafka goes round and round the subtopologies, and lets each decide at its first turn at which an input
+// has a size. The result depends on that order. So we keep it, but visit each subtopology only at that turn.
+func (t *topology) sizeSinks(sizes map[string]int32, existing func(string) int32) {
+	order := t.inKafkasOrder()
+	var turns []int // ascending; a turn is its round times len(order), plus the place in order
+	queued := make([]bool, len(order))
+	// wake queues the first turn of a subtopology from a turn on.
+	wake := func(place, from int) {
+		if !queued[place] {
+			queued[place] = true
+			turn := from + (place-from%len(order)+len(order))%len(order)
+			at, _ := slices.BinarySearch(turns, turn)
+			turns = slices.Insert(turns, at, turn)
+		}
+	}
+	readers := map[string][]int{}
+	for place, s := range order {
+		for _, topic := range s.RepartitionSources {
+			readers[topic.Name] = append(readers[topic.Name], place)
+		}
+		if len(s.Sources) > 0 || slices.ContainsFunc(s.RepartitionSources, func(topic rs.StreamsTopic) bool { return sizes[topic.Name] > 0 }) {
+			wake(place, 0)
+		}
+	}
+	for next := 0; next < len(turns); next++ {
+		s := &order[turns[next]%len(order)]
+		var largest int32
+		for _, name := range s.Sources {
+			largest = max(largest, existing(name))
+		}
+		for _, topic := range s.RepartitionSources {
+			largest = max(largest, sizes[topic.Name])
+		}
+		for _, sink := range s.RepartitionSinks {
+			if sizes[sink] == 0 {
+				sizes[sink] = largest
+				for _, place := range readers[sink] {
+					wake(place, turns[next]+1)
+				}
+			}
+		}
+	}
+}
+
+// repartitionSizes returns the sizes of all repartition topics. All source topics must exist.
 func (t *topology) repartitionSizes(existing func(string) int32) (map[string]int32, error) {
-	sizes, waiting := t.fixedSizes(), t.inKafkasOrder()
-	for len(waiting) > 0 {
-		before := len(waiting)
-		waiting = slices.DeleteFunc(waiting, func(s rs.Subtopology) (done bool) {
-			var largest int32
-			for _, name := range s.Sources {
-				largest = max(largest, existing(name))
-			}
-			for _, topic := range s.RepartitionSources {
-				largest = max(largest, sizes[topic.Name])
-			}
-			done = true
-			for _, sink := range s.RepartitionSinks {
-				sizes[sink] = cmp.Or(sizes[sink], largest)
-				done = done && sizes[sink] > 0
-			}
-			return done
-		})
-		if len(waiting) == before {
+	sizes := t.fixedSizes()
+	t.sizeSinks(sizes, existing)
+	for _, s := range t.Subtopologies {
+		if slices.ContainsFunc(s.RepartitionSinks, func(sink string) bool { return sizes[sink] == 0 }) {
 			return nil, invalidTopology("Failed to compute number of partitions for all repartition topics. There may be loops in the topology that cannot be resolved.")
 		}
 	}

@@ -1,11 +1,15 @@
 package streams
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	rs "github.com/tidemark-io/tidemark/internal/recordschema"
@@ -66,6 +70,80 @@ func TestPlans(t *testing.T) {
 		if got != c.want {
 			t.Errorf("with %v:\n got %s\nwant %s", c.topics, got, c.want)
 		}
+	}
+}
+
+// sizesInRounds sizes the repartition topics as Apache Kafka does: in rounds, until one changes nothing.
+func sizesInRounds(t *topology, existing func(string) int32) map[string]int32 {
+	sizes := t.fixedSizes()
+	for before := -1; before < len(sizes); {
+		before = len(sizes)
+		for _, s := range t.inKafkasOrder() {
+			inputs := append(convert(s.Sources, existing), convert(namesOf(s.RepartitionSources), func(name string) int32 { return sizes[name] })...)
+			for _, sink := range s.RepartitionSinks {
+				if n := cmp.Or(sizes[sink], slices.Max(append(inputs, 0))); n > 0 {
+					sizes[sink] = n
+				}
+			}
+		}
+	}
+	return sizes
+}
+
+func TestRepartitionTopicsGetTheSizesThatRoundsGiveThem(t *testing.T) {
+	names := rapid.SliceOfN(rapid.SampledFrom(strings.Split("abcdefghij", "")), 1, 3)
+	existing := func(name string) int32 { return int32(len(name)) }
+	rapid.Check(t, func(t *rapid.T) {
+		for range 10 {
+			all := make([]rs.Subtopology, rapid.IntRange(0, 14).Draw(t, "subtopologies"))
+			for i := range all {
+				all[i] = rs.Subtopology{ID: fmt.Sprint(i), RepartitionSinks: names.Draw(t, "sinks"), RepartitionSources: internalTopics(names.Draw(t, "inputs")...)}
+				switch rapid.IntRange(0, 5).Draw(t, "kind") {
+				case 4:
+					all[i].Sources = []string{strings.Repeat("s", i+1)}
+				case 5:
+					all[i].RepartitionSources[0].Partitions = int32(20 + i)
+				}
+			}
+			topology := topologyWith(all...)
+			got := topology.fixedSizes()
+			if topology.sizeSinks(got, existing); !maps.Equal(got, sizesInRounds(topology, existing)) {
+				t.Fatalf("got %v, want %v", got, sizesInRounds(topology, existing))
+			}
+		}
+	})
+}
+
+// longChain returns the largest topology in which each round would size one topic only.
+func longChain() *topology {
+	all := make([]rs.Subtopology, maxSubtopologies)
+	for i := range all {
+		all[i].ID = fmt.Sprint(i)
+	}
+	all = topologyWith(all...).inKafkasOrder()
+	for i := range all {
+		all[i].RepartitionSinks = []string{fmt.Sprint("r", i)}
+		all[i].RepartitionSources = internalTopics(slices.Repeat([]string{fmt.Sprint("r", i+1)}, maxTopics/maxSubtopologies-1)...)
+	}
+	all[len(all)-1].Sources, all[len(all)-1].RepartitionSources = []string{"in"}, nil
+	return topologyWith(all...)
+}
+
+func TestTheLongestChainOfRepartitionTopicsIsSized(t *testing.T) {
+	chain := longChain()
+	if err := chain.check(); err != nil {
+		t.Fatal(err)
+	}
+	p := makePlan(chain, func(name string) int32 { return map[string]int32{"in": 3}[name] })
+	if len(p.missing) != maxSubtopologies-1 || p.sizes["r0"] != 3 {
+		t.Errorf("%d topics are missing, and the last has %d partitions", len(p.missing), p.sizes["r0"])
+	}
+}
+
+func BenchmarkSizingTheLongestChain(b *testing.B) {
+	chain := longChain()
+	for b.Loop() {
+		chain.repartitionSizes(func(string) int32 { return 1 })
 	}
 }
 
