@@ -40,8 +40,9 @@ type Output struct {
 	// Effects to deliver once Records are committed, or, without records, once
 	// everything that the shard wrote before is committed.
 	Effects []Effect
-	// NonAtomic is as in Result.
+	// NonAtomic and Leading are as in Result.
 	NonAtomic bool
+	Leading   int
 }
 
 // Result is the outcome of a request: records to append, and the response to send once
@@ -55,9 +56,21 @@ type Result[T any] struct {
 	// only if each record makes sense without the others, because a crash may keep only
 	// some of them. By default all records are in one batch, and must fit into it.
 	NonAtomic bool
+	// Leading, if it is not 0, also allows several batches, but keeps that many records at the
+	// start in one. Set it if the state makes sense after those and after each further record. If
+	// they or another record do not fit a batch, nothing is written.
+	Leading int
 }
 
 // With returns a result with the records and effects of out and the given response.
 func With[T any](out Output, response T) Result[T] {
-	return Result[T]{Records: out.Records, Effects: out.Effects, NonAtomic: out.NonAtomic, Response: response}
+	return Result[T]{Records: out.Records, Effects: out.Effects, NonAtomic: out.NonAtomic, Leading: out.Leading, Response: response}
+}
+
+// Prepend puts first before records, in the same batch as the leading ones. It returns the new number of those.
+func Prepend(first, records []Record, leading int) ([]Record, int) {
+	if leading > 0 {
+		leading += len(first)
+	}
+	return append(first, records...), leading
 }

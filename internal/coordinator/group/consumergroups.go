@@ -75,7 +75,7 @@ func (s *Shard) firstHeartbeat(now coordinator.Now, r consumer.Request) (Heartbe
 		g.Forget()
 		return HeartbeatResult{}, err
 	}
-	out.Records = append(old, out.Records...)
+	out.Records, out.Leading = coordinator.Prepend(old, out.Records, out.Leading)
 	if c != nil {
 		out.Effects = append(s.endClassic(now, c), out.Effects...)
 	}

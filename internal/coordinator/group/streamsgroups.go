@@ -64,7 +64,8 @@ func (s *Shard) StreamsHeartbeat(now coordinator.Now, r *streams.Request) (out c
 	}
 	if out, err = s.streamsOrSketch(r.Group).Heartbeat(now, r); err == nil && c != nil {
 		records, effects := s.endGroup(now, r.Group)
-		out.Records, out.Effects = append(records, out.Records...), effects
+		out.Records, out.Leading = coordinator.Prepend(records, out.Records, out.Leading)
+		out.Effects = effects
 	}
 	return out, err
 }

@@ -147,8 +147,9 @@ func (w *world) finish(out coordinator.Output) {
 		w.fail = false
 		at := w.next
 		w.apply(out.Records...) // the runtime applies records before the log refuses them
+		at += w.keptOf(out)
 		w.s.Revert(at)
-		w.log, w.next = w.log[:len(w.log)-len(out.Records)], at
+		w.log, w.next = w.log[:len(w.log)-int(w.next-at)], at
 		err = kerrors.CoordinatorNotAvailable
 	} else {
 		w.apply(out.Records...)
@@ -163,6 +164,17 @@ func (w *world) finish(out coordinator.Output) {
 	}
 }
 
+// keptOf returns how many records of a write that fails are in earlier batches, which stay. It varies with the log.
+func (w *world) keptOf(out coordinator.Output) int64 {
+	if out.Leading == 0 {
+		return 0
+	}
+	if n := w.next % int64(len(out.Records)-out.Leading+1); n > 0 {
+		return int64(out.Leading) + n - 1
+	}
+	return 0
+}
+
 // run finishes a request. It returns the response only if the records were committed.
 func run[T any](w *world, res coordinator.Result[T], err error) (T, error) {
 	var none T
@@ -170,7 +182,7 @@ func run[T any](w *world, res coordinator.Result[T], err error) (T, error) {
 		return none, err
 	}
 	failing := w.batch != nil || (w.fail || w.late) && len(res.Records) > 0
-	w.finish(coordinator.Output{Records: res.Records, Effects: res.Effects})
+	w.finish(coordinator.Output{Records: res.Records, Effects: res.Effects, Leading: res.Leading})
 	if failing {
 		return none, kerrors.CoordinatorNotAvailable
 	}
@@ -534,7 +546,7 @@ func (m *client) rejoin() {
 	res := m.w.s.JoinGroup(wall(m.w.now), classic.JoinRequest{
 		JoinGroupRequest: req, ClientID: "c", ClientHost: "/h", NewMemberID: fmt.Sprintf("c%d", m.w.joined), To: m,
 	})
-	m.w.finish(coordinator.Output{Records: res.Records, Effects: res.Effects})
+	m.w.finish(coordinator.Output{Records: res.Records, Effects: res.Effects, Leading: res.Leading})
 }
 
 // leave makes the client leave the group.

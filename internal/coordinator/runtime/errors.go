@@ -11,7 +11,7 @@ func ClientError(err error) error {
 	case kerrors.NotLeaderOrFollower, kerrors.KafkaStorageError:
 		return kerrors.Wrap(kerrors.NotCoordinator, err, "this broker cannot write the coordinator's log")
 	case kerrors.MessageTooLarge, kerrors.RecordListTooLarge, kerrors.InvalidFetchSize:
-		return kerrors.Wrap(kerrors.UnknownServerError, err, "the request's records do not fit one batch")
+		return kerrors.Wrap(kerrors.UnknownServerError, err, "the request's records do not fit one batch; an operator can raise max.message.bytes of the coordinator's internal topic")
 	}
 	return err
 }

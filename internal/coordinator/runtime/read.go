@@ -27,7 +27,7 @@ func Read[S Shard, T any](r *Runtime[S], tp types.TopicPartition, op func(core S
 			done(v, err)
 			return
 		}
-		s.write(proof, false, func(unproven error) {
+		s.write(proof, spread{}, func(unproven error) {
 			if unproven != nil {
 				v, err = none, unproven
 			}

@@ -152,7 +152,7 @@ func decide[S Shard, T any](s *shard[S], op func(S) (coordinator.Result[T], erro
 		done(none, err)
 		return
 	}
-	s.write(res.Records, res.NonAtomic, func(err error) {
+	s.write(res.Records, spread{res.NonAtomic, res.Leading}, func(err error) {
 		if err != nil {
 			done(none, err)
 		} else {

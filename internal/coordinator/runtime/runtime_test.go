@@ -244,6 +244,31 @@ func TestNonAtomicRecordsAreSplit(t *testing.T) {
 	}
 }
 
+func TestLeadingRecordsShareABatchOrNothingIsWritten(t *testing.T) {
+	for _, c := range []struct {
+		sizes         []int
+		batches, kept int
+	}{
+		{[]int{400, 400, 400, 400, 400}, 3, 5},
+		{[]int{600, 600, 10}, 0, 0},
+		{[]int{400, 400, 400, 1000, 10}, 0, 0},
+	} {
+		g := newRig(t, nil)
+		g.log.maxBatch = 1000
+		g.elect()
+		res := coordinator.Result[string]{Leading: 2}
+		for i, size := range c.sizes {
+			res.Records = append(res.Records, coordinator.Record{Key: []byte(fmt.Sprint("k", i)), Value: make([]byte, size)})
+		}
+		r := g.write(func(*kv) (coordinator.Result[string], error) { return res, nil })
+		g.log.mu.Lock()
+		if (r.err == nil) != (c.kept > 0) || int(g.log.end) != c.kept || len(g.log.batches) != c.batches {
+			t.Errorf("%v: %d records in %d batches, %v", c.sizes, g.log.end, len(g.log.batches), r.err)
+		}
+		g.log.mu.Unlock()
+	}
+}
+
 // queue starts all requests so that the shard takes them in one turn. Before that turn,
 // it calls prepare.
 func (g *rig) queue(prepare func(), ops ...func(*kv) (coordinator.Result[string], error)) []chan result {

@@ -36,7 +36,7 @@ func (r *Runtime[S]) WriteMarker(in replica.MarkerAppend, done func(error)) {
 			done(ClientError(err))
 			return
 		}
-		s.write(nil, false, done)
+		s.write(nil, spread{}, done)
 	}, done)
 }
 

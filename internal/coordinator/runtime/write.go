@@ -59,10 +59,16 @@ type batch struct {
 	done    []func(error)
 }
 
+// spread says whether the records of a request may take several batches; see coordinator.Result.
+type spread struct {
+	nonAtomic bool
+	leading   int
+}
+
 // write applies the records of one request and adds them to the batch. It calls done
-// when they are committed, or with the error that prevented it. With split set, records
-// that do not fit one batch are spread over several.
-func (s *shard[S]) write(records []coordinator.Record, split bool, done func(error)) {
+// when they are committed, or with the error that prevented it. Records that do not fit
+// one batch are spread over several if how allows it.
+func (s *shard[S]) write(records []coordinator.Record, how spread, done func(error)) {
 	if len(records) == 0 {
 		switch {
 		case s.batch != nil:
@@ -82,8 +88,12 @@ func (s *shard[S]) write(records []coordinator.Record, split bool, done func(err
 		}
 		s.maxBatch = tail.MaxBatchBytes
 	}
-	for split {
-		n, bytes := 1, sizeOf(records[0])
+	if part := s.oversized(records, how.leading); part != nil {
+		s.writeOne(part, done) // refuses it
+		return
+	}
+	for n := max(1, how.leading); how.nonAtomic || how.leading > 0; n = 1 {
+		bytes := sizeOf(records[:n]...)
 		for n < len(records) && record.HeaderSize+bytes+sizeOf(records[n]) <= s.maxBatch {
 			bytes += sizeOf(records[n])
 			n++
@@ -104,7 +114,22 @@ func (s *shard[S]) write(records []coordinator.Record, split bool, done func(err
 	s.writeOne(records, done)
 }
 
-func sizeOf(r coordinator.Record) int { return recordOverhead + len(r.Key) + len(r.Value) }
+func sizeOf(records ...coordinator.Record) (bytes int) {
+	for _, r := range records {
+		bytes += recordOverhead + len(r.Key) + len(r.Value)
+	}
+	return bytes
+}
+
+// oversized returns the leading records, or one of those that follow them, if no batch can hold that.
+func (s *shard[S]) oversized(records []coordinator.Record, leading int) []coordinator.Record {
+	for n := leading; n > 0 && len(records) > 0; records, n = records[n:], 1 {
+		if record.HeaderSize+sizeOf(records[:n]...) > s.maxBatch {
+			return records[:n]
+		}
+	}
+	return nil
+}
 
 // writeOne adds records to the batch that have to be in the same one. If they do not
 // fit, it appends the present batch first and starts another.
@@ -112,10 +137,7 @@ func sizeOf(r coordinator.Record) int { return recordOverhead + len(r.Key) + len
 // It returns false if that append failed. The core had the batch applied when it decided
 // on the request, so neither these records nor the request's further ones may be written.
 func (s *shard[S]) writeOne(records []coordinator.Record, done func(error)) (valid bool) {
-	bytes := 0
-	for _, r := range records {
-		bytes += sizeOf(r)
-	}
+	bytes := sizeOf(records...)
 	if record.HeaderSize+bytes > s.maxBatch {
 		s.r.opts.Logger.Warn("refused a request whose records do not fit one batch; raise max.message.bytes of the topic to let it in",
 			"partition", s.tp.String(), "bytes", record.HeaderSize+bytes, "maxBytes", s.maxBatch)
@@ -221,7 +243,7 @@ func (s *shard[S]) output(out coordinator.Output) {
 		s.deliver(out.Effects, kerrors.NotCoordinator)
 		return
 	}
-	s.write(out.Records, out.NonAtomic, func(err error) { s.deliver(out.Effects, err) })
+	s.write(out.Records, spread{out.NonAtomic, out.Leading}, func(err error) { s.deliver(out.Effects, err) })
 }
 
 // deliver runs effects. err is nil if their records are committed.

@@ -164,6 +164,8 @@ func (c *change) due(groupEpoch int32) bool {
 
 // retarget computes a new target assignment if one is due. It returns the assignment
 // epoch and the target of c.member.
+//
+// The targets may take several batches. Their epoch comes last, so a part of them is computed again.
 func (c *change) retarget(groupEpoch int32) (epoch int32, target assignor.Assignment) {
 	if !c.due(groupEpoch) {
 		if c.member != nil {
@@ -171,6 +173,7 @@ func (c *change) retarget(groupEpoch int32) (epoch int32, target assignor.Assign
 		}
 		return c.g.AssignmentEpoch(latest), target
 	}
+	c.out.Leading = max(1, len(c.out.Records))
 	in := assignor.Input{Topics: map[types.UUID]assignor.Topic{}}
 	members := c.members()
 	ids := map[string][]types.UUID{} // a cache, since most members have the same subscription

@@ -28,6 +28,7 @@ type beat struct {
 	cfg     GroupConfig
 	soft    *soft
 	records []coordinator.Record
+	leading int // see coordinator.Result
 	status  []Status
 
 	was, is member // the sender before and after
@@ -62,7 +63,7 @@ func (g *Group) Heartbeat(now coordinator.Now, r *Request) (out coordinator.Resu
 	b.note()
 	b.renewEpoch(changed)
 	b.advance(b.retarget())
-	return coordinator.Result[Answer]{Records: b.records, Response: Answer{b.respond(), b.planned.missing}}, nil
+	return coordinator.Result[Answer]{Records: b.records, Leading: b.leading, Response: Answer{b.respond(), b.planned.missing}}, nil
 }
 
 // static returns the member with an instance id. It probably has the given member id.

@@ -35,7 +35,14 @@ func (b *beat) retarget() (int32, tasks) {
 
 // assign writes a new target assignment, and returns the sender's part. Nobody gets a task while the topics
 // are not in order.
+//
+// The targets may take several batches. If only some are stored, the assignment epoch is still the old one, because
+// it comes last, and the next heartbeat assigns again.
 func (b *beat) assign() (mine tasks) {
+	if len(b.is.assigned) < len(b.was.assigned) {
+		b.write(b.currentRecord(&b.is)) // it must not be stored in its new process with tasks that others have there
+	}
+	b.leading = max(1, len(b.records))
 	members := b.everybody()
 	candidates := convert(members, b.candidate)
 	var all, stateful []task

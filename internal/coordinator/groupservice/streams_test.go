@@ -1,0 +1,88 @@
+package groupservice
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/streams"
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/testkit/streamsapp"
+	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/vfs"
+)
+
+func (n *node) streamsBeat(m *streamsapp.Member) error {
+	r, err := streams.NewRequest(m.Heartbeat(), "c", "/h")
+	if err != nil {
+		return err
+	}
+	answer, err := n.s.StreamsHeartbeat(n.t.Context(), r)
+	if err != nil {
+		return err
+	}
+	return m.Take(answer.StreamsGroupHeartbeatResponse)
+}
+
+// wideTopology has 1,000 subtopologies with long ids, which all read the same topics.
+func wideTopology(sources ...string) *streamsapp.Topology {
+	t := &streamsapp.Topology{}
+	for i := range 1000 {
+		t.Subtopologies = append(t.Subtopologies, streamsapp.Subtopology{SubtopologyID: fmt.Sprintf("%0200d", i), SourceTopics: sources})
+	}
+	return t
+}
+
+func TestStreamsRecordsThatAreLargerThanABatch(t *testing.T) {
+	const members = 6
+	topicID, fs := types.UUID{0: 9}, vfs.NewMem()
+	in := []recordschema.MetadataRecord{&recordschema.TopicRecord{Name: "in", TopicID: topicID}}
+	for p := range int32(members) {
+		in = append(in, &recordschema.PartitionRecord{
+			PartitionID: p, TopicID: topicID, Replicas: []int32{2}, ISR: []int32{2}, Leader: 2, Directories: []types.UUID{types.UnassignedDir},
+		})
+	}
+	start := func(epoch int32) *node {
+		n := startNodeWith(t, fs, epoch, func(o *Options) {
+			o.Group.Streams.Of = func(string) streams.GroupConfig {
+				return streams.GroupConfig{SessionMs: 3_600_000, AssignmentIntervalMs: 1000}
+			}
+		}, in...)
+		n.fetch("g", "in", 0, false) // waits for the load
+		return n
+	}
+	n := start(0)
+	defer func() { n.stop(true) }()
+
+	huge := &streamsapp.Member{Group: "g", ID: "huge", Topology: wideTopology(slices.Repeat([]string{strings.Repeat("t", 240)}, 5)...)}
+	if err := n.streamsBeat(huge); !strings.Contains(kerrors.MessageOf(err), "max.message.bytes") {
+		t.Errorf("a topology that is larger than a batch: %v", err)
+	}
+	if _, err := n.s.DescribeStreamsGroup(t.Context(), "g"); kerrors.CodeOf(err) != kerrors.GroupIDNotFound {
+		t.Errorf("the group after the refusal: %v", err)
+	}
+
+	// Each member gets a task of each subtopology, so the targets take 1.2 MB.
+	for i := range members {
+		if i == members-1 {
+			n.now.Add(1000)
+		}
+		m := &streamsapp.Member{Group: "g", ID: fmt.Sprint("m", i), Process: fmt.Sprint("p", i), Topology: wideTopology("in")}
+		if err := n.streamsBeat(m); err != nil {
+			t.Fatalf("member %d: %v", i, err)
+		}
+	}
+	n.stop(true)
+	n = start(1)
+	d, err := n.s.DescribeStreamsGroup(t.Context(), "g")
+	if err != nil || len(d.Members) != members || d.AssignmentEpoch != d.Epoch {
+		t.Fatalf("%d members, epoch %d, assignment epoch %d: %v", len(d.Members), d.Epoch, d.AssignmentEpoch, err)
+	}
+	for _, m := range d.Members {
+		if target := m.TargetAssignment.ActiveTasks; len(target) != 1000 {
+			t.Errorf("%s shall have tasks of %d subtopologies", m.MemberID, len(target))
+		}
+	}
+}
