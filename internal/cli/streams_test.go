@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -33,6 +34,10 @@ func TestTheToolsFollowAStreamsGroup(t *testing.T) {
 		const unexplained = "|The application's log says which" // by Apache Kafka
 		beatUntil("Source topics clicks, taps are missing.")
 		s.comesTo(2, "lines counter", "counter: does not run.*(Source topics clicks, taps are missing"+unexplained+")")
+		v := visit(t, "bootstrap.servers="+bootstrap)
+		v.serves("exporter", "/metrics", `tidemark_group_not_running{group="counter"} 1`)
+		v.serves("console", "/groups", "Does not run")
+		v.serves("console", "/group?name=counter", "Does not run")
 		s.run(0, nil, "topic create clicks --partitions 2")
 		s.run(0, nil, "topic create taps --partitions 1")
 		beatUntil("Creation failed: counter-changelog")
@@ -47,10 +52,17 @@ func TestTheToolsFollowAStreamsGroup(t *testing.T) {
 		s.comesTo(0, "why counter taps/0", "read by kgo/")
 		s.comesTo(4, "group reset counter --topic taps --to 2 --yes", "1 member")
 		s.comesTo(4, "group delete counter --yes", "1 member")
+		v.serves("exporter", "/metrics", `tidemark_group_members{group="counter"} 1`)
 
 		testkit.Await(t, "the member to leave", func(ctx context.Context) error { return send(ctx, m.Leave()) })
 		s.comesTo(0, "group reset counter --topic taps --to 2 --yes", `taps +0 .* 2 `)
 		s.comesTo(0, "group describe counter", `(?s)streams  Empty.*taps +0 +0 +2 `)
+		saved := filepath.Join(t.TempDir(), "counter.json")
+		s.comesTo(0, "group save counter "+saved, "counter")
+		s.comesTo(0, "group reset counter --topic taps --to 1 --yes", `taps +0 .* 1 `)
+		s.comesTo(0, "group restore counter "+saved+" --yes", `taps +0 .* 2 `)
+		s.comesTo(0, "group describe counter", `(?s)streams  Empty.*taps +0 +0 +2 `)
+		v.serves("exporter", "/metrics", `tidemark_line_committed_offset{group="counter",partition="0",topic="taps"} 2`)
 		s.comesTo(0, "group delete counter --yes", "counter")
 		if listed, err := kadm.NewClient(cl).ListGroups(t.Context()); err != nil || listed["counter"].Group != "" {
 			t.Errorf("after the deletion: %v, %v", listed, err)

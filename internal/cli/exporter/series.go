@@ -67,6 +67,7 @@ var (
 	heldBy        = desc("tidemark_line_transaction", "1 for the transaction that makes the line UNSTABLE; hanging is true if no coordinator is going to end it.", append(partitionLabels, "transactional_id", "producer_id", "hanging")...)
 	members       = desc("tidemark_group_members", "Members of the group.", "group")
 	unread        = desc("tidemark_group_read_failed", "1 when the group could not be read in this survey.", "group")
+	notRunning    = desc("tidemark_group_not_running", "1 for a streams group that has members and does not run; no series otherwise.", "group")
 	problems      = ours("readings_failed", "Readings of the line that failed in this survey.")
 	surveyed      = desc("tidemark_survey_seconds", "How long the survey behind this scrape took.")
 	surveyAge     = desc("tidemark_survey_age_seconds", "How old the survey behind this scrape is.")
@@ -147,6 +148,9 @@ func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Readi
 func (e *emitter) view(v *survey.View) {
 	e.gauge(unread, one(v.Error != ""), v.Group)
 	e.gauge(groupVerdict, 1, v.Group, string(v.Verdict().Outcome()))
+	if v.Obstacle != "" {
+		e.gauge(notRunning, 1, v.Group)
+	}
 	if !v.IsQueue() { // kafka_exporter knows no share groups
 		e.compatGroup(v)
 	}
