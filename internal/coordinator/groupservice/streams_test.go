@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
@@ -84,5 +87,32 @@ func TestStreamsRecordsThatAreLargerThanABatch(t *testing.T) {
 		if target := m.TargetAssignment.ActiveTasks; len(target) != 1000 {
 			t.Errorf("%s shall have tasks of %d subtopologies", m.MemberID, len(target))
 		}
+	}
+}
+
+// The key of each target has the group's id, so those of 40 members take 1.2 MB.
+func TestConsumerTargetsThatAreLargerThanABatch(t *testing.T) {
+	const members = 40
+	n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) {
+		o.Group.Consumer.Of = func(string) consumer.GroupConfig {
+			return consumer.GroupConfig{SessionMs: 3_600_000, AssignmentIntervalMs: 1000}
+		}
+	})
+	defer n.stop(true)
+	id := strings.Repeat("g", 30_000)
+	n.fetch(id, "in", 0, false) // waits for the load
+	for i := range members {
+		if i == members-1 {
+			n.now.Add(1000)
+		}
+		req := &kmsg.ConsumerGroupHeartbeatRequest{
+			Version: 1, Group: id, MemberID: fmt.Sprint("m", i), SubscribedTopicNames: []string{"in"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		}
+		if resp := n.s.ConsumerHeartbeat(t.Context(), req, "c", "/h", nil); resp.ErrorCode != 0 {
+			t.Fatalf("member %d: %s", i, *resp.ErrorMessage)
+		}
+	}
+	if d := n.s.DescribeConsumerGroup(t.Context(), id); len(d.Members) != members || d.AssignmentEpoch != d.Epoch {
+		t.Errorf("%d members, epoch %d, assignment epoch %d", len(d.Members), d.Epoch, d.AssignmentEpoch)
 	}
 }
