@@ -54,7 +54,10 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 		if err := s.formatMetadataLog(voters, f); err != nil {
 			return err
 		}
-		clusterID = s.dirs.ClusterID
+		// With a new disk, the arguments are the old ones. A node that has joined since then has other first records.
+		if clusterID = s.dirs.ClusterID; s.dirs.Formatted {
+			return nil
+		}
 		return s.checkFirstRecords(f)
 	})
 	return clusterID, err
@@ -130,7 +133,7 @@ func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
 func (s *base) formatOptions(f config.Format, level int16) quorum.FormatOptions {
 	features := controller.FeaturesAt(cmp.Or(f.MetadataVersion, controller.MetadataVersion))
 	features[formats.Feature] = level
-	in := controller.BootstrapInput{Features: features, MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: f.Users}
+	in := controller.BootstrapInput{Features: features, MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: slices.Concat(f.Users, f.Founders)}
 	return quorum.FormatOptions{NewCluster: f.NewCluster, Bootstrap: controller.BootstrapSnapshotRecords(in), NowMs: time.Now().UnixMilli()}
 }
 
