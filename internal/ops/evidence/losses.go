@@ -149,12 +149,12 @@ func (c comparison) commits() Check {
 			if back, known := was.Committed.Minus(is.Committed); known && back > 0 {
 				k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Committed, is.Committed)
 			}
-			k.lostByQueue(name, was, is)
 			if between := c.after.Manifest.FromMs - c.before.Manifest.ToMs; between >= line.DefaultStalledMs && mayBeStalled(was, is) {
 				k.add(Open, "%s may be stalled: records wait, and its commit %v is that of %s before", name, is.Committed, line.Age(boundary.At(between)))
 			}
 		}
 	})
+	c.lostByQueues(&k)
 	c.troubles(&k, func(w line.Word) bool { return w != line.CommitAhead })
 	eachLine(c.after, func(l *line.Line) {
 		if l.Verdict.Has(line.Unknown) && !l.Left {
@@ -162,20 +162,6 @@ func (c comparison) commits() Check {
 		}
 	})
 	return k
-}
-
-// lostByQueue adds what a share group has lost between two lines. Its start moves past such records as if they were
-// done, and the verdict forgets them after an hour.
-func (c *Check) lostByQueue(name string, was, is *line.Line) {
-	if was.Queue == nil || is.Queue == nil || !was.Queue.GivenUp.Present() || !is.Queue.GivenUp.Present() {
-		return
-	}
-	if n := is.Queue.ExpiredSinceReset() - was.Queue.ExpiredSinceReset(); n > 0 && !is.Verdict.Has(line.Expired) {
-		c.add(Finding, "%s: EXPIRED %d in between", name, n)
-	}
-	if n, _ := is.Queue.GivenUp.Minus(was.Queue.GivenUp); n > 0 {
-		c.add(Info, "%s: %d given up in between", name, n)
-	}
 }
 
 // idle reports whether a group was read and has no line, as if its name were misspelt.

@@ -1,0 +1,69 @@
+package evidence
+
+import (
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// lostByQueues adds what share groups have lost between the evidences. Their starts move past such records as if
+// they were done, and the verdict forgets them after an hour.
+func (c comparison) lostByQueues(k *Check) {
+	before := map[string]*line.Line{}
+	eachLine(c.before, func(l *line.Line) { before[lineName(l)] = l })
+	eachLine(c.after, func(is *line.Line) {
+		if is.Queue == nil || !is.Committed.Present() {
+			return
+		}
+		switch was := before[lineName(is)]; {
+		case was != nil && was.Queue != nil:
+			k.lostByQueue(was, is)
+		case is.NotReported != "":
+			k.add(Open, "%s: what it has given up in between is not known: %s", lineName(is), is.NotReported)
+		}
+	})
+}
+
+func (c *Check) lostByQueue(was, is *line.Line) {
+	name, old, now := lineName(is), notesOf(was), notesOf(is)
+	start, _ := was.Committed.Get()
+	switch {
+	case old == nil && len(was.Gaps) > 0, now == nil && len(is.Gaps) > 0: // the gap is named already
+		return
+	case old == nil && now != nil && (now.CompleteFrom <= start || was.NoCommit && !now.Inherited):
+		old = &types.QueueNotes{} // the counts began in between, and before anything more was finished
+	case continues(old, now):
+	case finishedNothing(was, is):
+		return
+	case now == nil:
+		c.add(Open, "%s: what it has given up in between is not known: %s", name, is.NotReported)
+		return
+	default:
+		c.add(Open, "%s: what it has given up in between is not known: it was reset, or Apache Kafka has served it", name)
+		return
+	}
+	if n := now.Expired - old.Expired; n > 0 && !is.Verdict.Has(line.Expired) {
+		c.add(Finding, "%s: EXPIRED %d in between", name, n)
+	}
+	if n := now.GivenUp - old.GivenUp; n > 0 {
+		c.add(Info, "%s: %d given up in between", name, n)
+	}
+}
+
+func notesOf(l *line.Line) *types.QueueNotes {
+	if l.Queue.Report == nil {
+		return nil
+	}
+	return l.Queue.Report.Notes
+}
+
+// continues reports whether the counts of now go on from those of old, as far as the two show.
+func continues(old, now *types.QueueNotes) bool {
+	return old != nil && now != nil && old.CompleteFrom == now.CompleteFrom && old.Inherited == now.Inherited &&
+		old.GivenUp <= now.GivenUp && old.Expired <= now.Expired
+}
+
+// finishedNothing reports whether a queue stands exactly where it stood, so that it cannot have lost a record.
+func finishedNothing(was, is *line.Line) bool {
+	return was.Committed == is.Committed && is.HighWatermark.Present() && was.HighWatermark == is.HighWatermark &&
+		is.Queue.Unfinished.Present() && was.Queue.Unfinished == is.Queue.Unfinished
+}
