@@ -74,6 +74,14 @@ var queueCases = func() []queueCase {
 		{"rejected", "GIVEN-UP 1 (4m0s)", "1 given up 4 min ago", false, func(_ R, q Q) { lose(q, types.LossRejected, false, 240) }},
 		{"used up, with a letter", "GIVEN-UP 1 (4m0s)", "quarantine redrive", false, func(_ R, q Q) { lose(q, types.LossExhausted, true, 240) }},
 		{"used up", "GIVEN-UP 1 (4m0s)", "without a dead letter", true, func(_ R, q Q) { lose(q, types.LossExhausted, false, 240) }},
+		{"rejected, long after one with a letter", "GIVEN-UP 2 (4m0s)", "they have no dead letter", false, func(_ R, q Q) {
+			lose(q, types.LossRejected, true, 7200)
+			lose(q, types.LossRejected, false, 240)
+		}},
+		{"rejected with and without a letter", "GIVEN-UP 2 (4m0s)", "some of these records have no dead letter", false, func(_ R, q Q) {
+			lose(q, types.LossRejected, false, 300)
+			lose(q, types.LossRejected, true, 240)
+		}},
 		{"used up long ago", "IDLE", "1 given up 2 h ago", false, func(_ R, q Q) { lose(q, types.LossExhausted, false, 7200) }},
 		{"expired", "EXPIRED 1", "deleted by retention", true, func(_ R, q Q) { lose(q, types.LossExpired, false, 240) }},
 		{"behind a transaction", "UNSTABLE 9 (10m0s)", "hidden by", true, func(r R, _ Q) { r.HighWatermark, r.UnstableMs = boundary.At(209), ago(600) }},

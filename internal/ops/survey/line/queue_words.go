@@ -180,7 +180,7 @@ func (l *Line) moveInQueue(f Finding) string {
 	case TooSlow:
 		return "the workers finish less than is written: add workers, which may be more than there are partitions, or make them faster"
 	case GivenUp:
-		return l.givenUp(f)
+		return l.givenUp()
 	case Full:
 		return "the queue has as many unfinished records as it may. If they wait for retries, mend what makes them fail; if workers hold them, raise share.partition.max.record.locks of the group"
 	case Retrying:
@@ -212,12 +212,29 @@ func (l *Line) stalledQueue(f Finding) string {
 	return fmt.Sprintf("the first unfinished offset stays at %v: a worker keeps that record, or none polls any more. Look at the workers' logs", f.Offset)
 }
 
-func (l *Line) givenUp(f Finding) string {
-	group := words.Shell(l.Group)
-	if !f.Unlettered && slices.ContainsFunc(l.Queue.Losses(), func(loss types.QueueLoss) bool { return loss.Lettered }) {
-		return fmt.Sprintf("mend what made the records fail, and send them again from the group's dead-letter topic (tidemark quarantine redrive TOPIC --all), which its description names (tidemark queue describe %s)", group)
+// givenUp advises about the records that are in the verdict. The letters of older ones say nothing about these.
+func (l *Line) givenUp() string {
+	redrive := fmt.Sprintf("send them again from the group's dead-letter topic (tidemark quarantine redrive TOPIC --all), which its description names (tidemark queue describe %s)", words.Shell(l.Group))
+	read := fmt.Sprintf("Read them before retention takes them (tidemark consume %s --partition %d --from OFFSET --count 1)", l.Topic, l.Partition)
+	switch with, without := l.Queue.recentLetters(); {
+	case !with:
+		return "nobody gets these records again, and they have no dead letter. " + read + ", and give the group a dead-letter topic (docs/queues.md)"
+	case without:
+		return "some of these records have no dead letter, and nobody gets them again. " + read + ". As for the others, mend what made them fail, and " + redrive
 	}
-	return fmt.Sprintf("nobody gets these records again, and they have no dead letter. Read them before retention takes them (tidemark consume %s --partition %d --from OFFSET --count 1), and give the group a dead-letter topic (docs/queues.md)", l.Topic, l.Partition)
+	return "mend what made the records fail, and " + redrive
+}
+
+// recentLetters reports whether records were given up within RecentMs with a dead letter, and without one.
+func (q *Queue) recentLetters() (with, without bool) {
+	losses := slices.DeleteFunc(slices.Clone(q.Losses()), func(loss types.QueueLoss) bool { return loss.Reason == types.LossExpired })
+	lastAgeMs, _ := q.GivenUpAgeMs.Get()
+	for _, loss := range losses {
+		if lastAgeMs+losses[len(losses)-1].AtMs-loss.AtMs < RecentMs {
+			with, without = with || loss.Lettered, without || !loss.Lettered
+		}
+	}
+	return with, without
 }
 
 func (l *Line) waitingInQueue() string {
