@@ -127,9 +127,14 @@ func seeIntoQueue(s *site, reported bool) {
 		}
 		s.serve("exporter").get("/metrics").wants(0, `^tidemark_queue_records\{.*state="held".*\} 1$`, `^tidemark_queue_given_up_total\{.*\} 1$`, `verdict="GIVEN-UP"`).lacks("kafka_consumergroup_lag")
 	} else {
-		s.both("lines %s --once "+patient, group).wants(0, "1 unfinished, what is held or given up is not reported")
-		s.both("why %s "+patient, group).wants(0, "not reported: .*who holds")
-		s.both("%s", reconcile).wants(2, `GIVEN UP +1\n +a2`, "^  a4: ", "^  a6: ").lacks("NO EFFECT")
+		s.both("lines %s --once "+patient, group).wants(3, "1 unfinished, what is held or given up is not reported")
+		s.both("why %s "+patient, group).wants(3, "not reported: .*who holds")
+		// The start may trail behind a2, and then its letter could be from before a reset.
+		if a := s.tm("%s", reconcile); a.code == 2 {
+			a.wants(2, `GIVEN UP +1\n +a2`, "^  a4: ", "^  a6: ").lacks("NO EFFECT")
+		} else {
+			a.wants(3, "^  a2: .*has a dead letter", "^  a4: ", "^  a6: ").lacks("NO EFFECT")
+		}
 	}
 
 	// The letter has no copy, so the original goes back, with its id.
@@ -140,7 +145,7 @@ func seeIntoQueue(s *site, reported bool) {
 	if slices.Sort(keys); !slices.Equal(keys, []string{"a2", "a6"}) {
 		s.t.Errorf("the next worker got %q", keys)
 	}
-	s.until("nothing is unfinished", "lines %s --once", group).wants(0)
+	s.until("nothing is unfinished", "lines %s --once", group).wants(map[bool]int{true: 0, false: 3}[reported])
 
 	s.tm(grow+"--to 2 --dir grow --commits-are-effects", topic).wants(0)
 	s.tm("change run grow --all").wants(0)

@@ -107,11 +107,24 @@ func Unlisted(r cover.Reading[[]View]) cover.Gaps {
 // Judge is the one judgement of groups. The terminal, JSON, the console and the metrics all get
 // their verdict from it.
 func Judge(r cover.Reading[[]View]) cover.Verdict {
-	return cover.Judge(r, func(views []View) bool {
+	seen, _ := r.Seen()
+	return cover.Judge(r.Lacking(unreportedLosses(seen)...), func(views []View) bool {
 		return slices.ContainsFunc(views, func(v View) bool {
 			return v.Obstacle != "" || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.NeedsAttention() })
 		})
 	})
+}
+
+// unreportedLosses returns a gap for each queue of which the cluster does not tell what it has given up, since that
+// could fail the verdict. They are no gaps of the reading: an evidence or a change needs only the offsets.
+func unreportedLosses(views []View) (gaps cover.Gaps) {
+	for _, v := range views {
+		i := slices.IndexFunc(v.Lines, func(l line.Line) bool { return l.Queue != nil && l.NotReported != "" && !l.Queue.GivenUp.Present() })
+		if i >= 0 {
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "the losses of share group " + v.Group, Why: v.Lines[i].NotReported})
+		}
+	}
+	return gaps
 }
 
 // Verdict judges the group by itself.

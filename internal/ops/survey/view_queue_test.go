@@ -1,0 +1,31 @@
+package survey
+
+import (
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+func TestAQueuePassesOnlyWhereItsLossesAreCounted(t *testing.T) {
+	end := boundary.At(9)
+	with := func(notes *types.QueueNotes) *types.QueueReport {
+		return &types.QueueReport{Start: 9, Delivered: 9, End: 9, Notes: notes}
+	}
+	for report, want := range map[*types.QueueReport]cover.Outcome{
+		nil:                                      cover.Undecided,
+		with(nil):                                cover.Undecided,
+		with(&types.QueueNotes{}):                cover.Pass,
+		with(&types.QueueNotes{Inherited: true}): cover.Pass,
+	} {
+		v := View{Group: "resize", Lines: []line.Line{line.Judge(line.Reading{
+			Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end,
+			Queue: &line.Queue{Unfinished: boundary.At(0), Report: report},
+		}, line.Options{})}}
+		if got, gaps := v.Verdict().Outcome(), Covering([]View{v}).Gaps(); got != want || len(gaps) > 0 {
+			t.Errorf("%+v: %s, want %s; the reading lacks %v", report, got, want, gaps)
+		}
+	}
+}
