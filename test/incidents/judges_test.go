@@ -33,7 +33,7 @@ var judges = map[string][]string{
 	"quarantine/command.go":   {"quarantine list"},
 	"quarantine/selection.go": {"quarantine list"},
 	"reconcile/command.go":    {"reconcile --sent", "reconcile --effects", "reconcile --pair", "reconcile --keys"},
-	"topic/describe.go":       {"topic list"},
+	"topic/describe.go":       {"topic list", "topic describe"},
 	"txn/abort.go":            {"txn abort"},
 	"txn/list.go":             {"txn list"},
 	"why/command.go":          {"why"},

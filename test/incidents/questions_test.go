@@ -196,6 +196,7 @@ func listingQuestions(s *site) []question {
 	commits := []kmsg.Key{kmsg.OffsetFetch, kmsg.ListOffsets}
 	return []question{
 		list("topic list", topic+` +1 +1 +7 +\d`, []kmsg.Key{kmsg.ListOffsets, kmsg.DescribeLogDirs}, ""),
+		list("topic describe", ` ok$`, []kmsg.Key{kmsg.ListOffsets}, topic),
 		list("group list", group, ofGroups, ""),
 		list("group describe", `0 +4 +- +7 +3`, commits, group),
 		list("offsets", `0 +7`, []kmsg.Key{kmsg.ListOffsets}, topic),

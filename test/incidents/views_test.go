@@ -199,7 +199,10 @@ func TestAScrapeHasTheOtherGroupsWhileANodeIsPaused(t *testing.T) {
 			s.bootstrap = strings.Join(slices.Concat(seeds[first:], seeds[:first]), ",")
 			s.serve("exporter").get("/metrics").wants(0, fmt.Sprintf(`^kafka_consumergroup_current_offset\{consumergroup=%q,partition="2"`, group))
 		}
-		s.tm("topic describe %s", topic).lacks(fmt.Sprintf(`^ +\d +%d .* ok$`, paused))
+		described := s.tm("topic describe %s", topic)
+		if described.lacks(fmt.Sprintf(`^ +\d +%d .* ok$`, paused)); described.matches("the leader does not answer") {
+			described.wants(3, "UNDECIDED")
+		}
 	})
 }
 

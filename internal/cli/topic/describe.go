@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -94,6 +95,7 @@ func describeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "describe NAME...",
 		Short:             "Show partitions, replicas and settings of topics",
+		Long:              "Show partitions, replicas and settings of topics. The exit code is 3 if a leader does not answer for its partition.",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.CompleteTopics,
 		Annotations:       map[string]string{"topics": "many"},
@@ -149,22 +151,24 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 		}
 		out = append(out, summarize(d, entries))
 	}
-	askLeaders(cmd.Context(), a, adm, names, out)
-	if a.JSON() {
-		return a.Emit(out)
-	}
-	for i, d := range out {
-		if i > 0 {
-			a.Printf("\n")
-		}
-		printDescription(a, d)
-	}
-	return nil
+	gaps := askLeaders(cmd.Context(), a, adm, names, out)
+	return a.End(app.Ending{
+		Verdict: cover.Judge(cover.Of(out, gaps...), func([]description) bool { return false }), // it describes, and finds no fault
+		JSON:    out,
+		Text: func() {
+			for i, d := range out {
+				if i > 0 {
+					a.Printf("\n")
+				}
+				printDescription(a, d)
+			}
+		},
+	})
 }
 
-// askLeaders marks the partitions whose leaders do not answer. The metadata names such a leader until its
-// session has ended.
-func askLeaders(ctx context.Context, a *app.App, adm *app.Admin, names []string, topics []description) {
+// askLeaders marks the partitions whose leaders do not answer for them, and returns a gap for each. The metadata
+// names such a leader, and its in-sync replicas, until its session has ended.
+func askLeaders(ctx context.Context, a *app.App, adm *app.Admin, names []string, topics []description) (gaps cover.Gaps) {
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
 	logs, _ := cluster.New(adm.Raw, a.Timeout).Bounds(ctx, names...).Seen()
@@ -172,11 +176,17 @@ func askLeaders(ctx context.Context, a *app.App, adm *app.Admin, names []string,
 		for i := range d.Partitions {
 			p := &d.Partitions[i]
 			_, err := logs.Find(logs.HighWatermark, d.Topic, p.Partition)
-			if err != nil && p.Error == "" && cluster.GapOf("", err).Cause == cover.Silent {
-				p.Error = "the leader does not answer"
+			if err == nil || p.Error != "" || p.Leader < 0 {
+				continue
+			}
+			gap := cluster.GapOf(fmt.Sprintf("the state of %s/%d", d.Topic, p.Partition), err)
+			gaps, p.Error = append(gaps, gap), "the leader does not answer"
+			if gap.Cause != cover.Silent {
+				p.Error = "not read: " + gap.Why
 			}
 		}
 	}
+	return gaps
 }
 
 func summarize(d kadm.TopicDetail, entries []cluster.Setting) description {
