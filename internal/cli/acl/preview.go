@@ -69,6 +69,9 @@ func (c *changer) run(ctx context.Context, a *app.App, plan func(access.Rules) (
 	if err != nil {
 		return err
 	}
+	if err := access.CheckNetworks(reading, r, change.Add); err != nil {
+		return app.From(err)
+	}
 	p := previewOf(rules, change)
 	p.print(a, c.dryRun)
 	switch {

@@ -85,6 +85,8 @@ type Rules struct {
 	SuperUsersKnown bool
 	// Observing means that the node which was asked lets denied requests pass.
 	Observing bool
+
+	networks networkSupport
 }
 
 // ReadRules reads the ACLs, and the settings of the authorizer as far as one broker tells them.
@@ -93,10 +95,11 @@ func ReadRules(ctx context.Context, r *cluster.Reader) (Rules, error) {
 	if err != nil {
 		return Rules{}, err
 	}
+	networks := readNetworkSupport(ctx, r, entries)
 	if a, err := ask(ctx, r, denials.Question{Subject: denials.Settings, Node: denials.Self}); err == nil && a.Own == "" {
-		return Rules{Entries: entries, Open: a.AllowIfNoACL, SuperUsers: a.SuperUsers, SuperUsersKnown: true, Observing: a.Observing}, nil
+		return Rules{Entries: entries, Open: a.AllowIfNoACL, SuperUsers: a.SuperUsers, SuperUsersKnown: true, Observing: a.Observing, networks: networks}, nil
 	}
-	rules := Rules{Entries: entries, Open: true, Unsure: true}
+	rules := Rules{Entries: entries, Open: true, Unsure: true, networks: networks}
 	nodes, err := r.Nodes(ctx)
 	if err != nil || len(nodes.Brokers) == 0 {
 		return rules, nil
@@ -116,7 +119,7 @@ func ReadRules(ctx context.Context, r *cluster.Reader) (Rules, error) {
 
 // policy returns the broker's evaluator for some entries under these settings.
 func (r Rules) policy(entries []acl.Entry) *acl.Policy {
-	p := &acl.Policy{Index: acl.NewIndex(entries...), AllowIfNoACL: r.Open}
+	p := &acl.Policy{Index: acl.NewIndex(r.inForce(entries)...), AllowIfNoACL: r.Open}
 	for _, text := range r.SuperUsers {
 		if who, err := principal.Parse(text); err == nil {
 			p.SuperUsers = append(p.SuperUsers, who)
@@ -136,7 +139,7 @@ func Requests(c Change) int { return 1 + (len(c.Add)+len(c.Remove))/batchEntries
 // DENYs are added first and removed last, so nobody has a right in between that they have neither
 // before nor after. ALLOWs are added before others are removed, so a right that moves is never missing.
 func Apply(ctx context.Context, r *cluster.Reader, c Change) (done Change, err error) {
-	if err := checkNetworks(ctx, r, c.Add); err != nil {
+	if err := CheckNetworks(ctx, r, c.Add); err != nil {
 		return done, err
 	}
 	with := func(entries []acl.Entry, p acl.Permission) []acl.Entry {
@@ -164,31 +167,6 @@ func Apply(ctx context.Context, r *cluster.Reader, c Change) (done Change, err e
 		awaitEntry(ctx, r, done.Add[n-1], true)
 	}
 	return done, nil
-}
-
-// levelOfNetworks is the metadata.version from which all nodes know networks as hosts (KIP-1276).
-const levelOfNetworks = 32
-
-// checkNetworks refuses a network that the cluster would not understand. Apache Kafka before 4.4 and release 0.2.0
-// store any text as a host, so they would confirm a DENY that stops nobody.
-func checkNetworks(ctx context.Context, r *cluster.Reader, entries []acl.Entry) error {
-	i := slices.IndexFunc(entries, func(e acl.Entry) bool { return strings.Contains(e.Host, "/") })
-	if i < 0 {
-		return nil
-	}
-	features, err := r.Features(ctx)
-	if err != nil {
-		return cluster.Failed(err, "ask whether the cluster knows networks in ACLs")
-	}
-	if slices.ContainsFunc(features, func(f cluster.Feature) bool { return f.Name == "metadata.version" && f.Level >= levelOfNetworks }) {
-		return nil
-	}
-	level := strconv.Itoa(levelOfNetworks)
-	return &cluster.Error{
-		What: "add " + Sentence(entries[i]), Err: kerr.UnsupportedVersion,
-		Message: "a network as the host needs metadata.version " + level + " (Kafka 4.4), so nothing is changed",
-		Fix:     `name single addresses, or upgrade all nodes and run "tidemark cluster features set metadata.version=` + level + `", which cannot be undone`,
-	}
 }
 
 func create(ctx context.Context, r *cluster.Reader, entries []acl.Entry) (made []acl.Entry, err error) {

@@ -211,6 +211,7 @@ func (c *comparison) add(who string, hosts []string, scopes []Scope) {
 // beats, a right that stays when its ALLOW goes, and a DENY for a super user.
 func (r Rules) Caveats(c Change) (caveats []string) {
 	after := r.policy(r.After(c))
+	caveats = r.networkCaveats()
 	check := func(e acl.Entry, meantAllowed bool) {
 		if ops := e.Type.Operations(); e.Operation == acl.All && len(ops) > 0 {
 			e.Operation = ops[0] // the one that matters most

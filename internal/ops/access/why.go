@@ -175,6 +175,8 @@ func (x *Explanation) guessTopics(producer denials.Key, others []denials.Key) {
 type explainer struct {
 	Rules
 	policy *acl.Policy
+	// older is that of a broker which ignores networks, if there may be both kinds.
+	older *acl.Policy
 	// searches is how many more nearest misses are looked for. Each reads all ACLs of a type.
 	searches int
 }
@@ -183,19 +185,31 @@ type explainer struct {
 const maxSearched = 20_000_000
 
 func (r Rules) explainer() *explainer {
-	return &explainer{r, r.policy(r.Entries), maxSearched / (len(r.Entries) + 1)}
+	ex := &explainer{Rules: r, policy: r.policy(r.Entries), searches: maxSearched / (len(r.Entries) + 1)}
+	ex.Entries = r.inForce(r.Entries)
+	if r.networks == networksUnsure {
+		r.networks = networksIgnored
+		ex.older = r.policy(r.Entries)
+	}
+	return ex
+}
+
+func (q request) decidedBy(p *acl.Policy) acl.Decision {
+	if q.nameless() && q.operation == acl.Write {
+		return p.DecideWriteAny(clientOf(q.principal, q.host))
+	}
+	return p.Decide(q.asked())
 }
 
 func (ex *explainer) explain(q request) Explanation {
-	x, d := q.explanation(), ex.policy.Decide(q.asked())
-	if q.nameless() && q.operation == acl.Write {
-		d = ex.policy.DecideWriteAny(clientOf(q.principal, q.host))
-	}
+	x, d := q.explanation(), q.decidedBy(ex.policy)
 	x.Status, x.Reason = Denied, d.Reason.String()
 	if d.Entry != nil {
 		x.Rule, x.Reason = &Records(*d.Entry)[0], Sentence(*d.Entry)
 	}
 	switch {
+	case ex.older != nil && q.decidedBy(ex.older).Allowed() != d.Allowed():
+		x.Status, x.Reason = Unknown, "there is "+x.Reason+", but "+unsureAboutNetworks
 	case d.Reason == acl.NoACL && ex.Unsure:
 		x.Status, x.Reason = Unknown, "the resource has no ACL, and the cluster does not tell allow.everyone.if.no.acl.found"
 		x.allowWith(q)
@@ -206,7 +220,7 @@ func (ex *explainer) explain(q request) Explanation {
 	default:
 		if ex.searches--; ex.searches >= 0 {
 			if miss, ok := ex.policy.NearestMiss(q.asked()); ok {
-				x.Nearest = &Records(miss.Entry)[0]
+				x.Nearest = &Records(asStored(miss.Entry))[0]
 				x.Reason += fmt.Sprintf("; the nearest has another %s: %s", miss.Differs, Sentence(miss.Entry))
 			}
 		}
@@ -275,7 +289,7 @@ func (ex *explainer) exceptions(e acl.Entry, op acl.Operation) (gaps cover.Gaps)
 		return nil
 	}
 	for _, d := range ex.Entries {
-		if d.Permission == acl.Deny && (d.Operation == op || d.Operation == acl.All) &&
+		if d.Permission == acl.Deny && d == asStored(d) && (d.Operation == op || d.Operation == acl.All) &&
 			(d.Principal == e.Principal || d.Principal == acl.Everybody || e.Principal == acl.Everybody) &&
 			(d.Host == acl.Wildcard || e.Host == acl.Wildcard || acl.Network(d.Host).Overlaps(acl.Network(e.Host))) &&
 			(d.Covers(scopeOf(e).sample()) || e.Covers(scopeOf(d).sample())) {
