@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -154,10 +156,22 @@ func Seeds(list string) ([]string, error) {
 			return nil, errors.New("a comment needs a line of its own")
 		case !hostPort().MatchString(seeds[i]):
 			return nil, fmt.Errorf("%q is not HOST:PORT", seed)
+		case !portInRange(seeds[i]):
+			return nil, fmt.Errorf("the port of %q must be from 1 to 65535", seed)
 		}
 	}
 	if len(seeds) == 0 {
 		return nil, errors.New("no broker is named; write HOST:PORT")
 	}
 	return seeds, nil
+}
+
+// portInRange reports whether an address has no port, or one that can be dialed.
+func portInRange(address string) bool {
+	_, text, err := net.SplitHostPort(address)
+	if err != nil {
+		return true
+	}
+	port, err := strconv.ParseUint(text, 10, 16)
+	return err == nil && port > 0
 }

@@ -233,7 +233,10 @@ func TestAddressesOfBrokers(t *testing.T) {
 	if want := []string{"a:9092", "[::1]:9093", "b_2", "::1", ":9094"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v", got, err)
 	}
-	for list, cause := range map[string]string{"": "no broker", "a:port": "HOST:PORT", `"a:1"`: "HOST:PORT", "a:1 # old": "comment", "ann:hunter2@a:1": "no user"} {
+	for list, cause := range map[string]string{
+		"": "no broker", "a:port": "HOST:PORT", `"a:1"`: "HOST:PORT", "a:1 # old": "comment", "ann:hunter2@a:1": "no user",
+		"a:99999": "1 to 65535", "a:1,[::1]:65536": "1 to 65535", ":0": "1 to 65535",
+	} {
 		if _, err := Seeds(list); err == nil || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {
 			t.Errorf("%q: %v, want %q", list, err, cause)
 		}
