@@ -2,12 +2,15 @@ package disk
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -217,11 +220,32 @@ func (s session) ask(ctx context.Context, broker int32, to string, replicas []re
 	for _, r := range replicas {
 		places = append(places, r.place())
 	}
-	refused := s.from.MoveToDir(ctx, broker, to, places)
+	return failureOf(broker, to, places, s.from.MoveToDir(ctx, broker, to, places))
+}
+
+// failureOf tells what the broker has refused from what it has not answered: it may have begun those moves.
+func failureOf(broker int32, to string, places []cluster.TopicPartition, errs map[cluster.TopicPartition]error) error {
+	var refused, unanswered []cluster.TopicPartition
 	for _, p := range places {
-		if err := refused[p]; err != nil {
-			return app.Explain(err, "", "send %v to %s (%d of %d failed)", p, to, len(refused), len(places))
+		switch err := errs[p]; {
+		case err == nil:
+		case errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.RequestTimedOut):
+			refused = append(refused, p)
+		default:
+			unanswered = append(unanswered, p)
 		}
+	}
+	counts := fmt.Sprintf("%d of %d accepted", len(places)-len(errs), len(places))
+	if len(unanswered) > 0 {
+		counts += fmt.Sprintf(", %d not confirmed", len(unanswered))
+	}
+	switch {
+	case len(refused) > 0:
+		return app.Explain(errs[refused[0]], "", "send %v to %s (%s, %d refused)", refused[0], to, counts, len(refused))
+	case len(unanswered) > 0:
+		// It does not wrap the error, since the command would then end in silence after an interrupt.
+		return app.Inconclusive("broker %d may be sending replicas to %s all the same (%s): %s", broker, to, counts, errs[unanswered[0]].Error()).
+			Fix("%s, or run the command again", listHint(broker))
 	}
 	return nil
 }

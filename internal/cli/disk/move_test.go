@@ -1,11 +1,14 @@
 package disk
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -54,6 +57,24 @@ func TestListNeverPassesOverWhatItDidNotSee(t *testing.T) {
 	} {
 		if got := app.Code(list(&app.App{Out: io.Discard}, read, nil, true)); got != want {
 			t.Errorf("exit code %d, want %d", got, want)
+		}
+	}
+}
+
+func TestAMoveWithoutAnAnswerIsNotCalledFailed(t *testing.T) {
+	places := []cluster.TopicPartition{{Topic: "t"}, {Topic: "u"}, {Topic: "v"}}
+	for _, c := range []struct {
+		u, v error
+		code int
+		says string
+	}{
+		{context.Canceled, context.Canceled, app.ExitInconclusive, "1 of 3 accepted, 2 not confirmed)"},
+		{io.EOF, kerr.RequestTimedOut, app.ExitInconclusive, "1 of 3 accepted, 2 not confirmed)"},
+		{io.EOF, kerr.KafkaStorageError, app.ExitError, "v/0 to /b (1 of 3 accepted, 1 not confirmed, 1 refused)"},
+	} {
+		err := failureOf(1, "/b", places, map[cluster.TopicPartition]error{places[1]: c.u, places[2]: c.v})
+		if app.Code(err) != c.code || !strings.Contains(fmt.Sprint(err), c.says) || errors.Is(err, context.Canceled) {
+			t.Errorf("%+v: exit code %d: %v", c, app.Code(err), err)
 		}
 	}
 }
