@@ -51,7 +51,8 @@ func Save(ctx context.Context, from *cluster.Reader, group string, specs []strin
 	if found[0].Type == Share {
 		return Saved{}, &cluster.Error{
 			What: what, Err: errors.New("it is a share group, and offsets cannot tell which records it has finished"),
-			Fix: "see \"tidemark queue describe " + words.Shell(group) + "\"",
+			Fix: "keep the output of \"tidemark queue describe " + words.Shell(group) + "\", and go back to a start in it with \"tidemark queue reset " +
+				words.Shell(group) + " --topic TOPIC:PARTITION --to OFFSET\", which also delivers the finished records behind it again",
 		}
 	}
 	s, topics := Saved{Group: group, At: time.Now().UTC().Truncate(time.Second)}, []string{}
