@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,6 +49,7 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 		s.comesTo(0, "queue describe workers", `(?s)1 worker.*jobs +0 +2 +6 +1\b.*resizer`)
 		s.run(4, nil, "queue reset workers --all-topics --to start --yes")
 		s.run(4, nil, "queue delete workers --yes")
+		s.comesTo(1, "group save workers -", "(?s)share group.*tidemark queue describe workers.*tidemark queue reset workers --topic")
 		worker.Close()
 
 		s.comesTo(0, "queue reset workers --all-topics --to start --yes", "2 records read again")
@@ -76,4 +80,36 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 		}
 		s.comesTo(3, "queue describe workers", "UNDECIDED")
 	})
+}
+
+// The reader goes as head -1 does, more often than a record may be delivered.
+func TestAWorkerWhoseReaderHasGoneLosesNoRecord(t *testing.T) {
+	s := shell{t, testkit.StartServer(t, "", "--set", "share.coordinator.state.topic.num.partitions=1").Bootstrap()}
+	s.run(0, nil, "topic create jobs --partitions 1")
+	s.run(0, strings.NewReader("0\n1\n2\n3\n4\n5\n"), "produce jobs")
+	s.run(0, nil, "config set --group heads share.delivery.count.limit=3")
+	s.comesTo(0, "queue reset heads --topic jobs --to start --yes", "jobs")
+	var read []string
+	for range 4 {
+		r, w, err := os.Pipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		code := make(chan int, 1)
+		go func() {
+			defer w.Close()
+			code <- Main(t.Context(), strings.Fields("consume jobs --share heads -b "+s.bootstrap), Streams{Out: w, Err: t.Output()}, nil)
+		}()
+		got, _ := bufio.NewReader(r).ReadString('\n')
+		r.Close()
+		<-code // 1 if the reader went between the worker's last look and its write
+		if read = append(read, strings.TrimSpace(got)); len(read) == 1 {
+			s.comesTo(0, "queue describe heads", `jobs +0 +\d +6 +5\b`) // what lay in the pipe is not accepted
+		}
+	}
+	var rest bytes.Buffer
+	code := Main(t.Context(), strings.Fields("consume jobs --share heads --exit-at-end -b "+s.bootstrap), Streams{Out: &rest, Err: t.Output()}, nil)
+	if all := slices.Sorted(slices.Values(append(read, strings.Fields(rest.String())...))); code != 0 || strings.Join(all, "") != "012345" {
+		t.Errorf("the readers got %q, and the last one ended with %d", all, code)
+	}
 }

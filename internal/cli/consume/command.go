@@ -38,6 +38,7 @@ const help = `Read records of topics and print their values, or more.
 With --group, the command joins a consumer group, continues at its commits, and
 commits what it has printed. Other consumers of that group do not get those records.
 With --share, it is a worker of a share group, and accepts what it has printed.
+Into a pipe it takes one record at a time, and ends when the reader has gone.
 
 In JSON, a key or value is a string, {"base64": "..."} if it is not UTF-8, or null
 if the record has none.

@@ -38,12 +38,13 @@ type worker struct {
 	*reader
 	cl      *kgo.Client
 	cluster *cluster.Reader
+	pipe    *pipe                 // nil if the output is none
 	refusal atomic.Pointer[error] // of the first acknowledgement that failed
 }
 
 // work prints what a share group hands out, and accepts each record after it is printed.
 func (r *reader) work(ctx context.Context) error {
-	w := &worker{reader: r}
+	w := &worker{reader: r, pipe: pipeOf(r.a.Out)}
 	adm, err := r.a.Admin(ctx)
 	if err != nil {
 		return err
@@ -64,6 +65,11 @@ func (r *reader) work(ctx context.Context) error {
 	}
 	defer w.cl.Close()
 	r.progress = r.a.Progress("records", 0)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if w.pipe != nil {
+		go w.pipe.watch(ctx, stop)
+	}
 	return w.loop(ctx)
 }
 
@@ -74,7 +80,7 @@ func (w *worker) options() []kgo.Opt {
 	}
 	// A record that is taken and not printed has used up a delivery.
 	most := int32(500)
-	if w.o.count > 0 {
+	if w.o.count > 0 || w.pipe != nil {
 		most = 1
 	}
 	return []kgo.Opt{
@@ -89,7 +95,7 @@ func (w *worker) options() []kgo.Opt {
 }
 
 func (w *worker) loop(ctx context.Context) error {
-	for active := time.Now(); ctx.Err() == nil && !w.enough(); {
+	for active := time.Now(); ctx.Err() == nil && !w.enough() && !w.pipe.closed(); {
 		records, err := w.poll(ctx, w.cl)
 		if err != nil {
 			w.cl.MarkAcks(kgo.AckRelease)
@@ -133,16 +139,21 @@ func (w *worker) unfinished(ctx context.Context) *partition {
 	return nil
 }
 
-// take prints records and accepts them. It gives back those that it could not print.
+// arrived reports whether the records that were printed have reached whoever reads the output.
+func (w *worker) arrived(ctx context.Context, records []*kgo.Record) bool {
+	return w.pipe == nil || w.pipe.awaitRead(ctx, func() { w.cl.MarkAcks(kgo.AckRenew, records...) })
+}
+
+// take prints records and accepts them. It gives back those that it could not print, or that nobody has read.
 func (w *worker) take(parent context.Context, records []*kgo.Record) (err error) {
 	shown := 0
-	for ; shown < len(records) && err == nil && !w.enough() && parent.Err() == nil; shown++ {
+	for ; shown < len(records) && err == nil && !w.enough() && parent.Err() == nil && !w.pipe.closed(); shown++ {
 		err = w.show(parent, records[shown])
 	}
-	if err = cmp.Or(err, w.out.flush()); err == nil && shown > 0 {
+	if err = cmp.Or(err, w.out.flush()); err == nil && shown > 0 && w.arrived(parent, records) {
 		w.cl.MarkAcks(kgo.AckAccept, records[:shown]...)
 	}
-	w.cl.MarkAcks(kgo.AckRelease)
+	w.cl.MarkAcks(kgo.AckRelease, records...) // those that are not accepted
 	ctx, cancel := w.a.Request(context.WithoutCancel(parent))
 	defer cancel()
 	failed := w.cl.FlushAcks(ctx)
