@@ -164,3 +164,13 @@ func TestAdoptRefusals(t *testing.T) {
 	noError(t, err)
 	wantRefusal(t, takeOver(adoption(disk, 1)), "cannot be read from byte 0")
 }
+
+func TestLevelBelowIsTheLastInTheLog(t *testing.T) {
+	disk := vfs.NewMem()
+	for _, step := range []struct{ set, want int16 }{{25, 25}, {29, 29}, {30, 0}} {
+		stopped(t, disk, []recordschema.MetadataRecord{&recordschema.FeatureLevelRecord{Name: "metadata.version", FeatureLevel: step.set}})
+		if got := LevelBelow(disk, testDir, 30); got != step.want {
+			t.Errorf("at level %d: %d", step.set, got)
+		}
+	}
+}

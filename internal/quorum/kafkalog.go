@@ -32,15 +32,41 @@ type kafkaReplay struct {
 	state *image.State
 	// held has the records of an open transaction (KIP-868), and is nil outside of one.
 	held []recordschema.MetadataRecord
+	// untilLevel ends the replay with errLevelReached at that metadata.version, unless it is 0.
+	untilLevel int16
+}
+
+var errLevelReached = errors.New("the level is reached")
+
+// LevelBelow returns the metadata.version of the log under dir if it is lower than want, and otherwise 0. It writes
+// nothing, and reads only until it has seen that level. What cannot be read is left for Open to judge.
+func LevelBelow(fsys vfs.FS, dir string, want int16) int16 {
+	r := &kafkaReplay{fs: fsys, state: image.NewState(image.Empty()), untilLevel: want}
+	if err := r.read(dir); err == nil && r.state.Current().Features.MetadataVersion() == 0 {
+		records, _ := ReadBootstrap(fsys, dir) // with which the log will begin
+		_ = r.replay(records...)
+	}
+	if level := r.state.Current().Features.MetadataVersion(); level < want {
+		return level
+	}
+	return 0
 }
 
 // ReadKafkaLog reads the newest snapshot under dir and the batches after it. Unlike Open it repairs
 // nothing and writes nothing, so that Kafka can go on.
 func ReadKafkaLog(fsys vfs.FS, dir string) (*KafkaLog, error) {
+	r := &kafkaReplay{fs: fsys, state: image.NewState(image.Empty())}
+	if err := r.read(dir); err != nil {
+		return nil, err
+	}
+	return r.finish()
+}
+
+func (r *kafkaReplay) read(dir string) error {
 	dir = filepath.Join(dir, logDirName)
-	names, err := fsys.List(dir)
+	names, err := r.fs.List(dir)
 	if err != nil {
-		return nil, errorf("%w", err)
+		return errorf("%w", err)
 	}
 	var snaps []SnapshotID
 	var bases []int64
@@ -51,11 +77,10 @@ func ReadKafkaLog(fsys vfs.FS, dir string) (*KafkaLog, error) {
 			bases = append(bases, base)
 		}
 	}
-	r := &kafkaReplay{fs: fsys, state: image.NewState(image.Empty())}
 	if len(snaps) > 0 {
 		id := slices.MaxFunc(snaps, SnapshotID.compare)
 		if err := r.snapshot(filepath.Join(dir, id.name()+snapshotSuffix), id); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	for i, base := range bases {
@@ -63,10 +88,10 @@ func ReadKafkaLog(fsys vfs.FS, dir string) (*KafkaLog, error) {
 			continue
 		}
 		if err := r.segment(filepath.Join(dir, segment.FileName(base, ".log"))); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return r.finish()
+	return nil
 }
 
 // readKafkaSnapshot reads a file that KafkaLog.Save has written.
@@ -164,6 +189,9 @@ func (r *kafkaReplay) replay(records ...recordschema.MetadataRecord) (err error)
 			} else {
 				err = r.state.Replay(rec)
 			}
+		}
+		if err == nil && r.untilLevel > 0 && r.state.Current().Features.MetadataVersion() >= r.untilLevel {
+			err = errLevelReached
 		}
 		if err != nil {
 			return err

@@ -144,8 +144,7 @@ func (s *base) checkCleanStop() error {
 func servable(im *image.Image) error {
 	errs := []error{unsupportedFeatures(im.Features)}
 	if level := im.Features.Level(image.FeatureMetadataVersion); level < controller.OldestMetadataVersion {
-		errs = append(errs, fmt.Errorf("the cluster has metadata.version %d, and Tidemark needs at least %d, that of Apache Kafka 4.3. Upgrade Kafka, and run:\n"+
-			"  kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature metadata.version=%[2]d", level, controller.OldestMetadataVersion))
+		errs = append(errs, levelTooLow(level))
 	}
 	var tiered []string
 	for r, values := range im.Configs.All() {

@@ -17,6 +17,9 @@ import (
 
 // openDirectories locks the data directories. A single node formats them at its first start.
 func (s *Server) openDirectories(context.Context) error {
+	if err := s.checkOldLevel(); err != nil {
+		return err
+	}
 	s.fs.MakeRoom()
 	clusterID, err := s.formatAtFirstStart()
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/quorum"
 )
 
 // checkFeatures ends the node if the cluster uses a feature that this release does not
@@ -17,6 +18,23 @@ func (s *base) checkFeatures(_ *image.Delta, im *image.Image) {
 	if err := unsupportedFeatures(im.Features); err != nil {
 		s.die(err)
 	}
+}
+
+// checkOldLevel refuses the metadata of Apache Kafka 4.2 or older, before the log is opened. This controller would
+// write records into it that such a Kafka cannot read, and would never accept a broker.
+func (s *base) checkOldLevel() error {
+	if !s.cfg.IsController {
+		return nil
+	}
+	if level := quorum.LevelBelow(s.fs, s.cfg.MetadataDir, controller.OldestMetadataVersion); level > 0 {
+		return levelTooLow(level)
+	}
+	return nil
+}
+
+func levelTooLow(level int16) error {
+	return fmt.Errorf("the cluster has metadata.version %d, and Tidemark needs at least %d, that of Apache Kafka 4.3. All data is as it was. Upgrade Kafka, and run:\n"+
+		"  kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature metadata.version=%[2]d", level, controller.OldestMetadataVersion)
 }
 
 func unsupportedFeatures(f image.Features) error {

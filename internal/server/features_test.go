@@ -4,8 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/vfs"
+	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
 )
 
 func TestUnsupportedFeaturesComeWithTheCommandThatTurnsThemOff(t *testing.T) {
@@ -28,5 +31,26 @@ func TestUnsupportedFeaturesComeWithTheCommandThatTurnsThemOff(t *testing.T) {
 		if (err == nil) != (tc.want == "") || err != nil && !strings.HasSuffix(err.Error(), tc.want) {
 			t.Errorf("%v: %v, want %q at the end", tc.levels, err, tc.want)
 		}
+	}
+}
+
+func TestDirectoryOfAnOlderKafkaIsRefusedUntouched(t *testing.T) {
+	cfg, err := config.LoadServer(config.ServerSources{Flags: config.Flags{DataDir: "/data", Listen: "127.0.0.1:0", Admin: "127.0.0.1:0"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk := vfs.NewMem()
+	if _, err := newServer(cfg, Options{fs: disk}).format(config.Format{ClusterID: testClusterID, MetadataVersion: 25}); err != nil {
+		t.Fatal(err)
+	}
+	n := runNode(cfg, errfs.Wrap(disk, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if op.Kind == errfs.Write {
+			t.Errorf("the start writes to %s", op.Path)
+		}
+		return nil
+	}}))
+	defer n.stop()
+	if err := <-n.done; err == nil || !strings.Contains(err.Error(), "has metadata.version 25, and Tidemark needs at least 30") {
+		t.Errorf("the start ended with %v", err)
 	}
 }
