@@ -75,6 +75,8 @@ type Status struct {
 	CatchingUp bool
 	WaitingFor []int32
 	Failed     error // why the node stopped, if it did
+	// Doubt says why an observer does not follow the last leader that it has heard of, or is nil.
+	Doubt error
 }
 
 // Proposer is the part of Node that a controller uses.

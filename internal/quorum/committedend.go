@@ -11,7 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
-// committedEndFile holds an offset up to which a voter's log is committed, in the format of
+// committedEndFile holds an offset up to which a voter's or an observer's log is committed, in the format of
 // durableEndFile. It is never fsynced, because an older offset is still true.
 //
 // A voter that starts from an old copy of its disk cannot know that. With another voter that is
@@ -19,7 +19,7 @@ import (
 // still has them stop, instead of giving up the last copy.
 const committedEndFile = "committed-end"
 
-// ErrHistoryDiffers means that the leader lacks metadata that this voter knows to be committed.
+// ErrHistoryDiffers means that the leader lacks metadata that this node knows to be committed.
 var ErrHistoryDiffers = errors.New("the active controller lacks metadata that was committed")
 
 // openCommittedEnd sets committed, and gives the store the file.

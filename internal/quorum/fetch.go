@@ -151,7 +151,7 @@ func (n *Node) Status() Status {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	st.IsLeader, st.Failed = n.leading, n.failed
+	st.IsLeader, st.Failed, st.Doubt = n.leading, n.failed, n.doubt
 	st.CatchingUp, st.WaitingFor = n.catchUp != nil, n.silentLocked()
 	st.IsVoter = n.isVoterLocked()
 	for _, v := range n.voters.voters {

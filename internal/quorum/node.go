@@ -75,8 +75,9 @@ type Node struct {
 	catchUp *catchUp
 	// acknowledged is the commit index of the last heartbeat, with the term of that heartbeat.
 	acknowledged point
-	// committed is the last batch that this voter knows to be committed, across restarts.
+	// committed is the last batch that this node knows to be committed, across restarts.
 	committed point
+	doubt     error // see Status.Doubt
 	// voterSeen and observerSeen hold what the other nodes last told this one, by node id.
 	voterSeen, observerSeen map[int32]ReplicaState
 	failed                  error

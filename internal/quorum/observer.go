@@ -21,7 +21,8 @@ type observer struct {
 	delivered point // the last batch that the listeners have
 	leaderHW  int64
 	told      Leadership
-	asked     int // counts the voters that were asked in vain
+	compared  bool // with the controller that has answered since the last failure
+	asked     int  // counts the voters that were asked in vain
 	// slow is the address of the last controller that took long to fail. It is passed over until slowUntil.
 	slow      string
 	slowUntil time.Time
@@ -52,8 +53,8 @@ func (n *Node) observe() error {
 		if !errors.Is(err, errFetch) {
 			return err
 		}
-		if time.Since(quietSince) > complainEvery {
-			quietSince = time.Now()
+		if o.compared = false; time.Since(quietSince) > complainEvery {
+			quietSince, err = time.Now(), errors.Join(err, o.doubt)
 			n.log.Warn("this broker gets no metadata; check that a majority of the controllers runs and can be reached", "asked", from.Address(), "err", err)
 		}
 		from = o.afterFailure(from, epoch, res, time.Since(began))
@@ -92,21 +93,40 @@ func (o *observer) nextVoter() Voter {
 	return known[o.asked%len(known)]
 }
 
-// fetch asks a voter for what follows this log, and acts on the answer. The request names the
-// newest epoch that this node knows, so a leader that was deposed refuses it.
-func (o *observer) fetch(from Voter) (FetchResult, error) {
-	last, epoch := o.meta.last(), o.fetchState().LeaderEpoch
+// ask asks a voter for what follows last. The request names the newest epoch that this node knows, so a
+// leader that was deposed refuses it.
+func (o *observer) ask(from Voter, last point, maxBytes int) (FetchResult, error) {
+	epoch := o.fetchState().LeaderEpoch
 	res, err := o.opts.Fetcher.FetchLog(o.ctx, from, FetchInput{
 		FetchOffset: last.end, LastFetchedEpoch: last.epoch, CurrentLeaderEpoch: epoch,
-		HighWatermark: o.leaderHW, MaxBytes: o.opts.Config.FetchMaxBytes,
+		HighWatermark: o.leaderHW, MaxBytes: maxBytes,
 	})
 	if kerrors.CodeOf(err) == kerrors.InconsistentClusterID {
-		return res, errorf("the controller at %s does not belong to cluster %s, for which %s was formatted: correct the address, or format an empty directory with the right --cluster-id",
-			from.Address(), o.opts.ClusterID, o.opts.Dir)
+		return res, errorf("the controller at %s does not belong to cluster %s, for which %s was formatted: %s",
+			from.Address(), o.opts.ClusterID, o.opts.Dir, o.otherClusterAdvice())
+	}
+	if res.LeaderID >= 0 && res.LeaderEpoch > 0 {
+		o.noteLeaderEpoch(res)
 	}
 	if err != nil {
 		o.noteRefusal(res, err, epoch)
 		return res, fmt.Errorf("%w: %w", errFetch, err)
+	}
+	return res, nil
+}
+
+// fetch asks a voter for what follows this log, and acts on the answer.
+func (o *observer) fetch(from Voter) (FetchResult, error) {
+	if !o.compared {
+		if res, err := o.compare(from); err != nil {
+			return res, err
+		}
+		o.compared = true
+	}
+	last, epoch := o.meta.last(), o.fetchState().LeaderEpoch
+	res, err := o.ask(from, last, o.opts.Config.FetchMaxBytes)
+	if err != nil {
+		return res, err
 	}
 	o.tell(Leadership{Epoch: epoch, LeaderID: res.LeaderID, Address: from.Address()})
 	switch {
@@ -181,9 +201,9 @@ func (o *observer) append(last point, batches []byte) error {
 func (o *observer) truncate(leader EpochEnd) error {
 	p := o.meta.last()
 	for p.epoch > leader.Epoch || p.end > leader.EndOffset {
-		if p.index == o.delivered.index {
-			return errorf("the controllers no longer have metadata that was committed: their epoch %d ends at offset %d, and %s has epoch %d up to offset %d. "+
-				"Were they formatted again, or restored from a backup?", leader.Epoch, leader.EndOffset, o.dir, p.epoch, p.end)
+		if p.index <= max(o.delivered.index, o.committed.index) {
+			return errorf("%w: its epoch %d ends at offset %d, and %s has epoch %d up to offset %d. %s",
+				ErrHistoryDiffers, leader.Epoch, leader.EndOffset, o.dir, p.epoch, p.end, lostHistory)
 		}
 		p = o.meta.nearest(p.index - 1)
 	}
@@ -200,8 +220,8 @@ func (o *observer) truncate(leader EpochEnd) error {
 
 // installSnapshot replaces the log with the leader's snapshot.
 func (o *observer) installSnapshot(from Voter, id SnapshotID) error {
-	if id.Offset <= o.delivered.end {
-		return fmt.Errorf("%w: the leader offers snapshot %s, and this node is at offset %d already", errFetch, id.name(), o.delivered.end)
+	if id.Offset < o.committed.end || id.Offset <= o.delivered.end {
+		return fmt.Errorf("%w: the leader offers snapshot %s, and this node is at offset %d already. %s", errFetch, id.name(), o.committed.end, lostHistory)
 	}
 	p := point{uint64(id.Offset), id.Offset, id.Epoch}
 	// The index is invented. If this node was a controller once, it cannot be one again with this log.
@@ -225,6 +245,9 @@ func (o *observer) installSnapshot(from Voter, id SnapshotID) error {
 
 func (o *observer) publishCommitted() error {
 	upTo, ok := o.meta.boundary(min(o.leaderHW, o.meta.last().end))
+	if ok {
+		o.noteCommitted(upTo)
+	}
 	for ok && o.delivered.index < upTo.index {
 		ents, err := o.meta.Entries(o.delivered.index+1, upTo.index+1, scanBytes)
 		if err != nil {

@@ -103,8 +103,10 @@ func (n *Node) recoverLog(store *store, newest SnapshotID) error {
 	n.durableEnd.Store(store.EndOffset())
 	n.hw.Store(base.end)
 	if n.isObserver() {
-		n.epoch = n.meta.last().epoch
-		return nil
+		if n.epoch = n.meta.last().epoch; n.stopped {
+			return nil
+		}
+		return n.openCommittedEnd()
 	}
 	restored, err := exists(n.fs, filepath.Join(n.dir, lostFile)) // perhaps from before the quorum has grown
 	if err != nil {

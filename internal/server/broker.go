@@ -195,7 +195,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 		publisher{"groups", b.groups.OnMetadata},
 		publisher{"replicas", b.replicas.ApplyDelta},
 	} {
-		if err := b.loader.AddPublisher(ctx, p); err != nil {
+		if err := b.loader.AddPublisher(ctx, &ownHistory{Publisher: p, nodeID: b.cfg.NodeID, die: b.die}); err != nil {
 			return err
 		}
 	}

@@ -259,6 +259,8 @@ func (s *base) awaitOrDie(ctx context.Context, what string, done <-chan struct{}
 		if st := s.node.Status(); len(st.WaitingFor) > 0 {
 			err = fmt.Errorf("%w: this controller's metadata log is empty or incomplete, and it waits for the controllers %v; "+
 				"a new cluster needs all its controllers, an existing one a majority that has its metadata", err, st.WaitingFor)
+		} else if st.Doubt != nil {
+			err = fmt.Errorf("%w: %w", err, st.Doubt)
 		} else if !s.cfg.Alone && st.LeaderID < 0 {
 			err = fmt.Errorf("%w: no controller is active; start a majority of the controllers, and check that they can reach each other", err)
 		}
