@@ -29,9 +29,6 @@ type Format struct {
 	MetadataVersion int16
 	// Users can log in from the first start of the cluster.
 	Users []scram.Credential
-	// Founders are such users too, from the file with which the cluster was founded. They ask nothing of a node
-	// that is formatted already.
-	Founders []scram.Credential
 }
 
 var clusterID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,128}$`)

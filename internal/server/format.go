@@ -54,10 +54,7 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 		if err := s.formatMetadataLog(voters, f); err != nil {
 			return err
 		}
-		// With a new disk, the arguments are the old ones. A node that has joined since then has other first records.
-		if clusterID = s.dirs.ClusterID; s.dirs.Formatted {
-			return nil
-		}
+		clusterID = s.dirs.ClusterID
 		return s.checkFirstRecords(f)
 	})
 	return clusterID, err
@@ -92,7 +89,7 @@ func (s *base) checkFirstRecords(f config.Format) error {
 		return nil
 	}
 	records, err := quorum.ReadBootstrap(s.fs, s.metadataDir().Path)
-	if err != nil {
+	if err != nil || joinedLater(records) {
 		return err
 	}
 	for _, r := range records {
@@ -110,6 +107,15 @@ func (s *base) checkFirstRecords(f config.Format) error {
 		}
 	}
 	return nil
+}
+
+// joinedLater reports whether first records are those of a node that has joined a running cluster, which end with a
+// NoOpRecord. They say nothing about the arguments with which that cluster was formatted.
+func joinedLater(first []recordschema.MetadataRecord) bool {
+	return slices.ContainsFunc(first, func(r recordschema.MetadataRecord) bool {
+		_, mark := r.(*recordschema.NoOpRecord)
+		return mark
+	})
 }
 
 // distrustNewDisk is for a metadata directory that gets its id from --initial-controllers. A
@@ -133,7 +139,7 @@ func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
 func (s *base) formatOptions(f config.Format, level int16) quorum.FormatOptions {
 	features := controller.FeaturesAt(cmp.Or(f.MetadataVersion, controller.MetadataVersion))
 	features[formats.Feature] = level
-	in := controller.BootstrapInput{Features: features, MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: slices.Concat(f.Users, f.Founders)}
+	in := controller.BootstrapInput{Features: features, MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: f.Users}
 	return quorum.FormatOptions{NewCluster: f.NewCluster, Bootstrap: controller.BootstrapSnapshotRecords(in), NowMs: time.Now().UnixMilli()}
 }
 

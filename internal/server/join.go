@@ -19,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/quorum/membership"
+	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -280,6 +281,7 @@ func (j *joiner) enter(ctx context.Context, active membership.Answer) (string, c
 			}
 		}
 		o := j.formatOptions(config.Format{}, 0)
+		o.Bootstrap = append(o.Bootstrap, &recordschema.NoOpRecord{}) // see joinedLater
 		o.Joins = j.cfg.IsController && !w.Static
 		o.WantsVote = o.Joins
 		return quorum.Format(j.fs, j.metadataDir().Path, o)

@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/formats"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/scram"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
@@ -114,6 +115,25 @@ func (c *cluster) listControllers(ids ...int) {
 	c.set = append(c.set, "controller.quorum.bootstrap.servers="+strings.Join(addresses, ","))
 }
 
+// formatAgain formats a stopped node with a first user.
+func (c *cluster) formatAgain(id int) error {
+	user, err := scram.ParseArgument("SCRAM-SHA-512=[name=root,password=secret]", []byte("salt"))
+	if err == nil {
+		_, err = newServer(c.config(id), Options{fs: c.disks[id]}).format(config.Format{Users: []scram.Credential{user}})
+	}
+	return err
+}
+
+func TestFormatDoesNotPretendToAddAUser(t *testing.T) {
+	c := newCluster(t, combined)
+	if _, err := newServer(c.config(0), Options{fs: c.disks[0]}).format(config.Format{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.formatAgain(0); err == nil || !strings.Contains(err.Error(), `--add-scram cannot add "root"`) {
+		t.Errorf("the second format ended with %v", err)
+	}
+}
+
 func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 	c := newCluster(t, combined, combined, combined, "broker")
 	c.set = []string{"broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500"}
@@ -127,6 +147,9 @@ func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 	})
 	c.beginJoin(1, true).ends(t, config.JoinUnchanged) // also while the node runs
 	c.beginJoin(3, false).ends(t, config.JoinJoined)
+	if err := c.formatAgain(3); err != nil { // as a start script does, or an operator for a new disk
+		t.Errorf("a format of a node that has joined: %v", err)
+	}
 	c.start(3)
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Topics = []kmsg.CreateTopicsRequestTopic{{

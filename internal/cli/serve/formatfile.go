@@ -63,7 +63,7 @@ func withFormatFile(f config.Format, settings string) (config.Format, error) {
 		return f, fmt.Errorf("%s: add_scram: %w", path, err)
 	}
 	if !slices.ContainsFunc(f.Users, func(u scram.Credential) bool { return u.User == user.User && u.Mechanism == user.Mechanism }) {
-		f.Founders = append(f.Founders, user)
+		f.Users = append(f.Users, user)
 	}
 	return f, nil
 }
