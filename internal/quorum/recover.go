@@ -132,7 +132,8 @@ func (n *Node) checkVoters(st recordschema.QuorumState) error {
 	switch {
 	case static && len(set) == 0 && len(had) > 0 && len(n.opts.BootstrapServers) > 0:
 		return errorf("%s has the static voters %v: keep controller.quorum.voters until \"tidemark cluster voters upgrade\" has been run", n.dir, had)
-	case len(n.voters.voters) == 0 && (static || len(n.othersLocked()) == 0):
+	case len(n.voters.voters) == 0 && (static || len(n.othersLocked()) == 0),
+		static && len(set) == 1 && len(had) == 0 && n.meta.last().end > 0: // the log of a broker
 		return errorf("%s belongs to a node of a larger cluster: start it with the process.roles and the controllers that it was formatted with", n.dir)
 	case static && len(had) > 0 && !slices.Equal(had, set):
 		return errorf("controller.quorum.voters names the nodes %v, but the voters of %s are %v: change the setting back; docs/voters.md says how voters are added and removed", set, n.dir, had)

@@ -297,6 +297,25 @@ func TestNoSecondCluster(t *testing.T) {
 	c.refuses(0, config.ErrNeedsFormat.Error())
 }
 
+// Apache Kafka's single node often has controller.quorum.voters, and then its log and its snapshots record no voters.
+func TestSingleStaticVoter(t *testing.T) {
+	c := newCluster(t, "broker,controller", "controller")
+	c.set = []string{c.staticVoters(0, 1)}
+	c.format(config.Format{}, 0)
+	c.set = []string{c.staticVoters(0), "metadata.log.max.record.bytes.between.snapshots=500"}
+	c.start(0)
+	c.createTopic(0, "t")
+	c.stop(0)
+	c.start(0)
+	c.awaitMetadata(0, 1, 1)
+	c.stop(0)
+
+	if err := c.disks[0].Remove("/data/__cluster_metadata-0/quorum-state"); err != nil { // like the log of a broker
+		t.Fatal(err)
+	}
+	c.refuses(0, "belongs to a node of a larger cluster")
+}
+
 // TestReplicationOverTLS: the inter-broker listener asks for a certificate, and a follower shows
 // that of its own listener.
 func TestReplicationOverTLS(t *testing.T) {

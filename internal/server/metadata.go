@@ -27,6 +27,9 @@ func (s *base) openQuorum(context.Context) (err error) {
 	s.onRelease(stopListeners, infallible(s.voters.Close))
 	o := s.quorumOptions()
 	o.Endpoints, o.Transport = s.controllerEndpoints(), s.voters
+	if s.cfg.Alone && len(s.cfg.Voters) == 1 && s.cfg.Voters[0].ID == s.cfg.NodeID {
+		o.StaticVoters = []quorum.Voter{s.voter(s.cfg.Voters[0], types.UUID{})} // a log of Apache Kafka may record no voters
+	}
 	o.OnFatal, o.OnSync = s.die, s.metrics.Storage().MetadataSync
 	if !s.cfg.IsController {
 		o.Fetcher = s.voters
