@@ -106,7 +106,9 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 		progress.End()
 		if err != nil {
 			rest := cover.Of(c, cluster.GapOf("what became of the other records", err))
-			_ = report(a, topic, maskedSteps(masks, records, steps[:done]), o, cover.All(verdict, faultless(rest)))
+			if done > 0 || a.JSON() { // an empty table would say that no record matches
+				_ = report(a, topic, maskedSteps(masks, records, steps[:done]), o, cover.All(verdict, faultless(rest)))
+			}
 			return explain(err)
 		}
 	}

@@ -1,12 +1,17 @@
 package quarantine
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 func benchWithRecords(t *testing.T, n int) (*bench, *kfake.Cluster) {
@@ -53,4 +58,50 @@ func TestAPartitionThatCannotBeReadIsAGap(t *testing.T) {
 	for _, command := range []string{"list " + dlq, "show " + dlq + " 0:0", "redrive " + dlq + " --all --yes", "drop " + dlq + " 0:0 --format json"} {
 		b.want(3, command+" --timeout 1s", "UNDECIDED", "the records of "+dlq, "!has no record at")
 	}
+}
+
+func TestARedriveThatMayNotMarkSendsNothing(t *testing.T) {
+	b := newBench(t, testkit.StartServer(t, "", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"--set", "allow.everyone.if.no.acl.found=true", "--set", "offsets.topic.num.partitions=1").Bootstrap())
+	adm := kadm.NewClient(b.cl)
+	if _, err := adm.CreateTopics(t.Context(), 1, 1, nil, dlq, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	b.put(0, 0)
+	onlyRead := kadm.NewACLs().Topics(dlq).Allow("User:ANONYMOUS").AllowHosts().Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+	if _, err := adm.CreateACLs(t.Context(), onlyRead); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Await(t, "the ACL", func(ctx context.Context) error {
+		found, err := adm.DescribeACLs(ctx, onlyRead)
+		if err == nil && len(found[0].Described) == 0 {
+			return errors.New("the broker does not have it")
+		}
+		return err
+	})
+	b.want(1, "redrive "+dlq+" --all --yes", "nothing was sent", "needs Write on "+dlq, "!no record matches")
+	ends, err := adm.ListEndOffsets(t.Context(), "orders")
+	if end, ok := ends.Lookup("orders", 0); err != nil || !ok || end.Offset != 0 {
+		t.Errorf("the end of orders is %+v: %v", end, err)
+	}
+}
+
+func TestARedriveWhoseMarkFailsSaysThatItHasSent(t *testing.T) {
+	b, c := benchWithRecords(t, 2)
+	if err := b.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	writes := 0
+	c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		if writes++; writes == 1 { // the copy
+			return nil, nil, false
+		}
+		topic, resp := req.(*kmsg.ProduceRequest).Topics[0], req.ResponseKind().(*kmsg.ProduceResponse)
+		resp.Topics = []kmsg.ProduceResponseTopic{{
+			Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.InvalidRecord.Code}},
+		}}
+		return resp, nil, true
+	})
+	b.want(1, "redrive "+dlq+" --all --yes", "redriven", "0:0 was sent to orders/0:1, and another redrive may send it again", "!key-1", "!no record matches")
 }

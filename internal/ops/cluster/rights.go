@@ -31,6 +31,17 @@ func (r *Reader) Allows(ctx context.Context, right kmsg.ACLOperation) (allowed, 
 	return resp.ClusterAuthorizedOperations&(1<<right) != 0, true, nil
 }
 
+// LacksOnTopic reports whether the cluster says that the user lacks a right on a topic. If it does not answer, or
+// does not list the rights, the result is false.
+func (r *Reader) LacksOnTopic(ctx context.Context, topic string, right kmsg.ACLOperation) bool {
+	req := kmsg.NewPtrMetadataRequest()
+	req.IncludeTopicAuthorizedOperations, req.Topics = true, []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	resp, err := req.RequestWith(ctx, r)
+	return err == nil && slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
+		return t.ErrorCode == 0 && t.AuthorizedOperations != math.MinInt32 && t.AuthorizedOperations&(1<<right) == 0
+	})
+}
+
 // mayDescribeCluster reports whether the user has Describe on the cluster. With that right
 // ListGroups names every group; without it, only those that the user may describe.
 func (r *Reader) mayDescribeCluster(ctx context.Context) (bool, error) {

@@ -3,12 +3,16 @@ package quarantine
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // Error is an error of the cluster, with what was tried.
@@ -111,8 +115,13 @@ func samePartition(topic string) func(*kgo.Record, int) int {
 
 // Apply carries out the steps that are not refused, and updates them. cl must have been
 // created with ClientOptions. If it returns an error, done is the number of steps that
-// were completed before.
+// were carried out. The last of them may be a redrive that is not marked, which the error then says.
 func (c *Contents) Apply(ctx context.Context, cl *kgo.Client, steps []Step, o Change) (done int, err error) {
+	if o.Redrive && slices.ContainsFunc(steps, func(s Step) bool { return !s.Refused() }) {
+		if err := c.mayMark(ctx, cl, o); err != nil {
+			return 0, err
+		}
+	}
 	if err := c.mark(ctx, cl, o, c.old...); err != nil { // old marks expire
 		return 0, err
 	}
@@ -130,15 +139,28 @@ func (c *Contents) Apply(ctx context.Context, cl *kgo.Client, steps []Step, o Ch
 			case <-time.After(time.Duration(float64(time.Second) / o.Rate)):
 			}
 		}
-		err := c.do(ctx, cl, &steps[i], o)
-		if err == nil { // only after the copy was acknowledged
-			err = c.mark(ctx, cl, o, steps[i].record)
+		if err := c.do(ctx, cl, &steps[i], o); err != nil {
+			return i, err
 		}
-		if err != nil {
+		switch err := c.mark(ctx, cl, o, steps[i].record); { // only after the copy was acknowledged
+		case err != nil && o.Redrive:
+			s := &steps[i]
+			return i + 1, &Error{fmt.Sprintf("%s %d:%d was sent to %s, and another redrive may send it again", c.Topic, s.Partition, s.Offset, s.To), err}
+		case err != nil:
 			return i, err
 		}
 	}
 	return len(steps), nil
+}
+
+// mayMark refuses a user who could send a record back and then not mark it, and so would send it with every try.
+func (c *Contents) mayMark(ctx context.Context, cl *kgo.Client, o Change) error {
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	if cluster.New(cl, o.Timeout).LacksOnTopic(ctx, c.Topic, kmsg.ACLOperationWrite) {
+		return &Error{"nothing was sent, because marking records as handled needs Write on " + c.Topic, kerr.TopicAuthorizationFailed}
+	}
+	return nil
 }
 
 // do redrives or drops one record.
