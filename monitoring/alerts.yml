@@ -59,7 +59,7 @@ groups:
           summary: "{{ $labels.topic }}/{{ $labels.partition }} has fewer replicas in sync than assigned"
           description: "It still serves. The next failure may stop it."
       - alert: NoController
-        expr: max(tidemark_controller_active) < 1
+        expr: max by (cluster) (tidemark_controller_active) < 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -121,8 +121,12 @@ groups:
         annotations:
           summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}/{{ $labels.partition }}, and has no dead letters"
           description: "They used up their deliveries. `tidemark queue describe {{ $labels.group }}` lists them; read them before retention does."
+      # A series that begins above 0 has no increase. The verdict tells that its last record is from this hour.
       - alert: QueueGivesUpRecords
-        expr: increase(tidemark_queue_given_up_total[15m]) > 0
+        expr: >-
+          increase(tidemark_queue_given_up_total[15m]) > 0
+          or ((tidemark_queue_given_up_total > 0 unless tidemark_queue_given_up_total offset 15m)
+          and ignoring (verdict) tidemark_line_verdict{verdict="GIVEN-UP"} == 1)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} gives up records of {{ $labels.topic }}/{{ $labels.partition }}"

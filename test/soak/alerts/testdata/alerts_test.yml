@@ -86,6 +86,13 @@ tests:
       - {series: 'tidemark_controller_active{instance="b"}', values: 0x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="NoController"}', value: 1}]}
+  - name: the controller of another cluster does not count
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_controller_active{cluster="prod",instance="a"}', values: 0x20}
+      - {series: 'tidemark_controller_active{cluster="test",instance="b"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="NoController"}', value: 1}]}
   - interval: 1m
     input_series:
       - {series: 'tidemark_tls_certificate_expiry_seconds{listener="SSL"}', values: 86400x20}
@@ -136,6 +143,15 @@ tests:
       - {series: 'tidemark_queue_given_up_total{group="resize",topic="images",partition="0"}', values: 3x15 4x5}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="QueueGivesUpRecords"}', value: 1}]}
+  - name: a queue gives a record up before its first scrape
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_queue_given_up_total{group="resize",topic="images",partition="0"}', values: _x5 1x20}
+      - {series: 'tidemark_line_verdict{group="resize",topic="images",partition="0",verdict="GIVEN-UP"}', values: _x5 1x20}
+      - {series: 'tidemark_queue_given_up_total{group="long-ago",topic="images",partition="0"}', values: _x5 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 6m, exp_samples: [{labels: '{alertname="QueueGivesUpRecords"}', value: 1}]}
+      - {expr: *firing, eval_time: 25m, exp_samples: []}
   - interval: 1m
     input_series:
       - {series: 'tidemark_line_verdict{group="resize",topic="images",partition="0",verdict="FULL"}', values: 1x20}
