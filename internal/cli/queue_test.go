@@ -52,7 +52,11 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 		s.comesTo(1, "group save workers -", "(?s)share group.*tidemark queue describe workers.*tidemark queue reset workers --topic")
 		worker.Close()
 
-		s.comesTo(0, "queue reset workers --all-topics --to start --yes", "2 records read again")
+		// The offsets 3 to 5 are finished, and a reset forgets that.
+		s.comesTo(0, "queue reset workers --all-topics --to 2", "3 records read again")
+		s.comesTo(0, "group reset workers --all-topics --to 4", "2 records skipped, at most 2 read again")
+		s.comesTo(0, "queue reset workers --all-topics --to end", "4 records skipped\n")
+		s.comesTo(0, "queue reset workers --all-topics --to start --yes", "5 records read again")
 		s.comesTo(4, "queue delete workers", `(?s)jobs +0 +0 +6 +6.*needs a yes`)
 		s.run(0, nil, "queue delete workers --topic jobs --yes")
 		s.comesTo(0, "queue describe workers --format json", `"partitions": \[\]`)

@@ -56,7 +56,7 @@ func (v *viewer) moveCommits(ctx context.Context, p preview, group string, apply
 		p.Blocked = "The group has " + words.Of(len(view.Members), "member") + ". Stop its consumers first: they would overwrite the change with their next commit, so the cluster refuses it."
 	}
 	if view.Type == groups.Share {
-		p.Notes = append(p.Notes, "This is a share group: all records from the new start on are delivered, also those that are finished.")
+		p.Notes = append(p.Notes, "This is a share group: all records from the new start on are delivered, also those that are finished. The list of those that were given up is dropped.")
 	}
 	p.moves(moves)
 	if apply && p.Blocked != "" {
@@ -77,7 +77,7 @@ func (p *preview) moves(moves []groups.Move) {
 		if m.Before != nil {
 			before, now = *m.Before, fmt.Sprint(*m.Before)
 		}
-		again, skipped = again+max(0, before-m.After), skipped+max(0, m.After-before)
+		again, skipped = again+max(0, before-m.After)+m.FinishedAhead, skipped+max(0, m.After-before)
 		if i >= maxMoves {
 			continue
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
-const deliveredAgain = "Records beyond the new start are delivered again, even if they are finished"
+const deliveredAgain = "Records beyond the new start are delivered again, even if they are finished, and the list of those that were given up is dropped"
 
 func queueDescribeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{

@@ -23,6 +23,9 @@ func showQueue(a *app.App, q *groups.Queue) error {
 		a.Printf(", dead letters in %s", q.DeadLetterTopic)
 	}
 	a.Printf("\n")
+	if q.SettingsUnread != "" {
+		a.Printf("whether it has a dead-letter topic was not seen: %s\n", q.SettingsUnread)
+	}
 	showQueuePartitions(a, q)
 	if len(q.Workers) > 0 {
 		t := app.NewTable("WORKER", "CLIENT", "HOST", "TOPICS", ">HOLDS", "LONGEST")

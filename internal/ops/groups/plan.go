@@ -42,6 +42,8 @@ type Move struct {
 	LogEnd    int64  `json:"log_end"`
 	// Clamped is true if the target was outside the log.
 	Clamped bool `json:"clamped,omitempty"`
+	// FinishedAhead is for share groups: at most so many records beyond Before are finished, and are read again.
+	FinishedAhead int64 `json:"finished_ahead,omitempty"`
 	// Metadata is committed with After.
 	Metadata string `json:"-"`
 }
@@ -79,7 +81,7 @@ func (t Target) move(r Position, at func(Position) (int64, error)) (Move, error)
 		}
 	}
 	m.After = min(max(want, m.LogStart), m.LogEnd)
-	m.Clamped = m.After != want
+	m.Clamped, m.FinishedAhead = m.After != want, min(r.finished, m.LogEnd-m.After)
 	return m, nil
 }
 
@@ -88,10 +90,12 @@ func (m Move) Effect() string {
 	s := "first commit"
 	if m.Before != nil {
 		switch d := m.After - *m.Before; {
-		case d < 0:
-			s = words.Of(-d, "record") + " read again"
+		case d > 0 && m.FinishedAhead > 0:
+			s = words.Of(d, "record") + " skipped, at most " + words.Count(m.FinishedAhead) + " read again"
 		case d > 0:
 			s = words.Of(d, "record") + " skipped"
+		case d < 0 || m.FinishedAhead > 0:
+			s = words.Of(m.FinishedAhead-d, "record") + " read again"
 		default:
 			s = "no change"
 		}

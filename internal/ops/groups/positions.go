@@ -39,6 +39,8 @@ type Position struct {
 
 	// Unread is true if Problem describes something that could not be read.
 	Unread bool `json:"-"`
+
+	finished int64 // so many offsets beyond the start of a share group are finished, at most
 }
 
 // Positions combines commits, assignments and log bounds.
@@ -76,7 +78,26 @@ func Positions(ctx context.Context, from *cluster.Reader, v View) ([]Position, e
 			row.Member, row.Instance = m.ID, m.Instance
 		}
 	}
+	for _, q := range o.Groups[0].Queues {
+		if row := seen[q.Topic][q.Partition]; row != nil {
+			row.finished = finishedAhead(o.Logs, q)
+		}
+	}
 	return withLogs(o.Logs, seen), nil
+}
+
+// finishedAhead returns how many offsets beyond the start of a queue are finished, at most.
+func finishedAhead(logs *logbounds.Bounds, q cluster.Queue) int64 {
+	if q.Report != nil {
+		return q.Report.Finished
+	}
+	start, begun := q.Start.Get()
+	end, err := logs.Find(logs.HighWatermark, q.Topic, q.Partition)
+	if !begun || err != nil {
+		return 0
+	}
+	unfinished, _ := q.Unfinished.Get() // 0 if the cluster does not tell
+	return max(0, end.Offset-start-unfinished)
 }
 
 func (r *Position) commit(o cluster.Commit) {

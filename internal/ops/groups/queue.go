@@ -24,8 +24,10 @@ type Queue struct {
 	State      string           `json:"state"`
 	Workers    []Worker         `json:"workers"`
 	Partitions []QueuePartition `json:"partitions"`
-	// DeadLetterTopic is empty if the group has none, or its settings could not be read.
+	// DeadLetterTopic is empty if the group has none, or its settings could not be read. SettingsUnread tells why
+	// they could not. That is no gap, because no number depends on them.
 	DeadLetterTopic string     `json:"dead_letter_topic,omitempty"`
+	SettingsUnread  string     `json:"settings_unread,omitempty"`
 	Gaps            cover.Gaps `json:"gaps,omitempty"`
 
 	rows []Position // with the start offsets as commits
@@ -79,7 +81,13 @@ func LoadQueue(ctx context.Context, from *cluster.Reader, group string) (Queue, 
 	q.State = g.State
 	q.addPartitions(o.Logs, g.Queues)
 	q.addWorkers(g.Members)
-	q.DeadLetterTopic, _ = from.DeadLetterTopic(ctx, group) // nothing depends on it
+	var err error
+	if q.DeadLetterTopic, err = from.DeadLetterTopic(ctx, group); err != nil {
+		q.SettingsUnread = err.Error()
+		if cluster.GapOf("", err).Cause == cover.Permission {
+			q.SettingsUnread = "that needs DescribeConfigs on the group"
+		}
+	}
 	q.Gaps = append(q.Gaps, from.HiddenTopics(ctx, nil)...)
 	return q, nil
 }
@@ -93,7 +101,7 @@ func optional(o boundary.Offset) *int64 {
 
 func (q *Queue) addPartitions(logs *logbounds.Bounds, queues []cluster.Queue) {
 	for _, at := range queues {
-		row := Position{Topic: at.Topic, Partition: at.Partition, Epoch: -1, Committed: optional(at.Start)}
+		row := Position{Topic: at.Topic, Partition: at.Partition, Epoch: -1, Committed: optional(at.Start), finished: finishedAhead(logs, at)}
 		if err := cmp.Or(at.Err, at.ReportErr); err != nil {
 			row.Problem, row.Unread = err.Error(), at.Err != nil
 		}
