@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
@@ -176,7 +178,15 @@ var errNotFound = &problem{http.StatusNotFound, "There is no such page.", "Every
 
 // forbidden reports whether the cluster has refused something because the user lacks a right.
 func forbidden(err error) bool {
+	if unread, ok := errors.AsType[*quarantine.UnreadError](err); ok {
+		return onlyForbidden(unread.Gaps)
+	}
 	return err != nil && cluster.GapOf("", err).Cause == cover.Permission
+}
+
+// onlyForbidden reports whether all gaps come from rights that the user lacks.
+func onlyForbidden(gaps cover.Gaps) bool {
+	return !slices.ContainsFunc(gaps, func(g cover.Gap) bool { return g.Cause != cover.Permission })
 }
 
 // page returns a handler that shows a page.

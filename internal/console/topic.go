@@ -81,7 +81,7 @@ func (v *viewer) topic(r *http.Request) (page, error) {
 // unseen is the problem of something that is not in a list which has gaps. It is the same whether
 // the thing exists or not.
 func unseen(what string, gaps cover.Gaps) error {
-	if slices.ContainsFunc(gaps, func(g cover.Gap) bool { return g.Cause != cover.Permission }) {
+	if !onlyForbidden(gaps) {
 		return &problem{http.StatusBadGateway, what + " was not seen.", "It may be among what could not be read. The overview names that."}
 	}
 	return &problem{http.StatusNotFound, what + " was not seen.", "Either it does not exist, or your user may not describe it."}

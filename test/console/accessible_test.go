@@ -9,8 +9,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// accessible checks the page with axe-core, and that nobody has to scroll sideways. rules are
-// some rules of axe-core; without any it checks all: contrast, names, landmarks, headings.
+// accessible checks the page with axe-core, that nobody has to scroll sideways, and that no tile is empty.
+// rules are some rules of axe-core; without any it checks all: contrast, names, landmarks, headings.
 func (t *tab) accessible(rules ...string) {
 	t.t.Helper()
 	if !t.checked {
@@ -41,5 +41,10 @@ func (t *tab) accessible(rules ...string) {
 	var wide int
 	if t.eval(`document.documentElement.scrollWidth - innerWidth`, &wide); wide > 0 {
 		t.t.Errorf("%s is %d pixels too wide", where, wide)
+	}
+	var empty int
+	if t.eval(`Math.round(Math.max(0, ...[...document.querySelectorAll(".numbers:not(.small)")].map((row) =>
+		row.getBoundingClientRect().right - row.lastElementChild.getBoundingClientRect().right)))`, &empty); empty > 2 {
+		t.t.Errorf("%s has an empty tile of %d pixels", where, empty)
 	}
 }

@@ -1,6 +1,10 @@
 package console
 
 import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -81,4 +85,42 @@ func queue(t *testing.T, s *scene, tab *tab) {
 	tab.visit("/why?group=invoices&topic=jobs&partition=0", "is unfinished", "What would move it")
 	tab.accessible()
 	tab.keep("wide")
+}
+
+// queuesOfAnn checks that a console with the rights of ann tells what it may not see from what is not there.
+func queuesOfAnn(t *testing.T, c secured, base string) {
+	adm := kadm.NewClient(c.Root())
+	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "dlq.seen"); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Root().ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.seen"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for group, topic := range map[string]string{"seen": "payments", "hidden": "orders"} {
+		starts := kadm.Offsets{}
+		starts.Add(kadm.Offset{Topic: topic})
+		testkit.Await(t, "the start of "+group, func(ctx context.Context) error {
+			answers, err := adm.AlterShareGroupOffsets(ctx, group, starts)
+			if err != nil {
+				return err
+			}
+			refusal, _ := answers.Lookup(topic, 0)
+			return refusal
+		})
+		c.Allow("ann", kmsg.ACLResourceTypeGroup, group, kadm.OpDescribe)
+	}
+	c.Allow("ann", kmsg.ACLResourceTypeTopic, "dlq.seen", kadm.OpDescribe)
+	for _, want := range []struct{ path, text string }{
+		{"/group?name=seen", "dead-letter topic was not seen: that needs DescribeConfigs on the group"},
+		{"/group?name=seen", "No record was given up in the partitions that were seen"},
+		{"/group?name=hidden", "Not everything was seen, and none of its offsets"},
+		{"/quarantine?name=dlq.seen", "Your user may not do this"},
+	} {
+		testkit.Await(t, want.path, func(context.Context) error {
+			if _, body := fetch(t, http.DefaultClient, base+want.path, ""); !strings.Contains(body, want.text) {
+				return fmt.Errorf("the page lacks %q:\n%s", want.text, body)
+			}
+			return nil
+		})
+	}
 }

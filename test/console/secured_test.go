@@ -141,6 +141,7 @@ func TestTheLoginOfAClientFileIsNotUsedForVisitors(t *testing.T) {
 		_, body := fetch(t, http.DefaultClient, base+"/topics", "")
 		return strings.Contains(body, ">payments<") && !strings.Contains(body, ">orders<")
 	})
+	t.Run("queues with too few rights", func(t *testing.T) { queuesOfAnn(t, c, base) })
 }
 
 func TestOpenNodeWithTLSServesAsBefore(t *testing.T) {

@@ -3,7 +3,6 @@ package quarantine
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -55,10 +54,16 @@ func Load(ctx context.Context, cl *kgo.Client, topic string) (*Contents, error) 
 	}
 	c, _ := reading.Seen()
 	if gaps := slices.Concat(c.Unread, c.Unmarked); len(gaps) > 0 {
-		return nil, &Error{"read " + topic, errors.New(gaps.String())}
+		return nil, &Error{"read " + topic, &UnreadError{gaps}}
 	}
 	return c, nil
 }
+
+// UnreadError names what Load could not read.
+type UnreadError struct{ Gaps cover.Gaps }
+
+// Error implements error.
+func (e *UnreadError) Error() string { return e.Gaps.String() }
 
 // Read reads a quarantine topic as far as it can. It waits for a broker no longer than timeout.
 func Read(ctx context.Context, r *cluster.Reader, timeout time.Duration, topic string) (cover.Reading[*Contents], error) {

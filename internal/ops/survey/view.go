@@ -144,7 +144,10 @@ func (v *View) Summary() line.Summary {
 	case cover.Fail:
 		s.Level = line.Bad
 	case cover.Undecided:
-		if !slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.Unknown) }) {
+		switch {
+		case len(v.Lines) == 0: // it may well have committed
+			s.Text, s.Detail = "not everything was seen", "and none of its offsets"
+		case !slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.Unknown) }):
 			s.Text, s.Detail = "not everything was seen", "as far as it was: "+s.String()
 		}
 		s.Level = line.Warning
