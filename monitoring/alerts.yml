@@ -138,6 +138,13 @@ groups:
         annotations:
           summary: "{{ $labels.group }} gets no new records of {{ $labels.topic }}/{{ $labels.partition }}, because too many are unfinished"
           description: "`tidemark why {{ $labels.group }} {{ $labels.topic }}/{{ $labels.partition }}` tells whether they are held or wait for retries."
+      - alert: StreamsGroupDoesNotRun
+        expr: tidemark_group_not_running == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the streams group {{ $labels.group }} has members, and does not run"
+          description: "`tidemark why {{ $labels.group }}` gives the reason, such as a topic that is missing."
       - alert: LogWasTruncated
         expr: tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1
         for: 1m

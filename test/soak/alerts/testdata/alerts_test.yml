@@ -179,6 +179,12 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TransactionHangs"}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'tidemark_group_not_running{group="counter"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="StreamsGroupDoesNotRun"}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'up{job="tidemark-exporter"}', values: 0x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ExporterDown"}', value: 1}]}
