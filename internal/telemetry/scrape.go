@@ -11,6 +11,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
 )
 
 // streamed are the metrics with a series for each partition. The library builds several objects for
@@ -29,24 +31,42 @@ func (r *Registry) streamOnScrape(metrics []*metric, collect func(emit func(m *m
 	r.streamed.Store(s)
 }
 
-// point is the value of a series. Those of one partition share the text of their labels.
-type point struct {
-	labels *string
+// point is the value of a series. Those of one partition share their labels.
+type point[L any] struct {
+	labels *L
 	value  float64
 }
 
-// points collects the series by metric, because the format wants those of a metric together.
-func (s *streamed) points() map[*metric][]point {
-	all := map[*metric][]point{}
+// points collects the series of some metrics by metric, because the formats want those of a metric together.
+func points[L any](s *streamed, metrics []*metric, labelsOf func(names, values []string) L) map[*metric][]point[L] {
+	all := map[*metric][]point[L]{}
+	for _, m := range metrics {
+		all[m] = nil
+	}
 	var names, values []string
-	text := new("")
+	shared := new(L)
 	s.collect(func(m *metric, v float64, labels ...string) {
-		if !slices.Equal(names, m.labels) || !slices.Equal(values, labels) {
-			names, values, text = m.labels, append(values[:0], labels...), new(labelText(m.labels, labels))
+		before, wanted := all[m]
+		if !wanted {
+			return
 		}
-		all[m] = append(all[m], point{text, v})
+		if !slices.Equal(names, m.labels) || !slices.Equal(values, labels) {
+			names, values, shared = m.labels, append(values[:0], labels...), new(labelsOf(m.labels, labels))
+		}
+		all[m] = append(before, point[L]{shared, v})
 	})
 	return all
+}
+
+// write writes the metrics with the given names, or all without any.
+func (s *streamed) write(to io.Writer, format expfmt.Format, names []string) error {
+	metrics := slices.DeleteFunc(slices.Clone(s.metrics), func(m *metric) bool {
+		return len(names) > 0 && !slices.Contains(names, m.name)
+	})
+	if format.FormatType() == expfmt.TypeTextPlain {
+		return s.writeText(to, metrics)
+	}
+	return s.writeFamilies(expfmt.NewEncoder(to, format), metrics)
 }
 
 // escapeText escapes a help text, and escapeLabel the value of a label.
@@ -68,11 +88,11 @@ func labelText(names, values []string) string {
 	return "{" + strings.Join(pairs, ",") + "}"
 }
 
-// write writes the series in Prometheus's text format.
-func (s *streamed) write(to io.Writer) error {
-	all, w := s.points(), bufio.NewWriterSize(to, 32<<10)
+// writeText writes Prometheus's text format. No name of ours needs escaping, whichever kind was asked for.
+func (s *streamed) writeText(to io.Writer, metrics []*metric) error {
+	all, w := points(s, metrics, labelText), bufio.NewWriterSize(to, 32<<10)
 	var b []byte
-	for _, m := range s.metrics {
+	for _, m := range metrics {
 		for i, p := range all[m] {
 			if b = b[:0]; i == 0 {
 				b = append(b, "# HELP "+m.name+" "+escapeText(m.help)+"\n# TYPE "+m.name+" "+string(m.kind)+"\n"...)
@@ -87,8 +107,50 @@ func (s *streamed) write(to io.Writer) error {
 	return w.Flush()
 }
 
-// scraper serves /metrics: first what the library has, then the streamed series. It always answers in
-// the text format, which every scraper reads.
+// labelPairs is like labelText, for protobuf.
+func labelPairs(names, values []string) []*dto.LabelPair {
+	pairs := make([]*dto.LabelPair, len(names))
+	for i := range names {
+		pairs[i] = &dto.LabelPair{Name: &names[i], Value: new(values[i])}
+	}
+	slices.SortFunc(pairs, func(a, b *dto.LabelPair) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return pairs
+}
+
+// writeFamilies writes the forms of protobuf. Only one metric at a time has the library's objects.
+func (s *streamed) writeFamilies(to expfmt.Encoder, metrics []*metric) error {
+	all := points(s, metrics, labelPairs)
+	for _, m := range metrics {
+		if len(all[m]) == 0 {
+			continue
+		}
+		if err := to.Encode(family(m, all[m])); err != nil {
+			return err
+		}
+		delete(all, m)
+	}
+	return nil
+}
+
+func family(m *metric, of []point[[]*dto.LabelPair]) *dto.MetricFamily {
+	f := &dto.MetricFamily{Name: &m.name, Help: &m.help, Type: dto.MetricType_GAUGE.Enum(), Metric: make([]*dto.Metric, len(of))}
+	if m.kind == counter {
+		f.Type = dto.MetricType_COUNTER.Enum()
+	}
+	series := make([]dto.Metric, len(of))
+	for i := range of {
+		series[i].Label, f.Metric[i] = *of[i].labels, &series[i]
+		if m.kind == counter {
+			series[i].Counter = &dto.Counter{Value: &of[i].value}
+		} else {
+			series[i].Gauge = &dto.Gauge{Value: &of[i].value}
+		}
+	}
+	return f
+}
+
+// scraper serves /metrics: first what the library has, then the streamed series in the format that the
+// library has chosen. OpenMetrics is not offered: its page ends with a mark, so nothing could follow.
 type scraper struct {
 	r       *Registry
 	library http.Handler
@@ -112,28 +174,38 @@ func (s *scraper) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	out := &openResponse{ResponseWriter: w, body: w}
-	if acceptsGzip(req) {
+	if prefersGzip(req) {
 		packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
 		defer packed.Close()
 		w.Header().Set("Content-Encoding", "gzip")
 		out.body = packed
 	}
 	plain := req.Clone(req.Context())
-	plain.Header = http.Header{}
+	plain.Header.Del("Accept-Encoding")
 	s.library.ServeHTTP(out, plain)
 	if rest := s.r.streamed.Load(); rest != nil && !out.refused {
-		_ = rest.write(out.body) // the client has left
+		format := expfmt.Format(w.Header().Get("Content-Type"))
+		_ = rest.write(out.body, format, req.URL.Query()["name[]"]) // the client has left
 	}
 }
 
-func acceptsGzip(req *http.Request) bool {
-	for coding := range strings.SplitSeq(req.Header.Get("Accept-Encoding"), ",") {
-		name, weight, weighted := strings.Cut(strings.ReplaceAll(coding, " ", ""), ";q=")
-		if name == "gzip" {
-			return !weighted || strings.Trim(weight, "0.") != ""
+// prefersGzip decides as the library does: gzip must weigh more than no compression.
+func prefersGzip(req *http.Request) bool {
+	var packed, plain float64
+	for coding := range strings.SplitSeq(strings.Join(req.Header.Values("Accept-Encoding"), ","), ",") {
+		name, q, weighted := strings.Cut(strings.ReplaceAll(coding, " ", ""), ";q=")
+		weight := 1.0
+		if weighted {
+			weight, _ = strconv.ParseFloat(q, 64) // 0 if it is no number
+		}
+		switch name {
+		case "gzip":
+			packed = max(packed, weight)
+		case "identity", "*":
+			plain = max(plain, weight)
 		}
 	}
-	return false
+	return packed > plain
 }
 
 // openResponse is a response that goes on after the library's handler has returned.
