@@ -26,8 +26,12 @@ func (l *Loop) Background(f Flushable, sizeBytes int64) {
 	l.lineUp(s)
 }
 
-// lineUp has s synced in its turn.
+// lineUp has s synced in its turn. A requested sync that was postponed needs none.
 func (l *Loop) lineUp(s *slot) {
+	if s.requests > 0 {
+		l.enqueue(s)
+		return
+	}
 	l.undefer(s)
 	if !s.queued && s.turn == nil {
 		s.turn = l.turns.PushBack(s)

@@ -108,3 +108,33 @@ func TestAShortageTakesNoTurnForGood(t *testing.T) {
 		}
 	})
 }
+
+func TestARepeatedSyncThatSomebodyWaitsForTakesNoTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, gate := flusher.New(flusher.Options{}), make(chan struct{})
+		awaited, unawaited := &fakeLog{}, &fakeLog{}
+		for _, f := range []*fakeLog{awaited, unawaited} {
+			f.end.Store(1)
+			f.syncFn = func() error {
+				if f.syncs.Load() == 1 {
+					return vfs.BeforeSync(syscall.ENOSPC)
+				}
+				return nil
+			}
+		}
+		l.Request(awaited)
+		l.Background(unawaited, 1)
+		synctest.Wait()
+		for _, f := range slowLogs(5, gate) {
+			l.Background(f, 8<<20)
+		}
+		time.Sleep(time.Second)
+		if a, u := awaited.durable.Load(), unawaited.durable.Load(); a != 1 || u != 0 {
+			t.Errorf("while the background is busy, the awaited log is durable to %d and the other to %d, want 1 and 0", a, u)
+		}
+		close(gate)
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
