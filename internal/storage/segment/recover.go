@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,8 +43,8 @@ func (s *Segment) Recover(durable int64, visit func(record.Batch), beforeCut fun
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sealed.Store(false)
-	if s.Size() == 0 { // there is no need to open the file
-		if err := s.resetIndexes(); err != nil {
+	if s.Size() == 0 {
+		if err := cmp.Or(s.unreserveEmpty(), s.resetIndexes()); err != nil {
 			return Recovered{}, err
 		}
 		return Recovered{NextOffset: s.base}, s.recovered()

@@ -107,3 +107,13 @@ func (s *Segment) Unreserve() {
 		s.logger.Warn("the disk space reserved for a segment was not given back", "segment", s.FilePath(kindLog), "error", err)
 	}
 }
+
+// unreserveEmpty gives back what an empty segment had reserved before a crash. It passes the cache by,
+// so that a start with many empty partitions keeps no descriptors for them.
+func (s *Segment) unreserveEmpty() error {
+	f, err := s.cache.FS().OpenReadWrite(s.FilePath(kindLog), false)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Unreserve(), f.Close())
+}

@@ -86,6 +86,30 @@ func TestReservationAfterACrashAndAtAClose(t *testing.T) {
 	}
 }
 
+// A power cut can keep a reservation and lose all that was written.
+func TestRecoveryOfAnEmptySegmentGivesBackItsReservation(t *testing.T) {
+	fs := memory(t)
+	s, err := Create(0, options(fs, nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := s.FilePath(kindLog)
+	f, err := fs.OpenReadWrite(path, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := f.Reserve(0, holdMin); err != nil || fs.ReservedBytes(path) == 0 {
+		t.Fatalf("nothing is reserved: %v", err)
+	}
+	if _, err := Open(0, 0, false, options(fs, nil)).Recover(0, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	if n := fs.ReservedBytes(path); n != 0 {
+		t.Errorf("%d bytes are reserved after the recovery", n)
+	}
+}
+
 // TestReserveNeedsNoRoom shows that appends go on when the disk has no room to reserve.
 func TestReserveNeedsNoRoom(t *testing.T) {
 	fs := noReserve{memory(t)}
