@@ -111,7 +111,14 @@ func (osFS) Lock(name string) (io.Closer, error) {
 		f.Close()
 		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
-	return f, nil
+	return lockedFile{f}, nil
 }
+
+// lockedFile is a file whose lock this process holds.
+type lockedFile struct{ *os.File }
+
+// Close unlocks first. The lock lasts as long as any copy of the descriptor, and a child process has one
+// from its fork until its exec.
+func (f lockedFile) Close() error { return errors.Join(unlockFile(f.File), f.File.Close()) }
 
 func (osFS) Usage(dir string) (totalBytes, usableBytes int64, err error) { return usage(dir) }

@@ -34,3 +34,16 @@ func TestReservedBlocks(t *testing.T) {
 		t.Errorf("%d bytes of blocks after giving it back", n)
 	}
 }
+
+// A child process has a copy of each descriptor from its fork until its exec.
+func TestCloseUnlocksWhileACopyOfTheDescriptorIsOpen(t *testing.T) {
+	name := filepath.Join(t.TempDir(), ".lock")
+	lock, err := vfs.OS().Lock(name)
+	must(t, err)
+	copied, err := syscall.Dup(int(lock.(interface{ Fd() uintptr }).Fd()))
+	must(t, err)
+	must(t, lock.Close())
+	lock, err = vfs.OS().Lock(name)
+	must(t, errors.Join(err, syscall.Close(copied)))
+	must(t, lock.Close())
+}
