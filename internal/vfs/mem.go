@@ -343,7 +343,7 @@ func (m *Mem) Stat(name string) (fs.FileInfo, error) {
 	if n == nil {
 		return nil, pathErr("stat", name, fs.ErrNotExist)
 	}
-	return memInfo{name: filepath.Base(name), size: int64(len(n.data)), dir: n.dir, mod: n.mod}, nil
+	return memInfo{name: filepath.Base(name), size: int64(len(n.data)), dir: n.dir, mod: n.mod, reserved: n.reserved}, nil
 }
 
 // SyncDir implements FS.
@@ -407,6 +407,8 @@ type memInfo struct {
 	size int64
 	dir  bool
 	mod  time.Time
+
+	reserved int64
 }
 
 func (i memInfo) Name() string       { return i.name }

@@ -121,4 +121,13 @@ type lockedFile struct{ *os.File }
 // from its fork until its exec.
 func (f lockedFile) Close() error { return errors.Join(unlockFile(f.File), f.File.Close()) }
 
+// TakesNoSpace reports whether the result of Stat shows a file without data or reserved space.
+func TakesNoSpace(info fs.FileInfo) bool {
+	if i, ok := info.(memInfo); ok {
+		return i.size == 0 && i.reserved == 0
+	}
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && st.Size == 0 && st.Blocks == 0
+}
+
 func (osFS) Usage(dir string) (totalBytes, usableBytes int64, err error) { return usage(dir) }

@@ -47,3 +47,19 @@ func TestCloseUnlocksWhileACopyOfTheDescriptorIsOpen(t *testing.T) {
 	must(t, errors.Join(err, syscall.Close(copied)))
 	must(t, lock.Close())
 }
+
+func TestTakesNoSpace(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "f")
+	f, err := vfs.OS().Create(name)
+	must(t, err)
+	defer f.Close()
+	reserved := f.Reserve(0, 1<<20) == nil
+	for _, want := range []bool{!reserved, true} {
+		info, err := vfs.OS().Stat(name)
+		must(t, err)
+		if got := vfs.TakesNoSpace(info); got != want {
+			t.Errorf("got %t for %+v", got, info.Sys())
+		}
+		must(t, f.Unreserve())
+	}
+}

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -44,7 +43,8 @@ func (s *Segment) Recover(durable int64, visit func(record.Batch), beforeCut fun
 	defer s.mu.Unlock()
 	s.sealed.Store(false)
 	if s.Size() == 0 {
-		if err := cmp.Or(s.unreserveEmpty(), s.resetIndexes()); err != nil {
+		s.Unreserve() // see NoteSpace
+		if err := s.resetIndexes(); err != nil {
 			return Recovered{}, err
 		}
 		return Recovered{NextOffset: s.base}, s.recovered()

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"io/fs"
 
 	"github.com/tidemark-io/tidemark/internal/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/vfs"
@@ -108,12 +109,12 @@ func (s *Segment) Unreserve() {
 	}
 }
 
-// unreserveEmpty gives back what an empty segment had reserved before a crash. It passes the cache by,
-// so that a start with many empty partitions keeps no descriptors for them.
-func (s *Segment) unreserveEmpty() error {
-	f, err := s.cache.FS().OpenReadWrite(s.FilePath(kindLog), false)
-	if err != nil {
-		return err
+// NoteSpace gives a segment that was just opened the result of Stat for its .log. An empty one may have
+// space that was reserved before a crash. Recover opens it only then, because a start may find very many.
+func (s *Segment) NoteSpace(info fs.FileInfo) {
+	s.aheadMu.Lock()
+	defer s.aheadMu.Unlock()
+	if info.Size() == 0 && !vfs.TakesNoSpace(info) {
+		s.ahead.end = 1 // how much does not matter to Unreserve
 	}
-	return errors.Join(f.Unreserve(), f.Close())
 }

@@ -102,7 +102,13 @@ func TestRecoveryOfAnEmptySegmentGivesBackItsReservation(t *testing.T) {
 	if err := f.Reserve(0, holdMin); err != nil || fs.ReservedBytes(path) == 0 {
 		t.Fatalf("nothing is reserved: %v", err)
 	}
-	if _, err := Open(0, 0, false, options(fs, nil)).Recover(0, nil, nil); err != nil {
+	info, err := fs.Stat(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again := Open(0, 0, false, options(fs, nil))
+	again.NoteSpace(info)
+	if _, err := again.Recover(0, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	if n := fs.ReservedBytes(path); n != 0 {

@@ -134,6 +134,7 @@ func (l *List) load(names []string) (View, error) {
 		logs[base] = true
 		seg := segment.Open(base, info.Size(), true, l.options())
 		seg.NoteFiles(names)
+		seg.NoteSpace(info)
 		v = append(v, seg)
 	}
 	for _, name := range names {
