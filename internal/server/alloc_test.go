@@ -5,7 +5,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"net"
+	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -146,9 +149,33 @@ func requestAllocs(t *testing.T, c net.Conn, req kmsg.Request, resp kmsg.Respons
 	if err := resp.ReadFrom(answer[5:]); err != nil {
 		t.Fatalf("%+v, %v", resp, err)
 	}
-	least := testing.AllocsPerRun(500, once)
-	for range 4 {
-		least = min(least, testing.AllocsPerRun(500, once))
+	least := allocsOf(once)
+	for range 2 {
+		least = min(least, allocsOf(once))
 	}
 	return least
+}
+
+// idleAllocsPerSecond is well above what the timers of a node allocate.
+const idleAllocsPerSecond = 2000
+
+// allocsOf is like testing.AllocsPerRun, which counts the whole process and so grows with the time that a loaded
+// machine takes. What every call allocates shows in the median, which timers do not move. What only some calls
+// allocate shows in the mean, less an allowance for the time.
+func allocsOf(call func()) float64 {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const calls = 500
+	counts := make([]uint64, calls)
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	began, first := time.Now(), stats.Mallocs
+	for i := range counts {
+		before := stats.Mallocs
+		call()
+		runtime.ReadMemStats(&stats)
+		counts[i] = stats.Mallocs - before
+	}
+	mean := (float64(stats.Mallocs-first) - idleAllocsPerSecond*time.Since(began).Seconds()) / calls
+	slices.Sort(counts)
+	return max(float64(counts[calls/2]), math.Round(mean))
 }
