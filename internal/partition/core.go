@@ -113,6 +113,7 @@ type Core struct {
 	remotes []remote // all other replicas; empty unless leading
 
 	logStart  int64
+	deleted   int64 // see DeletedBelow; a new leader takes its log start
 	logEnd    int64
 	durable   int64
 	hw        int64
@@ -158,17 +159,24 @@ func (c *Core) Configure(nowMs int64, cfg Config) Effects {
 }
 
 // LowWatermark returns the smallest log start offset of all live replicas, while leading.
-// DeleteRecords waits for it.
+// DeleteRecords waits for it. In strict durability it also counts a fenced replica that may be elected
+// without another fetch, because that would bring the records back. The leader does not know which of
+// those outside the ISR are eligible.
 func (c *Core) LowWatermark() int64 {
 	low := c.logStart
 	for i := range c.remotes {
 		r := &c.remotes[i]
-		if b := c.broker(r.id); b.Known && !b.Fenced && r.logStart < low {
+		electable := c.strict() && (c.othersEligible || slices.Contains(c.maximal, r.id))
+		if b := c.broker(r.id); b.Known && (!b.Fenced || electable) && r.logStart < low {
 			low = r.logStart
 		}
 	}
 	return low
 }
+
+// DeletedBelow records a low watermark that a client may be told. In strict durability, a follower
+// joins the ISR only with that log start.
+func (c *Core) DeletedBelow(offset int64) { c.deleted = max(c.deleted, offset) }
 
 func (c *Core) broker(id int32) Broker {
 	if c.cfg.Brokers == nil {

@@ -55,6 +55,9 @@ func (c *Core) expand(r *remote) *AlterPartition {
 	if r.position(c.strict()) < max(c.hw, c.epochStart) {
 		return nil
 	}
+	if c.strict() && max(r.logStart, 0) < c.deleted {
+		return nil // as leader it would serve records whose deletion was confirmed while it was away
+	}
 	isr := append(slices.Clone(c.committed), r.id)
 	c.maximal = isr
 	return c.propose(isr)

@@ -30,6 +30,9 @@ func (c *Core) BecomeLeader(nowMs int64, st State, log LogEnds) Effects {
 	// led it, and the followers may have truncated what they reported to this one.
 	interrupted := !wasLeader || st.LeaderEpoch > c.leaderEpoch+1
 	c.setRemotes(nowMs, st, interrupted, newEpoch)
+	if interrupted {
+		c.deleted = c.logStart
+	}
 	if !repeated {
 		c.commitISR(st.ISR, st.Recovering)
 	}

@@ -117,6 +117,9 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 			answer.Diverging = &EpochEnd{Epoch: end[0], EndOffset: int64(end[1])}
 		}
 		return fmt.Sprintf("%v\n", h.c.Fetched(h.asked, answer, h.epochs))
+	case "deleted":
+		h.c.DeletedBelow(a.int("below", 0))
+		return ""
 	case "low":
 		return fmt.Sprintf("low watermark %d\n", h.c.LowWatermark())
 	}

@@ -13,7 +13,8 @@ import (
 const toHighWatermark int64 = -1
 
 // DeleteRecords raises log start offsets. It calls done once, when the log start of every
-// live replica has reached the requested offset, or after the timeout.
+// live replica has reached the requested offset on its disk, or after the timeout. The timeout begins when
+// this broker has tried its own write, so that a lone replica needs none, as in Kafka.
 func (m *Manager) DeleteRecords(in *DeleteRecordsInput, done func([]DeleteRecordsResult)) {
 	op := &deleteOp{results: make([]DeleteRecordsResult, len(in.Partitions)), done: done}
 	var keys []*Partition
@@ -31,6 +32,11 @@ func (m *Manager) DeleteRecords(in *DeleteRecordsInput, done func([]DeleteRecord
 	if len(op.waits) == 0 {
 		done(op.results)
 		return
+	}
+	for _, p := range keys { // the first of each data directory writes for all
+		if l := p.view.Load().log; l != nil && l.SaveLogStart() != nil {
+			l.SaveLogStartSoon() // on a full disk, retention has to remove the segments first
+		}
 	}
 	m.deletes.TryCompleteOrWatch(op, time.Duration(in.TimeoutMs)*time.Millisecond, keys...)
 }
@@ -118,7 +124,9 @@ func (p *Partition) lowWatermark() (int64, kerrors.Code) {
 	}
 	// Retention moves the log start without informing the core.
 	p.core.LogStartMoved(v.log.LogStartOffset())
-	return p.core.LowWatermark(), kerrors.None
+	low := min(p.core.LowWatermark(), v.log.SavedLogStartOffset())
+	p.core.DeletedBelow(low)
+	return low, kerrors.None
 }
 
 // Finish answers the request. Partitions that are not done by then have timed out.

@@ -7,6 +7,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/partition"
 )
 
+// startWait is how long a fetch may wait at the leader while a log start is on its way to the disk.
+const startWait = 30 * time.Millisecond
+
 // fetchPlan is the next fetch of a fetcher, while it is put together.
 type fetchPlan struct {
 	now     time.Time
@@ -88,15 +91,22 @@ func (f *fetcher) planPartition(pl *fetchPlan, fp *followed) (again bool) {
 	}
 	at := next.at
 	fp.asked, fp.awaited, fp.throttle = at, true, next.throttle
+	l := fp.p.view.Load().log
+	start := l.SavedLogStartOffset()
+	unsaved := start < at.LogStart
+	if unsaved { // a DeleteRecords may wait for it, and only the next fetch can report it
+		l.SaveLogStartSoon()
+		pl.within(startWait)
+	}
 	want := fetchsession.Partition{
 		TP: fp.p.tp, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: at.Offset, LastFetchedEpoch: at.LastEpoch,
-		LogStartOffset: at.LogStart, DurableOffset: at.Durable, MaxBytes: int32(maxBytes),
+		LogStartOffset: min(start, at.LogStart), DurableOffset: at.Durable, MaxBytes: int32(maxBytes),
 	}
 	if fp.p.consumed.Load() {
 		want.AwaitsHighWatermark, want.HighWatermark = true, next.leaderHW
 	}
 	f.session.Set(want)
-	return next.owes
+	return next.owes || unsaved
 }
 
 // allow returns how many bytes of maxBytes a throttled partition may ask for.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -80,7 +81,14 @@ func awayWhileRecordsAreDeleted(c *cluster, producer *kgo.Client) {
 		deleted, err := c.admin.DeleteRecords(ctx, below)
 		return errors.Join(err, deleted.Error())
 	})
+	for _, n := range c.others(away) {
+		saved, err := os.ReadFile(filepath.Join(n.segments("trimmed", 0)[0], "../../log-start-offset-checkpoint"))
+		if !bytes.Contains(saved, []byte("trimmed 0 4\n")) {
+			c.t.Errorf("the deletion is confirmed, and node %d has saved the log starts %q: %v", n.id, saved, err)
+		}
+	}
 	c.start(away)
+	c.awaitInSync()
 	testkit.AwaitMetric(c.t, away.Admin, `kafka_topic_partition_oldest_offset{partition="0",topic="trimmed"}`, "4")
 	testkit.AwaitMetric(c.t, away.Admin, `kafka_topic_partition_current_offset{partition="0",topic="trimmed"}`, "6")
 	if segments := away.segments("trimmed", 0); len(segments) != 1 || filepath.Base(segments[0]) != "00000000000000000004.log" {

@@ -85,6 +85,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	}
 	l.cleaned.Store(src.cleaned)
 	l.start.Store(start)
+	l.savedStart.Store(src.logStart)
 	l.end.Store(opened.End)
 	l.durable.Store(opened.End)
 	l.synced.Store(opened.End)

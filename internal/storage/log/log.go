@@ -90,6 +90,8 @@ type Log struct {
 	unstable atomic.Int64 // none if no transaction is undecided
 	durable  atomic.Int64
 	synced   atomic.Int64
+	// savedStart is the log start in the checkpoint file. Changing it takes dataDir.checkpointMu.
+	savedStart atomic.Int64
 	// cleaned is the offset up to which compaction has cleaned the log.
 	cleaned atomic.Int64
 
@@ -108,6 +110,8 @@ type Log struct {
 	future atomic.Pointer[Future]
 	// dirty is set while the log is on its data directory's list for the next checkpoint.
 	dirty atomic.Bool
+	// savesStart is set while SaveLogStartSoon has work scheduled.
+	savesStart atomic.Bool
 	// queued says which logQueues of the data directory have the log.
 	queued [queueKinds]atomic.Bool
 

@@ -45,33 +45,54 @@ func (d *dataDir) writeCheckpoints() error {
 	f := &d.offsetFiles
 	logs, gone := d.takeChanged()
 	err := flushEpochs(logs)
-	for _, tp := range gone {
-		f.points.Delete(tp)
-		f.starts.Delete(tp)
-		f.cleaned.Delete(tp)
-	}
-	for _, l := range logs {
-		point := l.recoveryPoint()
-		f.points.Set(l.tp, point)
-		// Kafka leaves out a log start that equals the base offset of the first segment.
-		// We need it, because the renames that removed the older segments may not be on
-		// disk yet.
-		setUnlessZero(&f.starts, l.tp, l.start.Load())
-		setUnlessZero(f.cleaned, l.tp, l.cleaned.Load())
-		if point != l.end.Load() {
-			d.noteChanged(l.tp)
-		}
-	}
+	starts := d.setRows(logs, gone)
 	if err != nil {
 		return err
 	}
-	if err := f.starts.Save(d.m.o.FS, d.dir.Join(checkpoint.LogStartFile)); err != nil {
+	if err := d.writeStarts(logs, starts); err != nil {
 		return err
 	}
 	if err := f.cleaned.Save(d.m.o.FS, d.dir.Join(checkpoint.CleanerFile)); err != nil {
 		return err
 	}
 	return f.points.Save(d.m.o.FS, d.dir.Join(checkpoint.RecoveryPointFile))
+}
+
+// setRows puts the result of takeChanged into the tables, and returns the log start that each log got there.
+func (d *dataDir) setRows(logs []*Log, gone []types.TopicPartition) []int64 {
+	f := &d.offsetFiles
+	for _, tp := range gone {
+		f.points.Delete(tp)
+		f.starts.Delete(tp)
+		f.cleaned.Delete(tp)
+	}
+	starts := make([]int64, len(logs))
+	for i, l := range logs {
+		point := l.recoveryPoint()
+		f.points.Set(l.tp, point)
+		// Kafka leaves out a log start that equals the base offset of the first segment.
+		// We need it, because the renames that removed the older segments may not be on
+		// disk yet.
+		starts[i] = l.start.Load()
+		setUnlessZero(&f.starts, l.tp, starts[i])
+		l.savedStart.Store(min(l.savedStart.Load(), starts[i])) // a write that fails may still reach the disk
+		setUnlessZero(f.cleaned, l.tp, l.cleaned.Load())
+		if point != l.end.Load() {
+			d.noteChanged(l.tp)
+		}
+	}
+	return starts
+}
+
+// writeStarts writes the file of the log starts, after setRows.
+func (d *dataDir) writeStarts(logs []*Log, starts []int64) error {
+	if err := d.offsetFiles.starts.Save(d.m.o.FS, d.dir.Join(checkpoint.LogStartFile)); err != nil {
+		return err
+	}
+	for i, l := range logs {
+		l.savedStart.Store(starts[i])
+	}
+	return nil
 }
 
 func setUnlessZero(t *checkpoint.Table, tp types.TopicPartition, offset int64) {

@@ -53,7 +53,7 @@ type ManagerOptions struct {
 
 	// OnDurable is called after an fsync made more of l durable. DurableEndOffset tells
 	// how much; a truncation may have lowered it again. The call comes from the commit
-	// loop's goroutine, with no lock held.
+	// loop's goroutine, with no lock held. It also follows Log.SaveLogStartSoon.
 	OnDurable func(l *Log)
 	// OnDirOffline is called once for a data directory that failed, after its logs were
 	// closed.

@@ -10,7 +10,7 @@ import (
 // IncrementLogStartOffset raises the log start offset, for DeleteRecords. If offset is
 // above the high watermark, it returns OFFSET_OUT_OF_RANGE. If offset is below the
 // current log start, nothing changes. The new log start is in the checkpoint file within
-// a second.
+// a second; see SaveLogStart.
 func (l *Log) IncrementLogStartOffset(offset int64) error {
 	if err := l.usable(); err != nil {
 		return err

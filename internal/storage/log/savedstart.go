@@ -1,0 +1,47 @@
+package log
+
+const (
+	// saveStartMs is how long SaveLogStartSoon waits, so that many logs share a write.
+	saveStartMs = 20
+	// retryStartMs is how long it waits after a shortage.
+	retryStartMs = 500
+)
+
+// SavedLogStartOffset returns an offset below which no record comes back after a power cut.
+func (l *Log) SavedLogStartOffset() int64 { return min(l.savedStart.Load(), l.start.Load()) }
+
+// SaveLogStart makes the log start durable, with those of all other logs in the data directory. It writes
+// only their file, and leaves the rest to the next checkpoint.
+func (l *Log) SaveLogStart() error {
+	start, d := l.start.Load(), l.home
+	if l.savedStart.Load() >= start {
+		return nil
+	}
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
+	if err := l.usable(); err != nil || l.savedStart.Load() >= start {
+		return err
+	}
+	d.noteChanged(l.tp)
+	logs, gone := d.takeChanged()
+	return d.storage(d.writeStarts(logs, d.setRows(logs, gone)), "log starts of "+d.dir.Path)
+}
+
+// SaveLogStartSoon is like SaveLogStart, but returns at once. It tries until there is room, and then calls
+// ManagerOptions.OnDurable.
+func (l *Log) SaveLogStartSoon() { l.saveStartAfter(saveStartMs) }
+
+func (l *Log) saveStartAfter(delayMs int64) {
+	if l.savesStart.Swap(true) {
+		return
+	}
+	l.home.later(delayMs, func() error {
+		l.savesStart.Store(false)
+		if l.SaveLogStart() == nil {
+			l.OnDurable(0)
+		} else if l.usable() == nil { // a shortage, which is logged
+			l.saveStartAfter(retryStartMs)
+		}
+		return nil
+	})
+}
