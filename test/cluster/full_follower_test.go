@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,6 +35,8 @@ func TestFullFollowerStartsAgain(t *testing.T) {
 	var below kadm.Offsets
 	below.AddOffset(topic, 0, 5, -1)
 	c.await("a second try to start again", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
 		_, _ = c.admin.DeleteRecords(ctx, below) // it waits for the full follower, perhaps in vain
 		if logged := full.Log(); strings.Contains(logged, "goes offline") {
 			t.Fatalf("a full disk has taken the data directory offline:\n%s", logged)
