@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
@@ -117,5 +118,32 @@ func TestAFollowerReportsOnlyALogStartThatSurvivesAPowerCut(t *testing.T) {
 	}
 	if got := startAfterAPowerCut(t, disk); got != 1 {
 		t.Errorf("the log starts at %d after a power cut", got)
+	}
+}
+
+// A new follower moves back to the start of its first batch. The leader takes it into the ISR only with the
+// leader's log start, and says nothing more about an idle partition.
+func TestANewFollowerReachesALogStartWithinABatch(t *testing.T) {
+	for _, durability := range []config.Durability{config.Strict, config.Relaxed} {
+		l, cfg := newFakeLeader(t, vfs.NewMem()), config.DefaultTopicConfig()
+		cfg.Durability = durability
+		l.cfg["t"] = cfg
+		l.addPartition(0, 2)
+		gone, first := l.records(0), l.records(0)
+		gone.ErrorCode, gone.RecordBatches, gone.LogStartOffset = int16(kerrors.OffsetOutOfRange), nil, 1
+		first.RecordBatches, first.HighWatermark, first.LogStartOffset = batchOf(t, 1, "deleted", "kept"), 2, 1
+		record.Batch(first.RecordBatches).SetPartitionLeaderEpoch(0)
+		l.next().answer(gone)
+		l.next().answer(first)
+		idle := 0
+		for f := l.next(); f.offset() != 2 || f.Topics[0].Partitions[0].LogStartOffset != 1; f = l.next() {
+			if int64(f.MaxWaitMillis) < l.opts.Config.FetchWaitMaxMs {
+				time.Sleep(time.Duration(f.MaxWaitMillis) * time.Millisecond)
+			} else if idle++; idle == 3 {
+				t.Errorf("%v: the follower rests at offset %d with the log start %d", durability, f.offset(), f.Topics[0].Partitions[0].LogStartOffset)
+				break
+			}
+			f.answer()
+		}
 	}
 }

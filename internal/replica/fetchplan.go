@@ -64,7 +64,8 @@ func (f *fetcher) planPartition(pl *fetchPlan, fp *followed) (again bool) {
 		pl.within(fp.trouble.until.Sub(pl.now) + time.Millisecond)
 		return true
 	}
-	if fp.leaderStart > fp.asked.LogStart {
+	// The last answer may have moved the log start back, to the beginning of its first batch.
+	if fp.leaderStart > min(fp.asked.LogStart, fp.p.view.Load().log.LogStartOffset()) {
 		if err := fp.p.followLogStart(fp.leaderEpoch, fp.leaderStart); err != nil {
 			f.note(fp, err)
 		}
