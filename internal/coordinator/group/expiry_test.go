@@ -13,14 +13,7 @@ func TestG2_OffsetsAreKeptFromWhenTheGroupBecameEmpty(t *testing.T) {
 				retentionMs := w.cfg.Offsets.RetentionMs
 				w.commitAs("", -1, 1, false)
 				w.now += 2 * retentionMs
-				var leave func()
-				if kind == "streams" {
-					m := w.thread("a")
-					w.beat(m)
-					leave = func() { w.leave(m) }
-				} else {
-					leave = w.consumer(kind == "classic").leave
-				}
+				leave := w.oneMember(kind)
 				firstMs := w.now
 				if how == "leaves" {
 					leave()
@@ -40,15 +33,35 @@ func TestG2_OffsetsAreKeptFromWhenTheGroupBecameEmpty(t *testing.T) {
 	}
 }
 
+// An operator resets the offsets of an application that has been stopped for almost the retention time.
 func TestG2_ACommitToAnEmptyGroupIsKeptFromItsOwnTime(t *testing.T) {
-	w := newStreamsWorld(t)
+	for _, kind := range []string{"classic", "consumer", "streams"} {
+		t.Run(kind, func(t *testing.T) {
+			w := newStreamsWorld(t)
+			retentionMs := w.cfg.Offsets.RetentionMs
+			w.commitAs("", -1, 0, false)
+			w.oneMember(kind)()
+			w.pass(retentionMs - 1)
+			w.commitAs("", -1, 1, false)
+			resetMs := w.now
+			w.log = w.compacted()
+			w.move()
+			run(w.world, w.s.Expire(wall(resetMs+retentionMs-1), 100), nil)
+			wantSame(t, "the group", w.kind(), kind+" Empty")
+			wantSame(t, "the old offset", w.committed(0), 0)
+			wantSame(t, "the new one", w.committed(1), 7)
+			run(w.world, w.s.Expire(wall(resetMs+retentionMs), 100), nil)
+			wantSame(t, "records that are left in the end", len(w.compacted()), 0)
+		})
+	}
+}
+
+// oneMember lets a member join with a protocol.
+func (w *streamsWorld) oneMember(kind string) (leave func()) {
+	if kind != "streams" {
+		return w.consumer(kind == "classic").leave
+	}
 	m := w.thread("a")
 	w.beat(m)
-	w.commitAs(m.ID, m.Epoch, 0, false)
-	w.leave(m)
-	w.pass(w.cfg.Offsets.RetentionMs - 1)
-	w.commitAs("", -1, 1, false)
-	run(w.world, w.s.Expire(wall(w.now+1), 100), nil)
-	wantSame(t, "the old offset", w.committed(0), 0)
-	wantSame(t, "the new one", w.committed(1), 7)
+	return func() { w.leave(m) }
 }

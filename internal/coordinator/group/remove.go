@@ -142,11 +142,10 @@ func (s *Shard) sortedGroups() []string {
 // left. The retention time starts
 //
 //   - for a simple group, at the commit of each offset,
-//   - for an empty classic group, when it became empty,
-//   - for an empty consumer or streams group, when it became empty or at the commit, whichever is
-//     later. Kafka counts from the commit, although a member commits nothing while its topic is quiet,
-//   - for those with members, and a stable classic group of consumers, at the commit of each
-//     offset. Offsets of topics that members subscribe to do not expire.
+//   - for an empty group, when it became empty or at the commit, whichever is later. A member
+//     commits nothing while its topic is quiet, and an operator may reset offsets at any time,
+//   - for a consumer or streams group with members, and a stable classic group of consumers, at the
+//     commit of each offset. Offsets of topics that members subscribe to do not expire.
 //
 // Other groups keep their offsets, and so do partitions with a commit in an open
 // transaction. One call writes about maxRecords tombstones. The next call continues.
@@ -172,15 +171,14 @@ func (s *Shard) Expire(now coordinator.Now, maxRecords int) coordinator.Result[i
 
 // expiry is the rule by which the offsets of one group expire.
 type expiry struct {
-	sinceMs    int64 // when the retention time starts; -1: at the commit of each offset
-	earliestMs int64 // it does not start before this
+	earliestMs int64 // the retention time starts at the commit of each offset, but not before this
 	subscribed func(topic string) bool
 	deletable  bool // delete the group with its last offset
 }
 
 // expiryOf returns the rule for a group, or false if its offsets do not expire now.
 func (s *Shard) expiryOf(now coordinator.Now, id string) (e expiry, ok bool) {
-	e = expiry{sinceMs: -1, subscribed: func(string) bool { return false }}
+	e = expiry{subscribed: func(string) bool { return false }}
 	if cg := s.assignedGroup(id, latest); cg != nil {
 		e.earliestMs, e.subscribed, e.deletable = cg.EmptiedMs(), cg.SubscribedTo, cg.Size() == 0
 		return e, true
@@ -192,7 +190,7 @@ func (s *Shard) expiryOf(now coordinator.Now, id string) (e expiry, ok bool) {
 	case c.State() == classic.Empty:
 		e.deletable = !c.Pending()
 		if c.ProtocolType() != "" {
-			e.sinceMs = c.StateSinceMs()
+			e.earliestMs = c.StateSinceMs()
 		}
 	case c.State() == classic.Stable && c.ProtocolType() == classic.ProtocolType && c.KnowsSubscriptions():
 		e.subscribed = c.SubscribedTo
@@ -225,9 +223,6 @@ func (s *Shard) expireGroup(now coordinator.Now, id string, limit int) (records 
 		o, ok := g.offsets.Get(tp, latest)
 		_, open := g.open.Get(tp, latest)
 		since := max(o.CommitTimeMs, rule.earliestMs)
-		if rule.sinceMs >= 0 {
-			since = rule.sinceMs
-		}
 		if !ok || open || rule.subscribed(tp.Topic) || !useless && !s.expired(now.WallMs, since, o) {
 			empty = false
 			continue
