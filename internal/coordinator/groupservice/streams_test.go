@@ -9,8 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/consumer"
+	"github.com/tidemark-io/tidemark/internal/coordinator/group/share"
 	"github.com/tidemark-io/tidemark/internal/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
 	"github.com/tidemark-io/tidemark/internal/testkit/streamsapp"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -114,5 +116,29 @@ func TestConsumerTargetsThatAreLargerThanABatch(t *testing.T) {
 	}
 	if d := n.s.DescribeConsumerGroup(t.Context(), id); len(d.Members) != members || d.AssignmentEpoch != d.Epoch {
 		t.Errorf("%d members, epoch %d, assignment epoch %d", len(d.Members), d.Epoch, d.AssignmentEpoch)
+	}
+}
+
+func TestShareTargetsThatAreLargerThanABatch(t *testing.T) {
+	const members = 40
+	n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) {
+		o.ShareConfig = func(*image.Image, string) share.GroupConfig {
+			return share.GroupConfig{SessionMs: 3_600_000, AssignmentIntervalMs: 1_000_001}
+		}
+	})
+	defer n.stop(true)
+	id := strings.Repeat("g", 30_000)
+	n.fetch(id, "in", 0, false) // waits for the load
+	for i := range members {
+		if i == members-1 {
+			n.now.Add(1) // an assignment without partitions has the time 0, so the interval ends now
+		}
+		req := &kmsg.ShareGroupHeartbeatRequest{GroupID: id, MemberID: fmt.Sprint("m", i), SubscribedTopicNames: []string{"in"}}
+		if _, err := n.s.ShareHeartbeat(t.Context(), share.Request{ShareGroupHeartbeatRequest: req}); err != nil {
+			t.Fatalf("member %d: %v", i, err)
+		}
+	}
+	if d, err := n.s.DescribeShareGroup(t.Context(), id); err != nil || len(d.Members) != members || d.AssignmentEpoch != d.GroupEpoch {
+		t.Errorf("%d members, epoch %d, assignment epoch %d: %v", len(d.Members), d.GroupEpoch, d.AssignmentEpoch, err)
 	}
 }

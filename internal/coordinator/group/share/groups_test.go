@@ -106,13 +106,16 @@ type client struct {
 	partitions []kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition
 }
 
-// beat sends a heartbeat, whose response may get lost.
+// beat sends a heartbeat, whose response may get lost. Its later batches may then be lost too.
 func (s *shard) beat(id string, c *client, lost bool) {
 	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: id, MemberEpoch: c.epoch}
 	if c.epoch == joinEpoch {
 		req.SubscribedTopicNames = c.topics
 	}
 	out, err := s.Heartbeat(s.now, Request{ShareGroupHeartbeatRequest: req})
+	if lost && out.Leading > 0 {
+		out.Records = out.Records[:rapid.IntRange(out.Leading, len(out.Records)).Draw(s.t, "stored")]
+	}
 	if s.append(out.Records); lost {
 		return
 	}

@@ -158,6 +158,8 @@ func allTopics(subscriptions map[string][]string) []string {
 }
 
 // assign computes a new target assignment if one is due. It returns the member's, and its epoch.
+//
+// The targets may take several batches. Their epoch comes last, so a part of them is computed again.
 func (b *beat) assign(now coordinator.Now) (assignment, int32) {
 	target, mine := valueOf(b.g.targetEpoch, "", latest), valueOf(b.g.targets, b.r.MemberID, latest).TopicPartitions
 	if target.AssignmentEpoch >= b.meta.Epoch {
@@ -167,6 +169,7 @@ func (b *beat) assign(now coordinator.Now) (assignment, int32) {
 		b.pending = true
 		return mine, target.AssignmentEpoch
 	}
+	b.out.Leading = max(1, len(b.out.Records))
 	before := map[string]assignment{}
 	for id, t := range b.g.targets.All(latest) {
 		before[id] = t.TopicPartitions
