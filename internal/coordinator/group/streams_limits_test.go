@@ -35,6 +35,36 @@ func TestOnlyTheOffsetsOfRealTasksAreKept(t *testing.T) {
 	wantSame(t, "when two are left", kept(), "2 2")
 }
 
+// Kafka Streams reports what is on its disk when it joins, and again only when that changes.
+func TestTasksGoToTheirStateAlthoughASourceTopicWasMissing(t *testing.T) {
+	for _, missingAtFirst := range []bool{true, false} {
+		w := newStreamsWorld(t)
+		if w.settings.InitialDelayMs = 3000; missingAtFirst {
+			w.c.set("in", 0)
+		}
+		for process, partitions := range [][]int32{{2, 3, 99}, {0, 1}} {
+			m := w.thread(fmt.Sprint(process))
+			req := m.Heartbeat()
+			req.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "made up"}}
+			for _, p := range partitions {
+				req.TaskOffsets = append(req.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: p, Offset: 5})
+			}
+			answer, _ := w.send(req)
+			m.Take(answer.StreamsGroupHeartbeatResponse)
+		}
+		w.c.set("in", 0)
+		w.beat(w.threads[0])
+		wantSame(t, "offsets while the tasks are unknown", len(w.described().Members[1].TaskOffsets), 2)
+		w.c.set("in", 4)
+		w.pass(3000)
+		w.beat(w.threads[0])
+		first := w.described().Members[0]
+		wantSame(t, "offsets when they are known", len(first.TaskOffsets), 2)
+		stateful := first.TargetAssignment.ActiveTasks[len(first.TargetAssignment.ActiveTasks)-1]
+		wantSame(t, "tasks with state", fmt.Sprint(stateful.SubtopologyID, stateful.Partitions), "1[2 3]")
+	}
+}
+
 // countedTopics counts how often a topic is looked up.
 type countedTopics struct {
 	*cluster

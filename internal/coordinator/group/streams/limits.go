@@ -88,10 +88,14 @@ func (t *topology) checkSize() error {
 
 // existingOf returns the offsets of those tasks that the plan has. A disk may have the state of others, which is
 // of no use. The result is a new map, because a map keeps its memory when it shrinks.
-func (p *plan) existingOf(offsets map[task]int64) map[task]int64 {
+//
+// While the tasks cannot be counted, as when a source topic is missing, any partition of a subtopology may be one.
+// Its offset is kept, because a member does not report it again until it changes.
+func (p planned) existingOf(offsets map[task]int64) map[task]int64 {
 	out := map[task]int64{}
 	for t, offset := range offsets {
-		if t.partition >= 0 && t.partition < p.tasks[t.subtopology] {
+		_, known := p.topology.inputs[t.subtopology]
+		if known && t.partition >= 0 && (len(p.tasks) == 0 || t.partition < p.tasks[t.subtopology]) {
 			out[t] = offset
 		}
 	}
