@@ -92,53 +92,60 @@ func TestStreamsRecordsThatAreLargerThanABatch(t *testing.T) {
 	}
 }
 
-// The key of each target has the group's id, so those of 40 members take 1.2 MB.
+// crowd is how many members joinCrowd adds. The key of each target has the group's id, so theirs take 1.2 MB.
+const crowd = 40
+
+// joinCrowd fills a group with a long id, which it returns. The clock moves on by waitMs before the last member joins.
+func (n *node) joinCrowd(waitMs int64, join func(id, member string) error) string {
+	n.t.Helper()
+	id := strings.Repeat("g", 30_000)
+	n.fetch(id, "in", 0, false) // waits for the load
+	for i := range crowd {
+		if i == crowd-1 {
+			n.now.Add(waitMs)
+		}
+		if err := join(id, fmt.Sprint("m", i)); err != nil {
+			n.t.Fatalf("member %d: %v", i, err)
+		}
+	}
+	return id
+}
+
 func TestConsumerTargetsThatAreLargerThanABatch(t *testing.T) {
-	const members = 40
 	n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) {
 		o.Group.Consumer.Of = func(string) consumer.GroupConfig {
 			return consumer.GroupConfig{SessionMs: 3_600_000, AssignmentIntervalMs: 1000}
 		}
 	})
 	defer n.stop(true)
-	id := strings.Repeat("g", 30_000)
-	n.fetch(id, "in", 0, false) // waits for the load
-	for i := range members {
-		if i == members-1 {
-			n.now.Add(1000)
-		}
+	id := n.joinCrowd(1000, func(id, member string) error {
 		req := &kmsg.ConsumerGroupHeartbeatRequest{
-			Version: 1, Group: id, MemberID: fmt.Sprint("m", i), SubscribedTopicNames: []string{"in"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+			Version: 1, Group: id, MemberID: member, SubscribedTopicNames: []string{"in"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 		}
 		if resp := n.s.ConsumerHeartbeat(t.Context(), req, "c", "/h", nil); resp.ErrorCode != 0 {
-			t.Fatalf("member %d: %s", i, *resp.ErrorMessage)
+			return kerrors.Code(resp.ErrorCode)
 		}
-	}
-	if d := n.s.DescribeConsumerGroup(t.Context(), id); len(d.Members) != members || d.AssignmentEpoch != d.Epoch {
+		return nil
+	})
+	if d := n.s.DescribeConsumerGroup(t.Context(), id); len(d.Members) != crowd || d.AssignmentEpoch != d.Epoch {
 		t.Errorf("%d members, epoch %d, assignment epoch %d", len(d.Members), d.Epoch, d.AssignmentEpoch)
 	}
 }
 
 func TestShareTargetsThatAreLargerThanABatch(t *testing.T) {
-	const members = 40
 	n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) {
 		o.ShareConfig = func(*image.Image, string) share.GroupConfig {
+			// An assignment without partitions has the time 0, so the interval ends just after the clock's start.
 			return share.GroupConfig{SessionMs: 3_600_000, AssignmentIntervalMs: 1_000_001}
 		}
 	})
 	defer n.stop(true)
-	id := strings.Repeat("g", 30_000)
-	n.fetch(id, "in", 0, false) // waits for the load
-	for i := range members {
-		if i == members-1 {
-			n.now.Add(1) // an assignment without partitions has the time 0, so the interval ends now
-		}
-		req := &kmsg.ShareGroupHeartbeatRequest{GroupID: id, MemberID: fmt.Sprint("m", i), SubscribedTopicNames: []string{"in"}}
-		if _, err := n.s.ShareHeartbeat(t.Context(), share.Request{ShareGroupHeartbeatRequest: req}); err != nil {
-			t.Fatalf("member %d: %v", i, err)
-		}
-	}
-	if d, err := n.s.DescribeShareGroup(t.Context(), id); err != nil || len(d.Members) != members || d.AssignmentEpoch != d.GroupEpoch {
+	id := n.joinCrowd(1, func(id, member string) error {
+		req := &kmsg.ShareGroupHeartbeatRequest{GroupID: id, MemberID: member, SubscribedTopicNames: []string{"in"}}
+		_, err := n.s.ShareHeartbeat(t.Context(), share.Request{ShareGroupHeartbeatRequest: req})
+		return err
+	})
+	if d, err := n.s.DescribeShareGroup(t.Context(), id); err != nil || len(d.Members) != crowd || d.AssignmentEpoch != d.GroupEpoch {
 		t.Errorf("%d members, epoch %d, assignment epoch %d: %v", len(d.Members), d.GroupEpoch, d.AssignmentEpoch, err)
 	}
 }
