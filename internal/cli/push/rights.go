@@ -3,13 +3,14 @@ package push
 import (
 	"context"
 	"errors"
-	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // checkTopics finds a misspelt topic or a missing right now, and not at the first bad record.
@@ -19,36 +20,28 @@ func checkTopics(ctx context.Context, a *app.App, c consumer.Config) error {
 		return err
 	}
 	defer cl.Close()
-	req := kmsg.NewPtrMetadataRequest()
-	req.IncludeTopicAuthorizedOperations = true
-	for _, topic := range c.Topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
-	}
+	topics := slices.Clone(c.Topics)
 	if c.QuarantineTopic != "" {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &c.QuarantineTopic})
+		topics = append(topics, c.QuarantineTopic)
 	}
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	resp, err := req.RequestWith(ctx, cl)
+	rights, err := cluster.New(cl, a.Timeout).RightsOn(ctx, topics...)
 	if err != nil {
 		return app.Explain(err, "", "look for the topics")
 	}
 	var lacks []error
-	for _, t := range resp.Topics {
-		if t.Topic == nil {
-			continue
-		}
-		err, isQuarantine := kerr.ErrorForCode(t.ErrorCode), *t.Topic == c.QuarantineTopic
+	for _, t := range rights {
+		isQuarantine := t.Topic == c.QuarantineTopic
 		needed, right := kmsg.ACLOperationRead, "Read"
 		if isQuarantine {
 			needed, right = kmsg.ACLOperationWrite, "Write"
 		}
-		listed := err == nil && t.AuthorizedOperations != math.MinInt32
 		switch {
-		case errors.Is(err, kerr.TopicAuthorizationFailed), listed && t.AuthorizedOperations&(1<<needed) == 0:
-			lacks = append(lacks, lacking(right, "topic", *t.Topic))
-		case errors.Is(err, kerr.UnknownTopicOrPartition) && !isQuarantine, errors.Is(err, kerr.InvalidTopicException):
-			return app.Explain(err, "", "topic %s", *t.Topic)
+		case t.Lacks(needed):
+			lacks = append(lacks, lacking(right, "topic", t.Topic))
+		case errors.Is(t.Err, kerr.UnknownTopicOrPartition) && !isQuarantine, errors.Is(t.Err, kerr.InvalidTopicException):
+			return app.Explain(t.Err, "", "topic %s", t.Topic)
 		}
 	}
 	if len(lacks) > 0 {

@@ -31,15 +31,36 @@ func (r *Reader) Allows(ctx context.Context, right kmsg.ACLOperation) (allowed, 
 	return resp.ClusterAuthorizedOperations&(1<<right) != 0, true, nil
 }
 
-// LacksOnTopic reports whether the cluster says that the user lacks a right on a topic. If it does not answer, or
-// does not list the rights, the result is false.
-func (r *Reader) LacksOnTopic(ctx context.Context, topic string, right kmsg.ACLOperation) bool {
+// TopicRights is what the cluster says that the user may do with a topic.
+type TopicRights struct {
+	Topic string
+	// Err is the cluster's error about the topic, for example that it does not exist.
+	Err error
+
+	operations int32
+}
+
+// Lacks reports whether the user is known to lack a right. It is false if the cluster does not list the rights.
+func (t TopicRights) Lacks(right kmsg.ACLOperation) bool {
+	return denied(t.Err) || t.Err == nil && t.operations != math.MinInt32 && t.operations&(1<<right) == 0
+}
+
+// RightsOn returns the rights of the user on some topics.
+func (r *Reader) RightsOn(ctx context.Context, topics ...string) ([]TopicRights, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	req.IncludeTopicAuthorizedOperations, req.Topics = true, []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	req.IncludeTopicAuthorizedOperations = true
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
 	resp, err := req.RequestWith(ctx, r)
-	return err == nil && slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
-		return t.ErrorCode == 0 && t.AuthorizedOperations != math.MinInt32 && t.AuthorizedOperations&(1<<right) == 0
-	})
+	if err != nil {
+		return nil, err
+	}
+	var rights []TopicRights
+	for _, t := range resp.Topics {
+		rights = append(rights, TopicRights{text(t.Topic), kerr.ErrorForCode(t.ErrorCode), t.AuthorizedOperations})
+	}
+	return rights, nil
 }
 
 // mayDescribeCluster reports whether the user has Describe on the cluster. With that right

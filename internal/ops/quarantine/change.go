@@ -157,7 +157,8 @@ func (c *Contents) Apply(ctx context.Context, cl *kgo.Client, steps []Step, o Ch
 func (c *Contents) mayMark(ctx context.Context, cl *kgo.Client, o Change) error {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	if cluster.New(cl, o.Timeout).LacksOnTopic(ctx, c.Topic, kmsg.ACLOperationWrite) {
+	rights, _ := cluster.New(cl, o.Timeout).RightsOn(ctx, c.Topic) // without an answer, the first mark tells
+	if len(rights) > 0 && rights[0].Lacks(kmsg.ACLOperationWrite) {
 		return &Error{"nothing was sent, because marking records as handled needs Write on " + c.Topic, kerr.TopicAuthorizationFailed}
 	}
 	return nil
