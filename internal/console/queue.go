@@ -27,6 +27,10 @@ type queuePage struct {
 	queueDetails
 }
 
+// Whole reports whether all was read that the cluster tells. Unseen also has the losses that Apache Kafka does not
+// report, on which no other number depends.
+func (p queuePage) Whole() bool { return len(survey.Covering([]survey.View{p.Group.View}).Gaps()) == 0 }
+
 // queueDetails is what the watcher does not keep.
 type queueDetails struct {
 	Queue       groups.Queue

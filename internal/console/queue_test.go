@@ -1,0 +1,31 @@
+package console
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/watch"
+)
+
+func TestTheNumbersOfAQueueOnApacheKafkaAreExact(t *testing.T) {
+	end := boundary.At(9)
+	v := survey.View{Group: "resize", Lines: []line.Line{line.Judge(line.Reading{
+		Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end,
+		Queue: &line.Queue{Unfinished: boundary.At(0)},
+	}, line.Options{})}}
+	d := queuePage{groupPage: groupPage{Group: watch.Group{View: v, Rated: true, Done: 2}, Unseen: v.Verdict().Gaps()}}
+	var out strings.Builder
+	if err := templates()["queue"].ExecuteTemplate(&out, "content", frame{page: page{Data: d}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"Not seen: the losses of share group resize", "Unfinished</dt><dd>0", "Finished or expired a second</dt><dd>2", "Not reported: the cluster does not tell",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the page lacks %q:\n%s", want, &out)
+		}
+	}
+}
