@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
@@ -52,7 +54,7 @@ func (r *reader) work(ctx context.Context) error {
 	defer adm.Close()
 	w.cluster = cluster.New(adm.Raw, r.a.Timeout)
 	if _, err := groups.LoadQueue(ctx, w.cluster, r.o.share); groups.StartsNew(err) {
-		r.a.Note("note: share group %s is new, and by default skips the records that are there; see \"tidemark queue reset --help\"", r.o.share)
+		w.noteStart(ctx)
 	} else if err != nil {
 		return app.From(err)
 	}
@@ -71,6 +73,26 @@ func (r *reader) work(ctx context.Context) error {
 		go w.pipe.watch(ctx, stop)
 	}
 	return w.loop(ctx)
+}
+
+// noteStart warns if a new group may skip records.
+func (w *worker) noteStart(ctx context.Context) {
+	const key = "share.auto.offset.reset"
+	ctx, cancel := w.a.Request(ctx)
+	defer cancel()
+	found, _ := w.cluster.Settings(ctx, cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: w.o.share}, key)
+	what := "its " + key + ", which says where it begins, could not be read"
+	if i := slices.IndexFunc(found, func(s cluster.Setting) bool { return s.Name == key }); i >= 0 {
+		switch start := found[i].Text(); strings.ToLower(start) {
+		case "earliest":
+			return
+		case "latest":
+			what = "skips the records that are there"
+		default:
+			what = "skips the records from before " + start
+		}
+	}
+	w.a.Note("note: share group %s is new, and %s; see \"tidemark queue reset --help\"", w.o.share, what)
 }
 
 func (w *worker) options() []kgo.Opt {
@@ -139,21 +161,36 @@ func (w *worker) unfinished(ctx context.Context) *partition {
 	return nil
 }
 
-// arrived reports whether the records that were printed have reached whoever reads the output.
-func (w *worker) arrived(ctx context.Context, records []*kgo.Record) bool {
-	return w.pipe == nil || w.pipe.awaitRead(ctx, func() { w.cl.MarkAcks(kgo.AckRenew, records...) })
+// hand prints the first records, and returns how many have reached whoever reads the output. A pipe gets one,
+// although a poll has one of each broker: its reader may take all that is there, and drop what it does not want.
+func (w *worker) hand(ctx context.Context, records []*kgo.Record) (shown int, err error) {
+	most := len(records)
+	if w.pipe != nil {
+		most = 1
+	}
+	for ; shown < most && err == nil && !w.enough() && ctx.Err() == nil && !w.pipe.closed(); shown++ {
+		err = w.show(ctx, records[shown])
+	}
+	if err = cmp.Or(err, w.out.flush()); err != nil {
+		return 0, err
+	}
+	if w.pipe != nil && shown > 0 && !w.pipe.awaitRead(ctx, func() { w.cl.MarkAcks(kgo.AckRenew, records...) }) {
+		return 0, nil
+	}
+	return shown, nil
 }
 
 // take prints records and accepts them. It gives back those that it could not print, or that nobody has read.
 func (w *worker) take(parent context.Context, records []*kgo.Record) (err error) {
-	shown := 0
-	for ; shown < len(records) && err == nil && !w.enough() && parent.Err() == nil && !w.pipe.closed(); shown++ {
-		err = w.show(parent, records[shown])
+	for len(records) > 0 {
+		var n int
+		if n, err = w.hand(parent, records); n == 0 {
+			w.cl.MarkAcks(kgo.AckRelease, records...)
+			break
+		}
+		w.cl.MarkAcks(kgo.AckAccept, records[:n]...)
+		records = records[n:]
 	}
-	if err = cmp.Or(err, w.out.flush()); err == nil && shown > 0 && w.arrived(parent, records) {
-		w.cl.MarkAcks(kgo.AckAccept, records[:shown]...)
-	}
-	w.cl.MarkAcks(kgo.AckRelease, records...) // those that are not accepted
 	ctx, cancel := w.a.Request(context.WithoutCancel(parent))
 	defer cancel()
 	failed := w.cl.FlushAcks(ctx)
