@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -116,4 +117,44 @@ func TestAWorkerWhoseReaderHasGoneLosesNoRecord(t *testing.T) {
 	if all := slices.Sorted(slices.Values(append(read, strings.Fields(rest.String())...))); code != 0 || strings.Join(all, "") != "012345" {
 		t.Errorf("the readers got %q, and the last one ended with %d", all, code)
 	}
+}
+
+func TestWhatIsSaidOfAQueueIsWhatWasSeen(t *testing.T) {
+	s := shell{t, testkit.StartServer(t, "", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"--set", "allow.everyone.if.no.acl.found=true", "--set", "share.coordinator.state.topic.num.partitions=1").Bootstrap()}
+	adm := kadm.NewClient(testkit.ClientOf(t, s.bootstrap))
+	only := func(on *kadm.ACLBuilder, right kadm.ACLOperation) {
+		if _, err := adm.CreateACLs(t.Context(), on.Allow("User:ANONYMOUS").AllowHosts().Operations(right).ResourcePatternType(kadm.ACLPatternLiteral)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.run(0, nil, "topic create jobs --partitions 1")
+	s.run(0, nil, "topic create empty --partitions 1")
+	if err := testkit.ClientOf(t, s.bootstrap).ProduceSync(t.Context(), &kgo.Record{Topic: "jobs", Key: []byte("a")}, &kgo.Record{Topic: "jobs", Key: []byte("b")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	s.run(0, nil, "config set --group early share.auto.offset.reset=earliest")
+	s.comesTo(0, "config describe --group early share.auto.offset.reset", "earliest")
+	only(kadm.NewACLs().Groups("hidden"), kadm.OpRead)
+	s.comesTo(1, "config describe --group hidden share.auto.offset.reset", "AUTHORIZATION_FAILED")
+	for group, want := range map[string]string{"early": "^$", "late": "skips the records", "hidden": "where it begins, could not be read"} {
+		var out bytes.Buffer
+		code := Main(t.Context(), strings.Fields("consume empty --exit-at-end --share "+group+" -b "+s.bootstrap), Streams{Out: &out, Err: &out}, nil)
+		if code != 0 || !regexp.MustCompile(want).Match(out.Bytes()) {
+			t.Errorf("%s: exit code %d, want %s:\n%s", group, code, want, &out)
+		}
+	}
+
+	s.comesTo(0, "queue reset q --topic jobs --to start --yes", "jobs")
+	s.run(0, nil, "consume jobs --share q --exit-at-end")
+	effects := filepath.Join(t.TempDir(), "effects.jsonl")
+	if err := os.WriteFile(effects, []byte(`{"id":"a"}`+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	reconcile := "reconcile jobs --group q --id key --effects " + effects
+	s.comesTo(2, reconcile, "(?s)NO EFFECT.*tidemark queue reset")
+	only(kadm.NewACLs().Topics("jobs"), kadm.OpDescribe)
+	s.comesTo(3, reconcile, "a: applied; its position is not known, and a partition could not be read")
+	s.comesTo(1, "push jobs --group readers --exec true", "lacks the ACL Read on topic jobs")
+	s.comesTo(1, "push absent --group readers --exec true", "topic absent")
 }

@@ -26,7 +26,11 @@ func ledgersEnding(a *app.App, o reconcile.Options, r reconcile.Result) app.Endi
 		app.Judged
 		FromMs int64 `json:"from_ms,omitempty"`
 	}{r, app.JudgedBy(r.Verdict), o.SinceMs}
-	return ending(a, r.Topic, r.Classes, r.Verdict, json, func() { showLedgers(a, o, r) })
+	e := ending(a, r.Topic, r.Classes, r.Verdict, json, func() { showLedgers(a, o, r) })
+	if r.OfQueue && e.Fix == hints[match.NoEffect] {
+		e.Fix = fmt.Sprintf(deliverAgain, "queue")
+	}
+	return e
 }
 
 func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
@@ -149,11 +153,13 @@ func keysEnding(a *app.App, topic string, r reconcile.KeysResult) app.Ending {
 	})
 }
 
+const deliverAgain = "apply them by hand, or deliver them again with \"tidemark %s reset\" and an inbox that skips the others"
+
 // hints says what to do about a class.
 var hints = map[match.Word]string{
 	match.Lost:         "send the lost events again with their ids",
 	match.Refused:      "treat these events as sent",
-	match.NoEffect:     "apply them by hand, or deliver them again with \"tidemark group reset\" and an inbox that skips the others",
+	match.NoEffect:     fmt.Sprintf(deliverAgain, "group"),
 	match.GivenUp:      "mend what made them fail, and send them again: with \"tidemark quarantine redrive\" if they have dead letters",
 	match.NoRecord:     "the effects stay; other consumers of the topic miss these events",
 	match.SecondEffect: "undo one of the effects, and apply events only with an inbox (docs/effects.md)",

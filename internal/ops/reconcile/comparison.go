@@ -195,7 +195,7 @@ func (c *comparison) passed(ctx context.Context) (map[int32]int64, map[int32]*ma
 }
 
 // policy says which records a topic removes.
-type policy struct{ compacted, deletes bool }
+type policy struct{ compacted, deletes, unread bool }
 
 // policy returns that of the topic. If it cannot be read, the topic may do both, which leaves
 // a missing record undecided and does no harm if none is missing.
@@ -205,7 +205,7 @@ func (c *comparison) policy(ctx context.Context) policy {
 	found, err := c.cluster.Settings(ctx, cluster.OfTopic(c.Topic), "cleanup.policy")
 	i := slices.IndexFunc(found, func(s cluster.Setting) bool { return s.Name == "cleanup.policy" })
 	if err != nil || i < 0 {
-		return policy{true, true}
+		return policy{compacted: true, deletes: true, unread: true}
 	}
-	return policy{strings.Contains(found[i].Text(), "compact"), strings.Contains(found[i].Text(), "delete")}
+	return policy{compacted: strings.Contains(found[i].Text(), "compact"), deletes: strings.Contains(found[i].Text(), "delete")}
 }

@@ -20,6 +20,8 @@ type Result struct {
 	match.Report
 	// Ledgers says what became of the lines of each ledger.
 	Ledgers []source.Tally `json:"ledgers"`
+	// OfQueue means that the group is a share group.
+	OfQueue bool `json:"-"`
 	Judgement
 }
 
@@ -30,9 +32,11 @@ func Ledgers(ctx context.Context, o Options) (Result, error) {
 		return res, err
 	}
 	marks, queues := c.passed(ctx)
+	res.OfQueue = queues != nil
+	policy := c.policy(ctx)
 	l := match.NewLedgers(match.Options{
 		Topic: o.Topic, Sent: len(o.Sent) > 0, Effects: len(o.Effects) > 0, Items: o.Items, Sequences: o.Seq != nil, MaySkip: o.MaySkip,
-		Compacted: c.policy(ctx).compacted, Marks: marks, Queues: queues, FromMs: c.fromMs(), NowMs: time.Now().UnixMilli(),
+		Compacted: policy.compacted, PolicyUnread: policy.unread, Marks: marks, Queues: queues, FromMs: c.fromMs(), NowMs: time.Now().UnixMilli(),
 	})
 	effects, err := c.read(ctx, "effects", o.Effects, l.Effect)
 	if err != nil {

@@ -135,11 +135,16 @@ func (l *Ledgers) excuse(at place, e *ledger.Entry) string {
 		return "retention has removed that part of the log"
 	case at == unread:
 		return "that partition could not be read"
+	case at == missing && l.anyUnread():
+		return "its position is not known, and a partition could not be read"
 	case at == pending:
 		return "a transaction is still open there"
 	case at == searched && (l.nameless.mayHave(e.Partition, e.Offset) || l.abortedNameless.mayHave(e.Partition, e.Offset)):
 		return "the record there has no id"
 	case at == searched && l.o.Compacted && !l.present.has(e.Partition, e.Offset), at == missing && l.o.Compacted && !l.gapless():
+		if l.o.PolicyUnread {
+			return "the topic's cleanup.policy could not be read, so compaction cannot be ruled out"
+		}
 		return "compaction may have removed it"
 	case at != missing:
 		return ""
@@ -151,6 +156,15 @@ func (l *Ledgers) excuse(at place, e *ledger.Entry) string {
 		return "its position is not known, and it may still come"
 	}
 	return ""
+}
+
+func (l *Ledgers) anyUnread() bool {
+	for _, span := range l.spans {
+		if span.Unread {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *Ledgers) anyPending() bool {

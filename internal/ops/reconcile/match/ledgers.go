@@ -18,8 +18,8 @@ type Options struct {
 	// Queues tells more than Marks about a share group.
 	Queues map[int32]*Queue
 	// Compacted means that the log may drop old records of a key. Then a record that is not
-	// there may not be lost.
-	Compacted bool
+	// there may not be lost. PolicyUnread means that this is only assumed.
+	Compacted, PolicyUnread bool
 	// Sequences means that Numbered is called for every record. MaySkip means that the numbers of
 	// an entity only rise, and need not count up by one.
 	Sequences, MaySkip bool

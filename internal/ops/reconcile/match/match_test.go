@@ -225,6 +225,20 @@ func TestExpiredAndCompactedRecordsAreNotLost(t *testing.T) {
 	}
 }
 
+func TestCompactionIsNamedOnlyWhereItWasSeen(t *testing.T) {
+	for want, c := range map[string]struct{ policyUnread, logUnread bool }{
+		"compaction may have removed it": {},
+		"the topic's cleanup.policy could not be read, so compaction cannot be ruled out": {policyUnread: true},
+		"its position is not known, and a partition could not be read":                    {logUnread: true},
+	} {
+		l := NewLedgers(Options{Topic: "orders", Sent: true, Compacted: true, PolicyUnread: c.policyUnread})
+		l.Search(map[int32]Span{0: {End: 10, High: 10, Unread: c.logUnread}})
+		if got := l.excuse(missing, &ledger.Entry{}); got != want {
+			t.Errorf("%+v: %q, want %q", c, got, want)
+		}
+	}
+}
+
 // TestWhatCompactionAndAbortsCannotExplainIsLost searches a log of ten offsets, which has records
 // of other events at 0 and 1, and one of the event in an aborted transaction at 2.
 func TestWhatCompactionAndAbortsCannotExplainIsLost(t *testing.T) {
