@@ -112,8 +112,10 @@ func (t *topology) sizeSinks(sizes map[string]int32, existing func(string) int32
 			wake(place, 0)
 		}
 	}
-	for next := 0; next < len(turns); next++ {
-		s := &order[turns[next]%len(order)]
+	for len(turns) > 0 {
+		turn := turns[0]
+		turns = turns[1:]
+		s := &order[turn%len(order)]
 		var largest int32
 		for _, name := range s.Sources {
 			largest = max(largest, existing(name))
@@ -125,7 +127,7 @@ func (t *topology) sizeSinks(sizes map[string]int32, existing func(string) int32
 			if sizes[sink] == 0 {
 				sizes[sink] = largest
 				for _, place := range readers[sink] {
-					wake(place, turns[next]+1)
+					wake(place, turn+1)
 				}
 			}
 		}
