@@ -27,6 +27,8 @@ type sweep struct {
 	// from is where the next slice begins. Without ELR, the last member stays in an ISR, so the
 	// partitions that are done need not leave the index.
 	from types.PartitionKey
+	// partners is nil until partnersOf has found them.
+	partners map[int32]bool
 }
 
 // planLeaving removes a broker from its ISRs and as leader, or begins to. silent may be nil (see
@@ -172,7 +174,7 @@ func (p *plan) catchUp(k types.PartitionKey) *image.Partition {
 // That is why a new controller need not know their order, which decides who stays eligible.
 func (p *plan) overtake(broker int32) {
 	for _, s := range p.c.sweeps {
-		if s.update.remove == broker {
+		if s.update.remove == broker || !p.c.partnersOf(s)[broker] {
 			continue
 		}
 		for k := range keys(p.c.index.isr[s.update.remove]) {
@@ -181,6 +183,23 @@ func (p *plan) overtake(broker int32) {
 			}
 		}
 	}
+}
+
+// partnersOf returns the brokers that may have replicas of a sweep's partitions. The brokers of a rack share none,
+// and would otherwise each read those of all the others. It looks once, because a move finishes the sweep on
+// its partition before it adds a replica.
+func (c *Core) partnersOf(s *sweep) map[int32]bool {
+	if s.partners == nil {
+		s.partners = map[int32]bool{}
+		for k := range keys(c.index.isr[s.update.remove]) {
+			if part, ok := c.now().Topics.Partition(k.TopicID, k.Partition); ok {
+				for _, id := range part.Replicas {
+					s.partners[id] = true
+				}
+			}
+		}
+	}
+	return s.partners
 }
 
 // beforeLeaving is overtake for a broker that will not be active afterwards.
