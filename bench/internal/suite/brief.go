@@ -7,7 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 )
 
-// A brief run has every row in about 45 minutes. The rows with goals keep their rounds, but only
+// A brief run has every row in about 40 minutes. The rows with goals keep their rounds, but only
 // for the loads that have a goal. Every other row gets one round, and some a smaller form. Apache
 // Kafka is warmed as in a whole run.
 
