@@ -75,7 +75,8 @@ func adoptCluster(t *testing.T, spec rig.Spec) {
 	writeTable(t, c.Bootstrap(), table, 2)
 	first.Start()
 	awaitAllInSync(t, c)
-	awaitCompaction(t, filepath.Join(first.Dir, compactedTopic+"-0"))
+	// If the leader has cleaned its log meanwhile, this node copies all of it again, which fits into one segment.
+	awaitSmallLog(t, filepath.Join(first.Dir, compactedTopic+"-0"), 1)
 	wantTable(t, c.Bootstrap(), table, "the adopted cluster, later")
 }
 

@@ -90,6 +90,12 @@ func writeTable(t *testing.T, bootstrap string, want map[string]string, round in
 // awaitCompaction waits until little more than the active segment is left.
 func awaitCompaction(t *testing.T, dir string) {
 	t.Helper()
+	awaitSmallLog(t, dir, 2)
+}
+
+// awaitSmallLog waits until a log of at least so many segments is far smaller than what writeTable writes.
+func awaitSmallLog(t *testing.T, dir string, segments int) {
+	t.Helper()
 	testkit.Await(t, "the cleaner", func(context.Context) error {
 		files, _ := filepath.Glob(filepath.Join(dir, "*.log"))
 		var size int64
@@ -98,7 +104,7 @@ func awaitCompaction(t *testing.T, dir string) {
 				size += info.Size()
 			}
 		}
-		if len(files) > 1 && size < 5<<19 {
+		if len(files) >= segments && size < 5<<19 {
 			return nil
 		}
 		return fmt.Errorf("%s still has %d bytes in %d segments", dir, size, len(files))
