@@ -17,7 +17,7 @@ import (
 // requestTimeout bounds one admin request.
 const requestTimeout = 30 * time.Second
 
-// applyTimeout bounds how long to wait until a broker has applied a setting.
+// applyTimeout bounds how long to wait until a broker has applied a setting, or knows a new topic.
 const applyTimeout = 3 * time.Second
 
 // Names of group settings (KIP-848).
@@ -212,10 +212,7 @@ func (c *cluster) tryEnds(ctx context.Context, topic string, partitions int) ([]
 // leader returns the broker that leads the first partition of a topic, and its leader epoch.
 // It asks the cluster each time, and not the cache of the client.
 func (c *cluster) leader(ctx context.Context, topic string) (Broker, int32, error) {
-	req, t := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
-	t.Topic = &topic
-	req.Topics = append(req.Topics, t)
-	m, err := req.RequestWith(ctx, c.cl)
+	m, err := c.metadata(ctx, topic)
 	if err != nil {
 		return Broker{}, 0, err
 	}
@@ -232,6 +229,26 @@ func (c *cluster) leader(ctx context.Context, topic string) (Broker, int32, erro
 }
 
 var errNoLeader = errors.New("no leader")
+
+// metadata describes a topic that the drill has created. A broker that has not heard of it yet
+// says nothing about its leader, so the question is repeated.
+func (c *cluster) metadata(ctx context.Context, topic string) (*kmsg.MetadataResponse, error) {
+	soon, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	for {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+		m, err := req.RequestWith(ctx, c.cl)
+		if err != nil || len(m.Topics) == 0 || m.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+			return m, err
+		}
+		select {
+		case <-soon.Done():
+			return nil, fmt.Errorf("the topic %s: %w", topic, kerr.UnknownTopicOrPartition)
+		case <-time.After(askAgain):
+		}
+	}
+}
 
 // cleanUp deletes the drill's topic and group. If the group is not empty yet, it stays
 // and expires later.

@@ -55,3 +55,30 @@ func TestLogEndsWaitForTheNextLeader(t *testing.T) {
 		t.Errorf("without the permission: %v", err)
 	}
 }
+
+func TestABrokerThatHasNotHeardOfTheTopicIsAskedAgain(t *testing.T) {
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer fake.Close()
+	var asked atomic.Int32
+	fake.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		if len(r.(*kmsg.MetadataRequest).Topics) == 0 {
+			return nil, nil, false
+		}
+		asked.Add(1)
+		resp := r.ResponseKind().(*kmsg.MetadataResponse)
+		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), ErrorCode: kerr.UnknownTopicOrPartition.Code}}
+		return resp, nil, true
+	})
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	c := &cluster{cl, kadm.NewClient(cl)}
+	if leader, _, err := c.leader(t.Context(), "t"); err != nil || leader.Port == 0 || asked.Load() != 1 {
+		t.Errorf("leader %v after %d answers without the topic, %v", leader, asked.Load(), err)
+	}
+}
