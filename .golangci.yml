@@ -10,6 +10,7 @@ linters:
     - depguard
     - errcheck
     - errorlint
+    - forbidigo
     - govet
     - ineffassign
     - intrange
@@ -50,6 +51,13 @@ linters:
         - (*crypto/tls.Conn).CloseWrite
     errorlint:
       errorf: false # a second error may be told without being wrapped
+    forbidigo:
+      analyze-types: true
+      forbid:
+        - pattern: ^kadm\.Client\.BrokerMetadata$
+          msg: kadm repeats the client's list for five minutes; send a Metadata request, or call testkit.Brokers
+        - pattern: ^kadm\.Client\.ApiVersions$
+          msg: kadm asks the brokers of the client's list, which may be five minutes old; call Ping first
     govet:
       enable:
         - nilness

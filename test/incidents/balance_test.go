@@ -286,6 +286,7 @@ func removesALiveVoter(s *site) {
 func removesADeadBroker(s *site, system rig.System) {
 	s.placed("only", []int32{4})
 	s.kill(4)
+	testkit.AwaitBrokers(s.t, s.client(), 2)
 	s.until("broker 4 is down", "cluster describe --check").wants(2, "1 partition without a leader")
 	s.tm("cluster describe").wants(0, "problem: broker 4 is down")
 	s.both("change plan remove-node 4"+anyDisk).wants(4, "its only replica is on broker 4, which is down: only/0", "it needs 3 brokers, and only 2 can hold it")
@@ -293,12 +294,14 @@ func removesADeadBroker(s *site, system rig.System) {
 	_, err := s.adm.DeleteTopic(s.t.Context(), "only")
 	s.must(err)
 	s.up(4)
+	testkit.AwaitBrokers(s.t, s.client(), 3)
 	if system == rig.Tidemark {
 		s.until("broker 4 keeps 1 stray log", "cluster describe")
 		s.awaitAll("the return of the leaders", func(_ string, p cluster.Partition) bool { return p.Leader == p.Replicas[0] })
 	}
 
 	s.kill(4)
+	testkit.AwaitBrokers(s.t, s.client(), 2)
 	s.until("broker 4 is down", "cluster describe --check")
 	for _, topic := range []string{"orders", "meanwhile", offsetsTopic, "__transaction_state"} {
 		s.tm("change plan replicas %s --to 2 --dir fewer-%s "+fast+anyDisk, topic, topic).wants(0)

@@ -3,6 +3,8 @@ package incidents
 import (
 	"slices"
 	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // fast are the flags of a plan that allows no loss and does not watch for long.
@@ -32,10 +34,7 @@ func leaderless(s *site, topic string) {
 	s.kill(1)
 	s.up(2)
 	s.awaitPartition(topic, "no leader", func(leader int32, _ []int32) bool { return leader < 0 })
-	s.await("node 2", func() bool {
-		brokers, err := s.adm.ListBrokers(s.t.Context())
-		return err == nil && slices.Equal(brokers.NodeIDs(), []int32{2, 3})
-	})
+	testkit.AwaitBrokers(s.t, s.client(), 2)
 }
 
 func TestElectionIsGuardedByWhatItMayLoseAtMost(t *testing.T) {

@@ -139,16 +139,13 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// awaitCluster waits for all brokers and a group coordinator.
+// awaitCluster waits until n brokers are alive, no more and no fewer, and for a group coordinator.
 func (s *site) awaitCluster(n int) {
 	s.t.Helper()
-	s.await("all brokers and a coordinator", func() bool {
-		m, err := s.adm.BrokerMetadata(s.t.Context())
-		if err != nil || len(m.Brokers) < n {
-			return false
-		}
-		_, err = s.adm.FetchOffsets(s.t.Context(), "nobody") // the first question creates __consumer_offsets
-		return err == nil
+	testkit.AwaitBrokers(s.t, s.client(), n)
+	testkit.Await(s.t, "a coordinator", func(ctx context.Context) error {
+		_, err := s.adm.FetchOffsets(ctx, "nobody") // the first question creates __consumer_offsets
+		return err
 	})
 }
 

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // web is a running console or exporter.
@@ -216,6 +218,7 @@ func TestAGroupWithoutACoordinatorIsNotTakenForNone(t *testing.T) {
 		s.move(topic, 1, 2)
 		s.until("87 not committed", "lines --once").wants(0)
 		s.kill(3)
+		testkit.AwaitBrokers(s.t, s.client(), 2)
 		s.until(offsetsTopic+"/0: the partition has no leader", "lines --once")
 		s.both("lines --once").wants(3).lacks("no group has committed")
 		s.both("lines %s --once", group).wants(3)

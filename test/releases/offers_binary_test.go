@@ -70,10 +70,10 @@ func settings(t *testing.T, binary string) (offers []string) {
 	s := openSite(t, binary, t.TempDir())
 	defer s.server.Kill()
 	s.run(0, "topic create any")
-	cluster, err := s.admin.BrokerMetadata(patient(t))
+	brokers, err := testkit.Brokers(patient(t), s.cl)
 	must(t, err)
 	for kind, resource := range map[string]kmsg.DescribeConfigsRequestResource{
-		"broker": {ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(cluster.Brokers[0].NodeID)},
+		"broker": {ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(brokers[0].NodeID)},
 		"topic":  {ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "any"},
 		"group":  {ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "any"},
 	} {

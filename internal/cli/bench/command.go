@@ -207,7 +207,7 @@ func setUp(ctx context.Context, a *app.App, o options) ([]target, []*kgo.Client,
 func learnBrokers(ctx context.Context, a *app.App, cl *kgo.Client) error {
 	reqCtx, cancel := a.Request(ctx)
 	defer cancel()
-	if _, err := kadm.NewClient(cl).BrokerMetadata(reqCtx); err != nil {
+	if _, err := kadm.NewClient(cl).BrokerMetadata(reqCtx); err != nil { //nolint:forbidigo // the client is new, so it asks
 		return app.Explain(err, "", "find the brokers")
 	}
 	return nil

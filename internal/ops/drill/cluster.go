@@ -52,7 +52,10 @@ func (c *cluster) close() { c.cl.Close() }
 // has848 reports whether every broker supports version 1 of the KIP-848 heartbeat (Kafka
 // 4.0), which clients need.
 func (c *cluster) has848(ctx context.Context) (bool, error) {
-	versions, err := c.adm.ApiVersions(ctx)
+	if err := c.cl.Ping(ctx); err != nil {
+		return false, err
+	}
+	versions, err := c.adm.ApiVersions(ctx) //nolint:forbidigo // Ping has renewed the list of brokers
 	if err != nil {
 		return false, err
 	}
