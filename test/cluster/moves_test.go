@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -112,6 +113,30 @@ func (c *cluster) setForBrokers(key, value string) {
 	})
 }
 
+// setOnEveryBroker is setForBrokers for a cluster whose nodes all run. It returns when each has the value.
+func (c *cluster) setOnEveryBroker(key, value string) {
+	c.t.Helper()
+	c.setForBrokers(key, value)
+	for _, n := range c.nodes {
+		c.await(fmt.Sprint(key, " on broker ", n.id), func(ctx context.Context) error {
+			described, err := c.admin.DescribeBrokerConfigs(ctx, n.id)
+			if err != nil {
+				return err
+			}
+			has := ""
+			for _, s := range described[0].Configs {
+				if s.Key == key && s.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
+					has = s.MaybeValue()
+				}
+			}
+			if has != value {
+				return cmp.Or(described[0].Err, fmt.Errorf("it is %q", has))
+			}
+			return described[0].Err
+		})
+	}
+}
+
 // readFrom notes the broker that has sent the last records.
 type readFrom chan int32
 
@@ -155,7 +180,7 @@ func moveKeepsItsRate(c *cluster) {
 		_, _ = rand.Read(noise) // never fails
 		c.writeSoon("moved", noise)
 	}
-	c.setForBrokers("replication.move.rate", strconv.Itoa(rate))
+	c.setOnEveryBroker("replication.move.rate", strconv.Itoa(rate))
 	fetched := func() float64 { return c.counter(c.nodes[2], `tidemark_move_bytes_total{direction="fetched"}`) }
 	began := time.Now()
 	var req kadm.AlterPartitionAssignmentsReq
@@ -169,7 +194,7 @@ func moveKeepsItsRate(c *cluster) {
 		c.t.Errorf("broker 3 has fetched %.0f bytes, and its rate allows %.0f", got, most)
 	}
 	// Each write is on top of the rate, so the move ends although the rate is far below theirs.
-	c.setForBrokers("replication.move.rate", strconv.Itoa(400*rate))
+	c.setOnEveryBroker("replication.move.rate", strconv.Itoa(400*rate))
 	c.await("the end of the move", func(ctx context.Context) error {
 		for range 10 {
 			c.writeSoon("moved", noise)
@@ -180,7 +205,7 @@ func moveKeepsItsRate(c *cluster) {
 		}
 		return nil
 	})
-	c.setForBrokers("replication.move.rate", "")
+	c.setOnEveryBroker("replication.move.rate", "")
 	c.writeSoon("moved", nil)
 }
 
@@ -200,12 +225,12 @@ func replicaChangesItsDirectory(c *cluster) {
 		if n.id == 1 {
 			c.wantOutput(4, "has no data directory", "disk", "move", "shifted", "--broker", broker, "--to", "/nowhere")
 			c.wantOutput(4, "has no replica of shifted/1", "disk", "move", "shifted/1", "--broker", broker, "--to", to)
-			c.setForBrokers("replica.alter.log.dirs.io.max.bytes.per.second", "0")
+			c.setOnEveryBroker("replica.alter.log.dirs.io.max.bytes.per.second", "0")
 			c.writeSoon("shifted", nil)
 			c.wantOutput(0, "moving 1 replica", move...)
 			c.wantOutput(0, "MOVES-TO", "disk", "list")
 			c.wantOutput(0, "cancelled 1 move", "disk", "cancel", "--broker", broker)
-			c.setForBrokers("replica.alter.log.dirs.io.max.bytes.per.second", "")
+			c.setOnEveryBroker("replica.alter.log.dirs.io.max.bytes.per.second", "")
 		}
 		c.wantOutput(0, "moved 1 replica", append(move, "--wait")...)
 		c.wantOutput(0, "nothing to move", move...)
