@@ -79,6 +79,9 @@ if [ $# -eq 0 ]; then
   $GO test -count=1 -v -timeout 0 ./test/cluster -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}" >"$work/out" 2>&1 || status=1
   grep -o 'checked: .*' "$work/out" || true
   report "the random operator" "$status" $((SECONDS - begin)) 5000000
+  begin=$SECONDS status=0
+  scripts/late.sh -p 3 -timeout 30m ./test/{access,cases,cluster,conformance,console,groups,incidents,logins,nodes,permissions,push,users} >"$work/out" 2>&1 || status=1
+  report "the suites on nodes that are late" "$status" $((SECONDS - begin)) 5000000
   for peer in "" "-kafka -duration=2m"; do
     begin=$SECONDS status=0
     # shellcheck disable=SC2086
