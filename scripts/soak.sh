@@ -80,7 +80,7 @@ if [ $# -eq 0 ]; then
   grep -o 'checked: .*' "$work/out" || true
   report "the random operator" "$status" $((SECONDS - begin)) 5000000
   begin=$SECONDS status=0
-  scripts/late.sh -p 3 -timeout 30m ./test/{access,cases,cluster,conformance,console,groups,incidents,logins,nodes,permissions,push,users} >"$work/out" 2>&1 || status=1
+  scripts/late.sh -p 3 -timeout 30m ./test/{access,cases,cluster,conformance,console,groups,incidents,logins,manual,nodes,permissions,push,users} >"$work/out" 2>&1 || status=1
   report "the suites on nodes that are late" "$status" $((SECONDS - begin)) 5000000
   for peer in "" "-kafka -duration=2m"; do
     begin=$SECONDS status=0

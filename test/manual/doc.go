@@ -29,5 +29,6 @@
 //
 // A reader would give "tidemark server" a terminal of its own. Here it goes to the background, and
 // the next client waits until it is ready. If it is started again with the same --config in the
-// same directory, the running one is stopped first. The programs in testdata/bin do that.
+// same directory, the running one is stopped first. "cluster describe" is repeated while it misses
+// a broker. The programs in testdata/bin do that.
 package manual
