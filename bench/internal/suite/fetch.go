@@ -3,6 +3,7 @@ package suite
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -68,7 +69,12 @@ func (r *Run) fetchRounds(ready []fetched, row, how string) bool {
 				return false
 			}
 			for _, f := range ready {
-				w, err := r.warmed(f.p, round, func(long time.Duration) (work, error) { return r.fetchOnce(f, what, int32(kib<<10), long) })
+				w, err := r.warmed(f.p, round, func(long time.Duration) (work, error) {
+					if err := f.cache(); err != nil {
+						return work{}, err
+					}
+					return r.fetchOnce(f, what, int32(kib<<10), long)
+				})
 				r.addFetched(f, what, w, err)
 			}
 		}
@@ -141,6 +147,22 @@ func (r *Run) addFetched(f fetched, what string, w work, err error) {
 		return
 	}
 	r.addWorkOf(f.p.Name(), what, names{row: "fetch", cpuRow: "cpu", cpuCase: "fetch "}, w)
+}
+
+// cache reads the topic once, which brings it into the page cache. The kernel may have taken it out
+// while the other systems were measured.
+func (f fetched) cache() error {
+	if _, file, ok := peer.Raw(f.p); ok {
+		in, err := os.Open(file)
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		_, err = io.Copy(io.Discard, in)
+		return err
+	}
+	_, err := f.drain(1<<20, 0)
+	return err
 }
 
 // drain reads the topic, through the second listener if the system has one.

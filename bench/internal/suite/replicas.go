@@ -72,6 +72,11 @@ func (r *Run) fetchOnClusters(clusters []peer.Cluster) error {
 	for round := range r.rounds("replicas, fetch", r.o.Pairs) {
 		for i, c := range clusters {
 			w, err := r.warmed(c[0], round, func(long time.Duration) (work, error) {
+				for _, f := range filled[i] {
+					if err := f.cache(); err != nil {
+						return work{}, err
+					}
+				}
 				return onAllNodes(c, func(node int) (int64, error) {
 					got, err := filled[i][node].drain(1<<20, long)
 					return got.Bytes, err

@@ -177,6 +177,9 @@ func (r *Run) addCosts(s report.Series, w work) {
 }
 
 func (f fetched) read(partitionBytes int, long time.Duration) (work, error) {
+	if err := f.cache(); err != nil {
+		return work{}, err
+	}
 	return costOf(f.p, func() (work, error) {
 		got, err := f.drain(int32(partitionBytes), long)
 		return work{bytes: got.Bytes, requests: got.Requests, took: got.Took}, err
