@@ -75,7 +75,7 @@ func measure(args []string) error {
 	f.StringVar(&o.Root, "root", ".", "root directory of the repository")
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
-	f.BoolVar(&o.Brief, "brief", false, "every row in 40 minutes: the loads with a goal get three rounds, the other rows one")
+	f.BoolVar(&o.Brief, "brief", false, "every row in 45 minutes: the loads with a goal get three rounds, the other rows one")
 	f.BoolVar(&o.Full, "full", false, "produce over the whole grid of sizes, partitions and codecs")
 	f.StringVar(&o.Case, "case", "", "only the cases of produce, latency and replicas with this in their names")
 	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, brief 3, quick 2")

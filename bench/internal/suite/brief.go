@@ -7,12 +7,12 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 )
 
-// A brief run has every row in about 40 minutes. The rows with goals keep their rounds, but only
+// A brief run has every row in about 45 minutes. The rows with goals keep their rounds, but only
 // for the loads that have a goal. Every other row gets one round, and some a smaller form. Apache
 // Kafka is warmed as in a whole run.
 
 // goalRows are the rows whose loads have goals in docs/performance.md.
-var goalRows = []string{"produce", "fetch", "latency", "replicas"}
+var goalRows = []string{"produce", "fetch", "latency", "replicas", "queues"}
 
 // briefSeconds is about how long each row of a brief run takes on two idle cores.
 var briefSeconds = map[string]int{
@@ -20,7 +20,7 @@ var briefSeconds = map[string]int{
 	"rabbitmq": 35, "other-clients": 25, "cleaner": 30, "transactions": 50, "consumers": 25, "push": 45,
 	"many-partitions": 115, "large-group": 40, "start": 55, "memory": 35, "clients": 35, "fetch-tls": 10,
 	"idle-partitions": 90, "huge-node": 80,
-	"sasl-ssl": 85, "logins": 35, "failover": 65, "moves": 25, "acls": 40, "balance": 20, "queues": 290,
+	"sasl-ssl": 85, "logins": 35, "failover": 65, "moves": 25, "acls": 40, "balance": 20, "queues": 470,
 	"silence": 115, "controller": 45,
 }
 

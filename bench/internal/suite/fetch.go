@@ -169,7 +169,7 @@ func (f fetched) cache() error {
 func (f fetched) drain(partitionBytes int32, long time.Duration) (load.Read, error) {
 	login := peer.Login(f.p)
 	return load.Drain(load.DrainOptions{
-		Addr: login.Addrs[0], Login: login, Topic: f.topic, Partitions: fetchPartitions, Conns: fetchConns,
+		Addr: login.Addrs[0], Login: login, Topic: f.topic, Partitions: len(f.ends), Conns: min(fetchConns, len(f.ends)),
 		PartitionBytes: partitionBytes, MaxBytes: 50 << 20, For: long, Ends: f.ends,
 	})
 }

@@ -88,7 +88,7 @@ func (r *Run) queuesOn(nodes int) error {
 			}
 		}
 	}
-	for round := range r.rounds("queues, "+nodesName(nodes), max(r.o.Pairs/2, 1)) {
+	for round := range r.rounds("queues, "+nodesName(nodes), min(r.o.Pairs, 3)) {
 		for i, p := range plans {
 			if round == 0 || p.SlowEvery == 0 {
 				each(names[i], func(s queueSystem) error { return r.queueCase(s, names[i], p) })

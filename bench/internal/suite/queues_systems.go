@@ -53,13 +53,13 @@ func (r *Run) startQueueSystems(nodes int) (systems []queueSystem, stop func()) 
 type shareSystem struct {
 	peer.Cluster
 	r      *Run
-	topics map[backlog]string
+	topics map[backlog]fetched
 }
 
 type backlog struct{ records, batch int }
 
 func (r *Run) startShares(p peer.Peer, nodes int) (s *shareSystem, err error) {
-	s = &shareSystem{Cluster: peer.Cluster{p}, r: r, topics: map[backlog]string{}}
+	s = &shareSystem{Cluster: peer.Cluster{p}, r: r, topics: map[backlog]fetched{}}
 	if nodes == 1 {
 		r.running, err = append(r.running, p), peer.Start(p)
 	} else {
@@ -85,20 +85,29 @@ func (s *shareSystem) queue(p queuework.Plan, records int) (queue, error) {
 	default:
 		records = 30_000
 	}
-	b, addr := backlog{records, p.Batch}, s.Cluster[0].Addr()
-	if s.topics[b] == "" {
-		topic, err := s.r.ledTopic(s.Cluster, 0, 1)
-		if err == nil {
-			err = load.FillQueue(addr, topic, records, p.Batch, queueRecordBytes)
-		}
-		if err != nil {
-			return queue{}, err
-		}
-		s.topics[b] = topic
+	f, err := s.cachedTopic(backlog{records, p.Batch})
+	if err != nil {
+		return queue{}, err
 	}
-	q, err := load.NewQueue(addr, s.r.topic(), s.topics[b], queueRecordBytes)
+	q, err := load.NewQueue(f.p.Addr(), s.r.topic(), f.topic, queueRecordBytes)
 	// The last accepts are confirmed only when their fetches have waited in vain.
 	return queue{measured: records - min(records/10, 2*p.Workers*p.Batch), work: q.Work}, err
+}
+
+// cachedTopic returns the topic of a backlog. It is in the page cache, like a quorum queue that has just been filled.
+func (s *shareSystem) cachedTopic(b backlog) (f fetched, err error) {
+	f, filled := s.topics[b]
+	if !filled {
+		f = fetched{p: s.Cluster[0], ends: []int64{int64(b.records)}}
+		if f.topic, err = s.r.ledTopic(s.Cluster, 0, 1); err != nil {
+			return f, err
+		}
+		if err := load.FillQueue(f.p.Addr(), f.topic, b.records, b.batch, queueRecordBytes); err != nil {
+			return f, err
+		}
+		s.topics[b] = f
+	}
+	return f, f.cache()
 }
 
 func (s *shareSystem) pids() (pids []int) {

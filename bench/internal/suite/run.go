@@ -94,7 +94,7 @@ var rows = []row{
 	{"clients", false, 2, (*Run).clients},
 	{"silence", false, 5, (*Run).silence},
 	{"controller", false, 1, (*Run).controller},
-	{"queues", false, 5, (*Run).queues},
+	{"queues", false, 16, (*Run).queues},
 	{"huge-node", false, 2, (*Run).hugeNode},
 	{"idle-partitions", false, 2, (*Run).idlePartitions},
 	{"start", true, 10, (*Run).start},
