@@ -2,6 +2,7 @@ package sharefetch
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -188,6 +189,9 @@ func (q *queue) acknowledge(member string, s *settings, acks []sharepartition.Ac
 		done(err)
 	} else if awaited {
 		q.wake() // there may be room again
+		// Those who wait go first. They can work at once, while this member gets its response only
+		// after the write.
+		runtime.Gosched()
 	}
 }
 
