@@ -91,11 +91,11 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 func TestAWorkerWhoseReaderHasGoneLosesNoRecord(t *testing.T) {
 	s := shell{t, testkit.StartServer(t, "", "--set", "share.coordinator.state.topic.num.partitions=1").Bootstrap()}
 	s.run(0, nil, "topic create jobs --partitions 1")
-	s.run(0, strings.NewReader("0\n1\n2\n3\n4\n5\n"), "produce jobs")
-	s.run(0, nil, "config set --group heads share.delivery.count.limit=3")
+	s.run(0, strings.NewReader("0\n1\n2\n3\n4\n5\n6\n7\n"), "produce jobs")
+	s.run(0, nil, "config set --group heads share.delivery.count.limit=5")
 	s.comesTo(0, "queue reset heads --topic jobs --to start --yes", "jobs")
 	var read []string
-	for range 4 {
+	for range 6 {
 		r, w, err := os.Pipe()
 		if err != nil {
 			t.Fatal(err)
@@ -103,25 +103,26 @@ func TestAWorkerWhoseReaderHasGoneLosesNoRecord(t *testing.T) {
 		code := make(chan int, 1)
 		go func() {
 			defer w.Close()
-			code <- Main(t.Context(), strings.Fields("consume jobs --share heads -b "+s.bootstrap), Streams{Out: w, Err: t.Output()}, nil)
+			code <- Main(t.Context(), strings.Fields("consume jobs --timeout 1m --share heads -b "+s.bootstrap), Streams{Out: w, Err: t.Output()}, nil)
 		}()
 		got, _ := bufio.NewReader(r).ReadString('\n')
 		r.Close()
 		<-code // 1 if the reader went between the worker's last look and its write
 		if read = append(read, strings.TrimSpace(got)); len(read) == 1 {
-			s.comesTo(0, "queue describe heads", `jobs +0 +\d +6 +5\b`) // what lay in the pipe is not accepted
+			s.comesTo(0, "queue describe heads", `jobs +0 +\d +8 +7\b`) // what lay in the pipe is not accepted
 		}
 	}
 	var rest bytes.Buffer
-	code := Main(t.Context(), strings.Fields("consume jobs --share heads --exit-at-end -b "+s.bootstrap), Streams{Out: &rest, Err: t.Output()}, nil)
-	if all := slices.Sorted(slices.Values(append(read, strings.Fields(rest.String())...))); code != 0 || strings.Join(all, "") != "012345" {
+	code := Main(t.Context(), strings.Fields("consume jobs --timeout 1m --share heads --exit-at-end -b "+s.bootstrap), Streams{Out: &rest, Err: t.Output()}, nil)
+	if all := slices.Sorted(slices.Values(append(read, strings.Fields(rest.String())...))); code != 0 || strings.Join(all, "") != "01234567" {
 		t.Errorf("the readers got %q, and the last one ended with %d", all, code)
 	}
 }
 
 func TestWhatIsSaidOfAQueueIsWhatWasSeen(t *testing.T) {
 	s := shell{t, testkit.StartServer(t, "", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"--set", "allow.everyone.if.no.acl.found=true", "--set", "share.coordinator.state.topic.num.partitions=1").Bootstrap()}
+		"--set", "allow.everyone.if.no.acl.found=true", "--set", "share.coordinator.state.topic.num.partitions=1",
+		"--set", "offsets.topic.num.partitions=1").Bootstrap()}
 	adm := kadm.NewClient(testkit.ClientOf(t, s.bootstrap))
 	only := func(on *kadm.ACLBuilder, right kadm.ACLOperation) {
 		if _, err := adm.CreateACLs(t.Context(), on.Allow("User:ANONYMOUS").AllowHosts().Operations(right).ResourcePatternType(kadm.ACLPatternLiteral)); err != nil {
@@ -139,7 +140,7 @@ func TestWhatIsSaidOfAQueueIsWhatWasSeen(t *testing.T) {
 	s.comesTo(1, "config describe --group hidden share.auto.offset.reset", "AUTHORIZATION_FAILED")
 	for group, want := range map[string]string{"early": "^$", "late": "skips the records", "hidden": "where it begins, could not be read"} {
 		var out bytes.Buffer
-		code := Main(t.Context(), strings.Fields("consume empty --exit-at-end --share "+group+" -b "+s.bootstrap), Streams{Out: &out, Err: &out}, nil)
+		code := Main(t.Context(), strings.Fields("consume empty --exit-at-end --timeout 1m --share "+group+" -b "+s.bootstrap), Streams{Out: &out, Err: &out}, nil)
 		if code != 0 || !regexp.MustCompile(want).Match(out.Bytes()) {
 			t.Errorf("%s: exit code %d, want %s:\n%s", group, code, want, &out)
 		}
