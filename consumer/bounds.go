@@ -125,7 +125,8 @@ func (l *loop) repaired(p *part, start, end, now int64) {
 		l.rebuild(p, d.Offset, -1, now)
 	default:
 		// Keep the delivered records: below the log start these are the last copies.
-		if p.expired += d.Expired; d.Expired > 0 {
+		if d.Expired > 0 {
+			p.expire(d.Expired)
 			l.partEvent(EventExpired, p, position, fmt.Sprintf("retention removed %d offsets unread; going on at %d", d.Expired, d.Offset), nil)
 		}
 		p.a.Advance(d.Offset)
@@ -169,6 +170,7 @@ func (l *loop) triedToStart(p *part, bg begin) {
 	}
 	p.logStart, p.logEnd = bg.logStart, bg.logEnd
 	if bg.held == nil {
+		p.expire(bg.lost())
 		p.a.Advance(bg.start) // nothing was delivered yet
 		p.seek = true
 		l.interruptPoll()

@@ -134,6 +134,8 @@ func (l *loop) beaconOf(p *part, now int64) string {
 	b.AtMs = wallMs()
 	b.Generation, b.Since, b.Paused = p.member.Generation, p.since, l.pausedFor(p)
 	b.Retried, b.StoppedMs = p.retried, p.stoppedMs
+	b.Expired = p.passed.expired.Recent(b.AtMs)
+	b.SetAside = p.passed.setAside.Recent(b.AtMs)
 	if l.waitsForOutage(p) {
 		b.LastError = l.outage.reason
 	}

@@ -113,7 +113,8 @@ type part struct {
 	logEnd, stable int64
 	retentionMs    int64 // -1: no retention by time, or unknown
 	since          int32
-	expired        int64
+	expired        int64 // in this assignment
+	passed         passed
 	sourceGone     bool
 	repairing      bool
 	assignedAt     time.Time

@@ -185,6 +185,7 @@ func (l *loop) rebuild(old *part, from int64, epoch int32, now int64) {
 	p := l.newPart(old.tp, assignment.Options{Start: start, StartEpoch: epoch, Restored: keep, RestoredEpoch: was.DoneEpoch})
 	p.commit, p.member, p.since, p.retentionMs = old.commit, old.member, old.since, old.retentionMs
 	p.logStart, p.logEnd, p.stable, p.expired = old.logStart, old.logEnd, old.stable, old.expired
+	p.passed = old.passed
 	p.assignedAt, p.stoppedMs, p.logLine = old.assignedAt, old.stoppedMs, old.logLine
 	p.held, p.refused, p.seek = old.held, old.refused, true
 	l.add(p)

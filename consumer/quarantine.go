@@ -158,6 +158,7 @@ func (l *loop) quarantined(p *part, it *assignment.Item, whole bool, err error, 
 	p.a.Close(it, now)
 	l.dropSpare(w)
 	l.total.Quarantined++
+	p.passed.setAside = p.passed.setAside.Add(1, wallMs())
 	l.partEvent(EventQuarantined, p, it.Offset, w.quarantine, nil)
 }
 

@@ -85,8 +85,9 @@ type begin struct {
 	movedFrom        int64
 	newPartition     bool
 	hasBeacon        bool
-	unknown          bool // the log bounds could not be read yet
-	refused          bool // OnAssigned returned an error
+	before           beacon.Beacon // of the previous owner, if hasBeacon
+	unknown          bool          // the log bounds could not be read yet
+	refused          bool          // OnAssigned returned an error
 }
 
 // adjust decides where every newly assigned partition begins. The client calls it before
@@ -224,6 +225,7 @@ func (bg *begin) readBeacon(f fetchedOffset) {
 		bg.foreign = err.Error()
 	} else {
 		bg.hasBeacon = true
+		bg.before = bc
 		bg.stoppedMs = max(0, wallMs()-bc.AtMs)
 		if bc.Effect != bg.committed {
 			bg.movedFrom = bc.Effect
@@ -340,7 +342,12 @@ func (l *loop) beginAll(begins []begin, now int64) {
 		}
 		p := l.newPart(bg.tp, assignment.Options{Start: start, StartEpoch: bg.epoch, Restored: bg.restored, RestoredEpoch: bg.restoredEpoch})
 		p.held, p.refused = bg.held, bg.refused
-		p.since, p.retentionMs, p.expired = bg.since, bg.retentionMs, bg.d.Expired
+		p.since = bg.since
+		p.retentionMs = bg.retentionMs
+		p.passed = passed{expired: bg.before.Expired, setAside: bg.before.SetAside}
+		if bg.held == nil {
+			p.expire(bg.lost())
+		}
 		p.logStart, p.logEnd, p.stoppedMs = bg.logStart, bg.logEnd, bg.stoppedMs
 		p.commit.Committed = bg.committed
 		l.add(p)
@@ -364,8 +371,8 @@ func (l *loop) beginEvents(p *part, bg begin) {
 		return
 	case bg.d.Truncated:
 		l.partEvent(EventTruncated, p, bg.committed, fmt.Sprintf("the committed offset is past the log end; beginning at %d; %s", bg.start, detail), nil)
-	case bg.d.Expired > 0:
-		l.partEvent(EventExpired, p, bg.committed, fmt.Sprintf("retention removed %d offsets unread; beginning at %d; %s", bg.d.Expired, bg.start, detail), nil)
+	case bg.lost() > 0:
+		l.partEvent(EventExpired, p, bg.committed, fmt.Sprintf("retention removed %d offsets unread; beginning at %d; %s", bg.lost(), bg.start, detail), nil)
 	}
 	if bg.foreign != "" {
 		l.partEvent(EventForeign, p, bg.committed, bg.foreign, nil)

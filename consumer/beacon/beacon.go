@@ -21,6 +21,9 @@ const (
 // magic is the first word of every beacon in this format.
 const magic = "tm1"
 
+// timeLayout is how times are written. They are in UTC.
+const timeLayout = "2006-01-02T15:04:05.000Z"
+
 // pauses are the possible values of Beacon.Paused.
 var pauses = []string{"records", "bytes", "window", "total", "drain", "held", PausedOutage}
 
@@ -96,6 +99,10 @@ type Beacon struct {
 	DoneEpoch int32
 	// Cut counts finished records that did not fit. Encode sets it.
 	Cut int64
+	// Expired counts the offsets that retention deleted before the group had finished them.
+	// SetAside counts the records that were quarantined, whether or not somebody has redriven
+	// them since. Both include earlier assignments. Read them through Tally.Recent.
+	Expired, SetAside Tally
 }
 
 // Waiting counts the records that are queued or wait for a retry.
@@ -106,6 +113,11 @@ func (b Beacon) Waiting() int { return b.Queued + b.RetryWait }
 func Encode(b Beacon, limit int) string {
 	head := b.head(true)
 	if len(head) > limit {
+		head = b.head(false)
+	}
+	if len(head) > limit {
+		b.Expired = Tally{}
+		b.SetAside = Tally{}
 		head = b.head(false)
 	}
 	if len(head) > limit {
@@ -143,7 +155,7 @@ func (b Beacon) head(full bool) string {
 		}
 	}
 	s = append(s, magic+" at="...)
-	s = time.UnixMilli(b.AtMs).UTC().AppendFormat(s, "2006-01-02T15:04:05.000Z")
+	s = time.UnixMilli(b.AtMs).UTC().AppendFormat(s, timeLayout)
 	num("pos", b.Position, true)
 	num("eff", b.Effect, true)
 	num("run", int64(b.Running), true)
@@ -171,6 +183,8 @@ func (b Beacon) head(full bool) string {
 		}
 	}
 	num("since", int64(b.Since), false)
+	s = b.Expired.appendTo(s, "expired")
+	s = b.SetAside.appendTo(s, "aside")
 	if b.Paused != "" {
 		s = append(s, " paused="+field(b.Paused)...)
 	}
@@ -279,12 +293,7 @@ func token(s string) (key, value, rest string, err error) {
 func (b *Beacon) set(key, value string) (err error) {
 	switch key {
 	case "at":
-		// Other programs write beacons too, with the time in the form of their language.
-		var at time.Time
-		if at, err = time.Parse(time.RFC3339, value); err == nil && (at.UTC().Year() < 0 || at.UTC().Year() > 9999) {
-			err = errors.New("out of range")
-		}
-		b.AtMs = at.UnixMilli()
+		b.AtMs, err = instant(value)
 	case "pos":
 		b.Position, err = offset(value)
 	case "eff":
@@ -331,6 +340,10 @@ func (b *Beacon) set(key, value string) (err error) {
 		b.DoneEpoch = int32(n)
 	case "cut":
 		b.Cut, err = offset(value)
+	case "expired":
+		b.Expired, err = parseTally(value)
+	case "aside":
+		b.SetAside, err = parseTally(value)
 	}
 	return err
 }
@@ -359,6 +372,16 @@ func (b *Beacon) setAges(value string) (err error) {
 		}
 	}
 	return nil
+}
+
+// instant reads a time with a zone. Other programs write beacons too, with the time in the form of
+// their language.
+func instant(s string) (ms int64, err error) {
+	at, err := time.Parse(time.RFC3339, s)
+	if err == nil && (at.UTC().Year() < 0 || at.UTC().Year() > 9999) {
+		err = errors.New("out of range")
+	}
+	return at.UnixMilli(), err
 }
 
 func duration(s string) (ms int64, err error) {

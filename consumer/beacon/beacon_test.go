@@ -53,6 +53,13 @@ var golden = []struct {
 		"tm1 at=2026-11-30T16:12:33.123Z pos=200 eff=180 run=3 wait=9 retry=2 old=2s@180 gen=4 q=1 n=100 ok=87 again=5 ages=1.5s/20ms/2s poll=40ms stop=1m1.5s",
 	},
 	{
+		"records that were passed although they are not done",
+		Beacon{AtMs: at, Position: 90, Effect: 90, OldestOffset: -1, Generation: 2, DoneEpoch: -1,
+			Expired: Tally{60, at - 60_000}, SetAside: Tally{3, at}},
+		"tm1 at=2026-11-30T16:12:33.123Z pos=90 eff=90 run=0 wait=0 gen=2 " +
+			"expired=60@2026-11-30T16:11:33.123Z aside=3@2026-11-30T16:12:33.123Z",
+	},
+	{
 		"retries, pause and the last error",
 		Beacon{AtMs: at, Position: 9, Effect: 3, Queued: 2, RetryWait: 4, OldestOffset: 3, OldestAgeMs: 1, Attempts: 7, LastError: `dial "db": refused é`, Generation: 9, Paused: "records", DoneEpoch: -1},
 		`tm1 at=2026-11-30T16:12:33.123Z pos=9 eff=3 run=0 wait=6 retry=4 old=1ms@3 try=7 gen=9 paused=records err="dial \"db\": refused \u00e9"`,
@@ -98,13 +105,28 @@ func packedSet() (s Set) {
 	return s
 }
 
+func TestTallyLastsAnHourAfterItLastGrew(t *testing.T) {
+	hour := TallyLifetime.Milliseconds()
+	tally := Tally{}.Add(60, at).Add(0, at+1).Add(2, at+hour)
+	if got := tally.Recent(at + 2*hour); got != (Tally{62, at + hour}) {
+		t.Errorf("within the hour: %+v", got)
+	}
+	if got := tally.Recent(at + 2*hour + 1); got != (Tally{}) {
+		t.Errorf("after the hour: %+v", got)
+	}
+	if got := tally.Add(1, at+3*hour); got.Count != 1 {
+		t.Errorf("a loss after a quiet hour: %+v", got)
+	}
+}
+
 func TestForeignAndDamaged(t *testing.T) {
 	for _, c := range []struct {
 		text string
 		want error
 	}{
 		{"", ErrForeign},
-		{"kgo-1f0c6a9e-0f44-4f5f-8d53-1", ErrForeign},                    // franz-go's own metadata
+		{"tm1 at=2026-11-30T16:12:33Z pos=1 eff=1 expired=1@2026-11-30T16:12:33", ErrCorrupt}, // no zone
+		{"kgo-1f0c6a9e-0f44-4f5f-8d53-1", ErrForeign},                                         // franz-go's own metadata
 		{"bAAA=", ErrForeign},                                            // parallel-consumer's offset map
 		{"tm1 at=2026-11-30T16:12:33Z pos=1 eff=1", nil},                 // Java at a full second
 		{"tm1 at=2026-11-30T16:12:33.123456+00:00 pos=1 eff=1\x00", nil}, // Python
