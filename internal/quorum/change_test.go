@@ -484,6 +484,43 @@ func TestAVoterFollowsALeaderThatItsLogDoesNotName(t *testing.T) {
 	})
 }
 
+// The leader dies when its batch could have reached only the voter that it removes. Three of the four old voters
+// still run, and two of the three new ones.
+func TestALeaderIsElectedAfterOneDiedWhileItRemovedTheFourthVoter(t *testing.T) {
+	withPool(t, 1, false, func(t *testing.T, c *pool) {
+		c.grow(2, 3, 4)
+		c.converge(1, 2, 3, 4)
+		leader := c.awaitLeader()
+		if leader.opts.NodeID != 1 {
+			t.Fatalf("node %d leads, and not the founder", leader.opts.NodeID)
+		}
+		proposed := func() bool {
+			synctest.Wait()
+			voters, _ := leader.Voters()
+			return len(voters) == 3
+		}
+		done := begin(func() error { return c.removing(4)(leader) })
+		for round := 0; !proposed(); round++ {
+			if round%10 == 0 {
+				c.ticks[1] <- time.Time{}
+			} else {
+				c.net.flush()
+			}
+		}
+		c.setCut(2, true)
+		c.setCut(3, true)
+		c.settle()
+		c.crash(1, 0)
+		<-done
+		c.setCut(2, false)
+		c.setCut(3, false)
+		c.steps(100 * electionTicks)
+		if c.leader() == nil {
+			t.Error("no leader after 100 election timeouts")
+		}
+	})
+}
+
 func TestARemovedVoterDoesNotWantItsVoteBack(t *testing.T) {
 	withPool(t, 1, false, func(t *testing.T, c *pool) {
 		c.arrive(2)

@@ -23,6 +23,8 @@ import (
 //   - A leader proposes one only when the one before it, and a batch of its own epoch, are committed.
 //   - A leader never removes itself.
 //
+// A node without a vote gets a change only once it is committed (isWithheld).
+//
 // Every controller runs raft, also one without a vote. It may have been added by a batch that it
 // has not got yet, and the others may need its vote to elect the leader that sends it.
 //
@@ -109,6 +111,24 @@ func (n *Node) outgoingLocked(m *raftpb.Message) *raftpb.Message {
 	}
 	m.ProtoReflect().SetUnknown(n.description)
 	return m
+}
+
+// isWithheld reports whether m would bring an uncommitted change of voters to a node that has no vote
+// after it. If only the removed voter had its removal and the leader died, the others would still need its
+// vote. It would refuse them for their shorter logs, and never stand itself. Raft treats a withheld
+// message like a lost one, and sends the entries again.
+func (n *Node) isWithheld(m *raftpb.Message, commit uint64) bool {
+	entries := m.GetEntries()
+	if m.GetType() != raftpb.MsgApp || len(entries) == 0 {
+		return false
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	changedAt := n.history[len(n.history)-1].index
+	if changedAt <= commit || entries[len(entries)-1].GetIndex() < changedAt {
+		return false
+	}
+	return !slices.Contains(nodeIDs(n.voters.voters), nodeOf(m.GetTo()))
 }
 
 // learnVoters applies the voter sets in batches that are about to be stored. If those replace

@@ -85,6 +85,7 @@ func (n *Node) handleReady(rd raft.Ready, st raft.BasicStatus) error {
 		case m.GetTo() == raft.LocalApplyThread:
 			applied = m.GetResponses()
 		case w.catchUp != nil && m.GetType() == raftpb.MsgPreVote: // it does not stand for election
+		case n.isWithheld(m, st.GetCommit()):
 		case termSaved:
 			n.send(n.fillEntries(m))
 		default:
