@@ -33,6 +33,8 @@ type Options struct {
 	Replicas    *replica.Manager
 	Store       Store
 	Image       func() *image.Image
+	// NewestImage waits for an image with all metadata that was committed before the call.
+	NewestImage func(ctx context.Context) (*image.Image, error)
 	// CreateLetterTopic creates a dead-letter topic, and waits a moment for it.
 	CreateLetterTopic func(ctx context.Context, name string)
 	// MayCopy reports whether the client in a group's errors.deadletterqueue.set.by may read a topic.

@@ -42,7 +42,7 @@ func (m *Manager) Report(ctx context.Context, group string, tp types.TopicIDPart
 		return nil, err
 	}
 	now := m.now()
-	core, err := load(led, s, tp.Topic, stored, now)
+	core, err := load(led, s, tp.Topic, stored)
 	if err != nil {
 		return nil, err
 	}

@@ -255,7 +255,9 @@ func (r *request) endFetch() {
 	}
 }
 
-func (r *request) full() bool { return r.left.MaxRecords <= 0 || r.acquired && r.left.MaxBytes <= 0 }
+// full reports whether the fetch may take no more. One that asks for no bytes gets nothing, as in
+// SharePartitionManager.processShareFetch. Any other gets its first batch, however large that is.
+func (r *request) full() bool { return r.left.MaxRecords <= 0 || r.left.MaxBytes <= 0 }
 
 // try is attempt for a caller that holds r.mu. It acquires nothing until there are minBytes.
 func (r *request) try(minBytes int) {

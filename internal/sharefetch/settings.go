@@ -44,14 +44,32 @@ func (s *settings) forTopic(name string) sharepartition.Config {
 	return c
 }
 
+// arrival is the moment at which a group first asks for a partition, with the ends of its log at that time.
+type arrival struct {
+	wallMs                          int64
+	highWatermark, lastStableOffset int64
+}
+
+func arrivalAt(led replica.Led, wallMs int64) (arrival, error) {
+	_, lastStableOffset, err := led.Bounds(true)
+	if err != nil {
+		return arrival{}, err
+	}
+	_, highWatermark, err := led.Bounds(false)
+	return arrival{wallMs: wallMs, highWatermark: highWatermark, lastStableOffset: lastStableOffset}, err
+}
+
 // start returns where a group begins in a partition that it has never read.
-func (s *settings) start(led replica.Led, nowMs int64) (int64, error) {
+func (s *settings) start(led replica.Led, arrived arrival) (int64, error) {
 	if ageMs, ok := config.ResetAgeMs(s.reset); ok {
-		return led.OffsetAt(max(0, nowMs-ageMs))
+		return led.OffsetAt(max(0, arrived.wallMs-ageMs))
 	}
-	start, end, err := led.Bounds(s.readCommitted)
-	if s.reset == "earliest" {
-		return start, err
+	logStart, _, err := led.Bounds(s.readCommitted)
+	switch {
+	case s.reset == "earliest":
+		return logStart, err
+	case s.readCommitted:
+		return max(logStart, arrived.lastStableOffset), err
 	}
-	return end, err
+	return max(logStart, arrived.highWatermark), err
 }

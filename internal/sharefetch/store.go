@@ -6,6 +6,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/coordinator/shareservice"
 	"github.com/tidemark-io/tidemark/internal/coordinator/sharestate"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/replica"
 	"github.com/tidemark-io/tidemark/internal/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -62,8 +63,12 @@ func (q *queue) check(serial int64, hadNotes bool) {
 		return err
 	}, shareservice.Temporary)
 	var loaded *sharepartition.Queue
-	if err == nil {
-		loaded, err = load(q.led, q.m.settingsOf(q.m.opts.Image(), q.key.Group), q.topic, stored, q.m.now())
+	switch {
+	case err != nil:
+	case stored.StartOffset == sharestate.NotBegun:
+		loaded, err = q.begin()
+	default:
+		loaded, err = load(q.led, q.m.settingsOf(q.m.opts.Image(), q.key.Group), q.topic, stored)
 	}
 	if err != nil {
 		q.kill(notLoaded(err))
@@ -93,12 +98,31 @@ func notLoaded(err error) error {
 	return kerrors.Wrap(kerrors.NotLeaderOrFollower, err, "the queue was not loaded")
 }
 
-// load builds a core from the stored state.
-func load(led replica.Led, s *settings, topic string, stored sharestate.State, now sharepartition.Now) (*sharepartition.Queue, error) {
-	if stored.StartOffset == sharestate.NotBegun {
-		start, err := s.start(led, now.WallMs)
-		return sharepartition.Begin(s.forTopic(topic), led.Epoch, start), err
+// begin builds the core of a share partition that its group has never read. The start that it chooses is stored for
+// good. So it takes the group's settings from the newest metadata, which this broker may not have applied yet: an
+// operator may just have set share.auto.offset.reset through another one.
+//
+// The log is looked at before that wait, or "latest" would skip what is written during it.
+func (q *queue) begin() (*sharepartition.Queue, error) {
+	arrived, err := arrivalAt(q.led, q.m.now().WallMs)
+	if err != nil {
+		return nil, err
 	}
+	var newest *image.Image
+	err = persist(q.life, func() (err error) {
+		newest, err = q.m.opts.NewestImage(q.life)
+		return err
+	}, func(error) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+	s := q.m.settingsOf(newest, q.key.Group)
+	start, err := s.start(q.led, arrived)
+	return sharepartition.Begin(s.forTopic(q.topic), q.led.Epoch, start), err
+}
+
+// load builds a core from a stored state that has begun.
+func load(led replica.Led, s *settings, topic string, stored sharestate.State) (*sharepartition.Queue, error) {
 	notes, _ := types.ParseQueueNotes(stored.Notes) // without notes, they begin anew and say so
 	core := sharepartition.Load(s.forTopic(topic), led.Epoch, sharepartition.Stored{Start: stored.StartOffset, Batches: stored.Batches, Notes: notes})
 	if notes == nil || !stored.Served() && notes.LeaderEpoch >= led.Epoch { // a reset may be to an offset that is yet to come
