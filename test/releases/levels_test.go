@@ -8,9 +8,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// TestANewClusterGoesToTheLastRelease needs the levels of Kafka 4.3, as docs/upgrade.md says. "cluster downgrade"
+// TestANewClusterGoesToTheSecondRelease needs the levels of Kafka 4.3, as docs/upgrade.md says. "cluster downgrade"
 // tells the operator of any other.
-func TestANewClusterGoesToTheLastRelease(t *testing.T) {
+func TestANewClusterGoesToTheSecondRelease(t *testing.T) {
 	t.Parallel()
 	cluster := func(s *testkit.Server, code int, text string, args ...string) {
 		t.Helper()
@@ -31,7 +31,7 @@ func TestANewClusterGoesToTheLastRelease(t *testing.T) {
 	cluster(s, 4, "is a voter", "unregister", "1", "--controller", "--yes")
 	cluster(s, 0, "", "features", "set", "share.version=0", "streams.version=0", "--yes")
 	s.Stop()
-	s.Program = releases[len(releases)-1].binary(t)
+	s.Program = releases[1].binary(t)
 	s.Start()
 	testkit.AwaitLeaders(t, newClient(t, s.Bootstrap()), "kept")
 }

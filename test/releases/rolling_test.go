@@ -34,22 +34,47 @@ type rolling struct {
 	topics        []string // that were created on the way
 }
 
-// TestRollingUpgradeAndBack replaces one node after the other, as docs/upgrade.md says. It goes back twice:
-// before "cluster upgrade", and after it.
-func TestRollingUpgradeAndBack(t *testing.T) {
-	t.Parallel()
-	last := releases[len(releases)-1].binary(t)
-	c := &rolling{t: t, nodes: testkit.StartNodesOf(t, last, 3, "min.insync.replicas=2", "offsets.topic.num.partitions=3",
+func startRolling(t *testing.T, program string) *rolling {
+	c := &rolling{t: t, nodes: testkit.StartNodesOf(t, program, 3, "min.insync.replicas=2", "offsets.topic.num.partitions=3",
 		"transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0", "initial.broker.registration.timeout.ms=180000")}
 	c.admin = kadm.NewClient(newClient(t, c.nodes.Bootstrap()))
 	c.create("source")
 	c.create("copy")
 	c.startLoad()
 	c.awaitProgress()
+	return c
+}
+
+// finish ends the load, and checks both topics.
+func (c *rolling) finish() {
+	c.stopProducing()
+	must(c.t, c.producer.Flush(patient(c.t)))
+	for _, topic := range []string{"source", "copy"} {
+		c.checkNumbers(topic)
+	}
+}
+
+// TestRollingUpgradeFromTheLastReleaseAndBack needs no downgrade, because both have the same highest level.
+func TestRollingUpgradeFromTheLastReleaseAndBack(t *testing.T) {
+	t.Parallel()
+	last := releases[len(releases)-1].binary(t)
+	c := startRolling(t, last)
+	c.expect(0, "tidemark.version", "upgrade")
+	c.roll(testkit.Binary(t))
+	c.roll(last)
+	c.finish()
+}
+
+// TestRollingUpgradeFromLevel0AndBack replaces one node after the other, as docs/upgrade.md says. It goes back twice:
+// before "cluster upgrade", and after it.
+func TestRollingUpgradeFromLevel0AndBack(t *testing.T) {
+	t.Parallel()
+	older := releases[1].binary(t)
+	c := startRolling(t, older)
 	today := testkit.Binary(t)
 	c.expect(4, "no broker has tidemark.version", "upgrade")
 	c.roll(today)
-	c.roll(last)
+	c.roll(older)
 
 	c.replace(c.nodes[0], today)
 	c.replace(c.nodes[1], today)
@@ -57,19 +82,15 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 	c.expect(4, " 3 only supports versions 30", "features", "set", "metadata.version=33", "--yes")
 	c.roll(today, "--nodes", "3", "--upgrade")
 	c.expect(0, "tidemark.version is 1 already", "upgrade")
-	c.refusesToStart(c.nodes[0], last)
+	c.refusesToStart(c.nodes[0], older)
 	c.expect(3, "the snapshot of node 1", "downgrade", "--wait", "1s")
 	c.nodes[0].Program = today
 	c.nodes[0].Start()
 	c.expect(0, "a release with level 0 can return", "downgrade", "--wait", patience.String())
 	for _, n := range c.nodes {
-		c.replace(n, last)
+		c.replace(n, older)
 	}
-	c.stopProducing()
-	must(t, c.producer.Flush(patient(t)))
-	for _, topic := range []string{"source", "copy"} {
-		c.checkNumbers(topic)
-	}
+	c.finish()
 }
 
 func (c *rolling) expect(code int, text string, args ...string) {
@@ -103,7 +124,7 @@ func (c *rolling) refusesToStart(n *testkit.Server, program string) {
 	n.Stop()
 	n.Program = program
 	if err := n.TryStart(patience); err == nil || !strings.Contains(err.Error(), "tidemark.version=1") {
-		c.t.Fatalf("the last release at level 1: %v", err)
+		c.t.Fatalf("the older release at level 1: %v", err)
 	}
 }
 

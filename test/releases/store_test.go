@@ -35,9 +35,13 @@ var ageless = []string{
 	"--set", "group.initial.rebalance.delay.ms=0", "--set", "log.cleaner.backoff.ms=100",
 }
 
-func openSite(t *testing.T, program, dir string) *site {
+func openSite(t *testing.T, program, dir string, settings ...string) *site {
 	t.Helper()
-	s := &site{t: t, dir: dir, server: testkit.StartServerOf(t, program, filepath.Join(dir, "data"), ageless...)}
+	args := slices.Clone(ageless)
+	for _, setting := range settings {
+		args = append(args, "--set", setting)
+	}
+	s := &site{t: t, dir: dir, server: testkit.StartServerOf(t, program, filepath.Join(dir, "data"), args...)}
 	s.cl = newClient(t, s.server.Bootstrap())
 	s.admin = kadm.NewClient(s.cl)
 	return s
