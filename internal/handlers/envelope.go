@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/principal"
@@ -38,7 +37,7 @@ func (b *Broker) sendFor(ctx context.Context, who *principal.Identity, h wire.Re
 }
 
 // envelope answers Envelope (58), version 0 (KIP-590). The request inside passes the door like any other,
-// with the identity of its client.
+// with the identity of its client. A sender that cannot vouch for a client gets only its own rights.
 func (c *Controller) envelope(ctx context.Context, r *network.Request, env *kmsg.EnvelopeRequest) *kmsg.EnvelopeResponse {
 	data, err := c.answerSealed(ctx, r, env)
 	return &kmsg.EnvelopeResponse{ResponseData: data, ErrorCode: code(err)}
@@ -53,17 +52,15 @@ func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *
 		return nil, kerrors.PrincipalDeserializationFailure
 	}
 	who.Listener = r.Identity.Listener
+	if !c.door.auth.vouches(r.Identity) {
+		who = *r.Identity
+	}
 	inner := &network.Request{Conn: r.Conn, Identity: &who, ReceivedAt: r.ReceivedAt}
 	if inner.Header, inner.Body, err = wire.ParseRequestHeader(env.RequestData); err != nil {
 		return nil, kerrors.UnsupportedVersion
 	}
 	if e := c.door.open[inner.Header.Key]; e == nil || !e.forwardable() {
 		return nil, kerrors.InvalidRequest
-	}
-	// Whoever may send an Envelope may claim to be a super user. So where a denial is binding, one of
-	// the Envelope is too.
-	if grantsAccess(inner.Header.Key) && !c.door.caller(r).mayEverywhere(acl.ClusterAction) {
-		return nil, kerrors.ClusterAuthorizationFailed
 	}
 	e, req, err := c.door.decode(inner)
 	if err != nil {

@@ -3,6 +3,8 @@ package handlers
 import (
 	"context"
 	"log/slog"
+	"net/netip"
+	"reflect"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -117,7 +119,6 @@ func TestRefusedEnvelopes(t *testing.T) {
 		"half a request":                     {seal(createTopic("t"), func(e *kmsg.EnvelopeRequest) { e.RequestData = e.RequestData[:14] }), kerrors.UnsupportedVersion},
 		"no principal":                       {seal(createTopic("t"), func(e *kmsg.EnvelopeRequest) { e.RequestPrincipal = nil }), kerrors.PrincipalDeserializationFailure},
 		"no address":                         {seal(createTopic("t"), func(e *kmsg.EnvelopeRequest) { e.ClientHostAddress = nil }), kerrors.PrincipalDeserializationFailure},
-		"ACLs from an observed sender":       {seal(&kmsg.CreateACLsRequest{Version: 3}, nil), kerrors.ClusterAuthorizationFailed},
 	} {
 		c, w := watchedController(t)
 		w.observe = true
@@ -127,3 +128,43 @@ func TestRefusedEnvelopes(t *testing.T) {
 		}
 	}
 }
+
+func TestSenderWithoutALoginHasOnlyItsOwnRightsInAnEnvelope(t *testing.T) {
+	c, _ := watchedController(t)
+	w := NewWatch(nil)
+	w.Observe(true)
+	seen := &recordingChanges{Watcher: w}
+	c.door.auth.Watch(seen)
+	c.door.auth.TrustAsNode(func(*principal.Identity) bool { return true })
+	b := forwardingBroker(t, channelTo{c: c, as: principal.Anonymous})
+	for _, key := range []kmsg.Key{
+		kmsg.AlterUserSCRAMCredentials, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.CreateDelegationToken, kmsg.RenewDelegationToken,
+		kmsg.AlterClientQuotas, kmsg.IncrementalAlterConfigs, kmsg.UpdateFeatures, kmsg.AddRaftVoter, kmsg.UnregisterBroker,
+	} {
+		req := asked(int16(key))
+		req.SetVersion(req.MaxVersion())
+		r := from(root, req)
+		r.Identity.Address = netip.MustParseAddrPort("192.0.2.7:1")
+		seen.last = Change{}
+		resp := reflect.ValueOf(b.forward(t.Context(), r, req)).Elem()
+		if !hasCode(resp, kerrors.ClusterAuthorizationFailed) && !hasCode(resp, kerrors.DelegationTokenRequestNotAllowed) {
+			t.Errorf("%s in the name of a super user gets %+v", key.Name(), resp)
+		} else if id := seen.last.Request.Identity; id.Principal != principal.Anonymous || id.Address.Addr() == r.Identity.Address.Addr() {
+			t.Errorf("%s is blamed on %+v", key.Name(), id)
+		}
+	}
+	// A broker that cannot log in yet still creates topics for its clients. Here that ends at the idle controller.
+	r := from(ann, createTopic("new"))
+	resp, _ := channelTo{c: c, as: principal.Anonymous}.Send(t.Context(), wire.Seal(r.Identity, r.Header, createTopic("new")))
+	if got := kerrors.Code(resp.(*kmsg.EnvelopeResponse).ErrorCode); got != kerrors.NotController {
+		t.Errorf("CreateTopics gets %v", got)
+	}
+}
+
+// recordingChanges keeps the last change, and leaves the decisions to another watcher.
+type recordingChanges struct {
+	Watcher
+	last Change
+}
+
+func (r *recordingChanges) Changed(c Change) { r.last = c }

@@ -28,3 +28,9 @@ func (report Exposure) answer(ctx context.Context, who caller, req *kmsg.Describ
 // TrustAsNode sets a function that tells which clients get ClusterAction without an ACL. It is for the nodes
 // that cannot log in yet while a cluster is being secured. Call it before any request is served.
 func (a *Authorizer) TrustAsNode(trusts func(*principal.Identity) bool) { a.trustsAsNode = trusts }
+
+// vouches reports whether a sender may name the client in an Envelope, who could be a super user. That takes
+// ClusterAction from an ACL or from super.users. What TrustAsNode gives is not enough, since anybody can get it.
+func (a *Authorizer) vouches(sender *principal.Identity) bool {
+	return !a.Enforces() || a.Policy().Decide(acl.ClientOf(sender), acl.ClusterAction, acl.TheCluster).Allowed()
+}

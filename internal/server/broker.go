@@ -137,7 +137,7 @@ func (b *brokerRole) openLifecycle() {
 	}
 	b.lifecycle = lifecycle.NewBroker(lifecycle.BrokerOptions{
 		Channel: b.heartbeats, ClusterID: b.dirs.ClusterID, NodeID: b.cfg.NodeID, IncarnationID: b.incarnation,
-		Endpoints: b.brokerEndpoints(), Rack: b.cfg.Rack, LogDirs: dirs, Features: supportedFeatures(),
+		Endpoints: b.brokerEndpoints(), Rack: b.cfg.Rack, LogDirs: dirs, Features: b.supportedFeatures(),
 		PreviousBrokerEpoch: b.dirs.PreviousBrokerEpoch(b.dataDirs()), Config: b.cfg.Lifecycle, Static: b.cfg.Static,
 		Alone:          func() bool { return b.cfg.Alone && b.loader.Image().Cluster.Len() < 2 },
 		LostRecords:    func() bool { return b.logs.LostRecords() }, // the logs are opened later

@@ -58,7 +58,7 @@ func (c *controllerRole) serve(context.Context) error {
 func (c *controllerRole) register() {
 	go func() {
 		o := lifecycle.ControllerOptions{
-			Channel: c.channel, NodeID: c.cfg.NodeID, IncarnationID: c.incarnation, Endpoints: c.controllerEndpoints(), Features: supportedFeatures(), Logger: c.log,
+			Channel: c.channel, NodeID: c.cfg.NodeID, IncarnationID: c.incarnation, Endpoints: c.controllerEndpoints(), Features: c.supportedFeatures(), Logger: c.log,
 		}
 		for lifecycle.RegisterController(c.background, o) == nil && c.awaitUnregistered() {
 			c.log.Warn("this controller runs, but is not registered; registering it again")

@@ -59,7 +59,11 @@ func unsupportedFeatures(f image.Features) error {
 		"  kafka-features.sh --bootstrap-server HOST:PORT downgrade %s", strings.Join(used, ", "), strings.Join(lower, " "))
 }
 
-func supportedFeatures() (out []lifecycle.FeatureRange) {
+// supportedFeatures returns what this node says about itself when it registers.
+func (s *base) supportedFeatures() (out []lifecycle.FeatureRange) {
+	if s.logsIn() {
+		out = append(out, lifecycle.FeatureRange{Name: loginFeature, Max: 1})
+	}
 	for name, r := range controller.SupportedFeatures() {
 		out = append(out, lifecycle.FeatureRange{Name: name, Min: r.Min, Max: r.Max})
 	}

@@ -70,7 +70,7 @@ func (s *Server) followMetadata(context.Context) error {
 	s.onStop(stopMetadata, infallible(s.loader.Close))
 	publishers := []loader.Publisher{
 		publisher{"authorizer.mode", s.followMode()}, publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
-		publisher{"transition", s.followTransition}, publisher{"quotas", s.quotas.OnMetadata},
+		publisher{"transition", s.followTransition}, publisher{"logins of nodes", s.followNodeLogins}, publisher{"quotas", s.quotas.OnMetadata},
 	}
 	listeners := []quorum.Listener{s.loader}
 	if s.broker != nil {

@@ -31,6 +31,7 @@ const securedText = "This node does not serve clients without TLS or login again
 type transition struct {
 	open      atomic.Bool
 	noted     atomic.Bool // securedFile exists
+	allLogIn  atomic.Bool // no node is left that needs ClusterAction without a login
 	since     time.Time
 	holdovers holdovers
 }
@@ -62,7 +63,51 @@ func (s *base) securedPath() string { return filepath.Join(s.metadataDir().Path,
 // mayBeAnOpenNode reports whether a client may be a node that has not been restarted yet.
 func (s *base) mayBeAnOpenNode(id *principal.Identity) bool {
 	forNodes := id.Listener == s.cfg.InterBrokerListener || slices.Contains(s.cfg.ControllerListenerNames, id.Listener)
-	return s.inTransition() && forNodes && s.whoIs(id, "").NoLogin
+	return s.inTransition() && !s.transition.allLogIn.Load() && forNodes && s.whoIs(id, "").NoLogin
+}
+
+// loginFeature is in the registration of a node that logs in to the others. The cluster never has a level of it.
+// The protocols of its listeners would not tell: a mere broker has no controller listener.
+const loginFeature = "tidemark.node.login"
+
+// logsIn reports whether this node has a login for each listener on which it reaches other nodes.
+func (s *base) logsIn() bool {
+	if s.cfg.IsBroker && !s.cfg.DemandsLogin(s.cfg.InterBrokerListener) {
+		return false
+	}
+	listener := s.cfg.ControllerListenerNames[0]
+	if keys := s.tls[listener]; !s.cfg.IsController && keys != nil && keys.Leaf() != nil {
+		return true // a mere broker does not know whether the controllers ask for its certificate
+	}
+	return s.cfg.DemandsLogin(listener)
+}
+
+// followNodeLogins takes ClusterAction from senders without a login as soon as the last node has one. With it, they
+// could read the keys of all users, register as a broker, and write any metadata as messages of a voter. The
+// clients may need weeks after that.
+func (s *base) followNodeLogins(_ *image.Delta, im *image.Image) {
+	if !s.inTransition() {
+		return
+	}
+	all := allLogIn(im.Cluster, voters{s}.IDs())
+	if before := s.transition.allLogIn.Swap(all); all && !before {
+		s.log.Info("all nodes log in; clients without a login can no longer act as a node")
+	}
+}
+
+// allLogIn reports whether every broker and every voter has registered with loginFeature.
+func allLogIn(c image.Cluster, voters []int32) bool {
+	for b := range c.All() {
+		if b.Features[loginFeature].Max == 0 {
+			return false
+		}
+	}
+	for _, id := range voters {
+		if ctl, ok := c.Controller(id); !ok || ctl.Features[loginFeature].Max == 0 {
+			return false
+		}
+	}
+	return len(voters) > 0
 }
 
 // followTransition closes the open way when the cluster's setting says so. A note that cannot be written is

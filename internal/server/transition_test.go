@@ -116,6 +116,36 @@ func TestOnlyTheListenersOfNodesGiveClusterActionAndOnlyDuringTheTransition(t *t
 	}
 }
 
+func TestOneNodeThatDoesNotSayItLogsInKeepsClusterActionOpen(t *testing.T) {
+	says := []recordschema.NodeFeature{{Name: loginFeature, MaxSupportedVersion: 1}}
+	for _, tc := range []struct {
+		name               string
+		broker, controller []recordschema.NodeFeature
+		voters             []int32
+		want               bool
+	}{
+		{"all say so", says, says, []int32{1}, true},
+		{"a broker of an earlier release", nil, says, []int32{1}, false},
+		{"an open voter", says, nil, []int32{1}, false},
+		{"a voter that has not registered", says, says, []int32{1, 2}, false},
+		{"the voters are not known", says, says, nil, false},
+	} {
+		d := image.NewDelta(image.Empty())
+		for i, rec := range []recordschema.MetadataRecord{
+			&recordschema.RegisterBrokerRecord{BrokerID: 4, Features: tc.broker},
+			&recordschema.RegisterControllerRecord{ControllerID: 1, Features: tc.controller},
+			&recordschema.RegisterControllerRecord{ControllerID: 9}, // no voter
+		} {
+			if err := d.Replay(rec, int64(i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := allLogIn(d.Apply(2, 0).Cluster, tc.voters); got != tc.want {
+			t.Errorf("%s: %v", tc.name, got)
+		}
+	}
+}
+
 func TestListOfHoldoversIsBoundedAndKeepsTheLatestAndTheConnected(t *testing.T) {
 	var h holdovers
 	now, idle := time.Now(), exposure.Who{ClientID: "idle"}

@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -145,6 +147,24 @@ func (s *securing) security(user string, args ...string) []string {
 	return slices.Concat([]string{"security", "--quiet-for", "0s", "--command-config", testkit.WriteProperties(s.t, s.login(user).Properties()...)}, args)
 }
 
+// wantNoStrangerAsANode waits until no controller gives the metadata log, or takes a request of a node, without a login.
+func (s *securing) wantNoStrangerAsANode() {
+	for _, addr := range s.Rig.Addrs(rig.ControllerListener) {
+		c := testkit.Dial(s.t, addr)
+		denied := kerr.ClusterAuthorizationFailed.Code
+		testkit.Until(s.t, "the end of ClusterAction at "+addr, func() bool {
+			return testkit.Do(c, kmsg.NewPtrFetchSnapshotRequest(), kmsg.NewPtrFetchSnapshotResponse()).ErrorCode == denied
+		})
+		if got := testkit.Do(c, kmsg.NewPtrEnvelopeRequest(), kmsg.NewPtrEnvelopeResponse()).ErrorCode; got != denied {
+			s.t.Errorf("an Envelope at %s gets %v", addr, kerr.ErrorForCode(got))
+		}
+		if got := testkit.Do(c, kmsg.NewPtrBrokerRegistrationRequest(), kmsg.NewPtrBrokerRegistrationResponse()).ErrorCode; got != denied {
+			s.t.Errorf("a registration at %s gets %v", addr, kerr.ErrorForCode(got))
+		}
+		_ = c.C.Close()
+	}
+}
+
 func TestFromOpenToSecuredUnderLoadWithOneRollingRestart(t *testing.T) {
 	s := newSecuring(t, allRoles, append([]string{"group.initial.rebalance.delay.ms=0"}, smallTopics...)...)
 	s.CreateTopic("load", 3)
@@ -162,6 +182,7 @@ func TestFromOpenToSecuredUnderLoadWithOneRollingRestart(t *testing.T) {
 		}
 	}
 	s.Root().Close()
+	s.wantNoStrangerAsANode()
 	loggedIn := startLoad(t, "new-app", s.login("ann").Options()...)
 	awaitCommand(t, 2, s.security("root", "status"), "old-app", "no TLS and no login", "would lock out")
 	awaitCommand(t, 4, s.security("root", "finish", "--yes"), "would lock out")
