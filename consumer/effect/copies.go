@@ -11,8 +11,17 @@ import (
 // place is an offset of a partition.
 type place struct {
 	topic     string
+	topicID   string // "" if unknown
 	partition int32
 	offset    int64
+}
+
+// same reports whether two places are one, as far as their topic ids tell.
+func (p place) same(other place) bool {
+	if p.topicID == "" || other.topicID == "" {
+		p.topicID = other.topicID
+	}
+	return p == other
 }
 
 // maxCopies bounds the offsets in memory. If one is lost, "tidemark lines --effects"
@@ -77,8 +86,8 @@ func (c *copies) writeOne(ctx context.Context, tx *sql.Tx, scope string) error {
 	if !ok {
 		return nil
 	}
-	n, err := affected(tx.ExecContext(ctx, `INSERT INTO tidemark_closed (scope, topic, part, first_off, last_off) VALUES ($1, $2, $3, $4, $4) ON CONFLICT DO NOTHING`,
-		scope, p.topic, p.partition, p.offset))
+	n, err := affected(tx.ExecContext(ctx, `INSERT INTO tidemark_closed (scope, topic, topic_id, part, first_off, last_off)
+		VALUES ($1, $2, $3, $4, $5, $5) ON CONFLICT DO NOTHING`, scope, p.topic, p.topicID, p.partition, p.offset))
 	if err != nil {
 		return fmt.Errorf("duplicate at %s/%d offset %d: %w", p.topic, p.partition, p.offset, err)
 	}

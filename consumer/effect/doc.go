@@ -17,7 +17,8 @@
 //	case res.Outcome == effect.Stale:     // too late to apply: roll back and quarantine it
 //	}
 //
-// Invariants: an event id is applied at most once per scope. The sequences applied to an
+// Invariants: an event, which is known by its source and id, is applied at most once per
+// scope. The sequences applied to an
 // entity are consecutive. An event that is not applied is always reported (Gap, Stale,
 // ErrConflict). Only Applied leaves a change in the transaction.
 //

@@ -6,7 +6,6 @@ import (
 	"embed"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/tidemark-io/tidemark/consumer/internal/sqlstore"
 )
@@ -36,7 +35,14 @@ func Retryable(err error) bool { return sqlstore.Retryable(err) }
 //go:embed migrations
 var migrations embed.FS
 
-var schema = sqlstore.Schema{Table: "tidemark_effect_schema", Files: migrations}
+var schema = sqlstore.Schema{
+	Table: "tidemark_effect_schema", Files: migrations,
+	Optional: []sqlstore.Column{
+		{Table: "tidemark_inbox", Name: "source"},
+		{Table: "tidemark_inbox", Name: "topic_id"},
+		{Table: "tidemark_closed", Name: "topic_id"},
+	},
+}
 
 // Migrate brings the tables to the version of this program and returns that version. Open
 // does this too. Call Migrate separately if the application's database user may not
@@ -122,8 +128,11 @@ type Options struct {
 
 // Event is an event to apply.
 type Event struct {
-	// ID identifies the event and is the same on every delivery. Required.
+	// ID identifies the event within its source, and is the same on every delivery. Required.
 	ID string
+	// Source tells events with the same id apart. consumer.Record.EventKey returns both. Without a
+	// source, the id must be unique in the scope.
+	Source string
 	// Entity is the object to which Sequence belongs, for example an order. If it is
 	// empty, the event has no order, and is Applied or Duplicate.
 	Entity   string
@@ -135,6 +144,9 @@ type Event struct {
 	Partition  int32
 	Offset     int64
 	Generation int64
+	// TopicID is consumer.Record.TopicID. With it, the offset is not taken for one of a later topic
+	// with the same name.
+	TopicID string
 }
 
 // Store applies events. It may be used concurrently.
@@ -169,19 +181,15 @@ func (s *Store) ApplyEvent(ctx context.Context, tx *sql.Tx, e Event) (Result, er
 	if e.ID == "" {
 		return Result{}, errors.New("event without an id")
 	}
-	// Insert the inbox row first. If another transaction is applying the same event, this
-	// one waits here until the other ends. Then it finds the other's row, or inserts its
-	// own if the other was rolled back.
-	n, err := affected(tx.ExecContext(ctx, `INSERT INTO tidemark_inbox
-		(scope, event_id, entity, sequence, topic, part, off, generation, applied_ms)
-		VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (scope, event_id) DO NOTHING`,
-		s.o.Scope, e.ID, e.Entity, e.Sequence, e.Topic, e.Partition, e.Offset, e.Generation, time.Now().UnixMilli()))
+	// Insert the inbox row first, so that two transactions with the same event wait for each other here.
+	rowID, err := s.insert(ctx, tx, e)
 	if err != nil {
 		return Result{}, fmt.Errorf("inbox of event %s: %w", e.ID, err)
 	}
-	if n == 0 {
+	if rowID == "" {
 		return s.known(ctx, tx, e)
 	}
+	e.ID = rowID
 	if err := s.copies.writeOne(ctx, tx, s.o.Scope); err != nil {
 		return Result{}, err
 	}
@@ -198,20 +206,23 @@ func (s *Store) ApplyEvent(ctx context.Context, tx *sql.Tx, e Event) (Result, er
 	return s.refuse(ctx, tx, e)
 }
 
-// known returns the result for an event whose id is in the inbox.
+// known returns the result for an event that has a row in the inbox.
 func (s *Store) known(ctx context.Context, tx *sql.Tx, e Event) (Result, error) {
 	var entity string
 	var sequence int64
 	var at place
-	err := tx.QueryRowContext(ctx, `SELECT entity, sequence, topic, part, off FROM tidemark_inbox WHERE scope = $1 AND event_id = $2`, s.o.Scope, e.ID).
-		Scan(&entity, &sequence, &at.topic, &at.partition, &at.offset)
+	err := tx.QueryRowContext(ctx, `SELECT entity, sequence, topic, topic_id, part, off FROM tidemark_inbox
+		WHERE scope = $1 AND event_id IN ($2, $3) ORDER BY length(event_id) DESC LIMIT 1`,
+		s.o.Scope, e.ID, SharedID(e.ID, e.Source)).
+		Scan(&entity, &sequence, &at.topic, &at.topicID, &at.partition, &at.offset)
 	if err != nil {
 		return Result{}, fmt.Errorf("inbox of event %s: %w", e.ID, err)
 	}
 	if entity != e.Entity || sequence != e.Sequence {
 		return Result{}, fmt.Errorf("%w: event %s is %s/%d in the inbox, not %s/%d", ErrConflict, e.ID, entity, sequence, e.Entity, e.Sequence)
 	}
-	if here := (place{e.Topic, e.Partition, e.Offset}); e.Topic != "" && e.Offset >= 0 && here != at {
+	here := place{topic: e.Topic, topicID: e.TopicID, partition: e.Partition, offset: e.Offset}
+	if e.Topic != "" && e.Offset >= 0 && !here.same(at) {
 		s.copies.add(here)
 	}
 	version, _, err := version(ctx, tx, s.o, e.Entity)
@@ -273,67 +284,23 @@ func version(ctx context.Context, q sqlstore.Querier, o Options, entity string) 
 	return v, err == nil, err
 }
 
-// Reach returns the lowest and the highest offset of a partition that have an effect in
+// Reach is ReachOf for a topic whose id is not known.
+func (s *Store) Reach(ctx context.Context, topic string, partition int32) (lowest, highest int64, ok bool, err error) {
+	return s.ReachOf(ctx, topic, "", partition)
+}
+
+// ReachOf returns the lowest and the highest offset of a partition that have an effect in
 // the store. ok is false if there are none. A new owner of the partition can compare them
 // with its start position. If it starts above the highest offset, it may skip records. If
-// it starts below, some records will come again.
-func (s *Store) Reach(ctx context.Context, topic string, partition int32) (lowest, highest int64, ok bool, err error) {
+// it starts below, some records will come again. Rows with another topic id are left out.
+func (s *Store) ReachOf(
+	ctx context.Context, topic, topicID string, partition int32,
+) (lowest, highest int64, ok bool, err error) {
 	var low, high sql.NullInt64
-	err = s.db.QueryRowContext(ctx, `SELECT min(off), max(off) FROM tidemark_inbox WHERE scope = $1 AND topic = $2 AND part = $3 AND off >= 0`,
-		s.o.Scope, topic, partition).Scan(&low, &high)
+	err = s.db.QueryRowContext(ctx, `SELECT min(off), max(off) FROM tidemark_inbox
+		WHERE scope = $1 AND topic = $2 AND part = $3 AND off >= 0 AND (topic_id IN ('', $4) OR $4 = '')`,
+		s.o.Scope, topic, partition, topicID).Scan(&low, &high)
 	return low.Int64, high.Int64, low.Valid && high.Valid, err
-}
-
-// Prune deletes at most limit inbox rows that were applied before a time, and returns how
-// many. If a deleted event is delivered again, it is Stale, or Applied a second time if
-// it has no entity. So keep rows longer than the topic keeps its records, and longer than
-// anybody may redrive them. The offsets up to that of a deleted row then count as closed.
-func (s *Store) Prune(ctx context.Context, before time.Time, limit int) (int64, error) {
-	tx, err := s.db.BeginTx(ctx, nil)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = tx.Rollback() }()
-	n, highest, err := s.forget(ctx, tx, before, limit)
-	if err != nil {
-		return 0, err
-	}
-	for p, offset := range highest {
-		if _, err := tx.ExecContext(ctx, `DELETE FROM tidemark_closed WHERE scope = $1 AND topic = $2 AND part = $3 AND last_off <= $4`,
-			s.o.Scope, p.topic, p.partition, offset); err != nil {
-			return 0, err
-		}
-		// A row that reaches further stays.
-		if _, err := tx.ExecContext(ctx, `INSERT INTO tidemark_closed (scope, topic, part, first_off, last_off) VALUES ($1, $2, $3, 0, $4) ON CONFLICT DO NOTHING`,
-			s.o.Scope, p.topic, p.partition, offset); err != nil {
-			return 0, err
-		}
-	}
-	return n, tx.Commit()
-}
-
-// forget deletes rows. It returns how many, and the highest deleted offset of each
-// partition.
-func (s *Store) forget(ctx context.Context, tx *sql.Tx, before time.Time, limit int) (int64, map[place]int64, error) {
-	rows, err := tx.QueryContext(ctx, `DELETE FROM tidemark_inbox WHERE scope = $1 AND event_id IN
-		(SELECT event_id FROM tidemark_inbox WHERE scope = $1 AND applied_ms < $2 ORDER BY applied_ms LIMIT $3) RETURNING topic, part, off`,
-		s.o.Scope, before.UnixMilli(), limit)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer rows.Close()
-	n, highest := int64(0), map[place]int64{}
-	for rows.Next() {
-		var p place
-		var offset int64
-		if err := rows.Scan(&p.topic, &p.partition, &offset); err != nil {
-			return 0, nil, err
-		}
-		if n++; p.topic != "" && offset >= 0 {
-			highest[p] = max(highest[p], offset)
-		}
-	}
-	return n, highest, rows.Err()
 }
 
 func affected(r sql.Result, err error) (int64, error) {

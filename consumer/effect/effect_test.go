@@ -30,6 +30,10 @@ var tests = []struct {
 	{"Duplicates", testDuplicates},
 	{"Reach", testReach},
 	{"Migrate", testMigrate},
+	{"SourcesShareAnID", testSourcesShareAnID},
+	{"SourcesRaceForAnID", testSourcesRaceForAnID},
+	{"UpgradeAppliesNothingTwice", testUpgradeAppliesNothingTwice},
+	{"OffsetsBelongToATopicID", testOffsetsBelongToATopicID},
 }
 
 func TestSQLite(t *testing.T) {

@@ -82,7 +82,12 @@ func TestInboxGoesBackToTheFirstRelease(t *testing.T) {
 		_, err := db.Exec(statement)
 		must(t, err)
 	}
-	same(t, "the inbox", stored, state())
+	for _, column := range []string{"topic_id", "source"} { // a program that does not know them leaves them alone
+		_, err := db.Exec("ALTER TABLE tidemark_inbox DROP COLUMN " + column)
+		must(t, err)
+	}
+	// SQLite keeps the text of a table, and loses its last line break with a column.
+	same(t, "the inbox", strings.Fields(stored), strings.Fields(state()))
 }
 
 func same[T any](t *testing.T, what string, want, got T) {

@@ -17,6 +17,26 @@ type Schema struct {
 	// Table records which migrations ran. It also names the schema.
 	Table string
 	Files fs.FS
+	// Optional are columns that programs may do without. They are added outside the migrations, because
+	// a program refuses a schema whose version it does not know.
+	Optional []Column
+}
+
+// Column is a column of text whose default is the empty string.
+type Column struct{ Table, Name string }
+
+// add adds the column unless the table has it.
+func (c Column) add(ctx context.Context, tx *sql.Tx, d Dialect) error {
+	query := "SELECT count(*) FROM pragma_table_info($1) WHERE name = $2"
+	if d == Postgres {
+		query = "SELECT count(*) FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname = $2"
+	}
+	var found int
+	if err := tx.QueryRowContext(ctx, query, c.Table, c.Name).Scan(&found); err != nil || found > 0 {
+		return err
+	}
+	_, err := tx.ExecContext(ctx, "ALTER TABLE "+c.Table+" ADD COLUMN "+c.Name+" text NOT NULL DEFAULT ''")
+	return err
 }
 
 type migration struct {
@@ -62,6 +82,11 @@ func (s Schema) Migrate(ctx context.Context, db *sql.DB, d Dialect) (int, error)
 	for _, m := range all[have:] {
 		if err := s.run(ctx, tx, m); err != nil {
 			return have, fmt.Errorf("schema %s, migration %04d_%s: %w", s.Table, m.version, m.name, err)
+		}
+	}
+	for _, c := range s.Optional {
+		if err := c.add(ctx, tx, d); err != nil {
+			return have, fmt.Errorf("schema %s, add the column %s to %s: %w", s.Table, c.Name, c.Table, err)
 		}
 	}
 	return len(all), tx.Commit()
