@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -33,15 +34,28 @@ func parseHeaders(column string) (headers []kgo.RecordHeader, err error) {
 const (
 	topicLetters  = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 	maxTopicBytes = 249
+	// maxMessageBytes bounds a row whatever its topic takes. A round that cannot be sent within half of the lease
+	// would be tried for ever, and hold up all others.
+	maxMessageBytes = 16 << 20
 )
 
-// check returns why no cluster can take a message.
+func (m Message) sizeBytes() int {
+	size := len(m.ID) + len(m.Key) + len(m.Value)
+	for _, h := range m.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	return size
+}
+
+// check returns why a message cannot be sent to any cluster.
 func (m Message) check() error {
 	switch t := m.Topic; {
 	case m.ID == "":
 		return errors.New("its event id is empty")
 	case t == "" || t == "." || t == ".." || len(t) > maxTopicBytes || strings.Trim(t, topicLetters) != "":
 		return errors.New("its topic is not a valid name")
+	case m.sizeBytes() > maxMessageBytes:
+		return fmt.Errorf("it has %d bytes, and the publisher's own limit is %d MiB", m.sizeBytes(), maxMessageBytes>>20)
 	}
 	return nil
 }

@@ -307,6 +307,7 @@ func testPoison(b *bench) {
 	ctx := context.Background()
 	large := order("a", 2)
 	large.Value = make([]byte, 3<<20)
+	rand.Read(large.Value) // the broker judges the size after compression
 	b.add(order("a", 1), large, order("a", 3), order("b", 1), order("a", 4))
 	b.run(1, 2)
 	b.check([]string{"a", "b"}, 1)

@@ -22,8 +22,8 @@ type PublisherOptions struct {
 	// Options are added to the options of the Kafka client, for example TLS, SASL or the
 	// client id. Do not set options for producing: this package does.
 	Options []kgo.Opt
-	// RoundRows and RoundBytes bound one round (500 and 800,000). A row that is larger
-	// than RoundBytes is sent alone.
+	// RoundRows and RoundBytes bound one round (500 and 800,000; at most 1,000,000 bytes,
+	// which a topic takes by default). A row that is larger than RoundBytes is sent alone.
 	RoundRows  int
 	RoundBytes int
 	// Lease is how long other publishers wait after this one has died (10 s). A round
@@ -48,6 +48,7 @@ func (o PublisherOptions) withDefaults() PublisherOptions {
 	}
 	def(&o.RoundRows, 500)
 	def(&o.RoundBytes, 800_000)
+	o.RoundBytes = min(o.RoundBytes, 1_000_000)
 	def(&o.MaxAttempts, 5)
 	if o.Lease <= 0 {
 		o.Lease = 10 * time.Second
@@ -175,7 +176,9 @@ func (p *Publisher) client() (*sender, error) {
 		// not at all, so a refused row cannot be overtaken by a later one of its key.
 		kgo.ManualFlushing(),
 		kgo.MaxBufferedRecords(p.o.RoundRows+1),
-		kgo.ProducerBatchMaxBytes(1<<20),
+		// RoundBytes bounds a batch of several rows. About a single large one the broker decides, by the
+		// topic's max.message.bytes and after compression.
+		kgo.ProducerBatchMaxBytes(2*maxMessageBytes),
 		kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)),
 		// The round waits for the answer about a missing topic. With the default of 5 s
 		// between two requests for metadata it came later than half a lease.

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"strings"
+	"time"
 )
 
 // Lease tells who may publish in a scope. It is the zero value if nobody does.
@@ -29,6 +30,19 @@ func (o *Outbox) Lease(ctx context.Context) (Lease, error) {
 		return Lease{HeldBy: by, Held: true}, nil
 	}
 	return Lease{Publisher: owner}, err
+}
+
+// OldestWait returns how long ago the oldest row that is pending or sending was created, by the clock of the
+// database. It is 0 if no row waits.
+func (o *Outbox) OldestWait(ctx context.Context) (time.Duration, error) {
+	var nowMs int64
+	var createdMs sql.NullInt64
+	err := o.db.QueryRowContext(ctx, `SELECT `+o.now()+`, min(created_ms) FROM tidemark_outbox
+		WHERE scope = $1 AND status IN (0, 1)`, o.scope).Scan(&nowMs, &createdMs)
+	if err != nil || !createdMs.Valid {
+		return 0, err
+	}
+	return time.Duration(nowMs-min(max(createdMs.Int64, 0), nowMs)) * time.Millisecond, nil
 }
 
 // OtherScopes returns at most limit other scopes of the table that have pending rows.

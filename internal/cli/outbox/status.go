@@ -3,6 +3,7 @@ package outbox
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,8 @@ type status struct {
 	HeldBy      string           `json:"held_by,omitempty"`
 	Poison      []poison         `json:"poison,omitempty"`
 	OtherScopes []string         `json:"other_scopes,omitempty"`
+	// OldestWaitMs is the age of the oldest row that is pending or sending.
+	OldestWaitMs int64 `json:"oldest_wait_ms"`
 }
 
 type poison struct {
@@ -29,22 +32,28 @@ type poison struct {
 }
 
 func (t *tool) statusCommand() *cobra.Command {
-	return &cobra.Command{
+	var maxWait time.Duration
+	cmd := &cobra.Command{
 		Use:     "status DATABASE",
 		Short:   "Count the rows of an outbox, and name its publisher and its poison rows",
-		Long:    "Returns 2 if a row is poison, or if rows wait and nobody publishes them.",
+		Long:    "Returns 2 if a row is poison, if rows wait and nobody publishes them, or if one has waited for over --max-wait.",
 		Example: "  tidemark outbox status sqlite:shop.db",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if maxWait <= 0 {
+				return app.Usage("--max-wait must be above 0")
+			}
 			return t.with(cmd.Context(), args[0], func(ctx context.Context, box *outbox.Outbox) error {
 				s, err := read(ctx, box)
 				if err != nil {
 					return err
 				}
-				return cmp.Or(t.print(s), s.finding())
+				return cmp.Or(t.print(s), s.finding(maxWait))
 			})
 		},
 	}
+	cmd.Flags().DurationVar(&maxWait, "max-wait", 20*time.Second, "how long a row may wait; the default is two leases of a publisher")
+	return cmd
 }
 
 func read(ctx context.Context, box *outbox.Outbox) (status, error) {
@@ -52,7 +61,8 @@ func read(ctx context.Context, box *outbox.Outbox) (status, error) {
 	lease, leaseErr := box.Lease(ctx)
 	rows, poisonErr := box.Poisoned(ctx, maxPoison)
 	scopes, scopeErr := box.OtherScopes(ctx, maxScopes)
-	s := status{Rows: map[string]int64{}, Publisher: lease.Publisher, OtherScopes: scopes}
+	wait, waitErr := box.OldestWait(ctx)
+	s := status{Rows: map[string]int64{}, Publisher: lease.Publisher, OtherScopes: scopes, OldestWaitMs: wait.Milliseconds()}
 	if lease.Held {
 		s.HeldBy = cmp.Or(lease.HeldBy, "somebody")
 	}
@@ -62,12 +72,14 @@ func read(ctx context.Context, box *outbox.Outbox) (status, error) {
 	for _, r := range rows {
 		s.Poison = append(s.Poison, poison{r.Message.ID, r.Message.Topic, r.Error})
 	}
-	return s, cmp.Or(countErr, leaseErr, poisonErr, scopeErr)
+	return s, cmp.Or(countErr, leaseErr, poisonErr, scopeErr, waitErr)
 }
 
 func (s status) count(state outbox.Status) int64 { return s.Rows[state.String()] }
 
-func (s status) finding() error {
+func (s status) oldestWait() time.Duration { return time.Duration(s.OldestWaitMs) * time.Millisecond }
+
+func (s status) finding(maxWait time.Duration) error {
 	switch waiting := s.count(outbox.Pending) + s.count(outbox.Sending); {
 	case s.count(outbox.Poison) > 0:
 		return app.Finding("poison: %s, with the later rows of the same keys waiting", words.Of(s.count(outbox.Poison), "row")).
@@ -76,6 +88,9 @@ func (s status) finding() error {
 		return app.Finding("the outbox is held by %s, with %s waiting", s.HeldBy, words.Of(waiting, "row")).Fix("finish or abort the change")
 	case waiting > 0 && s.Publisher == "":
 		return app.Finding("nobody publishes, with %s waiting", words.Of(waiting, "row")).Fix(`start "tidemark outbox run"`)
+	case waiting > 0 && s.oldestWait() > maxWait:
+		return app.Finding("the publisher is behind, with %s waiting, the oldest for %s", words.Of(waiting, "row"), words.Time(s.oldestWait())).
+			Fix("look at the log of %s: it may not reach the cluster, or a topic may refuse its rows", words.Name(s.Publisher))
 	}
 	return nil
 }
@@ -86,6 +101,9 @@ func (t *tool) print(s status) error {
 	}
 	t.Printf("%d pending, %d sending, %d published, %d poison, %d skipped\n", s.count(outbox.Pending), s.count(outbox.Sending),
 		s.count(outbox.Published), s.count(outbox.Poison), s.count(outbox.Skipped))
+	if s.OldestWaitMs > 0 {
+		t.Printf("the oldest row has waited for %s\n", words.Time(s.oldestWait()))
+	}
 	if s.HeldBy != "" {
 		t.Printf("held by %s\n", s.HeldBy)
 	} else {
