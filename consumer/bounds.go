@@ -48,6 +48,9 @@ func (l *loop) refreshBounds(now int64) {
 		l.call(func() {
 			l.listing = false
 			for _, p := range l.order {
+				if id := b.Topics[p.tp.Topic].ID; !id.IsZero() && !p.topicID.IsZero() && id != p.topicID {
+					continue // these are the bounds of another topic
+				}
 				l.applyBounds(p, b)
 				if !p.a.IntakeClosed() {
 					l.keepCopies(p, nowMs())
@@ -171,6 +174,7 @@ func (l *loop) triedToStart(p *part, bg begin) {
 	p.logStart, p.logEnd = bg.logStart, bg.logEnd
 	if bg.held == nil {
 		p.expire(bg.lost())
+		p.start = bg.start
 		p.a.Advance(bg.start) // nothing was delivered yet
 		p.seek = true
 		l.interruptPoll()

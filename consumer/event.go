@@ -57,6 +57,7 @@ const (
 	EventExpired        EventKind = "expired"         // retention deleted offsets before they were read
 	EventSourceGone     EventKind = "source-gone"     // retention deleted an unfinished record from the log
 	EventTruncated      EventKind = "truncated"       // the log was truncated below the position
+	EventTopicRecreated EventKind = "topic-recreated" // the topic was deleted and created again; the new one is read
 	EventForeign        EventKind = "foreign-beacon"  // the commit metadata was written by other software
 	EventMoved          EventKind = "offset-moved"    // somebody changed the committed offset
 	EventCommitLost     EventKind = "commit-lost"     // a commit was refused and will not be repeated

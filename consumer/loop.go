@@ -36,6 +36,7 @@ import (
 //   - pollForever polls and moves the client's positions,
 //   - sendCommit commits,
 //   - refreshBounds and repair read the log bounds,
+//   - watchTopics looks for new partitions, and for topics that were created again,
 //   - launch runs a handler.
 //
 // The loop does call client functions that only touch memory: pause and resume
@@ -75,6 +76,8 @@ type loop struct {
 	drains  []*drainWait
 	drained bool // Drain was called: fetch nothing
 
+	topicIDs    map[string]topicIDs
+	outages     int // how many have begun
 	membership  membership
 	generations int64
 	logLines    map[types.TopicPartition]bool
@@ -102,8 +105,13 @@ type part struct {
 	cancel  context.CancelCauseFunc
 	dropped bool
 
+	topicID     types.UUID // zero if unknown
+	topicIDText string
+	topicGone   bool // another topic has its name
+
 	commit         commitplan.State
 	member         commitplan.Member // of the last commit
+	start          int64             // the offset at which the assignment began
 	givenIn        int32             // generation of the group when the assignment began
 	held           error
 	refused        bool // OnAssigned refused the partition and will be asked again
@@ -123,13 +131,20 @@ type part struct {
 	logLine        bool
 	linePrinted    string
 	dirtyLine      bool
+	fetchErr       error // the last one that was reported
+	fetchErrMs     int64
+}
+
+func (p *part) setTopicID(id types.UUID) {
+	p.topicID = id
+	p.topicIDText = idText(id)
 }
 
 // mayCommit reports whether a commit of the partition is allowed. While a partition is
 // held before its first record, its start is not decided yet. It may then only repeat the
 // offset that the group has committed already, to update the beacon.
 func (p *part) mayCommit() bool {
-	return p.held == nil || p.a.Begun() || p.a.Effect() == p.commit.Committed
+	return !p.topicGone && (p.held == nil || p.a.Begun() || p.a.Effect() == p.commit.Committed)
 }
 
 // active reports whether the beacon has to be refreshed often: records are being
@@ -149,6 +164,7 @@ func newLoop(c *Consumer, h Handler) *loop {
 		jobs: make(chan func()), parts: map[types.TopicPartition]*part{}, pollMost: pollRecords, limit: c.cfg.MetadataLimit, deliver: true,
 		logLines: map[types.TopicPartition]bool{}, random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 	}
+	l.topicIDs = map[string]topicIDs{}
 	l.sizer.largest = int32(min(max(c.cfg.PartitionBytes/4, 64<<10), int64(c.cfg.FetchBytes)))
 	l.sizer.now = l.sizer.largest
 	q := c.cfg.QuarantineBudget

@@ -164,26 +164,8 @@ func (c *Consumer) Handle(h Handler) error {
 	c.loop.Store(l)
 	go l.run()
 	go l.pollForever()
-	go l.reportMissing()
+	go l.watchTopics()
 	return nil
-}
-
-// reportMissing reports topics that do not exist. The group waits for them without an
-// error, and their names may be misspelt.
-func (l *loop) reportMissing() {
-	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
-	defer cancel()
-	details, err := l.c.adm.ListTopics(ctx, l.cfg.Topics...)
-	if err != nil {
-		return
-	}
-	for _, topic := range l.cfg.Topics {
-		if d, ok := details[topic]; !ok || errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
-			l.call(func() {
-				l.event(Event{Kind: EventFetchError, Topic: topic, Partition: -1, Offset: Absent, Detail: "the topic does not exist; the consumer waits for it", Err: kerr.UnknownTopicOrPartition})
-			})
-		}
-	}
 }
 
 // clientOptions configures the group's client. The client must not commit or reset

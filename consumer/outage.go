@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"container/heap"
+	"fmt"
 	"time"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
@@ -16,6 +17,7 @@ import (
 // that makes the other system fail would stop all others for ever.
 type outage struct {
 	on      bool
+	first   *assignment.Item // the record with which it began
 	reason  string
 	dueMs   int64 // no probe starts before this
 	probes  int   // how many have failed
@@ -40,6 +42,17 @@ func (o *outage) room(allowed int, now int64) int {
 func (l *loop) pause(r result, now int64) {
 	o, w := &l.outage, r.it.Payload.(*work)
 	if !o.on {
+		l.outages++
+	}
+	if w.pauses == 0 {
+		w.pausedIn = l.outages
+	}
+	// The attempts of such a record stay at 0, so only its reason can tell that it is the one that fails.
+	if w.pausedIn < l.outages && (!o.on || o.first == r.it) {
+		r.out.reason = fmt.Sprintf("offset %d fails again after others got through: %s", r.it.Offset, r.out.reason)
+	}
+	if !o.on {
+		o.first = r.it
 		l.partEvent(EventPaused, r.p, r.it.Offset, r.out.reason, nil)
 	}
 	if !o.on || r.probe {

@@ -86,6 +86,11 @@ func (l *loop) intake(p polled, now int64) {
 	move := seeks{}
 	l.total.lastPollMs = now
 	l.polls++
+	for _, fetch := range p.fetches {
+		for _, topic := range fetch.Topics {
+			l.noteID(topic.Topic, topic.TopicID)
+		}
+	}
 	// Errors come first. The client reports a truncation at the end of a poll, behind the
 	// records that it has fetched since from where the log was cut.
 	p.fetches.EachError(func(topic string, partition int32, err error) {
@@ -186,13 +191,14 @@ func (l *loop) rebuild(old *part, from int64, epoch int32, now int64) {
 	p.commit, p.member, p.since, p.retentionMs = old.commit, old.member, old.since, old.retentionMs
 	p.logStart, p.logEnd, p.stable, p.expired = old.logStart, old.logEnd, old.stable, old.expired
 	p.passed = old.passed
+	p.setTopicID(old.topicID)
 	p.assignedAt, p.stoppedMs, p.logLine = old.assignedAt, old.stoppedMs, old.logLine
 	p.held, p.refused, p.seek = old.held, old.refused, true
 	l.add(p)
 	l.interruptPoll()
 	if p.refused { // the start has changed, so ask OnAssigned again
 		go l.startLater(p, begin{
-			tp: p.tp, start: start, committed: p.commit.Committed, movedFrom: Absent,
+			tp: p.tp, topicID: p.topicID, start: start, committed: p.commit.Committed, movedFrom: Absent,
 			logStart: p.logStart, logEnd: p.logEnd, held: p.held, refused: true,
 		})
 	}
@@ -208,6 +214,9 @@ func (l *loop) interruptPoll() {
 	}
 	l.pollStop()
 }
+
+// repeatErrorMs is how long the same error of a partition is not reported again. Every poll may bring it.
+const repeatErrorMs = 30_000
 
 // fetchError handles an error that a poll returned.
 func (l *loop) fetchError(pt *part, topic string, partition int32, err error, now int64) {
@@ -227,7 +236,10 @@ func (l *loop) fetchError(pt *part, topic string, partition int32, err error, no
 		}
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		l.repair(pt)
+	case errors.Is(err, pt.fetchErr) && now-pt.fetchErrMs < repeatErrorMs:
 	default:
+		pt.fetchErr = err
+		pt.fetchErrMs = now
 		l.partEvent(EventFetchError, pt, pt.a.Position(), "", err)
 	}
 }

@@ -58,7 +58,7 @@ func (l *loop) giveUp(p *part, it *assignment.Item, reason string, now int64) bo
 
 // keepCopies quarantines records that wait for a retry and that retention has deleted
 // from the log. After a restart nobody could read them again. A record with a spare copy is
-// safe already, and may only be waiting for its turn after an outage.
+// safe already, and may only be waiting for its turn.
 func (l *loop) keepCopies(p *part, now int64) {
 	p.a.Each(func(it *assignment.Item) {
 		if it.Stage == assignment.RetryWait && it.Offset < p.logStart && it.Payload.(*work).spare == nil {
@@ -87,7 +87,7 @@ func (l *loop) appendCopy(p *part, it *assignment.Item, reason string, done func
 		Headers: format.Append(w.rec.Headers, format.Origin{
 			Topic: p.tp.Topic, Partition: p.tp.Partition, Offset: it.Offset, LeaderEpoch: w.rec.LeaderEpoch,
 			TimestampMs: w.rec.Timestamp.UnixMilli(), Group: l.cfg.Group, Attempts: it.Attempts,
-			Reason: reason, QuarantinedMs: wallMs(),
+			Reason: reason, QuarantinedMs: wallMs(), TopicID: p.topicIDText,
 		}),
 	}
 	// Use TryProduce, because Produce waits while the client's buffer is full. The loop

@@ -185,7 +185,7 @@ func (l *loop) newPart(tp types.TopicPartition, o assignment.Options) *part {
 	m := l.memberNow()
 	p := &part{
 		tp: tp, logStart: Absent, logEnd: Absent, stable: Absent, retentionMs: -1, assignedAt: time.Now(),
-		member: m, givenIn: m.Generation, logLine: l.logLine(tp), a: assignment.New(o),
+		member: m, givenIn: m.Generation, logLine: l.logLine(tp), a: assignment.New(o), start: o.Start,
 	}
 	p.commit.Committed = Absent
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())

@@ -32,6 +32,11 @@ type Record struct {
 	//
 	// Deprecated: Use GroupGeneration in a new store.
 	Generation int64
+	// TopicID is the id of the topic as Kafka's tools print it, or "" if the cluster has none. Offsets
+	// mean something only together with it: a topic that is deleted and created again gets another.
+	TopicID string
+	// AssignedOffset is the offset at which this process began the partition, which Config.OnAssigned got too.
+	AssignedOffset int64
 }
 
 // firstGeneration is the value of Record.Generation in generation 0 of a group.
@@ -47,7 +52,7 @@ func (r *Record) Header(key string) []byte {
 	return nil
 }
 
-// EventID returns the id that Send gave the record, or "".
+// EventID returns the id that Send gave the record, or "". An inbox needs EventKey.
 func (r *Record) EventID() string { return string(r.Header(HeaderEventID)) }
 
 type outcomeKind int8

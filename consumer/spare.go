@@ -11,34 +11,42 @@ import (
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
 )
 
-// spare is a copy in the quarantine topic of a record that retention has deleted during an outage.
+// spare is a copy in the quarantine topic of an unfinished record that is no longer in its log.
 //
-// Nothing is wrong with such a record, so it keeps its place in the queue and is handled when the
-// outage ends. The copy is for the case that this consumer ends before that, or loses the
+// Nothing need be wrong with such a record, so it keeps its place in the queue and is handled in
+// its turn. The copy is for the case that this consumer ends before that, or loses the
 // partition. It is marked as handled once the record is closed.
 type spare struct {
 	mark *kgo.Record // nil until the copy is acknowledged
 }
 
-// spareReason starts the reason of a spare copy.
-const spareReason = "retention removed the source during a pause: "
+// spareReason returns the reason that a spare copy carries.
+func (l *loop) spareReason(p *part, it *assignment.Item) string {
+	switch {
+	case p.topicGone:
+		return "its topic was deleted before it was done"
+	case l.outage.on:
+		return "retention removed the source during a pause: " + l.outage.reason
+	}
+	return "retention removed the source before it was done: " + cmp.Or(it.LastError, "it waited for its turn")
+}
 
-// keepSpares copies the unfinished records below the log start that have no copy yet. That takes no
+// keepSpares copies the unfinished records that the log has lost and that have no copy yet. That takes no
 // budget, because no record leaves its queue by it.
 func (l *loop) keepSpares(p *part) {
-	if !l.outage.on || !p.sourceGone || l.cfg.QuarantineTopic == "" {
+	if !p.sourceGone && !p.topicGone || l.cfg.QuarantineTopic == "" {
 		return
 	}
 	var gone []*assignment.Item
 	p.a.Each(func(it *assignment.Item) {
-		if it.Offset < p.logStart && it.Stage != assignment.Quarantining && it.Payload.(*work).spare == nil {
+		if (p.topicGone || it.Offset < p.logStart) && it.Stage != assignment.Quarantining && it.Payload.(*work).spare == nil {
 			gone = append(gone, it)
 		}
 	})
 	slices.SortFunc(gone, func(a, b *assignment.Item) int { return cmp.Compare(a.Offset, b.Offset) })
 	for _, it := range gone {
 		it.Payload.(*work).spare = &spare{}
-		l.appendCopy(p, it, spareReason+l.outage.reason, func(sent *kgo.Record, _ bool, err error) { l.spared(p, it, sent, err) })
+		l.appendCopy(p, it, l.spareReason(p, it), func(sent *kgo.Record, _ bool, err error) { l.spared(p, it, sent, err) })
 	}
 }
 

@@ -63,12 +63,14 @@ func (l *loop) onFetched(_ context.Context, _ *kgo.Client, resp *kmsg.OffsetFetc
 type bounds struct {
 	logs        *logbounds.Bounds
 	retentionMs map[string]int64
-	group       kadm.OffsetResponses // read only if a partition has no commit
+	group       kadm.OffsetResponses  // read only if a partition has no commit
+	formerIDs   map[string]types.UUID // of topics that were created again
 }
 
 // begin is the decision about where one partition begins.
 type begin struct {
 	tp               types.TopicPartition
+	topicID          types.UUID
 	start            int64
 	epoch            int32
 	committed        int64
@@ -103,6 +105,7 @@ func (l *loop) adjust(ctx context.Context, offsets map[string]map[int32]kgo.Offs
 	if err != nil {
 		return nil, err
 	}
+	l.call(func() { b.formerIDs = l.formerIDs(b.logs.Topics) })
 	var begins []begin
 	for topic, ps := range offsets {
 		since := l.sinceOf(b, topic)
@@ -125,6 +128,7 @@ func (l *loop) ask(ctx context.Context, bg *begin) {
 		return
 	}
 	bg.held = nil
+	ctx = context.WithValue(ctx, topicIDKey{}, bg.topicID)
 	if err := l.cfg.OnAssigned(ctx, bg.tp.Topic, bg.tp.Partition, bg.start); err != nil {
 		bg.held = fmt.Errorf("OnAssigned refused offset %d: %w", bg.start, err)
 	}
@@ -163,7 +167,13 @@ func (l *loop) sinceOf(b *bounds, topic string) int32 {
 
 func (l *loop) decide(b *bounds, tp types.TopicPartition, since int32) begin {
 	bg := begin{tp: tp, epoch: -1, committed: Absent, since: since, retentionMs: -1, movedFrom: Absent}
+	bg.topicID = b.logs.Topics[tp.Topic].ID
+	former := b.formerIDs[tp.Topic]
 	f, ok := l.fetchedFor(b, tp)
+	// Before OffsetCommit v10 a commit names its topic, so a late one for a deleted topic lands on the new one.
+	if bc, err := beacon.Decode(f.text); err == nil && !former.IsZero() && bc.TopicID == former.String() {
+		f = fetchedOffset{offset: Absent, epoch: -1}
+	}
 	if ok && f.offset >= 0 {
 		bg.committed = f.offset
 	}
@@ -175,6 +185,9 @@ func (l *loop) decide(b *bounds, tp types.TopicPartition, since int32) begin {
 		others = others || p != tp.Partition && o.Err == nil && o.At >= 0
 	}
 	bg.newPartition = startpos.IsNew(tp.Partition, since, others && l.cfg.Start != StartNone)
+	if !former.IsZero() && l.cfg.Start != StartNone { // all its records were written while the group was running
+		bg.newPartition = true
+	}
 	if bg.since == 0 { // no metadata has the count yet, so write it from now on
 		bg.since = int32(len(b.logs.Topics[tp.Topic].Partitions))
 		if others {
@@ -235,12 +248,18 @@ func (bg *begin) readBeacon(f fetchedOffset) {
 		return
 	}
 	bg.epoch = f.epoch
-	if err == nil && bc.Effect == bg.committed {
+	if err == nil && bc.Effect == bg.committed && !bg.otherTopic() {
 		// Metadata of older versions does not contain DoneEpoch. The epoch of the commit
 		// is a safe lower bound: it is that of the record before the first unfinished
 		// one.
 		bg.restored, bg.restoredEpoch = bc.Done, max(bc.DoneEpoch, f.epoch)
 	}
+}
+
+// otherTopic reports whether the commit was made for a topic with another id. Its offset is still used, because it
+// may have been copied on purpose from another cluster, together with the records.
+func (bg *begin) otherTopic() bool {
+	return bg.before.TopicID != "" && !bg.topicID.IsZero() && bg.before.TopicID != bg.topicID.String()
 }
 
 // readBounds reads the partitions, log bounds and retention of the topics. It retries a
@@ -276,7 +295,7 @@ func (c *Consumer) readBounds(ctx context.Context, offsets map[string]map[int32]
 // readBoundsOnce returns what it could read, and an error if anything is missing.
 func (c *Consumer) readBoundsOnce(ctx context.Context, topics []string, group bool) (*bounds, error) {
 	b := &bounds{}
-	logs, err := logbounds.Read(ctx, c.prod, topics...)
+	logs, err := logbounds.Read(ctx, uncached{c.prod}, topics...)
 	if err != nil {
 		return b, err
 	}
@@ -342,6 +361,7 @@ func (l *loop) beginAll(begins []begin, now int64) {
 		}
 		p := l.newPart(bg.tp, assignment.Options{Start: start, StartEpoch: bg.epoch, Restored: bg.restored, RestoredEpoch: bg.restoredEpoch})
 		p.held, p.refused = bg.held, bg.refused
+		p.setTopicID(bg.topicID)
 		p.since = bg.since
 		p.retentionMs = bg.retentionMs
 		p.passed = passed{expired: bg.before.Expired, setAside: bg.before.SetAside}
@@ -376,6 +396,9 @@ func (l *loop) beginEvents(p *part, bg begin) {
 	}
 	if bg.foreign != "" {
 		l.partEvent(EventForeign, p, bg.committed, bg.foreign, nil)
+	}
+	if bg.otherTopic() {
+		l.partEvent(EventMoved, p, bg.committed, "the commit was made for another topic, with the id "+bg.before.TopicID, nil)
 	}
 	if bg.movedFrom != Absent {
 		l.partEvent(EventMoved, p, bg.committed, fmt.Sprintf("the beacon says %d: somebody moved the offset", bg.movedFrom), nil)

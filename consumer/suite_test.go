@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -276,7 +278,7 @@ func (cl *cluster) committed(t testing.TB, group, topic string, partition int32)
 	adm := cl.admin(t)
 	defer adm.Close() // a test that waits calls this thousands of times
 	rs, err := adm.FetchOffsets(ctxOf(t), group)
-	if err != nil {
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // nobody has joined yet
 		t.Fatal(err)
 	}
 	o, ok := rs.Lookup(topic, partition)

@@ -24,6 +24,7 @@ type work struct {
 	quarantine string
 	appends    int  // how often the append to the quarantine topic failed
 	pauses     int  // how often its handler returned Pause
+	pausedIn   int  // the number of the outage in which it did so first
 	poison     bool // its handler was cancelled because the record holds up the window
 	overtime   bool // the deadline event was sent
 	held       bool // the event about a postponed quarantine was sent
@@ -54,6 +55,7 @@ func newWork(r *kgo.Record, p *part) *work {
 	w.rec = Record{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch, Timestamp: r.Timestamp,
 		Key: keep(r.Key), Value: keep(r.Value), GroupGeneration: p.givenIn, Generation: firstGeneration + int64(p.givenIn),
+		TopicID: p.topicIDText, AssignedOffset: p.start,
 	}
 	if len(r.Headers) > 0 {
 		w.rec.Headers = make([]kgo.RecordHeader, len(r.Headers))

@@ -1,6 +1,7 @@
 package beacon
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -103,6 +104,9 @@ type Beacon struct {
 	// SetAside counts the records that were quarantined, whether or not somebody has redriven
 	// them since. Both include earlier assignments. Read them through Tally.Recent.
 	Expired, SetAside Tally
+	// TopicID is the id of the topic whose offsets these are, as Kafka's tools print it, or "" if unknown.
+	// A topic that is deleted and created again gets another.
+	TopicID string
 }
 
 // Waiting counts the records that are queued or wait for a retry.
@@ -118,6 +122,7 @@ func Encode(b Beacon, limit int) string {
 	if len(head) > limit {
 		b.Expired = Tally{}
 		b.SetAside = Tally{}
+		b.TopicID = ""
 		head = b.head(false)
 	}
 	if len(head) > limit {
@@ -185,6 +190,9 @@ func (b Beacon) head(full bool) string {
 	num("since", int64(b.Since), false)
 	s = b.Expired.appendTo(s, "expired")
 	s = b.SetAside.appendTo(s, "aside")
+	if isTopicID(b.TopicID) {
+		s = append(s, " tid="+b.TopicID...)
+	}
 	if b.Paused != "" {
 		s = append(s, " paused="+field(b.Paused)...)
 	}
@@ -206,6 +214,12 @@ func field(s string) string {
 		}
 		return '-'
 	}, clip(s, 24))
+}
+
+// isTopicID reports whether s is 16 bytes in base64url without padding.
+func isTopicID(s string) bool {
+	id, err := base64.RawURLEncoding.DecodeString(s)
+	return err == nil && len(s) == 22 && len(id) == 16
 }
 
 func clip(s string, n int) string {
@@ -342,6 +356,10 @@ func (b *Beacon) set(key, value string) (err error) {
 		b.Cut, err = offset(value)
 	case "expired":
 		b.Expired, err = parseTally(value)
+	case "tid":
+		if isTopicID(value) {
+			b.TopicID = value
+		}
 	case "aside":
 		b.SetAside, err = parseTally(value)
 	}

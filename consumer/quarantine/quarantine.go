@@ -2,6 +2,7 @@ package quarantine
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 const (
 	prefix             = "tm-"
 	HeaderTopic        = "tm-origin-topic"
+	HeaderTopicID      = "tm-origin-topic-id" // absent if the cluster has no topic ids
 	HeaderPartition    = "tm-origin-partition"
 	HeaderOffset       = "tm-origin-offset"
 	HeaderLeaderEpoch  = "tm-origin-leader-epoch"
@@ -49,6 +51,9 @@ type Origin struct {
 	// otherwise 0. Its copy has no key, no value and none of its own headers, and must
 	// not be redriven.
 	LeftOutBytes int64
+	// TopicID is the id that Topic had, or "" if unknown. If a topic of that name has another id,
+	// Partition and Offset are not those of its records.
+	TopicID string
 }
 
 // Append adds o to the headers of the original record. It replaces the headers of an
@@ -71,6 +76,9 @@ func Append(headers []kgo.RecordHeader, o Origin) []kgo.RecordHeader {
 	}
 	add(HeaderReason, o.Reason)
 	add(HeaderQuarantined, strconv.FormatInt(o.QuarantinedMs, 10))
+	if o.TopicID != "" {
+		add(HeaderTopicID, o.TopicID)
+	}
 	if o.Redrives > 0 {
 		add(HeaderRedriveCount, strconv.Itoa(o.Redrives))
 	}
@@ -96,7 +104,7 @@ func WithoutRecord(r kgo.Record) []kgo.RecordHeader {
 // ours reports whether a header was added by this package.
 func ours(key string) bool {
 	switch key {
-	case HeaderTopic, HeaderPartition, HeaderOffset, HeaderLeaderEpoch, HeaderTimestamp,
+	case HeaderTopic, HeaderTopicID, HeaderPartition, HeaderOffset, HeaderLeaderEpoch, HeaderTimestamp,
 		HeaderGroup, HeaderAttempts, HeaderReason, HeaderQuarantined, HeaderRedriveCount, HeaderLeftOut, HeaderHandled:
 		return true
 	}
@@ -124,7 +132,7 @@ func ForRedrive(headers []kgo.RecordHeader) []kgo.RecordHeader {
 // Redrives returns how often a record was redriven. It returns 0 if the header is missing
 // or damaged.
 func Redrives(headers []kgo.RecordHeader) int {
-	for _, h := range headers {
+	for _, h := range slices.Backward(headers) {
 		if h.Key == HeaderRedriveCount {
 			n, err := strconv.Atoi(string(h.Value))
 			if err == nil && n > 0 {
@@ -147,6 +155,9 @@ func Parse(headers []kgo.RecordHeader) (o Origin, ok bool, err error) {
 		switch h.Key {
 		case HeaderTopic:
 			o.Topic, ok = value, true
+			continue
+		case HeaderTopicID:
+			o.TopicID = value
 			continue
 		case HeaderGroup:
 			o.Group = value
@@ -194,7 +205,7 @@ func Mark(topic string, partition int32, offset int64) *kgo.Record {
 
 // Marked returns which record a mark refers to. ok is false if the record is not a mark.
 func Marked(headers []kgo.RecordHeader) (partition int32, offset int64, ok bool) {
-	for _, h := range headers {
+	for _, h := range slices.Backward(headers) {
 		if h.Key != HeaderHandled {
 			continue
 		}

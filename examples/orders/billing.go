@@ -82,8 +82,8 @@ func (b *billing) handle(ctx context.Context, r consumer.Record) consumer.Outcom
 func (b *billing) book(ctx context.Context, r consumer.Record, e event) (res effect.Result, err error) {
 	err = retrying(ctx, b.db, func(tx *sql.Tx) error {
 		res, err = b.store.ApplyEvent(ctx, tx, effect.Event{
-			ID: e.ID, Entity: e.Order, Sequence: e.Sequence,
-			Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Generation: int64(r.GroupGeneration),
+			ID: e.ID, Source: r.EventKey().Source, Entity: e.Order, Sequence: e.Sequence,
+			Topic: r.Topic, TopicID: r.TopicID, Partition: r.Partition, Offset: r.Offset, Generation: int64(r.GroupGeneration),
 		})
 		if err != nil || res.Outcome != effect.Applied {
 			return err
@@ -98,7 +98,7 @@ func (b *billing) book(ctx context.Context, r consumer.Record, e event) (res eff
 // only logs the difference, because that alone proves nothing: a quarantined record has
 // no effect here, and some offsets have no record.
 func (b *billing) assigned(ctx context.Context, topic string, partition int32, start int64) error {
-	_, highest, ok, err := b.store.Reach(ctx, topic, partition)
+	_, highest, ok, err := b.store.ReachOf(ctx, topic, consumer.AssignedTopicID(ctx), partition)
 	switch {
 	case err != nil:
 		return err // hold the partition: without the store, no record can be processed

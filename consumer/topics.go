@@ -1,0 +1,209 @@
+package consumer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/types"
+)
+
+// Left to itself, franz-go looks for new partitions every five minutes, and never reads a topic that was
+// deleted and created again. So the consumer watches its topics.
+
+const (
+	// maxTopicCheck is the longest time between two looks at the topics.
+	maxTopicCheck = 5 * time.Second
+	// topicRecheck is the wait before a change is looked at again, and the shortest time between two looks.
+	topicRecheck = 250 * time.Millisecond
+)
+
+// topicIDs are the ids that a topic's name has had. They are zero if unknown, as with brokers before Kafka 2.8.
+type topicIDs struct {
+	read   types.UUID // the one that the group's client reads
+	former types.UUID // the one that it read before the topic was created again
+}
+
+// uncached is a client that asks a broker for metadata every time.
+type uncached struct{ *kgo.Client }
+
+// RequestCachedMetadata implements logbounds.Client.
+func (u uncached) RequestCachedMetadata(
+	ctx context.Context, req *kmsg.MetadataRequest, _ time.Duration,
+) (*kmsg.MetadataResponse, error) {
+	return u.Client.RequestCachedMetadata(ctx, req, time.Nanosecond)
+}
+
+// idText returns a topic id as Kafka's tools print it, or "" if it is unknown.
+func idText(id types.UUID) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
+}
+
+// watchTopics runs until the loop ends.
+func (l *loop) watchTopics() {
+	missing := map[string]bool{}
+	for {
+		for name, topic := range l.lookAtTopics(l.cfg.Topics...) {
+			absent := errors.Is(topic.Err, kerr.UnknownTopicOrPartition)
+			switch {
+			case absent && !missing[name]:
+				missing[name] = true
+				l.awaitTopic(name)
+			case topic.Err == nil:
+				l.follow(name, topic)
+				if missing[name] {
+					delete(missing, name)
+					l.cl.ResumeFetchTopics(name)
+				}
+			}
+		}
+		if !l.sleep(min(max(l.cfg.BeaconInterval, topicRecheck), maxTopicCheck)) {
+			return
+		}
+	}
+}
+
+// lookAtTopics returns nothing if no broker answers.
+func (l *loop) lookAtTopics(topics ...string) map[string]logbounds.Topic {
+	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
+	defer cancel()
+	found, _ := logbounds.Describe(ctx, uncached{l.c.prod}, topics...)
+	return found
+}
+
+// sleep waits on another goroutine than the loop's. It returns false when the loop has ended.
+func (l *loop) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-l.dead:
+		return false
+	}
+}
+
+// awaitTopic reports a topic that does not exist, since its name may be misspelt. It also keeps the client from
+// asking for the records of a deleted topic as fast as it can.
+func (l *loop) awaitTopic(name string) {
+	l.cl.PauseFetchTopics(name)
+	l.call(func() {
+		l.event(Event{
+			Kind: EventFetchError, Topic: name, Partition: -1, Offset: Absent,
+			Detail: "the topic does not exist; the consumer waits for it", Err: kerr.UnknownTopicOrPartition,
+		})
+	})
+}
+
+// follow makes the group's client read a topic as it is now.
+func (l *loop) follow(name string, topic logbounds.Topic) {
+	var old types.UUID
+	l.call(func() { old = l.otherID(name, topic.ID) })
+	if old.IsZero() {
+		// The client has no error and no leader for a partition that it has not heard of.
+		if leader, _, err := l.cl.PartitionLeader(name, int32(len(topic.Partitions))-1); leader < 0 && err == nil {
+			l.cl.ForceMetadataRefresh()
+		}
+		return
+	}
+	// Ask again, because the answer may have come from a broker that is behind.
+	if l.sleep(topicRecheck) && l.lookAtTopics(name)[name].ID == topic.ID {
+		l.restartTopic(name, topicIDs{read: topic.ID, former: old})
+	}
+}
+
+// otherID returns an id other than the present one under which the consumer reads a topic, or zero.
+func (l *loop) otherID(name string, present types.UUID) types.UUID {
+	if present.IsZero() {
+		return types.UUID{}
+	}
+	for _, p := range l.order {
+		if p.tp.Topic == name && !p.topicID.IsZero() && p.topicID != present {
+			return p.topicID
+		}
+	}
+	switch ids := l.topicIDs[name]; {
+	case ids.read.IsZero():
+		l.noteID(name, present)
+	case ids.read != present:
+		return ids.read
+	}
+	return types.UUID{}
+}
+
+// formerIDs returns the ids of deleted topics whose names the present ones have. The group may assign a partition of
+// a new topic before watchTopics has seen it.
+func (l *loop) formerIDs(present map[string]logbounds.Topic) map[string]types.UUID {
+	former := map[string]types.UUID{}
+	for name, topic := range present {
+		if id := cmp.Or(l.otherID(name, topic.ID), l.topicIDs[name].former); id != topic.ID {
+			former[name] = id
+		}
+	}
+	return former
+}
+
+// noteID remembers the id under which the client reads a topic.
+func (l *loop) noteID(name string, id types.UUID) {
+	if ids := l.topicIDs[name]; !id.IsZero() && id != ids.read && id != ids.former {
+		ids.read = id
+		l.topicIDs[name] = ids
+	}
+}
+
+// restartTopic gives up the partitions of a deleted topic and subscribes to the one that has its name. It waits
+// for the revoke in between: if the group saw no change, it would not assign the partitions anew.
+func (l *loop) restartTopic(name string, ids topicIDs) {
+	l.call(func() { l.abandon(name, ids) })
+	l.cl.PurgeTopicsFromClient(name)
+	giveUp := time.Now().Add(l.cfg.RebalanceTimeout)
+	for owned := true; owned && time.Now().Before(giveUp); {
+		if !l.sleep(topicRecheck) {
+			return
+		}
+		l.call(func() { owned = len(l.partsOf(name)) > 0 })
+	}
+	l.cl.AddConsumeTopics(name)
+}
+
+// abandon ends the work on the partitions of a deleted topic. They are not committed any more, because their
+// offsets would skip records of the new one.
+func (l *loop) abandon(name string, ids topicIDs) {
+	l.topicIDs[name] = ids
+	unfinished := 0
+	for _, p := range l.partsOf(name) {
+		if p.topicID != ids.read && !p.topicGone {
+			p.topicGone = true
+			p.a.CloseIntake()
+			l.keepSpares(p)
+			unfinished += p.a.Unfinished()
+		}
+	}
+	detail := fmt.Sprintf("its id was %s and is %s; unfinished records of the old topic: %d", ids.former, ids.read, unfinished)
+	l.event(Event{Kind: EventTopicRecreated, Topic: name, Partition: -1, Offset: Absent, Detail: detail})
+}
+
+func (l *loop) partsOf(topic string) (parts []*part) {
+	for _, p := range l.order {
+		if p.tp.Topic == topic {
+			parts = append(parts, p)
+		}
+	}
+	return parts
+}
+
+type topicIDKey struct{}
+
+// AssignedTopicID returns the id of the topic about which Config.OnAssigned is called with ctx. See Record.TopicID.
+func AssignedTopicID(ctx context.Context) string {
+	id, _ := ctx.Value(topicIDKey{}).(types.UUID)
+	return idText(id)
+}
