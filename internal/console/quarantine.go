@@ -216,6 +216,7 @@ func (v *viewer) sendBack(r *http.Request, apply bool) (preview, error) {
 	todo := quarantine.Change{Redrive: redrive, MaxRedrives: 3, Rate: 100, Timeout: changeTimeout}
 	if redrive {
 		contents.ReadOriginals(ctx, v.reader, changeTimeout, records)
+		contents.ReadTopicIDs(ctx, v.reader)
 	}
 	steps := contents.Plan(records, todo)
 	v.keepMasked(ctx, steps, records)
@@ -229,6 +230,7 @@ func (v *viewer) sendBack(r *http.Request, apply bool) (preview, error) {
 		p.Fields = append(p.Fields, [2]string{"what", "drop"})
 		p.Notes = []string{"They count as handled. Retention deletes them later."}
 	}
+	p.Notes = append(p.Notes, quarantine.ReaderNotes(quarantine.OtherReaders(ctx, v.reader, steps))...)
 	refused := 0
 	for _, s := range steps {
 		if s.Refused() {

@@ -21,6 +21,8 @@ type changeOptions struct {
 	rate        float64
 	maxRedrives int
 	redrive     bool
+	toNewTopic  bool
+	readers     []quarantine.Reader // no flag: what change has found
 }
 
 func redriveCommand(a *app.App) *cobra.Command {
@@ -30,7 +32,7 @@ func redriveCommand(a *app.App) *cobra.Command {
 		Long: "Appends a copy of each record to the partition it came from, with its key, value and own headers, and a count of how often\n" +
 			"it went back. Consumers tell it from a new event by its event id, which stays. Records that are handled already\n" +
 			"are left out, so the command can be run again after an interruption. What a dead letter lacks of its record is taken\n" +
-			"from the original.\n\nWithout --yes it prints what it would do.",
+			"from the original.\n\nWithout --yes it prints what it would do, and which other groups get the records too.",
 		Example: "  tidemark quarantine redrive orders.quarantine 0:17 --yes\n  tidemark quarantine redrive orders.quarantine --all --reason 503 --rate 20 --yes",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error { return change(cmd.Context(), a, args[0], args[1:], o) },
@@ -39,6 +41,7 @@ func redriveCommand(a *app.App) *cobra.Command {
 	app.BindYes(cmd, &o.apply, "do it; without this the command only says what it would do")
 	cmd.Flags().Float64Var(&o.rate, "rate", 100, "records a second")
 	cmd.Flags().IntVar(&o.maxRedrives, "max-redrives", 3, "refuse a record that went back this often already: it goes round in a loop")
+	cmd.Flags().BoolVar(&o.toNewTopic, "to-new-topic", false, "also send records whose topic was deleted and created again since")
 	return cmd
 }
 
@@ -90,10 +93,14 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 		verdict = o.verdict(a, c)
 	}
 	todo := quarantine.Change{Redrive: o.redrive, MaxRedrives: o.maxRedrives, Rate: o.rate, Timeout: a.Timeout}
+	todo.ToNewTopic = o.toNewTopic
+	reader := cluster.New(adm.Raw, a.Timeout)
 	if o.redrive {
-		c.ReadOriginals(ctx, cluster.New(adm.Raw, a.Timeout), a.Timeout, records)
+		c.ReadOriginals(ctx, reader, a.Timeout, records)
+		c.ReadTopicIDs(ctx, reader)
 	}
 	steps := c.Plan(records, todo)
+	o.readers = noteReaders(a, quarantine.OtherReaders(ctx, reader, steps))
 	if o.apply {
 		cl, err := a.Client(ctx, quarantine.ClientOptions()...)
 		if err != nil {
@@ -113,6 +120,15 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 		}
 	}
 	return cmp.Or(report(a, topic, maskedSteps(masks, records, steps), o, verdict), end(verdict))
+}
+
+// noteReaders tells who else gets the redriven records, and returns them.
+func noteReaders(a *app.App, reading cover.Reading[[]quarantine.Reader]) []quarantine.Reader {
+	for _, note := range quarantine.ReaderNotes(reading) {
+		a.Note("%s", note)
+	}
+	readers, _ := reading.Seen()
+	return readers
 }
 
 // choose returns the records that the command line names. --all leaves out those that are
@@ -143,7 +159,9 @@ func report(a *app.App, topic string, steps []quarantine.Step, o changeOptions, 
 	}
 	if a.JSON() {
 		judged := app.JudgedBy(v)
-		if err := a.Emit(map[string]any{"topic": topic, "applied": o.apply, "records": steps, "refused": refused, "gaps": judged.Gaps}); err != nil {
+		if err := a.Emit(map[string]any{
+			"topic": topic, "applied": o.apply, "records": steps, "refused": refused, "gaps": judged.Gaps, "other_readers": o.readers,
+		}); err != nil {
 			return err
 		}
 	} else {

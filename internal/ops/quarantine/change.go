@@ -33,6 +33,8 @@ type Change struct {
 	Redrive bool
 	// MaxRedrives is how often a record may go back.
 	MaxRedrives int
+	// ToNewTopic also sends records back whose topic was deleted and created again.
+	ToNewTopic bool
 	// Rate is the number of records per second.
 	Rate float64
 	// Timeout bounds each request to the cluster.
@@ -77,6 +79,8 @@ func (c *Contents) Plan(records []*kgo.Record, o Change) []Step {
 			s.Action = "refused: its origin is the quarantine topic itself"
 		case s.Origin.LeftOutBytes > 0:
 			s.Action = fmt.Sprintf("refused: its %d bytes were too large for this topic, and only where it came from is kept", s.Origin.LeftOutBytes)
+		case c.ofDeletedTopic(s.Origin) && !o.ToNewTopic:
+			s.Action = "refused: " + s.Origin.Topic + " was deleted and created again since; see quarantine redrive --to-new-topic"
 		case lacking != "":
 			s.Action = "refused: " + lacking
 		case s.Origin.Redrives >= o.MaxRedrives:
@@ -174,7 +178,7 @@ func (c *Contents) do(ctx context.Context, cl *kgo.Client, s *Step, o Change) er
 	defer cancel()
 	r, err := cl.ProduceSync(ctx, &kgo.Record{
 		Topic: s.Origin.Topic, Partition: s.Origin.Partition,
-		Key: s.content.Key, Value: s.content.Value, Headers: format.ForRedrive(s.content.Headers),
+		Key: s.content.Key, Value: s.content.Value, Headers: c.redriveHeaders(s.record, s.content),
 	}).First()
 	if err != nil {
 		return &Error{fmt.Sprintf("redrive %s %d:%d to %s", c.Topic, s.Partition, s.Offset, s.To), err}

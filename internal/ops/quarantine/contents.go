@@ -41,6 +41,7 @@ type Contents struct {
 	old []*kgo.Record
 	// originals are set by ReadOriginals, for dead letters.
 	originals map[*kgo.Record]original
+	topicIDs  map[string]string // set by ReadTopicIDs
 }
 
 // maxRecords bounds how many records are loaded.
@@ -182,6 +183,7 @@ type Origin struct {
 	QuarantinedMs int64  `json:"quarantined_at_ms"`
 	Redrives      int    `json:"redrives"`
 	LeftOutBytes  int64  `json:"left_out_bytes,omitempty"`
+	TopicID       string `json:"topic_id,omitempty"`
 }
 
 // Entry returns the description of one of the records.
@@ -198,7 +200,11 @@ func (c *Contents) Entry(r *kgo.Record) Entry {
 	case !ok:
 		e.Error = "the record has no origin"
 	default:
-		e.Origin = &Origin{o.Topic, o.Partition, o.Offset, o.Group, o.Attempts, o.Reason, o.QuarantinedMs, o.Redrives, o.LeftOutBytes}
+		e.Origin = &Origin{
+			Topic: o.Topic, TopicID: o.TopicID, Partition: o.Partition, Offset: o.Offset, Group: o.Group,
+			Attempts: o.Attempts, Reason: o.Reason, QuarantinedMs: o.QuarantinedMs, Redrives: o.Redrives,
+			LeftOutBytes: o.LeftOutBytes,
+		}
 	}
 	return e
 }

@@ -24,11 +24,13 @@ func incomplete(r *kgo.Record) bool {
 	return letter.Is(r) && (len(letter.Own(r)) == 0 || r.Key == nil && r.Value == nil)
 }
 
-// ReadOriginals reads the records of those dead letters that may lack something. Call it before Plan for a redrive.
+// ReadOriginals reads the records of those dead letters that may lack something, or whose event id depends on
+// the time of the record. Call it before Plan for a redrive.
 func (c *Contents) ReadOriginals(ctx context.Context, from *cluster.Reader, timeout time.Duration, records []*kgo.Record) {
 	offsets, letters := map[cluster.TopicPartition][]int64{}, map[cluster.TopicPartition][]*kgo.Record{}
 	for _, r := range records {
-		if e := c.Entry(r); e.Origin != nil && !e.Handled && incomplete(r) {
+		needed := incomplete(r) || letter.Is(r) && namedByPlace(letter.Own(r))
+		if e := c.Entry(r); e.Origin != nil && !e.Handled && needed {
 			at := cluster.TopicPartition{Topic: e.Origin.Topic, Partition: e.Origin.Partition}
 			offsets[at], letters[at] = append(offsets[at], e.Origin.Offset), append(letters[at], r)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -64,6 +65,26 @@ func TestWhatARedriveOfADeadLetterSends(t *testing.T) {
 		}
 		if got != c.want && !(step.Refused() && strings.HasPrefix(got, c.want)) {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func TestARedrivenCopyHasTheKeyOfItsOrigin(t *testing.T) {
+	for _, own := range []string{"", "a=b", "tm-event-id=7", "ce_id=7 ce_source=/shop", "tm-event-id=\xff"} {
+		first := &kgo.Record{
+			Topic: "jobs", Partition: 1, Offset: 7, Timestamp: time.UnixMilli(1234), Value: []byte("v"), Headers: headers(own),
+		}
+		for _, origin := range []string{
+			" tm-origin-topic=jobs tm-origin-partition=1 tm-origin-offset=7 tm-origin-timestamp=1234",
+			" @topic=jobs @partition=1 @offset=7",
+		} {
+			r := &kgo.Record{Value: first.Value, Headers: headers(own + origin)}
+			contents := &Contents{originals: map[*kgo.Record]original{r: {record: first}}}
+			content, _ := contents.content(r)
+			again := &kgo.Record{Topic: "jobs", Partition: 1, Offset: 99, Headers: contents.redriveHeaders(r, content)}
+			if got, want := consumer.KeyOf(again), consumer.KeyOf(first); got != want {
+				t.Errorf("%q: the copy is %+v, and its origin %+v", own+origin, got, want)
+			}
 		}
 	}
 }
