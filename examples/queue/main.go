@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,6 +16,10 @@ import (
 )
 
 const workers = 20
+
+// resized stands for an inbox, which real workers keep in their database. An image comes again if its lock ends before
+// the broker has its acknowledgement.
+var resized sync.Map
 
 func main() {
 	if len(os.Args) != 2 {
@@ -52,7 +57,9 @@ func work(ctx context.Context, server, name string) error {
 				r.Ack(kgo.AckRelease) // AckReject would give it up at once
 				continue
 			}
-			fmt.Printf("{\"id\":%q,\"worker\":%q}\n", r.Key, name)
+			if _, again := resized.LoadOrStore(string(r.Key), true); !again {
+				fmt.Printf("{\"id\":%q,\"worker\":%q}\n", r.Key, name)
+			}
 			r.Ack(kgo.AckAccept) // only after the effect
 		}
 	}
