@@ -13,8 +13,12 @@ import java.sql.SQLException;
 /** Writes one invoice for each order, however often its event arrives. Usage: Billing DATABASE PORT */
 public class Billing {
     static final String INBOX = """
-        INSERT INTO tidemark_inbox (scope, event_id, entity, sequence, topic, part, off, generation, applied_ms)
-        VALUES (?, ?, '', 0, ?, ?, ?, ?, ?) ON CONFLICT (scope, event_id) DO NOTHING""";
+        INSERT INTO tidemark_inbox (scope, source, event_id, entity, sequence, topic, topic_id, part, off, generation, applied_ms)
+        VALUES (?1, ?2, CASE WHEN EXISTS (
+            SELECT 1 FROM tidemark_inbox WHERE scope = ?1 AND event_id IN (?3, ?3 || ' from ' || ?2)
+            AND source <> '' AND (source, event_id) <> (?2, ?3)
+          ) THEN ?3 || ' from ' || ?2 ELSE ?3 END,
+          '', 0, ?4, ?5, ?6, ?7, ?8, ?9) ON CONFLICT (scope, event_id) DO NOTHING""";
 
     // SQLite reads the JSON, so that the example needs no other library.
     static final String INVOICE = """
@@ -54,14 +58,17 @@ public class Billing {
         }
         try (var inbox = db.prepareStatement(INBOX); var invoice = db.prepareStatement(INVOICE)) {
             inbox.setString(1, attribute(event, "kafkagroup"));
-            inbox.setString(2, attribute(event, "id"));
-            inbox.setString(3, attribute(event, "kafkatopic"));
-            inbox.setInt(4, Integer.parseInt(attribute(event, "kafkapartition")));
-            inbox.setLong(5, Long.parseLong(attribute(event, "kafkaoffset")));
-            inbox.setLong(6, Long.parseLong(attribute(event, "kafkageneration")));
-            inbox.setLong(7, System.currentTimeMillis());
+            inbox.setString(2, attribute(event, "source"));
+            inbox.setString(3, attribute(event, "id"));
+            inbox.setString(4, attribute(event, "kafkatopic"));
+            inbox.setString(5, event.containsKey("ce-kafkatopicid") ? attribute(event, "kafkatopicid") : "");
+            inbox.setInt(6, Integer.parseInt(attribute(event, "kafkapartition")));
+            inbox.setLong(7, Long.parseLong(attribute(event, "kafkaoffset")));
+            inbox.setLong(8, Long.parseLong(attribute(event, "kafkageneration")));
+            inbox.setLong(9, System.currentTimeMillis());
             invoice.setString(1, value);
-            if (inbox.executeUpdate() == 1 && invoice.executeUpdate() == 0) {
+            boolean isNew = inbox.executeUpdate() == 1 || inbox.executeUpdate() == 1; // PostgreSQL needs the second try
+            if (isNew && invoice.executeUpdate() == 0) {
                 return new Answer(422, "not an order"); // quarantine
             }
             db.commit(); // the event's id and its effect, or neither

@@ -13,8 +13,12 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import unquote
 
 INBOX = """
-INSERT INTO tidemark_inbox (scope, event_id, entity, sequence, topic, part, off, generation, applied_ms)
-VALUES (:kafkagroup, :id, '', 0, :kafkatopic, :kafkapartition, :kafkaoffset, :kafkageneration, :now)
+INSERT INTO tidemark_inbox (scope, source, event_id, entity, sequence, topic, topic_id, part, off, generation, applied_ms)
+VALUES (:kafkagroup, :source, CASE WHEN EXISTS (
+    SELECT 1 FROM tidemark_inbox WHERE scope = :kafkagroup AND event_id IN (:id, :id || ' from ' || :source)
+    AND source <> '' AND (source, event_id) <> (:source, :id)
+  ) THEN :id || ' from ' || :source ELSE :id END,
+  '', 0, :kafkatopic, :kafkatopicid, :kafkapartition, :kafkaoffset, :kafkageneration, :now)
 ON CONFLICT (scope, event_id) DO NOTHING"""
 
 db = sqlite3.connect(sys.argv[1], timeout=10, isolation_level="IMMEDIATE", check_same_thread=False)
@@ -30,7 +34,8 @@ def bill(event, value):
         return "quarantine", f"not an order: {error!r}"
     try:
         with one_transaction, db:  # commits the event's id and its effect, or neither
-            if db.execute(INBOX, {**event, "now": int(time.time() * 1000)}).rowcount == 1:
+            row = {"kafkatopicid": "", **event, "now": int(time.time() * 1000)}
+            if db.execute(INBOX, row).rowcount or db.execute(INBOX, row).rowcount:  # PostgreSQL needs the second try
                 db.execute("INSERT INTO invoices (order_id, cents) VALUES (?, ?)", invoice)
     except sqlite3.OperationalError as error:
         return "pause", str(error)

@@ -56,16 +56,24 @@ func TestTheDocumentedInboxKnowsRepeatsAndGaps(t *testing.T) {
 			}
 		}
 		for _, want := range []int64{1, 0} {
-			changes(want, "INSERT INTO tidemark_inbox", "billing", "a1", "orders", 0, 0, 1, 1)
+			changes(want, "INSERT INTO tidemark_inbox", "billing", "/shop", "a1", "orders", "t1", 0, 0, 1, 1)
+			changes(want, "INSERT INTO tidemark_inbox", "billing", "/app", "a1", "orders", "t1", 0, 1, 1, 1)
 			changes(want, "INSERT INTO tidemark_entity", "billing", "a")
 			changes(0, "UPDATE tidemark_entity", "billing", "a", 3, "a3")
 			changes(want, "UPDATE tidemark_entity", "billing", "a", 1, "a1")
 		}
-		changes(1, "INSERT INTO tidemark_inbox", "billing", "a2", "orders", 0, 1, 1, time.Now().UnixMilli())
-		changes(1, "INSERT INTO tidemark_inbox", "mail", "a1", "orders", 0, 0, 1, 1)
+		changes(1, "INSERT INTO tidemark_inbox", "billing", "/shop", "a2", "orders", "t1", 0, 2, 1, time.Now().UnixMilli())
+		changes(1, "INSERT INTO tidemark_inbox", "mail", "/shop", "a1", "orders", "t1", 0, 0, 1, 1)
+		for topicID, want := range map[string]int64{"t1": 2, "t2": -1} {
+			var highest int64
+			must(t, db.QueryRow(documented(t, `SELECT coalesce\(max\(off\),`), "billing", "orders", topicID, 0).Scan(&highest))
+			if highest != want {
+				t.Errorf("the effects of the topic %s reach %d, want %d", topicID, highest, want)
+			}
+		}
 		prune := []string{"outbox", "prune-inbox", spec, "--group", "billing", "--keep", "30d"}
 		toolOf(t).run(4, "needs a yes", prune...)
-		toolOf(t).run(0, "deleted 1 of 2 rows", append(prune, "--yes")...)
+		toolOf(t).run(0, "deleted 2 of 3 rows", append(prune, "--yes")...)
 		if left := column(t, db, "SELECT scope || event_id FROM tidemark_inbox ORDER BY 1"); !slices.Equal(left, []string{"billinga2", "maila1"}) {
 			t.Errorf("the inbox still has %v", left)
 		}

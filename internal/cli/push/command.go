@@ -29,7 +29,7 @@ const help = `Consumes topics as a member of a group, and hands each record to y
 CloudEvents' headers, or as a line of JSON to a program. A record is committed only when the application has answered.
 
   2xx                     done
-  422                     quarantine
+  422                     quarantine; after --max-refusals in a row, pause
   500, most other 4xx     try this record again; Retry-After is obeyed
   503, 429, 401, 403, 404, a redirect, no answer
                           pause all work, and quarantine nothing
@@ -72,7 +72,9 @@ func (o *options) bind(cmd *cobra.Command) {
 	f.StringVar(&o.cert, "to-cert", "", "show the endpoint the certificate in this PEM `FILE`")
 	f.StringVar(&o.key, "to-key", "", "PEM `FILE` with the key of --to-cert, unless it is in the same file")
 	f.BoolVar(&o.endpoint.Structured, "structured", false, "post every record as a CloudEvent in JSON, not only those that are too large for headers")
-	f.StringVar(&o.contentType, "content-type", "application/octet-stream", "content `TYPE` of records without a header content-type")
+	f.StringVar(&o.contentType, "content-type", "",
+		"content `TYPE` of records without a header content-type; by default application/json for a body that is a JSON object or array, else application/octet-stream")
+	f.Int64Var(&o.endpoint.MaxRefusals, "max-refusals", 10, "pause when the endpoint has answered 422 this many times without a success between; 0 for never")
 	f.DurationVar(&o.endpoint.Timeout, "answer-timeout", 30*time.Second, "how long the application may take for a record")
 	f.IntVar(&c.Concurrency, "concurrency", 16, "how many records the application gets at once; with --exec the default is 1")
 	f.StringVar(&o.order, "order", "key", "which records wait for each other: those of a key, of a partition, or none")
@@ -113,7 +115,7 @@ func (o *options) check() error {
 		return app.Usage("--header-file, --structured, --to-ca, --to-cert and --to-key need --to")
 	case o.key != "" && o.cert == "":
 		return app.Usage("--to-key needs --to-cert")
-	case !contract.IsContentType(o.contentType):
+	case o.contentType != "" && !contract.IsContentType(o.contentType):
 		return app.Usage("--content-type is %q; it must be like application/json", o.contentType)
 	case c.Concurrency < 1 || c.Concurrency > maxConcurrency:
 		return app.Usage("--concurrency is %d; it can be 1 to %d", c.Concurrency, maxConcurrency)
@@ -121,6 +123,8 @@ func (o *options) check() error {
 		return app.Usage("--queue-mib is %d; it can be 1 to %d", o.queueMiB, maxQueueMiB)
 	case c.TotalRecords < 1:
 		return app.Usage("--queue-records is %d; it must be at least 1", c.TotalRecords)
+	case o.endpoint.MaxRefusals < 0:
+		return app.Usage("--max-refusals is %d; it cannot be negative", o.endpoint.MaxRefusals)
 	case c.MaxAttempts < 0:
 		return app.Usage("--max-attempts is %d; it cannot be negative", c.MaxAttempts)
 	case c.MaxAttempts > 0 && c.QuarantineTopic == "none":
@@ -149,6 +153,10 @@ func (o *options) complete(topics []string) error {
 		c.QuarantineTopic = topics[0] + ".quarantine"
 	case "none":
 		c.QuarantineTopic = ""
+		o.endpoint.MaxRefusals = 0 // the attempts of one record would be a run
+	}
+	if o.exec != "" || o.endpoint.Structured { // the value is no body, so no framework parses it
+		o.contentType = cmp.Or(o.contentType, contract.BinaryType)
 	}
 	// A fetch takes many times its size once it is decompressed and split into records.
 	c.TotalBytes = o.queueMiB << 20

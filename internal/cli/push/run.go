@@ -1,12 +1,15 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
@@ -28,6 +31,7 @@ func run(ctx context.Context, a *app.App, o options) error {
 	defer log.close()
 	o.consumer.Brokers, o.consumer.Options, o.consumer.Events = a.Bootstrap, a.Dial(), log.add
 	o.consumer.Logger = log.logger
+	o.consumer.Options = append(o.consumer.Options, kgo.ClientID(cmp.Or(a.File.ClientID(), clientID(o.consumer.Group))))
 	c, err := consumer.Open(o.consumer)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return lacking("Create", "topic", o.consumer.QuarantineTopic).Fix("let somebody create that topic, or name another with --quarantine")
@@ -49,6 +53,15 @@ func run(ctx context.Context, a *app.App, o options) error {
 		return failed
 	}
 	return nil
+}
+
+// maxGroupInID bounds the part of the client id that names the group.
+const maxGroupInID = 200
+
+// clientID differs from that of the tools and of other groups, because a broker tells the readers of a partition
+// apart only by client id and host.
+func clientID(group string) string {
+	return "tidemark-push-" + strings.ToValidUTF8(group[:min(len(group), maxGroupInID)], "")
 }
 
 func serveMetrics(ctx context.Context, a *app.App, o options, c *consumer.Consumer, fail context.CancelCauseFunc) error {

@@ -29,6 +29,8 @@ type EndpointOptions struct {
 	Structured  bool
 	Timeout     time.Duration
 	Concurrency int
+	// MaxRefusals is how many answers 422 in a row mean quarantine. Further ones mean pause. 0 is no limit.
+	MaxRefusals int64
 }
 
 // Endpoint is a Target that takes HTTP requests. It uses no proxy, and follows no redirect.
@@ -39,6 +41,7 @@ type Endpoint struct {
 	secure      *tls.Config // nil for http
 	start       string      // of every request
 	credentials atomic.Pointer[credentials]
+	refusals    refusals
 
 	mu   sync.Mutex
 	idle []*link // they take turns, so that none stays behind half closed
@@ -70,6 +73,7 @@ func NewEndpoint(o EndpointOptions) (*Endpoint, error) {
 		e.secure.ServerName = u.Hostname()
 	}
 	e.credentials.Store(c)
+	e.refusals.limit = o.MaxRefusals
 	return e, nil
 }
 
@@ -98,7 +102,7 @@ func (e *Endpoint) Deliver(ctx context.Context, event contract.Event) contract.A
 	var a contract.Answer
 	switch failed, _ := errors.AsType[*net.OpError](err); {
 	case err == nil:
-		a = contract.OfResponse(r.status, r.retryAfter, c.hide(string(r.body)), time.Now())
+		a = e.refusals.judge(contract.OfResponse(r.status, r.retryAfter, c.hide(string(r.body)), time.Now()))
 	case ctx.Err() != nil:
 		a = contract.Unanswered("%v", context.Cause(ctx))
 	case !time.Now().Before(deadline):

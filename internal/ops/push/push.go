@@ -15,7 +15,7 @@ type Target interface {
 }
 
 // Handler returns the handler that gives the records of a group to a target. contentType is that
-// of the records which name none.
+// of the records which name none, or "" to go by their values.
 func Handler(to Target, group, contentType string) consumer.Handler {
 	return func(ctx context.Context, r consumer.Record) consumer.Outcome {
 		switch a := to.Deliver(ctx, contract.EventOf(r, group, contentType)); a.Outcome {

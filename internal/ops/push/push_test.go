@@ -222,3 +222,17 @@ func TestAProgramMayAnswerInAnyOrderAndEndsWithItsInput(t *testing.T) {
 		t.Errorf("the program did not end by itself: %v", err)
 	}
 }
+
+func TestASuccessEndsARunOfRefusals(t *testing.T) {
+	const done, retry, refuse, pause = contract.Done, contract.Retry, contract.Quarantine, contract.Pause
+	limited := refusals{limit: 2}
+	var unlimited refusals
+	for i, step := range [][2]contract.Outcome{
+		{refuse, refuse}, {retry, retry}, {refuse, refuse}, {refuse, pause}, {refuse, pause}, {done, done}, {refuse, refuse},
+	} {
+		said := contract.Answer{Outcome: step[0]}
+		if got := limited.judge(said).Outcome; got != step[1] || unlimited.judge(said) != said {
+			t.Errorf("answer %d: %s, want %s", i, got, step[1])
+		}
+	}
+}

@@ -142,6 +142,9 @@ func (f *File) Value(key string) string {
 	return ""
 }
 
+// ClientID returns client.id, or "" if the file does not have it.
+func (f *File) ClientID() string { return f.s["client.id"] }
+
 // Timeout returns how long the file allows for a request, or 0.
 func (f *File) Timeout() time.Duration {
 	return time.Duration(cmp.Or(f.numbers["default.api.timeout.ms"], f.numbers["request.timeout.ms"])) * time.Millisecond

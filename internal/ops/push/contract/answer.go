@@ -71,6 +71,9 @@ func OfResponse(status int, retryAfter, body string, now time.Time) Answer {
 	case http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusGone, http.StatusMisdirectedRequest,
 		http.StatusUpgradeRequired, http.StatusNotImplemented:
 		detail = "nothing takes a POST at this URL"
+	case http.StatusUnsupportedMediaType:
+		a.Outcome = Retry
+		detail = "the endpoint wants another content type (push --content-type): " + body
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 	default:
 		if status >= 300 && status < 400 {

@@ -173,3 +173,15 @@ func FuzzAnswer(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyAJSONObjectOrArrayIsCalledJSON(t *testing.T) {
+	for value, isJSON := range map[string]bool{
+		` {"a": 1}`: true, "[1]\n": true, "": false, "7": false, `"text"`: false, `{"a":`: false, "{\"\xff\": 1}": false,
+		"\x00\x00\x00\x00\x01{}": false,
+	} {
+		got := EventOf(consumer.Record{Value: []byte(value)}, "g", "").byName()[contentType]
+		if (got == "application/json") != isJSON || (got == BinaryType) == isJSON {
+			t.Errorf("%q is sent as %s", value, got)
+		}
+	}
+}

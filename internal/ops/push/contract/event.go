@@ -1,6 +1,7 @@
 package contract
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"strconv"
@@ -34,19 +35,27 @@ const (
 const StructuredType = "application/cloudevents+json"
 
 // usualAttributes is room for those that push gives an event.
-const usualAttributes = 18
+const usualAttributes = 20
 
 // EventOf returns the event for a record that a group has read. fallbackType is the content type
-// of a record that names none.
+// of a record that names none. If it is "", the value decides.
 func EventOf(r consumer.Record, group, fallbackType string) Event {
 	partition, offset, timestamp := strconv.Itoa(int(r.Partition)), strconv.FormatInt(r.Offset, 10), strconv.FormatInt(r.Timestamp.UnixMilli(), 10)
+	key := r.EventKey()
+	if fallbackType == "" {
+		fallbackType = typeOf(r.Value)
+	}
 	at := append(make([]Attribute, 0, usualAttributes),
-		Attribute{"specversion", "1.0"}, Attribute{"id", r.Topic + "/" + partition + "/" + offset + "/" + timestamp},
-		Attribute{"source", "/topics/" + r.Topic}, Attribute{"type", "tidemark.record"}, Attribute{contentType, fallbackType},
+		Attribute{"specversion", "1.0"}, Attribute{"id", key.ID},
+		Attribute{"source", key.Source}, Attribute{"type", "tidemark.record"}, Attribute{contentType, fallbackType},
 		Attribute{"kafkagroup", group}, Attribute{"kafkatopic", r.Topic}, Attribute{"kafkapartition", partition},
 		Attribute{"kafkaoffset", offset}, Attribute{"kafkatimestamp", timestamp},
 		Attribute{"kafkageneration", strconv.Itoa(int(r.GroupGeneration))}, Attribute{"kafkaattempt", strconv.Itoa(r.Attempt)},
+		Attribute{"kafkaassigned", strconv.FormatInt(r.AssignedOffset, 10)},
 	)
+	if r.TopicID != "" {
+		at = append(at, Attribute{"kafkatopicid", r.TopicID})
+	}
 	if t := r.Timestamp.UTC(); t.UnixMilli() >= 0 && t.Year() <= 9999 { // RFC 3339 has four digits
 		at = append(at, Attribute{"time", t.Format(time.RFC3339Nano)})
 	}
@@ -65,6 +74,19 @@ func EventOf(r consumer.Record, group, fallbackType string) Event {
 	return Event{Attributes: at, Data: r.Value}
 }
 
+// BinaryType is the content type of a value of which nothing is known.
+const BinaryType = "application/octet-stream"
+
+// typeOf returns application/json for a JSON object or array, because web frameworks parse a body only under that
+// name. Some answer an unparsed one with an error, and others hand it to the application as empty.
+func typeOf(value []byte) string {
+	text := bytes.TrimLeft(value, " \t\r\n")
+	if len(text) > 0 && (text[0] == '{' || text[0] == '[') && utf8.Valid(text) && json.Valid(text) {
+		return "application/json"
+	}
+	return BinaryType
+}
+
 // adopt takes what the headers of a record say about its event, as CloudEvents' binding for Kafka
 // has them.
 func adopt(at []Attribute, r consumer.Record) []Attribute {
@@ -79,9 +101,8 @@ func adopt(at []Attribute, r consumer.Record) []Attribute {
 			said[contentType] = string(h.Value)
 		}
 	}
-	if id := r.Header(consumer.HeaderEventID); isText(id) {
-		said["id"] = string(id)
-	}
+	delete(said, "id") // EventKey has read the headers for these two
+	delete(said, "source")
 	for i, a := range at {
 		if value, ok := said[a.Name]; ok {
 			at[i].Value = value
@@ -152,8 +173,8 @@ func (e Event) JSON() []byte {
 // Common servers refuse more than 8 KiB of headers, or more than 100. The rest is left for
 // credentials and proxies.
 const (
-	maxHeaderBytes = 4096
-	maxHeaders     = 50
+	maxHeaderBytes = 4200
+	maxHeaders     = 52
 )
 
 // Request appends the header lines of the HTTP request for an event to head, and returns its body. It
