@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/quorumnet"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
 // openQuorum opens the metadata log: with raft on a controller, otherwise as an observer.
@@ -21,6 +22,9 @@ func (s *base) openQuorum(context.Context) (err error) {
 		return err
 	}
 	dir := s.metadataDir()
+	if err := vfs.ProtectMetadata(s.fs, dir.Path); err != nil {
+		s.log.Warn("other users of this machine may be able to read the keys in the metadata log", "err", err)
+	}
 	s.voters = quorumnet.New(quorumnet.Options{
 		ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, Config: s.cfg.Quorum, Dialer: s.toControllers, Logger: s.log,
 	})

@@ -11,7 +11,7 @@ import (
 )
 
 // OS returns the file system of the machine. It creates files with mode 0644 and
-// directories with 0755, less the umask.
+// directories with 0755, less the umask. Those of the metadata log get 0600 and 0700.
 func OS() FS { return osFS{} }
 
 type osFS struct{}
@@ -38,7 +38,7 @@ func (f osFile) Fd() (uintptr, bool) { return f.File.Fd(), true }
 // fails for files on a disk. A start opens several files for each partition.
 func openFile(name string, flag int) (*os.File, error) {
 	for {
-		fd, err := syscall.Open(name, flag|syscall.O_CLOEXEC, 0o644)
+		fd, err := syscall.Open(name, flag|syscall.O_CLOEXEC, fileMode(name))
 		if err == nil {
 			return os.NewFile(uintptr(fd), name), nil
 		}
@@ -72,7 +72,7 @@ func (osFS) Open(name string) (File, error)        { return open(name, os.O_RDON
 func (osFS) Remove(name string) error              { return os.Remove(name) }
 func (osFS) RemoveAll(name string) error           { return os.RemoveAll(name) }
 func (osFS) Rename(oldname, newname string) error  { return os.Rename(oldname, newname) }
-func (osFS) MkdirAll(dir string) error             { return os.MkdirAll(dir, 0o755) }
+func (osFS) MkdirAll(dir string) error             { return makeDirs(dir) }
 func (osFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
 
 func (osFS) List(dir string) ([]string, error) {
