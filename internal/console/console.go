@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/tidemark-io/tidemark/internal/httplimit"
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
@@ -56,7 +57,7 @@ type Console struct {
 	everybody visitor
 	door      *door
 	handler   http.Handler
-	slots     chan struct{} // of maxRequests
+	slots     *httplimit.Slots // of maxRequests
 }
 
 // visitor is who has sent a request. The zero value has not logged in.
@@ -68,7 +69,7 @@ type visitor struct {
 
 // New returns a console. Its pages have data as soon as Run runs.
 func New(o Options) *Console {
-	c := &Console{o: o, slots: make(chan struct{}, maxRequests)}
+	c := &Console{o: o, slots: httplimit.NewSlots(maxRequests)}
 	if o.Login == nil {
 		c.everybody = visitor{viewer: newViewer(o.Client, o.Registry, o), token: rand.Text()}
 	} else {

@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/httplimit"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/weblogin"
 )
@@ -73,11 +75,11 @@ type door struct {
 	sessions *sessions
 	limiter  *weblogin.Limiter
 	provider *provider // nil without single sign-on
-	logins   chan struct{}
+	logins   *httplimit.Slots
 }
 
 func newDoor(o Options) *door {
-	d := &door{Login: o.Login, sessions: newSessions(o), limiter: o.Login.Limiter, logins: make(chan struct{}, maxLogins)}
+	d := &door{Login: o.Login, sessions: newSessions(o), limiter: o.Login.Limiter, logins: httplimit.NewSlots(maxLogins)}
 	if d.limiter == nil {
 		d.limiter = new(weblogin.Limiter)
 	}
@@ -121,6 +123,16 @@ func cookieValue(r *http.Request, purpose string) string {
 }
 
 const sessionCookie = "session"
+
+// holderOf returns whom a request counts against: the user of its session, or else its address.
+func (c *Console) holderOf(r *http.Request) httplimit.Holder {
+	if c.door != nil {
+		if s := c.door.sessions.find(cookieValue(r, sessionCookie)); s != nil {
+			return httplimit.User(s.name)
+		}
+	}
+	return httplimit.Address(r)
+}
 
 // admit returns who has sent a request. If nobody has logged in, it sends the browser to the login.
 func (c *Console) admit(w http.ResponseWriter, r *http.Request) (visitor, bool) {
@@ -203,18 +215,30 @@ func (c *Console) stranger(step func(http.ResponseWriter, *http.Request)) handle
 			c.showLogin(w, r, loginForm{}, nil)
 			return
 		}
-		select {
-		case c.door.logins <- struct{}{}:
-			defer func() { <-c.door.logins }()
-		default:
+		// A client can take its time with the form, so it gets a slot only afterwards.
+		if err := readLoginForm(w, r); err != nil {
+			c.showLogin(w, r, loginForm{}, wrong("The form could not be read.", "It may be too large."))
+			return
+		}
+		from := httplimit.Address(r)
+		if !c.door.logins.Take(from) {
 			c.showLogin(w, r, loginForm{}, &problem{http.StatusServiceUnavailable, "Too many people are logging in at once.", "Try again in a moment."})
 			return
 		}
+		defer c.door.logins.Release(from)
 		ctx, cancel := context.WithTimeout(r.Context(), loginTimeout)
 		defer cancel()
-		r.Body = http.MaxBytesReader(w, r.Body, maxLoginBody)
 		step(w, r.WithContext(ctx))
 	}
+}
+
+// readLoginForm reads the body to its end, also if it is no form. Otherwise net/http would wait for the rest
+// when the answer is written.
+func readLoginForm(w http.ResponseWriter, r *http.Request) error {
+	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBody)
+	_ = r.ParseMultipartForm(maxLoginBody) // the step notices the fields that are missing
+	_, err := io.Copy(io.Discard, r.Body)
+	return err
 }
 
 // attempt runs a login unless too many have failed. It counts the login unless it succeeds, or

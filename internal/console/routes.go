@@ -86,13 +86,12 @@ func (c *Console) serve(rt route) http.Handler {
 			rt.handle(w, r, visitor{})
 			return
 		}
-		select {
-		case c.slots <- struct{}{}:
-			defer func() { <-c.slots }()
-		default:
+		holder := c.holderOf(r)
+		if !c.slots.Take(holder) {
 			http.Error(w, "The console has too many requests at once. Try again.", http.StatusServiceUnavailable)
 			return
 		}
+		defer c.slots.Release(holder)
 		if c.door == nil {
 			rt.handle(w, r, c.everybody)
 		} else if who, ok := c.admit(w, r); ok {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/httplimit"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/textfile"
@@ -25,7 +26,7 @@ import (
 const (
 	maxFileBytes   = 16 << 20
 	maxFileRecords = 100_000
-	maxTransfers   = 2 // at the same time
+	maxTransfers   = 3 // at the same time, and two of one visitor
 	maxUploads     = 4 // between their preview and their confirmation
 	uploadKeep     = 10 * time.Minute
 
@@ -36,7 +37,7 @@ const (
 
 // transfers limits the downloads and uploads of a console.
 type transfers struct {
-	slots chan struct{}
+	slots *httplimit.Slots
 
 	mu   sync.Mutex
 	held []*upload // the oldest first
@@ -50,17 +51,17 @@ type upload struct {
 	data  []byte
 }
 
-func newTransfers() *transfers { return &transfers{slots: make(chan struct{}, maxTransfers)} }
+func newTransfers() *transfers { return &transfers{slots: httplimit.NewSlots(maxTransfers)} }
 
 func (t *transfers) limited(c *Console, next handler) handler {
 	return func(w http.ResponseWriter, r *http.Request, who visitor) {
-		select {
-		case t.slots <- struct{}{}:
-			defer func() { <-t.slots }()
-			next(w, r, who)
-		default:
+		holder := c.holderOf(r)
+		if !t.slots.Take(holder) {
 			c.show(w, r, who, page{Nav: "topics"}, &problem{http.StatusServiceUnavailable, "The console is busy with other files.", "Try again in a moment."})
+			return
 		}
+		defer t.slots.Release(holder)
+		next(w, r, who)
 	}
 }
 
@@ -182,7 +183,12 @@ func (t *transfers) fileOf(v *viewer, r *http.Request, apply bool) (*upload, err
 func (t *transfers) hold(u *upload) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.held = append(slices.Delete(t.held, 0, max(0, len(t.held)+1-maxUploads)), u)
+	if len(t.held) >= maxUploads {
+		// The oldest gives way, and one of the same visitor before those of others.
+		oldest := max(0, slices.IndexFunc(t.held, func(old *upload) bool { return old.owner == u.owner }))
+		t.held = slices.Delete(t.held, oldest, oldest+1)
+	}
+	t.held = append(t.held, u)
 	id, owner := u.id, u.owner // the timer must not keep the data
 	time.AfterFunc(uploadKeep, func() { t.take(id, owner) })
 }

@@ -433,7 +433,7 @@ func TestDescriptorsAreKeptForFiles(t *testing.T) {
 	c := dial(t, s)
 	c.send(1, nil)
 	c.receive()
-	for limit, want := range map[uint64]uint64{160: 120, 1024: 768, 1 << 20: 1<<20 - maxKeptDescriptors} {
+	for limit, want := range map[uint64]uint64{160: 120, 1024: 768, 1 << 20: 1<<20 - 256} {
 		if got := clientDescriptors(limit); got != want {
 			t.Errorf("of %d descriptors clients get %d, want %d", limit, got, want)
 		}

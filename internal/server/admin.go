@@ -33,7 +33,8 @@ func (s *Server) serveAdmin() error {
 	o := telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, InSync: s.inSync, Logger: s.log}
 	var names []string
 	if keys != nil {
-		o.Listener, names = tls.NewListener(listener, forHTTPS(keys)), keys.Names()
+		o.TLS = forHTTPS(keys)
+		names = keys.Names()
 	}
 	if o.Pages = s.makePages(listener.Addr(), names); s.cfg.Secured() {
 		o.Admit = s.admit

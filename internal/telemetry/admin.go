@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,12 +12,16 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/httplimit"
+	"github.com/tidemark-io/tidemark/internal/weblogin"
 )
 
 const (
-	// maxScrapes limits the concurrent scrapes, and scrapeTimeout the time of each.
-	maxScrapes    = 4
-	scrapeTimeout = 30 * time.Second
+	// maxCollections limits the scrapes that still collect, also after their timeout. scrapeTimeout limits the time
+	// of each.
+	maxCollections = 4
+	scrapeTimeout  = 30 * time.Second
 	// probeTimeout limits one readiness probe. Its result is reused for probeReuse,
 	// because each probe writes a record.
 	probeTimeout = 5 * time.Second
@@ -29,6 +34,8 @@ const (
 type AdminOptions struct {
 	// Listener comes from ListenAdmin.
 	Listener net.Listener
+	// TLS is nil for plain HTTP.
+	TLS      *tls.Config
 	Registry *Registry
 	// Ready is the readiness probe; nil means always ready. It may take 5 s, and its
 	// result is reused for half a second.
@@ -97,9 +104,12 @@ func ServeAdmin(o AdminOptions) *Admin {
 		MaxHeaderBytes:    16 << 10,
 		ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 	}}
+	limits := httplimit.Options{TLS: o.TLS, OnLimit: func(from netip.Addr) {
+		o.Logger.Warn("the admin listener has too many connections, and closes some", "remote", from)
+	}}
 	go func() {
 		defer close(a.done)
-		if err := a.http.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+		if err := httplimit.Serve(a.http, ln, limits); !errors.Is(err, http.ErrServerClosed) {
 			o.Logger.Error("the admin listener stopped", "err", err)
 		}
 	}()
@@ -142,7 +152,7 @@ func adminRoutes(o AdminOptions) []adminRoute {
 		}
 	}
 	routes := []adminRoute{
-		{"GET /metrics", NeedDescribe, newScraper(o.Registry)},
+		{"GET /metrics", NeedDescribe, httplimit.Scrapes(newScraper(o.Registry))},
 		{"GET /healthz", NeedNothing, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })},
 		{"GET /readyz", NeedNothing, http.HandlerFunc(probe)},
 	}
@@ -194,8 +204,8 @@ func readiness(w http.ResponseWriter, r *http.Request, p *prober, o AdminOptions
 // shows the command line and contents of the memory.
 func localOnly(h http.Handler, remote bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !remote && !onLoopback(r.RemoteAddr) {
-			http.Error(w, "profiles are served on loopback only", http.StatusForbidden)
+		if !remote && !weblogin.Local(r) {
+			http.Error(w, "profiles are served on loopback only, and not through a proxy", http.StatusForbidden)
 			return
 		}
 		h.ServeHTTP(w, r)

@@ -52,3 +52,19 @@ func TestASecuredNodeAsksForEveryRouteButTheProbes(t *testing.T) {
 		t.Errorf("with a login, the probe says %q", w.Body)
 	}
 }
+
+func TestProfilesAreNotServedThroughAProxy(t *testing.T) {
+	mux := adminMux(AdminOptions{Registry: New("test")})
+	for header, want := range map[string]int{
+		"Accept": 200, "X-Forwarded-For": 403, "X-Forwarded-Proto": 403, "Forwarded": 403, "X-Real-IP": 403, "Via": 403,
+	} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/debug/pprof/cmdline", nil)
+		r.RemoteAddr = "127.0.0.1:1"
+		r.Header.Set(header, "192.0.2.7")
+		w := httptest.NewRecorder()
+		mux.ServeHTTP(w, r)
+		if w.Code != want {
+			t.Errorf("with %s: status %d, want %d", header, w.Code, want)
+		}
+	}
+}

@@ -154,25 +154,17 @@ func family(m *metric, of []point[[]*dto.LabelPair]) *dto.MetricFamily {
 type scraper struct {
 	r       *Registry
 	library http.Handler
-	turns   chan struct{}
 }
 
 func newScraper(r *Registry) *scraper {
-	return &scraper{r: r, turns: make(chan struct{}, maxScrapes), library: promhttp.HandlerFor(r.prom, promhttp.HandlerOpts{
-		MaxRequestsInFlight: maxScrapes, Timeout: scrapeTimeout,
+	return &scraper{r: r, library: promhttp.HandlerFor(r.prom, promhttp.HandlerOpts{
+		MaxRequestsInFlight: maxCollections, Timeout: scrapeTimeout,
 		ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
 	})}
 }
 
 // ServeHTTP implements http.Handler.
 func (s *scraper) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	select {
-	case s.turns <- struct{}{}:
-		defer func() { <-s.turns }()
-	default:
-		http.Error(w, "too many scrapes at once; try again later", http.StatusServiceUnavailable)
-		return
-	}
 	out := &openResponse{ResponseWriter: w, body: w}
 	if prefersGzip(req) {
 		packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid

@@ -34,6 +34,10 @@ var faceExceptions = map[string]map[string]string{
 		"internal/clientmetrics/report": "the format of a tagged field",
 		"internal/acl":                  "shows and changes ACLs, in the types of ops/access",
 		"internal/weblogin":             "shares the rules for HTTP logins with the admin listener",
+		"internal/httplimit":            "shares the limits of HTTP servers with the admin listener",
+	},
+	"internal/cli/listen": {
+		"internal/httplimit": "shares the limits of HTTP servers with the admin listener",
 	},
 	"internal/cli/serve": {
 		"internal/config":  "reads the configuration of a server",

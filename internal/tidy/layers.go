@@ -36,7 +36,7 @@ var layers = map[string]layer{
 	"internal/coordinator/txnservice": layer2, "internal/coordinator/shareservice": layer2, "internal/sharefetch": layer2, "internal/audit": layer2,
 	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
 	"internal/keywatch": layer2, "internal/peer": layer2, "internal/authn": layer2,
-	"internal/weblogin": layer2,
+	"internal/weblogin": layer2, "internal/httplimit": layer2, "internal/descriptors": layer2,
 
 	"internal/handlers": layer3, "internal/server": layer3,
 
@@ -122,7 +122,9 @@ var siblings = map[string][]string{
 	"internal/coordinator/txnservice":   {"internal/coordinator/runtime", "internal/replica"},
 	"internal/lifecycle":                {"internal/peer"},
 	"internal/metadata/loader":          {"internal/quorum"},
-	"internal/network":                  {"internal/telemetry"},
+	"internal/network":                  {"internal/descriptors", "internal/telemetry"},
+	"internal/httplimit":                {"internal/descriptors", "internal/weblogin"},
+	"internal/telemetry":                {"internal/httplimit", "internal/weblogin"},
 	"internal/quorum": {
 		"internal/storage/checkpoint", "internal/storage/epochcache", "internal/storage/filecache", "internal/storage/segment",
 		"internal/storage/segments",

@@ -64,7 +64,7 @@ type Attempt struct {
 // Begin asks whether a user may try to log in. If not, it returns how long to wait. The user is ""
 // for a token, whose name is not known yet and which cannot be guessed for one user.
 func (l *Limiter) Begin(from netip.Addr, user string, now time.Time) (Attempt, time.Duration) {
-	pair := key{network(from), sha256.Sum256([]byte(user))}
+	pair := key{Network(from), sha256.Sum256([]byte(user))}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.paid == nil {
@@ -128,8 +128,8 @@ func (a Attempt) Undecided() {
 	}
 }
 
-// network returns what counts as one address. With IPv6, one machine has a whole /64.
-func network(from netip.Addr) netip.Prefix {
+// Network returns what counts as one address. With IPv6, one machine has a whole /64.
+func Network(from netip.Addr) netip.Prefix {
 	if !from.IsValid() {
 		from = netip.IPv4Unspecified()
 	}

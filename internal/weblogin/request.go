@@ -12,6 +12,12 @@ func Private(r *http.Request) bool {
 	return HTTPS(r) || peer(r).IsLoopback() && !forwarded(r)
 }
 
+// Local reports whether the client is on this machine, and nothing shows that it is a proxy.
+func Local(r *http.Request) bool {
+	hints := r.Header.Get("X-Real-Ip") + r.Header.Get("X-Forwarded-Host") + r.Header.Get("Via")
+	return peer(r).IsLoopback() && !forwarded(r) && hints == ""
+}
+
 // HTTPS reports whether the client has used HTTPS, to this server or to a proxy on this machine.
 func HTTPS(r *http.Request) bool {
 	return r.TLS != nil || peer(r).IsLoopback() && strings.EqualFold(last(r, "X-Forwarded-Proto"), "https")

@@ -144,7 +144,5 @@ func serve(ctx context.Context, a *app.App, flags listen.Flags, start func(names
 	if !a.WithoutLogin && listener.Open() {
 		a.Note("note: it is reachable from other machines, and whoever opens it can read all messages; --login asks who they are")
 	}
-	return listener.Serve(ctx, &http.Server{
-		Handler: c, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 1 << 16,
-	})
+	return listener.Serve(ctx, &http.Server{Handler: c})
 }

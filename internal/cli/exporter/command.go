@@ -2,7 +2,6 @@ package exporter
 
 import (
 	"context"
-	"net/http"
 	"regexp"
 	"sync"
 	"time"
@@ -66,11 +65,9 @@ func run(ctx context.Context, a *app.App, o options) error {
 	}
 	c := &collector{ctx: ctx, timeout: a.Timeout, share: o.share, pattern: pattern, surveyor: s, flags: &o.Flags, note: a.Note}
 	registry := register(c, o.cluster)
-	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{
-		MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
-	}))
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("metrics are on /metrics\n")) })
+	metrics := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
+		ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
+	})
 	listener, err := o.listen.Open(ctx, a)
 	if err != nil {
 		return err
@@ -79,7 +76,7 @@ func run(ctx context.Context, a *app.App, o options) error {
 	if listener.Open() {
 		a.Note("note: other machines can read the names and offsets of all groups here; --tls-client-ca lets only some in")
 	}
-	return listener.Serve(ctx, &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 1 << 16})
+	return listener.ServeMetrics(ctx, metrics, a.Timeout)
 }
 
 // register returns a registry with c. If name is not empty, every series gets it as the

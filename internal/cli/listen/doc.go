@@ -1,3 +1,3 @@
 // Package listen opens the HTTP listener of a command that serves, with or without TLS. The
-// console and the exporter share its flags.
+// console, the exporter and push share its flags and its limits.
 package listen

@@ -9,12 +9,14 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/httplimit"
 	"github.com/tidemark-io/tidemark/internal/textfile"
 )
 
@@ -53,9 +55,6 @@ func (f Flags) Open(ctx context.Context, a *app.App) (*Listener, error) {
 	l := &Listener{Listener: bound, flags: f, note: a.Note}
 	if conf != nil {
 		l.tls.Store(conf)
-		l.Listener = tls.NewListener(bound, &tls.Config{
-			MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return l.tls.Load(), nil },
-		})
 	}
 	return l, nil
 }
@@ -128,7 +127,7 @@ func (l *Listener) Open() bool { return !l.Local() && l.flags.ClientCA == "" }
 // rereadEvery is the time between two readings of the certificates.
 const rereadEvery = 30 * time.Second
 
-// Serve answers requests until ctx ends.
+// Serve answers requests until ctx ends, within the limits of package httplimit.
 func (l *Listener) Serve(ctx context.Context, srv *http.Server) error {
 	ctx, stop := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -139,16 +138,33 @@ func (l *Listener) Serve(ctx context.Context, srv *http.Server) error {
 		defer cancel()
 		_ = srv.Shutdown(end)
 	}()
+	limits := httplimit.Options{OnLimit: func(from netip.Addr) {
+		l.note("note: %s has too many connections, and closes some of %s", l.URL(), from)
+	}}
 	if l.HTTPS() {
+		limits.TLS = &tls.Config{
+			MinVersion:         tls.VersionTLS12,
+			GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return l.tls.Load(), nil },
+		}
 		srv.ErrorLog = log.New(io.Discard, "", 0) // a stranger would fill the log with failed handshakes
 	}
-	err := srv.Serve(l)
+	err := httplimit.Serve(srv, l.Listener, limits)
 	stop()
 	<-done
 	if !errors.Is(err, http.ErrServerClosed) {
 		return app.Failed("serve: %w", err)
 	}
 	return nil
+}
+
+// ServeMetrics is Serve for a command with only metrics to show. A scrape may take as long as timeout.
+func (l *Listener) ServeMetrics(ctx context.Context, metrics http.Handler, timeout time.Duration) error {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", httplimit.Scrapes(metrics))
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "metrics are on /metrics\n")
+	})
+	return l.Serve(ctx, &http.Server{Handler: mux, WriteTimeout: timeout + time.Minute})
 }
 
 // follow reads the certificates at each tick, until ctx ends. If they cannot be used, the old ones stay.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -72,8 +71,7 @@ func serveMetrics(ctx context.Context, a *app.App, o options, c *consumer.Consum
 	if err != nil {
 		return err
 	}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
+	metrics := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		scrape, cancel := a.Request(r.Context())
 		defer cancel()
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
@@ -82,8 +80,6 @@ func serveMetrics(ctx context.Context, a *app.App, o options, c *consumer.Consum
 		}
 	})
 	a.Note("metrics are on %s/metrics", listener.URL())
-	go func() {
-		fail(listener.Serve(ctx, &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 1 << 16}))
-	}()
+	go func() { fail(listener.ServeMetrics(ctx, metrics, a.Timeout)) }()
 	return nil
 }
