@@ -78,7 +78,7 @@ func (v *viewer) previewUser(user access.User, what string) (preview, error) {
 	case "delete":
 		p.Title, p.Button, p.Danger = "Delete the user "+name, "Delete", true
 		p.Warnings = []string{"Nobody can log in with this password any more. " + stops}
-		p.Notes = []string{"Delegation tokens of this user stay until they expire."}
+		p.Notes = []string{"On Tidemark, the delegation tokens of this user end too. On Apache Kafka they stay until they expire."}
 	default:
 		return p, wrong("The form does not say what to do.", "Use a button on the page of the users.")
 	}
