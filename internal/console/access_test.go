@@ -59,6 +59,8 @@ func TestAFormThatMakesNoACLIsExplained(t *testing.T) {
 		"who=ann&right=consume&name=a*":             "stands for all names only",
 		"who=ann&right=consume&name=a&host=gateway": "is no IP address",
 		"who=ann&right=admin&name=orders":           "about the whole cluster",
+		"who=user:ann&right=consume&name=a":         "write ann or User:ann",
+		"who=an*&right=consume&name=a":              "would match nobody",
 		"who=ann&right=fly":                         "no right is named",
 		"command=rm":                                "a line begins with allow",
 		"":                                          "No ACL is chosen",
@@ -66,6 +68,7 @@ func TestAFormThatMakesNoACLIsExplained(t *testing.T) {
 		values, _ := url.ParseQuery(form)
 		has(t, root.post("/change/acls", values), 400, want)
 	}
+	has(t, root.post("/change/acls", url.Values{"who": {"anm"}, "right": {"group"}, "name": {"g"}}), 200, "did you mean ann?")
 	const odd = `<b>"x"</b>`
 	has(t, root.confirm(root.post("/change/acls", url.Values{"who": {odd}, "right": {"group"}, "name": {odd}})), 303)
 	if page := content(root.get("/acls")); regexp.MustCompile(`<b>`).MatchString(page) || !regexp.MustCompile(`User:&lt;b&gt;`).MatchString(page) {

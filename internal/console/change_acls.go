@@ -45,6 +45,15 @@ func (v *viewer) changeACLs(r *http.Request, apply bool) (preview, error) {
 		p.Rows = append(p.Rows, []string{words.Name(row.Principal), row.Rule()})
 	}
 	seen := p.effects(rules, change, v.user)
+	if len(change.Add) > 0 {
+		doubts, err := access.ReadKnown(ctx, v.reader, rules).CheckNew(change.Add)
+		if err != nil {
+			return preview{}, wrong("This makes no ACL.", err.Error())
+		}
+		for _, doubt := range doubts {
+			p.Warnings = append(p.Warnings, "Check the name: "+doubt)
+		}
+	}
 	for _, field := range aclFields {
 		for _, value := range r.PostForm[field] {
 			p.Fields = append(p.Fields, [2]string{field, value})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 )
 
@@ -53,6 +54,9 @@ func (v *viewer) changeQuota(r *http.Request, apply bool) (preview, error) {
 		limit, err := admin.ParseLimit(name, field("limit"))
 		if err != nil {
 			return preview{}, err
+		}
+		if err := access.CheckTyped(field("user")); err != nil {
+			return preview{}, wrong("This makes no quota.", err.Error())
 		}
 		set[name], unset = limit, nil
 	}

@@ -117,6 +117,17 @@ func acls(root person) {
 	billing.types(1, "tidemark acl allow billing --admin", "CLUSTER_AUTHORIZATION_FAILED")
 	root.types(0, "tidemark acl allow billing --consume orders", "nothing to change")
 
+	root.types(1, "tidemark acl deny user:billing --consume orders --yes", "write billing or User:billing")
+	root.types(1, "tidemark acl deny billing,shop --consume orders --yes", "not a list")
+	root.types(1, "echo deny USER:billing --consume orders | tidemark acl apply - --yes", "would match nobody")
+	root.types(0, "tidemark acl deny biling --consume orders --dry-run", "did you mean billing?")
+	root.types(0, "tidemark acl deny User:user:7 --consume orders --yes && tidemark acl remove user:7 --consume orders --deny --yes", "removed 1 ACL")
+	root.types(1, "tidemark acl why user:billing", "write billing or User:billing")
+	root.types(1, "tidemark user token create --owner user:billing", "write billing or User:billing")
+	root.types(1, "tidemark quota set --user billing,shop producer_byte_rate=1MB --yes", "not a list")
+	root.types(1, "tidemark quota set --user '*' producer_byte_rate=1MB --yes", "<default>")
+	root.types(0, "tidemark quota set --user biling producer_byte_rate=1MB --dry-run", "did you mean billing?")
+
 	root.types(4, "tidemark acl deny '*' --produce ord --prefix", "User:billing loses Write on topic orders", "add --yes")
 	billing.types(0, work)
 	root.types(0, "tidemark acl deny '*' --produce ord --prefix --yes && tidemark acl list --topic orders", "topics that begin with ord", "!group billing")

@@ -44,6 +44,11 @@ func listCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return app.From(err)
 				}
+				for _, name := range args {
+					if err := access.CheckTyped(name); err != nil {
+						a.Note("note: %v", err)
+					}
+				}
 				return o.print(a, slices.DeleteFunc(entries, func(e acl.Entry) bool { return !o.selects(args, e) }))
 			})
 		},

@@ -77,7 +77,7 @@ func removeCommand(a *app.App) *cobra.Command {
   tidemark acl remove billing --all --dry-run`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.Principal = args[0]
+			o.Principal = access.Principal(args[0]) // the whole principal, so that an ACL with a slip in it can be removed
 			named, err := o.named()
 			if err != nil {
 				return err

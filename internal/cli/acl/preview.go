@@ -73,6 +73,13 @@ func (c *changer) run(ctx context.Context, a *app.App, plan func(access.Rules) (
 		return app.From(err)
 	}
 	p := previewOf(rules, change)
+	if len(change.Add) > 0 {
+		doubts, err := access.ReadKnown(reading, r, rules).CheckNew(change.Add)
+		if err != nil {
+			return app.Usage("%w", err)
+		}
+		p.notes = append(doubts, p.notes...)
+	}
 	p.print(a, c.dryRun)
 	switch {
 	case c.dryRun || p.Empty():

@@ -34,6 +34,9 @@ func whyCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			who, named := "", !reflect.ValueOf(g).IsZero()
 			if len(args) > 0 {
+				if err := access.CheckTyped(args[0]); err != nil {
+					return app.Usage("%w", err)
+				}
 				who = access.Principal(args[0])
 			}
 			switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
@@ -77,6 +78,9 @@ func (c *change) run(cmd *cobra.Command, a *app.App, set map[string]float64, uns
 		if f := cmd.Flags().Lookup(name); f.Changed && f.Value.String() == "" { // the quota would be for more clients than meant
 			return app.Usage("--%s is empty", name)
 		}
+	}
+	if err := access.CheckTyped(c.user); err != nil && len(set) > 0 {
+		return app.Usage("--user %w", err)
 	}
 	return preview.Run(cmd.Context(), a, c.Flags, "changing a quota", func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
 		return admin.PlanQuota(ctx, r, admin.NewEntity(c.user, c.clientID, c.ip), set, unset)

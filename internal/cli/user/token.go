@@ -1,6 +1,7 @@
 package user
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -85,6 +86,11 @@ func createToken(cmd *cobra.Command, a *app.App, o *tokenOptions) (err error) {
 	}
 	if cmd.Flags().Changed("owner") && o.owner == "" || slices.Contains(o.renewers, "") {
 		return app.Usage("the name of a user is empty")
+	}
+	for _, name := range append([]string{o.owner}, o.renewers...) {
+		if err := cmp.Or(access.CheckTyped(name), access.Known{}.CheckPrincipal(access.Principal(name))); err != nil {
+			return app.Usage("%w", err)
+		}
 	}
 	if o.owner != "" {
 		o.owner = access.Principal(o.owner)

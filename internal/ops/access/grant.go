@@ -71,6 +71,11 @@ func (g Grant) Entries(p acl.Permission) ([]acl.Entry, error) {
 	if _, name, _ := strings.Cut(who, ":"); name == "" {
 		return nil, errors.New("the name of the user is empty")
 	}
+	for _, name := range append([]string{g.Principal}, g.Users...) {
+		if err := CheckTyped(name); err != nil {
+			return nil, err
+		}
+	}
 	hosts, err := hostsOf(g.Hosts)
 	if err != nil {
 		return nil, err

@@ -135,7 +135,7 @@ func CheckName(name string) error {
 		return errors.New("the name of a user is empty")
 	case name == "*" || name == "ANONYMOUS":
 		return fmt.Errorf("ACLs use the name %s for other clients", name)
-	case strings.HasPrefix(name, userPrefix):
+	case strings.HasPrefix(strings.ToLower(name), strings.ToLower(userPrefix)):
 		return fmt.Errorf("write the name without %s, which only ACLs put before it", userPrefix)
 	case len(name) > 255 || !plain(name) || name != strings.TrimSpace(name):
 		return errors.New("a name has at most 255 bytes, no control characters, and no space at either end")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
@@ -174,10 +175,30 @@ func PlanQuota(ctx context.Context, r *cluster.Reader, e Entity, set map[string]
 		p.Notes, p.Needless = nil, "It has these limits already."
 		return p, nil
 	}
+	if now == nil && e.User != nil && *e.User != Default {
+		if err := p.checkUser(ctx, r, *e.User); err != nil {
+			return nil, err
+		}
+	}
 	p.apply = func(ctx context.Context) error { return alterQuota(ctx, r, e, ops, false) }
 	p.count("brokers", int64(len(nodes.Brokers)))
 	p.whoIsLimited(ctx, r, e, len(unset) > 0)
 	return p, alterQuota(ctx, r, e, ops, true)
+}
+
+// checkUser looks for a slip in the name of a user who gets a first quota.
+func (p *Plan) checkUser(ctx context.Context, r *cluster.Reader, name string) error {
+	if name == "*" {
+		return wrong("change a quota", "write "+Default+" for each user", "* is no pattern in a quota")
+	}
+	known := access.ReadKnown(ctx, r, access.Rules{})
+	if err := known.CheckPrincipal(access.Principal(name)); err != nil {
+		return wrong("change a quota", "", "%v", err)
+	}
+	if doubt := known.Doubt("User:"+name, true); doubt != "" {
+		p.note("Check the name: %s", doubt)
+	}
+	return nil
 }
 
 // whoIsLimited tells which clients will notice. No request names the user of a client, or a producer.
