@@ -34,6 +34,7 @@ func (o *placeOptions) bind(f *pflag.FlagSet) {
 	f.DurationVar(&o.stall, "stall", 5*time.Minute, "stop if moves make no progress for this long")
 	f.DurationVar(&o.sample, "sample", 2*time.Second, "balance and grow: how long to measure the writes by which leaders are evened out")
 	f.BoolVar(&o.placement.FewerRacks, "fewer-racks", false, "remove-node: go ahead although partitions then lie in fewer racks")
+	f.BoolVar(&o.placement.FewerVoters, "fewer-voters", false, "remove-node: go ahead although the voters then survive fewer failures")
 	f.IntVar(&o.placement.MinISR, "min-isr", 0, "grow: the new min.insync.replicas (2, or 1 with --to 2)")
 }
 
@@ -41,14 +42,14 @@ func (o *placeOptions) bind(f *pflag.FlagSet) {
 func checkFlags(kind staged.Kind, given *pflag.FlagSet) (err error) {
 	common := []string{"rate", "fill-limit", "stall"}
 	own := map[staged.Kind][]string{
-		staged.Balance: {"sample"}, staged.Grow: {"sample", "min-isr", "to"}, staged.RemoveNode: {"fewer-racks"}, staged.Replicas: {},
+		staged.Balance: {"sample"}, staged.Grow: {"sample", "min-isr", "to"}, staged.RemoveNode: {"fewer-racks", "fewer-voters"}, staged.Replicas: {},
 	}
 	allowed, moves := own[kind]
 	if moves {
 		allowed = slices.Concat(allowed, common, []string{"dir", "why", "loss"})
 	}
 	given.VisitAll(func(f *pflag.Flag) {
-		ofMoves := slices.Contains(slices.Concat(common, []string{"sample", "min-isr", "fewer-racks"}), f.Name)
+		ofMoves := slices.Contains(slices.Concat(common, []string{"sample", "min-isr", "fewer-racks", "fewer-voters"}), f.Name)
 		if f.Changed && (kind.OfCluster() || ofMoves) && !slices.Contains(allowed, f.Name) {
 			err = app.Usage("--%s is no flag of \"change plan %s\"", f.Name, kind).Fix("see \"tidemark change plan --help\"")
 		}
@@ -111,6 +112,9 @@ func (o *planOptions) place(ctx context.Context, a *app.App, t change.Tools) err
 		o.Placement.Throttle, o.Placement.BytesPerSecond = false, 0
 	}
 	refusal := o.Place(r)
+	if refusal == nil {
+		refusal = o.PlanVoters(r)
+	}
 	switch {
 	case refusal == nil:
 		return nil
@@ -143,6 +147,9 @@ func showPlacement(a *app.App, pl *staged.Placement) {
 	a.Printf("\n")
 	a.Print(t)
 	a.Printf("%s\n", summary(pl))
+	if pl.Voters != nil {
+		a.Printf("%s\n", pl.Voters.String())
+	}
 	showStuck(a, pl.Stuck)
 	for _, note := range pl.Notes {
 		a.Printf("note: %s\n", note)

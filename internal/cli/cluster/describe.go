@@ -152,6 +152,7 @@ func (d *description) noteQuorum(err error) {
 const startVoters = "start voters until more than half of them run"
 
 func conclude(a *app.App, d *description, check bool) error {
+	d.Warnings = append(d.Warnings, voterWarnings(d.Quorum)...)
 	d.Moves, d.Strays = append([]cluster.Move{}, d.Moves...), append([]cluster.Strays{}, d.Strays...)
 	d.Problems, d.Warnings = d.problems(time.Now().UnixMilli()), append(strayWarnings(d.Strays), d.Warnings...)
 	verdict := cover.Judge(cover.Of(d, d.Gaps...), func(d *description) bool { return d.outage != "" || check && len(d.Problems) > 0 })

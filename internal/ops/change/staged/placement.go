@@ -22,6 +22,9 @@ type Placement struct {
 	// Among are the brokers that Replicas may use. None means all that are up.
 	Among      []int32 `json:"among,omitempty"`
 	FewerRacks bool    `json:"fewer_racks,omitempty"`
+	// Voters is set for RemoveNode. With FewerVoters, they may survive fewer failures afterwards.
+	Voters      *Voters `json:"voters,omitempty"`
+	FewerVoters bool    `json:"fewer_voters,omitempty"`
 	// FillPercent is how full a move may make a disk.
 	FillPercent int64 `json:"fill_percent"`
 	// BytesPerSecond is how fast a broker copies, 0 for no limit. With Throttle the tool sees to

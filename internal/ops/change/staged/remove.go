@@ -1,6 +1,7 @@
 package staged
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -75,7 +76,7 @@ func (p *Plan) retire(s *State, r *Survey) Order {
 	node := p.Placement.Node
 	switch {
 	case r.voter(node) != nil:
-		if err := r.withoutVote(node); err != nil {
+		if err := cmp.Or(r.withoutVote(node), p.weakensQuorum(r)); err != nil {
 			return order(Waits, "%v", err)
 		}
 		return order(Waits, "the vote of node %d is being removed", node).by(RemoveVote)
