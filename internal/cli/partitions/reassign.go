@@ -24,6 +24,8 @@ func ReassignCommand(a *app.App) *cobra.Command {
 		Short: "Give partitions the replicas that a file names",
 		Long: "FILE is a reassignment as Apache Kafka's tools write it:\n" +
 			"  {\"version\": 1, \"partitions\": [{\"topic\": \"orders\", \"partition\": 0, \"replicas\": [2, 3]}]}\n" +
+			"\"log_dirs\" may name a data directory for each replica. Of the saved output of kafka-reassign-partitions, it takes\n" +
+			"the proposal of --generate, or the way back of --execute.\n" +
 			"It begins all moves at once, after a preview, and does not wait for them. \"tidemark change plan balance\" finds\n" +
 			"the replicas itself, and moves them in guarded steps.",
 		Example: "  tidemark cluster reassign moves.json --undo-file undo.json",

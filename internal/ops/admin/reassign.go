@@ -1,12 +1,16 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/textfile"
 )
@@ -15,6 +19,8 @@ import (
 type Assignment struct {
 	Version    int        `json:"version"`
 	Partitions []Replicas `json:"partitions"`
+
+	heading string // under which the file had it, or ""
 }
 
 // Replicas are the brokers of one partition. The first is its preferred leader.
@@ -32,7 +38,12 @@ func (r Replicas) place() cluster.TopicPartition {
 // ParseAssignment reads the content of a file, whose name is for errors.
 func ParseAssignment(name string, content []byte) (Assignment, error) {
 	var a Assignment
-	if err := textfile.DecodeJSON(name, content, &a); err != nil {
+	text, err := textfile.ReadAll(name, bytes.NewReader(content))
+	if err != nil {
+		return a, err
+	}
+	text, a.heading = cutToolOutput(text)
+	if err := textfile.DecodeJSON(name, text, &a); err != nil {
 		return a, err
 	}
 	if a.Version > 1 || len(a.Partitions) == 0 {
@@ -48,8 +59,10 @@ func ParseAssignment(name string, content []byte) (Assignment, error) {
 			err = fmt.Errorf("%s is named twice", r.place())
 		case len(slices.Compact(slices.Sorted(slices.Values(r.Replicas)))) < len(r.Replicas):
 			err = errors.New("a broker is named twice")
-		case slices.ContainsFunc(r.Dirs, func(dir string) bool { return dir != "any" }):
-			err = errors.New(`"log_dirs" can only be "any"; "tidemark disk move" moves a replica to a directory`)
+		case r.namesDirs() && len(r.Dirs) != len(r.Replicas):
+			err = errors.New(`"log_dirs" needs one entry for each replica`)
+		case slices.ContainsFunc(r.Dirs, func(dir string) bool { return dir != anyDir && !path.IsAbs(dir) }):
+			err = errors.New(`each of "log_dirs" is "any" or an absolute path`)
 		}
 		if err != nil {
 			return a, fmt.Errorf("%s: entry %d: %w", name, i+1, err)
@@ -83,28 +96,76 @@ func PlanReassign(ctx context.Context, r *cluster.Reader, a Assignment) (*Plan, 
 		return nil, Assignment{}, err
 	}
 	p := &Plan{Title: "Reassign " + words.Of(len(a.Partitions), "partition")}
+	if a.heading != "" {
+		p.note("This is the part of the file under %q.", a.heading)
+	}
 	moves, before := p.reassign(&l, a, running)
-	if len(moves) == 0 || p.Blocked != "" {
+	var dirs []cluster.Dir
+	var gaps cover.Gaps
+	if p.Blocked == "" && (len(moves) > 0 || slices.ContainsFunc(a.Partitions, Replicas.namesDirs)) {
+		dirs, gaps = r.LogDirs(ctx, l.IDs()).Seen()
+	}
+	var toDirs []dirMove
+	if p.Blocked == "" {
+		toDirs = p.moveDirs(a, dirs)
+	}
+	p.shorten()
+	if len(moves)+len(toDirs) == 0 || p.Blocked != "" {
 		p.Needless = "Every partition has these replicas, or is on its way to them."
 		return p, before, nil
 	}
-	dirs, gaps := r.LogDirs(ctx, l.IDs()).Seen()
-	cluster.Weigh(moves, &l, dirs)
-	targets, bytes, known := map[cluster.TopicPartition][]int32{}, int64(0), true
-	for _, m := range moves {
-		targets[m.Place()], bytes, known = m.To, bytes+m.TotalBytes, known && m.TotalBytes >= 0
+	if len(moves) > 0 {
+		cluster.Weigh(moves, &l, dirs)
+		p.cost(moves, gaps)
 	}
-	if p.count("partitions", int64(len(moves))); known {
-		p.count("bytes", bytes)
-		p.note("The new replicas copy %s.", words.Bytes(bytes))
+	p.begin(r, moves, toDirs)
+	return p, withDirs(before, a, dirs), nil
+}
+
+// cost tells what moves between brokers copy. gaps are those of the sizes.
+func (p *Plan) cost(moves []cluster.Move, gaps cover.Gaps) {
+	var sizeBytes int64
+	known := true
+	for _, m := range moves {
+		sizeBytes += m.TotalBytes
+		known = known && m.TotalBytes >= 0
+	}
+	p.count("partitions", int64(len(moves)))
+	if known {
+		p.count("bytes", sizeBytes)
+		p.note("The new replicas copy %s.", words.Bytes(sizeBytes))
 	} else {
 		p.Gaps = gaps
 		p.note("How much the new replicas copy is not known.")
 	}
 	p.note("This sets no throttle: Tidemark keeps to replication.move.rate, and Apache Kafka copies at full speed.")
-	p.Done = "began to reassign " + words.Of(len(moves), "partition") + "; see \"tidemark cluster moves\""
-	p.apply = func(ctx context.Context) error { return r.Move(ctx, targets) }
-	return p, before, nil
+}
+
+// begin makes p start the moves when it is applied.
+func (p *Plan) begin(r *cluster.Reader, moves []cluster.Move, toDirs []dirMove) {
+	targets := map[cluster.TopicPartition][]int32{}
+	for _, m := range moves {
+		targets[m.Place()] = m.To
+	}
+	var done []string
+	if len(moves) > 0 {
+		done = append(done, "began to reassign "+words.Of(len(moves), "partition")+`; see "tidemark cluster moves"`)
+	}
+	if len(toDirs) > 0 {
+		p.count("directory_moves", int64(len(toDirs)))
+		done = append(done, "began to move "+words.Of(len(toDirs), "replica")+` to a directory; see "tidemark disk list"`)
+	}
+	p.Done = strings.Join(done, "\n")
+	p.apply = func(ctx context.Context) error {
+		if len(targets) > 0 {
+			// A broker refuses a directory for a replica that it lacks, but remembers it (KIP-113). That saves a copy.
+			_, _ = askDirs(ctx, r, slices.DeleteFunc(slices.Clone(toDirs), func(m dirMove) bool { return !m.isNew }))
+			if err := r.Move(ctx, targets); err != nil {
+				return err
+			}
+		}
+		return awaitDirs(ctx, r, toDirs)
+	}
 }
 
 // reassign returns the moves that an assignment needs, and what it replaces.
@@ -133,7 +194,7 @@ func (p *Plan) reassign(l *cluster.Layout, a Assignment, running []cluster.Move)
 			}
 		}
 	}
-	if p.shorten(); fewer > 0 {
+	if fewer > 0 {
 		p.warn("There will be fewer replicas of %s. Compare that with min.insync.replicas.", words.Of(fewer, "partition"))
 	}
 	return moves, before
