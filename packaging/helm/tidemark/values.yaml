@@ -9,6 +9,7 @@ imagePullSecrets: []
 replicas: 3
 
 # Settings of all nodes, by the names in docs/configuration.md. A change restarts the pods one by one.
+# super.users, such as [User:ops], adds to the nodes and the first user.
 settings: {}
 
 storage:

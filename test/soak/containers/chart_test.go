@@ -37,9 +37,38 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"settings.num.partitions=3":      "not the whole name",
 		"clientAddress=kafka.example:90": "clientAddress",
 		"security.secret=a,security.issuerRef.name=b": "not both",
+
+		`settings.super\.users=ops`:                  "write a list such as",
+		`settings.super\.users=User:ops\,User:audit`: "write a list such as",
+
+		`security.secret=a,settings.listener\.name\.internal\.ssl\.client\.auth=none`:     "by their certificates",
+		`security.secret=a,settings.listener\.security\.protocol\.map=INTERNAL:PLAINTEXT`: "must have INTERNAL:SSL",
 	} {
 		if _, err := run(exec.Command(program(t, "helm"), "template", "a", chart, "--set", "image=tidemark", "--set", values)); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("--set %s: %v, want %q", values, err, why)
+		}
+	}
+}
+
+func TestSettingsKeepWhatTheChartNeeds(t *testing.T) {
+	const secured, own = "security: {secret: keys}\n", "super.users=User:CN=tidemark-node;User:admin"
+	for values, want := range map[string]string{
+		secured + "settings: {super.users: [User:ops, User:audit]}":                 own + ";User:ops;User:audit\n",
+		secured + `settings: {super.users: "User:CN=ops,O=shop; User:admin"}`:       own + ";User:CN=ops,O=shop\n",
+		secured + `settings: {super.users: "User:CN=tidemark-node;User:ops"}`:       "super.users=User:CN=tidemark-node;User:ops\n",
+		secured + `settings: {listener.security.protocol.map: "CLIENTS:SSL"}`:       "map=CLIENTS:SSL,INTERNAL:SSL,CONTROLLER:SSL\n",
+		secured + `settings: {ssl.principal.mapping.rules: ["RULE:^CN=(.*)$/$1/"]}`: "internal.ssl.principal.mapping.rules=DEFAULT\n",
+		secured + "settings: {admin.ssl.listener: CLIENTS}":                         "scheme: HTTPS}",
+		secured + `settings: {admin.ssl.listener: ""}`:                              "scheme: HTTP}",
+		secured: "Prometheus gets 403",
+
+		"settings: {super.users: [User:ops, User:audit]}": "super.users=User:ops;User:audit\n",
+		`settings: {some.list: [2000000, 'a\b']}`:         `some.list=2000000,a\\b` + "\n",
+	} {
+		file := testkit.WriteFile(t, "values.yaml", []byte(values))
+		out, err := run(exec.Command(program(t, "helm"), "install", "a", chart, "--dry-run=client", "--set", "image=tidemark", "-f", file))
+		if err != nil || !strings.Contains(out, want) {
+			t.Errorf("%s: %v; want %q", values, err, want)
 		}
 	}
 }

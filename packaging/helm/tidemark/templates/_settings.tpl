@@ -62,11 +62,62 @@ controller.listener.names=CONTROLLER
 {{- $_ := set $settings "listener.security.protocol.map" "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT" }}
 {{- end }}
 {{- range $key, $value := $.Values.settings }}
-{{- $_ := set $settings $key (include "tidemark.setting" (list $key $value)) }}
+{{- $text := include "tidemark.setting" (list $key $value) }}
+{{- if eq $key "super.users" }}
+{{- $text = include "tidemark.superUsers" (list (get $settings $key) $text) }}
+{{- else if eq $key "listener.security.protocol.map" }}
+{{- $text = include "tidemark.protocols" (list $ (get $settings $key) $text) }}
+{{- else if and (include "tidemark.secured" $) (regexMatch "^listener\\.name\\.(internal|controller)\\.ssl\\.client\\.auth$" $key)
+      (not (has (lower $text) (list "required" "requested"))) }}
+{{- fail (printf "settings: leave %s out; the nodes know each other by their certificates" $key) }}
+{{- end }}
+{{- $_ := set $settings $key $text }}
+{{- end }}
+{{- if and (include "tidemark.secured" $) (hasKey $settings "ssl.principal.mapping.rules")
+      (contains "User:CN=tidemark-node" (get $settings "super.users")) }}
+{{- /* Rules for the certificates of clients must not rename the nodes. */}}
+{{- $settings = merge $settings (dict "listener.name.internal.ssl.principal.mapping.rules" "DEFAULT"
+      "listener.name.controller.ssl.principal.mapping.rules" "DEFAULT") }}
 {{- end }}
 {{- range $key, $value := $settings }}
 {{ $key }}={{ $value }}
 {{- end }}
+{{- end }}
+
+{{/* Adds the super users of .Values.settings to those that the chart needs. A list that names the nodes itself is
+complete. It takes (list OWN GIVEN). */}}
+{{- define "tidemark.superUsers" -}}
+{{- $given := list -}}
+{{- range splitList ";" (last .) -}}
+{{- $principal := trim . -}}
+{{- if and $principal (or (not (regexMatch "^[A-Z][A-Za-z]*:." $principal)) (regexMatch ", *User:" $principal)) -}}
+{{- fail (printf "settings: super.users has %q; write a list such as [User:ops, User:audit], or User:ops;User:audit" $principal) -}}
+{{- end -}}
+{{- $given = append $given $principal -}}
+{{- end -}}
+{{- $own := ternary (list) (splitList ";" (first .)) (has "User:CN=tidemark-node" $given) -}}
+{{- concat $own $given | compact | uniq | join ";" -}}
+{{- end }}
+
+{{/* Adds the chart's listeners to a map of protocols that lacks them. It takes (list $ OWN GIVEN). */}}
+{{- define "tidemark.protocols" -}}
+{{- $all := last . -}}
+{{- $given := printf ",%s," ($all | nospace | upper) -}}
+{{- $secured := include "tidemark.secured" (first .) -}}
+{{- range splitList "," (index . 1) -}}
+{{- $listener := first (splitList ":" .) -}}
+{{- if not (contains (printf ",%s:" $listener) $given) -}}
+{{- $all = list $all . | compact | join "," -}}
+{{- else if and $secured (eq $listener "INTERNAL") (not (contains (printf ",%s," .) $given)) -}}
+{{- fail (printf "settings: listener.security.protocol.map must have %s, which the commands in the pods use" .) -}}
+{{- end -}}
+{{- end -}}
+{{- $all -}}
+{{- end }}
+
+{{/* Not empty if the admin listener has HTTPS. */}}
+{{- define "tidemark.https" -}}
+{{- if or (get .Values.settings "admin.ssl.listener") (get .Values.settings "admin.ssl.keystore.location") }}true{{ end -}}
 {{- end }}
 
 {{/* Checks one of .Values.settings, and returns its value as a file of properties needs it. It takes
@@ -81,7 +132,10 @@ controller.listener.names=CONTROLLER
 {{- else if or (kindIs "map" $value) (not (regexMatch "^[A-Za-z0-9._-]+$" $key)) -}}
 {{- fail (printf "settings: %q is not the whole name of a setting; with --set, write \\. for each dot in it" $key) -}}
 {{- else if kindIs "slice" $value -}}
-{{- $value = join "," $value -}}
+{{- $items := list -}}
+{{- range $value }}{{ $items = append $items (include "tidemark.setting" (list $key .)) }}{{ end -}}
+{{- join (ternary ";" "," (eq $key "super.users")) $items -}}
+{{- $value = "" -}}
 {{- else if and (kindIs "float64" $value) (eq (floor $value) $value) -}}
 {{- if gt $value 9007199254740992.0 }}{{ fail (printf "settings: put the value of %s in quotes, or it is rounded" $key) }}{{ end -}}
 {{- $value = int64 $value -}}{{/* which would be printed as 1e+06 */}}

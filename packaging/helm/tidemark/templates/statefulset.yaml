@@ -52,7 +52,7 @@ spec:
             - {name: controller, containerPort: 9093}
             - {name: internal, containerPort: 9094}
             - {name: admin, containerPort: 9644}
-          {{- $https := or (hasKey .Values.settings "admin.ssl.listener") (hasKey .Values.settings "admin.ssl.keystore.location") }}
+          {{- $https := not (empty (include "tidemark.https" .)) }}
           # This paces rollouts and evictions. The plain /readyz would fail on all pods when the quorum is lost.
           readinessProbe:
             httpGet: {path: "/readyz?in-sync", port: 9644, scheme: {{ ternary "HTTPS" "HTTP" $https }}}
