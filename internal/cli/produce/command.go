@@ -30,7 +30,7 @@ type options struct {
 
 	again                               []string
 	imports, repartition, newTimestamps bool
-	dryRun, yes, unmasked               bool
+	dryRun, yes, unmasked, resume       bool
 }
 
 // Command returns the produce command.
@@ -82,7 +82,9 @@ func (o *options) bindSources(cmd *cobra.Command) {
 	f.StringVar(&o.valueSchema, "value-schema", "", "each value is JSON, to encode with this `SCHEMA` of the registry: "+payload.Choices)
 	f.StringVar(&o.keySchema, "key-schema", "", "each key is JSON, to encode with this `SCHEMA`")
 	f.StringSliceVar(&o.again, "again", nil, "read no input, but send the record at this `PLACE` again: PARTITION:OFFSET, or TOPIC/PARTITION:OFFSET")
-	f.BoolVar(&o.imports, "import", false, "the input is from \"tidemark consume --export\": write its records unchanged, with their partitions and timestamps")
+	f.BoolVar(&o.imports, "import", false, "the input is from \"tidemark consume --export\", \"kcat -J\" or \"rpk topic consume\": "+
+		"write its records unchanged, with their partitions and timestamps")
+	f.BoolVar(&o.resume, "resume", false, "with --import: read the topic first, and write only the records that it lacks")
 	f.BoolVar(&o.repartition, "repartition", false, "with --import: let the keys choose the partitions")
 	f.BoolVar(&o.newTimestamps, "new-timestamps", false, "with --import: give the records the present time")
 	f.BoolVar(&o.dryRun, "dry-run", false, "with --import or --again: only tell what would be written, and which groups would get it")
@@ -100,8 +102,8 @@ func (o *options) checkSources(files []string) error {
 		return app.Usage("--again reads its records from the cluster, and no input")
 	case o.copies() && changes:
 		return app.Usage("--import and --again write records as they are").Fix("drop the flags for keys, headers, schemas and lines")
-	case !o.imports && (o.repartition || o.newTimestamps):
-		return app.Usage("--repartition and --new-timestamps need --import")
+	case !o.imports && (o.repartition || o.newTimestamps || o.resume):
+		return app.Usage("--resume, --repartition and --new-timestamps need --import")
 	case !o.copies() && o.dryRun:
 		return app.Usage("--dry-run needs --import or --again")
 	case o.keySchema != "" && o.key+o.keySeparator == "":

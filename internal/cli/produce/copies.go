@@ -24,6 +24,7 @@ type copies struct {
 	plan    *messages.Plan
 	exports []export
 	again   []*kgo.Record
+	written *messages.Resume // what the topic has already; nil without --resume
 }
 
 // export is a part of an open file.
@@ -51,13 +52,16 @@ func planCopies(ctx context.Context, a *app.App, c *copies, topic string, files 
 	} else {
 		err = c.fetch(ctx, a, cl)
 	}
+	if err == nil && c.o.resume {
+		err = c.findWritten(ctx, a, cl)
+	}
 	if err == nil {
 		err = c.each(func(r *kgo.Record) error { c.plan.Add(r, true); return ctx.Err() })
 	}
 	if err != nil {
 		return false, err
 	}
-	if err := c.plan.Refusal(); err != nil {
+	if err := c.plan.Refusal(); err != nil && !c.complete() {
 		return false, app.Refused("nothing was written: %w", err)
 	}
 	if c.o.dryRun {
@@ -66,7 +70,7 @@ func planCopies(ctx context.Context, a *app.App, c *copies, topic string, files 
 		c.plan.FindReaders(asking, reader)
 		return false, c.show(a)
 	}
-	warnings := c.plan.Warnings()
+	warnings := c.warnings()
 	for _, sentence := range warnings {
 		a.Note("warning: %s", sentence)
 	}
@@ -81,22 +85,35 @@ func (c *copies) show(a *app.App) error {
 	if a.JSON() {
 		return a.Emit(map[string]any{
 			"topic": p.Topic, "records": p.Records, "bytes": p.Bytes, "partitions": p.Partitions,
-			"notes": p.Notes(), "warnings": append([]string{}, p.Warnings()...), "executed": false,
+			"notes": p.Notes(), "warnings": c.warnings(), "executed": false,
 		})
 	}
 	for _, sentence := range p.Notes() {
 		a.Printf("%s\n", sentence)
 	}
-	for _, sentence := range p.Warnings() {
+	for _, sentence := range c.warnings() {
 		a.Printf("warning: %s\n", sentence)
 	}
 	return nil
 }
 
+// each calls do with every record that is to be written, addressed to its partition.
 func (c *copies) each(do func(*kgo.Record) error) error {
+	if c.o.imports {
+		c.plan.Rewind()
+	}
+	if c.written != nil {
+		c.written.Rewind()
+	}
 	placed := func(r *kgo.Record) error {
 		if c.o.partition >= 0 {
 			r.Partition = c.o.partition
+		}
+		origin := r.Topic // the plan warns of records from several topics
+		c.plan.Place(r)
+		r.Topic = origin
+		if c.written != nil && c.written.Has(r) {
+			return nil
 		}
 		return do(r)
 	}
@@ -110,7 +127,7 @@ func (c *copies) each(do func(*kgo.Record) error) error {
 	for _, e := range c.exports {
 		err := how.ReadExport(e.name, io.NewSectionReader(e.file, e.from, e.size), placed)
 		if errors.Is(err, textfile.ErrTooLarge) {
-			return app.Failed("%w", err).Fix("for a long line, raise --max-record-bytes")
+			return app.Failed("%w", err).Fix("for a large record, raise --max-record-bytes")
 		}
 		if err != nil {
 			return err

@@ -27,6 +27,9 @@ type writer struct {
 	headers  []kgo.RecordHeader
 	c        *counter
 	notText  string // where the first line is that is not UTF-8
+	note     func(format string, args ...any)
+	// sawExport is true once an input has looked like an export.
+	sawExport bool
 }
 
 // errRefused ends the reading after the cluster has refused a record. The counter has the reason.
@@ -131,11 +134,27 @@ func (w *writer) scan(name string, src io.Reader) scanner {
 	return scanner{l.Next, l.Bytes, l.Err}
 }
 
+// exportHeadLines is how many lines it takes to know an export whose records have several lines.
+const exportHeadLines = 5
+
+// noteExport tells once that --import may have been forgotten. head is the beginning of an input.
+func (w *writer) noteExport(name string, head []byte) {
+	if !w.sawExport && !w.o.binary && messages.LooksLikeExport(head) {
+		w.sawExport = true
+		w.note("note: %s looks like an export, and each of its lines becomes a value; to write its records, add --import", name)
+	}
+}
+
 // lines calls each for the record of every line.
 func (w *writer) lines(name string, r io.Reader, each func(*kgo.Record) error) error {
 	s, separator := w.scan(name, r), []byte(w.o.keySeparator)
+	var head []byte
 	for line := 1; s.next(); line++ {
 		key, value, ok := []byte(nil), s.bytes(), true
+		if line <= exportHeadLines {
+			head = append(append(head, value[:min(len(value), messages.ExportHeadBytes)]...), '\n')
+			w.noteExport(name, head)
+		}
 		if w.notText == "" && !w.o.binary && (!utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0) {
 			w.notText = fmt.Sprintf("%s, line %d", name, line)
 		}

@@ -129,7 +129,7 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 	}
 	ctx, closeFiles := context.WithCancel(ctx)
 	defer closeFiles()
-	w := &writer{o: o}
+	w := &writer{o: o, note: a.Note}
 	var err error
 	if w.headers, err = messages.ParseHeaders(o.headers); err != nil {
 		return app.Usage("--header %v", err)
@@ -209,6 +209,9 @@ func finish(a *app.App, topic string, o options, c *counter, inputErr, flushErr 
 			fmt.Fprint(a.Err, "\r") // over the progress
 		}
 		a.Note("wrote %s, %s to %s", words.Of(c.records, "record"), words.Bytes(c.bytes), topic)
+	}
+	if o.imports && cmp.Or(c.first, inputErr, flushErr) != nil {
+		a.Note("note: to go on without duplicates, run the command again with --resume")
 	}
 	if c.creates && c.records > 0 {
 		a.Note("created topic %s", topic)

@@ -59,7 +59,7 @@ func TestLinesThatWouldChangeARecordAreRefused(t *testing.T) {
 		`{"value":"{}","decoded":true}`:                                             "was decoded", `{"key":"k"}`: `no "value"`, `{"value":"","payload":"v"}`: `no field "payload"`,
 		`{"value":{"id":1}}`: "must be a text", `{"value":{"base64":"?"}}`: "Base64", `{"value":"\ud800"}`: "no character", `{"value":"v"`: "not valid JSON",
 		`{"value":"v","timestamp":1798235000000000}`: "milliseconds", `{"value":"v","partition":-2}`: "no partition", `{"value":"v","headers":[{}]}`: `no "key"`,
-		`[{"value":"v"}]`: "in each line", "{": "in each line",
+		`["v"]`: "for each record", "{": "not valid JSON",
 	} {
 		if _, err := readBack(`{"value":""}` + "\n" + line); err == nil || !strings.HasPrefix(err.Error(), "f, line 2: ") || !strings.Contains(err.Error(), cause) {
 			t.Errorf("%s: %v, want %q", line, err, cause)
@@ -141,6 +141,7 @@ func TestAPlanTellsWhatWouldBeLost(t *testing.T) {
 // FuzzParsers reads one text as a line of an export, as a condition and as a rule, and applies those to another.
 func FuzzParsers(f *testing.F) {
 	f.Add(`{"key":{"base64":"/w=="},"value":"v","headers":[{"key":"h","value":null}],"timestamp":1}`, []byte("x"))
+	f.Add("["+kcatRecord+",\n"+rpkRecord+"]", []byte("x"))
 	f.Add("value.a", []byte(`{"a":[1,"{\"a\":2}"]}`))
 	f.Add("a.0>=1e3", []byte(`{"a":[1]}`))
 	f.Fuzz(func(t *testing.T, text string, value []byte) {

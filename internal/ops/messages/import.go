@@ -1,8 +1,6 @@
 package messages
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,19 +22,28 @@ const AnyPartition = -1
 type Import struct {
 	// Repartition and NewTimestamps pass over the partitions and the timestamps of the lines.
 	Repartition, NewTimestamps bool
-	// MaxLineBytes bounds a line.
+	// MaxLineBytes bounds the JSON of one record.
 	MaxLineBytes int
 }
 
-// ReadExport calls each with the record of every line. The record has the topic that it was exported
-// from. An error of each is returned as it is; the others name the file and the line.
+// ReadExport calls each with every record of an export, or of what "kcat -J" or "rpk topic consume" has printed.
+// The record has the topic that it was exported from. An error of each is returned as it is; the others name the
+// file and the line.
 func (o Import) ReadExport(name string, src io.Reader, each func(*kgo.Record) error) error {
-	lines := textfile.NewLines(name, src)
-	lines.MaxBytes = o.MaxLineBytes
-	for lines.Next() {
-		r, err := parseLine(lines.Bytes())
+	objects := newObjects(name, src, o.MaxLineBytes)
+	for {
+		text, err := objects.next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.Is(err, textfile.ErrNotText):
+			return fmt.Errorf("%w; if it is kcat's output of records that are no text, %s", err, exportInstead)
+		case err != nil:
+			return err
+		}
+		r, err := parseRecord(text)
 		if err != nil {
-			return lines.Wrap(err)
+			return objects.wrap(err)
 		}
 		if o.Repartition {
 			r.Partition = AnyPartition
@@ -48,21 +55,14 @@ func (o Import) ReadExport(name string, src io.Reader, each func(*kgo.Record) er
 			return err
 		}
 	}
-	return lines.Err()
 }
 
 // maxTimestampMs is the last time that franz-go can send.
 const maxTimestampMs = math.MaxInt64 / int64(time.Millisecond)
 
-func parseLine(text []byte) (*kgo.Record, error) {
-	if trimmed := bytes.TrimSpace(text); !bytes.HasPrefix(trimmed, []byte("{")) || len(trimmed) == 1 {
-		return nil, errors.New(`an export has one whole object of JSON in each line, such as {"key":"k","value":"v"}`)
-	}
-	var l line
-	if err := textfile.Unmarshal(text, &l); err != nil {
-		return nil, err
-	}
-	if err := checkFields(text); err != nil {
+func parseRecord(text []byte) (*kgo.Record, error) {
+	l, err := parseLine(text)
+	if err != nil {
 		return nil, err
 	}
 	switch {
@@ -86,21 +86,38 @@ func parseLine(text []byte) (*kgo.Record, error) {
 	return r, err
 }
 
-// checkFields refuses lines whose data would be dropped without a word: a record without a value
+// parseLine refuses an object whose data would be dropped without a word: a record without a value
 // deletes its key.
-func checkFields(text []byte) error {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(text, &fields); err != nil {
-		return err
+func parseLine(text []byte) (l line, err error) {
+	var f fields
+	if err := textfile.Unmarshal(text, &f); err != nil {
+		return l, err
 	}
-	known := strings.Fields("topic partition offset leader_epoch timestamp key value headers key_base64 value_base64 decoded masked")
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
+	if f.fromKcat() {
+		return parseKcat(text, f)
+	}
+	if err := f.only("topic partition offset leader_epoch timestamp key value headers key_base64 value_base64 decoded masked"); err != nil {
+		return l, err
+	}
+	if f.fromRpk() {
+		if err := checkRpk(text, f); err != nil {
+			return l, err
+		}
+	}
+	if !f.has("value") {
+		return l, errors.New(`there is no "value"; write "value":null for a record without one`)
+	}
+	err = textfile.Unmarshal(text, &l)
+	return l, err
+}
+
+// only refuses a field that is not among some names with spaces between them.
+func (f fields) only(names string) error {
+	known := strings.Fields(names)
+	for _, name := range slices.Sorted(maps.Keys(f)) {
 		if !slices.Contains(known, name) {
 			return fmt.Errorf("an export has no field %.40q; it has key, value, headers, partition and timestamp", name)
 		}
-	}
-	if fields["value"] == nil {
-		return errors.New(`there is no "value"; write "value":null for a record without one`)
 	}
 	return nil
 }

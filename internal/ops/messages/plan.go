@@ -97,6 +97,9 @@ func (p *Plan) Place(r *kgo.Record) {
 	}
 }
 
+// Rewind makes Place begin with the first partition, so that the same records get the same partitions again.
+func (p *Plan) Rewind() { p.turn = 0 }
+
 // Add places a record and counts it. isCopy tells that it was written before, here or elsewhere.
 func (p *Plan) Add(r *kgo.Record, isCopy bool) {
 	if p.Records == 0 {
