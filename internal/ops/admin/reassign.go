@@ -155,7 +155,7 @@ func (p *Plan) begin(r *cluster.Reader, moves []cluster.Move, toDirs []dirMove) 
 		p.count("directory_moves", int64(len(toDirs)))
 		done = append(done, "began to move "+words.Of(len(toDirs), "replica")+` to a directory; see "tidemark disk list"`)
 	}
-	p.Done = strings.Join(done, "\n")
+	p.Done = strings.Join(done, ", and ")
 	p.apply = func(ctx context.Context) error {
 		if len(targets) > 0 {
 			// A broker refuses a directory for a replica that it lacks, but remembers it (KIP-113). That saves a copy.

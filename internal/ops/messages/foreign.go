@@ -18,7 +18,9 @@ type fields map[string]json.RawMessage
 func (f fields) has(name string) bool { return f[name] != nil }
 
 // fromKcat reports whether kcat has printed the object. It always names the place of a record.
-func (f fields) fromKcat() bool { return f.has("payload") && f.has("offset") && !f.has("value") }
+func (f fields) fromKcat() bool {
+	return (f.has("payload") || f.has("tstype")) && f.has("offset") && !f.has("value")
+}
 
 // fromRpk reports whether rpk may have printed the object. An export has leader_epoch too.
 func (f fields) fromRpk() bool {
@@ -42,6 +44,9 @@ func parseKcat(text []byte, f fields) (line, error) {
 	}
 	if err := f.only("topic partition offset tstype ts broker headers key payload"); err != nil {
 		return line{}, err
+	}
+	if !f.has("payload") {
+		return line{}, errors.New(`there is no "payload"; write "payload":null for a record without a value`)
 	}
 	var k kcatLine
 	if err := textfile.Unmarshal(text, &k); err != nil {
