@@ -1,0 +1,143 @@
+package dependents
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// Set is what depends on one topic.
+type Set struct {
+	Topic string
+	// Readers are sorted by name. UnseenReaders tells why there may be more.
+	Readers       []Reader
+	UnseenReaders cover.Gaps
+	Applications  []Application
+	// KeepsKeys is true if the topic is compacted and has records.
+	KeepsKeys bool
+	// DeadLettersOf are the queues that write what they give up to the topic.
+	DeadLettersOf []string
+	// UnplacedQueues have no workers and no start in any topic, and do not begin at the end. A queue is left so when
+	// its topic is deleted and created again. Nothing tells which topic its workers will read.
+	UnplacedQueues []string
+}
+
+// Reader is a group that has a commit in the topic, or a member that reads it.
+type Reader struct {
+	Group   string
+	Queue   bool
+	Members int
+	Commits map[int32]int64 // by partition
+}
+
+// Role is what a topic is to a Kafka Streams application.
+type Role string
+
+// The roles.
+const (
+	Input       Role = "input"
+	Changelog   Role = "changelog"
+	Repartition Role = "repartition"
+)
+
+// Application is a Kafka Streams application.
+type Application struct {
+	Group string
+	Role  Role
+	// Tied are its existing internal topics that must have as many partitions as the input.
+	Tied []string
+}
+
+// Effect is what a change does to one dependent.
+type Effect struct {
+	// Text begins in lower case, and has no full stop.
+	Text string
+	// Breaks is true if the dependent stops working or gets wrong data.
+	Breaks bool
+}
+
+func breaks(format string, args ...any) Effect { return Effect{fmt.Sprintf(format, args...), true} }
+
+func touches(format string, args ...any) Effect { return Effect{fmt.Sprintf(format, args...), false} }
+
+// OfGrowth returns what more partitions do.
+func (s *Set) OfGrowth() (effects []Effect) {
+	for _, app := range s.Applications {
+		switch {
+		case app.Role != Input:
+			effects = append(effects, breaks("the streams application %s cannot start once its %s topic %s has more partitions",
+				app.Group, app.Role, s.Topic))
+		case len(app.Tied) > 0:
+			effects = append(effects, breaks("the streams application %s cannot run with more partitions of %s until it is reset, "+
+				"which deletes its state: %s the old number", app.Group, s.Topic, keeping(app.Tied)))
+		default:
+			effects = append(effects, touches("the streams application %s reads %s: a topic that it joins with it "+
+				"needs as many partitions", app.Group, s.Topic))
+		}
+	}
+	if s.KeepsKeys {
+		effects = append(effects, breaks("the topic %s is compacted, and with more partitions the deletes and updates of a key "+
+			"miss its old record: deleted keys and old values come back", s.Topic))
+	}
+	return append(effects, s.otherReaders()...)
+}
+
+func keeping(topics []string) string {
+	if len(topics) == 1 {
+		return topics[0] + " keeps"
+	}
+	return fmt.Sprintf("%s and %s keep", topics[0], words.Of(len(topics)-1, "more internal topic"))
+}
+
+// OfLoss returns what the deletion of records does, besides what a group has not committed.
+func (s *Set) OfLoss() (effects []Effect) {
+	for _, app := range s.Applications {
+		if app.Role == Changelog {
+			effects = append(effects, breaks("the streams application %s restores its state from %s, and loses what is "+
+				"deleted there", app.Group, s.Topic))
+		}
+	}
+	for _, queue := range s.DeadLettersOf {
+		effects = append(effects, breaks("the topic %s has the dead letters of queue %s", s.Topic, queue))
+	}
+	for _, queue := range s.UnplacedQueues {
+		effects = append(effects, touches("the queue %s has no workers and no start in any topic, so it may yet read %s "+
+			"from its beginning", queue, s.Topic))
+	}
+	return append(effects, s.otherReaders()...)
+}
+
+// OfDeletion returns what the deletion of the topic does.
+func (s *Set) OfDeletion() (effects []Effect) {
+	for _, app := range s.Applications {
+		if app.Role != Changelog {
+			effects = append(effects, breaks("the streams application %s stops without its %s topic %s", app.Group, app.Role, s.Topic))
+		}
+	}
+	return append(effects, s.OfLoss()...)
+}
+
+// otherReaders names the queues and the sink connectors, which people do not look for among the groups. Kafka Connect
+// calls the group of a sink connect-NAME, unless the connector overrides that.
+func (s *Set) otherReaders() (effects []Effect) {
+	for _, r := range s.Readers {
+		if r.Queue {
+			effects = append(effects, touches("the queue %s takes its records from %s", r.Group, s.Topic))
+		} else if connector, sink := strings.CutPrefix(r.Group, "connect-"); sink {
+			effects = append(effects, touches("the sink connector %s reads %s", connector, s.Topic))
+		}
+	}
+	return effects
+}
+
+// Broken returns the texts of the effects that break something.
+func Broken(effects []Effect) (texts []string) {
+	for _, e := range effects {
+		if e.Breaks {
+			texts = append(texts, e.Text)
+		}
+	}
+	return texts
+}

@@ -1,0 +1,129 @@
+package dependents
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// Kafka Streams names its internal topics APPLICATION-NAME with one of these endings, and its classic members
+// offer this assignor.
+const (
+	changelogSuffix   = "-changelog"
+	repartitionSuffix = "-repartition"
+	streamsAssignor   = "stream"
+)
+
+// findApplications finds the Kafka Streams applications. A streams group tells its topology. A classic group does
+// not, so there the names of the topics have to do.
+func (f *finder) findApplications(ctx context.Context) {
+	var unnamed []*cluster.Group
+	for i := range f.groups {
+		g := &f.groups[i]
+		if g.Type != cluster.Streams {
+			unnamed = append(unnamed, g)
+			continue
+		}
+		topology, err := f.r.Topology(ctx, g)
+		if err != nil {
+			f.gaps = append(f.gaps, cluster.GapOf("the topology of streams group "+g.Name, err))
+		} else if len(topology) == 0 {
+			unnamed = append(unnamed, g)
+		} else if app, uses := fromTopology(g.Name, topology, f.set.Topic); uses {
+			f.set.Applications = append(f.set.Applications, app)
+		}
+	}
+	unnamed = slices.DeleteFunc(unnamed, func(g *cluster.Group) bool {
+		_, reads := readerOf(g, f.set.Topic)
+		return !mayBeStreams(g) || !reads && f.ownerOf(f.set.Topic) != g.Name
+	})
+	if len(unnamed)+len(f.set.Applications) == 0 {
+		return
+	}
+	topics := f.listTopics(ctx)
+	for i := range f.set.Applications {
+		app := &f.set.Applications[i]
+		app.Tied = slices.DeleteFunc(app.Tied, func(name string) bool { return !slices.Contains(topics, name) })
+	}
+	for _, g := range unnamed {
+		if app, uses := f.fromNames(g, topics); uses {
+			f.set.Applications = append(f.set.Applications, app)
+		}
+	}
+}
+
+// mayBeStreams is false for a group whose members show that it is something else.
+func mayBeStreams(g *cluster.Group) bool {
+	if g.Type == cluster.ShareGroup || cluster.OnlyCoordinates(g.ProtocolType) {
+		return false
+	}
+	rebalancing := g.Type == cluster.Classic && g.Assignor == ""
+	return len(g.Members) == 0 || rebalancing || g.Assignor == streamsAssignor || g.Type == cluster.Streams
+}
+
+func (f *finder) listTopics(ctx context.Context) (names []string) {
+	reading, err := f.r.Layout(ctx, nil)
+	if err != nil {
+		f.gaps = append(f.gaps, cluster.GapOf("the internal topics of streams applications", err))
+		return nil
+	}
+	layout, gaps := reading.Seen()
+	f.gaps = append(f.gaps, gaps...)
+	for _, t := range layout.Topics {
+		names = append(names, t.Name)
+	}
+	return names
+}
+
+// fromTopology reports whether a topology uses a topic, and how.
+func fromTopology(group string, topology []cluster.Subtopology, topic string) (Application, bool) {
+	app := Application{Group: group}
+	for _, s := range topology {
+		switch {
+		case slices.Contains(s.Changelogs, topic):
+			return Application{Group: group, Role: Changelog}, true
+		case slices.Contains(s.RepartitionSources, topic):
+			return Application{Group: group, Role: Repartition}, true
+		case slices.Contains(s.Sources, topic):
+			app.Role = Input
+			app.Tied = slices.Concat(app.Tied, s.Changelogs, s.RepartitionSinks)
+		}
+	}
+	return app, app.Role != ""
+}
+
+// fromNames is fromTopology for a group that reads the topic, or has given it its name. Which of its internal topics
+// hang on this input is not known, so all count.
+func (f *finder) fromNames(g *cluster.Group, topics []string) (Application, bool) {
+	app := Application{Group: g.Name, Role: Input}
+	if f.ownerOf(f.set.Topic) == g.Name {
+		app.Role = Repartition
+		if strings.HasSuffix(f.set.Topic, changelogSuffix) {
+			app.Role = Changelog
+		}
+		return app, true
+	}
+	for _, name := range topics {
+		if strings.HasPrefix(name, g.Name) && f.ownerOf(name) == g.Name {
+			app.Tied = append(app.Tied, name)
+		}
+	}
+	return app, len(app.Tied) > 0 || g.Assignor == streamsAssignor
+}
+
+// ownerOf returns the group of which a topic is an internal one by its name, or "". Of the groups count and count-v2,
+// the second owns count-v2-totals-changelog.
+func (f *finder) ownerOf(topic string) (owner string) {
+	if !strings.HasSuffix(topic, changelogSuffix) && !strings.HasSuffix(topic, repartitionSuffix) {
+		return ""
+	}
+	for i := range f.groups {
+		g := &f.groups[i]
+		if len(g.Name) > len(owner) && strings.HasPrefix(topic, g.Name+"-") && mayBeStreams(g) {
+			owner = g.Name
+		}
+	}
+	return owner
+}
