@@ -44,6 +44,7 @@ type planOptions struct {
 	staged.Plan
 	placeOptions
 	dir, loss             string
+	dirNamed              bool // by --dir
 	set, stopIf           []string
 	quiet, watch, refresh time.Duration
 }
@@ -67,6 +68,7 @@ func planCommand(a *app.App) *cobra.Command {
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Kind, o.unthrottled = staged.Kind(args[0]), cmd.Flags().Changed("rate") && o.placement.BytesPerSecond == 0
+			o.dirNamed = o.dir != ""
 			if err := cmp.Or(checkFlags(o.Kind, cmd.LocalNonPersistentFlags()), o.subject(args[1:])); err != nil {
 				return err
 			}
@@ -178,7 +180,7 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 	}
 	defer closeAll()
 	if !o.Kind.OfCluster() {
-		if err := o.examine(ctx, t); err != nil {
+		if err := o.examine(ctx, a, t); err != nil {
 			return err
 		}
 	}
@@ -187,16 +189,37 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 			return err
 		}
 	}
-	if err := change.Create(o.dir, o.Plan); errors.Is(err, evidence.ErrNotEmpty) {
-		return app.Refused("%s is not empty", o.dir).Fix("name another directory with --dir")
-	} else if err != nil {
-		return app.Failed("%w", err)
+	if err := o.create(a); err != nil {
+		return err
 	}
 	return status(a, o.dir)
 }
 
+// create writes the plan. A finished change gives up the usual directory, but none that --dir has named.
+func (o *planOptions) create(a *app.App) error {
+	if !o.dirNamed {
+		moved, err := change.SetAside(o.dir)
+		if err != nil {
+			return app.Failed("%w", err)
+		}
+		if moved != "" {
+			a.Note("note: the finished change in %s was moved to %s", o.dir, moved)
+		}
+	}
+	switch err := change.Create(o.dir, o.Plan); {
+	case errors.Is(err, evidence.ErrNotEmpty) && !o.dirNamed:
+		return app.Refused("%s is not empty, and has no finished change", o.dir).
+			Fix("see \"tidemark change status %s\" and run or abort that change, or name another directory with --dir", o.dir)
+	case errors.Is(err, evidence.ErrNotEmpty):
+		return app.Refused("%s is not empty", o.dir).Fix("name another directory with --dir")
+	case err != nil:
+		return app.Failed("%w", err)
+	}
+	return nil
+}
+
 // examine finds out whether the change of a topic can be made.
-func (o *planOptions) examine(ctx context.Context, t change.Tools) error {
+func (o *planOptions) examine(ctx context.Context, a *app.App, t change.Tools) error {
 	now, err := change.Take(ctx, &o.Plan, t)
 	if err != nil {
 		return app.Explain(err, "", "read %s", o.Topic)
@@ -209,11 +232,17 @@ func (o *planOptions) examine(ctx context.Context, t change.Tools) error {
 	case o.Kind == staged.Partitions && int(o.To) <= have:
 		return app.Refused("%s has %d partitions, and they can only become more", o.Topic, have)
 	}
-	if gaps, err := change.Try(ctx, &o.Plan, t, now); err != nil {
+	notes, gaps, err := change.Try(ctx, &o.Plan, t, now)
+	if err != nil {
 		return app.Refused("%w", err)
-	} else if len(gaps) > 0 {
+	}
+	if len(gaps) > 0 {
 		return app.Undecided(gaps)
 	}
+	for _, note := range notes {
+		a.Note("note: %s", note)
+	}
 	o.Cluster = now.Cluster.ID
+	o.TopicID = now.Topic(o.Topic).ID
 	return nil
 }

@@ -60,6 +60,10 @@ func (c *Change) undo(ctx context.Context, t Tools) (left staged.Facts, err erro
 		return left, ErrOtherCluster
 	case c.Plan.Placement != nil:
 		return c.withdraw(ctx, t, m.IDs())
+	}
+	switch replaced, err := c.replaced(one, t); {
+	case err != nil, replaced: // what the change has done went with its topic
+		return left, err
 	case c.Plan.Kind == staged.Replicas:
 		return left, t.Cluster.Reassign(one, c.Plan.Topic, make([][]int32, len(c.Plan.Assignment)))
 	}
@@ -69,6 +73,17 @@ func (c *Change) undo(ctx context.Context, t Tools) (left staged.Facts, err erro
 	}
 	_, err = configure(ctx, t, back, nil)
 	return left, err
+}
+
+// replaced reports whether the name of the plan's topic belongs to another topic by now.
+func (c *Change) replaced(ctx context.Context, t Tools) (bool, error) {
+	reading, err := t.Cluster.Layout(ctx, []string{c.Plan.Topic})
+	if err != nil {
+		return false, err
+	}
+	layout, _ := reading.Seen() // the request that sets something back meets the same error
+	topic := layout.Topic(c.Plan.Topic)
+	return topic != nil && topic.Err == nil && c.Plan.IsOther(&c.State, topic.ID), nil
 }
 
 // grow adds the partitions, and commits their start.

@@ -50,6 +50,26 @@ func Create(dir string, p staged.Plan) error {
 	return durable.WriteFile(filepath.Join(dir, journalFile), nil, 0o644)
 }
 
+// maxSetAside bounds the finished changes that SetAside keeps under one name.
+const maxSetAside = 10_000
+
+// SetAside renames the directory of a change that is over to DIR.1, or the next free number, so that the same change
+// can be planned again. It returns the new name, or "" if dir has no such change.
+func SetAside(dir string) (string, error) {
+	c, err := Open(dir, true)
+	if err != nil {
+		return "", nil //nolint:nilerr // whatever is there stays, and Create refuses it
+	}
+	defer c.Close()
+	for n := 1; c.State.Over() && n <= maxSetAside; n++ {
+		name := fmt.Sprintf("%s.%d", dir, n)
+		if _, err := os.Lstat(name); errors.Is(err, os.ErrNotExist) {
+			return name, os.Rename(dir, name)
+		}
+	}
+	return "", nil
+}
+
 // ErrBusy means that another process works on the change.
 var ErrBusy = errors.New("another process works on this change")
 

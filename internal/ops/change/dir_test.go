@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -31,4 +32,19 @@ func TestCloseFreesAChangeAlthoughAChildHasItsDescriptor(t *testing.T) {
 		t.Fatal(err)
 	}
 	lock().Close()
+}
+
+func TestOnlyAFinishedChangeIsSetAside(t *testing.T) {
+	tools := connect(t, "a")
+	dir := planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1"}})
+	if moved, err := SetAside(dir); moved != "" || err != nil {
+		t.Errorf("a change that has not run was moved to %q: %v", moved, err)
+	}
+	for _, want := range []string{dir + ".1", dir + ".2"} {
+		c := runUntil(t, dir, tools, "")
+		if moved, err := SetAside(dir); moved != want || err != nil {
+			t.Errorf("moved to %q, want %s: %v", moved, want, err)
+		}
+		must(t, Create(dir, c.Plan))
+	}
 }

@@ -97,9 +97,35 @@ func sharedEffects(ctx context.Context, p *staged.Plan, t Tools, now *evidence.E
 	return false, nil
 }
 
-// Try finds out what would hold a plan up later. Most changes need the ledgers only after the
-// switch, which is too late to learn of a wrong path or of records without ids.
-func Try(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) (cover.Gaps, error) {
+// Try finds out what would hold a plan up later, or what it would break. The notes are about the
+// dependents that do not stand in its way.
+func Try(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) (notes []string, gaps cover.Gaps, err error) {
+	var unseen cover.Gaps
+	if p.Kind == staged.Partitions {
+		r := &staged.Reading{Before: now, Now: now}
+		findDependents(ctx, t, p, r)
+		if unseen, err = p.CanGrow(r); err != nil {
+			return nil, nil, err
+		}
+		for _, effect := range r.Dependents.OfGrowth() {
+			notes = append(notes, effect.Text)
+		}
+		if len(r.DependentGaps) > len(unseen) {
+			notes = append(notes, "a streams application may read the topic too; not seen: "+r.DependentGaps.String())
+		}
+	}
+	if err := p.CanStop(now); err != nil {
+		return nil, nil, err
+	}
+	if gaps, err = tryLedgers(ctx, p, t, now); len(gaps) == 0 {
+		gaps = unseen
+	}
+	return notes, gaps, err
+}
+
+// tryLedgers opens the ledgers. Most changes need them only after the switch, which is too late to
+// learn of a wrong path or of records without ids.
+func tryLedgers(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) (cover.Gaps, error) {
 	o, err := options(p, t)
 	if err != nil {
 		return nil, err

@@ -27,6 +27,7 @@ func PreviewRetention(ctx context.Context, cl *kgo.Client, timeout time.Duration
 	}
 	r := &staged.Reading{Before: now, Now: now, NowMs: time.Now().UnixMilli()}
 	weigh(ctx, t, p, r)
+	findDependents(ctx, t, p, r)
 	return p.Risks(r).Lacking(now.GapsOfTopic(topic)...), nil
 }
 

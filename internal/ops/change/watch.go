@@ -29,12 +29,12 @@ type watcher struct {
 	faults     []string
 }
 
-// read takes one reading. With all, it looks for groups again.
-func (w *watcher) read(ctx context.Context, all bool) (*staged.Reading, error) {
+// read takes one reading. With switching, it looks for groups and other dependents again.
+func (w *watcher) read(ctx context.Context, switching bool) (*staged.Reading, error) {
 	p := &w.c.Plan
 	if len(p.Groups) > 0 {
 		w.groups = p.Groups
-	} else if all {
+	} else if switching {
 		w.groups = nil
 	}
 	w.listed = len(p.Groups) > 0 || w.groups == nil
@@ -68,7 +68,13 @@ func (w *watcher) read(ctx context.Context, all bool) (*staged.Reading, error) {
 	if !w.badSince.IsZero() {
 		r.BadMs = at.Sub(w.badSince).Milliseconds()
 	}
-	return r, w.complete(ctx, r)
+	if err := w.complete(ctx, r); err != nil {
+		return nil, err
+	}
+	if (p.Kind == staged.Partitions || p.Kind == staged.Retention) && (switching || w.c.State.Step == staged.Check) {
+		findDependents(ctx, w.t, p, r)
+	}
+	return r, nil
 }
 
 // complete adds what only some steps need.

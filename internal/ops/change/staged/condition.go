@@ -1,71 +1,16 @@
 package staged
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
-
-// Condition stops a change when a line has this verdict.
-type Condition struct {
-	Word line.Word `json:"verdict"`
-	// The verdict must have at least the number N and the age AgeMs.
-	N     int64 `json:"n,omitempty"`
-	AgeMs int64 `json:"age_ms,omitempty"`
-}
-
-// ParseCondition parses "STALLED", "STALLED 5m" or "UNREAD 10000".
-func ParseCondition(s string) (Condition, error) {
-	word, rest, _ := strings.Cut(strings.TrimSpace(s), " ")
-	c := Condition{Word: line.Word(strings.ToUpper(word))}
-	if !slices.Contains(line.Words(), c.Word) || c.Word == line.Idle {
-		return c, fmt.Errorf("%q is not a verdict of \"tidemark lines\"", word)
-	}
-	if rest == "" {
-		return c, nil
-	}
-	if n, err := strconv.ParseInt(rest, 10, 64); err == nil && n > 0 {
-		c.N = n
-		return c, nil
-	}
-	if d, err := moment.ParseDuration(rest); err == nil && d > 0 {
-		c.AgeMs = d.Milliseconds()
-		return c, nil
-	}
-	return c, fmt.Errorf("%q is neither a number nor a time such as 5m", rest)
-}
-
-func (c Condition) holds(f line.Finding, l *line.Line) bool {
-	if f.Word != c.Word {
-		return false
-	}
-	age := f.AgeMs
-	if f.Word == line.Unread {
-		age = l.UnreadAgeMs
-	}
-	n, _ := f.N.Get()
-	ms, _ := age.Get()
-	return n >= c.N && ms >= c.AgeMs
-}
-
-// Thresholds returns o with what the stop conditions need: without a threshold, no line is TOO-SLOW.
-func (p *Plan) Thresholds(o line.Options) line.Options {
-	for _, c := range p.StopIf {
-		if ms := cmp.Or(c.AgeMs, line.DefaultBehindMs); c.Word == line.TooSlow && (o.BehindMs <= 0 || ms < o.BehindMs) {
-			o.BehindMs = ms
-		}
-	}
-	return o
-}
 
 // always are the verdicts that stop a change without --stop-if: records are lost, or would be.
 var always = []Condition{{Word: line.BeyondEnd}, {Word: line.Replaced}, {Word: line.CommitAhead}, {Word: line.Expired}}
@@ -94,6 +39,12 @@ type Reading struct {
 	// retention gets shorter. QuarantineGaps tells why there may be more.
 	Quarantined    []Waiting
 	QuarantineGaps cover.Gaps
+	// Dependents are read for a plan, and for the readings that allow more partitions or a shorter retention.
+	// DependentGaps tells why there may be more.
+	Dependents    dependents.Set
+	DependentGaps cover.Gaps
+	// Deletable counts the offsets that a shorter retention may let a broker delete at once.
+	Deletable int64
 	// Sent is what the senders' ledgers say, before an unclean election.
 	Sent cover.Reading[Sent]
 	// SharedEffects is true if several groups read the topic, and their effects cannot be told apart.
@@ -131,8 +82,8 @@ func (p *Plan) stop(s *State, r *Reading) string {
 	if bad := p.Bad(r.Now); bad != "" && r.BadMs >= patienceMs && !p.cures(s) {
 		return bad
 	}
-	if was, is := r.Before.Find(p.Topic, 0), r.Now.Find(p.Topic, 0); was != nil && is != nil && was.TopicID != is.TopicID {
-		return p.Topic + " was deleted and created again"
+	if topic := p.replaced(s, r); topic != "" {
+		return topic + " was deleted and created again: the change is about the old topic, so abort it and plan again"
 	}
 	if n, _ := p.cut(s, r); n > p.Loss {
 		return fmt.Sprintf("CUT %d: the logs lack committed records, and %s", n, p.Allowed())

@@ -159,7 +159,8 @@ func finishedUnreported(l *line.Line) bool {
 
 // grown waits until every group has a commit in each new partition. To own it is not enough: with
 // auto.offset.reset=latest, a member that is restarted before its first commit skips what was
-// written meanwhile. Kafka takes a commit from outside only while a group has no members.
+// written meanwhile. Kafka takes a commit from outside only while a group has no members. A commit is
+// not enough either: a running group reads a partition only once a member has it.
 func (p *Plan) grown(r *Reading) Decision {
 	if n := len(r.Now.PartitionsOf(p.Topic)); n < int(p.To) {
 		return is(Waits, "%s has %d partitions, not yet %d", p.Topic, n, p.To)
@@ -169,14 +170,23 @@ func (p *Plan) grown(r *Reading) Decision {
 		partition int32
 	}
 	lines, old := map[reader]*line.Line{}, len(r.Before.PartitionsOf(p.Topic))
+	running := map[string]bool{}
 	for _, l := range p.lines(r.Now) {
 		lines[reader{l.Group, l.Partition}] = l
+		running[l.Group] = l.State != "" && !l.Stopped()
 	}
+	var idle []string
 	for _, group := range p.Readers(r.Now) {
+		if !running[group] {
+			idle = append(idle, group)
+		}
 		for partition := int32(old); partition < p.To; partition++ {
 			switch l := lines[reader{group, partition}]; {
 			case l == nil || l.Owner == "" && !l.Committed.Present():
 				return is(Waits, "%s does not read %s/%d yet", group, p.Topic, partition)
+			case l.Owner == "" && running[group]:
+				return is(Waits, "no member of %s has %s/%d yet. Members look for new partitions every metadata.max.age.ms, "+
+					"by default 5 minutes, and when one of them is restarted", group, p.Topic, partition)
 			case !l.Committed.Present() && !slices.Contains(r.FromStart, group):
 				return is(Waits, "%s has no commit in %s/%d, so a member that restarts may skip records there. Stop its members until the "+
 					"start is committed for them; or, if they have auto.offset.reset=earliest, run the change again with --from-start %s",
@@ -184,7 +194,11 @@ func (p *Plan) grown(r *Reading) Decision {
 			}
 		}
 	}
-	return is(Holds, "%d partitions, and every group reads all of them", p.To)
+	d := is(Holds, "%d partitions, and every group reads all of them", p.To)
+	if len(idle) > 0 {
+		d.Text += fmt.Sprintf(" once it has members; %s without any, first %s", words.Of(len(idle), "group"), idle[0])
+	}
+	return d
 }
 
 // DefaultRefreshMs is the default of metadata.max.age.ms in Kafka's clients, librdkafka and franz-go.

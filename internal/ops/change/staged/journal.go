@@ -52,6 +52,8 @@ type Facts struct {
 	Old map[string]*string `json:"old_settings,omitempty"`
 	// Generation is recorded at the switch to more partitions.
 	Generation *Generation `json:"routing_generation,omitempty"`
+	// NewTopicID is recorded when the senders publish to both topics. The new one may not exist earlier.
+	NewTopicID types.UUID `json:"new_topic_id,omitzero"`
 
 	// Up are the brokers that were up. If one of them fails, moves stop.
 	Up []int32 `json:"up,omitempty"`
@@ -82,6 +84,7 @@ type State struct {
 	// SwitchedAtMs is when the step Switch was done, 0 until then.
 	SwitchedAtMs int64
 	Generation   *Generation
+	NewTopicID   types.UUID
 	Moving
 }
 
@@ -167,6 +170,9 @@ func (s *State) Replay(k Kind, e Entry) {
 	}
 	if e.Generation != nil {
 		s.Generation = e.Generation
+	}
+	if !e.NewTopicID.IsZero() {
+		s.NewTopicID = e.NewTopicID
 	}
 	s.replay(e)
 	switch e.Event {

@@ -82,7 +82,7 @@ func (p *Plan) ready(s *State, r *Reading) Decision {
 	case s.Switched && (grown || p.Kind != Partitions && p.switched(r).Word == Holds):
 		return Decision{Word: Holds} // an earlier run was ended in the middle of the switch
 	case p.Kind == Partitions:
-		return p.drained(s, r)
+		return p.growable(s, r)
 	}
 	d := p.check(r)
 	if d.Word != Holds || s.Switched {
@@ -191,7 +191,9 @@ func (p *Plan) publish(r *Reading) Decision {
 	case r.Missing > 0:
 		return is(Waits, "%s lacks %s: publish them again", p.New, words.Of(r.Missing, "event"))
 	}
-	return is(Holds, "%s has every event since it began", p.New)
+	d := is(Holds, "%s has every event since it began", p.New)
+	d.NewTopicID = r.Now.Topic(p.New).ID
+	return d
 }
 
 // reconciled looks for what is missing after the change.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // Kind is a kind of change.
@@ -95,7 +96,9 @@ type Plan struct {
 	RefreshMs int64 `json:"refresh_ms,omitempty"`
 
 	Cluster string `json:"cluster"`
-	AtMs    int64  `json:"at_ms"`
+	// TopicID is zero in the plans of earlier releases, and in a cluster whose topics have no ids.
+	TopicID types.UUID `json:"topic_id,omitzero"`
+	AtMs    int64      `json:"at_ms"`
 }
 
 // Validate returns an error for the first thing that is missing or wrong.

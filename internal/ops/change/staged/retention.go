@@ -44,10 +44,15 @@ type Risk struct {
 	// AtMost bounds the uncommitted records that a broker may delete at once. It deletes whole
 	// segments, so it may be fewer.
 	AtMost int64 `json:"at_most"`
+	// State is true if the topic is a changelog of the group. Then every record counts.
+	State bool `json:"state,omitempty"`
 }
 
 // String says it for people.
 func (r Risk) String() string {
+	if r.State {
+		return fmt.Sprintf("at most %s from which the streams application %s restores its state may be deleted at once", words.Of(r.AtMost, "record"), r.Group)
+	}
 	if r.Group == "" {
 		return fmt.Sprintf("at most %s in quarantine that nobody has handled may be deleted at once", words.Of(r.AtMost, "record"))
 	}
@@ -73,7 +78,7 @@ func AtRisk(limits Limits, lines cover.Reading[[]*line.Line]) cover.Reading[[]Ri
 	var risks []Risk
 	for group, n := range lost {
 		if n > 0 {
-			risks = append(risks, Risk{group, n})
+			risks = append(risks, Risk{Group: group, AtMost: n})
 		}
 	}
 	return cover.Of(worstFirst(risks), gaps...)
@@ -152,7 +157,7 @@ func (p *Plan) Limits(r *Reading) Limits {
 	return l
 }
 
-// Risks returns what the new retention may cost the groups of a plan, and a quarantine.
+// Risks returns what the new retention may cost the groups of a plan, a quarantine, and the other dependents.
 func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
 	limits := p.Limits(r)
 	risks, gaps := AtRisk(limits, cover.Of(p.allLines(r.Now), p.groupGaps(r.Now)...)).Seen()
@@ -163,9 +168,13 @@ func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
 		}
 	}
 	if quarantine.AtMost > 0 {
-		risks = worstFirst(append(risks, quarantine))
+		risks = append(risks, quarantine)
 	}
-	return cover.Of(risks, append(gaps, r.QuarantineGaps...)...)
+	others, unseen := p.dependentsAtRisk(r)
+	if len(gaps) == 0 { // otherwise the same groups would be named twice
+		gaps = unseen
+	}
+	return cover.Of(worstFirst(append(risks, others...)), slices.Concat(gaps, r.QuarantineGaps)...)
 }
 
 // expiring checks that a shorter retention deletes no more records than allowed before a

@@ -92,6 +92,10 @@ func TestJudge(t *testing.T) {
 		{"not grown yet", Partitions, Switch, nil, Waits, "3 partitions, not yet 6"},
 		{"the group has not noticed", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) { grow(r.Now, false) }, Waits, "billing does not read orders/3 yet"},
 		{"grown", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) { grow(r.Now, true) }, Holds, "every group reads all of them"},
+		{"a commit is not enough", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) {
+			grow(r.Now, true)
+			r.Now.Groups[0].Lines[4].Owner = ""
+		}, Waits, "no member of billing has orders/4 yet"},
 		{"to own a partition is not enough", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) { owned(r) }, Waits, "billing has no commit in orders/5"},
 		{"unless the group begins at the start", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) {
 			owned(r)
@@ -194,6 +198,13 @@ func TestJudge(t *testing.T) {
 		{"a log does not answer", Partitions, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].Epochs = nil }, Open, "the log of orders/0"},
 		{"the topic is gone", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions = nil }, Open, "was deleted"},
 		{"the topic is another", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].TopicID[0] = 1 }, Halt, "created again"},
+
+		{"the plan is for another", Partitions, Stop, func(p *Plan, _ *State, _ *Reading) { p.TopicID[0] = 1 }, Halt, "created again"},
+		{"the journal is of another", Partitions, Drain, func(_ *Plan, s *State, _ *Reading) { s.Barrier.Points[0].TopicID[0] = 1 }, Halt, "created again"},
+		{"the new topic is another", DualPublish, Reconcile, func(_ *Plan, s *State, r *Reading) {
+			second(r, 0)
+			s.NewTopicID[0] = 1
+		}, Halt, "orders-2 was deleted and created again"},
 
 		{"a group may be hidden", Retention, Check, func(_ *Plan, _ *State, r *Reading) { hideGroups(r.Now) }, Open, "groups: no coordinator"},
 		{"any loss covers hidden groups", Retention, Check, func(p *Plan, _ *State, r *Reading) { hideGroups(r.Now); p.Loss = AnyLoss }, Holds, "was not counted"},
