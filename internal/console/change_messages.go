@@ -57,6 +57,11 @@ func (v *viewer) sendAgain(r *http.Request, apply bool) (preview, error) {
 	for _, name := range []string{"name", "partition", "offset", "to"} {
 		p.Fields = append(p.Fields, [2]string{name, r.FormValue(name)})
 	}
+	written := strconv.FormatInt(record.Timestamp.UnixMilli(), 10) // a topic that was created again has another record there
+	if shown := r.PostFormValue("written"); apply && shown != "" && shown != written {
+		return preview{}, errMovedOn
+	}
+	p.Fields = append(p.Fields, [2]string{"written", written})
 	return v.send(r, apply, writing{p, to, []*kgo.Record{copied}, true})
 }
 

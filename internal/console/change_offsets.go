@@ -34,14 +34,14 @@ func (v *viewer) resetOffsets(r *http.Request, apply bool) (preview, error) {
 		Title: "Move the commits of " + group, Back: link("/group", "name", group), Action: "/change/offsets", Button: "Move them",
 		Fields: [][2]string{{"group", group}, {"topic", topic}, {"to", to}, {"value", value}},
 	}
-	return v.moveCommits(ctx, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {
+	return v.moveCommits(ctx, r, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {
 		moves, err := groups.Plan(ctx, v.reader, view, strings.Fields(topic), where)
 		return moves, []string{"Understood as: " + where.String() + "."}, err
 	})
 }
 
-// moveCommits adds the moves and notes of a plan to a preview. With apply it makes them too.
-func (v *viewer) moveCommits(ctx context.Context, p preview, group string, apply bool, plan func(groups.View) ([]groups.Move, []string, error)) (preview, error) {
+// moveCommits adds the moves and notes of a plan to a preview. With apply it makes those that were shown.
+func (v *viewer) moveCommits(ctx context.Context, r *http.Request, p preview, group string, apply bool, plan func(groups.View) ([]groups.Move, []string, error)) (preview, error) {
 	view, err := groups.Load(ctx, v.reader, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return preview{}, err
@@ -62,10 +62,16 @@ func (v *viewer) moveCommits(ctx context.Context, p preview, group string, apply
 	if apply && p.Blocked != "" {
 		return preview{}, &problem{http.StatusConflict, "Nothing was changed. " + p.Blocked, "Then repeat it."}
 	}
-	if apply {
-		err = groups.Reset(ctx, v.reader, view, moves)
+	if !apply {
+		p.Fields = append(p.Fields, [2]string{"shown", groups.Shown(moves)})
+		return p, nil
 	}
-	return p, err
+	if shown := r.PostFormValue("shown"); shown != "" {
+		if moves, err = groups.AsShown(moves, shown); err != nil {
+			return preview{}, errMovedOn
+		}
+	}
+	return p, groups.Reset(ctx, v.reader, view, moves)
 }
 
 // moves adds a row for every partition, with a bar for before and after.

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 	"strconv"
 	"strings"
@@ -28,7 +29,7 @@ type planned struct {
 }
 
 // run makes the plan and returns its preview. With apply it makes the change too, unless the plan
-// is for something else than the one that was shown.
+// does more than the one that was shown.
 func (f planned) run(r *http.Request, apply bool) (preview, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), planTimeout)
 	defer cancel()
@@ -36,8 +37,9 @@ func (f planned) run(r *http.Request, apply bool) (preview, error) {
 	if err != nil {
 		return preview{}, err
 	}
+	stakes, _ := json.Marshal(plan.Stakes) // a map of numbers always encodes
 	p := preview{
-		Title: plan.Title, Back: f.back, Action: r.URL.Path, Button: f.button, Fields: [][2]string{{"basis", plan.Basis}},
+		Title: plan.Title, Back: f.back, Action: r.URL.Path, Button: f.button, Fields: [][2]string{{"basis", plan.Basis}, {"stakes", string(stakes)}},
 		Danger: plan.Dangerous(), Typed: plan.Typed, Blocked: cmp.Or(plan.Blocked, plan.Needless),
 		Notes: plan.Notes, Warnings: plan.Warnings, Head: plan.Head, Rows: plan.Rows,
 	}
@@ -52,8 +54,8 @@ func (f planned) run(r *http.Request, apply bool) (preview, error) {
 		return p, nil
 	case p.Blocked != "":
 		return p, &problem{http.StatusConflict, "Nothing was changed.", p.Blocked}
-	case r.PostFormValue("basis") != plan.Basis:
-		return p, &problem{http.StatusConflict, "Nothing was changed: the topic is not as it was in the preview.", "Go back, and look at a new preview."}
+	case !wasShown(r, plan):
+		return p, errMovedOn
 	case plan.Typed != "":
 		if err := typed(r, plan.Typed); err != nil {
 			return p, err
@@ -63,6 +65,20 @@ func (f planned) run(r *http.Request, apply bool) (preview, error) {
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(r.Context()), changeTimeout) // a browser that leaves must not stop it halfway
 	defer cancel()
 	return p, plan.Apply(ctx)
+}
+
+var errMovedOn = &problem{http.StatusConflict, "Nothing was changed: the cluster is not as it was in the preview.", "Go back, and look at a new preview."}
+
+// wasShown reports whether the preview that has sent a form has shown all that a plan does.
+func wasShown(r *http.Request, plan *admin.Plan) bool {
+	shown := plan.Stakes // a form that comes from no preview has promised nothing
+	if text := r.PostFormValue("stakes"); text != "" {
+		shown = nil
+		if json.Unmarshal([]byte(text), &shown) != nil {
+			return false
+		}
+	}
+	return plan.Within(r.PostFormValue("basis"), shown)
 }
 
 // numbers reads a field with whole numbers and commas between them. An empty one gives nil.

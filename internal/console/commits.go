@@ -88,14 +88,14 @@ func (v *viewer) restoreCommits(r *http.Request, apply bool) (preview, error) {
 		return preview{}, err
 	}
 	saved, err := json.Marshal(s) // the change takes these, however the source has moved on
-	if err != nil || len(url.QueryEscape(string(saved))) > maxBody-maxBody/16 {
+	if err != nil || len(url.QueryEscape(string(saved))) > maxBody-maxBody/6 {
 		return preview{}, errTooManyCommits
 	}
 	p := preview{
 		Title: "Set the commits of " + group, Back: "/groups", Action: "/change/commits", Button: "Set them",
 		Fields: [][2]string{{"group", group}, {"from", s.Group}, {"anytopic", anyTopic}, {"saved", string(saved)}},
 	}
-	return v.moveCommits(ctx, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {
+	return v.moveCommits(ctx, r, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {
 		return groups.PlanRestore(ctx, v.reader, view, s, anyTopic != "")
 	})
 }

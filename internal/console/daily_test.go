@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -65,6 +66,41 @@ func TestAChangeDoesNoMoreThanItsPreviewShowed(t *testing.T) {
 	}
 	s.answers("/change/create", s.previewed("/change/create", url.Values{"topic": {"empty"}}), http.StatusSeeOther)
 	s.answers("/change/delete", remove, http.StatusConflict)
+}
+
+func TestAResetToTheEndSkipsOnlyWhatItsPreviewShowed(t *testing.T) {
+	s := newSite(t, func(o *Options) { o.AllowChanges = true })
+	toEnd := url.Values{"group": {"billing"}, "topic": {"orders"}, "to": {"end"}}
+	first, stale := s.previewed("/change/offsets", toEnd), s.previewed("/change/offsets", toEnd)
+	if err := s.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("after the preview")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	s.answers("/change/offsets", first, http.StatusSeeOther)
+	s.wants("/commits/save?name=billing&as=csv", http.StatusOK, "orders,0,15\n")
+	s.answers("/change/offsets", stale, http.StatusConflict) // the commits have moved since
+}
+
+func TestAChangeThatHasBecomeHarmfulNeedsANewPreview(t *testing.T) {
+	s := newSite(t, func(o *Options) { o.AllowChanges = true })
+	forms := map[string]url.Values{
+		"/change/delete":  {"topic": {"empty"}},
+		"/change/setting": {"topic": {"empty"}, "setting": {"retention.ms"}, "value": {"60000"}},
+	}
+	shown := map[string]url.Values{}
+	for path, form := range forms {
+		shown[path] = s.previewed(path, form)
+		shown[path].Set("typed", "empty")
+	}
+	old := &kgo.Record{Topic: "empty", Timestamp: time.Now().Add(-time.Hour)}
+	if err := s.cl.ProduceSync(t.Context(), old).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for path, form := range shown {
+		s.answers(path, form, http.StatusConflict)
+	}
+	again := s.previewed("/change/delete", forms["/change/delete"])
+	again.Set("typed", "empty")
+	s.answers("/change/delete", again, http.StatusSeeOther)
 }
 
 func TestWrongFormsAreRefused(t *testing.T) {

@@ -63,13 +63,36 @@ func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change
 		return err
 	}
 	defer adm.Close()
+	warnings := losses(ctx, a, adm, r, c)
 	reqCtx, cancel := a.Request(ctx)
 	defer cancel()
 	if err := cluster.New(adm.Raw, a.Timeout).Alter(reqCtx, r, c, false); err != nil {
 		return refused(reqCtx, adm, err, r)
 	}
+	for _, text := range warnings {
+		a.Note("warning: %s", text)
+	}
 	c.Set = admin.WithoutSecrets(c.Set, NoteUnused(reqCtx, a, adm, r, c.Set))
 	return report(a, r, c)
+}
+
+// losses returns the warnings of the preview, if a change is about which records a topic keeps. It looks only briefly:
+// a full disk cannot wait for a coordinator that is down.
+func losses(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resource, c cluster.Change) []string {
+	deletes := func(name string) bool {
+		return name == "retention.ms" || name == "retention.bytes" || name == "cleanup.policy"
+	}
+	names := slices.AppendSeq(slices.Clone(c.Unset), maps.Keys(c.Set))
+	if r.Type != kmsg.ConfigResourceTypeTopic || !slices.ContainsFunc(names, deletes) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout/4)
+	defer cancel()
+	p, err := admin.PlanSettings(ctx, cluster.New(adm.Raw, a.Timeout), a.Timeout, r, c)
+	if err != nil {
+		return nil // the change itself meets the error, if it matters
+	}
+	return p.Warnings
 }
 
 // NoteUnused says which of the settings that were just set the cluster only stores. The

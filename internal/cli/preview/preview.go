@@ -81,34 +81,69 @@ func Apply(ctx context.Context, a *app.App, p *admin.Plan) error {
 
 // Review is Run up to the answer. It returns an error unless the plans may be applied, or have been
 // shown for --dry-run.
+//
+// The cluster goes on while a person thinks. So the plans are made again after the answer, and if
+// they would do more than was shown, the person is asked again.
 func Review(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what string, planners ...Planner) ([]*admin.Plan, error) {
-	var plans []*admin.Plan
-	for _, planner := range planners {
+	makePlan := func(planner Planner) (*admin.Plan, error) {
 		limited, cancel := context.WithTimeout(ctx, 3*a.Timeout) // a plan takes several readings
+		defer cancel()
 		p, err := planner(limited, r)
-		cancel()
 		if err != nil {
 			return nil, app.From(err)
 		}
 		if p.Blocked != "" {
 			return nil, app.Refused("%s is refused. %s", what, p.Blocked)
 		}
+		return p, nil
+	}
+	var plans []*admin.Plan
+	for _, planner := range planners {
+		p, err := makePlan(planner)
+		if err != nil {
+			return nil, err
+		}
 		plans = append(plans, p)
 	}
+	for {
+		if err := present(a, f, what, plans); err != nil || f.Yes || f.DryRun {
+			return plans, err
+		}
+		moved := false
+		for i, shown := range plans {
+			if len(shown.Stakes) == 0 || shown.Needless != "" {
+				continue
+			}
+			now, err := makePlan(planners[i])
+			if err != nil {
+				return nil, err
+			}
+			plans[i] = now
+			moved = moved || !now.Within(shown.Basis, shown.Stakes)
+		}
+		if !moved {
+			return plans, nil
+		}
+		a.Note("Nothing was changed yet: the cluster is not as it was in that preview.")
+	}
+}
+
+// present shows plans, and asks unless f says otherwise.
+func present(a *app.App, f Flags, what string, plans []*admin.Plan) error {
 	switch {
 	case f.DryRun && a.JSON():
-		return plans, a.Emit(result{false, plans})
+		return a.Emit(result{false, plans})
 	case f.DryRun:
 		show(a, a.Where(), plans)
 		a.Note("nothing was changed")
-		return plans, nil
+		return nil
 	case !f.Yes || !a.JSON():
 		show(&app.App{Out: a.Err}, a.Where(), plans) // beside the question, wherever the result goes
 	}
 	if f.Yes {
-		return plans, nil
+		return nil
 	}
-	return plans, ask(a, what, plans)
+	return ask(a, what, plans)
 }
 
 func show(a *app.App, where string, plans []*admin.Plan) {

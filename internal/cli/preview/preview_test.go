@@ -1,12 +1,15 @@
 package preview
 
 import (
+	"context"
 	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 func TestALossNeedsEachNameTyped(t *testing.T) {
@@ -26,6 +29,26 @@ func TestALossNeedsEachNameTyped(t *testing.T) {
 		a := &app.App{In: strings.NewReader(c.typed), Err: io.Discard, Interactive: true}
 		if err := ask(a, "it", c.plans); app.Code(err) != c.code {
 			t.Errorf("%q: %v, want exit code %d", c.typed, err, c.code)
+		}
+	}
+}
+
+func TestAPersonIsAskedAgainIfThePlanHasBecomeWorse(t *testing.T) {
+	for _, c := range []struct {
+		records   []int64 // what each plan deletes
+		questions int
+	}{{[]int64{10, 10}, 1}, {[]int64{10, 4}, 1}, {[]int64{10, 510, 510}, 2}} {
+		var said strings.Builder
+		typed := iotest.OneByteReader(strings.NewReader("yes\nyes\n")) // a terminal has no line before its question
+		a := &app.App{In: typed, Err: &said, Interactive: true}
+		left := c.records
+		_, err := Review(t.Context(), a, nil, Flags{}, "it", func(context.Context, *cluster.Reader) (*admin.Plan, error) {
+			p := &admin.Plan{Stakes: admin.Stakes{"records": left[0]}}
+			left = left[1:]
+			return p, nil
+		})
+		if err != nil || len(left) > 0 || strings.Count(said.String(), "Type yes") != c.questions {
+			t.Errorf("%v: %v\n%s", c.records, err, &said)
 		}
 	}
 }

@@ -30,7 +30,11 @@ func emptyCommand(a *app.App) *cobra.Command {
 				return app.Usage("--before is empty").Fix("leave it out to delete all records")
 			}
 			return preview.Run(cmd.Context(), a, flags, "emptying "+e.Topic, func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
-				return admin.PlanEmpty(ctx, r, e)
+				p, err := admin.PlanEmpty(ctx, r, e)
+				if err == nil {
+					e.Basis = p.Basis // the plan after the question spares what has come since
+				}
+				return p, err
 			})
 		},
 	}

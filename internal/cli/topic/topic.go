@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -157,10 +158,22 @@ func grow(cmd *cobra.Command, a *app.App, name string, partitions int32, dry boo
 	}); err != nil {
 		return err
 	}
+	warnOfGrowth(cmd.Context(), a, name)
 	if a.JSON() {
 		return a.Emit(map[string]any{"topic": name, "partitions": partitions})
 	}
 	a.Printf("topic %s has %s\n", name, words.Of(int64(partitions), "partition"))
 	a.Note("note: from now on producers may send a key to another partition than before")
 	return nil
+}
+
+// warnOfGrowth names what the new partitions of a topic have broken. They are there, so nothing here is an error.
+func warnOfGrowth(ctx context.Context, a *app.App, name string) {
+	_ = a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
+		set, _ := dependents.Find(ctx, r, name).Seen() // --dry-run names what cannot be seen
+		for _, text := range dependents.Broken(set.OfGrowth()) {
+			a.Note("warning: %s", text)
+		}
+		return nil
+	})
 }

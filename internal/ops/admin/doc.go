@@ -4,5 +4,6 @@
 //
 // Invariants: making a plan changes nothing. A plan names what it could not count, and never calls
 // that zero. Plan.Apply does no more than the plan has shown: it deletes a topic by its id, and
-// records only up to the offsets that were read for the plan.
+// records only up to the offsets that were read for the plan. After a question, the plan is made again,
+// and is applied only if it is Within the one that was shown.
 package admin

@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -105,6 +106,7 @@ func preferred(l cluster.Layout) *Plan {
 		p.row(id, words.Count(now[id]), words.Count(then[id]))
 	}
 	p.count("partitions_moving", int64(moving))
+	p.stake("leaders", int64(moving))
 	p.count("partitions_not_in_sync", int64(stuck))
 	if moving == 0 {
 		p.Needless = "No leader would change among the " + words.Of(all, "partition") + " that were seen."
@@ -145,15 +147,16 @@ func PlanUnclean(ctx context.Context, r *cluster.Reader, topic string, partition
 	for i, got := range cluster.Each(brokers, func(id int32) cover.Reading[map[cluster.TopicPartition]int64] { return r.LogEnds(ctx, id, asked) }) {
 		ends[brokers[i]], _ = got.Seen() // a broker lacks the partitions of others; the table says where it matters
 	}
-	readers, unread := readersOf(ctx, r, topic)
-	p.Gaps = append(p.Gaps, unread...)
-	p.apply = elect(r, cluster.Unclean, p.unclean(topic, leaderless, ends, readers))
+	d, _ := dependents.Find(ctx, r, topic).Seen() // only commits count here
+	p.Gaps = append(p.Gaps, d.UnseenReaders...)
+	p.apply = elect(r, cluster.Unclean, p.unclean(topic, leaderless, ends, d.Readers))
+	p.stakeGaps()
 	return p, nil
 }
 
 // unclean counts what an unclean election loses at least, and returns the partitions that can get a
 // leader. ends has an entry for each broker that is up.
-func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[int32]map[cluster.TopicPartition]int64, readers []reader) (elected []cluster.TopicPartition) {
+func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[int32]map[cluster.TopicPartition]int64, readers []dependents.Reader) (elected []cluster.TopicPartition) {
 	p.Head = []string{"Partition", "Would lead", "Its log ends at", "Furthest replica that is up", "Highest commit"}
 	up := func(id int32) bool { _, ok := ends[id]; return ok }
 	var lost int64
@@ -165,6 +168,7 @@ func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[in
 			continue
 		}
 		elected = append(elected, place)
+		p.stake(fmt.Sprintf("%v led by %d", place, leader), 1)
 		end, told := ends[leader][place]
 		if !told {
 			p.row(at.ID, leader, "?", "?", "?")
@@ -178,7 +182,7 @@ func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[in
 			}
 		}
 		for _, g := range readers {
-			committed = max(committed, g.commits[at.ID])
+			committed = max(committed, g.Commits[at.ID])
 		}
 		if lost += max(0, committed-end); best != leader {
 			p.warn("For %s, broker %d has %s more than broker %d. Stop broker %d first to keep them.", place, best, words.Of(ends[best][place]-end, "offset"), leader, leader)
@@ -192,6 +196,7 @@ func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[in
 	}
 	p.count("partitions", int64(len(elected)))
 	p.count("offsets_lost_at_least", lost)
+	p.stake("offsets", lost)
 	p.warn("All that the new leaders lack is lost for good, also when a complete replica returns. Groups have committed %s of that; nobody here knows how much more was acknowledged.", words.Of(lost, "offset"))
 	p.note("With the ledgers of the senders, \"tidemark change plan\" bounds the loss and keeps evidence.")
 	p.Done = "elected a leader for " + words.Of(len(elected), "partition") + " of " + topic

@@ -73,7 +73,11 @@ func PlanEmpty(ctx context.Context, r *cluster.Reader, e Emptying) (*Plan, error
 	if open > 0 {
 		p.warn("In %s that cuts into a transaction that is still open.", words.Of(open, "partition"))
 	}
-	p.countUncommitted(ctx, r, e.Topic, doomed, true, "That includes %s that %s has not committed.")
+	d := p.dependentsOf(ctx, r, e.Topic)
+	p.tell(d.OfLoss())
+	p.countUncommitted(d, doomed, true, "That includes %s that %s has not committed.")
+	p.stakeUncommitted(d, doomed, false)
+	p.stakeGaps()
 	p.Done = "deleted " + atMost(doomed.len(), true) + " of " + e.Topic
 	p.apply = func(ctx context.Context) error { return deleteRecords(ctx, r, t, doomed) }
 	return p, nil

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -50,6 +51,7 @@ func PlanDeleteGroup(ctx context.Context, r *cluster.Reader, group string) (*Pla
 		name := cluster.TopicPartition{Topic: at.Topic, Partition: at.Partition}.String()
 		if at.Committed != nil {
 			commits++
+			p.stake(fmt.Sprintf("the commit %d in %s", *at.Committed, name), 1)
 		}
 		if at.Unread {
 			unread = append(unread, name)
@@ -65,6 +67,7 @@ func PlanDeleteGroup(ctx context.Context, r *cluster.Reader, group string) (*Pla
 	if p.Gaps = r.HiddenTopics(ctx, nil); len(unread) > 0 {
 		p.Gaps = append(p.Gaps, cover.Gap{Cause: cover.NotRead, What: strings.Join(unread[:min(len(unread), maxNamed)], ", "), Why: "the offsets could not be read"})
 	}
+	p.stakeGaps()
 	whole := len(p.Gaps) == 0
 	if whole {
 		p.count("commits", commits)

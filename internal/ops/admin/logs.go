@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -76,74 +77,34 @@ func describe(ctx context.Context, r *cluster.Reader, what, name string) (*clust
 	return t, l.Nodes, cluster.Failed(t.Err, "%s", what)
 }
 
-// allGroups reads every group.
-func allGroups(ctx context.Context, r *cluster.Reader) ([]cluster.Group, cover.Gaps) {
-	reading, err := r.Groups(ctx)
-	if err != nil {
-		return nil, cover.Gaps{cluster.GapOf("the groups", err)}
-	}
-	listed, gaps := reading.Seen()
-	var names []string
-	for _, g := range listed {
-		names = append(names, g.Name)
-	}
-	groups, unread := r.ReadGroups(ctx, names).Seen()
-	return groups, append(gaps, unread...)
-}
-
-// reader is a group that reads a topic.
-type reader struct {
-	name    string
-	members int
-	commits map[int32]int64
-}
-
-// readersOf returns the groups that have a commit in a topic, or a member that reads it.
-func readersOf(ctx context.Context, r *cluster.Reader, topic string) ([]reader, cover.Gaps) {
-	groups, gaps := allGroups(ctx, r)
-	groups = slices.DeleteFunc(groups, func(g cluster.Group) bool { return g.Err != nil }) // they are among the gaps
-	r.FlagForeign(ctx, groups)
-	var found []reader
-	for _, g := range groups {
-		if g.Err != nil { // no commit shows its progress
-			gaps = append(gaps, cluster.GapOf("group "+g.Name, g.Err))
-		}
-		one := reader{name: g.Name, commits: map[int32]int64{}}
-		for _, c := range g.Commits {
-			if c.Topic == topic && c.Err == nil {
-				one.commits[c.Partition] = c.Offset
-			}
-		}
-		for _, m := range g.Members {
-			if slices.Contains(m.Subscribed, topic) || slices.ContainsFunc(m.Assigned, func(s cluster.Share) bool { return s.Topic == topic }) {
-				one.members++
-			}
-		}
-		if one.members > 0 || len(one.commits) > 0 {
-			found = append(found, one)
+// dependentsOf finds what depends on a topic, and notes what could not be seen of that.
+func (p *Plan) dependentsOf(ctx context.Context, r *cluster.Reader, topic string) *dependents.Set {
+	set, gaps := dependents.Find(ctx, r, topic).Seen()
+	for _, gap := range gaps {
+		if !slices.Contains(p.Gaps, gap) {
+			p.Gaps = append(p.Gaps, gap)
 		}
 	}
-	return found, gaps
+	return &set
 }
 
-// uncommitted counts the offsets in some spans that the group has not committed.
-func (g reader) uncommitted(in spans) (n int64) {
+// uncommitted counts the offsets in some spans that a group has not committed.
+func uncommitted(g dependents.Reader, in spans) (n int64) {
 	for p, s := range in {
-		n += span{max(s.start, g.commits[p]), s.end}.len()
+		n += span{max(s.start, g.Commits[p]), s.end}.len()
 	}
 	return n
 }
 
 // countUncommitted warns of each group that has not committed all of some spans. The sentence takes
 // a number of records and the group. whole tells that the spans lack nothing.
-func (p *Plan) countUncommitted(ctx context.Context, r *cluster.Reader, topic string, in spans, whole bool, sentence string) {
-	readers, gaps := readersOf(ctx, r, topic)
+func (p *Plan) countUncommitted(d *dependents.Set, in spans, whole bool, sentence string) {
 	behind, members := map[string]int64{}, 0
-	for _, g := range readers {
-		if n := g.uncommitted(in); n > 0 {
-			behind[g.name] = n
+	for _, g := range d.Readers {
+		if n := uncommitted(g, in); n > 0 {
+			behind[g.Group] = n
 		}
-		members += g.members
+		members += g.Members
 	}
 	names := slices.SortedFunc(maps.Keys(behind), func(a, b string) int { return cmp.Or(cmp.Compare(behind[b], behind[a]), cmp.Compare(a, b)) })
 	for _, name := range names[:min(len(names), maxNamed)] {
@@ -155,15 +116,26 @@ func (p *Plan) countUncommitted(ctx context.Context, r *cluster.Reader, topic st
 	if members > 0 {
 		p.note("It is being read by %s.", words.Of(members, "consumer"))
 	}
-	if p.Gaps = append(p.Gaps, gaps...); len(gaps) > 0 || !whole {
+	if len(d.UnseenReaders) > 0 || !whole {
 		return
 	}
 	p.count("groups_behind", int64(len(names)))
 	switch {
-	case len(readers) == 0:
+	case len(d.Readers) == 0:
 		p.note("No group reads it.")
 	case len(names) == 0:
 		p.note("Every group that reads it has committed these records.")
+	}
+}
+
+// stakeUncommitted bounds what each group loses with some spans. growing tells that the plan has warned of more.
+func (p *Plan) stakeUncommitted(d *dependents.Set, in spans, growing bool) {
+	for _, g := range d.Readers {
+		if growing {
+			p.stake("group "+g.Group, unbounded)
+		} else {
+			p.stake("group "+g.Group, uncommitted(g, in))
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -212,7 +213,7 @@ func (p *Plan) whoIsLimited(ctx context.Context, r *cluster.Reader, e Entity, re
 	if e.ClientID == nil || *e.ClientID == Default {
 		return
 	}
-	groups, gaps := allGroups(ctx, r)
+	groups, gaps := dependents.AllGroups(ctx, r)
 	members := 0
 	for _, g := range groups {
 		for _, m := range g.Members {

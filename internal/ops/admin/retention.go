@@ -80,6 +80,9 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 		}
 	}
 	if len(shorter) == 0 {
+		if p.Typed != "" {
+			p.tell(p.dependentsOf(ctx, r, topic).OfLoss())
+		}
 		return
 	}
 	reading, err := change.PreviewRetention(ctx, r.Client(), timeout, topic, shorter)
@@ -89,6 +92,9 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 	}
 	for _, risk := range risks[:min(len(risks), maxNamed)] {
 		p.warn("A%s.", strings.TrimPrefix(risk.String(), "a"))
+	}
+	for _, risk := range risks {
+		p.stake("group "+risk.Group, 1) // the number grows as the records get older
 	}
 	if len(risks) > maxNamed {
 		p.warn("%s may lose records.", words.Of(len(risks)-maxNamed, "more group"))
@@ -169,6 +175,7 @@ func (p *Plan) weigh(ctx context.Context, r *cluster.Reader, e edit, topics []st
 		p.count(name, sum)
 	}
 	if names := slices.Sorted(maps.Keys(over)); sum > 0 {
+		p.stake("topics beyond "+e.name, int64(len(names)))
 		p.warn("Beyond that limit now: %s, in %s (%s).", amount(sum), words.Of(len(names), "topic"), strings.Join(names[:min(len(names), maxNamed)], ", "))
 	}
 	return sum > 0 || len(gaps) > 0

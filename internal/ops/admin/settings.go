@@ -48,6 +48,7 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 		shown := WithoutSecrets(map[string]string{name: e.after}, now)[name]
 		if p.row(name, withWords(name, WithoutSecrets(map[string]string{name: e.before}, now)[name]), withWords(name, shown)); changes {
 			edits = append(edits, e)
+			p.stake(strings.Join(p.Rows[len(p.Rows)-1], " "), 1) // the row has no secrets
 		}
 	}
 	if err := r.Alter(ctx, of, c, true); err != nil {
@@ -61,9 +62,13 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 	switch of.Type {
 	case kmsg.ConfigResourceTypeTopic:
 		p.weighTopic(ctx, r, timeout, of.Name, edits)
+		if t, _, err := describe(ctx, r, "change "+of.String(), of.Name); err == nil {
+			p.stake("topic "+t.ID.String(), 1)
+		}
 	case kmsg.ConfigResourceTypeBroker:
 		p.weighBrokers(ctx, r, whose, edits)
 	}
+	p.stakeGaps()
 	return p, nil
 }
 

@@ -135,10 +135,18 @@ func PlanGrow(ctx context.Context, r *cluster.Reader, topic string, partitions i
 	p.note("It has %s and gets %s. It cannot shrink again.", words.Of(have, "partition"), words.Count(partitions-have)+" more")
 	p.warn("About %d %% of all keys will go to another partition than before. Old records stay where they are.", moving)
 	p.note("A consumer with auto.offset.reset=latest skips what reaches a new partition before it notices that partition.")
-	p.note("If the order of a key's records matters, use \"tidemark change\" instead.")
 	logs, gaps := r.Bounds(ctx, topic).Seen()
 	p.Gaps = gaps
-	p.countUncommitted(ctx, r, topic, spansOf(logs, topic), len(gaps) == 0, "Newer records of a key can overtake %s that %s has not committed.")
+	d := p.dependentsOf(ctx, r, topic)
+	if p.tell(d.OfGrowth()) {
+		p.Typed = topic
+		p.note("A new topic avoids that: see \"tidemark change plan dual-publish\".")
+	} else {
+		p.note("If the order of a key's records matters, use \"tidemark change\" instead.")
+	}
+	p.countUncommitted(d, spansOf(logs, topic), len(gaps) == 0, "Newer records of a key can overtake %s that %s has not committed.")
+	p.stake("keys that move", moving)
+	p.stakeGaps()
 	return p, nil
 }
 
@@ -193,12 +201,19 @@ func PlanDelete(ctx context.Context, r *cluster.Reader, topic string) (*Plan, er
 		p.count("records_at_most", all.len())
 	}
 	p.warn("This deletes %s with %s, its settings, and the commits of all groups in it.", words.Of(len(t.Partitions), "partition"), atMost(all.len(), whole))
-	p.countUncommitted(ctx, r, topic, all, whole, "That includes %s that %s has not committed.")
+	d := p.dependentsOf(ctx, r, topic)
+	p.countUncommitted(d, all, whole, "That includes %s that %s has not committed.")
+	p.tell(d.OfDeletion())
+	p.stake("records", all.len())
 	if old, unread := olderThan(ctx, r, logs, time.Now().Add(-lately)); len(unread) > 0 {
 		p.Gaps = append(p.Gaps, unread...)
 	} else if fresh := all.len() - old[topic].len(); fresh > 0 {
-		p.warn("It got %s in the last hour. A producer that still runs fails, or creates the topic again.", atMost(fresh, whole))
+		p.warn("It got %s in the last hour, and all that comes until the deletion goes too. "+
+			"A producer that still runs fails, or creates the topic again.", atMost(fresh, whole))
+		p.stake("records", unbounded)
 	}
+	p.stakeUncommitted(d, all, p.Stakes["records"] == unbounded)
+	p.stakeGaps()
 	if dirs, unread := r.LogDirs(ctx, nodes.IDs()).Seen(); len(unread) == 0 { // the size is no harm, so it leaves no gap
 		var size int64
 		for _, d := range dirs {

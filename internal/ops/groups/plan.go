@@ -46,6 +46,8 @@ type Move struct {
 	FinishedAhead int64 `json:"finished_ahead,omitempty"`
 	// Metadata is committed with After.
 	Metadata string `json:"-"`
+
+	topicID string
 }
 
 // move computes the new offset of a partition. A target outside the log is replaced by
@@ -55,7 +57,7 @@ func (t Target) move(r Position, at func(Position) (int64, error)) (Move, error)
 	if r.LogStart == nil || r.LogEnd == nil {
 		return Move{}, &cluster.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New(r.Problem), Fix: "leave it out with --topic"}
 	}
-	m := Move{Topic: r.Topic, Partition: r.Partition, Before: r.Committed, LogStart: *r.LogStart, LogEnd: *r.LogEnd}
+	m := Move{Topic: r.Topic, Partition: r.Partition, Before: r.Committed, LogStart: *r.LogStart, LogEnd: *r.LogEnd, topicID: r.TopicID}
 	want := t.N
 	switch t.Kind {
 	case moment.Offset:

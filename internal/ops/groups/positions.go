@@ -18,7 +18,9 @@ import (
 
 // Position is the state of a group in one partition. Numbers that are unknown are nil.
 type Position struct {
-	Topic     string `json:"topic"`
+	Topic string `json:"topic"`
+	// TopicID lets a restore from this JSON tell whether the topic is still the same.
+	TopicID   string `json:"topic_id,omitempty"`
 	Partition int32  `json:"partition"`
 	LogStart  *int64 `json:"log_start"`
 	Committed *int64 `json:"committed"`
@@ -125,6 +127,9 @@ func withLogs(logs *logbounds.Bounds, seen map[string]map[int32]*Position) []Pos
 }
 
 func (r *Position) logs(logs *logbounds.Bounds) {
+	if id := logs.Topics[r.Topic].ID; !id.IsZero() {
+		r.TopicID = id.String()
+	}
 	start, err := logs.Find(logs.LogStart, r.Topic, r.Partition)
 	end, endErr := logs.Find(logs.HighWatermark, r.Topic, r.Partition)
 	if err = cmp.Or(err, endErr); err != nil {

@@ -165,7 +165,7 @@ func PlanRestore(ctx context.Context, from *cluster.Reader, v View, s Saved, any
 	l, _ := reading.Seen() // a topic that is not described has no id that fits
 	for _, r := range rows {
 		o := saved[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]
-		if t := l.Topic(r.Topic); o.TopicID != "" && !anyTopic && (t == nil || t.ID.String() != o.TopicID) {
+		if !anyTopic && s.isOfOther(o, &l) {
 			return nil, nil, &cluster.Error{What: "topic " + r.Topic, Err: ErrOtherTopic, Fix: "if its records have the same offsets, ignore the ids of topics"}
 		}
 		m, err := Target{Place: moment.Place{Kind: moment.Offset, N: o.Committed}}.move(r, nil)
@@ -178,6 +178,15 @@ func PlanRestore(ctx context.Context, from *cluster.Reader, v View, s Saved, any
 		moves = append(moves, m)
 	}
 	return moves, s.notes(now, saved), nil
+}
+
+// isOfOther reports whether an offset is known to be from another topic than the one that has its name now.
+func (s Saved) isOfOther(o SavedOffset, now *cluster.Layout) bool {
+	if o.TopicID == "" {
+		return s.ClusterID != "" && s.ClusterID != now.ID
+	}
+	t := now.Topic(o.Topic)
+	return t == nil || t.ID.String() != o.TopicID
 }
 
 func (s Saved) notes(now []Position, saved map[cluster.TopicPartition]SavedOffset) (notes []string) {
