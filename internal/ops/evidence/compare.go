@@ -265,6 +265,10 @@ func (c comparison) assignment() Check {
 		}
 	}
 	c.pairs(func(name string, was, is *Partition) {
+		if was.TopicID != is.TopicID && !told[was.Topic] {
+			told[was.Topic] = true
+			k.add(Open, "%s has an id in only one evidence, so it may be another topic", was.Topic)
+		}
 		if !slices.Equal(was.Replicas, is.Replicas) {
 			k.weaker(len(is.Replicas) < len(was.Replicas), "%s: %s -> %s", name, set(was.Replicas), set(is.Replicas))
 		}

@@ -195,7 +195,19 @@ func TestCompare(t *testing.T) {
 		}, "effects unknown: billing orders/2: a reading failed, so its effects cannot be compared\n"},
 		"effects undone": {func(_, after *Evidence) { commit(after, 1423, 1423, 1420) }, "effects finding: billing orders/2: SET BACK 3, from 1423 to 1420\neffects finding: billing orders/2: COMMIT-AHEAD 3\n"},
 		"effects unknown": {func(before, _ *Evidence) { before.Groups[0].Lines[0].Effect = Offset{} },
-			"effects unknown: billing: where its effects stood is not known: name them with --effects\n"},
+			"effects unknown: billing: where its effects stood is not known: name them with --effects in both evidences\n"},
+		"nobody has asked about effects": {func(before, after *Evidence) {
+			for _, e := range []*Evidence{before, after} {
+				e.Groups[0].Lines[0].Effect, e.Groups[0].Lines[0].EffectSource = Offset{}, ""
+			}
+		}, "effects info: billing does not report them; --effects compares them\n"},
+		"the old records are done": {func(before, _ *Evidence) {
+			commit(before, 1400, 1423, 1400)
+			before.Groups[0].Lines[0].CommitAgeMs = boundary.At(123_000)
+		}, "committed info: no group has lost a commit or a record, and none is stalled\n" +
+			"committed info: billing: oldest unfinished record 2m3s -> none\n"},
+		"an id in only one": {func(before, _ *Evidence) { before.Partitions[0].TopicID = types.UUID{} },
+			"assignment unknown: orders has an id in only one evidence, so it may be another topic\n"},
 	} {
 		before, after := healthy(), healthy()
 		c.change(before, after)

@@ -149,6 +149,7 @@ func (c comparison) commits() Check {
 			if back, known := was.Committed.Minus(is.Committed); known && back > 0 {
 				k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Committed, is.Committed)
 			}
+			c.passedByRetention(&k, was, is)
 			if between := c.after.Manifest.FromMs - c.before.Manifest.ToMs; between >= line.DefaultStalledMs && mayBeStalled(was, is) {
 				k.add(Open, "%s may be stalled: records wait, and its commit %v is that of %s before", name, is.Committed, line.Age(boundary.At(between)))
 			}
@@ -161,6 +162,7 @@ func (c comparison) commits() Check {
 			k.add(Open, "%s: after, %s", lineName(l), strings.Join(l.Unknown, ", "))
 		}
 	})
+	c.ages(&k)
 	return k
 }
 
@@ -182,6 +184,11 @@ func mayBeStalled(was, is *line.Line) bool {
 	return waiting > 0 && (waited > 0 || age >= line.DefaultStalledMs)
 }
 
+// hasLedger reports whether somebody has asked about the effects of a line. A change keeps no copy of its ledgers.
+func (e *Evidence) hasLedger(l *line.Line) bool {
+	return e.Manifest.Files[EffectsFile] != "" || l.EffectSource == "effects"
+}
+
 func (c comparison) effects() Check {
 	k := Check{Name: "effects", Good: "none is undone, and no commit is ahead of them"}
 	unknown := map[string]bool{}
@@ -195,7 +202,11 @@ func (c comparison) effects() Check {
 			k.add(Open, "%s: a reading failed, so its effects cannot be compared", name)
 		case !known && !unknown[was.Group]:
 			unknown[was.Group] = true
-			k.add(Open, "%s: where its effects stood is not known: name them with --effects", was.Group)
+			if c.before.hasLedger(was) || c.after.hasLedger(is) {
+				k.add(Open, "%s: where its effects stood is not known: name them with --effects in both evidences", was.Group)
+			} else {
+				k.add(Info, "%s does not report them; --effects compares them", was.Group)
+			}
 		case known && back > 0:
 			k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Effect, is.Effect)
 		}

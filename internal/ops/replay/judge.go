@@ -139,6 +139,8 @@ func Judge(p boundary.Point, takenMs int64, l Log, nowMs int64) Verdict {
 		return v.is(BeyondEnd, beyond)
 	case gone > 0:
 		return v.is(Gone, gone)
+	case p.TopicID != l.TopicID && next > 0 && (p.Mark == nil || l.Before == nil || *l.Before != *p.Mark):
+		return v.unknown("neither an id nor a record shows that the position is one of this very topic")
 	case gone < 0 && (!epochs && p.LeaderEpoch >= 0 || l.MarkUnread):
 		return v.unknown("the broker did not tell whether records before the position were replaced")
 	case l.Cleanup == "":

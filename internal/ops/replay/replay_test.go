@@ -22,11 +22,15 @@ func TestJudge(t *testing.T) {
 		n      Offset
 		left   Offset
 	}{
-		"everything is there":      {func(*boundary.Point, *Log) {}, Whole, Offset{}, at(70 * hour)},
-		"kept for ever":            {func(_ *boundary.Point, l *Log) { l.RetentionMs = at(-1) }, Whole, Offset{}, Offset{}},
-		"nothing came since":       {func(_ *boundary.Point, l *Log) { l.End, l.After = at(90), nil }, Whole, Offset{}, Offset{}},
-		"retention was faster":     {func(_ *boundary.Point, l *Log) { l.Start = at(120) }, Gone, at(30), Offset{}},
-		"deleted and made again":   {func(_ *boundary.Point, l *Log) { l.TopicID = types.UUID{2} }, OtherTopic, Offset{}, Offset{}},
+		"everything is there":    {func(*boundary.Point, *Log) {}, Whole, Offset{}, at(70 * hour)},
+		"kept for ever":          {func(_ *boundary.Point, l *Log) { l.RetentionMs = at(-1) }, Whole, Offset{}, Offset{}},
+		"nothing came since":     {func(_ *boundary.Point, l *Log) { l.End, l.After = at(90), nil }, Whole, Offset{}, Offset{}},
+		"retention was faster":   {func(_ *boundary.Point, l *Log) { l.Start = at(120) }, Gone, at(30), Offset{}},
+		"deleted and made again": {func(_ *boundary.Point, l *Log) { l.TopicID = types.UUID{2} }, OtherTopic, Offset{}, Offset{}},
+		"only its name is known": {func(p *boundary.Point, _ *Log) { p.TopicID = types.UUID{} }, Unknown, Offset{}, Offset{}},
+		"a record stands in for the id": {func(p *boundary.Point, l *Log) {
+			p.TopicID, p.Mark, l.Before = types.UUID{}, &boundary.Mark{Offset: 89, TimeMs: 1}, &boundary.Mark{Offset: 89, TimeMs: 1}
+		}, Whole, Offset{}, at(70 * hour)},
 		"cut by an election":       {func(_ *boundary.Point, l *Log) { l.EpochEnd = at(88) }, Replaced, at(2), Offset{}},
 		"cut, and nothing written": {func(_ *boundary.Point, l *Log) { l.End = at(89) }, BeyondEnd, at(1), Offset{}},
 		"cut, and expired since":   {func(_ *boundary.Point, l *Log) { l.EpochEnd, l.Start = at(88), at(100) }, Gone, at(10), Offset{}},
