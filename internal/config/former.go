@@ -66,7 +66,7 @@ func (l *loader) formerPlaces() places {
 func (l *loader) keepFormerPlaces() {
 	now, former := l.places(), l.formerPlaces()
 	leavesRecords := !l.anyFormatted(now.data) && l.anyFormatted(former.data)
-	leavesMetadata := slices.ContainsFunc(former.data, now.uses) && l.hasVoted(former.metadata) && !l.hasVoted(now.metadata)
+	leavesMetadata := slices.ContainsFunc(former.data, now.uses) && l.hasMetadataLog(former.metadata) && !l.hasMetadataLog(now.metadata)
 	if !leavesRecords && !leavesMetadata {
 		for _, dir := range former.data {
 			if !now.uses(dir) && l.anyFormatted([]string{dir}) {
@@ -87,7 +87,10 @@ func (l *loader) keepFormerPlaces() {
 	}
 }
 
-// hasVoted reports whether dir has the metadata log of a controller. A broker can fetch its own again.
-func (l *loader) hasVoted(dir string) bool {
-	return dir != "" && l.exists(path.Join(dir, "__cluster_metadata-0", "quorum-state"))
+// hasMetadataLog reports whether dir has the metadata log of a controller, or that of a broker. No node begins a new
+// one beside it.
+func (l *loader) hasMetadataLog(dir string) bool {
+	return dir != "" && slices.ContainsFunc([]string{"quorum-state", "partition.metadata"}, func(name string) bool {
+		return l.exists(path.Join(dir, "__cluster_metadata-0", name))
+	})
 }

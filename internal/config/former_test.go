@@ -35,6 +35,8 @@ func TestNodeStaysWhereAnEarlierReleasePutItsData(t *testing.T) {
 		{"data in both places", used("/old", "/new"), "log.dirs=/old", "KAFKA_LOG_DIRS=/new", "/new", "/new", "/old holds the data of a node, which is not used"},
 		{"data that has been moved", used("/new"), "log.dirs=/old", "KAFKA_LOG_DIRS=/new", "/new", "/new", ""},
 		{"an own variable", used("/old"), "log.dirs=/old", "KAFKA_LOG_DIRS=/new TIDEMARK_LOG_DIRS=/new", "/new", "/new", ""},
+		{"the log of a broker", disk{"/old/meta.properties": "", "/old/__cluster_metadata-0/partition.metadata": ""},
+			"log.dirs=/old", "KAFKA_METADATA_LOG_DIR=/new", "/old", "/old", "metadata.log.dir=/new is not in force"},
 		{"a new disk for the metadata", disk{"/old/meta.properties": ""}, "log.dirs=/old", "KAFKA_METADATA_LOG_DIR=/new", "/old", "/new", ""},
 	} {
 		src := tc.files.with(tc.env)

@@ -25,7 +25,8 @@ import (
 //
 // A new cluster looks the same from inside. It is known by the answer of every other voter
 // that its log is empty too. A majority would not do: a voter that was never started and one
-// with a new disk would begin a second history beside that of the third.
+// with a new disk would begin a second history beside that of the third. A voter whose node
+// holds partitions never gives that answer, since they come from metadata that it has lost.
 //
 // The questions are pre-votes for an empty log, so voters of every release answer them, and
 // nothing changes there.
@@ -46,6 +47,8 @@ const lostFile = "log-too-short"
 type catchUp struct {
 	// blank is true if the voter has stored nothing yet, so the cluster may be new.
 	blank bool
+	// orphaned is true if the voter has stored nothing, although its node holds partitions.
+	orphaned bool
 	// terms and empty hold the answers, by raft id.
 	terms map[uint64]uint64
 	empty map[uint64]bool
@@ -99,7 +102,9 @@ func (n *Node) openCatchUp() error {
 	}
 	member, err := exists(n.fs, filepath.Join(n.dir, quorumStateFile))
 	if lost || !member {
-		n.catchUp = newCatchUp(!lost && n.meta.last().index == 0)
+		empty := n.meta.last().index == 0
+		n.catchUp = newCatchUp(!lost && empty && !n.opts.HasPartitions)
+		n.catchUp.orphaned = empty && n.opts.HasPartitions
 	}
 	return err
 }
@@ -202,6 +207,10 @@ func (n *Node) ask() {
 	case c.ticks%complainTicks != 0:
 	case !isVoter:
 		n.log.Warn("this controller is no voter and has found no active controller yet; check controller.quorum.bootstrap.servers, and that a majority of the voters runs")
+	case c.orphaned:
+		n.log.Warn("this controller's metadata log is empty, so it does not vote, and its node holds partitions, so it founds no new cluster. "+
+			"Start a majority of controllers that have their metadata. If none has, mount or restore their metadata directories, "+
+			"or see \"All controllers on empty disks\" in docs/voters.md", "waiting_for", silent)
 	default:
 		n.log.Warn("this controller's metadata log is empty or incomplete, so it does not vote. A new cluster begins when all its controllers run; "+
 			"an existing one needs a majority of controllers that have their metadata. If the voters have changed since this log was written, "+

@@ -60,6 +60,10 @@ type Options struct {
 	// that it knows.
 	BootstrapServers []types.Endpoint
 
+	// HasPartitions is set if the node's data directories hold partitions. Then there has been a cluster, even if
+	// the metadata log is empty, and this voter helps to found no other.
+	HasPartitions bool
+
 	Config config.QuorumConfig
 
 	// Transport carries raft messages to the other voters. A quorum of one needs none.

@@ -54,8 +54,8 @@ func (m *Manager) SetStraysAside() {
 		if part != nil && (l.TopicID() == id || l.TopicID().IsZero()) {
 			continue
 		}
-		m.opts.Logger.Warn("the metadata does not give this log to this broker: its topic was deleted or made anew while the broker was away; "+
-			"the directory is renamed and kept, remove it when nobody needs the data", "partition", tp.String(), "topicID", l.TopicID().String())
+		m.opts.Logger.Warn("the metadata does not give this log to this broker: its topic was deleted, made anew or moved away while the broker was down, "+
+			"or the controllers have lost metadata; the directory is renamed and kept, remove it when nobody needs the data", "partition", tp.String(), "topicID", l.TopicID().String())
 		if err := m.logs.MarkStray(tp); err != nil {
 			m.opts.Logger.Error("cannot set a stray log aside", "partition", tp.String(), "err", err)
 			continue
@@ -258,16 +258,20 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	// If the metadata names no data directory, the log may be in one that has failed. Only a
 	// partition that is still in its first epochs is new and cannot have a log yet.
 	old := reg.LeaderEpoch > 0 || reg.PartitionEpoch > 0
-	if _, here := m.logs.Get(tp); known || here || assigned.Reserved() && !(failed && old) {
-		return m.logs.CreateIn(assigned, tp, p.tp.TopicID, *p.cfg)
-	}
-	if failed {
+	_, here := m.logs.Get(tp)
+	dir := assigned
+	switch {
+	case known || here || assigned.Reserved() && !(failed && old):
+	case failed:
 		return nil, kerrors.New(kerrors.KafkaStorageError, "%s may be in a directory that is not online (assigned to %s)", tp, assigned)
+	default:
+		dir = types.UnassignedDir
 	}
-	l, err := m.logs.Create(tp, p.tp.TopicID, *p.cfg)
-	if err == nil && len(reg.Replicas) == 1 {
-		m.opts.Logger.Warn("the only replica of a partition was in a data directory that this broker does not have any more; it begins again empty",
-			"partition", tp.String(), "directoryID", assigned.String())
+	l, err := m.logs.CreateIn(dir, tp, p.tp.TopicID, *p.cfg)
+	if err == nil && !here && len(reg.Replicas) == 1 && (old || dir != assigned) {
+		m.opts.Logger.Warn("no data directory has the only replica of a partition; it begins again empty. "+
+			"If its disk is only missing from log.dirs, stop the broker, move the new log away, and add the disk",
+			"partition", tp.String(), "directory", l.Dir().Join(tp.String()))
 	}
 	return l, err
 }

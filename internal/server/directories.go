@@ -21,7 +21,11 @@ func (s *Server) openDirectories(context.Context) error {
 		return err
 	}
 	s.fs.MakeRoom()
-	clusterID, err := s.formatAtFirstStart()
+	found := s.readContents()
+	if err := s.checkContents(found); err != nil {
+		return err
+	}
+	clusterID, err := s.formatAtFirstStart(found)
 	if err != nil {
 		return err
 	}
@@ -48,6 +52,17 @@ func (s *Server) openDirectories(context.Context) error {
 	}
 	if s.metadataDir() == nil {
 		return fmt.Errorf("the metadata directory %s is not usable: %w", s.cfg.MetadataDir, set.Failed[s.cfg.MetadataDir])
+	}
+	return nil
+}
+
+// checkContents ends a start that would format a directory, or found a cluster, beside data that the node has.
+func (s *base) checkContents(found contents) error {
+	if err := found.checkNewMetadataLog(s.cfg.Alone); err != nil {
+		return err
+	}
+	if s.cfg.Alone || s.cfg.FirstStart != nil { // the others never format
+		return found.checkUnattendedFormat()
 	}
 	return nil
 }

@@ -1,24 +1,21 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 
-	"github.com/tidemark-io/tidemark/internal/quorum"
 	"github.com/tidemark-io/tidemark/internal/storage/logdir"
 )
 
 // formatAtFirstStart formats empty directories with the cluster id from the environment, as Kafka's
-// container images do. Directories that are formatted already keep their cluster, and decide that of
-// the others. It returns the id that the directories have or get, or "" if the environment has none.
-func (s *base) formatAtFirstStart() (clusterID string, err error) {
+// container images do, once checkContents has agreed. Directories that are formatted already keep their cluster.
+// It returns the id that the directories have or get, or "" if the environment has none.
+func (s *base) formatAtFirstStart(found contents) (clusterID string, err error) {
 	if s.cfg.FirstStart == nil {
 		return "", nil
 	}
-	f, empty := *s.cfg.FirstStart, false
+	f := *s.cfg.FirstStart
 	for _, path := range s.directories() {
 		meta, err := logdir.ReadMetaProperties(s.fs, path)
-		empty = empty || errors.Is(err, logdir.ErrNotFormatted)
 		if err == nil { // opening the directories reports the other errors
 			f.ClusterID = meta.ClusterID
 		}
@@ -30,7 +27,7 @@ func (s *base) formatAtFirstStart() (clusterID string, err error) {
 	if s.cfg.Alone { // it formats while it opens the directories, with the port that its controller got
 		return f.ClusterID, nil
 	}
-	if hasLog, err := quorum.IsFormatted(s.fs, s.cfg.MetadataDir); !empty && (hasLog || err != nil) {
+	if _, empty := found.unformatted(); !empty && !found.lacksMetadataLog() {
 		return f.ClusterID, nil
 	}
 	if _, err := s.format(f); err != nil {

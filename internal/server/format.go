@@ -37,6 +37,10 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 			own = c.DirectoryID
 		}
 	}
+	founds := s.cfg.Alone || f.Standalone || f.NewCluster || len(voters) == 1
+	if err := s.readContents().checkNewMetadataLog(founds); err != nil {
+		return "", err
+	}
 	o := s.directoryOptions(f.ClusterID, true)
 	o.IDs = map[string]types.UUID{filepath.Clean(s.cfg.MetadataDir): own}
 	err = s.lockDirectories(o, func() error {

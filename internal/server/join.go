@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"sync"
@@ -116,9 +115,14 @@ func (j *joiner) open(ctx context.Context) (err error) {
 	if len(j.cfg.Listed) > 0 {
 		j.self.Founder, j.self.First = j.cfg.Listed[0].Address, j.cfg.Listed[0].Own
 	}
-	if j.self.Blank, err = j.isBlank(); err != nil {
+	found := j.readContents()
+	if unread, ok := found.find(func(d dirContents) bool { return d.err != nil }); ok {
+		return unread.err
+	}
+	if err := found.checkNewMetadataLog(false); err != nil { // Decide lets only a blank node found a cluster
 		return err
 	}
+	j.self.Blank = !slices.ContainsFunc(found.dirs, func(d dirContents) bool { return d.used })
 	j.metrics, j.watch = telemetry.New(j.opts.Version), handlers.NewWatch(nil)
 	for _, step := range []func(context.Context) error{j.openTLS, j.openDialers, j.openLogins} {
 		if err := step(ctx); err != nil {
@@ -134,20 +138,6 @@ func (j *joiner) open(ctx context.Context) (err error) {
 	}
 	j.onRelease(stopListeners, j.controllers.Close)
 	return nil
-}
-
-// isBlank reports whether the directories have nothing but what an interrupted format leaves.
-func (j *joiner) isBlank() (bool, error) {
-	for _, path := range j.directories() {
-		names, err := j.fs.List(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return false, err
-		}
-		if slices.ContainsFunc(names, func(name string) bool { return !logdir.FromFormat(name) && !quorum.FromFormat(j.fs, path, name) }) {
-			return false, nil
-		}
-	}
-	return true, nil
 }
 
 // askAll asks the other listed controllers, and then the active one if that is none of them.

@@ -35,6 +35,7 @@ func (s *base) openQuorum(context.Context) (err error) {
 		o.StaticVoters = []quorum.Voter{s.voter(s.cfg.Voters[0], types.UUID{})} // a log of Apache Kafka may record no voters
 	}
 	o.OnFatal, o.OnSync = s.die, s.metrics.Storage().MetadataSync
+	_, o.HasPartitions = s.readContents().withPartitions()
 	if !s.cfg.IsController {
 		o.Fetcher = s.voters
 	}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -42,6 +44,7 @@ func TestKafkasToolsChangeTheVoters(t *testing.T) {
 
 	// The node returns with a new metadata directory, as one that only knows where to ask.
 	other := c.others(n)[0].Node.Addr(rig.ControllerListener)
+	c.must(os.RemoveAll(filepath.Join(n.metadataDir, "__cluster_metadata-0")))
 	n.Node.MetadataDir = t.TempDir()
 	n.Node.Settings = []string{"controller.quorum.voters=", "controller.quorum.bootstrap.servers=" + other}
 	c.must(n.Node.Write())

@@ -111,16 +111,24 @@ func lookAt(cfg *config.ServerConfig, path string) directory {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs
 	}
-	_, err := os.Stat(filepath.Join(path, "meta.properties"))
+	err := statMetaProperties(path)
+	hasRun := slices.ContainsFunc(append([]string{cfg.MetadataDir}, cfg.DataDirs...), func(other string) bool {
+		return statMetaProperties(other) == nil
+	})
 	switch {
 	case err == nil:
 		return directory{path, "formatted"}
 	case !os.IsNotExist(err):
 		return directory{path, "unreadable"}
-	case cfg.Alone || cfg.FirstStart != nil:
+	case (cfg.Alone || cfg.FirstStart != nil) && !hasRun:
 		return directory{path, "new"}
 	}
 	return directory{path, "needs_format"}
+}
+
+func statMetaProperties(dir string) error {
+	_, err := os.Stat(filepath.Join(dir, "meta.properties"))
+	return err
 }
 
 func (u *understood) print(a *app.App) {

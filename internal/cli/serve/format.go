@@ -24,7 +24,7 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			"the same --cluster-id. It deletes nothing, and leaves directories alone that are formatted already.\n\n" +
 			"If controller.quorum.voters names the voters, that is all. With controller.quorum.bootstrap.servers, controllers also\n" +
 			"need --initial-controllers, --standalone or --no-initial-controllers, as in kafka-storage.sh. \"tidemark cluster join\"\n" +
-			"needs none of these, and no id. A single node needs no format.\n\n" +
+			"needs none of these, and no id. A single node needs a format only for a disk that is added or replaced.\n\n" +
 			"If \"tidemark cluster init\" has written the settings, the id and the first user come from " + FormatFile + " beside them.",
 		Example: `  tidemark cluster format --config node1.properties
   tidemark cluster format --config node2.properties --cluster-id MkU3OEVBNTcwNTJENDM2Qg`,
@@ -99,6 +99,16 @@ func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) 
 	return nil
 }
 
+// formatHint says what to do about a directory that a server has refused to format.
+func formatHint(src config.ServerSources, cfg *config.ServerConfig) string {
+	hint := "if a disk is not mounted, mount it and start again; "
+	if cfg.Alone {
+		return hint + "if it is a new one, run \"" + formatLine(src, cfg) + "\", see docs/disks.md"
+	}
+	return hint + "if this node or its disk is new, run \"" + formatLine(src, cfg) + "\" for the same cluster on every node, " +
+		"or \"tidemark cluster join\"; a node that has lost its disk needs \"tidemark cluster join --replace\", see docs/voters.md"
+}
+
 // formatLine returns the format command for a server that was started with these sources.
 func formatLine(src config.ServerSources, cfg *config.ServerConfig) string {
 	line := "tidemark cluster format"
@@ -117,7 +127,7 @@ func formatLine(src config.ServerSources, cfg *config.ServerConfig) string {
 	if src.Flags.NodeID != "" {
 		line += " --set node.id=" + src.Flags.NodeID
 	}
-	if formatFileOf(settingsFile(src)) != "" {
+	if formatFileOf(settingsFile(src)) != "" || cfg.Alone { // the id is in that file, or in the other directories
 		return line
 	}
 	line += " --cluster-id ID"

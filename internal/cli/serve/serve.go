@@ -59,7 +59,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 			}
 			err = node.Run(cmd.Context(), cfg)
 			if errors.Is(err, config.ErrNeedsFormat) {
-				return app.Failed("%w", err).Fix("if this node or its disk is new, run \"%s\" for the same cluster on every node, or \"tidemark cluster join\"; a node that has lost its disk needs \"tidemark cluster join --replace\", see docs/voters.md", formatLine(src, &cfg))
+				return app.Failed("%w", err).Fix("%s", formatHint(src, &cfg))
 			}
 			if err != nil {
 				return explain(err)

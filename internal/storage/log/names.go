@@ -47,6 +47,9 @@ func ParseDirectoryName(name string) (tp types.TopicPartition, suffix string, er
 // IsStray reports whether name is that of a partition directory that was set aside.
 func IsStray(name string) bool { return strings.HasSuffix(name, straySuffix) }
 
+// IsRetired reports whether name is that of a partition directory that was set aside or deleted.
+func IsRetired(name string) bool { return IsStray(name) || strings.HasSuffix(name, deleteSuffix) }
+
 // retiredName returns a new name for a partition directory that goes out of service.
 func retiredName(tp types.TopicPartition, suffix string) string {
 	return segments.RetiredName(tp.String(), suffix)
