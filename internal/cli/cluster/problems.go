@@ -82,4 +82,5 @@ func showHealth(a *app.App, d *description) {
 	for _, p := range d.Problems {
 		a.Printf("problem: %s\n", p)
 	}
+	showLeaderless(a, d)
 }
