@@ -51,9 +51,9 @@ type BrokerOptions struct {
 	// PreviousBrokerEpoch is the broker epoch stored at a clean stop (logdir's
 	// clean-shutdown file), and -1 after any other stop.
 	PreviousBrokerEpoch int64
-	// LostRecords reports whether the recovery of the logs found fsynced records missing.
-	// The last stop then does not count as clean. It is called after Start, and may be nil.
-	LostRecords func() bool
+	// LostRecords reports whether the recovery of the logs found fsynced records missing, and in which
+	// partitions: nil means any. There the last stop does not count as clean. It is called after Start, and may be nil.
+	LostRecords func() (lost bool, in []types.TopicPartition)
 	Config      config.LifecycleConfig
 	// Static has the settings that the operator has set.
 	Static config.Layer
@@ -390,11 +390,7 @@ func (b *Broker) registration() *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.ClusterID, req.IncarnationID = b.opts.NodeID, b.opts.ClusterID, b.opts.IncarnationID
 	req.Rack, req.PreviousBrokerEpoch = b.opts.Rack, b.opts.PreviousBrokerEpoch
-	if b.opts.LostRecords != nil && b.opts.LostRecords() {
-		req.PreviousBrokerEpoch = -1
-	} else {
-		apis.FlagLogsIntact.Set(&req.UnknownTags)
-	}
+	b.describeLogs(req)
 	for _, e := range b.opts.Endpoints {
 		l := kmsg.NewBrokerRegistrationRequestListener()
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Listener, e.Host, uint16(e.Port), e.SecurityProtocol

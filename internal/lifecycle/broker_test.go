@@ -138,7 +138,9 @@ func heartbeats(f *peertest.Node) []*kmsg.BrokerHeartbeatRequest {
 
 func TestLostRecordsMakeTheLastStopUnclean(t *testing.T) {
 	for lost, wantEpoch := range map[bool]int64{false: 17, true: -1} {
-		b := &Broker{opts: BrokerOptions{PreviousBrokerEpoch: 17, LostRecords: func() bool { return lost }}}
+		b := &Broker{opts: BrokerOptions{PreviousBrokerEpoch: 17, LostRecords: func() (bool, []types.TopicPartition) {
+			return lost, []types.TopicPartition{{Topic: "t"}} // the rest is all that an older controller reads
+		}}}
 		reg := b.registration()
 		if intact := apis.FlagLogsIntact.In(&reg.UnknownTags); intact == lost || reg.PreviousBrokerEpoch != wantEpoch {
 			t.Errorf("lost %v: intact %v, previous epoch %d", lost, intact, reg.PreviousBrokerEpoch)

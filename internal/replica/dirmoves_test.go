@@ -103,7 +103,7 @@ func TestKIP113_MoveObeysItsThrottleSurvivesARestartAndCanBeCancelled(t *testing
 	r.start().replayAll()
 	defer r.stop(true)
 	r.m.ResumeMoves()
-	if dirs := r.m.DescribeLogDirs(nil); r.places() != "/a, /b (future)" || dirs[1].Logs[0].OffsetLag != 1 || r.logs.LostRecords() {
+	if dirs := r.m.DescribeLogDirs(nil); r.places() != "/a, /b (future)" || dirs[1].Logs[0].OffsetLag != 1 || r.logs.LostRecords().Any() {
 		t.Fatalf("after a restart: %+v", dirs)
 	}
 	r.m.SetMoveRates(config.MovesConfig{DirRate: new(int64(1 << 20))})

@@ -81,9 +81,8 @@ type Report struct {
 type Candidacy struct {
 	LeaderEpoch int32 // in which nobody leads
 	LastEpoch   int32 // of the last record, or -1
+	EpochStart  int64 // the offset at which LastEpoch begins, or -1
 	LogEnd      int64
-	// Complete are the brokers whose replicas count as having all committed records.
-	Complete []int32
 }
 
 // Reports returns the replicas that wait to be elected, and those that are in another data
@@ -130,9 +129,10 @@ func (m *Manager) report(im *image.Image, p *Partition) (Report, bool) {
 
 // candidacy reads a log that does not change, because it has no leader to follow.
 func candidacy(l *log.Log, reg *image.Partition) *Candidacy {
-	c := &Candidacy{LeaderEpoch: reg.LeaderEpoch, LastEpoch: -1, LogEnd: l.LogEndOffset(), Complete: slices.Concat(reg.ELR, reg.Restarted)}
+	c := &Candidacy{LeaderEpoch: reg.LeaderEpoch, LastEpoch: -1, EpochStart: -1, LogEnd: l.LogEndOffset()}
 	if epoch, ok := l.EpochForOffset(c.LogEnd - 1); ok && c.LogEnd > l.LogStartOffset() {
 		c.LastEpoch = epoch
+		_, c.EpochStart = l.EndOffsetForEpoch(epoch - 1)
 	}
 	return c
 }

@@ -140,7 +140,7 @@ func (b *brokerRole) openLifecycle() {
 		Endpoints: b.brokerEndpoints(), Rack: b.cfg.Rack, LogDirs: dirs, Features: b.supportedFeatures(),
 		PreviousBrokerEpoch: b.dirs.PreviousBrokerEpoch(b.dataDirs()), Config: b.cfg.Lifecycle, Static: b.cfg.Static,
 		Alone:          func() bool { return b.cfg.Alone && b.loader.Image().Cluster.Len() < 2 },
-		LostRecords:    func() bool { return b.logs.LostRecords() }, // the logs are opened later
+		LostRecords:    b.lostRecords,
 		MetadataOffset: func() int64 { return b.loader.Image().Offset }, AwaitMetadata: b.loader.AwaitOffset, Logger: b.log,
 		Registration: b.registeredIncarnation,
 		OnReplaced: func() {

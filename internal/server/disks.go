@@ -2,28 +2,28 @@ package server
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/replica"
+	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs/diskwatch"
 )
 
-const (
-	// diskReportInterval is how often a broker looks for news about its disks.
-	diskReportInterval = 500 * time.Millisecond
-	// electionPatience is how long a restarted replica waits for an election before it says so.
-	electionPatience = 10 * time.Second
-)
+// diskReportInterval is how often a broker looks for news about its disks.
+const diskReportInterval = 500 * time.Millisecond
 
 // reportDisks tells the controller what it needs to move leaderships away from a bad disk,
 // until ctx ends. That begins when there is another replica that could take over. The first report
 // of the replicas is made at once, so that they can lead as soon as the broker is unfenced.
 func (b *brokerRole) reportDisks(ctx context.Context) {
 	go b.keepReportingReplicas(ctx, b.reportReplicas(ctx))
+	go b.warnOfLeaderless(ctx)
 	for _, report := range []func(context.Context){b.reportStall, b.declineQuorum} {
 		go func() {
 			select {
@@ -39,6 +39,12 @@ func (b *brokerRole) reportDisks(ctx context.Context) {
 			}
 		}()
 	}
+}
+
+// lostRecords is lifecycle.BrokerOptions.LostRecords.
+func (b *brokerRole) lostRecords() (lost bool, in []types.TopicPartition) {
+	loss := b.logs.LostRecords()
+	return loss.Any(), slices.Collect(maps.Keys(loss.Partitions))
 }
 
 // reportStall has the broker fenced while one of its disks hangs. Its heartbeats would go on,
@@ -67,20 +73,7 @@ func (b *brokerRole) declineQuorum(context.Context) {
 // keepReportingReplicas repeats reportReplicas until ctx ends. Without other replicas, nothing new
 // comes up after the start.
 func (b *brokerRole) keepReportingReplicas(ctx context.Context, open []replica.Report) {
-	var waitingSince time.Time
-	for warned := false; ; open = b.reportReplicas(ctx) {
-		i := slices.IndexFunc(open, func(r replica.Report) bool { return r.Candidacy != nil })
-		switch {
-		case i < 0:
-			waitingSince, warned = time.Time{}, false
-		case waitingSince.IsZero():
-			waitingSince = time.Now()
-		case !warned && time.Since(waitingSince) > electionPatience:
-			warned = true
-			b.log.Warn("partitions have no leader: this broker has crashed, and its logs must be compared with those of a second complete replica; "+
-				"start one, or if all are gone for good, run an unclean election",
-				"first", open[i].TP.TopicPartition().String(), "completeReplicas", open[i].Candidacy.Complete)
-		}
+	for ; ; open = b.reportReplicas(ctx) {
 		if len(open) == 0 {
 			select {
 			case <-b.replicas.Replicated():
@@ -130,6 +123,7 @@ func dirsRequest(reports []replica.Report) *kmsg.AssignReplicasToDirsRequest {
 			apis.ReplicaLeaderEpoch.Set(&p.UnknownTags, int64(c.LeaderEpoch))
 			apis.ReplicaLastEpoch.Set(&p.UnknownTags, int64(c.LastEpoch))
 			apis.ReplicaLogEnd.Set(&p.UnknownTags, c.LogEnd)
+			controller.ReplicaEpochStartTag.Set(&p.UnknownTags, c.EpochStart)
 		}
 		t := &dir.Topics[len(dir.Topics)-1]
 		t.Partitions = append(t.Partitions, p)

@@ -47,7 +47,7 @@ var sabotages = []sabotage{
 	},
 	{
 		name: "lead in an old epoch", file: "metadata/controller/brokers.go",
-		right: "c.planShutdown(p, in, clean)", wrong: "if !known || existing.Fenced { c.planShutdown(p, in, clean) }",
+		right: "c.planShutdown(p, in, stop)", wrong: "if !known || existing.Fenced { c.planShutdown(p, in, stop) }",
 		by: simulator, complaint: "has two leaders|lacks committed offset",
 	},
 	{
@@ -77,7 +77,7 @@ var sabotages = []sabotage{
 	},
 	{
 		name: "elect a restarted replica on its own word", file: "metadata/controller/restarted.go",
-		right: "return leader, compared > 1", wrong: "return leader, true",
+		right: "return leader, complete == 1 || len(ends) == complete || neverReports", wrong: "return leader, complete > 0 || neverReports",
 		by: guard{"sim", "TestOldCopyOfADiskLosesNothing"}, complaint: "without committed offset",
 	},
 	{

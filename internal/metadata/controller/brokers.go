@@ -42,10 +42,8 @@ func (c *Core) RegisterBroker(in RegisterBrokerInput) Result[*kmsg.BrokerRegistr
 	if known && existing.IncarnationID == types.UUID(in.Req.IncarnationID) {
 		rec.Fenced, rec.InControlledShutdown, rec.BrokerEpoch = existing.Fenced, existing.InControlledShutdown, existing.Epoch
 	} else {
-		// After a clean shutdown, a broker knows the epoch of its last incarnation. One
-		// that does not may have lost data that it had not flushed.
-		clean := in.Req.Version >= 3 && known && existing.Epoch == in.Req.PreviousBrokerEpoch
-		c.planShutdown(p, in, clean)
+		stop := lastStopOf(in.Req, existing)
+		c.planShutdown(p, in, stop)
 		rec.BrokerEpoch = in.NextOffset
 	}
 	// The registration comes last. If only the records before it were written, the broker
@@ -169,20 +167,20 @@ func (c *Core) finalizedLevel(name string) int16 {
 
 // planShutdown removes the last incarnation of a broker from all ISRs. After an unclean
 // shutdown, it also removes it from the ELRs (KIP-966).
-func (c *Core) planShutdown(p *plan, in RegisterBrokerInput, clean bool) {
+func (c *Core) planShutdown(p *plan, in RegisterBrokerInput, stop lastStop) {
 	broker := in.Req.BrokerID
 	p.beforeEnding(broker)
-	if c.now().Features.ELREnabled() && !clean {
-		last, _ := c.now().Cluster.Broker(broker)
-		u := leaderUpdate{
-			remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: broker,
-			intactDirs: intactDirs(in.Req, last), silent: c.silentAt(in.NowMs),
+	if c.now().Features.ELREnabled() {
+		u := leaderUpdate{remove: recordschema.NoLeader, add: recordschema.NoLeader, unclean: broker, silent: c.silentAt(in.NowMs)}
+		p.updateLeaders(u, c.replicasIn(stop.damage, broker))
+		if !stop.clean {
+			u.intactDirs = stop.intactDirs
+			// It may be the last known leader of those without one.
+			for _, set := range []*keySet{p.inISR(broker), p.eligible(broker), p.leaderless()} {
+				p.updateLeaders(u, set)
+			}
+			return
 		}
-		// It may be the last known leader of those without one.
-		for _, set := range []*keySet{p.inISR(broker), p.eligible(broker), p.leaderless()} {
-			p.updateLeaders(u, set)
-		}
-		return
 	}
 	p.updateLeaders(leaderUpdate{remove: broker, add: recordschema.NoLeader, unclean: recordschema.NoLeader}, p.inISR(broker))
 }

@@ -65,6 +65,10 @@ func (w *world) register(a args, out *strings.Builder) recs {
 	if a.has("intact") {
 		apis.FlagLogsIntact.Set(&req.UnknownTags)
 	}
+	if topic := a.str("damaged", ""); topic != "" { // its partition 0
+		NewDamage(req.PreviousBrokerEpoch, []types.TopicPartition{{Topic: topic}}).Set(&req.UnknownTags)
+		req.PreviousBrokerEpoch = -1
+	}
 	if rack := a.str("rack", ""); rack != "" {
 		req.Rack = &rack
 	}
@@ -517,6 +521,7 @@ func (w *world) assignDirs(a args, out *strings.Builder) recs {
 			part, _ := w.core.Image().Topics.Partition(t.TopicID, p.Partition)
 			apis.ReplicaLogEnd.Set(&p.UnknownTags, a.int("end", 0))
 			apis.ReplicaLastEpoch.Set(&p.UnknownTags, a.int("last-epoch", 0))
+			ReplicaEpochStartTag.Set(&p.UnknownTags, a.int("epoch-start", -1))
 			apis.ReplicaLeaderEpoch.Set(&p.UnknownTags, a.int("leader-epoch", int64(part.LeaderEpoch)))
 		}
 		t.Partitions = append(t.Partitions, p)

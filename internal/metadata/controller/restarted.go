@@ -45,17 +45,6 @@ func (c *Core) beginsFsynced(topic, durability string, part *image.Partition) bo
 	return err == nil && d == config.Strict || types.IsInternalTopic(topic)
 }
 
-// intactDirs returns the directories in which a registering broker still has all that it
-// had fsynced. A disk that was replaced has a new id, which no partition names. A start removes
-// the marker of a clean stop, so one from before the last incarnation is in a copy of the disk.
-func intactDirs(req *kmsg.BrokerRegistrationRequest, last *image.Broker) [][16]byte {
-	oldCopy := last != nil && req.PreviousBrokerEpoch >= 0 && req.PreviousBrokerEpoch < last.Epoch
-	if oldCopy || !apis.FlagLogsIntact.In(&req.UnknownTags) {
-		return nil
-	}
-	return req.LogDirs
-}
-
 // holds reports whether the high watermark will stand still, so that replicas outside the ISR
 // stay complete. Below min.insync.replicas it does anyway. Above, the leader holds it for as long
 // as the metadata has such replicas, and ends that with its next AlterPartition.
@@ -111,36 +100,65 @@ func (b *change) populateRestarted() {
 
 // pickRestarted returns the live member of Restarted whose log is furthest, or NoLeader. The
 // choice is proven if it rests on two logs, or if no other replica counts as complete.
+//
+// Two logs may have parted: one has records of an older epoch where the other has those of a later
+// one. Usually the older ones were never committed. But a leader may have committed them later still,
+// without writing anything, and then the other log is an old copy. So a third complete replica decides
+// if there is one: of two logs that agree, at least one is no copy.
 func (b *change) pickRestarted() (leader int32, proven bool) {
 	live := slices.DeleteFunc(slices.Clone(b.targetRestarted), func(id int32) bool { return !b.acceptable(id) })
 	if len(live) == 0 || len(b.isr) > 0 {
 		return recordschema.NoLeader, false
 	}
-	if len(b.targetELR)+len(b.targetRestarted) == 1 {
-		return live[0], true
+	complete := len(b.targetELR) + len(b.targetRestarted)
+	ends := b.reportedEnds(live)
+	if i := slices.IndexFunc(ends, func(e logEnd) bool { return e.continuesAny(ends) }); i >= 0 {
+		return ends[i].broker, true
 	}
-	leader, compared, furthest := live[0], 0, logEnd{}
-	for _, id := range live {
+	leader = live[0]
+	if len(ends) > 0 {
+		leader = ends[0].broker
+	}
+	neverReports := len(live) > 1 && slices.ContainsFunc(live, b.core.predatesComparing)
+	return leader, complete == 1 || len(ends) == complete || neverReports
+}
+
+// reportedEnds returns what these brokers have reported since the partition lost its leader, the furthest log first.
+func (b *change) reportedEnds(brokers []int32) (ends []logEnd) {
+	for _, id := range brokers {
 		end, ok := b.core.progress[id].logEnds[b.key]
 		if !ok || end.leaderEpoch != b.part.LeaderEpoch {
 			continue
 		}
-		if compared++; compared == 1 || end.after(furthest) {
-			leader, furthest = id, end
+		at := slices.IndexFunc(ends, end.after)
+		if at < 0 {
+			at = len(ends)
 		}
+		ends = slices.Insert(ends, at, end)
 	}
-	if compared < 2 && len(live) > 1 && slices.ContainsFunc(live, b.core.predatesComparing) {
-		return leader, true // its report will never come
-	}
-	return leader, compared > 1
+	return ends
 }
+
+// ReplicaEpochStartTag goes with apis.ReplicaLogEnd. It is the offset at which apis.ReplicaLastEpoch begins, or -1.
+const ReplicaEpochStartTag apis.Number = 10_007
 
 // logEnd is what a restarted replica has reported about its log. It is soft state: brokers repeat
 // it for as long as the partition has no leader.
 type logEnd struct {
+	broker      int32
 	leaderEpoch int32 // in which nobody leads, so that no log changes
 	lastEpoch   int32 // of the last record, or -1 if there is none
+	epochStart  int64 // where lastEpoch begins, or -1 if the broker does not say
 	offset      int64
+}
+
+// continuesAny reports whether a log is at least as far as that of another broker, and is not known to have parted
+// from it.
+func (e logEnd) continuesAny(all []logEnd) bool {
+	return slices.ContainsFunc(all, func(other logEnd) bool {
+		parted := other.lastEpoch >= 0 && other.lastEpoch < e.lastEpoch && e.epochStart >= 0 && other.offset > e.epochStart
+		return other.broker != e.broker && !other.after(e) && !parted
+	})
 }
 
 // after reports whether a log has gone further than another. One that retention has emptied has
@@ -156,7 +174,7 @@ func (e logEnd) after(other logEnd) bool {
 func (c *Core) noteLogEnd(broker int32, k types.PartitionKey, part *image.Partition, tags *kmsg.Tags) {
 	end := logEnd{
 		leaderEpoch: int32(apis.ReplicaLeaderEpoch.Or(tags, -1)), lastEpoch: int32(apis.ReplicaLastEpoch.Or(tags, -1)),
-		offset: apis.ReplicaLogEnd.Or(tags, -1),
+		broker: broker, epochStart: ReplicaEpochStartTag.Or(tags, -1), offset: apis.ReplicaLogEnd.Or(tags, -1),
 	}
 	if end.offset < 0 || end.leaderEpoch != part.LeaderEpoch || part.Leader != recordschema.NoLeader {
 		return

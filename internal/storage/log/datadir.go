@@ -39,7 +39,7 @@ type dataDir struct {
 	restoredBytes atomic.Int64 // taken from the journal at start
 	asideBatches  atomic.Int64 // taken out of the logs at start
 	stalePoints   atomic.Bool  // a log ended below its recovery point at start
-	lost          atomic.Bool  // see Manager.LostRecords
+	lost          lossRecord   // see Manager.LostRecords
 	futures       []source     // found at start; see settleFutures
 	bytes         atomic.Int64 // appended since the last checkpoint
 	shortMs       atomic.Int64 // time of the last message about a shortage; see short

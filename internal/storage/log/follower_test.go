@@ -93,7 +93,7 @@ func TestLostRecordsAreRememberedUntilReported(t *testing.T) {
 			if err := h.stop(true); err != nil {
 				t.Fatal(err)
 			}
-			if h = mustStart(t, mem, crashConfig()); h.m.LostRecords() != want {
+			if h = mustStart(t, mem, crashConfig()); h.m.LostRecords().Any() != want {
 				t.Fatalf("%s: lost records %t, want %t", gone, !want, want)
 			}
 		}
@@ -121,7 +121,7 @@ func TestDeletedLogIsNotLost(t *testing.T) {
 	}
 	h = mustStart(t, mem, crashConfig())
 	defer func() { _ = h.stop(false) }()
-	if h.m.LostRecords() {
+	if h.m.LostRecords().Any() {
 		t.Error("its records count as lost")
 	}
 }

@@ -55,7 +55,7 @@ func (d *dataDir) settleFuture(left source, complete bool) error {
 			return err
 		}
 		left.path = to
-		if err := d.loadOne(left, make(chan struct{}, 1)); err != nil {
+		if err := errors.Join(d.loadOne(left, make(chan struct{}, 1)), d.saveLoss()); err != nil {
 			return err
 		}
 		d.mu.Lock()
@@ -70,7 +70,7 @@ func (d *dataDir) settleFuture(left source, complete bool) error {
 	m.mu.Lock()
 	m.stranded = append(m.stranded, strandedFuture{d, tp, left.path})
 	m.mu.Unlock()
-	return d.markLoss()
+	return d.markLoss(tp)
 }
 
 // strandedFuture is a part of a log whose source the start has not found.

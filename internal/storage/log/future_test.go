@@ -191,7 +191,7 @@ func TestKIP113_PowerCutAfterEveryOperationOfAMove(t *testing.T) {
 		need(t, err)
 		defer d.crash()
 		err = d.holds(durable, histories[c.Acked], histories[c.Acked-1])
-		if err == nil && d.m.LostRecords() && c.Percent != 50 && step.name != "truncate" {
+		if err == nil && d.m.LostRecords().Any() && c.Percent != 50 && step.name != "truncate" {
 			err = errors.New("the start reports lost records")
 		}
 		if err == nil && c.Acked > 1 && c.Percent == 0 {
@@ -289,8 +289,8 @@ func TestKIP113_PartOfACopyNeverPassesForTheLog(t *testing.T) {
 	d, err := startDisks(mem, "/b")
 	need(t, err)
 	defer d.crash()
-	if dir, ok := d.m.Stranded(testTP); d.l != nil || !ok || dir != d.dirs[0].ID || !d.m.LostRecords() {
-		t.Fatalf("log %v, stranded %v, lost records %v", d.l != nil, ok, d.m.LostRecords())
+	if dir, ok := d.m.Stranded(testTP); d.l != nil || !ok || dir != d.dirs[0].ID || !d.m.LostRecords().Any() {
+		t.Fatalf("log %v, stranded %v, lost records %v", d.l != nil, ok, d.m.LostRecords().Any())
 	}
 	d.m.SetStrandedAside()
 	if strays := d.m.Strays(); len(strays) != 1 || !strings.HasSuffix(strays[0], straySuffix) {

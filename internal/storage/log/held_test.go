@@ -79,7 +79,7 @@ func TestKillAfterARollLeavesNoHole(t *testing.T) {
 		r.append(0)
 	}
 	h := mustStart(t, killed(mem), r.cfg)
-	if end := h.log(t).LogEndOffset(); end != r.logs[0].LogEndOffset() || h.m.LostRecords() {
+	if end := h.log(t).LogEndOffset(); end != r.logs[0].LogEndOffset() || h.m.LostRecords().Any() {
 		t.Errorf("the log ends at %d:\n%s", end, h.logged)
 	}
 	r.must(h.stop(true))

@@ -74,8 +74,8 @@ func TestCopyOfACompactedLogOutlivesAKill(t *testing.T) {
 			h = mustStart(t, mem, fiveBatches())
 			defer h.stop(false)
 			l := h.log(t)
-			if got, err := readAll(l, 0, l.LogEndOffset()); err != nil || len(got) != len(offsets) || h.m.LostRecords() {
-				t.Errorf("of %d fsynced records the log has %v (%v); records count as lost: %v", len(offsets), got, err, h.m.LostRecords())
+			if got, err := readAll(l, 0, l.LogEndOffset()); err != nil || len(got) != len(offsets) || h.m.LostRecords().Any() {
+				t.Errorf("of %d fsynced records the log has %v (%v); records count as lost: %v", len(offsets), got, err, h.m.LostRecords().Any())
 			}
 		})
 	}
@@ -107,8 +107,8 @@ func TestTruncationIntoAHoleIsNoLoss(t *testing.T) {
 		end := l.LogEndOffset()
 		_ = h.stop(clean)
 		h = mustStart(t, mem, fiveBatches())
-		if again := h.log(t).LogEndOffset(); end != 2 || again != 2 || h.m.LostRecords() {
-			t.Errorf("the log ends at %d, and at %d after a restart, want 2; records count as lost: %v", end, again, h.m.LostRecords())
+		if again := h.log(t).LogEndOffset(); end != 2 || again != 2 || h.m.LostRecords().Any() {
+			t.Errorf("the log ends at %d, and at %d after a restart, want 2; records count as lost: %v", end, again, h.m.LostRecords().Any())
 		}
 		_ = h.stop(false)
 	}
@@ -180,8 +180,8 @@ func TestHoleBetweenSegmentsAtRecovery(t *testing.T) {
 			if got, err := readAll(l, 0, tc.end); err != nil || len(got) != want {
 				t.Fatalf("%d records, want %d: %v", len(got), want, err)
 			}
-			if aside := h.m.SetAsideBatches(); aside != int64(7-want) || h.m.LostRecords() != (aside > 0) {
-				t.Errorf("%d batches are set aside, want %d; records count as lost: %v", aside, 7-want, h.m.LostRecords())
+			if aside := h.m.SetAsideBatches(); aside != int64(7-want) || h.m.LostRecords().Any() != (aside > 0) {
+				t.Errorf("%d batches are set aside, want %d; records count as lost: %v", aside, 7-want, h.m.LostRecords().Any())
 			}
 		})
 	}

@@ -228,7 +228,7 @@ func (d *dataDir) readJournal() (map[types.TopicPartition][]journal.Entry, error
 		entries, err := journal.Read(d.m.o.FS, d.dir.Join(name))
 		if errors.Is(err, journal.ErrDamaged) {
 			d.logger.Error("the disk has spoilt fsynced data; after a power cut, the last records of any partition here may be lost", "error", err)
-			d.lost.Store(true)
+			d.noteLossAnywhere()
 		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

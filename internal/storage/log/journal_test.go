@@ -130,7 +130,7 @@ func (r *journalRig) check(left vfs.FS) (restoredBytes int64, err error) {
 			return 0, errors.Join(err, fmt.Errorf("partition %d has %d records, want the first %d to %d that were written\n%s", p, len(got), r.promised[p], len(written), h.logged))
 		}
 	}
-	if h.m.LostRecords() && !r.removing && h.m.SetAsideBatches() == 0 {
+	if h.m.LostRecords().Any() && !r.removing && h.m.SetAsideBatches() == 0 {
 		return 0, fmt.Errorf("the start reports lost records:\n%s", h.logged)
 	}
 	return h.m.dirs[0].restoredBytes.Load(), nil
@@ -257,8 +257,8 @@ func TestDamagedJournalIsReportedAsALoss(t *testing.T) {
 	r.must(err)
 	h := mustStart(t, left, r.cfg)
 	r.must(h.stop(false))
-	if !h.m.LostRecords() || !strings.Contains(h.logged.String(), "journal.1: the journal is damaged at byte 34") {
-		t.Errorf("lost records: %v\n%s", h.m.LostRecords(), h.logged)
+	if !h.m.LostRecords().Anywhere || !strings.Contains(h.logged.String(), "journal.1: the journal is damaged at byte 34") {
+		t.Errorf("lost records: %v\n%s", h.m.LostRecords().Any(), h.logged)
 	}
 }
 

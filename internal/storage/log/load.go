@@ -58,7 +58,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
 		Offset: src.logStart, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
-		OnLoss: home.markLoss, New: src.isNew,
+		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew,
 	})
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	home.restoredBytes.Add(opened.RestoredBytes)
 	home.noteAside(opened.Aside)
 	if opened.Gap {
-		home.lost.Store(true)
+		home.noteLoss(src.tp)
 	}
 	if opened.Lost {
 		l.epochs.Clear()

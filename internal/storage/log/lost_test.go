@@ -1,15 +1,19 @@
 package log
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/tidemark-io/tidemark/internal/record"
 	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/vfs"
 	"github.com/tidemark-io/tidemark/internal/vfs/errfs"
 )
@@ -79,8 +83,8 @@ func TestRecoverySetsWholeBatchesAside(t *testing.T) {
 			_ = h.stop(true)
 			h = mustStart(t, mem, fiveBatches())
 			defer h.stop(false)
-			if got := keptAside(t, h); !slices.Equal(got, behindTheDamage) || !h.m.LostRecords() {
-				t.Errorf("after another start %v are kept; records count as lost: %v", got, h.m.LostRecords())
+			if got := keptAside(t, h); !slices.Equal(got, behindTheDamage) || !h.m.LostRecords().Any() {
+				t.Errorf("after another start %v are kept; records count as lost: %v", got, h.m.LostRecords().Any())
 			}
 		})
 	}
@@ -94,8 +98,8 @@ func TestSettingAsideOutlivesAKill(t *testing.T) {
 		crashes++
 		h := mustStart(t, c.Left, fiveBatches())
 		defer h.stop(false)
-		if end := h.log(t).LogEndOffset(); end != 2 || !h.m.LostRecords() {
-			t.Errorf("after %s %s, keeping %d%%: the log ends at %d; records count as lost: %v", c.After.Kind, c.After.Path, c.Percent, end, h.m.LostRecords())
+		if end := h.log(t).LogEndOffset(); end != 2 || !h.m.LostRecords().Any() {
+			t.Errorf("after %s %s, keeping %d%%: the log ends at %d; records count as lost: %v", c.After.Kind, c.After.Path, c.Percent, end, h.m.LostRecords().Any())
 		}
 		// With a part of the names kept, the model can lose a file that moves between directories.
 		if got := keptAside(t, h); c.Percent != 50 && !slices.Equal(got, behindTheDamage) {
@@ -115,8 +119,8 @@ func TestNoRoomToSetAsideIsReported(t *testing.T) {
 		return nil
 	}}), fiveBatches())
 	defer h.stop(false)
-	if !h.m.LostRecords() || !strings.Contains(h.logged.String(), "no room to keep them") {
-		t.Errorf("records count as lost: %v; the log says:\n%s", h.m.LostRecords(), h.logged)
+	if !h.m.LostRecords().Any() || !strings.Contains(h.logged.String(), "no room to keep them") {
+		t.Errorf("records count as lost: %v; the log says:\n%s", h.m.LostRecords().Any(), h.logged)
 	}
 }
 
@@ -130,8 +134,8 @@ func TestJournaledBatchesBehindAGapAreSetAside(t *testing.T) {
 	r.must(left.Remove(r.logs[0].path(segment.FileName(0, segment.LogSuffix))))
 	h := mustStart(t, left, r.cfg)
 	defer h.stop(false)
-	if got := keptAside(t, h); !slices.Equal(got, []int64{1, 2}) || !h.m.LostRecords() {
-		t.Errorf("%v are kept, want 1 and 2; records count as lost: %v", got, h.m.LostRecords())
+	if got := keptAside(t, h); !slices.Equal(got, []int64{1, 2}) || !h.m.LostRecords().Any() {
+		t.Errorf("%v are kept, want 1 and 2; records count as lost: %v", got, h.m.LostRecords().Any())
 	}
 }
 
@@ -149,7 +153,7 @@ func TestOnlyItsOwnStrayExplainsAMissingLog(t *testing.T) {
 	}
 	_ = h.stop(false)
 	h = mustStart(t, mem, fiveBatches())
-	if h.m.LostRecords() {
+	if h.m.LostRecords().Any() {
 		t.Error("a stray counts as lost records")
 	}
 	l := h.log(t)
@@ -160,7 +164,90 @@ func TestOnlyItsOwnStrayExplainsAMissingLog(t *testing.T) {
 	}
 	h = mustStart(t, mem, fiveBatches())
 	defer h.stop(false)
-	if !h.m.LostRecords() {
+	if !h.m.LostRecords().Any() {
 		t.Error("an older stray hides that a log is gone")
+	}
+}
+
+// loseSegment stops a broker, removes the records of one partition, and starts it again on disk.
+func loseSegment(t *testing.T, h *host, disk vfs.FS, p int) *host {
+	t.Helper()
+	path := h.dir.Join(partitionN(p).String(), segment.FileName(0, segment.LogSuffix))
+	if err := errors.Join(h.stop(true), h.fs.Remove(path)); err != nil {
+		t.Fatal(err)
+	}
+	return mustStart(t, disk, testConfig())
+}
+
+func threeLogs(t *testing.T, disk vfs.FS) *host {
+	r := newJournalRig(t, disk)
+	for p := range r.logs {
+		r.append(p)
+	}
+	return r.host
+}
+
+func TestLossesAddUpByPartitionUntilTheyAreReported(t *testing.T) {
+	mem := vfs.NewMem()
+	h := threeLogs(t, mem)
+	want := Loss{Partitions: map[types.TopicPartition]bool{}}
+	for _, p := range []int{0, 2} {
+		h = loseSegment(t, h, mem, p)
+		want.Partitions[partitionN(p)] = true
+		if diff := cmp.Diff(want, h.m.LostRecords()); diff != "" {
+			t.Error(diff)
+		}
+	}
+	const golden = "0\n2\nt 0 0\nt 2 0\n"
+	if got, err := checkpoint.ReadFile(mem, h.dir.Join(lostFile), 100); err != nil || string(got) != golden {
+		t.Errorf("the file has %q, %v", got, err)
+	}
+	h.m.ForgetLostRecords()
+	h = loseSegment(t, h, mem, 1)
+	defer h.stop(false)
+	if got := h.m.LostRecords(); len(got.Partitions) != 1 || !got.Partitions[partitionN(1)] {
+		t.Errorf("after the report: %+v", got)
+	}
+}
+
+// Operators and older releases leave the file empty.
+func TestMarkWithoutAListCountsForAllPartitions(t *testing.T) {
+	for _, content := range []string{"", "\n", "restored on Monday\n", "0\n0\n", "0\n2\nt 0 0\n"} {
+		mem := vfs.NewMem()
+		h := threeLogs(t, mem)
+		if err := checkpoint.WriteFile(mem, h.dir.Join(lostFile), []byte(content)); err != nil {
+			t.Fatal(err)
+		}
+		for p := range 2 {
+			if h = loseSegment(t, h, mem, p); !h.m.LostRecords().Anywhere {
+				t.Errorf("%q became %+v", content, h.m.LostRecords())
+			}
+		}
+		_ = h.stop(false)
+	}
+}
+
+func TestLossThatCannotBeListedCountsForAllPartitions(t *testing.T) {
+	mem := vfs.NewMem()
+	h := loseSegment(t, threeLogs(t, mem), mem, 0)
+	h = loseSegment(t, h, errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if strings.HasSuffix(op.Path, lostFile+checkpoint.TempSuffix) {
+			return &errfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	}}), 1)
+	_ = h.stop(false)
+	h = mustStart(t, mem.CrashClone(vfs.CrashOptions{}), testConfig())
+	defer h.stop(false)
+	if got := h.m.LostRecords(); !got.Anywhere {
+		t.Errorf("after a full disk: %+v", got)
+	}
+
+	var many Loss
+	for p := range MaxNamedLosses + 2 {
+		many.add(partitionN(p))
+	}
+	if !many.Anywhere || len(many.Partitions) > 0 {
+		t.Errorf("%d partitions are named", len(many.Partitions))
 	}
 }

@@ -602,6 +602,9 @@ func (d *dataDir) load() error {
 		return err
 	}
 	names, err := d.m.o.FS.List(d.dir.Path)
+	if err == nil {
+		err = d.readLoss(names)
+	}
 	if err != nil {
 		return err
 	}
@@ -642,18 +645,26 @@ func (d *dataDir) load() error {
 	scans := make(chan struct{}, d.m.o.Config.RecoveryThreadsPerDataDir)
 	err = each(srcs, d.m.o.Config.RecoveryThreadsPerDataDir+syncsAtOnce, func(src source) error { return d.loadOne(src, scans) })
 	if err == nil {
-		err = d.noteLoss(names, points)
+		d.noteMissingLogs(names, points)
+		err = d.saveLoss()
 	}
 	if err == nil {
 		err = d.removeJournal()
 	}
-	if err != nil || points != nil && !d.stalePoints.Load() {
+	if err != nil {
 		return err
 	}
-	// Write the recovery points before anything is appended, in two cases. If the file was
-	// missing, this start could not tell which holes are losses (holesFrom), and the next
-	// one should. If a recovery point was above the end of its log, the next recovery would
-	// trust new records below it that were never fsynced.
+	return d.renewPoints(points == nil)
+}
+
+// renewPoints writes the recovery points before anything is appended, in two cases. If the file was
+// missing, this start could not tell which holes are losses (holesFrom), and the next
+// one should. If a recovery point was above the end of its log, the next recovery would
+// trust new records below it that were never fsynced.
+func (d *dataDir) renewPoints(missing bool) error {
+	if !missing && !d.stalePoints.Load() {
+		return nil
+	}
 	d.retryCheckpoint(d.checkpointNow())
 	return d.err()
 }
@@ -726,6 +737,7 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 		err = l.settle()
 		if l.end.Load() < src.recoveryPoint {
 			d.stalePoints.Store(true)
+			d.noteLoss(src.tp)
 		}
 	}
 	if err != nil {

@@ -186,7 +186,7 @@ func (s *replicaSet) restart(r *testReplica, left *vfs.Mem, inStep bool) {
 	if end < r.promised {
 		s.fail(r, "it was durable up to %d, and ends at %d after a restart", r.promised, end)
 	}
-	lost := r.m.LostRecords()
+	lost := r.m.LostRecords().Any()
 	if lost && !r.cutting && r.m.SetAsideBatches() == 0 {
 		s.fail(r, "it reports lost records without a reason")
 	}
