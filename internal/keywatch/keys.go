@@ -84,7 +84,7 @@ func (k *Keys) ToPeers() *tls.Config {
 func (k *Keys) Leaf() *x509.Certificate { return k.current.Load().Leaf }
 
 // Names returns the host names in the certificate of a listener.
-func (k *Keys) Names() []string { return k.current.Load().Leaf.DNSNames }
+func (k *Keys) Names() []string { return tlsconf.HostNames(k.Leaf()) }
 
 // Stats returns when the certificate expires, and how often a new one was taken and refused.
 func (k *Keys) Stats() (expires time.Time, reloaded, refused int64) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/tlsconf"
 	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
@@ -141,7 +142,7 @@ func (d *Dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 func forHost(c *tls.Config, addr string) *tls.Config {
 	c = c.Clone()
 	c.ServerName, _, _ = net.SplitHostPort(addr) // without a name, the handshake fails
-	return c
+	return tlsconf.ForHost(c, c.ServerName)
 }
 
 // Close closes the connection at once. A tls.Conn would first try for seconds to take leave of a node

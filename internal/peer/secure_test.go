@@ -265,3 +265,20 @@ type scripted struct {
 func (s scripted) Read(b []byte) (int, error) { return s.from.Read(b) }
 func (scripted) Write(b []byte) (int, error)  { return len(b), nil }
 func (scripted) Close() error                 { return nil }
+
+func TestNodesTakeTheCommonNameForTheHostName(t *testing.T) {
+	trusted, cert := issue(t, rig.Leaf{Name: "localhost", Hosts: []string{}})
+	addr := listen(t, peertest.New(t), func() *tls.Config { return &tls.Config{Certificates: cert} })
+	d := &Dialer{
+		TLS:     always(&tls.Config{RootCAs: trusted}),
+		Connect: func(context.Context, string) (net.Conn, error) { return net.Dial("tcp", addr) },
+	}
+	c, err := d.Dial(t.Context(), "localhost:1", "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+	if _, err := d.Dial(t.Context(), "elsewhere.test:1", "test"); err == nil || !strings.Contains(err.Error(), "is for another host") {
+		t.Errorf("under another name: %v", err)
+	}
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/keywatch"
 	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/tlsconf"
 	"github.com/tidemark-io/tidemark/internal/types"
 	"github.com/tidemark-io/tidemark/internal/weblogin"
 )
@@ -196,5 +197,6 @@ func (s *Server) dialForPages(ctx context.Context, own types.Endpoint, to string
 func dialTrusting(ctx context.Context, keys *keywatch.Keys, to string) (net.Conn, error) {
 	conf := keys.ToPeers().Clone()
 	conf.Certificates, conf.GetClientCertificate, conf.ClientSessionCache = nil, nil, nil
-	return (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", to)
+	host, _, _ := net.SplitHostPort(to) // the dialer reports an error
+	return (&tls.Dialer{Config: tlsconf.ForHost(conf, host)}).DialContext(ctx, "tcp", to)
 }

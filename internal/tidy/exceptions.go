@@ -26,6 +26,9 @@ var faceExceptions = map[string]map[string]string{
 	"internal/cli/roll": {
 		"internal/stopping": "shows nodes and verdicts, in the types of ops/roll",
 	},
+	"internal/cli/app/dial": {
+		"internal/tlsconf": "checks the name in a certificate as nodes do",
+	},
 	"internal/cli/app/clientfile": {
 		"internal/tlsconf": "reads client.properties, by the rules of a listener's keys",
 		"internal/jaas":    "reads sasl.jaas.config as a listener does",

@@ -64,7 +64,7 @@ var librariesOf = map[layer][]string{
 	layer0: {
 		"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr",
 		"github.com/klauspost/compress", "github.com/pierrec/lz4", "github.com/magiconair/properties",
-		"software.sslmate.com/src/go-pkcs12",
+		"golang.org/x/crypto/scrypt",
 	},
 	layer1: {
 		"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/tidwall/btree", "github.com/zeebo/xxh3",

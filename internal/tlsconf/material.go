@@ -2,8 +2,10 @@ package tlsconf
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -48,7 +50,7 @@ func Server(s Settings, read ReadFile, now time.Time) (*Material, error) {
 	if err := m.identify(&s, read, now); err != nil {
 		return nil, err
 	}
-	pool, err := s.trust(read)
+	pool, err := m.trust(&s, read, now)
 	if err != nil {
 		return nil, err
 	}
@@ -62,8 +64,8 @@ func Server(s Settings, read ReadFile, now time.Time) (*Material, error) {
 	// Kafka clients connect rarely, so resumption would save little.
 	m.Config.SessionTicketsDisabled = s.ClientAuth != tls.NoClientCert
 	if len(m.Leaf.DNSNames)+len(m.Leaf.IPAddresses) == 0 {
-		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: the certificate of %q names no host (subjectAltName): clients that check host names other than Java's refuse it",
-			s.keyName(), m.Leaf.Subject))
+		m.warn(s.keyName(), "the certificate of %q names no host in subjectAltName, so its common name counts; "+
+			"clients that are written in Go refuse that", m.Leaf.Subject)
 	}
 	return m, nil
 }
@@ -77,7 +79,7 @@ func Client(s Settings, read ReadFile, now time.Time) (*Material, error) {
 		}
 		m.Config.GetClientCertificate = ownCertificate(m.Config.Certificates)
 	}
-	pool, err := s.trust(read)
+	pool, err := m.trust(&s, read, now)
 	if err != nil {
 		return nil, err
 	}
@@ -111,23 +113,6 @@ func ownCertificate(certs []tls.Certificate) func(*tls.CertificateRequestInfo) (
 	}
 }
 
-// checkChainOnly makes the client check the server's certificate but not the host name
-// in it. This is what an empty ssl.endpoint.identification.algorithm means.
-func checkChainOnly(c *tls.Config) {
-	c.InsecureSkipVerify = true // VerifyConnection checks the certificate chain
-	roots := c.RootCAs
-	c.VerifyConnection = func(cs tls.ConnectionState) error {
-		opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, cert := range cs.PeerCertificates[1:] {
-			opts.Intermediates.AddCert(cert)
-		}
-		if _, err := cs.PeerCertificates[0].Verify(opts); err != nil {
-			return &tls.CertificateVerificationError{UnverifiedCertificates: cs.PeerCertificates, Err: err}
-		}
-		return nil
-	}
-}
-
 // keyName returns the setting that contains our own certificate.
 func (s *Settings) keyName() string {
 	if s.Key.given {
@@ -138,7 +123,7 @@ func (s *Settings) keyName() string {
 
 // identify reads our own keys and certificates.
 func (m *Material) identify(s *Settings, read ReadFile, now time.Time) error {
-	ids, err := s.identities(read)
+	ids, err := m.identities(s, read)
 	if err != nil {
 		return err
 	}
@@ -153,7 +138,11 @@ func (m *Material) identify(s *Settings, read ReadFile, now time.Time) error {
 		}
 		for _, cert := range id.chain {
 			if w := validity(cert, now); w != "" {
-				m.Warnings = append(m.Warnings, s.keyName()+": "+w)
+				m.warn(s.keyName(), "%s", w)
+			}
+			if !checkable(cert) && !isRoot(cert) {
+				m.warn(s.keyName(), "the certificate of %q has a signature that nodes and commands refuse, such as one with "+
+					"SHA-1: have it signed again with SHA-256", cert.Subject)
 			}
 		}
 	}
@@ -173,93 +162,113 @@ func validity(c *x509.Certificate, now time.Time) string {
 	return ""
 }
 
-func (s *Settings) identities(read ReadFile) ([]identity, error) {
-	if s.Key.given {
-		return s.inlineIdentity()
-	}
-	const key = "ssl.keystore.location"
-	data, err := s.read(key, s.Keystore.Location, read)
+func (m *Material) warn(key, format string, args ...any) {
+	m.Warnings = append(m.Warnings, key+": "+fmt.Sprintf(format, args...))
+}
+
+// identities returns the keys of the key store that can be used, and warns of the others.
+func (m *Material) identities(s *Settings, read ReadFile) ([]identity, error) {
+	c, err := s.keyStore(read)
 	if err != nil {
 		return nil, err
 	}
-	var ids []identity
-	if s.Keystore.Type == "PEM" {
-		ids, err = pemIdentity(string(data), string(data), s.KeyPassword)
-	} else {
-		ids, err = readKeys(data, s.Keystore.Password, s.KeyPassword)
+	key := "ssl.keystore.location"
+	if s.Key.given {
+		key = "ssl.keystore.key"
 	}
-	if err != nil {
-		return nil, s.about(key, s.Keystore.Location, err)
+	ids, unusable := c.identities(s.KeyPassword, s.Keystore.Password)
+	if len(ids) == 0 {
+		return nil, s.about(key, s.Keystore.Location, unusable[0])
+	}
+	for _, err := range unusable {
+		m.warn(s.name(key), "%v; the other keys are used", err)
 	}
 	return ids, nil
 }
 
-func (s *Settings) inlineIdentity() ([]identity, error) {
-	key, err := pemKey(s.Key.text, s.KeyPassword)
-	if err != nil {
-		return nil, s.about("ssl.keystore.key", "", err)
+func (s *Settings) keyStore(read ReadFile) (*contents, error) {
+	const location = "ssl.keystore.location"
+	if s.Key.given {
+		return s.pemKeyStore("ssl.keystore.key", s.Key.text, "ssl.keystore.certificate.chain", s.Chain.text)
 	}
-	certs, err := pemCertificates(s.Chain.text)
+	data, err := s.read(location, s.Keystore.Location, read)
 	if err != nil {
-		return nil, s.about("ssl.keystore.certificate.chain", "", err)
+		return nil, err
 	}
-	id, err := match(key, certs, true)
+	if s.Keystore.Type == "PEM" {
+		return s.pemKeyStore(location, string(data), location, string(data))
+	}
+	c, err := parseStore(data, s.Keystore.Password)
 	if err != nil {
-		return nil, s.about("ssl.keystore.certificate.chain", "", err)
+		return nil, s.about(location, s.Keystore.Location, err)
 	}
-	return []identity{id}, nil
+	return c, nil
 }
 
-func pemIdentity(keyText, chainText string, password Secret) ([]identity, error) {
-	key, err := pemKey(keyText, password)
+// pemKeyStore reads keys and certificates from two texts, each of which comes with the name of its setting.
+func (s *Settings) pemKeyStore(keySetting, keyText, chainSetting, chainText string) (*contents, error) {
+	keys, err := pemKeys(keyText)
 	if err != nil {
-		return nil, err
+		return nil, s.about(keySetting, s.Keystore.Location, err)
 	}
-	certs, err := pemCertificates(chainText)
+	c, err := pemCertificates(chainText)
 	if err != nil {
-		return nil, err
+		return nil, s.about(chainSetting, s.Keystore.Location, err)
 	}
-	id, err := match(key, certs, true)
-	if err != nil {
-		return nil, err
+	if len(keys) == 1 {
+		keys[0].chain = c.certs
 	}
-	return []identity{id}, nil
+	c.keys = keys
+	return c, nil
 }
 
 // trust reads the trusted certificates. It returns nil if there is no trust store; then
 // the operating system's are used.
-func (s *Settings) trust(read ReadFile) (*x509.CertPool, error) {
-	var certs []*x509.Certificate
-	var err error
-	key, value := "ssl.truststore.location", s.Truststore.Location
-	switch {
-	case s.Trusted.given:
-		key, value = "ssl.truststore.certificates", ""
-		certs, err = pemCertificates(s.Trusted.text)
-	case s.Truststore.Location == "":
-		return nil, nil
-	default:
-		var data []byte
-		if data, err = s.read(key, value, read); err != nil {
+func (m *Material) trust(s *Settings, read ReadFile, now time.Time) (*x509.CertPool, error) {
+	key := "ssl.truststore.certificates"
+	data := []byte(s.Trusted.text)
+	if !s.Trusted.given {
+		if s.Truststore.Location == "" {
+			return nil, nil
+		}
+		key = "ssl.truststore.location"
+		var err error
+		if data, err = s.read(key, s.Truststore.Location, read); err != nil {
 			return nil, err
 		}
-		if s.Truststore.Type == "PEM" {
-			certs, err = pemCertificates(string(data))
-		} else {
-			certs, err = readTrusted(data, s.Truststore.Password)
-		}
 	}
+	c, err := s.Truststore.parseTrusted(data)
 	if err != nil {
-		return nil, s.about(key, value, err)
+		return nil, s.about(key, s.Truststore.Location, err)
 	}
-	if len(certs) == 0 {
-		return nil, s.about(key, value, fmt.Errorf("holds no trusted certificate"))
+	if c.unreadable != nil {
+		m.warn(s.name(key), "%v; the others are trusted", c.unreadable)
 	}
 	pool := x509.NewCertPool()
-	for _, c := range certs {
-		pool.AddCert(c)
+	for _, cert := range c.trusted {
+		pool.AddCert(asAuthority(cert))
+		if now.After(cert.NotAfter) && cert.IsCA && !s.client {
+			m.warn(s.name(key), "the authority %q has expired; as in Kafka, it is trusted until it is removed", cert.Subject)
+		}
 	}
 	return pool, nil
+}
+
+// parseTrusted returns the contents of a trust store, if it trusts anybody.
+func (st Store) parseTrusted(data []byte) (c *contents, err error) {
+	if st.Type == "PEM" {
+		c, err = pemCertificates(string(data))
+	} else {
+		c, err = parseStore(data, st.Password)
+	}
+	switch {
+	case err != nil || len(c.trusted) > 0:
+		return c, err
+	case len(c.certs) > 0:
+		return nil, errors.New("has certificates that are not marked as trusted, which Java would not trust either: " +
+			`make it with "keytool -importcert", or use the PEM form`)
+	}
+	return nil, cmp.Or(c.unreadable, errors.New("holds no trusted certificate"))
 }
 
 func (s *Settings) read(key, path string, read ReadFile) ([]byte, error) {

@@ -1,141 +1,124 @@
 package tlsconf
 
 import (
-	"crypto"
-	"crypto/x509"
+	"bytes"
+	"cmp"
+	"encoding/asn1"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/textfile"
+)
+
+// As in Kafka (PemParser), other text may surround the blocks of a PEM text, the number of dashes is free, and spaces
+// may replace line breaks, because a value in a properties file is often a single line.
+var (
+	// pemMarker takes only one dash at its end, since the next marker may follow without a line break.
+	pemMarker = regexp.MustCompile(`-+ ?(BEGIN|END)\s+([A-Z0-9][A-Z0-9\s]*?)\s*-`)
+	// pemCipher matches the headers of OpenSSL's traditional encryption (RFC 1421).
+	pemCipher = regexp.MustCompile(`Proc-Type:\s*4,ENCRYPTED\s*DEK-Info:\s*([\w-]+,[[:xdigit:]]+)`)
+	pemHeader = regexp.MustCompile(`(?m)^.*:.*$`)
 )
 
 // block is one PEM block.
 type block struct {
-	kind string
-	der  []byte
+	kind   string
+	der    []byte
+	cipher string // the header DEK-Info, or ""
 }
 
-const (
-	pemBegin = "-----BEGIN "
-	pemEnd   = "-----END "
-	pemDash  = "-----"
-)
-
-// errOldEncryption reports a key in OpenSSL's traditional encrypted format.
-var errOldEncryption = errors.New("is encrypted in OpenSSL's traditional form, which is weak: convert it with \"openssl pkcs8 -topk8 -v2 aes-256-cbc -in OLD -out NEW\"")
-
-// pemBlocks returns the PEM blocks of a text. As in Kafka (PemParser), other text may
-// surround them, and spaces may replace line breaks, because a value in a properties
-// file is often a single line.
-func pemBlocks(text string) ([]block, error) {
+// pemBlocks returns the blocks of a text whose kind ends with suffix.
+func pemBlocks(text, suffix string) ([]block, error) {
+	if decoded, err := textfile.ReadAll("", strings.NewReader(text)); err == nil { // Windows may have saved it in UTF-16
+		text = string(decoded)
+	}
+	markers := pemMarker.FindAllStringSubmatchIndex(text, 2*maxEntries+1)
+	if len(markers) > 2*maxEntries {
+		return nil, fmt.Errorf("has more than %d entries", maxEntries)
+	}
+	begins := func(marker []int) bool { return text[marker[2]:marker[3]] == "BEGIN" }
 	var out []block
-	for {
-		i := strings.Index(text, pemBegin)
-		if i < 0 {
-			return out, nil
-		}
-		text = text[i+len(pemBegin):]
-		kind, rest, ok := strings.Cut(text, pemDash)
-		if !ok {
-			return nil, errors.New("has a BEGIN line that does not end")
-		}
-		body, after, ok := strings.Cut(rest, pemEnd+kind+pemDash)
-		if !ok {
-			return nil, fmt.Errorf("has a %s without its END line", kind)
-		}
-		if strings.Contains(body, "ENCRYPTED") {
-			return nil, errOldEncryption
-		}
-		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(body), ""))
-		if err != nil {
-			return nil, fmt.Errorf("has a %s that is not base64", kind)
-		}
-		out = append(out, block{kind: strings.TrimSpace(kind), der: der})
-		text = after
-	}
-}
-
-// pemCertificates returns all certificates in a text.
-func pemCertificates(text string) ([]*x509.Certificate, error) {
-	blocks, err := pemBlocks(text)
-	if errors.Is(err, errOldEncryption) {
-		err = nil // an encrypted key next to the certificates does not matter here
-	}
-	if err != nil {
-		return nil, err
-	}
-	var out []*x509.Certificate
-	for _, b := range blocks {
-		if b.kind != "CERTIFICATE" && b.kind != "X509 CERTIFICATE" && b.kind != "TRUSTED CERTIFICATE" {
+	for i, marker := range markers {
+		b := block{kind: strings.Join(strings.Fields(text[marker[4]:marker[5]]), " ")}
+		if !begins(marker) || !strings.HasSuffix(b.kind, suffix) {
 			continue
 		}
-		c, err := x509.ParseCertificate(b.der)
-		if err != nil {
-			return nil, fmt.Errorf("has a certificate that cannot be read: %w", err)
+		if i+1 == len(markers) || begins(markers[i+1]) {
+			return nil, fmt.Errorf("has a %s without its END line", strings.ToLower(suffix))
 		}
-		out = append(out, c)
-	}
-	if len(out) == 0 {
-		return nil, errors.New("has no certificate (no BEGIN CERTIFICATE line)")
+		body := strings.TrimLeft(text[marker[1]:markers[i+1][0]], "-")
+		if m := pemCipher.FindStringSubmatch(body); m != nil {
+			b.cipher = m[1]
+			body = strings.Replace(body, m[0], "", 1)
+		}
+		body = strings.Join(strings.Fields(pemHeader.ReplaceAllString(body, "")), "")
+		var err error
+		if b.der, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(body, "=")); err != nil {
+			return nil, fmt.Errorf("has a %s that is not base64", strings.ToLower(suffix))
+		}
+		out = append(out, b)
 	}
 	return out, nil
 }
 
-// pemKey returns the private key in a text, which must contain exactly one.
-func pemKey(text string, password Secret) (crypto.Signer, error) {
-	blocks, err := pemBlocks(text)
+func isPEM(data []byte) bool { return bytes.Contains(data, []byte("-BEGIN ")) }
+
+// pemCertificates returns the certificates in a text. All of them count as trusted.
+func pemCertificates(text string) (*contents, error) {
+	blocks, err := pemBlocks(text, "CERTIFICATE")
 	if err != nil {
 		return nil, err
 	}
-	var keys []block
+	c := &contents{}
 	for _, b := range blocks {
-		if strings.HasSuffix(b.kind, "PRIVATE KEY") {
-			keys = append(keys, b)
+		var first asn1.RawValue
+		purposes, _ := asn1.Unmarshal(b.der, &first) // add reports it
+		if cert := c.add(first.FullBytes); cert != nil && allowsTLS(purposes) {
+			c.trusted = append(c.trusted, cert)
 		}
 	}
-	switch len(keys) {
-	case 0:
-		return nil, errors.New("has no private key (no BEGIN PRIVATE KEY line)")
-	case 1:
-	default:
-		return nil, fmt.Errorf("has %d private keys; one is expected", len(keys))
+	if len(c.certs) == 0 {
+		return nil, cmp.Or(c.unreadable, errors.New("has no certificate (no BEGIN CERTIFICATE line)"))
 	}
-	return parseKey(keys[0], password)
+	return c, nil
 }
 
-// errWantsPassword reports an encrypted key without ssl.key.password.
-var errWantsPassword = errors.New("has an encrypted key: set ssl.key.password")
-
-func parseKey(b block, password Secret) (crypto.Signer, error) {
-	der := b.der
-	switch b.kind {
-	case "ENCRYPTED PRIVATE KEY":
-		if !password.given {
-			return nil, errWantsPassword
-		}
-		plain, err := decryptPKCS8(der, password.text)
-		if err != nil {
-			return nil, err
-		}
-		der = plain
-	case "RSA PRIVATE KEY":
-		k, err := x509.ParsePKCS1PrivateKey(der)
-		return signer(k, err)
-	case "EC PRIVATE KEY":
-		k, err := x509.ParseECPrivateKey(der)
-		return signer(k, err)
+// allowsTLS reads what OpenSSL appends to a TRUSTED CERTIFICATE: for what it is trusted, and for what it is not.
+func allowsTLS(der []byte) bool {
+	if len(der) == 0 {
+		return true
 	}
-	k, err := x509.ParsePKCS8PrivateKey(der)
-	return signer(k, err)
+	var purposes struct {
+		Trusted  []asn1.ObjectIdentifier `asn1:"optional"`
+		Rejected []asn1.ObjectIdentifier `asn1:"optional,tag:0"`
+	}
+	if unmarshal(der, &purposes) != nil {
+		return false
+	}
+	const server, client, anything = "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2", "2.5.29.37.0"
+	ofTLS := func(id asn1.ObjectIdentifier) bool {
+		return slices.Contains([]string{server, client, anything}, id.String())
+	}
+	return !slices.ContainsFunc(purposes.Rejected, ofTLS) &&
+		(len(purposes.Trusted) == 0 || slices.ContainsFunc(purposes.Trusted, ofTLS))
 }
 
-func signer(k any, err error) (crypto.Signer, error) {
+// pemKeys returns the private keys in a text.
+func pemKeys(text string) ([]storedKey, error) {
+	blocks, err := pemBlocks(text, "PRIVATE KEY")
 	if err != nil {
-		return nil, errors.New("has a private key that cannot be read")
+		return nil, err
 	}
-	s, ok := k.(crypto.Signer)
-	if !ok {
-		return nil, errors.New("has a private key of a kind that cannot sign: use RSA, ECDSA or Ed25519")
+	var keys []storedKey
+	for _, b := range blocks {
+		keys = append(keys, storedKey{der: b.der, pemCipher: b.cipher})
 	}
-	return s, nil
+	if len(keys) == 0 {
+		return nil, errors.New("has no private key (no BEGIN PRIVATE KEY line)")
+	}
+	return keys, nil
 }

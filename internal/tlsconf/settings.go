@@ -43,7 +43,7 @@ func (s Secret) GoString() string { return s.String() }
 
 // Store is a key store or a trust store.
 type Store struct {
-	Type     string // PEM, PKCS12 or JKS
+	Type     string // PEM, PKCS12, JKS or JCEKS
 	Location string // path of the file, or "" for none
 	Password Secret
 }
@@ -108,6 +108,7 @@ func ForServer(lookup Lookup) (Settings, error) {
 	p.clientAuth()
 	p.versions()
 	p.suites()
+	p.newestVersion()
 	p.endpoint()
 	p.s.AllowDNChange, p.s.AllowSANChange = p.isTrue("ssl.allow.dn.changes"), p.isTrue("ssl.allow.san.changes")
 	return p.result()
@@ -120,6 +121,7 @@ func ForClient(lookup Lookup) (Settings, error) {
 	p.truststore()
 	p.versions()
 	p.suites()
+	p.newestVersion()
 	p.endpoint()
 	p.s.AllowDNChange, p.s.AllowSANChange = p.isTrue("ssl.allow.dn.changes"), p.isTrue("ssl.allow.san.changes")
 	return p.result()
@@ -190,7 +192,7 @@ func (p *parser) store(kind string) Store {
 		p.refuse("ssl."+kind+".location", "is empty: name a file, or take the line away")
 	}
 	st.Location = location
-	if !slices.Contains([]string{"PEM", "PKCS12", "JKS"}, strings.ToUpper(st.Type)) {
+	if location != "" && !slices.Contains([]string{"PEM", "PKCS12", "JKS", "JCEKS"}, strings.ToUpper(st.Type)) {
 		p.refuseValue("ssl."+kind+".type", st.Type, "is not served: use PEM, PKCS12 or JKS")
 	}
 	st.Type = strings.ToUpper(st.Type)

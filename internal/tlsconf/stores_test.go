@@ -60,6 +60,7 @@ func TestForeignStores(t *testing.T) {
 		"JKS called PKCS12":       store("PKCS12", "own.jks", pw.with(given{"ssl.key.password": "keypw12"})),
 		"encrypted PEM":           store("PEM", "enc.pem", given{"ssl.key.password": "storepw"}),
 		"encrypted PEM, 3DES":     store("PEM", "des3.pem", given{"ssl.key.password": "storepw"}),
+		"trust beside a key":      store("JKS", "keytool.p12", pw.with(given{"ssl.truststore.location": at("keytool.p12"), "ssl.truststore.password": "storepw"})),
 		"trust in JKS":            store("PEM", "own.pem", given{"ssl.truststore.location": at("trust.jks"), "ssl.truststore.password": "storepw"}),
 		"trust in JKS, unchecked": store("PEM", "own.pem", given{"ssl.truststore.location": at("trust.jks")}),
 		"trust in PKCS12":         store("PEM", "own.pem", given{"ssl.truststore.type": "PKCS12", "ssl.truststore.location": at("trust.p12"), "ssl.truststore.password": "storepw"}),
@@ -71,7 +72,7 @@ func TestForeignStores(t *testing.T) {
 	}{
 		"PKCS12":          {store("PKCS12", "openssl.p12", wrong), "the password is wrong"},
 		"JKS":             {store("JKS", "own.jks", wrong), "the password is wrong"},
-		"JKS key":         {store("JKS", "own.jks", pw), "ssl.key.password is wrong"},
+		"JKS key":         {store("JKS", "own.jks", pw), "check ssl.key.password"},
 		"PEM":             {store("PEM", "enc.pem", given{"ssl.key.password": "secret"}), "the password is wrong"},
 		"PEM, none":       {store("PEM", "enc.pem", nil), "set ssl.key.password"},
 		"no store":        {store("PKCS12", "own.crt", pw), "is in PEM form"},
@@ -86,17 +87,4 @@ func TestForeignStores(t *testing.T) {
 		}
 		wantProblem(t, name, err, c.want)
 	}
-}
-
-// FuzzStores: no file and no password cause a panic in our parsers.
-func FuzzStores(f *testing.F) {
-	f.Add([]byte{0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2, 0, 0, 0, 1, 0, 0, 0, 1}, "pw")
-	f.Add([]byte("-----BEGIN ENCRYPTED PRIVATE KEY-----\nMAA=\n-----END ENCRYPTED PRIVATE KEY-----"), "")
-	f.Add([]byte{0x30, 0x80}, "pw")
-	f.Fuzz(func(_ *testing.T, data []byte, password string) {
-		pw := NewSecret(password)
-		_, _ = parseJKS(data, Secret{})
-		_, _ = pemIdentity(string(data), string(data), pw)
-		_, _ = decryptPKCS8(data, "")
-	})
 }

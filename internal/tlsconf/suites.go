@@ -8,121 +8,125 @@ import (
 	"github.com/tidemark-io/tidemark/internal/similar"
 )
 
-// versions reads ssl.enabled.protocols and ssl.protocol. ssl.protocol is the highest
-// version that is used, even if a higher one is enabled (SslConfigs.SSL_PROTOCOL_DOC).
-func (p *parser) versions() {
-	list := splitList(p.text("ssl.enabled.protocols"))
-	if len(list) == 0 {
-		list = []string{"TLSv1.2", "TLSv1.3"}
-	}
-	var enabled []uint16
-	for _, v := range list {
-		if id := p.version("ssl.enabled.protocols", v); id != 0 {
-			enabled = append(enabled, id)
-		}
-	}
-	preferred := uint16(tls.VersionTLS13)
-	if v := p.text("ssl.protocol"); v != "" && v != "TLS" {
-		preferred = p.version("ssl.protocol", v)
-	}
-	if p.problem != nil {
-		return
-	}
-	enabled = slices.DeleteFunc(enabled, func(id uint16) bool { return id > preferred })
-	if len(enabled) == 0 {
-		p.refuseValue("ssl.protocol", p.text("ssl.protocol"), "leaves nothing of ssl.enabled.protocols=%s: set it to TLSv1.3, or enable TLSv1.2", strings.Join(list, ","))
-		return
-	}
-	p.s.MinVersion, p.s.MaxVersion = slices.Min(enabled), slices.Max(enabled)
-}
-
-func (p *parser) version(key, name string) uint16 {
-	switch name {
-	case "TLSv1.3":
-		return tls.VersionTLS13
-	case "TLSv1.2":
-		return tls.VersionTLS12
-	case "TLSv1", "TLSv1.1", "SSLv3", "SSLv2Hello", "SSL", "SSLv2":
-		p.refuseValue(key, name, "is broken and not served (RFC 8996): use TLSv1.2 or TLSv1.3")
-	default:
-		p.refuseValue(key, name, "is no TLS version; did you mean %s?", nearest(name, []string{"TLSv1.2", "TLSv1.3"}))
-	}
-	return 0
-}
-
-// oldNames is the prefix that Java gives to some suites. In the standard their names
-// start with TLS_.
-const oldNames = "SSL_"
-
-// broken reports whether a suite is insecure and therefore refused, although Go
-// supports some of these.
-func broken(name string) bool {
-	return strings.Contains(name, "_RC4_") || strings.Contains(name, "_3DES_") || strings.Contains(name, "_NULL_") || strings.Contains(name, "_anon_") || strings.Contains(name, "_EXPORT_")
-}
-
-// suites reads ssl.cipher.suites. Java uses a TLS version only if the list contains one
-// of its suites. A list with only TLS 1.2 suites therefore disables TLS 1.3, and the
-// other way round.
-func (p *parser) suites() {
-	list := splitList(p.text("ssl.cipher.suites"))
-	if len(list) == 0 || p.problem != nil {
-		return
-	}
-	const key = "ssl.cipher.suites"
-	ids := map[string]*tls.CipherSuite{}
-	var names []string
-	for _, c := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
-		ids[c.Name] = c
-		if !c.Insecure {
-			names = append(names, c.Name)
-		}
-	}
-	var modern, classic []uint16
-	for _, given := range list {
-		name := given
-		if rest, old := strings.CutPrefix(given, oldNames); old {
-			name = "TLS_" + rest
-		}
-		c, known := ids[name]
-		switch {
-		case broken(name):
-			p.refuseValue(key, given, "is broken and not served: take it away, or use %s", nearest(name, names))
-			return
-		case !known:
-			p.refuseValue(key, given, "is no suite that is served here; did you mean %s?", nearest(name, names))
-			return
-		case slices.Contains(c.SupportedVersions, tls.VersionTLS13):
-			modern = append(modern, c.ID)
-		default:
-			classic = append(classic, c.ID)
-			if c.Insecure {
-				p.warn(key, "%s is no longer thought safe; it is offered because it is listed", given)
-			}
-		}
-	}
-	p.chooseSuites(modern, classic, list)
-}
-
-func (p *parser) chooseSuites(modern, classic []uint16, list []string) {
-	const key = "ssl.cipher.suites"
-	if len(modern) == 0 {
-		p.s.MaxVersion = min(p.s.MaxVersion, tls.VersionTLS12)
-	}
-	if len(classic) == 0 {
-		p.s.MinVersion = max(p.s.MinVersion, tls.VersionTLS13)
-	}
-	if p.s.MinVersion > p.s.MaxVersion {
-		p.refuseValue(key, strings.Join(list, ","), "has no suite of the enabled TLS versions: add one, or change ssl.enabled.protocols")
-		return
-	}
-	if n := len(modern); n > 0 && n < tls13Suites {
-		p.warn(key, "the suites of TLS 1.3 cannot be chosen one by one: all %d are offered", tls13Suites)
-	}
-	p.s.Suites = classic
-}
+const suitesKey = "ssl.cipher.suites"
 
 // tls13Suites is the number of TLS 1.3 suites in crypto/tls.
 const tls13Suites = 3
+
+// broken reports whether a suite is insecure and therefore never offered, although Go has some of these.
+func broken(name string) bool {
+	parts := []string{"_RC4_", "_3DES_", "_DES_", "_NULL_", "_anon_", "_EXPORT_"}
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
+}
+
+// servedSuites returns the suites that a list can ask for.
+func servedSuites() []*tls.CipherSuite {
+	all := slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites())
+	return slices.DeleteFunc(all, func(c *tls.CipherSuite) bool { return broken(c.Name) })
+}
+
+func isTLS13(c *tls.CipherSuite) bool { return slices.Contains(c.SupportedVersions, tls.VersionTLS13) }
+
+// inJavasForm reports whether a word is written as Java writes suites. It begins some old ones with SSL_.
+func inJavasForm(word string) bool {
+	return strings.HasPrefix(word, "TLS_") || strings.HasPrefix(word, "SSL_")
+}
+
+// suites reads ssl.cipher.suites, which is Java's list of names or OpenSSL's. What is not served is left out.
+func (p *parser) suites() {
+	text := p.text(suitesKey)
+	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(",: \t\n", r) })
+	if len(words) == 0 || p.problem != nil {
+		return
+	}
+	chosen, unserved := chooseSuites(words)
+	modern := 0
+	for _, c := range chosen {
+		if isTLS13(c) {
+			modern++
+			continue
+		}
+		p.s.Suites = append(p.s.Suites, c.ID)
+		if c.Insecure {
+			p.warn(suitesKey, "%s is no longer thought safe; it is offered because it is listed", c.Name)
+		}
+	}
+	// Java uses a version only if the list has one of its suites. OpenSSL's list does not concern TLS 1.3.
+	ofOpenSSL := slices.ContainsFunc(words, func(w string) bool { return !inJavasForm(w) }) &&
+		(len(chosen) > 0 || slices.ContainsFunc(unserved, isSuiteOfOpenSSL))
+	if modern == 0 && !ofOpenSSL {
+		p.s.MaxVersion = min(p.s.MaxVersion, tls.VersionTLS12)
+	}
+	if len(p.s.Suites) == 0 {
+		p.s.MinVersion = max(p.s.MinVersion, tls.VersionTLS13)
+	}
+	switch {
+	case p.s.MinVersion > p.s.MaxVersion && len(unserved) > 0:
+		p.refuseSuite(unserved[0])
+	case p.s.MinVersion > p.s.MaxVersion:
+		p.refuseValue(suitesKey, text, "has no suite of the enabled TLS versions: add one, or change ssl.enabled.protocols")
+	case len(unserved) > 0:
+		p.warn(suitesKey, "left out, because broken or not served: %s", strings.Join(unserved, ", "))
+	}
+	if modern > 0 && modern < tls13Suites {
+		p.warn(suitesKey, "the suites of TLS 1.3 cannot be chosen one by one: all %d are offered", tls13Suites)
+	}
+}
+
+// chooseSuites returns the suites that a list asks for, and the words that ask for none that is served. In OpenSSL's
+// list, -WORD removes suites, !WORD removes them for good, and +WORD and @WORD only change their order or strength.
+func chooseSuites(words []string) (chosen []*tls.CipherSuite, unserved []string) {
+	var banned []*tls.CipherSuite
+	has := func(list []*tls.CipherSuite) func(*tls.CipherSuite) bool {
+		return func(c *tls.CipherSuite) bool {
+			return slices.ContainsFunc(list, func(other *tls.CipherSuite) bool { return other.ID == c.ID })
+		}
+	}
+	for _, word := range words {
+		word, _, _ = strings.Cut(word, "@")
+		switch {
+		case word == "" || word[0] == '+' || word == "TLS_EMPTY_RENEGOTIATION_INFO_SCSV": // the last is only a signal
+		case word[0] == '!':
+			banned = append(banned, slices.DeleteFunc(suitesOf(word[1:]), has(banned))...)
+		case word[0] == '-':
+			chosen = slices.DeleteFunc(chosen, has(suitesOf(word[1:])))
+		default:
+			named := suitesOf(word)
+			if len(named) == 0 {
+				unserved = append(unserved, word)
+			}
+			if slices.ContainsFunc(named, func(c *tls.CipherSuite) bool { return !c.Insecure }) { // of a group, only the safe ones
+				named = slices.DeleteFunc(named, func(c *tls.CipherSuite) bool { return c.Insecure })
+			}
+			chosen = append(chosen, slices.DeleteFunc(named, has(chosen))...)
+		}
+	}
+	return slices.DeleteFunc(chosen, has(banned)), unserved
+}
+
+// suitesOf returns the served suites that a word stands for.
+func suitesOf(word string) []*tls.CipherSuite {
+	return slices.DeleteFunc(servedSuites(), func(c *tls.CipherSuite) bool {
+		if inJavasForm(word) {
+			return c.Name != "TLS_"+word[len("TLS_"):]
+		}
+		return isTLS13(c) || !matchesInOpenSSL(word, c.Name)
+	})
+}
+
+// refuseSuite is for a list of which nothing is left.
+func (p *parser) refuseSuite(word string) {
+	var safe []string
+	for _, c := range tls.CipherSuites() {
+		safe = append(safe, c.Name)
+	}
+	why := "is no suite that is served here"
+	if broken(word) {
+		why = "is broken and not served"
+	}
+	p.refuseValue(suitesKey, word, "%s, and the list has no other for the enabled TLS versions; did you mean %s?",
+		why, nearest(word, safe))
+}
 
 func splitList(v string) []string {
 	var out []string

@@ -111,9 +111,9 @@ func TestCombinations(t *testing.T) {
 		{"trusted password of PEM", pem.with(given{"ssl.truststore.type": "PEM", "ssl.truststore.location": "t", "ssl.truststore.password": "secret"}), []string{"ssl.truststore.password"}},
 		{"trusted password alone", pem.with(given{"ssl.truststore.password": "secret"}), []string{"without ssl.truststore.location"}},
 		{"client auth", pem.with(given{"ssl.client.auth": "maybe"}), []string{"ssl.client.auth=maybe", "required, requested, none"}},
-		{"old version", pem.with(given{"ssl.enabled.protocols": "TLSv1.1,TLSv1.2"}), []string{"TLSv1.1", "RFC 8996"}},
+		{"old version", pem.with(given{"ssl.enabled.protocols": "TLSv1.1,TLSv1"}), []string{"TLSv1.1", "RFC 8996"}},
 		{"unknown version", pem.with(given{"ssl.enabled.protocols": "TLSv1.4"}), []string{"TLSv1.4", "did you mean TLSv1"}},
-		{"nothing left", pem.with(given{"ssl.enabled.protocols": "TLSv1.3", "ssl.protocol": "TLSv1.2"}), []string{"ssl.protocol=TLSv1.2", "leaves nothing"}},
+		{"all suites removed", pem.with(given{"ssl.cipher.suites": "HIGH:!ALL"}), []string{"has no suite"}},
 		{"unknown suite", pem.with(given{"ssl.cipher.suites": "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA265"}), []string{"did you mean TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256?"}},
 		{"suite of Java only", pem.with(given{"ssl.cipher.suites": "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"}), []string{"did you mean TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384?"}},
 		{"broken suite", pem.with(given{"ssl.cipher.suites": "SSL_RSA_WITH_3DES_EDE_CBC_SHA"}), []string{"is broken"}},
@@ -132,15 +132,14 @@ func TestStores(t *testing.T) {
 	one, two := ca.Issue(testkit.Leaf{}), ca.Issue(testkit.Leaf{})
 	f := files{
 		"good": one.PEM(), "empty": []byte("\n"), "nokey": one.CertPEM, "nocert": one.KeyPEM,
-		"mixed": append(append([]byte{}, one.KeyPEM...), two.CertPEM...), "two": append(one.PEM(), two.KeyPEM...),
-		"order": append(append(append([]byte{}, one.KeyPEM...), ca.PEM()...), one.CertPEM...),
-		"cut":   one.PEM()[:len(one.PEM())-40], "old": []byte(oldKey), "junk": []byte("what is this"),
+		"mixed": append(append([]byte{}, one.KeyPEM...), two.CertPEM...),
+		"cut":   one.PEM()[:len(one.PEM())-40], "old": append([]byte(oldKey), one.CertPEM...), "junk": []byte("what is this"),
 	}
 	base := given{"ssl.keystore.type": "PEM"}
 	for path, want := range map[string]string{
 		"none": "cannot be read", "empty": "is empty", "nokey": "no private key", "nocert": "no certificate",
-		"mixed": "belongs to none of its certificates", "two": "2 private keys", "order": "comes first",
-		"cut": "without its END line", "old": "openssl pkcs8 -topk8", "junk": "no private key",
+		"mixed": "belongs to none of its certificates",
+		"cut":   "without its END line", "old": "set ssl.key.password", "junk": "no private key",
 	} {
 		_, err := server(base.with(given{"ssl.keystore.location": path}), f)
 		wantProblem(t, path, err, "listener.name.out.ssl.keystore.location="+path, want)
@@ -199,6 +198,14 @@ func TestInlinePEM(t *testing.T) {
 	}
 }
 
+func TestPEMFilesThatWereJoinedWithoutALineBreakAreRead(t *testing.T) {
+	own := testkit.NewCA(t).Issue(testkit.Leaf{})
+	joined := strings.TrimSpace(string(own.KeyPEM)) + string(own.CertPEM)
+	if _, err := server(given{"ssl.keystore.type": "PEM", "ssl.keystore.location": "k"}, files{"k": []byte(joined)}); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestSecretsAreHidden: printing settings in any way shows no password and no key.
 func TestSecretsAreHidden(t *testing.T) {
 	s := Settings{KeyPassword: NewSecret("tell"), Key: NewSecret("tell"), Keystore: Store{Password: NewSecret("tell")}}
@@ -254,6 +261,13 @@ func TestSuites(t *testing.T) {
 		{"TLS_AES_256_GCM_SHA384", "", tls.VersionTLS13, 0, "cannot be chosen one by one"},
 		{"TLS_AES_256_GCM_SHA384,TLS_AES_128_GCM_SHA256,TLS_CHACHA20_POLY1305_SHA256", "", tls.VersionTLS13, 0, ""},
 		{"TLS_RSA_WITH_AES_128_CBC_SHA,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "", tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, "no longer thought safe"},
+		{"TLS_DHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "", tls.VersionTLS12, 0, "not served: TLS_DHE_RSA"},
+		{"TLS_ECDHE_ECDSA_WITH_RC4_128_SHA,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "", tls.VersionTLS12, 0, "not served: TLS_ECDHE_ECDSA_WITH_RC4"},
+		{"ECDHE-ECDSA-CHACHA20-POLY1305", "TLSv1.2", tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, ""},
+		{"ECDHE-ECDSA-CHACHA20-POLY1305", "", tls.VersionTLS13, 0, ""},
+		{"!AES128:EECDH+AESGCM:!aNULL:@STRENGTH", "TLSv1.2", tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, ""},
+		{"HIGH:-AES", "TLSv1.2", tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, ""},
+		{"", "TLSv1", tls.VersionTLS13, 0, "TLSv1 is broken"},
 	} {
 		m, err := server(base.with(given{"ssl.cipher.suites": c.suites, "ssl.protocol": c.protocol}), f)
 		if err != nil {

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -88,11 +87,6 @@ func inKafkasNames(given settings, written func(string) string) (s, origin setti
 	}
 	if key := "ssl.endpoint.identification.algorithm"; s.is(key, "none") {
 		s[key] = ""
-	}
-	// Old guides list TLS 1.0 and 1.1 too. Java leaves them out without a word.
-	versions := strings.Split(strings.ReplaceAll(s["ssl.enabled.protocols"], " ", ""), ",")
-	if versions = slices.DeleteFunc(versions, func(v string) bool { return v == "TLSv1" || v == "TLSv1.1" }); len(versions) > 0 {
-		s["ssl.enabled.protocols"] = strings.Join(versions, ",")
 	}
 	return s, origin, nil
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
 const tokenURLKey = "sasl.oauthbearer.token.endpoint.url"
@@ -178,5 +179,24 @@ func (l literalCredentials) RoundTrip(req *http.Request) (*http.Response, error)
 }
 
 func httpClient(conf *tls.Config, timeout time.Duration) *http.Client {
-	return &http.Client{Timeout: timeout, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: conf, IdleConnTimeout: time.Minute}}
+	transport := func(c *tls.Config) *http.Transport {
+		return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c, IdleConnTimeout: time.Minute}
+	}
+	return &http.Client{Timeout: timeout, Transport: byHost{names: transport(tlsconf.ForNames(conf)), addresses: transport(conf)}}
+}
+
+// byHost has a transport for each kind of host, since a certificate can have a name in more places than an address.
+type byHost struct{ names, addresses *http.Transport }
+
+func (b byHost) RoundTrip(req *http.Request) (*http.Response, error) {
+	if tlsconf.IsAddress(req.URL.Hostname()) {
+		return b.addresses.RoundTrip(req)
+	}
+	return b.names.RoundTrip(req)
+}
+
+// CloseIdleConnections is what http.Client looks for in its transport.
+func (b byHost) CloseIdleConnections() {
+	b.names.CloseIdleConnections()
+	b.addresses.CloseIdleConnections()
 }

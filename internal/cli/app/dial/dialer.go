@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/tlsconf"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -91,7 +93,8 @@ func (d *Dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 	if d.tls == nil {
 		return plain.DialContext(ctx, "tcp", addr)
 	}
-	return (&tls.Dialer{NetDialer: plain, Config: d.tls}).DialContext(ctx, "tcp", addr)
+	host, _, _ := net.SplitHostPort(addr) // the dialer reports an error
+	return (&tls.Dialer{NetDialer: plain, Config: tlsconf.ForHost(d.tls, host)}).DialContext(ctx, "tcp", addr)
 }
 
 // expect takes a broker for silent and calls giveUp, unless the timer is stopped in time.
