@@ -1,12 +1,7 @@
 package authn
 
 import (
-	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/ed25519"
-	"crypto/rsa"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -21,7 +16,6 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/textfile"
 	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
@@ -47,6 +41,7 @@ type keySet struct {
 
 	mu       sync.Mutex
 	keys     []jose.JSONWebKey
+	unusable []unusableKey // the other entries of the set
 	err      error         // of the last fetch
 	goodAt   time.Time     // when a fetch last succeeded
 	wantedAt time.Time     // when a token last asked for one
@@ -58,9 +53,12 @@ func newKeySet(c config.OAuth, log *slog.Logger) (*keySet, error) {
 	k := &keySet{cfg: c, log: log, wanted: make(chan struct{}, 1), fetched: make(chan struct{})}
 	if c.KeySetFile != "" {
 		k.load = func(context.Context) ([]byte, error) { return readFile(c.KeySetFile) }
-		keys, err := k.read(context.Background())
+		keys, unusable, err := k.read(context.Background())
 		if err == nil && len(keys) == 0 {
 			err = errors.New("it has no public key for signatures")
+			for _, u := range unusable {
+				err = fmt.Errorf("%w; %s", err, u)
+			}
 		}
 		if err != nil {
 			return nil, &config.Error{Key: c.Setting, Value: "file:" + c.KeySetFile, Reason: err.Error()}
@@ -71,8 +69,13 @@ func newKeySet(c config.OAuth, log *slog.Logger) (*keySet, error) {
 	if err != nil {
 		return nil, config.TLSError(err)
 	}
+	address, err := url.Parse(c.KeySetURL)
+	if err != nil {
+		return nil, &config.Error{Key: c.Setting, Reason: "is not a URL"}
+	}
+	secure := tlsconf.ForHost(m.Config, address.Hostname())
 	client := &http.Client{
-		Transport:     &http.Transport{TLSClientConfig: m.Config, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
+		Transport:     &http.Transport{TLSClientConfig: secure, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	k.load = func(ctx context.Context) ([]byte, error) { return download(ctx, client, c.KeySetURL) }
@@ -120,43 +123,25 @@ func download(ctx context.Context, client *http.Client, address string) ([]byte,
 	return readLimited(resp.Body)
 }
 
-func (k *keySet) read(ctx context.Context) ([]jose.JSONWebKey, error) {
+func (k *keySet) read(ctx context.Context) ([]jose.JSONWebKey, []unusableKey, error) {
 	data, err := k.load(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	return parseKeySet(data)
 }
 
-// parseKeySet returns the keys that can check a signature, and passes over the others. A set without any is the
-// provider's word that no token is valid.
-func parseKeySet(data []byte) ([]jose.JSONWebKey, error) {
-	var set struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	text, err := textfile.ReadAll("the key set", bytes.NewReader(data))
-	if err != nil || json.Unmarshal(text, &set) != nil || set.Keys == nil {
-		return nil, errors.New(`it is not a JSON object with "keys"`)
-	}
-	if len(set.Keys) > maxKeys {
-		return nil, fmt.Errorf("it has more than %d keys", maxKeys)
-	}
-	var keys []jose.JSONWebKey
-	for _, raw := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use != "" && key.Use != "sig" {
-			continue
+// logUnusable tells of the keys that are left out, unless the last fetch has left them out too.
+func (k *keySet) logUnusable(ctx context.Context, before, now []unusableKey) {
+	for _, u := range now {
+		level := slog.LevelWarn
+		if u.reason == errNotForSignatures.Error() { // many providers list a key for encryption
+			level = slog.LevelInfo
 		}
-		switch public := key.Key.(type) {
-		case *rsa.PublicKey:
-			if public.N.BitLen() >= minRSABits {
-				keys = append(keys, key)
-			}
-		case *ecdsa.PublicKey, ed25519.PublicKey:
-			keys = append(keys, key)
+		if !slices.Contains(before, u) {
+			k.log.Log(ctx, level, "a key of the key set is left out", "setting", k.cfg.Setting, "id", fmt.Sprintf("%.80s", u.id), "because", u.reason)
 		}
 	}
-	return keys, nil
 }
 
 // run fetches the keys until ctx ends.
@@ -194,12 +179,17 @@ func (k *keySet) fetch(ctx context.Context) error {
 	case <-k.wanted:
 	default:
 	}
+	known := k.unusable
 	k.mu.Unlock()
-	keys, err := k.read(ctx)
+	keys, unusable, err := k.read(ctx)
+	k.logUnusable(ctx, known, unusable)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.err = err; err == nil {
-		k.keys, k.goodAt = keys, time.Now()
+	k.err = err
+	if err == nil {
+		k.keys = keys
+		k.unusable = unusable
+		k.goodAt = time.Now()
 	}
 	if waited != nil {
 		close(waited)
@@ -240,6 +230,9 @@ func (k *keySet) withID(id string) ([]jose.JSONWebKey, error) {
 		return keys, nil
 	case k.err != nil:
 		return nil, fmt.Errorf("%w: the key set cannot be read: %w", ErrUnavailable, k.err)
+	}
+	if at := slices.IndexFunc(k.unusable, func(u unusableKey) bool { return u.id == id }); at >= 0 {
+		return nil, errors.New(k.unusable[at].String())
 	}
 	return nil, fmt.Errorf("the key set has no key with the id %.80q", id)
 }

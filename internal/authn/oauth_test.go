@@ -192,7 +192,7 @@ func FuzzToken(f *testing.F) {
 	const key = `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`
 	f.Add(`{"alg":"EdDSA"}`, `{"iss":"i","aud":["a"],"sub":"ann","exp":1e30}`, strings.Repeat("s", 64))
 	f.Add(`{"alg":"RS256","crit":["b64"],"x5c":["AA=="],"jwk":{"kty":"RSA","n":"AQ","e":"AQ"},"x":`+strings.Repeat("[", 2000)+strings.Repeat("]", 2000)+"}", key, "")
-	keys, _ := parseKeySet([]byte(key))
+	keys, _, _ := parseKeySet([]byte(key))
 	check := &tokenCheck{
 		cfg:  config.OAuth{Issuer: "i", Audiences: []string{"a"}, SubjectClaim: "sub"},
 		keys: &keySet{keys: keys, wantedAt: time.Now().AddDate(1, 0, 0)},
@@ -209,7 +209,7 @@ func FuzzToken(f *testing.F) {
 		if grant, err := check.grant([]byte(claims), now); err == nil && (grant.Principal.Name == "" || grant.ExpiresMs < now.UnixMilli()) {
 			t.Fatalf("%+v", grant)
 		}
-		if keys, err := parseKeySet([]byte(claims)); err == nil && len(keys) > 0 && !keys[0].IsPublic() {
+		if keys, _, err := parseKeySet([]byte(claims)); err == nil && len(keys) > 0 && !keys[0].IsPublic() {
 			text, _ := json.Marshal(keys[0])
 			t.Fatalf("the key %s", text)
 		}
