@@ -1,6 +1,7 @@
 package app
 
 import (
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,12 +18,12 @@ import (
 func (a *App) loadSecurity() error {
 	brokers, source := strings.Join(a.Bootstrap, ","), "--bootstrap-server"
 	if a.CommandConfig != "" {
-		read := clientfile.Read
-		if a.WithoutLogin {
-			read = clientfile.ReadWithoutLogin
-		}
 		// A token must come in time to say why it does not.
-		file, err := read(a.CommandConfig, a.Timeout-a.Timeout/4)
+		how := clientfile.Reading{Timeout: a.Timeout - a.Timeout/4, WithoutLogin: a.WithoutLogin}
+		if a.Context.Name == "" { // a context is complete, and a login of the environment is meant for another cluster
+			how.Getenv = os.Getenv
+		}
+		file, err := how.Read(a.CommandConfig)
 		if err != nil {
 			return Usage("--command-config %v", err)
 		}

@@ -3,12 +3,17 @@ package app
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -90,5 +95,49 @@ func TestTLSReasons(t *testing.T) {
 		if !errors.As(err, &e) || !strings.Contains(e.Hint, c.fix) || strings.Contains(e.Hint, "tidemark server") {
 			t.Errorf("%s: fix %q, want %q", c.name, e.Hint, c.fix)
 		}
+	}
+}
+
+func TestCommandsTakeTheCommonNameForTheHostName(t *testing.T) {
+	ca := testkit.NewCA(t)
+	trust := "ssl.ca.location=" + testkit.WriteFile(t, "ca.pem", ca.PEM())
+	for name, accepted := range map[string]bool{"localhost": true, "elsewhere": false} {
+		server := httptest.NewUnstartedServer(http.NotFoundHandler())
+		server.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Issue(testkit.Leaf{Name: name, Hosts: []string{}}).TLS()}}
+		server.StartTLS()
+		t.Cleanup(server.Close)
+		url := strings.Replace(server.URL, "127.0.0.1", "localhost", 1)
+		a, err := load(t, "security.protocol=SSL\nrequest.timeout.ms=60000\n"+trust+"\nschema.registry."+trust)
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, err := a.dialer().Dial(t.Context(), "tcp", strings.TrimPrefix(url, "https://"))
+		if err == nil {
+			conn.Close()
+		}
+		if errors.As(err, new(x509.HostnameError)) == accepted || accepted && err != nil {
+			t.Errorf("a broker called %s: %v", name, err)
+		}
+		registry, err := a.Registry([]string{url})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := registry.Subjects(t.Context()); errors.As(err, new(*sr.ResponseError)) != accepted {
+			t.Errorf("a registry called %s: %v", name, err)
+		}
+	}
+}
+
+func TestALoginComesFromTheJAASFileOfKafkaOptsButNotForAContext(t *testing.T) {
+	const plain = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
+	file := testkit.WriteFile(t, "client.jaas", []byte(`KafkaClient { x.PlainLoginModule required username="shop" password="one"; };`))
+	t.Setenv("KAFKA_OPTS", "-Xmx1G -Djava.security.auth.login.config="+file)
+	a, err := load(t, plain)
+	if err != nil || a.File.Who != "user shop with PLAIN" {
+		t.Fatalf("%q, %v", a.File.Who, err)
+	}
+	a.Context.Name = "prod"
+	if err := a.loadSecurity(); err == nil || !strings.Contains(err.Error(), "the user is missing") {
+		t.Errorf("with a context: %v", err)
 	}
 }

@@ -35,21 +35,23 @@ type File struct {
 
 	s            settings
 	withoutLogin bool
+	getenv       func(string) string // nil if the options for Java do not count
 	numbers      map[string]int64
 	bad          map[string]error // see Check
 }
 
-// Read reads and checks a file, and the keys and certificates that it names. timeout bounds
-// a request for a token or for credentials. Errors begin with the path.
-func Read(path string, timeout time.Duration) (*File, error) { return readWith(path, timeout, parse) }
-
-// ReadWithoutLogin is like Read for a command that brings its own credentials. The file needs
-// none, and Login is nil.
-func ReadWithoutLogin(path string, timeout time.Duration) (*File, error) {
-	return readWith(path, timeout, (&File{withoutLogin: true}).parse)
+// Reading says how a file is read.
+type Reading struct {
+	// Timeout bounds a request for a token or for credentials.
+	Timeout time.Duration
+	// WithoutLogin is for a command that brings its own credentials. The file needs none, and Login is nil.
+	WithoutLogin bool
+	// Getenv, unless nil, gives the options for Java from which Kafka's scripts take what the file lacks.
+	Getenv func(name string) string
 }
 
-func readWith(path string, timeout time.Duration, parse func([]byte, time.Duration) (*File, error)) (*File, error) {
+// Read reads and checks a file, and the keys and certificates that it names. Errors begin with the path.
+func (r Reading) Read(path string) (*File, error) {
 	text, err := textfile.ReadProperties(path)
 	if _, located := errors.AsType[*textfile.Error](err); located {
 		return nil, err
@@ -57,14 +59,12 @@ func readWith(path string, timeout time.Duration, parse func([]byte, time.Durati
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be read: %w", path, pathCause(err))
 	}
-	f, err := parse(text, timeout)
+	f, err := (&File{withoutLogin: r.WithoutLogin, getenv: r.Getenv}).parse(text, r.Timeout)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return f, nil
 }
-
-func parse(text []byte, timeout time.Duration) (*File, error) { return new(File).parse(text, timeout) }
 
 func (f *File) parse(text []byte, timeout time.Duration) (*File, error) {
 	if len(text) > maxFileBytes {
@@ -110,6 +110,7 @@ func (f *File) secure(keys []string, timeout time.Duration) (err error) {
 		}
 	}
 	if usesTLS {
+		f.addJavasTrustStore()
 		if f.TLS, err = f.tlsOf(f.s, ""); err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ const plainModule = "security.protocol=SASL_PLAINTEXT\nsasl.jaas.config=org.apac
 
 func read(t *testing.T, text string) (*File, error) {
 	t.Helper()
-	f, err := Read(testkit.WriteFile(t, "client.properties", []byte(text)), time.Minute)
+	f, err := Reading{Timeout: time.Minute}.Read(testkit.WriteFile(t, "client.properties", []byte(text)))
 	said := fmt.Sprint(err)
 	if err == nil {
 		said = fmt.Sprint(f.Notes, f.Who)

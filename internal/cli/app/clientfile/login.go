@@ -34,9 +34,18 @@ type module struct {
 	options settings
 }
 
+// module returns the login module of the file, or else that of the environment's JAAS file.
 func (f *File) module() (module, error) {
 	if f.s[jaasKey] == "" {
-		return module{}, nil
+		if f.s.get("sasl.username", "sasl.password") != "" {
+			return module{}, nil
+		}
+		mechanism := strings.ToUpper(f.s.get("sasl.mechanism", "sasl.mechanisms"))
+		m, err := f.moduleInJAASFile(mechanism)
+		if (mechanism == "OAUTHBEARER" || mechanism == "AWS_MSK_IAM") && mechanismOf[m.name] != mechanism {
+			return module{}, nil // these need no module, so the JAAS file may be that of another program
+		}
+		return m, err
 	}
 	m, err := jaas.ParseEntry(f.s[jaasKey])
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 func TestAWrittenFileHasTheNewLoginAndTrustButNoSecretOfItsSource(t *testing.T) {
 	ca := testkit.NewCA(t)
 	both := testkit.WriteFile(t, "both.pem", append(ca.Issue(testkit.Leaf{}).PEM(), ca.PEM()...))
-	source, err := parse([]byte("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=root\nsasl.password=of-root\n"+
+	source, err := new(File).parse([]byte("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=root\nsasl.password=of-root\n"+
 		"ssl.truststore.type=PEM\nssl.truststore.location="+both+"\nssl.keystore.type=PEM\nssl.keystore.location="+both), time.Second)
 	if err != nil {
 		t.Fatal(err)
@@ -19,7 +19,7 @@ func TestAWrittenFileHasTheNewLoginAndTrustButNoSecretOfItsSource(t *testing.T) 
 	for _, librdkafka := range []bool{false, true} {
 		for _, password := range []string{"plain", `a"b\c' ;#=`, "pässwörd 🔑", `\ud83d\udd11`} {
 			text, notes := source.For(Account{Bootstrap: []string{"a:1", "b:2"}, Mechanism: "SCRAM-SHA-256", User: "ann é", Password: password, Librdkafka: librdkafka})
-			f, err := parse([]byte(text), time.Second)
+			f, err := new(File).parse([]byte(text), time.Second)
 			if err != nil {
 				t.Fatalf("%v in\n%s", err, text)
 			}

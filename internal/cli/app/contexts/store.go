@@ -146,7 +146,7 @@ func describe(name string, values map[string]string) (Context, error) {
 	return c, nil
 }
 
-// Put writes a context, if its settings can be used. timeout is as for clientfile.Read.
+// Put writes a context, if its settings can be used. timeout is as for clientfile.Reading.
 func (s Store) Put(name string, values map[string]string, timeout time.Duration) (Context, error) {
 	path, err := s.path(name)
 	if err != nil {
