@@ -15,20 +15,20 @@ import (
 // packaging/Dockerfile creates them.
 var containerDirs = []string{"/data", "/var/lib/kafka/data", "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"}
 
-// containerFiles are the places where apache/kafka and bitnami/kafka look for a configuration file.
-var containerFiles = []string{"/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties"}
-
 func (l *loader) inContainer() bool { return l.env[envContainer] == "true" }
 
-// mountedFile returns the configuration file that was mounted into the container, if there is one.
+// mountedFile returns the configuration file that was mounted into the container, where apache/kafka or
+// bitnami/kafka looks for one.
 func (l *loader) mountedFile() (name string, raw []byte, err error) {
 	if !l.inContainer() {
 		return "", nil, nil
 	}
-	for _, name := range containerFiles {
+	ofBitnami := path.Join(l.bitnamiMount(), "server.properties")
+	for _, name := range []string{"/mnt/shared/config/server.properties", ofBitnami} {
 		raw, err := l.read(name)
 		if err == nil {
 			l.byImage = true
+			l.bitnamiFile = name == ofBitnami
 			return name, raw, nil
 		}
 		if !errors.Is(err, fs.ErrNotExist) {

@@ -10,7 +10,8 @@ import (
 )
 
 // This file reads the variables of the container images apache/kafka, confluentinc/cp-kafka and
-// bitnami/kafka, and does what their start scripts do. docs/containers.md has the rules.
+// bitnami/kafka, and does what their start scripts do. docs/containers.md has the rules, and
+// images_table.go the variables that are no settings.
 
 const (
 	kafkaPrefix   = "KAFKA_"
@@ -20,15 +21,8 @@ const (
 	imageClusterID = "5L6g3nShT-eMCtK--X86sw"
 )
 
-var (
-	// forJava matches the variables that configure the JVM, its logging, or the image's own scripts.
-	forJava = regexp.MustCompile(`^KAFKA_((\w+_)?OPTS|JMX_\w+|(TOOLS_)?LOG4J_\w+|VERSION|HOME|DEBUG|DATA_DIRS|ENABLE_KRAFT)$`)
-	// forScripts matches the variables that the functions below and in images_tls.go ask for by name.
-	forScripts = regexp.MustCompile(`^KAFKA_((KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|SKIP_KRAFT_STORAGE_INIT|CERTIFICATE_PASSWORD|` +
-		`TLS_(TYPE|TRUSTSTORE_FILE|(\w+_)?CLIENT_AUTH)|SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS))(_FILE)?$`)
-	// separators turns the end of a variable's name into a key.
-	separators = strings.NewReplacer("___", "-", "__", "_", "_", ".")
-)
+// separators turns the end of a variable's name into a key.
+var separators = strings.NewReplacer("___", "-", "__", "_", "_", ".")
 
 // bitnamiNames are older names that Bitnami's image still takes.
 var bitnamiNames = map[string]string{
@@ -47,31 +41,30 @@ func keyOfVariable(name string) string {
 // readImageEnv reads the KAFKA_* variables. An unknown one never stops the start. Kafka ignores it
 // too, and applications use the same prefix for variables of their own.
 func (l *loader) readImageEnv() error {
-	var bitnami, plain, java []string
+	var bitnami, plain []string
+	var refused Errors
 	for _, name := range slices.Sorted(maps.Keys(l.env)) {
 		value := l.env[name]
 		switch {
-		case !strings.HasPrefix(name, kafkaPrefix) || serviceLink.MatchString(name+"="+value) || forScripts.MatchString(name):
+		case !strings.HasPrefix(name, kafkaPrefix) || serviceLink.MatchString(name+"="+value):
 		case value == "" && !strings.HasSuffix(name, "_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM"): // there, empty turns the check off
-		case name == "KAFKA_OPTS" && strings.Contains(value, jaasProperty): // see readJAASFile
-		case forJava.MatchString(name):
-			java = append(java, name)
 		case strings.HasSuffix(name, "_ID_COMMAND") || strings.HasSuffix(name, "_VOTERS_COMMAND"):
-			return &Error{Key: name, Reason: "is a shell command, and the server runs none; set " + strings.TrimSuffix(name, "_COMMAND") + " to its result"}
+			refused = append(refused, &Error{
+				Key: name, Reason: "is a shell command, and the server runs none; set " + strings.TrimSuffix(name, "_COMMAND") + " to its result",
+			})
+		case scriptRow(name) >= 0:
+			l.bitnami = l.bitnami || strings.HasPrefix(name, bitnamiPrefix)
 		case strings.HasPrefix(name, bitnamiPrefix):
 			bitnami = append(bitnami, name)
 		default:
 			plain = append(plain, name)
 		}
 	}
-	l.bitnami = len(bitnami) > 0
+	l.bitnami = l.bitnami || len(bitnami) > 0
 	for _, name := range slices.Concat(bitnami, plain) { // the same order as in Bitnami's image
 		l.readImageVariable(name)
 	}
-	if l.byImage && len(java) > 0 {
-		l.warn("%s: no effect, since there is no JVM; metrics are at /metrics on admin.listener", strings.Join(java, ", "))
-	}
-	return nil
+	return refused.orNil()
 }
 
 func (l *loader) readImageVariable(name string) {
@@ -81,7 +74,7 @@ func (l *loader) readImageVariable(name string) {
 	}
 	_, known := Lookup(ScopeBroker, key)
 	if known || strings.HasPrefix(key, listenerPrefix) || strings.HasPrefix(key, providerPrefix) || whyForeign(ScopeBroker, key) != "" {
-		l.values[key] = given{value: l.env[name], origin: "environment " + name, from: fromImage}
+		l.values[key] = l.pasted(key, given{value: l.env[name], origin: "environment " + name, from: fromImage})
 		l.byImage = true
 		return
 	}
@@ -90,25 +83,6 @@ func (l *loader) readImageVariable(name string) {
 		hint = "; did you mean " + near + "?"
 	}
 	l.warn("%s is ignored: neither Kafka nor Tidemark has the broker setting %s%s", name, key, hint)
-}
-
-// scriptVariable returns the first of some variables that is set. As in Bitnami's image, NAME_FILE
-// may name a file with the value.
-func (l *loader) scriptVariable(names ...string) (given, error) {
-	for _, name := range names {
-		g := given{value: l.env[name], origin: "environment " + name, from: fromImage}
-		if file := l.env[name+"_FILE"]; file != "" {
-			text, err := l.readText(file)
-			if err != nil {
-				return given{}, &Error{Key: name + "_FILE", Value: file, Reason: err.Error()}
-			}
-			g.value = trim(text)
-		}
-		if g.value != "" {
-			return g, nil
-		}
-	}
-	return given{}, nil
 }
 
 // finishImage sets what the images derive from other settings.
@@ -124,10 +98,9 @@ func (l *loader) finishImage() error {
 	if l.bitnami && !l.alone() && l.hasRole("broker") {
 		l.bitnamiReplicas()
 	}
-	if err := l.checkZooKeeper(); err != nil {
-		return err
-	}
-	return l.imageTLS()
+	l.imageTLS()
+	err := l.bitnamiLogins()
+	return cmp.Or(l.checkZooKeeper(), l.unreadable, err)
 }
 
 var listenerHost = regexp.MustCompile(`://(\[[^\]]*\]|[^:,]*):(\d+)`)
@@ -192,25 +165,24 @@ func (l *loader) firstStart(c *ServerConfig) (*Format, error) {
 		if l.byImage || l.inContainer() { // elsewhere, this name may belong to anything
 			names = slices.Insert(names, 0, "CLUSTER_ID")
 		}
-		var err error
-		if id, err = l.scriptVariable(names...); err != nil {
-			return nil, err
-		}
+		id = l.variable(names...)
 	}
 	if l.values["controller.quorum.voters"].from == fromImage || l.values["controller.quorum.bootstrap.servers"].from == fromImage {
 		id.value = cmp.Or(id.value, imageClusterID)
 	}
-	if id.value == "" || slices.Contains([]string{"true", "yes", "1"}, strings.ToLower(l.env["KAFKA_SKIP_KRAFT_STORAGE_INIT"])) {
-		return nil, nil
+	skip := strings.ToLower(l.variable("KAFKA_SKIP_KRAFT_STORAGE_INIT").value)
+	if l.unreadable != nil || id.value == "" || slices.Contains([]string{"true", "yes", "1"}, skip) {
+		return nil, l.unreadable
 	}
 	f := &Format{ClusterID: trim(id.value)}
 	if !ValidClusterID(f.ClusterID) {
 		return nil, &Error{Key: "cluster id", Value: id.value, Origin: id.origin, Reason: `is not an id; "tidemark cluster new-id" prints one`}
 	}
-	list, err := l.scriptVariable("KAFKA_INITIAL_CONTROLLERS")
-	if err != nil || !c.IsController || len(c.Voters) > 0 {
-		return f, err
+	list := l.variable("KAFKA_INITIAL_CONTROLLERS")
+	if l.unreadable != nil || !c.IsController || len(c.Voters) > 0 {
+		return f, l.unreadable
 	}
+	var err error
 	if f.InitialControllers, err = ParseInitialControllers(list.value); err != nil {
 		return nil, &Error{Key: "KAFKA_INITIAL_CONTROLLERS", Reason: err.Error()}
 	}

@@ -75,7 +75,7 @@ func TestVariablesThatAreNoSettingsDoNotStopTheStart(t *testing.T) {
 		t.Errorf("warnings %q, format %v", c.Warnings, c.FirstStart)
 	}
 	c := mustLoad(t, disk{}.with("KAFKA_HEAP_OPTS=-Xmx1G KAFKA_NUM_PARTITONS=3 KAFKA_CLIENT_PASSWORDS=secret KAFKA_CONFLUENT_BALANCER_ENABLE=true KAFKA_PORT=9092"))
-	for _, want := range []string{"KAFKA_HEAP_OPTS: no effect", "did you mean num.partitions?", "KAFKA_CLIENT_PASSWORDS is ignored", "Confluent Server", "port is ignored"} {
+	for _, want := range []string{"KAFKA_HEAP_OPTS: no effect", "did you mean num.partitions?", "KAFKA_CLIENT_PASSWORDS: no effect", "Confluent Server", "port is ignored"} {
 		wantWarning(t, c, want)
 	}
 	if strings.Contains(strings.Join(c.Warnings, ""), "secret") {
@@ -86,7 +86,7 @@ func TestVariablesThatAreNoSettingsDoNotStopTheStart(t *testing.T) {
 func TestEverySettingHasAVariable(t *testing.T) {
 	for _, k := range Broker() {
 		name := kafkaPrefix + strings.ToUpper(strings.ReplaceAll(k.Name, ".", "_"))
-		if keyOfVariable(name) != k.Name || forJava.MatchString(name) || forScripts.MatchString(name) {
+		if keyOfVariable(name) != k.Name || scriptRow(name) >= 0 {
 			t.Errorf("%s does not set %s", name, k.Name)
 		}
 	}
@@ -215,6 +215,7 @@ func FuzzEnvironment(f *testing.F) {
 	f.Add(inImage + firstOfThree)
 	f.Add("KAFKA_CFG_LISTENERS=SSL://:1 KAFKA_TLS_TYPE=PEM KAFKA_LISTENER_NAME_SSL_X=1")
 	f.Add("KAFKA_CONFIG_PROVIDERS=e KAFKA_CONFIG_PROVIDERS_E_CLASS=io.strimzi.kafka.EnvVarConfigProvider KAFKA_BROKER_RACK=${e:Z} Z=a")
+	f.Add(bitnamiWithLogins + `KAFKA_BROKER_RACK=\u00e\ud83d\ude00\`)
 	f.Fuzz(func(t *testing.T, env string) {
 		if c, err := LoadServer(disk{}.with(env)); err == nil && len(c.DataDirs) == 0 {
 			t.Fatalf("%q has no directory", env)

@@ -10,97 +10,103 @@ import (
 // secretsDir is where apache/kafka and confluentinc/cp-kafka expect stores and their passwords.
 const secretsDir = "/etc/kafka/secrets"
 
-// bitnamiCertDirs are the places where Bitnami's image finds stores. The first wins.
-var bitnamiCertDirs = []string{"/bitnami/kafka/config/certs", "/opt/bitnami/kafka/config/certs"}
-
-// imageTLS turns the images' own variables for TLS into ssl.* settings. Those that are given directly
-// win. Like the images, it does nothing without a TLS listener.
-func (l *loader) imageTLS() error {
+// protocolOf returns the security protocol of a listener before the settings are checked.
+func (l *loader) protocolOf(listener string) int16 {
 	mapped, _ := parseProtocolMap(l.values["listener.security.protocol.map"].value) // build reports an error
-	secure := slices.DeleteFunc(l.listenerNames(), func(name string) bool {
-		protocol, ok := mapped[name]
-		if !ok {
-			protocol = protocolIDs[name]
-		}
-		return protocol != protocolSSL && protocol != protocolSASLSSL
+	if protocol, ok := mapped[listener]; ok {
+		return protocol
+	}
+	return protocolIDs[listener]
+}
+
+// imageTLS turns the images' own variables for TLS into ssl.* settings. Like the images, it does nothing without a
+// TLS listener.
+func (l *loader) imageTLS() {
+	// A mere broker needs a store for the controllers' listener, which is not among its own.
+	names := append(l.listenerNames(), SplitList(strings.ToUpper(l.values["controller.listener.names"].value))...)
+	secure := slices.DeleteFunc(names, func(name string) bool {
+		return l.protocolOf(name) != protocolSSL && l.protocolOf(name) != protocolSASLSSL
 	})
 	if len(secure) == 0 {
-		return nil
+		return
 	}
-	if err := l.secretsTLS(); err != nil || !l.bitnami {
-		return err
+	l.secretsTLS()
+	if l.bitnami {
+		l.bitnamiTLS(secure)
 	}
-	return l.bitnamiTLS(secure)
 }
 
-func (l *loader) secretsTLS() error {
-	for _, v := range []struct{ name, key string }{
-		{"KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"}, {"KAFKA_SSL_TRUSTSTORE_FILENAME", "ssl.truststore.location"},
-		{"KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password"}, {"KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"},
-		{"KAFKA_SSL_KEY_CREDENTIALS", "ssl.key.password"},
+// secretsTLS follows apache/kafka and confluentinc/cp-kafka. Their scripts look at these variables if the name of an
+// advertised listener ends with SSL, and at those of the trust store only if clients show certificates. Then they win
+// over the settings that the image was given. Otherwise they fill what is not set.
+func (l *loader) secretsTLS() {
+	forKeys := strings.Contains(l.values["advertised.listeners"].value, "SSL://")
+	forTrust := forKeys && strings.Contains(l.values["ssl.client.auth"].value, "requ")
+	for _, v := range []struct {
+		name, key string
+		wins      bool
+	}{
+		{"KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location", forKeys},
+		{"KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password", forKeys},
+		{"KAFKA_SSL_KEY_CREDENTIALS", "ssl.key.password", forKeys},
+		{"KAFKA_SSL_TRUSTSTORE_FILENAME", "ssl.truststore.location", forTrust},
+		{"KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password", forTrust},
 	} {
-		if l.env[v.name] == "" {
+		g := l.variable(v.name)
+		if g.value == "" {
 			continue
 		}
-		g := given{value: path.Join(secretsDir, l.env[v.name]), origin: "environment " + v.name, from: fromImage}
+		g.value = path.Join(secretsDir, g.value)
 		if strings.HasSuffix(v.key, ".password") {
-			text, err := l.readText(g.value)
-			if err != nil {
-				return &Error{Key: v.name, Value: l.env[v.name], Reason: err.Error()}
-			}
-			g.value = trim(text)
+			g.value = trim(l.fileOfVariable(v.name, g.value))
+			g = l.pasted(v.key, g)
 		}
-		l.putUnlessSet(v.key, g)
+		switch other, set := l.values[v.key]; {
+		case !set:
+			l.values[v.key] = g
+		case trim(other.value) == g.value:
+		case v.wins && other.from != fromOwn:
+			l.values[v.key] = g
+			l.warn("%s from %s has no effect: as in Kafka's images, %s wins", v.key, other.origin, v.name)
+		default:
+			l.warn("%s has no effect: %s from %s wins", v.name, v.key, other.origin)
+		}
 	}
-	return nil
 }
 
-// bitnamiTLS follows Bitnami's image, in which clients need a certificate unless a variable says otherwise.
-func (l *loader) bitnamiTLS(listeners []string) error {
-	kind := cmp.Or(l.env["KAFKA_TLS_TYPE"], "JKS")
-	type variable struct{ name, key, otherwise string }
-	variables := []variable{
-		{"KAFKA_TLS_CLIENT_AUTH", "ssl.client.auth", "required"},
-		{"KAFKA_TLS_TYPE", "ssl.keystore.type", kind}, {"KAFKA_TLS_TYPE", "ssl.truststore.type", kind},
-		{"KAFKA_TLS_TRUSTSTORE_FILE", "ssl.truststore.location", l.bitnamiCert("kafka.truststore." + strings.ToLower(kind))},
-		{"KAFKA_CERTIFICATE_PASSWORD", "ssl.key.password", ""},
+// bitnamiTLS follows Bitnami's image, in which clients need a certificate unless a variable says otherwise. Settings
+// that are given directly win.
+func (l *loader) bitnamiTLS(listeners []string) {
+	set := func(key, variable, otherwise string) {
+		if g := cmp.Or(l.variable(variable), bitnamiDefault(otherwise)); g.value != "" {
+			l.putUnlessSet(key, l.pasted(key, g))
+		}
 	}
+	kind := strings.ToUpper(cmp.Or(l.variable("KAFKA_TLS_TYPE").value, "JKS"))
+	set("ssl.client.auth", "KAFKA_TLS_CLIENT_AUTH", "required")
 	for _, name := range listeners {
-		variables = append(variables, variable{"KAFKA_TLS_" + name + "_CLIENT_AUTH", ListenerPrefix(name) + "ssl.client.auth", ""})
+		set(ListenerPrefix(name)+"ssl.client.auth", "KAFKA_TLS_"+name+"_CLIENT_AUTH", "")
 	}
-	if kind != "PEM" {
-		variables = append(variables, variable{"KAFKA_CERTIFICATE_PASSWORD", "ssl.keystore.password", ""},
-			variable{"KAFKA_CERTIFICATE_PASSWORD", "ssl.truststore.password", ""})
-		l.putUnlessSet("ssl.keystore.location", bitnamiDefault(l.bitnamiCert("kafka.keystore.jks")))
+	set("ssl.keystore.type", "KAFKA_TLS_TYPE", kind)
+	set("ssl.truststore.type", "KAFKA_TLS_TYPE", kind)
+	if l.unset("ssl.truststore.certificates") {
+		set("ssl.truststore.location", "KAFKA_TLS_TRUSTSTORE_FILE", l.bitnamiConfig("certs/kafka.truststore."+strings.ToLower(kind)))
 	}
-	for _, v := range variables {
-		g, err := l.scriptVariable(v.name)
-		if err != nil {
-			return err
+	set("ssl.key.password", "KAFKA_CERTIFICATE_PASSWORD", "")
+	switch {
+	case kind != "PEM":
+		set("ssl.keystore.password", "KAFKA_CERTIFICATE_PASSWORD", "")
+		set("ssl.truststore.password", "KAFKA_CERTIFICATE_PASSWORD", "")
+		l.putUnlessSet("ssl.keystore.location", bitnamiDefault(l.bitnamiConfig("certs/kafka.keystore.jks")))
+	case l.unset("ssl.keystore.location") && l.unset("ssl.keystore.key"):
+		text := func(name string) given {
+			return bitnamiDefault(l.fileOfVariable("KAFKA_TLS_TYPE", l.bitnamiConfig(name)))
 		}
-		if g = cmp.Or(g, bitnamiDefault(v.otherwise)); g.value != "" {
-			l.putUnlessSet(v.key, g)
-		}
+		l.putUnlessSet("ssl.keystore.key", text("certs/kafka.keystore.key"))
+		l.putUnlessSet("ssl.keystore.certificate.chain", text("certs/kafka.keystore.pem"))
 	}
-	if kind != "PEM" || !l.unset("ssl.keystore.location") || !l.unset("ssl.keystore.key") {
-		return nil
-	}
-	for _, f := range []struct{ name, key string }{{"kafka.keystore.key", "ssl.keystore.key"}, {"kafka.keystore.pem", "ssl.keystore.certificate.chain"}} {
-		text, err := l.readText(l.bitnamiCert(f.name))
-		if err != nil {
-			return &Error{Key: "KAFKA_TLS_TYPE", Value: kind, Reason: err.Error()}
-		}
-		l.putUnlessSet(f.key, bitnamiDefault(text))
-	}
-	return nil
 }
 
 func bitnamiDefault(value string) given {
 	return given{value: value, origin: "the defaults of Bitnami's image", from: fromImage}
-}
-
-// bitnamiCert returns the path of a store: where it is, or else where it should be.
-func (l *loader) bitnamiCert(name string) string {
-	at := slices.IndexFunc(bitnamiCertDirs, func(dir string) bool { return l.exists(path.Join(dir, name)) })
-	return path.Join(bitnamiCertDirs[max(at, 0)], name)
 }

@@ -35,19 +35,16 @@ func (f jaasFile) refuse(format string, args ...any) *Error {
 	return &e
 }
 
-// jaasProperty is how Kafka is told its JAAS file.
-const jaasProperty = "-Djava.security.auth.login.config="
+// namesOnlyJAASFile reports whether the options for a JVM have nothing but the JAAS file, which readJAASFile reads.
+func namesOnlyJAASFile(options string) bool {
+	return len(strings.Fields(options)) == 1 && strings.Contains(options, "-D"+jaas.FileProperty+"=")
+}
 
 func (l *loader) readJAASFile(r Resolved) (jaasFile, error) {
 	f := jaasFile{named: Error{Key: "sasl.jaas.file", Value: r.String("sasl.jaas.file"), Origin: l.values["sasl.jaas.file"].origin}}
 	if f.named.Value == "" {
-		for option := range strings.FieldsSeq(l.env["KAFKA_OPTS"]) {
-			if path, ok := strings.CutPrefix(strings.Trim(option, `"'`), jaasProperty); ok {
-				// A second equals sign tells Java to read no other file.
-				path = strings.TrimPrefix(strings.Trim(strings.TrimPrefix(path, "="), `"'`), "file:")
-				f.named = Error{Key: strings.TrimSuffix(jaasProperty, "="), Value: path, Origin: "environment KAFKA_OPTS"}
-			}
-		}
+		path, variable := jaas.FileOf(l.getenv)
+		f.named = Error{Key: "-D" + jaas.FileProperty, Value: path, Origin: "environment " + variable}
 	}
 	if f.named.Value == "" {
 		return f, nil
@@ -97,11 +94,9 @@ func (f jaasFile) module(listener, mechanism string) (jaas.Module, error) {
 		if !slices.Contains(slices.Collect(maps.Values(moduleOf)), m.Class) {
 			return found, f.refuse("section %s has the login module %s, and Tidemark runs no Java code", name, m.Class)
 		}
-		for _, value := range m.Options {
-			if _, after, opens := strings.Cut(value, "${"); opens && strings.Contains(after, "}") {
-				return found, f.refuse("section %s has ${...} in a value, where Java would put a system property; "+
-					"write the value itself, or use sasl.jaas.config with a config provider", name)
-			}
+		if m.HasSystemProperty() {
+			return found, f.refuse("section %s has ${...} in a value, where Java would put a system property; "+
+				"write the value itself, or use sasl.jaas.config with a config provider", name)
 		}
 		if m.Class == moduleOf[mechanism] {
 			found.Class = m.Class

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -99,38 +100,53 @@ type loader struct {
 	warnings []string
 	// unreplaced are the settings of logins that still have a placeholder. They stop a node with SASL.
 	unreplaced Errors
+
+	bitnamiFile bool        // the file is where Bitnami's image looks for it
+	asked       []string    // the variables of scriptVariables that have an effect
+	unreadable  error       // about the first file of those that cannot be read
+	firstUsers  []NodeLogin // see ServerConfig.FirstUsers
 }
 
 // LoadServer reads, merges and checks all settings of a server. The error is an *Error, or
 // Errors if several settings are wrong by themselves. It names the key, the value, the
 // reason and the place. For an unknown key it suggests the one that looks most like it.
+// With an error, the result has only Warnings, which may explain it.
 func LoadServer(src ServerSources) (ServerConfig, error) {
 	l := &loader{src: src, env: map[string]string{}, values: map[string]given{}}
 	for _, kv := range src.Env {
 		name, value, _ := strings.Cut(kv, "=")
 		l.env[name] = value
 	}
-	for _, step := range []func() error{
-		l.readFile, l.readImageEnv, l.readEnv, l.readSet, l.readFlags, l.expand,
-		l.finishImage, l.containerListeners, l.chooseDirs, l.checkEach, l.derive,
-	} {
-		if err := step(); err != nil {
-			return ServerConfig{}, err
+	c, err := l.load()
+	if err != nil {
+		c = ServerConfig{}
+	}
+	c.Warnings = l.warnings
+	return c, err
+}
+
+func (l *loader) load() (ServerConfig, error) {
+	// All sources are read even if one is refused, so that no warning is lost.
+	err := cmp.Or(l.readFile(), l.readImageEnv(), l.readEnv(), l.readSet(), l.readFlags(), l.expand(), l.finishImage())
+	l.warnOfIgnoredVariables()
+	for _, step := range []func() error{l.containerListeners, l.chooseDirs, l.checkEach, l.derive} {
+		if err == nil {
+			err = step()
 		}
 	}
 	l.warnOfLiterals()
-	l.warnOfUnused()
-	c := ServerConfig{Node: Node{Static: l.static()}, lowered: l.lowered}
-	err := l.build(&c)
-	if err == nil {
-		c.FirstStart, err = l.firstStart(&c)
-	}
+	l.warnOfUnused(err != nil)
 	if err != nil {
 		return ServerConfig{}, err
 	}
-	c.Warnings = l.warnings
-	return c, nil
+	c := ServerConfig{Node: Node{Static: l.static()}, lowered: l.lowered, FirstUsers: l.firstUsers}
+	if err = l.build(&c); err == nil {
+		c.FirstStart, err = l.firstStart(&c)
+	}
+	return c, err
 }
+
+func (l *loader) getenv(name string) string { return l.env[name] }
 
 func (l *loader) static() Layer {
 	static := Layer{Source: SourceStatic, Values: map[string]string{}}
@@ -388,10 +404,14 @@ func (l *loader) replaceListen(host string, port int32, controllerNames []string
 	return nil
 }
 
-// warnOfUnused warns of the given settings that have no effect.
-func (l *loader) warnOfUnused() {
+// warnOfUnused warns of the given settings that have no effect. After a refusal, it leaves out those that may be
+// its cause.
+func (l *loader) warnOfUnused(refused bool) {
 	for _, k := range l.keys() {
 		if l.values[k].origin == "" || strings.HasPrefix(k, providerPrefix) {
+			continue
+		}
+		if _, known := Lookup(ScopeBroker, k); refused && (known || l.whyIgnored(k) == "") && Validate(ScopeBroker, k, l.values[k].value) != nil {
 			continue
 		}
 		if w := Warning(ScopeBroker, k, l.values[k].value); w != "" {

@@ -38,6 +38,8 @@ type ServerConfig struct {
 	// FirstStart says how the server formats its empty directories. It is nil unless the
 	// environment has a cluster id.
 	FirstStart *Format
+	// FirstUsers are the SCRAM users that the environment names. They are stored when a new cluster is formatted.
+	FirstUsers []NodeLogin
 	lowered    []string // the settings of internal topics that are 1 because the node is Alone
 
 	Listeners               []types.Endpoint // where to listen; host "" is every interface, port 0 a free port

@@ -143,7 +143,7 @@ func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
 func (s *base) formatOptions(f config.Format, level int16) quorum.FormatOptions {
 	features := controller.FeaturesAt(cmp.Or(f.MetadataVersion, controller.MetadataVersion))
 	features[formats.Feature] = level
-	in := controller.BootstrapInput{Features: features, MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: f.Users}
+	in := controller.BootstrapInput{Features: features, MinISR: s.cfg.TopicDefaults.MinInsyncReplicas, Scram: s.firstUsers(f.Users)}
 	return quorum.FormatOptions{NewCluster: f.NewCluster, Bootstrap: controller.BootstrapSnapshotRecords(in), NowMs: time.Now().UnixMilli()}
 }
 

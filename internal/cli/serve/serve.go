@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"net"
@@ -55,7 +57,10 @@ func Command(a *app.App, node Node) *cobra.Command {
 				return err
 			}
 			if check {
-				return report(a, &cfg)
+				if err = report(a, &cfg); err != nil {
+					noteWarnings(a.Err, cfg.Warnings)
+				}
+				return err
 			}
 			err = node.Run(cmd.Context(), cfg)
 			if errors.Is(err, config.ErrNeedsFormat) {
@@ -180,7 +185,15 @@ func load(cmd *cobra.Command, src config.ServerSources) (config.ServerConfig, er
 	}
 	cfg, err := config.LoadServer(src)
 	if err != nil {
+		noteWarnings(cmd.ErrOrStderr(), cfg.Warnings)
 		return cfg, refusedBy(err)
 	}
 	return cfg, nil
+}
+
+// noteWarnings prints the warnings about a configuration that is refused, since they may tell why.
+func noteWarnings(to io.Writer, warnings []string) {
+	for _, w := range warnings {
+		fmt.Fprintln(to, app.Sprintf("note: %s", w))
+	}
 }
