@@ -3,6 +3,7 @@
 #
 #   scripts/fuzz.sh [PACKAGE...]      all targets, or those of these packages
 #   FUZZ_TIME=5m FUZZ_JOBS=8 ...      how long each (3s), how many at once (2)
+#   FUZZ_LIBRARIES=1 ...              let the coverage of libraries guide the fuzzer too
 #
 # What a target finds interesting is kept in Go's build cache (fuzz/ below "go
 # env GOCACHE"), so a later run goes on from there. A failing input is kept in the
@@ -10,7 +11,7 @@
 # commit it with the fix.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export GO=${GO:-go} FUZZ_TIME=${FUZZ_TIME:-3s}
+export CGO_ENABLED=0 GO=${GO:-go} FUZZ_TIME=${FUZZ_TIME:-3s}
 jobs=${FUZZ_JOBS:-2}
 work=$(mktemp -d)
 export work
@@ -57,10 +58,16 @@ mapfile -t files < <(grep -rlE --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*\('
 [ ${#files[@]} -gt 0 ] || { echo "no fuzz targets found" >&2; exit 1; }
 mapfile -t packages < <(for f in "${files[@]}"; do echo "./$(dirname "${f#./}")"; done | sort -u)
 
+# "go test -fuzz" would compile the standard library, kgo and SQLite once more, to count their coverage.
+instrument=(-gcflags "$($GO list -m)/...=-d=libfuzzer")
+if [ -n "${FUZZ_LIBRARIES:-}" ]; then
+  instrument=(-fuzz .)
+fi
+
 # One instrumented binary for each package serves all of its targets.
 for pkg in "${packages[@]}"; do
   bin=$work/$(tr / _ <<<"${pkg#./}").test
-  $GO test -vet=off -c -fuzz . -o "$bin" "$pkg"
+  $GO test -vet=off -c "${instrument[@]}" -ldflags=-w -o "$bin" "$pkg"
   $GO list "$pkg" >"$bin.path"
   sed -nE 's/^func (Fuzz[A-Za-z0-9_]*)\(.*/\1/p' "$pkg"/*_test.go | sort -u | while read -r name; do
     echo "$pkg $name $bin"
