@@ -32,7 +32,8 @@ func TestReconcileCountsWhatRetentionRemoved(t *testing.T) {
 		// One ledger alone cannot prove the loss, and must not deny it.
 		s.both("reconcile %s %s --group %s", topic, effects(late), late).wants(3, `at most 60 records of \S+: removed by retention`)
 		s.both("reconcile %s %s --group %s", topic, effects(prompt), prompt).wants(0)
-		s.both("reconcile %s --sent %[1]s.sent", topic).wants(3, `UNDECIDED +100$`, `--from start`)
+		s.both("reconcile %s --sent %[1]s.sent --from 2h", topic).wants(3, `UNDECIDED +100$`, `--from start`)
+		s.both("reconcile %s --sent %[1]s.sent", topic).wants(0, `removed +100 .* were not compared`)
 		s.both("reconcile %s --sent %[1]s.sent --from start", topic).wants(0, `left out +100 `)
 	})
 }
@@ -52,13 +53,7 @@ func TestReconcileDoesNotPassWhatItHasNotCompared(t *testing.T) {
 		s.both("reconcile %s --sent %[1]s.sent --id key", topic).wants(0)
 
 		s.tm("offsets %s --save position", topic).wants(0)
-		_, err := s.adm.DeleteTopic(s.t.Context(), topic)
-		s.must(err)
-		s.await("the topic anew", func() bool {
-			_, err := s.adm.CreateTopic(s.t.Context(), 1, 1, nil, topic)
-			return err == nil
-		})
-		s.awaitLeaders(topic, 1)
+		s.createAnew(topic)
 		s.must(os.Remove(s.path(topic + ".sent")))
 		s.send(topic, ids("c", 50))
 		s.both("reconcile %s --sent %[1]s.sent --from position", topic).wants(3, `log +50 `, `deleted and created again`)
@@ -143,6 +138,8 @@ func TestReconcileTakesOnlyTheQuarantineOfItsGroup(t *testing.T) {
 		s.consume(billing, topic, 1, "bad")
 		s.consume(mail, topic, 3, "bad")
 		s.send(aside, []string{"bad"}, quarantined(2))
+		compare(billing).wants(2, `1 quarantined`, `QUARANTINED +1$`, `redrive or drop`)
+		s.tm("quarantine drop %s --all --yes", aside).wants(0)
 		compare(billing).wants(0, `1 quarantined`)
 		compare(mail).wants(2, `NO EFFECT +1$`, `about other groups`)
 

@@ -27,6 +27,7 @@ import (
 type options struct {
 	sent, effects, keys     []string
 	aliases, others         []string
+	registry                []string
 	sentQuery, effectsQuery string
 	group, from, id, pair   string
 	entity, seq, values     string
@@ -44,9 +45,12 @@ the events:
   APPENDED       refused after the append (NOT_ENOUGH_REPLICAS_AFTER_APPEND), and the log has it
   NOT SENT       no answer, or refused after the append, and the log does not have it: it may be sent again
   ABORTED        acknowledged in a transaction that was aborted: do not send it again
+  POISON         the outbox cannot publish it, and later events of its key wait
+  IN OUTBOX      the outbox has not published it yet
   TWICE          the log has it more than once
   NO EFFECT      the group has passed it, or retention removed it, without an effect
   GIVEN UP       a share group has rejected it or used up its deliveries, and there is no effect
+  QUARANTINED    set aside, and not applied, redriven or dropped since
   IN HAND        no effect yet, and the group has not passed it
   NO RECORD      done, and not in the log
   SECOND EFFECT  done more than once
@@ -67,10 +71,10 @@ the events:
 A file may be JSON Lines, a JSON list, CSV with a header, or one id on each line. If its fields have other names, say
 so after the path: export.csv#id=order_no,offset=pos
 
-The exit code is 2 for LOST, REFUSED, NO EFFECT, GIVEN UP, NO RECORD, SECOND EFFECT, DISORDER, OUT OF ORDER, SKIPPED,
-SAME NUMBER, SPLIT, ONLY OLD, STALE KEY, MISSING KEY and STALE VALUE. Otherwise it is 3 for IN HAND and UNDECIDED, and if
-anything was not compared: lines of a ledger, records without an id, records that retention removed, or a partition that
-does not answer.`
+The exit code is 2 for LOST, REFUSED, POISON, NO EFFECT, GIVEN UP, QUARANTINED, NO RECORD, SECOND EFFECT, DISORDER, OUT OF
+ORDER, SKIPPED, SAME NUMBER, SPLIT, ONLY OLD, STALE KEY, MISSING KEY and STALE VALUE. Otherwise it is 3 for IN OUTBOX, IN
+HAND and UNDECIDED, and if something that could change the answer was not compared: lines of a ledger, records without an
+id, records that retention removed, or a partition that does not answer. The newest events get five seconds.`
 
 // Command returns the reconcile command.
 func Command(a *app.App) *cobra.Command {
@@ -106,6 +110,7 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.maySkip, "seq-may-skip", false, "with --seq: the numbers only rise, and need not count up by one")
 	f.IntVar(&o.show, "show", match.MaxItems, "how many events of each kind to name")
 	f.DurationVar(&o.grace, "grace", reconcile.DefaultGrace, "with --pair and --keys: how long a record may take to get there")
+	app.BindRegistry(cmd, &o.registry)
 	return cmd
 }
 
@@ -153,8 +158,12 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 	if err != nil {
 		return app.Usage("--id: %v", err)
 	}
-	r := reconcile.Options{Topic: topic, Timeout: a.Timeout, ID: id, IDPlace: o.id, Items: o.show, Grace: o.grace, Group: o.group}
+	r := reconcile.Options{Topic: topic, Timeout: a.Timeout, ID: id, IDPlace: o.id, Items: o.show, Grace: o.grace, Group: o.group, AwaitEffects: true}
 	if err := cmp.Or(o.places(&r), o.start(&r)); err != nil {
+		return err
+	}
+	values, err := o.decodeValues(ctx, a, &r)
+	if err != nil {
 		return err
 	}
 	if r.Client, err = a.Client(ctx); err != nil {
@@ -169,6 +178,9 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 	ending, err := o.compare(ctx, a, r)
 	if a.Watched { // removes the line of the progress
 		fmt.Fprint(a.Err, "\r\x1b[K")
+	}
+	if values.problem != nil {
+		a.Note("not every value could be decoded: %v", values.problem)
 	}
 	switch {
 	case errors.As(err, new(*app.Error)):

@@ -57,13 +57,20 @@ func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
 		row(a, "entities", q.Entities, "checked for their order alone, because compaction or the sender may skip numbers")
 	}
 	if r.Removed > 0 {
-		row(a, "removed", r.Removed, "events of the ledgers are below the log start")
+		unchecked := ""
+		if len(o.Effects) == 0 {
+			unchecked = ", and were not compared"
+		}
+		row(a, "removed", r.Removed, "events of the ledgers are below the log start%s", unchecked)
 	}
 	if o.Group != "" {
 		row(a, "consumer", r.Passed, "records passed by %s, %s left", o.Group, words.Count(r.Records-r.Passed))
 	}
 	if len(o.Effects) > 0 {
 		row(a, "effects", r.Done+r.Count(match.NoRecord), "done, %s quarantined", words.Count(r.Quarantined))
+	}
+	if r.Pruned > 0 {
+		row(a, "pruned", r.Pruned, "more were done, and the inbox has forgotten them")
 	}
 	if r.Earlier > 0 {
 		row(a, "left out", r.Earlier, "lines from before the start of the search")
@@ -161,6 +168,8 @@ var hints = map[match.Word]string{
 	match.Refused:      "treat these events as sent",
 	match.NoEffect:     fmt.Sprintf(deliverAgain, "group"),
 	match.GivenUp:      "mend what made them fail, and send them again: with \"tidemark quarantine redrive\" if they have dead letters",
+	match.Quarantined:  "see why with \"tidemark quarantine list\", then redrive or drop them",
+	match.Poison:       "see why with \"tidemark outbox status\", then retry or skip the row",
 	match.NoRecord:     "the effects stay; other consumers of the topic miss these events",
 	match.SecondEffect: "undo one of the effects, and apply events only with an inbox (docs/effects.md)",
 	match.Disorder:     "check the entities, and make the version a condition of the update (docs/effects.md)",
@@ -190,7 +199,7 @@ func ending(a *app.App, topic string, classes []match.Class, v cover.Verdict, js
 
 // gapHints says how to close a gap. An undecided event is NotRead, and its gap comes last.
 var gapHints = map[cover.Cause]string{
-	cover.NoID:    "say where records have their id with --id header:NAME, key or json:FIELD, and where lines have it with FILE#id=NAME",
+	cover.NoID:    "say where records have their id with --id header:NAME, key or json:FIELD (for Avro and Protobuf with --schema-registry), and where lines have it with FILE#id=NAME",
 	cover.Removed: "ask about a later part of the log with --from; \"--from start\" is all that it still has",
 	cover.Unused:  "check the ledger; --ledger-topic gives its name for this topic, and --other-topics those of others that it serves",
 	cover.NotRead: "if the events may still come, run it again later",

@@ -52,6 +52,8 @@ type Entry struct {
 	// Value is what a cache has for the key in ID. An object or a list stays JSON. AppendTo does
 	// not write it.
 	Value string
+	// Handled means that a quarantined record was redriven or dropped since. No text has this field.
+	Handled bool
 }
 
 // Blank returns an entry in which everything is absent.

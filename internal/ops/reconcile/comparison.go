@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -58,6 +60,8 @@ type Options struct {
 	// Group is the consumer. Records that it has passed must have an effect. If it is empty,
 	// no missing effect is final.
 	Group string
+	// AwaitEffects gives the consumer a moment for the events that it has in hand.
+	AwaitEffects bool
 }
 
 // Judgement is the part of a result that says whether all is well.
@@ -73,6 +77,11 @@ type comparison struct {
 	Options
 	cluster *cluster.Reader
 	gaps    cover.Gaps
+	// binaryID is the first id in a ledger that is no text, and binaryRecords is set if a record has such an id.
+	binaryID      string
+	binaryRecords bool
+	// sharedIDs is set if an id in a ledger may be one of effect.SharedID.
+	sharedIDs bool
 }
 
 func newComparison(o Options) *comparison {
@@ -116,6 +125,8 @@ func (c *comparison) judge(classes []match.Class) Judgement {
 		switch events := words.Of(k.Count, "event"); k.Word {
 		case match.InHand:
 			seen = seen.Lacking(cover.Gap{Cause: cover.NotRead, What: "the effects of " + events, Why: "IN HAND, so they may still come"})
+		case match.InOutbox:
+			seen = seen.Lacking(cover.Gap{Cause: cover.NotRead, What: "what becomes of " + events, Why: "IN OUTBOX, so they may still be published"})
 		case match.Undecided:
 			seen = seen.Lacking(cover.Gap{Cause: cover.NotRead, What: "what became of " + events, Why: "see UNDECIDED"})
 		}
@@ -142,6 +153,10 @@ func (c *comparison) read(ctx context.Context, what string, ledgers []*source.Le
 			if group = cmp.Or(group, e.Group); e.Group != "" && e.Group != group { // each group applies every event once
 				return fmt.Errorf("there are effects of several groups, for example %s and %s: name one with --group", group, e.Group)
 			}
+			if c.binaryID == "" && !isText(e.ID) {
+				c.binaryID = e.ID
+			}
+			c.sharedIDs = c.sharedIDs || strings.Contains(e.ID, sharedIDMark)
 			n++
 			c.progress(what, n)
 			return each(e)
@@ -154,6 +169,29 @@ func (c *comparison) read(ctx context.Context, what string, ledgers []*source.Le
 		c.lacks(gaps...)
 	}
 	return tallies, nil
+}
+
+// sharedIDMark is what effect.SharedID puts between an id and its source.
+var sharedIDMark = effect.SharedID("", "")
+
+// isText reports whether an id is text, as opposed to the bytes of a number or of a UUID.
+func isText(id string) bool { return utf8.ValidString(id) && !strings.ContainsRune(id, 0) }
+
+// noteID is called with the id of every record.
+func (c *comparison) noteID(id []byte) {
+	if c.binaryID != "" && !c.binaryRecords {
+		c.binaryRecords = !isText(string(id))
+	}
+}
+
+// checkIDs refuses a ledger whose ids are bytes while those of the log are text. All its events would be
+// called lost.
+func (c *comparison) checkIDs(records int64) error {
+	if c.binaryID == "" || c.binaryRecords || records == 0 {
+		return nil
+	}
+	return fmt.Errorf("a ledger has an id that is no text (hex %.32x), and the records have none like it: "+
+		"convert the column in the query, as with BIN_TO_UUID or HEX", c.binaryID)
 }
 
 // lacking returns how many lines ledgers may have that were not passed on.

@@ -49,6 +49,7 @@ func Keys(ctx context.Context, o Options, cache []*source.Ledger) (res KeysResul
 		return res, err
 	}
 	err = c.each(ctx, log, nil, func(r *kgo.Record) error {
+		c.noteID(r.Key)
 		err := k.Record(r.Key, r.Value == nil, r.Partition, r.Offset, fresh(r))
 		if err == nil && o.Value != nil {
 			k.Value(r.Key, o.Value(r))
@@ -69,6 +70,9 @@ func Keys(ctx context.Context, o Options, cache []*source.Ledger) (res KeysResul
 		return res, err
 	}
 	res.KeysReport = k.Report()
+	if err := c.checkIDs(res.Records); err != nil {
+		return res, err
+	}
 	c.lacksRemoved(log)
 	c.lacksIDs(res.NoKey, res.Records, "the key")
 	if k.Blank() {

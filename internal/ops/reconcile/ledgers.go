@@ -2,10 +2,14 @@ package reconcile
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/consumer/effect"
+	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
@@ -27,8 +31,13 @@ type Result struct {
 
 // Ledgers compares ledgers with the log of a topic.
 func Ledgers(ctx context.Context, o Options) (Result, error) {
-	c, res := newComparison(o), Result{Topic: o.Topic}
+	c := newComparison(o)
+	res := Result{Topic: o.Topic}
 	if err := c.checkPosition(ctx); err != nil {
+		return res, err
+	}
+	unpublished, err := c.awaitOutboxes(ctx)
+	if err != nil {
 		return res, err
 	}
 	marks, queues := c.passed(ctx)
@@ -37,7 +46,11 @@ func Ledgers(ctx context.Context, o Options) (Result, error) {
 	l := match.NewLedgers(match.Options{
 		Topic: o.Topic, Sent: len(o.Sent) > 0, Effects: len(o.Effects) > 0, Items: o.Items, Sequences: o.Seq != nil, MaySkip: o.MaySkip,
 		Compacted: policy.compacted, PolicyUnread: policy.unread, Marks: marks, Queues: queues, FromMs: c.fromMs(), NowMs: time.Now().UnixMilli(),
+		ExpiryIsExpected: o.expectsExpiry(),
 	})
+	for _, row := range unpublished {
+		l.Unpublished(row.ID, row.Status == outbox.Poison)
+	}
 	effects, err := c.read(ctx, "effects", o.Effects, l.Effect)
 	if err != nil {
 		return res, err
@@ -48,20 +61,56 @@ func Ledgers(ctx context.Context, o Options) (Result, error) {
 	}
 	l.Lacks(match.Lack{Sent: lacking(sent), Effects: lacking(effects)})
 	res.Ledgers = append(sent, effects...)
-	if res.Spans, err = c.search(ctx, l); err != nil {
+	if res.Spans, err = c.search(ctx, l, effects); err != nil {
 		return res, err
 	}
 	if err := c.settle(ctx, l); err != nil {
 		return res, err
 	}
+	c.compareRepeats(ctx, l)
+	if err := c.awaitEffects(ctx, l); err != nil {
+		return res, err
+	}
 	res.Report = l.Report()
-	c.cover(&res.Report)
+	if err := c.checkIDs(res.Records); err != nil {
+		return res, err
+	}
+	c.cover(&res)
 	res.Judgement = c.judge(res.Classes)
 	return res, nil
 }
 
+// expectsExpiry reports whether the question is only about the records that the log should still have. With the
+// ledger of a sender alone it is, unless it names a start: nobody could ever tell more about the others.
+func (o *Options) expectsExpiry() bool { return len(o.Effects) == 0 && o.From == nil && o.SinceMs == 0 }
+
+// idOf returns the id by which the ledgers know a record. An inbox knows the event of a second source
+// with the same id by both.
+func (c *comparison) idOf(l *match.Ledgers, r *kgo.Record) []byte {
+	id := c.ID(r)
+	c.noteID(id)
+	if !c.sharedIDs {
+		return id
+	}
+	if shared := effect.SharedID(string(id), consumer.KeyOf(r).Source); l.HasEffect(shared) {
+		return []byte(shared)
+	}
+	return id
+}
+
+// takeClosed tells l what the inboxes have closed. Offsets beyond the log are those of another topic.
+func (c *comparison) takeClosed(l *match.Ledgers, effects []source.Tally, log *log) {
+	for _, tally := range effects {
+		for _, r := range tally.Closed {
+			if span := log.spans[r.Partition]; r.Last < span.High {
+				l.Closed(r.Partition, r.First, r.Last)
+			}
+		}
+	}
+}
+
 // search gives every record of the log to l.
-func (c *comparison) search(ctx context.Context, l *match.Ledgers) ([]Span, error) {
+func (c *comparison) search(ctx context.Context, l *match.Ledgers, effects []source.Tally) ([]Span, error) {
 	ends, known := map[int32]int64(nil), true
 	if l.Unsure() {
 		ends, known = c.leaderEnds(ctx) // before the high watermarks, which pass them if all is well
@@ -70,6 +119,8 @@ func (c *comparison) search(ctx context.Context, l *match.Ledgers) ([]Span, erro
 	if err != nil {
 		return nil, err
 	}
+	log.mayShrink = c.Seq == nil
+	c.takeClosed(l, effects, log)
 	for partition, span := range log.spans {
 		if !known || !span.Unread && ends[partition] > span.High {
 			l.Withheld()
@@ -80,7 +131,7 @@ func (c *comparison) search(ctx context.Context, l *match.Ledgers) ([]Span, erro
 		if r.Attrs.IsTransactional() {
 			l.Transactional()
 		}
-		id := c.ID(r)
+		id := c.idOf(l, r)
 		if c.Seq != nil {
 			if err := l.Numbered(id, c.Entity(r), c.Seq(r), r.Partition, r.Offset); err != nil {
 				return err
@@ -118,7 +169,8 @@ func (c *comparison) readAgain(ctx context.Context, what string, ledgers []*sour
 }
 
 // cover notes what the report shows to be missing.
-func (c *comparison) cover(r *match.Report) {
+func (c *comparison) cover(res *Result) {
+	r := &res.Report
 	if len(c.Sent)+len(c.Effects) > 0 {
 		c.lacksIDs(r.NoID, r.Records, c.IDPlace)
 	}
@@ -134,10 +186,11 @@ func (c *comparison) cover(r *match.Report) {
 			Why: "removed by retention, and no ledger tells of their effects",
 		})
 	}
-	if r.Removed > 0 && len(c.Effects) == 0 {
+	if r.Removed > 0 && len(c.Effects) == 0 && !c.expectsExpiry() {
 		c.lacks(cover.Gap{Cause: cover.Removed, What: "the records of " + words.Of(r.Removed, "acknowledged event"), Why: "removed by retention"})
 	}
 	switch {
+	case slices.ContainsFunc(res.Ledgers, func(t source.Tally) bool { return len(t.Closed) > 0 }): // all may be done and forgotten
 	case len(c.Sent) > 0 && r.Acked+r.Rejected+r.Unknown == 0:
 		c.lacksAll("every line of the sender's ledger is from before the start of the search")
 	case r.Records+r.Removed+r.Acked+r.Rejected+r.Unknown == 0 && len(r.Classes) == 0:

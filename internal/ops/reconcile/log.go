@@ -33,6 +33,8 @@ type log struct {
 	topic  string
 	spans  map[int32]match.Span
 	starts map[int32]int64
+	// mayShrink means that what retention removes during the search counts like what it has removed before.
+	mayShrink bool
 }
 
 // open determines which part of the log to search. That part ends at the last stable
@@ -49,7 +51,7 @@ func (c *comparison) open(ctx context.Context, topic string, from start) (*log, 
 	if from.sinceMs > 0 {
 		times = bounds.At(ctx, c.cluster, from.sinceMs)
 	}
-	l := &log{topic, map[int32]match.Span{}, map[int32]int64{}}
+	l := &log{topic: topic, spans: map[int32]match.Span{}, starts: map[int32]int64{}}
 	for _, partition := range bounds.Topics[topic].Partitions {
 		first, err := bounds.Find(bounds.LogStart, topic, partition)
 		end, endErr := bounds.Find(bounds.LastStable, topic, partition)
@@ -111,6 +113,19 @@ func (l *log) unseen() (removed int64, unread bool) {
 	return removed, unread
 }
 
+// shrink moves the start of a span to where retention has moved that of the log.
+func (l *log) shrink(partition int32, start int64, unasked bool) {
+	span := l.spans[partition]
+	start = min(max(start, span.First), span.End)
+	if !unasked {
+		span.Removed += start - span.First
+	}
+	span.First = start
+	span.Expired = true
+	span.Overtaken = true
+	l.spans[partition] = span
+}
+
 // lacksRemoved notes the records that retention has taken from the search.
 func (c *comparison) lacksRemoved(l *log) {
 	if removed, _ := l.unseen(); removed > 0 {
@@ -168,6 +183,10 @@ func (c *comparison) each(ctx context.Context, l *log, aborted func(*kgo.Record)
 		}
 	}
 	for partition, span := range in.Removed[l.topic] {
+		if l.mayShrink {
+			l.shrink(partition, span.End, c.FromStart)
+			continue
+		}
 		c.lacksPartition(l, partition, cover.Gap{
 			Cause: cover.Removed, What: fmt.Sprintf("at most %s of %s/%d", words.Of(span.End-span.First, "record"), l.topic, partition),
 			Why: "removed by retention during the search",

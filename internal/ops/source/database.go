@@ -4,35 +4,38 @@ import (
 	"context"
 	"errors"
 	"fmt"
-)
 
-// outboxQuery reads the table of consumer/outbox. Rows that were not sent yet (status 0)
-// are no part of the ledger.
-const outboxQuery = `SELECT event_id AS id, topic, part AS "partition", off AS "offset", closed_ms AS at_ms,
-	CASE status WHEN 2 THEN 'acked' WHEN 1 THEN 'unknown' ELSE 'rejected' END AS outcome
-	FROM tidemark_outbox WHERE status <> 0 AND ($1 = '' OR topic = $1)`
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
+)
 
 // inboxQuery reads the table of consumer/effect. It leaves out the entities, because the
 // inbox itself makes sure of their order, and the rows come in no order.
-const inboxQuery = `SELECT event_id AS id, topic, part AS "partition", off AS "offset", applied_ms AS at_ms, scope AS "group"
-	FROM tidemark_inbox WHERE ($1 = '' OR topic = $1) AND scope = $2`
+//
+// %[1]s is the id of the event. A row whose column has the source behind the id keeps that only if the topic has
+// another event with the id. %[2]s is false for a row from an earlier topic with the same name. Its event is done,
+// and its offset means nothing.
+const inboxQuery = `SELECT CASE WHEN i.event_id NOT LIKE '%% from %%' THEN i.event_id
+		WHEN EXISTS (SELECT 1 FROM tidemark_inbox f WHERE f.scope = i.scope AND f.event_id = %[1]s AND f.topic = i.topic)
+		THEN i.event_id ELSE %[1]s END AS id,
+	topic, part AS "partition", CASE WHEN %[2]s THEN off END AS "offset", applied_ms AS at_ms, scope AS "group"
+	FROM tidemark_inbox i WHERE ($1 = '' OR topic = $1) AND scope = $2`
+
+// closedQuery reads what an inbox has closed without a row.
+const closedQuery = `SELECT part AS "partition", first_off AS "offset", last_off AS "last"
+	FROM tidemark_closed i WHERE topic = $1 AND scope = $2 AND %s`
 
 // errNeedsQuery means that a database cannot have the tables that are read by default.
 var errNeedsQuery = errors.New("give a query with --sent-query or --effects-query: the consumer library keeps no outbox and no inbox in MySQL")
 
 // readDatabase reads a ledger. In a query for effects, $1 is the group, as in OpenEffects, so
 // that the same query serves both.
-func (l *Ledger) readDatabase(ctx context.Context, each Each) error {
+func (l *Ledger) readDatabase(ctx context.Context, t *counter, each Each) error {
 	d, o := database{l.at, l.o.Timeout}, l.o
 	switch {
 	case o.Query == "" && o.Owner == Sender:
-		return d.entries(ctx, l.shape, each, outboxQuery, o.Topic)
+		return l.readOutbox(ctx, d, each)
 	case o.Query == "":
-		group, err := inboxGroup(ctx, d, o.Group)
-		if err != nil {
-			return err
-		}
-		return d.entries(ctx, l.shape, each, inboxQuery, o.Topic, group)
+		return l.readInbox(ctx, d, t, each)
 	}
 	name, value := "topic", o.Topic
 	if o.Owner == Consumer {
@@ -43,6 +46,37 @@ func (l *Ledger) readDatabase(ctx context.Context, each Each) error {
 		return fmt.Errorf("$1 in the query stands for the %s: name exactly one with --%s", name, name)
 	}
 	return d.entries(ctx, l.shape, each, query, args...)
+}
+
+func (l *Ledger) readInbox(ctx context.Context, d database, t *counter, each Each) error {
+	group, err := inboxGroup(ctx, d, l.o.Group)
+	if err != nil {
+		return err
+	}
+	schema, err := readInboxSchema(ctx, d)
+	if err != nil {
+		return err
+	}
+	var topicIDs map[string]string
+	if l.o.Topic != "" && l.o.Client != nil {
+		if topicIDs, err = readTopicIDs(ctx, l.o.Client, l.o.Timeout, []string{l.o.Topic}); err != nil {
+			return err
+		}
+	}
+	ofTopic := schema.ofTopic(quoted(topicIDs[l.o.Topic]))
+	err = d.entries(ctx, l.shape, each, fmt.Sprintf(inboxQuery, schema.eventID(), ofTopic), l.o.Topic, group)
+	if err != nil || !schema.hasClosed {
+		return err
+	}
+	// After the rows, so that a row that is pruned meanwhile is in one of the two.
+	return d.entries(ctx, effectsShape(d.at), func(e *ledger.Entry) error {
+		if len(t.Closed) == maxRuns {
+			return errTooManyRuns
+		}
+		t.Closed = append(t.Closed, Range{Partition: e.Partition, First: e.Offset, Last: e.Last})
+		t.mayBeEmpty = true
+		return nil
+	}, fmt.Sprintf(closedQuery, ofTopic), l.o.Topic, group)
 }
 
 // inboxGroup returns the group whose effects are read: the given one, or else the only one

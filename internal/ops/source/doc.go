@@ -14,8 +14,9 @@
 // matter, and can be read again. An offset that is missing in a source is not always a
 // record, because compaction and transaction markers leave gaps. So the log is read to check
 // it. If that is not possible, the partition has no watermark. An offset that retention has
-// deleted may have been a record, so the watermark does not pass it without an effect. A line
-// that is left out is counted. No error has a password.
+// deleted may have been a record, so the watermark does not pass it without an effect. A topic
+// that is created again has the same offsets, so a source is compared with the log before its
+// offsets count (belongs.go). A line that is left out is counted. No error has a password.
 //
 // Effects may be used concurrently.
 package source

@@ -24,6 +24,8 @@ type request struct {
 	want  []kadm.Offset // the group's commits
 	// from contains the known watermarks. Rows below them are not needed.
 	from Found
+	// topicIDs has the ids of the topics of want, as far as the cluster tells them.
+	topicIDs map[string]string
 }
 
 // loader adds the rows of a place that match the request.
@@ -57,7 +59,8 @@ type EffectsOptions struct {
 // its last, or all records below its effect.
 func effectsShape(at Place) shape {
 	fields := []ledger.Field{
-		ledger.FieldTopic, ledger.FieldPartition, ledger.FieldOffset, ledger.FieldLast, ledger.FieldEffect, ledger.FieldOutcome, ledger.FieldGroup,
+		ledger.FieldID, ledger.FieldTopic, ledger.FieldPartition, ledger.FieldOffset, ledger.FieldLast, ledger.FieldEffect,
+		ledger.FieldOutcome, ledger.FieldGroup,
 	}
 	return shape{ledger.NewFormat(fields, at.names), []ledger.Field{ledger.FieldOffset, ledger.FieldEffect}}
 }
@@ -65,7 +68,7 @@ func effectsShape(at Place) shape {
 // OpenEffects returns the effects at some places; see Locate. It does not read them yet.
 func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
 	o.Timeout = cmp.Or(o.Timeout, cluster.DefaultTimeout)
-	s := &Effects{o: o, memory: &memory{groups: map[string]Found{}}}
+	s := &Effects{o: o, memory: &memory{groups: map[string]remembered{}}}
 	for _, spec := range specs {
 		at, err := Locate(spec)
 		switch {
@@ -88,8 +91,8 @@ func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
 }
 
 func (s *Effects) fromFile(at Place) loader {
-	return func(ctx context.Context, r request, into *closings) error {
-		_, err := readFileOf(ctx, s.o.Client, r.group, at, effectsShape(at), into.add) // an unfinished line closes nothing
+	return func(ctx context.Context, _ request, into *closings) error {
+		_, err := readFile(ctx, at, effectsShape(at), into.add) // an unfinished line closes nothing
 		return err
 	}
 }
@@ -107,7 +110,7 @@ func fromQuery(d database, query string) loader {
 // fromTopic returns a loader for a topic of effect lines or a quarantine topic.
 func (s *Effects) fromTopic(at Place) loader {
 	format := effectsShape(at).format
-	return func(ctx context.Context, _ request, into *closings) error {
+	return func(ctx context.Context, asked request, into *closings) error {
 		type place struct {
 			partition int32
 			offset    int64
@@ -117,6 +120,9 @@ func (s *Effects) fromTopic(at Place) loader {
 			if partition, offset, ok := letter.Marked(r); ok {
 				delete(waiting, place{partition, offset}) // a mark follows its record
 				return nil
+			}
+			if origin, ok, _ := letter.Origin(r); ok && !sameTopic(origin.TopicID, asked.topicIDs[origin.Topic]) {
+				return nil // it came from an earlier topic of that name
 			}
 			e, quarantined, err := entryOfRecord(r, format, nil)
 			if err != nil {
@@ -138,6 +144,9 @@ func (s *Effects) fromTopic(at Place) loader {
 	}
 }
 
+// sameTopic reports whether two ids may be those of one topic. An empty id is not known.
+func sameTopic(a, b string) bool { return a == "" || b == "" || a == b }
+
 // closings collects which records the places have closed for a group.
 type closings struct {
 	group      string
@@ -151,6 +160,15 @@ type partitionState struct {
 	low         int64 // lowest offset in the source, -1 if there is none
 	unowned     bool  // a line names no group
 	quarantined int64
+	samples     samples
+}
+
+// reach returns the offset after the last one that a line closes.
+func (p *partitionState) reach() int64 {
+	if len(p.set) == 0 {
+		return p.mark
+	}
+	return max(p.mark, p.set[len(p.set)-1].last+1)
 }
 
 // next returns the first offset at or above from that no line closes.
@@ -190,6 +208,7 @@ func (c *closings) add(e *ledger.Entry) error {
 		p.mark = max(p.mark, e.Effect)
 		return nil
 	}
+	p.samples.offer(e, false)
 	if p.low < 0 || e.Offset < p.low {
 		p.low = e.Offset
 	}
@@ -228,16 +247,31 @@ func (s *Effects) Watermarks(ctx context.Context, group string, want []kadm.Offs
 //
 // The search begins at the commit or at the lowest offset in the source, whichever is lower.
 func (s *Effects) Search(ctx context.Context, group string, want []kadm.Offset) (Found, error) {
+	topicIDs, err := readTopicIDs(ctx, s.o.Client, s.o.Timeout, topicsOf(want))
+	if err != nil {
+		return nil, err
+	}
+	whole := request{group: group, want: want, topicIDs: topicIDs}
 	if s.memory == nil {
-		return s.search(ctx, request{group: group, want: want})
+		return s.search(ctx, whole)
 	}
-	from := s.memory.of(group)
-	found, err := s.search(ctx, request{group, want, from})
-	if from != nil && (err != nil || ahead(want, found)) {
-		found, err = s.search(ctx, request{group: group, want: want}) // check the whole source before reporting a problem
+	onward := whole
+	onward.from = s.memory.of(group, topicIDs)
+	found, err := s.search(ctx, onward)
+	if onward.from != nil && (err != nil || ahead(want, found)) {
+		found, err = s.search(ctx, whole) // check the whole source before reporting a problem
 	}
-	s.memory.keep(group, found)
+	s.memory.keep(group, topicIDs, found)
 	return found, err
+}
+
+func topicsOf(offsets []kadm.Offset) []string {
+	var topics []string
+	for _, o := range offsets {
+		topics = append(topics, o.Topic)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 // ahead reports whether a committed record has no effect.
@@ -265,12 +299,7 @@ func (s *Effects) search(ctx context.Context, r request) (Found, error) {
 	if len(want) == 0 {
 		return nil, nil
 	}
-	var topics []string
-	for _, o := range want {
-		topics = append(topics, o.Topic)
-	}
-	slices.Sort(topics)
-	logs, err := readBounds(ctx, s.o.Client, s.o.Timeout, slices.Compact(topics)...)
+	logs, err := readBounds(ctx, s.o.Client, s.o.Timeout, topicsOf(want)...)
 	if err != nil {
 		return nil, err
 	}
@@ -285,5 +314,6 @@ func (s *Effects) search(ctx context.Context, r request) (Found, error) {
 		}
 		w[cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = walk
 	}
+	w.refuseForeign(ctx, s, logs)
 	return w.run(ctx, s, r.group), nil
 }

@@ -448,6 +448,7 @@ func querySQL(t *testing.T, db *sql.DB, d effect.Dialect, spec string) {
 	}
 	got, err := c.marks("", 0, spec)
 	c.want(got, err, map[int32]int64{0: 2})
+	c.put("orders", 1, 17)
 	got, err = c.marks(`SELECT 'orders' AS topic, 1 AS "partition", 17 AS effect, 'x' AS note`, 0, spec)
 	c.want(got, err, map[int32]int64{1: 17})
 	for _, bad := range []string{"SELECT 1 AS topic", "SELECT * FROM nowhere", `SELECT 'orders' AS topic, NULL AS "partition", 1 AS "offset"`} {

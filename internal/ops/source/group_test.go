@@ -13,7 +13,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-func TestAFieldCalledGroupMayBeTheLedgersOwn(t *testing.T) {
+// A group that the cluster does not have may have been deleted. Its effects are not those of another one.
+func TestLinesOfAnUnknownGroupCountOnlyIfTheFieldIsLeftOut(t *testing.T) {
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +36,8 @@ func TestAFieldCalledGroupMayBeTheLedgersOwn(t *testing.T) {
 		used                   int
 	}{
 		{`{"tier":1}`, `[1]`, "", 2},
-		{`"premium"`, `7`, "", 2},
+		{`"premium"`, `7`, "", 0},
+		{`"premium"`, `7`, "#group=", 2},
 		{`"premium"`, `"basic"`, "#group=group", 0},
 		{`"deleted"`, `"billing"`, "", 1},
 		{`"deleted"`, `"shipping"`, "", 0},

@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
 )
 
 // inbox reads the table in which package consumer/effect stores applied events.
@@ -17,17 +21,68 @@ type inbox struct {
 	newest map[string]int64 // by group: when the last effect was written
 }
 
-// inboxRangesQuery returns effects as ranges of offsets, because there are far fewer ranges
-// than events. %s is replaced by the first offset to read of each partition.
-const inboxRangesQuery = `SELECT topic, part AS "partition", min(off) AS "offset", max(off) AS "last"
+// inboxSchema is what an inbox of some release has. A tool that reads one must not migrate it.
+type inboxSchema struct {
+	// hasClosed means that there is a table of offsets that are closed and have no event of their own.
+	hasClosed bool
+	// source and topicID are the SQL for these columns of the table i, or for an empty text in their place.
+	source, topicID string
+}
+
+func readInboxSchema(ctx context.Context, db database) (inboxSchema, error) {
+	row, err := db.firstRow(ctx, `SELECT coalesce(max(version), 0) FROM tidemark_effect_schema`)
+	if err != nil {
+		return inboxSchema{}, fmt.Errorf("version of the inbox: %w", err)
+	}
+	version, err := strconv.Atoi(row[0])
+	if err != nil {
+		return inboxSchema{}, fmt.Errorf("%s: its tables are not those of the consumer library", db.at)
+	}
+	schema := inboxSchema{hasClosed: version >= 3, source: "''", topicID: "''"}
+	err = db.query(ctx, func(b batch) error {
+		if slices.Contains(b.titles, "source") && slices.Contains(b.titles, "topic_id") {
+			schema.source = "i.source"
+			schema.topicID = "i.topic_id"
+		}
+		return nil
+	}, `SELECT * FROM tidemark_inbox LIMIT 0`)
+	return schema, err
+}
+
+// eventID returns the SQL for the id of the event in a row. The column has the source behind it if
+// another source has used that id first.
+func (s inboxSchema) eventID() string {
+	return fmt.Sprintf(`CASE WHEN %[1]s <> '' AND substr(i.event_id, length(i.event_id) - length(%[1]s) - 5) = ' from ' || %[1]s
+		THEN substr(i.event_id, 1, length(i.event_id) - length(%[1]s) - 6) ELSE i.event_id END`, s.source)
+}
+
+// ofTopic returns the SQL for "the row i may be of the topic with this id".
+func (s inboxSchema) ofTopic(id string) string {
+	return fmt.Sprintf(`(%[1]s = '' OR %[2]s = '' OR %[1]s = %[2]s)`, s.topicID, id)
+}
+
+// In these queries, %[1]s is a list of topic, partition, first offset to read and topic id, and %[2]s
+// keeps out the rows of an earlier topic with the same name.
+const (
+	// inboxRangesQuery returns effects as ranges of offsets, because there are far fewer ranges than events.
+	inboxRangesQuery = `SELECT topic, part AS "partition", min(off) AS "offset", max(off) AS "last"
 	FROM (SELECT i.topic, i.part, i.off, i.off - dense_rank() OVER (PARTITION BY i.topic, i.part ORDER BY i.off) AS island
-		FROM (VALUES %s) AS w JOIN tidemark_inbox i
-		ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.off >= w.column3) AS x
+		FROM (VALUES %[1]s) AS w JOIN tidemark_inbox i
+		ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.off >= w.column3 AND %[2]s) AS x
 	GROUP BY topic, part, island`
 
-// closedQuery is added if the schema has version 3 or higher. It returns offsets that are
-// closed and have no event of their own.
-const closedQuery = ` UNION ALL SELECT topic, part, first_off, last_off FROM tidemark_closed WHERE scope = $1`
+	// closedRangesQuery is added if the inbox has that table.
+	closedRangesQuery = ` UNION ALL SELECT i.topic, i.part, i.first_off, i.last_off FROM (VALUES %[1]s) AS w
+	JOIN tidemark_closed i ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND %[2]s`
+
+	// inboxSamplesQuery returns the first and the last row of each partition, unless it has a topic id. %[2]s
+	// is the id of the event here, and %[3]s that of the topic.
+	inboxSamplesQuery = `SELECT %[2]s AS id, i.topic, i.part AS "partition", i.off AS "offset" FROM (VALUES %[1]s) AS w
+	JOIN tidemark_inbox i ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.off IN (
+		(SELECT min(off) FROM tidemark_inbox WHERE scope = $1 AND topic = w.column1 AND part = w.column2 AND off >= 0),
+		(SELECT max(off) FROM tidemark_inbox WHERE scope = $1 AND topic = w.column1 AND part = w.column2 AND off >= 0))
+	WHERE %[3]s = '' OR w.column4 = ''`
+)
 
 // errSetBack means that remembered watermarks are not valid any more.
 var errSetBack = errors.New("the database or the log was set back")
@@ -40,49 +95,83 @@ func (b *inbox) load(ctx context.Context, r request, into *closings) error {
 	if err != nil {
 		return err
 	}
-	// Only read the version. A tool that reads the database must not migrate it.
-	state, err := b.db.firstRow(ctx, `SELECT (SELECT coalesce(max(version), 0) FROM tidemark_effect_schema),
-		(SELECT coalesce(max(applied_ms), 0) FROM tidemark_inbox WHERE scope = $1)`, group)
+	schema, err := readInboxSchema(ctx, b.db)
 	if err != nil {
-		return fmt.Errorf("version of the inbox: %w", err)
+		return err
 	}
-	version, err := strconv.Atoi(state[0])
-	newest, timeErr := strconv.ParseInt(state[1], 10, 64)
-	if err != nil || timeErr != nil {
-		return fmt.Errorf("%s: its tables are not those of the consumer library", b.db.at)
+	restored, err := b.wasRestored(ctx, group)
+	if err != nil {
+		return err
 	}
-	b.mu.Lock()
-	before := b.newest[group]
-	b.newest[group] = newest
-	b.mu.Unlock()
-	if newest < before && r.from != nil { // the database was restored from a backup
+	if restored && r.from != nil {
 		return errSetBack
 	}
-	from := make([]string, len(r.want))
-	for i, o := range r.want {
-		from[i] = fmt.Sprintf("('%s', %d, %d)", strings.ReplaceAll(o.Topic, "'", "''"), o.Partition, r.from[o.Topic][o.Partition].Watermark)
+	var rows []string
+	for _, o := range r.want {
+		from := r.from[o.Topic][o.Partition].Watermark
+		rows = append(rows, fmt.Sprintf("(%s, %d, %d, %s)", quoted(o.Topic), o.Partition, from, quoted(r.topicIDs[o.Topic])))
 	}
-	query := fmt.Sprintf(inboxRangesQuery, strings.Join(from, ", "))
-	if version >= 3 {
-		query += closedQuery
+	wanted := strings.Join(rows, ", ")
+	query := inboxRangesQuery
+	if schema.hasClosed {
+		query += closedRangesQuery
 	}
-	return b.db.entries(ctx, effectsShape(b.db.at), into.addOwn, query, group)
+	shape := effectsShape(b.db.at)
+	if err := b.db.entries(ctx, shape, into.addOwn, fmt.Sprintf(query, wanted, schema.ofTopic("w.column4")), group); err != nil {
+		return err
+	}
+	return b.db.entries(ctx, shape, func(e *ledger.Entry) error {
+		if p := into.partitions[e.Topic][e.Partition]; p != nil {
+			p.samples.offer(e, true)
+		}
+		return nil
+	}, fmt.Sprintf(inboxSamplesQuery, wanted, schema.eventID(), schema.topicID), group)
+}
+
+func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// wasRestored reports whether the newest effect of a group is older than at the last call, as after
+// the database was restored from a backup.
+func (b *inbox) wasRestored(ctx context.Context, group string) (bool, error) {
+	row, err := b.db.firstRow(ctx, `SELECT coalesce(max(applied_ms), 0) FROM tidemark_inbox WHERE scope = $1`, group)
+	if err != nil {
+		return false, err
+	}
+	newest, err := strconv.ParseInt(row[0], 10, 64)
+	if err != nil {
+		return false, fmt.Errorf("%s: its tables are not those of the consumer library", b.db.at)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	before := b.newest[group]
+	b.newest[group] = newest
+	return newest < before, nil
 }
 
 // memory keeps the watermarks of the last search, so that the next one does not read the
 // inbox and the log from the beginning.
 type memory struct {
 	mu     sync.Mutex
-	groups map[string]Found
+	groups map[string]remembered
 }
 
-func (m *memory) of(group string) Found {
+// remembered are the watermarks of a group, and the topics in which they were found.
+type remembered struct {
+	found    Found
+	topicIDs map[string]string
+}
+
+// of returns the watermarks of a group, or nil if its topics are not the same any more.
+func (m *memory) of(group string, topicIDs map[string]string) Found {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.groups[group]
+	if !maps.Equal(m.groups[group].topicIDs, topicIDs) {
+		return nil
+	}
+	return m.groups[group].found
 }
 
-func (m *memory) keep(group string, found Found) {
+func (m *memory) keep(group string, topicIDs map[string]string, found Found) {
 	kept := Found{}
 	for _, partitions := range found {
 		for _, p := range partitions {
@@ -93,7 +182,8 @@ func (m *memory) keep(group string, found Found) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if delete(m.groups, group); len(kept) > 0 {
-		m.groups[group] = kept
+	delete(m.groups, group)
+	if len(kept) > 0 {
+		m.groups[group] = remembered{kept, topicIDs}
 	}
 }

@@ -65,6 +65,8 @@ type Ledger struct {
 	o     LedgerOptions
 	shape shape
 	seen  os.FileInfo // of a file, at the last reading
+	// stuck has the ids that AwaitOutbox has returned, and is nil before that.
+	stuck map[string]bool
 }
 
 // OpenLedger returns the ledger at a place; see Locate. It does not read it yet.
@@ -111,15 +113,22 @@ func (l *Ledger) Scan(ctx context.Context, each Each) (cover.Reading[Tally], err
 	if err == nil {
 		return l.cover(ctx, t), nil
 	}
-	gap := cluster.GapOf("the ledger "+l.at.String(), err)
-	if silent, ok := errors.AsType[silentError](err); ok {
-		gap.Cause, gap.Why = cover.Silent, silent.Error()
-	}
-	if gap.Cause == cover.NotRead || ctx.Err() != nil {
+	gap, ok := l.gapOf(ctx, err)
+	if !ok {
 		return cover.Reading[Tally]{}, err
 	}
 	t.Partial = true
 	return cover.Of(t.Tally, gap), nil
+}
+
+// gapOf returns the gap for a place that does not answer, or false for any other error.
+func (l *Ledger) gapOf(ctx context.Context, err error) (cover.Gap, bool) {
+	gap := cluster.GapOf("the ledger "+l.at.String(), err)
+	if silent, ok := errors.AsType[silentError](err); ok {
+		gap.Cause = cover.Silent
+		gap.Why = silent.Error()
+	}
+	return gap, gap.Cause != cover.NotRead && ctx.Err() == nil
 }
 
 func (l *Ledger) count(ctx context.Context, each Each) (*counter, error) {
@@ -136,7 +145,7 @@ func (l *Ledger) count(ctx context.Context, each Each) (*counter, error) {
 	case Topic:
 		return t, l.readTopic(ctx, t, take)
 	}
-	return t, l.readDatabase(ctx, take)
+	return t, l.readDatabase(ctx, t, take)
 }
 
 // readFile fails if it may not find the lines of the last reading again. A comparison names
@@ -150,29 +159,77 @@ func (l *Ledger) readFile(ctx context.Context, t *counter, each Each) error {
 		return fmt.Errorf("%s was replaced or shortened while it was read: use a copy", l.at)
 	}
 	l.seen = info
-	t.unfinished, err = readFileOf(ctx, l.o.Client, l.o.Group, l.at, l.shape, each)
+	t.unfinished, err = readFile(ctx, l.at, l.shape, each)
 	return err
 }
 
 // readTopic reads a topic whose values are lines of a ledger, or a quarantine topic.
 func (l *Ledger) readTopic(ctx context.Context, t *counter, each Each) error {
 	plain := l.o.Owner == Sender
+	held := quarantineCopies{each: each}
 	read, err := ReadTopic(ctx, l.o.Client, l.o.Timeout, l.at.Name, func(r *kgo.Record) error {
-		if _, _, ok := letter.Marked(r); ok {
-			return nil // it says what was done with another record
+		if partition, offset, ok := letter.Marked(r); ok {
+			held.markHandled(Position{r.Topic, partition, offset})
+			return nil
 		}
 		e, quarantined, err := entryOfRecord(r, l.shape.format, l.o.ID)
 		if err != nil { // nobody can take a record out of a topic, so it must not stop every reading
 			t.unreadable(fmt.Sprintf("%s/%d offset %d: %v", r.Topic, r.Partition, r.Offset, err))
 			return nil
 		}
-		plain = plain || !quarantined
+		if quarantined {
+			return held.add(PositionOf(r), e)
+		}
+		plain = true
 		return each(&e)
 	})
+	if err == nil {
+		err = held.flush()
+	}
 	// A quarantine topic is empty if all went well, and what it has lost shows as missing effects.
 	t.mayBeEmpty = !plain
 	if plain && (read.WholeSinceMs == 0 || read.WholeSinceMs > l.o.SinceMs) {
 		t.removed = read.Removed
 	}
 	return cmp.Or(err, read.Err())
+}
+
+// quarantineCopies holds back the lines of quarantined records. The mark that one was redriven or dropped
+// comes later in the same topic.
+type quarantineCopies struct {
+	each  Each
+	lines []ledger.Entry
+	index map[Position]int
+}
+
+// maxHeldCopies bounds those lines. A mark that comes after so many more is not noticed.
+const maxHeldCopies = 1 << 18
+
+func (q *quarantineCopies) add(at Position, e ledger.Entry) error {
+	if q.index == nil {
+		q.index = map[Position]int{}
+	}
+	q.index[at] = len(q.lines)
+	q.lines = append(q.lines, e)
+	if len(q.lines) == maxHeldCopies {
+		return q.flush()
+	}
+	return nil
+}
+
+func (q *quarantineCopies) markHandled(at Position) {
+	if i, ok := q.index[at]; ok {
+		q.lines[i].Handled = true
+	}
+}
+
+func (q *quarantineCopies) flush() error {
+	for i := range q.lines {
+		if err := q.each(&q.lines[i]); err != nil {
+			return err
+		}
+	}
+	q.lines = nil
+	q.index = nil
+	return nil
 }

@@ -2,76 +2,128 @@ package source
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/consumer/effect"
 )
 
-// askedIDs is how many ids one query asks an inbox about.
-const askedIDs = 500
+// askedRecords is how many records one query asks an inbox about.
+const askedRecords = 250
 
 // closeRepeats closes the records whose event an inbox has applied from another offset. It has one
 // row for each event, so a record that was sent twice gets none. Only committed records count,
 // because the group has not looked at the others yet.
-func (ws walks) closeRepeats(ctx context.Context, group string, inboxes []*inbox, records []*kgo.Record) error {
-	if len(inboxes) == 0 {
-		return nil
-	}
-	var open []*kgo.Record
-	for _, r := range records {
-		if w := ws.of(r.Topic, r.Partition); r.Offset < w.commit && w.source.next(r.Offset) == r.Offset && eventID(r) != "" {
-			open = append(open, r)
-		}
-	}
-	for some := range slices.Chunk(open, askedIDs) {
-		applied := map[string]bool{}
-		for _, b := range inboxes {
-			if err := b.applied(ctx, group, some, applied); err != nil {
-				return err
+func (ws walks) closeRepeats(ctx context.Context, s *Effects, group string, records []*kgo.Record) error {
+	for _, b := range s.inboxes {
+		var open []*kgo.Record
+		for _, r := range records {
+			w := ws.of(r.Topic, r.Partition)
+			if r.Offset < w.commit && w.source.next(r.Offset) == r.Offset && fitsColumn(consumer.KeyOf(r)) {
+				open = append(open, r)
 			}
 		}
-		for _, r := range some {
-			if !applied[eventID(r)] {
-				continue
-			}
-			if err := ws.of(r.Topic, r.Partition).source.set.add(r.Offset, r.Offset); err != nil {
+		for some := range slices.Chunk(open, askedRecords) {
+			repeats, err := s.repeatsAmong(ctx, b, group, some)
+			if err != nil {
 				return err
+			}
+			for _, r := range repeats {
+				if err := ws.of(r.Topic, r.Partition).source.set.add(r.Offset, r.Offset); err != nil {
+					return err
+				}
 			}
 		}
 	}
 	return nil
 }
 
-// eventID returns the id that "tidemark push" gives the event of a record, or "" if no header has
-// one that a column of text can hold.
-func eventID(r *kgo.Record) string {
-	for _, name := range []string{consumer.HeaderEventID, "ce_id"} {
-		if id := headerValue(r, name); len(id) > 0 && utf8.Valid(id) && !slices.Contains(id, 0) {
-			return string(id)
-		}
-	}
-	return ""
+// fitsColumn reports whether a column of text can hold a key.
+func fitsColumn(key consumer.EventKey) bool {
+	text := key.ID + key.Source
+	return utf8.ValidString(text) && !strings.ContainsRune(text, 0)
 }
 
-// applied adds the ids of those records whose events are in the inbox.
-func (b *inbox) applied(ctx context.Context, group string, records []*kgo.Record, into map[string]bool) error {
+// repeatsAmong returns the records whose events are in an inbox. An id alone does not prove that: the
+// inbox may have taken another event for a repeat, and dropped it. So each record is compared with
+// the one that was applied, as long as the log has that.
+func (s *Effects) repeatsAmong(ctx context.Context, b *inbox, group string, records []*kgo.Record) ([]*kgo.Record, error) {
+	rows, err := b.rowsOf(ctx, group, records)
+	if err != nil {
+		return nil, err
+	}
+	var positions []Position
+	for _, row := range rows {
+		positions = append(positions, row.at)
+	}
+	originals := map[Position]*kgo.Record{}
+	err = ReadPositions(ctx, s.o.Client, s.o.Timeout, positions, func(r *kgo.Record) { originals[PositionOf(r)] = r })
+	if err != nil {
+		return nil, err
+	}
+	var repeats []*kgo.Record
+	for _, r := range records {
+		key := consumer.KeyOf(r)
+		row, found := rows[effect.SharedID(key.ID, key.Source)]
+		if !found {
+			row, found = rows[key.ID]
+		}
+		if !found || row.source != "" && row.source != key.Source {
+			continue
+		}
+		if original := originals[row.at]; original == nil || Content(original) == Content(r) {
+			repeats = append(repeats, r)
+		}
+	}
+	return repeats, nil
+}
+
+// inboxRow says which event a row of an inbox is about, beside its id.
+type inboxRow struct {
+	source string // empty if its writer did not note one
+	at     Position
+}
+
+// rowsOf returns the rows that may be those of some records, by their column event_id.
+func (b *inbox) rowsOf(ctx context.Context, group string, records []*kgo.Record) (map[string]inboxRow, error) {
 	group, err := inboxGroup(ctx, b.db, group)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	args, places := []any{group}, make([]string, len(records))
-	for i, r := range records {
-		args, places[i] = append(args, eventID(r)), fmt.Sprint("$", i+2)
+	schema, err := readInboxSchema(ctx, b.db)
+	if err != nil {
+		return nil, err
 	}
-	return b.db.query(ctx, func(found batch) error {
+	args := []any{group}
+	var places []string
+	for _, r := range records {
+		key := consumer.KeyOf(r)
+		args = append(args, key.ID, effect.SharedID(key.ID, key.Source))
+		places = append(places, fmt.Sprintf("$%d, $%d", len(args)-1, len(args)))
+	}
+	query := fmt.Sprintf(`SELECT i.event_id, %s, i.topic, i.part, i.off FROM tidemark_inbox i WHERE i.scope = $1 AND i.event_id IN (%s)`,
+		schema.source, strings.Join(places, ", "))
+	rows := map[string]inboxRow{}
+	err = b.db.query(ctx, func(found batch) error {
 		for _, row := range found.rows {
-			into[*row[0]] = true // it is not NULL, because it equals an argument
+			if slices.Contains(row, nil) {
+				return errors.New("its tables are not those of the consumer library")
+			}
+			partition, partitionErr := strconv.ParseInt(*row[3], 10, 32)
+			offset, offsetErr := strconv.ParseInt(*row[4], 10, 64)
+			if err := errors.Join(partitionErr, offsetErr); err != nil {
+				return fmt.Errorf("the position of event %.60q: %w", *row[0], err)
+			}
+			rows[*row[0]] = inboxRow{source: *row[1], at: Position{*row[2], int32(partition), offset}}
 		}
 		return nil
-	}, "SELECT event_id FROM tidemark_inbox WHERE scope = $1 AND event_id IN ("+strings.Join(places, ", ")+")", args...)
+	}, query, args...)
+	return rows, err
 }

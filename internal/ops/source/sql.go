@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -125,6 +124,9 @@ func (d database) run(ctx context.Context, query string, args []any, send func(b
 	}
 	defer func() { _ = tx.Rollback() }() // there is nothing to keep
 	rows, err := tx.QueryContext(ctx, query, args...)
+	if err == nil && d.at.Driver == driverSQLite {
+		rows, err = withTimesAsText(ctx, tx, rows, query, args)
+	}
 	if err != nil {
 		return err
 	}
@@ -141,7 +143,7 @@ func sendRows(rows *sql.Rows, send func(batch) error) error {
 	into, cells := make([]any, len(columns)), make([]cell, len(columns))
 	for i, c := range columns {
 		b.titles = append(b.titles, c.Name())
-		cells[i].decimal = c.DatabaseTypeName() == "NUMERIC" || c.DatabaseTypeName() == "DECIMAL"
+		cells[i].columnType = c.DatabaseTypeName()
 		into[i] = &cells[i]
 	}
 	for rows.Next() {
@@ -163,39 +165,6 @@ func sendRows(rows *sql.Rows, send func(batch) error) error {
 		return err
 	}
 	return send(b)
-}
-
-// cell takes a value of any type as a text.
-type cell struct {
-	decimal bool // the driver returns the number as a text
-	text    *string
-}
-
-// Scan implements sql.Scanner.
-func (c *cell) Scan(value any) error {
-	var text string
-	switch v := value.(type) {
-	case nil:
-		c.text = nil
-		return nil
-	case string:
-		text = v
-	case []byte:
-		text = string(v)
-	case int64:
-		text = strconv.FormatInt(v, 10)
-	case float64:
-		text = strconv.FormatFloat(v, 'f', -1, 64)
-	case time.Time:
-		text = v.Format(time.RFC3339Nano)
-	default:
-		text = fmt.Sprint(v)
-	}
-	if c.decimal {
-		text = ledger.Number(text)
-	}
-	c.text = &text
-	return nil
 }
 
 // entries calls each for the rows of a query. It must have one of the columns in keys.

@@ -57,10 +57,12 @@ func TestForeignDatabases(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "a shop? #1.db")
 		s := &shop{t: t, spec: "sqlite:" + path, lock: []string{"BEGIN EXCLUSIVE"}, unlock: "COMMIT"}
 		s.connect("sqlite", "file:"+url.PathEscape(path)).check()
+		s.checkTimes("DATETIME", "'2025-12-17 19:33:20Z'")
 	})
 	t.Run("postgres", func(t *testing.T) {
 		s := &shop{t: t, spec: testkit.StartPostgres(t).URL, lock: []string{"BEGIN", "LOCK TABLE sent"}, unlock: "COMMIT"}
 		s.connect("pgx", s.spec).check()
+		s.checkTimes("TIMESTAMPTZ", "'2025-12-17 14:33:20-05'")
 		got := scan(t, s.spec, LedgerOptions{Query: "SELECT 1 AS id, extract(epoch FROM timestamptz '2025-12-17 19:33:20.0005Z')*1000 AS at_ms"})
 		if want := `{"id":"1","at_ms":1766000000000}`; got != want {
 			t.Errorf("%s, want %s", got, want)
@@ -75,6 +77,19 @@ func TestForeignDatabases(t *testing.T) {
 			t.Errorf("a wrong password: %s", got)
 		}
 	})
+}
+
+// checkTimes shows that a time counts with its zone, and is refused without one.
+func (s *shop) checkTimes(zonedType, zoned string) {
+	s.do("CREATE TABLE times (id TEXT, zoned "+zonedType+", wall TIMESTAMP, day DATE)",
+		"INSERT INTO times VALUES ('a', "+zoned+", '2025-12-17 14:33:20', '2025-12-17')")
+	const refused = "or a time with its zone"
+	for column, want := range map[string]string{"zoned": `{"id":"a","at_ms":1766000000000}`, "wall": refused, "day": refused} {
+		got := scan(s.t, s.spec, LedgerOptions{Query: "SELECT id, " + column + " AS at_ms FROM times ORDER BY id; "})
+		if !strings.Contains(got, want) {
+			s.t.Errorf("the column %s gives %s, want %s", column, got, want)
+		}
+	}
 }
 
 func (s *shop) check() {

@@ -24,6 +24,14 @@ type Tally struct {
 	Unused int64 `json:"unused"`
 	// Partial means that the ledger lacks any number of lines.
 	Partial bool `json:"partial"`
+	// Closed has the offsets that an inbox has closed without a line: those whose rows were pruned, and repeats.
+	Closed []Range `json:"-"`
+}
+
+// Range is some offsets of a partition, both ends included.
+type Range struct {
+	Partition   int32
+	First, Last int64
 }
 
 // maxTopics bounds how many other topics of a ledger are told apart.

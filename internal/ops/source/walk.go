@@ -140,7 +140,7 @@ func (ws walks) run(ctx context.Context, s *Effects, group string) Found {
 			return found
 		}
 		got, err := log.Next(ctx)
-		if err := ws.closeRepeats(ctx, group, s.inboxes, got); err != nil {
+		if err := ws.closeRepeats(ctx, s, group, got); err != nil {
 			for _, w := range ws {
 				w.stop(err)
 				found.put(w.result())

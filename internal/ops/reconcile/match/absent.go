@@ -50,16 +50,21 @@ func (l *Ledgers) Settle() (sent, effects bool) {
 		for partition, span := range l.spans {
 			r.Unaccounted += span.First - l.begin(partition, span)
 		}
+		for _, at := range l.closed {
+			l.account(&ledger.Entry{Partition: at.Partition, Offset: at.Offset})
+		}
 	}
 	return sent || l.o.Sent && r.Unaccounted > 0, effects || r.Unaccounted > 0
 }
 
-// begin returns where the search of a partition would begin if no record were removed.
+// begin returns where the search of a partition would begin if no record were removed. What is both
+// removed and pruned from the inbox is over.
 func (l *Ledgers) begin(partition int32, span Span) int64 {
+	begin := max(span.First-span.Removed, l.prunedBelow[partition])
 	if span.ByTime {
-		return min(max(span.First-span.Removed, l.oldBelow[partition]), span.First)
+		begin = max(begin, l.oldBelow[partition])
 	}
-	return span.First - span.Removed
+	return min(begin, span.First)
 }
 
 // place says in which part of the log the position in a line of a ledger lies.
@@ -104,8 +109,8 @@ func (l *Ledgers) since() int64 {
 	for partition, span := range l.spans {
 		began, ok := l.began[partition]
 		switch {
-		case span.Unread || span.Expired && !ok:
-			return math.MaxInt64 / 2 // nothing of this partition was seen
+		case span.Unread || span.Overtaken || span.Expired && !ok:
+			return math.MaxInt64 / 2 // it is not known from when on this partition was seen
 		case span.Expired:
 			latest = max(latest, began)
 		}
@@ -297,6 +302,8 @@ func (l *Ledgers) removedAck(e *ledger.Entry, s *slot, why string) {
 	case s.state&done != 0: // EffectAgain counts it
 	case s.state&quarantined != 0:
 		l.report.Quarantined++
+		l.foundQuarantined(e.ID, "acknowledged"+where+", and removed by retention")
+	case l.o.ExpiryIsExpected:
 	case !l.o.Effects:
 		l.found(Undecided, e.ID, "acknowledged%s; %s", where, why)
 	case !begun || e.Offset < first:

@@ -26,6 +26,8 @@ type Options struct {
 	// FromMs is when the search begins, in Unix milliseconds, if it does not cover the whole
 	// log. NowMs is the present time.
 	FromMs, NowMs int64
+	// ExpiryIsExpected means that nobody has asked about the records that retention has removed.
+	ExpiryIsExpected bool
 	// Items is how many events of each class are named (MaxItems).
 	Items int
 }
@@ -87,6 +89,13 @@ type Ledgers struct {
 	firstDone map[int32]int64 // the lowest offset with an effect, by partition
 	oldBelow  map[int32]int64 // the lines show that all offsets below are older than FromMs
 	accounted *table          // the removed offsets that a line tells of
+
+	prunedBelow map[int32]int64 // an inbox has closed all offsets below, and forgotten their events
+	closed      []Spot          // single offsets that it has closed as repeats
+	waiting     *table          // the ids that wait in a quarantine
+	inHand      map[string]Item // the first MaxFollowed ids of the class InHand
+	repeats     []Repeat        // the first MaxFollowed records that share an effect with an earlier one
+	repeatCount int64
 }
 
 // Lack says how many lines the ledgers may have beside those that were added.
@@ -112,6 +121,8 @@ type Span struct {
 	ByTime  bool
 	// Unread means that the partition could not be read, or not all of it.
 	Unread bool
+	// Overtaken means that retention has moved First during the search.
+	Overtaken bool
 }
 
 // Report is the result of a comparison. The counts are those of different ids, except for
@@ -134,6 +145,8 @@ type Report struct {
 	// Done and Quarantined count the consumer's outcomes of ids in the log.
 	Done        int64 `json:"done"`
 	Quarantined int64 `json:"quarantined"`
+	// Pruned counts the events in the log whose rows the inbox has pruned. They are done.
+	Pruned int64 `json:"pruned"`
 	// Earlier counts the lines that are about records before the start of the search.
 	Earlier int64 `json:"lines_before_the_search"`
 	// Removed counts the events of the ledgers whose records retention has removed. Unaccounted
@@ -160,8 +173,9 @@ func NewLedgers(o Options) *Ledgers {
 	l := &Ledgers{
 		o: o, ids: newTable(), entities: newTable(), accounted: newTable(),
 		began: map[int32]int64{}, firstDone: map[int32]int64{}, oldBelow: map[int32]int64{},
-		classes: newClasses(o.Items, Lost, Refused, Recovered, Appended, NotSent, Aborted, Twice, OutOfOrder, Skipped, SameNumber, Split, Moved,
-			NoEffect, GivenUp, InHand, NoRecord, SecondEffect, Disorder, Undecided),
+		prunedBelow: map[int32]int64{}, waiting: newTable(), inHand: map[string]Item{},
+		classes: newClasses(o.Items, Lost, Refused, Recovered, Appended, NotSent, Aborted, Poison, InOutbox, Twice,
+			OutOfOrder, Skipped, SameNumber, Split, Moved, NoEffect, GivenUp, Quarantined, InHand, NoRecord, SecondEffect, Disorder, Undecided),
 	}
 	if o.Sequences {
 		l.numbers.entities, l.report.Sequences = newTable(), &SequenceReport{}
@@ -287,8 +301,9 @@ func (l *Ledgers) Effect(e *ledger.Entry) error {
 	if outcome&s.state&done != 0 {
 		s.state |= doneTwice
 	}
-	if s.state |= outcome; outcome == quarantined {
-		return nil
+	s.state |= outcome
+	if outcome == quarantined {
+		return l.noteQuarantined(e)
 	}
 	if placed(e) {
 		s.put(e.Partition, e.Offset)
@@ -363,11 +378,7 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	}
 	at := Spot{l.o.Topic, partition, offset}
 	if s.state&once != 0 {
-		if s.state&twice == 0 {
-			s.state |= twice
-			first, offset, _ := s.position()
-			l.found(Twice, string(id), "%v and %v", Spot{l.o.Topic, first, offset}, at)
-		}
+		l.repeat(string(id), s, at)
 		return nil
 	}
 	s.state |= once
@@ -383,9 +394,17 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	switch {
 	case s.state&doneTwice != 0:
 		l.found(SecondEffect, string(id), "applied more than once, from %v", at)
-	case l.o.Effects && s.state&(done|quarantined) == 0:
+	case !l.o.Effects || s.state&done != 0:
+	case s.state&quarantined != 0:
+		l.foundQuarantined(string(id), at.String())
+	case offset < l.prunedBelow[partition]:
+		l.report.Pruned++
+	default:
 		class, note := l.noEffect(partition, offset)
 		l.found(class, string(id), "%v%s", at, note)
+		if class == InHand && len(l.inHand) < MaxFollowed {
+			l.inHand[string(id)] = Item{ID: string(id), Note: at.String() + note, At: at}
+		}
 	}
 	return nil
 }
@@ -419,6 +438,7 @@ func (l *Ledgers) Report() Report {
 		l.classes.doubt(w, l.lack.Effects+unexplained, "its effect may be among the lines that were not used")
 	}
 	l.classes.doubt(Refused, l.lack.Sent, "a later try may be among the lines that were not used")
+	l.nameInHand()
 	l.report.Classes = l.classes.list()
 	return l.report
 }

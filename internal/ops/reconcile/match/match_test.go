@@ -131,6 +131,7 @@ func TestEveryFaultIsFoundExactly(t *testing.T) {
 		if r.Quarantined != want["quarantined"] || r.Rejected != want[Refused]+want["rejected"] || r.Records != int64(len(w.log)) {
 			t.Fatalf("%+v, want %v", r, want)
 		}
+		want[Quarantined] = want["quarantined"]
 		for _, w := range []Word{"fine", "quarantined", "sent again", "rejected"} {
 			delete(want, w)
 		}

@@ -34,6 +34,12 @@ const (
 	InHand Word = "IN HAND"
 	// GivenUp: a share group has finished the record without a worker accepting it, and there is no effect.
 	GivenUp Word = "GIVEN UP"
+	// Quarantined: the consumer has set the event aside, and nobody has applied, redriven or dropped it since.
+	Quarantined Word = "QUARANTINED"
+	// InOutbox: the sender's outbox has not published the event yet.
+	InOutbox Word = "IN OUTBOX"
+	// Poison: the cluster has refused a row of the outbox, and the later events of its key wait behind it.
+	Poison Word = "POISON"
 	// NoRecord: there is an effect, and the log has no such record.
 	NoRecord Word = "NO RECORD"
 	// SecondEffect: the event was applied more than once.
@@ -80,9 +86,10 @@ const (
 // Level returns the level of a class.
 func (w Word) Level() Level {
 	switch w {
-	case Lost, Refused, NoEffect, GivenUp, NoRecord, SecondEffect, Disorder, OutOfOrder, Skipped, SameNumber, Split, OnlyOld, StaleKey, MissingKey, StaleValue:
+	case Lost, Refused, Poison, NoEffect, GivenUp, Quarantined, NoRecord, SecondEffect, Disorder,
+		OutOfOrder, Skipped, SameNumber, Split, OnlyOld, StaleKey, MissingKey, StaleValue:
 		return Finding
-	case InHand, Undecided:
+	case InOutbox, InHand, Undecided:
 		return Open
 	}
 	return Info
@@ -144,6 +151,15 @@ func (c *classes) of(w Word) *Class {
 func (c *classes) name(w Word, id string, format string, args ...any) {
 	if k := c.of(w); len(k.First) < c.items {
 		k.First = append(k.First, Item{ID: id, Note: fmt.Sprintf(format, args...)})
+	}
+}
+
+// withdraw takes an event out of a class again.
+func (c *classes) withdraw(w Word, id string) {
+	k := c.of(w)
+	k.Count--
+	if i := slices.IndexFunc(k.First, func(item Item) bool { return item.ID == id }); i >= 0 {
+		k.First = slices.Delete(k.First, i, i+1)
 	}
 }
 

@@ -1,0 +1,47 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+)
+
+// decoding turns values with a schema into JSON. It is used by one goroutine at a time.
+type decoding struct {
+	decoder *payload.Decoder
+	// problem is the first error. Such a record has no id, which is a gap.
+	problem error
+}
+
+// decodeValues lets every place of the form json:FIELD look into values of Avro and Protobuf, if a schema
+// registry is known.
+func (o *options) decodeValues(ctx context.Context, a *app.App, r *reconcile.Options) (*decoding, error) {
+	d := &decoding{}
+	registry, err := a.Registry(o.registry)
+	if err != nil || registry == nil {
+		return d, err
+	}
+	d.decoder = payload.New(registry)
+	decoded := func(place string, find func(*kgo.Record) []byte) func(*kgo.Record) []byte {
+		if find == nil || !strings.HasPrefix(place, "json:") {
+			return find
+		}
+		return source.Decoded(find, func(record *kgo.Record) []byte {
+			value, err := d.decoder.Plain(ctx, payload.ValueOf(record))
+			d.problem = cmp.Or(d.problem, err)
+			return value
+		})
+	}
+	r.ID = decoded(o.id, r.ID)
+	r.Entity = decoded(o.entity, r.Entity)
+	r.Seq = decoded(o.seq, r.Seq)
+	r.Value = decoded(o.values, r.Value)
+	return d, nil
+}

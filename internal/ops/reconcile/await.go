@@ -1,0 +1,47 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+)
+
+// While events flow, the newest are always on their way. A comparison gives them a moment, or it would
+// never pass on a healthy system.
+const (
+	patience   = 5 * time.Second
+	firstPause = 100 * time.Millisecond
+)
+
+// awaitOutboxes returns the rows that the senders' outboxes have not published after that moment.
+func (c *comparison) awaitOutboxes(ctx context.Context) ([]source.Unpublished, error) {
+	var all []source.Unpublished
+	for _, l := range c.Sent {
+		rows, gaps, err := l.AwaitOutbox(ctx, patience)
+		if err != nil {
+			return nil, fmt.Errorf("ledger (sent): %w", err)
+		}
+		c.lacks(gaps...)
+		all = append(all, rows...)
+	}
+	return all, nil
+}
+
+// awaitEffects reads the consumer's ledgers again until no event of the search is in hand, or the moment is over.
+func (c *comparison) awaitEffects(ctx context.Context, l *match.Ledgers) error {
+	deadline := time.Now().Add(patience)
+	for pause := firstPause; c.AwaitEffects && l.AwaitsEffects() && time.Now().Before(deadline); pause *= 2 {
+		select {
+		case <-time.After(min(pause, time.Until(deadline))):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if err := c.readAgain(ctx, "effects, again", c.Effects, l.LateEffect); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package match
+
+// Repeat is a record whose id an earlier record has.
+type Repeat struct {
+	ID        string
+	First, At Spot
+	// counted means that this record has put the id into the class Twice.
+	counted bool
+}
+
+// repeat takes a record whose id has the slot s already.
+func (l *Ledgers) repeat(id string, s *slot, at Spot) {
+	partition, offset, _ := s.position()
+	r := Repeat{ID: id, First: Spot{l.o.Topic, partition, offset}, At: at, counted: s.state&twice == 0}
+	if r.counted {
+		s.state |= twice
+		l.found(Twice, id, "%v and %v", r.First, at)
+	}
+	if s.state&(done|doneTwice|quarantined) != done {
+		return
+	}
+	l.repeatCount++
+	if len(l.repeats) < MaxFollowed {
+		l.repeats = append(l.repeats, r)
+	}
+}
+
+// Repeats returns the records that share one effect with an earlier record, and how many more there are. That is
+// right only if both are the same event, which the caller finds out.
+func (l *Ledgers) Repeats() (first []Repeat, more int64) {
+	return l.repeats, l.repeatCount - int64(len(l.repeats))
+}
+
+// AnotherEvent tells that a repeat has another source or value than the first record with its id. So one of
+// the two has no effect.
+func (l *Ledgers) AnotherEvent(r Repeat) {
+	if r.counted {
+		l.classes.withdraw(Twice, r.ID)
+	}
+	class, _ := l.noEffect(r.At.Partition, r.At.Offset)
+	l.found(class, r.ID, "%v and %v differ in source or value, and only one was applied", r.First, r.At)
+}
+
+// HasEffect reports whether the consumer's ledger has applied an event. Call it before Settle.
+func (l *Ledgers) HasEffect(id string) bool {
+	s := l.ids.get([]byte(id))
+	return s != nil && s.state&done != 0
+}

@@ -1,0 +1,44 @@
+package reconcile
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// compareRepeats reads the records that share an id and one effect again. If they differ, an inbox has taken
+// one event for a repeat of another, and dropped it. Keeping a hash of every record instead would take
+// memory for all ids, and repeats are few.
+func (c *comparison) compareRepeats(ctx context.Context, l *match.Ledgers) {
+	repeats, more := l.Repeats()
+	if more > 0 {
+		c.lacks(cover.Gap{
+			Cause: cover.NotRead, What: "whether " + words.Of(more, "record") + " repeat an earlier event",
+			Why: "only the first " + words.Count(match.MaxFollowed) + " records with a repeated id are compared",
+		})
+	}
+	var positions []source.Position
+	for _, r := range repeats {
+		positions = append(positions, source.Position(r.First), source.Position(r.At))
+	}
+	contents := map[source.Position]uint64{}
+	err := source.ReadPositions(ctx, c.cluster, c.Timeout, positions, func(r *kgo.Record) {
+		contents[source.PositionOf(r)] = source.Content(r)
+	})
+	if err != nil {
+		c.lacks(cluster.GapOf("the records of "+c.Topic+" with a repeated id", err))
+	}
+	for _, r := range repeats {
+		first, hasFirst := contents[source.Position(r.First)]
+		later, hasLater := contents[source.Position(r.At)]
+		if hasFirst && hasLater && first != later {
+			l.AnotherEvent(r)
+		}
+	}
+}

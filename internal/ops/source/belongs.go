@@ -1,0 +1,103 @@
+package source
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+)
+
+// A source of effects names records by topic, partition and offset. A topic that was deleted and
+// created again uses all three a second time, and so does a log that has lost its end. This file
+// checks that a source is about the records that the log has today.
+
+// errForeign is wrapped by the error for a partition whose source is about other records.
+var errForeign = errors.New("their source is about other records, as after the topic was created again")
+
+// sample is a line whose id is compared with the record at its offset.
+type sample struct {
+	id     string
+	offset int64
+	// ofInbox means that the user cannot leave the id out, and that an application may have made it up.
+	ofInbox bool
+}
+
+// samples are the lines of a partition with the lowest and the highest offset, or none.
+type samples []sample
+
+// offer keeps a line if it is beyond those that are kept. Of two lines for an offset, the first stays.
+func (s *samples) offer(e *ledger.Entry, ofInbox bool) {
+	line := sample{id: e.ID, offset: e.Offset, ofInbox: ofInbox}
+	switch {
+	case e.ID == "" || e.Offset < 0:
+	case len(*s) == 0:
+		*s = samples{line, line}
+	case e.Offset < (*s)[0].offset:
+		(*s)[0] = line
+	case e.Offset > (*s)[1].offset:
+		(*s)[1] = line
+	}
+}
+
+// check returns an error unless the line may be about r. Nobody has said where records have their
+// ids, so an id counts wherever it is found.
+func (s sample) check(r *kgo.Record) error {
+	id := []byte(s.id)
+	inHeader := slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return bytes.Equal(h.Value, id) })
+	own := consumer.KeyOf(r).ID
+	if own == s.id || inHeader || bytes.Equal(r.Key, id) || bytes.Contains(r.Value, id) {
+		return nil
+	}
+	if !s.ofInbox {
+		return fmt.Errorf("%w: it has the id %.60q at offset %d, and the record there does not. "+
+			"If its ids are not those of the events, leave them out of the query, or add #id= to its name", errForeign, s.id, s.offset)
+	}
+	// An event without an id is known by its position and timestamp.
+	position := fmt.Sprintf("%s/%d/%d/", r.Topic, r.Partition, r.Offset)
+	if strings.HasPrefix(own, position) && !strings.HasPrefix(s.id, position) {
+		return nil // the application has taken the id from somewhere else
+	}
+	return fmt.Errorf("%w: the inbox has the id %.60q at offset %d, and the record there has %.60q", errForeign, s.id, s.offset, own)
+}
+
+// refuseForeign ends the walks whose source has effects beyond the end of the log, or other ids than
+// the log. The source was read before logs.
+func (ws walks) refuseForeign(ctx context.Context, s *Effects, logs *logbounds.Bounds) {
+	var positions []Position
+	for _, w := range ws {
+		end, err := logs.Find(logs.HighWatermark, w.Topic, w.Partition)
+		if w.Err != nil || err != nil {
+			continue
+		}
+		if reach := w.source.reach(); reach > end.Offset {
+			w.Err = fmt.Errorf("%w: it reaches up to offset %d, and the log ends at %d", errForeign, reach, end.Offset)
+			continue
+		}
+		for _, line := range w.source.samples {
+			positions = append(positions, Position{w.Topic, w.Partition, line.offset})
+		}
+	}
+	compared := map[Position]bool{}
+	err := ReadPositions(ctx, s.o.Client, s.o.Timeout, positions, func(r *kgo.Record) {
+		compared[PositionOf(r)] = true
+		w := ws.of(r.Topic, r.Partition)
+		for _, line := range w.source.samples {
+			if line.offset == r.Offset && w.Err == nil {
+				w.Err = line.check(r)
+			}
+		}
+	})
+	for _, at := range positions {
+		if w := ws.of(at.Topic, at.Partition); err != nil && !compared[at] && w.Err == nil {
+			w.Err = fmt.Errorf("compare their source with the log: %w", err)
+		}
+	}
+}
