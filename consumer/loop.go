@@ -77,7 +77,7 @@ type loop struct {
 	drained bool // Drain was called: fetch nothing
 
 	topicIDs    map[string]topicIDs
-	outages     int // how many have begun
+	recoveries  int // how many outages have ended with a record that was done
 	membership  membership
 	generations int64
 	logLines    map[types.TopicPartition]bool

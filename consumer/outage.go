@@ -41,14 +41,11 @@ func (o *outage) room(allowed int, now int64) int {
 // pause puts a record back whose handler returned Pause, and begins or prolongs the outage.
 func (l *loop) pause(r result, now int64) {
 	o, w := &l.outage, r.it.Payload.(*work)
-	if !o.on {
-		l.outages++
-	}
 	if w.pauses == 0 {
-		w.pausedIn = l.outages
+		w.recoveries = l.recoveries
 	}
 	// The attempts of such a record stay at 0, so only its reason can tell that it is the one that fails.
-	if w.pausedIn < l.outages && (!o.on || o.first == r.it) {
+	if w.recoveries < l.recoveries && (!o.on || o.first == r.it) {
 		r.out.reason = fmt.Sprintf("offset %d fails again after others got through: %s", r.it.Offset, r.out.reason)
 	}
 	if !o.on {
@@ -69,8 +66,11 @@ func (l *loop) pause(r result, now int64) {
 
 // resume ends the outage after a probe has got through. A handler that had started before
 // the outage proves nothing, and may have asked for a longer pause meanwhile.
-func (l *loop) resume(now int64) {
+func (l *loop) resume(probe Outcome, now int64) {
 	if now >= l.outage.dueMs {
+		if probe.kind == outcomeDone {
+			l.recoveries++
+		}
 		l.outage = outage{}
 		l.event(Event{Kind: EventResumed, Offset: Absent})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/consumer/internal/assignment"
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -195,5 +196,20 @@ func TestRecordsThatRetentionDeletesDuringAPauseLeaveCopiesAndAreStillHandled(t 
 	testkit.Until(t, "the commit", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Committed == 12 })
 	if got.distinct() != 12 || ev.count(EventQuarantined) != 0 {
 		t.Errorf("%d records were handled and %d quarantined, want 12 and 0", got.distinct(), ev.count(EventQuarantined))
+	}
+}
+
+func TestARecordIsBlamedForAPauseOnlyAfterAnotherWasDone(t *testing.T) {
+	for other, blamed := range map[Outcome]bool{Done: true, Retry(0): false, Quarantine("bad"): false} {
+		l := newLoop(&Consumer{cfg: Config{Events: func(Event) {}}}, nil)
+		p := &part{a: assignment.New(assignment.Options{})}
+		p.a.Deliver(0, 7, 0, nil, 0, &work{})
+		timedOut := result{p: p, it: p.a.Next(0), out: Pause(0).Because(errors.New("HTTP 504"))}
+		l.pause(timedOut, 0)
+		l.resume(other, 1000)
+		l.pause(timedOut, 2000)
+		if strings.HasPrefix(l.outage.reason, "offset 7 fails again") != blamed {
+			t.Errorf("after %v the reason is %q", other, l.outage.reason)
+		}
 	}
 }

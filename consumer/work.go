@@ -24,7 +24,7 @@ type work struct {
 	quarantine string
 	appends    int  // how often the append to the quarantine topic failed
 	pauses     int  // how often its handler returned Pause
-	pausedIn   int  // the number of the outage in which it did so first
+	recoveries int  // those of the loop when it did so first
 	poison     bool // its handler was cancelled because the record holds up the window
 	overtime   bool // the deadline event was sent
 	held       bool // the event about a postponed quarantine was sent
@@ -167,14 +167,14 @@ func (l *loop) finish(r result, now int64) {
 		l.pause(r, now)
 		return
 	}
-	if r.probe {
-		l.resume(now)
-	}
 	it.Attempts++
 	w := it.Payload.(*work)
 	if r.panic != nil {
 		r.out = Outcome{kind: outcomeRetry, reason: fmt.Sprintf("panic: %v", r.panic)}
 		l.partEvent(EventPanic, p, it.Offset, fmt.Sprintf("%v\n%s", r.panic, r.stack), nil)
+	}
+	if r.probe {
+		l.resume(r.out, now)
 	}
 	switch {
 	case r.out.kind == outcomeDone:

@@ -21,7 +21,7 @@ import (
 func documented(t *testing.T, begin string) string {
 	page, err := os.ReadFile(filepath.Join(testkit.Root(), "docs", "effects.md"))
 	must(t, err)
-	return regexp.MustCompile(begin + ` [^;]+`).FindString(string(page))
+	return regexp.MustCompile(begin + `\s[^;]+`).FindString(string(page))
 }
 
 func onBothDatabases(t *testing.T, test func(t *testing.T, spec string, open func() *sql.DB)) {
