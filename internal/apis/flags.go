@@ -70,6 +70,12 @@ const (
 	// HeartbeatLateness goes with HeartbeatInterval. It is how many milliseconds the broker's
 	// process has lately been late at most.
 	HeartbeatLateness Number = 10_008
+	// HeartbeatLease is set on a BrokerHeartbeat request to ask for a lease. On the response it is for how
+	// many milliseconds after sending the request the broker is not fenced for its silence.
+	HeartbeatLease Number = 10_020
+	// HeartbeatLeaseOffset goes with HeartbeatLease on a response. The lease counts once the broker has
+	// applied the metadata up to this offset.
+	HeartbeatLeaseOffset Number = 10_021
 )
 
 // Set adds the field to tags.

@@ -56,6 +56,8 @@ var table = []Format{
 	{Name: "Damage", Where: "tag 10002 of BrokerRegistration", Constant: "metadata/controller.damageTag"},
 	{Name: "HeartbeatInterval", Where: "tag 10007 of BrokerHeartbeat", Constant: "apis.HeartbeatInterval"},
 	{Name: "HeartbeatLateness", Where: "tag 10008 of BrokerHeartbeat", Constant: "apis.HeartbeatLateness"},
+	{Name: "HeartbeatLease", Where: "tag 10020 of BrokerHeartbeat", Constant: "apis.HeartbeatLease"},
+	{Name: "HeartbeatLeaseOffset", Where: "tag 10021 of BrokerHeartbeat", Constant: "apis.HeartbeatLeaseOffset"},
 	{Name: "MarkerSerial", Where: "tag 10000 of WriteTxnMarkers", Constant: "apis.MarkerSerial"},
 	{Name: "MarkerLeaderEpoch", Where: "tag 10001 of WriteTxnMarkers", Constant: "apis.MarkerLeaderEpoch"},
 	{Name: "QueueNotesOnTheWire", Where: "tag 10000 of WriteShareGroupState and ReadShareGroupState", Constant: "coordinator/shareservice.notesTag"},

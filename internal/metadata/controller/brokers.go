@@ -334,6 +334,7 @@ func (c *Core) fenceExpired(nowMs int64) ([]recordschema.MetadataRecord, bool) {
 	}
 	// Keep the session until the record below is replayed. If the record cannot be
 	// appended, the next tick tries again.
+	c.progress[b.ID].probation.suspected = true
 	p := c.newPlan()
 	c.planFenced(p, b, fmt.Sprintf("no heartbeat for %d ms", nowMs-at), c.silentAt(nowMs))
 	return p.records, true

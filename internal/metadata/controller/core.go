@@ -75,6 +75,7 @@ type Core struct {
 	contacts      map[brokerSession]int64 // time of the last heartbeat
 	progress      map[int32]*brokerProgress
 	silence       silence
+	proof         quorumProof
 	sweeps        []*sweep             // in the order in which they began
 	unelected     []types.PartitionKey // had no leader but an active replica when this core began
 	sliceSize     int                  // partitionsPerSlice; tests lower it
@@ -105,6 +106,7 @@ type brokerProgress struct {
 	// fencedFor is the reason of the last fencing that was planned, for the controller's log.
 	fencedFor string
 	pace      pace
+	probation probation
 }
 
 // New returns a Core that starts from the committed image, when this node becomes leader.

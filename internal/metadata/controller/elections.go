@@ -187,11 +187,11 @@ func (c *Core) balanceLeaders() []recordschema.MetadataRecord {
 	return p.records
 }
 
-// electPreferred lets the preferred replica lead if it can. While a broker is down, it cannot on all of
-// that broker's partitions, so this is found out quickly.
+// electPreferred lets the preferred replica lead if it can, and is not on probation. While a broker is down, it
+// cannot on all of that broker's partitions, so this is found out quickly.
 func (p *plan) electPreferred(t *image.Topic, k types.PartitionKey) {
 	part := t.Partitions[k.Partition]
-	if part.Leader == recordschema.NoLeader || part.InISR(part.PreferredReplica()) {
+	if part.Leader == recordschema.NoLeader || part.InISR(part.PreferredReplica()) && !p.c.onProbation(part.PreferredReplica()) {
 		_ = p.c.electLeader(p, t.Name, k.Partition, electionTypePreferred)
 	}
 }

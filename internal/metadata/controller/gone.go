@@ -11,7 +11,8 @@ import (
 
 // BrokerGone ends the session of a broker whose process is known to have ended, as if the
 // session had timed out. The response is true if that fences the broker. A false report costs
-// a change of leaders and nothing else: the broker's next heartbeat unfences it.
+// a change of leaders: the broker's next heartbeat unfences it. It may still have a lease, so the successors
+// wait for it as long as it answers their fetches.
 func (c *Core) BrokerGone(id int32, epoch int64) Result[bool] {
 	b, ok := c.now().Cluster.Broker(id)
 	if !ok || b.Epoch != epoch {
@@ -21,6 +22,7 @@ func (c *Core) BrokerGone(id int32, epoch int64) Result[bool] {
 		delete(c.contacts, brokerSession{id, epoch})
 		return Result[bool]{}
 	}
+	c.progress[id].probation.suspected = true
 	p := c.newPlan()
 	c.planFenced(p, b, "nothing listens at its address any more", nil)
 	return Result[bool]{Records: p.records, Response: true}

@@ -70,6 +70,7 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= c.registeredAt[b.ID]
 	resp.IsFenced = next.fenced()
 	resp.ShouldShutdown = next == stateShutdownNow
+	c.grantLease(p, in, resp)
 	result := Result[*kmsg.BrokerHeartbeatResponse]{Records: p.records, Response: resp}
 	if next == stateUnfenced {
 		result.Settled = c.notePace(in, len(p.records))

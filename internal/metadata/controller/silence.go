@@ -21,7 +21,8 @@ import (
 //     controller or its network, or if all machines stand still.
 //   - The silence is much longer than the lateness that the cluster has shown in the last minutes.
 //
-// A wrong guess costs a change of leaders and nothing else: the next heartbeat unfences the broker.
+// After a wrong guess the next heartbeat unfences the broker, which is then on probation. Its lease has
+// ended before it was fenced (see grantLease).
 const (
 	// minSilenceMs is the least silence that fences, and how long the others must have been on time.
 	minSilenceMs = 2000
@@ -72,12 +73,15 @@ func (c *Core) notePace(in BrokerHeartbeatInput, records int) (settled bool) {
 		}
 	}
 	id, p := in.Req.BrokerID, &c.progress[in.Req.BrokerID].pace
+	late := false
 	if !c.promised(id) {
 		p.steadyMs = in.NowMs
 	} else if lateMs := in.NowMs - p.answeredMs - p.intervalMs; lateMs > slackMs {
 		p.steadyMs = in.NowMs
 		p.seen.Note(in.NowMs, lateMs)
+		late = true
 	}
+	c.progress[id].probation.noteHeartbeat(in.NowMs, late)
 	within := func(tag apis.Number) int64 {
 		return min(max(tag.Or(&in.Req.UnknownTags, 0), 0), c.opts.Config.SessionTimeoutMs)
 	}
@@ -127,7 +131,7 @@ func (c *Core) nextSilenceMs() int64 {
 	}
 	for id, pr := range c.progress {
 		if c.promised(id) {
-			next = min(next, pr.pace.answeredMs+silenceLimitMs(pr.pace.intervalMs))
+			next = min(next, pr.pace.answeredMs+silenceLimitMs(pr.pace.intervalMs)<<pr.probation.strikes)
 		}
 	}
 	return max(next, c.silence.nextLookMs)
@@ -147,8 +151,10 @@ func (c *Core) fenceSilent(nowMs int64) []recordschema.MetadataRecord {
 		} else if !c.promised(b.ID) {
 			continue
 		}
-		limitMs := max(silenceLimitMs(intervalMs), lateness.Patience(lateMs))
+		probation := &c.progress[b.ID].probation
+		limitMs := max(silenceLimitMs(intervalMs)<<probation.strikes, lateness.Patience(lateMs))
 		if silentMs >= limitMs && c.othersOnTime(b.ID, nowMs, witnessMs) {
+			probation.suspected = true
 			p := c.newPlan()
 			c.planFenced(p, b, fmt.Sprintf("no sign of life for %d ms, while the other brokers were on time", silentMs), c.overdueAt(nowMs, limitMs/2))
 			return p.records

@@ -38,6 +38,9 @@ type beater struct {
 	dueMs      int64
 	awaits     int64 // the offset whose commit its last heartbeat waits for
 	late       lateness.Peak
+
+	asksForLease             bool
+	leaseEndsMs, leaseOffset int64
 }
 
 func newRoom(brokers int32, opts Options) *room {
@@ -96,10 +99,17 @@ func (r *room) send(b *beater) {
 		apis.HeartbeatInterval.Set(&req.UnknownTags, b.intervalMs)
 		apis.HeartbeatLateness.Set(&req.UnknownTags, b.late.Ms(r.nowMs))
 	}
+	if b.asksForLease {
+		apis.HeartbeatLease.Set(&req.UnknownTags, 0)
+	}
 	result := r.core.BrokerHeartbeat(BrokerHeartbeatInput{NowMs: r.nowMs, Req: req, NextOffset: r.next(), CommittedOffset: r.committed()})
 	r.must(result.Records)
 	if b.dueMs, b.awaits = r.nowMs+b.intervalMs, 0; !result.Settled {
 		b.awaits = r.next() - 1
+	}
+	if lengthMs := apis.HeartbeatLease.Or(&result.Response.UnknownTags, 0); lengthMs > 0 && b.awaits <= r.committed() {
+		b.leaseEndsMs = max(b.leaseEndsMs, r.nowMs+lengthMs)
+		b.leaseOffset = apis.HeartbeatLeaseOffset.Or(&result.Response.UnknownTags, -1)
 	}
 }
 
@@ -136,9 +146,19 @@ func TestSilence(t *testing.T) {
 		{name: "a witness promises nothing", brokers: 3, setup: func(r *room) { old(r.brokers[1]) }, silent: []int32{1}, wantMs: session},
 		{name: "the last controller", brokers: 3, before: (*room).succeed, silent: []int32{1}, wantMs: firstWitnessMs + quickMs},
 		{name: "another one, for a new controller", brokers: 3, before: func(r *room) { r.restart(r.opts) }, silent: []int32{1}, wantMs: session},
-		{name: "it has just come back", brokers: 3, silent: []int32{1}, wantMs: 2000, before: func(r *room) {
+		{name: "it has just come back", brokers: 3, silent: []int32{1}, wantMs: 4000, before: func(r *room) {
 			r.pass(3000, allBut(1))
 			r.pass(stepMs, allBut())
+		}},
+		{name: "it has come back again and again", brokers: 3, silent: []int32{1}, wantMs: 8000, before: func(r *room) {
+			for range 4 {
+				r.pass(10_000, allBut(1))
+				r.pass(stepMs, allBut())
+			}
+		}},
+		{name: "it came back long ago", brokers: 3, silent: []int32{1}, wantMs: 2000, before: func(r *room) {
+			r.pass(3000, allBut(1))
+			r.pass(forgiveMs+1000, allBut())
 		}},
 		{name: "one was late", brokers: 3, silent: []int32{1}, wantMs: 2000, before: func(r *room) {
 			r.pass(1400, allBut(2))
