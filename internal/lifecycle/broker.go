@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/apis"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -65,6 +66,10 @@ type BrokerOptions struct {
 	// AwaitMetadata waits until the broker has published an image that includes offset
 	// (loader.AwaitOffset).
 	AwaitMetadata func(ctx context.Context, offset int64) error
+	// MetadataCurrent reports whether metadata has kept coming until now (loader.Current). It may be nil.
+	MetadataCurrent func() bool
+	// OnLeaseRenewed is called, from any goroutine, when the result of Lease may have improved. It may be nil.
+	OnLeaseRenewed func()
 	// Registration returns the incarnation that the newest image has for this node id, or false if
 	// it has none.
 	Registration func() (types.UUID, bool)
@@ -98,6 +103,7 @@ type Broker struct {
 	complainAtMs int64        // see complain; only run uses it
 	fenced       atomic.Bool
 	punctuality  punctuality
+	lease        lease
 
 	registered   chan struct{}
 	unfenced     chan struct{}
@@ -122,8 +128,9 @@ func NewBroker(o BrokerOptions) *Broker {
 	b := &Broker{
 		opts: o, log: o.Logger, done: make(chan struct{}), kick: make(chan struct{}, 1),
 		registered: make(chan struct{}), unfenced: make(chan struct{}), released: make(chan struct{}),
-		punctuality: punctuality{start: time.Now()},
+		punctuality: punctuality{start: time.Now()}, lease: lease{start: time.Now()},
 	}
+	b.lease.current.Store(&partition.Lease{})
 	b.epoch.Store(-1)
 	b.fenced.Store(true)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
@@ -257,7 +264,7 @@ func (b *Broker) run() {
 			}
 			continue
 		}
-		waitMs := apis.HeartbeatInterval.Or(&sent.UnknownTags, b.opts.Config.HeartbeatIntervalMs)
+		waitMs := b.intervalMs(sent)
 		switch {
 		case resp == nil: // the session, and the promise of the last heartbeat, run on
 			waitMs = min(waitMs, quickIntervalMs)
@@ -426,6 +433,8 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	}
 	b.mu.Unlock()
 	b.promise(req)
+	b.askForLease(req)
+	sentMs := b.lease.nowMs()
 	// Give up after two intervals of the setting: a newer heartbeat replaces this one.
 	ctx, cancel := context.WithTimeout(b.ctx, 2*time.Duration(b.opts.Config.HeartbeatIntervalMs)*time.Millisecond)
 	defer cancel()
@@ -452,6 +461,7 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 		return nil, req
 	}
 	b.unregistered = false
+	b.renewLease(r, req, sentMs)
 	return r, req
 }
 

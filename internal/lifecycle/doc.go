@@ -9,5 +9,7 @@
 //     registration in the metadata log, and finished recovery.
 //   - Registration, catching up and unfencing follow each other by events. Nothing
 //     polls; only heartbeats run on a timer.
+//   - A lease counts from the sending of a heartbeat, and only once the broker has applied the
+//     metadata that the controller had when it answered.
 //   - Each producer id of a block is given out once, even across a restart.
 package lifecycle

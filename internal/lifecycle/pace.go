@@ -25,7 +25,7 @@ func (p *punctuality) nowMs() int64 { return time.Since(p.start).Milliseconds() 
 // that is alone promises nothing, since nobody could take its partitions. Nor does one for which the
 // operator has set the length of a session.
 func (b *Broker) promise(req *kmsg.BrokerHeartbeatRequest) {
-	if _, set := b.opts.Static.Values["broker.session.timeout.ms"]; set || b.opts.Alone == nil || b.opts.Alone() {
+	if _, set := b.opts.Static.Values["broker.session.timeout.ms"]; set || b.alone() {
 		return
 	}
 	intervalMs := int64(quickIntervalMs)
@@ -35,3 +35,10 @@ func (b *Broker) promise(req *kmsg.BrokerHeartbeatRequest) {
 	apis.HeartbeatInterval.Set(&req.UnknownTags, intervalMs)
 	apis.HeartbeatLateness.Set(&req.UnknownTags, b.punctuality.peak.Ms(b.punctuality.nowMs()))
 }
+
+// intervalMs returns the time from the answer to a heartbeat until the next one.
+func (b *Broker) intervalMs(sent *kmsg.BrokerHeartbeatRequest) int64 {
+	return apis.HeartbeatInterval.Or(&sent.UnknownTags, b.opts.Config.HeartbeatIntervalMs)
+}
+
+func (b *Broker) alone() bool { return b.opts.Alone == nil || b.opts.Alone() }

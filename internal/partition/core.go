@@ -97,6 +97,7 @@ type Core struct {
 	partitionEpoch int32
 	reign          int32 // leader epoch in which the current unbroken leadership began
 	epochStart     int64 // log end at which this leadership's epoch began; UnknownOffset unless leading
+	retiring       bool  // see Retire
 	replicas       []int32
 	adding         []int32
 	removing       []int32

@@ -102,6 +102,7 @@ func (c *Core) clampHighWatermark() {
 }
 
 func (c *Core) setRegistration(st State) {
+	c.retiring = false
 	c.leader, c.inISR = st.Leader, slices.Contains(st.ISR, c.cfg.NodeID)
 	c.fsynced, c.othersEligible = st.Fsynced, st.OthersEligible
 	c.partitionEpoch = st.PartitionEpoch

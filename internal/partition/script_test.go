@@ -101,7 +101,7 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 	case "acked":
 		done, code := v.Acked(
 			Append{Acks: int16(a.int("acks", -1)), NextOffset: a.int("required", 0), Reign: int32(a.int("reign", int64(v.Reign)))},
-			Reached{Durable: h.log.Durable, HighWatermark: h.c.HighWatermark()},
+			Reached{Durable: h.log.Durable, HighWatermark: h.c.HighWatermark(), Lease: LeaseSteady},
 		)
 		return fmt.Sprintf("done=%t %s\n", done, code.Name())
 	case "serve":

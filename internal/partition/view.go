@@ -24,6 +24,7 @@ type View struct {
 	// InSync is true if the metadata has this replica in the ISR.
 	InSync bool
 
+	retiring   bool // see Core.Retire
 	strict     bool // acknowledged means fsynced
 	enoughISR  bool // the committed ISR is large enough to accept acks=-1
 	enoughAcks bool // the maximal ISR is large enough to acknowledge acks=-1
@@ -33,7 +34,7 @@ type View struct {
 func (c *Core) View() View {
 	return View{
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
-		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR,
+		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR, retiring: c.retiring,
 		strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
 	}
 }
@@ -60,7 +61,7 @@ func (v *View) Serve(epoch int32, leaderOnly bool) kerrors.Code {
 // invisible to consumers until the ISR has grown.
 func (v *View) Admit(acks int16) kerrors.Code {
 	switch {
-	case v.Role != RoleLeader:
+	case v.Role != RoleLeader || v.retiring:
 		return kerrors.NotLeaderOrFollower
 	case acks == -1 && !v.enoughISR:
 		return kerrors.NotEnoughReplicas
@@ -79,19 +80,20 @@ type Append struct {
 	Marker     bool // see Core.MarkerAppended
 }
 
-// Reached holds the offsets that the leader's log has reached since.
+// Reached holds the offsets that the leader's log has reached since, and the state of its broker's lease.
 type Reached struct {
 	Durable       int64 // everything below is fsynced
 	HighWatermark int64
+	Lease         LeaseState
 }
 
-// Waits reports whether an append with these acks is acknowledged only later. Without
-// strict durability, acks=1 is acknowledged as soon as it is written.
-func (v *View) Waits(acks int16) bool { return acks == -1 || acks == 1 && v.strict }
+// Waits reports whether an append with these acks may have to wait for its acknowledgement (see Acked).
+func (v *View) Waits(acks int16) bool { return acks == -1 || acks == 1 && (v.strict || !v.Solo) }
 
 // Acked reports whether the outcome of an append is final, and what it is:
-//   - acks=0, and acks=1 without strict durability: when it is written.
-//   - acks=1 in strict durability: when the leader has fsynced it.
+//   - acks=0: when it is written.
+//   - acks=1: when it is written, and in strict durability fsynced. A leader that may be replaced
+//     without knowing it also waits for the high watermark, or for its lease.
 //   - acks=-1: when the high watermark has passed it, so that every in-sync replica has
 //     it. In strict durability the high watermark waits for the fsync of each.
 //
@@ -99,12 +101,13 @@ func (v *View) Waits(acks int16) bool { return acks == -1 || acks == 1 && v.stri
 // ended: a new leader may have truncated the append.
 func (v *View) Acked(a Append, log Reached) (done bool, code kerrors.Code) {
 	switch {
-	case !v.Waits(a.Acks):
+	case a.Acks == 0:
 		return true, kerrors.None
 	case v.Role != RoleLeader || v.Reign != a.Reign:
 		return true, kerrors.NotLeaderOrFollower
 	case a.Acks == 1:
-		return log.Durable >= a.NextOffset, kerrors.None
+		stored := !v.strict || log.Durable >= a.NextOffset
+		return stored && (v.acksAlone(log.Lease) || log.HighWatermark >= a.NextOffset), kerrors.None
 	case log.HighWatermark < a.NextOffset:
 		return false, kerrors.None
 	case a.Marker && log.Durable < a.NextOffset:

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
@@ -57,7 +58,7 @@ func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
-	if c := v.leading(-1); c != kerrors.None {
+	if c := cmp.Or(v.leading(-1), p.confirm(v)); c != kerrors.None {
 		return 0, c
 	}
 	p.mu.Lock()

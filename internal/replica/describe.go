@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -17,7 +18,8 @@ func (m *Manager) DescribeProducers(in []types.TopicPartition) []DescribeProduce
 		p, code := m.lookup(types.TopicIDPartition{Topic: tp.Topic, Partition: tp.Partition}, kerrors.UnknownTopicOrPartition)
 		if code == kerrors.None {
 			v := p.view.Load()
-			if code = v.leading(-1); code == kerrors.None {
+			code = cmp.Or(v.leading(-1), p.confirm(v))
+			if code == kerrors.None {
 				res.Producers = producersOf(v)
 			}
 		}

@@ -17,6 +17,8 @@
 //   - The high watermark of a strict partition never passes its durable end offset.
 //   - The callback of an operation runs exactly once, when its outcome is final. For
 //     acks=-1 that is after the high watermark covers the append.
+//   - A leader that may have been replaced gives no final answer on its own word (lease.go), and one
+//     that is replaced while it runs first lets its successor fetch what it has acknowledged (succession.go).
 //   - When a data directory fails, its partitions answer KAFKA_STORAGE_ERROR. All other
 //     partitions continue.
 //

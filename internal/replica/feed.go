@@ -26,6 +26,9 @@ type Feed struct {
 	m *Manager
 	// usedMs is when the last request arrived (see partition.Core.StillFetching).
 	usedMs atomic.Int64
+	// aliveMs is when the request before it arrived. The follower has run since then, because it has read the
+	// answer. The last request proves less: it may have waited in a socket while this process was paused.
+	aliveMs atomic.Int64
 
 	mu      sync.Mutex
 	next    FeedStep // of a request that continues the session
@@ -144,7 +147,7 @@ func (f *Feed) clear() {
 // whether the session has any.
 func (f *Feed) begin(in *FetchInput) bool {
 	now := f.m.opts.SteadyMs()
-	f.usedMs.Store(now)
+	usedMs := f.usedMs.Swap(now)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.round++
@@ -156,6 +159,7 @@ func (f *Feed) begin(in *FetchInput) bool {
 	for _, tp := range in.Forgotten {
 		f.forget(tp.Key())
 	}
+	f.aliveMs.Store(usedMs) // only now, since it says nothing about the partitions that the follower has left
 	for _, e := range f.marked {
 		e.marked, e.stirred = false, false
 	}

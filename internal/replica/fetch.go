@@ -175,6 +175,9 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	end := l.LogEndOffset()
 	res.LogStartOffset, res.LastStableOffset, res.HighWatermark = l.LogStartOffset(), l.LastStableOffset(), l.HighWatermark() // lowest first, because all of them rise
 	if c := checkPosition(l, fp, res); c != kerrors.None || res.DivergingEpoch != nil {
+		if in.ReplicaID == consumerReplica && p.confirm(v) != kerrors.None {
+			return kerrors.NotLeaderOrFollower // on either answer the consumer would give up its position
+		}
 		return c
 	}
 	switch {

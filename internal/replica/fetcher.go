@@ -48,6 +48,7 @@ type fetcher struct {
 	changed chan struct{} // assigned has changed
 	synced  chan struct{} // one of the logs was fsynced
 	heardMs atomic.Int64  // when the leader last answered
+	failing atomic.Bool   // a fetch has failed since then
 
 	mu       sync.Mutex
 	assigned map[*Partition]*followed
@@ -183,6 +184,7 @@ func (f *fetcher) run(ctx context.Context) {
 			f.logger.Info("the leader answers again")
 		}
 		f.heardMs.Store(f.m.opts.SteadyMs())
+		f.failing.Store(false)
 		f.session.Answered(resp.SessionID)
 		f.apply(resp)
 		f.awaitSyncs()
@@ -254,6 +256,9 @@ func (f *fetcher) answered(fp *followed, a leaderAnswer) {
 		return
 	}
 	action, err := p.fetched(fp.asked, &a)
+	if action != partition.Ignore {
+		p.refused.Store(err != nil)
+	}
 	if action == partition.AppendRecords {
 		fp.leaderStart = a.LogStart
 		f.pay(fp, &a)
@@ -277,6 +282,7 @@ func (f *fetcher) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil || errors.Is(err, errHurried) {
 		return
 	}
+	f.failing.Store(true)
 	if f.trouble.failed(f.m.opts.Config.FetchBackoffMs) {
 		f.logger.Warn("cannot fetch from a leader, so its replicas here fall behind; check that it runs and that its advertised address can be reached",
 			"listener", f.m.opts.Listener, "partitions", len(f.parts), "error", err)

@@ -40,6 +40,15 @@ func (l Led) with(do func(*log.Log) error) error {
 	return do(v.log)
 }
 
+// Confirm returns NOT_LEADER_OR_FOLLOWER if another broker may lead by now. Unlike the errors of the other
+// methods, that may pass.
+func (l Led) Confirm() error {
+	if code := l.p.confirm(l.p.view.Load()); code != kerrors.None {
+		return code
+	}
+	return nil
+}
+
 // Bounds returns the log start, and the first offset that a consumer must not see.
 func (l Led) Bounds(readCommitted bool) (start, end int64, err error) {
 	err = l.with(func(lg *log.Log) error {

@@ -38,6 +38,8 @@ type Manager struct {
 	ticking    worklist // leaders whose followers may lag or stall
 	unreported worklist // replicas of which the controller may have to learn something (see Reports)
 
+	awaitingLease worklist // leaders whose appends with acks=1 may wait for the next renewal
+
 	replicated    chan struct{} // see Replicated
 	setReplicated func()
 	reportDue     chan struct{} // see ReportDue
@@ -67,6 +69,7 @@ func New(opts Options) *Manager {
 	m.feeds.byConn = map[uint64]*Feed{}
 	m.ticking.flag = func(p *Partition) *atomic.Bool { return &p.ticking }
 	m.unreported.flag = func(p *Partition) *atomic.Bool { return &p.unreported }
+	m.awaitingLease.flag = func(p *Partition) *atomic.Bool { return &p.awaitingLease }
 	m.checkpoints.unsaved.flag = func(p *Partition) *atomic.Bool { return &p.unsaved }
 	m.throttles.init(m.opts.Moves)
 	m.dirMoves.turns = map[*logdir.Dir]chan struct{}{}
@@ -199,13 +202,13 @@ func (m *Manager) CurrentLeader(tp types.TopicPartition) (LeaderHint, bool) {
 }
 
 // hintFor returns the current leader for an answer, or nil if the error code has no such
-// hint.
+// hint. A leader that refuses a request does not name itself, or the client would ask nobody else.
 func (m *Manager) hintFor(tp types.TopicIDPartition, code kerrors.Code, fenced bool) *LeaderHint {
 	if code != kerrors.NotLeaderOrFollower && (!fenced || code != kerrors.FencedLeaderEpoch) {
 		return nil
 	}
 	h, ok := m.CurrentLeader(tp.TopicPartition())
-	if !ok {
+	if !ok || h.LeaderID == m.opts.NodeID && code == kerrors.NotLeaderOrFollower {
 		return nil
 	}
 	return &h

@@ -28,8 +28,11 @@ func (m *Manager) ApplyDelta(d *image.Delta, im *image.Image) {
 	defer m.applyMu.Unlock()
 	m.image.Store(im)
 	changes := d.LocalChanges(m.opts.NodeID)
+	m.retire(changes)
 	m.deleteAll(changes.Deletes)
-	m.createAll(im, changes)
+	atOnce, takeovers := m.splitTakeovers(changes)
+	m.createAll(im, atOnce)
+	m.takeOver(im, takeovers)
 	m.noteChanges(changes)
 	m.applyConfigs(d, im)
 	m.applyBrokers(d)
@@ -215,6 +218,7 @@ func (p *Partition) takeRole(l *log.Log, st partition.State) (fx partition.Effec
 	}
 	if fx.NewEpoch {
 		p.outflows = nil
+		p.refused.Store(false)
 	}
 	p.view.Store(&view{View: p.core.View(), log: l})
 	p.settle(l, fx)

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/storage/log"
@@ -77,6 +79,9 @@ func (p *Partition) listOffset(in *ListOffsetsInput, q *ListOffsetsPartition, re
 	if c := v.readable(q.CurrentLeaderEpoch, in.ReplicaID != debuggingReplica); c != kerrors.None {
 		return c
 	}
+	if in.ReplicaID != debuggingReplica && p.confirm(v) != kerrors.None {
+		return kerrors.NotLeaderOrFollower
+	}
 	if in.Readers {
 		res.Readers = p.readers.all(v.LeaderEpoch, p.m.opts.SteadyMs())
 	}
@@ -150,7 +155,7 @@ func (p *Partition) epochEnd(q *EpochEndInput, res *EpochEndResult) kerrors.Code
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
-	if c := v.leading(q.CurrentLeaderEpoch); c != kerrors.None {
+	if c := cmp.Or(v.leading(q.CurrentLeaderEpoch), p.confirm(v)); c != kerrors.None {
 		return c
 	}
 	res.LeaderEpoch, res.EndOffset = v.log.EndOffsetForEpoch(q.LeaderEpoch)

@@ -59,6 +59,9 @@ type Options struct {
 	Listener    string
 	Dial        func(ctx context.Context, addr, clientID string) (*peer.Conn, error)
 	BrokerEpoch func() int64
+	// Lease returns the state of this broker's lease. Call LeaseRenewed when it may have improved.
+	// Default: always steady.
+	Lease func() partition.LeaseState
 	// Leadership has the listeners that follow the partitions of internal topics.
 	Leadership []LeadershipListener
 	// OnDirFailed is called when a data directory fails, to report it with the broker
@@ -86,6 +89,9 @@ func (o Options) withDefaults() Options {
 	if o.SteadyMs == nil {
 		start := time.Now()
 		o.SteadyMs = func() int64 { return steadyStartMs + time.Since(start).Milliseconds() }
+	}
+	if o.Lease == nil {
+		o.Lease = func() partition.LeaseState { return partition.LeaseSteady }
 	}
 	if o.MaxParked == 0 {
 		o.MaxParked = 200_000

@@ -61,6 +61,10 @@ type Partition struct {
 	tailReaders                  atomic.Int32
 	queued                       atomic.Bool // true while in the waker's queue
 	ticking, unreported, unsaved atomic.Bool // true while on the worklist of that name
+	awaitingLease                atomic.Bool // the same
+
+	acksOneEnd atomic.Int64 // the offset after the newest append with acks=1 (see retire)
+	refused    atomic.Bool  // the last fetch from its present leader has failed
 
 	// fed has the feeds of the followers. Replacing it takes feedsMu, the last lock that is taken.
 	fed     atomic.Pointer[[]*fed]

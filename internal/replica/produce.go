@@ -31,7 +31,7 @@ const (
 // the outcome of every partition is final:
 //   - acks=0: at once.
 //   - acks=1: when the leader's log has the batch. In strict durability, when the batch
-//     is fsynced.
+//     is fsynced. Without a steady lease, also when the high watermark covers it.
 //   - acks=-1: when the high watermark covers the batch.
 //
 // The caller may reuse in and its records as soon as Produce returns.
@@ -42,7 +42,7 @@ func (m *Manager) Produce(in *ProduceInput, done func([]ProduceResult)) {
 	for i := range in.Partitions {
 		op.append(in, i)
 	}
-	if len(op.waits) == 0 {
+	if op.Ready() {
 		op.answer()
 		return
 	}
@@ -95,6 +95,9 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 	res.BaseOffset, res.LogAppendTimeMs, res.LogStartOffset = info.FirstOffset, info.LogAppendTimeMs, info.LogStartOffset
 	if !v.Waits(in.Acks) {
 		return
+	}
+	if in.Acks == 1 {
+		p.noteAcksOne(info.NextOffset())
 	}
 	if op.waits == nil {
 		op.waits = op.one[:0]
@@ -268,7 +271,9 @@ func (p *Partition) ackedBy(a partition.Append, offsets func(*log.Log) partition
 	for {
 		v := p.view.Load()
 		if done, code = true, v.check(); code == kerrors.None {
-			done, code = v.Acked(a, offsets(v.log))
+			now := offsets(v.log)
+			now.Lease = p.leaseFor(a) // last, because the lease may end during an fsync
+			done, code = v.Acked(a, now)
 		}
 		if p.view.Load() == v {
 			return done, code

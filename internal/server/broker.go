@@ -57,7 +57,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		NodeID: b.cfg.NodeID, Dirs: b.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(b.dirs.Failed)), TopicConfig: b.topicConfig,
 		Config: b.cfg.Replica, Moves: b.cfg.Moves, Logger: b.log, OnPanic: b.contained("purgatory"),
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
-		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch,
+		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
 		Dial:        b.toBrokers.Dial,
 		OnDirFailed: func(id types.UUID, _ error) { b.lifecycle.DirOffline(id) },
 	})
@@ -142,7 +142,8 @@ func (b *brokerRole) openLifecycle() {
 		Alone:          func() bool { return b.cfg.Alone && b.loader.Image().Cluster.Len() < 2 },
 		LostRecords:    b.lostRecords,
 		MetadataOffset: func() int64 { return b.loader.Image().Offset }, AwaitMetadata: b.loader.AwaitOffset, Logger: b.log,
-		Registration: b.registeredIncarnation,
+		Registration: b.registeredIncarnation, MetadataCurrent: b.loader.Current,
+		OnLeaseRenewed: func() { b.replicas.LeaseRenewed() }, // the replicas are opened later
 		OnReplaced: func() {
 			b.die(fmt.Errorf("another process has registered as broker %d while this one gave no sign of life; "+
 				"start this node again only when the other is gone for good, or give it another node.id", b.cfg.NodeID))

@@ -35,7 +35,7 @@ func (b *brokerRole) openGroups() {
 			return streams.NewGroupConfig(im.Configs.Group(b.cfg.Node, id))
 		},
 		QueueStates: func() groupservice.QueueStates { return b.shares.state },
-		InDoubt:     b.mayBeDeposed, NodeID: b.cfg.NodeID,
+		InDoubt:     b.replicas.InDoubt, NodeID: b.cfg.NodeID,
 		MayHaveStrays: func() bool { return wasAlone || isAlone() },
 		Send: func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 			return b.brokers.Try(ctx, broker, req)
@@ -49,12 +49,6 @@ func (b *brokerRole) openGroups() {
 	})
 	b.onStop(stopServices, infallible(b.groups.Close))
 	b.collect(func(m *telemetry.Registry) { m.CollectGroups(b.groupSamples) })
-}
-
-// mayBeDeposed reports whether another replica may lead a partition without this node knowing it.
-func (b *brokerRole) mayBeDeposed(tp types.TopicPartition) bool {
-	t, ok := b.loader.Image().Topics.ByName(tp.Topic)
-	return ok && int(tp.Partition) < len(t.Partitions) && len(t.Partitions[tp.Partition].Replicas) > 1 && !b.loader.Current()
 }
 
 // consumerProtocolOff returns why consumer groups (KIP-848) are not served now, or ""

@@ -29,7 +29,7 @@ func (s *shares) ensureTopic(ctx context.Context, name string) {
 func (b *brokerRole) openShares() {
 	s, im := &b.shares, func() *image.Image { return b.loader.Image() }
 	s.state = shareservice.New(shareservice.Options{
-		NodeID: b.cfg.NodeID, Config: b.cfg.ShareState, Replicas: b.replicas, Image: im, Send: b.brokers.Try, InDoubt: b.mayBeDeposed, Logger: b.log,
+		NodeID: b.cfg.NodeID, Config: b.cfg.ShareState, Replicas: b.replicas, Image: im, Send: b.brokers.Try, InDoubt: b.replicas.InDoubt, Logger: b.log,
 		CreateTopic: func(ctx context.Context) { s.ensureTopic(ctx, types.ShareGroupStateTopic) },
 	})
 	b.onStop(stopServices, infallible(s.state.Close))

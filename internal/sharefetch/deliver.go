@@ -15,6 +15,9 @@ func (q *queue) next(r *request) (from int64, ok bool, err error) {
 		q.kill(err)
 		return 0, false, err
 	}
+	if err := q.led.Confirm(); err != nil { // a successor may have delivered these records, and seen them accepted
+		return 0, false, err
+	}
 	q.update(func(now sharepartition.Now) {
 		if q.current(r.session, now) {
 			q.core.Config = r.settings.forTopic(q.topic)

@@ -132,7 +132,7 @@ func (r *replica) settle(fx partition.Effects) {
 		r.after(r.w.between(0, retryMs), func() { r.alter(fx.Alter) })
 	}
 	r.appends = slices.DeleteFunc(r.appends, func(a waitingAppend) bool {
-		done, code := view.Acked(a.Append, partition.Reached{Durable: r.log.durable, HighWatermark: r.core.HighWatermark()})
+		done, code := view.Acked(a.Append, partition.Reached{Durable: r.log.durable, HighWatermark: r.core.HighWatermark(), Lease: partition.LeaseSteady})
 		if done && code == kerrors.None {
 			r.topic.checkAcked(r, a)
 		}

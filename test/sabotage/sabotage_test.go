@@ -36,6 +36,11 @@ var sabotages = []sabotage{
 		by: simulator, complaint: `acknowledges offset \d+, which is not committed`,
 	},
 	{
+		name: "acknowledge acks=1 without a lease", file: "partition/lease.go",
+		right: "return v.Solo || lease == LeaseSteady || lease == LeaseShaky && !v.enoughISR", wrong: "return true",
+		by: guard{"partition", "TestAcksOneNeedsALeaseOrTheHighWatermark"}, complaint: "acknowledged alone true",
+	},
+	{
 		name: "count the page cache as fsynced", file: "partition/follower.go",
 		right: "Durable: min(c.durable, c.logEnd)", wrong: "Durable: c.logEnd",
 		by: simulator, complaint: "has not fsynced committed offset",
