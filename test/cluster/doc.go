@@ -9,6 +9,7 @@
 // TestRandomOperator lets features meet. In a seeded order it moves partitions, changes topics, users
 // and ACLs and replaces disks, with kills and power cuts right after, and compares every node with a
 // model of what was acknowledged. A new feature adds a row to its steps.
+// Some steps pause, cut off or starve a leader under a producer with acks=1 and consumers that start meanwhile.
 // For an hour with a new seed:
 //
 //	go test ./test/cluster -v -artifacts -timeout 90m -run TestRandomOperator -operator.for=1h

@@ -109,8 +109,9 @@ var internalTopics = []string{"__consumer_offsets", transactionLog}
 
 func newOperator(t *testing.T, seed uint64) *operator {
 	o := &operator{
-		cluster: newCluster(t, layout{disks: metadataApart, settings: operatorSettings}), random: rand.New(rand.NewPCG(seed, 0)),
-		model: model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
+		cluster: newCluster(t, layout{network: true, disks: metadataApart, settings: operatorSettings}),
+		random:  rand.New(rand.NewPCG(seed, 0)),
+		model:   model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
 	}
 	for _, n := range o.nodes {
 		n.LogLines = 300
