@@ -83,6 +83,10 @@ func measure(args []string) error {
 	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h15m, brief 50m, quick 7m")
 	f.StringVar(&o.Other, "other", "", "a second tidemark binary, measured in turn with the one under test")
 	f.StringVar(&o.OtherDurability, "other-durability", "replicated", "durability of the second binary: strict or replicated")
+	f.BoolFunc("acks1", "produce with acks=1, whatever the titles say; only for comparing two binaries", func(string) error {
+		load.Acks = 1
+		return nil
+	})
 	f.StringVar(&o.Profiles, "profiles", "", "directory for CPU profiles of Tidemark; measures are slower with them")
 	dir := f.String("dir", "", "directory for the systems' data; empty: a temporary one")
 	out := f.String("out", "bench/results", "directory for results")

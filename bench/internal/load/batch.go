@@ -65,6 +65,9 @@ func Build(s Shape, seed uint64) (Batch, error) {
 // supports.
 const produceVersion = 9
 
+// Acks is what the Produce requests of this package ask for. Set it before the first load.
+var Acks int16 = -1
+
 // ProduceFrame returns a Produce request with one batch for one partition.
 func ProduceFrame(topic string, partition int32, batch []byte) []byte {
 	return Frame(produceRequest(topic, []int32{partition}, batch))
@@ -74,7 +77,8 @@ func ProduceFrame(topic string, partition int32, batch []byte) []byte {
 func produceRequest(topic string, partitions []int32, batch []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.SetVersion(produceVersion)
-	req.Acks, req.TimeoutMillis = -1, 60_000
+	req.Acks = Acks
+	req.TimeoutMillis = 60_000
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = topic
 	for _, id := range partitions {
