@@ -1,5 +1,7 @@
 package partition
 
+import "slices"
+
 // The controller may give a partition to another replica at any time, and a leader that is paused or cut
 // off does not hear of that. So a leader gives a final answer only if somebody confirms that it still leads:
 // the controller with a Lease, or else the followers that could have replaced it.
@@ -69,6 +71,28 @@ func (v *View) acksAlone(lease LeaseState) bool {
 		return false
 	}
 	return v.Solo || lease == LeaseSteady || lease == LeaseShaky && !v.enoughISR
+}
+
+// heir returns the follower that the controller elects if this leader is fenced: the first one in sync.
+//
+// A lease cannot save a record that was acknowledged just before the leader was paused. In strict durability the
+// record is sent to the followers during the leader's fsync, so it costs little to wait for that too. The other
+// levels have no fsync that would hide the wait. Nor does acks=1 wait for a follower that has stalled.
+func (c *Core) heir() int32 {
+	if !c.cfg.Strict || !c.watchesStalls() || c.underMinISR() {
+		return NoLeader
+	}
+	for i := range c.remotes {
+		r := &c.remotes[i]
+		if !slices.Contains(c.committed, r.id) {
+			continue
+		}
+		if r.stalled {
+			return NoLeader
+		}
+		return r.id
+	}
+	return NoLeader
 }
 
 // Confirmed reports whether this replica leads, and every other replica that the controller could have

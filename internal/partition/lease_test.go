@@ -86,3 +86,23 @@ func TestAcksOneNeedsALeaseOrTheHighWatermark(t *testing.T) {
 		}
 	}
 }
+
+func TestStrictAcksOneWaitsUntilTheRecordIsSentToTheHeir(t *testing.T) {
+	c := New(Config{NodeID: 2, MinISR: 2, Strict: true, StallTimeMaxMs: 1000, LagTimeMaxMs: 30_000}, 0)
+	c.BecomeLeader(0, State{Leader: 2, Replicas: []int32{2, 4, 3, 1}, ISR: []int32{1, 2, 3}}, LogEnds{})
+	c.LocalAppended(0, 1)
+	c.LocalDurable(0, 1)
+	acked := func(delivered int64) bool {
+		v := c.View()
+		done, _ := v.Acked(Append{Acks: 1, NextOffset: 1}, Reached{Durable: 1, Delivered: delivered, Lease: LeaseSteady})
+		return done
+	}
+	if heir := c.View().Heir; heir != 3 || acked(0) || !acked(1) {
+		t.Errorf("the heir is %d; acknowledged before sending %t, after it %t", heir, acked(0), acked(1))
+	}
+	c.Tick(100)
+	c.Tick(1200)
+	if !acked(0) {
+		t.Error("acks=1 waits for a follower that has stalled")
+	}
+}

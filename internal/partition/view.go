@@ -23,6 +23,8 @@ type View struct {
 	Solo bool
 	// InSync is true if the metadata has this replica in the ISR.
 	InSync bool
+	// Heir is the follower to which a record with acks=1 is sent before it is acknowledged, or NoLeader.
+	Heir int32
 
 	retiring   bool // see Core.Retire
 	strict     bool // acknowledged means fsynced
@@ -34,7 +36,7 @@ type View struct {
 func (c *Core) View() View {
 	return View{
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
-		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR, retiring: c.retiring,
+		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR, Heir: c.heir(), retiring: c.retiring,
 		strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
 	}
 }
@@ -84,6 +86,7 @@ type Append struct {
 type Reached struct {
 	Durable       int64 // everything below is fsynced
 	HighWatermark int64
+	Delivered     int64 // everything below has been sent to View.Heir
 	Lease         LeaseState
 }
 
@@ -92,8 +95,8 @@ func (v *View) Waits(acks int16) bool { return acks == -1 || acks == 1 && (v.str
 
 // Acked reports whether the outcome of an append is final, and what it is:
 //   - acks=0: when it is written.
-//   - acks=1: when it is written, and in strict durability fsynced. A leader that may be replaced
-//     without knowing it also waits for the high watermark, or for its lease.
+//   - acks=1: when it is written, and in strict durability fsynced and sent to the heir. A leader
+//     that may be replaced without knowing it waits for the high watermark, or for its lease.
 //   - acks=-1: when the high watermark has passed it, so that every in-sync replica has
 //     it. In strict durability the high watermark waits for the fsync of each.
 //
@@ -107,7 +110,8 @@ func (v *View) Acked(a Append, log Reached) (done bool, code kerrors.Code) {
 		return true, kerrors.NotLeaderOrFollower
 	case a.Acks == 1:
 		stored := !v.strict || log.Durable >= a.NextOffset
-		return stored && (v.acksAlone(log.Lease) || log.HighWatermark >= a.NextOffset), kerrors.None
+		sent := v.Heir == NoLeader || log.Delivered >= a.NextOffset
+		return stored && (sent && v.acksAlone(log.Lease) || log.HighWatermark >= a.NextOffset), kerrors.None
 	case log.HighWatermark < a.NextOffset:
 		return false, kerrors.None
 	case a.Marker && log.Durable < a.NextOffset:

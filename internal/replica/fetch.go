@@ -182,7 +182,9 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	}
 	switch {
 	case in.fromFollower():
-		return p.readForFollower(l, in, fp, res, end, maxBytes, minOne)
+		code := p.readForFollower(l, in, fp, res, end, maxBytes, minOne)
+		p.trackDelivery(v, in, fp, res, maxBytes)
+		return code
 	case in.ReplicaID != consumerReplica:
 		return readLog(l, in, fp, res, maxBytes, minOne)
 	case v.Role == partition.RoleFollower:

@@ -82,6 +82,7 @@ func TestLeaderWithoutALeaseDoesNotAcknowledgeAlone(t *testing.T) {
 				r := newLeasedRig(t, durability)
 				r.setLease(partition.LeaseExpired)
 				answer := r.begin()
+				release(r.fetchAll(followerFetch(0, fetchPart(first, 0)))) // sent, and perhaps not received
 				r.wantWaiting(answer)
 				tc.then(r)
 				if got := kerrors.CodeOf(<-answer); got != tc.want {
@@ -98,7 +99,21 @@ func TestLeaseThatEndsDuringTheFsyncDoesNotCount(t *testing.T) {
 	answer := r.begin()
 	r.setLease(partition.LeaseExpired)
 	r.disk.Unlock()
+	release(r.fetchAll(followerFetch(0, fetchPart(first, 0))))
 	r.wantWaiting(answer)
+}
+
+// From then on, a pause of the leader does not keep the record from its successor.
+func TestStrictAcksOneIsAnsweredWhenTheRecordHasLeftForTheHeir(t *testing.T) {
+	r := newLeasedRig(t, config.Strict)
+	answer := r.begin()
+	r.wantWaiting(answer)
+	response := r.fetchAll(followerFetch(0, fetchPart(first, 0)))
+	r.wantWaiting(answer)
+	release(response)
+	if err := <-answer; err != nil {
+		t.Error(err)
+	}
 }
 
 // finalAnswers returns the codes of the requests whose answers a client takes as final.

@@ -64,7 +64,8 @@ type Partition struct {
 	awaitingLease                atomic.Bool // the same
 
 	acksOneEnd atomic.Int64 // the offset after the newest append with acks=1 (see retire)
-	refused    atomic.Bool  // the last fetch from its present leader has failed
+	delivered  atomic.Pointer[delivery]
+	refused    atomic.Bool // the last fetch from its present leader has failed
 
 	// fed has the feeds of the followers. Replacing it takes feedsMu, the last lock that is taken.
 	fed     atomic.Pointer[[]*fed]

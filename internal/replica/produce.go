@@ -31,7 +31,7 @@ const (
 // the outcome of every partition is final:
 //   - acks=0: at once.
 //   - acks=1: when the leader's log has the batch. In strict durability, when the batch
-//     is fsynced. Without a steady lease, also when the high watermark covers it.
+//     is fsynced and sent to the heir. Without a steady lease, when the high watermark covers it.
 //   - acks=-1: when the high watermark covers the batch.
 //
 // The caller may reuse in and its records as soon as Produce returns.
@@ -272,6 +272,7 @@ func (p *Partition) ackedBy(a partition.Append, offsets func(*log.Log) partition
 		v := p.view.Load()
 		if done, code = true, v.check(); code == kerrors.None {
 			now := offsets(v.log)
+			now.Delivered = p.deliveredEnd(v)
 			now.Lease = p.leaseFor(a) // last, because the lease may end during an fsync
 			done, code = v.Acked(a, now)
 		}
