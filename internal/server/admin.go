@@ -174,9 +174,9 @@ func (s *Server) durability() string {
 	d := s.cfg.TopicDefaults.Durability
 	switch d.String() {
 	case "strict":
-		return "strict: acknowledged means fsynced; a power cut loses nothing acknowledged"
+		return "strict: acknowledged means fsynced; a power cut loses nothing acknowledged with acks=all"
 	case "replicated":
-		return "replicated: acknowledged means in the memory of every in-sync replica; a power cut of all of them loses the last second"
+		return "replicated: acks=all means in the memory of every in-sync replica; a power cut of all of them loses the last second"
 	}
 	return d.String() + ": acknowledged means written to memory; a power cut loses the last second"
 }

@@ -242,6 +242,7 @@ func TestKIP1191_RejectionIsConfirmedAfterItsLetter(t *testing.T) {
 	if len(letters) != 1 || string(letters[0].Value) != "poison" || letters[0].Headers[2].Key != "__dlq.errors.offset" || string(letters[0].Headers[2].Value) != "1" {
 		t.Fatalf("%+v", letters)
 	}
+	testkit.Until(t, "the share coordinator to load", func() bool { return q.report().Error == "" })
 	if r := q.report(); r.Loaded || r.Start != 2 || !r.Notes.Losses[0].Lettered {
 		t.Errorf("%+v with %+v", r, r.Notes)
 	}
