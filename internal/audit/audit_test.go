@@ -118,11 +118,9 @@ func TestAHangingDiskHoldsUpNobodyAndAFloodHidesNoChange(t *testing.T) {
 		synctest.Wait()
 		const flood = maxQueued + 100
 		for i := range flood {
-			l.Record(Event{Kind: Denial, Resource: fmt.Sprint(i)})
+			l.Record(Event{Kind: Access, Resource: fmt.Sprint(i)})
 		}
-		for range flood { // anybody can ask for these
-			l.Record(Event{Kind: Change, Result: "GROUP_AUTHORIZATION_FAILED"})
-		}
+		l.Record(Event{Kind: Change, Result: "GROUP_AUTHORIZATION_FAILED"}) // anybody can ask for this
 		l.Record(Event{Kind: Change, Result: OK})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -132,10 +130,67 @@ func TestAHangingDiskHoldsUpNobodyAndAFloodHidesNoChange(t *testing.T) {
 		close(d.hang)
 		l.Close(t.Context())
 		const kept = maxQueued / 4 * 3
-		if diff := cmp.Diff(map[Kind]int{Started: 1, Denial: kept, Change: 1, Dropped: 2*flood - kept, Stopped: 1}, totals(parse(t, d.text))); diff != "" {
+		if diff := cmp.Diff(map[Kind]int{Started: 1, Access: kept, Change: 1, Dropped: flood + 1 - kept, Stopped: 1}, totals(parse(t, d.text))); diff != "" {
 			t.Error(diff)
 		}
 	})
+}
+
+func TestFloodOfRefusalsIsCountedAndTakesLittleRoom(t *testing.T) {
+	long := strings.Repeat("\x01", 500)
+	for name, event := range map[string]func(i int) Event{
+		"denials": func(i int) Event {
+			return Event{Kind: Denial, Result: Denied, Principal: "User:x", ClientID: long, Resource: fmt.Sprint(i)}
+		},
+		"failed logins": func(i int) Event { return Event{Kind: Login, Result: Failed, Host: "::1", Claimed: fmt.Sprint(i)} },
+		"refused changes": func(int) Event {
+			return Event{Kind: Change, Result: "GROUP_AUTHORIZATION_FAILED", Principal: "User:x", Resource: long}
+		},
+		"many addresses": func(i int) Event { return Event{Kind: Login, Result: Failed, Host: fmt.Sprint("fd00::", i)} },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := &disk{}
+			l := start(options(""), d)
+			const flood = 20_000
+			for i := range flood {
+				l.Record(event(i))
+				if i%2000 == 0 {
+					pass(countFor)
+				}
+			}
+			l.Record(Event{Kind: Access, Result: OK, Principal: "User:x", Resource: "payroll"})
+			l.Record(Event{Kind: Denial, Result: Denied, Principal: "User:ann", Resource: "orders"})
+			pass(budgetPeriod)
+			late := event(flood)
+			late.API = "an hour later"
+			l.Record(late)
+			l.Close(t.Context())
+			limit, kept := 2*minBudgetBytes, []string{"payroll", "an hour later", "orders"}
+			if name == "many addresses" {
+				limit, kept = sharedBudgets*limit, kept[:2]
+			}
+			lines := parse(t, d.text)
+			if sum := totals(lines); len(d.text) > limit || sum[Denial]+sum[Login]+sum[Change] != flood+2 {
+				t.Errorf("%s: %d bytes tell of %v", name, len(d.text), sum)
+			}
+			for _, text := range kept {
+				if !bytes.Contains(d.text, []byte(text)) {
+					t.Errorf("%s: no line has %q", name, text)
+				}
+			}
+		})
+	}
+}
+
+func TestDirectionMarksAreEscapedAndMeanTheSame(t *testing.T) {
+	const id = "é\u202e\u009b\x7f\U000e0041"
+	d := &disk{}
+	l := start(options(""), d)
+	l.Record(Event{Kind: Login, ClientID: id})
+	l.Close(t.Context())
+	if !bytes.Contains(d.text, []byte(`"é\u202e\u009b\u007f\udb40\udc41"`)) || parse(t, d.text)[1].ClientID != id {
+		t.Errorf("%+q", d.text)
+	}
 }
 
 func TestEveryEventIsWrittenOrCountedWhateverTheDiskDoes(t *testing.T) {
@@ -179,7 +234,7 @@ func TestAConnectionIsToldOfOnceAndForgottenWhenItEnds(t *testing.T) {
 		l := start(options(""), &disk{})
 		defer l.Close(t.Context())
 		a, b := make(conn), make(conn)
-		first := func(c conn, op, topic string) bool { return l.First(c, Use{Access, op, "Topic", topic}) }
+		first := func(c conn, op, topic string) bool { return l.First(c, Use{Access, op, "Topic", topic, ""}) }
 		got := []bool{first(a, "Read", "t"), first(a, "Read", "t"), first(a, "Write", "t"), first(a, "Read", "u"), first(b, "Read", "t")}
 		if diff := cmp.Diff([]bool{true, false, true, true, true}, got); diff != "" {
 			t.Error(diff)

@@ -1,9 +1,14 @@
 package audit
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // Kind is a kind of event.
@@ -98,6 +103,29 @@ type line struct {
 
 // events returns how many events are lost with the line.
 func (l *line) events() int64 { return max(1, l.Count) }
+
+// repeat counts one more event.
+func (l *line) repeat(at stamp) {
+	l.Time = at
+	l.Since = cmp.Or(l.Since, at)
+	l.Count++
+}
+
+// escapeUnprintable escapes what encoding/json lets pass and a terminal would obey, such as a mark that turns the
+// text around. The JSON means the same afterwards.
+func escapeUnprintable(encoded []byte) []byte {
+	out := make([]byte, 0, len(encoded))
+	for _, r := range string(encoded) {
+		if r == '\n' || unicode.IsPrint(r) {
+			out = utf8.AppendRune(out, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			out = fmt.Appendf(out, `\u%04x`, unit)
+		}
+	}
+	return out
+}
 
 // stamp is a time in Unix milliseconds. It is written in UTC with a fixed width, so lines sort as text.
 type stamp int64

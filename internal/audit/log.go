@@ -53,6 +53,8 @@ type Log struct {
 	queue       []line
 	queuedBytes int
 	repeats     map[Event]*line // by the event without its port
+	refusals    *budget
+	excess      map[Event]*line // refusals beyond the budget
 	lost        line            // counts what was dropped and is not yet told in the file
 	closed      bool
 
@@ -74,7 +76,7 @@ func Open(o Options) (*Log, error) {
 
 func start(o Options, out sink) *Log {
 	l := &Log{
-		o: o, out: out, repeats: map[Event]*line{},
+		o: o, out: out, repeats: map[Event]*line{}, refusals: newBudget(o), excess: map[Event]*line{},
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 	l.enqueue(line{Time: now(), Event: Event{Kind: Started}})
@@ -89,7 +91,7 @@ func now() stamp { return stamp(time.Now().UnixMilli()) }
 func (l *Log) Wants(k Kind) bool { return l != nil && slices.Contains(l.o.Kinds, k) }
 
 // Record takes an event, and never waits for the disk. A login or a denial that repeats an earlier
-// one, from whichever port, is only counted.
+// one, from whichever port, is only counted. So is a refusal beyond the budget.
 func (l *Log) Record(e Event) {
 	if !l.Wants(e.Kind) {
 		return
@@ -99,14 +101,16 @@ func (l *Log) Record(e Event) {
 	e.own()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if e.Kind == Login || e.Kind == Denial {
-		if again := l.repeats[e]; again != nil {
-			again.Time, again.Since, again.Count = at, cmp.Or(again.Since, at), again.Count+1
-			return
-		}
-		if len(l.repeats) < maxRepeating {
-			l.repeats[e] = &line{Event: e}
-		}
+	if again := l.repeats[e]; again != nil {
+		again.repeat(at)
+		return
+	}
+	if e.refused() && !l.refusals.spend(&e, time.Now()) {
+		l.countExcess(&e, at)
+		return
+	}
+	if (e.Kind == Login || e.Kind == Denial) && len(l.repeats) < maxRepeating {
+		l.repeats[e] = &line{Event: e}
 	}
 	e.Port = port
 	l.enqueue(line{Time: at, Event: e})
@@ -204,8 +208,13 @@ func (l *Log) take(counts bool) []line {
 				lines = append(lines, *again)
 			}
 		}
+		for _, counted := range l.excess {
+			lines = append(lines, *counted)
+		}
 		slices.SortFunc(lines[queued:], func(a, b line) int { return cmp.Compare(a.Time, b.Time) })
 		clear(l.repeats)
+		clear(l.excess)
+		l.refusals.forgetFull(time.Now())
 	}
 	if l.lost.Count > 0 {
 		l.lost.Time, l.lost.Kind = now(), Dropped
@@ -226,8 +235,9 @@ func (l *Log) write(lines []line) {
 		lines[i].Node = l.o.Node
 		_ = enc.Encode(&lines[i]) // it has only strings and numbers
 	}
-	n, err := l.out.append(text.Bytes())
-	taken := bytes.Count(text.Bytes()[:n], []byte{'\n'})
+	escaped := escapeUnprintable(text.Bytes())
+	n, err := l.out.append(escaped)
+	taken := bytes.Count(escaped[:n], []byte{'\n'})
 	for _, ln := range lines[:taken] {
 		if ln.Kind != Dropped {
 			l.written.Add(ln.events())

@@ -20,6 +20,8 @@ type Connection interface {
 type Use struct {
 	Kind                              Kind
 	Operation, ResourceType, Resource string
+	// For is the client, if the connection acts for several.
+	For string
 }
 
 // seen is what one connection has done.
@@ -48,7 +50,7 @@ func (l *Log) First(c Connection, u Use) bool {
 	if len(s.uses) >= maxSeen {
 		clear(s.uses)
 	}
-	s.uses[Use{u.Kind, u.Operation, u.ResourceType, strings.Clone(u.Resource)}] = struct{}{}
+	s.uses[Use{u.Kind, u.Operation, u.ResourceType, strings.Clone(u.Resource), u.For}] = struct{}{}
 	return true
 }
 

@@ -183,7 +183,7 @@ func TestAnAuditLogThatHangsOrIsFullHoldsUpNoRequestAndNoStop(t *testing.T) {
 	}
 	defer unread.Close()
 	for _, path := range []string{pipe, "/dev/full"} {
-		c := audited(t, path)
+		c := audited(t, path, "audit.log.max.bytes=2000000000") // so that all denials are within the budget
 		raw := dial(t, c, "ann")
 		for round := range 30 {
 			groups := make([]string, 1000)
