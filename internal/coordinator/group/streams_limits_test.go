@@ -35,6 +35,19 @@ func TestOnlyTheOffsetsOfRealTasksAreKept(t *testing.T) {
 	wantSame(t, "when two are left", kept(), "2 2")
 }
 
+func TestMemberKeepsFewOffsetsWhileASourceTopicIsMissing(t *testing.T) {
+	w := newStreamsWorld(t)
+	w.c.set("in", 0)
+	req := w.thread("a").Heartbeat()
+	for p := range int32(5000) {
+		req.TaskOffsets = append(req.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: 4999 - p, Offset: 5})
+	}
+	req.TaskEndOffsets = req.TaskOffsets
+	w.send(req)
+	d := w.described().Members[0]
+	wantSame(t, "offsets, end offsets and the first partition", fmt.Sprint(len(d.TaskOffsets), len(d.TaskEndOffsets), d.TaskOffsets[0].Partition), "1000 1000 0")
+}
+
 // Kafka Streams reports what is on its disk when it joins, and again only when that changes.
 func TestTasksGoToTheirStateAlthoughASourceTopicWasMissing(t *testing.T) {
 	for _, missingAtFirst := range []bool{true, false} {

@@ -235,10 +235,10 @@ func (b *beat) note() {
 		s.members[r.MemberID] = m
 	}
 	if r.offsets != nil {
-		m.offsets = b.planned.existingOf(r.offsets)
+		m.offsets = s.keep(r.MemberID, r.offsets, func(m *softMember) map[task]int64 { return m.offsets })
 	}
 	if r.endOffsets != nil {
-		m.endOffsets = b.planned.existingOf(r.endOffsets)
+		m.endOffsets = s.keep(r.MemberID, r.endOffsets, func(m *softMember) map[task]int64 { return m.endOffsets })
 	}
 	b.noteShutdown(s, r)
 	b.heard(b.now, r.MemberID, b.cfg.SessionMs)

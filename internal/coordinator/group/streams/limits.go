@@ -1,6 +1,8 @@
 package streams
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +22,15 @@ const (
 const (
 	maxClientTags = 100
 	maxNameBytes  = 1024
+)
+
+// Limits of the task offsets that are kept, and likewise of the end offsets. They only help to find a task's state
+// again, and a group may have any number of members.
+const (
+	// memberOffsets is what each member may have, whatever the others have.
+	memberOffsets = 1000
+	// groupOffsets is the total up to which members may have more, while the group's tasks are known.
+	groupOffsets = 2 * maxTasks
 )
 
 // checkSizes refuses a request with too much in it, before anything is made of that.
@@ -100,4 +111,30 @@ func (p planned) existingOf(offsets map[task]int64) map[task]int64 {
 		}
 	}
 	return out
+}
+
+// keep returns those of the offsets that a member reports for which there is room. of picks the kind of offsets.
+func (s *soft) keep(member string, reported map[task]int64, of func(*softMember) map[task]int64) map[task]int64 {
+	offsets := s.planned.existingOf(reported)
+	if len(offsets) <= memberOffsets {
+		return offsets
+	}
+	room := 0
+	if len(s.planned.tasks) > 0 {
+		room = groupOffsets
+	}
+	for id, m := range s.members {
+		if id != member {
+			room -= len(of(m))
+		}
+	}
+	// Low partitions first, since those exist if any do.
+	tasks := slices.SortedFunc(maps.Keys(offsets), func(a, b task) int {
+		return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.subtopology, b.subtopology))
+	})
+	kept := map[task]int64{}
+	for _, t := range tasks[:min(len(tasks), max(room, memberOffsets))] {
+		kept[t] = offsets[t]
+	}
+	return kept
 }
