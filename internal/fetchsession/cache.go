@@ -2,8 +2,11 @@ package fetchsession
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/tidwall/btree"
+
+	"github.com/tidemark-io/tidemark/internal/principal"
 )
 
 // Options are the limits of a Cache.
@@ -35,7 +38,11 @@ type Cache struct {
 	byPrivileged *btree.BTreeG[*session]
 	partitions   int
 	evictions    int64
+	// held is what the consumers of each principal have. Followers do not count.
+	held map[principal.Principal]holding
 }
+
+type holding struct{ sessions, partitions int }
 
 // NewCache returns an empty cache.
 func NewCache(opts Options) *Cache {
@@ -50,7 +57,7 @@ func NewCache(opts Options) *Cache {
 	}
 	plain := btree.Options{NoLocks: true}
 	return &Cache{
-		opts: opts, sessions: map[int32]*session{},
+		opts: opts, sessions: map[int32]*session{}, held: map[principal.Principal]holding{},
 		lastUsed: btree.NewBTreeGOptions(func(a, b *session) bool {
 			return cmp.Or(cmp.Compare(a.lastUsedMs, b.lastUsedMs), cmp.Compare(a.id, b.id)) < 0
 		}, plain),
@@ -83,24 +90,26 @@ func (c *Cache) Partitions() int { return c.partitions }
 func (c *Cache) Evictions() int64 { return c.evictions }
 
 // create adds a session, and evicts others if that is necessary and allowed.
-func (c *Cache) create(nowMs int64, privileged, usesTopicIDs bool, size int) (*session, bool) {
+func (c *Cache) create(nowMs int64, owner principal.Principal, privileged, usesTopicIDs bool, size int) (*session, bool) {
 	if size > c.opts.MaxSessionPartitions {
 		return nil, false
 	}
 	for len(c.sessions) >= c.opts.MaxSessions || c.partitions+size > c.opts.MaxPartitions {
-		if !c.evictFor(nowMs, privileged, size) {
+		if !c.evictFor(nowMs, owner, privileged, size) {
 			return nil, false
 		}
 	}
 	s := newSession(c.newID(), privileged, usesTopicIDs, nowMs)
+	s.owner = owner
 	c.sessions[s.id] = s
 	return s, true
 }
 
 // evictFor evicts one session to make room for a new one: the least recently used one if
-// it was idle for longer than EvictionMs, and otherwise the least valuable one, provided
-// that the new session is not less valuable.
-func (c *Cache) evictFor(nowMs int64, privileged bool, size int) bool {
+// it was idle for longer than EvictionMs, then one of a principal that has more than half of
+// the cache, and otherwise the least valuable one, provided that the new session is not less
+// valuable. Such a principal evicts only its own.
+func (c *Cache) evictFor(nowMs int64, owner principal.Principal, privileged bool, size int) bool {
 	oldest, ok := c.lastUsed.Min()
 	if !ok {
 		return false
@@ -110,18 +119,63 @@ func (c *Cache) evictFor(nowMs int64, privileged bool, size int) bool {
 		c.evictions++
 		return true
 	}
+	greedy := !privileged && c.overHalf(c.held[owner], holding{1, size})
+	if !greedy && c.evictOfLargest(owner) {
+		return true
+	}
 	candidates := c.byAll
 	if privileged {
 		candidates = c.byPrivileged
 	}
 	victim, ok := candidates.Min()
 	newcomer := &session{privileged: privileged, size: size}
-	if !ok || compareEvictable(newcomer, victim) < 0 {
+	if !ok || compareEvictable(newcomer, victim) < 0 || greedy && victim.owner != owner {
 		return false
 	}
 	c.remove(victim)
 	c.evictions++
 	return true
+}
+
+// overHalf reports whether two holdings together are more than half of the sessions or of the partitions.
+func (c *Cache) overHalf(a, b holding) bool {
+	return 2*(a.sessions+b.sessions) > c.opts.MaxSessions || 2*(a.partitions+b.partitions) > c.opts.MaxPartitions
+}
+
+// evictOfLargest evicts the least recently used session of another principal that has more than half of the cache.
+func (c *Cache) evictOfLargest(newcomer principal.Principal) bool {
+	var largest []principal.Principal // one by sessions and one by partitions, at most
+	for owner, h := range c.held {
+		if owner != newcomer && c.overHalf(h, holding{}) {
+			largest = append(largest, owner)
+		}
+	}
+	if len(largest) == 0 {
+		return false
+	}
+	var victim *session
+	c.lastUsed.Scan(func(s *session) bool {
+		victim = s
+		return s.privileged || !slices.Contains(largest, s.owner)
+	})
+	c.remove(victim)
+	c.evictions++
+	return true
+}
+
+// count adds a session to the totals, or with the sign -1 takes it out.
+func (c *Cache) count(s *session, sign int) {
+	c.partitions += sign * s.size
+	if s.privileged {
+		return
+	}
+	h := c.held[s.owner]
+	h.sessions += sign
+	h.partitions += sign * s.size
+	c.held[s.owner] = h
+	if h.sessions == 0 {
+		delete(c.held, s.owner)
+	}
 }
 
 func (c *Cache) newID() int32 {
@@ -138,7 +192,7 @@ func (c *Cache) touch(s *session, nowMs int64) {
 	c.unrank(s)
 	s.lastUsedMs = nowMs
 	s.size = len(s.partitions)
-	c.partitions += s.size
+	c.count(s, 1)
 	c.lastUsed.Set(s)
 	old := nowMs-s.createdMs > c.opts.EvictionMs
 	if !s.privileged || old {
@@ -154,7 +208,7 @@ func (c *Cache) unrank(s *session) {
 	c.byAll.Delete(s)
 	c.byPrivileged.Delete(s)
 	if s.size >= 0 {
-		c.partitions -= s.size
+		c.count(s, -1)
 	}
 }
 

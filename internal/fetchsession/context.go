@@ -160,11 +160,10 @@ func (x *Context) filterIncremental(answers []Answer, listed []bool) (int32, []b
 // open creates a session with the partitions of a full request and returns its id. It
 // returns 0 if the cache has no room.
 func (x *Context) open(nowMs int64, answers []Answer) int32 {
-	s, ok := x.cache.create(nowMs, x.privileged, x.useIDs, len(answers))
+	s, ok := x.cache.create(nowMs, x.owner, x.privileged, x.useIDs, len(answers))
 	if !ok {
 		return invalidID
 	}
-	s.owner = x.owner
 	asked := make(map[key]int, len(x.partitions))
 	for i := range x.partitions {
 		asked[keyOf(x.partitions[i].TP)] = i

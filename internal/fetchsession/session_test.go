@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -221,6 +222,27 @@ func TestEviction(t *testing.T) {
 	}
 	if c.Len() != 2 {
 		t.Fatalf("%d sessions", c.Len())
+	}
+}
+
+func TestPrincipalThatFillsTheCacheKeepsOnlyHalfOfIt(t *testing.T) {
+	for name, limits := range map[string]Options{"sessions": {MaxSessions: 10}, "partitions": {MaxSessions: 100, MaxPartitions: 20}} {
+		limits.Random = newCache(1).opts.Random
+		c := NewCache(limits)
+		fill := func(user string, nowMs int64) {
+			for range 20 {
+				exchange(t, c, Request{NowMs: nowMs, Owner: principal.User(user), Partitions: asking(byName("t", 0), byName("t", 1))}, nil)
+			}
+		}
+		fill("greedy", 0)
+		fill("ann", 1)
+		for _, s := range c.sessions { // all are in use, and old enough for a larger one to evict them
+			c.touch(s, 200_000)
+		}
+		fill("greedy", 200_001)
+		if got := c.held[principal.User("ann")]; got != (holding{5, 10}) || c.Len() != 10 {
+			t.Errorf("by %s: the other has %+v of %d sessions", name, got, c.Len())
+		}
 	}
 }
 
