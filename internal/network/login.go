@@ -33,6 +33,8 @@ type login struct {
 	// then left out the listener's TLS.
 	open, unencrypted bool
 	credentialEnd     time.Time // zero if the credential does not expire
+	// counted is the principal for which the quota counts the connection, or nil.
+	counted *principal.Principal
 
 	// clientSince is when the client connected, plus the time for which it has waited for the server, in
 	// nanoseconds since the server's start. While it waits, this is far in the future.
@@ -231,6 +233,9 @@ func (c *Conn) become(l principal.Login) {
 		}
 	}
 	c.srv.opts.OnLogin(l)
+	if err := c.claimShare(&l.Identity); err != nil {
+		c.die(ReasonTooManyPerPrincipal, err)
+	}
 }
 
 func (c *Conn) reportFailure(o sasl.Outcome) {

@@ -223,6 +223,37 @@ func TestAUserWhoIsDeletedDuringTheLoginDoesNotGetIn(t *testing.T) {
 	})
 }
 
+func TestOneUserLeavesTheLastConnectionsToOthers(t *testing.T) {
+	o := Options{Limits: Limits{MaxConnections: 16}, IsNode: func(id *principal.Identity) bool { return id.Principal.Name == "node" }}
+	guarded(t, o, whoAmI, func(_ *Server, _ *watcher, connect func(byte) net.Conn) {
+		logIn := func(user string, host byte) (c net.Conn, served bool) {
+			c = connect(host)
+			served = ask(c, append(loginFrames(principal.Plain, "\x00"+user+"\x00pw"), frame(1, nil))...) == user
+			synctest.Wait()
+			return c, served
+		}
+		var held []net.Conn
+		for host := range byte(20) {
+			if c, served := logIn("ann", host); served {
+				held = append(held, c)
+			}
+		}
+		if len(held) != 14 {
+			t.Fatalf("one user has %d of 16 connections", len(held))
+		}
+		if _, served := logIn("bob", 1); !served {
+			t.Error("another user is locked out")
+		}
+		for _, c := range held[:2] {
+			c.Close()
+		}
+		synctest.Wait()
+		if _, served := logIn("ann", 1); !served {
+			t.Error("the connections that have ended still count")
+		}
+	})
+}
+
 func TestAnOpenListenerServesAllUntilItCloses(t *testing.T) {
 	ca := testkit.NewCA(t)
 	var open atomic.Bool

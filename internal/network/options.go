@@ -130,6 +130,8 @@ type Options struct {
 	// StillValid returns an error if the credential of an identity is gone. Give Revoke the same function when
 	// credentials change. It may be nil.
 	StillValid func(*principal.Identity) error
+	// IsNode reports whether a client may have any share of the connections. nil means that all may.
+	IsNode func(*principal.Identity) bool
 	// OnLogin is told each attempt to log in and its result, on the goroutine of the connection. It must
 	// not block. It may be nil.
 	OnLogin func(principal.Login)

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/principal"
 )
 
 // quota counts connections and applies Limits (ConnectionQuotas in Apache Kafka).
@@ -15,6 +17,8 @@ type quota struct {
 	perIP       map[netip.Addr]int
 	perListener map[string]int
 	stopped     bool
+	// perPrincipal counts those that have logged in and are no nodes (share.go).
+	perPrincipal map[principal.Principal]int
 
 	// The creation rate is a token bucket that holds one second's worth.
 	tokens   float64
@@ -22,7 +26,7 @@ type quota struct {
 }
 
 func newQuota(l Limits) *quota {
-	q := &quota{perIP: map[netip.Addr]int{}, perListener: map[string]int{}}
+	q := &quota{perIP: map[netip.Addr]int{}, perListener: map[string]int{}, perPrincipal: map[principal.Principal]int{}}
 	q.changed.L = &q.mu
 	q.setLimits(l)
 	return q

@@ -11,31 +11,32 @@ type Reason string
 
 // The reasons for which a connection can end.
 const (
-	ReasonClientClosed     Reason = "client_closed"
-	ReasonReadError        Reason = "read_error"
-	ReasonIdle             Reason = "idle"
-	ReasonHandshakeTimeout Reason = "handshake_timeout" // no whole request in time
-	ReasonTLSHandshake     Reason = "tls_handshake"     // failed, or the client does not speak TLS
-	ReasonFrameTimeout     Reason = "frame_timeout"     // a frame did not arrive in time
-	ReasonFrameSize        Reason = "frame_size"        // negative or too large
-	ReasonBadRequest       Reason = "bad_request"       // the header cannot be parsed
-	ReasonWriteTimeout     Reason = "write_timeout"     // the client does not read
-	ReasonWriteError       Reason = "write_error"
-	ReasonUnread           Reason = "unread_answers" // unread answers fill the memory for answers
-	ReasonSlow             Reason = "slow_request"   // holds memory for which others wait
-	ReasonHandler          Reason = "handler"        // Request.Close or Conn.Close
-	ReasonPanic            Reason = "panic"
-	ReasonDrained          Reason = "drained"
-	ReasonShutdown         Reason = "shutdown"
-	ReasonTooManyPerIP     Reason = "max_connections_per_ip"
-	ReasonAddressRate      Reason = "connection_creation_rate"
-	ReasonDescriptors      Reason = "descriptors"  // the other descriptors are kept for files
-	ReasonRevoked          Reason = "revoked"      // the client's credential is no longer valid
-	ReasonLoginFailed      Reason = "login_failed" // refused, or a request without a login
-	ReasonLoginTimeout     Reason = "login_timeout"
-	ReasonLoginUnavailable Reason = "login_unavailable" // the credential could not be checked
-	ReasonCrowded          Reason = "login_crowded"     // too many clients have not logged in
-	ReasonSessionExpired   Reason = "session_expired"
+	ReasonClientClosed        Reason = "client_closed"
+	ReasonReadError           Reason = "read_error"
+	ReasonIdle                Reason = "idle"
+	ReasonHandshakeTimeout    Reason = "handshake_timeout" // no whole request in time
+	ReasonTLSHandshake        Reason = "tls_handshake"     // failed, or the client does not speak TLS
+	ReasonFrameTimeout        Reason = "frame_timeout"     // a frame did not arrive in time
+	ReasonFrameSize           Reason = "frame_size"        // negative or too large
+	ReasonBadRequest          Reason = "bad_request"       // the header cannot be parsed
+	ReasonWriteTimeout        Reason = "write_timeout"     // the client does not read
+	ReasonWriteError          Reason = "write_error"
+	ReasonUnread              Reason = "unread_answers" // unread answers fill the memory for answers
+	ReasonSlow                Reason = "slow_request"   // holds memory for which others wait
+	ReasonHandler             Reason = "handler"        // Request.Close or Conn.Close
+	ReasonPanic               Reason = "panic"
+	ReasonDrained             Reason = "drained"
+	ReasonShutdown            Reason = "shutdown"
+	ReasonTooManyPerIP        Reason = "max_connections_per_ip"
+	ReasonTooManyPerPrincipal Reason = "max_connections_per_principal"
+	ReasonAddressRate         Reason = "connection_creation_rate"
+	ReasonDescriptors         Reason = "descriptors"  // the other descriptors are kept for files
+	ReasonRevoked             Reason = "revoked"      // the client's credential is no longer valid
+	ReasonLoginFailed         Reason = "login_failed" // refused, or a request without a login
+	ReasonLoginTimeout        Reason = "login_timeout"
+	ReasonLoginUnavailable    Reason = "login_unavailable" // the credential could not be checked
+	ReasonCrowded             Reason = "login_crowded"     // too many clients have not logged in
+	ReasonSessionExpired      Reason = "session_expired"
 )
 
 // routine reports whether the reason is normal and needs no warning in the log.

@@ -198,6 +198,9 @@ func (s *Server) forget(c *Conn) {
 	reason, err := c.reason, c.reasonErr
 	c.mu.Unlock()
 	s.quota.leave(c.listener, c.remote.Addr())
+	if who := c.login.counted; who != nil {
+		s.quota.release(*who)
+	}
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.checkEmpty()
