@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/sharefetch"
 )
 
 // Purpose says what follows from a denial.
@@ -35,11 +36,12 @@ type Check struct {
 	Resource acl.Resource
 	Purpose  Purpose
 	Decision acl.Decision
-	// Binding means that a denial stands whatever the watcher says: it is that of a shortcut, or of a
-	// change of users, tokens or ACLs.
-	Binding bool
-	// ByID means that the client has named the topic only by its id.
-	ByID bool
+	// Unnamed means that the client has not sent the name of the topic, although its route lets it.
+	Unnamed bool
+	// Letters is set if the broker asks in the client's name, before it writes dead letters.
+	Letters *sharefetch.LetterUse
+	// Image is the newest metadata, or nil before there is any.
+	Image *image.Image
 }
 
 // Change is a request that changes the cluster, with its result. Only the node that carries it out or
@@ -55,8 +57,8 @@ type Change struct {
 // Watcher sees what an Authorizer decides. Its methods run on the path of requests, on many goroutines,
 // and must not wait.
 type Watcher interface {
-	// Decided is called with each decision. If it returns true for a denial that is not binding, the
-	// denial is only observed, and the client is served. If it returns true for a shortcut, that is not
+	// Decided is called with each decision. If it returns true for a denial, that is only
+	// observed, and the client is served. If it returns true for a shortcut, that is not
 	// taken, so the narrower questions follow.
 	Decided(Check) (observe bool)
 	// Changed is called before the answer is sent, and also on a node that enforces no ACLs.
@@ -69,6 +71,7 @@ type Authorizer struct {
 	enforces bool
 	watcher  Watcher
 	policy   atomic.Pointer[acl.Policy]
+	image    atomic.Pointer[image.Image]
 
 	trustsAsNode func(*principal.Identity) bool // nil outside a transition
 }
@@ -89,6 +92,7 @@ func (a *Authorizer) OnMetadata(_ *image.Delta, im *image.Image) {
 	next := *a.policy.Load()
 	next.Index, next.Loading = *im.ACLs.Index(), false
 	a.policy.Store(&next)
+	a.image.Store(im)
 }
 
 // Enforces reports whether authorizer.class.name is set. Otherwise everybody may do everything.
@@ -113,11 +117,12 @@ func (a *Authorizer) decide(c Check, ask func(*acl.Policy, acl.Client, acl.Opera
 		return true // and the watcher is not told, or it would propose that as an ACL
 	}
 	c.Decision = ask(a.policy.Load(), acl.ClientOf(c.Identity), c.Operation, c.Resource)
+	c.Image = a.image.Load()
 	observed := a.watcher != nil && a.watcher.Decided(c)
 	if c.Purpose == Shortcut {
 		return c.Decision.Allowed() && !observed
 	}
-	return c.Decision.Allowed() || observed && !c.Binding
+	return c.Decision.Allowed() || observed
 }
 
 func (a *Authorizer) loading() bool { return a.Enforces() && a.Policy().Loading }
@@ -132,7 +137,8 @@ func (a *Authorizer) changed(r *network.Request, req kmsg.Request, resp kmsg.Res
 type caller struct {
 	auth *Authorizer
 	r    *network.Request
-	byID bool // the question is about a topic that it has named by its id
+	// unnamed means that the question is about a topic whose name the client has not sent.
+	unnamed bool
 }
 
 // caller returns the client of a request.
@@ -161,19 +167,7 @@ func (c caller) mayWriteAny() bool {
 }
 
 func (c caller) check(why Purpose, op acl.Operation, res acl.Resource) Check {
-	return Check{
-		Request: c.r, Identity: c.r.Identity, Operation: op, Resource: res, Purpose: why, ByID: c.byID,
-		Binding: why == Shortcut || grantsAccess(c.r.Header.Key),
-	}
-}
-
-// grantsAccess reports whether an API can give somebody rights that last, or show a token's secret.
-func grantsAccess(key int16) bool {
-	switch kmsg.Key(key) {
-	case kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.AlterUserSCRAMCredentials, kmsg.CreateDelegationToken, kmsg.DescribeDelegationToken:
-		return true
-	}
-	return false
+	return Check{Request: c.r, Identity: c.r.Identity, Operation: op, Resource: res, Purpose: why, Unnamed: c.unnamed}
 }
 
 // noOperations is sent for authorized operations that the client has not asked for.

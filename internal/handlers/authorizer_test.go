@@ -80,13 +80,23 @@ func TestObservedDenials(t *testing.T) {
 	if who.mayEverywhere(acl.Create) {
 		t.Error("an observed shortcut hides the narrower question")
 	}
-	for _, req := range []kmsg.Request{&kmsg.CreateACLsRequest{}, &kmsg.DeleteACLsRequest{}, &kmsg.AlterUserSCRAMCredentialsRequest{}, &kmsg.CreateDelegationTokenRequest{}} {
-		if (caller{auth: a, r: from(ann, req)}).may(acl.Alter, acl.TheCluster) {
-			t.Errorf("%T is only observed", req)
-		}
-	}
-	if len(w.checks) != 7 || w.checks[0].Identity.Principal != ann || w.checks[1].Purpose != Listing || w.checks[0].Decision.Allowed() {
+	if len(w.checks) != 3 || w.checks[0].Identity.Principal != ann || w.checks[1].Purpose != Listing || w.checks[0].Decision.Allowed() {
 		t.Errorf("the watcher saw %+v", w.checks)
+	}
+}
+
+func TestObserveModeGivesNoRightThatOutlastsIt(t *testing.T) {
+	a, w := enforcing(t), NewWatch(nil)
+	w.Observe(true)
+	a.Watch(w)
+	who := caller{auth: a, r: from(ann, &kmsg.MetadataRequest{})}
+	for op, res := range map[acl.Operation]acl.Resource{
+		acl.Alter: acl.TheCluster, acl.AlterConfigs: acl.TheCluster, acl.ClusterAction: acl.TheCluster,
+		acl.CreateTokens: acl.User.Named("User:bob"), acl.DescribeTokens: acl.User.Named("User:bob"), acl.Describe: acl.DelegationToken.Named("id"),
+	} {
+		if who.may(op, res) || who.sees(op, res) {
+			t.Errorf("%v on %v is only observed", op, res)
+		}
 	}
 }
 

@@ -10,6 +10,7 @@
 // those of the controller listener.
 //
 // Each route states the permission that it needs (permissions.go), and Authorizer makes every decision.
+// It also states what is audited, and which names are hidden (watch_rules.go).
 // A broker forwards a request in an Envelope, so the controller decides for the same client.
 //
 // Invariants:

@@ -43,8 +43,9 @@ func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func
 	for _, r := range routes {
 		if h := handlerOf(&r); h != nil {
 			api, _ := apis.ByKey(int16(r.key))
-			if r.needs = r.needsOn(l); r.needs.words == "" {
-				panic("handlers: the route of " + api.Name + " does not say which permission it needs")
+			r.needs = r.needsOn(l)
+			if what := r.unstated(); what != "" {
+				panic("handlers: the route of " + api.Name + " does not say " + what)
 			}
 			d.open[api.Key] = &entry[H]{r, api, h, l == apis.Broker && r.controller != nil}
 			d.advertised = append(d.advertised, advertisedOn(l, r.key))
@@ -107,7 +108,8 @@ func (d *door[H]) answer(ctx context.Context, h H, e *entry[H], r *network.Reque
 	default:
 		resp = e.handle(h, ctx, r, req)
 	}
-	if e.changes && (!e.forwards || denial != kerrors.None) && resp != nil && !notController(resp) {
+	changes := e.audit.write != nil && !e.audit.byHandler
+	if changes && (!e.forwards || denial != kerrors.None) && resp != nil && !notController(resp) {
 		d.auth.changed(r, req.(kmsg.Request), resp)
 	}
 	return resp

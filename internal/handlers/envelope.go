@@ -52,7 +52,7 @@ func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *
 		return nil, kerrors.PrincipalDeserializationFailure
 	}
 	who.Listener = r.Identity.Listener
-	if !c.door.auth.vouches(r.Identity) {
+	if !c.door.auth.IsNode(r.Identity) {
 		who = *r.Identity
 	}
 	inner := &network.Request{Conn: r.Conn, Identity: &who, ReceivedAt: r.ReceivedAt}

@@ -29,8 +29,8 @@ func (report Exposure) answer(ctx context.Context, who caller, req *kmsg.Describ
 // that cannot log in yet while a cluster is being secured. Call it before any request is served.
 func (a *Authorizer) TrustAsNode(trusts func(*principal.Identity) bool) { a.trustsAsNode = trusts }
 
-// vouches reports whether a sender may name the client in an Envelope, who could be a super user. That takes
-// ClusterAction from an ACL or from super.users. What TrustAsNode gives is not enough, since anybody can get it.
-func (a *Authorizer) vouches(sender *principal.Identity) bool {
+// IsNode reports whether a sender has ClusterAction from an ACL or from super.users. Only then may it name the client
+// in an Envelope, who could be a super user. What TrustAsNode gives is not enough, since anybody can get it.
+func (a *Authorizer) IsNode(sender *principal.Identity) bool {
 	return !a.Enforces() || a.Policy().Decide(acl.ClientOf(sender), acl.ClusterAction, acl.TheCluster).Allowed()
 }

@@ -193,7 +193,8 @@ func (c caller) resolveTopic(op acl.Operation, im *image.Image, byID bool, name 
 	} else {
 		return nil, kerrors.UnknownTopicID
 	}
-	switch c.byID = byID; {
+	c.unnamed = byID
+	switch {
 	case !c.may(op, acl.Topic.Named(name)):
 		return nil, kerrors.TopicAuthorizationFailed
 	case !ok:

@@ -53,9 +53,12 @@ func (b *Broker) shareRequest(r *network.Request, group, member *string, epoch i
 	if deref(group) == "" || deref(member) == "" || len(*member) > maxMemberIDBytes {
 		return nil, kerrors.New(kerrors.InvalidRequest, "the request needs a group id, and a member id of at most %d bytes", maxMemberIDBytes)
 	}
-	who := b.door.caller(r)
+	who, owner := b.door.caller(r), r.Identity.Principal.Name
+	if !r.Identity.Authenticated() {
+		owner = r.Conn.RemoteHost()
+	}
 	return &sharefetch.Request{
-		Group: strings.Clone(*group), Epoch: epoch, Gone: r.Conn.Done(),
+		Group: strings.Clone(*group), Epoch: epoch, Owner: owner, Gone: r.Conn.Done(),
 		Holder:  sharepartition.Holder{Member: strings.Clone(*member), ClientID: r.Header.ClientID, Host: r.Conn.RemoteHost()},
 		MayRead: func(topic string) bool { return who.may(acl.Read, acl.Topic.Named(topic)) },
 	}, nil

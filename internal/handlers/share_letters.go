@@ -14,15 +14,17 @@ import (
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/sharefetch"
 )
 
-// The broker writes dead letters with its own rights. So whoever names the topic must be allowed to write there,
-// and to read the records that are copied. The group may take up other topics at any time, so that second
-// question waits for the letter, and letterSetterSetting remembers whom it is about.
+// The broker writes dead letters with its own rights. So whoever names the topic must be allowed to write there, and
+// whoever has the records copied must be allowed to read them. Rights end, and a group may take up other topics. So
+// both are asked with each letter, and the last two settings remember whom that is about.
 const (
 	letterTopicSetting  = "errors.deadletterqueue.topic.name"
 	letterCopySetting   = "errors.deadletterqueue.copy.record.enable"
-	letterSetterSetting = "errors.deadletterqueue.set.by"
+	letterWriterSetting = "errors.deadletterqueue.topic.set.by"
+	letterReaderSetting = "errors.deadletterqueue.set.by"
 )
 
 func letterTopicDenial(who caller, req kmsg.Request) kerrors.Code {
@@ -55,44 +57,59 @@ func (p permission) forLetters() permission {
 	return p
 }
 
-// withLetterSetters adds letterSetterSetting for each group whose dead letters the records change. It is removed
-// if they end the copying, or if who is a super user.
+// withLetterSetters makes a client the writer and the reader of the dead letters whose settings the records change.
 func withLetterSetters(records []recordschema.MetadataRecord, who *principal.Identity, super bool) []recordschema.MetadataRecord {
+	var setBy *string // a super user needs no rights
+	if !super {
+		setBy = new(who.Address.Addr().String() + " " + who.Principal.String())
+	}
+	return slices.Concat(records,
+		setterRecords(records, letterWriterSetting, setBy, letterTopicSetting),
+		setterRecords(records, letterReaderSetting, setBy, letterTopicSetting, letterCopySetting))
+}
+
+// setterRecords sets the setting called setter for each group in which the records change it, or one of those that
+// it answers for. It is removed if they turn one of those off.
+func setterRecords(records []recordschema.MetadataRecord, setter string, setBy *string, answersFor ...string) []recordschema.MetadataRecord {
 	ended := map[string]bool{} // by group
 	for _, r := range records {
 		c, ok := r.(*recordschema.ConfigRecord)
-		if !ok || image.ResourceType(c.ResourceType) != image.ResourceGroup {
+		if !ok || image.ResourceType(c.ResourceType) != image.ResourceGroup || c.Name != setter && !slices.Contains(answersFor, c.Name) {
 			continue
 		}
-		value, off := strings.TrimSpace(deref(c.Value)), false
-		switch c.Name {
-		case letterTopicSetting:
-			off = value == ""
-		case letterCopySetting:
-			off = value == "" || strings.EqualFold(value, "false")
-		case letterSetterSetting:
-		default:
-			continue
-		}
+		value := strings.TrimSpace(deref(c.Value))
+		off := c.Name != setter && value == "" || c.Name == letterCopySetting && strings.EqualFold(value, "false")
 		ended[c.ResourceName] = ended[c.ResourceName] || off
 	}
+	var out []recordschema.MetadataRecord
 	for _, group := range slices.Sorted(maps.Keys(ended)) {
-		setter := &recordschema.ConfigRecord{ResourceType: int8(image.ResourceGroup), ResourceName: group, Name: letterSetterSetting}
-		if !super && !ended[group] {
-			setter.Value = new(who.Address.Addr().String() + " " + who.Principal.String())
+		rec := &recordschema.ConfigRecord{ResourceType: int8(image.ResourceGroup), ResourceName: group, Name: setter}
+		if !ended[group] {
+			rec.Value = setBy
 		}
-		records = append(records, setter)
+		out = append(out, rec)
 	}
-	return records
+	return out
 }
 
-// MayCopyLetters reports whether the client that a value of errors.deadletterqueue.set.by names may read a topic.
-func (a *Authorizer) MayCopyLetters(setBy, topic string) bool {
-	if setBy == "" {
+// AllowsLetters reports whether the client that has set up dead letters may write them, or read what they copy.
+func (a *Authorizer) AllowsLetters(use sharefetch.LetterUse) bool {
+	if !a.Enforces() {
 		return true
 	}
-	host, name, _ := strings.Cut(setBy, " ")
+	// The client has named the dead-letter topic, and may never have heard of the other.
+	c := Check{Identity: &principal.Identity{}, Operation: acl.Read, Resource: acl.Topic.Named(use.About), Unnamed: true, Letters: &use}
+	if use.WriteTo != "" {
+		c.Operation, c.Resource, c.Unnamed = acl.Write, acl.Topic.Named(use.WriteTo), false
+	}
+	if use.SetBy == "" {
+		return a.decide(c, func(*acl.Policy, acl.Client, acl.Operation, acl.Resource) acl.Decision {
+			return acl.Decision{Reason: acl.SuperUser}
+		})
+	}
+	host, name, _ := strings.Cut(use.SetBy, " ")
 	addr, _ := netip.ParseAddr(host) // without one, only the entries for all hosts count
 	who, err := principal.Parse(name)
-	return err == nil && a.Allows(&principal.Identity{Principal: who, Address: netip.AddrPortFrom(addr, 0)}, acl.Read, acl.Topic.Named(topic))
+	c.Identity = &principal.Identity{Principal: who, Address: netip.AddrPortFrom(addr, 0)}
+	return err == nil && a.decide(c, (*acl.Policy).Decide)
 }

@@ -65,16 +65,11 @@ func (c *Controller) askToStop(core *controller.Core, in quorumcontroller.Input,
 
 // leaseChange writes a question about a lease for the audit log, and reports whether the request was one.
 // Renewals are left out, because there are two a second.
-func leaseChange(c Change, tell teller) bool {
-	req, ok := c.Asked.(*kmsg.ElectLeadersRequest)
-	if !ok {
-		return false
-	}
+func leaseChange(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse, tell teller) bool {
 	q, err := stopping.Get[stopping.Question](&req.UnknownTags)
 	if q == nil || err != nil || q.Check() != nil {
 		return false
 	}
-	resp := c.Answer.(*kmsg.ElectLeadersResponse)
 	if q.Action == stopping.Take || q.Action == stopping.Release || resp.ErrorCode != 0 {
 		outcome := ""
 		if a, _ := stopping.Get[stopping.Answer](&resp.UnknownTags); a != nil && (a.Problem != "" || !a.Verdict.Yes(q.Accept)) {

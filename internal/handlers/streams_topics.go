@@ -97,7 +97,9 @@ func (b *Broker) createForStreams(r *network.Request, group string, topics []kms
 			b.d.Logger.Warn("the internal topics of a streams group could not be created", "group", group, "reason", failure)
 		}
 	}
-	if who := b.door.caller(r); !who.mayEverywhere(acl.Create) {
+	who := b.door.caller(r)
+	who.unnamed = true // only the heartbeat that joins has the topology
+	if !who.mayEverywhere(acl.Create) {
 		var forbidden []string
 		for _, t := range topics {
 			if !who.may(acl.Create, acl.Topic.Named(t.Topic)) {

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ import (
 // Locks: mu guards the fields below it. A request that an ACL allows does not take it.
 type Watch struct {
 	log     *audit.Log // nil without one
+	routes  []route    // by key
 	started time.Time
 
 	observing atomic.Bool // written with mu
@@ -34,7 +36,9 @@ type Watch struct {
 }
 
 // NewWatch returns a Watch that enforces until Observe is called. log may be nil.
-func NewWatch(log *audit.Log) *Watch { return &Watch{log: log, started: time.Now()} }
+func NewWatch(log *audit.Log) *Watch {
+	return &Watch{log: log, routes: routesByKey(), started: time.Now()}
+}
 
 // nowMs is the age of the watch. It is never 0, and a change of the system's time does not affect it.
 func (w *Watch) nowMs() int64 { return time.Since(w.started).Milliseconds() + 1 }
@@ -64,7 +68,7 @@ func (w *Watch) Counts() (denied, observed int64, observing bool) {
 // would outlast the mode. ClusterAction makes a client a node, Alter on the cluster changes users, ACLs
 // and voters, AlterConfigs on it changes whom the listeners trust, and a token is a login.
 func observable(c *Check) bool {
-	if c.Binding || c.Decision.Reason == acl.NotLoaded {
+	if c.Decision.Reason == acl.NotLoaded {
 		return false
 	}
 	switch c.Resource.Type {
@@ -94,7 +98,7 @@ func (w *Watch) Decided(c Check) (observe bool) {
 	case observing && observable(&c):
 		w.remember(&c, denials.Observed)
 		w.auditFirst(&c, audit.Access, audit.OK)
-		if movesRecords(c.Request) {
+		if w.movesRecords(&c) {
 			w.auditFirst(&c, audit.Denial, audit.Observed)
 		} else {
 			w.audit(&c, audit.Denial, audit.Observed)
@@ -115,10 +119,10 @@ func (w *Watch) remember(c *Check, outcome denials.Outcome) {
 	}
 	e := denials.Entry{Key: denials.Key{
 		Principal: c.Identity.Principal, Host: c.Identity.Address.Addr(), Resource: c.Resource, Operation: c.Operation, Outcome: outcome,
-	}, API: -1}
+	}, API: -1, Revealing: c.Unnamed}
 	if r := c.Request; r != nil {
 		e.API, e.ClientID = r.Header.Key, r.Header.ClientID
-		e.Revealing = c.ByID || c.Resource.Type == acl.Topic && mayNameByID(r.Header.Key, r.Header.Version)
+		e.Revealing = c.Resource.Type == acl.Topic && (c.Unnamed || w.routeOf(r).names.hides(r.Header.Version))
 	}
 	now := w.nowMs()
 	w.mu.Lock()
@@ -127,18 +131,12 @@ func (w *Watch) remember(c *Check, outcome denials.Outcome) {
 	list.Add(e, now)
 }
 
-// mayNameByID reports whether a request can be denied a topic whose name the client has not sent, although
-// its handler does not say so.
-func mayNameByID(key, version int16) bool {
-	switch kmsg.Key(key) {
-	case kmsg.Produce, kmsg.Fetch:
-		return version >= 13
-	case kmsg.OffsetCommit, kmsg.OffsetFetch:
-		return version >= 10
-	case kmsg.DeleteTopics:
-		return version >= 6
+// routeOf returns the route of a request. The messages of voters have an empty one.
+func (w *Watch) routeOf(r *network.Request) *route {
+	if key := int(r.Header.Key); key < len(w.routes) {
+		return &w.routes[key]
 	}
-	return kmsg.Key(key) == kmsg.ConsumerGroupDescribe
+	return &route{}
 }
 
 // isProbe reports whether one of our commands asks about a name that nobody uses, to learn whether its user
@@ -147,18 +145,38 @@ func isProbe(c *Check) bool {
 	return c.Operation == acl.Describe && strings.HasPrefix(c.Resource.Name, types.ProbePrefix)
 }
 
-func movesRecords(r *network.Request) bool {
-	return r != nil && (r.Header.Key == int16(kmsg.Produce) || r.Header.Key == int16(kmsg.Fetch))
+// movesRecords reports whether a question comes again with each batch of records.
+func (w *Watch) movesRecords(c *Check) bool {
+	return c.Letters != nil || c.Request != nil && w.routeOf(c.Request).audit.access
 }
 
-// auditFirst writes an event for a Produce or a Fetch, once for each connection. It allocates nothing afterwards.
+// auditFirst writes an event about records that are read or written: once for each connection, or for each time that
+// a share partition is loaded. It allocates nothing afterwards.
 func (w *Watch) auditFirst(c *Check, kind audit.Kind, result string) {
-	if w.log == nil || !movesRecords(c.Request) || kind == audit.Access && c.Resource.Type != acl.Topic {
+	if !w.log.Wants(kind) || !w.movesRecords(c) || kind == audit.Access && !namesATopic(c) {
 		return
 	}
-	if w.log.First(c.Request.Conn, audit.Use{Kind: kind, Operation: c.Operation.String(), ResourceType: c.Resource.Type.String(), Resource: c.Resource.Name}) {
+	use := audit.Use{Kind: kind, Operation: c.Operation.String(), ResourceType: c.Resource.Type.String(), Resource: c.Resource.Name}
+	var conn audit.Connection
+	if c.Letters != nil {
+		conn = c.Letters.Partition
+		use.For = c.Letters.SetBy
+	} else {
+		conn = c.Request.Conn
+	}
+	if w.log.First(conn, use) {
 		w.audit(c, kind, result)
 	}
+}
+
+// namesATopic reports whether a question is about a topic that exists. Other names have no records, and a client with
+// a right on a prefix could fill the log with them. A dead-letter topic may be created right after the question.
+func namesATopic(c *Check) bool {
+	if c.Resource.Type != acl.Topic || c.Image == nil {
+		return false
+	}
+	_, exists := c.Image.Topics.ByName(c.Resource.Name)
+	return exists || c.Letters != nil
 }
 
 func (w *Watch) audit(c *Check, kind audit.Kind, result string) {
@@ -173,6 +191,12 @@ func (w *Watch) audit(c *Check, kind audit.Kind, result string) {
 		e.Detail = c.Decision.Entry.String()
 	default:
 		e.Detail = c.Decision.Reason.String()
+	}
+	if l := c.Letters; l != nil {
+		e.Detail = strings.TrimSuffix(fmt.Sprintf("dead letters of group %s about topic %s; %s", l.Group, l.About, e.Detail), "; ")
+		if l.SetBy == "" {
+			e.Principal = ""
+		}
 	}
 	w.log.Record(e)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/audit"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/principal"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -25,13 +24,13 @@ import (
 
 // Changed implements Watcher.
 func (w *Watch) Changed(c Change) {
-	if !w.log.Wants(audit.Change) {
-		return
+	if w.log.Wants(audit.Change) {
+		w.routes[c.Asked.Key()].audit.write(w, c)
 	}
-	if resp, ok := c.Answer.(*kmsg.OffsetCommitResponse); ok {
-		w.offsetsSet(c.Request, c.Asked.(*kmsg.OffsetCommitRequest), resp)
-		return
-	}
+}
+
+// writeChange writes a line for each part of a change that describe tells of.
+func (w *Watch) writeChange(c Change, describe func(teller)) {
 	asked, answer := reflect.ValueOf(c.Asked).Elem(), reflect.ValueOf(c.Answer).Elem()
 	if dry := asked.FieldByName("ValidateOnly"); dry.IsValid() && dry.Bool() {
 		return
@@ -42,20 +41,16 @@ func (w *Watch) Changed(c Change) {
 	}
 	e, told := eventOf(audit.Change, c.Request.Identity, c.Request), false
 	tell := func(res acl.Resource, errorCode int16, format string, args ...any) {
+		told = true
 		e.ResourceType, e.Resource, e.Result, e.Detail = res.Type.String(), res.Name, audit.OK, fmt.Sprintf(format, args...)
 		if failure := kerrors.Code(cmp.Or(errorCode, whole)); failure != kerrors.None {
 			e.Result = failure.Name()
 		}
 		w.log.Record(e)
-		told = true
 	}
-	if leaseChange(c, tell) {
-		return
-	}
-	for _, describe := range []func(Change, teller){topicChanges, partitionChanges, groupChanges, settingChanges, accessChanges, tokenChanges, clusterChanges} {
-		describe(c, tell)
-	}
-	if !told {
+	describe(tell)
+	// A request that names nothing needs no permission, so its success must not pass for a change.
+	if !told && whole != 0 {
 		tell(acl.TheCluster, 0, "")
 	}
 }
@@ -63,7 +58,8 @@ func (w *Watch) Changed(c Change) {
 // offsetsSet writes a commit from outside the group. A reset looks the same as the steady commits of a consumer
 // that chooses its partitions itself, so a connection gets one line for each partition and result. The console
 // keeps its connections, and commits nothing but resets.
-func (w *Watch) offsetsSet(r *network.Request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
+func (w *Watch) offsetsSet(c Change) {
+	r, req, resp := c.Request, c.Asked.(*kmsg.OffsetCommitRequest), c.Answer.(*kmsg.OffsetCommitResponse)
 	codes := map[types.TopicPartition]int16{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -100,105 +96,115 @@ func codesBy[T any, K comparable](entries []T, of func(*T) (K, int16)) map[K]int
 	return codes
 }
 
-func topicChanges(c Change, tell teller) {
-	switch resp := c.Answer.(type) {
-	case *kmsg.CreateTopicsResponse:
-		codes := codesBy(resp.Topics, func(t *kmsg.CreateTopicsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
-		for _, t := range c.Asked.(*kmsg.CreateTopicsRequest).Topics {
-			var settings strings.Builder
-			for _, s := range t.Configs {
-				settings.WriteString(", " + shownSetting(kmsg.ConfigResourceTypeTopic, s.Name, s.Value))
-			}
-			tell(acl.Topic.Named(t.Topic), codes[t.Topic], "partitions %d, replicas %d%s", t.NumPartitions, t.ReplicationFactor, &settings)
+func tellCreateTopics(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse, tell teller) {
+	codes := codesBy(resp.Topics, func(t *kmsg.CreateTopicsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
+	for _, t := range req.Topics {
+		var settings strings.Builder
+		for _, s := range t.Configs {
+			settings.WriteString(", " + shownSetting(kmsg.ConfigResourceTypeTopic, s.Name, s.Value))
 		}
-	case *kmsg.CreatePartitionsResponse:
-		codes := codesBy(resp.Topics, func(t *kmsg.CreatePartitionsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
-		for _, t := range c.Asked.(*kmsg.CreatePartitionsRequest).Topics {
-			tell(acl.Topic.Named(t.Topic), codes[t.Topic], "partitions %d", t.Count)
-		}
-	case *kmsg.DeleteTopicsResponse:
-		for _, t := range resp.Topics {
-			tell(acl.Topic.Named(deref(t.Topic)), t.ErrorCode, "id %s", types.UUID(t.TopicID))
+		tell(acl.Topic.Named(t.Topic), codes[t.Topic], "partitions %d, replicas %d%s", t.NumPartitions, t.ReplicationFactor, &settings)
+	}
+}
+
+func tellCreatePartitions(req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse, tell teller) {
+	codes := codesBy(resp.Topics, func(t *kmsg.CreatePartitionsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
+	for _, t := range req.Topics {
+		tell(acl.Topic.Named(t.Topic), codes[t.Topic], "partitions %d", t.Count)
+	}
+}
+
+func tellDeleteTopics(_ *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse, tell teller) {
+	for _, t := range resp.Topics {
+		tell(acl.Topic.Named(deref(t.Topic)), t.ErrorCode, "id %s", types.UUID(t.TopicID))
+	}
+}
+
+func tellDeleteRecords(_ *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse, tell teller) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			tell(acl.Topic.Named(t.Topic), p.ErrorCode, "partition %d starts at %d", p.Partition, p.LowWatermark)
 		}
 	}
 }
 
-func partitionChanges(c Change, tell teller) {
-	switch resp := c.Answer.(type) {
-	case *kmsg.DeleteRecordsResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				tell(acl.Topic.Named(t.Topic), p.ErrorCode, "partition %d starts at %d", p.Partition, p.LowWatermark)
-			}
+func tellElectLeaders(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse, tell teller) {
+	if leaseChange(req, resp, tell) {
+		return
+	}
+	kind := map[int8]string{0: "preferred", 1: "unclean"}[req.ElectionType]
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			tell(acl.Topic.Named(t.Topic), p.ErrorCode, "%s election in partition %d", kind, p.Partition)
 		}
-	case *kmsg.ElectLeadersResponse:
-		kind := map[int8]string{0: "preferred", 1: "unclean"}[c.Asked.(*kmsg.ElectLeadersRequest).ElectionType]
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				tell(acl.Topic.Named(t.Topic), p.ErrorCode, "%s election in partition %d", kind, p.Partition)
-			}
+	}
+}
+
+func tellReassignments(req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.AlterPartitionAssignmentsResponse, tell teller) {
+	codes := map[types.TopicPartition]int16{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			codes[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode
 		}
-	case *kmsg.AlterPartitionAssignmentsResponse:
-		codes := map[types.TopicPartition]int16{}
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				codes[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode
-			}
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			tell(acl.Topic.Named(t.Topic), codes[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}], "partition %d to %v", p.Partition, p.Replicas)
 		}
-		for _, t := range c.Asked.(*kmsg.AlterPartitionAssignmentsRequest).Topics {
-			for _, p := range t.Partitions {
-				tell(acl.Topic.Named(t.Topic), codes[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}], "partition %d to %v", p.Partition, p.Replicas)
-			}
+	}
+}
+
+func tellAlterReplicaLogDirs(_ *kmsg.AlterReplicaLogDirsRequest, resp *kmsg.AlterReplicaLogDirsResponse, tell teller) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			tell(acl.Topic.Named(t.Topic), p.ErrorCode, "partition %d", p.Partition)
 		}
-	case *kmsg.AlterReplicaLogDirsResponse:
-		for _, t := range resp.Topics {
+	}
+}
+
+func tellWriteTxnMarkers(_ *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse, tell teller) {
+	for _, m := range resp.Markers {
+		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
-				tell(acl.Topic.Named(t.Topic), p.ErrorCode, "partition %d", p.Partition)
-			}
-		}
-	case *kmsg.WriteTxnMarkersResponse:
-		for _, m := range resp.Markers {
-			for _, t := range m.Topics {
-				for _, p := range t.Partitions {
-					tell(acl.Topic.Named(t.Topic), p.ErrorCode, "end the transaction of producer %d in partition %d", m.ProducerID, p.Partition)
-				}
+				tell(acl.Topic.Named(t.Topic), p.ErrorCode, "end the transaction of producer %d in partition %d", m.ProducerID, p.Partition)
 			}
 		}
 	}
 }
 
-func groupChanges(c Change, tell teller) {
-	switch resp := c.Answer.(type) {
-	case *kmsg.DeleteGroupsResponse:
-		for _, g := range resp.Groups {
-			tell(acl.Group.Named(g.Group), g.ErrorCode, "")
+func tellDeleteGroups(_ *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse, tell teller) {
+	for _, g := range resp.Groups {
+		tell(acl.Group.Named(g.Group), g.ErrorCode, "")
+	}
+}
+
+func tellOffsetDelete(req *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDeleteResponse, tell teller) {
+	group := acl.Group.Named(req.Group)
+	if len(resp.Topics) == 0 {
+		tell(group, 0, "")
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			tell(group, p.ErrorCode, "topic %s, partition %d", t.Topic, p.Partition)
 		}
-	case *kmsg.OffsetDeleteResponse:
-		group := acl.Group.Named(c.Asked.(*kmsg.OffsetDeleteRequest).Group)
-		if len(resp.Topics) == 0 {
-			tell(group, 0, "")
-		}
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				tell(group, p.ErrorCode, "topic %s, partition %d", t.Topic, p.Partition)
+	}
+}
+
+func tellDeleteShareOffsets(req *kmsg.DeleteShareGroupOffsetsRequest, resp *kmsg.DeleteShareGroupOffsetsResponse, tell teller) {
+	codes := codesBy(resp.Topics, func(t *kmsg.DeleteShareGroupOffsetsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
+	for _, t := range req.Topics {
+		tell(acl.Group.Named(req.GroupID), codes[t.Topic], "topic %s", t.Topic)
+	}
+}
+
+func tellAlterShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse, tell teller) {
+	for i, t := range req.Topics {
+		for j, p := range t.Partitions {
+			var errorCode int16
+			if len(resp.Topics) > 0 { // in the order of the request, unless that has failed as a whole
+				errorCode = resp.Topics[i].Partitions[j].ErrorCode
 			}
-		}
-	case *kmsg.DeleteShareGroupOffsetsResponse:
-		req := c.Asked.(*kmsg.DeleteShareGroupOffsetsRequest)
-		codes := codesBy(resp.Topics, func(t *kmsg.DeleteShareGroupOffsetsResponseTopic) (string, int16) { return t.Topic, t.ErrorCode })
-		for _, t := range req.Topics {
-			tell(acl.Group.Named(req.GroupID), codes[t.Topic], "topic %s", t.Topic)
-		}
-	case *kmsg.AlterShareGroupOffsetsResponse:
-		req := c.Asked.(*kmsg.AlterShareGroupOffsetsRequest)
-		for i, t := range req.Topics {
-			for j, p := range t.Partitions {
-				var errorCode int16
-				if len(resp.Topics) > 0 { // in the order of the request, unless that has failed as a whole
-					errorCode = resp.Topics[i].Partitions[j].ErrorCode
-				}
-				tell(acl.Group.Named(req.GroupID), errorCode, "topic %s, partition %d to offset %d", t.Topic, p.Partition, p.StartOffset)
-			}
+			tell(acl.Group.Named(req.GroupID), errorCode, "topic %s, partition %d to offset %d", t.Topic, p.Partition, p.StartOffset)
 		}
 	}
 }
@@ -212,75 +218,76 @@ func shownSetting(kind kmsg.ConfigResourceType, name string, value *string) stri
 	return name + "=" + deref(value)
 }
 
-func settingChanges(c Change, tell teller) {
-	one := func(key resourceKey, codes map[resourceKey]int16, words []string) {
-		owner := ""
-		if key.kind == kmsg.ConfigResourceTypeBroker {
-			owner = "broker " + cmp.Or(key.name, "defaults") + ": "
-		}
-		tell(configOwner(key.kind, key.name), codes[key], "%s%s", owner, strings.Join(words, ", "))
+func tellSettings(tell teller, key resourceKey, codes map[resourceKey]int16, words []string) {
+	owner := ""
+	if key.kind == kmsg.ConfigResourceTypeBroker {
+		owner = "broker " + cmp.Or(key.name, "defaults") + ": "
 	}
-	switch resp := c.Answer.(type) {
-	case *kmsg.AlterConfigsResponse:
-		codes := codesBy(resp.Resources, func(r *kmsg.AlterConfigsResponseResource) (resourceKey, int16) {
-			return resourceKey{r.ResourceType, r.ResourceName}, r.ErrorCode
-		})
-		for _, r := range c.Asked.(*kmsg.AlterConfigsRequest).Resources {
-			words := []string{"remove all"}
-			for _, s := range r.Configs {
-				words = append(words, "set "+shownSetting(r.ResourceType, s.Name, s.Value))
-			}
-			one(resourceKey{r.ResourceType, r.ResourceName}, codes, words)
+	tell(configOwner(key.kind, key.name), codes[key], "%s%s", owner, strings.Join(words, ", "))
+}
+
+func tellAlterConfigs(req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse, tell teller) {
+	codes := codesBy(resp.Resources, func(r *kmsg.AlterConfigsResponseResource) (resourceKey, int16) {
+		return resourceKey{r.ResourceType, r.ResourceName}, r.ErrorCode
+	})
+	for _, r := range req.Resources {
+		words := []string{"remove all"}
+		for _, s := range r.Configs {
+			words = append(words, "set "+shownSetting(r.ResourceType, s.Name, s.Value))
 		}
-	case *kmsg.IncrementalAlterConfigsResponse:
-		codes := codesBy(resp.Resources, func(r *kmsg.IncrementalAlterConfigsResponseResource) (resourceKey, int16) {
-			return resourceKey{r.ResourceType, r.ResourceName}, r.ErrorCode
-		})
-		for _, r := range c.Asked.(*kmsg.IncrementalAlterConfigsRequest).Resources {
-			// One line for each setting, so that a long value cannot push another out of the detail.
-			for _, s := range r.Configs {
-				word := strings.ToLower(s.Op.String()) + " " + shownSetting(r.ResourceType, s.Name, s.Value)
-				if s.Op == kmsg.IncrementalAlterConfigOpDelete {
-					word = "remove " + s.Name
-				}
-				one(resourceKey{r.ResourceType, r.ResourceName}, codes, []string{word})
+		tellSettings(tell, resourceKey{r.ResourceType, r.ResourceName}, codes, words)
+	}
+}
+
+func tellIncrementalConfigs(req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse, tell teller) {
+	codes := codesBy(resp.Resources, func(r *kmsg.IncrementalAlterConfigsResponseResource) (resourceKey, int16) {
+		return resourceKey{r.ResourceType, r.ResourceName}, r.ErrorCode
+	})
+	for _, r := range req.Resources {
+		// One line for each setting, so that a long value cannot push another out of the detail.
+		for _, s := range r.Configs {
+			word := strings.ToLower(s.Op.String()) + " " + shownSetting(r.ResourceType, s.Name, s.Value)
+			if s.Op == kmsg.IncrementalAlterConfigOpDelete {
+				word = "remove " + s.Name
 			}
+			tellSettings(tell, resourceKey{r.ResourceType, r.ResourceName}, codes, []string{word})
 		}
 	}
 }
 
-func accessChanges(c Change, tell teller) {
-	switch resp := c.Answer.(type) {
-	case *kmsg.CreateACLsResponse:
-		for i, a := range c.Asked.(*kmsg.CreateACLsRequest).Creations[:len(resp.Results)] {
+func tellCreateACLs(req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse, tell teller) {
+	for i, a := range req.Creations[:len(resp.Results)] {
+		e := acl.Entry{
+			Type: acl.ResourceType(a.ResourceType), Name: a.ResourceName, Pattern: acl.Pattern(a.ResourcePatternType),
+			Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
+		}
+		tell(e.Type.Named(e.Name), resp.Results[i].ErrorCode, "%s", e)
+	}
+}
+
+func tellDeleteACLs(_ *kmsg.DeleteACLsRequest, resp *kmsg.DeleteACLsResponse, tell teller) {
+	for _, result := range resp.Results {
+		if len(result.MatchingACLs) == 0 {
+			tell(acl.TheCluster, result.ErrorCode, "no ACL is removed")
+		}
+		for _, a := range result.MatchingACLs {
 			e := acl.Entry{
 				Type: acl.ResourceType(a.ResourceType), Name: a.ResourceName, Pattern: acl.Pattern(a.ResourcePatternType),
 				Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
 			}
-			tell(e.Type.Named(e.Name), resp.Results[i].ErrorCode, "%s", e)
+			tell(e.Type.Named(e.Name), cmp.Or(a.ErrorCode, result.ErrorCode), "%s", e)
 		}
-	case *kmsg.DeleteACLsResponse:
-		for _, result := range resp.Results {
-			if len(result.MatchingACLs) == 0 {
-				tell(acl.TheCluster, result.ErrorCode, "no ACL is removed")
-			}
-			for _, a := range result.MatchingACLs {
-				e := acl.Entry{
-					Type: acl.ResourceType(a.ResourceType), Name: a.ResourceName, Pattern: acl.Pattern(a.ResourcePatternType),
-					Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
-				}
-				tell(e.Type.Named(e.Name), cmp.Or(a.ErrorCode, result.ErrorCode), "%s", e)
-			}
-		}
-	case *kmsg.AlterUserSCRAMCredentialsResponse:
-		req, names := c.Asked.(*kmsg.AlterUserSCRAMCredentialsRequest), map[int8]string{1: principal.Scram256, 2: principal.Scram512}
-		codes := codesBy(resp.Results, func(r *kmsg.AlterUserSCRAMCredentialsResponseResult) (string, int16) { return r.User, r.ErrorCode })
-		for _, u := range req.Upsertions {
-			tell(acl.User.Named(u.Name), codes[u.Name], "set the password for %s", names[u.Mechanism])
-		}
-		for _, d := range req.Deletions {
-			tell(acl.User.Named(d.Name), codes[d.Name], "delete the password for %s", names[d.Mechanism])
-		}
+	}
+}
+
+func tellAlterUsers(req *kmsg.AlterUserSCRAMCredentialsRequest, resp *kmsg.AlterUserSCRAMCredentialsResponse, tell teller) {
+	names := map[int8]string{1: principal.Scram256, 2: principal.Scram512}
+	codes := codesBy(resp.Results, func(r *kmsg.AlterUserSCRAMCredentialsResponseResult) (string, int16) { return r.User, r.ErrorCode })
+	for _, u := range req.Upsertions {
+		tell(acl.User.Named(u.Name), codes[u.Name], "set the password for %s", names[u.Mechanism])
+	}
+	for _, d := range req.Deletions {
+		tell(acl.User.Named(d.Name), codes[d.Name], "delete the password for %s", names[d.Mechanism])
 	}
 }
 
@@ -290,56 +297,62 @@ func fingerprint(hmac []byte) string {
 	return fmt.Sprintf("fingerprint %x", sum[:8])
 }
 
-func tokenChanges(c Change, tell teller) {
-	switch resp := c.Answer.(type) {
-	case *kmsg.CreateDelegationTokenResponse:
-		tell(acl.DelegationToken.Named(resp.TokenID), 0, "owner %s:%s, %s", resp.PrincipalType, resp.PrincipalName, fingerprint(resp.HMAC))
-	case *kmsg.RenewDelegationTokenResponse:
-		tell(acl.DelegationToken.Named(""), 0, "%s, expires at %d", fingerprint(c.Asked.(*kmsg.RenewDelegationTokenRequest).HMAC), resp.ExpiryTimestamp)
-	case *kmsg.ExpireDelegationTokenResponse:
-		tell(acl.DelegationToken.Named(""), 0, "%s, expires at %d", fingerprint(c.Asked.(*kmsg.ExpireDelegationTokenRequest).HMAC), resp.ExpiryTimestamp)
+func tellCreateToken(_ *kmsg.CreateDelegationTokenRequest, resp *kmsg.CreateDelegationTokenResponse, tell teller) {
+	tell(acl.DelegationToken.Named(resp.TokenID), 0, "owner %s:%s, %s", resp.PrincipalType, resp.PrincipalName, fingerprint(resp.HMAC))
+}
+
+func tellRenewToken(req *kmsg.RenewDelegationTokenRequest, resp *kmsg.RenewDelegationTokenResponse, tell teller) {
+	tell(acl.DelegationToken.Named(""), 0, "%s, expires at %d", fingerprint(req.HMAC), resp.ExpiryTimestamp)
+}
+
+func tellExpireToken(req *kmsg.ExpireDelegationTokenRequest, resp *kmsg.ExpireDelegationTokenResponse, tell teller) {
+	tell(acl.DelegationToken.Named(""), 0, "%s, expires at %d", fingerprint(req.HMAC), resp.ExpiryTimestamp)
+}
+
+func tellAlterClientQuotas(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse, tell teller) {
+	entity := func(kind string, name *string) string { return kind + "=" + cmp.Or(deref(name), "(default)") + " " }
+	codes := codesBy(resp.Entries, func(e *kmsg.AlterClientQuotasResponseEntry) (string, int16) {
+		var parts []string
+		for _, part := range e.Entity {
+			parts = append(parts, entity(part.Type, part.Name))
+		}
+		return strings.Join(slices.Sorted(slices.Values(parts)), ""), e.ErrorCode
+	})
+	for _, e := range req.Entries {
+		var parts []string
+		for _, part := range e.Entity {
+			parts = append(parts, entity(part.Type, part.Name))
+		}
+		who := strings.Join(slices.Sorted(slices.Values(parts)), "")
+		for _, op := range e.Ops {
+			if op.Remove {
+				tell(acl.TheCluster, codes[who], "%sremove %s", who, op.Key)
+			} else {
+				tell(acl.TheCluster, codes[who], "%sset %s=%g", who, op.Key, op.Value)
+			}
+		}
 	}
 }
 
-func clusterChanges(c Change, tell teller) {
-	switch resp := c.Answer.(type) {
-	case *kmsg.AlterClientQuotasResponse:
-		entity := func(kind string, name *string) string { return kind + "=" + cmp.Or(deref(name), "(default)") + " " }
-		codes := codesBy(resp.Entries, func(e *kmsg.AlterClientQuotasResponseEntry) (string, int16) {
-			var parts []string
-			for _, part := range e.Entity {
-				parts = append(parts, entity(part.Type, part.Name))
-			}
-			return strings.Join(slices.Sorted(slices.Values(parts)), ""), e.ErrorCode
-		})
-		for _, e := range c.Asked.(*kmsg.AlterClientQuotasRequest).Entries {
-			var parts []string
-			for _, part := range e.Entity {
-				parts = append(parts, entity(part.Type, part.Name))
-			}
-			who := strings.Join(slices.Sorted(slices.Values(parts)), "")
-			for _, op := range e.Ops {
-				if op.Remove {
-					tell(acl.TheCluster, codes[who], "%sremove %s", who, op.Key)
-				} else {
-					tell(acl.TheCluster, codes[who], "%sset %s=%g", who, op.Key, op.Value)
-				}
-			}
-		}
-	case *kmsg.UpdateFeaturesResponse:
-		codes := codesBy(resp.Results, func(r *kmsg.UpdateFeaturesResponseResult) (string, int16) { return r.Feature, r.ErrorCode })
-		for _, f := range c.Asked.(*kmsg.UpdateFeaturesRequest).FeatureUpdates {
-			tell(acl.TheCluster, codes[f.Feature], "%s to level %d", f.Feature, f.MaxVersionLevel)
-		}
-	case *kmsg.AddRaftVoterResponse:
-		req := c.Asked.(*kmsg.AddRaftVoterRequest)
-		tell(acl.TheCluster, 0, "voter %d, directory %s", req.VoterID, types.UUID(req.VoterDirectoryID))
-	case *kmsg.RemoveRaftVoterResponse:
-		req := c.Asked.(*kmsg.RemoveRaftVoterRequest)
-		tell(acl.TheCluster, 0, "voter %d, directory %s", req.VoterID, types.UUID(req.VoterDirectoryID))
-	case *kmsg.UnregisterBrokerResponse:
-		tell(acl.TheCluster, 0, "broker %d", c.Asked.(*kmsg.UnregisterBrokerRequest).BrokerID)
-	case *kmsg.UnregisterControllerResponse:
-		tell(acl.TheCluster, 0, "controller %d", c.Asked.(*kmsg.UnregisterControllerRequest).ControllerID)
+func tellUpdateFeatures(req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeaturesResponse, tell teller) {
+	codes := codesBy(resp.Results, func(r *kmsg.UpdateFeaturesResponseResult) (string, int16) { return r.Feature, r.ErrorCode })
+	for _, f := range req.FeatureUpdates {
+		tell(acl.TheCluster, codes[f.Feature], "%s to level %d", f.Feature, f.MaxVersionLevel)
 	}
+}
+
+func tellAddVoter(req *kmsg.AddRaftVoterRequest, _ *kmsg.AddRaftVoterResponse, tell teller) {
+	tell(acl.TheCluster, 0, "voter %d, directory %s", req.VoterID, types.UUID(req.VoterDirectoryID))
+}
+
+func tellRemoveVoter(req *kmsg.RemoveRaftVoterRequest, _ *kmsg.RemoveRaftVoterResponse, tell teller) {
+	tell(acl.TheCluster, 0, "voter %d, directory %s", req.VoterID, types.UUID(req.VoterDirectoryID))
+}
+
+func tellUnregisterBroker(req *kmsg.UnregisterBrokerRequest, _ *kmsg.UnregisterBrokerResponse, tell teller) {
+	tell(acl.TheCluster, 0, "broker %d", req.BrokerID)
+}
+
+func tellUnregisterController(req *kmsg.UnregisterControllerRequest, _ *kmsg.UnregisterControllerResponse, tell teller) {
+	tell(acl.TheCluster, 0, "controller %d", req.ControllerID)
 }

@@ -36,7 +36,7 @@ func (b *brokerRole) openShares() {
 	s.queues = sharefetch.New(sharefetch.Options{
 		Node: b.cfg.Node, MaxSessions: b.cfg.Requests.MaxShareSessions, Replicas: b.replicas, Store: s.state, Image: im,
 		NewestImage:       b.newestImage,
-		CreateLetterTopic: s.ensureTopic, MayCopy: b.authorizer.MayCopyLetters, Send: b.brokers.Try, Logger: b.log,
+		CreateLetterTopic: s.ensureTopic, AllowsLetters: b.authorizer.AllowsLetters, Send: b.brokers.Try, Logger: b.log,
 	})
 	b.onStop(stopServices, infallible(s.queues.Close))
 }

@@ -71,7 +71,7 @@ func (q *queue) draft(s *settings, letters []sharepartition.Letter, maxBytes int
 	if !s.copyLetters {
 		return drafts, nil
 	}
-	if !q.m.opts.MayCopy(s.lettersSetBy, q.topic) {
+	if !q.allowsLetters(s.letterReader, "") {
 		for i := range drafts {
 			q.omit(&drafts[i], omittedForbidden)
 		}

@@ -32,6 +32,26 @@ var causes = map[types.LossReason]string{
 	types.LossRejected: "Offset rejected by client.", types.LossExhausted: "Offset delivery count exceeded the threshold.",
 }
 
+// errLettersForbidden does not name the client, since whoever may describe the group is shown it.
+var errLettersForbidden = errors.New("the client in the group's errors.deadletterqueue.topic.set.by may not write to that topic; " +
+	"allow it, or set the topic's name anew as another user")
+
+// LetterUse is what the dead letters of a share partition do in the name of the client that has set them up.
+type LetterUse struct {
+	// SetBy is the address and the principal of that client, or "" if it needs no rights.
+	SetBy string
+	// About is the topic whose records Group has given up.
+	Group, About string
+	// WriteTo is the dead-letter topic. Without it, the question is whether records may be copied out of About.
+	WriteTo string
+	// Partition stands for the share partition, and is done when this broker drops it.
+	Partition interface{ Done() <-chan struct{} }
+}
+
+func (q *queue) allowsLetters(setBy, writeTo string) bool {
+	return q.m.opts.AllowsLetters(LetterUse{SetBy: setBy, Group: q.key.Group, About: q.topic, WriteTo: writeTo, Partition: q.life})
+}
+
 // sendLetters writes the letters with acks=all, however long that takes. A failed attempt may have been
 // stored, so a letter can be there twice.
 func (q *queue) sendLetters(letters []sharepartition.Letter) {
@@ -64,6 +84,9 @@ func (q *queue) sendLetters(letters []sharepartition.Letter) {
 // sendSome writes the first letters. It returns the offset below which all are written, also with an error.
 func (q *queue) sendSome(s *settings, letters []sharepartition.Letter) (next int64, err error) {
 	next = letters[0].First
+	if !q.allowsLetters(s.letterWriter, s.letterTopic) {
+		return next, errLettersForbidden
+	}
 	topic, maxBytes, err := q.m.letterTopic(q.life, s)
 	if err != nil {
 		return next, err

@@ -37,8 +37,8 @@ type Options struct {
 	NewestImage func(ctx context.Context) (*image.Image, error)
 	// CreateLetterTopic creates a dead-letter topic, and waits a moment for it.
 	CreateLetterTopic func(ctx context.Context, name string)
-	// MayCopy reports whether the client in a group's errors.deadletterqueue.set.by may read a topic.
-	MayCopy func(setBy, topic string) bool
+	// AllowsLetters asks the authorizer before dead letters are written.
+	AllowsLetters func(LetterUse) bool
 	// Send makes one attempt to get an answer from another broker, within a limited time.
 	Send   func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 	Logger *slog.Logger

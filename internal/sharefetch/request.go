@@ -21,6 +21,8 @@ type Request struct {
 	Group  string
 	Holder sharepartition.Holder
 	Epoch  int32
+	// Owner is the name of the client, or its address if it has not logged in. Owners share the sessions evenly.
+	Owner string
 	// Gone is closed when the connection has ended.
 	Gone <-chan struct{}
 	// Add and Forget change the partitions of the session.

@@ -12,6 +12,7 @@ type sessionKey struct{ group, member string }
 type session struct {
 	key    sessionKey
 	serial int64 // see Manager.opened
+	client sessionClient
 	holder *sharepartition.Holder
 	core   *sharepartition.Session
 	// queues are all that the member may hold records of. Each counts the session as a user.
@@ -58,11 +59,16 @@ func (m *Manager) enter(r *request, in *Request) (before *request, err error) {
 // open begins a session. It takes over what an earlier one of the member holds. The caller holds m.mu.
 func (m *Manager) open(key sessionKey, in *Request) (*session, error) {
 	old := m.sessions[key]
+	client := sessionClient{in.Owner, in.Gone}
 	if old == nil && len(m.sessions) >= m.opts.MaxSessions {
-		return nil, kerrors.New(kerrors.ShareSessionLimitReached, "this broker has %d share sessions (group.share.max.share.sessions)", len(m.sessions))
+		victim := displaced(m.sessions, client)
+		if victim == nil {
+			return nil, kerrors.New(kerrors.ShareSessionLimitReached, "this broker has %d share sessions (group.share.max.share.sessions)", len(m.sessions))
+		}
+		m.work.Go(m.remove(victim))
 	}
 	s := &session{
-		key: key, serial: m.opened.Add(1), holder: new(in.Holder), core: sharepartition.NewSession(),
+		key: key, serial: m.opened.Add(1), client: client, holder: new(in.Holder), core: sharepartition.NewSession(),
 		queues: map[types.PartitionKey]*queue{}, ended: make(chan struct{}),
 	}
 	if old != nil {
@@ -90,14 +96,22 @@ func (m *Manager) end(s *session) {
 		m.mu.Unlock()
 		return
 	}
+	release := m.remove(s)
+	m.mu.Unlock()
+	release()
+}
+
+// remove takes a session out of the table. The caller holds m.mu, and must call release without it.
+func (m *Manager) remove(s *session) (release func()) {
 	delete(m.sessions, s.key)
 	close(s.ended)
 	queues, last := s.queues, s.last
 	s.queues = nil
-	m.mu.Unlock()
-	last.stopFetching() // first, or it could acquire after the release
-	for _, q := range queues {
-		q.leave(s.key.member)
+	return func() {
+		last.stopFetching() // first, or it could acquire after the release
+		for _, q := range queues {
+			q.leave(s.key.member)
+		}
 	}
 }
 

@@ -18,8 +18,8 @@ type settings struct {
 	reset       string
 	letterTopic string
 	copyLetters bool
-	// lettersSetBy is errors.deadletterqueue.set.by.
-	lettersSetBy string
+	// letterReader is errors.deadletterqueue.set.by, and letterWriter errors.deadletterqueue.topic.set.by.
+	letterReader, letterWriter string
 }
 
 func (m *Manager) settingsOf(im *image.Image, group string) *settings {
@@ -27,7 +27,8 @@ func (m *Manager) settingsOf(im *image.Image, group string) *settings {
 	return &settings{
 		im: im, readCommitted: strings.TrimSpace(r.String("share.isolation.level")) == "read_committed",
 		reset: strings.TrimSpace(r.String("share.auto.offset.reset")), copyLetters: r.Bool("errors.deadletterqueue.copy.record.enable"),
-		letterTopic: strings.TrimSpace(r.String("errors.deadletterqueue.topic.name")), lettersSetBy: r.String("errors.deadletterqueue.set.by"),
+		letterTopic:  strings.TrimSpace(r.String("errors.deadletterqueue.topic.name")),
+		letterReader: r.String("errors.deadletterqueue.set.by"), letterWriter: r.String("errors.deadletterqueue.topic.set.by"),
 		queue: sharepartition.Config{
 			LockMs: r.Long("share.record.lock.duration.ms"), DeliveryLimit: int16(r.Long("share.delivery.count.limit")),
 			MaxLocks: r.Long("share.partition.max.record.locks"), BackoffMs: r.Long("share.redelivery.backoff.ms"),

@@ -47,7 +47,7 @@ func (s *scene) deadLetters(t *testing.T) {
 		t.Fatal("no record comes")
 		return nil
 	}
-	letter := func() string {
+	reject := func() {
 		if err := s.Root().ProduceSync(ctx, &kgo.Record{Topic: topic, Key: []byte("k"), Value: []byte("secret")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -55,14 +55,31 @@ func (s *scene) deadLetters(t *testing.T) {
 		if err := worker.FlushAcks(ctx); err != nil {
 			t.Fatal(err)
 		}
+	}
+	letter := func() string {
 		r := next(reader)
 		return fmt.Sprintf("%s=%s %s", r.Key, r.Value, r.Headers[len(r.Headers)-1].Key)
 	}
+	reject()
 	if got := letter(); got != "= "+types.DeadLetterOmitted {
 		t.Errorf("without Read the letter has %q", got)
 	}
 	s.Grant(entry("copier", acl.Allow, acl.Read, acl.Topic, topic))
+	reject()
 	if got := letter(); got != "k=secret __dlq.errors.message" {
 		t.Errorf("with Read the letter has %q", got)
+	}
+
+	// Without Write the letter waits, also if the user tries to leave its group without a writer.
+	s.revoke(entry("copier", acl.Allow, acl.Write, acl.Topic, letters))
+	set("errors.deadletterqueue.topic.set.by", "", kerrors.None)
+	reject()
+	ends, err := s.Admin().ListEndOffsets(ctx, letters)
+	if end, _ := ends.Lookup(letters, 0); err != nil || end.Offset != 2 {
+		t.Errorf("without Write there are %d letters: %v", end.Offset, err)
+	}
+	s.Grant(entry("copier", acl.Allow, acl.Write, acl.Topic, letters))
+	if got := letter(); got != "k=secret __dlq.errors.message" {
+		t.Errorf("the letter that has waited has %q", got)
 	}
 }

@@ -43,7 +43,7 @@ func TestTraps(t *testing.T) {
 	t.Run("readers are shown with Read or with Describe on the cluster", s.readers)
 	t.Run("the clients that push metrics are shown with Describe on the cluster", s.pushingClients)
 	t.Run("only a broker's marker keeps its tagged fields", s.markerFields)
-	t.Run("a dead letter copies only what its group's administrator may read", s.deadLetters)
+	t.Run("a dead letter needs the Write and the Read of its group's administrator", s.deadLetters)
 	t.Run("raft's messages need ClusterAction", s.raft)
 }
 
