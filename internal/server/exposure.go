@@ -49,6 +49,24 @@ func (s *base) exposedBy(listeners []exposure.Listener) string {
 	return open + ", and may then do what the ACLs allow User:ANONYMOUS"
 }
 
+// exposedLocally returns a sentence for the operator if a node demands a login, and yet lets every program on its
+// machine do everything without one. Otherwise it returns "".
+func (s *base) exposedLocally() string {
+	var names []string
+	secured := false
+	for _, l := range s.listenersDemand() {
+		secured = secured || l.Login
+		if l.Local && !l.Login {
+			names = append(names, l.Name)
+		}
+	}
+	if !secured || len(names) == 0 || !s.authorizer.IsSuperUser(principal.Anonymous) && !s.cfg.Authorizer.AllowIfNoACL {
+		return ""
+	}
+	return "each program on this machine can connect without a login to " + strings.Join(names, " and ") +
+		", and add a user there; docs/security.md shows how to secure all listeners"
+}
+
 // exposure answers "tidemark security" about this node, or asks a controller, which clients cannot reach.
 func (s *base) exposure(ctx context.Context, node int32) exposure.Report {
 	if node == s.cfg.NodeID {

@@ -48,6 +48,7 @@ func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protect
 		SendBufferBytes:    n.SocketSendBufferBytes, ReceiveBufferBytes: n.SocketReceiveBufferBytes,
 		Observer: s.metrics.Network(), Logger: s.log,
 	}
+	o.Limits.PerListener = s.cfg.MaxConnections
 	if !protected {
 		o.AddressRate = s.quotas.Connect
 		o.Limits = s.connectionLimits(*s.cfg)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -198,7 +199,7 @@ func (s *Server) start(ctx context.Context) error {
 		}
 	}
 	s.starting.Store(nil)
-	if open := s.exposed(); open != "" {
+	if open := cmp.Or(s.exposed(), s.exposedLocally()); open != "" {
 		s.log.Warn(open)
 	}
 	s.banner()

@@ -68,6 +68,25 @@ func TestNodeSaysWhenOtherMachinesNeedNoLogin(t *testing.T) {
 	}
 }
 
+func TestNodeWithLoginsSaysWhenLocalProgramsNeedNone(t *testing.T) {
+	const voters = "controller.quorum.voters=1@127.0.0.1:0" // so that the node does not lock the listener itself
+	acls := "authorizer.class.name=" + config.StandardAuthorizer
+	for _, tc := range []struct {
+		settings []string
+		warns    bool
+	}{
+		{withLogin("IN://127.0.0.1:0", voters), true},
+		{withLogin("IN://127.0.0.1:0", voters, acls, "super.users=User:ANONYMOUS"), true},
+		{withLogin("IN://127.0.0.1:0", voters, acls), false},
+		{withLogin("IN://127.0.0.1:0"), false},
+		{[]string{"listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", voters}, false},
+	} {
+		if got := listening(t, vfs.NewMem(), tc.settings...).exposedLocally(); (got != "") != tc.warns || tc.warns && !strings.Contains(got, "to CONTROLLER,") {
+			t.Errorf("%v: %q", tc.settings, got)
+		}
+	}
+}
+
 func endOfTransition(t *testing.T) *image.Image {
 	t.Helper()
 	d := image.NewDelta(image.Empty())
