@@ -96,23 +96,24 @@ func (s *Service) checkPassword(ctx context.Context, user, password string, list
 	stored := st.credentials(user)
 	if len(stored) > 0 {
 		refusal = sasl.ErrWrongPassword
-	} else if st.models[scram.SHA256] != nil {
+	} else if len(st.shapes[scram.SHA256]) > 0 {
 		stored = append(stored, st.madeUp(scram.SHA256, user))
-	} else if st.models[scram.SHA512] != nil {
+	} else if len(st.shapes[scram.SHA512]) > 0 {
 		stored = append(stored, st.madeUp(scram.SHA512, user))
 	}
 	if s.wasVerified(stored, password) {
 		return nil
 	}
 	return s.hashing.run(ctx, func() error {
-		if s.wasVerified(stored, password) { // by a client that came at the same time
+		// The wait may have been long, and a client that came at the same time may have done the work.
+		if s.wasVerified(s.store.Load().credentials(user), password) {
 			return nil
 		}
 		for _, c := range stored {
 			made, err := scram.NewCredential(c.Mechanism, user, password, c.Salt, c.Iterations)
 			if err == nil && hmac.Equal(made.StoredKey, c.StoredKey) {
 				s.verified.put(s.digestOf(string(c.StoredKey), password), struct{}{})
-				return nil
+				return s.stillStored(c)
 			}
 		}
 		return refusal
@@ -159,6 +160,12 @@ func (l *Listener) userAccount(m scram.Mechanism, name string) (sasl.Account, er
 		c, a.Missing = madeUp, errNoUser
 	}
 	a.Credentials = []scram.Credential{c}
+	a.StillRight = func(i int) error {
+		if i > 0 { // the node's own password
+			return nil
+		}
+		return l.s.stillStored(c)
+	}
 	if own := l.own[m]; own.user == name {
 		// Nodes do not queue behind those who guess passwords. The result is cached, so this is rare.
 		c, err := l.s.derive(c, own.password, func(work func() error) error { return work() })

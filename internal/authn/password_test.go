@@ -3,9 +3,12 @@ package authn
 import (
 	"context"
 	"encoding/base64"
+	"encoding/hex"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -125,28 +128,93 @@ func TestAChangedPasswordCountsAtOnce(t *testing.T) {
 	}
 }
 
-func TestAnUnknownUserHasASaltLikeTheOthersOnAllNodes(t *testing.T) {
-	shown := func(n *node, name string) (salt []byte, iterations string) {
-		answer, _, err := n.Listener("CLIENTS").Begin(t.Context(), principal.Scram256, netip.Addr{}).Next([]byte("n,,n=" + name + ",r=1"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		parts := strings.Split(string(answer), ",")
-		salt, _ = base64.StdEncoding.DecodeString(parts[1][2:])
-		return salt, parts[2]
+// shown returns the salt and the iterations in the first answer of SCRAM.
+func (n *node) shown(name string) string {
+	answer, _, err := n.Listener("CLIENTS").Begin(n.t.Context(), principal.Scram256, netip.Addr{}).Next([]byte("n,,n=" + name + ",r=1"))
+	if err != nil {
+		n.t.Fatal(err)
 	}
-	for stored, isText := range map[string]bool{"0123456789abcdefghijklmnop": true, strings.Repeat("\xff", 40): false} {
-		a, b, bob := newNode(t), newNode(t), user("bob", "pw", stored, 5000)
-		a.apply(bob)
-		b.apply(bob)
-		salt, iterations := shown(a, "nobody")
-		again, _ := shown(b, "nobody")
-		other, _ := shown(a, "somebody")
-		if string(salt) != string(again) || string(salt) == string(other) || len(salt) != len(stored) || iterations != "i=5000" ||
-			(strings.Trim(string(salt), base36) == "") != isText {
-			t.Errorf("beside %q: %q with %s, on another node %q, for another name %q", stored, salt, iterations, again, other)
-		}
+	parts := strings.Split(string(answer), ",")
+	salt, _ := base64.StdEncoding.DecodeString(parts[1][2:])
+	return hex.EncodeToString(salt) + " " + parts[2]
+}
+
+func TestUnknownUsersHaveSaltsInEachFormThatStoredOnesHave(t *testing.T) {
+	n := newNode(t)
+	n.apply(image.SaltKeyRecord("key"),
+		user("ours", "pw", "ABCDEFGHIJKLMNOPQRSTUVW234", 4096),
+		user("kafkas", "pw", "1z23456789abcdefghijklmnop", 8192),
+		user("binary", "pw", strings.Repeat("\xff", 40), 5000))
+	forms := map[string]*regexp.Regexp{
+		"i=4096": regexp.MustCompile(`^[A-Z2-7]{26}$`), "i=8192": regexp.MustCompile(`^(1[0-9a-z]{25}|[0-9a-z]{22,25})$`),
 	}
+	seen := map[string]int{}
+	for i := range 100 {
+		shown := n.shown(fmt.Sprint("nobody-", i))
+		text, iterations, _ := strings.Cut(shown, " ")
+		salt, _ := hex.DecodeString(text)
+		if form := forms[iterations]; form != nil && !form.Match(salt) || form == nil && len(salt) != 40 || seen[shown] > 0 {
+			t.Errorf("%q with %s", salt, iterations)
+		}
+		seen[shown]++
+		seen[iterations]++
+	}
+	if seen["i=4096"] == 0 || seen["i=8192"] == 0 || seen["i=5000"] == 0 {
+		t.Errorf("a form gives its user away: %v", seen)
+	}
+}
+
+func TestMadeUpSaltFollowsOnlyFromTheStoredKey(t *testing.T) {
+	const salt = "ABCDEFGHIJKLMNOPQRSTUVW234"
+	a, b, stranger := newNode(t), newNode(t), newNode(t)
+	for _, n := range []*node{a, b, stranger} {
+		n.apply(user("bob", "pw", salt, 4096))
+	}
+	a.apply(image.SaltKeyRecord("key"))
+	b.apply(image.SaltKeyRecord("key"), user("bob", "new", "Z"+salt[1:], 4096), user("amy", "pw", salt, 4096))
+	if a.shown("nobody") != b.shown("nobody") {
+		t.Error("it changes with the node or with the users")
+	}
+	if a.shown("nobody") == stranger.shown("nobody") {
+		t.Error("the cluster's id and the settings are enough to compute it")
+	}
+}
+
+func TestHalfDoneLoginEndsWithItsPassword(t *testing.T) {
+	replace := func(n *node) {
+		n.apply(&recordschema.RemoveUserScramCredentialRecord{Name: "bob", Mechanism: 1})
+		n.apply(user("bob", "another", "pepper", 4096))
+	}
+	t.Run("SCRAM", func(t *testing.T) {
+		n := newNode(t)
+		n.apply(user("bob", "stolen", "salt", 4096))
+		e := n.Listener("CLIENTS").Begin(t.Context(), principal.Scram256, netip.Addr{})
+		client, first, _ := clientscram.Auth{User: "bob", Pass: "stolen"}.AsSha256Mechanism().Authenticate(t.Context(), "")
+		answer, _, _ := e.Next(first)
+		_, proof, _ := client.Challenge(answer)
+		replace(n)
+		if _, grant, err := e.Next(proof); grant != nil || !errors.Is(err, errChanged) {
+			t.Errorf("%+v, %v", grant, err)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) { // PLAIN, which waits for its turn to hash
+		n := newNode(t)
+		n.apply(user("bob", "stolen", "salt", 4096))
+		for range cap(n.hashing.turns) {
+			n.hashing.turns <- struct{}{}
+		}
+		result := make(chan error)
+		go func() {
+			_, err := n.Password(t.Context(), "bob", "stolen")
+			result <- err
+		}()
+		synctest.Wait()
+		replace(n)
+		<-n.hashing.turns
+		if err := <-result; !errors.Is(err, errChanged) {
+			t.Errorf("PLAIN: %v", err)
+		}
+	})
 }
 
 func TestHashingWaitsItsTurnAndKnownClientsDoNot(t *testing.T) {

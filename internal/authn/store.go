@@ -1,10 +1,10 @@
 package authn
 
 import (
+	"bytes"
+	"crypto/hmac"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
@@ -22,28 +22,23 @@ type store struct {
 	users  image.Scram
 	tokens image.Tokens
 	loaded bool
-	// saltKey makes the salts that are not stored. It is the same on all nodes and after a restart, or a client
-	// could tell a made-up salt by asking twice.
+	// saltKey makes the salts that are not stored. It is secret, and the same on all nodes and after a restart, or a
+	// client could tell a made-up salt by computing it or by asking twice.
 	saltKey []byte
-	// models has one stored credential of each mechanism, which made-up ones resemble.
-	models map[scram.Mechanism]*image.ScramCredential
+	// shapes has the forms of the stored credentials of each mechanism, which made-up ones take.
+	shapes map[scram.Mechanism][]shape
 }
 
 // Follow takes over the credentials of a new image.
 func (s *Service) Follow(clusterID string, d *image.Delta, im *image.Image) {
-	if s.store.Load().loaded && !d.ScramChanged() && !d.TokensChanged() {
+	saltKey := []byte(im.Configs.SaltKey())
+	if len(saltKey) == 0 { // there is no user to hide, or the controller is of a release that stores no key
+		saltKey = scram.SHA256.HMAC([]byte(clusterID), []byte(s.opts.TokenSecret))
+	}
+	if old := s.store.Load(); old.loaded && !d.ScramChanged() && !d.TokensChanged() && bytes.Equal(old.saltKey, saltKey) {
 		return
 	}
-	st := &store{
-		users: im.Scram, tokens: im.Tokens, loaded: true, models: map[scram.Mechanism]*image.ScramCredential{},
-		saltKey: scram.SHA256.HMAC([]byte(clusterID), []byte(s.opts.TokenSecret)),
-	}
-	for c := range im.Scram.All() {
-		if m := scram.Mechanism(c.Mechanism); st.models[m] == nil {
-			st.models[m] = c
-		}
-	}
-	s.store.Store(st)
+	s.store.Store(&store{users: im.Scram, tokens: im.Tokens, loaded: true, saltKey: saltKey, shapes: shapesOf(im.Scram)})
 	s.changed()
 }
 
@@ -118,28 +113,14 @@ func (st *store) credentials(name string) (all []scram.Credential) {
 	return all
 }
 
-// Kafka's tools write a salt as a number in base 36.
-const (
-	base36        = "0123456789abcdefghijklmnopqrstuvwxyz"
-	kafkaSaltSize = 25
-)
+// errChanged ends a login whose credential was replaced while it ran. The client may try again.
+var errChanged = fmt.Errorf("%w: the user was deleted or got a new password during the login", ErrUnavailable)
 
-// madeUp returns a credential that no password matches. Its salt depends on the name, and has the length and
-// the alphabet of a stored one.
-func (st *store) madeUp(m scram.Mechanism, name string) scram.Credential {
-	size, isText, iterations := kafkaSaltSize, true, scram.MinIterations
-	if model := st.models[m]; model != nil {
-		size, isText = len(model.Salt), strings.Trim(string(model.Salt), base36) == ""
-		iterations = min(max(int(model.Iterations), scram.MinIterations), scram.MaxIterations)
+// stillStored returns an error unless c is the credential that its user has now. A login can take a minute, and
+// whoever keeps one half done must not outlast the deletion of the user.
+func (s *Service) stillStored(c scram.Credential) error {
+	if now, ok := s.store.Load().user(c.Mechanism, c.User); !ok || !hmac.Equal(now.StoredKey, c.StoredKey) {
+		return errChanged
 	}
-	var salt []byte
-	for len(salt) < size {
-		salt = append(salt, m.HMAC(st.saltKey, []byte(strconv.Itoa(len(salt))+","+name))...)
-	}
-	if salt = salt[:size]; isText {
-		for i, b := range salt {
-			salt[i] = base36[int(b)%len(base36)]
-		}
-	}
-	return scram.Credential{Mechanism: m, User: name, Salt: salt, Iterations: iterations, StoredKey: make([]byte, m.Size())}
+	return nil
 }

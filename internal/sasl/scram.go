@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/subtle"
 	"encoding/base64"
@@ -23,6 +24,9 @@ type Account struct {
 	// Missing says why nobody may log in with this name. Credentials are then made up, and the client is
 	// refused only at the end, as for a wrong password.
 	Missing error
+	// StillRight is called with the index of the credential that the client has proved. It returns an error if that
+	// has ended since the first message. It may be nil.
+	StillRight func(credential int) error
 }
 
 // Scram is the mechanism SCRAM (RFC 5802) with Kafka's extension for delegation tokens (KIP-48). Like Kafka,
@@ -108,17 +112,21 @@ func (s *Scram) final(message string) ([]byte, error) {
 		return nil, errors.New("the nonce is not that of this login")
 	}
 	signed := []byte(s.transcript + "," + message[:at])
-	for _, c := range s.account.Credentials {
+	var ended error
+	for i, c := range s.account.Credentials {
 		key := s.Mechanism.HMAC(c.StoredKey, signed)
 		subtle.XORBytes(key, key, proof)
-		if hmac.Equal(s.Mechanism.Hash(key), c.StoredKey) && s.account.Missing == nil {
+		if !hmac.Equal(s.Mechanism.Hash(key), c.StoredKey) || s.account.Missing != nil {
+			continue
+		}
+		if s.account.StillRight != nil {
+			ended = s.account.StillRight(i)
+		}
+		if ended == nil {
 			return base64.StdEncoding.AppendEncode([]byte("v="), s.Mechanism.HMAC(c.ServerKey, signed)), nil
 		}
 	}
-	if s.account.Missing != nil {
-		return nil, s.account.Missing
-	}
-	return nil, ErrWrongPassword
+	return nil, cmp.Or(s.account.Missing, ended, ErrWrongPassword)
 }
 
 // ErrWrongPassword means that the user exists, and has another password.

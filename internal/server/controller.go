@@ -50,6 +50,7 @@ func (c *controllerRole) serve(context.Context) error {
 	c.controllerAPIs.Handler = handlers.NewController(c.deps())
 	c.controllers.Serve()
 	c.register()
+	go c.storeSaltKey()
 	return nil
 }
 

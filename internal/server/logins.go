@@ -3,15 +3,18 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/x509"
 	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/authn"
 	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/network"
 	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
 	"github.com/tidemark-io/tidemark/internal/telemetry"
 )
 
@@ -36,11 +39,33 @@ func (s *base) followCredentials(d *image.Delta, im *image.Image) {
 	s.logins.Follow(s.dirs.ClusterID, d, im)
 }
 
+// saltKeyRetry is the pause before a controller tries again to store the key of made-up salts.
+const saltKeyRetry = time.Second
+
+// storeSaltKey gives the cluster the key of SCRAM's made-up salts when it has its first user. Each controller tries
+// until the key is there, since any may become the active one.
+func (c *controllerRole) storeSaltKey() {
+	missing := func(im *image.Image) bool { return im.Scram.Len() > 0 && im.Configs.SaltKey() == "" }
+	for c.loader.AwaitImage(c.background, missing) == nil {
+		key := rand.Text()
+		_, _ = quorumcontroller.Submit(c.background, c.shell, "store the key of made-up salts",
+			func(core *controller.Core, _ quorumcontroller.Input) controller.Result[struct{}] {
+				return core.StoreSaltKey(key)
+			})
+		select {
+		case <-time.After(saltKeyRetry):
+		case <-c.background.Done():
+			return
+		}
+	}
+}
+
 // demandLogins tells the listeners how their clients prove their names.
 func (s *base) demandLogins(o *network.Options) {
 	o.MaxLoginBytes = max(0, s.cfg.Network.MaxLoginBytes)
 	o.FailedLoginDelay = time.Duration(s.cfg.Network.FailedLoginDelayMs) * time.Millisecond
 	o.StillValid, o.OnLogin = s.logins.StillValid, s.onLogin
+	o.IsNode = s.authorizer.IsNode
 	for i := range o.Listeners {
 		l := &o.Listeners[i]
 		if auth := s.logins.Listener(l.Name); auth != nil {
