@@ -87,7 +87,10 @@ func list(ctx context.Context, a *app.App, topic string, s selection) error {
 	for _, e := range entries {
 		row := []any{fmt.Sprintf("%d:%d", e.Partition, e.Offset), "?", "?", "?", "?", "?", yes(e.Handled), printable(e.Key), e.Error}
 		if o := e.Origin; o != nil {
-			age := time.Since(time.UnixMilli(o.QuarantinedMs)).Round(time.Second)
+			age := "?"
+			if ms, dated := moment.Age(time.Now().UnixMilli(), o.QuarantinedMs); dated {
+				age = (time.Duration(ms) * time.Millisecond).Round(time.Second).String()
+			}
 			row = []any{row[0], fmt.Sprintf("%s/%d:%d", o.Topic, o.Partition, o.Offset), o.Group, o.Attempts, o.Redrives, age, row[6], row[7], clip(o.Reason, 100)}
 		}
 		t.Row(row...)

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
 
@@ -30,8 +31,9 @@ func connected(cmd *cobra.Command, a *app.App, do func(context.Context, *app.Adm
 }
 
 func age(sinceMs int64) string {
-	if sinceMs < 0 {
+	ms, dated := moment.Age(time.Now().UnixMilli(), sinceMs)
+	if !dated {
 		return "-"
 	}
-	return words.Time(max(0, time.Since(time.UnixMilli(sinceMs))))
+	return words.Time(time.Duration(max(0, ms)) * time.Millisecond)
 }

@@ -3,6 +3,7 @@ package change
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/letter"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 )
 
@@ -50,9 +52,14 @@ func quarantined(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading
 	contents, _ := read.Seen() // what was removed earlier is no matter of this change
 	var waiting []staged.Waiting
 	for _, record := range contents.Records {
-		if !contents.Entry(record).Handled {
-			waiting = append(waiting, staged.Waiting{Partition: record.Partition, Offset: record.Offset, AgeMs: r.NowMs - record.Timestamp.UnixMilli()})
+		if contents.Entry(record).Handled {
+			continue
 		}
+		ageMs, dated := moment.Age(r.NowMs, record.Timestamp.UnixMilli())
+		if !dated {
+			ageMs = math.MaxInt64 // retention then goes by the time of a file, which no client sees
+		}
+		waiting = append(waiting, staged.Waiting{Partition: record.Partition, Offset: record.Offset, AgeMs: ageMs})
 	}
 	return waiting, slices.Concat(contents.Unread, contents.Unmarked)
 }

@@ -120,10 +120,11 @@ func (p *Plan) Add(r *kgo.Record, isCopy bool) {
 	count(&p.tombstones, r.Value == nil)
 	count(&p.copies, isCopy && r.Value != nil)
 	count(&p.large, most >= 0 && int64(contentBytes(r)) > most)
-	if r.Timestamp.UnixMilli() < 0 { // it has none
+	ageMs, dated := moment.Age(p.now.UnixMilli(), r.Timestamp.UnixMilli())
+	if !dated {
 		return
 	}
-	count(&p.expired, p.keepsTimestamps() && p.policy("delete") && retentionMs >= 0 && p.now.UnixMilli()-r.Timestamp.UnixMilli() > retentionMs)
+	count(&p.expired, p.keepsTimestamps() && p.policy("delete") && retentionMs >= 0 && ageMs > retentionMs)
 	if p.oldest.IsZero() || r.Timestamp.Before(p.oldest) {
 		p.oldest = r.Timestamp
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 )
 
 const stateTopic = "__transaction_state"
@@ -70,7 +71,7 @@ func listOn(ctx context.Context, r *cluster.Reader, broker int32, producers []in
 	return cover.Of(listed)
 }
 
-const hidden = "transactional ids that the user may not describe, if there are any"
+const hidden = "transactional ids" + cover.Undescribed
 
 // hiddenIDs returns a gap unless the user may describe every transactional id. A broker checks
 // that right before it looks for the id. So it asks for one that nobody has used, and for each
@@ -157,10 +158,13 @@ func oldEnough(ctx context.Context, r *cluster.Reader) func(*Open) cover.Gaps {
 	limitMs, err := longestMs(ctx, r)
 	return func(o *Open) cover.Gaps {
 		what := fmt.Sprintf("the owner of the transaction in %s/%d", o.Topic, o.Partition)
+		ageMs, dated := moment.Age(time.Now().UnixMilli(), o.SinceMs)
 		switch {
 		case err != nil:
 			return cover.Gaps{cluster.GapOf(what, err)}
-		case time.Now().UnixMilli()-o.SinceMs <= limitMs:
+		case !dated:
+			return cover.Gaps{{Cause: cover.Permission, What: what, Why: "ACLs may hide it, and its records have no timestamp"}}
+		case ageMs <= limitMs:
 			return cover.Gaps{{Cause: cover.Permission, What: what, Why: "ACLs may hide it, and it is younger than transaction.max.timeout.ms"}}
 		}
 		return nil
