@@ -126,6 +126,7 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 	}
 	if replicaID < 0 {
 		in.Client = replica.Client{ID: r.Header.ClientID, Host: r.Conn.RemoteHost(), Conn: r.Conn.ID(), Gone: r.Conn.Done()}
+		in.Client.Unlisted = hasTag(&req.UnknownTags, types.ReadersTag)
 		in.MaxBytes = min(in.MaxBytes, int32(b.d.Config.Requests.FetchMaxBytes))
 		if b.d.Quotas.any.Load() && !b.fromPeer(r) {
 			in.MaxBytes = min(in.MaxBytes, b.d.Quotas.burst(r))

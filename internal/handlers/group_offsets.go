@@ -123,9 +123,13 @@ func (b *Broker) fetchOffsets(ctx context.Context, r *network.Request, g *kmsg.O
 	}
 	resp := b.d.Groups.Fetch(ctx, &known, requireStable)
 	if g.Topics == nil {
+		all := len(resp.Topics)
 		resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
 			return !who.sees(acl.Describe, acl.Topic.Named(t.Topic))
 		})
+		if len(resp.Topics) == all && hasTag(&g.UnknownTags, types.CommittedSinceTag) {
+			resp.UnknownTags.Set(types.CommittedSinceTag, nil) // nothing was left out (docs/formats/wire.md)
+		}
 	}
 	if byID {
 		resp.Topics = withTopicIDs(im, resp.Topics)

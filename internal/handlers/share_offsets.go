@@ -32,13 +32,22 @@ func (b *Broker) describeShareGroupOffsets(ctx context.Context, r *network.Reque
 	for _, g := range req.Groups {
 		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
 		topics, err := b.askedQueues(ctx, who, g)
+		if g.Topics == nil {
+			all := len(topics)
+			topics = slices.DeleteFunc(slices.Clone(topics), func(t recordschema.QueueTopic) bool {
+				return !who.sees(acl.Describe, acl.Topic.Named(t.Name))
+			})
+			if len(topics) == all && hasTag(&g.UnknownTags, types.QueueTag) {
+				out.UnknownTags.Set(types.QueueTag, nil) // nothing was left out (docs/formats/wire.md)
+			}
+		}
 		out.Topics, out.ErrorCode, out.ErrorMessage = b.describeQueues(ctx, who, g.GroupID, topics), code(err), message(err)
 		resp.Groups = append(resp.Groups, out)
 	}
 	return resp
 }
 
-// askedQueues returns the partitions that a request names, or else all of the group's that the client may see.
+// askedQueues returns the partitions that a request names, or else all of the group's.
 func (b *Broker) askedQueues(ctx context.Context, who caller, g kmsg.DescribeShareGroupOffsetsRequestGroup) (topics []recordschema.QueueTopic, err error) {
 	if c := who.denial(acl.Describe, acl.Group.Named(g.GroupID)); c != kerrors.None {
 		return nil, c
@@ -48,7 +57,7 @@ func (b *Broker) askedQueues(ctx context.Context, who caller, g kmsg.DescribeSha
 	}
 	all, err := b.d.ShareGroups.QueuesOf(ctx, g.GroupID)
 	if err != nil || g.Topics == nil {
-		return slices.DeleteFunc(slices.Clone(all), func(t recordschema.QueueTopic) bool { return !who.sees(acl.Describe, acl.Topic.Named(t.Name)) }), err
+		return all, err
 	}
 	for _, t := range g.Topics {
 		topics = append(topics, recordschema.QueueTopic{Name: t.Topic, Partitions: t.Partitions})

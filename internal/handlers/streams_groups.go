@@ -81,8 +81,7 @@ func (b *Broker) streamsBeat(ctx context.Context, r *network.Request, req *kmsg.
 // Version notes: v1 names the assignor, and can ask for the description of the topology, which we do not store.
 func (b *Broker) streamsGroupDescribe(ctx context.Context, r *network.Request, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
 	resp, who := kmsg.NewPtrStreamsGroupDescribeResponse(), b.door.caller(r)
-	wantsStatus := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { wantsStatus = wantsStatus || tag == types.StreamsStatusTag })
+	wantsStatus := hasTag(&req.UnknownTags, types.StreamsStatusTag)
 	for _, id := range req.Groups {
 		d, err := b.describeStreams(ctx, who, id)
 		if err != nil {

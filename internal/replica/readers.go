@@ -14,6 +14,8 @@ type Client struct {
 	Conn uint64 // unique in this process
 	// Gone is closed when the connection has ended.
 	Gone <-chan struct{}
+	// Unlisted is true for a tool that only looks at records, and must not be taken for a consumer.
+	Unlisted bool
 }
 
 // readers remembers who reads a partition, and how far. A consumer that does not commit, or
@@ -46,6 +48,9 @@ func (r *reader) gone() bool {
 
 // note remembers a fetch in a leader epoch.
 func (r *readers) note(epoch int32, c *Client, position, nowMs int64) {
+	if c.Unlisted {
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.epoch != epoch {

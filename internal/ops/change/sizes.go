@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // PreviewRetention returns what new values of retention.ms or retention.bytes may cost each group
@@ -155,6 +156,7 @@ func measure(ctx context.Context, r *cluster.Reader, at *evidence.Partition, fro
 // fetch returns the batches of a partition from an offset on, or nothing.
 func fetch(ctx context.Context, r *cluster.Reader, at *evidence.Partition, from int64) []byte {
 	req, topic, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
+	req.UnknownTags.Set(types.ReadersTag, nil) // a consumer may have the same client.id
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.Partition, from, measureBytes
 	topic.Topic, topic.TopicID, topic.Partitions = at.Topic, at.TopicID, append(topic.Partitions, p)
 	req.MaxBytes, req.Topics = measureBytes, append(req.Topics, topic)

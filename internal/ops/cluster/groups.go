@@ -31,6 +31,8 @@ type Group struct {
 	// Commits are sorted by topic and partition. The cluster leaves out those in topics that
 	// the user may not describe; see Reader.HiddenTopics.
 	Commits []Commit
+	// AllTopics is true if the coordinator says that it has left out none. Only Tidemark tells.
+	AllTopics bool
 	// Queues are the partitions of a share group, in the same order. Its commits are their starts.
 	Queues []Queue
 	// Err tells why there are no commits.
@@ -149,6 +151,11 @@ func named(groups []*Group, name string) *Group {
 	return nil
 }
 
+func hasTag(tags *kmsg.Tags, wanted uint32) (found bool) {
+	tags.Each(func(tag uint32, _ []byte) { found = found || tag == wanted })
+	return found
+}
+
 func oldCommits(resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
 	g := kmsg.OffsetFetchResponseGroup{ErrorCode: resp.ErrorCode}
 	for _, old := range resp.Topics {
@@ -165,6 +172,7 @@ func (g *Group) take(got kmsg.OffsetFetchResponseGroup) {
 	if g.Err = kerr.ErrorForCode(got.ErrorCode); errors.Is(g.Err, kerr.GroupIDNotFound) {
 		g.Err = nil
 	}
+	g.AllTopics = hasTag(&got.UnknownTags, types.CommittedSinceTag)
 	for _, t := range got.Topics {
 		for _, p := range t.Partitions {
 			c := Commit{

@@ -34,11 +34,12 @@ func (r *Reader) Groups(ctx context.Context) (cover.Reading[[]Listed], error) {
 		return cover.Reading[[]Listed]{}, err
 	}
 	gaps := r.uncoordinated(ctx, &l)
-	const what = "groups that the user may not describe, if there are any"
+	const what = "groups" + cover.Undescribed
 	switch may, err := r.mayDescribeCluster(ctx); {
 	case err != nil:
 		gaps = append(gaps, GapOf(what, err))
 	case !may:
+		gaps = gaps.Failures() // this one says all about the rights
 		gaps = append(gaps, cover.Gap{Cause: cover.Permission, What: what, Why: "only a user with Describe on the cluster gets the whole list"})
 	}
 	var all []Listed

@@ -70,7 +70,9 @@ func (r *Reader) queues(ctx context.Context, coordinator int32, groups []*Group)
 	}
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, g := range groups {
-		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.Name}) // no topics means all
+		asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.Name} // no topics means all
+		asked.UnknownTags.Set(types.QueueTag, nil)
+		req.Groups = append(req.Groups, asked)
 	}
 	resp, err := r.Ask(ctx, coordinator, req)
 	for _, g := range groups {
@@ -88,6 +90,7 @@ func (r *Reader) queues(ctx context.Context, coordinator int32, groups []*Group)
 
 func (g *Group) takeQueues(got kmsg.DescribeShareGroupOffsetsResponseGroup, withLag bool) {
 	g.Err = kerr.ErrorForCode(got.ErrorCode)
+	g.AllTopics = hasTag(&got.UnknownTags, types.QueueTag)
 	for _, t := range got.Topics {
 		for _, p := range t.Partitions {
 			q := Queue{TopicPartition: TopicPartition{t.Topic, p.Partition}, Err: kerr.ErrorForCode(p.ErrorCode)}

@@ -184,7 +184,7 @@ func (r *Reader) HiddenTopics(ctx context.Context, topics []string) cover.Gaps {
 		}
 		return l.gaps()
 	}
-	const what = "topics that the user may not describe, if there are any"
+	const what = "topics" + cover.Undescribed
 	names, enforced, failed := r.Doubtful(ctx, kmsg.ACLResourceTypeTopic)
 	if !enforced {
 		return nil
