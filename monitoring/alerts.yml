@@ -115,6 +115,12 @@ groups:
         annotations:
           summary: "retention deleted records of {{ $labels.topic }}/{{ $labels.partition }} before {{ $labels.group }} committed them"
           description: "Raise retention.ms of the topic until the group has caught up."
+      - alert: RecordsQuarantined
+        expr: tidemark_line_verdict{verdict="QUARANTINED"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has quarantined records of {{ $labels.topic }}/{{ $labels.partition }}"
+          description: "They are not done. `tidemark quarantine list` shows those that still wait, and why."
       - alert: QueueGaveUpWithoutLetter
         expr: tidemark_queue_given_up_without_letter > 0
         labels: {severity: critical}

@@ -335,9 +335,9 @@ func TestEveryRouteWithoutALoginAndAsTwoUsers(t *testing.T) {
 func TestWhatAUserMayNotSeeIsUnknown(t *testing.T) {
 	co := newCompany(t, nil)
 	guest, viewer := co.logIn("guest"), co.logIn("viewer")
-	has(t, guest.get("/"), 200, "Not everything could be seen", "? topics, ? consumer groups", "<strong>?</strong>", "!<dd>0", "!Nobody is writing", "!No group is behind")
+	has(t, guest.get("/"), 200, "Nothing is wrong in what you may see", "for lack of rights", "!AUTHORIZATION", "? topics, ? consumer groups", "!<strong>0", "!<dd>0", "!Nobody is writing", "!No group is behind")
 	has(t, guest.get("/topics"), 200, "Not seen", "!There are no topics")
-	has(t, guest.get("/groups"), 200, "Some groups may be missing", "All ?", "!No group has committed")
+	has(t, guest.get("/groups"), 200, "the groups that your user may see", "All ?", "!No group has committed")
 	has(t, guest.get("/cluster"), 200, "!<dd>0", "!does not tell")
 	has(t, guest.get("/quarantine"), 200, "No topic that was seen")
 	has(t, guest.get("/quarantine?name=ann-quarantine"), 403, "Your user may not do this")

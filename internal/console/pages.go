@@ -18,9 +18,10 @@ func (v *viewer) overview(*http.Request) (page, error) {
 		Headline   string
 		Level      line.Level
 		Findings   []watch.Finding
-		Whole      bool // everything was seen
-		AllGroups  bool // every group was seen, with all its partitions
-		AllTopics  bool // every topic was seen, with its offsets
+		Forbidden  cover.Gaps // what the user may not see
+		Whole      bool       // everything was seen
+		AllGroups  bool       // every group was seen, with all its partitions
+		AllTopics  bool       // every topic was seen, with its offsets
 		Busiest    []*watch.Topic
 		Behind     []groupRow
 		Fine       []groupRow // the first groups that are up to date
@@ -34,6 +35,7 @@ func (v *viewer) overview(*http.Request) (page, error) {
 	}{Findings: s.Findings(), Size: -1}
 	d.Headline, d.Level = headline(s.Verdict(d.Findings), d.Findings)
 	d.Whole = len(s.Verdict(d.Findings).Gaps()) == 0
+	d.Forbidden = s.Verdict(d.Findings).Gaps().Forbidden()
 	d.AllGroups = !s.Unlisted && !slices.ContainsFunc(s.Groups, func(g watch.Group) bool { return len(g.Verdict().Gaps()) > 0 })
 	d.AllTopics = len(s.TopicGaps) == 0 && !slices.ContainsFunc(s.Topics, func(t watch.Topic) bool { return t.Partial })
 	for i := range s.Topics {
@@ -78,10 +80,12 @@ func headline(v cover.Verdict, findings []watch.Finding) (string, line.Level) {
 	case v.Outcome() == cover.Fail:
 		n := count[line.Bad] + count[line.Warning]
 		return words.Of(n, "thing") + verb(n, " needs", " need") + " attention", line.Bad
-	case v.Outcome() == cover.Undecided:
+	case len(v.Gaps().Failures()) > 0:
 		return "Not everything could be seen", line.Warning
 	case count[line.Warning] > 0:
 		return words.Of(count[line.Warning], "thing") + verb(count[line.Warning], " is", " are") + " worth a look", line.Warning
+	case v.Outcome() == cover.Undecided:
+		return "Nothing is wrong in what you may see", line.Good
 	}
 	return "Everything is all right", line.Good
 }

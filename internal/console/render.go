@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
@@ -109,7 +109,7 @@ var functions = template.FuncMap{
 	"took":    words.Time,
 	"curve":   curve,
 	"link":    link,
-	"utc":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000 -07:00") },
+	"utc":     utc,
 	"iso":     func(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") },
 	"join":    join,
 	"less": func(a any, b float64) float64 {
@@ -124,6 +124,13 @@ var functions = template.FuncMap{
 	"percent":  func(part, of int64) float64 { return 100 * float64(part) / float64(max(of, 1)) },
 	"duration": func(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond },
 	"list":     func(values ...any) []any { return values },
+}
+
+func utc(t time.Time) string {
+	if !moment.Dated(t.UnixMilli()) {
+		return "no timestamp"
+	}
+	return t.UTC().Format("2006-01-02 15:04:05.000 -07:00")
 }
 
 func capital(s string) string {
@@ -186,7 +193,7 @@ func forbidden(err error) bool {
 
 // onlyForbidden reports whether all gaps come from rights that the user lacks.
 func onlyForbidden(gaps cover.Gaps) bool {
-	return !slices.ContainsFunc(gaps, func(g cover.Gap) bool { return g.Cause != cover.Permission })
+	return len(gaps.Failures()) == 0
 }
 
 // page returns a handler that shows a page.

@@ -136,7 +136,7 @@ func securedPictures(t *testing.T) {
 	tab.visit("/login", "Password")
 	take("login")
 	tab.logIn("ann", testkit.PasswordOf("ann"))
-	tab.shows("Not everything could be seen")
+	tab.shows("Not seen, for lack of rights")
 	take("limited")
 	tab.logOut()
 	tab.logIn(testkit.Superuser, testkit.PasswordOf(testkit.Superuser))

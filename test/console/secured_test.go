@@ -251,7 +251,7 @@ func passwordLogin(tab *tab) {
 	if tab.eval(`document.cookie + document.querySelector("main").innerText`, &text); strings.Contains(text, "orders") || strings.Contains(text, "tidemark-session") {
 		tab.t.Errorf("ann's scripts can read:\n%s", text)
 	}
-	tab.visit("/", "Not everything could be seen", "≥ 1 topic")
+	tab.visit("/", "Not seen, for lack of rights", "≥ 1 topic")
 	tab.everywhere()
 	tab.visit("/acls", "Not known: your user needs Describe")
 	tab.logOut()
@@ -311,7 +311,7 @@ func deletedUser(c secured, tab *tab) {
 	tab.eval(`document.querySelector("#new-password").textContent`, &password)
 	tab.logOut()
 	tab.logIn("carl", password)
-	tab.shows("Logged in as carl", "Not everything could be seen")
+	tab.shows("Logged in as carl", "Not seen, for lack of rights")
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 		if _, err := c.Admin().AlterUserSCRAMs(tab.t.Context(), []kadm.DeleteSCRAM{{User: "carl", Mechanism: mechanism}}, nil); err != nil {
 			tab.t.Fatal(err)

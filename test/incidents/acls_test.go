@@ -42,7 +42,8 @@ func seesOnlyAPart(t *testing.T, system rig.System) {
 	s.commit(shipping, orders, 1, 5)
 
 	t.Log("A group has 45 records to read in a topic that the user may not describe.")
-	s.both(partial+"lines %s --once", billing).wants(3, "may not describe")
+	s.both(partial+"lines %s --once", billing).wants(3, "for lack of rights", "fix: .*lines "+billing+" --topic "+orders)
+	s.both(partial+"lines %s --once --topic %s", billing, orders).wants(0)
 	s.both(all+"lines %s --once", billing).wants(0, "45")
 
 	t.Log("A group that the user may not describe has 45 records to read.")
@@ -64,7 +65,7 @@ func seesOnlyAPart(t *testing.T, system rig.System) {
 			k.Allow("oncall", kmsg.ACLResourceTypeTopic, "*", kadm.OpDescribe)
 		}
 		s.both("%s", partial+"txn list").wants(3, debits+"/0 .*UNKNOWN", "transactional ids that the user may not describe").lacks("HANGING|txn abort")
-		s.both("%s", partial+"txn list --ids").wants(3).lacks("no transactional ids")
+		s.both("%s", partial+"txn list --ids").wants(0, "lack of rights: any other transactional ids").lacks("no transactional ids")
 		s.tm(partial+"txn abort --partition %s/0 --offset 0 --yes --force", debits).wants(3, "UNDECIDED")
 	}
 	s.both("%s", all+"txn list").wants(0, debits+"/0 .*OPEN")

@@ -3,6 +3,8 @@ package incidents
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,6 +24,8 @@ type question struct {
 	ask func(hide func(...func(kmsg.Response))) answer
 	// shows is a pattern that every true answer has.
 	shows string
+	// lists is true if it shows what the user may see, and only notes what lacks a right.
+	lists bool
 }
 
 // TestHiddenPartsGiveTheTrueVerdictOrUndecided asks each judging command about a healthy and about a
@@ -42,18 +46,21 @@ func TestHiddenPartsGiveTheTrueVerdictOrUndecided(t *testing.T) {
 		asked[q.judge] = true
 		q.ask(v.draw).wants(q.truth, q.shows)
 		v.draw()
-		undecided := 0
+		undecided, noted := 0, 0
 		for round := range len(q.asks) + 4 {
 			hidden, edits := hiding(random, q.asks, round)
 			a := q.ask(func(always ...func(kmsg.Response)) { v.draw(append(always, edits...)...) })
 			v.draw()
-			if a.code == 3 && a.matches("UNDECIDED: not seen: .") {
+			switch {
+			case a.code == 3 && a.matches("UNDECIDED: not seen: ."):
 				undecided++
-			} else if a.code != q.truth || !a.matches(q.shows) {
+			case q.lists && a.code == 0 && a.matches("^note: left out for lack of rights: .") && forbids(hidden):
+				noted++
+			case a.code != q.truth || !a.matches(q.shows):
 				t.Errorf("%s, %s, without %v: exit code %d, want %d and %q, or UNDECIDED\n%s", q.judge, q.name, hidden, a.code, q.truth, q.shows, a.out)
 			}
 		}
-		if undecided == 0 {
+		if undecided+noted == 0 {
 			t.Errorf("%s, %s: nothing that was hidden has mattered", q.judge, q.name)
 		}
 	}
@@ -62,6 +69,11 @@ func TestHiddenPartsGiveTheTrueVerdictOrUndecided(t *testing.T) {
 			t.Errorf("there is no question for %q", judge)
 		}
 	}
+}
+
+// forbids reports whether one of the ways of hiding is a right that the user lacks.
+func forbids(hidden []string) bool {
+	return slices.ContainsFunc(hidden, func(way string) bool { return way == "rights" || strings.Contains(way, "AUTHORIZATION") })
 }
 
 // hiding picks what to hide. The first rounds go through the ways one by one, and later ones mix them.

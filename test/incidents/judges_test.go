@@ -76,7 +76,7 @@ func mustBeAsked() []string {
 }
 
 func TestEveryJudgingCommandHasPartsHiddenFromIt(t *testing.T) {
-	judging := regexp.MustCompile(`\bapp\.(Undecided|Finding|Inconclusive)\(|\ba\.End\(`)
+	judging := regexp.MustCompile(`\bapp\.(Undecided|Finding|Inconclusive)\(|\ba\.End(Listing)?\(`)
 	commands, found := os.DirFS("../../internal/cli"), map[string]bool{}
 	err := fs.WalkDir(commands, ".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

@@ -188,7 +188,7 @@ func listingQuestions(s *site) []question {
 	s.send(topic, ids("a", 7), quarantined)
 	s.consume(group, topic, 4)
 	list := func(judge, shows string, asks []kmsg.Key, more string) question {
-		return question{judge: judge, name: "all of it", asks: asks, ask: s.asking("%s %s", judge, more), shows: shows}
+		return question{judge: judge, name: "all of it", asks: asks, ask: s.asking("%s %s", judge, more), shows: shows, lists: true}
 	}
 	saving := func(command string) func(func(...func(kmsg.Response))) answer {
 		return func(hide func(...func(kmsg.Response))) answer { hide(); return s.tm(command, s.t.TempDir()+"/saved") }
@@ -202,6 +202,7 @@ func listingQuestions(s *site) []question {
 		list("offsets", `0 +7`, []kmsg.Key{kmsg.ListOffsets}, topic),
 		list("quarantine list", `0:6`, ofRecords, topic),
 		list("cluster describe", "", []kmsg.Key{kmsg.DescribeQuorum, kmsg.DescribeLogDirs}, ""),
+		{judge: "cluster describe", name: "the check", asks: []kmsg.Key{kmsg.DescribeQuorum, kmsg.DescribeLogDirs}, ask: s.asking("cluster describe --check")},
 		list("cluster moves", "no partition moves", []kmsg.Key{kmsg.ListPartitionReassignments}, ""),
 		list("cluster unregister", "not registered", []kmsg.Key{kmsg.DescribeCluster}, "9 --yes"),
 		{judge: "change balance", name: "one broker", asks: ofMoves, ask: s.stepping("balance --sample 0", 1), shows: "0 partitions moved"},

@@ -25,6 +25,9 @@ type Ending struct {
 	Text func()
 	// Finding says what is wrong, and Fix what to do about it. They count if the verdict fails.
 	Finding, Fix string
+	// Listing is true if the command was asked to show, and not to judge. It ends as EndListing says,
+	// unless the verdict fails.
+	Listing bool
 }
 
 // End prints a result in the chosen format, and returns the error with which the command
@@ -43,15 +46,39 @@ func (a *App) End(e Ending) error {
 	case cover.Pass:
 		return nil
 	case cover.Undecided:
+		if e.Listing {
+			return a.EndListing(gaps)
+		}
 		return Undecided(gaps)
 	}
 	if e.Finding == "" {
 		e.Finding = "the check found a fault"
 	}
-	if len(gaps) > 0 {
-		e.Finding += "; not seen: " + firstGaps(gaps)
+	if failures := gaps.Failures(); len(failures) > 0 {
+		e.Finding += "; not seen: " + firstGaps(failures)
+	}
+	if forbidden := gaps.Forbidden(); len(forbidden) > 0 {
+		e.Finding += "; not seen: " + forbidden.Subjects() + " (for lack of rights)"
 	}
 	return Finding("%s", e.Finding).Fix("%s", e.Fix)
+}
+
+// EndListing returns the error with which a command ends that has printed a list or a description.
+// What the user may not see is no part of it, as with Kafka's tools, and gets a note. Any other
+// gap leaves the command undecided.
+func (a *App) EndListing(gaps cover.Gaps) error {
+	if forbidden := gaps.Forbidden(); len(forbidden) > 0 {
+		a.Note("note: left out for lack of rights: %s", forbidden.Subjects())
+	}
+	if failures := gaps.Failures(); len(failures) > 0 {
+		return Undecided(failures)
+	}
+	return nil
+}
+
+// LackingRights is Undecided in one short line, for gaps that all come from the rights of the user.
+func LackingRights(gaps cover.Gaps) *Error {
+	return Inconclusive("%s: not seen: %s (for lack of rights)", cover.Undecided, gaps.Subjects()).Fix("%s", gapHints[cover.Permission])
 }
 
 // gapHints tells how to close a gap.

@@ -53,7 +53,8 @@ func describeCommand(a *app.App) *cobra.Command {
 			"the disks. A controller answers too, with what it knows of the quorum.\n\n" +
 			"With --check, the exit code is 0 only if all is well. It is 2 if a broker is down, a voter is behind, a replica is\n" +
 			"not in sync, or a disk is offline or full, and 3 if something could not be seen. Moves and warnings do not count.\n" +
-			"Without --check, it is 2 only if the quorum has no leader or no broker can be reached.",
+			"Without --check, it is 2 only if the quorum has no leader or no broker can be reached, and what the\n" +
+			"user may not see is only a note.",
 		Example: "  tidemark cluster describe --check\n  tidemark cluster describe --bootstrap-controller node1:9093,node2:9093",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -162,7 +163,12 @@ func conclude(a *app.App, d *description, check bool) error {
 	if d.outage == "" {
 		end.Finding = strings.Join(d.Problems, "; ")
 	}
-	return a.End(end)
+	end.Listing = !check
+	err := a.End(end)
+	if app.Code(err) == app.ExitInconclusive && len(d.Gaps.Failures()) == 0 {
+		return app.LackingRights(d.Gaps)
+	}
+	return err
 }
 
 func show(a *app.App, d description) {

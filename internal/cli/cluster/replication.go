@@ -71,7 +71,10 @@ func summarize(topics []cluster.Topic, minISR map[string]int, moves []cluster.Mo
 	}
 	var leaderless, belowMin, others []lacking
 	total := 0
-	for _, t := range topics {
+	// An internal topic has 50 partitions, which would fill the table.
+	internal := slices.DeleteFunc(slices.Clone(topics), func(t cluster.Topic) bool { return !t.Internal })
+	ofUsers := slices.DeleteFunc(slices.Clone(topics), func(t cluster.Topic) bool { return t.Internal })
+	for _, t := range slices.Concat(ofUsers, internal) {
 		total += len(t.Partitions)
 		for _, p := range t.Partitions {
 			row := lacking{Topic: t.Name, Partition: p.ID, Leader: p.Leader, ISR: p.ISR, ELR: p.ELR}

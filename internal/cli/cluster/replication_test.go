@@ -39,3 +39,11 @@ t/1 1 1,3 2 - serves`
 		t.Errorf("got\n%swant%s", &out, want)
 	}
 }
+
+func TestTheTopicsOfUsersComeBeforeInternalOnes(t *testing.T) {
+	behind := []cluster.Partition{{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}}}
+	topics := []cluster.Topic{{Name: "__consumer_offsets", Internal: true, Partitions: behind}, {Name: "orders", Partitions: behind}}
+	if got := summarize(topics, nil, nil).Lacking; len(got) != 2 || got[0].Topic != "orders" {
+		t.Errorf("%+v", got)
+	}
+}

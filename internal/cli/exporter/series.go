@@ -36,7 +36,8 @@ var gauges = []struct {
 	{ours("effect_behind_records", "Offsets that are read and not done."), func(l *line.Line) boundary.Offset { return l.EffectBehind }, 1},
 	{ours("commit_behind_records", "Offsets that are done and not committed: they would be delivered again."), func(l *line.Line) boundary.Offset { return l.CommitBehind }, 1},
 	{ours("commit_ahead_records", "Offsets from the first that is not done to the committed one: a restart would skip at most so many records."), func(l *line.Line) boundary.Offset { return l.CommitAhead }, 1},
-	{ours("expired_records", "Offsets from the committed one on that retention removed."), func(l *line.Line) boundary.Offset { return l.Expired }, 1},
+	{ours("expired_records", "Offsets that retention removed before they were committed; for an hour also those that the consumer has left behind."), (*line.Line).AllExpired, 1},
+	{ours("set_aside_records", "Records that were quarantined, also by earlier owners; no series from an hour after the last."), func(l *line.Line) boundary.Offset { return l.SetAside }, 1},
 	{ours("beyond_end_records", "Offsets that were committed or read beyond the log end: the log was cut."), func(l *line.Line) boundary.Offset { return l.BeyondEnd }, 1},
 	{ours("replaced_records", "Committed offsets that hold other records than the group has read; no series while the leader is that of the commit."), func(l *line.Line) boundary.Offset { return l.Replaced }, 1},
 	{ours("quarantined_records", "Deprecated: use tidemark_line_effects_total. Records that this assignment closed by quarantine."), func(l *line.Line) boundary.Offset { return l.Quarantined }, 1},
@@ -73,7 +74,7 @@ var (
 	surveyAge     = desc("tidemark_survey_age_seconds", "How old the survey behind this scrape is.")
 	surveyOK      = desc("tidemark_survey_ok", "1 when the list of groups is known to be complete.")
 	surveyVerdict = desc("tidemark_survey_verdict", "1 for the verdict on all groups: PASS, FAIL or UNDECIDED, as of \"tidemark lines\".", "verdict")
-	groupVerdict  = desc("tidemark_group_verdict", "1 for the verdict on the group: PASS, FAIL or UNDECIDED, as of \"tidemark lines GROUP\".", "group", "verdict")
+	groupVerdict  = desc("tidemark_group_verdict", "1 for the verdict on the group: PASS, FAIL or UNDECIDED, as in \"tidemark lines\".", "group", "verdict")
 	surveyGaps    = desc("tidemark_survey_gaps", "Things that this survey did not see, by cause; no series for none. The log of the exporter names them.", "cause")
 )
 

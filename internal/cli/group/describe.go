@@ -61,7 +61,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 	if failed != nil {
 		return failed
 	}
-	return unread(ctx, adm, rows)
+	return unread(ctx, a, adm, rows)
 }
 
 func read(ctx context.Context, adm *client, name string) (description, error) {

@@ -103,8 +103,5 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 	case len(gaps) == 0:
 		a.Note("no groups")
 	}
-	if len(gaps) > 0 {
-		return app.Undecided(gaps)
-	}
-	return nil
+	return a.EndListing(gaps)
 }

@@ -72,7 +72,7 @@ func showOffsets(parent context.Context, a *app.App, group string) error {
 	default:
 		a.Print(t)
 	}
-	return unread(ctx, adm, rows)
+	return unread(ctx, a, adm, rows)
 }
 
 // deleteOffsets deletes the commits of topics that no member reads. The coordinator

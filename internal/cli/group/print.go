@@ -24,9 +24,8 @@ func connect(ctx context.Context, a *app.App) (*client, error) {
 	return &client{adm, cluster.New(adm.Raw, a.Timeout)}, nil
 }
 
-// unread returns an error if some rows could not be read completely, or the cluster may have
-// left some out.
-func unread(ctx context.Context, adm *client, rows []groups.Position) error {
+// unread ends a command that has shown rows. It returns an error if some could not be read completely.
+func unread(ctx context.Context, a *app.App, adm *client, rows []groups.Position) error {
 	var gaps cover.Gaps
 	for _, r := range rows {
 		if r.Unread {
@@ -36,10 +35,7 @@ func unread(ctx context.Context, adm *client, rows []groups.Position) error {
 	if len(gaps) == 0 {
 		gaps = adm.reader.HiddenTopics(ctx, nil)
 	}
-	if len(gaps) > 0 {
-		return app.Undecided(gaps)
-	}
-	return nil
+	return a.EndListing(gaps)
 }
 
 // number returns the value for a table, or "-".

@@ -32,10 +32,10 @@ func queueDescribeCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return app.From(err)
 				}
-				if err := showQueue(a, &q); err != nil || len(q.Gaps) == 0 {
+				if err := showQueue(a, &q); err != nil {
 					return err
 				}
-				return app.Undecided(q.Gaps)
+				return a.EndListing(q.Gaps)
 			})
 		},
 	}

@@ -46,10 +46,11 @@ With --format json and in the metrics of "tidemark exporter", every partition ha
   STALLED at x     the record at x is not done, or not committed, for long, and holds the rest
   DESERTED n       n offsets have waited for long, and the members of the group have gone
   TOO-SLOW n       n offsets wait, the oldest for --behind-after, and the group does not catch up
-  EXPIRED n        retention removed n offsets that were not committed
+  EXPIRED n        retention removed n offsets that were not committed; it stays for an hour if the consumer reports them
   BEYOND-END n     n more offsets were committed or read than the log has: it was cut, or the topic made again
   REPLACED n       n committed offsets hold other records than the group has read: the log was cut and has grown again
   UNSTABLE n       n offsets are behind an old open transaction, which read_committed cannot pass
+  QUARANTINED n    n records were set aside and are not done, the last of them within an hour
   UNKNOWN          a reading failed
 
 A share group counts what is finished as committed, and has three more words:
@@ -143,6 +144,9 @@ func follow(ctx context.Context, r *reader) error {
 		default:
 			r.a.Printf("%s\n", time.Now().Format(time.TimeOnly))
 			show(r.a, all, r.group != "")
+			if text := all.forbidden(); text != "" {
+				r.a.Printf("%s\n", text)
+			}
 		}
 		select {
 		case <-ctx.Done():

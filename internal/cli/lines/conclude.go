@@ -3,8 +3,11 @@ package lines
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/words"
 )
@@ -35,8 +38,34 @@ func conclude(a *app.App, all reading, end app.Ending, given string) error {
 		end.Finding += fmt.Sprintf(", and %d more", more)
 	}
 	err := a.End(end)
+	if app.Code(err) == app.ExitInconclusive && len(all.Gaps.Failures()) == 0 {
+		return lackingRights(all, given)
+	}
 	if e, ok := errors.AsType[*app.Error](err); ok && e.Code == app.ExitInconclusive && e.Hint == "" {
 		return e.Fix("%s", unknown)
 	}
 	return err
+}
+
+// lackingRights returns the error for a question that is wider than the rights of the user. Its
+// fix is the question about the first group of which everything, or all that it shows, was seen.
+func lackingRights(all reading, given string) error {
+	e := app.LackingRights(all.Gaps)
+	for _, v := range all.Groups {
+		var topics []string
+		for _, l := range v.Lines {
+			if len(l.Gaps) == 0 {
+				topics = append(topics, l.Topic)
+			}
+		}
+		if len(topics) == 0 {
+			continue
+		}
+		question := words.Shell(v.Group)
+		if len(survey.Covering([]survey.View{v}).Gaps()) > 0 {
+			question += " --topic " + strings.Join(slices.Compact(topics), ",")
+		}
+		return e.Fix(`ask about what you may see, as in "tidemark lines %s%s"`, question, given)
+	}
+	return e
 }

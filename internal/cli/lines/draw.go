@@ -94,8 +94,10 @@ func (m *model) title() row {
 		text, s = m.problem, bad
 	case m.problem != "":
 		text, s = "not read for "+words.Time(m.now.Sub(m.readAt))+": "+m.problem, bad
-	case m.all.Missing != "":
+	case m.all.unlisted:
 		text, s = m.all.Missing, warning
+	case m.all.forbidden() != "":
+		text = m.all.forbidden()
 	case m.of > 1 && m.n < m.of && m.readAt.IsZero():
 		text = fmt.Sprintf("%s, %s of %s groups read", m.cluster, words.Count(m.n), words.Count(m.of))
 	}

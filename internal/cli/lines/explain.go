@@ -95,8 +95,10 @@ func held(b *survey.Blocking) string {
 	} else if b.TimestampMs != nil {
 		text += ", no key"
 	}
-	if b.TimestampMs != nil {
+	if b.AgeMs != nil {
 		text += fmt.Sprintf(", written %s (%s ago)", time.UnixMilli(*b.TimestampMs).UTC().Format(moment.Layout), line.Age(boundary.At(*b.AgeMs)))
+	} else if b.TimestampMs != nil {
+		text += ", no timestamp"
 	}
 	return text
 }

@@ -192,3 +192,16 @@ func TestAQueueHasABarOfItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestANarrowScreenShowsHowLongRecordsHaveWaited(t *testing.T) {
+	l := line.Judge(line.Reading{
+		Group: "billing", Topic: "orders-with-a-long-name", State: "Empty", UncommittedMs: boundary.At(now - 200*60_000),
+		LogStart: boundary.At(0), Committed: boundary.At(5), HighWatermark: boundary.At(9), LastStable: boundary.At(9),
+	}, line.Options{NowMs: now})
+	m := scene()
+	m.all.Groups = []survey.View{{Group: "billing", Lines: []line.Line{l}}}
+	m.refresh()
+	if got := text(m); !strings.Contains(got, "● waiting for 3 h 20 min") {
+		t.Error(got)
+	}
+}

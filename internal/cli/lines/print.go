@@ -18,7 +18,11 @@ import (
 // unless whole is true.
 func show(a *app.App, all reading, whole bool) {
 	silent, gap := false, false
-	for i, v := range byUrgency(all.Groups) {
+	shown := byUrgency(all.Groups)
+	if !whole {
+		shown = slices.DeleteFunc(shown, func(v survey.View) bool { return v.Forbidden() })
+	}
+	for i, v := range shown {
 		var text bytes.Buffer
 		showView(&app.App{Out: &text}, v, whole)
 		long := bytes.Count(text.Bytes(), []byte("\n")) > 1
@@ -32,9 +36,9 @@ func show(a *app.App, all reading, whole bool) {
 	if silent && !slices.ContainsFunc(all.Groups, hasSource) {
 		a.Printf("\n%s\n", notReported)
 	}
-	if all.Missing != "" {
+	if all.unlisted {
 		a.Printf("\n%s\n", all.Missing)
-	} else if len(all.Groups) == 0 {
+	} else if len(all.Groups) == 0 && all.Missing == "" {
 		a.Note("no group has committed an offset")
 	}
 }

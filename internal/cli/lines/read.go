@@ -19,7 +19,9 @@ type reading struct {
 	// Missing tells why there may be more groups.
 	Missing string `json:"missing,omitempty"`
 
-	verdict cover.Verdict
+	// unlisted is true if groups may be missing for another reason than the rights of the user.
+	unlisted bool
+	verdict  cover.Verdict
 }
 
 func readingOf(r cover.Reading[[]survey.View]) reading {
@@ -28,8 +30,17 @@ func readingOf(r cover.Reading[[]survey.View]) reading {
 	all.Groups, _ = r.Seen()
 	if gaps := survey.Unlisted(r); len(gaps) > 0 {
 		all.Missing = "some groups may be missing: " + gaps.String()
+		all.unlisted = len(gaps.Failures()) > 0
 	}
 	return all
+}
+
+// forbidden returns one line about what the user may not see, or "".
+func (r *reading) forbidden() string {
+	if gaps := r.Gaps.Forbidden(); len(gaps) > 0 {
+		return "left out for lack of rights: " + gaps.Subjects()
+	}
+	return ""
 }
 
 // errNoGroup means that the group which was asked for has no commits and no members.

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -25,7 +26,7 @@ func listCommand(a *app.App) *cobra.Command {
 		Use:   "list",
 		Short: "List topics",
 		Long: "List topics. RECORDS-AT-MOST counts offsets, and markers of transactions, aborted records and what compaction\nhas removed have offsets too. SIZE is that of one replica.\n\n" +
-			"The exit code is 3 if a topic may be missing from the list, or a value was not read.",
+			"It lists what the user may see. The exit code is 3 if a broker did not answer for it.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return list(cmd, a, internal) },
 	}
@@ -72,14 +73,18 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 		if t.Size >= 0 && !slices.ContainsFunc(t.Partitions, func(p watch.Partition) bool { return p.Size < 0 }) {
 			row.SizeBytes, size = &t.Size, words.Bytes(t.Size)
 		}
-		if len(all.Gaps) == 0 && (row.Records == nil || row.SizeBytes == nil) {
-			all.Gaps = cover.Gaps{{Cause: cover.NotRead, What: "the size of " + t.Name, Why: "a leader did not tell it; see \"tidemark cluster describe\""}}
+		if all.DirsForbidden && row.SizeBytes == nil {
+			size = "-"
+		}
+		if len(all.Gaps.Failures()) == 0 && (records == "not read" || size == "not read") {
+			all.Gaps = append(all.Gaps, cover.Gap{Cause: cover.NotRead, What: "the size of " + t.Name, Why: "a leader did not tell it; see \"tidemark cluster describe\""})
 		}
 		out = append(out, row)
 		table.Row(row.Topic, row.Partitions, row.Replication, records, size)
 	}
 	return a.End(app.Ending{
 		Verdict: cover.Judge(cover.Of(out, all.Gaps...), func([]listed) bool { return false }), // it lists, and finds no fault
+		Listing: true,
 		JSON:    out,
 		Text: func() {
 			if table.Len() == 0 && len(all.Gaps) == 0 {
@@ -109,7 +114,7 @@ type description struct {
 	TopicID     string            `json:"topic_id"`
 	Internal    bool              `json:"internal"`
 	Replication int               `json:"replication_factor"`
-	Settings    map[string]string `json:"settings"`
+	Settings    map[string]string `json:"settings"` // null if the user may not see them
 	Notes       []string          `json:"notes,omitempty"`
 	Partitions  []partition       `json:"partitions"`
 }
@@ -137,6 +142,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 		return app.Explain(err, "", "describe topics")
 	}
 	out := []description{}
+	var forbidden cover.Gaps
 	for _, name := range names {
 		d, ok := topics[name]
 		if !ok {
@@ -146,13 +152,21 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 			return adm.SuggestTopic(ctx, name, app.Explain(d.Err, "", "describe topic %s", name))
 		}
 		entries, err := configs.Fetch(ctx, adm, cluster.OfTopic(name))
-		if err != nil {
+		described := summarize(d, entries)
+		if errors.Is(err, kerr.TopicAuthorizationFailed) { // settings need a right of their own
+			described.Settings = nil
+			forbidden = append(forbidden, cluster.GapOf("the settings of "+name, err))
+		} else if err != nil {
 			return err
 		}
-		out = append(out, summarize(d, entries))
+		out = append(out, described)
 	}
 	gaps := askLeaders(cmd.Context(), a, adm, names, out)
+	if len(gaps) == 0 {
+		gaps = forbidden
+	}
 	return a.End(app.Ending{
+		Listing: slices.Equal(gaps, forbidden),
 		Verdict: cover.Judge(cover.Of(out, gaps...), func([]description) bool { return false }), // it describes, and finds no fault
 		JSON:    out,
 		Text: func() {
@@ -223,7 +237,7 @@ func noNil(ids []int32) []int32 {
 func printDescription(a *app.App, d description) {
 	a.Printf("topic %s  id %s  %s  %s\n", d.Topic, d.TopicID,
 		words.Of(int64(len(d.Partitions)), "partition"), words.Of(int64(d.Replication), "replica"))
-	if len(d.Settings) == 0 {
+	if d.Settings != nil && len(d.Settings) == 0 {
 		a.Printf("settings: all from the cluster\n")
 	}
 	names := make([]string, 0, len(d.Settings))

@@ -25,7 +25,9 @@ func listCommand(a *app.App) *cobra.Command {
   OPEN     its producer will end it, or the coordinator after the timeout
   ENDING   it is decided, and the coordinator is writing the markers
   HANGING  no coordinator is going to end it (exit code 2)
-  UNKNOWN  a broker could not be asked, or ACLs may hide its owner (exit code 3)`,
+  UNKNOWN  a broker could not be asked, or ACLs may hide its owner (exit code 3)
+
+Without --topic, it looks at the topics that the user may describe.`,
 		Example: "  tidemark txn list\n  tidemark txn list --topic orders\n  tidemark txn list --ids",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -55,6 +57,8 @@ func listOpen(ctx context.Context, a *app.App, r *cluster.Reader, topics []strin
 		table.Row(fmt.Sprintf("%s/%d", o.Topic, o.Partition), o.FirstOffset, cmp.Or(o.ID, "-"), o.ProducerID, o.ProducerEpoch, age(o.SinceMs), o.Verdict)
 	}
 	end := app.Ending{Verdict: txns.Judge(read), JSON: open, Text: func() { show(a, table, "no open transactions", gaps) }}
+	// Topics that the user may not see are no part of the list. A named one is, and so is the verdict of each row.
+	end.Listing = len(topics) == 0 && !slices.ContainsFunc(gaps.Forbidden(), func(g cover.Gap) bool { return g.What != "topics"+cover.Undescribed })
 	if i := slices.IndexFunc(open, func(o txns.Open) bool { return o.Verdict == txns.Hanging }); i >= 0 {
 		o := open[i]
 		end.Finding = fmt.Sprintf("a transaction hangs in %s/%d, and consumers with read_committed cannot pass offset %d", o.Topic, o.Partition, o.FirstOffset)
@@ -72,6 +76,7 @@ func listIDs(ctx context.Context, a *app.App, r *cluster.Reader) error {
 	}
 	return a.End(app.Ending{
 		Verdict: cover.Judge(read, func([]txns.Listed) bool { return false }),
+		Listing: true,
 		JSON:    all,
 		Text:    func() { show(a, table, "no transactional ids", gaps) },
 	})

@@ -17,7 +17,9 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 	var needed, wanted []Place
 	for i := range readings {
 		l := line.Judge(readings[i], o)
-		all[i], expired[i] = momentsOf(&l, &readings[i]), l.Verdict.Has(line.Expired)
+		all[i] = momentsOf(&l, &readings[i])
+		gone, _ := l.Expired.Get()
+		expired[i] = gone > 0
 		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].replaced, all[i].unread} {
 			switch {
 			case p == nil:
@@ -44,9 +46,12 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 			continue
 		}
 		d := found[*at.committed]
-		r.UncommittedMs, r.AgeFailed = d.ms, !d.ms.Present() && !d.blank
+		r.UncommittedMs = d.ms
+		r.AgeFailed = d.failed()
+		r.Undated = d.undated
 		if at.unread != nil && r.Queue != nil {
-			r.AgeFailed = r.AgeFailed || !r.UnreadMs.Present() && !found[*at.unread].blank
+			r.AgeFailed = r.AgeFailed || found[*at.unread].failed()
+			r.Undated = found[*at.unread].undated
 		}
 		if d.blank && !expired[i] && at.committed.Offset < at.committed.Stable {
 			r.OnlyMarkers = true

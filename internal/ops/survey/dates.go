@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -56,7 +57,12 @@ type date struct {
 	ms boundary.Offset // the timestamp of its record, in Unix milliseconds
 	// blank is true if the log was read up to its end, and had no record.
 	blank bool
+	// undated is true if its record has no timestamp.
+	undated bool
 }
+
+// failed reports whether the place could not be read.
+func (d date) failed() bool { return !d.ms.Present() && !d.blank && !d.undated }
 
 // dates reads the timestamps of records and remembers them. A timestamp never changes while
 // the topic and its leader are the same, so a table that is refreshed reads each one only once.
@@ -100,9 +106,12 @@ func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
 	found := make(map[Place]date, len(want))
 	for _, at := range want {
 		p, end := placeOf(at)
-		if ms, ok := d.known[p]; ok {
+		switch ms, ok := d.known[p]; {
+		case ok && moment.Dated(ms):
 			found[at] = date{ms: boundary.At(ms)}
-		} else if d.blank[p] == end {
+		case ok:
+			found[at] = date{undated: true}
+		case d.blank[p] == end:
 			found[at] = date{blank: true}
 		}
 	}

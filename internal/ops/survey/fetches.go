@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -26,4 +27,13 @@ func fetchesOf(m *cluster.Member, readers []types.Reader) *line.Fetches {
 		found.IdleMs, found.ReadingMs = min(found.IdleMs, r.IdleMs), min(found.ReadingMs, r.ReadingMs)
 	}
 	return found
+}
+
+// neverFetched reports whether a member is certainly none of the consumers that the leader sees. The
+// host does not count here, because a proxy may give each connection another one.
+func neverFetched(m *cluster.Member, readers []types.Reader) bool {
+	if len(readers) >= types.MaxReaders { // the leader may have forgotten it
+		return false
+	}
+	return !slices.ContainsFunc(readers, func(r types.Reader) bool { return r.ClientID == m.ClientID })
 }

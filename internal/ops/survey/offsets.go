@@ -164,6 +164,7 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 	}
 	// During a rebalance, a topic without an owner may only be moving to the next one.
 	settled := state == "Stable" && slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return len(m.Assigned) > 0 })
+	consumes := settled && g.Type != cluster.ShareGroup
 	var readings []line.Reading
 	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
 		numbers := slices.Concat(partitions[topic], o.Logs.Topics[topic].Partitions)
@@ -176,7 +177,11 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 			}
 			if m := owners[at]; m != nil {
 				readOwner(&r, m)
-				r.Fetches = fetchesOf(m, o.Logs.Readers[topic][number])
+				readers, told := o.Logs.Readers[topic][number]
+				r.Fetches = fetchesOf(m, readers)
+				r.NotFetched = told && consumes && neverFetched(m, readers)
+			} else {
+				r.Unowned = consumes && owned[topic]
 			}
 			if c, ok := commits[at]; ok && g.Type != cluster.ShareGroup {
 				readCommit(&r, c)

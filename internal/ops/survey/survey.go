@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -87,15 +88,18 @@ func (s *Surveyor) Survey(ctx context.Context, scope Scope, o line.Options) cove
 			names = slices.DeleteFunc(names, func(name string) bool { return !scope.Match(name) })
 		}
 	}
-	var hidden cover.Gaps
-	if len(names) > 0 {
-		hidden = s.from.HiddenTopics(ctx, scope.Topics)
-	}
+	hidden := sync.OnceValue(func() cover.Gaps { return s.from.HiddenTopics(ctx, scope.Topics) })
 	views := make([]View, 0, len(names))
 	for some := range slices.Chunk(names, maxBatch) {
 		groups := s.read(ctx, some, scope, o)
 		for i, lines := range s.judge(ctx, groups, o) {
-			views = append(views, groups[i].view(lines, hidden))
+			var unseen cover.Gaps
+			if groups[i].err == nil && (scope.Topics != nil || !groups[i].allTopics) {
+				unseen = hidden()
+			}
+			v := groups[i].view(lines, unseen)
+			v.Named = scope.Groups != nil
+			views = append(views, v)
 		}
 		if scope.Progress != nil {
 			scope.Progress(len(views), len(names))
@@ -143,6 +147,7 @@ func (s *Surveyor) Confirm(ctx context.Context, first cover.Reading[[]View], sco
 	for i, v := range views {
 		if v.unrated() {
 			confirmed[i], again = again[0], again[1:]
+			confirmed[i].Named = v.Named
 		}
 	}
 	return Covering(confirmed, Unlisted(first)...)
@@ -190,6 +195,7 @@ type Group struct {
 
 	described        []cluster.Member
 	obstacle         string
+	allTopics        bool // no commit is hidden from the user
 	err, describeErr error
 }
 
@@ -208,6 +214,7 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 	for i := range offsets.Groups {
 		found := &offsets.Groups[i]
 		g := Group{Name: found.Name, At: at, err: found.Err, describeErr: found.DescribeErr, obstacle: found.Obstacle}
+		g.allTopics = found.AllTopics
 		if found.DescribeErr == nil {
 			g.Members, g.described = boundary.At(int64(len(found.Members))), found.Members
 		}

@@ -23,6 +23,8 @@ type View struct {
 	// Gaps is what may be missing besides the gaps of the lines.
 	Gaps cover.Gaps `json:"gaps,omitempty"`
 
+	// Named is true if the group was asked for by its name.
+	Named bool `json:"-"`
 	// Described are the members, if they were read.
 	Described []cluster.Member `json:"-"`
 	// Err is the error behind Error, nil if the group was read.
@@ -115,12 +117,13 @@ func Judge(r cover.Reading[[]View]) cover.Verdict {
 	})
 }
 
-// unreportedLosses returns a gap for each queue of which the cluster does not tell what it has given up, since that
-// could fail the verdict. They are no gaps of the reading: an evidence or a change needs only the offsets.
+// unreportedLosses returns a gap for each named queue of which the cluster does not tell what it has given up, since
+// that could fail the verdict. Among all groups it is only a part of the queue's summary, because such a cluster never
+// tells. They are no gaps of the reading: an evidence or a change needs only the offsets.
 func unreportedLosses(views []View) (gaps cover.Gaps) {
 	for _, v := range views {
 		i := slices.IndexFunc(v.Lines, func(l line.Line) bool { return l.Queue != nil && l.NotReported != "" && !l.Queue.GivenUp.Present() })
-		if i >= 0 {
+		if i >= 0 && v.Named {
 			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "the losses of share group " + v.Group, Why: v.Lines[i].NotReported})
 		}
 	}
@@ -131,8 +134,11 @@ func unreportedLosses(views []View) (gaps cover.Gaps) {
 func (v *View) Verdict() cover.Verdict { return Judge(Covering([]View{*v})) }
 
 // Summary tells people how the group is doing. Its level is Bad exactly if the verdict fails,
-// and Warning if it is undecided.
+// and Warning if it is undecided for another reason than the rights of the user.
 func (v *View) Summary() line.Summary {
+	if v.Forbidden() {
+		return line.Summary{Level: line.Note, Text: "your user may see none of its offsets"}
+	}
 	if v.Error != "" {
 		return line.Summary{Level: line.Warning, Text: "not read: " + v.Error}
 	}
@@ -145,6 +151,8 @@ func (v *View) Summary() line.Summary {
 		s.Level = line.Bad
 	case cover.Undecided:
 		switch {
+		case len(verdict.Gaps().Failures()) == 0:
+			return s
 		case len(v.Lines) == 0: // it may well have committed
 			s.Text, s.Detail = "not everything was seen", "and none of its offsets"
 		case !slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.Unknown) }):
@@ -153,6 +161,11 @@ func (v *View) Summary() line.Summary {
 		s.Level = line.Warning
 	}
 	return s
+}
+
+// Forbidden reports whether the view is empty, and may be so only because the user lacks a right.
+func (v *View) Forbidden() bool {
+	return len(v.Lines) == 0 && v.Obstacle == "" && len(v.Gaps) > 0 && len(v.Gaps.Failures()) == 0
 }
 
 // unrated reports whether a later reading can tell more about the group.

@@ -9,7 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
-func TestAQueuePassesOnlyWhereItsLossesAreCounted(t *testing.T) {
+func TestANamedQueuePassesOnlyWhereItsLossesAreCounted(t *testing.T) {
 	end := boundary.At(9)
 	with := func(notes *types.QueueNotes) *types.QueueReport {
 		return &types.QueueReport{Start: 9, Delivered: 9, End: 9, Notes: notes}
@@ -20,12 +20,16 @@ func TestAQueuePassesOnlyWhereItsLossesAreCounted(t *testing.T) {
 		with(&types.QueueNotes{}):                cover.Pass,
 		with(&types.QueueNotes{Inherited: true}): cover.Pass,
 	} {
-		v := View{Group: "resize", Lines: []line.Line{line.Judge(line.Reading{
+		v := View{Group: "resize", Named: true, Lines: []line.Line{line.Judge(line.Reading{
 			Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end,
 			Queue: &line.Queue{Unfinished: boundary.At(0), Report: report},
 		}, line.Options{})}}
 		if got, gaps := v.Verdict().Outcome(), Covering([]View{v}).Gaps(); got != want || len(gaps) > 0 {
 			t.Errorf("%+v: %s, want %s; the reading lacks %v", report, got, want, gaps)
+		}
+		v.Named = false
+		if got := v.Verdict().Outcome(); got != cover.Pass {
+			t.Errorf("%+v: %s among all groups", report, got)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/capacity"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -46,7 +47,7 @@ type Blocking struct {
 	// contains the reason.
 	Key         *string `json:"key"`
 	TimestampMs *int64  `json:"timestamp_ms"`
-	AgeMs       *int64  `json:"age_ms"`
+	AgeMs       *int64  `json:"age_ms"` // also null for a record without a timestamp
 	Note        string  `json:"note,omitempty"`
 
 	record *kgo.Record // nil if it was not read
@@ -177,8 +178,10 @@ func (s *Surveyor) readBlocking(ctx context.Context, b *Blocking, l *line.Line, 
 		return
 	}
 	ms := r.Timestamp.UnixMilli()
-	age := nowMs - ms
-	b.TimestampMs, b.AgeMs = &ms, &age
+	b.TimestampMs = &ms
+	if age, dated := moment.Age(nowMs, ms); dated {
+		b.AgeMs = &age
+	}
 	if r.Offset != b.Offset {
 		b.Note = fmt.Sprintf("the log has no record at %d; the next one is at %d", b.Offset, r.Offset)
 		b.Offset = r.Offset

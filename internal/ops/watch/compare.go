@@ -22,12 +22,14 @@ func (s *Snapshot) compare(prev *Snapshot) {
 	elapsed := s.At.Sub(prev.At)
 	s.watched = prev.watched + elapsed
 	drawn := s.watched >= time.Second // the first two readings follow each other at once
+	s.Rated = drawn
 	total := 0.0
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		if old := prev.Topic(t.Name); old != nil && old.ID == t.ID && t.Err == "" && old.Err == "" && !t.Partial && !old.Partial {
 			t.Rate, t.Rates = smooth(old.Rate, t.ends-old.ends, elapsed, s.watched), old.Rates
 		}
+		t.Rated = drawn && prev.Topic(t.Name) != nil
 		if drawn {
 			t.Rates = next(t.Rates, float32(t.Rate))
 		}

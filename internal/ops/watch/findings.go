@@ -24,7 +24,7 @@ type Finding struct {
 const maxAlike = 5
 
 // Findings returns what people should know about the cluster, the worst first. It is empty
-// if everything is all right.
+// if everything is all right. What the user may not see is no finding.
 func (s *Snapshot) Findings() []Finding {
 	var all []Finding
 	add := func(kind, name string, v line.Summary) {
@@ -32,7 +32,7 @@ func (s *Snapshot) Findings() []Finding {
 			all = append(all, Finding{Summary: v, Kind: kind, Name: name})
 		}
 	}
-	for _, g := range s.Gaps {
+	for _, g := range s.Gaps.Failures() {
 		add("cluster", "", line.Summary{Level: line.Warning, Text: "not seen: " + g.String()})
 	}
 	for i := range s.Topics {
@@ -40,7 +40,9 @@ func (s *Snapshot) Findings() []Finding {
 	}
 	s.Cluster.findings(add)
 	for i := range s.Groups {
-		add("group", s.Groups[i].Name, s.Groups[i].Summary)
+		if g := &s.Groups[i]; !g.Forbidden() {
+			add("group", g.Name, g.Summary)
+		}
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(s.behind(&b), s.behind(&a)))

@@ -30,6 +30,7 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 	}
 	unlisted := survey.Unlisted(groups)
 	s.Gaps, s.Unlisted, s.groups = append(s.Gaps, unlisted...), len(unlisted) > 0, survey.Judge(groups)
+	s.ListFailed = len(unlisted.Failures()) > 0
 	s.Took = time.Since(began)
 	s.compare(prev)
 	return s
@@ -129,6 +130,7 @@ func (t *Topic) bound(b *logbounds.Bounds) {
 // readDirs reads the sizes of the logs. That of a partition is its leader's.
 func (s *Snapshot) readDirs(ctx context.Context, from *cluster.Reader, brokers []int32) {
 	dirs, gaps := from.LogDirs(ctx, brokers).Seen()
+	s.DirsForbidden = len(gaps.Forbidden()) > 0
 	s.Gaps = append(s.Gaps, gaps...)
 	for _, d := range dirs {
 		row := Dir{Path: d.Path, Size: d.Size, Total: d.Total, Usable: d.Usable}

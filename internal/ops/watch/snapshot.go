@@ -24,6 +24,12 @@ type Snapshot struct {
 	TopicGaps cover.Gaps
 	// Unlisted is true if there may be more groups.
 	Unlisted bool
+	// ListFailed is true if that has another reason than the rights of the user.
+	ListFailed bool
+	// DirsForbidden is true if the user may not see the data directories, which tell the sizes.
+	DirsForbidden bool
+	// Rated is false until readings lie far enough apart to tell rates.
+	Rated bool
 
 	Cluster Cluster
 	Topics  []Topic // by name
@@ -96,6 +102,7 @@ type Topic struct {
 	// Rate is how many records are appended per second; Rates are earlier values, the
 	// oldest first.
 	Rate  float64
+	Rated bool // false until two readings have seen the topic
 	Rates []float32
 	Err   string
 

@@ -183,3 +183,17 @@ func TestOneRecordBetweenTwoQuickReadingsDoesNotDecideTheRate(t *testing.T) {
 		t.Errorf("30 records in 3 s give the rates %v", prev.Rates)
 	}
 }
+
+func TestRatesAreKnownOnlyFromTwoReadings(t *testing.T) {
+	at := func(ms, end int64, prev *Snapshot) *Snapshot {
+		s := &Snapshot{At: time.UnixMilli(ms), Topics: []Topic{{Name: "orders", ends: end}}}
+		s.compare(prev)
+		return s
+	}
+	first := at(1000, 0, nil)
+	atOnce := at(1010, 0, first)
+	later := at(4000, 15, atOnce)
+	if first.Rated || atOnce.Rated || atOnce.Topics[0].Rated || !later.Rated || !later.Topics[0].Rated || later.Topics[0].Rate == 0 {
+		t.Errorf("%+v\n%+v\n%+v", first, atOnce, later)
+	}
+}

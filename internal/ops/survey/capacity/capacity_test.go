@@ -65,6 +65,29 @@ func TestWouldMoreMembersHelp(t *testing.T) {
 	}
 }
 
+func TestEvenKeysAreNotHot(t *testing.T) {
+	for _, c := range []struct {
+		records []int64
+		hot     int
+	}{
+		{[]int64{112, 111, 111, 111, 111, 111, 111, 111, 111}, 0},
+		{[]int64{510, 490}, 0},
+		{[]int64{300, 100, 100, 100, 100}, 1},
+		{[]int64{400, 400, 10, 10, 10}, 2},
+		{[]int64{100}, 1},
+	} {
+		var keys []Key
+		for _, n := range c.records {
+			keys = append(keys, Key{Records: n})
+		}
+		var s Sample
+		s.Count(keys, 0)
+		if len(s.Hot) != c.hot {
+			t.Errorf("%v has the hot keys %v", c.records, s.Hot)
+		}
+	}
+}
+
 func TestHiddenKeysAreInNoSentence(t *testing.T) {
 	var hot Sample
 	hot.Count([]Key{{Key: `"4111"`, Records: 900}, {Key: `"5500"`, Records: 100}}, 0)

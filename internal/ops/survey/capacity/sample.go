@@ -17,8 +17,10 @@ const (
 	stretchOffsets = 500
 	// fewest is how many records must wait to be a sample by themselves.
 	fewest = 100
-	// A key is hot if it has this share of the sample, and at least so many records.
+	// A key is hot if it has this share of the sample, at least so many records, and hotFactor times
+	// as many as the other keys have on average.
 	hotShare, hotRecords = 0.1, 10
+	hotFactor            = 2
 	maxHot               = 5
 	// dominant is the share at which no number of partitions can double the pace.
 	dominant = 0.5
@@ -35,7 +37,7 @@ type Sample struct {
 	Stretches int   `json:"stretches"`
 	Keys      int   `json:"keys"`
 	NoKey     int64 `json:"records_without_key"`
-	// Hot has the keys with a tenth of the records or more, the hottest first.
+	// Hot has the keys with a tenth of the records or more, and far more than the others, the hottest first.
 	Hot []Key `json:"hot_keys"`
 	// Note says why the sample was not read.
 	Note string `json:"note,omitempty"`
@@ -80,7 +82,10 @@ func (s *Sample) Count(keys []Key, noKey int64) {
 		s.Records += k.Records
 	}
 	for _, k := range keys {
-		if k.Share = float64(k.Records) / float64(s.Records); k.Share >= hotShare && k.Records >= hotRecords {
+		k.Share = float64(k.Records) / float64(s.Records)
+		others := s.Records - noKey - k.Records
+		standsOut := k.Records*int64(len(keys)-1) >= hotFactor*others
+		if standsOut && k.Share >= hotShare && k.Records >= hotRecords {
 			s.Hot = append(s.Hot, k)
 		}
 	}
@@ -121,7 +126,9 @@ func (s Sample) advice() string {
 	case len(s.Hot) > 0 && s.Hot[0].Share >= dominant:
 		return fmt.Sprintf("a faster handler or a finer key. More partitions gain little, because the key %s has %s of the records, and they stay in one", s.Hot[0].Key, s.Hot[0].Percent())
 	case float64(s.NoKey) >= dominant*float64(s.Records):
-		return "handling several records at once, as most have no key (tidemark push --order none), or more partitions"
+		return "handling several records at once, as most have no key (--order none of tidemark push), or more partitions"
+	case s.Keys <= 2:
+		return "a faster handler or a finer key. More partitions gain little, because there are only two keys"
 	}
-	return "handling several keys at once (tidemark push --concurrency), or more partitions (tidemark change plan partitions) and then more members"
+	return "handling several keys at once (--concurrency of tidemark push), or more partitions (tidemark change plan partitions) and then more members"
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
 
@@ -31,6 +32,10 @@ type Reading struct {
 	Static, Away bool
 	// Left is true if the group has members and none of them reads the topic.
 	Left bool
+	// Unowned is true if members read other partitions of the topic, and none has this one.
+	// NotFetched is true if the leader knows that the owner has never asked it for records.
+	// Both are false while the group rebalances.
+	Unowned, NotFetched bool
 
 	Log                                 Log
 	LogStart, HighWatermark, LastStable Offset
@@ -67,6 +72,8 @@ type Reading struct {
 	UnreadMs, UncommittedMs, UnstableMs Offset
 	// AgeFailed is true if records wait, and UncommittedMs could not be read.
 	AgeFailed bool
+	// Undated is true if the first record that waits has no timestamp.
+	Undated bool
 	// OnlyMarkers is true if the offsets from the committed one to the last stable one hold
 	// nothing but transaction markers and aborted records. Many clients never commit past them.
 	OnlyMarkers bool
@@ -233,6 +240,9 @@ type Line struct {
 	Away   bool `json:"away,omitempty"`
 	// Left is true if the group no longer reads this topic but reads others.
 	Left bool `json:"left,omitempty"`
+	// Unowned and NotFetched are those of the reading.
+	Unowned    bool `json:"unowned,omitempty"`
+	NotFetched bool `json:"not_fetched,omitempty"`
 
 	LogStart      Offset `json:"log_start"`
 	Committed     Offset `json:"committed"`
@@ -262,6 +272,14 @@ type Line struct {
 	// Transaction and OnlyMarkers are those of the reading.
 	Transaction *Transaction `json:"transaction,omitempty"`
 	OnlyMarkers bool         `json:"only_markers,omitempty"`
+
+	// ExpiredEarlier counts the offsets that the consumer has found deleted, and has left behind. Expired
+	// has only those above the commit.
+	ExpiredEarlier Offset `json:"expired_earlier"`
+	// SetAside counts the records that were quarantined, also by earlier owners, and SetAsideAgeMs is the
+	// time since the last. Like ExpiredEarlier, it is kept for beacon.TallyLifetime.
+	SetAside      Offset `json:"set_aside"`
+	SetAsideAgeMs Offset `json:"set_aside_age_ms"`
 
 	// Delivered, Succeeded and Retried are counts of this assignment.
 	Delivered Offset `json:"delivered"`
@@ -355,7 +373,7 @@ func Judge(r Reading, o Options) Line {
 		Group: r.Group, Topic: r.Topic, Partition: r.Partition, State: r.State, Owner: r.Owner, Left: r.Left,
 		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
 		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
-		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Pace: r.Pace,
+		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Pace: r.Pace, Unowned: r.Unowned, NotFetched: r.NotFetched,
 	}
 	if r.Queue != nil {
 		l.judgeQueue(r, o)
@@ -392,6 +410,7 @@ func (l *Line) readBeacon(r Reading, o Options) {
 	l.BeaconAgeMs = boundary.At(age)
 	l.Generation = boundary.At(int64(b.Generation))
 	l.Quarantined = boundary.At(b.Quarantined)
+	l.readTallies(b, b.AtMs+age)
 	l.Delivered, l.Succeeded, l.Retried = boundary.At(b.Delivered), boundary.At(b.Succeeded), boundary.At(b.Retried)
 	if b.StoppedMs > 0 {
 		l.StoppedMs = boundary.At(b.StoppedMs)
@@ -501,13 +520,7 @@ func (l *Line) measure(r Reading, o Options) {
 	}
 	l.BeyondEnd = l.gap(reached, l.HighWatermark)
 	l.measureReplaced(r)
-	since := func(at Offset) Offset {
-		n, ok := boundary.At(o.NowMs).Minus(at)
-		if !ok {
-			return Offset{}
-		}
-		return boundary.At(n) // negative if the producer's clock is ahead
-	}
+	since := o.since
 	l.UnreadAgeMs = since(r.UnreadMs)
 	l.CommitAgeMs = since(r.UncommittedMs)
 	l.UnchangedMs = since(r.CommittedSinceMs)
@@ -539,6 +552,16 @@ func (l *Line) measure(r Reading, o Options) {
 	still, _ := l.StillMs.Get()
 	moved, ok := since(r.OwnerMovedMs).Get()
 	l.Elsewhere = ok && moved < min(still, o.StalledMs) && still >= min(noticedMs, o.StalledMs)
+}
+
+// since returns the age of a time. It is absent if the time is, and negative if a producer's clock is ahead.
+func (o Options) since(at Offset) Offset {
+	ms, present := at.Get()
+	age, dated := moment.Age(o.NowMs, ms)
+	if !present || !dated {
+		return Offset{}
+	}
+	return boundary.At(age)
 }
 
 // pace computes when the group will reach the log end. A difference of a few percent is

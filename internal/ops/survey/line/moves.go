@@ -69,12 +69,19 @@ func (l *Line) move(f Finding) string {
 	if l.inOutage() && slices.Contains([]Word{Stalled, EffectBehind, Working, TooSlow, Unread, Uncommitted}, f.Word) {
 		return "the consumer has paused, because a system that it needs is away or refuses it: mend what the error says. It quarantines nothing meanwhile, and goes on by itself"
 	}
+	if l.Unowned && slices.Contains([]Word{Stalled, TooSlow, Unread, Uncommitted}, f.Word) {
+		return "no member owns the partition. If it is new, the members have not noticed it yet: wait for their metadata.max.age.ms, or restart one. Otherwise look at how the group assigns partitions"
+	}
+	if l.neglected() && f.Word == Stalled {
+		return "its owner has never asked the leader for records. If the topic was deleted and created again, the consumer may still ask for the old one: restart it. Otherwise look at its log"
+	}
 	switch f.Word {
 	case CommitAhead:
 		return l.skipped()
 	case Expired:
-		return fmt.Sprintf("offsets %v to %s are gone from the log: a restart finds no place to start from. Decide about the loss, then commit %v or later; raise retention before it happens again",
-			l.Committed, minusOne(l.LogStart), l.LogStart)
+		return l.afterExpiry()
+	case Quarantined:
+		return "quarantined records are not done: \"tidemark quarantine list\" shows those that still wait, and why. Mend the cause and redrive them, or drop them"
 	case BeyondEnd:
 		return fmt.Sprintf("the log ends at %v, below what the group committed or read: it was cut, or the topic was deleted and made again. Records are lost, and new ones may be skipped up to the old place. Find out what was lost, then stop the group and set its offset back (tidemark group reset %s --topic %s:%d --to ...)",
 			l.HighWatermark, words.Shell(l.Group), l.Topic, l.Partition)
@@ -158,6 +165,8 @@ func (l *Line) inHand() string {
 		return fmt.Sprintf("the record failed %s and belongs in quarantine, but the consumer has no QuarantineTopic: set one, or mend what the error says", times(f.Attempts))
 	case f.Attempts > 0:
 		return fmt.Sprintf("the record failed %s and is tried again: mend what the error says, or have the handler return Quarantine for it", times(f.Attempts))
+	case f.Running == 0 && f.RetryWait > 0 && f.LastError != "":
+		return "the record has failed and is tried again: mend what the error says"
 	case f.Running > 0:
 		return "a handler is running on it: look at what it calls, which is slow or hangs"
 	}

@@ -99,9 +99,7 @@ func (l *Line) judgeQueue(r Reading, o Options) {
 		unlettered, _ := q.Unlettered.Get()
 		l.Verdict = append(l.Verdict, Finding{Word: GivenUp, N: q.GivenUp, AgeMs: q.GivenUpAgeMs, Unlettered: unlettered > 0})
 	}
-	if age, known := l.UnstableMs.Get(); l.hidden() && (!known || age >= o.StalledMs) {
-		l.Verdict = append(l.Verdict, Finding{Word: Unstable, N: l.Unstable, AgeMs: l.UnstableMs})
-	}
+	l.judgeUnstable(o)
 	if report := q.Report; q.Begun() {
 		if report.Full {
 			l.Verdict = append(l.Verdict, Finding{Word: Full})

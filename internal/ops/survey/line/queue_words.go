@@ -113,7 +113,7 @@ func (t *total) summarizeQueue(topic Word, lines []Line) Summary {
 	case Stalled:
 		s.Text = "stalled for " + took(t.ageMs) + t.where()
 	case Deserted:
-		s.Text = "the workers have gone and records have waited for " + took(t.ageMs) + t.where()
+		s.Text = "waiting for " + took(t.ageMs) + t.where() + ": the workers have gone"
 	case TooSlow:
 		s.Text = "too slow" + t.where()
 	case GivenUp:

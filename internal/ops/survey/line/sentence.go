@@ -69,13 +69,17 @@ func Summarize(lines []Line) Summary {
 	if lines[0].Queue != nil {
 		return t.summarizeQueue(worst, lines)
 	}
-	return withOutage(t.summary(worst), worst, lines)
+	return withQuarantine(withOutage(t.summary(worst), worst, lines), worst, lines)
 }
 
 // topic returns the word of the verdict that a sentence about the line explains. All
 // words that only mean that records wait are returned as Uncommitted.
 func (l *Line) topic() Word {
-	first := l.Verdict[0].Word
+	progress := l.Verdict.withoutQuarantine()
+	if len(progress) == 0 {
+		return Idle
+	}
+	first := progress[0].Word
 	if first == GivenUp && !l.Verdict[0].Unlettered && len(l.Verdict) > 1 {
 		first = l.Verdict[1].Word
 	}
@@ -125,13 +129,14 @@ type total struct {
 	ageMs           int64        // the largest age among the affected lines
 	transaction     *Transaction // of the line with that age
 
-	waiting, beyond, replaced, expired, unstable, quarantined int64
+	waiting, beyond, replaced, expired, unstable int64
 	// At least aheadLeast and at most ahead records are committed and not done.
 	ahead, aheadLeast int64
 	// read counts what is read and not committed, and unread the rest. Both are only known
 	// if every position is.
 	read, unread int64
 	positions    bool
+	unowned      int // partitions with records and without an owner
 	none         int // partitions with records and without a commit
 	oldestMs     int64
 	leftMs       int64
@@ -151,7 +156,7 @@ func (t *total) add(l *Line) {
 	for _, f := range []struct {
 		to   *int64
 		from Offset
-	}{{&t.beyond, l.BeyondEnd}, {&t.replaced, l.Replaced}, {&t.ahead, l.undone()}, {&t.expired, l.Expired}, {&t.unstable, l.Unstable}, {&t.unread, l.Unread}} {
+	}{{&t.beyond, l.BeyondEnd}, {&t.replaced, l.Replaced}, {&t.ahead, l.undone()}, {&t.expired, l.AllExpired()}, {&t.unstable, l.Unstable}, {&t.unread, l.Unread}} {
 		v, _ := f.from.Get()
 		*f.to += v
 	}
@@ -159,7 +164,7 @@ func (t *total) add(l *Line) {
 		t.problem = slices.Concat(l.Problems, l.Unknown)[0]
 	}
 	if l.Ledger != nil {
-		t.aheadLeast, t.quarantined = t.aheadLeast+l.Ledger.UndoneAtLeast, t.quarantined+l.Ledger.InQuarantine
+		t.aheadLeast += l.Ledger.UndoneAtLeast
 	}
 	if ms, ok := l.UnchangedMs.Get(); ok {
 		if least, known := t.unchangedMs.Get(); !known || ms < least {
@@ -175,6 +180,9 @@ func (t *total) add(l *Line) {
 	t.read += l.read()
 	if l.NoCommit {
 		t.none++
+	}
+	if l.Unowned {
+		t.unowned++
 	}
 	age, _ := l.CommitAgeMs.Get()
 	t.oldestMs = max(t.oldestMs, age)
@@ -233,23 +241,23 @@ func (t *total) summary(topic Word) Summary {
 	case Stalled:
 		return Summary{Bad, "no progress for " + age + t.where() + " although records wait", t.amounts()}
 	case Deserted:
-		return Summary{Bad, "the members have gone and records have waited for " + age + t.where(), t.amounts()}
+		return Summary{Bad, "waiting for " + age + t.where() + ": the members have gone", t.amounts()}
 	case TooSlow:
 		return Summary{Bad, "too slow" + t.where() + ", " + t.amounts(), t.trend()}
 	case Unstable:
 		text := words.Of(t.unstable, "record") + " hidden by " + t.transaction.String() + t.where()
-		if t.ageMs == 0 {
-			return Summary{Note, text, ""}
+		switch {
+		case t.ageMs > 0:
+			return Summary{Bad, text, "open for " + age}
+		case t.transaction != nil && t.transaction.Hanging:
+			return Summary{Bad, text, ""}
 		}
-		return Summary{Bad, text, "open for " + age}
+		return Summary{Note, text, ""}
 	case Unknown:
 		return Summary{Warning, "not known" + t.where(), t.problem}
 	case Committed:
 		return Summary{Good, "committed up to the end", t.rest()}
 	case Idle:
-		if t.quarantined > 0 {
-			return Summary{Note, "committed up to the end, " + words.Of(t.quarantined, "record") + " still in quarantine", t.rest()}
-		}
 		return Summary{Good, "everything is read, done and committed", t.rest()}
 	}
 	s := Summary{Note, t.amounts(), t.trend()}
@@ -307,6 +315,10 @@ func (t *total) amounts() string {
 	switch {
 	case t.waiting == 0:
 		return "nothing waits"
+	case t.unowned > 0 && t.lines == 1:
+		return "no member owns it, " + words.Count(t.waiting) + " not committed"
+	case t.unowned > 0:
+		return "no member owns " + words.Of(t.unowned, "partition") + ", " + words.Count(t.waiting) + " not committed"
 	case t.lines == 1 && t.none == 1 && t.read == 0 && (t.gone || t.stillMs < noticedMs):
 		return words.Of(t.waiting, "record") + " and no commit yet"
 	case t.positions && t.unread == 0:

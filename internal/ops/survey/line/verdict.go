@@ -26,7 +26,8 @@ const (
 	// CommitAhead n: at most n records below the committed offset are not finished. A restart
 	// would skip them.
 	CommitAhead Word = "COMMIT-AHEAD"
-	// Expired n: retention deleted n offsets that were not committed yet.
+	// Expired n: retention deleted n offsets that were not committed yet. If the consumer reports
+	// that it has gone on behind them, the word stays for an hour.
 	Expired Word = "EXPIRED"
 	// Stalled at offset (age): the first unfinished record has been processed for too
 	// long and holds up the commit. For a consumer that does not report what it has
@@ -60,6 +61,9 @@ const (
 	Uncommitted Word = "UNCOMMITTED"
 	// Unread n: n offsets are not read yet.
 	Unread Word = "UNREAD"
+	// Quarantined n (age): n records were set aside and are not done, the last of them within an
+	// hour. With a source of effects, n are still in quarantine, and there is no age.
+	Quarantined Word = "QUARANTINED"
 	// Unknown: a value that is needed could not be read.
 	Unknown Word = "UNKNOWN"
 	// Committed: everything is committed. The consumer does not report whether it is
@@ -73,7 +77,7 @@ const (
 func Words() []Word {
 	return []Word{
 		BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Full, Retrying,
-		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Unknown, Committed, Idle,
+		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Quarantined, Unknown, Committed, Idle,
 	}
 }
 
@@ -81,12 +85,14 @@ func Words() []Word {
 type Finding struct {
 	Word Word `json:"word"`
 	// N is the number that belongs to the word. STALLED has Offset and AgeMs instead.
-	// DESERTED, TOO-SLOW, GIVEN-UP and UNSTABLE have N and AgeMs.
+	// DESERTED, TOO-SLOW, GIVEN-UP, QUARANTINED and UNSTABLE have N and AgeMs.
 	N      Offset `json:"n"`
 	Offset Offset `json:"offset"`
 	AgeMs  Offset `json:"age_ms"`
 	// Unlettered marks a GIVEN-UP for which Queue.Unlettered is above 0.
 	Unlettered bool `json:"without_letter,omitempty"`
+	// Hanging marks an UNSTABLE whose transaction nobody is going to end.
+	Hanging bool `json:"hanging,omitempty"`
 }
 
 // String returns the finding as text: "UNREAD 20", "STALLED at 175 (2m3s)", "UNSTABLE 30
@@ -160,7 +166,7 @@ func (v Verdict) Damaged() bool {
 				return true
 			}
 		case Unstable:
-			return f.AgeMs.Present() // without an age, it may have started just now
+			return f.Hanging || f.AgeMs.Present() // without an age, it may have started just now
 		}
 	}
 	return false
@@ -175,15 +181,14 @@ func (l *Line) judge(r Reading, o Options) {
 	say(BeyondEnd, l.BeyondEnd)
 	say(Replaced, l.Replaced)
 	say(CommitAhead, l.undone())
-	say(Expired, l.Expired)
+	say(Expired, l.AllExpired())
 	if at, age := l.stalled(o); age >= o.StalledMs {
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: at, AgeMs: boundary.At(age)})
 		l.Unrated = l.Unrated || l.stalledByTimestamp(r)
 	}
+	l.judgeUnfetched(r, o)
 	l.judgeWait(r, o)
-	if age, known := l.UnstableMs.Get(); l.hidden() && (!known || age >= o.StalledMs) {
-		l.Verdict = append(l.Verdict, Finding{Word: Unstable, N: l.Unstable, AgeMs: l.UnstableMs})
-	}
+	l.judgeUnstable(o)
 	if l.working(o) {
 		say(Working, boundary.At(l.InFlight.Total()))
 	} else {
@@ -197,6 +202,9 @@ func (l *Line) judge(r Reading, o Options) {
 		l.unreported()
 	}
 	say(Unread, l.Unread)
+	if f, found := l.quarantine(); found {
+		l.Verdict = append(l.Verdict, f)
+	}
 	if len(l.Gaps) > 0 {
 		l.Verdict = append(l.Verdict, Finding{Word: Unknown})
 	}
@@ -206,6 +214,14 @@ func (l *Line) judge(r Reading, o Options) {
 		l.Verdict = Verdict{{Word: Idle}}
 	default:
 		l.Verdict = Verdict{{Word: Committed}}
+	}
+}
+
+// judgeUnstable adds a transaction that holds the group up, unless it is known to be young.
+func (l *Line) judgeUnstable(o Options) {
+	if age, known := l.UnstableMs.Get(); l.hidden() && (!known || age >= o.StalledMs) {
+		hanging := l.Transaction != nil && l.Transaction.Hanging
+		l.Verdict = append(l.Verdict, Finding{Word: Unstable, N: l.Unstable, AgeMs: l.UnstableMs, Hanging: hanging})
 	}
 }
 

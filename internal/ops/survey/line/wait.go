@@ -33,6 +33,8 @@ func (l *Line) judgeWait(r Reading, o Options) {
 			Cause: cover.NotRead, What: "the age of the oldest waiting record",
 			Why: "the record could not be read; --no-ages judges without it",
 		})
+	case r.Undated:
+		l.judgeUndated(r, o)
 	case age < o.BehindMs, l.Stopped():
 	case r.Pace == nil || !r.Pace.Rated:
 		l.Unrated = true
@@ -48,6 +50,53 @@ func (l *Line) judgeWait(r Reading, o Options) {
 		})
 	}
 }
+
+// judgeUndated stands in for the age of a waiting record that has no timestamp. It may be new or
+// days old, so only the movement of the group can show that all is well.
+func (l *Line) judgeUndated(r Reading, o Options) {
+	within := func(at Offset, ms int64) bool {
+		age, ok := o.since(at).Get()
+		return ok && age < ms
+	}
+	switch p := r.Pace; {
+	case p != nil && within(p.EmptyMs, o.BehindMs):
+	case l.Stopped() && (within(r.CommittedSinceMs, o.StalledMs) || within(r.GroupMovedMs, o.StalledMs)):
+	case !l.Stopped() && p != nil && p.Rated && (l.LeftMs.Present() || p.OwnerGains):
+	default:
+		l.Unrated = !l.Stopped() && (p == nil || !p.Rated)
+		l.Gaps = append(l.Gaps, cover.Gap{
+			Cause: cover.NotRead, What: "the age of the oldest waiting record",
+			Why: "it has no timestamp, and the group was not seen to catch up",
+		})
+	}
+}
+
+// judgeUnfetched adds STALLED for records that nobody asks for. That needs neither a commit nor a report
+// of the consumer. But a member that has just got the partition has not asked either, so it takes two readings.
+func (l *Line) judgeUnfetched(r Reading, o Options) {
+	if waiting, _ := l.Waiting().Get(); waiting == 0 || !l.neglected() || l.Verdict.Has(Stalled) {
+		return
+	}
+	var watchedMs int64
+	if r.Pace != nil {
+		watchedMs, _ = o.since(r.Pace.StillSinceMs).Get()
+	}
+	ageMs, _ := o.since(r.writtenMs(o)).Get()
+	if sinceCommit, ok := l.UnchangedMs.Get(); ok {
+		ageMs = min(ageMs, sinceCommit)
+	}
+	ageMs = max(ageMs, watchedMs)
+	switch {
+	case ageMs < o.StalledMs, l.Elsewhere:
+	case r.Pace != nil && r.Pace.Rated && watchedMs > 0:
+		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: l.Committed.Or(l.LogStart), AgeMs: boundary.At(ageMs)})
+	default:
+		l.Unrated = true
+	}
+}
+
+// neglected reports whether it is known that no member asks for the records of the partition.
+func (l *Line) neglected() bool { return l.Unowned || l.NotFetched && l.Paused == "" && !l.Away }
 
 // mayBeStalled reports whether a running consumer may have stood still for longer than it was
 // watched. Apache Kafka does not tell since when an offset has been committed.
@@ -82,8 +131,8 @@ func (r *Reading) writtenMs(o Options) Offset {
 // and no earlier reading has seen it, there is only the age of the oldest record.
 func (l *Line) deserted(r Reading, o Options) int64 {
 	age, _ := l.StillMs.Get()
-	if written, ok := r.writtenMs(o).Get(); ok {
-		age = max(age, o.NowMs-written)
+	if waited, ok := o.since(r.writtenMs(o)).Get(); ok {
+		age = max(age, waited)
 	}
 	for _, moved := range []Offset{r.CommittedSinceMs, r.GroupMovedMs} {
 		if since, ok := boundary.At(o.NowMs).Minus(moved); ok {

@@ -18,6 +18,10 @@ var watching = Options{NowMs: now, BehindMs: DefaultBehindMs}
 // TestEachAlarmHasAHealthyTwin starts from a group whose 20 waiting records are ten minutes old.
 func TestEachAlarmHasAHealthyTwin(t *testing.T) {
 	slow := func() *Pace { return &Pace{Rated: true, CommittedPerSec: 2, AppendedPerSec: 5} }
+	undated := func(r *Reading) { r.UncommittedMs, r.Undated = Offset{}, true }
+	fresh := func(r *Reading) {
+		r.Committed, r.NoCommit, r.Pace = Offset{}, true, &Pace{Rated: true, StillSinceMs: ago(10)}
+	}
 	for _, c := range []struct {
 		name, want string
 		change     func(*Reading)
@@ -39,6 +43,24 @@ func TestEachAlarmHasAHealthyTwin(t *testing.T) {
 		{"keeping up with old event times", "UNCOMMITTED 20", func(r *Reading) { r.Pace = slow(); r.Pace.Cleared = true }},
 		{"the pace is not known yet", "UNCOMMITTED 20, UNKNOWN", func(*Reading) {}},
 		{"the age could not be read", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { r.UncommittedMs, r.AgeFailed = Offset{}, true }},
+
+		{"no timestamp, and the members have gone", "UNREAD 20, UNKNOWN", func(r *Reading) { undated(r); r.State = "Empty" }},
+		{"no timestamp, and they are being restarted", "UNREAD 20", func(r *Reading) { undated(r); r.State, r.CommittedSinceMs = "Empty", ago(5) }},
+		{"no timestamp, and slow", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { undated(r); r.Pace = slow() }},
+		{"no timestamp, and keeping up", "UNCOMMITTED 20", func(r *Reading) { undated(r); r.Pace = &Pace{Cleared: true} }},
+		{"no timestamp, and idle a moment ago", "UNCOMMITTED 20", func(r *Reading) { undated(r); r.Pace = &Pace{EmptyMs: ago(3)} }},
+		{"no timestamp, and seen to stand", "STALLED at 180 (1m30s), UNCOMMITTED 20", func(r *Reading) { undated(r); r.Pace = &Pace{StillSinceMs: ago(90)} }},
+		{"no timestamp in a transaction that hangs", "UNSTABLE 5", func(r *Reading) {
+			r.Committed, r.HighWatermark, r.Transaction = boundary.At(200), boundary.At(205), &Transaction{Hanging: true}
+		}},
+
+		{"no commit, and no owner", "STALLED at 0 (10m0s), UNCOMMITTED 200", func(r *Reading) { fresh(r); r.Unowned = true }},
+		{"no commit, and the owner never asks", "STALLED at 0 (10m0s), UNCOMMITTED 200", func(r *Reading) { fresh(r); r.NotFetched = true }},
+		{"no commit, and the owner has just come", "UNCOMMITTED 200", func(r *Reading) { fresh(r); r.NotFetched, r.Pace = true, nil }},
+		{"no commit, and the owner began at the end", "UNCOMMITTED 200", fresh},
+		{"the owner reports, and never asks", "STALLED at 180 (10m0s), UNREAD 20", func(r *Reading) {
+			r.Beacon, r.NotFetched, r.Pace = reading(200, 180, 180, 180).Beacon, true, &Pace{Rated: true, StillSinceMs: ago(10)}
+		}},
 
 		{"the commit's epoch was cut", "REPLACED 30", func(r *Reading) { r.Committed, r.EpochEnd = boundary.At(200), boundary.At(170) }},
 		{"the commit's epoch is whole", "COMMITTED", func(r *Reading) { r.Committed, r.EpochEnd = boundary.At(200), boundary.At(200) }},
@@ -84,6 +106,10 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		{"a record waits in quarantine", "1 record still in quarantine", "everything is read, done and committed (", func(r *Reading) {
 			r.Committed, r.Effect, r.Ledger = boundary.At(200), boundary.At(200), &Ledger{InQuarantine: 1}
 		}},
+		{"a record that an outage holds", "has failed and is tried again", "waits for its turn", func(r *Reading) {
+			r.Beacon = &beacon.Beacon{AtMs: now, Position: 200, Effect: 180, OldestOffset: 180, OldestAgeMs: 20_000, RetryWait: 1, LastError: "504"}
+		}},
+		{"a partition without an owner", "no member owns the partition", "thread dump", func(r *Reading) { still(r, 90); r.Owner, r.Unowned = "", true }},
 		{"a short beacon, and the leader tells", "20 read and not committed", "not read yet", func(r *Reading) {
 			r.Beacon, r.Fetches = &beacon.Beacon{AtMs: now, Position: 180, Effect: 180, OldestOffset: -1}, &Fetches{Position: 200}
 		}},
@@ -117,6 +143,7 @@ func TestHidingAValueNeverClearsAnAlarm(t *testing.T) {
 			func() { r.Committed = Offset{} },
 			func() { r.Effect, r.EffectFailed = Offset{}, true },
 			func() { r.UncommittedMs, r.AgeFailed = Offset{}, true },
+			func() { r.UncommittedMs, r.Undated = Offset{}, true },
 			func() { r.Pace = nil },
 			func() { r.State = ""; r.Lacks(cover.Gap{Cause: cover.Permission, What: "members"}) },
 		}).Draw(t, "hidden")()

@@ -135,6 +135,11 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsExpiredUnread"}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="QUARANTINED"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsQuarantined"}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'tidemark_queue_given_up_without_letter{group="resize",topic="images",partition="0"}', values: 0x15 1x5}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="QueueGaveUpWithoutLetter"}', value: 1}]}

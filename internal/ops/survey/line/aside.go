@@ -1,0 +1,102 @@
+package line
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/words"
+)
+
+// This file is about records that the commit has passed although they are not done.
+
+// readTallies copies what the consumer has left behind. nowMs is by its clock. That stays true
+// however old the beacon is.
+func (l *Line) readTallies(b *beacon.Beacon, nowMs int64) {
+	if expired := b.Expired.Recent(nowMs); expired.Count > 0 {
+		l.ExpiredEarlier = boundary.At(expired.Count)
+	}
+	if aside := b.SetAside.Recent(nowMs); aside.Count > 0 {
+		l.SetAside = boundary.At(aside.Count)
+		l.SetAsideAgeMs = boundary.At(max(0, nowMs-aside.LastMs))
+	}
+}
+
+// AllExpired counts the offsets that retention has deleted unfinished, above the commit and below it.
+func (l *Line) AllExpired() Offset {
+	earlier, ok := l.ExpiredEarlier.Get()
+	if !ok {
+		return l.Expired
+	}
+	above, _ := l.Expired.Get()
+	return boundary.At(max(earlier, earlier+above)) // anybody can write a beacon, and the sum may overflow
+}
+
+// quarantine returns the finding about quarantined records. A source of effects knows which of them
+// were redriven since, so it goes before the consumer's count.
+func (l *Line) quarantine() (f Finding, found bool) {
+	if l.Ledger != nil {
+		return Finding{Word: Quarantined, N: boundary.At(l.Ledger.InQuarantine)}, l.Ledger.InQuarantine > 0
+	}
+	return Finding{Word: Quarantined, N: l.SetAside, AgeMs: l.SetAsideAgeMs}, l.SetAside.Present()
+}
+
+// withQuarantine adds the quarantined records of some lines to their summary.
+func withQuarantine(s Summary, topic Word, lines []Line) Summary {
+	var waiting, recent, earlier int64
+	for i := range lines {
+		l := &lines[i]
+		n, isRecent := l.SetAside.Get()
+		switch {
+		case l.Ledger != nil:
+			waiting += l.Ledger.InQuarantine
+		case isRecent:
+			recent += n
+		default: // more than an hour ago, or by a consumer that does not say when
+			n, _ = l.Quarantined.Get()
+			earlier += n
+		}
+	}
+	var text string
+	switch {
+	case recent > 0:
+		text = words.Of(waiting+recent+earlier, "record") + " quarantined"
+	case waiting > 0:
+		text = words.Of(waiting, "record") + " still in quarantine"
+	case earlier > 0:
+		text = words.Of(earlier, "record") + " quarantined earlier"
+	default:
+		return s
+	}
+	if waiting+recent > 0 {
+		s.Level = max(s.Level, Note)
+	}
+	switch {
+	case topic == Idle || topic == Committed:
+		s.Text = text + ", committed up to the end"
+	case s.Detail == "":
+		s.Detail = text
+	default:
+		s.Detail += ", " + text
+	}
+	return s
+}
+
+// afterExpiry tells what to do about records that retention has deleted.
+func (l *Line) afterExpiry() string {
+	if above, _ := l.Expired.Get(); above == 0 {
+		return fmt.Sprintf("the consumer found %v offsets deleted, and has gone on behind them. Find out what was lost "+
+			"(tidemark reconcile %s), and raise retention before it happens again. The line says so for an hour", l.ExpiredEarlier, l.Topic)
+	}
+	return fmt.Sprintf("offsets %v to %s are gone from the log: a restart finds no place to start from. Decide about the loss, "+
+		"then commit %v or later; raise retention before it happens again", l.Committed, minusOne(l.LogStart), l.LogStart)
+}
+
+// withoutQuarantine returns the findings that are about the progress of a group.
+func (v Verdict) withoutQuarantine() Verdict {
+	if !v.Has(Quarantined) {
+		return v
+	}
+	return slices.DeleteFunc(slices.Clone(v), func(f Finding) bool { return f.Word == Quarantined })
+}
