@@ -1,0 +1,205 @@
+package incidents
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+)
+
+var healthyRounds = flag.Int("healthy.rounds", 1, "how often TestNoCommandFindsFaultWithAHealthyCluster asks each question")
+
+// calmRow is a question to which a healthy cluster must get the exit code 0.
+type calmRow struct {
+	// judge is the question of judges, or the file of judgedElsewhere, that the row stands for.
+	judge string
+	// commands follow each other, and are separated by ";". They are written with the names that
+	// healthy_site_test.go explains.
+	commands string
+}
+
+// calmRows hold on every system.
+var calmRows = []calmRow{
+	{"lines", "lines --once"},
+	{"lines", "lines {busy} --once --effects {busy}.done"},
+	{"lines", "lines {trimmed} --once --effects {trimmed}.done"},
+	{"lines", "lines {aged} --once"},
+	{"lines", "lines {idle} --once --effects {idle}.done"},
+	{"lines", "lines {streams} --once"},
+	{"lines", "lines --once --topic {jobs}"},
+	{"why", "why {busy}; why {trimmed}; why {idle}; why {streams}"},
+	{"cluster describe", "cluster describe --check"},
+	{"cluster moves", "cluster moves"},
+	{"cluster unregister", "cluster unregister 9 --yes"},
+	{"topic list", "topic list --internal"},
+	{"topic describe", "topic describe {busy} {trimmed} {idle}"},
+	{"group list", "group list"},
+	{"group describe", "group describe {busy} {trimmed} {streams}; group offsets {idle}"},
+	{"queue describe", "queue describe {workers}; queue describe {resting}"},
+	{"txn list", "txn list; txn list --ids; txn list --topic {paid}"},
+	{"offsets", "offsets {trimmed}"},
+	{"offsets --save", "offsets {busy} --group {busy} --save {new}"},
+	{"offsets --from", "offsets {idle} --save {new} --group {idle}; offsets {idle} --from {new}"},
+	{"quarantine list", "quarantine list {quarantine}"},
+	{"evidence take", "evidence take {new}"},
+	{"evidence diff", "evidence take {new}a --topic {busy} --effects {busy}.done; evidence take {new}b --topic {busy} --effects {busy}.done; evidence diff {new}a {new}b"},
+	{"evidence diff", "evidence take {new}a; evidence take {new}b; evidence diff {new}a {new}b"},
+	{"reconcile --sent", "reconcile {idle} --sent {idle}.sent; reconcile {busy} --sent {busy}.sent"},
+	{"reconcile --sent", "reconcile {aged} --sent {aged}.sent; reconcile {trimmed} --sent {trimmed}.sent"},
+	{"reconcile --effects", "reconcile {busy} --sent {busy}.sent --effects {busy}.done --group {busy}"},
+	{"reconcile --effects", "reconcile {trimmed} --sent {trimmed}.sent --effects {trimmed}.done --group {trimmed}"},
+	{"reconcile --effects", "reconcile {idle} --sent {idle}.sent --effects {idle}.done --group {idle}"},
+	{"reconcile --pair", "reconcile {idle} --pair {twin}"},
+	{"reconcile --keys", "reconcile {idle} --keys {idle}.keys"},
+	{"change partitions", "change plan partitions {busy} --to 6 --commits-are-effects {plan}"},
+	{"change partitions", "change plan partitions {idle} --to 6 --commits-are-effects --quiet 1ms {plan}; change run {new}"},
+	{"change dual-publish", "change plan dual-publish {idle} --new {twin} --commits-are-effects {plan}; change run {new}"},
+	{"change retention", "change plan retention {busy} --set retention.ms=86400000 {plan}; change run {new}"},
+	{"change isr", "change plan isr {busy} --set min.insync.replicas=1 {plan}; change run {new}"},
+	{"change balance", "change plan balance --sample 0 --dir {new}"},
+	{"change verify", "change verify grown"},
+	{"acl/acl.go", "acl list --as-file"},
+	{"acl/why.go", "acl why app --consume {busy} --group {busy}"},
+	{"bench/consume.go", "bench consume --topic {idle} --records 20"},
+	{"consume/run.go", "consume {paid} --from end -e; consume {aged} --from start -e"},
+	{"disk/list.go", "disk list"},
+	{"outbox/status.go", "outbox status sqlite:outbox.db"},
+	{"quarantine/change.go", "quarantine drop {quarantine} --all"},
+	{"roll/features.go", "cluster features list"},
+
+	{"lines", "{app} lines {busy} --once --topic {busy}"},
+	{"why", "{app} why {busy} {busy}/0"},
+	{"cluster describe", "{app} cluster describe"},
+	{"topic list", "{app} topic list"},
+	{"topic describe", "{app} topic describe {busy}"},
+	{"group list", "{app} group list"},
+	{"group describe", "{app} group describe {busy}; {app} group offsets {busy}; {app} group members {busy}"},
+	{"queue describe", "{app} queue describe {workers}"},
+	{"txn list", "{app} txn list; {app} txn list --ids; {app} txn list --topic {busy}"},
+	{"offsets", "{app} offsets {busy}"},
+	{"quarantine list", "{app} quarantine list {quarantine}"},
+	{"reconcile --effects", "{app} reconcile {idle} --sent {idle}.sent --effects {idle}.done --group {idle}"},
+	{"roll/features.go", "{app} cluster features list"},
+}
+
+// calmRowsOfTidemark need what only Tidemark tells, or the three nodes that it has here.
+var calmRowsOfTidemark = []calmRow{
+	{"lines", "lines {workers} --once; lines {resting} --once"},
+	{"why", "why {workers}"},
+	{"lines", "{app} lines {busy} --once; {app} lines {workers} --once"},
+	{"why", "{app} why {busy}"},
+	{"change replicas", "change plan replicas {busy} --to 3 {plan}; change run {new}"},
+	{"change grow", "change plan grow --sample 0 --dir {new}"},
+	{"disk/move.go", "disk move {idle} --broker 1 --to {disk} --dry-run"},
+	{"logdump/command.go", "log dump {disk}/meta.properties"},
+	{"roll/maystop.go", "cluster may-stop 2 --dry-run"},
+	{"roll/roll.go", "cluster roll --exec 'false {id}' --dry-run"},
+	{"roll/shrink.go", "cluster may-shrink 3"},
+	{"roll/upgrade.go", "cluster upgrade --dry-run"},
+	{"security/status.go", "security status"},
+}
+
+// withoutCalmRow tells why a healthy cluster is not asked a question.
+var withoutCalmRow = map[string]string{
+	"txn abort":               "it needs a transaction that hangs",
+	"change unclean-election": "it needs a partition without a leader",
+	"change remove-node":      "it is refused while all three nodes are needed: nodes_test.go has a fourth",
+	"acl/propose.go":          "it needs a cluster that only observes, and so could not hide anything from the application's user",
+	"security/finish.go":      "it needs a transition to logins, and ends it",
+	"drill/command.go":        "it judges clients of its own, and some drills kill nodes",
+	"consume/share.go":        "it takes records, and so would change the queues for the other questions",
+	"exporter/command.go":     "it has no exit code: the test reads its verdicts in every round",
+}
+
+func TestEveryJudgingCommandIsAskedAboutAHealthyCluster(t *testing.T) {
+	asked := map[string]bool{}
+	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark) {
+		asked[row.judge] = true
+	}
+	all := slices.Concat(mustBeAsked(), slices.Collect(maps.Keys(judgedElsewhere)))
+	for _, judge := range all {
+		if asked[judge] == (withoutCalmRow[judge] != "") {
+			t.Errorf("%q needs either a row in calmRows or a reason in withoutCalmRow", judge)
+		}
+	}
+	for _, judge := range slices.Concat(slices.Collect(maps.Keys(asked)), slices.Collect(maps.Keys(withoutCalmRow))) {
+		if !slices.Contains(all, judge) {
+			t.Errorf("%q gives no verdict: remove its row", judge)
+		}
+	}
+}
+
+// TestNoCommandFindsFaultWithAHealthyCluster never asks twice: an alarm that goes away by itself is
+// still a false one.
+func TestNoCommandFindsFaultWithAHealthyCluster(t *testing.T) {
+	t.Parallel()
+	testkit.OnEach(t, func(t *testing.T, system rig.System) {
+		h := newHealthySite(t, system)
+		rows := calmRows
+		if system == rig.Tidemark {
+			rows = slices.Concat(rows, calmRowsOfTidemark)
+		}
+		exporter := h.serve("exporter --share 0s %s", h.admin)
+		for round := 0; round < *healthyRounds && !t.Failed(); round++ {
+			h.askAll(rows)
+			if scrape := exporter.get("/metrics").lacks(`verdict="(FAIL|UNDECIDED)"|^tidemark_survey_gaps`); !scrape.matches(`verdict="PASS"`) {
+				t.Errorf("the scrape has no verdict:\n%s", scrape.out)
+			}
+		}
+		h.missingRightsAreOneLine(system)
+	})
+}
+
+// askAll asks a few questions at a time.
+func (h *healthySite) askAll(rows []calmRow) {
+	var asking sync.WaitGroup
+	turns := make(chan struct{}, 4)
+	for _, row := range rows {
+		turns <- struct{}{}
+		asking.Go(func() {
+			defer func() { <-turns }()
+			h.ask(row)
+		})
+	}
+	asking.Wait()
+}
+
+func (h *healthySite) ask(row calmRow) {
+	ctx, cancel := context.WithTimeout(h.t.Context(), patience)
+	defer cancel()
+	commands := strings.ReplaceAll(row.commands, "{plan}", fast+" --dir {new}")
+	commands = strings.ReplaceAll(commands, "{new}", filepath.Join(h.t.TempDir(), "new"))
+	for command := range strings.SplitSeq(commands, "; ") {
+		if !strings.HasPrefix(command, "{app}") {
+			command = h.admin + " " + command
+		}
+		command = h.names.Replace(command)
+		if out, err := h.command(ctx, "%s", command).CombinedOutput(); err != nil {
+			h.t.Errorf("tidemark %s: %v\n%s", command, err, out)
+			return
+		}
+	}
+}
+
+// missingRightsAreOneLine asks as the application's user about more than it may see.
+func (h *healthySite) missingRightsAreOneLine(system rig.System) {
+	as := func(command string) answer { return h.tm("%s", h.names.Replace("{app} "+command)) }
+	as("topic list").wants(0, `^note: left out for lack of rights: any other topics, the data directories$`).lacks("not read")
+	as("cluster describe --check").wants(3, `UNDECIDED: not seen: [a-z ,\d]+ \(for lack of rights\)$`).lacks("AUTHORIZATION|needs attention")
+	fix := h.name("busy")
+	if system == rig.Kafka {
+		fix += " --topic " + fix
+	}
+	as("lines --once").wants(3, `UNDECIDED: not seen: any other groups[a-z ,]* \(for lack of rights\)$`, fmt.Sprintf(`^fix: .*"tidemark lines %s --`, fix)).
+		lacks("not everything was seen|may be missing")
+	h.serve("%s", h.names.Replace("{app} console")).shows("/", "Nothing is wrong in what you may see", `"hint">Not seen, for lack of rights`).
+		lacks("AUTHORIZATION")
+}
