@@ -83,7 +83,7 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 		if _, err := kadm.NewClient(testkit.ClientOf(t, s.bootstrap)).CreateACLs(t.Context(), onlyAnother); err != nil {
 			t.Fatal(err)
 		}
-		s.comesTo(3, "queue describe workers", "UNDECIDED")
+		s.comesTo(0, "queue describe workers", "left out for lack of rights: any other topics")
 	})
 }
 

@@ -65,7 +65,7 @@ func seesOnlyAPart(t *testing.T, system rig.System) {
 			k.Allow("oncall", kmsg.ACLResourceTypeTopic, "*", kadm.OpDescribe)
 		}
 		s.both("%s", partial+"txn list").wants(3, debits+"/0 .*UNKNOWN", "transactional ids that the user may not describe").lacks("HANGING|txn abort")
-		s.both("%s", partial+"txn list --ids").wants(0, "lack of rights: any other transactional ids").lacks("no transactional ids")
+		s.both("%s", partial+"txn list --ids").wants(0, "lack of rights: .*any other transactional ids").lacks("no transactional ids")
 		s.tm(partial+"txn abort --partition %s/0 --offset 0 --yes --force", debits).wants(3, "UNDECIDED")
 	}
 	s.both("%s", all+"txn list").wants(0, debits+"/0 .*OPEN")

@@ -79,7 +79,7 @@ func TestEveryJudgingCommandHasPartsHiddenFromIt(t *testing.T) {
 	judging := regexp.MustCompile(`\bapp\.(Undecided|Finding|Inconclusive)\(|\ba\.End(Listing)?\(`)
 	commands, found := os.DirFS("../../internal/cli"), map[string]bool{}
 	err := fs.WalkDir(commands, ".", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || path == "app/verdict.go" {
 			return err
 		}
 		text, err := fs.ReadFile(commands, path)

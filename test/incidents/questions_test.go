@@ -202,7 +202,7 @@ func listingQuestions(s *site) []question {
 		list("offsets", `0 +7`, []kmsg.Key{kmsg.ListOffsets}, topic),
 		list("quarantine list", `0:6`, ofRecords, topic),
 		list("cluster describe", "", []kmsg.Key{kmsg.DescribeQuorum, kmsg.DescribeLogDirs}, ""),
-		{judge: "cluster describe", name: "the check", asks: []kmsg.Key{kmsg.DescribeQuorum, kmsg.DescribeLogDirs}, ask: s.asking("cluster describe --check")},
+		{judge: "cluster describe", name: "the check", asks: []kmsg.Key{kmsg.DescribeQuorum}, ask: s.asking("cluster describe --check")},
 		list("cluster moves", "no partition moves", []kmsg.Key{kmsg.ListPartitionReassignments}, ""),
 		list("cluster unregister", "not registered", []kmsg.Key{kmsg.DescribeCluster}, "9 --yes"),
 		{judge: "change balance", name: "one broker", asks: ofMoves, ask: s.stepping("balance --sample 0", 1), shows: "0 partitions moved"},

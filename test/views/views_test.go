@@ -124,7 +124,7 @@ func (v viewer) console() cover.Outcome {
 		case strings.Contains(text, "Reading the cluster"):
 		case strings.Contains(text, " attention</h1>"):
 			return cover.Fail
-		case strings.Contains(text, "Not everything could be seen</h1>"), strings.Contains(text, "in what you may see</h1>"):
+		case strings.Contains(text, "Not everything could be seen</h1>"), strings.Contains(text, "Not seen, for lack of rights"):
 			return cover.Undecided
 		default:
 			return cover.Pass
