@@ -106,7 +106,11 @@ func TestSwitchWaitsUntilAMemberHasEachNewPartition(t *testing.T) {
 		s.until(topic+".*0.*2", "group members %s", group)
 		s.tm(toSix+"--dir grow", topic).wants(0)
 		s.tm("change run grow --until switch").wants(0)
-		s.until("no member of|does not read", "change run grow --wait 1ms --from-start %s", group).wants(3).lacks("every group reads")
+		waits := "no member of " + group
+		if s.kafka != nil { // it has no commit there either
+			waits = group + " does not read"
+		}
+		s.until(waits, "change run grow --wait 1ms --from-start %s", group).wants(3).lacks("every group reads")
 
 		member.ForceMetadataRefresh()
 		s.tm("change run grow --all --from-start %s", group).wants(0, "every group reads all of them$")

@@ -94,7 +94,7 @@ func (p *Plan) stop(s *State, r *Reading) string {
 	if p.Kind == Unclean && !s.Switched {
 		return "" // the trouble of the groups is the reason for the election, so it must not stop it
 	}
-	return p.verdict(r.Now)
+	return p.verdict(r)
 }
 
 // cut counts the committed records that the logs have lost since the change began, and names the
@@ -138,7 +138,7 @@ func lacks(at *evidence.Partition, ends []boundary.Point) (most int64, compared 
 
 // verdict returns the first verdict of a group that stops the change, or "". The loss that
 // a kind of change is known to cause does so only when a group has lost more than allowed.
-func (p *Plan) verdict(now *evidence.Evidence) string {
+func (p *Plan) verdict(r *Reading) string {
 	expected := map[Kind][]line.Word{Unclean: {line.BeyondEnd, line.Replaced}, Retention: {line.Expired}}[p.Kind]
 	conditions, lost := slices.Concat(always, p.StopIf), map[string]int64{}
 	if p.Kind == Replicas {
@@ -146,9 +146,18 @@ func (p *Plan) verdict(now *evidence.Evidence) string {
 		// may not be mended before enough replicas are in sync.
 		conditions = p.StopIf
 	}
-	for _, l := range p.lines(now) {
+	known := p.expired(r.Before)
+	for _, l := range p.lines(r.Now) {
 		counted := int64(0) // two words may speak of the same records
 		for _, f := range l.Verdict {
+			// A consumer tells for an hour of what it has left behind. That is a matter of this change only if it is new.
+			if earlier, _ := l.ExpiredEarlier.Get(); f.Word == line.Expired && earlier > 0 {
+				above, _ := l.Expired.Get()
+				f.N = boundary.At(above + max(0, earlier-known[place(l)]))
+				if f.N == boundary.At(0) {
+					continue
+				}
+			}
 			if n, ok := f.N.Get(); ok && slices.Contains(expected, f.Word) {
 				lost[l.Group] += max(0, n-counted)
 				if counted = max(counted, n); lost[l.Group] <= p.Loss {
@@ -161,6 +170,15 @@ func (p *Plan) verdict(now *evidence.Evidence) string {
 		}
 	}
 	return ""
+}
+
+// expired counts for each line what retention had taken from it.
+func (p *Plan) expired(e *evidence.Evidence) map[string]int64 {
+	counts := map[string]int64{}
+	for _, l := range p.lines(e) {
+		counts[place(l)], _ = l.AllExpired().Get()
+	}
+	return counts
 }
 
 // lines returns the lines of the plan's groups in its topic, unless a group has left it.

@@ -148,7 +148,23 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 			return is(Waits, "%s", text)
 		}
 	}
+	if n := p.setAside(r.Now); n > 0 {
+		return is(Holds, "everything below the barrier is done, except %s quarantined or given up lately. "+
+			"One that is redriven after the switch comes out of the order of its key", words.Of(n, "record"))
+	}
 	return is(Holds, "everything below the barrier is done")
+}
+
+// setAside counts the records that the groups are known to have passed without doing them.
+func (p *Plan) setAside(now *evidence.Evidence) (total int64) {
+	for _, l := range p.lines(now) {
+		for _, f := range l.Verdict {
+			if n, _ := f.N.Get(); f.Word == line.Quarantined || f.Word == line.GivenUp {
+				total += n
+			}
+		}
+	}
+	return total
 }
 
 // finishedUnreported reports whether a queue of Apache Kafka, whose start may trail, has nothing unfinished. The

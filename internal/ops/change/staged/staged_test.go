@@ -86,6 +86,17 @@ func TestJudge(t *testing.T) {
 			queueAt90(p, r, 90, &types.QueueReport{Start: 90, Delivered: 90, End: 90})
 		}, Waits, "committed 90, barrier 101"},
 		{"the start of a queue trails on Apache Kafka", Partitions, Drain, func(p *Plan, _ *State, r *Reading) { queueAt90(p, r, 101, nil) }, Holds, ""},
+		{"set aside is not done", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) {
+			r.Now.Groups[0].Lines[1].Verdict = line.Verdict{{Word: line.Quarantined, N: at(3)}}
+		}, Holds, "except 3 records quarantined"},
+		{"records were left behind before the change", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) {
+			leftBehind(r.Before, 60)
+			leftBehind(r.Now, 60)
+		}, Holds, ""},
+		{"more were left behind since", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) {
+			leftBehind(r.Before, 60)
+			leftBehind(r.Now, 65)
+		}, Halt, "EXPIRED 5"},
 		{"a group is missing", Partitions, Drain, func(p *Plan, _ *State, _ *Reading) { p.Groups = []string{"billing", "mail"} }, Open, "group mail: it does not exist"},
 		{"somebody writes again", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[2].HighWatermark = at(103) }, Halt, "orders/2 got 2 records after the senders had stopped"},
 
@@ -282,6 +293,13 @@ func expire(r *Reading, n int64) {
 	for i := range r.Now.Groups[0].Lines {
 		r.Now.Groups[0].Lines[i].Verdict = line.Verdict{{Word: line.Expired, N: at(n)}}
 	}
+}
+
+// leftBehind lets the consumer report that it has gone on behind n deleted records.
+func leftBehind(e *evidence.Evidence, n int64) {
+	l := &e.Groups[0].Lines[0]
+	l.ExpiredEarlier = at(n)
+	l.Verdict = line.Verdict{{Word: line.Expired, N: at(n)}}
 }
 
 func moveTo(p *Plan, brokers ...int32) { p.Assignment = [][]int32{brokers, brokers, brokers} }
