@@ -58,7 +58,7 @@ var judgedElsewhere = map[string]string{
 	"roll/maystop.go":      "the same",
 	"roll/roll.go":         "the same",
 	"roll/shrink.go":       "the same",
-	"roll/upgrade.go":      "TestRollingUpgradeAndBack in test/releases",
+	"roll/upgrade.go":      "TestRollingUpgradeFromLevel0AndBack in test/releases",
 	"security/finish.go":   "TestNodeThatWasNotAskedNeverLetsSecurityPassOrFinish in test/nodes",
 	"security/status.go":   "the same",
 	"quarantine/change.go": "gaps_test.go beside it",
