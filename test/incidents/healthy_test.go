@@ -51,7 +51,7 @@ var calmRows = []calmRow{
 	{"quarantine list", "quarantine list {quarantine}"},
 	{"evidence take", "evidence take {new}"},
 	{"evidence diff", "evidence take {new}a --topic {busy} --effects {busy}.done; evidence take {new}b --topic {busy} --effects {busy}.done; evidence diff {new}a {new}b"},
-	{"evidence diff", "evidence take {new}a; evidence take {new}b; evidence diff {new}a {new}b"},
+	{"evidence diff", "evidence take {new}a --topic {busy},{trimmed}; evidence take {new}b --topic {busy},{trimmed}; evidence diff {new}a {new}b"},
 	{"reconcile --sent", "reconcile {idle} --sent {idle}.sent; reconcile {busy} --sent {busy}.sent"},
 	{"reconcile --sent", "reconcile {aged} --sent {aged}.sent; reconcile {trimmed} --sent {trimmed}.sent"},
 	{"reconcile --effects", "reconcile {busy} --sent {busy}.sent --effects {busy}.done --group {busy}"},
@@ -90,10 +90,11 @@ var calmRows = []calmRow{
 	{"roll/features.go", "{app} cluster features list"},
 }
 
-// calmRowsOfTidemark need what only Tidemark tells, or the three nodes that it has here.
+// calmRowsOfTidemark need what only Tidemark tells, such as the losses of a queue, or the three nodes that it has here.
 var calmRowsOfTidemark = []calmRow{
 	{"lines", "lines {workers} --once; lines {resting} --once"},
 	{"why", "why {workers}"},
+	{"evidence diff", "evidence take {new}a; evidence take {new}b; evidence diff {new}a {new}b"},
 	{"lines", "{app} lines {busy} --once; {app} lines {workers} --once"},
 	{"why", "{app} why {busy}"},
 	{"change replicas", "change plan replicas {busy} --to 3 {plan}; change run {new}"},

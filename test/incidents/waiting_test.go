@@ -16,11 +16,18 @@ import (
 // TestLinesSaysNoMoreThanItKnowsOfWhatWaits has incidents that share a cluster.
 func TestLinesSaysNoMoreThanItKnowsOfWhatWaits(t *testing.T) {
 	onOne(t, func(s *site) {
-		aRecordWithoutATimestampHasNoAge(s)
-		whatWasSetAsideStaysInEveryView(s)
-		aNewPartitionHasNoOwner(s)
+		play := func(name string, incident func(*site)) {
+			s.t.Run(name, func(t *testing.T) {
+				part := *s
+				part.t = t
+				incident(&part)
+			})
+		}
+		play("no timestamp", aRecordWithoutATimestampHasNoAge)
+		play("set aside", whatWasSetAsideStaysInEveryView)
+		play("no owner", aNewPartitionHasNoOwner)
 		if s.kafka == nil { // only Tidemark tells who fetches
-			aMemberThatNeverAsksIsStalled(s)
+			play("no fetch", aMemberThatNeverAsksIsStalled)
 		}
 	})
 }
@@ -72,8 +79,8 @@ func aNewPartitionHasNoOwner(s *site) {
 	s.must(grown.Error())
 	s.awaitLeaders(topic, 2)
 	s.sendWith(s.client(kgo.RecordPartitioner(kgo.ManualPartitioner())), topic, ids("b", 5), func(r *kgo.Record) { r.Partition = 1 })
-	s.until("STALLED", "why %s %s/1 %s", group, topic, soon).wants(0, "what moves it: no member owns the partition").lacks("thread dump")
-	s.until("no member owns 1 partition", "lines %s --once %s", group, soon).wants(2)
+	s.until("(?s)STALLED.*what moves it: no member owns the partition", "why %s %s/1 %s", group, topic, soon).wants(0).lacks("thread dump")
+	s.until("no progress .*no member owns 1 partition", "lines %s --once %s", group, soon).wants(2)
 }
 
 type firstPartitionOnly struct{ kgo.GroupBalancer }

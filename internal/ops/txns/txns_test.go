@@ -103,6 +103,25 @@ func TestNothingHangsThatACLsMayHide(t *testing.T) {
 	wantUnknown(t, r)
 }
 
+func TestATransactionWithoutATimestampIsNotTakenForOld(t *testing.T) {
+	fake, r := leader(t, kerr.ClusterAuthorizationFailed)
+	fake.ControlKey(kmsg.DescribeConfigs.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		req := request.(*kmsg.DescribeConfigsRequest)
+		return &kmsg.DescribeConfigsResponse{Version: req.Version, Resources: []kmsg.DescribeConfigsResponseResource{{
+			ResourceType: req.Resources[0].ResourceType, ResourceName: req.Resources[0].ResourceName,
+			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "transaction.max.timeout.ms", Value: new("900000")}},
+		}}}, nil, true
+	})
+	objections := oldEnough(t.Context(), r)
+	if gaps := objections(&Open{SinceMs: time.Now().Add(-time.Hour).UnixMilli()}); len(gaps) > 0 {
+		t.Errorf("one that is an hour old may still run: %v", gaps)
+	}
+	if len(objections(&Open{SinceMs: -1})) == 0 {
+		t.Error("one without a timestamp is taken for given up")
+	}
+}
+
 func wantUnknown(t *testing.T, r *cluster.Reader) {
 	t.Helper()
 	read := Read(t.Context(), r, orders)
