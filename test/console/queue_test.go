@@ -112,8 +112,8 @@ func queuesOfAnn(t *testing.T, c secured, base string) {
 	c.Allow("ann", kmsg.ACLResourceTypeTopic, "dlq.seen", kadm.OpDescribe)
 	for _, want := range []struct{ path, text string }{
 		{"/group?name=seen", "dead-letter topic was not seen: that needs DescribeConfigs on the group"},
-		{"/group?name=seen", "No record was given up in the partitions that were seen"},
-		{"/group?name=hidden", "Not everything was seen, and none of its offsets"},
+		{"/group?name=seen", "No record was given up since the group began"},
+		{"/group?name=hidden", "Your user may see none of its offsets"},
 		{"/quarantine?name=dlq.seen", "Your user may not do this"},
 	} {
 		testkit.Await(t, want.path, func(context.Context) error {
