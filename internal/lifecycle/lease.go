@@ -15,7 +15,7 @@ import (
 // assumedMarginMs is how much longer than the interval a lease lasts if the controller grants none.
 const assumedMarginMs = 1000
 
-// lease holds the broker's partition.Lease. Every acknowledgement reads it, so reading takes no lock.
+// lease holds the broker's partition.Lease. Every acknowledgement reads it, so reading a steady one takes no lock.
 type lease struct {
 	start   time.Time
 	renewal sync.Mutex
@@ -24,9 +24,14 @@ type lease struct {
 
 func (l *lease) nowMs() int64 { return time.Since(l.start).Milliseconds() }
 
-// Lease returns whether this broker can rely on the roles that its metadata gives it.
+// Lease returns whether this broker can rely on the roles that its metadata gives it. One that is alone always can,
+// also for partitions that still name brokers which have been removed.
 func (b *Broker) Lease() partition.LeaseState {
-	return b.lease.current.Load().State(b.lease.nowMs())
+	state := b.lease.current.Load().State(b.lease.nowMs())
+	if state != partition.LeaseSteady && b.alone() {
+		return partition.LeaseSteady
+	}
+	return state
 }
 
 // askForLease adds the request for a lease to a heartbeat. A broker that is alone needs none.

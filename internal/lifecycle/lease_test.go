@@ -85,3 +85,13 @@ func TestOlderControllerGivesALeaseWhileMetadataKeepsComing(t *testing.T) {
 		wantLease(t, b, 2*time.Second, false, "when fenced")
 	})
 }
+
+// It asks for no lease, and may still lead partitions whose other brokers have been removed.
+func TestBrokerThatIsAloneReliesOnItsRoles(t *testing.T) {
+	for alone, want := range map[bool]partition.LeaseState{true: partition.LeaseSteady, false: partition.LeaseExpired} {
+		b := NewBroker(BrokerOptions{Alone: func() bool { return alone }})
+		if got := b.Lease(); got != want {
+			t.Errorf("alone %t: the state of the lease is %d, want %d", alone, got, want)
+		}
+	}
+}

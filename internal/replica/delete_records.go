@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/kerrors"
@@ -58,7 +57,7 @@ func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
-	if c := cmp.Or(v.leading(-1), p.confirm(v)); c != kerrors.None {
+	if c := v.leading(-1); c != kerrors.None {
 		return 0, c
 	}
 	p.mu.Lock()
@@ -69,6 +68,12 @@ func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
 	}
 	if offset == toHighWatermark {
 		offset = v.log.HighWatermark()
+	}
+	// A deletion needs no lease, because its answer waits for the followers. It must not need one: it is the way to
+	// free a disk that is too full for metadata.
+	deletes := offset > v.log.LogStartOffset() && offset <= v.log.HighWatermark()
+	if !deletes && p.confirm(v) != kerrors.None {
+		return 0, kerrors.NotLeaderOrFollower
 	}
 	if offset < 0 {
 		return 0, kerrors.OffsetOutOfRange

@@ -42,8 +42,8 @@ func (p *Partition) confirm(v *view) kerrors.Code {
 
 // leaseFor returns the state by which an append is acknowledged. If a better one may let it go on,
 // the next renewal wakes the partition.
-func (p *Partition) leaseFor(a partition.Append) partition.LeaseState {
-	if a.Acks != 1 {
+func (p *Partition) leaseFor(v *view, a partition.Append) partition.LeaseState {
+	if a.Acks != 1 || v.Solo {
 		return partition.LeaseExpired // the others never rely on it
 	}
 	if lease := p.m.opts.Lease(); lease == partition.LeaseSteady {

@@ -181,7 +181,12 @@ func (r *leaderRig) readFrom(offset int64) *FetchResult {
 }
 
 func TestOnlyReplicaNeedsNoLease(t *testing.T) {
-	r := newLeaderRig(t, func(r *rig) { r.opts.Lease = func() partition.LeaseState { return partition.LeaseExpired } })
+	r := newLeaderRig(t, func(r *rig) {
+		cfg := r.cfg["t"]
+		cfg.Durability = config.Strict // so that acks=1 waits
+		r.cfg["t"] = cfg
+		r.opts.Lease = func() partition.LeaseState { return partition.LeaseExpired }
+	})
 	alone := sharedPartition(0, self, false, false)
 	alone.Replicas = alone.Replicas[:1]
 	alone.Directories = alone.Directories[:1]
@@ -191,5 +196,25 @@ func TestOnlyReplicaNeedsNoLease(t *testing.T) {
 		if code == kerrors.NotLeaderOrFollower {
 			t.Errorf("%s is refused", request)
 		}
+	}
+	if r.m.table.Load().get("t", 0).awaitingLease.Load() {
+		t.Error("the partition waits for a renewal, and would stay in memory after its deletion")
+	}
+}
+
+// No controller can grant a lease while the disks are too full for metadata.
+func TestLeaderWithoutALeaseDeletesRecordsAndWaitsForItsFollowers(t *testing.T) {
+	r := newLeasedRig(t, config.Relaxed)
+	r.write(3)
+	r.follow(0)
+	r.setLease(partition.LeaseExpired)
+	answer := make(chan kerrors.Code, 1)
+	in := &DeleteRecordsInput{Partitions: []DeleteRecordsPartition{{TP: first.TopicPartition(), Offset: 2}}}
+	r.m.DeleteRecords(in, func(res []DeleteRecordsResult) { answer <- res[0].Code })
+	if got := <-answer; got != kerrors.RequestTimedOut {
+		t.Errorf("before the follower has deleted the records, the answer is %v", got)
+	}
+	if got := r.m.table.Load().get("t", 0).view.Load().log.LogStartOffset(); got != 2 {
+		t.Errorf("the log starts at %d", got)
 	}
 }

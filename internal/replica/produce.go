@@ -273,7 +273,7 @@ func (p *Partition) ackedBy(a partition.Append, offsets func(*log.Log) partition
 		if done, code = true, v.check(); code == kerrors.None {
 			now := offsets(v.log)
 			now.Delivered = p.deliveredEnd(v)
-			now.Lease = p.leaseFor(a) // last, because the lease may end during an fsync
+			now.Lease = p.leaseFor(v, a) // last, because the lease may end during an fsync
 			done, code = v.Acked(a, now)
 		}
 		if p.view.Load() == v {
