@@ -31,6 +31,7 @@ var table = []Format{
 	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "vfs/diskwatch.probeFile"},
 	{Name: "SpaceReserve", Where: "file `space-reserve`", Constant: "vfs/diskwatch.reserveFile"},
 	{Name: "Secured", Where: "file `secured`", Constant: "server.securedFile"},
+	{Name: "NodesLogIn", Where: "file `nodes-log-in`", Constant: "server.nodesLogInFile"},
 
 	// Files of the metadata log.
 	{Name: "RaftIndex", Where: "file `raft-index-checkpoint`", Constant: "quorum.raftIndexFile"},

@@ -26,14 +26,21 @@ const securedFile = "secured"
 
 const securedText = "This node does not serve clients without TLS or login again, whatever security.transition says.\n"
 
+// nodesLogInFile in the metadata directory says that all nodes log in. Without it, a controller that restarts would
+// take a stranger's messages for those of a voter until it has read the metadata.
+const nodesLogInFile = "nodes-log-in"
+
+const nodesLogInText = "All nodes log in, so this node takes no sender without a login for one.\n"
+
 // transition is the way from an open cluster to a secured one. While it is open, listeners also serve clients
 // that leave out TLS or the login, and this node talks to nodes that do not have them yet.
 type transition struct {
-	open      atomic.Bool
-	noted     atomic.Bool // securedFile exists
-	allLogIn  atomic.Bool // no node is left that needs ClusterAction without a login
-	since     time.Time
-	holdovers holdovers
+	open        atomic.Bool
+	noted       atomic.Bool // securedFile exists
+	allLogIn    atomic.Bool // no node is left that needs ClusterAction without a login
+	loginsNoted atomic.Bool // nodesLogInFile exists
+	since       time.Time
+	holdovers   holdovers
 }
 
 // inTransition reports whether clients without TLS or login are still served. It is false until the data
@@ -42,6 +49,9 @@ func (s *base) inTransition() bool { return s.transition.open.Load() }
 
 // openTransition opens the open way if the settings ask for it and it has never been closed.
 func (s *base) openTransition(context.Context) error {
+	if err := s.recallNodeLogins(); err != nil {
+		return err
+	}
 	switch _, err := s.fs.Stat(s.securedPath()); {
 	case err == nil:
 		s.transition.noted.Store(true)
@@ -59,6 +69,8 @@ func (s *base) openTransition(context.Context) error {
 }
 
 func (s *base) securedPath() string { return filepath.Join(s.metadataDir().Path, securedFile) }
+
+func (s *base) nodesLogInPath() string { return filepath.Join(s.metadataDir().Path, nodesLogInFile) }
 
 // mayBeAnOpenNode reports whether a client may be a node that has not been restarted yet.
 func (s *base) mayBeAnOpenNode(id *principal.Identity) bool {
@@ -86,13 +98,49 @@ func (s *base) logsIn() bool {
 // could read the keys of all users, register as a broker, and write any metadata as messages of a voter. The
 // clients may need weeks after that.
 func (s *base) followNodeLogins(_ *image.Delta, im *image.Image) {
-	if !s.inTransition() {
-		return
+	if s.inTransition() {
+		s.noteNodeLogins(allLogIn(im.Cluster, voters{s}.IDs()))
 	}
-	all := allLogIn(im.Cluster, voters{s}.IDs())
-	if before := s.transition.allLogIn.Swap(all); all && !before {
+}
+
+// noteNodeLogins puts in force whether all nodes log in, and keeps that for the next start. A note that cannot be
+// changed is tried again with each image.
+func (s *base) noteNodeLogins(all bool) {
+	changed := s.transition.allLogIn.Swap(all) != all
+	if changed && all {
 		s.log.Info("all nodes log in; clients without a login can no longer act as a node")
 	}
+	if s.transition.loginsNoted.Load() == all {
+		return
+	}
+	var err error
+	if all {
+		err = checkpoint.WriteFile(s.fs, s.nodesLogInPath(), []byte(nodesLogInText))
+	} else {
+		err = s.fs.Remove(s.nodesLogInPath())
+	}
+	if err == nil {
+		s.transition.loginsNoted.Store(all)
+	} else if changed {
+		s.log.Error("the next start would not know whether all nodes log in; trying again", "error", err)
+	}
+}
+
+// recallNodeLogins reads what noteNodeLogins has kept. A start without security.transition drops it, since the
+// cluster may be open again by the time of another transition.
+func (s *base) recallNodeLogins() error {
+	switch _, err := s.fs.Stat(s.nodesLogInPath()); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !s.cfg.Transition:
+		return s.fs.Remove(s.nodesLogInPath())
+	}
+	s.transition.allLogIn.Store(true)
+	s.transition.loginsNoted.Store(true)
+	s.log.Info("all nodes log in, as they did before this start", "note", s.nodesLogInPath())
+	return nil
 }
 
 // allLogIn reports whether every broker and every voter has registered with loginFeature.

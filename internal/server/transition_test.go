@@ -135,6 +135,38 @@ func TestOnlyTheListenersOfNodesGiveClusterActionAndOnlyDuringTheTransition(t *t
 	}
 }
 
+func TestRestartTakesNoStrangerForANodeOnceAllNodesLogIn(t *testing.T) {
+	disk := vfs.NewMem()
+	restart := func(transition string) *Server {
+		disk = disk.CrashClone(vfs.CrashOptions{})
+		return listening(t, disk, withLogin("IN://127.0.0.1:0", "security.transition="+transition)...)
+	}
+	trustsStranger := func(s *Server) bool {
+		return s.mayBeAnOpenNode(&principal.Identity{Principal: principal.Anonymous, Listener: "IN"})
+	}
+	syncRemoval := func(s *Server) {
+		if err := disk.SyncDir(s.metadataDir().Path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	restart("true").noteNodeLogins(true)
+	s := restart("true")
+	if trustsStranger(s) {
+		t.Error("a stranger is a node until the metadata is read")
+	}
+	s.noteNodeLogins(false)
+	syncRemoval(s)
+	s = restart("true")
+	if !trustsStranger(s) {
+		t.Error("a node that has gone back to its open settings is locked out")
+	}
+	s.noteNodeLogins(true)
+	syncRemoval(restart("false"))
+	if !trustsStranger(restart("true")) {
+		t.Error("the open nodes of a second transition are locked out")
+	}
+}
+
 func TestOneNodeThatDoesNotSayItLogsInKeepsClusterActionOpen(t *testing.T) {
 	says := []recordschema.NodeFeature{{Name: loginFeature, MaxSupportedVersion: 1}}
 	for _, tc := range []struct {
