@@ -101,7 +101,7 @@ func (l *loop) adjust(ctx context.Context, offsets map[string]map[int32]kgo.Offs
 		return offsets, nil
 	}
 	begun := time.Now()
-	b, err := l.c.readBounds(ctx, offsets)
+	b, err := l.agreedBounds(ctx, offsets)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -114,10 +115,72 @@ func (l *loop) follow(name string, topic logbounds.Topic) {
 		}
 		return
 	}
-	// Ask again, because the answer may have come from a broker that is behind.
-	if l.sleep(topicRecheck) && l.lookAtTopics(name)[name].ID == topic.ID {
+	if l.sleep(topicRecheck) && l.brokersAgree(context.Background(), name, topic.ID) {
 		l.restartTopic(name, topicIDs{read: topic.ID, former: old})
 	}
+}
+
+// brokersAgree reports whether a topic has this id on every broker that answers. Ids have no order, so the deleted
+// topic of a broker that is behind looks like a new one. Taking it for that would throw the group's commits away.
+func (l *loop) brokersAgree(ctx context.Context, name string, id types.UUID) bool {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	brokers := l.c.prod.DiscoveredBrokers()
+	answers := make(chan *kmsg.MetadataResponse, len(brokers))
+	for _, broker := range brokers {
+		go func() {
+			req := kmsg.NewPtrMetadataRequest()
+			req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+			resp, _ := req.RequestWith(ctx, broker) // one that is down has no say
+			answers <- resp
+		}()
+	}
+	agreed := false
+	for range brokers {
+		resp := <-answers
+		if resp == nil || len(resp.Topics) != 1 {
+			continue
+		}
+		if resp.Topics[0].TopicID != id {
+			return false
+		}
+		agreed = true
+	}
+	return agreed
+}
+
+// agreedBounds reads the bounds for an assignment, until none of its topics has a disputed id.
+func (l *loop) agreedBounds(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (*bounds, error) {
+	for {
+		b, err := l.c.readBounds(ctx, offsets)
+		if err != nil || !l.disputed(ctx, b) {
+			return b, err
+		}
+		if !l.sleep(topicRecheck) {
+			return nil, ErrClosed
+		}
+	}
+}
+
+// disputed reports whether a topic has another id than this consumer or a commit knows, and not on all brokers.
+func (l *loop) disputed(ctx context.Context, b *bounds) bool {
+	for name, topic := range b.logs.Topics {
+		if topic.ID.IsZero() {
+			continue
+		}
+		changed := false
+		l.call(func() { changed = !l.otherID(name, topic.ID).IsZero() })
+		for _, partition := range topic.Partitions {
+			commit, _ := l.fetchedFor(b, types.TopicPartition{Topic: name, Partition: partition})
+			if was, err := beacon.Decode(commit.text); err == nil && was.TopicID != "" {
+				changed = changed || was.TopicID != topic.ID.String()
+			}
+		}
+		if changed && !l.brokersAgree(ctx, name, topic.ID) {
+			return true
+		}
+	}
+	return false
 }
 
 // otherID returns an id other than the present one under which the consumer reads a topic, or zero.

@@ -10,7 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/consumer/internal/assignment"
@@ -121,6 +123,47 @@ func TestNewPartitionsAreFoundWithoutTheClientsOwnRefresh(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestTheOldIDOfBrokersThatAreBehindIsNoNewTopic(t *testing.T) {
+	cl, fk := fake(t, kfake.NumBrokers(3))
+	topic := cl.topic(t, 1)
+	cfg := cl.unhurried(unique(t, "g"), topic)
+	cl.produce(t, topic, 0, 0, 5, 0)
+	c, ev := start(t, cfg, func(context.Context, Record) Outcome { return Done })
+	cl.awaitCommit(t, cfg.Group, topic, 0, 5)
+
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	stale, err := req.RequestWith(ctxOf(t), cl.client(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	present := types.UUID(stale.Topics[0].TopicID)
+	deleted := types.UUID{1}
+	stale.Topics[0].TopicID = deleted
+	var staleAnswers atomic.Int64
+	fk.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fk.KeepControl()
+		if fk.CurrentNode() == 0 {
+			return nil, nil, false
+		}
+		staleAnswers.Add(1)
+		resp := *stale
+		resp.SetVersion(req.GetVersion())
+		return &resp, nil, true
+	})
+	eventually(t, "two of three brokers have told the old id often", func() bool { return staleAnswers.Load() >= 16 })
+	if n := ev.count(EventTopicRecreated); n > 0 {
+		t.Errorf("the topic was reported %d times as another", n)
+	}
+	running := c.loop.Load()
+	assigning := &loop{c: c, calls: running.calls, dead: running.dead, topicIDs: map[string]topicIDs{topic: {read: present}}}
+	for id, want := range map[types.UUID]bool{deleted: true, present: false} {
+		if got := assigning.disputed(ctxOf(t), &bounds{logs: logOf(topic, id, 5)}); got != want {
+			t.Errorf("an assignment waits for the id %s: %t, want %t", id, got, want)
+		}
+	}
 }
 
 func TestOnlyACommitForTheDeletedTopicIsIgnored(t *testing.T) {
