@@ -172,7 +172,7 @@ func (c *comparison) read(ctx context.Context, what string, ledgers []*source.Le
 }
 
 // sharedIDMark is what effect.SharedID puts between an id and its source.
-var sharedIDMark = effect.SharedID("", "")
+var sharedIDMark = strings.TrimSuffix(effect.SharedID("", "/"), "/")
 
 // isText reports whether an id is text, as opposed to the bytes of a number or of a UUID.
 func isText(id string) bool { return utf8.ValidString(id) && !strings.ContainsRune(id, 0) }
