@@ -51,7 +51,7 @@ func TestRecordsGoInAndComeOut(t *testing.T) {
 			"only the topic limits a record": onlyTheTopicLimitsARecord, "the last N are records": theLastNAreRecords,
 			"a carriage return stays in its record": aCarriageReturnStaysInItsRecord,
 			"an export is written back unchanged":   anExportIsWrittenBackUnchanged, "an export leaves out what is not committed": anExportLeavesOutWhatIsNotCommitted,
-			"schemas, filters and masks": schemasFiltersAndMasks,
+			"schemas, filters and masks": schemasFiltersAndMasks, "ids are found in Avro values": idsAreFoundInAvroValues,
 		} {
 			t.Run(name, func(t *testing.T) { test(shell{t, bootstrap}) })
 		}

@@ -6,15 +6,18 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
 
@@ -64,6 +67,10 @@ const patience = 15 * time.Second
 
 // tools connects to the cluster. The caller must call the returned function.
 func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(), error) {
+	id, err := decodedID(ctx, a, p.ID)
+	if err != nil {
+		return change.Tools{}, nil, err
+	}
 	adm, err := a.Admin(ctx)
 	if err != nil {
 		return change.Tools{}, nil, err
@@ -71,13 +78,36 @@ func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(
 	r := cluster.New(adm.Raw, a.Timeout)
 	var effects *source.Effects
 	if len(p.Effects) > 0 && (p.EffectsQuery == "" || !p.CommitsAreEffects) { // then a query needs no offsets
-		effects, err = source.OpenEffects(p.Effects, source.EffectsOptions{Client: r, Timeout: a.Timeout, Query: p.EffectsQuery})
+		effects, err = source.OpenEffects(p.Effects, source.EffectsOptions{Client: r, Timeout: a.Timeout, Query: p.EffectsQuery, ID: id})
 		if err != nil {
 			adm.Close()
 			return change.Tools{}, nil, app.Usage("--effects: %v", err)
 		}
 	}
-	return change.NewTools(r, a.Timeout, effects), adm.Close, nil
+	t := change.NewTools(r, a.Timeout, effects)
+	t.ID = id
+	return t, adm.Close, nil
+}
+
+// decodedID returns what finds an id in a value of Avro or Protobuf, or nil if the place is no field or no schema
+// registry is known. The registry is that of the client file, because every command of a change needs the same.
+func decodedID(ctx context.Context, a *app.App, place string) (source.ID, error) {
+	if !strings.HasPrefix(place, "json:") {
+		return nil, nil
+	}
+	registry, err := a.Registry(nil)
+	if err != nil || registry == nil {
+		return nil, err
+	}
+	id, err := source.ParseID(place)
+	if err != nil {
+		return nil, app.Usage("--id: %v", err)
+	}
+	decoder := payload.New(registry)
+	return source.Decoded(id, func(r *kgo.Record) []byte {
+		value, _ := decoder.Plain(ctx, payload.ValueOf(r)) // if that fails, the record has no id, which is a gap
+		return value
+	}), nil
 }
 
 func open(dir string, toRun bool) (*change.Change, error) {

@@ -26,6 +26,9 @@ func options(p *staged.Plan, t Tools) (reconcile.Options, error) {
 	if err != nil {
 		return reconcile.Options{}, err
 	}
+	if t.ID != nil {
+		id = t.ID
+	}
 	// What retention has deleted is no matter of the change, unless a group is EXPIRED by it.
 	o := reconcile.Options{
 		Client: t.Cluster.Client(), Timeout: t.Timeout, Topic: p.Topic, FromStart: p.Kind != staged.DualPublish,
@@ -158,7 +161,8 @@ const sampleRecords = 100
 func sampleIDs(ctx context.Context, p *staged.Plan, t Tools, id source.ID, now *evidence.Evidence) (nameless error) {
 	_ = sample(ctx, t, now.PartitionsOf(p.Topic), sampleRecords, func(r *kgo.Record) error {
 		if len(id(r)) == 0 {
-			nameless = fmt.Errorf("the record at %s/%d:%d has no id in %s, so the ledgers could not be compared with the log: say where ids are with --id",
+			nameless = fmt.Errorf("the record at %s/%d:%d has no id in %s, so the ledgers could not be compared with the log: "+
+				"say where ids are with --id, and for Avro and Protobuf set schema.registry.url in --command-config",
 				p.Topic, r.Partition, r.Offset, p.ID)
 		}
 		return nameless

@@ -24,6 +24,8 @@ type Tools struct {
 	Effects  *source.Effects // those of the surveyor, or nil
 	Lines    line.Options
 	Timeout  time.Duration
+	// ID finds the id of a record. If it is nil, the plan's place is looked at without decoding.
+	ID source.ID
 	// Every is the time between two readings (1 s).
 	Every time.Duration
 	// Wait is how long Step waits for its condition, 0 for no limit. It never cuts a reading

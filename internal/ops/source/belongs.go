@@ -90,7 +90,7 @@ func (ws walks) refuseForeign(ctx context.Context, s *Effects, logs *logbounds.B
 		compared[PositionOf(r)] = true
 		w := ws.of(r.Topic, r.Partition)
 		for _, line := range w.source.samples {
-			if line.offset == r.Offset && w.Err == nil {
+			if line.offset == r.Offset && w.Err == nil && (s.o.ID == nil || string(s.o.ID(r)) != line.id) {
 				w.Err = line.check(r)
 			}
 		}

@@ -53,6 +53,8 @@ type EffectsOptions struct {
 	// and offset, or topic, partition and effect. $1 is the group. By default the inbox
 	// of package consumer/effect is read, with the group as scope.
 	Query string
+	// ID finds the id of a record, if the user has said where that is. It may be nil.
+	ID ID
 }
 
 // effectsShape is what a list of effects has: a line closes the records from its offset to

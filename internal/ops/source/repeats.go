@@ -78,11 +78,20 @@ func (s *Effects) repeatsAmong(ctx context.Context, b *inbox, group string, reco
 		if !found || row.source != "" && row.source != key.Source {
 			continue
 		}
-		if original := originals[row.at]; original == nil || Content(original) == Content(r) {
+		if original := originals[row.at]; original == nil || isRepeat(r, original) {
 			repeats = append(repeats, r)
 		}
 	}
 	return repeats, nil
+}
+
+// isRepeat reports whether r has the event of the applied record with its id. A sender that gives the records of
+// two topics one source says so itself, and the new topic may have another format.
+func isRepeat(r, applied *kgo.Record) bool {
+	if r.Topic != applied.Topic && consumer.KeyOf(r) == consumer.KeyOf(applied) {
+		return true
+	}
+	return Content(r) == Content(applied)
 }
 
 // inboxRow says which event a row of an inbox is about, beside its id.
