@@ -217,6 +217,23 @@ func TestHalfDoneLoginEndsWithItsPassword(t *testing.T) {
 	})
 }
 
+func TestAUserWhoIsDeletedAndAddedWithinOneImageLosesItsConnections(t *testing.T) {
+	n := newNode(t)
+	n.apply(user("bob", "stolen", "salt", 4096))
+	session := &principal.Identity{Principal: principal.Principal{Name: "bob"}, Listener: "CLIENTS", Mechanism: principal.Scram256}
+	closed := false
+	n.opts.OnChange = func() { closed = closed || n.StillValid(session) != nil }
+	n.apply(user("bob", "changed", "pepper", 4096))
+	if closed {
+		t.Fatal("a new password has ended the session")
+	}
+	n.apply(&recordschema.RemoveUserScramCredentialRecord{Name: "bob", Mechanism: 1}, user("bob", "another", "thyme", 4096))
+	if !closed {
+		t.Error("the session has outlasted its user")
+	}
+	n.want("CLIENTS", "bob", "another", true, true)
+}
+
 func TestHashingWaitsItsTurnAndKnownClientsDoNot(t *testing.T) {
 	n := newNode(t)
 	n.apply(user("bob", "pw", "salt", 4096))

@@ -27,6 +27,13 @@ type store struct {
 	saltKey []byte
 	// shapes has the forms of the stored credentials of each mechanism, which made-up ones take.
 	shapes map[scram.Mechanism][]shape
+	// removed has credentials that count as absent although users has them.
+	removed map[credentialName]bool
+}
+
+type credentialName struct {
+	mechanism scram.Mechanism
+	user      string
 }
 
 // Follow takes over the credentials of a new image.
@@ -38,8 +45,25 @@ func (s *Service) Follow(clusterID string, d *image.Delta, im *image.Image) {
 	if old := s.store.Load(); old.loaded && !d.ScramChanged() && !d.TokensChanged() && bytes.Equal(old.saltKey, saltKey) {
 		return
 	}
-	s.store.Store(&store{users: im.Scram, tokens: im.Tokens, loaded: true, saltKey: saltKey, shapes: shapesOf(im.Scram)})
+	next := &store{users: im.Scram, tokens: im.Tokens, loaded: true, saltKey: saltKey, shapes: shapesOf(im.Scram)}
+	s.endReplacedUsers(d, *next)
+	s.store.Store(next)
 	s.changed()
+}
+
+// endReplacedUsers closes the connections of users who were deleted and added again within one image, as on a
+// broker that was late. That is how an operator throws out a thief, and it would look like a new password.
+func (s *Service) endReplacedUsers(d *image.Delta, between store) {
+	between.removed = map[credentialName]bool{}
+	for _, r := range d.RemovedScram() {
+		if _, isBack := between.users.Get(r.Mechanism, r.Name); isBack {
+			between.removed[credentialName{scram.Mechanism(r.Mechanism), r.Name}] = true
+		}
+	}
+	if len(between.removed) > 0 {
+		s.store.Store(&between)
+		s.opts.OnChange()
+	}
 }
 
 // changed has the connections checked, now and again when the next delegation token expires. The controller
@@ -98,7 +122,7 @@ func (s *Service) StillValid(id *principal.Identity) error {
 // take any time.
 func (st *store) user(m scram.Mechanism, name string) (scram.Credential, bool) {
 	c, ok := st.users.Get(int8(m), name)
-	if !ok || c.Iterations < scram.MinIterations || c.Iterations > scram.MaxIterations {
+	if !ok || st.removed[credentialName{m, name}] || c.Iterations < scram.MinIterations || c.Iterations > scram.MaxIterations {
 		return scram.Credential{}, false
 	}
 	return scram.Credential{Mechanism: m, User: name, Salt: c.Salt, Iterations: int(c.Iterations), StoredKey: c.StoredKey, ServerKey: c.ServerKey}, true

@@ -25,6 +25,7 @@ type Delta struct {
 	quotas      bool
 	acls        bool
 	scram       bool
+	scramGone   []*recordschema.RemoveUserScramCredentialRecord
 	tokens      bool
 	producerIDs bool
 	snapshot    bool
@@ -143,8 +144,11 @@ func (d *Delta) noteRest(rec recordschema.MetadataRecord) {
 		d.quotas = true
 	case *recordschema.AccessControlEntryRecord, *recordschema.RemoveAccessControlEntryRecord:
 		d.acls = true
-	case *recordschema.UserScramCredentialRecord, *recordschema.RemoveUserScramCredentialRecord:
+	case *recordschema.UserScramCredentialRecord:
 		d.scram = true
+	case *recordschema.RemoveUserScramCredentialRecord:
+		d.scram = true
+		d.scramGone = append(d.scramGone, r)
 	case *recordschema.DelegationTokenRecord, *recordschema.RemoveDelegationTokenRecord:
 		d.tokens = true
 	case *recordschema.ProducerIdsRecord:
@@ -213,6 +217,9 @@ func (d *Delta) ClientQuotasChanged() bool { return d.quotas }
 
 // ACLsChanged reports whether an ACL was written.
 func (d *Delta) ACLsChanged() bool { return d.acls }
+
+// RemovedScram returns the removals of SCRAM credentials, also of those that were added again. A snapshot has none.
+func (d *Delta) RemovedScram() []*recordschema.RemoveUserScramCredentialRecord { return d.scramGone }
 
 // ScramChanged reports whether a SCRAM credential was written.
 func (d *Delta) ScramChanged() bool { return d.scram }
