@@ -12,10 +12,11 @@ import (
 const minFollowingMs = 1500
 
 // InDoubt reports whether another broker may lead a partition without this one knowing it. Only the lease
-// counts here, because a coordinator in doubt asks its followers by committing a record.
+// counts here, because a coordinator in doubt asks its followers by committing a record. That costs little, so
+// it doubts as soon as a renewal is overdue: a lease may be long, and an election does not wait for its end.
 func (m *Manager) InDoubt(tp types.TopicPartition) bool {
 	p := m.table.Load().get(tp.Topic, tp.Partition)
-	return p != nil && p.inDoubt(p.view.Load())
+	return p != nil && !p.view.Load().Solo && m.opts.Lease() != partition.LeaseSteady
 }
 
 func (p *Partition) inDoubt(v *view) bool {
