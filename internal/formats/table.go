@@ -65,8 +65,8 @@ var table = []Format{
 	{Name: "QueueReplace", Where: "tag 10001 of WriteShareGroupState", Constant: "coordinator/shareservice.replaceTag"},
 
 	// Requests of clients.
-	{Name: "QueueReport", Where: "tag 10050 of ListOffsets", Constant: "types.QueueTag"},
-	{Name: "Readers", Where: "tag 10001 of ListOffsets", Constant: "types.ReadersTag"},
+	{Name: "QueueReport", Where: "tag 10050 of ListOffsets and DescribeShareGroupOffsets", Constant: "types.QueueTag"},
+	{Name: "Readers", Where: "tag 10001 of ListOffsets and Fetch", Constant: "types.ReadersTag"},
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},
 	{Name: "StreamsStatus", Where: "tag 10080 of StreamsGroupDescribe", Constant: "types.StreamsStatusTag"},
