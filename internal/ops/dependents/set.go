@@ -15,6 +15,8 @@ type Set struct {
 	Readers       []Reader
 	UnseenReaders cover.Gaps
 	Applications  []Application
+	// UnlistedTopics are those gaps of the reading that may hide only an internal topic that is tied to this one.
+	UnlistedTopics cover.Gaps
 	// KeepsKeys is true if the topic is compacted and has records.
 	KeepsKeys bool
 	// DeadLettersOf are the queues that write what they give up to the topic.
@@ -48,6 +50,8 @@ type Application struct {
 	Role  Role
 	// Tied are its existing internal topics that must have as many partitions as the input.
 	Tied []string
+	// Unseen tells why there may be some although Tied is empty.
+	Unseen cover.Gaps
 }
 
 // Effect is what a change does to one dependent.

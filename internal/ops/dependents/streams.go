@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // Kafka Streams names its internal topics APPLICATION-NAME with one of these endings, and its classic members
@@ -42,16 +43,36 @@ func (f *finder) findApplications(ctx context.Context) {
 	if len(unnamed)+len(f.set.Applications) == 0 {
 		return
 	}
-	topics := f.listTopics(ctx)
+	topics, unlisted := f.listTopics(ctx)
+	f.set.UnlistedTopics = unlisted
+	f.gaps = append(f.gaps, unlisted...)
 	for i := range f.set.Applications {
 		app := &f.set.Applications[i]
 		app.Tied = slices.DeleteFunc(app.Tied, func(name string) bool { return !slices.Contains(topics, name) })
 	}
 	for _, g := range unnamed {
-		if app, uses := f.fromNames(g, topics); uses {
-			f.set.Applications = append(f.set.Applications, app)
+		app, uses := f.fromNames(g, topics)
+		if !uses {
+			continue
 		}
+		if app.Role == Input && len(app.Tied) == 0 && len(unlisted) > 0 {
+			app.Unseen = f.hiddenState(ctx, g.Name, unlisted)
+		}
+		f.set.Applications = append(f.set.Applications, app)
 	}
+}
+
+// hiddenState tells why an application may have internal topics that an incomplete list lacks. A cluster checks the
+// right before it looks for a topic, so a name that nobody uses shows whether the user would see them.
+func (f *finder) hiddenState(ctx context.Context, group string, unlisted cover.Gaps) cover.Gaps {
+	gaps := unlisted.Failures()
+	if len(gaps) == 0 {
+		gaps = f.r.HiddenTopics(ctx, []string{group + "-tidemark-probe" + changelogSuffix})
+	}
+	if len(gaps) == 0 {
+		return nil
+	}
+	return cover.Gaps{{Cause: gaps[0].Cause, What: "the internal topics of the streams application " + group, Why: gaps[0].Why}}
 }
 
 // mayBeStreams is false for a group whose members show that it is something else.
@@ -63,18 +84,16 @@ func mayBeStreams(g *cluster.Group) bool {
 	return len(g.Members) == 0 || rebalancing || g.Assignor == streamsAssignor || g.Type == cluster.Streams
 }
 
-func (f *finder) listTopics(ctx context.Context) (names []string) {
+func (f *finder) listTopics(ctx context.Context) (names []string, gaps cover.Gaps) {
 	reading, err := f.r.Layout(ctx, nil)
 	if err != nil {
-		f.gaps = append(f.gaps, cluster.GapOf("the internal topics of streams applications", err))
-		return nil
+		return nil, cover.Gaps{cluster.GapOf("the internal topics of streams applications", err)}
 	}
 	layout, gaps := reading.Seen()
-	f.gaps = append(f.gaps, gaps...)
 	for _, t := range layout.Topics {
 		names = append(names, t.Name)
 	}
-	return names
+	return names, gaps
 }
 
 // fromTopology reports whether a topology uses a topic, and how.
@@ -114,14 +133,18 @@ func (f *finder) fromNames(g *cluster.Group, topics []string) (Application, bool
 }
 
 // ownerOf returns the group of which a topic is an internal one by its name, or "". Of the groups count and count-v2,
-// the second owns count-v2-totals-changelog.
+// the second owns count-v2-totals-changelog. The name of a store is never empty, so count-changelog is nobody's.
 func (f *finder) ownerOf(topic string) (owner string) {
-	if !strings.HasSuffix(topic, changelogSuffix) && !strings.HasSuffix(topic, repartitionSuffix) {
+	stem, internal := strings.CutSuffix(topic, changelogSuffix)
+	if !internal {
+		stem, internal = strings.CutSuffix(topic, repartitionSuffix)
+	}
+	if !internal {
 		return ""
 	}
 	for i := range f.groups {
 		g := &f.groups[i]
-		if len(g.Name) > len(owner) && strings.HasPrefix(topic, g.Name+"-") && mayBeStreams(g) {
+		if len(g.Name) > len(owner) && strings.HasPrefix(stem, g.Name+"-") && mayBeStreams(g) {
 			owner = g.Name
 		}
 	}

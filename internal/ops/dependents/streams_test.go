@@ -1,8 +1,16 @@
 package dependents
 
 import (
+	"net"
+	"strconv"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -41,6 +49,57 @@ func TestAnInternalTopicBelongsToTheApplicationThatNamedIt(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAChangelogWithoutTheNameOfAStoreIsNobodys(t *testing.T) {
+	f := finder{groups: []cluster.Group{{Name: "count"}, {Name: "count-totals"}}}
+	for topic, want := range map[string]string{"count-changelog": "", "count-totals-changelog": "count"} {
+		if got := f.ownerOf(topic); got != want {
+			t.Errorf("%s belongs to %q", topic, got)
+		}
+	}
+}
+
+func TestTheStateOfAClassicApplicationIsUnseenIfItsTopicsAreDenied(t *testing.T) {
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "clicks"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(fake.Close)
+	fake.ControlKey(kmsg.DescribeACLs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		return &kmsg.DescribeACLsResponse{Version: req.GetVersion(), ErrorCode: kerr.ClusterAuthorizationFailed.Code}, nil, true
+	})
+	host, port, _ := net.SplitHostPort(fake.ListenAddrs()[0])
+	number, _ := strconv.ParseInt(port, 10, 32)
+	fake.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		asked := req.(*kmsg.MetadataRequest).Topics
+		if len(asked) != 1 || !strings.HasPrefix(*asked[0].Topic, "theirs-") {
+			return nil, nil, false
+		}
+		return &kmsg.MetadataResponse{
+			Version: req.GetVersion(),
+			Brokers: []kmsg.MetadataResponseBroker{{Host: host, Port: int32(number)}},
+			Topics:  []kmsg.MetadataResponseTopic{{Topic: asked[0].Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code}},
+		}, nil, true
+	})
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	for name, want := range map[string]int{"ours": 0, "theirs": 1} {
+		g := cluster.Group{Name: name}
+		g.Type = cluster.Classic
+		g.Assignor = streamsAssignor
+		g.Members = []cluster.Member{{Subscribed: []string{"clicks"}}}
+		f := finder{r: cluster.New(cl, time.Minute), set: Set{Topic: "clicks"}, groups: []cluster.Group{g}}
+		f.findApplications(t.Context())
+		if apps := f.set.Applications; len(apps) != 1 || len(apps[0].Unseen.Forbidden()) != want {
+			t.Errorf("%s: %+v", name, f.set)
+		}
+	}
 }
 
 func TestARunningPlainConsumerIsNoStreamsApplication(t *testing.T) {

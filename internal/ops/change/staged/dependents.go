@@ -3,6 +3,7 @@ package staged
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -16,7 +17,11 @@ func (p *Plan) CanGrow(r *Reading) (cover.Gaps, error) {
 	if broken := dependents.Broken(r.Dependents.OfGrowth()); len(broken) > 0 {
 		return nil, errors.New(strings.Join(broken, "; ") + ". Move to a new topic with dual-publish instead")
 	}
-	return p.unseenDependents(r), nil
+	gaps := slices.Clone(p.unseenDependents(r))
+	for _, app := range r.Dependents.Applications { // to name the groups says nothing about their state
+		gaps = append(gaps, app.Unseen...)
+	}
+	return gaps, nil
 }
 
 // unseenDependents returns the gaps among the dependents that hold a change up. Whoever names the groups answers for
@@ -41,7 +46,9 @@ func (p *Plan) growable(s *State, r *Reading) Decision {
 
 // dependentsAtRisk returns what a shorter retention may cost those that no commit protects.
 func (p *Plan) dependentsAtRisk(r *Reading) (risks []Risk, gaps cover.Gaps) {
-	gaps = p.unseenDependents(r)
+	gaps = slices.DeleteFunc(slices.Clone(p.unseenDependents(r)), func(g cover.Gap) bool {
+		return slices.Contains(r.Dependents.UnlistedTopics, g) // other topics lose nothing
+	})
 	if r.Deletable == 0 {
 		return nil, gaps
 	}
