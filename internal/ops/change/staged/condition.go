@@ -153,7 +153,10 @@ func (p *Plan) verdict(r *Reading) string {
 			// A consumer tells for an hour of what it has left behind. That is a matter of this change only if it is new.
 			if earlier, _ := l.ExpiredEarlier.Get(); f.Word == line.Expired && earlier > 0 {
 				above, _ := l.Expired.Get()
-				f.N = boundary.At(above + max(0, earlier-known[place(l)]))
+				if earlier >= known[place(l)] { // a lower count has begun again, so all of it is new
+					earlier -= known[place(l)]
+				}
+				f.N = boundary.At(above + earlier)
 				if f.N == boundary.At(0) {
 					continue
 				}

@@ -97,6 +97,10 @@ func TestJudge(t *testing.T) {
 			leftBehind(r.Before, 60)
 			leftBehind(r.Now, 65)
 		}, Halt, "EXPIRED 5"},
+		{"the count has begun again since", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) {
+			leftBehind(r.Before, 60)
+			leftBehind(r.Now, 7)
+		}, Halt, "EXPIRED 7"},
 		{"a group is missing", Partitions, Drain, func(p *Plan, _ *State, _ *Reading) { p.Groups = []string{"billing", "mail"} }, Open, "group mail: it does not exist"},
 		{"somebody writes again", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[2].HighWatermark = at(103) }, Halt, "orders/2 got 2 records after the senders had stopped"},
 

@@ -138,7 +138,10 @@ func (p *Plan) source(w line.Word) (needs string, shows func(*line.Line) bool) {
 		return "a queue whose leaders report on it", isQueue
 	case line.Working:
 		return "a group that reports what it has in hand", func(l *line.Line) bool { return reports(l) || isQueue(l) }
-	case line.EffectBehind, line.CommitBehind, line.Quarantined:
+	case line.EffectBehind:
+		return "a group that reports what it has finished, or has --effects and a known position (try UNCOMMITTED)",
+			func(l *line.Line) bool { return hasEffects(l) && (reports(l) || l.Position.Present()) }
+	case line.CommitBehind, line.Quarantined:
 		return "a group that reports what it has finished, or has --effects", hasEffects
 	case line.Unread:
 		return "a group whose position is known (try UNCOMMITTED)", func(l *line.Line) bool { return reports(l) || l.Position.Present() }

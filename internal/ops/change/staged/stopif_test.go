@@ -49,3 +49,18 @@ func TestYoungRecordsInHandCountAsEffectBehindWithAnAge(t *testing.T) {
 		}
 	}
 }
+
+// Apache Kafka does not tell how far a plain consumer has read.
+func TestEffectBehindIsRefusedWithoutAPosition(t *testing.T) {
+	p := plan(Partitions)
+	p.Effects = []string{"done.ndjson"}
+	p.StopIf = []Condition{{Word: line.EffectBehind}}
+	now := state()
+	if p.CanStop(now) == nil {
+		t.Error("it is accepted, and could never hold")
+	}
+	now.Groups[0].Lines[0].Position = at(101)
+	if err := p.CanStop(now); err != nil {
+		t.Error(err)
+	}
+}
