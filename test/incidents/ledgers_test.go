@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/consumer/effect"
+	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // execute runs statements in a SQLite database of the site.
@@ -64,6 +65,26 @@ func TestTheLedgerOfADeletedTopicDoesNotCountForItsSuccessor(t *testing.T) {
 		for _, source := range sources {
 			s.both("lines %s --once %s", g, source).wants(3, `other records`, `"old0" at offset 0`)
 		}
+	})
+}
+
+func TestAnInboxWithTopicIDsIsComparedWithTheLogToo(t *testing.T) {
+	onOne(t, func(s *site) {
+		topic, g := s.topic("t", 1), s.name("g")
+		s.send(topic, []string{"7"})
+		s.commit(g, topic, 1, 1)
+		listed, err := s.adm.ListTopics(s.t.Context(), topic)
+		s.must(err)
+		present := types.UUID(listed[topic].ID).String()
+		s.tm("outbox init sqlite:inbox.db --inbox").wants(0)
+		s.execute("inbox.db", inboxRow(g, "7", topic, 0))
+		lines := func(id, topicID string) answer {
+			s.execute("inbox.db", fmt.Sprintf(`UPDATE tidemark_inbox SET event_id = '%s', source = '/topics/%s', topic_id = '%s'`, id, topic, topicID))
+			return s.tm("lines %s --once --effects sqlite:inbox.db", g)
+		}
+		lines("7", present).wants(0)
+		lines("lost with the end of the log", present).wants(3, `other records`)
+		lines("7", types.UUID{1}.String()).wants(3)
 	})
 }
 

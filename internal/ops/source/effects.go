@@ -317,5 +317,5 @@ func (s *Effects) search(ctx context.Context, r request) (Found, error) {
 		w[cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = walk
 	}
 	w.refuseForeign(ctx, s, logs)
-	return w.run(ctx, s, r.group), nil
+	return w.run(ctx, s, r), nil
 }

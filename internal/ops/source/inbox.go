@@ -75,13 +75,14 @@ const (
 	closedRangesQuery = ` UNION ALL SELECT i.topic, i.part, i.first_off, i.last_off FROM (VALUES %[1]s) AS w
 	JOIN tidemark_closed i ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND %[2]s`
 
-	// inboxSamplesQuery returns the first and the last row of each partition, unless it has a topic id. %[2]s
-	// is the id of the event here, and %[3]s that of the topic.
+	// inboxSamplesQuery returns the first and the last row of each partition. A log that has lost its end keeps its
+	// topic id, so rows with the right one count too, if they have a source and so their record's own id. Here
+	// %[2]s is the id of the event, %[3]s that of the topic, and %[4]s the source.
 	inboxSamplesQuery = `SELECT %[2]s AS id, i.topic, i.part AS "partition", i.off AS "offset" FROM (VALUES %[1]s) AS w
 	JOIN tidemark_inbox i ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.off IN (
 		(SELECT min(off) FROM tidemark_inbox WHERE scope = $1 AND topic = w.column1 AND part = w.column2 AND off >= 0),
 		(SELECT max(off) FROM tidemark_inbox WHERE scope = $1 AND topic = w.column1 AND part = w.column2 AND off >= 0))
-	WHERE %[3]s = '' OR w.column4 = ''`
+	WHERE %[3]s = '' OR w.column4 = '' OR %[3]s = w.column4 AND %[4]s <> ''`
 )
 
 // errSetBack means that remembered watermarks are not valid any more.
@@ -125,7 +126,7 @@ func (b *inbox) load(ctx context.Context, r request, into *closings) error {
 			p.samples.offer(e, true)
 		}
 		return nil
-	}, fmt.Sprintf(inboxSamplesQuery, wanted, schema.eventID(), schema.topicID), group)
+	}, fmt.Sprintf(inboxSamplesQuery, wanted, schema.eventID(), schema.topicID, schema.source), group)
 }
 
 func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

@@ -21,7 +21,7 @@ const askedRecords = 250
 // closeRepeats closes the records whose event an inbox has applied from another offset. It has one
 // row for each event, so a record that was sent twice gets none. Only committed records count,
 // because the group has not looked at the others yet.
-func (ws walks) closeRepeats(ctx context.Context, s *Effects, group string, records []*kgo.Record) error {
+func (ws walks) closeRepeats(ctx context.Context, s *Effects, asked request, records []*kgo.Record) error {
 	for _, b := range s.inboxes {
 		var open []*kgo.Record
 		for _, r := range records {
@@ -31,7 +31,7 @@ func (ws walks) closeRepeats(ctx context.Context, s *Effects, group string, reco
 			}
 		}
 		for some := range slices.Chunk(open, askedRecords) {
-			repeats, err := s.repeatsAmong(ctx, b, group, some)
+			repeats, err := s.repeatsAmong(ctx, b, asked, some)
 			if err != nil {
 				return err
 			}
@@ -54,8 +54,8 @@ func fitsColumn(key consumer.EventKey) bool {
 // repeatsAmong returns the records whose events are in an inbox. An id alone does not prove that: the
 // inbox may have taken another event for a repeat, and dropped it. So each record is compared with
 // the one that was applied, as long as the log has that.
-func (s *Effects) repeatsAmong(ctx context.Context, b *inbox, group string, records []*kgo.Record) ([]*kgo.Record, error) {
-	rows, err := b.rowsOf(ctx, group, records)
+func (s *Effects) repeatsAmong(ctx context.Context, b *inbox, asked request, records []*kgo.Record) ([]*kgo.Record, error) {
+	rows, err := b.rowsOf(ctx, asked.group, records)
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +78,10 @@ func (s *Effects) repeatsAmong(ctx context.Context, b *inbox, group string, reco
 		if !found || row.source != "" && row.source != key.Source {
 			continue
 		}
+		if row.at.Topic == r.Topic && !sameTopic(row.topicID, asked.topicIDs[r.Topic]) {
+			return nil, fmt.Errorf("the inbox has the id %.60q of %s/%d offset %d from an earlier topic of that name, and nothing shows "+
+				"whether that was the same event", key.ID, r.Topic, r.Partition, r.Offset)
+		}
 		if original := originals[row.at]; original == nil || isRepeat(r, original) {
 			repeats = append(repeats, r)
 		}
@@ -96,8 +100,9 @@ func isRepeat(r, applied *kgo.Record) bool {
 
 // inboxRow says which event a row of an inbox is about, beside its id.
 type inboxRow struct {
-	source string // empty if its writer did not note one
-	at     Position
+	// source and topicID are empty if its writer did not note them.
+	source, topicID string
+	at              Position
 }
 
 // rowsOf returns the rows that may be those of some records, by their column event_id.
@@ -117,8 +122,9 @@ func (b *inbox) rowsOf(ctx context.Context, group string, records []*kgo.Record)
 		args = append(args, key.ID, effect.SharedID(key.ID, key.Source))
 		places = append(places, fmt.Sprintf("$%d, $%d", len(args)-1, len(args)))
 	}
-	query := fmt.Sprintf(`SELECT i.event_id, %s, i.topic, i.part, i.off FROM tidemark_inbox i WHERE i.scope = $1 AND i.event_id IN (%s)`,
-		schema.source, strings.Join(places, ", "))
+	query := fmt.Sprintf(`SELECT i.event_id, %s, i.topic, i.part, i.off, %s FROM tidemark_inbox i
+		WHERE i.scope = $1 AND i.event_id IN (%s)`,
+		schema.source, schema.topicID, strings.Join(places, ", "))
 	rows := map[string]inboxRow{}
 	err = b.db.query(ctx, func(found batch) error {
 		for _, row := range found.rows {
@@ -130,7 +136,7 @@ func (b *inbox) rowsOf(ctx context.Context, group string, records []*kgo.Record)
 			if err := errors.Join(partitionErr, offsetErr); err != nil {
 				return fmt.Errorf("the position of event %.60q: %w", *row[0], err)
 			}
-			rows[*row[0]] = inboxRow{source: *row[1], at: Position{*row[2], int32(partition), offset}}
+			rows[*row[0]] = inboxRow{source: *row[1], topicID: *row[5], at: Position{*row[2], int32(partition), offset}}
 		}
 		return nil
 	}, query, args...)

@@ -120,7 +120,7 @@ func (ws walks) of(topic string, partition int32) *walk {
 	return ws[cluster.TopicPartition{Topic: topic, Partition: partition}]
 }
 
-func (ws walks) run(ctx context.Context, s *Effects, group string) Found {
+func (ws walks) run(ctx context.Context, s *Effects, asked request) Found {
 	ctx, cancel := context.WithTimeout(ctx, walkTimeout)
 	defer cancel()
 	found := Found{}
@@ -140,7 +140,7 @@ func (ws walks) run(ctx context.Context, s *Effects, group string) Found {
 			return found
 		}
 		got, err := log.Next(ctx)
-		if err := ws.closeRepeats(ctx, s, group, got); err != nil {
+		if err := ws.closeRepeats(ctx, s, asked, got); err != nil {
 			for _, w := range ws {
 				w.stop(err)
 				found.put(w.result())
