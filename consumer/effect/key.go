@@ -23,13 +23,17 @@ func SharedID(id, source string) string {
 }
 
 const (
-	insertInto = `INSERT INTO tidemark_inbox
-		(scope, source, event_id, entity, sequence, topic, topic_id, part, off, generation, applied_ms) VALUES ($1, $2, `
-	insertRest = `, $4, $5, $6, $7, $8, $9, $10, $11) ON CONFLICT (scope, event_id) DO NOTHING RETURNING event_id`
-	// rowOfSource also takes the shared id if only that row is left, after the first was pruned.
-	rowOfSource = `CASE WHEN EXISTS (SELECT 1 FROM tidemark_inbox
-		WHERE scope = $1 AND event_id IN ($3, $3 || ' from ' || $2) AND source <> '' AND (source, event_id) <> ($2, $3))
-		THEN $3 || ' from ' || $2 ELSE $3 END`
+	insertByID = `INSERT INTO tidemark_inbox
+		(scope, source, event_id, entity, sequence, topic, topic_id, part, off, generation, applied_ms)
+		VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)
+		ON CONFLICT (scope, event_id) DO NOTHING RETURNING event_id`
+	// insertBySource also takes the shared id if only that row is left, after the first was pruned.
+	insertBySource = `INSERT INTO tidemark_inbox
+		(scope, source, event_id, entity, sequence, topic, topic_id, part, off, generation, applied_ms)
+		VALUES ($1, $2, CASE WHEN EXISTS (SELECT 1 FROM tidemark_inbox
+			WHERE scope = $1 AND event_id IN ($3, $3 || ' from ' || $2) AND source <> '' AND (source, event_id) <> ($2, $3))
+			THEN $3 || ' from ' || $2 ELSE $3 END, $4, $5, $6, $7, $8, $9, $10, $11)
+		ON CONFLICT (scope, event_id) DO NOTHING RETURNING event_id`
 )
 
 // insert adds the inbox row of an event and returns its event_id, or "" if the event has a row already.
@@ -37,10 +41,10 @@ const (
 // If another transaction is inserting the same id, this one waits until the other ends. That may have been
 // another event, which only a second statement can see.
 func (s *Store) insert(ctx context.Context, tx *sql.Tx, e Event) (rowID string, err error) {
-	statement := insertInto + "$3" + insertRest
+	statement := insertByID
 	tries := 1
 	if e.Source != "" {
-		statement = insertInto + rowOfSource + insertRest
+		statement = insertBySource
 		tries = 2
 	}
 	for range tries {
