@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/cmd/tidemark/internal/unmap"
 	"github.com/tidemark-io/tidemark/internal/cli"
+	"github.com/tidemark-io/tidemark/internal/client/httpaddr"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/console"
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
@@ -67,7 +68,7 @@ func pages(o server.PagesOptions) server.Pages {
 			return pages, fmt.Errorf("admin.console.mask: %w", err)
 		}
 		if len(o.Connect) > 0 {
-			urls, user, err := payload.Addresses(strings.Join(o.Connect, ","))
+			urls, user, err := httpaddr.Parse(strings.Join(o.Connect, ","))
 			if err != nil {
 				return pages, errors.New("admin.console.connect is not a valid URL")
 			}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/types"
 )
@@ -129,7 +129,7 @@ func NewBroker(o BrokerOptions) *Broker {
 		registered: make(chan struct{}), unfenced: make(chan struct{}), released: make(chan struct{}),
 		punctuality: punctuality{start: time.Now()}, lease: lease{start: time.Now()},
 	}
-	b.lease.current.Store(&partition.Lease{})
+	b.lease.current.Store(&brokerlease.Lease{})
 	b.epoch.Store(-1)
 	b.fenced.Store(true)
 	b.ctx, b.cancel = context.WithCancel(context.Background())

@@ -9,27 +9,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
-	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
 )
 
 // assumedMarginMs is how much longer than the interval a lease lasts if the controller grants none.
 const assumedMarginMs = 1000
 
-// lease holds the broker's partition.Lease. Every acknowledgement reads it, so reading a steady one takes no lock.
+// lease holds the broker's brokerlease.Lease. Every acknowledgement reads it, so reading a steady one takes no lock.
 type lease struct {
 	start   time.Time
 	renewal sync.Mutex
-	current atomic.Pointer[partition.Lease]
+	current atomic.Pointer[brokerlease.Lease]
 }
 
 func (l *lease) nowMs() int64 { return time.Since(l.start).Milliseconds() }
 
 // Lease returns whether this broker can rely on the roles that its metadata gives it. One that is alone always can,
 // also for partitions that still name brokers which have been removed.
-func (b *Broker) Lease() partition.LeaseState {
+func (b *Broker) Lease() brokerlease.State {
 	state := b.lease.current.Load().State(b.lease.nowMs())
-	if state != partition.LeaseSteady && b.alone() {
-		return partition.LeaseSteady
+	if state != brokerlease.Steady && b.alone() {
+		return brokerlease.Steady
 	}
 	return state
 }
@@ -49,7 +49,7 @@ func (b *Broker) renewLease(r *kmsg.BrokerHeartbeatResponse, sent *kmsg.BrokerHe
 	if r.IsFenced || b.alone() {
 		return
 	}
-	g := partition.Grant{SentMs: sentMs, IntervalMs: b.intervalMs(sent), LengthMs: apis.HeartbeatLease.Or(&r.UnknownTags, -1)}
+	g := brokerlease.Grant{SentMs: sentMs, IntervalMs: b.intervalMs(sent), LengthMs: apis.HeartbeatLease.Or(&r.UnknownTags, -1)}
 	offset := apis.HeartbeatLeaseOffset.Or(&r.UnknownTags, -1)
 	if g.LengthMs < 0 && b.opts.MetadataCurrent != nil && b.opts.MetadataCurrent() {
 		// A controller of release 0.3.0 or older names no offset. Metadata that keeps coming has to do.
@@ -71,7 +71,7 @@ func (b *Broker) renewLease(r *kmsg.BrokerHeartbeatResponse, sent *kmsg.BrokerHe
 	})
 }
 
-func (b *Broker) extendLease(g partition.Grant) {
+func (b *Broker) extendLease(g brokerlease.Grant) {
 	l := &b.lease
 	l.renewal.Lock()
 	l.current.Store(new(l.current.Load().Renewed(l.nowMs(), g)))

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
-	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/peer/peertest"
 )
 
@@ -44,7 +44,7 @@ func wantLease(t *testing.T, b *Broker, after time.Duration, holds bool, when st
 	t.Helper()
 	time.Sleep(after)
 	synctest.Wait()
-	if got := b.Lease() != partition.LeaseExpired; got != holds {
+	if got := b.Lease() != brokerlease.Expired; got != holds {
 		t.Errorf("%s, the lease holds: %t", when, got)
 	}
 }
@@ -88,7 +88,7 @@ func TestOlderControllerGivesALeaseWhileMetadataKeepsComing(t *testing.T) {
 
 // It asks for no lease, and may still lead partitions whose other brokers have been removed.
 func TestBrokerThatIsAloneReliesOnItsRoles(t *testing.T) {
-	for alone, want := range map[bool]partition.LeaseState{true: partition.LeaseSteady, false: partition.LeaseExpired} {
+	for alone, want := range map[bool]brokerlease.State{true: brokerlease.Steady, false: brokerlease.Expired} {
 		b := NewBroker(BrokerOptions{Alone: func() bool { return alone }})
 		if got := b.Lease(); got != want {
 			t.Errorf("alone %t: the state of the lease is %d, want %d", alone, got, want)

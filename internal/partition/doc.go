@@ -21,7 +21,7 @@
 //   - A follower removes records only where its leader's epochs say so (see NextFetch), or
 //     when it is known to lack committed ones (see noteAbsence).
 //   - A leader with other replicas acknowledges a record above the high watermark only while its
-//     broker has a Lease, and not after Retire.
+//     broker has a lease, and not after Retire.
 //   - A state change with an older partition epoch changes nothing.
 //
 // A Core has no locks. The caller makes one call at a time.

@@ -1,76 +1,22 @@
 package partition
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
+)
 
 // The controller may give a partition to another replica at any time, and a leader that is paused or cut
 // off does not hear of that. So a leader gives a final answer only if somebody confirms that it still leads:
-// the controller with a Lease, or else the followers that could have replaced it.
-
-const (
-	// renewalSlackMs is how late a renewal may be without making the lease shaky.
-	renewalSlackMs = 500
-	// shakyMs is how long a lease stays shaky after a renewal that came later than that.
-	shakyMs = 10_000
-)
-
-// LeaseState is what a broker's lease is worth at one moment.
-type LeaseState int8
-
-const (
-	// LeaseExpired means that other brokers may lead this one's partitions without its knowledge.
-	LeaseExpired LeaseState = iota
-	// LeaseShaky means that the lease holds, but a renewal is overdue or has lately been. The broker
-	// may well be replaced soon.
-	LeaseShaky
-	// LeaseSteady is the state of a healthy broker.
-	LeaseSteady
-)
-
-// Lease is the time in which the controller does not fence a broker for its silence. The zero value has expired.
-type Lease struct {
-	expiresMs    int64
-	overdueMs    int64 // when the next renewal is overdue; 0 before the first
-	shakyUntilMs int64
-}
-
-// Grant is the controller's answer to one heartbeat.
-type Grant struct {
-	// SentMs is when the heartbeat was sent. The lease counts from then, because the answer may have
-	// waited in a socket for any length of time.
-	SentMs     int64
-	LengthMs   int64
-	IntervalMs int64 // between two heartbeats
-}
-
-// Renewed returns the lease after a grant. Call it only when the broker has applied all metadata that the
-// controller had when it answered: the broker may have been fenced and unfenced since its last heartbeat.
-func (l Lease) Renewed(nowMs int64, g Grant) Lease {
-	if l.overdueMs != 0 && nowMs >= min(l.overdueMs, l.expiresMs) {
-		l.shakyUntilMs = nowMs + shakyMs
-	}
-	l.expiresMs = max(l.expiresMs, g.SentMs+g.LengthMs)
-	l.overdueMs = max(l.overdueMs, g.SentMs+g.IntervalMs+renewalSlackMs)
-	return l
-}
-
-// State returns what the lease is worth now.
-func (l Lease) State(nowMs int64) LeaseState {
-	switch {
-	case nowMs >= l.expiresMs:
-		return LeaseExpired
-	case nowMs >= l.overdueMs || nowMs < l.shakyUntilMs:
-		return LeaseShaky
-	}
-	return LeaseSteady
-}
+// the controller with a lease, or else the followers that could have replaced it.
 
 // acksAlone reports whether the leader may acknowledge acks=1 before its followers have the record. What they
 // lack is lost if the leader is replaced, so a shaky lease is enough only while the high watermark cannot move.
-func (v *View) acksAlone(lease LeaseState) bool {
+func (v *View) acksAlone(lease brokerlease.State) bool {
 	if v.retiring {
 		return false
 	}
-	return v.Solo || lease == LeaseSteady || lease == LeaseShaky && !v.enoughISR
+	return v.Solo || lease == brokerlease.Steady || lease == brokerlease.Shaky && !v.enoughISR
 }
 
 // heir returns the follower that the controller elects if this leader is fenced: the first one in sync.

@@ -1,6 +1,10 @@
 package partition
 
-import "github.com/tidemark-io/tidemark/internal/kerrors"
+import (
+	"github.com/tidemark-io/tidemark/internal/kerrors"
+
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
+)
 
 // View is what a Core knows about its role, at one moment. It decides which requests the
 // replica serves, and when an append is acknowledged.
@@ -87,7 +91,7 @@ type Reached struct {
 	Durable       int64 // everything below is fsynced
 	HighWatermark int64
 	Delivered     int64 // everything below has been sent to View.Heir
-	Lease         LeaseState
+	Lease         brokerlease.State
 }
 
 // Waits reports whether an append with these acks may have to wait for its acknowledgement (see Acked).

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
 	"github.com/tidemark-io/tidemark/internal/types"
@@ -16,11 +17,11 @@ const minFollowingMs = 1500
 // it doubts as soon as a renewal is overdue: a lease may be long, and an election does not wait for its end.
 func (m *Manager) InDoubt(tp types.TopicPartition) bool {
 	p := m.table.Load().get(tp.Topic, tp.Partition)
-	return p != nil && !p.view.Load().Solo && m.opts.Lease() != partition.LeaseSteady
+	return p != nil && !p.view.Load().Solo && m.opts.Lease() != brokerlease.Steady
 }
 
 func (p *Partition) inDoubt(v *view) bool {
-	return !v.Solo && p.m.opts.Lease() == partition.LeaseExpired
+	return !v.Solo && p.m.opts.Lease() == brokerlease.Expired
 }
 
 // confirm returns NOT_LEADER_OR_FOLLOWER unless the lease or the followers confirm this replica's role. The
@@ -43,11 +44,11 @@ func (p *Partition) confirm(v *view) kerrors.Code {
 
 // leaseFor returns the state by which an append is acknowledged. If a better one may let it go on,
 // the next renewal wakes the partition.
-func (p *Partition) leaseFor(v *view, a partition.Append) partition.LeaseState {
+func (p *Partition) leaseFor(v *view, a partition.Append) brokerlease.State {
 	if a.Acks != 1 || v.Solo {
-		return partition.LeaseExpired // the others never rely on it
+		return brokerlease.Expired // the others never rely on it
 	}
-	if lease := p.m.opts.Lease(); lease == partition.LeaseSteady {
+	if lease := p.m.opts.Lease(); lease == brokerlease.Steady {
 		return lease
 	}
 	p.m.awaitingLease.add(p)

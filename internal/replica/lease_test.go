@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/partition"
@@ -23,12 +24,12 @@ type leasedRig struct {
 
 func newLeasedRig(t *testing.T, durability config.Durability) *leasedRig {
 	r := &leasedRig{}
-	r.state.Store(int32(partition.LeaseSteady))
+	r.state.Store(int32(brokerlease.Steady))
 	r.leaderRig = newLeaderRig(t, func(rig *rig) {
 		cfg := rig.cfg["t"]
 		cfg.Durability = durability
 		rig.cfg["t"] = cfg
-		rig.opts.Lease = func() partition.LeaseState { return partition.LeaseState(r.state.Load()) }
+		rig.opts.Lease = func() brokerlease.State { return brokerlease.State(r.state.Load()) }
 		rig.fs = errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
 			if op.Kind == errfs.Sync && (strings.HasSuffix(op.Path, ".log") || strings.Contains(op.Path, "journal")) {
 				r.disk.RLock()
@@ -41,7 +42,7 @@ func newLeasedRig(t *testing.T, durability config.Durability) *leasedRig {
 	return r
 }
 
-func (r *leasedRig) setLease(s partition.LeaseState) {
+func (r *leasedRig) setLease(s brokerlease.State) {
 	r.state.Store(int32(s))
 	r.m.LeaseRenewed()
 }
@@ -74,13 +75,13 @@ func TestLeaderWithoutALeaseDoesNotAcknowledgeAlone(t *testing.T) {
 			then func(*leasedRig)
 			want kerrors.Code
 		}{
-			{"the lease is renewed", func(r *leasedRig) { r.setLease(partition.LeaseSteady) }, kerrors.None},
+			{"the lease is renewed", func(r *leasedRig) { r.setLease(brokerlease.Steady) }, kerrors.None},
 			{"the follower has the record", func(r *leasedRig) { r.follow(0) }, kerrors.None},
 			{"it was replaced", func(r *leasedRig) { r.changeLeader(topicID(1), 0, partition.NoLeader) }, kerrors.NotLeaderOrFollower},
 		} {
 			t.Run(durability.String()+"/"+tc.name, func(t *testing.T) {
 				r := newLeasedRig(t, durability)
-				r.setLease(partition.LeaseExpired)
+				r.setLease(brokerlease.Expired)
 				answer := r.begin()
 				release(r.fetchAll(followerFetch(0, fetchPart(first, 0)))) // sent, and perhaps not received
 				r.wantWaiting(answer)
@@ -97,7 +98,7 @@ func TestLeaseThatEndsDuringTheFsyncDoesNotCount(t *testing.T) {
 	r := newLeasedRig(t, config.Strict)
 	r.disk.Lock()
 	answer := r.begin()
-	r.setLease(partition.LeaseExpired)
+	r.setLease(brokerlease.Expired)
 	r.disk.Unlock()
 	release(r.fetchAll(followerFetch(0, fetchPart(first, 0))))
 	r.wantWaiting(answer)
@@ -152,7 +153,7 @@ func TestLeaderGivesFinalAnswersOnlyIfSomebodyConfirmsIt(t *testing.T) {
 		}
 	}
 	expect("with a lease", false)
-	r.setLease(partition.LeaseExpired)
+	r.setLease(brokerlease.Expired)
 	expect("without a lease", true)
 	if got := r.readFrom(0); got.Code() != kerrors.None || !r.m.InDoubt(first.TopicPartition()) {
 		t.Errorf("without a lease: a read within the log gets %v, or coordinators have no doubt", got.Code())
@@ -185,7 +186,7 @@ func TestOnlyReplicaNeedsNoLease(t *testing.T) {
 		cfg := r.cfg["t"]
 		cfg.Durability = config.Strict // so that acks=1 waits
 		r.cfg["t"] = cfg
-		r.opts.Lease = func() partition.LeaseState { return partition.LeaseExpired }
+		r.opts.Lease = func() brokerlease.State { return brokerlease.Expired }
 	})
 	alone := sharedPartition(0, self, false, false)
 	alone.Replicas = alone.Replicas[:1]
@@ -207,7 +208,7 @@ func TestLeaderWithoutALeaseDeletesRecordsAndWaitsForItsFollowers(t *testing.T) 
 	r := newLeasedRig(t, config.Relaxed)
 	r.write(3)
 	r.follow(0)
-	r.setLease(partition.LeaseExpired)
+	r.setLease(brokerlease.Expired)
 	answer := make(chan kerrors.Code, 1)
 	in := &DeleteRecordsInput{Partitions: []DeleteRecordsPartition{{TP: first.TopicPartition(), Offset: 2}}}
 	r.m.DeleteRecords(in, func(res []DeleteRecordsResult) { answer <- res[0].Code })

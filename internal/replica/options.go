@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/partition"
@@ -61,7 +62,7 @@ type Options struct {
 	BrokerEpoch func() int64
 	// Lease returns the state of this broker's lease. Call LeaseRenewed when it may have improved.
 	// Default: always steady.
-	Lease func() partition.LeaseState
+	Lease func() brokerlease.State
 	// Leadership has the listeners that follow the partitions of internal topics.
 	Leadership []LeadershipListener
 	// OnDirFailed is called when a data directory fails, to report it with the broker
@@ -91,7 +92,7 @@ func (o Options) withDefaults() Options {
 		o.SteadyMs = func() int64 { return steadyStartMs + time.Since(start).Milliseconds() }
 	}
 	if o.Lease == nil {
-		o.Lease = func() partition.LeaseState { return partition.LeaseSteady }
+		o.Lease = func() brokerlease.State { return brokerlease.Steady }
 	}
 	if o.MaxParked == 0 {
 		o.MaxParked = 200_000

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/kerrors"
 	"github.com/tidemark-io/tidemark/internal/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/metadata/image"
@@ -132,7 +133,7 @@ func (r *replica) settle(fx partition.Effects) {
 		r.after(r.w.between(0, retryMs), func() { r.alter(fx.Alter) })
 	}
 	r.appends = slices.DeleteFunc(r.appends, func(a waitingAppend) bool {
-		done, code := view.Acked(a.Append, partition.Reached{Durable: r.log.durable, HighWatermark: r.core.HighWatermark(), Lease: partition.LeaseSteady})
+		done, code := view.Acked(a.Append, partition.Reached{Durable: r.log.durable, HighWatermark: r.core.HighWatermark(), Lease: brokerlease.Steady})
 		if done && code == kerrors.None {
 			r.topic.checkAcked(r, a)
 		}

@@ -24,6 +24,7 @@ var layers = map[string]layer{
 	"internal/recordschema": layer0, "internal/timeline": layer0, "internal/config": layer0, "internal/types": layer0,
 	"internal/tlsconf": layer0, "internal/exposure": layer0, "internal/textfile": layer0, "internal/similar": layer0, "internal/formats": layer0, "internal/principal": layer0,
 	"internal/scram": layer0, "internal/jaas": layer0, "internal/stopping": layer0, "internal/lateness": layer0,
+	"internal/brokerlease": layer0,
 
 	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
 	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,

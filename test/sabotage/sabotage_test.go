@@ -37,7 +37,7 @@ var sabotages = []sabotage{
 	},
 	{
 		name: "acknowledge acks=1 without a lease", file: "partition/lease.go",
-		right: "return v.Solo || lease == LeaseSteady || lease == LeaseShaky && !v.enoughISR", wrong: "return true",
+		right: "return v.Solo || lease == brokerlease.Steady || lease == brokerlease.Shaky && !v.enoughISR", wrong: "return true",
 		by: guard{"partition", "TestAcksOneNeedsALeaseOrTheHighWatermark"}, complaint: "acknowledged alone true",
 	},
 	{

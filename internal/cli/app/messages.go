@@ -39,10 +39,12 @@ func (a *App) Connect(addresses []string) (*connect.Client, error) {
 	if list == "none" {
 		return nil, nil
 	}
-	cl, err := a.File.Connect(list, a.Timeout)
+	workers, err := a.File.Connect(list, a.Timeout)
 	switch {
+	case err == nil && workers == nil:
+		return nil, nil
 	case err == nil:
-		return cl, nil
+		return connect.New(workers.URLs, workers.User, workers.HTTP), nil
 	case list == "":
 		return nil, Usage("--command-config %s: Kafka Connect: %v", a.CommandConfig, err)
 	}

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/connect"
-	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/client/httpaddr"
 	"github.com/tidemark-io/tidemark/internal/ops/pattern"
 )
 
@@ -27,15 +28,22 @@ func checkMasksOnce(text []byte) error {
 	return nil
 }
 
-// Connect returns a client of the Kafka Connect workers at addresses, which are separated by commas,
+// Workers says how to reach the workers of Kafka Connect.
+type Workers struct {
+	URLs []string
+	User *url.Userinfo // nil without a login
+	HTTP *http.Client
+}
+
+// Connect returns the way to the Kafka Connect workers at addresses, which are separated by commas,
 // or else of the file's. It returns nil if there are none. The file's credentials go only to its own.
-func (f *File) Connect(addresses string, timeout time.Duration) (*connect.Client, error) {
+func (f *File) Connect(addresses string, timeout time.Duration) (*Workers, error) {
 	s := f.s.below(connectPrefix)
 	if addresses == "" && s["url"] == "" {
 		return nil, nil
 	}
-	ownURLs, ownUser, _ := payload.Addresses(s["url"])
-	urls, user, err := payload.Addresses(cmp.Or(addresses, s["url"]))
+	ownURLs, ownUser, _ := httpaddr.Parse(s["url"])
+	urls, user, err := httpaddr.Parse(cmp.Or(addresses, s["url"]))
 	if err != nil {
 		return nil, errors.New("it is not an address such as http://localhost:8083")
 	}
@@ -50,7 +58,7 @@ func (f *File) Connect(addresses string, timeout time.Duration) (*connect.Client
 		}
 		user = cmp.Or(user, ownUser, written)
 	}
-	return connect.New(urls, user, httpClient(conf, timeout)), nil
+	return &Workers{URLs: urls, User: user, HTTP: httpClient(conf, timeout)}, nil
 }
 
 // Masks returns the file's rules for masks, with commas between them.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/client/httpaddr"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -257,7 +257,7 @@ func FuzzSettings(f *testing.F) {
 		if seeds, err := Seeds(s["bootstrap.servers"]); err == nil && slices.Contains(seeds, "") {
 			t.Fatalf("an empty address in %q", seeds)
 		}
-		if urls, _, err := payload.Addresses(s["schema.registry.url"]); err == nil && !sameServer(urls[0], urls) {
+		if urls, _, err := httpaddr.Parse(s["schema.registry.url"]); err == nil && !sameServer(urls[0], urls) {
 			t.Fatalf("%q is not among %q", urls[0], urls)
 		}
 	})

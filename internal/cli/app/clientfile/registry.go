@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/client/httpaddr"
 )
 
 const registryPrefix = "schema.registry."
@@ -26,8 +26,8 @@ func (f *File) Registry(addresses string, timeout time.Duration) (*sr.Client, er
 	if addresses == "" && own == "" {
 		return nil, nil
 	}
-	ownURLs, ownUser, _ := payload.Addresses(own)
-	urls, user, err := payload.Addresses(cmp.Or(addresses, own))
+	ownURLs, ownUser, _ := httpaddr.Parse(own)
+	urls, user, err := httpaddr.Parse(cmp.Or(addresses, own))
 	if err != nil {
 		return nil, err
 	}

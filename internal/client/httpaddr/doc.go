@@ -1,0 +1,3 @@
+// Package httpaddr parses the addresses of HTTP services, such as a schema registry or Kafka Connect, as people
+// type them.
+package httpaddr
