@@ -31,12 +31,8 @@ RACE = $(shell scripts/race.sh)
 
 # All packages with unit tests; tidy reads source only.
 UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
-# Formats and pure cores. Neither they nor their tests start goroutines
-# (internal/tidy checks it), so the race detector has nothing to find there and
-# would make the property tests several times slower.
-CORES := $(addprefix ./internal/, \
-	apis config coordinator coordinator/group/... coordinator/sharestate coordinator/txn fetchsession jaas kerrors metadata/controller metadata/image \
-	metadata/placement ops/balance partition principal record recordschema sasl sharepartition sim timeline types wire)
+# The packages in which nothing can race. The race detector would make their property tests several times slower.
+CORES = $(shell $(PLAIN) $(GO) run ./internal/tidy/cores)
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
 # How many packages are tested side by side: many tests wait for sessions, restarts
@@ -125,7 +121,7 @@ cores: ## unit and property tests of formats and pure cores
 unit: build ## unit, property and crash tests of all else, with the race detector
 	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
 		$(filter-out $(shell $(GO) list $(CORES)),$(UNIT))
-	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^TestProduceAllocations' ./internal/server
+	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^TestProduceAllocations' ./internal/node/server
 
 .PHONY: soak
 soak: build ## not in the gate: SOAK_CHECKS (20000) new cases of each property, SOAK_ROUNDS (5) of the faults suite
@@ -173,8 +169,8 @@ bench-micro: ## the hot path in micro-benchmarks, compared with bench/results/mi
 
 .PHONY: docs
 docs: ## write the generated documentation and the fields of the settings again
-	$(PLAIN) $(GO) test $(TEST_FLAGS) ./internal/config -run '^TestDocs$$' -update
-	$(PLAIN) $(GO) test $(TEST_FLAGS) $(addprefix ./internal/,handlers telemetry cli/reference formats recordschema) -run 'Docs$$|PageHasTheTable' -update
+	$(PLAIN) $(GO) test $(TEST_FLAGS) ./internal/node/config -run '^TestDocs$$' -update
+	$(PLAIN) $(GO) test $(TEST_FLAGS) $(addprefix ./internal/,node/handlers node/telemetry cli/reference extension/formats protocol/recordschema) -run 'Docs$$|PageHasTheTable' -update
 
 .PHONY: screenshots
 screenshots: build ## make the pictures of the console in docs/img again, two minutes

@@ -12,7 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/consumer/internal/commitplan"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // commitTimeout bounds one commit request.

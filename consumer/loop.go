@@ -12,7 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/internal/assignment"
 	"github.com/tidemark-io/tidemark/consumer/internal/commitplan"
 	"github.com/tidemark-io/tidemark/consumer/internal/retry"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // loop is the state of a running consumer. One goroutine, run, owns it: the partitions,

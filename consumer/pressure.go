@@ -2,7 +2,7 @@ package consumer
 
 import (
 	"github.com/tidemark-io/tidemark/consumer/internal/pauseset"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // pauseCheckMs is how often the partitions that the client has paused are compared with

@@ -10,7 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/internal/assignment"
 	"github.com/tidemark-io/tidemark/consumer/internal/commitplan"
 	"github.com/tidemark-io/tidemark/consumer/internal/dispatch"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // release is a revoke in progress. The group takes partitions away while handlers may

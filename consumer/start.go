@@ -15,7 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/internal/assignment"
 	"github.com/tidemark-io/tidemark/consumer/internal/startpos"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 type fetchedKey struct {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // Left to itself, franz-go looks for new partitions every five minutes, and never reads a topic that was

@@ -18,7 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/internal/assignment"
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // unhurried returns a configuration whose client would look at its topics only once an hour.

@@ -17,14 +17,14 @@ run() { # package, benchmarks, time for each
 }
 {
   echo "box: $(uname -r), $(nproc) processors, load $(cut -d' ' -f1-3 /proc/loadavg)"
-  run wire '^BenchmarkDecodeProduce$' 100ms                 # decode a Produce request
-  run record '^BenchmarkValidate$/^(none|lz4|zstd)$' 100ms  # step over the records of a batch
-  run storage/log '^BenchmarkAppend$' 100ms                 # append
-  run storage/log '^BenchmarkRead$' 100ms                   # find a range to send
-  run storage/index '^BenchmarkLookup$' 100ms               # offset index
-  run fetchsession '^BenchmarkIncremental$' 100ms           # fetch session
-  run wire '^BenchmarkAppendFetchResponse$' 100ms           # encode a Fetch answer
-  run replica '^Benchmark(Produce|Fetch)$' 100ms            # both paths below the handlers
+  run node/wire '^BenchmarkDecodeProduce$' 100ms                 # decode a Produce request
+  run protocol/record '^BenchmarkValidate$/^(none|lz4|zstd)$' 100ms  # step over the records of a batch
+  run node/storage/log '^BenchmarkAppend$' 100ms                 # append
+  run node/storage/log '^BenchmarkRead$' 100ms                   # find a range to send
+  run node/storage/index '^BenchmarkLookup$' 100ms               # offset index
+  run node/replica/fetchsession '^BenchmarkIncremental$' 100ms           # fetch session
+  run node/wire '^BenchmarkAppendFetchResponse$' 100ms           # encode a Fetch answer
+  run node/replica '^Benchmark(Produce|Fetch)$' 100ms            # both paths below the handlers
 } | tee "$new" >&2
 if [ "${1:-}" = baseline ]; then
   cp "$new" "$base"

@@ -27,8 +27,8 @@ late() {
   replaced+="${replaced:+,}\"$PWD/$1\":\"$copy\""
 }
 
-late internal/metadata/loader/loader.go 'l.work.apply(events)'
-late internal/coordinator/txnservice/markers.go 'got := answers{}'
+late internal/node/metadata/loader/loader.go 'l.work.apply(events)'
+late internal/node/coordinator/txnservice/markers.go 'got := answers{}'
 echo "{\"Replace\":{$replaced}}" >"$work/overlay.json"
 export CGO_ENABLED=0 TESTKIT_BIN=$work/tidemark
 $GO build -overlay "$work/overlay.json" -o "$TESTKIT_BIN" ./cmd/tidemark

@@ -61,7 +61,7 @@ for pkg in "${packages[@]}"; do
 done
 if [ $# -eq 0 ]; then
   begin=$SECONDS status=0
-  SOAK_CHECKS=$((checks / 4)) $GO test -count=1 -timeout 0 ./internal/storage/log -run '^TestReplicasOnRealLogs$' >"$work/out" 2>&1 || status=1
+  SOAK_CHECKS=$((checks / 4)) $GO test -count=1 -timeout 0 ./internal/node/storage/log -run '^TestReplicasOnRealLogs$' >"$work/out" 2>&1 || status=1
   report "replicas on real logs, $((checks / 4)) seeds" "$status" $((SECONDS - begin))
   FUZZ_LIBRARIES=1 FUZZ_TIME=${SOAK_FUZZ:-2m} scripts/fuzz.sh || failed=1
   for ((i = 1; i <= rounds; i++)); do

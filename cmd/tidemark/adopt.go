@@ -2,8 +2,8 @@ package main
 
 import (
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
-	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/server"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/server"
 )
 
 func (node) Adopt(cfg config.ServerConfig, save, from string) (serve.Adopted, error) {

@@ -14,12 +14,12 @@ import (
 	"github.com/tidemark-io/tidemark/cmd/tidemark/internal/unmap"
 	"github.com/tidemark-io/tidemark/internal/cli"
 	"github.com/tidemark-io/tidemark/internal/client/httpaddr"
-	"github.com/tidemark-io/tidemark/internal/config"
 	"github.com/tidemark-io/tidemark/internal/console"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/server"
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
-	"github.com/tidemark-io/tidemark/internal/server"
 )
 
 // node gives the command line the server.

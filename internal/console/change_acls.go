@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // aclFields are the fields of the forms that change ACLs: rows to remove, the command of a denial,

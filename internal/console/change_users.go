@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/weblogin"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/security/weblogin"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // changeUser adds a user, gives one a new password, or deletes one.

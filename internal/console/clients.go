@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/clientmetrics/report"
+	"github.com/tidemark-io/tidemark/internal/extension/report"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // maxClientSearchBytes is what the brokers get of a search. They keep no longer texts.

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/tidemark-io/tidemark/internal/httplimit"
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
+	"github.com/tidemark-io/tidemark/internal/security/httplimit"
 )
 
 // Options configure a Console. Either Client or Login is set.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/httplimit"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/weblogin"
+	"github.com/tidemark-io/tidemark/internal/security/httplimit"
+	"github.com/tidemark-io/tidemark/internal/security/weblogin"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Login tells how the visitors of a console log in to the cluster.

@@ -15,7 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // quarantined is a record that waits in a quarantine topic.

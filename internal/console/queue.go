@@ -10,7 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // The page of a share group lists so many workers, unfinished ranges and lost ranges.

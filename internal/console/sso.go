@@ -24,7 +24,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"github.com/tidemark-io/tidemark/internal/weblogin"
+	"github.com/tidemark-io/tidemark/internal/security/weblogin"
 )
 
 // CallbackPath is where the provider of single sign-on sends the browser back to.

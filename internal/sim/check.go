@@ -5,8 +5,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 )
 
 // history is what the checks know about a partition, and no node does.

@@ -3,15 +3,15 @@ package sim
 import (
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/coordinator"
-	"github.com/tidemark-io/tidemark/internal/coordinator/txn"
-	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/partition"
-	format "github.com/tidemark-io/tidemark/internal/record"
-	"github.com/tidemark-io/tidemark/internal/storage/producerstate"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/txn"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	format "github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 const (

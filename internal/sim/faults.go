@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 )
 
 // A fault hits a node, or the cluster, for durationMs. What operators do counts too.

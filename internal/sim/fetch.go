@@ -3,8 +3,8 @@ package sim
 import (
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/partition"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
 const (

@@ -1,9 +1,9 @@
 package sim
 
 import (
-	"github.com/tidemark-io/tidemark/internal/partition"
-	"github.com/tidemark-io/tidemark/internal/storage/epochcache"
-	"github.com/tidemark-io/tidemark/internal/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/storage/epochcache"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
 // record is what a leader has appended. Replicas share the pointer, so two records have

@@ -3,9 +3,9 @@ package sim
 import (
 	"maps"
 
-	"github.com/tidemark-io/tidemark/internal/coordinator/sharestate"
-	"github.com/tidemark-io/tidemark/internal/sharepartition"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
+	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // outcomes is what the checks know about a queue, and no node does. It goes by records where it can, because

@@ -3,10 +3,10 @@ package sim
 import (
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/coordinator/sharestate"
-	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/sharepartition"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
+	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 const (

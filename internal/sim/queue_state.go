@@ -1,11 +1,11 @@
 package sim
 
 import (
-	"github.com/tidemark-io/tidemark/internal/coordinator"
-	"github.com/tidemark-io/tidemark/internal/coordinator/sharestate"
-	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/partition"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // stateRecord is the content of a record that the share coordinator has written.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/sharepartition"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 const (

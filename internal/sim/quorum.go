@@ -1,10 +1,10 @@
 package sim
 
 import (
-	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/metadata/controller"
-	"github.com/tidemark-io/tidemark/internal/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/recordschema"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
 
 const (

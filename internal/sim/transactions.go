@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tidemark-io/tidemark/internal/coordinator/txn"
-	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/partition"
-	format "github.com/tidemark-io/tidemark/internal/record"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/txn"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	format "github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 const (

@@ -1,8 +1,8 @@
 // Package tidy checks the house rules of this repository with a test that reads the source
 // of the whole module.
 //
-// Purpose: it checks import layers (foundations, pure cores, engines, server, clients and
-// tools), what a pure core may not use, the size of functions and files, a doc.go in every
+// Purpose: it checks imports against the tree (a node, its tools, and what both
+// share), what a pure core may not use, the size of functions and files, a doc.go in every
 // package, that docs/cases.md and docs/fault-scenarios.md explain every id that the code
 // mentions, that our own formats have a level, that the prose of the pages is wrapped and their
 // links resolve, names, licence and wording.

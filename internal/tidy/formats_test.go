@@ -14,21 +14,21 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/tidemark-io/tidemark/internal/formats"
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
 )
 
 // kafkasFiles are the constants that name files which Apache Kafka has too.
 var kafkasFiles = []string{
 	"quorum.bootstrapFile", "quorum.deletedSuffix", "quorum.partSuffix", "quorum.partitionMetadataFile",
 	"quorum.quorumStateFile", "quorum.snapshotSuffix", "replica.highWatermarkFile",
-	"storage/checkpoint.CleanerFile", "storage/checkpoint.HighWatermarkFile", "storage/checkpoint.LeaderEpochFile",
-	"storage/checkpoint.LogStartFile", "storage/checkpoint.RecoveryPointFile", "storage/checkpoint.TempSuffix",
-	"storage/log.deleteSuffix", "storage/log.futureSuffix", "storage/segments.StraySuffix",
-	"storage/logdir.CleanShutdownFile", "storage/logdir.LockFile", "storage/logdir.MetaPropertiesFile",
-	"storage/logdir.PartitionMetadataFile", "storage/producerstate.SnapshotSuffix",
-	"storage/segment.CleanedSuffix", "storage/segment.DeletedSuffix", "storage/segment.IndexSuffix",
-	"storage/segment.LogSuffix", "storage/segment.SwapSuffix", "storage/segment.TimeIndexSuffix",
-	"storage/segment.TxnIndexSuffix",
+	"checkpoint.CleanerFile", "checkpoint.HighWatermarkFile", "checkpoint.LeaderEpochFile",
+	"checkpoint.LogStartFile", "checkpoint.RecoveryPointFile", "checkpoint.TempSuffix",
+	"log.deleteSuffix", "log.futureSuffix", "segments.StraySuffix",
+	"logdir.CleanShutdownFile", "logdir.LockFile", "logdir.MetaPropertiesFile",
+	"logdir.PartitionMetadataFile", "producerstate.SnapshotSuffix",
+	"segment.CleanedSuffix", "segment.DeletedSuffix", "segment.IndexSuffix",
+	"segment.LogSuffix", "segment.SwapSuffix", "segment.TimeIndexSuffix",
+	"segment.TxnIndexSuffix",
 }
 
 var (
@@ -62,7 +62,7 @@ func reads() { _ = r.Colour }`
 	if err != nil {
 		t.Fatal(err)
 	}
-	problems := checkFormats([]*file{{dir: "internal/quorum", fset: fset, tree: tree}}, []formats.Format{
+	problems := checkFormats([]*file{{dir: "internal/node/metadata/quorum", fset: fset, tree: tree}}, []formats.Format{
 		{Name: "Colour", Level: 1, Constant: "quorum.colourTag", Fields: []string{"Colour"}, Copiers: []string{"quorum.copies"}},
 		{Name: "Notes", Level: 1, Constant: "quorum.notesFile"},
 		{Name: "Gone", Constant: "quorum.goneTag"},
@@ -81,10 +81,10 @@ func reads() { _ = r.Colour }`
 func checkFormats(files []*file, table []formats.Format) (problems []string) {
 	declared := map[string]bool{}
 	for _, f := range files {
-		if l := layerOf(f.dir); f.test || l < layer0 || l > layer3 {
+		if side := sideOf(f.dir); f.test || side != node && side != shared || within(f.dir, "internal/client") {
 			continue
 		}
-		dir := strings.TrimPrefix(f.dir, "internal/")
+		dir := path.Base(f.dir)
 		for _, d := range f.tree.Decls {
 			switch d := d.(type) {
 			case *ast.GenDecl:
@@ -103,13 +103,13 @@ func checkFormats(files []*file, table []formats.Format) (problems []string) {
 	}
 	for _, row := range table {
 		if !declared[row.Constant] {
-			problems = append(problems, row.Constant+" is in internal/formats/table.go, but no tag or file has that name")
+			problems = append(problems, row.Constant+" is in internal/extension/formats/table.go, but no tag or file has that name")
 		}
 		delete(declared, row.Constant)
 	}
 	for name := range declared {
 		if !slices.Contains(kafkasFiles, name) {
-			problems = append(problems, name+" is a tag or file of our own: give it a row in internal/formats/table.go")
+			problems = append(problems, name+" is a tag or file of our own: give it a row in internal/extension/formats/table.go")
 		}
 	}
 	slices.Sort(problems)
@@ -139,7 +139,7 @@ func formatConstants(d *ast.GenDecl, l layer) (names []string) {
 			}
 			number, _ := strconv.ParseInt(lit.Value, 0, 64)
 			tag := tagConstant.MatchString(name.Name) || kind != nil && (kind.Name == "Flag" || kind.Name == "Number")
-			if tag && number >= firstOwnNumber || l >= layer2 && lit.Kind == token.STRING && fileConstant.MatchString(name.Name) {
+			if tag && number >= firstOwnNumber || l >= engine && lit.Kind == token.STRING && fileConstant.MatchString(name.Name) {
 				names = append(names, name.Name)
 			}
 		}
@@ -167,7 +167,7 @@ func writes(fn *ast.FuncDecl, dir string, row formats.Format) bool {
 		case *ast.Ident:
 			return row.Fields == nil && dir == home && n.Name == constant
 		}
-		return row.Fields == nil && isSelector(n, path.Base(home), constant)
+		return row.Fields == nil && isSelector(n, home, constant)
 	})
 }
 

@@ -1,73 +1,88 @@
 package tidy
 
-import (
-	"strings"
-)
+import "strings"
 
-// layer is where a package stands; a higher one may import a lower one.
+// layer says what a package may do. Which folders it may import follows from its path; see mayImport.
 type layer int
 
 const (
-	unknown   layer = iota
-	layer0          // foundations: values, formats, tables
-	layer1          // pure cores: inputs and outputs are values
-	layer2          // engines: I/O, goroutines, locks
-	layer3          // server: handlers, roles, start order
-	layer4          // faces: speak only the Kafka protocol
-	layerMain       // cmd: puts faces and server together
-	layerTest       // tests and tools: may import anything
+	foundation layer = iota // values, formats and tables
+	core                    // decides: inputs and outputs are values
+	engine                  // I/O, goroutines and locks
+	outer                   // the server, its handlers, the tools and the tests
 )
 
-// layers by directory prefix, the longest match counts.
+// layers names the pure packages below internal, and the engines inside them. The longest match counts. Every other
+// package of a node or of a shared folder is an engine.
 var layers = map[string]layer{
-	"internal/kerrors": layer0, "internal/apis": layer0, "internal/wire": layer0, "internal/record": layer0,
-	"internal/recordschema": layer0, "internal/timeline": layer0, "internal/config": layer0, "internal/types": layer0,
-	"internal/tlsconf": layer0, "internal/exposure": layer0, "internal/textfile": layer0, "internal/similar": layer0, "internal/formats": layer0, "internal/principal": layer0,
-	"internal/scram": layer0, "internal/jaas": layer0, "internal/stopping": layer0, "internal/lateness": layer0,
-	"internal/brokerlease": layer0,
+	"protocol":                  foundation,
+	"extension":                 foundation,
+	"text/textfile":             foundation,
+	"text/similar":              foundation,
+	"security/jaas":             foundation,
+	"security/principal":        foundation,
+	"security/scram":            foundation,
+	"security/tlsconf":          foundation,
+	"node/config":               foundation,
+	"node/wire":                 foundation,
+	"node/coordinator/timeline": foundation,
+	"node/metadata/brokerlease": foundation,
+	"node/metadata/lateness":    foundation,
 
-	"internal/metadata/image": layer1, "internal/metadata/controller": layer1, "internal/metadata/placement": layer1,
-	"internal/coordinator": layer1, "internal/coordinator/group": layer1, "internal/coordinator/txn": layer1, "internal/partition": layer1,
-	"internal/quorum/membership": layer1, "internal/sharepartition": layer1, "internal/coordinator/sharestate": layer1,
-	"internal/fetchsession": layer1, "internal/quota": layer1, "internal/sasl": layer1, "internal/acl": layer1,
-	"internal/clientmetrics": layer1,
+	"security/acl":                    core,
+	"extension/denials":               core,
+	"node/coordinator":                core,
+	"node/handlers/quota":             core,
+	"node/metadata/controller":        core,
+	"node/metadata/image":             core,
+	"node/metadata/placement":         core,
+	"node/metadata/quorum/membership": core,
+	"node/network/sasl":               core,
+	"node/replica/fetchsession":       core,
+	"node/replica/partition":          core,
+	"node/share/sharepartition":       core,
+	"node/telemetry/clientmetrics":    core,
+	"extension/report":                core,
 
-	"internal/vfs": layer2, "internal/storage": layer2, "internal/quorum": layer2, "internal/quorumcontroller": layer2, "internal/quorumnet": layer2,
-	"internal/metadata/loader": layer2, "internal/coordinator/runtime": layer2, "internal/coordinator/groupservice": layer2, "internal/replica": layer2,
-	"internal/coordinator/txnservice": layer2, "internal/coordinator/shareservice": layer2, "internal/sharefetch": layer2, "internal/audit": layer2,
-	"internal/purgatory": layer2, "internal/network": layer2, "internal/telemetry": layer2, "internal/lifecycle": layer2,
-	"internal/keywatch": layer2, "internal/peer": layer2, "internal/authn": layer2,
-	"internal/weblogin": layer2, "internal/httplimit": layer2, "internal/descriptors": layer2,
+	"node/coordinator/groupservice": engine,
+	"node/coordinator/runtime":      engine,
+	"node/coordinator/shareservice": engine,
+	"node/coordinator/txnservice":   engine,
 
-	"internal/handlers": layer3, "internal/server": layer3,
-
-	"internal/cli": layer4, "internal/client": layer4, "internal/ops": layer4, "internal/console": layer4, "consumer": layer4, "examples": layer4,
-
-	"cmd": layerMain,
-
-	"internal/tidy": layerTest, "internal/testkit": layerTest, "internal/sim": layerTest,
-	"test": layerTest, "bench": layerTest,
+	"node/handlers": outer,
+	"node/server":   outer,
+	"client":        outer,
 }
 
 func layerOf(dir string) layer {
-	best, found := unknown, ""
+	if side := sideOf(dir); side != node && side != shared {
+		return outer
+	}
+	best := engine
+	found := ""
 	for prefix, l := range layers {
-		if (dir == prefix || strings.HasPrefix(dir, prefix+"/")) && len(prefix) > len(found) {
-			best, found = l, prefix
+		if within(dir, "internal/"+prefix) && len(prefix) > len(found) {
+			best = l
+			found = prefix
 		}
 	}
 	return best
 }
 
+// within reports whether dir is folder, or lies below it.
+func within(dir, folder string) bool {
+	return dir == folder || strings.HasPrefix(dir, folder+"/")
+}
+
 // librariesOf lists what a layer may import from other modules, by prefix.
-// Layers 2 and up may import any library that go.mod has.
+// The others may import any library that go.mod has.
 var librariesOf = map[layer][]string{
-	layer0: {
+	foundation: {
 		"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/twmb/franz-go/pkg/kerr",
 		"github.com/klauspost/compress", "github.com/pierrec/lz4", "github.com/magiconair/properties",
 		"golang.org/x/crypto/scrypt",
 	},
-	layer1: {
+	core: {
 		"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/tidwall/btree", "github.com/zeebo/xxh3",
 		"google.golang.org/protobuf/encoding/protowire",
 	},
@@ -82,71 +97,38 @@ var clockCalls = map[string]bool{
 	"Now": true, "Since": true, "Until": true, "Sleep": true, "After": true, "AfterFunc": true, "Tick": true, "NewTimer": true, "NewTicker": true,
 }
 
-// mayImport says whether a package in dir may import the package imported, both
-// directories of this module; the reason is empty when it may.
-func mayImport(dir, imported string) string {
-	from, to := layerOf(dir), layerOf(imported)
-	switch {
-	case to == unknown:
-		return "its layer is not known: add it to internal/tidy/layers.go"
-	case from == layerTest:
-		return ""
-	case to == layerTest:
-		return "only tests import test packages"
-	case from == layer4:
-		return faceMayImport(dir, imported, to)
-	case from == layerMain, from > to:
-		return ""
-	case from == to && from != layer3:
-		return ""
-	case from == layer3 && imported == "internal/handlers":
-		return ""
-	}
-	return "a lower layer may not import a higher one"
-}
-
-// faceMayImport keeps layer 4 on the Kafka protocol.
-func faceMayImport(dir, imported string, to layer) string {
-	if to == layer4 || imported == "internal/types" || imported == "internal/textfile" || imported == "internal/similar" || faceExceptions[dir][imported] != "" {
-		return ""
-	}
-	return "a face speaks only the Kafka protocol: of this module it may import internal/types, internal/textfile, internal/similar and other faces"
-}
-
-// siblings are the other engines that an engine may import. vfs is below all of them
-// and needs no naming.
+// siblings are the other engines of a node that an engine may import, all below internal/node. storage/vfs is below
+// all of them and needs no naming.
 var siblings = map[string][]string{
-	"internal/coordinator/groupservice": {"internal/coordinator/runtime", "internal/coordinator/shareservice", "internal/replica"},
-	"internal/coordinator/runtime":      {"internal/replica"},
-	"internal/coordinator/shareservice": {"internal/coordinator/runtime", "internal/replica"},
-	"internal/sharefetch":               {"internal/coordinator/runtime", "internal/coordinator/shareservice", "internal/replica"},
-	"internal/coordinator/txnservice":   {"internal/coordinator/runtime", "internal/replica"},
-	"internal/lifecycle":                {"internal/peer"},
-	"internal/metadata/loader":          {"internal/quorum"},
-	"internal/network":                  {"internal/descriptors", "internal/telemetry"},
-	"internal/httplimit":                {"internal/descriptors", "internal/weblogin"},
-	"internal/telemetry":                {"internal/httplimit", "internal/weblogin"},
-	"internal/quorum": {
-		"internal/storage/checkpoint", "internal/storage/epochcache", "internal/storage/filecache", "internal/storage/segment",
-		"internal/storage/segments",
+	"coordinator/groupservice": {"coordinator/runtime", "coordinator/shareservice", "replica"},
+	"coordinator/runtime":      {"replica"},
+	"coordinator/shareservice": {"coordinator/runtime", "replica"},
+	"share/sharefetch":         {"coordinator/runtime", "coordinator/shareservice", "replica"},
+	"coordinator/txnservice":   {"coordinator/runtime", "replica"},
+	"metadata/lifecycle":       {"peer"},
+	"metadata/loader":          {"metadata/quorum"},
+	"network":                  {"telemetry"},
+	"metadata/quorum": {
+		"storage/checkpoint", "storage/epochcache", "storage/filecache", "storage/segment",
+		"storage/segments",
 	},
-	"internal/quorumcontroller": {"internal/quorum"},
-	"internal/quorumnet":        {"internal/peer", "internal/quorum"},
-	"internal/replica": {
-		"internal/peer", "internal/purgatory", "internal/storage/checkpoint", "internal/storage/log",
-		"internal/storage/logdir", "internal/storage/producerstate",
+	"metadata/quorumcontroller": {"metadata/quorum"},
+	"metadata/quorumnet":        {"peer", "metadata/quorum"},
+	"replica": {
+		"peer", "replica/purgatory", "storage/checkpoint", "storage/log",
+		"storage/logdir", "storage/producerstate",
 	},
-	"internal/storage/cleaner":    {"internal/storage/index", "internal/storage/segment"},
-	"internal/storage/epochcache": {"internal/storage/checkpoint"},
-	"internal/storage/index":      {"internal/storage/filecache"},
-	"internal/storage/journal":    {"internal/storage/segment"},
-	"internal/storage/log": {
-		"internal/storage/checkpoint", "internal/storage/cleaner", "internal/storage/epochcache", "internal/storage/filecache",
-		"internal/storage/flusher", "internal/storage/index", "internal/storage/journal", "internal/storage/logdir",
-		"internal/storage/producerstate", "internal/storage/segment", "internal/storage/segments",
+	"storage/cleaner":    {"storage/index", "storage/segment"},
+	"storage/epochcache": {"storage/checkpoint"},
+	"storage/index":      {"storage/filecache"},
+	"storage/journal":    {"storage/segment"},
+	"storage/log": {
+		"storage/checkpoint", "storage/cleaner", "storage/epochcache", "storage/filecache",
+		"storage/flusher", "storage/index", "storage/journal", "storage/logdir",
+		"storage/producerstate", "storage/segment", "storage/segments",
 	},
-	"internal/storage/logdir":        {"internal/storage/checkpoint"},
-	"internal/storage/producerstate": {"internal/storage/checkpoint"},
-	"internal/storage/segment":       {"internal/storage/filecache", "internal/storage/index"},
-	"internal/storage/segments":      {"internal/storage/filecache", "internal/storage/index", "internal/storage/segment"},
+	"storage/logdir":        {"storage/checkpoint"},
+	"storage/producerstate": {"storage/checkpoint"},
+	"storage/segment":       {"storage/filecache", "storage/index"},
+	"storage/segments":      {"storage/filecache", "storage/index", "storage/segment"},
 }

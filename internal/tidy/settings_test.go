@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/tlsconf"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
 )
 
-const configPackage = module + "/internal/config"
+const configPackage = module + "/internal/node/config"
 
 // TestSettingsInForceAreRead: a setting is in force if and only if code uses it. Its row
 // names the fields that get its value, and code must use one of them. A setting without a
@@ -25,7 +25,7 @@ func TestSettingsInForceAreRead(t *testing.T) {
 	for _, k := range slices.Concat(config.Topic(), config.Group(), config.Broker()) {
 		switch {
 		case k.InForce && !read[k.Name]:
-			t.Errorf("nothing reads the %s setting %s: obey it, or give the reason in its row in internal/config", k.Scope, k.Name)
+			t.Errorf("nothing reads the %s setting %s: obey it, or give the reason in its row in internal/node/config", k.Scope, k.Name)
 		case !k.InForce && read[k.Name]:
 			t.Errorf("the row of the %s setting %s says that it %s, but code reads it", k.Scope, k.Name, k.NotInForce)
 		}
@@ -41,7 +41,7 @@ func settingsRead(t *testing.T) map[string]bool {
 			c.files[path.Join(module, f.dir)] = append(c.files[path.Join(module, f.dir)], f)
 		}
 	}
-	if _, err := c.Import(module + "/internal/server"); err != nil {
+	if _, err := c.Import(module + "/internal/node/server"); err != nil {
 		t.Fatal(err)
 	}
 	for _, key := range tlsconf.ServerKeys {

@@ -46,8 +46,8 @@ func TestImportLayers(t *testing.T) {
 		if f.test {
 			continue
 		}
-		if layerOf(f.dir) == unknown {
-			t.Errorf("%s: the layer of %s is not known: add it to internal/tidy/layers.go", f.path, f.dir)
+		if sideOf(f.dir) == unknown {
+			t.Errorf("%s lies outside the tree in ARCHITECTURE.md and internal/tidy/tree.go", f.path)
 			continue
 		}
 		for _, imp := range f.imports() {
@@ -64,51 +64,44 @@ func TestImportLayers(t *testing.T) {
 	}
 }
 
-// TestNothingToRace keeps the packages that "make cores" tests without the race
-// detector free of anything that could race, in their tests as well.
-func TestNothingToRace(t *testing.T) {
-	base, files := loadAll(t)
-	dirs := plainPackages(t, base)
-	for _, f := range files {
-		if !slices.ContainsFunc(dirs, func(d string) bool {
-			parent, below := strings.CutSuffix(d, "/...")
-			return f.dir == parent || below && strings.HasPrefix(f.dir, parent+"/")
-		}) {
-			continue
+func TestForbiddenImportsAreFound(t *testing.T) {
+	for _, c := range []struct {
+		dir, imported string
+		may           bool
+	}{
+		{"node/handlers", "node/replica", true},
+		{"node/replica", "node/handlers/quota", false},
+		{"node/metadata/lifecycle", "node/replica/partition", false},
+		{"node/server", "client/clientfile", true},
+		{"node/server", "ops/cluster", false},
+		{"ops/cluster", "extension/report", true},
+		{"ops/cluster", "node/wire", false},
+		{"cli/serve", "node/config", true},
+		{"cli/topic", "node/config", false},
+		{"client/clientfile", "ops/connect", false},
+		{"security/acl", "node/wire", false},
+		{"protocol/record", "security/scram", false},
+		{"node/replica/partition", "node/storage/log", false},
+		{"node/server", "testkit", false},
+		{"node/server", "elsewhere", false},
+	} {
+		if reason := mayImport("internal/"+c.dir, "internal/"+c.imported); (reason == "") != c.may {
+			t.Errorf("%s imports %s: got %q", c.dir, c.imported, reason)
 		}
-		ast.Inspect(f.tree, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.GoStmt:
-				t.Errorf("%s:%d starts a goroutine: take the package out of CORES in the Makefile", f.path, f.line(n))
-			case *ast.SelectorExpr:
-				if id, ok := n.X.(*ast.Ident); ok && id.Name == "t" && n.Sel.Name == "Parallel" {
-					t.Errorf("%s:%d runs tests side by side: take the package out of CORES in the Makefile", f.path, f.line(n))
-				}
-			}
-			return true
-		})
 	}
 }
 
-// plainPackages reads the directories of CORES from the Makefile; one may end in "/...".
-func plainPackages(t *testing.T, base string) []string {
-	t.Helper()
-	makefile, err := os.ReadFile(filepath.Join(base, "Makefile"))
-	if err != nil {
-		t.Fatal(err)
+func TestOnlyWhatCannotRaceIsTestedWithoutTheDetector(t *testing.T) {
+	_, files := loadAll(t)
+	found := sequential(files)
+	for dir, want := range map[string]bool{
+		"internal/node/replica/partition": true, "internal/sim": true, "internal/ops/survey/line": true,
+		"internal/node/replica": false, "internal/node/handlers": false, "internal/cli/topic": false, "consumer": false,
+	} {
+		if got := slices.Contains(found, dir); got != want {
+			t.Errorf("%s without the race detector: got %t", dir, got)
+		}
 	}
-	m := regexp.MustCompile(`(?s)CORES := \$\(addprefix \./internal/,(.*?)\)`).FindSubmatch(makefile)
-	if m == nil {
-		t.Fatal("the Makefile has no CORES")
-	}
-	var dirs []string
-	for _, d := range strings.Fields(strings.ReplaceAll(string(m[1]), "\\", " ")) {
-		dirs = append(dirs, "internal/"+d)
-	}
-	if len(dirs) < 10 {
-		t.Fatalf("CORES has only %v: the pattern is broken", dirs)
-	}
-	return dirs
 }
 
 func libraryReason(f *file, imp string) string {
@@ -121,7 +114,7 @@ func libraryReason(f *file, imp string) string {
 		}
 		return ""
 	}
-	if l != layer0 && l != layer1 || coreExceptions[f.dir][imp] != "" {
+	if l > core || coreExceptions[f.dir][imp] != "" {
 		return ""
 	}
 	for _, bad := range forbiddenInCores {
@@ -136,7 +129,7 @@ func libraryReason(f *file, imp string) string {
 func TestCoresArePure(t *testing.T) {
 	_, files := loadAll(t)
 	for _, f := range files {
-		if l := layerOf(f.dir); f.test || l != layer0 && l != layer1 {
+		if l := layerOf(f.dir); f.test || l > core {
 			continue
 		}
 		ast.Inspect(f.tree, func(n ast.Node) bool {
@@ -208,17 +201,22 @@ func TestPackageDocs(t *testing.T) {
 	}
 }
 
+func isEngine(dir string) bool { return sideOf(dir) == node && layerOf(dir) == engine }
+
 // TestEnginesNameTheirSiblings: an engine imports only those other engines that siblings names.
 func TestEnginesNameTheirSiblings(t *testing.T) {
 	_, files := loadAll(t)
 	reported := map[string]bool{}
 	for _, f := range files {
-		if f.test || layerOf(f.dir) != layer2 {
+		if f.test || !isEngine(f.dir) {
 			continue
 		}
 		for _, imp := range f.imports() {
 			dir, ours := strings.CutPrefix(imp, module+"/")
-			if !ours || layerOf(dir) != layer2 || dir == "internal/vfs" || slices.Contains(siblings[f.dir], dir) {
+			if !ours || !isEngine(dir) || dir == nodeFolder+"storage/vfs" {
+				continue
+			}
+			if slices.Contains(siblings[strings.TrimPrefix(f.dir, nodeFolder)], strings.TrimPrefix(dir, nodeFolder)) {
 				continue
 			}
 			if pair := f.dir + " " + dir; !reported[pair] {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/clientmetrics/report"
+	"github.com/tidemark-io/tidemark/internal/extension/report"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 

@@ -8,10 +8,10 @@ import (
 	"os/exec"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
-	"github.com/tidemark-io/tidemark/internal/types"
-	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
 // These are the operator's steps that change the voters. Each first upgrades the static ones, if no step has yet.

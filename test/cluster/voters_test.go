@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/tidemark-io/tidemark/internal/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
-	"github.com/tidemark-io/tidemark/internal/vfs"
 )
 
 // TestKafkasToolsChangeTheVoters (KIP-853) goes through a broker and straight to a controller, under load.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
-	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // compactedTopic is the topic whose files change hands.

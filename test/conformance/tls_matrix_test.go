@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/client/clientfile"
+	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
 	"github.com/tidemark-io/tidemark/internal/testkit"
-	"github.com/tidemark-io/tidemark/internal/tlsconf"
 )
 
 // matrixRow is a line of testdata/tls/matrix.txt, which explains the columns.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // Batches have timestamps around an hour before the test began. That distinguishes them

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
-	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // The requests of share groups depend on earlier answers, and Apache Kafka finishes some of their work after it has

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/sharepartition"
+	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 )
 
 // intent is an intended difference in share groups. docs/queues.md has those that users notice.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/network"
+	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/consumer/effect"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // execute runs statements in a SQLite database of the site.

@@ -140,7 +140,7 @@ func TestJavaLogsInWithKerberosAndTokens(t *testing.T) {
 func TestTheTableOfNamesHasJavasAnswers(t *testing.T) {
 	testkit.NeedSoak(t)
 	testkit.NeedProgram(t, "javac", "default-jdk-headless")
-	table := filepath.Join(testkit.Root(), "internal", "principal", "testdata", "names.tsv")
+	table := filepath.Join(testkit.Root(), "internal", "security", "principal", "testdata", "names.tsv")
 	want, err := os.ReadFile(table)
 	if err != nil {
 		t.Fatal(err)

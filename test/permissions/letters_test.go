@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
-	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/testkit"
-	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // deadLetters has a user who may set up a group and write to a dead-letter topic, but at first not read what the

@@ -6,10 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/principal"
-	"github.com/tidemark-io/tidemark/internal/record"
-	"github.com/tidemark-io/tidemark/internal/types"
-	"github.com/tidemark-io/tidemark/internal/wire"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
 // builder returns a request for a version. It has an entry for each of all, if its API has a list for that.

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
-	"github.com/tidemark-io/tidemark/internal/types"
 )
 
 // The listeners of a scene. On all of them a certificate tells who the client is.

@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
-	"github.com/tidemark-io/tidemark/internal/apis"
-	"github.com/tidemark-io/tidemark/internal/clientmetrics/report"
-	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/extension/report"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
-	"github.com/tidemark-io/tidemark/internal/types"
-	"github.com/tidemark-io/tidemark/internal/wire"
 )
 
 func in(version int16, build builder, about ...things) kmsg.Request {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
 // right is an operation on the cluster, or on the resources of a type that have the prefix of ours.

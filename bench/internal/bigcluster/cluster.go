@@ -13,16 +13,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/apis"
-	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/kerrors"
-	"github.com/tidemark-io/tidemark/internal/metadata/controller"
-	"github.com/tidemark-io/tidemark/internal/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/metadata/loader"
-	"github.com/tidemark-io/tidemark/internal/quorum"
-	"github.com/tidemark-io/tidemark/internal/quorumcontroller"
-	"github.com/tidemark-io/tidemark/internal/types"
-	"github.com/tidemark-io/tidemark/internal/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorumcontroller"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 const (

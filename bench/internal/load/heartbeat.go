@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
 // rebalanceTimeoutMs is the rebalance timeout that members send.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
-	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 // OpenLoopOptions configure OpenLoop: messages at a fixed rate to one partition.

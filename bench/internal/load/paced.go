@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
-	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/bench/internal/queuework"
-	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 // FillQueue writes at least so many records to partition 0, in batches of equal size.

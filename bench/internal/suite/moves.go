@@ -14,7 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
-	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 

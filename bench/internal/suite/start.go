@@ -7,7 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
-	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 // start measures the time from exec to the first acknowledgement, after a clean stop

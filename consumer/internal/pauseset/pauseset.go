@@ -1,6 +1,6 @@
 package pauseset
 
-import "github.com/tidemark-io/tidemark/internal/types"
+import "github.com/tidemark-io/tidemark/internal/protocol/types"
 
 // Load is how much of the bounds is used.
 type Load struct {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 func TestReason(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
 	"github.com/tidemark-io/tidemark/internal/cli/app/contexts"
 	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
+	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 )
 
 // App holds the values of the shared flags and the streams of the process.

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Table collects rows and prints them in columns.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
 	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
+	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 )
 
 // loadSecurity reads --command-config, which tells how to connect to the cluster. A flag

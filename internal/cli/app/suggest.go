@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/tidemark-io/tidemark/internal/similar"
+	"github.com/tidemark-io/tidemark/internal/text/similar"
 )
 
 // SuggestionDistance is how many letters of a name may be wrong for a suggestion.

@@ -11,8 +11,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 func verifyCommand(a *app.App) *cobra.Command {

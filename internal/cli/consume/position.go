@@ -12,7 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
 // where is the parsed value of --from. A shift counts back from the end.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
 	"github.com/tidemark-io/tidemark/internal/cli/app/contexts"
+	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 )
 
 // Command returns the context command.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/tidemark-io/tidemark/consumer"
-	"github.com/tidemark-io/tidemark/internal/telemetry"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 )
 
 // TestDocsNameEverySeries checks the two tables of docs/lines.md: the series that the

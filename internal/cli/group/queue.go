@@ -14,8 +14,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 const deliveredAgain = "Records beyond the new start are delivered again, even if they are finished, and the list of those that were given up is dropped"

@@ -14,8 +14,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 func bindTopics(cmd *cobra.Command, topics *[]string) {

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/httplimit"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/security/httplimit"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // Flags say where and how a command serves.

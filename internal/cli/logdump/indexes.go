@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/record"
-	"github.com/tidemark-io/tidemark/internal/storage/index"
+	"github.com/tidemark-io/tidemark/internal/node/storage/index"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 func (f *file) dumpIndex() error {

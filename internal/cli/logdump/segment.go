@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // maxBatchBytes is the largest plausible batch. A larger length means that the file is

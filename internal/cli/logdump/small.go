@@ -8,9 +8,9 @@ import (
 	"github.com/magiconair/properties"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/recordschema"
-	"github.com/tidemark-io/tidemark/internal/storage/checkpoint"
-	"github.com/tidemark-io/tidemark/internal/storage/producerstate"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
 
 func (f *file) dumpProducers() error {

@@ -12,7 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // tool is what the subcommands share.

@@ -9,7 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 func (t *tool) pruneCommand() *cobra.Command {

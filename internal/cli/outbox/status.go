@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // maxPoison bounds how many poison rows are listed.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // The files in the operator's directory and in those of the nodes.

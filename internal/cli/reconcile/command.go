@@ -16,12 +16,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/replay"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 type options struct {

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/roll"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/stopping"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 type mayStop struct {

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 	"github.com/tidemark-io/tidemark/internal/ops/roll"
-	"github.com/tidemark-io/tidemark/internal/stopping"
 )
 
 // template is a command of the shell in which {id} and {host} stand for a node.

@@ -3,7 +3,7 @@ package roll
 import (
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/stopping"
+	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 )
 
 func TestOnlyAPlainHostNameGetsIntoACommand(t *testing.T) {

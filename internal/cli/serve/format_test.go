@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/config"
+	"github.com/tidemark-io/tidemark/internal/node/config"
 )
 
 func TestSingleNodeIsToldHowToFormatANewDisk(t *testing.T) {

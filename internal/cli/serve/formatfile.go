@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/config"
-	"github.com/tidemark-io/tidemark/internal/scram"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/security/scram"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // FormatFile is the name of the file beside a node's settings in which "cluster init" leaves the arguments

@@ -13,7 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 type deleteOptions struct {

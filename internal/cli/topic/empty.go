@@ -9,7 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
 func emptyCommand(a *app.App) *cobra.Command {

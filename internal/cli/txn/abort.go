@@ -12,7 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/why"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 type abortOptions struct {

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/term"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // passwordSource is the flags that say where a password comes from.

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
 
 // nextURL finds the commas between addresses. Others may belong to a password.

@@ -11,9 +11,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
-	"github.com/tidemark-io/tidemark/internal/acl/denials"
-	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/extension/denials"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
 func mustRead(t testing.TB, lines ...string) []acl.Entry {

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
-	"github.com/tidemark-io/tidemark/internal/acl/denials"
+	"github.com/tidemark-io/tidemark/internal/extension/denials"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/principal"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
 // Record is an ACL in JSON.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // maxFileEntries bounds a file of ACLs.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Grant is what somebody shall be allowed or denied, in the words of the command line.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
-	"github.com/tidemark-io/tidemark/internal/acl/denials"
+	"github.com/tidemark-io/tidemark/internal/extension/denials"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
 // A user who has run "tidemark lines" has been denied a look at __consumer_offsets.

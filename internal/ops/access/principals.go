@@ -8,10 +8,10 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/similar"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/similar"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // A cluster takes any text for a principal. With a slip in it, a DENY denies nobody and a quota limits nobody, and

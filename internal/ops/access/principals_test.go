@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/acl"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
 func TestAMistypedUserIsRefusedOrDoubted(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Default stands for every user, client id or address that has no quota of its own, as in Kafka's tools.

@@ -14,7 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // Names of the files.

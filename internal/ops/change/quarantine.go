@@ -12,8 +12,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/letter"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
 // quarantineSample is how many records at each end of a log tell whether it is a quarantine.

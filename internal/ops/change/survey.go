@@ -14,7 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // Settings that a plan looks at.

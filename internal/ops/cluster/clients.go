@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/clientmetrics/report"
+	"github.com/tidemark-io/tidemark/internal/extension/report"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 

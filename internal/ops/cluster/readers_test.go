@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 func TestConsumerThatChangesItsReplicaCountsOnce(t *testing.T) {

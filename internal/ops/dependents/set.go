@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Set is what depends on one topic.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Result is the result of a drill. Times are in milliseconds.

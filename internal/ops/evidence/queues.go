@@ -2,7 +2,7 @@ package evidence
 
 import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // lostByQueues adds what share groups have lost between the evidences. Their starts move past such records as if

@@ -21,7 +21,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // Names of the files.

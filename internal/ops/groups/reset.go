@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
 // Plan reads the offsets of a group and computes the new ones. specs are the topics to move

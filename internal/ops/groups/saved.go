@@ -14,9 +14,9 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Saved is the commits of a group, apart from it. A file of Kafka's has only the offsets.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // maxSaved bounds the commits of a file.

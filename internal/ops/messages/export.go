@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // line is a record as one line of JSON.

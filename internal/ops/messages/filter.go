@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
 
 // Filter chooses messages. One passes if it meets all that is set.

@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // Other tools print records as JSON too. "kcat -J" has names of its own. "rpk topic consume" has those of an export.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // maxCredentialBytes bounds a file of headers. It is well below what is read of a response, so

@@ -15,7 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/letter"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // handledGroup returns the name of the group in which earlier versions stored which

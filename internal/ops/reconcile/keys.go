@@ -10,7 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // KeysResult is what Keys found.

@@ -14,7 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Result is what Ledgers found, with the searched part of the log.

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/apis"
-	"github.com/tidemark-io/tidemark/internal/formats"
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // OwnFeature is the feature whose level says which of Tidemark's formats a cluster writes.

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/stopping"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Without the controller's answer, a node must look in sync for a while: other brokers' metadata lags, and

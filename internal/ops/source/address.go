@@ -9,7 +9,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
 
 // errAddress stands for the errors of the parsers, which quote what they could not read.

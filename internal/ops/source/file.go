@@ -10,7 +10,7 @@ import (
 	"os"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // shape is what is read from a source.

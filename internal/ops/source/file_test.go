@@ -12,7 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/testkit"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 func scanFile(t *testing.T, content, choices string) string {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
 
 // Forms tells people how to name a source.

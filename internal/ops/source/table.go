@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Tally says what became of the lines of a ledger.

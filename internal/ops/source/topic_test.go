@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/letter"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 func FuzzDeadLetter(f *testing.F) {

@@ -13,8 +13,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
 // Place stands for the first record at or after an offset. Stable and End are the last

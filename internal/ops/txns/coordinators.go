@@ -16,7 +16,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/moment"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
 const stateTopic = "__transaction_state"

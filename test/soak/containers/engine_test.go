@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/ops/words"
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // engine stands for a container engine with one network and one image.

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/cli/app/clientfile"
+	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // EnvDir is the variable that names another directory.

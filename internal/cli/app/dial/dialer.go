@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/tlsconf"
+	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // CanGrow returns an error if more partitions would break something that depends on the topic. Otherwise it returns

@@ -3,7 +3,7 @@ package staged
 import (
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // IsOther reports whether a topic with the name of the plan's is not the one that the plan and its journal are about.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/balance"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Placement is the part of a plan that moves replicas.

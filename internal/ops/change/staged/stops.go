@@ -5,7 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // overfillPercent is how far a disk may go beyond the limit of the plan before its copies are

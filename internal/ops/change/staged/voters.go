@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Voters is what the removal of a node does to the metadata quorum.

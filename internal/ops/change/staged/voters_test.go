@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 func withVoters(ids ...int32) *Survey {

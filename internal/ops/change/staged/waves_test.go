@@ -8,7 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 var first = cluster.TopicPartition{Topic: "orders"}

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/quarantine"
-	"github.com/tidemark-io/tidemark/internal/ops/pattern"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
 
 // Hidden stands in the place of what a rule hides.

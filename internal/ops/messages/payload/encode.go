@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/tidemark-io/tidemark/internal/textfile"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // Encoder turns JSON into the data of a schema, with the schema's id before it.

@@ -3,7 +3,7 @@ package match
 import (
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // QueueReading is what was read of a share group in one partition.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Blocking returns the offset that holds up the partition, and which one it is: "in

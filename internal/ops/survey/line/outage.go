@@ -2,7 +2,7 @@ package line
 
 import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // inOutage reports whether the consumer has paused because a system that it needs is away.

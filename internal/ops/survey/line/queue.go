@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // RecentMs is for how long a record that a queue has lost stays in the verdict.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/words"
-	"github.com/tidemark-io/tidemark/internal/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 func took(ms int64) string { return words.Time(time.Duration(ms) * time.Millisecond) }

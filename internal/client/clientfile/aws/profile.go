@@ -1,0 +1,89 @@
+package aws
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
+)
+
+// maxRoles bounds a chain of profiles that assume roles, which may be a circle.
+const maxRoles = 5
+
+var errNotInProfile = errors.New("it is missing, or has no keys, role or credential_process")
+
+// profile returns the settings of a profile. Those of the file of credentials come first.
+func profile(name string) (map[string]string, error) {
+	home, _ := os.UserHomeDir() // a container may have none
+	settings := map[string]string{}
+	for _, file := range [][2]string{{"AWS_CONFIG_FILE", "config"}, {"AWS_SHARED_CREDENTIALS_FILE", "credentials"}} {
+		text, err := textfile.ReadFile(cmp.Or(os.Getenv(file[0]), filepath.Join(home, ".aws", file[1])))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		readSection(string(text), name, settings)
+	}
+	return settings, nil
+}
+
+// readSection adds the lines below [NAME] or [profile NAME] to settings.
+func readSection(text, name string, settings map[string]string) {
+	inside := false
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if header, ok := strings.CutPrefix(line, "["); ok {
+			header, _, _ = strings.Cut(header, "]")
+			inside = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(header), "profile ")) == name
+		} else if key, value, ok := strings.Cut(line, "="); ok && inside {
+			settings[strings.ToLower(strings.TrimSpace(key))] = strings.TrimSpace(value)
+		}
+	}
+}
+
+func (s *Source) ofProfile(ctx context.Context, name string, depth int) (found Credentials, err error) {
+	p, err := profile(name)
+	if err != nil {
+		return found, err
+	}
+	role := Role{ARN: p["role_arn"], Session: p["role_session_name"], ExternalID: p["external_id"]}
+	keys := Credentials{AccessKeyID: p["aws_access_key_id"], SecretAccessKey: p["aws_secret_access_key"], SessionToken: p["aws_session_token"]}
+	switch source := p["source_profile"]; {
+	case keys.AccessKeyID != "" && (role.ARN == "" || depth > 0):
+		found, err = checked(keys)
+	case role.ARN != "" && p["web_identity_token_file"] != "":
+		found, err = s.assumeWithToken(ctx, role, p["web_identity_token_file"])
+	case role.ARN != "" && source != "" && p["mfa_serial"] == "" && depth < maxRoles:
+		if found, err = s.ofProfile(ctx, source, depth+1); err != nil {
+			return found, errors.New(err.Error()) // not errNotInProfile: this profile is set up
+		}
+		found, err = s.assume(ctx, role, found)
+	case p["credential_process"] != "":
+		found, err = ofProcess(ctx, p["credential_process"])
+	case role.ARN != "" || p["sso_session"] != "" || p["sso_start_url"] != "" || p["login_session"] != "":
+		err = fmt.Errorf(`only the AWS command line can use it: run eval "$(aws configure export-credentials --format env --profile %s)", and name no profile`, name)
+	default:
+		err = errNotInProfile
+	}
+	if err != nil {
+		return found, fmt.Errorf("profile %s: %w", name, err)
+	}
+	return found, nil
+}
+
+func ofProcess(ctx context.Context, command string) (Credentials, error) {
+	cmd := exec.CommandContext(ctx, "sh", "-c", command)
+	cmd.WaitDelay = time.Second // its children may keep the pipe open
+	out, err := cmd.Output()
+	if err != nil {
+		return Credentials{}, fmt.Errorf("credential_process: %w", err)
+	}
+	return decode(out)
+}

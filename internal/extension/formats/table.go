@@ -1,0 +1,79 @@
+package formats
+
+// StopLeases is the name of the format in which the metadata log has the stop leases.
+const StopLeases Name = "StopLeases"
+
+// table has one row for each of our own formats. After a change, run
+// "go test ./internal/extension/formats -update" to rewrite docs/formats/versions.md.
+var table = []Format{
+	// The metadata log.
+	{Name: "GrownTime", Where: "tag 10000 of PartitionRecord", Constant: "recordschema.grownTimeTag"},
+	{Name: "Fsynced", Where: "tag 10001 of PartitionRecord and PartitionChangeRecord", Constant: "recordschema.fsyncedTag"},
+	{Name: "Restarted", Where: "tag 10002 of PartitionRecord and PartitionChangeRecord", Constant: "recordschema.restartedTag"},
+	{
+		Name: StopLeases, Level: 1, Where: "tag 10000 of NoOpRecord", Constant: "recordschema.stopLeasesTag",
+		Fields: []string{"StopLeases"}, Copiers: []string{"image.leases"},
+	},
+
+	// Internal topics.
+	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
+	{Name: "MetadataOffset", Where: "tag 10003 in `__transaction_state`", Constant: "apis.MetadataOffset"},
+	{Name: "Forced", Where: "tag 10004 in `__transaction_state`", Constant: "apis.FlagForced"},
+	{Name: "Emptied", Where: "tag 10000 in `__consumer_offsets`", Constant: "consumer.emptiedTag"},
+	{Name: "QueueNotes", Where: "tag 10000 in `__share_group_state`", Constant: "recordschema.queueNotesTag"},
+
+	// Files of a data directory.
+	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "log.journalFiles"},
+	{Name: "LostRecords", Where: "file `lost-records`", Constant: "log.lostFile"},
+	{Name: "DamagedSegment", Where: "files `*.damaged` in a stray directory", Constant: "segments.damagedSuffix"},
+	{Name: "JournalAside", Where: "files `*.journal.log` in a stray directory", Constant: "segments.journalSuffix"},
+	{Name: "CompleteCopy", Where: "a `-future` directory with an id of zeros", Constant: "log.completeSuffix"},
+	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "diskwatch.probeFile"},
+	{Name: "SpaceReserve", Where: "file `space-reserve`", Constant: "diskwatch.reserveFile"},
+	{Name: "Secured", Where: "file `secured`", Constant: "server.securedFile"},
+	{Name: "NodesLogIn", Where: "file `nodes-log-in`", Constant: "server.nodesLogInFile"},
+
+	// Files of the metadata log.
+	{Name: "RaftIndex", Where: "file `raft-index-checkpoint`", Constant: "quorum.raftIndexFile"},
+	{Name: "DurableEnd", Where: "file `durable-end`", Constant: "quorum.durableEndFile"},
+	{Name: "CommittedEnd", Where: "file `committed-end`", Constant: "quorum.committedEndFile"},
+	{Name: "LogTooShort", Where: "file `log-too-short`", Constant: "quorum.lostFile"},
+	{Name: "JoinVoters", Where: "file `join-voters`", Constant: "quorum.joinFile"},
+	{Name: "CorruptSnapshot", Where: "files `*.checkpoint.corrupt`", Constant: "quorum.corruptSuffix"},
+
+	// Requests between nodes.
+	{Name: "RaftAPI", Where: "API 20000", Constant: "wire.KeyRaft"},
+	{Name: "RaftSender", Where: "field 10000 of a raft message", Constant: "quorum.senderTag"},
+	{Name: "Welcome", Where: "tag 10040 of DescribeCluster", Constant: "membership.WelcomeTag"},
+	{Name: "FollowerDurableEnd", Where: "tag 10010 of Fetch", Constant: "wire.durableTag"},
+	{Name: "ISRFsynced", Where: "tag 10000 of an AlterPartition request", Constant: "apis.FlagFsynced"},
+	{Name: "OthersEligible", Where: "tag 10005 of an AlterPartition response", Constant: "apis.FlagOthersEligible"},
+	{Name: "HandOver", Where: "tag 10006 of an AlterPartition request", Constant: "apis.FlagHandOver"},
+	{Name: "ReplicaLogEnd", Where: "tag 10004 of AssignReplicasToDirs", Constant: "apis.ReplicaLogEnd"},
+	{Name: "ReplicaLastEpoch", Where: "tag 10005 of AssignReplicasToDirs", Constant: "apis.ReplicaLastEpoch"},
+	{Name: "ReplicaLeaderEpoch", Where: "tag 10006 of AssignReplicasToDirs", Constant: "apis.ReplicaLeaderEpoch"},
+	{Name: "ReplicaEpochStart", Where: "tag 10007 of AssignReplicasToDirs", Constant: "controller.ReplicaEpochStartTag"},
+	{Name: "LogsIntact", Where: "tag 10001 of BrokerRegistration", Constant: "apis.FlagLogsIntact"},
+	{Name: "Damage", Where: "tag 10002 of BrokerRegistration", Constant: "controller.damageTag"},
+	{Name: "HeartbeatInterval", Where: "tag 10007 of BrokerHeartbeat", Constant: "apis.HeartbeatInterval"},
+	{Name: "HeartbeatLateness", Where: "tag 10008 of BrokerHeartbeat", Constant: "apis.HeartbeatLateness"},
+	{Name: "HeartbeatLease", Where: "tag 10020 of BrokerHeartbeat", Constant: "apis.HeartbeatLease"},
+	{Name: "HeartbeatLeaseOffset", Where: "tag 10021 of BrokerHeartbeat", Constant: "apis.HeartbeatLeaseOffset"},
+	{Name: "MarkerSerial", Where: "tag 10000 of WriteTxnMarkers", Constant: "apis.MarkerSerial"},
+	{Name: "MarkerLeaderEpoch", Where: "tag 10001 of WriteTxnMarkers", Constant: "apis.MarkerLeaderEpoch"},
+	{Name: "QueueNotesOnTheWire", Where: "tag 10000 of WriteShareGroupState and ReadShareGroupState", Constant: "shareservice.notesTag"},
+	{Name: "QueueReplace", Where: "tag 10001 of WriteShareGroupState", Constant: "shareservice.replaceTag"},
+
+	// Requests of clients.
+	{Name: "QueueReport", Where: "tag 10050 of ListOffsets and DescribeShareGroupOffsets", Constant: "types.QueueTag"},
+	{Name: "Readers", Where: "tag 10001 of ListOffsets and Fetch", Constant: "types.ReadersTag"},
+	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
+	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},
+	{Name: "StreamsStatus", Where: "tag 10080 of StreamsGroupDescribe", Constant: "types.StreamsStatusTag"},
+	{Name: "Denials", Where: "tag 10020 of DescribeCluster", Constant: "denials.QuestionTag"},
+	{Name: "StopQuestion", Where: "tag 10040 of ListPartitionReassignments and ElectLeaders", Constant: "stopping.QuestionTag"},
+	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},
+	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "report.Tag"},
+	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "types.StraysTag"},
+	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
+}

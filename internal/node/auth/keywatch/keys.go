@@ -1,0 +1,187 @@
+package keywatch
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
+)
+
+// Limits for the files of a TLS listener.
+const (
+	// checkEvery is the shortest time between two checks whether a file has changed.
+	checkEvery = 2 * time.Second
+	// maxStoreBytes is the largest key or trust store that is accepted.
+	maxStoreBytes = 16 << 20
+)
+
+// Keys holds the certificate of a TLS listener and loads a new one when a file
+// changes.
+//
+// A new connection starts the check, and another goroutine reads the files. The
+// connection does not wait for it and uses the current certificate, so a file system
+// that hangs delays nobody. If a file cannot be used, the current certificate stays,
+// and a log message and a metric report it.
+type Keys struct {
+	name    string
+	log     *slog.Logger
+	current atomic.Pointer[tlsconf.Material]
+	taken   atomic.Int64 // how often a new certificate was loaded
+	refused atomic.Int64 // how often one was refused
+
+	lastCheck atomic.Int64 // when the files were last checked, in nanoseconds since the epoch
+	checking  atomic.Bool  // a goroutine is checking them
+
+	mu       sync.Mutex // guards the fields below; held while files are read
+	settings tlsconf.Settings
+	stamps   []os.FileInfo // state of the files when they were last read; nil if missing
+}
+
+// Open reads the key and trust stores of a listener. If they cannot be used,
+// it returns a *config.Error.
+func Open(name string, s tlsconf.Settings, log *slog.Logger) (*Keys, error) {
+	k := &Keys{name: name, log: log, settings: s, stamps: stampsOf(s.Files())}
+	k.lastCheck.Store(time.Now().UnixNano())
+	m, err := tlsconf.Load(s, readStore, time.Now())
+	if err != nil {
+		return nil, config.TLSError(err)
+	}
+	for _, w := range m.Warnings {
+		log.Warn(w)
+	}
+	k.current.Store(m)
+	return k, nil
+}
+
+// Server returns the listener's TLS configuration. Each handshake uses the newest
+// certificate.
+func (k *Keys) Server() *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			k.look()
+			return k.current.Load().Config, nil
+		},
+	}
+}
+
+// ToPeers returns the configuration for one new connection to the same listener of another node.
+func (k *Keys) ToPeers() *tls.Config {
+	k.look()
+	return k.current.Load().ToPeers
+}
+
+// Leaf returns the certificate that is in use, or nil if there is none.
+func (k *Keys) Leaf() *x509.Certificate { return k.current.Load().Leaf }
+
+// Names returns the host names in the certificate of a listener.
+func (k *Keys) Names() []string { return tlsconf.HostNames(k.Leaf()) }
+
+// Stats returns when the certificate expires, and how often a new one was taken and refused.
+func (k *Keys) Stats() (expires time.Time, reloaded, refused int64) {
+	return k.current.Load().Expires(), k.taken.Load(), k.refused.Load()
+}
+
+// look starts a check of the files if the last one was long enough ago.
+func (k *Keys) look() {
+	now := time.Now().UnixNano()
+	if now-k.lastCheck.Load() < int64(checkEvery) || !k.checking.CompareAndSwap(false, true) {
+		return
+	}
+	go func() {
+		defer k.checking.Store(false)
+		k.refresh()
+		k.lastCheck.Store(time.Now().UnixNano())
+	}()
+}
+
+// refresh reads the stores again if a file has changed.
+func (k *Keys) refresh() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := stampsOf(k.settings.Files())
+	if slices.EqualFunc(k.stamps, now, sameFile) {
+		return
+	}
+	k.stamps = now
+	k.apply(k.settings, "a file changed")
+}
+
+// apply makes new connections use s, unless its certificate cannot be used. The caller
+// holds mu.
+func (k *Keys) apply(s tlsconf.Settings, why string) {
+	m, err := tlsconf.Load(s, readStore, time.Now())
+	if err == nil {
+		err = tlsconf.MayReplace(k.current.Load(), m, s)
+	}
+	if err != nil {
+		k.refused.Add(1)
+		k.log.Error("the new certificate cannot be used; the old one stays", "listener", k.name, "because", why, "error", err)
+		return
+	}
+	for _, w := range m.Warnings {
+		k.log.Warn(w)
+	}
+	k.settings = s
+	k.current.Store(m)
+	k.taken.Add(1)
+	if m.Leaf == nil {
+		k.log.Info("new connections use a new trust store", "listener", k.name, "because", why)
+		return
+	}
+	k.log.Info("new connections get a new certificate", "listener", k.name, "because", why, "subject", m.Leaf.Subject, "until", m.Leaf.NotAfter)
+}
+
+// Follow applies new settings if they differ from the current ones. err is why they could not be read.
+func (k *Keys) Follow(s tlsconf.Settings, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if err != nil {
+		k.refused.Add(1)
+		k.log.Error("the new keys cannot be used; the old ones stay", "listener", k.name, "error", err)
+		return
+	}
+	if s.Equal(k.settings) {
+		return
+	}
+	k.stamps = stampsOf(s.Files())
+	k.apply(s, "its settings changed")
+}
+
+func stampsOf(files []string) []os.FileInfo {
+	out := make([]os.FileInfo, len(files))
+	for i, f := range files {
+		out[i], _ = os.Stat(f)
+	}
+	return out
+}
+
+func sameFile(a, b os.FileInfo) bool {
+	if a == nil || b == nil {
+		return a == nil && b == nil
+	}
+	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
+}
+
+// readStore reads a key or trust store of at most maxStoreBytes.
+func readStore(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxStoreBytes+1))
+	if err == nil && len(data) > maxStoreBytes {
+		err = fmt.Errorf("it has more than %d bytes: it is no key store", maxStoreBytes)
+	}
+	return data, err
+}

@@ -1,0 +1,141 @@
+package groupservice
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/coordinator"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/group"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/timeline"
+	"github.com/tidemark-io/tidemark/internal/node/replica"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// Commit handles an OffsetCommit request. The caller must set the topic names in every
+// version; topic ids are stored if they are set. The response lists every partition of
+// the request.
+func (s *Service) Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+	resp, err := write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
+		return g.CommitOffsets(s.runtime.Now(), req)
+	})
+	if err != nil {
+		return refuseCommit(req, err)
+	}
+	return resp
+}
+
+// CommitInTransaction is like Commit, for offsets that count once a transaction commits. admit
+// lets that transaction into the group's partition, and may wait.
+func (s *Service) CommitInTransaction(ctx context.Context, req *kmsg.OffsetCommitRequest, admit func(types.TopicPartition) (runtime.Transaction, error)) *kmsg.OffsetCommitResponse {
+	tp, err := s.shardOf(req.Group)
+	if err = cmp.Or(checkGroupID(req.Group), err); err != nil {
+		return refuseCommit(req, err)
+	}
+	t, err := admit(tp)
+	if err != nil {
+		return refuseCommit(req, runtime.ClientError(err))
+	}
+	resp, err := runtime.Await(ctx, func(done func(*kmsg.OffsetCommitResponse, error)) {
+		runtime.WriteInTransaction(s.runtime, tp, t, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
+			return g.CommitOffsetsInTransaction(s.runtime.Now(), req)
+		}, done)
+	})
+	if err != nil {
+		return refuseCommit(req, err)
+	}
+	return resp
+}
+
+// WriteMarker commits or drops the offsets of a transaction.
+func (s *Service) WriteMarker(in replica.MarkerAppend, done func(error)) {
+	s.runtime.WriteMarker(in, done)
+}
+
+func refuseCommit(req *kmsg.OffsetCommitRequest, err error) *kmsg.OffsetCommitResponse {
+	resp := kmsg.NewPtrOffsetCommitResponse()
+	resp.SetVersion(req.Version)
+	for _, t := range req.Topics {
+		rt := kmsg.NewOffsetCommitResponseTopic()
+		rt.Topic, rt.TopicID = t.Topic, t.TopicID
+		for _, p := range t.Partitions {
+			rp := kmsg.NewOffsetCommitResponseTopicPartition()
+			rp.Partition, rp.ErrorCode = p.Partition, int16(kerrors.CodeOf(err))
+			rt.Partitions = append(rt.Partitions, rp)
+		}
+		resp.Topics = append(resp.Topics, rt)
+	}
+	return resp
+}
+
+// Fetch returns the committed offsets of one group (OffsetFetch). The caller must set the
+// topic names in every version. Nil topics ask for all of them. An error becomes the
+// error code of the group.
+func (s *Service) Fetch(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
+	resp, err := s.fetch(ctx, req, requireStable)
+	if err == nil {
+		return resp
+	}
+	code := kerrors.CodeOf(err)
+	if code == kerrors.CoordinatorNotAvailable {
+		code = kerrors.NotCoordinator // consumers before 3.9 do not retry the other one
+	}
+	failed := kmsg.NewOffsetFetchResponseGroup()
+	failed.Group, failed.ErrorCode = req.Group, int16(code)
+	return failed
+}
+
+func (s *Service) fetch(ctx context.Context, req *kmsg.OffsetFetchRequestGroup, requireStable bool) (kmsg.OffsetFetchResponseGroup, error) {
+	tp, err := s.shardOf(req.Group)
+	if err != nil {
+		return kmsg.OffsetFetchResponseGroup{}, err
+	}
+	return runtime.Await(ctx, func(done func(kmsg.OffsetFetchResponseGroup, error)) {
+		if !requireStable {
+			runtime.Read(s.runtime, tp, func(g *group.Shard, committed int64) (kmsg.OffsetFetchResponseGroup, error) {
+				return g.FetchOffsets(req, committed, false), nil
+			}, done)
+			return
+		}
+		// The newest offsets may not be committed yet. A write waits until they are, even
+		// without records.
+		runtime.Write(s.runtime, tp, func(g *group.Shard) (coordinator.Result[kmsg.OffsetFetchResponseGroup], error) {
+			return coordinator.Result[kmsg.OffsetFetchResponseGroup]{Records: s.runtime.Proof(tp), Response: g.FetchOffsets(req, 0, true)}, nil
+		}, done)
+	})
+}
+
+// DeleteOffsets handles an OffsetDelete request.
+func (s *Service) DeleteOffsets(ctx context.Context, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
+	resp, err := remove(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetDeleteResponse], error) {
+		return g.DeleteOffsets(s.runtime.Now(), req)
+	})
+	if err != nil {
+		resp = kmsg.NewPtrOffsetDeleteResponse()
+		resp.ErrorCode = int16(kerrors.CodeOf(err))
+	}
+	return resp
+}
+
+// DeleteGroup deletes an empty group and its offsets (DeleteGroups).
+func (s *Service) DeleteGroup(ctx context.Context, id string) error {
+	shared := false
+	deleteGroup := func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.DeleteGroup(s.runtime.Now(), id) }
+	_, err := remove(ctx, s, id, func(g *group.Shard) (coordinator.Result[struct{}], error) {
+		if shared = g.IsShareGroup(id, timeline.Latest); shared {
+			return coordinator.Result[struct{}]{}, nil
+		}
+		return deleteGroup(g)
+	})
+	if err != nil || !shared {
+		return err
+	}
+	if _, err := s.DeleteQueues(ctx, id, nil); err != nil { // first, so that no state is left without its group
+		return err
+	}
+	_, err = remove(ctx, s, id, deleteGroup)
+	return err
+}

@@ -1,0 +1,150 @@
+package txn
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/coordinator"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/timeline"
+)
+
+// timer is a task for an id. A task looks at the state first, because the record that made
+// it necessary may have been reverted.
+type timer struct {
+	task task
+	id   string
+}
+
+type task int8
+
+const (
+	timeOut task = iota
+	finish
+	resume
+	expireIDs // for the whole shard
+)
+
+// writePauseMs is the time between two writes of the same task.
+const writePauseMs = 500
+
+// Loaded sets the timers. Each open transaction gets its full timeout again, because its
+// producer could not end it while there was no coordinator.
+func (s *Shard) Loaded(now coordinator.Now) coordinator.Output {
+	for _, id := range s.idsWhere(func(st State) bool { return st.Status == Ongoing || st.ending() }) {
+		if st, _ := s.latest(id); st.ending() {
+			s.timers.Set(timer{finish, id}, now.TickMs)
+		} else {
+			s.timers.Set(timer{timeOut, id}, now.TickMs+int64(st.TimeoutMs))
+		}
+	}
+	s.timers.Set(timer{task: expireIDs}, now.TickMs+s.env.Config.IDCheckIntervalMs)
+	return coordinator.Output{}
+}
+
+func (s *Shard) idsWhere(match func(State) bool) (ids []string) {
+	for id, st := range s.states.All(timeline.Latest) {
+		if match(st) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// NextTimer returns when the next timer is due.
+func (s *Shard) NextTimer() (tickMs int64, ok bool) { return s.timers.NextMs() }
+
+// FireTimer runs one timer that is due. It returns false if there is none.
+func (s *Shard) FireTimer(now coordinator.Now) (out coordinator.Output, fired bool) {
+	t, fired := s.timers.Pop(now.TickMs)
+	if !fired {
+		return out, false
+	}
+	switch t.task {
+	case timeOut:
+		out = s.timeOut(now, t.id)
+	case finish:
+		out = s.finish(now, t.id)
+	case resume:
+		s.resume(t.id)
+	case expireIDs:
+		out = s.expireIDs(now)
+	}
+	return out, true
+}
+
+func (s *Shard) timeOut(now coordinator.Now, id string) coordinator.Output {
+	st, _ := s.latest(id)
+	if st.Status == Ongoing || st.ending() && s.deliveries[id] == nil {
+		s.timers.Set(timer{timeOut, id}, now.TickMs+writePauseMs) // the log may refuse the Prepare record
+	}
+	late := st.Producer
+	if st.Status != Ongoing || !s.fence(&st) {
+		return coordinator.Output{}
+	}
+	out := s.prepare(now, id, st)
+	out.Effects = append(out.Effects, effect(func(_ coordinator.Now, err error) coordinator.Output {
+		if err == nil {
+			s.env.Observe(Event{Kind: TimedOut, ID: id, Producer: late})
+		}
+		return coordinator.Output{}
+	}))
+	return out
+}
+
+// expireBatch bounds the tombstones of one turn.
+const expireBatch = 10_000
+
+// expireIDs forgets the ids that were not used for transactional.id.expiration.ms.
+func (s *Shard) expireIDs(now coordinator.Now) coordinator.Output {
+	ids := s.idsWhere(func(st State) bool {
+		return st.Status != Ongoing && !st.ending() && now.WallMs-st.updatedMs >= s.env.Config.IDExpirationMs
+	})
+	pauseMs := s.env.Config.IDCheckIntervalMs
+	if len(ids) > expireBatch {
+		ids, pauseMs = ids[:expireBatch], writePauseMs
+	}
+	s.timers.Set(timer{task: expireIDs}, now.TickMs+pauseMs)
+	out := coordinator.Output{NonAtomic: true}
+	for _, id := range ids {
+		out.Records = append(out.Records, coordinator.Record{Key: encodeKey(id)})
+	}
+	return out
+}
+
+// maxDeferred bounds the waiting requests of one id. A producer has one for each broker.
+const maxDeferred = 100
+
+// Defer reports whether a request should wait because the id's last transaction is still
+// ending. If so, the shard calls again exactly once: when the transaction is complete, or
+// after Config.DeferMaxMs. again must queue the request, not run it.
+//
+// A busy producer meets this case with every transaction. Kafka answers
+// CONCURRENT_TRANSACTIONS, and the pause before the retry is far longer than the markers take.
+func (s *Shard) Defer(now coordinator.Now, id string, again func()) bool {
+	if st, _ := s.latest(id); !st.ending() || len(s.deferred[id]) >= maxDeferred {
+		return false
+	}
+	if len(s.deferred[id]) == 0 {
+		s.timers.Set(timer{resume, id}, now.TickMs+s.env.Config.DeferMaxMs)
+	}
+	s.deferred[id] = append(s.deferred[id], again)
+	return true
+}
+
+func (s *Shard) resume(id string) {
+	waiting := s.deferred[id]
+	delete(s.deferred, id)
+	s.timers.Cancel(timer{resume, id})
+	for _, again := range waiting {
+		again()
+	}
+}
+
+// Unload lets the deferred requests go on, to be refused by the runtime.
+func (s *Shard) Unload() []coordinator.Effect {
+	for _, id := range slices.Sorted(maps.Keys(s.deferred)) {
+		s.resume(id)
+	}
+	return nil
+}

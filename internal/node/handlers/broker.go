@@ -1,0 +1,98 @@
+package handlers
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/shareservice"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/replica"
+	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
+	"github.com/tidemark-io/tidemark/internal/node/share/sharefetch"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+)
+
+// Forwarder sends a request to the active controller and waits for its answer.
+type Forwarder interface {
+	Send(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+	// Forward is like Send, but keeps the version of the request.
+	Forward(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+}
+
+// ProducerIDs returns unique producer ids.
+type ProducerIDs interface {
+	Next(ctx context.Context) (int64, error)
+}
+
+// BrokerDeps holds what the handlers of broker listeners depend on.
+type BrokerDeps struct {
+	NodeID        int32
+	ClusterID     string
+	Config        *config.ServerConfig
+	Image         func() *image.Image // newest published metadata
+	Replicas      *replica.Manager
+	Sessions      *fetchsession.Cache
+	Controller    Forwarder
+	ProducerIDs   ProducerIDs
+	Groups        Groups
+	Transactions  *txnservice.Service
+	ShareGroups   ShareGroups
+	StreamsGroups StreamsGroups
+	ShareState    *shareservice.Service
+	Queues        *sharefetch.Manager
+	Quotas        *Quotas
+	Authorizer    *Authorizer
+	Exposure      Exposure
+	ClientMetrics *ClientMetrics // nil without client.telemetry.enable
+	Voters        Voters
+	NowMs         func() int64
+	// AwaitImage waits until ready returns true for Image. ready must return quickly.
+	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
+	// KRaftVersion is the quorum's kraft.version.
+	KRaftVersion func() int16
+	// StoredLevel is the highest tidemark.version that a start of this node would read.
+	StoredLevel func() int16
+	Topics      *telemetry.Topics
+	Logger      *slog.Logger
+}
+
+// Broker answers the requests of broker listeners.
+type Broker struct {
+	d      BrokerDeps
+	door   door[*Broker]
+	topics topicCreations
+
+	streamsTopics streamsTopics
+
+	sessionsMu sync.Mutex // guards d.Sessions, a pure core
+}
+
+// NewBroker returns the handler for broker listeners.
+func NewBroker(d BrokerDeps) *Broker {
+	served := func(r *route) handler[*Broker] {
+		if r.telemetry && d.ClientMetrics == nil {
+			return nil
+		}
+		return r.broker
+	}
+	b := &Broker{
+		d:      d,
+		door:   newDoor(apis.Broker, d.Image, served),
+		topics: topicCreations{inFlight: map[string]chan struct{}{}},
+	}
+	b.door.quotas, b.door.exempt, b.door.auth = d.Quotas, b.fromPeer, d.Authorizer
+	return b
+}
+
+// Handle implements network.Handler. For requests that wait for the disk, for replicas or
+// for group members (Produce, and those marked "later" in routes), it returns before
+// they are answered, and the connection's next request can start. All others are answered
+// before it returns.
+func (b *Broker) Handle(ctx context.Context, r *network.Request) { b.door.serve(ctx, b, r) }

@@ -1,0 +1,207 @@
+package handlers
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorumcontroller"
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+)
+
+// commandTimeout limits how long a request waits for its controller command. The request
+// may set a shorter time.
+const commandTimeout = 30 * time.Second
+
+// ControllerDeps holds what the handlers of the controller listener depend on.
+type ControllerDeps struct {
+	NodeID    int32
+	ClusterID string
+	Config    *config.ServerConfig
+	Image     func() *image.Image
+	// AwaitImage waits until ready returns true for Image. ready must return quickly.
+	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
+	Authorizer *Authorizer
+	Exposure   Exposure
+	Quotas     *Quotas
+	Shell      *quorumcontroller.Shell
+	Quorum     *quorum.Node
+	// KRaftVersion is the quorum's kraft.version: 1 when its voters have
+	// directory ids (KIP-853).
+	KRaftVersion func() int16
+	// StoredLevel is the highest tidemark.version that a start of this node would read.
+	StoredLevel func() int16
+	// Heard is called for each heartbeat of a broker and each request of a voter. closed is the
+	// Done channel of its connection. Heard may be nil.
+	Heard  func(nodeID int32, closed <-chan struct{})
+	Logger *slog.Logger
+}
+
+// Controller answers the requests of the controller listener: registrations and heartbeats
+// of brokers, forwarded admin requests, and reads of the metadata log.
+type Controller struct {
+	d    ControllerDeps
+	door door[*Controller]
+}
+
+// NewController returns the handler for the controller listener.
+func NewController(d ControllerDeps) *Controller {
+	if d.Heard == nil {
+		d.Heard = func(int32, <-chan struct{}) {}
+	}
+	c := &Controller{d: d, door: newDoor(apis.Controller, d.Image, func(r *route) handler[*Controller] { return r.controller })}
+	c.door.auth = d.Authorizer
+	c.door.open[wire.KeyRaft] = &entry[*Controller]{ // not in routes, which has Kafka's APIs
+		route: route{needs: clusterAction, decode: decodeRaft}, api: apis.API{Key: wire.KeyRaft}, handle: on((*Controller).raft),
+	}
+	return c
+}
+
+// command adapts a method of the controller core that needs only the request.
+func command[Q kmsg.Request, S kmsg.Response](run func(*controller.Core, Q) controller.Result[S]) handler[*Controller] {
+	return func(c *Controller, ctx context.Context, _ *network.Request, req any) kmsg.Response {
+		return submit(ctx, c, req.(Q), func(core *controller.Core, _ quorumcontroller.Input) controller.Result[S] {
+			return run(core, req.(Q))
+		})
+	}
+}
+
+// submit runs a command on the active controller and returns the response when the
+// command's records are committed. If that fails, it returns the API's error response.
+func submit[S kmsg.Response](ctx context.Context, c *Controller, req kmsg.Request, run func(*controller.Core, quorumcontroller.Input) controller.Result[S]) kmsg.Response {
+	ctx, cancel := patience(ctx, req, commandTimeout)
+	defer cancel()
+	api, _ := apis.ByKey(req.Key())
+	resp, err := quorumcontroller.Submit(ctx, c.d.Shell, api.Name, run)
+	if err != nil {
+		return c.door.refuse(req, kerrors.CodeOf(err))
+	}
+	return resp
+}
+
+// Handle implements network.Handler.
+func (c *Controller) Handle(ctx context.Context, r *network.Request) { c.door.serve(ctx, c, r) }
+
+func (c *Controller) apiVersions(_ context.Context, r *network.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
+	return apiVersions(r, req, c.door.advertised, featureLevels(c.d.Image(), c.d.KRaftVersion(), c.d.StoredLevel))
+}
+
+func (c *Controller) createTopics(ctx context.Context, r *network.Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
+	d, describable := c.describer(), map[string]bool{}
+	for _, t := range req.Topics {
+		describable[t.Topic] = c.door.caller(r).sees(acl.DescribeConfigs, acl.Topic.Named(t.Topic))
+	}
+	quota := c.d.Quotas.mutations(r, 6)
+	return quota.told(submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreateTopicsResponse] {
+		return core.CreateTopics(controller.CreateTopicsInput{
+			Req: req, NewID: newID, Random: randomSeed(), Quota: quota.admit,
+			Describable: func(topic string) bool { return describable[topic] },
+			DescribeConfigs: func(_ string, overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
+				return d.createdConfigs(overrides)
+			},
+		})
+	}))
+}
+
+// deleteTopics refuses the request if delete.topic.enable is false. Versions below 3 get
+// INVALID_REQUEST, because they do not know TOPIC_DELETION_DISABLED
+// (ControllerApis.deleteTopics).
+func (c *Controller) deleteTopics(ctx context.Context, r *network.Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
+	if !c.d.Config.Requests.DeleteTopics {
+		if r.Header.Version < 3 {
+			return c.door.refuse(req, kerrors.InvalidRequest)
+		}
+		return c.door.refuse(req, kerrors.TopicDeletionDisabled)
+	}
+	quota := c.d.Quotas.mutations(r, 5)
+	return quota.told(submit(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[*kmsg.DeleteTopicsResponse] {
+		return core.DeleteTopics(req, quota.admit)
+	}))
+}
+
+func (c *Controller) createPartitions(ctx context.Context, r *network.Request, req *kmsg.CreatePartitionsRequest) kmsg.Response {
+	quota := c.d.Quotas.mutations(r, 3)
+	return quota.told(submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreatePartitionsResponse] {
+		return core.CreatePartitions(controller.CreatePartitionsInput{Req: req, Random: randomSeed(), NowMs: time.Now().UnixMilli(), Quota: quota.admit})
+	}))
+}
+
+func (c *Controller) registerBroker(ctx context.Context, _ *network.Request, req *kmsg.BrokerRegistrationRequest) kmsg.Response {
+	return submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.BrokerRegistrationResponse] {
+		return core.RegisterBroker(controller.RegisterBrokerInput{NowMs: in.NowMs, Req: req, NextOffset: in.NextOffset})
+	})
+}
+
+func (c *Controller) brokerHeartbeat(ctx context.Context, r *network.Request, req *kmsg.BrokerHeartbeatRequest) kmsg.Response {
+	c.d.Heard(req.BrokerID, r.Conn.Done())
+	return submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.BrokerHeartbeatResponse] {
+		return core.BrokerHeartbeat(controller.BrokerHeartbeatInput{NowMs: in.NowMs, Req: req, NextOffset: in.NextOffset, CommittedOffset: in.CommittedOffset})
+	})
+}
+
+func (c *Controller) describer() configDescriber {
+	return configDescriber{node: c.d.Config.Node, im: c.d.Image()}
+}
+
+// describeConfigs answers like a broker, with the controller's own settings.
+func (c *Controller) describeConfigs(_ context.Context, _ *network.Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+	return c.describer().describe(req)
+}
+
+// describeCluster lists the controllers (endpoint type 2) for tools that
+// bootstrap from the controller listener (KIP-919).
+func (c *Controller) describeCluster(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest) kmsg.Response {
+	resp := kmsg.NewPtrDescribeClusterResponse()
+	resp.ClusterAuthorizedOperations = noOperations
+	if err := checkEndpointType(r.Header.Version, req.EndpointType, endpointControllers); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = code(err), message(err)
+		return resp
+	}
+	resp.EndpointType, resp.ClusterID, resp.ControllerID = endpointControllers, c.d.ClusterID, c.d.Quorum.Status().LeaderID
+	for ctl := range c.d.Image().Cluster.Controllers() {
+		for _, e := range ctl.Endpoints {
+			if e.Listener == r.Conn.Listener() {
+				out := kmsg.NewDescribeClusterResponseBroker()
+				out.NodeID, out.Host, out.Port = ctl.ID, e.Host, e.Port
+				resp.Brokers = append(resp.Brokers, out)
+			}
+		}
+	}
+	if req.IncludeClusterAuthorizedOperations {
+		resp.ClusterAuthorizedOperations = c.door.caller(r).clusterOperations()
+	}
+	c.welcome(req, resp)
+	c.tellDenials(r, req, resp)
+	c.d.Exposure.answer(ctx, c.door.caller(r), req, resp)
+	return resp
+}
+
+// newID returns a random topic id. crypto/rand does not fail on a supported system.
+func newID() types.UUID {
+	id, err := types.NewUUID(rand.Reader)
+	if err != nil {
+		panic(err)
+	}
+	return id
+}
+
+func randomSeed() uint64 {
+	id := newID()
+	var n uint64
+	for _, b := range id[8:] {
+		n = n<<8 | uint64(b)
+	}
+	return n
+}

@@ -1,0 +1,108 @@
+package handlers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/security/principal"
+)
+
+// errEnvelope has no error code, since a client must not take a denial of its broker for its own.
+var errEnvelope = errors.New("the controller refuses this broker's Envelope")
+
+// sendFor sends a request to the active controller in the name of a client, and returns the response.
+//
+// A controller of release 0.2.0 does not serve Envelope. It gets the bare request, which it takes for the
+// broker's own, but only from a broker that enforces no ACLs.
+func (b *Broker) sendFor(ctx context.Context, who *principal.Identity, h wire.RequestHeader, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := b.d.Controller.Send(ctx, wire.Seal(who, h, req))
+	switch {
+	case kerrors.CodeOf(err) == kerrors.UnsupportedVersion && !b.door.auth.Enforces():
+		return b.d.Controller.Forward(ctx, req)
+	case err != nil:
+		return nil, err
+	}
+	env := resp.(*kmsg.EnvelopeResponse)
+	if c := kerrors.Code(env.ErrorCode); c != kerrors.None {
+		return nil, fmt.Errorf("%w: %s", errEnvelope, c.Name())
+	}
+	return wire.Unseal(env, h, req)
+}
+
+// envelope answers Envelope (58), version 0 (KIP-590). The request inside passes the door like any other,
+// with the identity of its client. A sender that cannot vouch for a client gets only its own rights.
+func (c *Controller) envelope(ctx context.Context, r *network.Request, env *kmsg.EnvelopeRequest) *kmsg.EnvelopeResponse {
+	data, err := c.answerSealed(ctx, r, env)
+	return &kmsg.EnvelopeResponse{ResponseData: data, ErrorCode: code(err)}
+}
+
+func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *kmsg.EnvelopeRequest) ([]byte, error) {
+	if c.door.auth.loading() {
+		return nil, kerrors.NotController // the broker tries again
+	}
+	who, err := wire.Sender(env)
+	if err != nil {
+		return nil, kerrors.PrincipalDeserializationFailure
+	}
+	who.Listener = r.Identity.Listener
+	if !c.door.auth.IsNode(r.Identity) {
+		who = *r.Identity
+	}
+	inner := &network.Request{Conn: r.Conn, Identity: &who, ReceivedAt: r.ReceivedAt}
+	if inner.Header, inner.Body, err = wire.ParseRequestHeader(env.RequestData); err != nil {
+		return nil, kerrors.UnsupportedVersion
+	}
+	if e := c.door.open[inner.Header.Key]; e == nil || !e.forwardable() {
+		return nil, kerrors.InvalidRequest
+	}
+	e, req, err := c.door.decode(inner)
+	if err != nil {
+		return nil, kerrors.UnsupportedVersion
+	}
+	resp := c.door.answer(ctx, c, e, inner, req)
+	if notController(resp) {
+		return nil, kerrors.NotController
+	}
+	resp.SetVersion(inner.Header.Version)
+	return resp.AppendTo(wire.AppendResponseHeader(nil, inner.Header)), nil
+}
+
+// forwardable reports whether a request may come in an Envelope. Its handler on the controller listener
+// must return the response, and leave the connection alone, since that is the broker's.
+func (r *route) forwardable() bool { return r.waits && r.broker != nil && r.controller != nil }
+
+// notController reports whether a request was refused because this node is not the active controller.
+func notController(resp kmsg.Response) bool {
+	switch resp.(type) {
+	case *kmsg.DescribeQuorumResponse, *kmsg.AddRaftVoterResponse, *kmsg.RemoveRaftVoterResponse:
+		return hasCode(reflect.ValueOf(resp).Elem(), kerrors.NotLeaderOrFollower)
+	}
+	return hasCode(reflect.ValueOf(resp).Elem(), kerrors.NotController)
+}
+
+// hasCode looks for an error code in a response, or in a part of one. These fields have the same name in
+// all of them.
+func hasCode(part reflect.Value, c kerrors.Code) bool {
+	if f := part.FieldByName("ErrorCode"); f.IsValid() && f.Int() == int64(c) {
+		return true
+	}
+	for i := range part.NumField() {
+		list := part.Field(i)
+		if list.Kind() != reflect.Slice || list.Type().Elem().Kind() != reflect.Struct {
+			continue
+		}
+		for j := range list.Len() {
+			if hasCode(list.Index(j), c) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,228 @@
+package handlers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/denials"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorumcontroller"
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+)
+
+// This file answers the tagged field of DescribeCluster with which "tidemark acl" asks what a node
+// remembers, and keeps authorizer.mode to the super users.
+
+// Voters is the way from a broker to the controllers, active or not.
+type Voters interface {
+	IDs() []int32
+	Try(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
+}
+
+// relayTimeout is how long a broker waits for a controller's answer. Commands give a broker a third of
+// their ten seconds, and should hear which controller is silent.
+const relayTimeout = 2500 * time.Millisecond
+
+func questionField(tags *kmsg.Tags) (value []byte, found bool) {
+	tags.Each(func(tag uint32, v []byte) {
+		if tag == denials.QuestionTag {
+			value, found = v, true
+		}
+	})
+	return value, found
+}
+
+// answerDenials adds the answer to a response if the request has the question. Who lacks Describe on the
+// cluster gets only their own denials, and those of the controllers only through answer's filter.
+func (c caller) answerDenials(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse, answer func(denials.Question) denials.Answer) {
+	value, asked := questionField(&req.UnknownTags)
+	if !asked {
+		return
+	}
+	var a denials.Answer
+	switch q, err := denials.ParseQuestion(value); {
+	case err != nil:
+		a.Problem = err.Error()
+	case c.sees(acl.Describe, acl.TheCluster):
+		a = answer(q)
+	default:
+		a = c.ownDenials(q, answer)
+	}
+	resp.UnknownTags.Set(denials.QuestionTag, a.Bytes())
+}
+
+// ownDenials returns what a client could also find out by sending its requests again.
+func (c caller) ownDenials(q denials.Question, answer func(denials.Question) denials.Answer) denials.Answer {
+	id, policy := c.r.Identity, c.auth.Policy()
+	own := id.Principal.String()
+	if q.Subject != denials.Refusals || q.Principal != "" && q.Principal != own {
+		q.Subject = denials.Settings
+	}
+	if q.Principal = own; !id.Authenticated() {
+		q.Host = id.Address.Addr() // all who have not logged in share one name
+	}
+	a := answer(q)
+	if a.Problem != "" {
+		return a
+	}
+	a.Own, a.Observing, a.AllowIfNoACL, a.SuperUsers, a.ObservedMs = own, false, false, nil, 0
+	a.Entries = slices.DeleteFunc(a.Entries, func(e denials.Entry) bool {
+		who := acl.Client{Principal: e.Principal, Address: e.Host}
+		if e.Operation == acl.Write && e.Resource == (acl.Resource{Type: acl.Topic}) {
+			return policy.DecideWriteAny(who).Allowed()
+		}
+		return policy.Decide(who, e.Operation, e.Resource).Allowed()
+	})
+	for i, e := range a.Entries {
+		if e.Revealing && !policy.Decide(acl.ClientOf(id), acl.Describe, e.Resource).Allowed() {
+			a.Entries[i].Resource.Name = ""
+		}
+	}
+	return a
+}
+
+// remembered answers a question about this node.
+func (a *Authorizer) remembered(node int32, q denials.Question) denials.Answer {
+	answer := denials.Answer{Node: node, Enabled: a.Enforces()}
+	if !answer.Enabled {
+		return answer
+	}
+	w, ok := a.watcher.(*Watch)
+	if !ok {
+		return denials.Answer{Problem: "the node remembers no decisions"}
+	}
+	answer.AllowIfNoACL = a.Policy().AllowIfNoACL
+	for _, who := range a.Policy().SuperUsers {
+		answer.SuperUsers = append(answer.SuperUsers, who.String())
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := w.nowMs()
+	answer.RunningMs, answer.ObservedMs, answer.Observing = now, w.observedMs, w.observing.Load()
+	if answer.Observing {
+		answer.ObservedMs += now - w.observingFrom
+	}
+	if q.Subject == denials.Refusals {
+		w.denied.Tell(&answer, q, now)
+	}
+	if q.Subject != denials.Settings {
+		w.used.Tell(&answer, q, now)
+	}
+	return answer
+}
+
+// tellDenials answers for this node, or passes the question to a controller, which clients cannot reach.
+func (b *Broker) tellDenials(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	b.door.caller(r).answerDenials(req, resp, func(q denials.Question) denials.Answer {
+		if b.d.Voters == nil {
+			return denials.Answer{Problem: "the broker has no way to the controllers"}
+		}
+		voters := b.d.Voters.IDs()
+		switch {
+		case q.Node == denials.Self || q.Node == b.d.NodeID:
+			a := b.door.auth.remembered(b.d.NodeID, q)
+			a.Controllers = voters
+			return a
+		case !slices.Contains(voters, q.Node):
+			return denials.Answer{Problem: fmt.Sprintf("node %d is no controller", q.Node)}
+		}
+		a, err := b.relay(ctx, q)
+		if err != nil {
+			b.d.Logger.Debug("a controller did not tell its denials", "controller", q.Node, "error", err)
+			return denials.Answer{Problem: fmt.Sprintf("broker %d gets no answer from it: %s", b.d.NodeID, relayProblem(err))}
+		}
+		return a
+	})
+}
+
+// relayProblem leaves out addresses, since any client may ask.
+func relayProblem(err error) string {
+	if c := kerrors.CodeOf(err); c != kerrors.UnknownServerError {
+		return c.Name()
+	}
+	return "it is down, or out of reach"
+}
+
+func (b *Broker) relay(ctx context.Context, q denials.Question) (denials.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.EndpointType = endpointControllers
+	req.UnknownTags.Set(denials.QuestionTag, q.Bytes())
+	got, err := b.d.Voters.Try(ctx, q.Node, req)
+	if err != nil {
+		return denials.Answer{}, err
+	}
+	resp := got.(*kmsg.DescribeClusterResponse)
+	value, answered := questionField(&resp.UnknownTags)
+	switch {
+	case resp.ErrorCode != 0:
+		return denials.Answer{}, kerrors.Code(resp.ErrorCode)
+	case !answered:
+		return denials.Answer{}, kerrors.UnsupportedVersion
+	}
+	a, err := denials.ParseAnswer(value)
+	if a.Own != "" { // these are the broker's denials, and not the ones that were asked for
+		return denials.Answer{}, kerrors.ClusterAuthorizationFailed
+	}
+	return a, err
+}
+
+func (c *Controller) tellDenials(r *network.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	c.door.caller(r).answerDenials(req, resp, func(q denials.Question) denials.Answer { return c.door.auth.remembered(c.d.NodeID, q) })
+}
+
+func (c *Controller) alterConfigs(ctx context.Context, r *network.Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
+	earnest := *req
+	earnest.ValidateOnly = false
+	return guardMode(ctx, c, r, &earnest, req.ValidateOnly, (*controller.Core).AlterConfigs, func(resp *kmsg.AlterConfigsResponse) {
+		for i := range resp.Resources {
+			resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = code(errMode), message(errMode)
+		}
+	})
+}
+
+func (c *Controller) incrementalAlterConfigs(ctx context.Context, r *network.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+	earnest := *req
+	earnest.ValidateOnly = false
+	return guardMode(ctx, c, r, &earnest, req.ValidateOnly, (*controller.Core).IncrementalAlterConfigs, func(resp *kmsg.IncrementalAlterConfigsResponse) {
+		for i := range resp.Resources {
+			resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = code(errMode), message(errMode)
+		}
+	})
+}
+
+var errMode = kerrors.New(kerrors.ClusterAuthorizationFailed, "only super users may set or remove %s", config.AuthorizerMode)
+
+// guardMode runs a change of settings, and refuses all of it if it touches authorizer.mode and the client is
+// no super user. It looks at the records, because AlterConfigs also removes what a request does not name.
+// So req must not be one that only validates.
+func guardMode[Q kmsg.Request, S kmsg.Response](
+	ctx context.Context, c *Controller, r *network.Request, req Q, validateOnly bool,
+	run func(*controller.Core, Q) controller.Result[S], refuse func(S),
+) kmsg.Response {
+	super := c.door.auth.IsSuperUser(r.Identity.Principal)
+	return submit(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[S] {
+		result := run(core, req)
+		refused := !super && slices.ContainsFunc(result.Records, func(rec recordschema.MetadataRecord) bool {
+			setting, ok := rec.(*recordschema.ConfigRecord)
+			return ok && setting.Name == config.AuthorizerMode
+		})
+		if refused {
+			refuse(result.Response)
+		}
+		if refused || validateOnly {
+			result.Records = nil
+		}
+		result.Records = withLetterSetters(result.Records, r.Identity, super)
+		return result
+	})
+}

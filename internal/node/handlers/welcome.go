@@ -1,0 +1,97 @@
+package handlers
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum/membership"
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// This file answers the question of "tidemark cluster join", which is a tagged field of DescribeCluster.
+
+func (c *Controller) welcome(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	asked := membership.WelcomeTag.Or(&req.UnknownTags, -1)
+	if asked < 0 {
+		return
+	}
+	st := c.d.Quorum.Status()
+	_, active := c.d.Shell.Active()
+	w := membership.Welcome{ClusterID: c.d.ClusterID, Static: c.d.KRaftVersion() == 0, Active: active && st.IsLeader}
+	if i := slices.IndexFunc(st.Voters, func(v quorum.Voter) bool { return v.NodeID == st.LeaderID }); i >= 0 && !st.IsLeader {
+		w.Leader = st.Voters[i].Address()
+	}
+	if w.Active {
+		describeVoter(&w, st, int32(asked), time.Now().UnixMilli()-c.d.Config.Quorum.ElectionTimeoutMs)
+		describeBroker(&w, c.d.Image(), int32(asked))
+	}
+	w.Set(&resp.UnknownTags)
+}
+
+// describeVoter takes a voter for alive if it was heard after sinceMs.
+func describeVoter(w *membership.Welcome, st quorum.Status, id int32, sinceMs int64) {
+	for _, v := range st.VoterStates {
+		if v.NodeID == id {
+			w.Voter, w.VoterDirectory, w.VoterAlive = true, v.DirectoryID.String(), v.LastFetchTimeMs > sinceMs
+		}
+	}
+}
+
+func describeBroker(w *membership.Welcome, im *image.Image, id int32) {
+	if b, ok := im.Cluster.Broker(id); ok {
+		w.Broker, w.BrokerAlive = true, !b.Fenced
+	}
+	only := OnlyOn(im, []int32{id})
+	w.OnlyCopies, w.Partitions = len(only), only[:min(len(only), membership.MaxNamedPartitions)]
+}
+
+// OnlyOn returns the partitions of which only these brokers are known to have all committed records.
+func OnlyOn(im *image.Image, brokers []int32) (partitions []string) {
+	among := func(id int32) bool { return slices.Contains(brokers, id) }
+	for t := range im.Topics.All() {
+		for i, p := range t.Partitions {
+			complete := slices.Concat(p.ISR, p.ELR, p.Restarted)
+			if slices.ContainsFunc(p.Replicas, among) && len(slices.DeleteFunc(complete, among)) == 0 {
+				partitions = append(partitions, types.TopicPartition{Topic: t.Name, Partition: int32(i)}.String())
+			}
+		}
+	}
+	return partitions
+}
+
+// Empty answers on the controller listener of a node that has no data and waits to join. It says only that.
+type Empty struct {
+	founder string
+	door    door[*Empty]
+}
+
+// NewEmpty returns the handler for a node whose list of controllers begins with the address founder.
+func NewEmpty(founder string) *Empty {
+	handlers := map[kmsg.Key]handler[*Empty]{
+		kmsg.ApiVersions: on((*Empty).apiVersions), kmsg.DescribeCluster: on((*Empty).describeCluster),
+		kmsg.SASLHandshake: noSASL[*Empty], kmsg.SASLAuthenticate: noSASL[*Empty],
+	}
+	return &Empty{founder, newDoor(apis.Controller, image.Empty, func(r *route) handler[*Empty] { return handlers[r.key] })}
+}
+
+// Handle implements network.Handler.
+func (e *Empty) Handle(ctx context.Context, r *network.Request) { e.door.serve(ctx, e, r) }
+
+func (e *Empty) apiVersions(_ context.Context, r *network.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
+	return apiVersions(r, req, e.door.advertised, featureLevels(image.Empty(), 0, nil))
+}
+
+func (e *Empty) describeCluster(context.Context, *network.Request, *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+	resp := kmsg.NewPtrDescribeClusterResponse()
+	resp.ErrorCode, resp.ErrorMessage = int16(kerrors.NotController), new("this node is empty and waits to join a cluster")
+	membership.Welcome{Empty: true, Founder: e.founder}.Set(&resp.UnknownTags)
+	return resp
+}

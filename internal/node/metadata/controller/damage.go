@@ -1,0 +1,106 @@
+package controller
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+const (
+	// damageTag is a tagged field of a BrokerRegistration request. It holds a Damage, in JSON.
+	damageTag = 10_002
+	// maxDamageBytes has room for 1,000 topics with the longest names. A larger field is ignored.
+	maxDamageBytes = 512 << 10
+)
+
+// Damage is what a registering broker says if some of its logs miss fsynced records, and all others are intact.
+// The rest of such a request says that the broker has crashed and is intact nowhere, for controllers that do not
+// know the field.
+type Damage struct {
+	// PreviousBrokerEpoch replaces that of the request.
+	PreviousBrokerEpoch int64 `json:"previous_broker_epoch"`
+	// Partitions are the damaged ones, by the name of their topic. A log that is gone has no topic id to show.
+	Partitions map[string][]int32 `json:"partitions"`
+}
+
+// NewDamage returns the Damage of a broker with these damaged partitions.
+func NewDamage(previousBrokerEpoch int64, partitions []types.TopicPartition) Damage {
+	d := Damage{PreviousBrokerEpoch: previousBrokerEpoch, Partitions: map[string][]int32{}}
+	for _, tp := range partitions {
+		d.Partitions[tp.Topic] = append(d.Partitions[tp.Topic], tp.Partition)
+	}
+	for _, numbers := range d.Partitions {
+		slices.Sort(numbers)
+	}
+	return d
+}
+
+// Set adds d to the tags of a request, unless it names no partition.
+func (d Damage) Set(tags *kmsg.Tags) {
+	if len(d.Partitions) > 0 {
+		b, _ := json.Marshal(d) // its fields always encode
+		tags.Set(damageTag, b)
+	}
+}
+
+// damageIn returns false if the tags have no Damage that can be used.
+func damageIn(tags *kmsg.Tags) (Damage, bool) {
+	d, ok := Damage{PreviousBrokerEpoch: -1}, false
+	tags.Each(func(key uint32, b []byte) {
+		if key == damageTag && len(b) <= maxDamageBytes {
+			ok = json.Unmarshal(b, &d) == nil && len(d.Partitions) > 0
+		}
+	})
+	return d, ok
+}
+
+// lastStop is what a registration says about the records that the broker's last incarnation had.
+type lastStop struct {
+	// damage has the replicas that miss records. The other fields are about the others.
+	damage Damage
+	clean  bool
+	// intactDirs are the directories that still have all that was fsynced. A disk that was replaced has a new id,
+	// which no partition names.
+	intactDirs [][16]byte
+}
+
+// lastStopOf reads a registration. last is the broker's earlier one, or nil.
+func lastStopOf(req *kmsg.BrokerRegistrationRequest, last *image.Broker) (stop lastStop) {
+	previous, intact := req.PreviousBrokerEpoch, apis.FlagLogsIntact.In(&req.UnknownTags)
+	if damage, ok := damageIn(&req.UnknownTags); ok {
+		stop.damage = damage
+		previous = damage.PreviousBrokerEpoch
+		intact = true
+	}
+	// After a clean shutdown, a broker knows the epoch of its last incarnation. One that does not may have lost data
+	// that it had not flushed.
+	stop.clean = req.Version >= 3 && last != nil && last.Epoch == previous
+	// A start removes the marker of a clean stop, so one from before the last incarnation is in a copy of the disk.
+	oldCopy := last != nil && previous >= 0 && previous < last.Epoch
+	if intact && !oldCopy {
+		stop.intactDirs = req.LogDirs
+	}
+	return stop
+}
+
+// replicasIn returns those partitions of a Damage of which a broker has a replica.
+func (c *Core) replicasIn(d Damage, broker int32) *keySet {
+	set := newKeySet()
+	for name, numbers := range d.Partitions {
+		topic, ok := c.now().Topics.ByName(name)
+		if !ok {
+			continue
+		}
+		for _, n := range numbers {
+			if n >= 0 && int(n) < len(topic.Partitions) && topic.Partitions[n].HasReplica(broker) {
+				set.Set(types.PartitionKey{TopicID: topic.ID, Partition: n})
+			}
+		}
+	}
+	return set
+}

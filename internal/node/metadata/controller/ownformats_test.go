@@ -1,0 +1,68 @@
+package controller
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// The controller and broker 1 are of the next release, broker 2 of one without the feature.
+func TestOwnFormatsRiseOnlyWhenEveryNodeKnowsThem(t *testing.T) {
+	next := formats.Newest() + 1
+	opts := testOptions(0)
+	opts.Features = SupportedFeatures()
+	if r, ok := opts.Features[formats.Feature]; !ok || r != (image.FeatureRange{Max: formats.Newest()}) {
+		t.Fatalf("supported: %v", opts.Features)
+	}
+	opts.Features[formats.Feature] = image.FeatureRange{Max: next}
+	w := newWorld(opts, true)
+	release := func(name string, newest int16) func(*kmsg.BrokerRegistrationRequest) {
+		return func(req *kmsg.BrokerRegistrationRequest) {
+			req.LogDirs = [][16]byte{id(fmt.Sprint("dir", req.BrokerID))}
+			for i, f := range req.Features {
+				if f.Name == formats.Feature {
+					req.Features[i].Name, req.Features[i].MaxSupportedVersion = name, newest
+				}
+			}
+		}
+	}
+	newer, older := release(formats.Feature, next), release("unrelated.version", 0)
+	set := func(level int16, kind int8) string {
+		req := kmsg.NewPtrUpdateFeaturesRequest()
+		req.Version = 1
+		req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: formats.Feature, MaxVersionLevel: level, UpgradeType: kind}}
+		r := w.core.UpdateFeatures(req)
+		if err := w.append(r.Records); err != nil {
+			t.Fatal(err)
+		}
+		return orNull(r.Response.ErrorMessage)
+	}
+	if a, b := w.mustRegister(t, 1, "a", newer), w.mustRegister(t, 2, "b", older); a != 0 || b != 0 {
+		t.Fatalf("side by side at level 0: %v, %v", a, b)
+	}
+	if w.core.Image().Features.Has(formats.Feature) {
+		t.Error("a new cluster has a record of the feature, which Apache Kafka refuses")
+	}
+	if why := set(next, upgradeTypeUpgrade); !strings.Contains(why, "Broker 2 does not support") {
+		t.Errorf("raising the level beside an old broker: %s", why)
+	}
+	w.mustRegister(t, 2, "b", newer)
+	if why := set(next, upgradeTypeUpgrade); w.core.Image().Features.Level(formats.Feature) != next {
+		t.Fatalf("raising the level: %s", why)
+	}
+	if code := w.mustRegister(t, 3, "c", older); code != kerrors.UnsupportedVersion {
+		t.Errorf("an old broker at the new level: %v", code)
+	}
+	if why := set(0, upgradeTypeSafeDowngrade); w.core.Image().Features.Has(formats.Feature) {
+		t.Fatalf("lowering the level: %s", why)
+	}
+	if code := w.mustRegister(t, 3, "c", older); code != 0 {
+		t.Errorf("an old broker after the downgrade: %v", code)
+	}
+}

@@ -1,0 +1,29 @@
+package network
+
+import (
+	"math"
+	"net"
+
+	"github.com/tidemark-io/tidemark/internal/security/descriptors"
+)
+
+// clientDescriptors returns the lowest descriptor number that a client connection may
+// not have. limit is the process's limit (ulimit -n).
+func clientDescriptors(limit uint64) uint64 { return descriptors.FirstKept(limit) }
+
+// descriptors returns the lowest descriptor number that a connection of l may not have.
+func (l *Listener) descriptors(limit uint64) uint64 {
+	switch {
+	case !l.Protected:
+		return clientDescriptors(limit)
+	case l.Shared:
+		return limit - (limit-clientDescriptors(limit))/2
+	}
+	return math.MaxUint64
+}
+
+// DescriptorLimit returns ulimit -n.
+func DescriptorLimit() uint64 { return descriptors.Limit() }
+
+// takesKept reports whether nc uses one of the descriptors kept for files.
+func takesKept(nc net.Conn, firstKept uint64) bool { return descriptors.Reaches(nc, firstKept) }

@@ -1,0 +1,463 @@
+package replica
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/replica/purgatory"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// firstSelectiveVersion is the first Fetch version with which consumers may read from
+// followers (KIP-392).
+const firstSelectiveVersion int16 = 11
+
+// noReplica means that the reader should stay with this broker.
+const noReplica int32 = -1
+
+// Fetch reads the requested partitions and calls done exactly once. It answers at once if
+//   - MaxWaitMs is not positive or no partition is requested,
+//   - MinBytes are available, or the reader is in an older segment,
+//   - any partition has an error or a diverging epoch, or sends the consumer to a follower.
+//
+// Otherwise it answers when enough bytes have arrived, when something else changed that
+// the reader must know, or after MaxWaitMs. The first partition with data returns at
+// least one whole batch, whatever the limits; they apply to everything after it (KIP-74).
+// Fetch keeps in until it calls done, so in must not change. The returned FetchOp can end
+// the wait; it is nil if Fetch has already answered.
+func (m *Manager) Fetch(in *FetchInput, done func([]FetchResult)) *FetchOp {
+	some := len(in.Partitions) > 0
+	if in.Feed != nil {
+		some = in.Feed.begin(in)
+	}
+	results := make([]FetchResult, len(in.Partitions))
+	bytes, urgent := m.read(in, results)
+	if in.Feed != nil {
+		in.Feed.keepUnsettled(results)
+	}
+	if urgent || in.MaxWaitMs <= 0 || !some || bytes >= int(in.MinBytes) {
+		in.answer(results, done)
+		return nil
+	}
+	release(results)
+	op := &FetchOp{m: m, in: in, results: results, done: done}
+	return op.park()
+}
+
+func (in *FetchInput) answer(results []FetchResult, done func([]FetchResult)) {
+	if in.Feed != nil {
+		in.Feed.end()
+	}
+	done(results)
+}
+
+// FetchOp is a Fetch request that waits, because there is too little data to answer.
+type FetchOp struct {
+	m     *Manager
+	in    *FetchInput
+	parts []fetchTarget
+	// stirred has the places in parts that Feed.join has found changed, and checked is set once Ready has seen all.
+	stirred []int
+	checked bool
+	tail    bool        // counts among the tailReaders
+	gone    atomic.Bool // the client is gone
+	// results is allocated once. A second read overwrites the released results of the
+	// first.
+	results []FetchResult
+	done    func([]FetchResult)
+}
+
+// Abandon ends the wait, because the client is gone. done is still called, soon
+// afterwards.
+func (op *FetchOp) Abandon() {
+	op.gone.Store(true)
+	if op.in.Feed != nil {
+		op.m.feedFetches.Complete(op.in.Feed)
+		return
+	}
+	op.m.waker.wake(op.parts[0].p)
+}
+
+// fetchTarget is a partition as it was when the fetch began to wait.
+type fetchTarget struct {
+	p           *Partition
+	leaderEpoch int32
+	seenEnd     int64 // the read before the wait could see offsets below this one
+	held        bool  // by a throttle
+}
+
+func (in *FetchInput) fromFollower() bool { return in.ReplicaID >= 0 }
+
+// leaderOnly reports whether only the leader may answer. That holds for followers, and
+// for consumers too old to be sent to another replica.
+func (in *FetchInput) leaderOnly() bool {
+	return in.fromFollower() || (in.ReplicaID == -1 && in.Version < firstSelectiveVersion)
+}
+
+// visibleEnd returns the first offset that the reader must not see.
+func (in *FetchInput) visibleEnd(l *log.Log) int64 {
+	return partition.VisibleEnd(l, in.ReplicaID, in.ReadCommitted)
+}
+
+// read reads every partition in request order, within the byte limit. urgent means that
+// the answer must not wait, however little it contains.
+func (m *Manager) read(in *FetchInput, results []FetchResult) (bytes int, urgent bool) {
+	budget := int(in.MaxBytes)
+	if in.ReplicaID == consumerReplica {
+		in.nowMs = m.opts.SteadyMs() // one look at the clock for all partitions
+	}
+	for i := range in.Partitions {
+		res := &results[i]
+		m.readPartition(in, &in.Partitions[i], res, budget, bytes == 0)
+		n := res.Records.SizeBytes()
+		bytes += n
+		budget = max(0, budget-n)
+		if res.ErrorCode != 0 || res.DivergingEpoch != nil || res.olderSegment || res.PreferredReadReplica != noReplica ||
+			res.throttled && n > 0 { // those bytes are paid for
+			urgent = true
+		}
+	}
+	return bytes, urgent
+}
+
+func (m *Manager) readPartition(in *FetchInput, fp *FetchPartition, res *FetchResult, budget int, minOne bool) {
+	res.reset(fp)
+	code := fp.Code
+	if code == kerrors.None {
+		var p *Partition
+		if p, code = m.lookup(fp.TP, kerrors.InconsistentTopicID); code == kerrors.None {
+			code = p.read(in, fp, res, min(budget, int(fp.MaxBytes)), minOne)
+		}
+	}
+	if code == kerrors.None {
+		return
+	}
+	res.Records.Release()
+	logStart := res.LogStartOffset
+	res.reset(fp)
+	res.ErrorCode = int16(code)
+	if code == kerrors.OffsetOutOfRange && in.fromFollower() {
+		res.LogStartOffset = logStart // where to start again; Kafka's followers ask with ListOffsets
+	}
+	if in.Version >= leaderHintFetch {
+		if h := m.hintFor(fp.TP, code, true); h != nil {
+			res.CurrentLeader = &wire.LeaderIDEpoch{LeaderID: h.LeaderID, LeaderEpoch: h.LeaderEpoch}
+		}
+	}
+}
+
+func (r *FetchResult) reset(fp *FetchPartition) {
+	*r = FetchResult{TP: fp.TP, FetchPartition: wire.FetchPartition{
+		Partition: fp.TP.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, PreferredReadReplica: noReplica,
+	}}
+}
+
+// read answers one partition (Partition.fetchRecords). It takes the reported offsets
+// before it reads. Otherwise an append during the read could make a follower look caught
+// up.
+func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, maxBytes int, minOne bool) kerrors.Code {
+	p.leadership.RLock()
+	defer p.leadership.RUnlock()
+	v := p.view.Load()
+	if c := p.serves(v, in, fp); c != kerrors.None {
+		return c
+	}
+	if in.fromFollower() {
+		if c := p.checkFollower(in, fp); c != kerrors.None {
+			return c
+		}
+	}
+	l := v.log
+	end := l.LogEndOffset()
+	res.LogStartOffset, res.LastStableOffset, res.HighWatermark = l.LogStartOffset(), l.LastStableOffset(), l.HighWatermark() // lowest first, because all of them rise
+	if c := checkPosition(l, fp, res); c != kerrors.None || res.DivergingEpoch != nil {
+		if in.ReplicaID == consumerReplica && p.confirm(v) != kerrors.None {
+			return kerrors.NotLeaderOrFollower // on either answer the consumer would give up its position
+		}
+		return c
+	}
+	switch {
+	case in.fromFollower():
+		code := p.readForFollower(l, in, fp, res, end, maxBytes, minOne)
+		p.trackDelivery(v, in, fp, res, maxBytes)
+		return code
+	case in.ReplicaID != consumerReplica:
+		return readLog(l, in, fp, res, maxBytes, minOne)
+	case v.Role == partition.RoleFollower:
+		p.noteConsumer(l)
+	default:
+		if res.PreferredReadReplica = p.nearReplica(in, fp.FetchOffset); res.PreferredReadReplica != noReplica {
+			p.readers.forget(&in.Client)
+			return kerrors.None
+		}
+	}
+	code := readLog(l, in, fp, res, maxBytes, minOne)
+	if code == kerrors.None {
+		p.readers.note(v.LeaderEpoch, &in.Client, res.next(fp, maxBytes), in.nowMs)
+	}
+	return code
+}
+
+// readForFollower counts the fetch before it applies a throttle, because this very fetch may show that
+// the follower has caught up.
+func (p *Partition) readForFollower(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, end int64, maxBytes int, minOne bool) kerrors.Code {
+	if !in.waited { // by now, a newer fetch may have told more
+		if c := p.noteFollower(in, fp, res, end); c != kerrors.None {
+			return c
+		}
+	}
+	var a allowance
+	if fp.FetchOffset < l.LogEndOffset() {
+		now := p.m.opts.SteadyMs()
+		p.mu.Lock()
+		a = p.allowanceOf(now, in.ReplicaID, fp.FetchOffset, end)
+		p.mu.Unlock()
+		res.settled = false
+	}
+	if res.throttled = a.by != nil; res.throttled {
+		if res.holdMs = a.holdMs; a.bytes == 0 {
+			return kerrors.None
+		}
+		maxBytes = min(maxBytes, a.bytes)
+	}
+	code := readLog(l, in, fp, res, maxBytes, minOne)
+	p.sent(a, in.ReplicaID, fp.FetchOffset, res.Records.SizeBytes())
+	return code
+}
+
+// next returns the offset from which the consumer will continue, as far as that is known.
+// If the response has everything that the consumer may see, it continues after that. If a
+// byte limit or the end of a segment has cut the response, its last offset is unknown,
+// because nobody reads the records here. Then next returns the offset where the response
+// begins.
+func (r *FetchResult) next(fp *FetchPartition, maxBytes int) int64 {
+	if n := r.Records.SizeBytes(); n > 0 && n < maxBytes && !r.olderSegment {
+		return r.visibleEnd
+	}
+	return fp.FetchOffset
+}
+
+// checkPosition finds out whether the log can go on where the reader is.
+func checkPosition(l *log.Log, fp *FetchPartition, res *FetchResult) kerrors.Code {
+	if diverging, c := partition.Divergence(l, l.LogStartOffset(), fp.FetchOffset, fp.LastFetchedEpoch); c != kerrors.None || diverging != nil {
+		res.DivergingEpoch = (*wire.EpochEnd)(diverging)
+		return c
+	}
+	if fp.FetchOffset < l.LogStartOffset() || fp.FetchOffset > l.LogEndOffset() {
+		return kerrors.OffsetOutOfRange
+	}
+	return kerrors.None
+}
+
+func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, maxBytes int, minOne bool) kerrors.Code {
+	upper := in.visibleEnd(l)
+	res.visibleEnd = upper
+	if in.ReplicaID == -1 && in.ReadCommitted {
+		res.AbortedTransactions = []wire.AbortedTransaction{}
+	}
+	if fp.FetchOffset >= upper || (maxBytes <= 0 && !minOne) {
+		return kerrors.None
+	}
+	got, err := l.Read(log.ReadInput{
+		StartOffset: fp.FetchOffset, MaxBytes: max(maxBytes, 0), UpperBound: upper, MinOneBatch: minOne,
+		IncludeAborted: in.ReplicaID == -1 && in.ReadCommitted,
+	})
+	if err != nil {
+		return kerrors.CodeOf(err)
+	}
+	if got.FirstBatchIncomplete {
+		got.Release()
+		return kerrors.None
+	}
+	if got.Aborted != nil {
+		res.AbortedTransactions = got.Aborted
+	}
+	if got.SizeBytes > 0 {
+		if res.throttled {
+			got.Records.Len = wholeBatches(got.Records)
+		}
+		res.Records.AppendRange(got.Records)
+		res.olderSegment = got.OlderSegment
+	} else {
+		got.Release()
+	}
+	return kerrors.None
+}
+
+// checkFollower refuses a fetch by a broker that is not a replica. If the broker knows
+// the leader epoch, it may have newer metadata than this one; the answer then makes it
+// retry.
+//
+// A replica must also name the epoch of its current registration. Clients often share the
+// listener with the brokers, and one that merely sets a replica id must neither read
+// uncommitted records nor move the high watermark.
+func (p *Partition) checkFollower(in *FetchInput, fp *FetchPartition) kerrors.Code {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.core.IsReplica(in.ReplicaID) && in.ReplicaID != p.m.opts.NodeID: // a leader does not follow itself
+		if b := p.m.broker(in.ReplicaID); !b.Known || b.Epoch != in.ReplicaEpoch {
+			return kerrors.NotLeaderOrFollower
+		}
+		return kerrors.None
+	case fp.CurrentLeaderEpoch >= 0:
+		return kerrors.UnknownLeaderEpoch
+	}
+	return kerrors.NotLeaderOrFollower
+}
+
+func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, res *FetchResult, leaderEnd int64) kerrors.Code {
+	var code kerrors.Code
+	p.step(func(c *partition.Core, now int64) partition.Effects {
+		var fx partition.Effects
+		fx, code = c.ReplicaFetched(now, partition.ReplicaFetch{
+			ReplicaID: in.ReplicaID, BrokerEpoch: in.ReplicaEpoch, FetchOffset: fp.FetchOffset, LogStart: fp.LogStartOffset,
+			Durable: fp.DurableOffset, LeaderEnd: leaderEnd,
+		})
+		res.settled = code == kerrors.None && c.Settled(in.ReplicaID)
+		return fx
+	})
+	p.overruled(in)
+	if p.m.deletes.Waiting() > 0 {
+		p.m.waker.wake(p) // the follower's log start may have completed a DeleteRecords
+	}
+	return code
+}
+
+// park registers the fetch on every partition of the request. It returns nil if the fetch
+// has been answered instead.
+func (op *FetchOp) park() *FetchOp {
+	t := op.m.table.Load()
+	op.tail = op.in.ReplicaID != -1 && op.in.Feed == nil
+	waitMs := int64(op.in.MaxWaitMs)
+	op.parts = make([]fetchTarget, len(op.in.Partitions))
+	keys := make([]*Partition, len(op.in.Partitions))
+	for i := range op.in.Partitions {
+		tp := op.in.Partitions[i].TP
+		p := t.get(tp.Topic, tp.Partition)
+		if p == nil {
+			op.respond() // deleted since the read: answer with the error
+			return nil
+		}
+		op.parts[i] = fetchTarget{p: p, leaderEpoch: p.view.Load().LeaderEpoch, seenEnd: op.results[i].visibleEnd}
+		if holdMs := op.results[i].holdMs; holdMs > 0 {
+			op.parts[i].held, waitMs = true, min(waitMs, holdMs)
+		}
+		keys[i] = p
+	}
+	if op.tail {
+		for _, p := range keys {
+			p.tailReaders.Add(1)
+		}
+	}
+	wait := time.Duration(waitMs) * time.Millisecond
+	var answered bool
+	if op.in.Feed != nil {
+		answered = op.m.feedFetches.TryCompleteOrWatch(op, wait, op.in.Feed)
+	} else {
+		answered = op.m.fetches.TryCompleteOrWatch(op, wait, keys...)
+	}
+	if answered {
+		return nil
+	}
+	return op
+}
+
+// Ready reports whether to answer now: there are enough bytes, or something changed that
+// the client must know. It takes no lock of a partition, except that requests with MinBytes above 1 read
+// the log to count the bytes.
+func (op *FetchOp) Ready() bool {
+	if op.gone.Load() {
+		return true
+	}
+	if op.in.Feed != nil {
+		op.in.Feed.join(op)
+	}
+	have := 0
+	if op.checked && op.in.Feed != nil && op.in.MinBytes <= 1 { // the others still have nothing
+		return slices.ContainsFunc(op.stirred, func(i int) bool { return op.readyAt(i, &have) })
+	}
+	op.checked = true
+	for i := range op.parts {
+		if op.readyAt(i, &have) {
+			return true
+		}
+	}
+	return false
+}
+
+// readyAt is Ready for one partition. It adds the bytes that it finds to have.
+func (op *FetchOp) readyAt(i int, have *int) bool {
+	fp, t := &op.in.Partitions[i], &op.parts[i]
+	v := t.p.view.Load()
+	if v.LeaderEpoch != t.leaderEpoch || t.p.serves(v, op.in, fp) != kerrors.None {
+		return true
+	}
+	if fp.FetchOffset < v.log.LogStartOffset() || fp.FetchOffset > v.log.LogEndOffset() {
+		return true
+	}
+	if fp.AwaitsHighWatermark && v.log.HighWatermark() > fp.HighWatermark {
+		return true
+	}
+	if t.held || op.in.visibleEnd(v.log) <= fp.FetchOffset {
+		return false
+	}
+	*have += op.available(v.log, fp, t.seenEnd)
+	return *have >= int(op.in.MinBytes)
+}
+
+// available returns how many bytes the partition would add to an answer. For a reader in
+// an older segment that is always enough: a read ends with its segment, and more data
+// follows at once (DelayedFetch in Apache Kafka).
+func (op *FetchOp) available(l *log.Log, fp *FetchPartition, seenEnd int64) int {
+	if op.in.MinBytes <= 1 {
+		// Such a request waits only if the first read returned no record. There can be
+		// offsets below the visible end without a record, where compaction or a power cut
+		// left a hole. So look for offsets that the first read could not see.
+		if op.in.visibleEnd(l) > seenEnd {
+			return 1
+		}
+		return 0
+	}
+	got, err := l.Read(log.ReadInput{
+		StartOffset: fp.FetchOffset, MaxBytes: int(fp.MaxBytes), UpperBound: op.in.visibleEnd(l), MinOneBatch: true,
+	})
+	if err != nil {
+		return int(op.in.MinBytes) // the answer will carry the error
+	}
+	defer got.Release()
+	if got.OlderSegment {
+		return int(op.in.MinBytes)
+	}
+	return got.SizeBytes
+}
+
+// Finish reads again and answers. It uses its own goroutine, so that the one that
+// completed the operation can go on.
+func (op *FetchOp) Finish(purgatory.Reason) {
+	if op.tail {
+		for i := range op.parts {
+			op.parts[i].p.tailReaders.Add(-1)
+		}
+	}
+	op.m.responding.Go(op.respond)
+}
+
+func (op *FetchOp) respond() {
+	op.in.waited = true
+	if len(op.results) < len(op.in.Partitions) {
+		op.results = make([]FetchResult, len(op.in.Partitions))
+	}
+	op.m.read(op.in, op.results)
+	op.in.answer(op.results, op.done)
+}
+
+func release(results []FetchResult) {
+	for i := range results {
+		results[i].Records.Release()
+	}
+}

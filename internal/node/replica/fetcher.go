@@ -1,0 +1,350 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+const (
+	// minSyncWait and maxSyncWait bound how long a fetcher waits for its fsyncs before it
+	// fetches again. The wait doubles while the leader has no new records.
+	minSyncWait = time.Millisecond
+	maxSyncWait = 16 * time.Millisecond
+	// cutsAtOnce is how many logs are truncated in parallel, sharing their checkpoints.
+	cutsAtOnce = 128
+)
+
+// fetcher copies the partitions that one other broker leads, over one connection and with
+// one fetch at a time.
+//
+// A fetch is also the acknowledgement of the records before it. In strict durability the
+// leader counts only the durable end that the fetch reports. So while an fsync is
+// unfinished, a fetch must not wait at the leader: it would delay the next fetch, which
+// reports the fsync. The fetcher waits here instead, briefly, and then asks for an
+// immediate answer. A fast disk is thus reported with the very next fetch, and a slow one
+// does not keep the network idle.
+//
+// It looks only at the partitions that are due: those that were answered or touched since the last
+// fetch, and those that wait for something. The session has the others as they were.
+type fetcher struct {
+	m *Manager
+	source
+	logger *slog.Logger
+	stop   context.CancelFunc
+	conn   leaderConn
+
+	changed chan struct{} // assigned has changed
+	synced  chan struct{} // one of the logs was fsynced
+	heardMs atomic.Int64  // when the leader last answered
+	failing atomic.Bool   // a fetch has failed since then
+
+	mu       sync.Mutex
+	assigned map[*Partition]*followed
+	touched  []*followed
+
+	// Only the method run uses the fields below.
+	parts    map[types.PartitionKey]*followed
+	due      []*followed
+	session  fetchsession.Client
+	owing    []*Partition // whose fsync the leader waits for
+	syncWait time.Duration
+	timer    *time.Timer
+	trouble  backoff // of the connection
+}
+
+// followed is a partition that a fetcher copies, in one leader epoch.
+type followed struct {
+	p           *Partition
+	leaderEpoch int32
+
+	touched, removed bool // guarded by fetcher.mu
+
+	due         bool // it is in fetcher.due
+	leaderStart int64
+	asked       partition.FetchPosition
+	awaited     bool // the current fetch includes it, and no answer has been applied yet
+	trouble     backoff
+	throttle    *throttle // of the current fetch, or nil
+	credit      partition.Credit
+}
+
+func newFetcher(m *Manager, from source, stop context.CancelFunc) *fetcher {
+	f := &fetcher{
+		m: m, source: from, logger: m.opts.Logger.With("leader", from.leader), stop: stop, conn: leaderConn{m: m, leader: from.leader},
+		changed: make(chan struct{}, 1), synced: make(chan struct{}, 1), timer: time.NewTimer(0),
+		assigned: map[*Partition]*followed{}, parts: map[types.PartitionKey]*followed{},
+	}
+	f.heardMs.Store(m.opts.SteadyMs())
+	return f
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func (f *fetcher) add(p *Partition, leaderEpoch int32) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	old := f.assigned[p]
+	if old != nil && old.leaderEpoch == leaderEpoch {
+		f.touchLocked(old)
+		return
+	}
+	if old != nil {
+		old.removed = true
+		f.touchLocked(old)
+	}
+	f.assigned[p] = &followed{p: p, leaderEpoch: leaderEpoch}
+	f.touchLocked(f.assigned[p])
+	f.conn.hurry(true)
+	signal(f.changed)
+}
+
+// touch makes p due, because what it asks of the leader may have changed.
+func (f *fetcher) touch(p *Partition) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if fp := f.assigned[p]; fp != nil {
+		f.touchLocked(fp)
+	}
+}
+
+// interrupt is like touch, and gives up a fetch that waits at the leader.
+func (f *fetcher) interrupt(p *Partition) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if fp := f.assigned[p]; fp != nil {
+		f.touchLocked(fp)
+		f.conn.hurry(true)
+	}
+}
+
+func (f *fetcher) touchLocked(fp *followed) {
+	if !fp.touched {
+		fp.touched, f.touched = true, append(f.touched, fp)
+	}
+}
+
+func (f *fetcher) full() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.assigned) >= maxFetcherPartitions
+}
+
+// remove returns how many partitions are left.
+func (f *fetcher) remove(p *Partition) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if fp := f.assigned[p]; fp != nil {
+		fp.removed = true
+		f.touchLocked(fp)
+	}
+	delete(f.assigned, p)
+	return len(f.assigned)
+}
+
+func (f *fetcher) run(ctx context.Context) {
+	defer f.conn.close()
+	for ctx.Err() == nil {
+		adopted := f.adopt()
+		maxWait := f.plan()
+		if f.session.Len() == 0 {
+			if len(f.owing) > 0 {
+				f.syncWait = maxSyncWait
+				f.awaitSyncs()
+			} else {
+				f.sleep(ctx, max(maxWait, minBackoff))
+			}
+			continue
+		}
+		if adopted {
+			maxWait = 0 // such a fetch is never given up, so a stream of changes cannot starve the fetcher
+		}
+		resp, err := f.conn.fetch(ctx, f.session.Next(), maxWait)
+		if err != nil {
+			f.failed(ctx, err)
+			continue
+		}
+		if f.trouble.passed() {
+			f.logger.Info("the leader answers again")
+		}
+		f.heardMs.Store(f.m.opts.SteadyMs())
+		f.failing.Store(false)
+		f.session.Answered(resp.SessionID)
+		f.apply(resp)
+		f.awaitSyncs()
+	}
+}
+
+// adopt makes the touched partitions due, and reports whether there are new ones among them.
+func (f *fetcher) adopt() (news bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.conn.hurry(false)
+	for _, fp := range f.touched {
+		fp.touched = false
+		key := fp.p.tp.Key()
+		switch known := f.parts[key] == fp; {
+		case fp.removed && known:
+			delete(f.parts, key)
+			f.session.Forget(fp.p.tp)
+		case fp.removed:
+		case known:
+			f.makeDue(fp)
+		default:
+			f.parts[key], news = fp, true
+			if rest := fp.p.rest(); rest > 0 {
+				fp.trouble.until = time.Now().Add(rest)
+			}
+			f.session.Reset() // to hear the leader's offsets even if they have not changed
+			f.makeDue(fp)
+		}
+	}
+	clear(f.touched)
+	f.touched = f.touched[:0]
+	return news
+}
+
+// apply gives each partition its answer. Appends only write to the page cache, so they run
+// here. Truncations wait for the disk, and after a crash there may be thousands.
+func (f *fetcher) apply(resp *kmsg.FetchResponse) {
+	var cuts errgroup.Group
+	cuts.SetLimit(cutsAtOnce)
+	f.syncWait = min(max(2*f.syncWait, minSyncWait), maxSyncWait)
+	for key, a := range answersOf(resp) {
+		fp := f.parts[key]
+		if fp == nil || !fp.awaited {
+			continue
+		}
+		fp.awaited = false
+		f.makeDue(fp)
+		if a.Diverging != nil || a.Code == kerrors.OffsetOutOfRange {
+			// The high watermark in this answer does not hold for this log yet, and the
+			// session would not repeat it.
+			f.session.Reset()
+			cuts.Go(func() error { f.answered(fp, a); return nil })
+			continue
+		}
+		f.answered(fp, a)
+		if len(a.records) > 0 {
+			f.owing, f.syncWait = append(f.owing, fp.p), minSyncWait
+		}
+	}
+	_ = cuts.Wait() // answered handles the errors
+}
+
+func (f *fetcher) answered(fp *followed, a leaderAnswer) {
+	p := fp.p
+	p.following.Lock()
+	defer p.following.Unlock()
+	if p.fetcher.Load() != f {
+		return
+	}
+	action, err := p.fetched(fp.asked, &a)
+	if action != partition.Ignore {
+		p.refused.Store(err != nil)
+	}
+	if action == partition.AppendRecords {
+		fp.leaderStart = a.LogStart
+		f.pay(fp, &a)
+	}
+	f.note(fp, err)
+}
+
+// note leaves a partition out for a while after an error. The others go on.
+func (f *fetcher) note(fp *followed, err error) {
+	switch {
+	case err == nil && fp.trouble.passed():
+		f.logger.Info("the replica follows its leader again", "partition", fp.p.tp.TopicPartition().String())
+	case err != nil && fp.trouble.failed(f.m.opts.Config.FetchBackoffMs):
+		f.logger.Warn("a replica cannot follow its leader and falls behind; it keeps trying", "partition", fp.p.tp.TopicPartition().String(), "error", err)
+	}
+}
+
+// failed handles a fetch without an answer.
+func (f *fetcher) failed(ctx context.Context, err error) {
+	f.session.Reset()
+	if ctx.Err() != nil || errors.Is(err, errHurried) {
+		return
+	}
+	f.failing.Store(true)
+	if f.trouble.failed(f.m.opts.Config.FetchBackoffMs) {
+		f.logger.Warn("cannot fetch from a leader, so its replicas here fall behind; check that it runs and that its advertised address can be reached",
+			"listener", f.m.opts.Listener, "partitions", len(f.parts), "error", err)
+	}
+	f.sleep(ctx, time.Until(f.trouble.until))
+}
+
+// awaitSyncs waits for the fsyncs that the leader waits for, but at most for syncWait.
+func (f *fetcher) awaitSyncs() {
+	f.timer.Reset(f.syncWait)
+	defer f.timer.Stop()
+	for _, p := range f.owing {
+		for p.owesDurable() {
+			select {
+			case <-f.synced:
+			case <-f.timer.C:
+				return
+			}
+		}
+	}
+}
+
+func (f *fetcher) sleep(ctx context.Context, d time.Duration) {
+	f.timer.Reset(d)
+	select {
+	case <-f.timer.C:
+	case <-f.changed:
+	case <-ctx.Done():
+	}
+}
+
+const (
+	// minBackoff is the first pause after an error. It is short, because most errors only mean
+	// that the leader reads of its election a moment later than this broker.
+	minBackoff = 5 * time.Millisecond
+	// reportAfter is how long errors must last until they are worth a line in the log.
+	reportAfter = 3 * time.Second
+)
+
+// backoff spaces out the attempts at something that keeps failing.
+type backoff struct {
+	since, until time.Time
+	reported     bool
+}
+
+// failed pauses for as long as the errors have lasted, up to maxMs. It returns true once,
+// when it is time to report them.
+func (b *backoff) failed(maxMs int64) (report bool) {
+	now := time.Now()
+	if b.since.IsZero() {
+		b.since = now
+	}
+	lasted := now.Sub(b.since)
+	b.until = now.Add(max(minBackoff, min(lasted, time.Duration(maxMs)*time.Millisecond)))
+	report = !b.reported && lasted >= reportAfter
+	b.reported = b.reported || report
+	return report
+}
+
+// passed notes a success, and returns whether the errors before it were reported.
+func (b *backoff) passed() (reported bool) {
+	reported = b.reported
+	*b = backoff{}
+	return reported
+}

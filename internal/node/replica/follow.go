@@ -1,0 +1,146 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+)
+
+// leaderAnswer is one partition of a leader's Fetch response.
+type leaderAnswer struct {
+	partition.FetchAnswer
+	highWatermark int64
+	records       []byte
+}
+
+// nextFetch is what a follower asks of its leader next.
+type nextFetch struct {
+	at partition.FetchPosition
+	ok bool // there is something to ask
+	// owes is set if the leader waits for an fsync of this replica.
+	owes     bool
+	leaderHW int64     // as far as it is known
+	throttle *throttle // nil: no limit
+}
+
+// nextFetch takes one look at the core, so an fsync that ends now is either reported or still owed.
+func (p *Partition) nextFetch(nowMs int64) (next nextFetch) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.view.Load()
+	if v.check() != kerrors.None {
+		return next
+	}
+	next.at, next.ok = p.core.NextFetch(v.log)
+	next.owes, next.leaderHW = p.core.OwesDurable(), p.core.LeaderHighWatermark()
+	if s := p.core.OwnStanding(nowMs); s.Behind {
+		next.throttle = p.m.throttles.fetched.choose(p.named.follower, s.Adding)
+	}
+	return next
+}
+
+// moving reports whether this follower belongs to a fetcher of moves.
+func (p *Partition) moving() bool {
+	now := p.m.opts.SteadyMs()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.core.OwnStanding(now)
+	return !s.InSync && (s.Adding || p.named.follower)
+}
+
+// rest returns how long to wait before the first fetch from a new leader.
+func (p *Partition) rest() time.Duration {
+	now := p.m.opts.SteadyMs()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Duration(p.core.RestMs(now)) * time.Millisecond
+}
+
+func (p *Partition) owesDurable() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.core.OwesDurable()
+}
+
+// fetched gives the leader's answer to the core, and changes the log as the core decides.
+// The core learns the log's offsets after an error too, because a part of the work may be
+// done.
+func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (partition.Action, error) {
+	p.leadership.RLock()
+	defer p.leadership.RUnlock()
+	l := p.view.Load().log
+	p.mu.Lock()
+	if p.core.MayMissDeletions() {
+		a.Compacted = lacksRecords(a.records, asked.Offset)
+	}
+	next := p.core.Fetched(asked, a.FetchAnswer, l)
+	p.mu.Unlock()
+	var err error
+	switch next.Action {
+	case partition.Ignore:
+	case partition.BackOff:
+		err = kerrors.New(a.Code, "the leader cannot continue this log at offset %d after epoch %d", asked.Offset, asked.LastEpoch)
+	case partition.AppendRecords:
+		var info log.AppendInfo
+		if len(a.records) > 0 {
+			info, err = l.AppendAsFollower(a.records, asked.LeaderEpoch)
+		}
+		p.step(func(c *partition.Core, _ int64) partition.Effects {
+			if info.Marker {
+				c.MarkerAppended(l.LogEndOffset())
+			}
+			return c.FollowerAppended(logEnds(l), a.highWatermark)
+		})
+	case partition.Truncate, partition.Restart, partition.Recopy:
+		err = p.cut(l, asked, next)
+		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(l)) })
+		p.m.checkpoints.unsaved.add(p)
+	}
+	return next.Action, err
+}
+
+// lacksRecords reports whether compaction has removed a record between offset next and the end of
+// batches. It reads only their headers.
+func lacksRecords(batches []byte, next int64) bool {
+	for b, err := range record.Batches(batches) {
+		if err != nil {
+			break // the answer may end within a batch, and the append refuses a damaged one
+		}
+		if b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta() {
+			return true
+		}
+		next = b.NextOffset()
+	}
+	return false
+}
+
+func (p *Partition) cut(l *log.Log, asked partition.FetchPosition, to partition.Step) error {
+	logger := p.m.opts.Logger.With("partition", p.tp.TopicPartition().String(), "leader", asked.Leader, "logEnd", asked.Offset, "offset", to.Offset)
+	if to.Action == partition.Restart {
+		logger.Info("the leader does not have the records that come next; starting again at its log start")
+		return l.TruncateFullyAndStartAt(to.Offset)
+	}
+	if to.Action == partition.Recopy {
+		logger.Info("the leader has compacted records that this replica lacks, and deletions may be among them; copying the whole log again")
+	} else if to.Offset < asked.Offset {
+		logger.Info("removing records that the leader does not have")
+	}
+	return l.TruncateTo(to.Offset)
+}
+
+// followLogStart raises the log start to that of the leader of leaderEpoch, as far as the
+// high watermark allows.
+func (p *Partition) followLogStart(leaderEpoch int32, leaderStart int64) error {
+	p.leadership.RLock()
+	defer p.leadership.RUnlock()
+	v := p.view.Load()
+	if v.readable(leaderEpoch, false) != kerrors.None {
+		return nil
+	}
+	err := v.log.IncrementLogStartOffset(min(leaderStart, v.log.HighWatermark()))
+	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(v.log.LogStartOffset()) })
+	return err
+}

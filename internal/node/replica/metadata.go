@@ -1,0 +1,413 @@
+package replica
+
+import (
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// applyParallel bounds how many partitions change at once. Each change writes and fsyncs
+// small files.
+const applyParallel = 8
+
+// ApplyDelta brings the local partitions in line with the new image. It deletes
+// partitions that are gone, creates logs for new ones, changes roles and epochs, and
+// applies changed settings. All of that is done when it returns. A partition whose data
+// directory fails stays offline; the others continue.
+func (m *Manager) ApplyDelta(d *image.Delta, im *image.Image) {
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	m.image.Store(im)
+	changes := d.LocalChanges(m.opts.NodeID)
+	m.retire(changes)
+	m.deleteAll(changes.Deletes)
+	atOnce, takeovers := m.splitTakeovers(changes)
+	m.createAll(im, atOnce)
+	m.takeOver(im, takeovers)
+	m.noteChanges(changes)
+	m.applyConfigs(d, im)
+	m.applyBrokers(d)
+}
+
+// SetStraysAside takes logs out of service that the metadata does not assign to this
+// broker. Their topic was deleted, or replaced by one of the same name, while the broker
+// was down. Like Apache Kafka (LogManager.asyncDelete with isStray), it renames the
+// partition directories and keeps them, so the data is still there if the metadata was
+// wrong.
+//
+// Call it once, after the image contains this broker's own registration. With an older
+// image, live logs would look like strays.
+func (m *Manager) SetStraysAside() {
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	im := m.image.Load()
+	var again image.LocalChanges
+	for _, l := range m.logs.All() {
+		tp := l.TopicPartition()
+		id, part := m.assigned(im, tp)
+		if part != nil && (l.TopicID() == id || l.TopicID().IsZero()) {
+			continue
+		}
+		m.opts.Logger.Warn("the metadata does not give this log to this broker: its topic was deleted, made anew or moved away while the broker was down, "+
+			"or the controllers have lost metadata; the directory is renamed and kept, remove it when nobody needs the data", "partition", tp.String(), "topicID", l.TopicID().String())
+		if err := m.logs.MarkStray(tp); err != nil {
+			m.opts.Logger.Error("cannot set a stray log aside", "partition", tp.String(), "err", err)
+			continue
+		}
+		if part != nil { // the newer topic of that name needs the directory
+			lp := image.LocalPartition{TP: types.TopicIDPartition{TopicID: id, Topic: tp.Topic, Partition: tp.Partition}, After: part}
+			if part.Leader == m.opts.NodeID {
+				again.Leaders = append(again.Leaders, lp)
+			} else {
+				again.Followers = append(again.Followers, lp)
+			}
+		}
+	}
+	m.createAll(im, again)
+	m.checkpoints.recount.Store(true)
+}
+
+// assigned returns the partition named tp if this broker has a replica of it.
+func (m *Manager) assigned(im *image.Image, tp types.TopicPartition) (types.UUID, *image.Partition) {
+	t, ok := im.Topics.ByName(tp.Topic)
+	if !ok || int(tp.Partition) >= len(t.Partitions) || !t.Partitions[tp.Partition].HasReplica(m.opts.NodeID) {
+		return types.UUID{}, nil
+	}
+	return t.ID, t.Partitions[tp.Partition]
+}
+
+func (m *Manager) deleteAll(gone []image.LocalPartition) {
+	if len(gone) == 0 {
+		return
+	}
+	edit := editTable(m.table.Load())
+	var removed []*Partition
+	for _, lp := range gone {
+		if p := edit.get(lp.TP); p != nil {
+			removed = append(removed, p)
+			edit.remove(lp.TP)
+		}
+	}
+	m.table.Store(edit.table())
+	m.parallel(len(removed), func(i int) { m.deletePartition(removed[i]) })
+	m.follow(removed)
+	m.checkpoints.recount.Store(true)
+}
+
+func (m *Manager) deletePartition(p *Partition) {
+	p.leadership.Lock()
+	p.mu.Lock()
+	v := p.view.Load()
+	p.core.Resign()
+	p.view.Store(&view{View: p.core.View(), log: v.log, deleted: true})
+	p.mu.Unlock()
+	p.leadership.Unlock()
+	m.announce(p)
+	m.waker.wake(p)
+	if mv := p.move.Load(); mv != nil {
+		mv.cancel()
+	}
+	if v.check() != kerrors.None {
+		if v.log != nil && v.log.Future() != nil {
+			_ = v.log.Future().Discard() // if that fails, the next start sets it aside
+		}
+		return
+	}
+	if err := m.logs.Delete(p.tp.TopicPartition()); err != nil {
+		m.opts.Logger.Error("cannot delete a partition's log", "partition", p.tp.TopicPartition().String(), "err", err)
+	}
+}
+
+// createAll creates the missing partitions and gives each one its role. It publishes the
+// table last, so that a lookup finds only partitions that are ready.
+func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
+	locals := slices.Concat(changes.Leaders, changes.Followers)
+	if len(locals) == 0 {
+		return
+	}
+	edit := editTable(m.table.Load())
+	parts := make([]*Partition, len(locals))
+	configs := m.configsOf(im)
+	for i, lp := range locals {
+		if parts[i] = edit.get(lp.TP); parts[i] == nil {
+			parts[i] = newPartition(m, lp.TP, configs(lp.TP.Topic), 0)
+			edit.put(parts[i])
+		}
+	}
+	m.parallel(len(locals), func(i int) { m.become(parts[i], locals[i].After) })
+	m.table.Store(edit.table())
+	m.logs.SyncNames()
+	for _, p := range parts {
+		m.checkpoints.unsaved.add(p)
+		m.unreported.add(p)
+		// Before the table had p, neither the flusher nor OnDirOffline could find it.
+		if v := p.view.Load(); v.log != nil && v.log.Dir().IsOffline() {
+			m.resign(p)
+			continue
+		}
+		p.durable()
+		m.announce(p)
+	}
+	m.follow(parts)
+	if slices.ContainsFunc(changes.Followers, func(lp image.LocalPartition) bool { return m.awaitsElection(lp.After) }) {
+		signal(m.reportDue)
+	}
+}
+
+// become gives a partition the role that the metadata assigns to this broker.
+func (m *Manager) become(p *Partition, reg *image.Partition) {
+	st := StateOf(reg)
+	v := p.view.Load()
+	if v.deleted || v.log != nil && (v.log.Dir().IsOffline() || st.PartitionEpoch < v.PartitionEpoch) {
+		return // a partition that never got a log is tried again
+	}
+	l, err := m.logOf(p, v, reg)
+	if err != nil {
+		if !p.missing {
+			m.opts.Logger.Error("partition is offline: no log", "partition", p.tp.TopicPartition().String(), "err", err)
+		}
+		p.missing = true
+		m.missing.Add(1)
+		return
+	}
+	p.leadership.Lock()
+	defer p.leadership.Unlock()
+	// While a replica is out of sync, all others keep their tombstones. Any of them may be
+	// the leader when it returns.
+	l.KeepTombstones(len(st.ISR) < len(st.Replicas))
+	if len(st.Replicas) > 1 || st.Fsynced {
+		m.setReplicated()
+	}
+	if p.fsynced != st.Fsynced {
+		p.fsynced = st.Fsynced
+		l.Reconfigure(p.logConfig(*p.cfg))
+	}
+	if fx := p.takeRole(l, st); fx.NewEpoch && st.Leader == m.opts.NodeID {
+		// Record the epoch before p.leadership is released and appends can begin. Do it
+		// outside p.mu, because the flusher must not wait for this write. On a full disk,
+		// the log tries again with every append and refuses the append while that fails. A
+		// failed data directory goes offline by itself.
+		if err := l.AssignLeaderEpoch(st.LeaderEpoch); err != nil {
+			m.opts.Logger.Error("cannot record the leader epoch", "partition", p.tp.TopicPartition().String(), "epoch", st.LeaderEpoch, "err", err)
+		}
+	}
+	m.waker.wake(p)
+}
+
+// takeRole gives a registration to the core. The caller holds p.leadership exclusively.
+func (p *Partition) takeRole(l *log.Log, st partition.State) (fx partition.Effects) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.view.Load().log == nil {
+		p.core = partition.New(p.coreConfig(p.cfg), l.HighWatermark())
+	}
+	if st.Leader == p.m.opts.NodeID {
+		fx = p.core.BecomeLeader(p.m.opts.SteadyMs(), st, logEnds(l))
+	} else {
+		fx = p.core.BecomeFollower(st, logEnds(l))
+		p.listener.Store(nil) // what that coordinator waits for may be truncated now
+	}
+	if fx.NewEpoch {
+		p.outflows = nil
+		p.refused.Store(false)
+	}
+	p.view.Store(&view{View: p.core.View(), log: l})
+	p.settle(l, fx)
+	return fx
+}
+
+// retryMissing creates the logs that could not be created before.
+func (m *Manager) retryMissing() {
+	if m.missing.Swap(0) == 0 {
+		return
+	}
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	im := m.image.Load()
+	var again image.LocalChanges
+	for _, p := range m.table.Load().all() {
+		if p.view.Load().log != nil {
+			continue
+		}
+		if id, part := m.assigned(im, p.tp.TopicPartition()); part != nil && id == p.tp.TopicID {
+			again.Leaders = append(again.Leaders, image.LocalPartition{TP: p.tp, After: part})
+		}
+	}
+	m.createAll(im, again)
+}
+
+// logOf returns the partition's log and creates it if necessary. If the assigned data
+// directory is unknown here, it may be one that failed. The log may still be there, so
+// logOf creates nothing: an empty log would lose the partition's data
+// (Partition.createLogInAssignedDirectoryId).
+func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, error) {
+	if v.log != nil {
+		return v.log, nil
+	}
+	tp := p.tp.TopicPartition()
+	assigned, _ := reg.Directory(m.opts.NodeID)
+	if _, ok := m.logs.Stranded(tp); ok {
+		return nil, kerrors.New(kerrors.KafkaStorageError, "%s was being moved from a directory that is not online", tp)
+	}
+	known, failed := slices.ContainsFunc(m.dirs(), func(d *logdir.Dir) bool { return d.ID == assigned }), m.dirFailed()
+	// If the metadata names no data directory, the log may be in one that has failed. Only a
+	// partition that is still in its first epochs is new and cannot have a log yet.
+	old := reg.LeaderEpoch > 0 || reg.PartitionEpoch > 0
+	_, here := m.logs.Get(tp)
+	dir := assigned
+	switch {
+	case known || here || assigned.Reserved() && !(failed && old):
+	case failed:
+		return nil, kerrors.New(kerrors.KafkaStorageError, "%s may be in a directory that is not online (assigned to %s)", tp, assigned)
+	default:
+		dir = types.UnassignedDir
+	}
+	l, err := m.logs.CreateIn(dir, tp, p.tp.TopicID, *p.cfg)
+	if err == nil && !here && len(reg.Replicas) == 1 && (old || dir != assigned) {
+		m.opts.Logger.Warn("no data directory has the only replica of a partition; it begins again empty. "+
+			"If its disk is only missing from log.dirs, stop the broker, move the new log away, and add the disk",
+			"partition", tp.String(), "directory", l.Dir().Join(tp.String()))
+	}
+	return l, err
+}
+
+func (m *Manager) dirFailed() bool {
+	return len(m.opts.FailedDirs) > 0 || slices.ContainsFunc(m.dirs(), (*logdir.Dir).IsOffline)
+}
+
+// StateOf returns what the core of a partition needs of its registration.
+func StateOf(reg *image.Partition) partition.State {
+	return partition.State{
+		Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch, PartitionEpoch: reg.PartitionEpoch,
+		Replicas: reg.Replicas, Directories: reg.Directories, ISR: reg.ISR, Adding: reg.AddingReplicas, Removing: reg.RemovingReplicas,
+		Recovering: reg.LeaderRecoveryState != 0, Fsynced: reg.Fsynced, OthersEligible: reg.OthersEligible(),
+	}
+}
+
+// announce tells the coordinator of an internal topic whether this broker leads the
+// partition now. Metadata and failing data directories change that on different
+// goroutines. So each of them calls announce after its change, and announce reads the
+// current state with announceMu held. The last call to the coordinator therefore always
+// has the newest state.
+func (m *Manager) announce(p *Partition) {
+	if !types.IsInternalTopic(p.tp.Topic) {
+		return
+	}
+	p.announceMu.Lock()
+	defer p.announceMu.Unlock()
+	epoch := int32(-1)
+	if v := p.view.Load(); v.leading(-1) == kerrors.None {
+		epoch = v.LeaderEpoch
+	}
+	if epoch == p.announced {
+		return
+	}
+	for _, l := range m.opts.Leadership {
+		if epoch < 0 {
+			l.OnResigned(p.tp.TopicPartition())
+		} else {
+			l.OnElected(p.tp.TopicPartition(), epoch)
+		}
+	}
+	p.announced = epoch
+}
+
+// configsOf returns a lookup that resolves the configuration of each topic once.
+func (m *Manager) configsOf(im *image.Image) func(topic string) *topicConfig {
+	known := map[string]*topicConfig{}
+	return func(topic string) *topicConfig {
+		cfg, ok := known[topic]
+		if !ok {
+			cfg = new(m.opts.TopicConfig(im, topic))
+			if types.IsInternalTopic(topic) {
+				cfg.Durability = config.Strict // internal topics are always strict
+			}
+			known[topic] = cfg
+		}
+		return cfg
+	}
+}
+
+// applyConfigs applies changed topic configurations, and changed topic defaults of this
+// broker or of the whole cluster.
+func (m *Manager) applyConfigs(d *image.Delta, im *image.Image) {
+	t := m.table.Load()
+	configs := m.configsOf(im)
+	self := strconv.Itoa(int(m.opts.NodeID))
+	for r := range d.ChangedConfigs() {
+		switch {
+		case r.Type == image.ResourceTopic:
+			if h := t.topic(r.Name); h != nil {
+				m.reconfigure(h.parts, configs(r.Name))
+			}
+		case r.Type == image.ResourceBroker && (r.Name == "" || r.Name == self):
+			for h := range t.topics() {
+				m.reconfigure(h.parts, configs(h.name))
+			}
+		}
+	}
+}
+
+func (m *Manager) reconfigure(parts []*Partition, cfg *topicConfig) {
+	parts = slices.DeleteFunc(slices.Clone(parts), func(p *Partition) bool { return p == nil })
+	for _, p := range parts {
+		p.reconfigure(cfg)
+	}
+	m.follow(parts) // a throttle may name other replicas now
+}
+
+func (p *Partition) reconfigure(cfg *topicConfig) {
+	if v := p.view.Load(); v.check() == kerrors.None {
+		if cfg.Durability == config.Strict && p.cfg.Durability != config.Strict {
+			// No append may come between the two steps: the log would hold it in memory, and the core not wait.
+			p.leadership.Lock()
+			defer p.leadership.Unlock()
+		}
+		v.log.Reconfigure(p.logConfig(*cfg))
+	}
+	p.step(func(c *partition.Core, now int64) partition.Effects {
+		p.setConfig(cfg)
+		return c.Configure(now, p.coreConfig(cfg))
+	})
+}
+
+// applyBrokers wakes waiting DeleteRecords requests when brokers changed. The low
+// watermark counts only live brokers, so one that stopped no longer holds it back.
+func (m *Manager) applyBrokers(d *image.Delta) {
+	changed := false
+	for range d.ChangedBrokers() {
+		changed = true
+		break
+	}
+	if !changed || m.deletes.Waiting() == 0 {
+		return
+	}
+	for _, p := range m.table.Load().all() {
+		if !p.view.Load().Solo {
+			m.waker.wake(p)
+		}
+	}
+}
+
+// parallel calls do for 0 to n-1. A goroutine for each would cost more than most changes of a role.
+func (m *Manager) parallel(n int, do func(i int)) {
+	var next atomic.Int64
+	var wg sync.WaitGroup
+	for range min(n, applyParallel) {
+		wg.Go(func() {
+			for i := int(next.Add(1)); i <= n; i = int(next.Add(1)) {
+				do(i - 1)
+			}
+		})
+	}
+	wg.Wait()
+}

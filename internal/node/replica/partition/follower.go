@@ -1,0 +1,199 @@
+package partition
+
+import (
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// Epochs are the leader epochs of a replica's log (KIP-101).
+type Epochs interface {
+	// LatestEpoch returns the newest epoch, even if it has no records, or -1.
+	LatestEpoch() int32
+	// EndOffsetForEpoch returns the largest epoch that is not above epoch, and the offset
+	// where it ends. If all are higher, it returns epoch and the start of the first one. If
+	// all are lower, it returns (-1, -1).
+	EndOffsetForEpoch(epoch int32) (int32, int64)
+}
+
+// EpochEnd is the offset at which a leader epoch ends in a log.
+type EpochEnd struct {
+	Epoch     int32
+	EndOffset int64
+}
+
+// FetchPosition is what a follower tells its leader with a fetch.
+type FetchPosition struct {
+	Leader      int32
+	LeaderEpoch int32
+	LastEpoch   int32 // the newest epoch in the follower's log, or -1
+	Offset      int64 // the follower's log end, where it reads on
+	Durable     int64 // everything below is fsynced
+	LogStart    int64
+}
+
+// FetchAnswer is the leader's answer for one partition, without the records.
+type FetchAnswer struct {
+	Code kerrors.Code
+	// LogStart is the leader's log start. It also comes with OFFSET_OUT_OF_RANGE.
+	LogStart int64
+	// Diverging is set if the follower has records or epochs that the leader lacks.
+	Diverging *EpochEnd
+	// Compacted is true if an offset between the follower's log end and the end of the records has
+	// no record any more. It matters only while MayMissDeletions is true.
+	Compacted bool
+}
+
+// Action says what a follower does with an answer.
+type Action int8
+
+const (
+	// Ignore the answer. The role or the log has changed since the fetch was sent.
+	Ignore Action = iota
+	// AppendRecords of the answer, if it has any, and call FollowerAppended. Then raise the
+	// log start to the leader's, but not above the high watermark.
+	AppendRecords
+	// Truncate the records and epochs from Step.Offset on, and call Truncated.
+	Truncate
+	// Restart with an empty log at Step.Offset, and call Truncated.
+	Restart
+	// BackOff before the next fetch.
+	BackOff
+	// Recopy the log: truncate it at Step.Offset, which is its start, and call Truncated.
+	Recopy
+)
+
+// String returns the action in lower case.
+func (a Action) String() string {
+	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy"}[a]
+}
+
+// Step is the next thing that a follower does to its log.
+type Step struct {
+	Action Action
+	Offset int64 // for Truncate, Restart and Recopy
+}
+
+// NextFetch returns what to ask of the leader, or false if there is nobody to follow or a
+// transaction marker has to be fsynced first (MarkerAppended).
+//
+// A follower never truncates on its own, for example to its high watermark: that lags
+// behind the leader's, so acknowledged records would go (KIP-101). It names its last epoch
+// in every fetch, and the leader checks it before it counts the fetch. The epoch always
+// comes from the log and not from the last response, which may be empty (KAFKA-15510).
+func (c *Core) NextFetch(log Epochs) (FetchPosition, bool) {
+	if c.role != RoleFollower || c.leader == NoLeader || !c.strict() && c.durable < c.markerEnd {
+		return FetchPosition{}, false
+	}
+	return FetchPosition{
+		Leader: c.leader, LeaderEpoch: c.leaderEpoch, LastEpoch: log.LatestEpoch(),
+		Offset: c.logEnd, Durable: min(c.durable, c.logEnd), LogStart: c.logStart,
+	}, true
+}
+
+// OwesDurable reports whether the leader waits for an fsync of this follower. If so, the
+// fetch must not wait at the leader, because only the next fetch can report the fsync.
+func (c *Core) OwesDurable() bool {
+	return c.role == RoleFollower && (c.position() < c.logEnd || c.durable < c.markerEnd)
+}
+
+// Fetched decides what to do with the leader's answer. asked is the position that the fetch
+// named. The role must not change until the step is carried out.
+func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
+	switch {
+	case c.role != RoleFollower || asked.LeaderEpoch != c.leaderEpoch || asked.Offset != c.logEnd:
+		return Step{Action: Ignore}
+	case a.Code == kerrors.OffsetOutOfRange:
+		return c.outOfRange(a.LogStart)
+	case a.Code != kerrors.None:
+		return Step{Action: BackOff}
+	case a.Diverging != nil:
+		return c.diverged(*a.Diverging, log)
+	case c.leaderHW == UnknownOffset && c.logStart < c.logEnd && c.logEnd == a.LogStart:
+		// The logs have not been compared yet, and cannot be: the leader has deleted all
+		// offsets of this one. Its records may never have been committed, so the high
+		// watermark must not pass over them.
+		return Step{Action: Restart, Offset: a.LogStart}
+	case a.Compacted && c.mayMissDeletions:
+		return Step{Action: Recopy, Offset: c.logStart}
+	}
+	return Step{Action: AppendRecords}
+}
+
+// noteAbsence notes whether tombstones or transaction markers may have been dropped that this log
+// never got. The others keep them for a replica that is out of sync. But they keep none for a
+// broker that is no replica for a while, nor for a copy of a disk that somebody restores later.
+//
+// Nothing in a log from before the start shows whether that has happened. Neither does an image that
+// skips some changes: they may have removed the replica and added it again. So such a log goes on
+// only as long as the leader still has every record that it lacks. Otherwise it is copied anew.
+// That endangers no committed record: only those are compacted, so this log is not complete.
+func (c *Core) noteAbsence(st State) {
+	skipped := st.PartitionEpoch > c.partitionEpoch+1 && st.LeaderEpoch > c.leaderEpoch
+	inSync := slices.Contains(st.ISR, c.cfg.NodeID)
+	c.mayMissDeletions = (c.mayMissDeletions || skipped) && !inSync && c.logStart < c.logEnd
+}
+
+// MayMissDeletions reports whether Fetched looks at FetchAnswer.Compacted.
+func (c *Core) MayMissDeletions() bool { return c.mayMissDeletions }
+
+// diverged finds where to truncate. The leader names an epoch, and the logs can agree only
+// up to the lower of their two end offsets for it. If this log lacks that epoch, they may
+// differ further down too, and the next fetch finds that out with an older epoch (KIP-279).
+func (c *Core) diverged(leader EpochEnd, log Epochs) Step {
+	_, end := log.EndOffsetForEpoch(leader.Epoch)
+	if end < 0 || leader.EndOffset < 0 {
+		return Step{Action: BackOff} // no answer to what was asked, so no reason to remove records
+	}
+	return Step{Action: Truncate, Offset: min(leader.EndOffset, end)}
+}
+
+// outOfRange starts again at the leader's log start if the leader has deleted the records
+// that would come next. It does the same for an empty log that is ahead of the leader after
+// an unclean election, because such a log has no epoch to compare.
+func (c *Core) outOfRange(leaderStart int64) Step {
+	emptyAndAhead := c.logStart == c.logEnd && 0 <= leaderStart && leaderStart < c.logEnd
+	if leaderStart > c.logEnd || emptyAndAhead {
+		return Step{Action: Restart, Offset: leaderStart}
+	}
+	return Step{Action: BackOff}
+}
+
+// FollowerAppended records the result of this follower's fetch: its new log end and the
+// leader's high watermark.
+func (c *Core) FollowerAppended(log LogEnds, leaderHighWatermark int64) Effects {
+	c.setLog(log)
+	c.leaderHW = leaderHighWatermark
+	return c.follow()
+}
+
+// follow raises a follower's high watermark to the leader's, as far as it has the log.
+func (c *Core) follow() Effects { return c.raise(min(c.leaderHW, c.position())) }
+
+// Truncated records that the log was truncated. It goes below the high watermark only
+// after an unclean election.
+func (c *Core) Truncated(log LogEnds) Effects {
+	c.setLog(log)
+	c.durable, c.markerEnd = min(c.durable, c.logEnd), min(c.markerEnd, c.logEnd)
+	c.leaderHW = UnknownOffset
+	c.mayMissDeletions = c.mayMissDeletions && c.logStart < c.logEnd
+	c.clampHighWatermark()
+	return c.effects()
+}
+
+// Divergence is the leader's half of the check (KIP-320, KIP-595). It compares the last
+// epoch of a reader at offset with the epochs of its own log, and returns nil if they agree.
+// A reader below the log start gets OFFSET_OUT_OF_RANGE, whether its log diverges or not.
+func Divergence(log Epochs, logStart, offset int64, lastEpoch int32) (*EpochEnd, kerrors.Code) {
+	if lastEpoch < 0 {
+		return nil, kerrors.None
+	}
+	epoch, end := log.EndOffsetForEpoch(lastEpoch)
+	if epoch < 0 || end < 0 || offset < logStart {
+		return nil, kerrors.OffsetOutOfRange
+	}
+	if epoch < lastEpoch || end < offset {
+		return &EpochEnd{Epoch: epoch, EndOffset: end}, kerrors.None
+	}
+	return nil, kerrors.None
+}

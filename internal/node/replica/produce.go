@@ -1,0 +1,283 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/replica/purgatory"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+const (
+	// adminClientID is the only client that may write to internal topics
+	// (KafkaApis.handleProduceRequest).
+	adminClientID = "__admin_client"
+	// minDurableWait is the shortest timeout of a Produce request. Clients choose theirs for
+	// slow replicas, because Kafka never waits for a disk. Ours also covers the fsync.
+	minDurableWait = time.Second
+	// leaderHintProduce and leaderHintFetch are the first versions that return the
+	// current leader (KIP-951).
+	leaderHintProduce int16 = 10
+	leaderHintFetch   int16 = 16
+)
+
+// Produce appends the batch of each partition before it returns. It calls done once, when
+// the outcome of every partition is final:
+//   - acks=0: at once.
+//   - acks=1: when the leader's log has the batch. In strict durability, when the batch
+//     is fsynced and sent to the heir. Without a steady lease, when the high watermark covers it.
+//   - acks=-1: when the high watermark covers the batch.
+//
+// The caller may reuse in and its records as soon as Produce returns.
+func (m *Manager) Produce(in *ProduceInput, done func([]ProduceResult)) {
+	m.producing.Add(1)
+	op := &produceOp{m: m, version: in.Version, done: done}
+	op.results = make([]ProduceResult, len(in.Partitions))
+	for i := range in.Partitions {
+		op.append(in, i)
+	}
+	if op.Ready() {
+		op.answer()
+		return
+	}
+	var buf [8]*Partition
+	keys := buf[:0]
+	for i := range op.waits {
+		keys = append(keys, op.waits[i].p)
+	}
+	timeout := max(time.Duration(in.TimeoutMs)*time.Millisecond, minDurableWait)
+	m.produces.TryCompleteOrWatch(op, timeout, keys...)
+}
+
+// produceOp is a Produce request waiting for its acknowledgements.
+type produceOp struct {
+	m       *Manager
+	version int16
+	results []ProduceResult
+	waits   []produceWait
+	one     [1]produceWait // avoids an allocation for the usual single partition
+	done    func([]ProduceResult)
+}
+
+type produceWait struct {
+	partition.Append
+	p       *Partition
+	index   int
+	settled bool
+}
+
+func (op *produceOp) append(in *ProduceInput, i int) {
+	part := &in.Partitions[i]
+	res := &op.results[i]
+	*res = ProduceResult{TP: part.TP, BaseOffset: -1, LogAppendTimeMs: -1, LogStartOffset: -1}
+	p, err := op.target(in, part)
+	if err != nil {
+		res.fail(op.m, err, in.Version)
+		return
+	}
+	input := log.AppendInput{
+		Records: part.Records, LeaderEpoch: -1, Origin: record.OriginClient, ProduceVersion: in.Version, Guard: part.Guard,
+	}
+	info, v, err := p.appendAsLeader(in.Acks, input)
+	if err != nil {
+		res.fail(op.m, err, in.Version)
+		if v.log != nil && saysLogStart(kerrors.CodeOf(res.Err)) && record.CheckShape(part.Records, in.Version) == nil {
+			res.LogStartOffset = v.log.LogStartOffset()
+		}
+		return
+	}
+	res.BaseOffset, res.LogAppendTimeMs, res.LogStartOffset = info.FirstOffset, info.LogAppendTimeMs, info.LogStartOffset
+	if !v.Waits(in.Acks) {
+		return
+	}
+	if in.Acks == 1 {
+		p.noteAcksOne(info.NextOffset())
+	}
+	if op.waits == nil {
+		op.waits = op.one[:0]
+	}
+	op.waits = append(op.waits, produceWait{
+		Append: partition.Append{Acks: in.Acks, NextOffset: info.NextOffset(), Reign: v.Reign}, p: p, index: i,
+	})
+}
+
+// saysLogStart reports whether the response to a refused append carries the log start
+// offset (ReplicaManager.appendToLocalLog).
+func saysLogStart(c kerrors.Code) bool {
+	switch c {
+	case kerrors.UnknownTopicOrPartition, kerrors.UnknownTopicID, kerrors.NotLeaderOrFollower, kerrors.MessageTooLarge,
+		kerrors.RecordListTooLarge, kerrors.CorruptMessage, kerrors.KafkaStorageError:
+		return false
+	}
+	return true
+}
+
+// target finds the partition. It returns the errors that need no log, in Kafka's order:
+// unknown partition, number and format of the batches, acks, internal topic, leadership,
+// admission to the transaction.
+func (op *produceOp) target(in *ProduceInput, part *ProducePartition) (*Partition, error) {
+	tp := part.TP
+	p, code := op.m.lookup(tp, kerrors.UnknownTopicID)
+	switch {
+	case code == kerrors.UnknownTopicOrPartition || code == kerrors.UnknownTopicID:
+		return nil, code
+	case in.Acks < -1 || in.Acks > 1 || types.IsInternalTopic(tp.Topic) && in.ClientID != adminClientID:
+		if err := record.CheckShape(part.Records, in.Version); err != nil {
+			return nil, err
+		}
+		if in.Acks < -1 || in.Acks > 1 {
+			return nil, kerrors.InvalidRequiredAcks
+		}
+		return nil, kerrors.New(kerrors.InvalidTopicException, "cannot append to internal topic %s", tp.Topic)
+	case code != kerrors.None:
+		return nil, code
+	}
+	return p, part.Err
+}
+
+// fail records an error together with the details that a response of this version can
+// carry.
+func (r *ProduceResult) fail(m *Manager, err error, version int16) {
+	r.BaseOffset, r.LogAppendTimeMs, r.Err = -1, -1, err
+	var invalid *record.InvalidError
+	if errors.As(err, &invalid) {
+		r.Err = kerrors.Wrap(invalid.Code, err, "%s", invalid.Message)
+		for _, re := range invalid.RecordErrors {
+			r.RecordErrors = append(r.RecordErrors, RecordError(re))
+		}
+	}
+	if version >= leaderHintProduce {
+		r.CurrentLeader = m.hintFor(r.TP, kerrors.CodeOf(r.Err), false)
+	}
+}
+
+// appendAsLeader appends in the current leader epoch, which must be in.LeaderEpoch unless that
+// is -1. It returns the view that was current during the append.
+func (p *Partition) appendAsLeader(acks int16, in log.AppendInput) (log.AppendInfo, *view, error) {
+	p.leadership.RLock()
+	defer p.leadership.RUnlock()
+	v := p.view.Load()
+	if err := p.admit(v, acks, &in); err != nil {
+		return log.AppendInfo{}, v, err
+	}
+	in.LeaderEpoch = v.LeaderEpoch
+	info, err := v.log.AppendAsLeader(in)
+	if err != nil {
+		if vfs.IsShortage(err) {
+			p.step((*partition.Core).AppendRefused)
+		}
+		return info, v, err
+	}
+	if !info.Duplicate {
+		p.appended(v.log, info.Marker)
+	}
+	return info, v, nil
+}
+
+func (p *Partition) admit(v *view, acks int16, in *log.AppendInput) error {
+	code := v.check()
+	if code == kerrors.None {
+		code = v.Admit(acks)
+	}
+	switch {
+	case code == kerrors.NotEnoughReplicas:
+		return kerrors.New(code, "the in-sync replicas of %s are fewer than min.insync.replicas", p.tp.TopicPartition())
+	case code != kerrors.None:
+		return code
+	case in.LeaderEpoch != -1 && in.LeaderEpoch != v.LeaderEpoch:
+		return kerrors.New(kerrors.NotLeaderOrFollower, "meant for leader epoch %d, which is now %d", in.LeaderEpoch, v.LeaderEpoch)
+	case in.Origin == record.OriginClient && p.m.refusing.Load(): // coordinators go on until their partitions move
+		return kerrors.NotLeaderOrFollower
+	}
+	return nil
+}
+
+// Ready records every partition whose outcome is now final and reports whether all are.
+func (op *produceOp) Ready() bool {
+	all := true
+	for i := range op.waits {
+		w := &op.waits[i]
+		if w.settled {
+			continue
+		}
+		var code kerrors.Code
+		if w.settled, code = w.p.acked(w.Append); !w.settled {
+			all = false
+			continue
+		}
+		if code != kerrors.None {
+			op.results[w.index].fail(op.m, code, op.version)
+		}
+	}
+	return all
+}
+
+// Finish answers the request. Partitions that are not acknowledged by then have timed
+// out.
+func (op *produceOp) Finish(purgatory.Reason) {
+	for i := range op.waits {
+		if w := &op.waits[i]; !w.settled {
+			op.results[w.index].fail(op.m, kerrors.RequestTimedOut, op.version)
+		}
+	}
+	op.answer()
+}
+
+func (op *produceOp) answer() {
+	op.done(op.results)
+	op.m.producing.Add(-1)
+}
+
+// FinishProduces refuses new appends of clients and waits until all earlier ones are answered, or
+// until ctx ends. A clean stop begins with it.
+//
+// A client sends a batch again after the restart if it was appended but not answered. The
+// broker recognizes the copy only if the producer is idempotent and the batch is one of
+// its last five. Any other batch would be in the log twice.
+func (m *Manager) FinishProduces(ctx context.Context) {
+	m.refusing.Store(true)
+	tick := time.NewTicker(time.Millisecond) // runs once in a process, for about as long as an fsync takes
+	defer tick.Stop()
+	for m.producing.Load() > 0 {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// acked reports whether the outcome of an append is final. It takes no lock: everything
+// it reads is atomic and changes before the partition's operations are checked again. The
+// log's offsets count only if the view is still the same after reading them. In between,
+// this broker may have become a follower, truncated the append and written other records
+// at its offsets.
+func (p *Partition) acked(a partition.Append) (done bool, code kerrors.Code) {
+	return p.ackedBy(a, reached)
+}
+
+func reached(l *log.Log) partition.Reached {
+	return partition.Reached{Durable: l.DurableEndOffset(), HighWatermark: l.HighWatermark()}
+}
+
+// ackedBy lets a test change the partition just before its offsets are read.
+func (p *Partition) ackedBy(a partition.Append, offsets func(*log.Log) partition.Reached) (done bool, code kerrors.Code) {
+	for {
+		v := p.view.Load()
+		if done, code = true, v.check(); code == kerrors.None {
+			now := offsets(v.log)
+			now.Delivered = p.deliveredEnd(v)
+			now.Lease = p.leaseFor(v, a) // last, because the lease may end during an fsync
+			done, code = v.Acked(a, now)
+		}
+		if p.view.Load() == v {
+			return done, code
+		}
+	}
+}

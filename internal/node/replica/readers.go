@@ -1,0 +1,120 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// Client is the connection of a consumer.
+type Client struct {
+	ID   string // client.id
+	Host string // the IP address
+	Conn uint64 // unique in this process
+	// Gone is closed when the connection has ended.
+	Gone <-chan struct{}
+	// Unlisted is true for a tool that only looks at records, and must not be taken for a consumer.
+	Unlisted bool
+}
+
+// readers remembers who reads a partition, and how far. A consumer that does not commit, or
+// commits late, has read more than its group shows.
+//
+// It is on the path of every Fetch, so it allocates only for a new connection.
+type readers struct {
+	mu sync.Mutex
+	// epoch is the leader epoch in which the consumers of list have read. A new epoch clears
+	// the list, because consumers may have read further from another leader meanwhile.
+	epoch int32
+	list  []reader // at most types.MaxReaders
+}
+
+type reader struct {
+	client    Client
+	position  int64
+	firstMs   int64 // time of the first fetch
+	fetchedMs int64 // time of the last fetch
+}
+
+func (r *reader) gone() bool {
+	select {
+	case <-r.client.Gone:
+		return true
+	default:
+		return false
+	}
+}
+
+// note remembers a fetch in a leader epoch.
+func (r *readers) note(epoch int32, c *Client, position, nowMs int64) {
+	if c.Unlisted {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.epoch != epoch {
+		r.epoch, r.list = epoch, r.list[:0]
+	}
+	for i := range r.list {
+		if r.list[i].client.Conn == c.Conn {
+			r.list[i].position, r.list[i].fetchedMs = position, nowMs
+			return
+		}
+	}
+	known := r.place(c, nowMs)
+	if position < known.position { // another consumer with the same client.id, such as that of a new group
+		known.firstMs = nowMs
+	}
+	known.client, known.position, known.fetchedMs = *c, position, nowMs
+}
+
+// forget removes a consumer that reads from a follower from now on.
+func (r *readers) forget(c *Client) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.list = slices.DeleteFunc(r.list, func(known reader) bool {
+		return known.client.Conn == c.Conn || known.gone() && known.client.ID == c.ID && known.client.Host == c.Host
+	})
+}
+
+// place returns the entry for a new connection: that of an earlier connection of the same
+// consumer, or a new one. If there are too many, the consumer that has not fetched for the
+// longest time loses its entry, and one that is gone loses it first.
+func (r *readers) place(c *Client, nowMs int64) *reader {
+	oldest := 0
+	for i := range r.list {
+		known, gone := &r.list[i], r.list[i].gone()
+		if gone && known.client.ID == c.ID && known.client.Host == c.Host {
+			return known
+		}
+		first := &r.list[oldest]
+		if left := first.gone(); gone && !left || gone == left && known.fetchedMs < first.fetchedMs {
+			oldest = i
+		}
+	}
+	if len(r.list) < types.MaxReaders {
+		r.list, oldest = append(r.list, reader{}), len(r.list)
+	}
+	r.list[oldest] = reader{firstMs: nowMs}
+	return &r.list[oldest]
+}
+
+// all returns the readers. One whose connection has ended is still listed, because a
+// consumer that is stuck is disconnected after some minutes and stays a member of its group.
+func (r *readers) all(epoch int32, nowMs int64) []types.Reader {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.epoch != epoch {
+		return nil
+	}
+	out := make([]types.Reader, len(r.list))
+	for i := range r.list {
+		known := &r.list[i]
+		out[i] = types.Reader{
+			ClientID: known.client.ID, Host: known.client.Host, Position: known.position,
+			IdleMs: nowMs - known.fetchedMs, ReadingMs: nowMs - known.firstMs,
+		}
+	}
+	return out
+}

@@ -1,0 +1,226 @@
+package replica
+
+import (
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// ProduceInput is one Produce request after authorization and topic id resolution.
+type ProduceInput struct {
+	Acks      int16 // 0, 1 or -1; anything else answers INVALID_REQUIRED_ACKS
+	TimeoutMs int32
+	Version   int16 // Produce version
+	ClientID  string
+	// Partitions are appended in order. TP.Topic must be set. TP.TopicID is zero below
+	// Produce v13; otherwise it must match the partition's topic id.
+	Partitions []ProducePartition
+}
+
+// ProducePartition holds the data for one partition. Records must not change until
+// Produce returns. The leader sets offsets and epoch in place.
+type ProducePartition struct {
+	TP        types.TopicIDPartition
+	Records   []byte
+	Admission // for a batch of a transaction
+}
+
+// ProduceResult is the outcome for one partition, in request order.
+type ProduceResult struct {
+	TP types.TopicIDPartition
+	// Err is nil on success; kerrors.CodeOf gives the code.
+	Err             error
+	BaseOffset      int64 // -1 on error
+	LogAppendTimeMs int64 // -1 for CreateTime
+	LogStartOffset  int64 // -1 if unknown
+	RecordErrors    []RecordError
+	CurrentLeader   *LeaderHint // set with NOT_LEADER_OR_FOLLOWER (KIP-951)
+}
+
+// RecordError identifies a record that made the batch invalid (KIP-467).
+type RecordError struct {
+	BatchIndex int32
+	Message    string
+}
+
+// LeaderHint names the leader that this broker knows for a partition (KIP-951).
+type LeaderHint struct {
+	LeaderID    int32 // -1: none
+	LeaderEpoch int32
+}
+
+// FetchInput is one Fetch request after session handling, authorization and
+// topic id resolution.
+type FetchInput struct {
+	ReplicaID     int32 // -1 consumer, -2 debugging consumer (reads to the log end), >= 0 follower
+	ReplicaEpoch  int64 // broker epoch of a follower; -1 unknown
+	MaxWaitMs     int32
+	MinBytes      int32
+	MaxBytes      int32 // already capped by fetch.max.bytes for consumers
+	Version       int16
+	ReadCommitted bool
+	waited        bool // this is the read after a wait
+	RackID        string
+	Listener      string // on which the request has arrived
+	Client        Client // of a consumer
+	Partitions    []FetchPartition
+	// Feed, if not nil, comes from OpenFeed. Forgotten are the partitions that leave it. Fetch then
+	// chooses the partitions to read, and has results only for those.
+	Feed      *Feed
+	Forgotten []types.TopicIDPartition
+
+	nowMs int64 // time of the last read, for consumers
+}
+
+// FetchPartition is one partition of a Fetch request.
+type FetchPartition struct {
+	// TP.Topic must be set unless Code is; TP.TopicID is zero below v13.
+	TP types.TopicIDPartition
+	// Code is an error that the caller has already found, such as
+	// TOPIC_AUTHORIZATION_FAILED or UNKNOWN_TOPIC_ID. It is answered without a read. Like
+	// every partition error, it ends the wait at once.
+	Code               kerrors.Code
+	CurrentLeaderEpoch int32 // -1: not checked
+	FetchOffset        int64
+	LogStartOffset     int64 // a follower's own; -1 for consumers
+	DurableOffset      int64 // how far a follower has fsynced; -1 if it does not say
+	LastFetchedEpoch   int32 // -1: no divergence check
+	MaxBytes           int32
+	// With AwaitsHighWatermark, the wait ends when the high watermark is above HighWatermark.
+	AwaitsHighWatermark bool
+	HighWatermark       int64
+}
+
+// FetchResult answers one FetchPartition, in request order. With an error, all offsets
+// are -1 and Records is empty. AbortedTransactions is nil unless the request is
+// ReadCommitted. CurrentLeader is set with NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH
+// from Fetch v16 on (KIP-951). The receiver owns Records and must release it.
+type FetchResult struct {
+	TP types.TopicIDPartition
+	wire.FetchPartition
+
+	olderSegment bool  // the read ended with its segment and more data follows, see log.ReadResult
+	visibleEnd   int64 // the read could see offsets below this one
+	throttled    bool  // a throttle has limited the read
+	holdMs       int64 // if positive, a throttle lets nothing pass for so long
+	settled      bool  // see partition.Core.Settled
+}
+
+// Code is the error code of the partition.
+func (r *FetchResult) Code() kerrors.Code { return kerrors.Code(r.ErrorCode) }
+
+// ListOffsetsInput is one ListOffsets request (all versions).
+type ListOffsetsInput struct {
+	ReplicaID     int32 // -1 consumer, -2 debugging consumer
+	ReadCommitted bool
+	Version       int16
+	Readers       bool // also return who reads the partitions
+	Partitions    []ListOffsetsPartition
+}
+
+// ListOffsetsPartition asks for one timestamp of one partition.
+type ListOffsetsPartition struct {
+	TP                 types.TopicPartition
+	CurrentLeaderEpoch int32 // -1: not checked
+	Timestamp          int64 // >= 0 or one of the Timestamp constants
+}
+
+// Special timestamps of ListOffsets (ListOffsetsRequest in Apache Kafka 4.4).
+const (
+	TimestampLatest                int64 = -1
+	TimestampEarliest              int64 = -2
+	TimestampMax                   int64 = -3 // v7
+	TimestampEarliestLocal         int64 = -4 // v8
+	TimestampLatestTiered          int64 = -5 // v9
+	TimestampEarliestPendingUpload int64 = -6 // v11
+)
+
+// ListOffsetsResult answers one ListOffsetsPartition, in request order.
+type ListOffsetsResult struct {
+	TP          types.TopicPartition
+	Code        kerrors.Code
+	Timestamp   int64 // -1: none
+	Offset      int64 // -1: none
+	LeaderEpoch int32 // -1: none
+	Readers     []types.Reader
+}
+
+// EpochEndInput asks for the end offset of an epoch (OffsetForLeaderEpoch).
+type EpochEndInput struct {
+	TP                 types.TopicPartition
+	CurrentLeaderEpoch int32 // -1: not checked
+	LeaderEpoch        int32
+}
+
+// EpochEndResult answers an EpochEndInput.
+type EpochEndResult struct {
+	TP          types.TopicPartition
+	Code        kerrors.Code
+	LeaderEpoch int32 // -1: unknown
+	EndOffset   int64 // -1: unknown
+}
+
+// DeleteRecordsInput is one DeleteRecords request.
+type DeleteRecordsInput struct {
+	TimeoutMs  int32
+	Partitions []DeleteRecordsPartition
+}
+
+// DeleteRecordsPartition asks to delete all records below Offset. -1 means the high
+// watermark.
+type DeleteRecordsPartition struct {
+	TP     types.TopicPartition
+	Offset int64
+}
+
+// DeleteRecordsResult answers one DeleteRecordsPartition, in request order.
+type DeleteRecordsResult struct {
+	TP           types.TopicPartition
+	Code         kerrors.Code
+	LowWatermark int64 // -1 on error
+}
+
+// DescribeProducersResult lists the active producers of a partition.
+type DescribeProducersResult struct {
+	TP        types.TopicPartition
+	Code      kerrors.Code
+	Message   string
+	Producers []ProducerState
+}
+
+// ProducerState is one active producer of a partition.
+type ProducerState struct {
+	ProducerID            int64
+	ProducerEpoch         int32
+	LastSequence          int32 // -1: none
+	LastTimestampMs       int64 // -1: none
+	CoordinatorEpoch      int32 // -1: none
+	CurrentTxnStartOffset int64 // -1: none
+}
+
+// LogDirDescription describes one data directory and its logs.
+type LogDirDescription struct {
+	Cordoned    bool // gets no new replicas
+	Path        string
+	Code        kerrors.Code // KAFKA_STORAGE_ERROR if the directory has failed
+	TotalBytes  int64        // -1: unknown
+	UsableBytes int64        // -1: unknown
+	Logs        []LogDescription
+}
+
+// LogDescription is the size of one log.
+type LogDescription struct {
+	TP        types.TopicPartition
+	SizeBytes int64
+	OffsetLag int64 // how far the log end is behind the high watermark, or a future log behind the current one
+	Future    bool
+}
+
+// CoordinatorAppend is one batch that a coordinator writes to its own partition.
+type CoordinatorAppend struct {
+	TP          types.TopicPartition
+	LeaderEpoch int32 // the epoch in which the shard was loaded; in any other the append fails with NOT_LEADER_OR_FOLLOWER
+	Batch       record.Batch
+	Guard       Guard // for a batch of a transaction
+}

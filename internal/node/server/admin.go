@@ -1,0 +1,182 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/node/auth/keywatch"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// serveAdmin starts the admin HTTP server: /metrics, /healthz, /readyz, /debug/pprof and the
+// console.
+func (s *Server) serveAdmin() error {
+	if s.cfg.AdminListener == "" {
+		return nil
+	}
+	keys, err := s.adminKeys()
+	if err != nil {
+		return err
+	}
+	listener, err := telemetry.ListenAdmin(s.cfg.AdminListener)
+	if err != nil {
+		return err
+	}
+	o := telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, InSync: s.inSync, Logger: s.log}
+	var names []string
+	if keys != nil {
+		o.TLS = forHTTPS(keys)
+		names = keys.Names()
+	}
+	if o.Pages = s.makePages(listener.Addr(), names); s.cfg.Secured() {
+		o.Admit = s.admit
+		if keys == nil && !onLoopback(listener.Addr()) && (o.Pages != nil || s.cfg.Admin.MetricsLogin) {
+			s.log.Warn("other machines cannot log in to the admin listener, because it has no HTTPS; set admin.ssl.listener or admin.ssl.keystore.location")
+		}
+	}
+	s.admin = telemetry.ServeAdmin(o)
+	s.onRelease(stopLogs, s.admin.Close)
+	return nil
+}
+
+// adminKeys returns the certificate of the admin listener, or nil for plain HTTP.
+func (s *Server) adminKeys() (*keywatch.Keys, error) {
+	if s.cfg.AdminTLS.Own == nil {
+		return s.tls[s.cfg.AdminTLS.Listener], nil
+	}
+	return s.watchKeys(adminName, *s.cfg.AdminTLS.Own)
+}
+
+// forHTTPS returns the TLS configuration of a listener, but lets clients without a certificate in:
+// probes have none, and others log in with a password.
+func forHTTPS(keys *keywatch.Keys) *tls.Config {
+	conf := keys.Server()
+	current := conf.GetConfigForClient
+	conf.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		c, err := current(hello)
+		if err == nil && c.ClientAuth != tls.NoClientCert {
+			c = c.Clone()
+			c.ClientAuth = tls.VerifyClientCertIfGiven
+		}
+		return c, err
+	}
+	return conf
+}
+
+func (s *Server) adminURL() string {
+	if s.cfg.AdminTLS == (config.AdminTLS{}) {
+		return "http://" + s.admin.Addr().String()
+	}
+	return "https://" + s.admin.Addr().String()
+}
+
+// ready is the readiness probe. A running process is not enough: a write to the
+// metadata log must commit, and every data directory must work and have space.
+func (s *Server) ready(ctx context.Context) error {
+	if step := s.starting.Load(); step != nil {
+		return errors.Join(fmt.Errorf("starting: %s", *step), s.diskTrouble())
+	}
+	if err := s.diskTrouble(); err != nil {
+		return err
+	}
+	if err := s.node.Probe(ctx); err != nil {
+		return fmt.Errorf("a probe record did not commit to the metadata log: %w", err)
+	}
+	for _, d := range s.dirs.Dirs {
+		if err := d.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// banner prints the startup screen.
+func (s *Server) banner() {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Tidemark %s\n\n", s.opts.Version)
+	row := func(name, value string) { fmt.Fprintf(&b, "  %-12s %s\n", name, value) }
+	row("cluster", s.dirs.ClusterID)
+	row("node", fmt.Sprint(s.cfg.NodeID))
+	for _, e := range s.brokerEndpoints() {
+		row("clients", fmt.Sprintf("%s (%s)", net.JoinHostPort(e.Host, fmt.Sprint(e.Port)), s.protocolOf(e)))
+	}
+	for _, e := range s.controllerEndpoints() {
+		row("controllers", fmt.Sprintf("%s (%s)", net.JoinHostPort(e.Host, fmt.Sprint(e.Port)), e.Listener))
+	}
+	if s.admin != nil {
+		row("admin", s.adminURL()+"/metrics /healthz /readyz")
+	}
+	if s.pages != nil {
+		row("console", s.adminURL()+"/")
+	}
+	for _, d := range s.dirs.Dirs {
+		row("data", d.Path)
+	}
+	if s.cfg.IsBroker {
+		row("durability", s.durability())
+	}
+	if flags, ok := s.clientFlags(); ok {
+		fmt.Fprintf(&b, "\nA first record:\n  echo hello | %[1]s produce first%[2]s\n  %[1]s consume first --count 1%[2]s\n",
+			cmp.Or(s.opts.Program, "tidemark"), flags)
+	}
+	fmt.Fprintln(s.opts.Out, b.String())
+}
+
+// clientFlags returns the flags that a command on this machine needs to reach this
+// broker. It prefers a listener with SASL, and then one without TLS.
+func (s *Server) clientFlags() (string, bool) {
+	all := s.brokerEndpoints()
+	if len(all) == 0 {
+		return "", false
+	}
+	i := slices.IndexFunc(all, func(e types.Endpoint) bool { return len(s.cfg.SASL[e.Listener].Mechanisms) > 0 })
+	file := "admin.properties"
+	if i < 0 {
+		if i, file = slices.IndexFunc(all, func(e types.Endpoint) bool { return s.tls[e.Listener] == nil }), ""; i < 0 {
+			i, file = 0, "client.properties"
+		}
+	}
+	e, flags := all[i], ""
+	if addr := net.JoinHostPort(e.Host, fmt.Sprint(e.Port)); addr != "127.0.0.1:9092" {
+		flags = " --bootstrap-server " + addr
+	}
+	if file != "" {
+		flags += " --command-config " + file
+	}
+	return flags, true
+}
+
+// protocolOf returns the listener's name, its protocol if the name does not tell it,
+// and whether it asks for client certificates.
+func (s *Server) protocolOf(e types.Endpoint) string {
+	out := e.Listener
+	if p := config.ProtocolName(e.SecurityProtocol); p != out {
+		out += ", " + p
+	}
+	if t := s.cfg.TLS[e.Listener]; t.ClientAuth == tls.RequireAndVerifyClientCert {
+		out += ", client certificate required"
+	} else if t.ClientAuth != tls.NoClientCert {
+		out += ", client certificate requested"
+	}
+	return out
+}
+
+// durability describes in words what an acknowledgement guarantees on this node.
+func (s *Server) durability() string {
+	d := s.cfg.TopicDefaults.Durability
+	switch d.String() {
+	case "strict":
+		return "strict: acknowledged means fsynced; a power cut loses nothing acknowledged with acks=all"
+	case "replicated":
+		return "replicated: acks=all means in the memory of every in-sync replica; a power cut of all of them loses the last second"
+	}
+	return d.String() + ": acknowledged means written to memory; a power cut loses the last second"
+}

@@ -1,0 +1,293 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	rand2 "math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/groupservice"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
+	"github.com/tidemark-io/tidemark/internal/node/handlers"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/lifecycle"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/node/replica"
+	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
+	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// brokerRole is the part of a node that stores partitions and serves clients.
+type brokerRole struct {
+	*base
+	controller *controllerRole // of the same process, or nil
+
+	// The connections to the controller, beside base.channel. See controllerChannel.
+	heartbeats, isrChannel *peer.Channel
+
+	lifecycle    *lifecycle.Broker
+	producers    *lifecycle.ProducerIDs
+	logs         *log.Manager
+	replicas     *replica.Manager
+	brokers      *peer.Peers
+	groups       *groupservice.Service
+	transactions *txnservice.Service
+	shares       shares
+
+	clientMetrics *handlers.ClientMetrics // nil without client.telemetry.enable
+
+	inForce config.ServerConfig // with changes at run time; used only by followSettings
+	clean   []*logdir.Dir       // the directories whose logs were all closed without an error
+}
+
+// openLogs opens the partitions' logs and recovers them after a crash.
+func (b *brokerRole) openLogs(context.Context) error {
+	b.openLifecycle() // first, because a data directory may fail during recovery
+	b.replicas = replica.New(replica.Options{
+		NodeID: b.cfg.NodeID, Dirs: b.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(b.dirs.Failed)), TopicConfig: b.topicConfig,
+		Config: b.cfg.Replica, Moves: b.cfg.Moves, Logger: b.log, OnPanic: b.contained("purgatory"),
+		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
+		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
+		Dial:        b.toBrokers.Dial,
+		OnDirFailed: func(id types.UUID, _ error) { b.lifecycle.DirOffline(id) },
+	})
+	// Files that nobody uses get a quarter of the descriptors. The rest is for connections, and for files in use.
+	descriptors := int(min(network.DescriptorLimit(), 1<<20))
+	var err error
+	b.logs, err = log.OpenManager(log.ManagerOptions{
+		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, Flusher: flusher.Options{Observer: b.metrics.Storage()},
+		OnDurable: b.replicas.OnDurable, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
+		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
+
+		MaxOpenFiles: descriptors / 4, MaxJournaledLogs: max(1, descriptors/16/max(1, len(b.dataDirs()))),
+	})
+	if err != nil {
+		return err
+	}
+	b.onStop(stopLogs, func() (err error) {
+		b.clean, err = b.logs.Close(true)
+		return err
+	})
+	b.keepFree(b.cfg.Disks)
+	b.lifecycle.Cordon(b.logs.Cordoned())
+	b.replicas.Start(b.logs)
+	b.onStop(stopServices, infallible(b.replicas.Close))
+	b.collect(func(m *telemetry.Registry) {
+		for kind, waiting := range b.replicas.Waiting() {
+			m.CollectPurgatory(kind, waiting)
+		}
+		m.CollectRecovery(b.logs.SetAsideBatches)
+		m.CollectISRChanges(b.replicas.ISRChanges)
+		m.CollectMoves(b.replicas.MovedBytes)
+		m.CollectCleaner(b.cleanerSample)
+		m.CollectPartitions(b.partitionSamples)
+	})
+	return nil
+}
+
+// openCoordinators prepares the coordinators. They load a shard when this broker comes to lead it.
+func (b *brokerRole) openCoordinators(context.Context) error {
+	b.openGroups()
+	b.openTransactions()
+	b.openShares()
+	b.replicas.SetLeadership(b.groups, b.transactions.Leadership(), b.shares.state.Leadership())
+	return nil
+}
+
+// topicConfig returns the configuration of a topic on this node.
+func (b *brokerRole) topicConfig(im *image.Image, topic string) config.TopicConfig {
+	return config.ToTopicConfig(im.Configs.Topic(b.cfg.Node, topic))
+}
+
+// publishers returns what follows the metadata from the start. register adds the groups and the replicas.
+func (b *brokerRole) publishers() []loader.Publisher {
+	return []loader.Publisher{
+		publisher{"keys", b.followKeys},
+		publisher{"settings", b.followSettings},
+		b.openClientMetrics(),
+		publisher{"unused settings", b.warnOfUnusedSettings()},
+		publisher{"metrics", func(d *image.Delta, _ *image.Image) {
+			for t := range d.DeletedTopics() {
+				b.metrics.Topics().Forget(t.Name)
+			}
+			for t := range d.ChangedTopics() { // second, because a deleted topic may have been created again
+				b.metrics.Topics().Exists(t.After.Name)
+			}
+		}},
+	}
+}
+
+// openLifecycle prepares the broker's side of its connection to the controller. The broker
+// registers later, in register.
+func (b *brokerRole) openLifecycle() {
+	b.heartbeats, b.isrChannel = b.controllerChannel(1), b.controllerChannel(0)
+	var dirs []types.UUID
+	for _, d := range b.dataDirs() {
+		dirs = append(dirs, d.ID)
+	}
+	b.lifecycle = lifecycle.NewBroker(lifecycle.BrokerOptions{
+		Channel: b.heartbeats, ClusterID: b.dirs.ClusterID, NodeID: b.cfg.NodeID, IncarnationID: b.incarnation,
+		Endpoints: b.brokerEndpoints(), Rack: b.cfg.Rack, LogDirs: dirs, Features: b.supportedFeatures(),
+		PreviousBrokerEpoch: b.dirs.PreviousBrokerEpoch(b.dataDirs()), Config: b.cfg.Lifecycle, Static: b.cfg.Static,
+		Alone:          func() bool { return b.cfg.Alone && b.loader.Image().Cluster.Len() < 2 },
+		LostRecords:    b.lostRecords,
+		MetadataOffset: func() int64 { return b.loader.Image().Offset }, AwaitMetadata: b.loader.AwaitOffset, Logger: b.log,
+		Registration: b.registeredIncarnation, MetadataCurrent: b.loader.Current,
+		OnLeaseRenewed: func() { b.replicas.LeaseRenewed() }, // the replicas are opened later
+		OnReplaced: func() {
+			b.die(fmt.Errorf("another process has registered as broker %d while this one gave no sign of life; "+
+				"start this node again only when the other is gone for good, or give it another node.id", b.cfg.NodeID))
+		},
+	})
+	b.producers = lifecycle.NewProducerIDs(b.channel, b.cfg.NodeID, b.lifecycle.Epoch)
+}
+
+// followController hurries the next heartbeat to a new controller.
+func (b *brokerRole) followController(l quorum.Leadership) {
+	if (l.IsSelf || l.Address != "") && b.lifecycle.Epoch() >= 0 {
+		b.lifecycle.ControllerMoved()
+	}
+}
+
+// registeredIncarnation returns the process that the metadata has for this broker's id, if any.
+func (b *brokerRole) registeredIncarnation() (types.UUID, bool) {
+	if b, ok := b.loader.Image().Cluster.Broker(b.cfg.NodeID); ok {
+		return b.IncarnationID, true
+	}
+	return types.UUID{}, false
+}
+
+// register registers this broker with the controller, starts the replicas and the groups,
+// and waits until the broker is unfenced.
+//
+// The replicas get their first image only when it contains the registration. Such an image
+// also contains everything that happened while the broker was down, and a registration ends
+// the leader epochs of the broker's last incarnation. With an older image, the broker would
+// lead in such an epoch again. After a power cut, its followers may have records of that
+// epoch that it has lost. If it wrote others at their offsets, nobody would ever notice that
+// the replicas differ. It could also not tell which logs belong to deleted topics, and
+// which offsets of groups to keep.
+func (b *brokerRole) register(ctx context.Context) error {
+	b.lifecycle.Start()
+	b.onStop(stopServices, infallible(b.lifecycle.Close))
+	if err := b.awaitOrDie(ctx, "registration with the controller", b.lifecycle.Registered()); err != nil {
+		return err
+	}
+	b.logs.ForgetLostRecords()
+	registered := func(br *image.Broker) bool { return br.IncarnationID == b.incarnation }
+	if err := b.awaitOrDie(ctx, "reading the registration", b.seeingItself(ctx, registered)); err != nil {
+		return err
+	}
+	for _, p := range []loader.Publisher{
+		// Groups come before replicas. When an image makes this broker the leader of a
+		// group's shard, the replicas start loading the shard. Loading deletes the
+		// offsets of topics that do not exist, so the groups must already have the
+		// image, with its newest topics.
+		publisher{"groups", b.groups.OnMetadata},
+		publisher{"replicas", b.replicas.ApplyDelta},
+	} {
+		if err := b.loader.AddPublisher(ctx, &ownHistory{Publisher: p, nodeID: b.cfg.NodeID, die: b.die}); err != nil {
+			return err
+		}
+	}
+	b.replicas.SetStraysAside()
+	b.replicas.ResumeMoves()
+	b.logs.StartRetention()
+	b.startFreeingSpace()
+	b.reportDisks(b.background)
+	b.lifecycle.ReadyToUnfence()
+	return b.awaitOrDie(ctx, "unfencing by the controller", b.lifecycle.Unfenced())
+}
+
+func (b *brokerRole) serveClients(ctx context.Context) error {
+	// Wait until our own image shows the broker as unfenced. Otherwise the first
+	// clients would get metadata without this broker.
+	if err := b.awaitOrDie(ctx, "the first metadata", b.seeingItself(ctx, func(br *image.Broker) bool { return !br.Fenced })); err != nil {
+		return err
+	}
+	b.shares.creator.Store(handlers.NewBroker(b.deps()))
+	b.brokerAPIs.Handler = b.shares.creator.Load()
+	b.clients.Serve()
+	b.onStop(stopServing, infallible(b.stopServing))
+	return nil
+}
+
+// stopServing answers what the broker has accepted, and sends its clients elsewhere.
+func (b *brokerRole) stopServing() {
+	ctx, cancel := context.WithTimeout(context.Background(), finishProducesTimeout)
+	b.replicas.FinishProduces(ctx)
+	cancel()
+	if b.cfg.Lifecycle.ControlledShutdown {
+		b.moveLeaderships()
+	}
+	ctx, cancel = context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	if err := b.clients.Drain(ctx); err != nil {
+		b.log.Warn("some connections had to be cut", "error", err)
+	}
+}
+
+// moveLeaderships asks the controller for a controlled shutdown and waits until it
+// allows the broker to stop.
+func (b *brokerRole) moveLeaderships() {
+	ctx, cancel := context.WithTimeout(context.Background(), controlledShutdownTimeout)
+	defer cancel()
+	if err := b.lifecycle.Shutdown(ctx); err != nil {
+		b.log.Warn("the controller did not let go in time; stopping all the same", "error", err)
+	}
+}
+
+// seeingItself returns a channel that is closed when this node's own image shows its broker
+// in a state for which ready returns true.
+func (b *brokerRole) seeingItself(ctx context.Context, ready func(*image.Broker) bool) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		err := b.loader.AwaitImage(ctx, func(im *image.Image) bool {
+			br, ok := im.Cluster.Broker(b.cfg.NodeID)
+			return ok && ready(br)
+		})
+		if err == nil {
+			close(done)
+		}
+	}()
+	return done
+}
+
+func (b *brokerRole) deps() handlers.BrokerDeps {
+	return handlers.BrokerDeps{
+		NodeID: b.cfg.NodeID, ClusterID: b.dirs.ClusterID, Config: b.cfg,
+		Image:         func() *image.Image { return b.loader.Image() },
+		Replicas:      b.replicas,
+		Sessions:      fetchsession.NewCache(fetchsession.Options{MaxSessions: b.cfg.Requests.FetchSessionCacheSlots, Random: rand2.Uint32}),
+		Controller:    b.channel,
+		ProducerIDs:   b.producers,
+		Groups:        b.groups,
+		Transactions:  b.transactions,
+		StreamsGroups: b.groups,
+		ShareGroups:   b.groups,
+		ShareState:    b.shares.state,
+		Queues:        b.shares.queues,
+		Quotas:        b.quotas,
+		Authorizer:    b.authorizer,
+		Voters:        voters{b.base},
+		Exposure:      b.exposure,
+		NowMs:         func() int64 { return time.Now().UnixMilli() },
+		AwaitImage:    b.loader.AwaitImage,
+		KRaftVersion:  b.kraftVersion,
+		StoredLevel:   b.snapshots.StoredLevel,
+		Topics:        b.metrics.Topics(),
+		Logger:        b.log,
+
+		ClientMetrics: b.clientMetrics,
+	}
+}

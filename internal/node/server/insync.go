@@ -1,0 +1,47 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/extension/stopping"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+)
+
+// inSync is the probe of /readyz?in-sync: whether the cluster has this node back, so that the next one may
+// stop. It asks nobody, and goes by the last metadata that the node has read. So a quorum that is lost does
+// not take every node out of a load balancer.
+//
+// An image with this process's own registration is newer than its start, and so has the ISRs that it left.
+func (s *Server) inSync(context.Context) error {
+	if step := s.starting.Load(); step != nil {
+		return fmt.Errorf("starting: %s", *step)
+	}
+	im := s.loader.Image()
+	if s.cfg.IsController {
+		status := s.node.Status()
+		self := func(v quorum.Voter) bool {
+			return v.NodeID == s.cfg.NodeID && (v.DirectoryID.IsZero() || v.DirectoryID == s.metadataDir().ID)
+		}
+		if c, ok := im.Cluster.Controller(s.cfg.NodeID); !ok || c.IncarnationID != s.incarnation || status.CatchingUp {
+			return errors.New("the controller has not caught up with the metadata")
+		}
+		if !slices.ContainsFunc(status.Voters, self) {
+			return errors.New("the controller is no voter")
+		}
+	}
+	if !s.cfg.IsBroker {
+		return nil
+	}
+	b, ok := im.Cluster.Broker(s.cfg.NodeID)
+	if !ok || b.IncarnationID != s.incarnation {
+		return errors.New("the broker is not registered")
+	}
+	node := stopping.Node{Fenced: b.Fenced, Silent: b.InControlledShutdown, Behind: stopping.Behind(im.Replication(nil))[b.ID]}
+	if lacks := node.Lacks(); lacks != "" {
+		return errors.New("the broker " + lacks)
+	}
+	return nil
+}

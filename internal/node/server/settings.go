@@ -1,0 +1,112 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/network"
+)
+
+// lookupTimeout limits how long the host names in max.connections.per.ip.overrides are
+// looked up. The start, or the next metadata image, waits for it.
+const lookupTimeout = 2 * time.Second
+
+// followSettings passes changed broker settings to the parts that keep a copy of them.
+// Logs and groups read theirs from the metadata (topicConfig, configOfGroup), and
+// followKeys handles the listeners' keys.
+func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
+	changed := false
+	for r := range d.ChangedConfigs() {
+		changed = changed || r.Type == image.ResourceBroker && (r.Name == "" || r.Name == strconv.Itoa(int(b.cfg.NodeID)))
+	}
+	if !changed {
+		return
+	}
+	now := b.cfg.With(im.Configs.Broker(b.cfg.Node))
+	b.logs.Reconfigure(now.Log, now.Cleaner, now.TopicDefaults)
+	b.keepFree(now.Disks)
+	b.replicas.SetMoveRates(now.Moves)
+	b.lifecycle.Cordon(b.logs.Cordoned())
+	if !reflect.DeepEqual(now.Network, b.inForce.Network) || !maps.Equal(now.MaxConnections, b.inForce.MaxConnections) { // other changes must not repeat the host name lookups
+		b.clients.SetLimits(b.connectionLimits(now))
+	}
+	b.inForce = now
+}
+
+// maxSettingWarnings limits the warnings about one change of the metadata. The first change is all
+// that the cluster has stored.
+const maxSettingWarnings = 20
+
+// warnOfUnusedSettings returns a publisher that warns of settings that were stored at run time and have
+// no effect. The response to the change has no place for a warning.
+func (b *brokerRole) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
+	var before *image.Image
+	return func(d *image.Delta, im *image.Image) {
+		warned := 0
+		for r := range d.ChangedConfigs() {
+			now := im.Configs.Get(r.Type, r.Name)
+			for _, key := range slices.Sorted(maps.Keys(now)) {
+				if before != nil {
+					if old, had := before.Configs.Value(r.Type, r.Name, key); had && old == now[key] {
+						continue
+					}
+				}
+				// Both types have the numbers of Kafka's ConfigResource.Type.
+				scope := config.Scope(r.Type)
+				if w := config.WarningOfStored(scope, key, now[key]); w != "" {
+					if warned++; warned <= maxSettingWarnings {
+						b.log.Warn("a stored setting has no effect", "of", scope.String(), "name", r.Name, "setting", w)
+					}
+				}
+			}
+		}
+		if warned > maxSettingWarnings {
+			b.log.Warn("more stored settings have no effect", "count", warned-maxSettingWarnings)
+		}
+		before = im
+	}
+}
+
+// connectionLimits returns the limits for the client listeners. The controller listener
+// has none, because a broker that cannot reach its controller is fenced.
+func (s *base) connectionLimits(c config.ServerConfig) network.Limits {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	n := c.Network
+	l := network.Limits{
+		MaxConnections: connectionLimit(n.MaxConnections), MaxConnectionsPerIP: connectionLimit(n.MaxConnectionsPerIP),
+		MaxCreationRate: connectionLimit(n.MaxConnectionCreationRate), PerListener: c.MaxConnections, PerIPOverrides: map[netip.Addr]int{},
+	}
+	for host, limit := range n.MaxConnectionsPerIPOverrides {
+		addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		if err != nil {
+			s.log.Warn("max.connections.per.ip.overrides names a host that does not resolve; it is ignored", "host", host, "error", err)
+			continue
+		}
+		for _, a := range addrs {
+			l.PerIPOverrides[a.Unmap()] = connectionLimit(limit)
+		}
+	}
+	return l
+}
+
+// connectionLimit converts a limit of Kafka's to one of package network. In Kafka
+// 2^31-1 means no limit and 0 allows no connection. In package network these are 0 and
+// -1.
+func connectionLimit(n int) int {
+	switch n {
+	case 1<<31 - 1:
+		return 0
+	case 0:
+		return -1
+	}
+	return n
+}

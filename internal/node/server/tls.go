@@ -1,0 +1,78 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/tidemark-io/tidemark/internal/node/auth/keywatch"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
+	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
+)
+
+// openTLS reads the keys of all listeners with TLS, and those with which a broker reaches the controllers.
+func (s *base) openTLS(context.Context) error {
+	s.tls = map[string]*keywatch.Keys{}
+	for _, name := range slices.Sorted(maps.Keys(s.cfg.TLS)) {
+		keys, err := s.watchKeys(name, s.cfg.TLS[name])
+		if err != nil {
+			return err
+		}
+		s.tls[name] = keys
+	}
+	return nil
+}
+
+// watchKeys reads the keys of one listener, and shows its certificate in the metrics.
+func (s *base) watchKeys(name string, settings tlsconf.Settings) (*keywatch.Keys, error) {
+	keys, err := keywatch.Open(name, settings, s.log)
+	if err != nil {
+		return nil, err
+	}
+	if expires, _, _ := keys.Stats(); expires.IsZero() { // only a trust store, towards the controllers
+		return keys, nil
+	}
+	s.collect(func(m *telemetry.Registry) {
+		m.CollectTLS(name, func() (out telemetry.TLSSample) {
+			out.Expires, out.Reloaded, out.Refused = keys.Stats()
+			return out
+		})
+	})
+	return keys, nil
+}
+
+// followKeys applies this node's dynamic ssl.* settings to its TLS listeners
+// (DynamicBrokerConfig). As in Kafka, they need the listener's prefix, and only the key
+// and trust stores can change while the listener serves.
+func (s *base) followKeys(d *image.Delta, im *image.Image) {
+	own := strconv.Itoa(int(s.cfg.NodeID))
+	for r := range d.ChangedConfigs() {
+		if r.Type != image.ResourceBroker || r.Name != own {
+			continue
+		}
+		for name, l := range s.tls {
+			l.Follow(reconfigured(s.cfg, im.Configs.Get(r.Type, r.Name), name))
+		}
+	}
+}
+
+// reconfigured returns a listener's settings, including those of dynamic that can
+// change at run time. Only a secured node restricts where their stores may be. On any other, they
+// count as if they were in the configuration file.
+func reconfigured(cfg *config.ServerConfig, dynamic map[string]string, listener string) (tlsconf.Settings, error) {
+	layer := config.Layer{Source: config.SourceDynamicBroker, Values: map[string]string{}}
+	if !cfg.Secured() {
+		layer.Source = config.SourceStatic
+		maps.Copy(layer.Values, cfg.Static.Values)
+	}
+	for _, key := range tlsconf.Reconfigurable {
+		name := config.ListenerPrefix(listener) + key
+		if v, ok := dynamic[name]; ok {
+			layer.Values[name] = v
+		}
+	}
+	return config.ListenerTLS(config.Effective(config.ScopeBroker, layer, cfg.Static), listener)
+}

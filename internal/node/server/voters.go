@@ -1,0 +1,108 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// voteRetry is the time between two attempts of a controller to become a voter.
+const voteRetry = 100 * time.Millisecond
+
+// openVote prepares what joinVoters needs, and warns of settings that no longer fit the voters.
+func (c *controllerRole) openVote() error {
+	ids, _ := c.node.Voters()
+	unknown := func(v config.Voter) bool { return !slices.Contains(ids, v.ID) }
+	if len(ids) > 0 && slices.ContainsFunc(c.cfg.Voters, unknown) {
+		c.log.Warn("controller.quorum.voters names nodes that are no voters. The metadata log has the voters of this cluster, "+
+			"and the setting only says where to ask; docs/voters.md says how to add them", "voters", ids)
+	}
+	if c.cfg.Alone && len(ids) > 1 {
+		c.log.Warn("the settings name no other controller, so after the loss of its disk this node would found a second cluster; "+
+			"list all voters in controller.quorum.bootstrap.servers", "voters", ids)
+	}
+	wants, err := c.node.WantsVote()
+	if wants {
+		c.voteChannel = c.controllerChannel(1) // a change may take seconds
+	}
+	return err
+}
+
+// joinVoters adds this controller to the voters in the background, if it was formatted to do so. It comes last in the
+// start: the second voter of a quorum must not be one that fails to start.
+func (c *controllerRole) joinVoters(context.Context) error {
+	if c.voteChannel == nil {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(c.background)
+	go func() {
+		defer cancel()
+		if err := c.node.AwaitVote(ctx); err == nil {
+			c.log.Info("this controller is a voter now")
+		} else if ctx.Err() == nil {
+			c.log.Warn("this controller may ask for a vote again at its next start", "err", err)
+		}
+	}()
+	go func() {
+		for told := ""; ctx.Err() == nil; time.Sleep(voteRetry) {
+			if err := c.askForVote(ctx); err != nil && ctx.Err() == nil && err.Error() != told {
+				told = err.Error()
+				c.log.Info("this controller is no voter yet; trying again", "reason", err)
+			}
+		}
+	}()
+	return nil
+}
+
+func (c *controllerRole) askForVote(ctx context.Context) error {
+	st := c.node.Status()
+	if st.CatchingUp || st.IsVoter || st.LeaderID < 0 {
+		return nil
+	}
+	for _, v := range st.Voters {
+		if v.NodeID == c.cfg.NodeID && c.cfg.Quorum.AutoJoin {
+			return c.removeSilentVoter(ctx, v)
+		}
+	}
+	req := kmsg.NewPtrAddRaftVoterRequest()
+	req.ClusterID, req.VoterID, req.VoterDirectoryID = &c.dirs.ClusterID, c.cfg.NodeID, c.metadataDir().ID
+	for _, e := range c.controllerEndpoints() {
+		req.Listeners = append(req.Listeners, kmsg.AddRaftVoterRequestListener{Name: e.Listener, Host: e.Host, Port: uint16(e.Port)})
+	}
+	r, err := c.voteChannel.Try(ctx, req)
+	if err != nil {
+		return err
+	}
+	resp := r.(*kmsg.AddRaftVoterResponse)
+	return errorIn(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// removeSilentVoter removes the voter that had this node's id, unless it still runs. Two nodes with one id would
+// otherwise take the vote from each other.
+func (c *controllerRole) removeSilentVoter(ctx context.Context, old quorum.Voter) error {
+	w, err := askWelcome(ctx, c.voteChannel, old.NodeID)
+	if err != nil {
+		return err
+	}
+	if !w.Active || w.VoterAlive {
+		return kerrors.New(kerrors.DuplicateVoter, "another voter with the id %d may be alive", old.NodeID)
+	}
+	return c.removeVoter(ctx, c.voteChannel, old.DirectoryID)
+}
+
+// errorIn returns the error of a response, or nil.
+func errorIn(code int16, message *string) error {
+	switch {
+	case code == 0:
+		return nil
+	case message == nil:
+		return kerrors.Code(code)
+	}
+	return kerrors.New(kerrors.Code(code), "%s", *message)
+}

@@ -1,0 +1,186 @@
+package journal
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"syscall"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+)
+
+// ErrNoRoom means that the file has reached its limit, or that disk space or descriptors have
+// run out. What the file held is safe, and the caller may try again. Any other error of a File is
+// final, as a failed fsync always is.
+var ErrNoRoom = errors.New("no room in the journal")
+
+const (
+	// growBytes is the step in which a file is filled with zeros ahead of the rounds.
+	growBytes = 256 << 10
+	// blockBytes is the unit of all writes, so that they can bypass the page cache.
+	blockBytes = 4096
+	// maxFileBytes bounds what a start reads. It is half the largest log.journal.bytes.
+	maxFileBytes = 512 << 20
+)
+
+// File is one journal file. The first Append creates it. Make one call at a time.
+type File struct {
+	fs       vfs.FS
+	path     string
+	maxBytes int64
+
+	f     vfs.File
+	named bool // the name is durable
+	stamp [stampBytes]byte
+	end   int64 // where the next round goes; 0 until the stamp is durable
+	size  int64
+
+	direct bool   // writes bypass the page cache
+	buf    []byte // for the next write; aligned to blockBytes
+	// first is what the first block contains, and last what the block of end contains before end.
+	first [blockBytes]byte
+	last  []byte
+}
+
+// NewFile returns a File that grows to maxBytes at most.
+func NewFile(fs vfs.FS, path string, maxBytes int64) *File {
+	return &File{fs: fs, path: path, maxBytes: min(maxBytes, maxFileBytes)}
+}
+
+// FillsUp reports whether it is time to empty the file.
+func (f *File) FillsUp() bool { return f.end > f.maxBytes/4*3 }
+
+// Append makes r durable. r must not be empty.
+func (f *File) Append(r *Round) error {
+	if err := f.prepare(); err != nil {
+		return err
+	}
+	b, end := r.frame, f.end+int64(len(r.frame))
+	if end > f.maxBytes {
+		return ErrNoRoom
+	}
+	seal(b, f.stamp[:])
+	upTo := end
+	if end > f.size {
+		upTo += growBytes
+	}
+	blocks := f.blocks(upTo - f.end + int64(len(f.last)))
+	used := copy(blocks, f.last)
+	used += copy(blocks[used:], b)
+	clear(blocks[used:])
+	if err := f.store(blocks, f.end-int64(len(f.last))); err != nil {
+		return err
+	}
+	f.end, f.last = end, append(f.last[:0], blocks[used-used%blockBytes:used]...)
+	return nil
+}
+
+// blocks returns memory for the whole blocks that have room for n bytes.
+func (f *File) blocks(n int64) []byte {
+	n = (n + blockBytes - 1) / blockBytes * blockBytes
+	if int64(len(f.buf)) < n {
+		f.buf = vfs.Aligned(int(n+n/4), blockBytes)
+	}
+	return f.buf[:n]
+}
+
+func (f *File) prepare() error {
+	if f.f == nil {
+		created, err := f.fs.Create(f.path)
+		if err != nil {
+			return noRoomIfShort(err)
+		}
+		f.f = created
+		f.direct = f.maxBytes%blockBytes == 0 && vfs.SetDirect(created, true) == nil
+	}
+	if !f.named {
+		if err := f.fs.SyncDir(filepath.Dir(f.path)); vfs.IsNotOpened(err) {
+			return noRoomIfShort(err)
+		} else if err != nil {
+			return err
+		}
+		f.named = true
+	}
+	if f.end == 0 {
+		return f.Reset()
+	}
+	return nil
+}
+
+// Reset drops all rounds for good. The first frame lies within one sector, so a power cut
+// leaves the old stamp or the new one. The rest of the block is written as it was, or the old
+// rounds would look damaged.
+func (f *File) Reset() error {
+	if f.f == nil {
+		return nil
+	}
+	f.end = 0
+	rand.Read(f.stamp[:]) // never fails (crypto/rand)
+	first := append(make([]byte, frameHeader), signature...)
+	seal(first, f.stamp[:])
+	block := f.blocks(blockBytes)
+	copy(block, f.first[:])
+	copy(block, first)
+	if err := f.store(block, 0); err != nil {
+		return err
+	}
+	f.end, f.last = int64(len(first)), append(f.last[:0], first...)
+	return nil
+}
+
+// store makes whole blocks durable. It leaves out what lies beyond the limit of the file.
+func (f *File) store(b []byte, pos int64) error {
+	b = b[:min(int64(len(b)), f.maxBytes-pos)]
+	_, err := f.f.WriteAt(b, pos)
+	if f.direct && errors.Is(err, syscall.EINVAL) && vfs.SetDirect(f.f, false) == nil { // the disk has larger blocks
+		f.direct = false
+		_, err = f.f.WriteAt(b, pos)
+	}
+	if err != nil {
+		return noRoomIfShort(err)
+	}
+	if pos == 0 {
+		copy(f.first[:], b)
+	}
+	f.size = max(f.size, pos+int64(len(b)))
+	return f.f.Sync()
+}
+
+func noRoomIfShort(err error) error {
+	if vfs.IsShortage(err) {
+		return fmt.Errorf("%w: %w", ErrNoRoom, err)
+	}
+	return err
+}
+
+// Close closes the file and keeps it.
+func (f *File) Close() {
+	if f.f != nil {
+		_ = f.f.Close() // all that counts is fsynced
+	}
+}
+
+// Read returns the entries of the file at path, oldest first. With ErrDamaged it returns
+// those before the damage.
+func Read(fs vfs.FS, path string) ([]Entry, error) {
+	f, err := fs.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	b := make([]byte, min(size, maxFileBytes))
+	if _, err := io.ReadFull(io.NewSectionReader(f, 0, size), b); err != nil {
+		return nil, err
+	}
+	entries, err := parse(b)
+	if err != nil {
+		err = fmt.Errorf("read %s: %w", path, err)
+	}
+	return entries, err
+}

@@ -1,0 +1,342 @@
+package log
+
+import (
+	"errors"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// dataDir is a data directory as the manager sees it: its flusher, its checkpoints,
+// and the files that wait for their removal.
+type dataDir struct {
+	m       *Manager
+	dir     *logdir.Dir
+	loop    *flusher.Loop
+	journal *journaler
+	trickle trickle
+	logger  *slog.Logger
+
+	logs map[types.TopicPartition]*Log // also those of futures; guarded by Manager.mu
+
+	// err is offlineErr. A test replaces it to do something just after it was called.
+	err    func() error
+	failed atomic.Pointer[error]
+
+	scannedBytes  atomic.Int64 // read by recovery at start
+	restoredBytes atomic.Int64 // taken from the journal at start
+	asideBatches  atomic.Int64 // taken out of the logs at start
+	stalePoints   atomic.Bool  // a log ended below its recovery point at start
+	lost          lossRecord   // see Manager.LostRecords
+	futures       []source     // found at start; see settleFutures
+	bytes         atomic.Int64 // appended since the last checkpoint
+	shortMs       atomic.Int64 // time of the last message about a shortage; see short
+
+	mu       sync.Mutex
+	dirty    []*Log    // appended to since the last checkpoint
+	dueMs    int64     // when the next checkpoint is due, or none
+	removals []removal // the first that is due comes first
+	// changed holds the partitions whose rows in the checkpoint files may be out of date; see offsetFiles.
+	changed map[types.TopicPartition]bool
+	// stale holds partitions that have no log here but are still in the checkpoint files.
+	// A new partition of the same name must wait until they are rewritten. Otherwise,
+	// after a kill, it would get the recovery point and the log start of the old one.
+	stale map[types.TopicPartition]bool
+
+	names groupSync // fsyncs the names of the partition directories
+	// made numbers the partition directories in the order of their creation since the start.
+	// The names of directories 1 to named are fsynced.
+	made, named atomic.Int64
+
+	cuts groupSync // writes the checkpoint that truncations wait for
+
+	checkpointMu sync.Mutex  // lets one goroutine at a time write the checkpoint files
+	offsetFiles  offsetFiles // guarded by checkpointMu
+}
+
+// removal is a file or directory to remove once dueMs has passed.
+type removal struct {
+	dueMs  int64
+	remove func() error
+}
+
+func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
+	d := &dataDir{
+		m: m, dir: dir, logger: m.o.Logger.With(slog.String("dir", dir.Path)),
+		dueMs: none, stale: map[types.TopicPartition]bool{}, changed: map[types.TopicPartition]bool{},
+		logs: map[types.TopicPartition]*Log{}, offsetFiles: offsetFiles{cleaned: checkpoint.TableOf(nil)},
+	}
+	d.err = d.offlineErr
+	o := m.o.Flusher
+	o.OnOffline = d.offline
+	d.trickle.logs.kind = forTrickle
+	d.loop = flusher.New(o)
+	d.journal = newJournaler(d)
+	return d
+}
+
+// offlineErr returns an error once the data directory is offline.
+func (d *dataDir) offlineErr() error {
+	if reason := d.failed.Load(); reason != nil {
+		return kerrors.Wrap(kerrors.KafkaStorageError, *reason, "log directory %s is offline", d.dir.Path)
+	}
+	return d.dir.Err()
+}
+
+// offline takes the data directory offline. From now on, calls to its logs fail. Its logs
+// leave the manager's table only after that, so nobody takes them for missing and creates
+// them in another directory. Another goroutine closes the logs, because the caller may
+// hold a log's lock.
+func (d *dataDir) offline(reason error) {
+	if !d.failed.CompareAndSwap(nil, &reason) {
+		return
+	}
+	d.logger.Error("log directory goes offline", "error", reason)
+	d.dir.Offline(reason)
+	d.m.background.Go(func() {
+		for _, l := range d.m.detach(d) {
+			l.abandon()
+		}
+		d.m.o.OnDirOffline(d.dir, reason)
+	})
+}
+
+// strict reports whether an append must be fsynced before it is acknowledged. That is
+// always so for internal topics.
+func strict(l *Log, cfg *config.TopicConfig) bool {
+	return cfg.Durability == config.Strict || types.IsInternalTopic(l.tp.Topic)
+}
+
+// appended requests the fsync that the topic's durability calls for, and schedules the
+// next checkpoint. A transaction marker is always fsynced at once, because its coordinator waits.
+func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
+	cfg := l.cfg.Load()
+	switch {
+	case strict(l, cfg), marker, end-l.durable.Load() >= cfg.FlushMessages:
+		d.journal.request(l)
+	case cfg.Durability == config.Replicated, cfg.FlushMs < int64(time.Hour/time.Millisecond):
+		d.loop.Defer(l, time.Duration(min(cfg.FlushMs, 1000))*time.Millisecond, int64(sizeBytes))
+	}
+	if l.segs.Active().WaitingBytes() >= trickleBytes && strict(l, cfg) {
+		d.trickle.add(l)
+	}
+	if !l.dirty.Load() && !l.dirty.Swap(true) {
+		d.mu.Lock()
+		d.dirty = append(d.dirty, l)
+		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
+		d.mu.Unlock()
+	}
+	if d.bytes.Add(int64(sizeBytes)) >= d.m.o.CheckpointBytes {
+		d.bytes.Store(0)
+		d.mu.Lock()
+		d.due(d.m.o.Uptime())
+		d.mu.Unlock()
+	}
+}
+
+// syncNames fsyncs the names of the partition directories. Callers share an fsync.
+func (d *dataDir) syncNames() error {
+	return d.names.do(func() error {
+		made := d.made.Load()
+		if err := d.m.o.FS.SyncDir(d.dir.Path); err != nil {
+			return err
+		}
+		d.named.Store(made) // only one fsync runs at a time, so this never goes back
+		return nil
+	})
+}
+
+// syncNamesTo is like syncNames, but does nothing if the names of directories 1 to made
+// are fsynced already.
+func (d *dataDir) syncNamesTo(made int64) error {
+	if d.named.Load() >= made {
+		return nil
+	}
+	return d.syncNames()
+}
+
+// due brings the next checkpoint forward to atMs. The caller holds d.mu.
+func (d *dataDir) due(atMs int64) {
+	if d.dueMs == none || atMs < d.dueMs {
+		d.dueMs = atMs
+		d.m.wake()
+	}
+}
+
+// startDelayMs is how long a raised log start may wait for its checkpoint, so that many
+// can share one.
+const startDelayMs = 200
+
+// checkpointNow writes the checkpoint files. If the disk fails, it takes the data
+// directory offline.
+func (d *dataDir) checkpointNow() error {
+	return d.storage(d.checkpoint(), "checkpoints of "+d.dir.Path)
+}
+
+// checkpointWithin makes sure that a checkpoint begins after delayMs at the latest.
+func (d *dataDir) checkpointWithin(delayMs int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.due(d.m.o.Uptime() + delayMs)
+}
+
+// later calls remove after delayMs.
+func (d *dataDir) later(delayMs int64, remove func() error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	dueMs := d.m.o.Uptime() + delayMs
+	d.removals = slices.Insert(d.removals, d.removalsBy(dueMs), removal{dueMs, remove})
+	d.m.wake()
+}
+
+// checkpoint empties the journal, and writes the recovery points, the log starts and the
+// cleaner's offsets.
+func (d *dataDir) checkpoint() error {
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
+	if err := d.err(); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	logs, stale := d.dirty, maps.Clone(d.stale)
+	d.dirty, d.dueMs = nil, none
+	for _, l := range logs {
+		d.changed[l.tp] = true
+	}
+	d.mu.Unlock()
+	d.bytes.Store(0)
+	for _, l := range logs {
+		l.dirty.Store(false)
+		l.prepareCheckpoint()
+	}
+	err := d.journal.empty()
+	if err == nil {
+		err = d.writeCheckpoints()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err == nil {
+		// None of these partitions was created again meanwhile, because forget waits for
+		// this checkpoint.
+		maps.DeleteFunc(d.stale, func(tp types.TopicPartition, _ bool) bool { return stale[tp] })
+		if len(d.stale) == 0 {
+			d.stale = map[types.TopicPartition]bool{} // a map that was large stays slow to copy
+		}
+	}
+	d.redirty(logs, err != nil)
+	return err
+}
+
+// redirty puts logs back on the dirty list if the checkpoint does not cover all their
+// records yet, or all of them if all is set. It also requests their fsync: with relaxed
+// durability nothing else does. The caller holds d.mu.
+func (d *dataDir) redirty(logs []*Log, all bool) {
+	for _, l := range logs {
+		behind := l.synced.Load() < l.end.Load()
+		if l.gone.Load() || !all && !behind {
+			continue
+		}
+		if !l.dirty.Load() && !l.dirty.Swap(true) {
+			d.dirty = append(d.dirty, l)
+		}
+		if l.durable.Load() < l.end.Load() || l.tailBytes() > 0 {
+			d.loop.Background(l, l.tailBytes())
+		}
+	}
+	if len(d.dirty) > 0 {
+		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
+	}
+}
+
+// tick does the work that is due. It returns the uptime at which the next work is due, or
+// none.
+func (d *dataDir) tick(uptimeMs int64) int64 {
+	d.mu.Lock()
+	due := d.dueMs != none && d.dueMs <= uptimeMs
+	n := min(d.removalsBy(uptimeMs), removalsAtOnce)
+	ready := slices.Clone(d.removals[:n])
+	clear(d.removals[:n])
+	d.removals = d.removals[n:]
+	d.mu.Unlock()
+	if d.err() != nil {
+		return none
+	}
+	if due {
+		d.retryCheckpoint(d.checkpointNow())
+	}
+	for _, r := range ready {
+		if err := r.remove(); err != nil {
+			d.logger.Warn("a deleted file was not removed", "error", err)
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.removals) > 0 && (d.dueMs == none || d.removals[0].dueMs < d.dueMs) {
+		return d.removals[0].dueMs
+	}
+	return d.dueMs
+}
+
+// retryCheckpoint schedules another checkpoint after one that failed for a shortage.
+// After any other error the data directory is offline.
+func (d *dataDir) retryCheckpoint(err error) {
+	if err != nil {
+		d.checkpointWithin(d.m.o.CheckpointMs)
+	}
+}
+
+// removalsAtOnce is how many removals a checkpoint may have to wait for. A deleted topic can bring thousands.
+const removalsAtOnce = 256
+
+// removalsBy returns how many removals are due at uptimeMs. The caller holds d.mu.
+func (d *dataDir) removalsBy(uptimeMs int64) int {
+	return sort.Search(len(d.removals), func(i int) bool { return d.removals[i].dueMs > uptimeMs })
+}
+
+// removeTree schedules the removal of a deleted partition's directory.
+func (d *dataDir) removeTree(tp types.TopicPartition, path string) {
+	d.later(d.m.defaults.Load().FileDeleteDelayMs, func() error {
+		// A start takes a recovery point without any directory for a loss. If the checkpoint
+		// fails, go on all the same: a full disk needs the space.
+		d.retryCheckpoint(d.storage(d.forget(tp), "checkpoints of "+d.dir.Path))
+		if err := d.m.o.FS.RemoveAll(path); err != nil {
+			return err
+		}
+		d.logger.Info("removed a deleted partition", "directory", filepath.Base(path))
+		return nil
+	})
+}
+
+// offsets reads a checkpoint file. It returns nil for a corrupt one, as if there were
+// none.
+func (d *dataDir) offsets(name string) (map[types.TopicPartition]int64, error) {
+	m, err := checkpoint.ReadOffsets(d.m.o.FS, d.dir.Join(name))
+	if errors.Is(err, checkpoint.ErrCorrupt) {
+		d.logger.Warn("a checkpoint does not parse; its offsets are taken from the logs", "error", err)
+		return nil, nil
+	}
+	return m, err
+}
+
+// lowerRecoveryPoint is the last step of Log.cut. The caller holds l.cutMu.
+func (d *dataDir) lowerRecoveryPoint(l *Log) error {
+	if !l.pointAhead.Load() {
+		return nil
+	}
+	d.noteChanged(l.tp)
+	err := d.cuts.do(d.checkpointNow)
+	l.pointAhead.Store(err != nil)
+	return err
+}

@@ -1,0 +1,106 @@
+package log
+
+import (
+	"path/filepath"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// source is what the manager knows about a log before it is loaded.
+type source struct {
+	tp      types.TopicPartition
+	topicID types.UUID
+	path    string
+	cfg     config.TopicConfig
+	// clean is set if the last process closed the log properly.
+	clean bool
+	// isNew is set if the directory was just created.
+	isNew bool
+	// recoveryPoint, logStart and cleaned are the checkpoints' offsets, 0 when absent.
+	recoveryPoint, logStart, cleaned int64
+	// holesFrom is the offset from which on a hole between two segments means lost
+	// records.
+	holesFrom int64
+	journaled []journal.Entry
+}
+
+// tails returns what the journal has for this log, and not for another topic of the same name.
+func (s *source) tails() (tails []segment.Tail) {
+	for _, e := range s.journaled {
+		if e.TopicID == s.topicID || e.TopicID.IsZero() || s.topicID.IsZero() {
+			tails = append(tails, e.Tail)
+		}
+	}
+	return tails
+}
+
+// open loads a log (LogLoader.load). The partition directory exists, but may be empty.
+// Call settle before anyone sees the log: it fsyncs what was recovered.
+func open(home *dataDir, src source) (*Log, error) {
+	l := &Log{tp: src.tp, home: home, dir: segment.NewDirectory(src.path)}
+	l.cfg.Store(home.m.share(src.cfg))
+	l.topicID.Store(new(src.topicID)) // a copy, or the log would keep all of src, with its part of the journal
+	// After a kill, the topic id may not be on disk. If anything above the log start is
+	// durable, the fsync that made it so included the id.
+	l.newID = !src.clean && !src.topicID.IsZero() && src.recoveryPoint <= src.logStart
+	fs, nowMs := home.m.o.FS, home.m.o.Now()
+	var err error
+	if l.epochs, err = openEpochs(fs, filepath.Join(src.path, checkpoint.LeaderEpochFile), home.logger); err != nil {
+		return nil, err
+	}
+	var opened segments.Opened
+	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
+	l.segs, opened, err = segments.Open(options, segments.Start{
+		Offset: src.logStart, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
+		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew,
+	})
+	if err != nil {
+		return nil, err
+	}
+	home.scannedBytes.Add(opened.ScannedBytes)
+	home.restoredBytes.Add(opened.RestoredBytes)
+	home.noteAside(opened.Aside)
+	if opened.Gap {
+		home.noteLoss(src.tp)
+	}
+	if opened.Lost {
+		l.epochs.Clear()
+	}
+	start := max(src.logStart, l.segs.View()[0].BaseOffset())
+	if err := l.epochs.settle(l.segs, start, opened.End); err != nil {
+		return nil, err
+	}
+	l.producers, err = openProducers(fs, l.segs, opened.Names, src.tp, home.m.cfg.Load().ProducerIDExpirationMs, home.logger)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.producers.reload(start, opened.End, nowMs); err != nil {
+		return nil, err
+	}
+	l.cleaned.Store(src.cleaned)
+	l.start.Store(start)
+	l.savedStart.Store(src.logStart)
+	l.end.Store(opened.End)
+	l.durable.Store(opened.End)
+	l.synced.Store(opened.End)
+	l.hw.Store(start)
+	l.updateUnstable()
+	return l, nil
+}
+
+// settle fsyncs what open recovered, names included.
+func (l *Log) settle() error {
+	if l.newID && l.segs.Unsettled() {
+		if err := logdir.SyncPartitionMetadata(l.home.m.o.FS, l.dir.Path()); err != nil {
+			return err
+		}
+		l.newID = false
+	}
+	return l.segs.Settle()
+}

@@ -1,0 +1,758 @@
+package log
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/cleaner"
+	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// Manager owns the logs in all data directories (LogManager.scala).
+type Manager struct {
+	o     ManagerOptions
+	cache *filecache.Cache
+	dirs  []*dataDir
+
+	mu   sync.RWMutex
+	logs map[types.TopicPartition]*Log
+	// held counts the logs of each data directory, with those that are being created.
+	held     map[*dataDir]int
+	strays   []string
+	stranded []strandedFuture
+
+	retains atomic.Bool // set by StartRetention
+	// Settings that can change at run time: producer.id.expiration.ms, and
+	// log.segment.delete.delay.ms for deleted partitions.
+	cfg      atomic.Pointer[config.LogConfig]
+	defaults atomic.Pointer[config.TopicConfig]
+	shared   atomic.Pointer[config.TopicConfig] // see share
+
+	cleaner *cleaner.Cleaner
+
+	striped    [32]sync.Mutex // serialise creating and deleting a partition; see lock
+	kick       chan struct{}
+	stop       chan struct{}
+	stopped    sync.Once
+	runner     sync.WaitGroup // the background loop
+	background sync.WaitGroup // goroutines that take data directories offline
+}
+
+// OpenManager loads the logs of all data directories in parallel, recovers those that
+// need it, and starts the background work: retention, checkpoints, removals. A data
+// directory that fails goes offline, and the others go on. OpenManager fails if all of
+// them did, or if two have a log of the same partition (errTwoLogs).
+func OpenManager(o ManagerOptions) (*Manager, error) {
+	o = o.withDefaults()
+	m := &Manager{
+		o: o, cache: filecache.New(o.FS, o.MaxOpenFiles),
+		logs: map[types.TopicPartition]*Log{}, held: map[*dataDir]int{},
+		kick: make(chan struct{}, 1), stop: make(chan struct{}),
+	}
+	m.cleaner = cleaner.New(cleaner.Options{Logs: m.compactedLogs, Now: o.Now, Logger: o.Logger})
+	m.Reconfigure(o.Config, o.Cleaner, o.Defaults)
+	for _, d := range o.Dirs {
+		m.dirs = append(m.dirs, newDataDir(m, d))
+	}
+	if err := m.loadAll(); err != nil {
+		_, closeErr := m.Close(false)
+		return nil, errors.Join(err, closeErr)
+	}
+	m.runner.Go(m.run)
+	return m, nil
+}
+
+// Get returns the log of a partition.
+func (m *Manager) Get(tp types.TopicPartition) (*Log, bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	l, ok := m.logs[tp]
+	return l, ok
+}
+
+// All returns every log.
+func (m *Manager) All() []*Log {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	out := make([]*Log, 0, len(m.logs))
+	for _, l := range m.logs {
+		out = append(out, l)
+	}
+	return out
+}
+
+// Strays returns the paths of partition directories that are not in service: those marked
+// as stray.
+func (m *Manager) Strays() []string {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Clone(m.strays)
+}
+
+// OpenFiles returns how many files the logs have open.
+func (m *Manager) OpenFiles() int { return m.cache.Open() }
+
+func (m *Manager) logsOf(d *dataDir) []*Log {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Collect(maps.Values(d.logs))
+}
+
+// detach removes all logs of a data directory from the table and returns them.
+func (m *Manager) detach(d *dataDir) []*Log {
+	logs := m.logsOf(d)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, l := range logs {
+		m.leave(l)
+	}
+	return logs
+}
+
+// enter gives a log to its data directory. The caller holds m.mu.
+func (m *Manager) enter(l *Log) {
+	l.home.logs[l.tp] = l
+	m.held[l.home]++
+	l.home.noteChanged(l.tp)
+}
+
+// leave removes a log from its data directory and from the table. The caller holds m.mu.
+func (m *Manager) leave(l *Log) {
+	if m.logs[l.tp] == l {
+		delete(m.logs, l.tp)
+	}
+	if d := l.home; d.logs[l.tp] == l {
+		delete(d.logs, l.tp)
+		m.held[d]--
+		d.noteChanged(l.tp)
+	}
+}
+
+func (m *Manager) attach(l *Log) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, ok := m.logs[l.tp]; ok {
+		return false
+	}
+	m.logs[l.tp] = l
+	m.enter(l)
+	return true
+}
+
+// Create creates the log of a partition in the data directory with the fewest logs. If
+// the log exists, Create returns that one, or INCONSISTENT_TOPIC_ID if the topic ids
+// differ.
+//
+// Create does not wait for the disk. The topic id and the names are fsynced before the
+// first record counts as durable. If a power cut comes earlier, no durable record is
+// lost, and the next Create creates the log again. SyncNames makes the directory itself
+// durable.
+func (m *Manager) Create(tp types.TopicPartition, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
+	return m.CreateIn(types.UnassignedDir, tp, topicID, cfg)
+}
+
+// lock serialises creating and deleting the log of one partition. Different partitions
+// can go on in parallel, which matters because each waits for the disk.
+func (m *Manager) lock(tp types.TopicPartition) (unlock func()) {
+	h := uint32(tp.Partition)
+	for i := range len(tp.Topic) {
+		h = h*31 + uint32(tp.Topic[i])
+	}
+	mu := &m.striped[h%uint32(len(m.striped))]
+	mu.Lock()
+	return mu.Unlock
+}
+
+// CreateIn is like Create, in the data directory with the given id. With UnassignedDir,
+// LostDir or ZeroUUID the manager chooses.
+func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
+	defer m.lock(tp)()
+	if l, ok := m.Get(tp); ok {
+		if err := l.home.identify(l, topicID); err != nil {
+			return nil, err
+		}
+		l.Reconfigure(cfg)
+		return l, nil
+	}
+	d, err := m.choose(dirID)
+	if err != nil {
+		return nil, err
+	}
+	defer m.created(d)
+	if err := d.forget(tp); err != nil {
+		return nil, d.storage(err, "checkpoints of "+d.dir.Path)
+	}
+	l, err := d.create(tp, tp.String(), topicID, cfg)
+	if err != nil {
+		return nil, d.storage(err, "create the log of "+tp.String())
+	}
+	m.attach(l)
+	if !types.IsInternalTopic(tp.Topic) { // the first group or transaction would fill the screen with its 50 logs
+		d.logger.Info("created a log", "partition", tp.String(), "topicID", topicID.String())
+	}
+	return l, nil
+}
+
+// forget makes sure that the checkpoint files do not contain a deleted partition of the
+// same name. If they do, it writes them again.
+func (d *dataDir) forget(tp types.TopicPartition) error {
+	d.mu.Lock()
+	stale := d.stale[tp]
+	d.mu.Unlock()
+	if !stale {
+		return nil
+	}
+	return d.checkpoint()
+}
+
+// create makes an empty log in the partition directory with the given name.
+func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
+	path := d.dir.Join(name)
+	if err := d.setAsideLeftover(tp, d.dir.Join(tp.String())); err != nil {
+		return nil, err
+	}
+	if err := d.m.o.FS.MkdirAll(path); err != nil {
+		return nil, err
+	}
+	made := d.made.Add(1)
+	l, err := open(d, source{tp: tp, path: path, cfg: cfg, clean: true, isNew: true})
+	if err != nil {
+		return nil, err
+	}
+	l.made = made
+	// Do not wait for the disk here. The first Sync makes the names and the topic id
+	// durable (newNames, newID). The id is written before any record, so after a kill no
+	// log has records without an id.
+	if err = d.identify(l, topicID); err != nil {
+		l.abandon()
+		return nil, err
+	}
+	return l, nil
+}
+
+// setAsideLeftover makes room for the directory of a new partition. If the disk was full
+// when a topic was deleted, its directory could not be renamed and is still there. Its
+// records must not become those of a new topic with the same name.
+func (d *dataDir) setAsideLeftover(tp types.TopicPartition, path string) error {
+	if _, err := d.m.o.FS.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	to := d.dir.Join(retiredName(tp, deleteSuffix))
+	if err := d.m.o.FS.Rename(path, to); err != nil {
+		return err
+	}
+	d.removeTree(tp, to)
+	return nil
+}
+
+// identify gives a log its topic id. It fails if the log has a different one.
+func (d *dataDir) identify(l *Log, id types.UUID) error {
+	have := l.TopicID()
+	switch {
+	case id.IsZero() || id == have:
+		return nil
+	case !have.IsZero():
+		return kerrors.New(kerrors.InconsistentTopicID, "the log of %s has topic id %s, not %s", l.tp, have, id)
+	}
+	if err := logdir.WritePartitionMetadata(d.m.o.FS, l.dir.Path(), id); err != nil {
+		return l.storage(err, "topic id")
+	}
+	l.topicID.Store(&id)
+	l.mu.Lock()
+	l.newID = true
+	l.segs.NamesChanged()
+	l.mu.Unlock()
+	if l.end.Load() > l.start.Load() {
+		d.loop.Request(l) // there may be no append for a long time
+	}
+	return nil
+}
+
+// SyncNames fsyncs the names of new partition directories, with one fsync for each data
+// directory. Call it after creating many logs. If no file can be opened, the first Sync
+// of each log does it instead. After any other error the data directory goes offline.
+func (m *Manager) SyncNames() {
+	for _, d := range m.dirs {
+		if d.err() != nil {
+			continue
+		}
+		_ = d.synced(d.syncNamesTo(d.made.Load()), "names of new partitions in "+d.dir.Path)
+	}
+}
+
+// choose returns the data directory for a new log: the one with the given id, or else the
+// one with the fewest logs (LogManager.nextLogDirs). Logs that are still being created
+// count. The caller must call created afterwards.
+func (m *Manager) choose(dirID types.UUID) (*dataDir, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	named := !dirID.IsZero() && dirID != types.UnassignedDir && dirID != types.LostDir
+	var counts map[*dataDir]int
+	if !named && len(m.dirs) > 1 {
+		counts = maps.Clone(m.held)
+		for _, d := range m.dirs {
+			if m.isCordoned(d) {
+				counts[d] += 1 << 30 // the last resort
+			}
+		}
+	}
+	var best *dataDir
+	for _, d := range m.dirs {
+		if d.err() != nil || named && d.dir.ID != dirID {
+			continue
+		}
+		if best == nil || counts[d] < counts[best] {
+			best = d
+		}
+	}
+	if best == nil {
+		return nil, kerrors.New(kerrors.KafkaStorageError, "no log directory for a new log is online")
+	}
+	m.held[best]++
+	return best, nil
+}
+
+// isCordoned reports whether cordoned.log.dirs contains a data directory.
+func (m *Manager) isCordoned(d *dataDir) bool {
+	return slices.ContainsFunc(m.cfg.Load().CordonedDirs, func(path string) bool {
+		return path == "*" || filepath.Clean(path) == filepath.Clean(d.dir.Path)
+	})
+}
+
+// Cordoned returns the ids of the data directories that get no new replicas.
+func (m *Manager) Cordoned() []types.UUID {
+	var ids []types.UUID
+	for _, d := range m.dirs {
+		if m.isCordoned(d) {
+			ids = append(ids, d.dir.ID)
+		}
+	}
+	return ids
+}
+
+// created takes back the count of choose. The log is in the table now, or could not be
+// created.
+func (m *Manager) created(d *dataDir) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.held[d]--
+}
+
+// Reconfigure changes the settings that can change at run time. defaults apply to
+// partitions that are deleted from now on; each log has its own settings.
+func (m *Manager) Reconfigure(c config.LogConfig, cleaner config.CleanerConfig, defaults config.TopicConfig) {
+	m.cfg.Store(&c)
+	m.defaults.Store(&defaults)
+	m.cleaner.Configure(cleaner)
+}
+
+// share returns a copy of a topic's settings that must not be changed. Logs that get the same
+// settings one after the other, as the partitions of a topic do, get the same copy.
+func (m *Manager) share(cfg config.TopicConfig) *config.TopicConfig {
+	last := m.shared.Load()
+	if last == nil || *last != cfg {
+		last = new(cfg)
+		m.shared.Store(last)
+	}
+	return last
+}
+
+// Checkpoint writes the recovery points and log starts of all data directories now.
+func (m *Manager) Checkpoint() error {
+	var errs []error
+	for _, d := range m.dirs {
+		if d.err() == nil {
+			errs = append(errs, d.checkpointNow())
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// StartRetention allows deleting records by size and age, and compaction. Call it when
+// every log has the settings of its topic. Before the metadata is loaded, logs run with
+// the broker's defaults, and those would delete records that a topic keeps for ever.
+func (m *Manager) StartRetention() {
+	m.retains.Store(true)
+	m.cleaner.Wake()
+}
+
+// DeleteOldSegments applies retention to every log now, and returns how many segments it
+// deleted. Before StartRetention it does nothing.
+func (m *Manager) DeleteOldSegments() int { return m.deleteOldSegments(m.All()) }
+
+func (m *Manager) deleteOldSegments(logs []*Log) int {
+	if !m.retains.Load() {
+		return 0
+	}
+	n := 0
+	for _, l := range logs {
+		gone, err := l.DeleteOldSegments(m.o.Now())
+		if err != nil && l.usable() == nil { // the log was not deleted meanwhile
+			l.home.logger.Warn("retention failed", "partition", l.tp.String(), "error", err)
+		}
+		n += gone
+	}
+	return n
+}
+
+func (m *Manager) removeExpiredProducers() {
+	now := m.o.Now()
+	for _, l := range m.All() {
+		l.Producers().RemoveExpired(now)
+	}
+}
+
+func (m *Manager) wake() {
+	select {
+	case m.kick <- struct{}{}:
+	default:
+	}
+}
+
+// run is the background goroutine. It sleeps until some work is due. It uses Uptime and
+// not the wall clock. If somebody set that clock back, all work would be delayed.
+func (m *Manager) run() {
+	now := m.o.Uptime()
+	retention, expiry := now+m.o.Config.RetentionCheckIntervalMs, now+m.o.ProducerExpirationCheckMs
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-m.stop:
+			return
+		case <-m.kick:
+		case <-timer.C:
+		}
+		now = m.o.Uptime()
+		if now >= retention {
+			m.DeleteOldSegments()
+			retention = now + m.o.Config.RetentionCheckIntervalMs
+		}
+		if now >= expiry {
+			m.removeExpiredProducers()
+			expiry = now + m.o.ProducerExpirationCheckMs
+		}
+		next := min(retention, expiry)
+		for _, d := range m.dirs {
+			if at := d.tick(now); at != none {
+				next = min(next, at)
+			}
+		}
+		timer.Reset(time.Duration(max(1, next-m.o.Uptime())) * time.Millisecond)
+	}
+}
+
+// Close stops the background work, fsyncs and closes all logs, and writes the
+// checkpoints. It returns the data directories that may now be marked as cleanly closed
+// (logdir.Dir.CloseClean).
+//
+// Without clean, Close writes nothing and returns no directories. The files are then as
+// after a crash.
+func (m *Manager) Close(clean bool) ([]*logdir.Dir, error) {
+	m.stopped.Do(func() { close(m.stop) })
+	m.runner.Wait()
+	m.cleaner.Close()
+	var mu sync.Mutex
+	var done []*logdir.Dir
+	var errs []error
+	var wg sync.WaitGroup
+	for _, d := range m.dirs {
+		wg.Go(func() {
+			err := d.close(clean)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				errs = append(errs, fmt.Errorf("close %s: %w", d.dir.Path, err))
+			} else if clean {
+				done = append(done, d.dir)
+			}
+		})
+	}
+	wg.Wait()
+	m.background.Wait()
+	return done, errors.Join(errs...)
+}
+
+func (d *dataDir) close(clean bool) error {
+	d.journal.close()
+	logs := d.m.logsOf(d)
+	if !clean {
+		for _, l := range logs {
+			l.abandon()
+		}
+		_ = d.loop.Close() // the logs are closed, so their syncs do nothing
+		return nil
+	}
+	if err := d.loop.Close(); err != nil {
+		return errors.Join(err, d.closeLogs(logs))
+	}
+	if err := d.closeLogs(logs); err != nil {
+		return err
+	}
+	if err := d.err(); err != nil {
+		return err
+	}
+	if err := d.removeJournal(); err != nil {
+		return err
+	}
+	for _, l := range logs {
+		d.noteChanged(l.tp)
+	}
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
+	return d.writeCheckpoints()
+}
+
+// closeLogs closes many logs in parallel, because some have to wait for the fsync of
+// their names and topic ids.
+func (d *dataDir) closeLogs(logs []*Log) error {
+	return each(logs, syncsAtOnce, func(l *Log) error {
+		if err := l.close(); err != nil {
+			return fmt.Errorf("close the log of %s: %w", l.tp, err)
+		}
+		return nil
+	})
+}
+
+// maxErrors limits how many errors each returns. One cause, such as a limit of open files,
+// may hit every partition.
+const maxErrors = 3
+
+// each calls fn for every item on n goroutines and joins the first errors.
+func each[T any](items []T, n int, fn func(T) error) error {
+	var next atomic.Int64
+	var mu sync.Mutex
+	var errs []error
+	failed := 0
+	var wg sync.WaitGroup
+	for range min(n, len(items)) {
+		wg.Go(func() {
+			for i := int(next.Add(1)); i <= len(items); i = int(next.Add(1)) {
+				if err := fn(items[i-1]); err != nil {
+					mu.Lock()
+					if failed++; failed <= maxErrors {
+						errs = append(errs, err)
+					}
+					mu.Unlock()
+				}
+			}
+		})
+	}
+	wg.Wait()
+	if failed > maxErrors {
+		errs = append(errs, fmt.Errorf("and %d more errors", failed-maxErrors))
+	}
+	return errors.Join(errs...)
+}
+
+// loadAll loads all data directories in parallel.
+func (m *Manager) loadAll() error {
+	started := time.Now()
+	var wg sync.WaitGroup
+	errs := make([]error, len(m.dirs))
+	for i, d := range m.dirs {
+		wg.Go(func() { errs[i] = d.load() })
+	}
+	wg.Wait()
+	failed, scanned, restored := 0, int64(0), int64(0)
+	for i, err := range errs {
+		scanned += m.dirs[i].scannedBytes.Load()
+		restored += m.dirs[i].restoredBytes.Load()
+		if err != nil {
+			m.dirs[i].offline(err)
+			failed++
+		}
+	}
+	if err := errors.Join(errs...); failed > 0 && failed == len(m.dirs) || errors.Is(err, errTwoLogs) {
+		return fmt.Errorf("load logs: %w", err)
+	}
+	m.settleFutures()
+	m.o.Logger.Info("loaded the logs", "logs", len(m.logs), "recoveredBytes", scanned, "fromJournalBytes", restored, "tookMs", time.Since(started).Milliseconds())
+	return nil
+}
+
+// load reads the checkpoints and opens the log in every partition directory.
+func (d *dataDir) load() error {
+	points, err := d.offsets(checkpoint.RecoveryPointFile)
+	if err != nil {
+		return err
+	}
+	starts, err := d.offsets(checkpoint.LogStartFile)
+	if err != nil {
+		return err
+	}
+	cleaned, err := d.offsets(checkpoint.CleanerFile)
+	if err != nil {
+		return err
+	}
+	names, err := d.m.o.FS.List(d.dir.Path)
+	if err == nil {
+		err = d.readLoss(names)
+	}
+	if err != nil {
+		return err
+	}
+	journaled, err := d.readJournal()
+	if err != nil {
+		return err
+	}
+	d.markStale(points, starts, cleaned)
+	d.offsetFiles.cleaned = checkpoint.TableOf(cleaned)
+	for tp := range cleaned {
+		d.noteChanged(tp)
+	}
+	srcs := make([]source, 0, len(names))
+	for _, name := range names {
+		info, err := d.m.o.FS.Stat(d.dir.Join(name))
+		if err != nil {
+			return err
+		}
+		if info.IsDir() {
+			if src, ok := d.classify(name); ok {
+				src.recoveryPoint, src.logStart, src.cleaned = points[src.tp], starts[src.tp], cleaned[src.tp]
+				src.holesFrom, src.journaled = holesFrom(src.tp, points, cleaned), journaled[src.tp]
+				if strings.HasSuffix(name, futureSuffix) {
+					d.futures = append(d.futures, src)
+					continue
+				}
+				srcs = append(srcs, src)
+				delete(d.stale, src.tp)
+			}
+		}
+	}
+	if !d.dir.CleanStart {
+		// A process that was killed may not have fsynced the names of new partitions.
+		if err := d.syncNames(); err != nil {
+			return err
+		}
+	}
+	scans := make(chan struct{}, d.m.o.Config.RecoveryThreadsPerDataDir)
+	err = each(srcs, d.m.o.Config.RecoveryThreadsPerDataDir+syncsAtOnce, func(src source) error { return d.loadOne(src, scans) })
+	if err == nil {
+		d.noteMissingLogs(names, points)
+		err = d.saveLoss()
+	}
+	if err == nil {
+		err = d.removeJournal()
+	}
+	if err != nil {
+		return err
+	}
+	return d.renewPoints(points == nil)
+}
+
+// renewPoints writes the recovery points before anything is appended, in two cases. If the file was
+// missing, this start could not tell which holes are losses (holesFrom), and the next
+// one should. If a recovery point was above the end of its log, the next recovery would
+// trust new records below it that were never fsynced.
+func (d *dataDir) renewPoints(missing bool) error {
+	if !missing && !d.stalePoints.Load() {
+		return nil
+	}
+	d.retryCheckpoint(d.checkpointNow())
+	return d.err()
+}
+
+// holesFrom returns the offset from which on a hole between two segments means that
+// records were lost. Below the recovery point everything was fsynced. Below the cleaner's
+// offset, compaction may have removed whole segments, also in a data directory taken over
+// from Apache Kafka. If both files are missing, no hole counts as a loss.
+func holesFrom(tp types.TopicPartition, points, cleaned map[types.TopicPartition]int64) int64 {
+	if points == nil && cleaned == nil {
+		return math.MaxInt64
+	}
+	return max(points[tp], cleaned[tp])
+}
+
+// markStale marks every partition in the checkpoint files as stale. load then unmarks
+// those that have a log. The others were deleted by a process that was killed before its
+// next checkpoint.
+func (d *dataDir) markStale(files ...map[types.TopicPartition]int64) {
+	for _, file := range files {
+		for tp := range file {
+			d.stale[tp] = true
+		}
+	}
+}
+
+// syncsAtOnce is how many logs of a data directory are fsynced in parallel. A file system
+// with a journal can commit them together.
+const syncsAtOnce = 64
+
+// classify decides what to do with a directory in the data directory. It returns false if
+// there is no log to load.
+func (d *dataDir) classify(name string) (source, bool) {
+	tp, suffix, err := ParseDirectoryName(name)
+	path := d.dir.Join(name)
+	switch {
+	case err != nil:
+		d.logger.Warn("a directory is not a partition; left alone", "error", err)
+	case tp.Topic == types.ClusterMetadataTopic: // belongs to the quorum
+	case suffix == deleteSuffix:
+		d.removeTree(tp, path)
+	case suffix == straySuffix:
+		d.logger.Warn("a partition directory is out of service and takes space until it is removed by hand", "directory", path)
+		d.m.mu.Lock()
+		d.m.strays = append(d.m.strays, path)
+		d.m.mu.Unlock()
+	default:
+		return source{tp: tp, path: path, clean: d.dir.CleanStart}, true
+	}
+	return source{}, false
+}
+
+// loadOne opens one log. scans limits how many logs are read at the same time; fsyncs of
+// other logs go on meanwhile.
+func (d *dataDir) loadOne(src source, scans chan struct{}) error {
+	src.cfg = d.m.o.Defaults
+	id, _, err := logdir.ReadPartitionMetadata(d.m.o.FS, src.path)
+	if errors.Is(err, checkpoint.ErrCorrupt) {
+		d.logger.Warn("the topic id of a partition cannot be read", "partition", src.tp.String(), "error", err)
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
+	src.topicID = id
+	scans <- struct{}{}
+	l, err := open(d, src)
+	<-scans
+	if err == nil {
+		err = l.settle()
+		if l.end.Load() < src.recoveryPoint {
+			d.stalePoints.Store(true)
+			d.noteLoss(src.tp)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("load %s: %w", src.path, err)
+	}
+	if !d.m.attach(l) {
+		l.abandon()
+		if other, ok := d.m.Get(src.tp); ok && other.TopicID() == l.TopicID() {
+			return fmt.Errorf("%w: %s ends at offset %d, and %s ends at offset %d; move the one away whose disk was missing",
+				errTwoLogs, src.path, l.end.Load(), other.Dir().Join(src.tp.String()), other.end.Load())
+		}
+		return fmt.Errorf("%s is in two log directories; remove one of them (the one that failed last): %s", src.tp, src.path)
+	}
+	return nil
+}
+
+// errTwoLogs stops a start. Chance decides which log is loaded first, and the other may have records that it lacks.
+var errTwoLogs = errors.New("a partition is in two log directories")

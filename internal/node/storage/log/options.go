@@ -1,0 +1,108 @@
+package log
+
+import (
+	"cmp"
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
+	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+)
+
+// ManagerOptions configure a Manager. A zero value stands for the default, except in
+// Config, Defaults and Cleaner.
+type ManagerOptions struct {
+	FS   vfs.FS
+	Dirs []*logdir.Dir // open; the caller closes them after Manager.Close
+
+	Config config.LogConfig
+	// Defaults are the settings of the logs that are loaded at start, until Log.Reconfigure
+	// changes them. FileDeleteDelayMs also applies to deleted partitions.
+	Defaults config.TopicConfig
+
+	// MaxOpenFiles is how many files of idle segments may stay open; default 1024.
+	MaxOpenFiles int
+	// MaxJournaledLogs is how many logs of a data directory may use the journal between two
+	// checkpoints; default 1024. Each keeps a file open until then.
+	MaxJournaledLogs int
+	// HoldAfterBytes is how much a strict log must get between two fsyncs of its own before it
+	// holds appends in memory; default 4096.
+	HoldAfterBytes int64
+	// ProducerExpirationCheckMs is how often expired producers are removed; default 600000.
+	ProducerExpirationCheckMs int64
+	// A data directory writes its checkpoints after CheckpointBytes were appended to it
+	// (default 256 MiB), or CheckpointMs after the first append since the last checkpoint
+	// (default 5000). After a crash, recovery reads what was appended since the last one.
+	CheckpointBytes, CheckpointMs int64
+
+	// Cleaner configures the cleaner of compacted logs. Without threads it does not run by
+	// itself.
+	Cleaner config.CleanerConfig
+
+	// Flusher configures the flusher of each data directory. The manager sets
+	// OnOffline.
+	Flusher flusher.Options
+
+	// Admit returns an error that vfs.IsFull knows while the data directory at a path must take no
+	// records. It is called for every append.
+	Admit func(path string) error
+
+	// OnDurable is called after an fsync made more of l durable. DurableEndOffset tells
+	// how much; a truncation may have lowered it again. The call comes from the commit
+	// loop's goroutine, with no lock held. It also follows Log.SaveLogStartSoon.
+	OnDurable func(l *Log)
+	// OnDirOffline is called once for a data directory that failed, after its logs were
+	// closed.
+	OnDirOffline func(d *logdir.Dir, reason error)
+
+	// Now returns the wall clock in ms. It is compared with the times of records and
+	// files. Uptime returns the ms since some fixed moment and never goes back;
+	// background work is scheduled by it. Jitter returns a random number in [0, maxMs).
+	Now    func() int64
+	Uptime func() int64
+	Jitter func(maxMs int64) int64
+	Logger *slog.Logger
+}
+
+func (o ManagerOptions) withDefaults() ManagerOptions {
+	def := func(v *int64, d int64) {
+		if *v <= 0 {
+			*v = d
+		}
+	}
+	def(&o.ProducerExpirationCheckMs, 600_000)
+	def(&o.CheckpointBytes, 256<<20)
+	def(&o.CheckpointMs, 5000)
+	def(&o.HoldAfterBytes, 4096)
+	if o.MaxOpenFiles <= 0 {
+		o.MaxOpenFiles = filecache.DefaultMaxOpen
+	}
+	o.MaxJournaledLogs = cmp.Or(o.MaxJournaledLogs, filecache.DefaultMaxOpen)
+	if o.Admit == nil {
+		o.Admit = func(string) error { return nil }
+	}
+	if o.OnDurable == nil {
+		o.OnDurable = func(*Log) {}
+	}
+	if o.OnDirOffline == nil {
+		o.OnDirOffline = func(*logdir.Dir, error) {}
+	}
+	if o.Now == nil {
+		o.Now = func() int64 { return time.Now().UnixMilli() }
+	}
+	if o.Uptime == nil {
+		began := time.Now()
+		o.Uptime = func() int64 { return time.Since(began).Milliseconds() }
+	}
+	if o.Jitter == nil {
+		o.Jitter = rand.Int64N
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	return o
+}

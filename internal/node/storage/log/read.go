@@ -1,0 +1,96 @@
+package log
+
+import (
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// Read returns batches from a single segment, beginning with the one that holds
+// StartOffset. If StartOffset is below the log start or above the log end, Read returns
+// OFFSET_OUT_OF_RANGE. If it is at or above UpperBound, the result is empty.
+func (l *Log) Read(in ReadInput) (ReadResult, error) {
+	if err := l.usable(); err != nil {
+		return ReadResult{}, err
+	}
+	var r ReadResult
+	err := l.segs.Read(func(v segments.View) (err error) {
+		r, err = l.read(&in, v)
+		return err
+	})
+	return r, l.storage(err, "read the log")
+}
+
+func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
+	r := ReadResult{LogStartOffset: l.start.Load()}
+	if in.IncludeAborted {
+		r.Aborted = []wire.AbortedTransaction{}
+	}
+	end := l.end.Load()
+	if in.StartOffset < r.LogStartOffset || in.StartOffset > end {
+		return r, kerrors.New(kerrors.OffsetOutOfRange, "offset %d of %s is outside [%d, %d]", in.StartOffset, l.tp, r.LogStartOffset, end)
+	}
+	upper := min(in.UpperBound, end)
+	if in.StartOffset >= upper {
+		return r, nil
+	}
+	got, err := v.Read(&segments.Request{Offset: in.StartOffset, Upper: upper, MaxBytes: in.MaxBytes, MinOneBatch: in.MinOneBatch})
+	if err != nil {
+		return r, err
+	}
+	r.FirstBatchIncomplete = got.FirstIncomplete
+	if got.File == nil {
+		return r, nil
+	}
+	r.OlderSegment = got.More
+	r.Records = wire.Range{File: got.File, Pos: got.Pos, Len: got.Len}
+	r.SizeBytes = got.Len
+	if in.IncludeAborted {
+		found, err := v.AbortedIn(&got, in.StartOffset, upper, l.repairTxns)
+		if err != nil {
+			r.Release()
+			return r, err
+		}
+		for _, t := range found {
+			r.Aborted = append(r.Aborted, wire.AbortedTransaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
+		}
+	}
+	return r, nil
+}
+
+// repairTxns rebuilds the transaction index of a segment.
+func (l *Log) repairTxns(seg *segment.Segment, reason error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.rebuildTxns(seg, l.start.Load(), reason)
+}
+
+// OffsetForTimestamp returns the first record with timestamp ts or later. It returns
+// false if there is none below offset upper. It answers ListOffsets with a time (case
+// C049).
+func (l *Log) OffsetForTimestamp(ts, upper int64) (TimestampOffset, bool, error) {
+	f, ok, err := l.find("look up a time in the log", func(v segments.View) (segment.Found, bool, error) {
+		return v.FirstSince(ts, l.start.Load(), upper)
+	})
+	return f, ok && f.Offset < upper, err
+}
+
+// OffsetForMaxTimestamp returns the first record with the largest timestamp in the log.
+// It answers ListOffsets with timestamp -3 (case C051).
+func (l *Log) OffsetForMaxTimestamp() (TimestampOffset, bool, error) {
+	return l.find("look up the latest time in the log", segments.View.Latest)
+}
+
+func (l *Log) find(what string, search func(segments.View) (segment.Found, bool, error)) (TimestampOffset, bool, error) {
+	if err := l.usable(); err != nil {
+		return TimestampOffset{}, false, err
+	}
+	var f segment.Found
+	var ok bool
+	err := l.segs.Read(func(v segments.View) (err error) {
+		f, ok, err = search(v)
+		return err
+	})
+	return TimestampOffset(f), ok, l.storage(err, what)
+}

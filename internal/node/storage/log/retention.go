@@ -1,0 +1,225 @@
+package log
+
+import (
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// IncrementLogStartOffset raises the log start offset, for DeleteRecords. If offset is
+// above the high watermark, it returns OFFSET_OUT_OF_RANGE. If offset is below the
+// current log start, nothing changes. The new log start is in the checkpoint file within
+// a second; see SaveLogStart.
+func (l *Log) IncrementLogStartOffset(offset int64) error {
+	if err := l.usable(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	changed, err := l.raiseStart(offset)
+	l.mu.Unlock()
+	if err != nil || !changed {
+		return err
+	}
+	l.home.checkpointWithin(startDelayMs)
+	return nil
+}
+
+// raiseStart does the work of IncrementLogStartOffset, and reports whether the log start
+// changed. The caller holds l.mu.
+func (l *Log) raiseStart(offset int64) (bool, error) {
+	if hw := l.hw.Load(); offset > hw {
+		return false, kerrors.New(kerrors.OffsetOutOfRange, "cannot raise the log start of %s to %d, above the high watermark %d", l.tp, offset, hw)
+	}
+	if offset <= l.start.Load() {
+		return false, nil
+	}
+	l.start.Store(offset)
+	if l.durable.Load() < offset {
+		l.durable.Store(offset) // records below the log start need no fsync any more
+	}
+	l.epochs.TruncateFromStart(offset)
+	l.producers.OnLogStartOffset(offset)
+	l.updateUnstable()
+	l.home.noteChanged(l.tp)
+	return true, nil
+}
+
+// DeleteOldSegments deletes the segments that the topic's retention no longer keeps, and
+// returns how many. The rules apply in Kafka's order: segments below the log start, then
+// by size, then by time. A segment with records at or above the high watermark always
+// stays.
+//
+// # Deciding without the lock
+//
+// To find out how old a segment is, a rule may have to read its files. Appends would have
+// to wait if mu were held meanwhile. So deleteWhile works in three steps:
+//
+//  1. It copies the state of the log, with mu held (retained).
+//  2. It applies the rule to the segments in that copy, oldest first, without the lock.
+//     The result is a number n: the n oldest segments may go.
+//  3. It deletes them (deleteHead), but only if the copy still describes the log
+//     (confirm). If the log was truncated, if the topic got other settings, or if
+//     somebody else deleted segments, it deletes nothing. The next pass decides again.
+//
+// Appends do not matter, because they change only the active segment. That one may be
+// among the n, though. If it got records since step 1, it stays.
+func (l *Log) DeleteOldSegments(nowMs int64) (int, error) {
+	if err := l.usable(); err != nil {
+		return 0, err
+	}
+	n := 0
+	for _, r := range []rule{{"log start offset", belowStart}, {"retention.bytes", beyondSize}, {"retention.ms", expired}} {
+		gone, err := l.deleteWhile(r, nowMs)
+		n += gone
+		if err != nil {
+			return n, l.storage(err, "retention")
+		}
+	}
+	if n > 0 {
+		l.home.checkpointWithin(startDelayMs)
+	}
+	return n, nil
+}
+
+// retained is a copy of the state that a retention rule decides on. generation and cfg
+// show later whether the log was truncated or its settings were replaced.
+type retained struct {
+	segs       segments.View
+	start      int64
+	end        int64
+	generation uint64
+	cfg        *config.TopicConfig
+	nowMs      int64
+}
+
+// due reports whether seg, the oldest segment that is left, may be deleted. next is the
+// segment after it, or nil if seg is the active one.
+type due func(seg, next *segment.Segment) (bool, error)
+
+// rule is one reason to delete segments. begin returns its due function, and is called
+// when the earlier rules have deleted what they could.
+type rule struct {
+	reason string
+	begin  func(r *retained) due
+}
+
+func never(_, _ *segment.Segment) (bool, error) { return false, nil }
+
+func belowStart(r *retained) due {
+	return func(_, next *segment.Segment) (bool, error) {
+		return next != nil && next.BaseOffset() <= r.start, nil
+	}
+}
+
+func beyondSize(r *retained) due {
+	if !r.cfg.CleanupDelete || r.cfg.RetentionBytes < 0 {
+		return never
+	}
+	excess := r.segs.SizeBytes() - r.cfg.RetentionBytes
+	return func(seg, _ *segment.Segment) (bool, error) {
+		excess -= seg.Size()
+		return excess >= 0, nil
+	}
+}
+
+func expired(r *retained) due {
+	if !r.cfg.CleanupDelete || r.cfg.RetentionMs < 0 {
+		return never
+	}
+	return func(seg, _ *segment.Segment) (bool, error) {
+		ts, err := seg.LargestTimestamp()
+		return r.nowMs-ts > r.cfg.RetentionMs, err
+	}
+}
+
+// deleteWhile deletes segments, from the oldest on, as long as the rule says that they
+// are due. DeleteOldSegments explains why it decides without the lock.
+func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
+	l.mu.Lock()
+	r := &retained{segs: l.segs.View(), start: l.start.Load(), end: l.end.Load(), generation: l.segs.Generation(), cfg: l.cfg.Load(), nowMs: nowMs}
+	l.mu.Unlock()
+	segs, due := r.segs, rule.begin(r)
+	n := 0
+	for n < len(segs) {
+		var next *segment.Segment
+		upper := r.end
+		if n+1 < len(segs) {
+			next = segs[n+1]
+			upper = next.BaseOffset()
+		}
+		if l.hw.Load() < upper || next == nil && segs[n].Size() == 0 {
+			break
+		}
+		ok, err := due(segs[n], next)
+		if segments.Vanished(err) && l.segs.Changed(segs) {
+			return 0, nil // somebody else deleted the segment; the next pass decides again
+		}
+		if err != nil {
+			return 0, err
+		}
+		if !ok {
+			break
+		}
+		n++
+	}
+	deleted, err := l.deleteHead(r, n)
+	if deleted > 0 {
+		l.home.logger.Info("deleting segments", "partition", l.tp.String(), "reason", rule.reason,
+			"segments", deleted, "logStartOffset", l.start.Load())
+	}
+	return deleted, err
+}
+
+// deleteHead deletes the n oldest segments of r, as long as r describes the log.
+func (l *Log) deleteHead(r *retained, n int) (deleted int, err error) {
+	for ; deleted < n; deleted++ {
+		if ok, err := l.deleteOldest(r, deleted); !ok || err != nil {
+			return deleted, err
+		}
+	}
+	return deleted, nil
+}
+
+// deleteOldest deletes segment i of r, if that is the oldest one now.
+//
+// A power cut may undo any change of a name that was not fsynced. If it brought back one segment
+// and not the next, deleted keys could return, and recovery might end the log at that hole. If it
+// took away a new active segment, the offsets would begin again. So the names are fsynced first.
+func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
+	l.files.Lock() // the cleaner may be replacing segments
+	defer l.files.Unlock()
+	l.mu.Lock()
+	ok, err := l.confirm(r, i)
+	unsynced := l.segs.NamesUnsynced()
+	l.mu.Unlock()
+	if ok && err == nil && unsynced {
+		err = l.segs.SyncNames()
+	}
+	if !ok || err != nil {
+		return false, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, err := l.raiseStart(l.segs.View()[1].BaseOffset()); err != nil {
+		return false, err
+	}
+	gone, err := l.segs.DropOldest(1)
+	l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
+	return true, err
+}
+
+// confirm reports whether segment i of r is the oldest one and may still go. A log needs an
+// active segment, so confirm adds one if necessary. The caller holds l.files and l.mu.
+func (l *Log) confirm(r *retained, i int) (bool, error) {
+	now := l.segs.View()
+	switch {
+	case l.gone.Load() || l.cutting != nil || l.segs.Generation() != r.generation || l.cfg.Load() != r.cfg || now[0] != r.segs[i]:
+		return false, nil
+	case i+1 == len(r.segs) && (l.end.Load() != r.end || l.hw.Load() < r.end):
+		return false, nil // the active segment got records since
+	case len(now) == 1:
+		return true, l.roll(r.end)
+	}
+	return true, nil
+}

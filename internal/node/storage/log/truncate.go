@@ -1,0 +1,273 @@
+package log
+
+import (
+	"errors"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// TruncateTo removes all records at and above offset. A follower calls it when its log
+// differs from the leader's. If offset is at or above the log end, no record is removed.
+// Otherwise the log then ends with its last whole batch below offset, as it would after a
+// restart. The leader sends the rest again.
+//
+// If the data directory is still online after an error, space or descriptors were short. Then
+// either nothing has changed, or the log has its new end and the files are not there yet.
+// Appends finish that work first, and fail while it fails. Until then a crash may bring the
+// records back.
+func (l *Log) TruncateTo(offset int64) error {
+	if offset < 0 {
+		return kerrors.New(kerrors.InvalidRequest, "truncate %s to offset %d", l.tp, offset)
+	}
+	return l.cut(func() error {
+		if offset >= l.end.Load() {
+			return l.epochs.truncate(l.end.Load())
+		}
+		if hw := l.hw.Load(); offset < hw {
+			l.home.logger.Warn("truncating below the high watermark", "partition", l.tp.String(), "offset", offset, "highWatermark", hw)
+		}
+		if l.segs.View()[0].BaseOffset() > offset {
+			return l.beginRestart(unfinishedCut{end: offset})
+		}
+		end, err := l.segs.EndBelow(offset)
+		if err == nil {
+			l.beginCut(unfinishedCut{end: end})
+		}
+		return err
+	})
+}
+
+// TruncateFullyAndStartAt removes all records. The next one gets the given offset. Errors are
+// as for TruncateTo.
+//
+// On some file systems a new segment needs free space. If there is none, the old records go
+// first, and the log may stay empty at a lower offset.
+func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	restart := func(c unfinishedCut) error { return l.cut(func() error { return l.beginRestart(c) }) }
+	err := restart(unfinishedCut{end: offset})
+	if base := l.segs.Active().BaseOffset(); vfs.IsFull(err) && base < offset && l.SizeBytes() > 0 {
+		if err = restart(unfinishedCut{end: base, needsRoom: true}); err == nil || vfs.IsFull(err) {
+			err = restart(unfinishedCut{end: offset})
+		}
+	}
+	return err
+}
+
+// skipTo moves the log end up to base, where a new segment begins. A follower needs it if
+// compaction has left a gap that is wider than a segment. Recovery takes such a hole for a
+// loss unless the recovery point has passed it, so it is handled like a truncation.
+func (l *Log) skipTo(base int64) error {
+	return l.cut(func() error {
+		if err := l.roll(base); err != nil {
+			return err
+		}
+		l.end.Store(base)
+		l.beginCut(unfinishedCut{end: base})
+		return nil
+	})
+}
+
+// unfinishedCut is a truncation that the offsets in memory show already.
+type unfinishedCut struct {
+	end int64
+	// all is set if the records below end go too.
+	all bool
+	// needsRoom is set if the files must go at once, without file.delete.delay.ms.
+	needsRoom bool
+}
+
+// cut truncates the log and makes the result durable.
+//
+// A power cut must not bring the removed records back once new ones have taken their
+// offsets. So cut takes four steps, and nothing is appended before the last one is done:
+//
+//  1. begin decides, with mu held, and calls beginCut. That lowers the offsets, so that readers
+//     stop there before the bytes go.
+//  2. The later segments are renamed to .deleted, the segment that holds the offset is cut,
+//     and the producers are read again.
+//  3. fsync covers the partition directory and the cut segment. Without that, a power cut
+//     could undo the renames. An old segment that happens to begin where the new records
+//     end would then continue them, and the log would mix records of two leaders. If both
+//     have the same epoch, nothing would detect it. Then the epoch file is written.
+//  4. The checkpoint is written with the lower recovery point. Recovery trusts everything
+//     below the recovery point. With the old one it would also trust new records that
+//     were never fsynced. The checkpoint also drops the removed records from the journal.
+//     Logs that are truncated at the same time share one.
+//
+// cutMu is held throughout, so no other truncation comes in between. mu is free
+// during steps 3 and 4, because they wait for the disk.
+//
+// Replicas fill up together, so a full disk is common here. Steps 2 to 4 can be repeated, so a
+// shortage only delays them. After any other error, memory and disk may disagree. Then the data
+// directory goes offline, and the next start finds out what is there.
+func (l *Log) cut(begin func() error) error {
+	if err := l.usable(); err != nil {
+		return err
+	}
+	l.cutMu.Lock()
+	defer l.cutMu.Unlock()
+	err := l.cutFiles(nil) // what a shortage has left of an earlier one
+	if err == nil && begin != nil {
+		err = l.cutFiles(begin)
+	}
+	switch {
+	case err == nil:
+		return l.home.lowerRecoveryPoint(l)
+	case vfs.IsShortage(err):
+		l.retryCut()
+	case !l.gone.Load():
+		l.home.offline(err)
+	}
+	return l.storage(err, "truncate the log")
+}
+
+// appendable is like usable, and also finishes a truncation that a shortage has delayed.
+func (l *Log) appendable() error {
+	if !l.pointAhead.Load() {
+		return l.usable()
+	}
+	return l.cut(nil)
+}
+
+// retryCutMs is how long an unfinished truncation waits for its next try.
+const retryCutMs = 500
+
+// retryCut makes sure that a truncation is finished even if nobody appends. The caller holds
+// l.cutMu.
+func (l *Log) retryCut() {
+	if !l.pointAhead.Load() || l.retriesCut.Swap(true) {
+		return
+	}
+	l.home.later(retryCutMs, func() error {
+		l.retriesCut.Store(false)
+		_ = l.appendable() // another shortage leads here again, and other errors are logged
+		return nil
+	})
+}
+
+// cutFiles takes the first three steps of cut. Without begin, it starts at the second.
+func (l *Log) cutFiles(begin func() error) error {
+	if begin == nil && !l.pointAhead.Load() {
+		return nil
+	}
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
+	var upTo mark
+	busy := false
+	err := l.changeFiles(func() error {
+		if begin != nil {
+			if err := begin(); err != nil {
+				return err
+			}
+		}
+		if busy = l.cutting != nil; !busy {
+			return nil
+		}
+		err := l.cutSegments(l.cutting)
+		upTo = l.mark()
+		return err
+	})
+	if err != nil || !busy {
+		return err
+	}
+	if err := l.fsync(); err != nil {
+		return vfs.Final(err)
+	}
+	l.raiseDurable(upTo)
+	l.synced.Store(upTo.end)
+	return l.changeFiles(func() error {
+		l.cutting = nil
+		return l.epochs.catchUp()
+	})
+}
+
+// changeFiles calls change with l.files and l.mu held, unless the log is gone. Its directory
+// may belong to a new log by then.
+func (l *Log) changeFiles(change func() error) error {
+	l.files.Lock()
+	defer l.files.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.gone.Load() {
+		return nil
+	}
+	return change()
+}
+
+// beginCut lets the log end at c.end in memory. The caller holds l.files and l.mu.
+func (l *Log) beginCut(c unfinishedCut) {
+	l.noteCut(c)
+	l.end.Store(c.end)
+	l.start.Store(min(l.start.Load(), c.end))
+	l.hw.Store(min(l.hw.Load(), c.end))
+	l.synced.Store(min(l.synced.Load(), c.end))
+	l.durable.Store(min(l.durable.Load(), c.end))
+	l.cleaned.Store(min(l.cleaned.Load(), c.end))
+	l.durableBytes.Store(l.appendedBytes.Load()) // the tail is cut off, or is fsynced next
+	l.epochs.drop(c.end)
+	l.cutting = &c
+	l.pointAhead.Store(true)
+	l.home.noteChanged(l.tp)
+}
+
+// beginRestart is like beginCut, and empties the log. A shortage changes nothing.
+func (l *Log) beginRestart(c unfinishedCut) error {
+	if !l.segs.View().Has(c.end) {
+		gone, err := l.segs.RestartAt(c.end)
+		l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
+		if err != nil {
+			return err
+		}
+	}
+	c.all = true
+	l.beginCut(c)
+	l.start.Store(c.end)
+	l.hw.Store(c.end)
+	l.durable.Store(c.end)
+	l.epochs.drop(0)
+	return nil
+}
+
+// cutSegments is the second step of cut. The caller holds l.files and l.mu.
+func (l *Log) cutSegments(c *unfinishedCut) (err error) {
+	var gone []*segment.Segment
+	if c.all {
+		gone, err = l.segs.RestartAt(c.end)
+	} else {
+		_, gone, err = l.segs.TruncateTo(c.end)
+	}
+	if c.needsRoom {
+		l.discard(gone, none)
+	} else {
+		l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
+	}
+	if err != nil {
+		return err
+	}
+	if c.all {
+		l.producers.strayOf, l.producers.atRoll = none, nil
+		err = l.producers.TruncateFullyAndStartAt(c.end)
+	} else {
+		err = l.producers.reload(l.start.Load(), c.end, l.home.m.o.Now())
+	}
+	l.setHighWatermarkLocked(l.hw.Load())
+	return err
+}
+
+// errCutting is the error of work that has to wait for an unfinished truncation.
+var errCutting = errors.New("a truncation waits for space or descriptors")
+
+// discard removes the producer snapshots of segments that left the log, and their files after
+// delayMs. With none it removes them now. The caller holds l.mu.
+func (l *Log) discard(segs []*segment.Segment, delayMs int64) {
+	for _, s := range segs {
+		if err := l.producers.RemoveSnapshot(s.BaseOffset()); err != nil {
+			l.home.logger.Warn("a producer snapshot was not removed", "partition", l.tp.String(), "error", err)
+		}
+		if delayMs != none || s.Remove() != nil {
+			l.home.later(max(delayMs, 0), s.Remove)
+		}
+	}
+}

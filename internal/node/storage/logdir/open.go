@@ -1,0 +1,365 @@
+package logdir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// ErrNotFormatted means that a data directory has no meta.properties.
+var ErrNotFormatted = errors.New("the directory is not formatted: it has no " + MetaPropertiesFile)
+
+// MismatchError means that a data directory belongs to another cluster or node.
+type MismatchError struct {
+	Path string
+	What string // "cluster" or "node"
+	Have string // according to meta.properties
+	Want string // of this process
+}
+
+// Error returns the owner of the directory and what to do.
+func (e *MismatchError) Error() string {
+	return fmt.Sprintf("%s belongs to %s %s, but this is %s %s: start with the directory of this %s, or with the settings of that one (%s)",
+		e.Path, e.What, e.Have, e.What, e.Want, e.What, MetaPropertiesFile)
+}
+
+// Options configure OpenAll and Open.
+type Options struct {
+	FS    vfs.FS
+	Paths []string // log.dirs; at least one
+	// NodeID must match the one in every formatted directory.
+	NodeID int32
+	// ClusterID must match too. If it is empty, the one found in the directories is used,
+	// or a new one if none is formatted yet.
+	ClusterID string
+	// Format allows a missing or empty directory to be formatted. Without it, such a
+	// directory is refused with ErrNotFormatted.
+	Format bool
+	// KeepMarker leaves the clean-shutdown marker where it is, and unread. The caller must open no partition.
+	KeepMarker bool
+	// IDs are the ids for directories that get formatted, by clean path. Others get a new one.
+	IDs map[string]types.UUID
+	// Random provides the bytes for new ids, for example crypto/rand.Reader.
+	Random io.Reader
+	// Now is written as a comment into new files.
+	Now time.Time
+	// OnOffline is called once for each directory that fails later. May be nil.
+	OnOffline func(*Dir, error)
+	// OnReport is called for each thing that was repaired or ignored. May be nil.
+	OnReport func(path string, what error)
+}
+
+// Set is the result of OpenAll.
+type Set struct {
+	ClusterID string
+	NodeID    int32
+	Dirs      []*Dir           // in the order of Options.Paths
+	Failed    map[string]error // paths that could not be read or written
+	Formatted bool             // at least one directory was formatted by this call
+}
+
+// OpenAll locks and checks all data directories of a node, and formats those that it may.
+//
+// A directory with an I/O error is listed in Failed, and the others are used, as in
+// Kafka. It is an error for all of them if one is in use, belongs to another cluster or
+// node, has the same id as another one, or holds foreign files: going on could damage
+// that data. After an error nothing stays locked.
+func OpenAll(o Options) (*Set, error) {
+	if len(o.Paths) == 0 {
+		return nil, errors.New("log.dirs names no directory")
+	}
+	if o.OnReport == nil {
+		o.OnReport = func(string, error) {}
+	}
+	op := opener{o: o, set: &Set{ClusterID: o.ClusterID, NodeID: o.NodeID, Failed: map[string]error{}}}
+	if err := op.run(); err != nil {
+		for _, d := range op.set.Dirs {
+			err = errors.Join(err, d.Close())
+		}
+		return nil, err
+	}
+	return op.set, nil
+}
+
+// Open opens one data directory. Unlike OpenAll, it returns an error if the directory
+// fails.
+func Open(o Options) (*Dir, error) {
+	if len(o.Paths) != 1 {
+		return nil, fmt.Errorf("open one directory: %d given", len(o.Paths))
+	}
+	s, err := OpenAll(o)
+	if err != nil {
+		return nil, err
+	}
+	return s.Dirs[0], nil
+}
+
+// PreviousBrokerEpoch returns the broker epoch of the last process if it closed all of
+// partitions cleanly, or else NoBrokerEpoch. Only after a clean shutdown may the broker
+// stay among the eligible leader replicas (KIP-966). Pass the directories that hold
+// partitions; one that holds only the metadata log has no marker.
+func (s *Set) PreviousBrokerEpoch(partitions []*Dir) int64 {
+	if len(partitions) == 0 || len(s.Failed) > 0 {
+		return NoBrokerEpoch
+	}
+	epoch := partitions[0].BrokerEpoch
+	for _, d := range partitions {
+		if !d.CleanStart || d.BrokerEpoch != epoch {
+			return NoBrokerEpoch
+		}
+	}
+	return epoch
+}
+
+type opener struct {
+	o   Options
+	set *Set
+}
+
+func (op *opener) run() error {
+	unformatted := map[*Dir]bool{}
+	for _, path := range op.o.Paths {
+		d, formatted, err := op.openOne(path)
+		if err != nil {
+			return err
+		}
+		if d != nil && !formatted {
+			unformatted[d] = true
+		}
+	}
+	if len(op.set.Dirs) == 0 {
+		return fmt.Errorf("no data directory is usable: %w", errors.Join(sortedErrors(op.set.Failed)...))
+	}
+	if err := op.decideClusterID(); err != nil {
+		return err
+	}
+	for _, d := range slices.Clone(op.set.Dirs) {
+		if err := op.finish(d, unformatted[d]); err != nil {
+			if fatal(err) {
+				return err
+			}
+			op.fail(d, err)
+		}
+	}
+	if len(op.set.Dirs) == 0 {
+		return fmt.Errorf("no data directory is usable: %w", errors.Join(sortedErrors(op.set.Failed)...))
+	}
+	return op.checkUnique()
+}
+
+// fatalError marks an error that must stop the start. An I/O error of one disk is not
+// fatal.
+type fatalError struct{ error }
+
+func (e fatalError) Unwrap() error { return e.error }
+
+func fatal(err error) bool {
+	var f fatalError
+	return errors.As(err, &f)
+}
+
+// openOne locks a directory and reads its owner. d is nil if the directory failed and was
+// added to Failed.
+func (op *opener) openOne(path string) (d *Dir, formatted bool, err error) {
+	d = &Dir{Path: path, fs: op.o.FS, onOffline: op.o.OnOffline, BrokerEpoch: NoBrokerEpoch}
+	meta, formatted, err := op.lockAndRead(d)
+	if err == nil {
+		op.set.Dirs = append(op.set.Dirs, d)
+	} else if d.lock != nil {
+		err = errors.Join(err, d.Close())
+	}
+	switch {
+	case err == nil && formatted:
+		d.ClusterID, d.NodeID, d.ID = meta.ClusterID, meta.NodeID, meta.DirectoryID
+		return d, true, op.checkOwner(d)
+	case err == nil:
+		return d, false, nil
+	case fatal(err):
+		return nil, false, err
+	}
+	op.set.Failed[path] = err
+	return nil, false, nil
+}
+
+func (op *opener) lockAndRead(d *Dir) (meta MetaProperties, formatted bool, err error) {
+	if err := op.ensureDirectory(d.Path); err != nil {
+		return meta, false, err
+	}
+	// Check before locking too, so that a refused directory gets no lock file.
+	if _, _, err := op.inspect(d.Path); fatal(err) {
+		return meta, false, err
+	}
+	d.lock, err = op.o.FS.Lock(filepath.Join(d.Path, LockFile))
+	if errors.Is(err, vfs.ErrLocked) {
+		return meta, false, fatalError{fmt.Errorf("%s is in use: another broker has it open, or log.dirs names it twice: %w", d.Path, err)}
+	}
+	if err != nil {
+		return meta, false, fmt.Errorf("lock %s: %w", d.Path, err)
+	}
+	return op.inspect(d.Path)
+}
+
+// inspect reads the owner of a directory. It refuses an unformatted one that must not be
+// formatted.
+func (op *opener) inspect(path string) (meta MetaProperties, formatted bool, err error) {
+	meta, err = ReadMetaProperties(op.o.FS, path)
+	switch {
+	case err == nil:
+		return meta, true, nil
+	case !errors.Is(err, ErrNotFormatted):
+		// Do not continue without the file: we could format a directory that has data.
+		return meta, false, fatalIfContent(err)
+	case !op.o.Format:
+		return meta, false, fatalError{err}
+	}
+	return meta, false, op.checkEmpty(path)
+}
+
+// fatalIfContent makes the error fatal if meta.properties could be read but does not
+// parse. If it could not be read, the disk is failing.
+func fatalIfContent(err error) error {
+	if errors.Is(err, checkpoint.ErrCorrupt) {
+		return fatalError{err}
+	}
+	return err
+}
+
+// ensureDirectory creates a missing directory if formatting is allowed, and fsyncs its name
+// and those of its new parents.
+func (op *opener) ensureDirectory(path string) error {
+	info, err := op.o.FS.Stat(path)
+	switch {
+	case err == nil && !info.IsDir():
+		return fatalError{fmt.Errorf("%s is a file, not a directory", path)}
+	case err == nil:
+		return nil
+	case !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("data directory: %w", err)
+	case !op.o.Format:
+		return fatalError{fmt.Errorf("%s: %w", path, ErrNotFormatted)}
+	}
+	missing := []string{path}
+	for p := filepath.Dir(path); p != missing[len(missing)-1]; p = filepath.Dir(p) {
+		if _, err := op.o.FS.Stat(p); err == nil || !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		missing = append(missing, p)
+	}
+	if err := op.o.FS.MkdirAll(path); err != nil {
+		return fmt.Errorf("make data directory: %w", err)
+	}
+	for _, p := range slices.Backward(missing) {
+		if err := op.o.FS.SyncDir(filepath.Dir(p)); err != nil {
+			return fmt.Errorf("make data directory: %w", err)
+		}
+	}
+	return nil
+}
+
+// checkEmpty refuses to format a directory that holds other files than those of an
+// interrupted format.
+func (op *opener) checkEmpty(path string) error {
+	names, err := op.o.FS.List(path)
+	if err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	for _, n := range names {
+		if !FromFormat(n) {
+			return fatalError{fmt.Errorf("%s has no %s but holds %q: not formatting over it; choose an empty directory, or restore the file", path, MetaPropertiesFile, n)}
+		}
+	}
+	return nil
+}
+
+// FromFormat reports whether a name in a data directory is there before any data is.
+func FromFormat(name string) bool {
+	return slices.Contains([]string{LockFile, MetaPropertiesFile, MetaPropertiesFile + checkpoint.TempSuffix, "lost+found"}, name)
+}
+
+func (op *opener) checkOwner(d *Dir) error {
+	if d.NodeID != op.o.NodeID {
+		return fatalError{&MismatchError{Path: d.Path, What: "node", Have: fmt.Sprint(d.NodeID), Want: fmt.Sprint(op.o.NodeID)}}
+	}
+	if op.set.ClusterID == "" {
+		op.set.ClusterID = d.ClusterID
+	}
+	if d.ClusterID != op.set.ClusterID {
+		return fatalError{&MismatchError{Path: d.Path, What: "cluster", Have: d.ClusterID, Want: op.set.ClusterID}}
+	}
+	return nil
+}
+
+func (op *opener) decideClusterID() error {
+	if op.set.ClusterID != "" {
+		return nil
+	}
+	id, err := types.NewUUID(op.o.Random)
+	if err != nil {
+		return fmt.Errorf("new cluster id: %w", err)
+	}
+	op.set.ClusterID = id.String()
+	return nil
+}
+
+// finish formats a new directory, adds the directory id to an old one, and removes the
+// clean-shutdown marker.
+func (op *opener) finish(d *Dir, format bool) error {
+	if format || d.ID.IsZero() {
+		id, err := types.NewUUID(op.o.Random)
+		if err != nil {
+			return fatalError{fmt.Errorf("new directory id: %w", err)}
+		}
+		d.ID, d.ClusterID, d.NodeID = cmp.Or(op.o.IDs[filepath.Clean(d.Path)], id), op.set.ClusterID, op.set.NodeID
+		meta := MetaProperties{ClusterID: d.ClusterID, NodeID: d.NodeID, DirectoryID: d.ID}
+		if err := writeMetaProperties(op.o.FS, d.Path, meta, op.o.Now); err != nil {
+			return err
+		}
+		op.set.Formatted = op.set.Formatted || format
+	}
+	if op.o.KeepMarker {
+		return nil
+	}
+	clean, epoch, report, err := takeCleanShutdown(op.o.FS, d.Path)
+	if err != nil {
+		return err
+	}
+	if report != nil {
+		op.o.OnReport(d.Path, report)
+	}
+	d.CleanStart, d.BrokerEpoch = clean, epoch
+	return nil
+}
+
+func (op *opener) fail(d *Dir, err error) {
+	op.set.Failed[d.Path] = errors.Join(err, d.Close())
+	op.set.Dirs = slices.DeleteFunc(op.set.Dirs, func(x *Dir) bool { return x == d })
+}
+
+func (op *opener) checkUnique() error {
+	seen := map[types.UUID]*Dir{}
+	for _, d := range op.set.Dirs {
+		if other := seen[d.ID]; other != nil {
+			return fmt.Errorf("%s and %s have the same directory.id %s: one is a copy of the other; remove one from log.dirs", other.Path, d.Path, d.ID)
+		}
+		seen[d.ID] = d
+	}
+	return nil
+}
+
+func sortedErrors(m map[string]error) []error {
+	var out []error
+	for _, p := range slices.Sorted(maps.Keys(m)) {
+		out = append(out, fmt.Errorf("%s: %w", p, m[p]))
+	}
+	return out
+}

@@ -1,0 +1,625 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
+	"github.com/tidemark-io/tidemark/internal/node/storage/index"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+)
+
+// File name suffixes (LogFileUtils.java).
+const (
+	LogSuffix       = ".log"
+	IndexSuffix     = ".index"
+	TimeIndexSuffix = ".timeindex"
+	TxnIndexSuffix  = ".txnindex"
+	DeletedSuffix   = ".deleted"
+	CleanedSuffix   = ".cleaned"
+	SwapSuffix      = ".swap"
+)
+
+// The files of a segment; filecache.Namer gets these numbers as kind.
+const (
+	kindLog uint8 = iota
+	kindIndex
+	kindTime
+	kindTxn
+)
+
+var suffixes = [...]string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix}
+
+// IsFile reports whether suffix belongs to one of a segment's own files.
+func IsFile(suffix string) bool { return slices.Contains(suffixes[:], suffix) }
+
+// ErrCorrupt marks bytes of a .log that cannot be batches.
+var ErrCorrupt = errors.New("corrupt segment")
+
+// FileName returns the name of a segment's file: the base offset in 20 digits, and the
+// suffix.
+func FileName(base int64, suffix string) string {
+	s := strconv.FormatInt(base, 10)
+	return strings.Repeat("0", max(0, 20-len(s))) + s + suffix
+}
+
+// ParseName splits a file name into base offset and suffix. ok is false if the file does
+// not belong to a segment.
+func ParseName(name string) (base int64, suffix string, ok bool) {
+	num, rest, found := strings.Cut(name, ".")
+	if !found || len(num) != 20 {
+		return 0, "", false
+	}
+	base, err := strconv.ParseInt(num, 10, 64)
+	if err != nil || base < 0 {
+		return 0, "", false
+	}
+	return base, "." + rest, true
+}
+
+// Directory holds the path of the partition directory. The directory may be renamed while
+// segments use it.
+type Directory struct{ path atomic.Pointer[string] }
+
+// NewDirectory returns a Directory for the directory at path.
+func NewDirectory(path string) *Directory {
+	f := &Directory{}
+	f.Set(path)
+	return f
+}
+
+// Path returns the current path.
+func (f *Directory) Path() string { return *f.path.Load() }
+
+// Set stores the new path after a rename.
+func (f *Directory) Set(path string) { f.path.Store(&path) }
+
+// Options configure a segment.
+type Options struct {
+	Cache     *filecache.Cache
+	Directory *Directory
+	Logger    *slog.Logger
+	// IndexIntervalBytes and IndexBytes are index.interval.bytes and
+	// segment.index.bytes.
+	IndexIntervalBytes int
+	IndexBytes         int
+	// JitterMs is subtracted from segment.ms for this segment, so that not all logs roll
+	// at once.
+	JitterMs int64
+	// NowMs is the time at which the segment is created or opened.
+	NowMs int64
+	// NoFiles is set if the partition directory has no file of this segment, so that
+	// Create need not look for one.
+	NoFiles bool
+	// HoldAfterBytes is how much a segment must have grown from one fsync to the next before Hold keeps
+	// anything in memory. It spares quiet partitions the buffer and the reserved disk space.
+	HoldAfterBytes int64
+	// Suffix follows the names of the files that Create makes: CleanedSuffix, or nothing.
+	Suffix string
+}
+
+// Segment is one segment. It is safe for concurrent use, with the exceptions in the
+// package comment.
+type Segment struct {
+	base      int64
+	directory *Directory
+	cache     *filecache.Cache
+	logger    *slog.Logger
+	interval  int64
+	jitterMs  int64
+	holdAfter int64
+
+	size    atomic.Int64
+	behind  atomic.Int64 // what lies before it is on its way to the disk; only a hint
+	ready   atomic.Bool  // indexes loaded
+	deleted atomic.Bool  // renamed to .deleted, or removed
+	sealed  atomic.Bool  // rolled: nothing is appended any more
+
+	naming sync.RWMutex // held for reading while a file is opened, so that nobody renames it
+	suffix string       // follows the names of all files; guarded by naming
+	former *string      // the suffix before, if a failed Rename left some files with it
+
+	log     filecache.Slot
+	mu      sync.RWMutex
+	offsets index.Offset
+	times   index.Time
+	txns    index.Txn
+
+	createdMs  int64
+	firstTs    int64 // largest timestamp of the first batch, or noFirst if not read yet
+	maxTs      index.TimeEntry
+	maxKnown   bool
+	next       int64 // offset after the last batch; valid once ready is set
+	sinceEntry int64 // bytes appended since the last index entry
+	torn       bool  // a failed write may have left bytes after size
+	pin        *filecache.Handle
+	indexDirty bool       // the indexes of a sealed segment need an fsync
+	txnDirty   bool       // the transaction index needs an fsync
+	txnSync    sync.Mutex // held during SyncAborted, so that a second caller waits for the fsync
+	recent     []boundary
+	recentAt   int
+
+	aheadMu sync.Mutex // a leaf
+	ahead   reservation
+}
+
+// boundary is the position of a batch that starts at offset.
+type boundary struct{ offset, pos int64 }
+
+const (
+	recentLen = 32
+	noFirst   = math.MinInt64
+)
+
+func newSegment(base int64, o Options) *Segment {
+	s := &Segment{
+		base: base, directory: o.Directory, cache: o.Cache, logger: o.Logger,
+		interval: int64(o.IndexIntervalBytes), jitterMs: o.JitterMs, holdAfter: o.HoldAfterBytes, createdMs: o.NowMs,
+		firstTs: noFirst, maxTs: index.TimeEntry{TimestampMs: -1, Offset: base}, suffix: o.Suffix,
+	}
+	s.log.Init(o.Cache, s, kindLog)
+	s.offsets.Init(o.Cache, s, kindIndex, base, o.IndexBytes)
+	s.times.Init(o.Cache, s, kindTime, base, o.IndexBytes)
+	s.txns.Init(o.Cache, s, kindTxn, base)
+	return s
+}
+
+// Create creates an empty segment. Only the .log file is made at first. An index gets its
+// file with its first entries, or when a segment with records is sealed or trimmed. Kafka
+// creates all files at once, but accepts missing indexes and rebuilds them (LogLoader,
+// LogSegment.sanityCheck).
+//
+// On error nothing is left behind. The caller fsyncs the partition directory.
+func Create(base int64, o Options) (*Segment, error) {
+	s := newSegment(base, o)
+	if err := s.create(o.NoFiles); err != nil {
+		s.closeSlots()
+		return nil, fmt.Errorf("create segment %s: %w", s.FilePath(kindLog), errors.Join(err, s.removeFiles()))
+	}
+	return s, nil
+}
+
+func (s *Segment) create(noFiles bool) error {
+	h, err := s.log.Acquire(true)
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	if !noFiles {
+		if err := s.clear(h); err != nil {
+			return err
+		}
+	}
+	s.offsets.Create()
+	s.times.Create()
+	s.txns.Create()
+	s.maxKnown, s.next = true, s.base
+	s.ready.Store(true)
+	return nil
+}
+
+// clear removes what an older segment with the same base offset has left.
+func (s *Segment) clear(log *filecache.Handle) error {
+	if err := log.Truncate(0); err != nil {
+		return err
+	}
+	for _, kind := range []uint8{kindIndex, kindTime, kindTxn} {
+		if err := s.cache.FS().Remove(s.FilePath(kind)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// Open returns an existing segment with sizeBytes of whole batches. It reads nothing.
+func Open(base, sizeBytes int64, sealed bool, o Options) *Segment {
+	s := newSegment(base, o)
+	s.size.Store(sizeBytes)
+	s.behind.Store(sizeBytes)
+	s.ahead.synced = sizeBytes
+	s.sealed.Store(sealed)
+	return s
+}
+
+// WithPath implements filecache.Namer.
+func (s *Segment) WithPath(kind uint8, use func(path string) error) error {
+	s.naming.RLock()
+	defer s.naming.RUnlock()
+	return use(s.path(kind, s.suffix))
+}
+
+// FilePath returns the current path of a file.
+func (s *Segment) FilePath(kind uint8) string {
+	s.naming.RLock()
+	defer s.naming.RUnlock()
+	return s.path(kind, s.suffix)
+}
+
+func (s *Segment) path(kind uint8, suffix string) string {
+	return filepath.Join(s.directory.Path(), FileName(s.base, suffixes[kind]+suffix))
+}
+
+// Rename gives the files another suffix: CleanedSuffix, SwapSuffix, DeletedSuffix or
+// none. Readers notice nothing. The .log is renamed first, and decides if there is an
+// error later.
+func (s *Segment) Rename(suffix string) error {
+	s.naming.Lock()
+	defer s.naming.Unlock()
+	from := s.suffixesLeft()
+	s.former = &from[0]
+	for kind := range uint8(len(suffixes)) {
+		for _, old := range from {
+			if old == suffix {
+				continue
+			}
+			if err := s.cache.FS().Rename(s.path(kind, old), s.path(kind, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+		s.suffix = suffix
+	}
+	s.former = nil
+	return nil
+}
+
+// suffixesLeft returns the suffixes that the files have: one, or two after a Rename that
+// failed. The caller holds s.naming.
+func (s *Segment) suffixesLeft() []string {
+	if s.former != nil {
+		return []string{*s.former, s.suffix}
+	}
+	return []string{s.suffix}
+}
+
+// BaseOffset returns the offset in the segment's file names.
+func (s *Segment) BaseOffset() int64 { return s.base }
+
+// Size returns the number of bytes of whole batches in the .log.
+func (s *Segment) Size() int64 { return s.size.Load() }
+
+// Fits reports whether the indexes can store offset, which must be within 2^31 of the
+// base.
+func (s *Segment) Fits(offset int64) bool { return offset >= s.base && offset-s.base <= math.MaxInt32 }
+
+// IndexFull reports whether an index has no room for another entry.
+func (s *Segment) IndexFull() bool {
+	if !s.ready.Load() && s.ensure() != nil {
+		return false
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.offsets.Full() || s.times.Full()
+}
+
+// WaitedForRollMs returns the age to compare with segment.ms: the time from the first
+// batch's timestamp to that of the next batch. If the first batch has no timestamp, it is
+// the time since the segment was created (LogSegment.timeWaitedForRoll).
+func (s *Segment) WaitedForRollMs(nowMs, messageTs int64) (int64, error) {
+	first, err := s.FirstTimestamp()
+	if err != nil {
+		return 0, err
+	}
+	if first >= 0 {
+		return messageTs - first, nil
+	}
+	return nowMs - s.createdMs, nil
+}
+
+// JitterMs returns how much segment.ms is shortened for this segment.
+func (s *Segment) JitterMs() int64 { return s.jitterMs }
+
+// FirstTimestamp returns the largest timestamp of the first batch, or -1 if there is none.
+func (s *Segment) FirstTimestamp() (int64, error) {
+	s.mu.RLock()
+	ts := s.firstTs
+	s.mu.RUnlock()
+	if ts != noFirst || s.Size() == 0 {
+		return max(ts, -1), nil
+	}
+	h, err := s.log.Acquire(false)
+	if err != nil {
+		return 0, err
+	}
+	defer h.Release()
+	w := newWalker(h, s.Size())
+	defer w.close()
+	b, err := w.header(0)
+	if err != nil {
+		return 0, s.corrupt(0, err)
+	}
+	s.mu.Lock()
+	s.firstTs = b.MaxTimestamp()
+	s.mu.Unlock()
+	return b.MaxTimestamp(), nil
+}
+
+func (s *Segment) corrupt(pos int64, err error) error {
+	if errors.Is(err, errNotBatch) {
+		return fmt.Errorf("%w: %s at position %d: %w", ErrCorrupt, s.FilePath(kindLog), pos, err)
+	}
+	return err
+}
+
+// Seal finishes a segment that is rolled. It adds the last time index entry, writes the
+// indexes and trims their files; the next Sync fsyncs them. If an index cannot be written
+// for lack of space, it stays short and is rebuilt at its next use.
+func (s *Segment) Seal() error {
+	if err := s.trim(true); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sealed.Store(true)
+	s.indexDirty = s.ready.Load()
+	s.recent = nil
+	return nil
+}
+
+// Trim leaves the indexes as Kafka does at shutdown. It is for a segment that is closed
+// and will be appended to after the restart. Unlike Seal, it does not make Sync fsync the
+// indexes. A segment without records gets none.
+func (s *Segment) Trim() error { return s.trim(s.Size() > 0) }
+
+func (s *Segment) trim(must bool) error {
+	if !s.ready.Load() {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.sealLocked(must); err != nil && !vfs.IsShortage(err) {
+		return err
+	}
+	return nil
+}
+
+// sealLocked writes and trims the indexes. With must, it creates them even if they are
+// empty. The caller holds s.mu.
+func (s *Segment) sealLocked(must bool) error {
+	if err := s.maxLocked(); err != nil {
+		return err
+	}
+	if s.maxTs.TimestampMs >= 0 {
+		if err := s.times.Append(s.maxTs, true); err != nil {
+			return err
+		}
+	}
+	if err := s.offsets.Seal(must); err != nil {
+		return err
+	}
+	return s.times.Seal(must)
+}
+
+// FlushIndexes writes the index entries that are only in memory, so that a restart after
+// a kill finds them. It does not fsync.
+func (s *Segment) FlushIndexes() error {
+	if !s.ready.Load() {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.deleted.Load() {
+		return nil
+	}
+	if err := s.offsets.Flush(); err != nil {
+		return err
+	}
+	return s.times.Flush()
+}
+
+// Sync fsyncs the .log, the transaction index if it is dirty, and the other indexes if
+// the segment is sealed. It covers at least what was written when it began. Do not retry
+// it after an error; see package flusher.
+func (s *Segment) Sync() error {
+	if s.deleted.Load() {
+		return nil
+	}
+	s.mu.Lock()
+	indexes := s.indexDirty && s.sealed.Load()
+	s.mu.Unlock()
+	if err := s.SyncRecords(); err != nil {
+		return err
+	}
+	if s.sealed.Load() {
+		s.Unreserve()
+	}
+	if indexes {
+		return s.syncIndexes()
+	}
+	_, err := s.SyncAborted()
+	return err
+}
+
+// SyncRecords is the part of Sync that fsyncs the .log. It opens nothing, and afterwards the
+// cache may close the file.
+func (s *Segment) SyncRecords() error {
+	s.mu.Lock()
+	h := s.pin
+	s.pin = nil
+	s.behind.Store(s.size.Load())
+	s.mu.Unlock()
+	if h == nil {
+		return nil
+	}
+	defer h.Release()
+	if err := h.Sync(); err != nil {
+		if vfs.MayRepeatSync(err) && !s.deleted.Load() {
+			s.mu.Lock()
+			s.keepOpen(h)
+			s.mu.Unlock()
+		}
+		return fmt.Errorf("sync %s: %w", s.FilePath(kindLog), err)
+	}
+	s.reserve(h)
+	return nil
+}
+
+// Unsynced reports whether the .log has changed since the last Sync began.
+func (s *Segment) Unsynced() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.pin != nil
+}
+
+// SyncAborted fsyncs the transaction index if it is dirty, and reports whether it had to.
+//
+// This index must be on disk before the recovery point or a producer snapshot passes the
+// abort marker. Recovery can tell when an entry of the other indexes is missing. It
+// cannot tell here, and read_committed consumers would see the aborted records.
+func (s *Segment) SyncAborted() (synced bool, err error) {
+	s.txnSync.Lock()
+	defer s.txnSync.Unlock()
+	s.mu.Lock()
+	dirty := s.txnDirty
+	s.txnDirty = false
+	s.mu.Unlock()
+	if !dirty || s.deleted.Load() {
+		return false, nil
+	}
+	if err := s.txns.Sync(); err != nil {
+		if s.deleted.Load() {
+			return false, nil // the segment was deleted meanwhile
+		}
+		s.mu.Lock()
+		s.txnDirty = true
+		s.mu.Unlock()
+		return false, fmt.Errorf("sync the transaction index of %s: %w", s.FilePath(kindLog), err)
+	}
+	return true, nil
+}
+
+// Settle makes durable what Recover kept. from is Recovered.Unproven.
+//
+// An fsync alone is not enough. The previous process may have ended because an fsync had
+// failed. Linux then marks the pages that it could not write as clean: they can still be
+// read, so Recover has found whole batches, but no fsync writes them any more. After a
+// power cut they would be gone. So Settle writes these bytes again first. That makes the
+// pages dirty, and the fsync has to bring them to the disk. Writing the same bytes to the
+// same place does no harm if they were on disk already.
+func (s *Segment) Settle(from int64) error {
+	h, err := s.log.Acquire(false)
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	if err := writeAgain(h, from, s.Size()); err != nil {
+		return fmt.Errorf("write the end of %s again: %w", s.FilePath(kindLog), err)
+	}
+	if err := h.Sync(); err != nil {
+		return fmt.Errorf("sync %s: %w", s.FilePath(kindLog), err)
+	}
+	s.mu.Lock()
+	s.unpin()
+	err = s.txns.WriteAgain()
+	s.txnDirty = true
+	s.mu.Unlock()
+	if err != nil && !errors.Is(err, index.ErrCorrupt) { // a corrupt one is rebuilt from the log
+		return fmt.Errorf("write the transaction index of %s again: %w", s.FilePath(kindLog), err)
+	}
+	if !s.sealed.Load() {
+		// The other indexes of the active segment are checked or rebuilt at every start.
+		_, err := s.SyncAborted()
+		return err
+	}
+	return s.syncIndexes()
+}
+
+func writeAgain(h *filecache.Handle, from, to int64) error {
+	buf := make([]byte, max(0, min(to-from, scanBytes)))
+	for from < to {
+		b := buf[:min(to-from, scanBytes)]
+		if err := readFull(h, b, from); err != nil {
+			return err
+		}
+		if _, err := h.WriteAt(b, from); err != nil {
+			return err
+		}
+		from += int64(len(b))
+	}
+	return nil
+}
+
+func (s *Segment) syncIndexes() error {
+	for _, sync := range []func() error{s.offsets.Sync, s.times.Sync, s.txns.Sync} {
+		if err := sync(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if s.deleted.Load() {
+				return nil
+			}
+			return fmt.Errorf("sync indexes of %s: %w", s.FilePath(kindLog), err)
+		}
+	}
+	s.mu.Lock()
+	s.indexDirty, s.txnDirty = false, false
+	s.mu.Unlock()
+	return nil
+}
+
+// MarkDeleted renames the files to .deleted. Readers can go on reading.
+func (s *Segment) MarkDeleted() error {
+	if s.deleted.Load() {
+		return nil
+	}
+	if err := s.Rename(DeletedSuffix); err != nil {
+		return err
+	}
+	s.deleted.Store(true)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unpin()
+	return nil
+}
+
+// Retired reports whether the files were marked as deleted, or removed.
+func (s *Segment) Retired() bool { return s.deleted.Load() }
+
+// Remove closes and deletes the files. A missing file is no error.
+func (s *Segment) Remove() error {
+	s.deleted.Store(true)
+	s.Close()
+	return s.removeFiles()
+}
+
+func (s *Segment) removeFiles() error {
+	s.naming.Lock()
+	defer s.naming.Unlock()
+	var errs []error
+	for _, suffix := range s.suffixesLeft() {
+		for kind := range uint8(len(suffixes)) {
+			if err := s.cache.FS().Remove(s.path(kind, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				errs = append(errs, err)
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Close closes the files for good. It writes nothing; call Seal or Trim first.
+func (s *Segment) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unpin()
+	s.closeSlots()
+}
+
+// unpin lets the file be closed. The caller holds s.mu.
+func (s *Segment) unpin() {
+	if p := s.pin; p != nil {
+		s.pin = nil
+		p.Release()
+	}
+}
+
+func (s *Segment) closeSlots() {
+	s.log.Close()
+	s.offsets.Close()
+	s.times.Close()
+	s.txns.Close()
+}

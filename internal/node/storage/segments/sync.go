@@ -1,0 +1,124 @@
+package segments
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+)
+
+// Unsynced is what an fsync has to cover: the names in the partition directory, the
+// sealed segments and the active one.
+type Unsynced struct {
+	names  bool
+	sealed []*segment.Segment
+	active *segment.Segment
+}
+
+// TakeUnsynced returns what has to be fsynced to make the log durable up to its current
+// end. Pass it to Sync without the lock, so that appends can go on. If Sync fails, give it
+// back with PutBack. The caller holds the owner's lock.
+func (l *List) TakeUnsynced() Unsynced {
+	u := Unsynced{names: l.newNames, sealed: l.unsynced, active: l.Active()}
+	l.syncingMore.Store(u.names || len(u.sealed) > 0)
+	l.newNames, l.unsynced = false, nil
+	return u
+}
+
+// PutBack returns the work of a failed Sync, for the next one. The caller holds the
+// owner's lock.
+func (l *List) PutBack(u Unsynced) {
+	l.newNames = l.newNames || u.names
+	l.unsynced = append(u.sealed, l.unsynced...)
+}
+
+// NextToDisk returns the oldest segment that waits for its fsync, or the active one. A newer one must
+// not reach the disk first: after a power cut, its batches would have to be set aside.
+func (l *List) NextToDisk() *segment.Segment {
+	v := l.View()
+	i := len(v) - 1
+	for i > 0 && v[i-1].Unsynced() {
+		i--
+	}
+	return v[i]
+}
+
+// SyncRecords fsyncs only the .log files, so that they need not stay open. Sync is still due.
+func (u Unsynced) SyncRecords() error {
+	for _, s := range u.sealed {
+		if err := s.SyncRecords(); err != nil {
+			return err
+		}
+	}
+	return u.active.SyncRecords()
+}
+
+// Sync fsyncs the names first, and then the segments from the oldest to the newest. Only
+// one Sync or truncation may run at a time.
+func (l *List) Sync(u Unsynced) error {
+	if u.names {
+		if err := l.fs.SyncDir(l.dir.Path()); err != nil {
+			return err
+		}
+	}
+	for _, s := range u.sealed {
+		if err := s.Sync(); err != nil {
+			return err
+		}
+	}
+	if err := u.active.Sync(); err != nil {
+		return err
+	}
+	// A segment that retention has taken meanwhile was not fsynced. If a power cut brought it
+	// back without its end, recovery would delete the segments after it.
+	if u.active.Retired() || slices.ContainsFunc(u.sealed, (*segment.Segment).Retired) {
+		if err := l.fs.SyncDir(l.dir.Path()); err != nil {
+			return err
+		}
+	}
+	l.syncingMore.Store(false)
+	return nil
+}
+
+// OnlyTailUnsynced reports whether all is durable but the last batches of the active segment.
+// A start can then restore the log from a copy of them. The caller holds the owner's lock.
+func (l *List) OnlyTailUnsynced() bool {
+	return !l.NamesUnsynced() && len(l.unsynced) == 0
+}
+
+// NamesUnsynced reports whether a power cut may undo a change of the partition directory. The
+// caller holds the owner's lock.
+func (l *List) NamesUnsynced() bool { return l.newNames || l.syncingMore.Load() }
+
+// NamesChanged notes that a file was created in the partition directory, so that the next
+// Sync makes its name durable. The caller holds the owner's lock.
+func (l *List) NamesChanged() { l.newNames = true }
+
+// Finish prepares the active segment for a clean stop: it cuts off what a failed write
+// has left and writes the indexes. Sync and Close follow. The caller holds the owner's
+// lock.
+func (l *List) Finish() error {
+	active := l.Active()
+	if active.Torn() {
+		if err := active.Repair(); err != nil {
+			return fmt.Errorf("%w: %w", segment.ErrTorn, err)
+		}
+	}
+	return active.Trim()
+}
+
+// SyncAborted fsyncs the transaction indexes that need it, and their names.
+func (l *List) SyncAborted() error {
+	names := false
+	for _, s := range l.View() {
+		synced, err := s.SyncAborted()
+		if err != nil {
+			return err
+		}
+		names = names || synced
+	}
+	if !names {
+		return nil
+	}
+	return l.fs.SyncDir(l.dir.Path())
+}
