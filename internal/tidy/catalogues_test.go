@@ -17,10 +17,10 @@ var catalogues = []struct {
 	id      *regexp.Regexp // in a mention
 }{
 	// In the name of a test two letters come before the id; they tell caseC001 from the number 0xC001.
-	{"docs/cases.md", regexp.MustCompile(`(?:\b|[a-z]{2})C0\d\d`), regexp.MustCompile(`C0\d\d`)},
+	{"test/cases.md", regexp.MustCompile(`(?:\b|[a-z]{2})C0\d\d`), regexp.MustCompile(`C0\d\d`)},
 	// The ids of fault scenarios are so short that other things have them, too.
 	{
-		"docs/fault-scenarios.md",
+		"test/fault-scenarios.md",
 		regexp.MustCompile(`[Ff]ault scenarios? [A-Z]\d+(?:(?:,|,? and|,? or|,? to) [A-Z]\d+)*|func Test[A-Z]\d{1,2}(?:_|[A-Z])`),
 		regexp.MustCompile(`[A-Z]\d+`),
 	},

@@ -3,7 +3,7 @@
 //
 // Purpose: it checks imports against the tree (a node, its tools, and what both
 // share), what a pure core may not use, the size of functions and files, a doc.go in every
-// package, that docs/cases.md and docs/fault-scenarios.md explain every id that the code
+// package, that test/cases.md and test/fault-scenarios.md explain every id that the code
 // mentions, that our own formats have a level, that the prose of the pages is wrapped and their
 // links resolve, names, licence and wording.
 //

@@ -23,7 +23,7 @@ const (
 )
 
 // DescribeGroup answers DescribeGroups for one group. It does not find consumer or streams groups,
-// like Kafka (docs/cases.md, C034), nor simple groups that are not committed yet.
+// like Kafka (test/cases.md, C034), nor simple groups that are not committed yet.
 func (s *Shard) DescribeGroup(now coordinator.Now, id string, version int16, committed int64) kmsg.DescribeGroupsResponseGroup {
 	if c := s.classicGroup(now, id); c != nil {
 		return c.Describe()

@@ -20,7 +20,7 @@ type JoinRequest struct {
 // Versions of JoinGroup from which on a rule applies.
 const (
 	// Before this version, the session timeout is also the rebalance timeout
-	// (docs/cases.md, C028).
+	// (test/cases.md, C028).
 	joinRebalanceTimeoutVersion = 1
 	joinMemberIDRequiredVersion = 4 // KIP-394
 )

@@ -69,7 +69,7 @@ func (g *Group) assigned(m *Member) *kmsg.SyncGroupResponse {
 
 // store writes the leader's assignment to the log. The members get it when it is
 // committed (see stored). A member that the leader left out gets an empty assignment
-// (docs/cases.md, C031).
+// (test/cases.md, C031).
 func (g *Group) store(out *coordinator.Output, in []kmsg.SyncGroupRequestGroupAssignment) {
 	assignment := make(map[string][]byte, len(in))
 	for _, a := range in {
