@@ -73,7 +73,8 @@ dist: ## build archives, packages and checksums for Linux and macOS in dist/ (VE
 .PHONY: run
 run: build ## build and start a node of its own in ./data (DATA=, LISTEN=, ADMIN=)
 	@echo "open http://$(ADMIN) in a browser; clients connect to $(LISTEN), data is in $(DATA); stop with Ctrl-C"
-	@exec bin/tidemark server --data-dir $(DATA) --listen $(LISTEN) --admin $(ADMIN)
+	@exec bin/tidemark server --data-dir $(DATA) --listen $(LISTEN) --admin $(ADMIN) \
+	  --set admin.console=$(or $(TIDEMARK_ADMIN_CONSOLE),local-change)
 
 .PHONY: test
 test: ## everything that CI runs, each stage although another failed; STAGES="lint unit" for some

@@ -26,6 +26,7 @@ var brokerLogRows = []row{
 	{"log.flush.start.offset.checkpoint.interval.ms", TypeInt, "60000", readOnly, ownPace, atLeast(0), "How often log start offsets are written down, in ms. Tidemark writes them right after they change."},
 	{"log.initial.task.delay.ms", TypeLong, "30000", readOnly | internal, ownPace, atLeast(0), "Background work on logs starts this long, in ms, after the server."},
 	{"log.journal.bytes", TypeLong, "268435456", readOnly | ours, into("Log.JournalBytes"), between(0, 1<<30), "Largest size of the journal in each data directory, through which small appends to many partitions share one fsync. With 0, each partition is fsynced by itself."},
+	{"log.level", TypeString, "INFO", readOnly | ours, into("LogLevel"), oneOfFold("FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"), "The level of the server's own log when it starts. While it runs, that is the level of the logger root: tidemark config set --broker-logger ID root=DEBUG."},
 	{"log.retention.check.interval.ms", TypeLong, "300000", readOnly, into("Log.RetentionCheckIntervalMs"), atLeast(1), "How often old segments are looked for, in ms."},
 	{"log.retention.hours", TypeInt, "168", readOnly, byName, limit{words: "not 0 when it is the one that counts"}, "Hours that data is kept, when neither log.retention.ms nor log.retention.minutes is set."},
 	{"log.retention.minutes", TypeInt, null, readOnly, byName, limit{words: "not 0 when it is the one that counts"}, "Minutes that data is kept, when log.retention.ms is not set."},

@@ -33,6 +33,7 @@ type Sections struct {
 	SchemaRegistry            []string // admin.console.schema.registry
 	AdminListener             string   // admin.listener
 	Rack                      *string  // broker.rack
+	LogLevel                  string   // log.level
 	ProducerExpirationCheckMs int64    // producer.id.expiration.check.interval.ms
 	Transition                bool     // security.transition
 }

@@ -66,20 +66,35 @@ type Entrance struct {
 
 // The values of admin.console.
 const (
-	consoleLocal  = "local"
-	consoleChange = "change"
-	consoleNone   = "none"
+	consoleLocal       = "local"
+	consoleLocalChange = "local-change"
+	consoleChange      = "change"
+	consoleNone        = "none"
 )
+
+// consoleAt tells what a value of admin.console means for an admin listener at that address.
+func consoleAt(mode string, admin net.Addr) (served, changes bool) {
+	switch mode {
+	case consoleNone:
+		return false, false
+	case consoleLocal:
+		return onLoopback(admin), false
+	case consoleLocalChange:
+		return onLoopback(admin), onLoopback(admin)
+	}
+	return true, mode == consoleChange
+}
 
 // makePages returns the pages for the admin listener, or nil. Whoever may read the metrics may
 // not be allowed to read all messages. So beyond this machine the pages have to be asked for.
 func (s *Server) makePages(admin net.Addr, certified []string) http.Handler {
-	mode, a := s.cfg.AdminConsole, s.cfg.Admin
-	if s.opts.Pages == nil || !s.cfg.IsBroker || mode == consoleNone || mode == consoleLocal && !onLoopback(admin) {
+	served, changes := consoleAt(s.cfg.AdminConsole, admin)
+	if s.opts.Pages == nil || !s.cfg.IsBroker || !served {
 		return nil
 	}
+	a := s.cfg.Admin
 	o := PagesOptions{
-		Entrance: s.entrance, Login: s.cfg.Secured(), Limiter: &s.adminLogins, Hosts: slices.Clone(certified), AllowChanges: mode == consoleChange,
+		Entrance: s.entrance, Login: s.cfg.Secured(), Limiter: &s.adminLogins, Hosts: slices.Clone(certified), AllowChanges: changes,
 		Version: s.opts.Version, SchemaRegistry: s.cfg.SchemaRegistry, RegistryLogin: a.RegistryLogin, Logger: s.log,
 		Issuer: a.OIDCIssuer, ClientID: a.OIDCClientID, ClientSecret: a.OIDCClientSecret, Scopes: a.OIDCScopes,
 		Connect: a.Connect, Masks: a.Masks,
@@ -106,7 +121,7 @@ func (s *Server) openness(admin net.Addr, exposed string) string {
 	case exposed != "":
 		return "This node is open: " + exposed + "."
 	case !s.cfg.Secured() && !onLoopback(admin):
-		return "This console is open: other machines can read all messages here without a login; docs/security.md shows how to secure a cluster."
+		return "This console is open: other machines can read all records here without a login; docs/security.md shows how to secure a cluster."
 	}
 	return ""
 }
