@@ -39,6 +39,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/txn"
 	"github.com/tidemark-io/tidemark/internal/cli/user"
 	"github.com/tidemark-io/tidemark/internal/cli/why"
+	_ "github.com/tidemark-io/tidemark/internal/ops/source/drivers" // the databases in which ledgers can be
 )
 
 // Streams are the process's standard streams.

@@ -160,7 +160,7 @@ func (o *planOptions) absolute() (err error) {
 		if o.Outbox, err = source.Absolute(o.Outbox); err != nil {
 			return err
 		}
-		if at, _ := source.Locate(o.Outbox); at.Kind != source.Database || at.Driver == "mysql" {
+		if at, _ := source.Locate(o.Outbox); at.Kind != source.Database || at.Driver == source.MySQL {
 			return errors.New("--outbox can be sqlite:PATH or postgres://HOST/DATABASE")
 		}
 	}

@@ -86,6 +86,7 @@ func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(
 	}
 	t := change.NewTools(r, a.Timeout, effects)
 	t.ID = id
+	t.Outbox = planOutbox{p.Outbox, p.OutboxScope}
 	return t, adm.Close, nil
 }
 

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -9,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/change/retention"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -85,7 +86,7 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 		}
 		return
 	}
-	reading, err := change.PreviewRetention(ctx, r.Client(), timeout, topic, shorter)
+	reading, err := retention.Meter{Cluster: r, Timeout: cmp.Or(timeout, cluster.DefaultTimeout)}.Preview(ctx, topic, shorter)
 	risks, gaps := reading.Seen()
 	if err != nil {
 		gaps = cover.Gaps{cluster.GapOf("the groups", err)}

@@ -3,21 +3,17 @@ package change
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -150,33 +146,13 @@ func (c *Change) elect(ctx context.Context, t Tools, now *evidence.Evidence) err
 	return t.Cluster.Elect(ctx, cluster.Unclean, leaderless)
 }
 
-// hold stops the publisher of the outbox, if the plan names one.
-func (c *Change) hold(ctx context.Context) error {
-	return c.withOutbox(func(db *sql.DB) error { return outbox.Hold(ctx, db, c.Plan.OutboxScope, "tidemark change") })
-}
-
-func (c *Change) release(ctx context.Context) error {
-	return c.withOutbox(func(db *sql.DB) error { _, err := outbox.Release(ctx, db, c.Plan.OutboxScope); return err })
-}
-
-func (c *Change) withOutbox(do func(*sql.DB) error) error {
-	if c.Plan.Outbox == "" {
-		return nil
-	}
-	at, err := source.Locate(c.Plan.Outbox)
-	if err != nil {
-		return err
-	}
-	name := at.Name
+// withOutbox holds or releases the outbox, if the plan names one.
+func (c *Change) withOutbox(ctx context.Context, t Tools, do func(Outbox, context.Context) error) error {
 	switch {
-	case at.Kind != source.Database || at.Driver == "mysql":
-		return fmt.Errorf("%v has no outbox: that is in SQLite or PostgreSQL", at)
-	case at.Driver == "sqlite": // Locate opens it for reading only
-		name = "file:" + strings.TrimPrefix(c.Plan.Outbox, "sqlite:") + "?mode=rw&_pragma=busy_timeout(10000)"
+	case c.Plan.Outbox == "":
+		return nil
+	case t.Outbox == nil:
+		return errors.New("this program cannot reach it")
 	}
-	db, err := sql.Open(at.Driver, name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(do(db), db.Close())
+	return do(t.Outbox, ctx)
 }

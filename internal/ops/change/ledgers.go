@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
-	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
@@ -170,39 +169,9 @@ func sampleIDs(ctx context.Context, p *staged.Plan, t Tools, id source.ID, now *
 	return nameless
 }
 
-// sample calls each for the records in the newest and the oldest n offsets of each partition, until
-// it returns an error. If it never does, the error tells why some records were not read.
-func sample(ctx context.Context, t Tools, partitions []*evidence.Partition, n int64, each func(*kgo.Record) error) (unread error) {
+// sample is evidence.Sample within the time of one request.
+func sample(ctx context.Context, t Tools, partitions []*evidence.Partition, n int64, each func(*kgo.Record) error) error {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	oldest, newest := logread.Spans{}, logread.Spans{}
-	for _, at := range partitions {
-		start, started := at.LogStart.Get()
-		end, ended := at.LastStable.Get()
-		if !started || !ended {
-			unread = fmt.Errorf("the ends of %v were not read", at.Place())
-			continue
-		}
-		newest.Put(at.Topic, at.Partition, logread.Span{First: max(start, end-n), End: end})
-		oldest.Put(at.Topic, at.Partition, logread.Span{First: start, End: min(start+n, end-n)})
-	}
-	for _, spans := range []logread.Spans{newest, oldest} {
-		log := logread.New(t.Cluster, spans, kgo.ReadCommitted())
-		for log.Bytes = sampleBytes; len(log.Left) > 0; {
-			records, err := log.Next(ctx)
-			for _, r := range records {
-				if err := each(r); err != nil {
-					return err
-				}
-			}
-			if err != nil {
-				unread = err
-				break
-			}
-		}
-	}
-	return unread
+	return evidence.Sample(ctx, t.Cluster, partitions, n, each)
 }
-
-// sampleBytes bounds a fetch of a sample. It returns at least one batch, even if that is larger.
-const sampleBytes = 64 << 10

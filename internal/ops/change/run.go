@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/change/retention"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
@@ -26,6 +27,8 @@ type Tools struct {
 	Timeout  time.Duration
 	// ID finds the id of a record. If it is nil, the plan's place is looked at without decoding.
 	ID source.ID
+	// Outbox is that of the plan, if it names one.
+	Outbox Outbox
 	// Every is the time between two readings (1 s).
 	Every time.Duration
 	// Wait is how long Step waits for its condition, 0 for no limit. It never cuts a reading
@@ -45,6 +48,12 @@ type Tools struct {
 	Say func(staged.Name, staged.Decision)
 }
 
+// Outbox is an outbox whose publisher can be held. Both methods can be repeated.
+type Outbox interface {
+	Hold(context.Context) error
+	Release(context.Context) error
+}
+
 // NewTools returns the tools for a cluster. effects may be nil.
 func NewTools(r *cluster.Reader, timeout time.Duration, effects *source.Effects) Tools {
 	timeout = cmp.Or(timeout, cluster.DefaultTimeout)
@@ -53,6 +62,10 @@ func NewTools(r *cluster.Reader, timeout time.Duration, effects *source.Effects)
 		o.Effects = effects
 	}
 	return Tools{Cluster: r, Surveyor: survey.New(r.Client(), o), Effects: effects, Timeout: timeout}
+}
+
+func (t Tools) meter() retention.Meter {
+	return retention.Meter{Cluster: t.Cluster, Timeout: t.Timeout}
 }
 
 const defaultEvery = time.Second
@@ -145,7 +158,7 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 		}
 	}
 	if step == staged.Stop {
-		if err := c.hold(ctx); err != nil {
+		if err := c.withOutbox(ctx, t, Outbox.Hold); err != nil {
 			return staged.Decision{}, fmt.Errorf("hold the outbox: %w", err)
 		}
 	}
@@ -194,7 +207,7 @@ func (c *Change) await(ctx context.Context, t Tools, step staged.Name) (staged.D
 			}
 		}
 		if waited.tell(d); d.Cleared() != nil || d.Word == staged.Halt {
-			return d, c.end(ctx, step, d, r.Now)
+			return d, c.end(ctx, t, step, d, r.Now)
 		}
 		if !waited.goesOn(ctx, m) {
 			return d, nil
@@ -203,12 +216,12 @@ func (c *Change) await(ctx context.Context, t Tools, step staged.Name) (staged.D
 }
 
 // end saves the evidence of a step and writes its result into the journal.
-func (c *Change) end(ctx context.Context, step staged.Name, d staged.Decision, now *evidence.Evidence) error {
+func (c *Change) end(ctx context.Context, t Tools, step staged.Name, d staged.Decision, now *evidence.Evidence) error {
 	if err := save(ctx, c.evidenceDir(step), now); err != nil {
 		return err
 	}
 	if step == staged.Reconcile && d.Cleared() != nil { // after the last entry, no run could make up for it
-		if err := c.release(ctx); err != nil {
+		if err := c.withOutbox(ctx, t, Outbox.Release); err != nil {
 			return fmt.Errorf("release the outbox: %w", err)
 		}
 	}
@@ -237,7 +250,7 @@ func (c *Change) Abort(ctx context.Context, t Tools, why string) (err error) {
 			return fmt.Errorf("take back the %s: %w", c.Plan.Title(), err)
 		}
 	}
-	if err := c.release(ctx); err != nil {
+	if err := c.withOutbox(ctx, t, Outbox.Release); err != nil {
 		return fmt.Errorf("release the outbox: %w", err)
 	}
 	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Aborted, Note: why, Facts: left})

@@ -2,6 +2,7 @@ package change
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -17,8 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/consumer/effect"
-	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -193,20 +192,19 @@ func TestChangeThatWasSetBackIsNotDone(t *testing.T) {
 	}
 }
 
+type fakeOutbox struct{ held bool }
+
+func (o *fakeOutbox) Hold(context.Context) error    { o.held = true; return nil }
+func (o *fakeOutbox) Release(context.Context) error { o.held = false; return nil }
+
 func TestOutboxIsHeldFromStopToTheEnd(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "shop.db")
-	db, err := effect.OpenSQLite(path)
-	must(t, err)
-	defer db.Close()
-	_, err = outbox.Open(t.Context(), db, outbox.SQLite, "shop")
-	must(t, err)
-	tools, dir := connect(t, "a"), planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Outbox: "sqlite:" + path, OutboxScope: "shop"})
+	tools, dir := connect(t, "a"), planned(t, staged.Plan{Kind: staged.Partitions, To: 2, Outbox: "sqlite:shop.db"})
+	outbox := &fakeOutbox{}
+	tools.Outbox = outbox
 	for _, next := range []staged.Name{staged.Drain, staged.Reconcile, ""} {
 		runUntil(t, dir, tools, next)
-		var owner string
-		must(t, db.QueryRowContext(t.Context(), `SELECT owner FROM tidemark_outbox_publisher`).Scan(&owner))
-		if held := strings.Contains(owner, "tidemark change"); held != (next != "") {
-			t.Errorf("before the step %q, the publisher is %q", next, owner)
+		if outbox.held != (next != "") {
+			t.Errorf("before the step %q, held is %t", next, outbox.held)
 		}
 	}
 }
@@ -256,7 +254,7 @@ func TestRetentionGuardsWhatAShareGroupHasNotFinished(t *testing.T) {
 		must(t, err)
 		must(t, kerr.ErrorForCode(started.ErrorCode))
 
-		risks, err := PreviewRetention(t.Context(), tools.Cluster.Client(), time.Minute, "orders", map[string]string{"retention.ms": "1"})
+		risks, err := tools.meter().Preview(t.Context(), "orders", map[string]string{"retention.ms": "1"})
 		must(t, err)
 		if v := cover.Judge(risks, func(r []staged.Risk) bool { return len(r) > 0 }); v.Outcome() != want {
 			t.Errorf("a share group reads %s: %s, want %s; gaps: %v", topic, v.Outcome(), want, v.Gaps())

@@ -88,7 +88,7 @@ func (w *watcher) complete(ctx context.Context, r *staged.Reading) (err error) {
 	case p.Kind == staged.Unclean:
 		r.Sent, err = acked(ctx, p, w.t, r.Now)
 	case p.Kind == staged.Retention:
-		weigh(ctx, w.t, p, r)
+		w.t.meter().Weigh(ctx, p, r)
 	case step == staged.Drain || step == staged.Switch && p.Kind == staged.Partitions:
 		r.SharedEffects, err = sharedEffects(ctx, p, w.t, r.Now)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
-	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -80,7 +79,7 @@ type comparison struct {
 	// binaryID is the first id in a ledger that is no text, and binaryRecords is set if a record has such an id.
 	binaryID      string
 	binaryRecords bool
-	// sharedIDs is set if an id in a ledger may be one of effect.SharedID.
+	// sharedIDs is set if an id in a ledger may be one of source.SharedID.
 	sharedIDs bool
 }
 
@@ -171,8 +170,8 @@ func (c *comparison) read(ctx context.Context, what string, ledgers []*source.Le
 	return tallies, nil
 }
 
-// sharedIDMark is what effect.SharedID puts between an id and its source.
-var sharedIDMark = strings.TrimSuffix(effect.SharedID("", "/"), "/")
+// sharedIDMark is what source.SharedID puts between an id and its source.
+var sharedIDMark = strings.TrimSuffix(source.SharedID("", "/"), "/")
 
 // isText reports whether an id is text, as opposed to the bytes of a number or of a UUID.
 func isText(id string) bool { return utf8.ValidString(id) && !strings.ContainsRune(id, 0) }

@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tidemark-io/tidemark/consumer/effect"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
 
 func TestOnlyASharedIDHasItsMark(t *testing.T) {
-	if strings.Contains("7", sharedIDMark) || !strings.Contains(effect.SharedID("7", "shop"), sharedIDMark) {
+	if strings.Contains("7", sharedIDMark) || !strings.Contains(source.SharedID("7", "shop"), sharedIDMark) {
 		t.Errorf("the mark is %q", sharedIDMark)
 	}
 }

@@ -8,8 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
-	"github.com/tidemark-io/tidemark/consumer/effect"
-	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
@@ -49,7 +47,7 @@ func Ledgers(ctx context.Context, o Options) (Result, error) {
 		ExpiryIsExpected: o.expectsExpiry(),
 	})
 	for _, row := range unpublished {
-		l.Unpublished(row.ID, row.Status == outbox.Poison)
+		l.Unpublished(row.ID, row.Poison)
 	}
 	effects, err := c.read(ctx, "effects", o.Effects, l.Effect)
 	if err != nil {
@@ -92,7 +90,7 @@ func (c *comparison) idOf(l *match.Ledgers, r *kgo.Record) []byte {
 	if !c.sharedIDs {
 		return id
 	}
-	if shared := effect.SharedID(string(id), consumer.KeyOf(r).Source); l.HasEffect(shared) {
+	if shared := source.SharedID(string(id), consumer.KeyOf(r).Source); l.HasEffect(shared) {
 		return []byte(shared)
 	}
 	return id

@@ -82,7 +82,7 @@ func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
 			s.loads, s.memory = append(s.loads, s.fromFile(at)), nil
 		case o.Query != "":
 			s.loads, s.memory = append(s.loads, fromQuery(database{at, o.Timeout}, o.Query)), nil
-		case at.Driver == driverMySQL:
+		case at.Driver == MySQL:
 			return nil, errNeedsQuery
 		default:
 			b := &inbox{db: database{at, o.Timeout}, newest: map[string]int64{}}

@@ -75,7 +75,7 @@ func OpenLedger(spec string, o LedgerOptions) (*Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	if at.Driver == driverMySQL && o.Query == "" {
+	if at.Driver == MySQL && o.Query == "" {
 		return nil, errNeedsQuery
 	}
 	fields := slices.DeleteFunc(ledger.Fields(), func(f ledger.Field) bool {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
@@ -24,12 +23,15 @@ const (
 	// maxUnpublished is how many of the oldest unpublished rows are looked at.
 	maxUnpublished = 100_000
 	outboxPause    = 200 * time.Millisecond
+	// statusPoison is outbox.Poison.
+	statusPoison = 3
 )
 
 // Unpublished is a row of an outbox that is neither published nor given up.
 type Unpublished struct {
-	ID     string
-	Status outbox.Status
+	ID string
+	// Poison is true if the cluster has refused the row. It then waits for an operator.
+	Poison bool
 }
 
 // AwaitOutbox gives the publisher of an outbox some time for the rows that wait now, and returns those that
@@ -51,7 +53,7 @@ func (l *Ledger) AwaitOutbox(ctx context.Context, patience time.Duration) ([]Unp
 
 func (l *Ledger) awaitOutbox(ctx context.Context, patience time.Duration) ([]Unpublished, error) {
 	deadline := time.Now().Add(patience)
-	mayMove := func(row Unpublished) bool { return row.Status != outbox.Poison }
+	mayMove := func(row Unpublished) bool { return !row.Poison }
 	l.stuck = nil
 	for {
 		rows, err := l.unpublished(ctx)
@@ -78,7 +80,7 @@ func (l *Ledger) unpublished(ctx context.Context) ([]Unpublished, error) {
 	var rows []Unpublished
 	err := database{l.at, l.o.Timeout}.entries(ctx, l.shape, func(e *ledger.Entry) error {
 		if l.stuck == nil || l.stuck[e.ID] {
-			rows = append(rows, Unpublished{ID: e.ID, Status: outbox.Status(e.Seq)})
+			rows = append(rows, Unpublished{ID: e.ID, Poison: e.Seq == statusPoison})
 		}
 		return nil
 	}, unpublishedQuery, l.o.Topic, maxUnpublished)

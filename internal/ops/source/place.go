@@ -2,7 +2,6 @@ package source
 
 import (
 	"fmt"
-	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,13 +21,6 @@ const (
 	File Kind = iota
 	Topic
 	Database
-)
-
-// Names of the drivers in database/sql.
-const (
-	driverSQLite   = "sqlite"
-	driverPostgres = "pgx"
-	driverMySQL    = "mysql"
 )
 
 // Place is where a source is.
@@ -60,13 +52,9 @@ func Locate(spec string) (Place, error) {
 		return located(File, rest)
 	case ok && scheme == "topic":
 		return located(Topic, rest)
-	case ok && scheme == "sqlite":
-		at.Driver, at.Name = driverSQLite, "file:"+(&url.URL{Path: filepath.Clean(rest)}).EscapedPath()+"?mode=ro"
-	case ok && (scheme == "postgres" || scheme == "postgresql"):
-		at.Driver, at.Name, err = driverPostgres, spec, checkPostgres(spec)
-	case ok && (scheme == "mysql" || scheme == "mariadb"):
-		at.Driver = driverMySQL
-		at.Name, err = mysqlName(spec)
+	case ok && driverOfScheme[scheme] != "":
+		at.Driver = driverOfScheme[scheme]
+		at.Name, err = dataSourceName(at.Driver, spec)
 	case at.label == spec && (!strings.Contains(withoutChoices(spec), ":") || strings.HasPrefix(spec, ".") || strings.HasPrefix(spec, "/")):
 		return located(File, spec)
 	default:
@@ -132,7 +120,7 @@ func Absolute(spec string) (string, error) {
 	case at.Kind == File:
 		path, err := filepath.Abs(at.Name)
 		return "file:" + path + choices().FindString(spec), err
-	case at.Driver == driverSQLite:
+	case at.Driver == SQLite:
 		path, err := filepath.Abs(strings.TrimPrefix(spec, "sqlite:"))
 		return "sqlite:" + path, err
 	}

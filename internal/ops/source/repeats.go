@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
-	"github.com/tidemark-io/tidemark/consumer/effect"
 )
 
 // askedRecords is how many records one query asks an inbox about.
@@ -71,7 +70,7 @@ func (s *Effects) repeatsAmong(ctx context.Context, b *inbox, asked request, rec
 	var repeats []*kgo.Record
 	for _, r := range records {
 		key := consumer.KeyOf(r)
-		row, found := rows[effect.SharedID(key.ID, key.Source)]
+		row, found := rows[SharedID(key.ID, key.Source)]
 		if !found {
 			row, found = rows[key.ID]
 		}
@@ -119,7 +118,7 @@ func (b *inbox) rowsOf(ctx context.Context, group string, records []*kgo.Record)
 	var places []string
 	for _, r := range records {
 		key := consumer.KeyOf(r)
-		args = append(args, key.ID, effect.SharedID(key.ID, key.Source))
+		args = append(args, key.ID, SharedID(key.ID, key.Source))
 		places = append(places, fmt.Sprintf("$%d, $%d", len(args)-1, len(args)))
 	}
 	query := fmt.Sprintf(`SELECT i.event_id, %s, i.topic, i.part, i.off, %s FROM tidemark_inbox i

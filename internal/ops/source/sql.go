@@ -5,14 +5,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-sql-driver/mysql"
-	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
-	_ "modernc.org/sqlite"             // the driver "sqlite"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/text/pattern"
@@ -83,27 +78,8 @@ func (d database) query(ctx context.Context, each func(batch) error, query strin
 	}
 }
 
-func (d database) open() (*sql.DB, error) {
-	switch d.at.Driver {
-	case driverSQLite: // it waits for a writer a little longer than query waits for it
-		return sql.Open(driverSQLite, fmt.Sprintf("%s&_pragma=busy_timeout(%d)&_pragma=query_only(1)", d.at.Name, min(d.timeout.Milliseconds()+1000, math.MaxInt32)))
-	case driverMySQL:
-		c, err := mysql.ParseDSN(d.at.Name)
-		if err != nil {
-			return nil, errAddress
-		}
-		c.Logger = &mysql.NopLogger{}
-		connector, err := mysql.NewConnector(c)
-		if err != nil {
-			return nil, err
-		}
-		return sql.OpenDB(connector), nil
-	}
-	return sql.Open(d.at.Driver, d.at.Name)
-}
-
 func (d database) run(ctx context.Context, query string, args []any, send func(batch) error) error {
-	db, err := d.open()
+	db, err := drivers[d.at.Driver].Open(d.at.Name, d.timeout)
 	if err != nil {
 		return err
 	}
@@ -113,7 +89,7 @@ func (d database) run(ctx context.Context, query string, args []any, send func(b
 		return err
 	}
 	defer conn.Close()
-	if d.at.Driver == driverMySQL { // DROP and TRUNCATE end a transaction before they run
+	if d.at.Driver == MySQL { // DROP and TRUNCATE end a transaction before they run
 		if _, err := conn.ExecContext(ctx, "SET SESSION TRANSACTION READ ONLY"); err != nil {
 			return err
 		}
@@ -124,7 +100,7 @@ func (d database) run(ctx context.Context, query string, args []any, send func(b
 	}
 	defer func() { _ = tx.Rollback() }() // there is nothing to keep
 	rows, err := tx.QueryContext(ctx, query, args...)
-	if err == nil && d.at.Driver == driverSQLite {
+	if err == nil && d.at.Driver == SQLite {
 		rows, err = withTimesAsText(ctx, tx, rows, query, args)
 	}
 	if err != nil {
@@ -233,7 +209,7 @@ func (d database) bind(query, value string) (string, []any) {
 	query = parameter().ReplaceAllStringFunc(query, func(found string) string {
 		switch {
 		case found[0] != '$':
-		case d.at.Driver == driverMySQL:
+		case d.at.Driver == MySQL:
 			args = append(args, value)
 			return "?"
 		default:

@@ -1,56 +1,32 @@
-package change
+package retention
 
 import (
 	"context"
 	"encoding/binary"
 	"slices"
 	"strconv"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
-
-// PreviewRetention returns what new values of retention.ms or retention.bytes may cost each group
-// of a topic. It counts what the step "check" of a change counts, and changes nothing.
-func PreviewRetention(ctx context.Context, cl *kgo.Client, timeout time.Duration, topic string, settings map[string]string) (cover.Reading[[]staged.Risk], error) {
-	t := NewTools(cluster.New(cl, timeout), timeout, nil)
-	p := &staged.Plan{Kind: staged.Retention, Topic: topic, Settings: settings}
-	now, err := Take(ctx, p, t)
-	if err != nil {
-		return cover.Reading[[]staged.Risk]{}, err
-	}
-	r := &staged.Reading{Before: now, Now: now, NowMs: time.Now().UnixMilli()}
-	weigh(ctx, t, p, r)
-	findDependents(ctx, t, p, r)
-	return p.Risks(r).Lacking(now.GapsOfTopic(topic)...), nil
-}
-
-// weigh adds to a reading what a shorter retention needs to count its loss.
-func weigh(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading) {
-	r.Quarantined, r.QuarantineGaps = quarantined(ctx, t, p, r)
-	r.KeptFrom = keptFrom(ctx, t, p, r)
-}
 
 // keptFrom returns, for each partition, an offset from which on its log certainly fits into the
 // new retention.bytes. No request tells it, and records differ in size. So it takes the best of
 // three bounds: the whole log fits, the newest batches fit however large they are, or they were
 // measured.
-func keptFrom(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading) map[int32]int64 {
+func (m Meter) keptFrom(ctx context.Context, p *staged.Plan, r *staged.Reading) map[int32]int64 {
 	keepBytes, limited := p.Limits(r).Of("retention.bytes")
 	if !limited {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
 	defer cancel()
 	partitions := r.Now.PartitionsOf(p.Topic)
-	sizes := leaderSizes(ctx, t.Cluster, partitions)
+	sizes := leaderSizes(ctx, m.Cluster, partitions)
 	batchBytes, _ := strconv.ParseInt(r.Now.Topic(p.Topic).Settings[evidence.MaxBatchBytes], 10, 64)
 	kept := map[int32]int64{}
 	for _, at := range partitions {
@@ -65,7 +41,7 @@ func keptFrom(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading) m
 			from -= keepBytes / batchBytes
 		}
 		if needed := max(start, firstNeeded(r, at)); needed < from {
-			from = min(from, measure(ctx, t.Cluster, at, needed, keepBytes))
+			from = min(from, measure(ctx, m.Cluster, at, needed, keepBytes))
 		}
 		kept[at.Partition] = from
 	}

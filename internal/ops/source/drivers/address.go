@@ -1,9 +1,10 @@
-package source
+package drivers
 
 import (
 	"errors"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -26,11 +27,18 @@ func splitLogin(spec string) bool {
 	return strings.ContainsAny(rest[:max(0, strings.LastIndexByte(rest, '@'))], "/?#@")
 }
 
-func checkPostgres(spec string) error {
+// postgresName checks a URL, which is also the data source name of the driver.
+func postgresName(spec string) (string, error) {
 	if _, err := pgx.ParseConfig(spec); err != nil || splitLogin(spec) {
-		return errAddress
+		return "", errAddress
 	}
-	return nil
+	return spec, nil
+}
+
+// sqliteName turns sqlite:PATH into a data source name that opens the file for reading only.
+func sqliteName(spec string) (string, error) {
+	path := filepath.Clean(strings.TrimPrefix(spec, "sqlite:"))
+	return "file:" + (&url.URL{Path: path}).EscapedPath() + "?mode=ro", nil
 }
 
 // mysqlName turns a URL into the data source name of the driver. It takes no setting that

@@ -1,4 +1,4 @@
-package change
+package retention
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/letter"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
@@ -28,12 +29,14 @@ func ofQuarantine(r *kgo.Record) bool {
 
 // quarantined returns the records that wait in the topic of a plan, if it is a quarantine topic.
 // No group reads them, so no commit protects them. The gaps tell why there may be more.
-func quarantined(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading) ([]staged.Waiting, cover.Gaps) {
+func (m Meter) quarantined(ctx context.Context, p *staged.Plan, r *staged.Reading) ([]staged.Waiting, cover.Gaps) {
 	if len(p.Groups) > 0 || !p.Limits(r).Delete() {
 		return nil, nil
 	}
 	found := errors.New("a record of a quarantine topic")
-	err := sample(ctx, t, r.Now.PartitionsOf(p.Topic), quarantineSample, func(record *kgo.Record) error {
+	limited, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	err := evidence.Sample(limited, m.Cluster, r.Now.PartitionsOf(p.Topic), quarantineSample, func(record *kgo.Record) error {
 		if ofQuarantine(record) {
 			return found
 		}
@@ -45,7 +48,7 @@ func quarantined(ctx context.Context, t Tools, p *staged.Plan, r *staged.Reading
 	case !errors.Is(err, found):
 		return nil, cover.Gaps{cluster.GapOf("whether records wait in "+p.Topic+" as in a quarantine topic", err)}
 	}
-	read, err := quarantine.Read(ctx, t.Cluster, t.Timeout, p.Topic)
+	read, err := quarantine.Read(ctx, m.Cluster, m.Timeout, p.Topic)
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the records in quarantine", err)}
 	}

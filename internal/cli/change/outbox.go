@@ -1,0 +1,50 @@
+package change
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/consumer/outbox"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+)
+
+// planOutbox is the outbox that a plan names. It is opened only for the moment of a call, because a step may wait for
+// hours.
+type planOutbox struct{ spec, scope string }
+
+// Hold implements change.Outbox.
+func (o planOutbox) Hold(ctx context.Context) error {
+	db, err := o.open()
+	if err != nil {
+		return err
+	}
+	return errors.Join(outbox.Hold(ctx, db, o.scope, "tidemark change"), db.Close())
+}
+
+// Release implements change.Outbox.
+func (o planOutbox) Release(ctx context.Context) error {
+	db, err := o.open()
+	if err != nil {
+		return err
+	}
+	_, err = outbox.Release(ctx, db, o.scope)
+	return errors.Join(err, db.Close())
+}
+
+// open does not connect yet, and creates no file.
+func (o planOutbox) open() (*sql.DB, error) {
+	at, err := source.Locate(o.spec)
+	switch {
+	case err != nil:
+		return nil, err
+	case at.Driver == source.SQLite: // the name is one for reading only
+		file, _, _ := strings.Cut(at.Name, "?")
+		return sql.Open(at.Driver, file+"?mode=rw&_pragma=busy_timeout(10000)")
+	case at.Driver == source.Postgres:
+		return sql.Open(at.Driver, at.Name)
+	}
+	return nil, fmt.Errorf("%v has no outbox: that is in SQLite or PostgreSQL", at)
+}

@@ -1,0 +1,43 @@
+package drivers
+
+import (
+	"database/sql"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
+	_ "modernc.org/sqlite"             // the driver "sqlite"
+
+	"github.com/tidemark-io/tidemark/internal/ops/source"
+)
+
+func init() {
+	source.Register(source.SQLite, source.Driver{Parse: sqliteName, Open: openSQLite})
+	source.Register(source.Postgres, source.Driver{Parse: postgresName, Open: openPostgres})
+	source.Register(source.MySQL, source.Driver{Parse: mysqlName, Open: openMySQL})
+}
+
+// openSQLite waits for a writer a little longer than the caller waits for its query.
+func openSQLite(name string, timeout time.Duration) (*sql.DB, error) {
+	busyMs := min(timeout.Milliseconds()+1000, math.MaxInt32)
+	return sql.Open(source.SQLite, fmt.Sprintf("%s&_pragma=busy_timeout(%d)&_pragma=query_only(1)", name, busyMs))
+}
+
+func openPostgres(name string, _ time.Duration) (*sql.DB, error) {
+	return sql.Open(source.Postgres, name)
+}
+
+func openMySQL(name string, _ time.Duration) (*sql.DB, error) {
+	c, err := mysql.ParseDSN(name)
+	if err != nil {
+		return nil, errAddress
+	}
+	c.Logger = &mysql.NopLogger{}
+	connector, err := mysql.NewConnector(c)
+	if err != nil {
+		return nil, err
+	}
+	return sql.OpenDB(connector), nil
+}
