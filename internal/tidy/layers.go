@@ -88,6 +88,14 @@ var librariesOf = map[layer][]string{
 	},
 }
 
+// librariesOfPackage lists what one pure package may import beyond the libraries of its layer.
+var librariesOfPackage = map[string][]string{
+	"internal/protocol/schemas": {
+		"github.com/twmb/avro", "github.com/google/jsonschema-go", "github.com/bufbuild/protocompile",
+		"github.com/jhump/protoreflect/v2/protoprint", "google.golang.org/protobuf",
+	},
+}
+
 // forbiddenInCores are standard packages that bring a clock, randomness, I/O,
 // locks or logging into code that must replay exactly.
 var forbiddenInCores = []string{"os", "net", "sync", "context", "log", "math/rand", "crypto/rand", "syscall", "runtime", "unsafe", "io/ioutil"}

@@ -109,6 +109,7 @@ func libraryReason(f *file, imp string) string {
 	first, _, _ := strings.Cut(imp, "/")
 	if strings.Contains(first, ".") {
 		allowed, limited := librariesOf[l]
+		allowed = slices.Concat(allowed, librariesOfPackage[f.dir])
 		if limited && !slices.ContainsFunc(allowed, func(p string) bool { return imp == p || strings.HasPrefix(imp, p+"/") }) {
 			return "this layer may not import this library"
 		}

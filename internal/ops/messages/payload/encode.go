@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
 	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
@@ -60,7 +61,7 @@ func (d *Decoder) Encoder(ctx context.Context, choice, own string) (*Encoder, er
 	case s.kind == Avro:
 		e.body = func(text []byte) ([]byte, error) { return encodeAvro(s.avro, text) }
 	default:
-		e.body, err = jsonChecker(found.Schema.Schema, s.referred)
+		e.body, err = jsonChecker(s.source)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("schema %s: %w", e.Choice, explain(err))
@@ -107,6 +108,19 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 		return nil, fmt.Errorf("it does not fit schema %s: %w", e.Choice, err)
 	}
 	return slices.Concat(e.prefix, body), nil
+}
+
+// jsonChecker returns a function that passes JSON if it fits a JSON Schema.
+func jsonChecker(src schemas.Source) (func([]byte) ([]byte, error), error) {
+	parsed, err := schemas.Parse(src)
+	if err != nil {
+		return nil, err
+	}
+	validator, err := parsed.Validator()
+	if err != nil {
+		return nil, err
+	}
+	return func(text []byte) ([]byte, error) { return text, validator.Validate(text) }, nil
 }
 
 func encodeAvro(s *avro.Schema, text []byte) ([]byte, error) {

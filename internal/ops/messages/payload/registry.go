@@ -2,37 +2,30 @@ package payload
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/bufbuild/protocompile"
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
 )
 
 const (
-	maxSchemas    = 1000
-	maxReferences = 100 // schemas that one schema refers to, also indirectly
-	maxNesting    = 16  // of a Protobuf message within others
-	loadTimeout   = 3 * time.Second
-	retryAfter    = 30 * time.Second
+	maxSchemas  = 1000
+	maxNesting  = 16 // of a Protobuf message within others
+	loadTimeout = 3 * time.Second
+	retryAfter  = 30 * time.Second
 )
-
-// imports has the Protobuf files for which serializers register no reference, each below
-// a line "-- NAME --".
-//
-//go:embed imports.txt
-var imports string
 
 // registry keeps compiled schemas.
 type registry struct {
@@ -46,13 +39,12 @@ type registry struct {
 type schema struct {
 	loaded chan struct{} // closed when the fields below are set
 
-	kind string
-	avro *avro.Schema
-	file protoreflect.FileDescriptor
-	// referred has the references of a JSON Schema.
-	referred map[string]string
-	err      error
-	at       time.Time
+	kind   string
+	avro   *avro.Schema
+	file   protoreflect.FileDescriptor
+	source schemas.Source
+	err    error
+	at     time.Time
 }
 
 // decode decodes a part that names its schema.
@@ -190,58 +182,39 @@ func (r *registry) fetch(ctx context.Context, ref reference) (sr.SubjectSchema, 
 }
 
 func (r *registry) compile(ctx context.Context, found sr.SubjectSchema, s *schema) error {
-	refs := references{cl: r.cl, text: map[string]string{}}
-	if err := refs.load(ctx, found.Subject, found.References); err != nil {
+	src, err := SourceOf(ctx, r.cl, found)
+	if err != nil {
 		return err
 	}
-	switch found.Type {
-	case sr.TypeAvro:
-		s.kind = Avro
-		var cache avro.SchemaCache
-		for _, name := range refs.order {
-			if _, err := cache.Parse(refs.text[name], avro.WithLaxNames(nil)); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-		}
-		var err error
-		s.avro, err = cache.Parse(found.Schema.Schema, avro.WithLaxNames(nil))
-		return err
-	case sr.TypeProtobuf:
-		s.kind = Protobuf
-		const main = "the schema.proto"
-		refs.text[main] = found.Schema.Schema
-		compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{
-			Accessor: func(path string) (io.ReadCloser, error) {
-				text, ok := refs.text[path]
-				if !ok {
-					_, text, ok = strings.Cut(imports, "\n-- "+path+" --\n")
-					text, _, _ = strings.Cut(text, "\n-- ")
-				}
-				if !ok {
-					return nil, fmt.Errorf("the registry has no reference for %s", path)
-				}
-				return io.NopCloser(strings.NewReader(text)), nil
-			},
-		})}
-		files, err := compiler.Compile(ctx, main)
-		if err != nil {
-			return err
-		}
-		s.file = files[0]
-		return nil
-	case sr.TypeJSON:
-		s.kind, s.referred = JSONSchema, refs.text
-		return nil
+	s.kind = kindNames[found.Type]
+	s.source = src
+	if src.Type == schemas.JSON {
+		return nil // its data can be shown without it
 	}
-	return fmt.Errorf("type %v is not known", found.Type)
+	parsed, err := schemas.Parse(src)
+	if err != nil {
+		return err
+	}
+	s.file = parsed.ProtobufFile()
+	if src.Type == schemas.Avro {
+		s.avro, err = parsed.AvroCodec()
+	}
+	return err
 }
 
-// references are the schemas that a schema refers to, by the names that it uses. Each comes
-// after those that it refers to itself.
+var kindNames = map[sr.SchemaType]string{sr.TypeAvro: Avro, sr.TypeProtobuf: Protobuf, sr.TypeJSON: JSONSchema}
+
+// SourceOf returns a schema with the texts of all that it refers to, which it asks the registry for.
+func SourceOf(ctx context.Context, cl *sr.Client, s sr.SubjectSchema) (schemas.Source, error) {
+	refs := references{cl: cl}
+	err := refs.load(ctx, s.Subject, s.References)
+	return schemas.Source{Type: schemas.Type(s.Type.String()), Text: s.Schema.Schema, References: refs.found}, err
+}
+
+// references are the schemas that a schema refers to, also indirectly.
 type references struct {
 	cl    *sr.Client
-	text  map[string]string
-	order []string
+	found []schemas.Reference
 }
 
 // within returns a subject in the context of its parent, unless it names one as in :.shop:orders.
@@ -254,11 +227,11 @@ func within(parent, subject string) string {
 
 func (r *references) load(ctx context.Context, parent string, refs []sr.SchemaReference) error {
 	for _, ref := range refs {
-		if _, ok := r.text[ref.Name]; ok {
+		if slices.ContainsFunc(r.found, func(known schemas.Reference) bool { return known.Name == ref.Name }) {
 			continue
 		}
-		if len(r.text) >= maxReferences {
-			return fmt.Errorf("more than %d references", maxReferences)
+		if len(r.found) >= schemas.MaxReferences {
+			return fmt.Errorf("more than %d references", schemas.MaxReferences)
 		}
 		subject := within(parent, ref.Subject)
 		// Old records keep their schema after it was deleted.
@@ -266,11 +239,10 @@ func (r *references) load(ctx context.Context, parent string, refs []sr.SchemaRe
 		if err != nil {
 			return fmt.Errorf("reference %s: %w", ref.Name, err)
 		}
-		r.text[ref.Name] = found.Schema.Schema
+		r.found = append(r.found, schemas.Reference{Name: ref.Name, Text: found.Schema.Schema})
 		if err := r.load(ctx, subject, found.References); err != nil {
 			return err
 		}
-		r.order = append(r.order, ref.Name)
 	}
 	return nil
 }

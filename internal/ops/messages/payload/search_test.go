@@ -4,12 +4,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"reflect"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sr"
 )
 
 func TestTheSearchFindsWhatJSONMeans(t *testing.T) {
@@ -73,18 +71,6 @@ func TestARecordNamesItsSchemaByHeaderAndTopic(t *testing.T) {
 		if v.Line(200) != c.want || !strings.Contains(v.Problem, c.problem) || d.Decode(t.Context(), KeyOf(r)) != (View{Kind: Text, Text: "k"}) {
 			t.Errorf("%s, header %q: %+v, want %s", c.topic, c.header, v, c.want)
 		}
-	}
-}
-
-func TestEveryWellKnownImportCompiles(t *testing.T) {
-	text := `syntax = "proto3";`
-	names := regexp.MustCompile(`(?m)^-- (.*) --$`).FindAllStringSubmatch(imports, -1)
-	for _, name := range names {
-		text += `import "` + name[1] + `";`
-	}
-	err := new(registry).compile(t.Context(), sr.SubjectSchema{Schema: sr.Schema{Type: sr.TypeProtobuf, Schema: text}}, &schema{})
-	if err != nil || len(names) == 0 {
-		t.Errorf("%d files: %v", len(names), err)
 	}
 }
 

@@ -109,8 +109,7 @@ func (d *Decoder) version(ctx context.Context, name string, version int) (sr.Sub
 }
 
 func subjectOf(s sr.SubjectSchema) Subject {
-	kinds := map[sr.SchemaType]string{sr.TypeAvro: Avro, sr.TypeProtobuf: Protobuf, sr.TypeJSON: JSONSchema}
-	return Subject{Name: s.Subject, Version: s.Version, ID: s.ID, Type: kinds[s.Type]}
+	return Subject{Name: s.Subject, Version: s.Version, ID: s.ID, Type: kindNames[s.Type]}
 }
 
 var errNoSchema = errors.New("the answer is not a schema: is this the address of a schema registry?")
