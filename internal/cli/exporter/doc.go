@@ -7,4 +7,6 @@
 // Invariants: a value that could not be read has no series; it is never 0. Groups without
 // members keep their series. Scrapes within a short time share one survey. The names of
 // the series do not depend on flags.
+//
+// The exporter takes client certificates and no Kafka login, because it must answer when the cluster does not.
 package exporter

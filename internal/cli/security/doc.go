@@ -3,4 +3,6 @@
 //
 // Invariants:
 //   - A node that was not asked is a gap. It never lets status pass or finish act, whatever the flags.
+//
+// finish also counts clients that have left, because open connections miss a job that runs once an hour.
 package security

@@ -10,4 +10,12 @@
 //   - A node that has a lease, is fenced or is silent counts as gone, whatever the ISRs say.
 //   - Accepting that something can never do without a node does not excuse the others: all its other
 //     replicas or voters must be there.
+//
+// Why it is so:
+//   - The question is a tagged field of ListPartitionReassignments or ElectLeaders. Both are forwarded already,
+//     have the right permissions, and do nothing with an empty list on a controller that does not know the field.
+//   - From tidemark.version 1 on, leases have a copy in the log. It is a tag of NoOpRecord, because Kafka's tools
+//     fail at an unknown record. It has lengths and no times, so no clocks are compared.
+//   - At level 0 a new controller waits four seconds before it gives a lease, and rolls renew theirs twice a
+//     second. Every roll changes the controller, so leases that were simply lost would protect little.
 package stopping

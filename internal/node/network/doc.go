@@ -36,4 +36,10 @@
 // Conn.mu (the queue of a connection). No goroutine takes one of
 // them while it holds another, or holds one while a Handler runs or during I/O that can
 // block.
+//
+// A listener that is full of connections without a login closes those that dawdle, because refusing new ones would
+// lock out the other nodes. Server.Revoke closes the connections of a user or a token. A login checks its
+// credential once more after it has published its identity, so that it cannot slip between the two. A credential
+// that cannot be checked resets the connection, because clients give up for good when they are told that a login
+// has failed.
 package network

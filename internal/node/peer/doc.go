@@ -8,4 +8,8 @@
 //   - A connection has the TLS and the login that its Dialer has, unless MayFallBack allows less.
 //   - A session is renewed before a request is sent that could arrive after its end.
 //   - No lock is held while a node is waited for, except the one that orders the writes of a connection.
+//
+// Callers try again many times a second, so the Dialer itself logs why a node refuses. During a transition to
+// logins it falls back only to a node without TLS or without a login, never after a refused certificate or
+// password, and it sends no password without TLS.
 package peer

@@ -24,4 +24,20 @@
 //
 // Partitions are found without a lock (see table). Type Partition explains the locks and
 // their order.
+//
+// Why it is so:
+//   - A Feed compares the log start of each partition once in ten seconds, because retention tells nobody.
+//   - A follower reports the log start of its checkpoint file, not the one in memory, and joins the ISR only when
+//     it has fsynced its leader's. So DeleteRecords is confirmed from disk without a change of the protocol. Unlike
+//     in Kafka, OFFSET_OUT_OF_RANGE tells a follower the log start.
+//   - What producers write is credited to a throttle in offsets, because a follower knows no more of its leader's
+//     log. The leader counts a fetch before it throttles it, and a follower counts itself as caught up at least as
+//     long as its leader may. So the high watermark never waits for a throttle.
+//   - Only a follower that has consumers sends its high watermark (Fetch v18), because the answer costs a second
+//     round trip for each commit.
+//   - A follower whose own durability differs learns from the metadata that it has to fsync. That can delay the
+//     first acknowledgements of a new leader by up to five seconds.
+//   - A dirMove tells the controller before it switches. So the directory in the metadata has the log or its copy,
+//     and no start makes an empty log in its place. If that directory fails in between, the replica counts as
+//     complete only when it is in sync again.
 package replica

@@ -17,4 +17,16 @@
 //   - A failed metadata log ends the process. A failed data directory does not.
 //
 // Locks: one goroutine uses Server. Callbacks only pass on what happened.
+//
+// Why it is so:
+//   - A broker has three connections to the controller: for heartbeats, for changes of the ISR, and for the rest.
+//     None can hold up another.
+//   - A stop first answers the appends that it has accepted, and then its leaderships move. The other order would
+//     be some milliseconds faster, but producers that are not idempotent would write their last batches twice.
+//   - Retention starts only when the topics' settings are known. Coordinators get each image before the replicas,
+//     and load only after the broker has read its own registration.
+//   - A secured single node locks its own controller (owncontroller.go). Its default listener on loopback gets
+//     SCRAM, with a super user whose name and password are random at each start.
+//   - The first start of a share partition is stored for good, and the leader may not have applied the group's
+//     setting yet. So it asks the controller how far the log goes (newest_image.go).
 package server

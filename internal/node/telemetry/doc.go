@@ -12,4 +12,7 @@
 //   - No metric is called lag, because the word has two meanings.
 //   - Metrics with the names that kafka_exporter's dashboards use also have their
 //     meaning.
+//
+// A scrape writes the series of partitions itself (scrape.go), because the library would build a million objects
+// first. A route of the admin listener is closed unless its row in admin.go says otherwise.
 package telemetry

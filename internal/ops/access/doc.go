@@ -8,4 +8,7 @@
 // Invariants: a password never leaves the process; the cluster gets its salted hash. No error
 // contains a secret. ACLs are removed by their exact values and never by a filter, so a removal
 // takes only what its preview has shown.
+//
+// To ask about a whole network, the last bits of the client's address are left open (acl.Client.AnyBits). So an
+// entry for a part of the network does not answer for all of it.
 package access

@@ -13,4 +13,7 @@
 // broker is next.
 //
 // Locks: Reader.mu guards what a Reader remembers. It is never held during a request.
+//
+// A share group is read as a group whose commits are its first unfinished offsets (queues.go). So every tool that
+// guards uncommitted records guards a share group too. Apache Kafka moves that offset one write late.
 package cluster

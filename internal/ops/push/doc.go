@@ -10,4 +10,9 @@
 //
 // Locks: Program.mu guards which process runs, and process.mu its open deliveries. Neither is held
 // while the other is taken. Endpoint.mu guards the idle connections.
+//
+// Only an answer leads to quarantine. Silence, refused credentials and a wrong URL become consumer.Pause. During a
+// pause the records take turns as the one probe, so a record that crashes the application cannot stop the other
+// keys. A record that retention deletes meanwhile gets a spare copy in the quarantine, but stays in its queue,
+// because nothing is wrong with it.
 package push

@@ -10,4 +10,8 @@
 //   - The next node is looked at only when the last one is known to have restarted and is in sync. The one
 //     exception is a node without the broker role on a cluster that names no incarnations.
 //   - There is no state outside the cluster, so a roll may be killed at any time.
+//
+// A new incarnation id shows a restart. Where there is none, a broker has restarted when its connection to the roll
+// has ended, and it has then been in sync for two seconds. A downgrade asks each node which level its start would
+// read, because a node that was down has the higher one on its disk.
 package roll

@@ -22,4 +22,12 @@
 //     a retention time. We add one tagged field: when a group became empty (consumer.EmptyTarget).
 //
 // Shard does no locking: the runtime makes one call at a time.
+//
+// Why it is so:
+//   - The time at which a group became empty is in the log. In memory alone, each new coordinator would either
+//     start the retention time again or end it early.
+//   - The targets of a group may take several batches (coordinator.Result.Leading). The assignment epoch follows
+//     them, so after a crash in between, the next heartbeat assigns again.
+//   - A group of another kind hides streams records with its id, which an older release has skipped. Their
+//     tombstones follow those of that group, because Kafka does not load a log that has them earlier.
 package group

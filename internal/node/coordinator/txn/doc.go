@@ -17,4 +17,9 @@
 //     seen it committed.
 //   - After the Complete record, no copy of a marker has any effect (see delivery).
 //   - An answer that ends a producer leaves only if this broker still leads (proofFor).
+//
+// A coordinator that finds a Prepare record in its log writes it again, and waits for that commit. Apache Kafka
+// does not, so it can send COMMIT for a record that its successor never sees. The core also decides when to repeat
+// a marker, so the simulator tests that too. There is no queue of markers for each broker: each transaction sends
+// its own requests.
 package txn

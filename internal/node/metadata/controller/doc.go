@@ -27,4 +27,24 @@
 // At tidemark.version 0 it holds the leases themselves.
 //
 // A Core has no locks. One goroutine uses it.
+//
+// The offset of a RegisterBroker record is the broker's epoch, so a command is told the offset of its first record
+// (NextOffset). metadata.version cannot be lowered once a level has brought records, because older software
+// would pass over a DENY for a network, or stop at an unknown record.
+//
+// Differences from Kafka that only nodes see:
+//   - A crashed replica of a strict partition may be elected cleanly (restarted.go). Such replicas have a list of
+//     their own in the partition's record, because Kafka reads LastKnownElr as the last leader.
+//   - Replicas stay eligible above min.insync.replicas while all the others are silent, as after a power cut. A
+//     leader that lives holds its high watermark while there is an ELR, and ends that with its next AlterPartition.
+//     So min.insync.replicas can be changed at any time.
+//   - INELIGIBLE_REPLICA raises the partition epoch, so that a late copy of the refused proposal cannot be applied.
+//   - A stored cordoned.log.dirs=* holds before the broker has reported it, and is removed when the broker is
+//     unregistered.
+//   - The controller does not learn the data directory of an only replica on a broker with several.
+//   - A large fencing begins with the record that fences, which Kafka writes last (sweep.go). The metadata does not
+//     say in which order brokers were fenced, and that order decides who stays eligible. So before a broker leaves
+//     or returns, the open sweeps are finished on its partitions.
+//   - A killed broker may register again at once (gone.go), and a silent one is judged by the others (silence.go).
+//     A shorter session for all would fence a whole cluster that is only slow.
 package controller

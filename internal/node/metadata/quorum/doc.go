@@ -38,4 +38,22 @@
 // and calls the listeners. Node.mu guards the raft state machine. It is never held during a
 // write or a callback. metaLog.mu guards the index of the log; no other lock is taken while
 // holding it.
+//
+// Why it is so:
+//   - Kafka's format has no place for raft's index. So it is counted from the batches, starting from
+//     raft-index-checkpoint, which each snapshot updates. A hole in the offsets is always damage here.
+//   - Heartbeats do not wait for the disk, so a leader with a hanging disk looks healthy. It hands over by itself
+//     (election.go).
+//   - Each raft message says who and where its sender is, since a voter that was down may know none of today's
+//     voters. A controller that hears no leader announces itself (announce.go), which serves new, removed and moved
+//     nodes.
+//   - "cluster recover" writes one snapshot (stopped.go). Its rename decides, and its offset is so far ahead that
+//     every other node fetches it and needs no cleaning by hand.
+//   - The voters of Apache Kafka begin again from one snapshot (adopt.go). Making the newest log the only voter
+//     would need no copying of files. But a static quorum cannot change its voters, and the metadata would have one
+//     copy until the others had joined.
+//   - A broker follows only its own history (observer_history.go). A snapshot cannot be compared with that, so
+//     package server ends a broker that gets one without itself and its topics, before anything is deleted.
+//   - A format writes bootstrap.checkpoint, which Kafka 4.3 and 4.4 read. A start also reads the first snapshot,
+//     where 4.4 puts the same records (format.go).
 package quorum

@@ -11,4 +11,7 @@
 //   - No error has a password, a proof or a token in it.
 //   - A client acts only in the name that it proved: another authorization id is refused, and a
 //     re-authentication keeps mechanism and principal.
+//
+// The server's side of SCRAM is our own, because xdg-go/scram has no made-up salt for unknown users, and refuses
+// the nonce of older versions of librdkafka.
 package sasl

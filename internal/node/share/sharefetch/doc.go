@@ -15,4 +15,17 @@
 // Locks, in the order in which they are taken: request.mu, held while a fetch acquires; queue.reading, held
 // from reading headers until they are acquired, so that fetches do not read the same ones; Manager.mu for the
 // tables of sessions and queues; queue.mu for one core. No log is read and no callback runs under the last two.
+//
+// Why it is so:
+//   - Deliveries are not stored, because that would put an fsync before every fetch. So a leader that was replaced
+//     and does not know it may deliver what its successor has finished. Its writes fail, so it confirms nothing
+//     new.
+//   - Apache Kafka stores the state Archiving before each dead letter, which costs a second write. Here the letter
+//     comes first. Only if it fails, and share.version is 2, is Archiving stored and the rejection confirmed, so
+//     that a broken dead-letter topic does not stop the workers.
+//   - The broker copies a record into a letter with its own rights, and a group may take up any topic after its
+//     settings were made. So the controller notes who made them, and the leader asks the authorizer about that
+//     client when a letter is due.
+//   - A reset stores the partition's leader epoch. Otherwise a leader that has lost the records below the new start
+//     would skip those that take their offsets.
 package sharefetch

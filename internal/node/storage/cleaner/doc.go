@@ -18,4 +18,9 @@
 //     record may still be lost or aborted, and then the older one must be there.
 //   - A new segment ends at the same offset as the segments that it replaces.
 //   - Memory is bounded by the settings, however large a log is.
+//
+// A Round reads the log three times: the headers, the keys of the dirty part, then everything. The last batch of
+// each live producer stays, if only as an empty batch, because it holds the producer's sequence number. Unlike in
+// Kafka, tombstones also stay in the part of a log for which the map of keys was too small, and in batches that
+// another replica has cleaned already. What lies before a damaged segment is cleaned as usual.
 package cleaner

@@ -20,4 +20,21 @@
 //
 // Log explains its locks and their order. Manager.mu guards the table of logs. Do not
 // wait for a log's lock while you hold it.
+//
+// Why it is so:
+//   - A lone append uses the journal too, since overwriting a file is cheaper to fsync than extending one. The
+//     journal is written with direct I/O, and a leader holds what is in it in memory until the checkpoint. So a
+//     small append costs one write and not two.
+//   - A disk serves writes in the order of their arrival, so work that nobody waits for comes in small pieces.
+//     Strict logs go to the disk while they grow (trickle.go).
+//   - Kafka's checkpoint files can only be replaced whole. Their lines are kept sorted and encoded, and a
+//     checkpoint looks only at the logs that have changed (offsetfiles.go).
+//   - Recovery writes the batches before the cut again and fsyncs them before anyone reads them, because an earlier
+//     fsync may have failed. A hole between two segments ends the log too, so no writer leaves one above the
+//     recovery point.
+//   - Every step of a truncation can be repeated, since any may lack space or descriptors (truncate.go).
+//   - A start never trusts the unfinished copy of a move, because its source may have been truncated or cleaned
+//     without it.
+//   - The cleaner cannot touch the active segment, and a coordinator reads its whole partition before it serves. So
+//     the broker's own topics roll a segment after 4 MiB.
 package log

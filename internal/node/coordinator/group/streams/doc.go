@@ -19,4 +19,9 @@
 // Differences from Kafka: an empty group accepts a new topology. A topology that can never work is refused at
 // once, also while its sources are missing. A member that has missed a response gets its tasks again. Standby
 // tasks are spread over the values of the rack-aware tags.
+//
+// A plan is kept until a topic changes. The handler creates the internal topics, in the name of the member whose
+// heartbeat found them missing, and adds its last failure to the status. Who holds a task is counted and not named
+// (seat), so the records of a compacted log may come in any order. A task that has to move goes to a member with
+// its standby task, or else to the one that reports the newest state on its disk.
 package streams

@@ -18,4 +18,8 @@
 //
 // Locks: Disk.mu guards the state of one data directory. It is never held during I/O.
 // Disk.reserveMu comes before it, and is held while the reserve file is made or removed.
+//
+// The reserve is allocated after the start, and never written. Once it is freed it still counts as taken, or
+// producers would use it up. Free space is what df shows as available. While a directory is short of it, retention
+// runs every second, and deleted segments leave the disk at once.
 package diskwatch
