@@ -11,7 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// TestMemoryOfAnIdleNodeAndOfItsClients holds the two promises of docs/performance.md. It has fewer
+// TestMemoryOfAnIdleNodeAndOfItsClients holds an idle node to 32 MiB, and a client to 32 KiB. It has fewer
 // clients than the benchmark, so each bears more of what a busy node costs anyway.
 func TestMemoryOfAnIdleNodeAndOfItsClients(t *testing.T) {
 	const idleBytes, clientBytes, clients = 32 << 20, 32 << 10, 4000

@@ -11,7 +11,7 @@ import (
 // for the loads that have a goal. Every other row gets one round, and some a smaller form. Apache
 // Kafka is warmed as in a whole run.
 
-// goalRows are the rows whose loads have goals in docs/performance.md.
+// goalRows are the rows whose loads have goals in bench/README.md.
 var goalRows = []string{"produce", "fetch", "latency", "replicas", "queues"}
 
 // briefSeconds is about how long each row of a brief run takes on two idle cores.

@@ -38,7 +38,7 @@ type produceCase struct {
 	perRequest                        int // partitions in each request; 0 means one
 }
 
-// goalCases are the loads that have a goal in docs/performance.md. They run on one node and on three.
+// goalCases are the loads that have a goal in bench/README.md. They run on one node and on three.
 var goalCases = []produceCase{
 	{100, 16, 16, record.None, 0}, {100, 16, 16, record.None, 16}, {100, 64, 16, record.None, 0}, {100, 1, 1000, record.None, 50},
 }

@@ -69,7 +69,7 @@ func DowngradeCommand(a *app.App) *cobra.Command {
 			return connected(cmd.Context(), a, func(from *cluster.Reader) error { return l.downgrade(cmd.Context(), from) })
 		},
 	}
-	cmd.Flags().Int16Var(&l.to, "to", 0, "the `level`; release 0.2.0 and Apache Kafka need 0")
+	cmd.Flags().Int16Var(&l.to, "to", 0, "the `level`; Apache Kafka needs 0, and docs/upgrade.md has that of each release")
 	cmd.Flags().DurationVar(&l.patience, "wait", 30*time.Second, "how long to wait for the snapshots")
 	cmd.Flags().BoolVar(&l.dry, "dry-run", false, "only ask whether the controller would do it")
 	return cmd
