@@ -73,9 +73,20 @@ func typed(r *http.Request, name string) error {
 // console has made for the visitor.
 func (c *Console) mayChange(r *http.Request, who visitor) error {
 	if !c.o.AllowChanges {
-		return &problem{http.StatusForbidden, "This console only reads.", "Start it with --allow-changes, or a node with admin.console=change, to let people change the cluster."}
+		return &problem{http.StatusForbidden, "This console only reads.", c.howToAllowChanges(r)}
 	}
 	return fromOwnPage(r, who.token)
+}
+
+// howToAllowChanges tells the visitor of a console that only reads how it has to be started instead.
+func (c *Console) howToAllowChanges(r *http.Request) string {
+	switch {
+	case c.o.onNode:
+		return "To allow changes, start the node with admin.console=change."
+	case mountOf(r).Name != "":
+		return "To allow changes, start the console with --allow-changes, and without this cluster in --read-only."
+	}
+	return "To allow changes, start the console with --allow-changes."
 }
 
 // refusedBy turns the refusal of the cluster into a page.

@@ -32,13 +32,14 @@ func (v *viewer) writeMessage(r *http.Request, apply bool) (preview, error) {
 	d := draftOf(r)
 	record, err := d.record(ctx, v.decoder)
 	if err != nil {
-		return preview{}, wrong("The message cannot be written.", err.Error())
+		return preview{}, wrong("The record cannot be written.", err.Error())
 	}
 	p, err := v.send(r, apply, writing{
-		preview{Title: "Write a message to " + d.Topic, Action: "/change/message", Button: "Write"}, d.Topic, []*kgo.Record{record}, false,
+		preview{Title: "Write a record to " + d.Topic, Action: "/change/message", Button: "Write"}, d.Topic, []*kgo.Record{record}, false,
 	})
 	d.Partition = strconv.Itoa(int(record.Partition)) // the one that the preview names
 	p.Fields = d.fields()
+	p.Warnings = append(p.Warnings, d.brokenJSON()...)
 	return p, err
 }
 
@@ -51,7 +52,7 @@ func (v *viewer) sendAgain(r *http.Request, apply bool) (preview, error) {
 	to := cmp.Or(strings.TrimSpace(r.PostFormValue("to")), record.Topic)
 	copied := messages.Again(record, to)
 	if err := v.lens().MayCopy(r.Context(), record, copied); err != nil {
-		return preview{}, &problem{http.StatusForbidden, "The message is not sent: " + err.Error() + ".", "Send it to a topic that has the same masks."}
+		return preview{}, &problem{http.StatusForbidden, "The record is not sent: " + err.Error() + ".", "Send it to a topic that has the same masks."}
 	}
 	p := preview{Title: fmt.Sprintf("Send %s/%d:%d again", record.Topic, record.Partition, record.Offset), Action: "/change/again", Button: "Send again"}
 	for _, name := range []string{"name", "partition", "offset", "to"} {

@@ -31,7 +31,7 @@ func (v *viewer) resetOffsets(r *http.Request, apply bool) (preview, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
 	p := preview{
-		Title: "Move the commits of " + group, Back: link("/group", "name", group), Action: "/change/offsets", Button: "Move them",
+		Title: "Move the offsets of " + group, Back: link("/group", "name", group), Action: "/change/offsets", Button: "Move them",
 		Fields: [][2]string{{"group", group}, {"topic", topic}, {"to", to}, {"value", value}},
 	}
 	return v.moveCommits(ctx, r, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {

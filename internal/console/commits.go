@@ -29,7 +29,7 @@ func (v *viewer) commits(r *http.Request) (page, error) {
 		}
 		d.Topics = slices.Compact(slices.Sorted(slices.Values(d.Topics)))
 	}
-	return page{Template: "commits", Title: "Commits of " + cmp.Or(d.Name, "a group"), Nav: "groups", Data: d}, nil
+	return page{Template: "commits", Title: "Offsets of " + cmp.Or(d.Name, "a group"), Nav: "groups", Data: d}, nil
 }
 
 // saveCommits sends the commits of a group as a file.
@@ -52,7 +52,7 @@ func (c *Console) saveCommits(w http.ResponseWriter, r *http.Request, who visito
 	_, _ = w.Write(text) // if this fails, the browser is gone
 }
 
-var errTooManyCommits = wrong("The form has more than 1 MiB.", "Use \"tidemark group restore\" or \"tidemark group copy\" for so many commits.")
+var errTooManyCommits = wrong("The form has more than 1 MiB.", "Use \"tidemark group restore\" or \"tidemark group copy\" for so many offsets.")
 
 // commitsToRestore returns the commits of the preview, of the uploaded file, or of the group to copy.
 func (v *viewer) commitsToRestore(ctx context.Context, r *http.Request, group string) (groups.Saved, error) {
@@ -92,7 +92,7 @@ func (v *viewer) restoreCommits(r *http.Request, apply bool) (preview, error) {
 		return preview{}, errTooManyCommits
 	}
 	p := preview{
-		Title: "Set the commits of " + group, Back: "/groups", Action: "/change/commits", Button: "Set them",
+		Title: "Set the offsets of " + group, Back: "/groups", Action: "/change/commits", Button: "Set them",
 		Fields: [][2]string{{"group", group}, {"from", s.Group}, {"anytopic", anyTopic}, {"saved", string(saved)}},
 	}
 	return v.moveCommits(ctx, r, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {

@@ -42,6 +42,8 @@ type Options struct {
 	// Version is shown at the bottom of the pages.
 	Version string
 	Watch   watch.Options
+
+	onNode bool // a node serves the pages, so its settings take the place of flags
 }
 
 // ClientOptions are options that the client should have. The pages must not wait long for a

@@ -111,7 +111,7 @@ func TestPages(t *testing.T) {
 	s.wants("/topics?search=EMP&sort=size", 200, ">empty<")
 	s.wants("/topics?search=nope", 200, "No topic has “nope” in its name.")
 	s.wants("/topic?name=orders", 200, "&lt;b&gt;&amp;&lt;/b&gt;", "c2", `data-key="1:14"`, "2023-11-14 22:13:49.000")
-	s.wants("/topic?name=orders&text=order%22:7,", 200, `data-key="1:3"`, "30 messages looked at, 1 found")
+	s.wants("/topic?name=orders&text=order%22:7,", 200, `data-key="1:3"`, "30 records looked at, 1 found")
 	s.wants("/topic?name=orders&from=offset&offset=13&partition=0", 200, `data-key="0:13"`, `data-key="0:14"`)
 	s.wants("/topic?name=orders&from=time&time=2023-11-14T23:13:45&zone=-60", 200, `data-key="1:12"`)
 	s.wants("/topic?name=empty", 200, "The topic is empty")

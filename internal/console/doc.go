@@ -1,5 +1,5 @@
 // Package console serves web pages about a Kafka cluster, Tidemark or any other: its
-// health in words, topics with their messages, consumer groups, nodes.
+// health in words, topics with their records, consumer groups, nodes.
 //
 // The pages are rendered here, from templates that are part of the binary. They work
 // without JavaScript. With it, the pages refresh: the script fetches the page again and

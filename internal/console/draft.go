@@ -171,13 +171,13 @@ func (v *viewer) writeForm(r *http.Request) (page, error) {
 		return page{Nav: "topics"}, err
 	}
 	if v.lens().Look(r.Context(), record).Masked() {
-		return page{Nav: "topics"}, &problem{http.StatusForbidden, "A mask hides something of this message, so it cannot be edited.", "It can be sent again as it is."}
+		return page{Nav: "topics"}, &problem{http.StatusForbidden, "A mask hides something of this record, so it cannot be edited.", "It can be sent again as it is."}
 	}
 	d.Partition, d.Headers = strconv.Itoa(int(record.Partition)), headerText(record.Headers)
 	d.Key.copyOf(r.Context(), v.decoder, payload.KeyOf(record))
 	d.Value.copyOf(r.Context(), v.decoder, payload.ValueOf(record))
 	if len(d.Key.Text)+len(d.Value.Text)+len(d.Headers) > maxDraftBytes {
-		return page{Nav: "topics"}, wrong("This message is too large to edit here.", "Download it, edit the file, and import that.")
+		return page{Nav: "topics"}, wrong("This record is too large to edit here.", "Download it, edit the file, and import that.")
 	}
 	return v.draftPage(d), nil
 }

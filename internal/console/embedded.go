@@ -47,6 +47,7 @@ func (e *Embedded) open() (*Console, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.onNode = true
 	c := New(o)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

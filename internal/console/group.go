@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -46,6 +47,20 @@ type partRow struct {
 	Bar     []segment
 }
 
+// Offsets returns the committed offset and the end offset of the partition, in words.
+func (p partRow) Offsets() string {
+	say := func(o line.Offset, absent string) string {
+		if n, ok := o.Get(); ok {
+			return strconv.FormatInt(n, 10) // without separators, so that it can be pasted into a command
+		}
+		return absent
+	}
+	return "committed " + say(p.Committed, "–") + ", end " + say(p.HighWatermark, "?")
+}
+
+// fewPartitions is how many partitions of a consumer group are all listed, with their offsets, even if nothing waits.
+const fewPartitions = 12
+
 // segment is a part of a bar, in percent of its width.
 type segment struct {
 	Name    string
@@ -73,6 +88,7 @@ func (v *viewer) group(r *http.Request) (page, error) {
 		d.Left = words.Time(left)
 	}
 	d.Unseen = g.Verdict().Gaps()
+	d.All = d.All || !g.IsQueue() && len(g.Lines) <= fewPartitions
 	d.rows(r, slices.Clone(g.Lines))
 	if g.IsQueue() {
 		return v.queue(p, d), nil

@@ -42,7 +42,8 @@ func guard(next http.Handler, hosts []string) http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		if name := hostName(r.Host); net.ParseIP(name) == nil && !slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, name) }) {
-			http.Error(w, "This console is not known as "+name+". Open it by its IP address, or start it with --host "+name+".", http.StatusMisdirectedRequest)
+			http.Error(w, "This console is not known as "+name+". Open it by its IP address. "+
+				"\"tidemark console\" takes more names with --host, and a node those of its certificate.", http.StatusMisdirectedRequest)
 			return
 		}
 		limit := int64(maxBody)

@@ -171,6 +171,7 @@ type loginForm struct {
 	Password, SSO bool
 	// Exposed is true if a network could read what the visitor types.
 	Exposed       bool
+	Changes       bool // the console allows them
 	Note, Problem string
 }
 
@@ -185,6 +186,7 @@ func (c *Console) loginPage(w http.ResponseWriter, r *http.Request, _ visitor) {
 // showLogin shows the form, with the reason why the last try has failed.
 func (c *Console) showLogin(w http.ResponseWriter, r *http.Request, f loginForm, err error) {
 	f.Next, f.Password, f.SSO, f.Exposed = local(f.Next), len(c.door.Passwords()) > 0, c.door.SSO != nil, !weblogin.Private(r)
+	f.Changes = c.o.AllowChanges
 	status := http.StatusOK
 	if err != nil {
 		known := &problem{http.StatusBadGateway, "The cluster could not be asked.", "Try again in a moment."} // its error names brokers

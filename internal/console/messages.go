@@ -167,7 +167,7 @@ func (v *viewer) find(f finder) (found, bool, error) {
 		}
 		got, err := messages.Search(ctx, v.client, q, func(r messages.Result) { report(v.view(ctx, r)) })
 		if unread > 0 {
-			got.Problems = append(got.Problems, words.Of(unread, "message")+" could be searched only as bytes, because the schema registry did not give the schema.")
+			got.Problems = append(got.Problems, words.Of(unread, "record")+" could be searched only as bytes, because the schema registry did not give the schema.")
 		}
 		return v.view(ctx, got), err
 	})
@@ -181,7 +181,7 @@ func missing(err error) error {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return &problem{http.StatusNotFound, "There is no such topic or partition.", "It may have been deleted. The list of topics has those that exist."}
 	case errors.Is(err, messages.ErrNoRecord):
-		return &problem{http.StatusNotFound, "There is no such message.", "Retention or compaction may have removed it, or it waits behind an open transaction."}
+		return &problem{http.StatusNotFound, "There is no such record.", "Retention or compaction may have removed it, or it waits behind an open transaction."}
 	}
 	return err
 }

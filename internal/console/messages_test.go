@@ -209,7 +209,7 @@ func TestASearchSaysThatItCouldNotDecode(t *testing.T) {
 	if err := s.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "empty", Value: []byte{0, 0, 0, 0, 1, 2}}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	s.wants("/topic?name=empty&field=id=1", 200, "1 message could be searched only as bytes")
-	s.wants("/download?name=empty&field=id=1", 502, "might lack messages")
+	s.wants("/topic?name=empty&field=id=1", 200, "1 record could be searched only as bytes")
+	s.wants("/download?name=empty&field=id=1", 502, "might lack records")
 	s.wants("/download?name=empty", 200, `"offset":0`)
 }

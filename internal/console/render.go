@@ -50,6 +50,7 @@ type frame struct {
 	User     string // who has logged in, or ""
 	Token    string // the secret for forms that change something
 	Changes  bool   // people may change the cluster
+	HowTo    string // how to allow that
 	Access   bool   // there are pages of users and ACLs
 	Warning  string
 	Version  string
@@ -225,6 +226,7 @@ func (c *Console) write(w http.ResponseWriter, r *http.Request, who visitor, sta
 	f := frame{page: p, Now: time.Now(), User: who.name, Token: who.token, Mount: mountOf(r), Path: r.URL.Path}
 	if who.viewer != nil {
 		f.Snapshot, f.Changes, f.Access, f.Version = who.watcher.Latest(), c.o.AllowChanges, c.hasAccessPages(), c.o.Version
+		f.HowTo = c.howToAllowChanges(r)
 		if f.Snapshot.At.IsZero() && r.Method != http.MethodPost { // the script would fetch the answer to a form with GET
 			f.Refresh = refreshSoon
 		}

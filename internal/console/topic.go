@@ -29,6 +29,8 @@ type topicPage struct {
 	MoreGroups bool
 
 	Settings settingsTable
+	// Keeps tells the cleanup policy and the retention, or is "" if they were not seen.
+	Keeps string
 }
 
 // topicGroup is a group that reads the topic.
@@ -56,6 +58,7 @@ func (v *viewer) topic(r *http.Request) (page, error) {
 	}
 	d.Topic, d.Summary = *t, t.Summary()
 	var err error
+	var awaited bool
 	switch d.Tab {
 	case "partitions":
 		d.partitions(r)
@@ -65,13 +68,17 @@ func (v *viewer) topic(r *http.Request) (page, error) {
 		p.Refresh = 0 // somebody may be typing
 		d.Settings, err = v.settingsTable(r, cluster.OfTopic(name))
 		d.Running = d.Settings.Running
+		d.Keeps = retentionOf(d.Settings.all)
 	case "change":
 		p.Refresh = 0
 	default:
 		p.Refresh = 0
 		d.Found, d.Running, err = v.find(d.Finder)
+		settings, running, _ := v.settings(cluster.OfTopic(name)) // a user may read records, and yet no settings
+		d.Keeps = retentionOf(settings)
+		awaited = running && settings == nil
 	}
-	if d.Running {
+	if d.Running || awaited {
 		p.Refresh = refreshSoon
 	}
 	p.Data = d

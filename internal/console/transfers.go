@@ -66,7 +66,7 @@ func (t *transfers) limited(c *Console, next handler) handler {
 }
 
 func tooLarge(fix string) error {
-	return &problem{http.StatusRequestEntityTooLarge, "A file of the console has at most " + words.Bytes(maxFileBytes) + " and " + words.Of(maxFileRecords, "message") + ".", fix}
+	return &problem{http.StatusRequestEntityTooLarge, "A file of the console has at most " + words.Bytes(maxFileBytes) + " and " + words.Of(maxFileRecords, "record") + ".", fix}
 }
 
 const importElsewhere = "\"tidemark produce --import\" takes a file of any size."
@@ -108,7 +108,7 @@ func (v *viewer) walk(parent context.Context, f finder, each func(*messages.Mess
 	err = messages.Walk(ctx, v.client, q, changeTimeout, func(r *kgo.Record) error {
 		switch m := v.lens().Look(ctx, r); {
 		case m.Unread && f.Filtered():
-			return &problem{http.StatusBadGateway, "The file might lack messages, because the schema registry did not give a schema.", m.Undecoded.Error()}
+			return &problem{http.StatusBadGateway, "The file might lack records, because the schema registry did not give a schema.", m.Undecoded.Error()}
 		case filter.Match(m):
 			return each(m)
 		}

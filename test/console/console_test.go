@@ -139,7 +139,7 @@ func messages(_ *testing.T, s *scene, tab *tab) {
 	tab.visit("/topic?name=orders", "customer")
 	tab.fill("#search", `"ORDER":1042,`)
 	tab.click("form.finder button:not([type=button])")
-	tab.shows("300 messages looked at, 1 found")
+	tab.shows("300 records looked at, 1 found")
 	tab.click("#messages summary")
 	tab.shows("source", "shop", "bytes")
 
@@ -193,10 +193,10 @@ func changes(_ *testing.T, s *scene, tab *tab) {
 	tab.awaits("/topic?name=orders&tab=settings", "7200000")
 
 	s.commit("idle", 20)
-	tab.awaits("/group?name=idle", "Move the commits")
+	tab.awaits("/group?name=idle", "Move the offsets")
 	tab.fill("#to", "start")
 	tab.click("form.change button")
-	tab.shows("Move the commits of idle", "20 records read again")
+	tab.shows("Move the offsets of idle", "20 records read again")
 	tab.accessible()
 	tab.click("form.decide button")
 	tab.shows("Partitions", "idle")

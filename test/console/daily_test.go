@@ -152,13 +152,13 @@ func commits(s *scene, tab *tab) {
 	tab.must(kadm.NewClient(s.cl).CommitAllOffsets(s.t.Context(), "reports", ends.Offsets()))
 	tab.awaits("/group?name=reports", "Save, restore, copy, delete")
 	tab.click(`a[href*="/commits"]`)
-	tab.shows("Commits of reports")
+	tab.shows("Offsets of reports")
 	tab.everywhere()
 	var saved string
 	tab.eval(`(async (f) => (await fetch(f.action + "?" + new URLSearchParams(new FormData(f)))).text())(document.querySelector("form[action$=save]"))`, &saved)
 
 	tab.fill("#to", "reports-2")
-	tab.preview("copy", "Set the commits of reports-2", "first commit")
+	tab.preview("copy", "Set the offsets of reports-2", "first commit")
 	tab.confirm("reports-2")
 
 	tab.visit("/commits?name=reports", "Delete the group")
@@ -167,7 +167,7 @@ func commits(s *scene, tab *tab) {
 	tab.confirm("Restore a group from a file")
 
 	tab.click(`a[href$="/commits"]`)
-	tab.shows("Commits of a group")
+	tab.shows("Offsets of a group")
 	tab.eval(fmt.Sprintf(`{ const d = new DataTransfer(); d.items.add(new File([%q], "saved.json")); document.querySelector("#file").files = d.files; }`, saved), nil)
 	tab.fill("#group", "reports")
 	tab.preview("restore", "The commits are those of group reports", "first commit")

@@ -91,7 +91,7 @@ func (d desk) exportAndImport() {
 	d.fill("#field", "total>=35 && items.count>1")
 	d.fill("#header", "source=shop")
 	d.click("form.finder button:not([type=button])")
-	d.check("filter", "40 messages looked at, 8 found")
+	d.check("filter", "40 records looked at, 8 found")
 
 	dir := d.t.TempDir()
 	d.must(d.b.call("", "Browser.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": dir}, nil))
@@ -109,15 +109,15 @@ func (d desk) exportAndImport() {
 		})
 	}
 
-	d.visit("/write?name=orders-copy", "The messages of an export")
+	d.visit("/write?name=orders-copy", "The records of an export")
 	var input struct{ Result struct{ ObjectID string } }
 	d.call("Runtime.evaluate", map[string]any{"expression": `document.querySelector("#file")`}, &input)
 	d.call("DOM.setFileInputFiles", map[string]any{"objectId": input.Result.ObjectID, "files": []string{filepath.Join(dir, "orders.jsonl")}}, nil)
 	d.click("#import button")
 	d.check("import", "Import orders.jsonl into orders-copy", "8 records", "No group reads this topic")
 	d.click("form.decide button")
-	d.check("written", "8 messages written")
-	d.awaits("/topic?name=orders-copy&field=order=1039", "8 messages looked at, 1 found")
+	d.check("written", "8 records written")
+	d.awaits("/topic?name=orders-copy&field=order=1039", "8 records looked at, 1 found")
 }
 
 func (d desk) writeAndSendAgain() {
@@ -133,13 +133,13 @@ func (d desk) writeAndSendAgain() {
 	d.click("#message button")
 	d.check("write-preview", "1 record", "1 group would get that as new: billing", "source=console")
 	d.click("form.decide button")
-	d.shows("1 message written")
+	d.shows("1 record written")
 	d.click(".lead a")
 	d.check("message", "first line\nsecond line", "22 bytes", "zoë")
 	d.click("form.change button")
 	d.shows("again", "1 record")
 	d.click("form.decide button")
-	d.shows("1 message written")
+	d.shows("1 record written")
 	d.click(".lead a")
 	d.shows("Send it again")
 	d.click("#edit")
@@ -148,7 +148,7 @@ func (d desk) writeAndSendAgain() {
 	d.click("#message button")
 	d.shows("1 record", "mended")
 	d.click("form.decide button")
-	d.shows("1 message written")
+	d.shows("1 record written")
 	d.visit("/topic?name=orders&key=zoë&header=source=console", "3 found", "mended")
 }
 
@@ -164,9 +164,9 @@ func (d desk) schemas() {
 	d.fill("#value", `{"id":7,"card":"4111"}`)
 	d.fill("#value_as", "schema")
 	d.click("#message button")
-	d.shows("Write a message to sales", `"card":"***"`)
+	d.shows("Write a record to sales", `"card":"***"`)
 	d.click("form.decide button")
-	d.shows("1 message written")
+	d.shows("1 record written")
 	d.visit("/topic?name=sales&field=id=7", `{"id":7,"card":"***","city":""}`, "What a mask hides is not searched")
 }
 

@@ -78,7 +78,7 @@ func openPictures(t *testing.T) {
 		{"why", "/why?group=shipping&topic=orders&partition=0", "What would", 1280, 700, "light"},
 		{"quarantine", "/quarantine?name=orders.quarantine", "503", 1280, 620, "light"},
 		{"compare", "/quarantine?name=orders.quarantine", "503", 1280, 760, "dark"},
-		{"preview", "/group?name=reports", "Move the commits", 1280, 680, "light"},
+		{"preview", "/group?name=reports", "Move the offsets", 1280, 680, "light"},
 		{"delete", "/topic?name=orders&tab=change", "Delete the topic", 1280, 620, "light"},
 		{"cluster", "/cluster", "quorum", 1280, 900, "light"},
 		{"cluster-wide", "/cluster", "quorum", 1920, 1000, "dark"},

@@ -86,7 +86,7 @@ func (t *tab) logIn(user, password string) {
 func (t *tab) logOut() {
 	t.t.Helper()
 	t.click(".who button")
-	t.shows("You will see and change what the cluster allows")
+	t.shows("what the cluster allows your user")
 }
 
 // everywhere checks the page in light on a wide screen, and in dark on a phone.

@@ -32,12 +32,8 @@ func Command(a *app.App, version string) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:   "console",
-		Short: "Serve web pages about a cluster: health, topics, messages, groups",
-		Long: "Serves web pages about the cluster of --bootstrap-server, which may be Tidemark or any other Kafka.\n" +
-			"With --contexts they are about several clusters, each with its name and colour.\n\n" +
-			"With --login, visitors log in as users of the cluster, and see what it allows them. Without it, everybody who\n" +
-			"can open the pages has the rights of --command-config. The pages are served on this machine only, unless\n" +
-			"--listen says otherwise. They change nothing in the cluster without --allow-changes.",
+		Short: "Serve web pages about a cluster: health, topics, records, groups",
+		Long:  help,
 		Example: "  tidemark console\n  tidemark console -b kafka-1:9092 --schema-registry http://registry:8081\n" +
 			"  tidemark console --contexts test,prod --allow-changes --read-only prod\n" +
 			"  tidemark console --login --command-config trust.properties --listen :9645 --tls-cert console.pem --tls-key console.key",
@@ -142,7 +138,7 @@ func serve(ctx context.Context, a *app.App, flags listen.Flags, start func(names
 	defer stop()
 	a.Note("the console is on %s; stop with Ctrl-C", listener.URL())
 	if !a.WithoutLogin && listener.Open() {
-		a.Note("note: it is reachable from other machines, and whoever opens it can read all messages; --login asks who they are")
+		a.Note("note: it is reachable from other machines, and whoever opens it can read all records; --login asks who they are")
 	}
 	return listener.Serve(ctx, &http.Server{Handler: c})
 }

@@ -1,0 +1,38 @@
+package console
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// retentionOf tells from the settings of a topic how long it keeps its records. It returns "" if they lack that.
+func retentionOf(settings []cluster.Setting) string {
+	values := map[string]string{}
+	for _, s := range settings {
+		if s.Value != nil {
+			values[s.Name] = *s.Value
+		}
+	}
+	policy, known := values["cleanup.policy"]
+	if !known || values["retention.ms"] == "" {
+		return ""
+	}
+	text := "Cleanup policy: " + cmp.Or(policy, "none") + ". "
+	if strings.Contains(policy, "compact") {
+		text += "Compaction keeps the newest record of each key. "
+	}
+	if !strings.Contains(policy, "delete") {
+		return text + "Retention does not apply."
+	}
+	var limits []string
+	if ms := values["retention.ms"]; !strings.HasPrefix(ms, "-") {
+		limits = append(limits, cmp.Or(admin.InWords("retention.ms", ms), ms+" ms"))
+	}
+	if size := values["retention.bytes"]; size != "" && !strings.HasPrefix(size, "-") {
+		limits = append(limits, cmp.Or(admin.InWords("retention.bytes", size), size+" bytes")+" in each partition")
+	}
+	return text + "Retention: " + cmp.Or(strings.Join(limits, ", or "), "unlimited") + "."
+}
