@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/console"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/server"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
@@ -38,18 +39,25 @@ func (node) Recover(ctx context.Context, cfg config.ServerConfig, confirm func(c
 }
 
 // Run runs a server with its start-up screen on standard output and its log
-// on standard error.
-func (node) Run(ctx context.Context, cfg config.ServerConfig) error {
+// on standard error. With a log in JSON there is no such screen, because
+// collectors read both as one.
+func (node) Run(ctx context.Context, cfg config.ServerConfig, logJSON bool) error {
 	ctx, stop := untilHangup(ctx)
 	defer stop()
-	return server.Run(ctx, cfg, server.Options{
-		Out:     os.Stdout,
-		Program: os.Args[0],
-		Logger:  slog.New(slog.NewTextHandler(os.Stderr, nil)),
-		Version: cli.Version(),
-		Pages:   pages,
-		Started: unmap.Binary,
-	})
+	level := new(slog.LevelVar)
+	o := server.Options{
+		Program:  os.Args[0],
+		Logger:   telemetry.NewLogger(os.Stderr, level, logJSON),
+		LogLevel: level,
+		Version:  cli.Version(),
+		Pages:    pages,
+		Started:  unmap.Binary,
+	}
+	if !logJSON {
+		o.Out = os.Stdout
+	}
+	slog.SetDefault(o.Logger) // for what libraries log
+	return server.Run(ctx, cfg, o)
 }
 
 // pages returns the console for the admin listener of a server.

@@ -38,7 +38,7 @@ func (fakeServer) Format(_ config.ServerConfig, f config.Format) (string, error)
 	return cmp.Or(f.ClusterID, "a-new-id"), nil
 }
 
-func (fakeServer) Run(_ context.Context, c config.ServerConfig) error {
+func (fakeServer) Run(_ context.Context, c config.ServerConfig, _ bool) error {
 	if !c.Alone {
 		return config.ErrNeedsFormat
 	}

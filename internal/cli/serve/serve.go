@@ -25,8 +25,8 @@ import (
 type Node interface {
 	Member
 	// Run starts a server and returns when it has stopped. It stops when ctx ends and then
-	// returns nil.
-	Run(ctx context.Context, cfg config.ServerConfig) error
+	// returns nil. With logJSON, it writes only lines of JSON.
+	Run(ctx context.Context, cfg config.ServerConfig, logJSON bool) error
 	// Format prepares the data directories for a cluster.
 	Format(cfg config.ServerConfig, f config.Format) (clusterID string, err error)
 	Adopter
@@ -46,7 +46,9 @@ func Command(a *app.App, node Node) *cobra.Command {
 		Long: "Run a broker. Without any configuration it is a cluster of one on 127.0.0.1:9092 with its data in ./data.\n\n" +
 			"Settings have the names of Kafka's server.properties. They come from --config, then the environment\n" +
 			"(KAFKA_NUM_PARTITIONS as in Kafka's images, then TIDEMARK_NUM_PARTITIONS), then --set, then the other\n" +
-			"flags; later ones win.",
+			"flags; later ones win.\n\n" +
+			"The log goes to standard error, with --format json as one object in each line. It starts at log.level;\n" +
+			"\"tidemark config set --broker-logger ID root=DEBUG\" changes that while the server runs.",
 		Example: `  tidemark server
   tidemark server --data-dir /var/lib/tidemark --listen 0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://kafka.example:9092
   tidemark server --config server.properties --check`,
@@ -62,7 +64,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 				}
 				return err
 			}
-			err = node.Run(cmd.Context(), cfg)
+			err = node.Run(cmd.Context(), cfg, a.JSON())
 			if errors.Is(err, config.ErrNeedsFormat) {
 				return app.Failed("%w", err).Fix("%s", formatHint(src, &cfg))
 			}

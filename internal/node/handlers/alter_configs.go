@@ -52,7 +52,7 @@ func (b *Broker) alterConfigs(ctx context.Context, r *network.Request, req *kmsg
 	return resp
 }
 
-func (b *Broker) incrementalAlterConfigs(ctx context.Context, r *network.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+func (b *Broker) forwardConfigChanges(ctx context.Context, r *network.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 	type (
 		resource = kmsg.IncrementalAlterConfigsRequestResource
 		answer   = kmsg.IncrementalAlterConfigsResponseResource
@@ -152,7 +152,7 @@ func (b *Broker) checkConfigChange(r resourceKey, times int, changes []configCha
 	}
 	switch {
 	case r.kind == kmsg.ConfigResourceTypeBrokerLogger:
-		return kerrors.New(kerrors.InvalidRequest, "log levels are set at start (log.level), not through BROKER_LOGGER")
+		return kerrors.New(kerrors.InvalidRequest, "The level of a logger is changed with IncrementalAlterConfigs, not with AlterConfigs.")
 	case r.kind != kmsg.ConfigResourceTypeBroker || r.name == "":
 		return nil
 	}

@@ -61,6 +61,7 @@ type BrokerDeps struct {
 	StoredLevel func() int16
 	Topics      *telemetry.Topics
 	Logger      *slog.Logger
+	LogLevel    *slog.LevelVar // of Logger
 }
 
 // Broker answers the requests of broker listeners.

@@ -19,19 +19,24 @@ import (
 //
 // Version notes: v1 has sources and synonyms; v3 has types and documentation.
 func (b *Broker) describeConfigs(_ context.Context, _ *network.Request, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	d := configDescriber{node: b.d.Config.Node, im: b.d.Image()}
+	d := configDescriber{node: b.d.Config.Node, im: b.d.Image(), loggers: b.loggers()}
 	return d.describe(req)
 }
 
 // configDescriber resolves the configs of a node as of one metadata image.
 type configDescriber struct {
-	node config.Node
-	im   *image.Image
+	node    config.Node
+	im      *image.Image
+	loggers loggers
 }
 
 func (d configDescriber) describe(req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for _, r := range req.Resources {
+		if r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
+			resp.Resources = append(resp.Resources, d.loggers.describe(r))
+			continue
+		}
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
 		resolved, names, err := d.resource(r.ResourceType, r.ResourceName)
@@ -81,8 +86,6 @@ func (d configDescriber) resource(kind kmsg.ConfigResourceType, name string) (co
 		}
 		r := config.Effective(config.ScopeClientMetrics, d.own(config.SourceClientMetrics, image.ResourceClientMetrics, name))
 		return r, r.Names(), nil
-	case kmsg.ConfigResourceTypeBrokerLogger:
-		return config.Resolved{}, nil, kerrors.New(kerrors.InvalidRequest, "log levels are set at start (log.level), not through BROKER_LOGGER")
 	}
 	return config.Resolved{}, nil, kerrors.New(kerrors.InvalidRequest, "Unsupported resource type: %d", kind)
 }

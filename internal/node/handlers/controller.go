@@ -45,8 +45,9 @@ type ControllerDeps struct {
 	StoredLevel func() int16
 	// Heard is called for each heartbeat of a broker and each request of a voter. closed is the
 	// Done channel of its connection. Heard may be nil.
-	Heard  func(nodeID int32, closed <-chan struct{})
-	Logger *slog.Logger
+	Heard    func(nodeID int32, closed <-chan struct{})
+	Logger   *slog.Logger
+	LogLevel *slog.LevelVar // of Logger
 }
 
 // Controller answers the requests of the controller listener: registrations and heartbeats
@@ -152,7 +153,7 @@ func (c *Controller) brokerHeartbeat(ctx context.Context, r *network.Request, re
 }
 
 func (c *Controller) describer() configDescriber {
-	return configDescriber{node: c.d.Config.Node, im: c.d.Image()}
+	return configDescriber{node: c.d.Config.Node, im: c.d.Image(), loggers: c.loggers()}
 }
 
 // describeConfigs answers like a broker, with the controller's own settings.

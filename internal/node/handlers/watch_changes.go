@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/denials"
 	"github.com/tidemark-io/tidemark/internal/node/auth/audit"
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
@@ -211,6 +212,9 @@ func tellAlterShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.A
 
 // shownSetting writes a setting with its value, unless that is secret or may be, as of a setting that we do not know.
 func shownSetting(kind kmsg.ConfigResourceType, name string, value *string) string {
+	if level, known := telemetry.ParseLogLevel(deref(value)); known && kind == kmsg.ConfigResourceTypeBrokerLogger {
+		return name + "=" + telemetry.LogLevelName(level)
+	}
 	// Both types have the numbers of Kafka's ConfigResource.Type. A URL may have a password or a key in it.
 	if k, known := config.Lookup(config.Scope(kind), name); !known || k.Sensitive || strings.Contains(deref(value), "://") {
 		return name + "=(hidden)"
@@ -222,6 +226,9 @@ func tellSettings(tell teller, key resourceKey, codes map[resourceKey]int16, wor
 	owner := ""
 	if key.kind == kmsg.ConfigResourceTypeBroker {
 		owner = "broker " + cmp.Or(key.name, "defaults") + ": "
+	}
+	if key.kind == kmsg.ConfigResourceTypeBrokerLogger {
+		owner = "loggers of node " + key.name + ": "
 	}
 	tell(configOwner(key.kind, key.name), codes[key], "%s%s", owner, strings.Join(words, ", "))
 }

@@ -190,7 +190,7 @@ func (c *Controller) alterConfigs(ctx context.Context, r *network.Request, req *
 	})
 }
 
-func (c *Controller) incrementalAlterConfigs(ctx context.Context, r *network.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+func (c *Controller) storeConfigChanges(ctx context.Context, r *network.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 	earnest := *req
 	earnest.ValidateOnly = false
 	return guardMode(ctx, c, r, &earnest, req.ValidateOnly, (*controller.Core).IncrementalAlterConfigs, func(resp *kmsg.IncrementalAlterConfigsResponse) {

@@ -100,6 +100,10 @@ func (s *Server) ready(ctx context.Context) error {
 
 // banner prints the startup screen.
 func (s *Server) banner() {
+	if s.opts.Out == nil {
+		s.logStart()
+		return
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "Tidemark %s\n\n", s.opts.Version)
 	row := func(name, value string) { fmt.Fprintf(&b, "  %-12s %s\n", name, value) }
@@ -128,6 +132,23 @@ func (s *Server) banner() {
 			cmp.Or(s.opts.Program, "tidemark"), flags)
 	}
 	fmt.Fprintln(s.opts.Out, b.String())
+}
+
+// logStart tells the log what the startup screen would show.
+func (s *Server) logStart() {
+	addresses := func(all []types.Endpoint) string {
+		var out []string
+		for _, e := range all {
+			out = append(out, e.Listener+"://"+address(e))
+		}
+		return strings.Join(out, ",")
+	}
+	admin := ""
+	if s.admin != nil {
+		admin = s.adminURL()
+	}
+	s.log.Info("the node has started", "version", s.opts.Version, "cluster", s.dirs.ClusterID, "node", s.cfg.NodeID,
+		"clients", addresses(s.brokerEndpoints()), "controllers", addresses(s.controllerEndpoints()), "admin", admin)
 }
 
 // clientFlags returns the flags that a command on this machine needs to reach this

@@ -287,6 +287,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		StoredLevel:   b.snapshots.StoredLevel,
 		Topics:        b.metrics.Topics(),
 		Logger:        b.log,
+		LogLevel:      b.opts.LogLevel,
 
 		ClientMetrics: b.clientMetrics,
 	}

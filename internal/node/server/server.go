@@ -31,10 +31,12 @@ import (
 
 // Options configure Run, in addition to the node's configuration.
 type Options struct {
-	// Out receives the startup screen.
+	// Out receives the startup screen. If it is nil, Logger gets a line in its place.
 	Out io.Writer
 	// Logger receives all other messages.
 	Logger *slog.Logger
+	// LogLevel is the level of Logger, or nil. The node sets it to log.level, and clients change it.
+	LogLevel *slog.LevelVar
 	// Program is the command by which the user started this program.
 	Program string
 	// Version is the version shown on the startup screen and in the metrics.
@@ -147,9 +149,11 @@ func newServer(cfg config.ServerConfig, o Options) *Server {
 		s.log = slog.New(slog.DiscardHandler)
 	}
 	s.fs = diskwatch.New(o.fs, s.directories(), s.log)
-	if s.opts.Out == nil {
-		s.opts.Out = io.Discard
+	if s.opts.LogLevel == nil {
+		s.opts.LogLevel = new(slog.LevelVar)
 	}
+	level, _ := telemetry.ParseLogLevel(cfg.LogLevel) // the configuration has been checked
+	s.opts.LogLevel.Set(level)
 	return s
 }
 

@@ -10,6 +10,9 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"net/netip"
+	"net/url"
+	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -160,7 +163,7 @@ func adminRoutes(o AdminOptions) []adminRoute {
 		"/debug/pprof/": pprof.Index, "/debug/pprof/cmdline": pprof.Cmdline, "/debug/pprof/profile": pprof.Profile,
 		"/debug/pprof/symbol": pprof.Symbol, "/debug/pprof/trace": pprof.Trace,
 	} {
-		routes = append(routes, adminRoute{path, NeedSuperUser, localOnly(h, o.RemotePprof)})
+		routes = append(routes, adminRoute{path, NeedSuperUser, localOnly(h, o)})
 	}
 	if o.Pages != nil {
 		return append(routes, adminRoute{"/", NeedNothing, o.Pages})
@@ -200,16 +203,29 @@ func readiness(w http.ResponseWriter, r *http.Request, p *prober, o AdminOptions
 	}
 }
 
-// localOnly serves h only to clients on this machine, unless remote is set. A profile
+// localOnly serves h only to clients on this machine, unless RemotePprof is set. A profile
 // shows the command line and contents of the memory.
-func localOnly(h http.Handler, remote bool) http.Handler {
+func localOnly(h http.Handler, o AdminOptions) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !remote && !weblogin.Local(r) {
+		switch {
+		case o.RemotePprof:
+			h.ServeHTTP(w, r)
+		case !weblogin.Local(r):
 			http.Error(w, "profiles are served on loopback only, and not through a proxy", http.StatusForbidden)
-			return
+		case o.Admit == nil && !namesThisMachine(r.Host):
+			http.Error(w, "profiles are not served under this name; use localhost or an IP address", http.StatusForbidden)
+		default:
+			h.ServeHTTP(w, r)
 		}
-		h.ServeHTTP(w, r)
 	})
+}
+
+// namesThisMachine reports whether a Host header cannot be that of a website. A website can make its name lead to
+// 127.0.0.1 (DNS rebinding), and a browser on this machine then lets it read what needs no login.
+func namesThisMachine(host string) bool {
+	name := (&url.URL{Host: host}).Hostname()
+	own, _ := os.Hostname()
+	return net.ParseIP(name) != nil || strings.EqualFold(name, "localhost") || strings.EqualFold(name, own)
 }
 
 func onLoopback(addr string) bool {

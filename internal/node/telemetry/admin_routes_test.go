@@ -58,7 +58,7 @@ func TestProfilesAreNotServedThroughAProxy(t *testing.T) {
 	for header, want := range map[string]int{
 		"Accept": 200, "X-Forwarded-For": 403, "X-Forwarded-Proto": 403, "Forwarded": 403, "X-Real-IP": 403, "Via": 403,
 	} {
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/debug/pprof/cmdline", nil)
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/debug/pprof/cmdline", nil)
 		r.RemoteAddr = "127.0.0.1:1"
 		r.Header.Set(header, "192.0.2.7")
 		w := httptest.NewRecorder()

@@ -291,7 +291,7 @@ func TestPprofIsLocal(t *testing.T) {
 		want   int
 	}{{"127.0.0.1:5", false, 200}, {"[::1]:5", false, 200}, {"10.0.0.1:5", false, 403}, {"10.0.0.1:5", true, 200}} {
 		mux := adminMux(AdminOptions{Registry: New("x"), RemotePprof: c.option})
-		req := httptest.NewRequest(http.MethodGet, "/debug/pprof/cmdline", nil)
+		req := httptest.NewRequest(http.MethodGet, "http://localhost/debug/pprof/cmdline", nil)
 		req.RemoteAddr = c.remote
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, req)
