@@ -6,11 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // The page of a share group lists so many workers, unfinished ranges and lost ranges.
@@ -79,7 +79,7 @@ func (v *viewer) readQueue(ctx context.Context, name string) (d queueDetails, er
 
 	offsets := map[cluster.TopicPartition][]int64{}
 	for _, loss := range losses {
-		if loss.Reason != types.LossExpired {
+		if loss.Reason != sharereport.LossExpired {
 			offsets[loss.TopicPartition] = append(offsets[loss.TopicPartition], loss.First)
 		}
 	}
@@ -88,7 +88,7 @@ func (v *viewer) readQueue(ctx context.Context, name string) (d queueDetails, er
 		records[at], unread[at] = survey.Records(ctx, v.reader, cluster.DefaultTimeout/3, at, offsets[at])
 	}
 	for _, loss := range losses {
-		row := lostRange{Loss: loss, Place: line.Offsets(loss.First, loss.Last), Text: line.TellLoss(loss.QueueLoss, time.Now().UnixMilli())}
+		row := lostRange{Loss: loss, Place: line.Offsets(loss.First, loss.Last), Text: line.TellLoss(loss.Loss, time.Now().UnixMilli())}
 		if r := records[loss.TopicPartition][loss.First]; r != nil {
 			row.Message = new(v.message(ctx, r))
 		} else if err := unread[loss.TopicPartition]; err != nil {

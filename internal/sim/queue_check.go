@@ -3,9 +3,9 @@ package sim
 import (
 	"maps"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // outcomes is what the checks know about a queue, and no node does. It goes by records where it can, because
@@ -13,7 +13,7 @@ import (
 type outcomes struct {
 	fates map[*record]*fate
 	// losses has the offsets that were ever in the stored notes, which keep only the newest.
-	losses       map[int64]types.LossReason
+	losses       map[int64]sharereport.LossReason
 	letters      map[int64]bool
 	deletedBelow int64
 }
@@ -36,7 +36,7 @@ type hold struct {
 }
 
 func newOutcomes() outcomes {
-	return outcomes{fates: map[*record]*fate{}, losses: map[int64]types.LossReason{}, letters: map[int64]bool{}}
+	return outcomes{fates: map[*record]*fate{}, losses: map[int64]sharereport.LossReason{}, letters: map[int64]bool{}}
 }
 
 func (q *queue) fateOf(rec *record) *fate {
@@ -147,11 +147,11 @@ func (q *queue) stored(w sharepartition.Write) {
 }
 
 // checkNotes makes sure that nothing is given up before its letter is written, or expires before it is deleted.
-func (q *queue) checkNotes(notes *types.QueueNotes) {
+func (q *queue) checkNotes(notes *sharereport.Notes) {
 	for _, l := range notes.Losses {
 		for at := l.First; at <= l.Last; at++ {
 			q.losses[at] = l.Reason
-			if expired := l.Reason == types.LossExpired; expired && at >= q.deletedBelow || !expired && q.config.DeadLetters && !q.letters[at] {
+			if expired := l.Reason == sharereport.LossExpired; expired && at >= q.deletedBelow || !expired && q.config.DeadLetters && !q.letters[at] {
 				q.violated("offset %d ends as %s, without being deleted or getting its letter", at, l.Reason)
 			}
 		}
@@ -160,12 +160,12 @@ func (q *queue) checkNotes(notes *types.QueueNotes) {
 
 // loaded follows a load. The notes may have losses whose write was never answered. From end on, the log has
 // no record that the notes can mean.
-func (q *queue) loaded(e *queueEngine, notes *types.QueueNotes, end int64) {
+func (q *queue) loaded(e *queueEngine, notes *sharereport.Notes, end int64) {
 	q.checkNotes(notes)
 	if q.lossEpoch == 0 {
 		return
 	}
-	maps.DeleteFunc(q.losses, func(offset int64, _ types.LossReason) bool { return offset >= end })
+	maps.DeleteFunc(q.losses, func(offset int64, _ sharereport.LossReason) bool { return offset >= end })
 	for _, rec := range q.written {
 		if rec.epoch < e.epoch && !holds(e.log, rec) {
 			q.fateOf(rec).lost = true
@@ -194,7 +194,7 @@ func (w *world) checkQueues() {
 func (q *queue) checkEnd(offset int64) {
 	rec := q.committed[offset]
 	switch reason, noted := q.losses[offset]; {
-	case reason == types.LossExpired:
+	case reason == sharereport.LossExpired:
 		q.w.result.Queues.Expired++
 	case noted:
 		q.w.result.Queues.GivenUp++

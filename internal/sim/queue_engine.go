@@ -3,10 +3,10 @@ package sim
 import (
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 const (
@@ -78,7 +78,7 @@ func (e *queueEngine) loadQueue() {
 
 func (e *queueEngine) takeOver(st sharestate.State) {
 	e.note("loads its queue of epoch %d at offset %d", int64(e.epoch), st.StartOffset)
-	notes, err := types.ParseQueueNotes(st.Notes)
+	notes, err := sharereport.ParseNotes(st.Notes)
 	e.core = sharepartition.Load(e.queue.config, e.epoch, sharepartition.Stored{Start: st.StartOffset, Batches: st.Batches, Notes: notes})
 	if err != nil {
 		if !e.queue.stateLost() {

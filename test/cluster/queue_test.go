@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -185,9 +186,9 @@ func (q *queue) fallBehind() {
 }
 
 // ask returns what a broker knows about a partition's queue, and its leader epoch.
-func (q *queue) ask(ctx context.Context, of kmsg.Requestor, partition int32) (report *types.QueueReport, epoch int32, err error) {
+func (q *queue) ask(ctx context.Context, of kmsg.Requestor, partition int32) (report *sharereport.Report, epoch int32, err error) {
 	asked := kmsg.ListOffsetsRequestTopicPartition{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: -1}
-	asked.UnknownTags.Set(types.QueueTag, []byte(q.name))
+	asked.UnknownTags.Set(sharereport.Tag, []byte(q.name))
 	req := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: q.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}}
 	resp, err := req.RequestWith(ctx, of)
 	if err != nil {
@@ -196,8 +197,8 @@ func (q *queue) ask(ctx context.Context, of kmsg.Requestor, partition int32) (re
 	p := resp.Topics[0].Partitions[0]
 	err = errors.Join(kerr.ErrorForCode(p.ErrorCode), errors.New("the answer has no report"))
 	p.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == types.QueueTag {
-			report, err = types.ParseQueueReport(b)
+		if tag == sharereport.Tag {
+			report, err = sharereport.Parse(b)
 		}
 	})
 	return report, p.LeaderEpoch, err
@@ -207,7 +208,7 @@ func (q *queue) ask(ctx context.Context, of kmsg.Requestor, partition int32) (re
 func (q *queue) check() {
 	q.t.Helper()
 	q.finish()
-	var notes [queuePartitions]types.QueueNotes
+	var notes [queuePartitions]sharereport.Notes
 	for p, end := range q.committedEnds() {
 		q.await("the end of "+q.name, func(ctx context.Context) error {
 			r, _, err := q.ask(ctx, q.cl, int32(p))

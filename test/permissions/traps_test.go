@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/report"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -141,7 +142,7 @@ func (s *scene) readers(t *testing.T) {
 	shown := func() (topics []string) {
 		req := in(7, listOffsets, s.ours, s.theirs).(*kmsg.ListOffsetsRequest)
 		for _, topic := range req.Topics {
-			topic.Partitions[0].UnknownTags.Set(types.ReadersTag, nil)
+			topic.Partitions[0].UnknownTags.Set(readerreport.Tag, nil)
 		}
 		for _, topic := range s.ask("lag", forClients, req).(*kmsg.ListOffsetsResponse).Topics {
 			if topic.Partitions[0].UnknownTags.Len() > 0 {

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // text returns what the screen shows, without colours. The selected row starts with ">".
@@ -180,8 +180,8 @@ func TestAQueueHasABarOfItsOwn(t *testing.T) {
 	m := scene()
 	l := line.Judge(line.Reading{
 		Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(200), Committed: boundary.At(100),
-		Queue: &line.Queue{Unfinished: boundary.At(70), Report: &types.QueueReport{
-			Start: 100, Delivered: 160, End: 200, Waiting: 40, Held: 20, Retrying: 10, Finished: 30, Workers: make([]types.QueueWorker, 1), Notes: &types.QueueNotes{},
+		Queue: &line.Queue{Unfinished: boundary.At(70), Report: &sharereport.Report{
+			Start: 100, Delivered: 160, End: 200, Waiting: 40, Held: 20, Retrying: 10, Finished: 30, Workers: make([]sharereport.Worker, 1), Notes: &sharereport.Notes{},
 		}},
 	}, line.Options{NowMs: now})
 	m.all.Groups = []survey.View{{Group: "resize", Lines: []line.Line{l}}}

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -51,7 +53,7 @@ type Bounds struct {
 	LastStable    kadm.ListedOffsets
 	// Readers are the consumers that each leader sees, by topic and partition. Only
 	// Tidemark tells.
-	Readers map[string]map[int32][]types.Reader
+	Readers map[string]map[int32][]readerreport.Reader
 }
 
 // Read reads the bounds of topics. If it returns an error, no bounds are known. Errors of
@@ -66,7 +68,7 @@ func Read(ctx context.Context, cl Client, topics ...string) (*Bounds, error) {
 
 // Of reads the bounds of topics whose partitions are known.
 func Of(ctx context.Context, cl Client, found map[string]Topic) *Bounds {
-	b := &Bounds{Topics: found, Readers: map[string]map[int32][]types.Reader{}}
+	b := &Bounds{Topics: found, Readers: map[string]map[int32][]readerreport.Reader{}}
 	b.LogStart = list(ctx, cl, found, earliest, readUncommitted, nil)
 	// No single request returns both ends, so records may be written between the two
 	// readings. Read the high watermark first. If the last stable offset is then higher,
@@ -177,7 +179,7 @@ func Describe(ctx context.Context, cl Client, topics ...string) (map[string]Topi
 
 // list reads one kind of offset for every partition. If readers is not nil, it also asks
 // who reads the partitions.
-func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int64, isolation int8, readers map[string]map[int32][]types.Reader) kadm.ListedOffsets {
+func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int64, isolation int8, readers map[string]map[int32][]readerreport.Reader) kadm.ListedOffsets {
 	out := kadm.ListedOffsets{}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.TimeoutMillis, req.IsolationLevel = requestTimeoutMs, isolation
@@ -195,7 +197,7 @@ func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int
 			p := kmsg.NewListOffsetsRequestTopicPartition()
 			p.Partition, p.Timestamp = partition, timestamp
 			if readers != nil {
-				p.UnknownTags.Set(types.ReadersTag, nil)
+				p.UnknownTags.Set(readerreport.Tag, nil)
 			}
 			t.Partitions = append(t.Partitions, p)
 		}
@@ -211,7 +213,7 @@ func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int
 }
 
 // take adds the answer of one broker, or its error, to the listing.
-func take(out kadm.ListedOffsets, readers map[string]map[int32][]types.Reader, shard kgo.ResponseShard) {
+func take(out kadm.ListedOffsets, readers map[string]map[int32][]readerreport.Reader, shard kgo.ResponseShard) {
 	if shard.Err != nil {
 		for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
 			for _, p := range t.Partitions {
@@ -229,17 +231,15 @@ func take(out kadm.ListedOffsets, readers map[string]map[int32][]types.Reader, s
 				Topic: t.Topic, Partition: p.Partition, Timestamp: p.Timestamp, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
 				Err: kerr.ErrorForCode(p.ErrorCode),
 			}
-			p.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag != types.ReadersTag || readers == nil {
-					return
-				}
-				if readers[t.Topic] == nil {
-					readers[t.Topic] = map[int32][]types.Reader{}
-				}
-				// A value that cannot be parsed comes from another version, and is
-				// ignored.
-				readers[t.Topic][p.Partition], _ = types.ParseReaders(value)
-			})
+			value, told := apis.FindTag(&p.UnknownTags, readerreport.Tag)
+			if !told || readers == nil {
+				continue
+			}
+			if readers[t.Topic] == nil {
+				readers[t.Topic] = map[int32][]readerreport.Reader{}
+			}
+			// A value that cannot be parsed comes from another version, and is ignored.
+			readers[t.Topic][p.Partition], _ = readerreport.Parse(value)
 		}
 	}
 }

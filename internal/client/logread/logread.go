@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 )
 
 // Bounds of one fetch. A broker returns at least one batch, even if it is larger
@@ -264,7 +264,7 @@ func (r *Reader) requests() map[int32]*kmsg.FetchRequest {
 			if req == nil {
 				req = kmsg.NewPtrFetchRequest()
 				req.MaxWaitMillis, req.MinBytes, req.MaxBytes = fetchMaxWaitMs, 1, fetchBytes
-				req.UnknownTags.Set(types.ReadersTag, nil) // a consumer may have the same client.id
+				req.UnknownTags.Set(readerreport.Tag, nil) // a consumer may have the same client.id
 				if r.isolation == kgo.ReadCommitted() {
 					req.IsolationLevel = 1
 				}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
@@ -84,15 +85,6 @@ type Client struct {
 	IdleMs      int64 `json:"idle_ms"` // since its last request
 }
 
-func field(tags *kmsg.Tags) (content []byte, found bool) {
-	tags.Each(func(key uint32, b []byte) {
-		if key == ReportTag {
-			content, found = b, true
-		}
-	})
-	return content, found
-}
-
 // Question returns the request for the report of a node.
 func Question(node int32) *kmsg.DescribeClusterRequest {
 	req := kmsg.NewPtrDescribeClusterRequest()
@@ -102,7 +94,7 @@ func Question(node int32) *kmsg.DescribeClusterRequest {
 
 // Asked returns the node whose report a request asks for, if it does.
 func Asked(req *kmsg.DescribeClusterRequest) (node int32, ok bool) {
-	b, _ := field(&req.UnknownTags)
+	b, _ := apis.FindTag(&req.UnknownTags, ReportTag)
 	if len(b) != 4 {
 		return 0, false
 	}
@@ -120,7 +112,7 @@ func In(resp *kmsg.DescribeClusterResponse, node int32) (r Report, err error) {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return r, err
 	}
-	b, found := field(&resp.UnknownTags)
+	b, found := apis.FindTag(&resp.UnknownTags, ReportTag)
 	if !found {
 		return r, errors.New("it does not tell; it is Apache Kafka or an earlier release")
 	}

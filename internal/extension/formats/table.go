@@ -65,15 +65,15 @@ var table = []Format{
 	{Name: "QueueReplace", Where: "tag 10001 of WriteShareGroupState", Constant: "shareservice.replaceTag"},
 
 	// Requests of clients.
-	{Name: "QueueReport", Where: "tag 10050 of ListOffsets and DescribeShareGroupOffsets", Constant: "types.QueueTag"},
-	{Name: "Readers", Where: "tag 10001 of ListOffsets and Fetch", Constant: "types.ReadersTag"},
+	{Name: "QueueReport", Where: "tag 10050 of ListOffsets and DescribeShareGroupOffsets", Constant: "sharereport.Tag"},
+	{Name: "Readers", Where: "tag 10001 of ListOffsets and Fetch", Constant: "readerreport.Tag"},
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
-	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "types.CommittedSinceTag"},
-	{Name: "StreamsStatus", Where: "tag 10080 of StreamsGroupDescribe", Constant: "types.StreamsStatusTag"},
+	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "groupreport.CommittedSinceTag"},
+	{Name: "StreamsStatus", Where: "tag 10080 of StreamsGroupDescribe", Constant: "groupreport.StreamsStatusTag"},
 	{Name: "Denials", Where: "tag 10020 of DescribeCluster", Constant: "denials.QuestionTag"},
 	{Name: "StopQuestion", Where: "tag 10040 of ListPartitionReassignments and ElectLeaders", Constant: "stopping.QuestionTag"},
 	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},
 	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "report.Tag"},
-	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "types.StraysTag"},
+	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "strayreport.Tag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 const (
@@ -83,11 +85,8 @@ func (q Question) Request() *kmsg.DescribeClusterRequest {
 
 // Asked returns the question of a request, if it has one that can be read.
 func Asked(req *kmsg.DescribeClusterRequest) (q Question, ok bool) {
-	req.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == Tag {
-			ok = len(b) <= maxQuestionBytes && json.Unmarshal(b, &q) == nil
-		}
-	})
+	b, found := apis.FindTag(&req.UnknownTags, Tag)
+	ok = found && len(b) <= maxQuestionBytes && json.Unmarshal(b, &q) == nil
 	return q, ok
 }
 
@@ -99,15 +98,13 @@ func (a Answer) AddTo(resp *kmsg.DescribeClusterResponse) {
 
 // In returns the answer in a response.
 func In(resp *kmsg.DescribeClusterResponse) (a Answer, err error) {
-	err = ErrNotTold
-	resp.UnknownTags.Each(func(tag uint32, b []byte) {
-		switch {
-		case tag != Tag:
-		case len(b) > maxAnswerBytes:
-			err = fmt.Errorf("its answer has %d bytes", len(b))
-		default:
-			err = json.Unmarshal(b, &a)
-		}
-	})
+	b, found := apis.FindTag(&resp.UnknownTags, Tag)
+	switch {
+	case !found:
+		return a, ErrNotTold
+	case len(b) > maxAnswerBytes:
+		return a, fmt.Errorf("its answer has %d bytes", len(b))
+	}
+	err = json.Unmarshal(b, &a)
 	return a, err
 }

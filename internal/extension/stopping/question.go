@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // QuestionTag is the tagged field that has a Question in a request and an Answer in the response, in
@@ -98,17 +100,14 @@ func Put[M Message](tags *kmsg.Tags, m M) {
 }
 
 // Get returns the message in tags, or nil if there is none.
-func Get[M Message](tags *kmsg.Tags) (m *M, err error) {
-	tags.Each(func(key uint32, data []byte) {
-		if key != QuestionTag {
-			return
-		}
-		m = new(M)
-		if _, question := any(m).(*Question); question && len(data) > maxQuestion {
-			err = fmt.Errorf("a question has at most %d bytes", maxQuestion)
-			return
-		}
-		err = json.Unmarshal(data, m)
-	})
-	return m, err
+func Get[M Message](tags *kmsg.Tags) (*M, error) {
+	data, found := apis.FindTag(tags, QuestionTag)
+	if !found {
+		return nil, nil
+	}
+	m := new(M)
+	if _, question := any(m).(*Question); question && len(data) > maxQuestion {
+		return m, fmt.Errorf("a question has at most %d bytes", maxQuestion)
+	}
+	return m, json.Unmarshal(data, m)
 }

@@ -7,12 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/node/handlers/quota"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
@@ -126,7 +128,7 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 	}
 	if replicaID < 0 {
 		in.Client = replica.Client{ID: r.Header.ClientID, Host: r.Conn.RemoteHost(), Conn: r.Conn.ID(), Gone: r.Conn.Done()}
-		in.Client.Unlisted = hasTag(&req.UnknownTags, types.ReadersTag)
+		in.Client.Unlisted = apis.HasTag(&req.UnknownTags, readerreport.Tag)
 		in.MaxBytes = min(in.MaxBytes, int32(b.d.Config.Requests.FetchMaxBytes))
 		if b.d.Quotas.any.Load() && !b.fromPeer(r) {
 			in.MaxBytes = min(in.MaxBytes, b.d.Quotas.burst(r))

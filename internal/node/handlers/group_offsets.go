@@ -8,8 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
@@ -127,8 +129,8 @@ func (b *Broker) fetchOffsets(ctx context.Context, r *network.Request, g *kmsg.O
 		resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
 			return !who.sees(acl.Describe, acl.Topic.Named(t.Topic))
 		})
-		if len(resp.Topics) == all && hasTag(&g.UnknownTags, types.CommittedSinceTag) {
-			resp.UnknownTags.Set(types.CommittedSinceTag, nil) // nothing was left out (docs/formats/wire.md)
+		if len(resp.Topics) == all && apis.HasTag(&g.UnknownTags, groupreport.CommittedSinceTag) {
+			resp.UnknownTags.Set(groupreport.CommittedSinceTag, nil) // nothing was left out (docs/formats/wire.md)
 		}
 	}
 	if byID {

@@ -6,8 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
@@ -45,11 +48,10 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 			switch count[tp] {
 			case 0: // already answered
 			case 1:
-				p.UnknownTags.Each(func(tag uint32, value []byte) {
-					if in.Readers = in.Readers || tag == types.ReadersTag; tag == types.QueueTag {
-						queues[tp] = string(value)
-					}
-				})
+				in.Readers = in.Readers || apis.HasTag(&p.UnknownTags, readerreport.Tag)
+				if group, asked := apis.FindTag(&p.UnknownTags, sharereport.Tag); asked {
+					queues[tp] = string(group)
+				}
 				in.Partitions = append(in.Partitions, replica.ListOffsetsPartition{
 					TP: tp, CurrentLeaderEpoch: p.CurrentLeaderEpoch, Timestamp: p.Timestamp,
 				})
@@ -68,7 +70,7 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 		op.ErrorCode = int16(res.Code)
 		op.Timestamp, op.Offset, op.LeaderEpoch = res.Timestamp, res.Offset, res.LeaderEpoch
 		if seesAll || in.Readers && who.sees(acl.Read, acl.Topic.Named(in.Partitions[i].TP.Topic)) {
-			op.UnknownTags.Set(types.ReadersTag, types.AppendReaders(nil, res.Readers))
+			op.UnknownTags.Set(readerreport.Tag, readerreport.Append(nil, res.Readers))
 		}
 		add(in.Partitions[i].TP, op)
 	}

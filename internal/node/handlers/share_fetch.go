@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/handlers/quota"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
@@ -254,9 +255,9 @@ func (b *Broker) addQueueReports(ctx context.Context, who caller, groups map[typ
 			g.Go(func() error {
 				report, err := b.d.Queues.Report(ctx, group, types.TopicIDPartition{TopicID: topic.ID, Topic: t.Topic, Partition: p.Partition})
 				if err != nil { // without a tag, it would look like Apache Kafka
-					report = &types.QueueReport{Error: err.Error()}
+					report = &sharereport.Report{Error: err.Error()}
 				}
-				p.UnknownTags.Set(types.QueueTag, report.Append(nil))
+				p.UnknownTags.Set(sharereport.Tag, report.Append(nil))
 				return nil
 			})
 		}

@@ -8,8 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -37,8 +39,8 @@ func (b *Broker) describeShareGroupOffsets(ctx context.Context, r *network.Reque
 			topics = slices.DeleteFunc(slices.Clone(topics), func(t recordschema.QueueTopic) bool {
 				return !who.sees(acl.Describe, acl.Topic.Named(t.Name))
 			})
-			if len(topics) == all && hasTag(&g.UnknownTags, types.QueueTag) {
-				out.UnknownTags.Set(types.QueueTag, nil) // nothing was left out (docs/formats/wire.md)
+			if len(topics) == all && apis.HasTag(&g.UnknownTags, sharereport.Tag) {
+				out.UnknownTags.Set(sharereport.Tag, nil) // nothing was left out (docs/formats/wire.md)
 			}
 		}
 		out.Topics, out.ErrorCode, out.ErrorMessage = b.describeQueues(ctx, who, g.GroupID, topics), code(err), message(err)

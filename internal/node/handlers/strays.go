@@ -3,20 +3,19 @@ package handlers
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/extension/strayreport"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // tellStrays adds the logs that lie aside to each directory, if the request asks for them.
 func (b *Broker) tellStrays(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
-	req.UnknownTags.Each(func(key uint32, _ []byte) {
-		if key != types.StraysTag {
-			return
+	if !apis.HasTag(&req.UnknownTags, strayreport.Tag) {
+		return
+	}
+	all := b.d.Replicas.Strays()
+	for i := range resp.Dirs {
+		if strays, ok := all[resp.Dirs[i].Dir]; ok {
+			resp.Dirs[i].UnknownTags.Set(strayreport.Tag, strays.Append(nil))
 		}
-		all := b.d.Replicas.Strays()
-		for i := range resp.Dirs {
-			if strays, ok := all[resp.Dirs[i].Dir]; ok {
-				resp.Dirs[i].UnknownTags.Set(types.StraysTag, strays.Append(nil))
-			}
-		}
-	})
+	}
 }

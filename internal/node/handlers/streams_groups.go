@@ -8,11 +8,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
@@ -81,7 +82,7 @@ func (b *Broker) streamsBeat(ctx context.Context, r *network.Request, req *kmsg.
 // Version notes: v1 names the assignor, and can ask for the description of the topology, which we do not store.
 func (b *Broker) streamsGroupDescribe(ctx context.Context, r *network.Request, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
 	resp, who := kmsg.NewPtrStreamsGroupDescribeResponse(), b.door.caller(r)
-	wantsStatus := hasTag(&req.UnknownTags, types.StreamsStatusTag)
+	wantsStatus := apis.HasTag(&req.UnknownTags, groupreport.StreamsStatusTag)
 	for _, id := range req.Groups {
 		d, err := b.describeStreams(ctx, who, id)
 		if err != nil {
@@ -100,7 +101,7 @@ func (b *Broker) streamsGroupDescribe(ctx context.Context, r *network.Request, r
 			for _, s := range d.Status {
 				lines = append(lines, strings.ReplaceAll(s.StatusDetail, "\n", " "))
 			}
-			d.UnknownTags.Set(types.StreamsStatusTag, []byte(strings.Join(lines, "\n")))
+			d.UnknownTags.Set(groupreport.StreamsStatusTag, []byte(strings.Join(lines, "\n")))
 		}
 		resp.Groups = append(resp.Groups, d.StreamsGroupDescribeResponseGroup)
 	}

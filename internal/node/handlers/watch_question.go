@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorumcontroller"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
@@ -31,19 +32,10 @@ type Voters interface {
 // their ten seconds, and should hear which controller is silent.
 const relayTimeout = 2500 * time.Millisecond
 
-func questionField(tags *kmsg.Tags) (value []byte, found bool) {
-	tags.Each(func(tag uint32, v []byte) {
-		if tag == denials.QuestionTag {
-			value, found = v, true
-		}
-	})
-	return value, found
-}
-
 // answerDenials adds the answer to a response if the request has the question. Who lacks Describe on the
 // cluster gets only their own denials, and those of the controllers only through answer's filter.
 func (c caller) answerDenials(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse, answer func(denials.Question) denials.Answer) {
-	value, asked := questionField(&req.UnknownTags)
+	value, asked := apis.FindTag(&req.UnknownTags, denials.QuestionTag)
 	if !asked {
 		return
 	}
@@ -162,7 +154,7 @@ func (b *Broker) relay(ctx context.Context, q denials.Question) (denials.Answer,
 		return denials.Answer{}, err
 	}
 	resp := got.(*kmsg.DescribeClusterResponse)
-	value, answered := questionField(&resp.UnknownTags)
+	value, answered := apis.FindTag(&resp.UnknownTags, denials.QuestionTag)
 	switch {
 	case resp.ErrorCode != 0:
 		return denials.Answer{}, kerrors.Code(resp.ErrorCode)

@@ -1,8 +1,6 @@
 package network
 
 import (
-	"time"
-
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
@@ -10,9 +8,6 @@ import (
 // Identity returns who the client is now. It is never nil, and must not be changed. A handler uses
 // Request.Identity instead, because the client may log in again while a request waits.
 func (c *Conn) Identity() *principal.Identity { return c.identity.Load() }
-
-// AcceptedAt returns when the client connected.
-func (c *Conn) AcceptedAt() time.Time { return c.acceptedAt }
 
 // ClientID returns the client id of the last request. served is false while the client has only asked for
 // versions or begun to log in.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 )
 
 // Client is the connection of a consumer.
@@ -27,7 +27,7 @@ type readers struct {
 	// epoch is the leader epoch in which the consumers of list have read. A new epoch clears
 	// the list, because consumers may have read further from another leader meanwhile.
 	epoch int32
-	list  []reader // at most types.MaxReaders
+	list  []reader // at most readerreport.MaxReaders
 }
 
 type reader struct {
@@ -93,7 +93,7 @@ func (r *readers) place(c *Client, nowMs int64) *reader {
 			oldest = i
 		}
 	}
-	if len(r.list) < types.MaxReaders {
+	if len(r.list) < readerreport.MaxReaders {
 		r.list, oldest = append(r.list, reader{}), len(r.list)
 	}
 	r.list[oldest] = reader{firstMs: nowMs}
@@ -102,16 +102,16 @@ func (r *readers) place(c *Client, nowMs int64) *reader {
 
 // all returns the readers. One whose connection has ended is still listed, because a
 // consumer that is stuck is disconnected after some minutes and stays a member of its group.
-func (r *readers) all(epoch int32, nowMs int64) []types.Reader {
+func (r *readers) all(epoch int32, nowMs int64) []readerreport.Reader {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.epoch != epoch {
 		return nil
 	}
-	out := make([]types.Reader, len(r.list))
+	out := make([]readerreport.Reader, len(r.list))
 	for i := range r.list {
 		known := &r.list[i]
-		out[i] = types.Reader{
+		out[i] = readerreport.Reader{
 			ClientID: known.client.ID, Host: known.client.Host, Position: known.position,
 			IdleMs: nowMs - known.fetchedMs, ReadingMs: nowMs - known.firstMs,
 		}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 func client(id, host string, conn uint64) (*Client, chan struct{}) {
@@ -67,12 +67,12 @@ func TestReadersAreBounded(t *testing.T) {
 	var r readers
 	stays, _ := client("stays", "h", 1)
 	r.note(1, stays, 1, 0)
-	for i := range uint64(10 * types.MaxReaders) {
+	for i := range uint64(10 * readerreport.MaxReaders) {
 		c, gone := client(fmt.Sprint("console-", i), "h", i+2)
 		r.note(1, c, 1, int64(i)+1)
 		close(gone)
 	}
-	if n := len(r.list); n != types.MaxReaders || r.list[0].client.ID != "stays" {
+	if n := len(r.list); n != readerreport.MaxReaders || r.list[0].client.ID != "stays" {
 		t.Errorf("%d readers, the first is %s", n, r.list[0].client.ID)
 	}
 }

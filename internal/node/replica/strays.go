@@ -4,16 +4,16 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/tidemark-io/tidemark/internal/extension/strayreport"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // Strays counts the logs that lie aside in each data directory, by its path. It looks at the
 // disk, because operators delete them while the broker runs. A directory that cannot be read is
 // left out.
-func (m *Manager) Strays() map[string]types.Strays {
-	all := map[string]types.Strays{}
+func (m *Manager) Strays() map[string]strayreport.Strays {
+	all := map[string]strayreport.Strays{}
 	for _, dir := range m.dirs() {
 		if dir.IsOffline() {
 			continue
@@ -25,7 +25,7 @@ func (m *Manager) Strays() map[string]types.Strays {
 	return all
 }
 
-func straysIn(dir *logdir.Dir) (strays types.Strays, err error) {
+func straysIn(dir *logdir.Dir) (strays strayreport.Strays, err error) {
 	names, err := dir.FS().List(dir.Path)
 	if err != nil {
 		return strays, err

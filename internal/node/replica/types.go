@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -143,7 +144,7 @@ type ListOffsetsResult struct {
 	Timestamp   int64 // -1: none
 	Offset      int64 // -1: none
 	LeaderEpoch int32 // -1: none
-	Readers     []types.Reader
+	Readers     []readerreport.Reader
 }
 
 // EpochEndInput asks for the end offset of an epoch (OffsetForLeaderEpoch).

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -111,7 +112,7 @@ func TestKIP1191_ArchivingOfApacheKafkaEndsAsALetter(t *testing.T) {
 	q.worker("w").wantFetch("2:c/1")
 	q.wantLetters("0!The record is no longer in its topic.", "1:poison")
 	testkit.Until(t, "the records to be finished", func() bool { return q.report().Start == 2 })
-	if l := q.report().Notes.Losses; len(l) != 1 || !l[0].Lettered || l[0].Reason != types.LossExhausted {
+	if l := q.report().Notes.Losses; len(l) != 1 || !l[0].Lettered || l[0].Reason != sharereport.LossExhausted {
 		t.Errorf("%+v", l)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -90,15 +91,15 @@ func (q *queueNode) produce(cl *kgo.Client, values ...string) {
 	}
 }
 
-func (q *queueNode) report() *types.QueueReport {
+func (q *queueNode) report() *sharereport.Report {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
 	p.Timestamp = -1
-	p.UnknownTags.Set(types.QueueTag, []byte("g"))
+	p.UnknownTags.Set(sharereport.Tag, []byte("g"))
 	resp, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}}).
 		RequestWith(q.ctx, q.cl.SeedBrokers()[0])
 	q.must(err)
-	report := &types.QueueReport{Start: -2}
-	resp.Topics[0].Partitions[0].UnknownTags.Each(func(_ uint32, b []byte) { report, err = types.ParseQueueReport(b) })
+	report := &sharereport.Report{Start: -2}
+	resp.Topics[0].Partitions[0].UnknownTags.Each(func(_ uint32, b []byte) { report, err = sharereport.Parse(b) })
 	q.must(err)
 	return report
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // durableTag is the tagged field in a partition of a Fetch request in which a follower tells
@@ -18,18 +20,12 @@ func SetDurableOffset(tags *kmsg.Tags, offset int64) {
 // DurableOffset returns the durable end that a follower reports, or -1 if it reports none.
 // A field that makes no sense counts as 0: nothing is known to be fsynced.
 func DurableOffset(tags *kmsg.Tags) int64 {
-	if tags.Len() == 0 {
+	content, found := apis.FindTag(tags, durableTag)
+	switch {
+	case !found:
 		return -1
+	case len(content) != 8:
+		return 0
 	}
-	offset := int64(-1)
-	tags.Each(func(tag uint32, value []byte) {
-		switch {
-		case tag != durableTag:
-		case len(value) == 8:
-			offset = max(0, int64(binary.BigEndian.Uint64(value)))
-		default:
-			offset = 0
-		}
-	})
-	return offset
+	return max(0, int64(binary.BigEndian.Uint64(content)))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/denials"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // ErrNotKept is the error of a cluster that remembers no decisions, such as Apache Kafka.
@@ -33,12 +34,11 @@ func ask(ctx context.Context, to kmsg.Requestor, q denials.Question) (denials.An
 	if err != nil {
 		return denials.Answer{}, err
 	}
-	a, err := denials.Answer{}, ErrNotKept
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == denials.QuestionTag {
-			a, err = denials.ParseAnswer(value)
-		}
-	})
+	value, told := apis.FindTag(&resp.UnknownTags, denials.QuestionTag)
+	if !told {
+		return denials.Answer{}, ErrNotKept
+	}
+	a, err := denials.ParseAnswer(value)
 	if err == nil && a.Problem != "" {
 		err = errors.New(a.Problem)
 	}

@@ -62,9 +62,6 @@ func (m *Move) Adding() []int32 {
 	return slices.DeleteFunc(slices.Clone(m.To), func(id int32) bool { return slices.Contains(m.From, id) })
 }
 
-// CopyBytes returns how much the move copies.
-func (m *Move) CopyBytes() int64 { return m.SizeBytes * int64(len(m.Adding())) }
-
 // Stuck is a partition that cannot move.
 type Stuck struct {
 	Topic     string `json:"topic"`

@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -119,7 +121,7 @@ func (r *Reader) commits(ctx context.Context, coordinator int32, groups []*Group
 	for _, g := range groups {
 		asked := kmsg.NewOffsetFetchRequestGroup()
 		asked.Group = g.Name
-		asked.UnknownTags.Set(types.CommittedSinceTag, nil)
+		asked.UnknownTags.Set(groupreport.CommittedSinceTag, nil)
 		req.Groups = append(req.Groups, asked)
 	}
 	answer, err := r.Ask(ctx, coordinator, req)
@@ -151,11 +153,6 @@ func named(groups []*Group, name string) *Group {
 	return nil
 }
 
-func hasTag(tags *kmsg.Tags, wanted uint32) (found bool) {
-	tags.Each(func(tag uint32, _ []byte) { found = found || tag == wanted })
-	return found
-}
-
 func oldCommits(resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
 	g := kmsg.OffsetFetchResponseGroup{ErrorCode: resp.ErrorCode}
 	for _, old := range resp.Topics {
@@ -172,18 +169,16 @@ func (g *Group) take(got kmsg.OffsetFetchResponseGroup) {
 	if g.Err = kerr.ErrorForCode(got.ErrorCode); errors.Is(g.Err, kerr.GroupIDNotFound) {
 		g.Err = nil
 	}
-	g.AllTopics = hasTag(&got.UnknownTags, types.CommittedSinceTag)
+	g.AllTopics = apis.HasTag(&got.UnknownTags, groupreport.CommittedSinceTag)
 	for _, t := range got.Topics {
 		for _, p := range t.Partitions {
 			c := Commit{
 				TopicPartition: TopicPartition{t.Topic, p.Partition}, topicID: t.TopicID,
 				Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: text(p.Metadata), Err: kerr.ErrorForCode(p.ErrorCode),
 			}
-			p.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag == types.CommittedSinceTag && len(value) == 8 {
-					c.SinceMs = int64(binary.BigEndian.Uint64(value))
-				}
-			})
+			if value, _ := apis.FindTag(&p.UnknownTags, groupreport.CommittedSinceTag); len(value) == 8 {
+				c.SinceMs = int64(binary.BigEndian.Uint64(value))
+			}
 			if c.Err != nil || c.Offset >= 0 { // -1 means that there is no commit (kafka_exporter#28)
 				g.Commits = append(g.Commits, c)
 			}

@@ -12,8 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // ShareGroup is the type of a group whose members take single records (KIP-932).
@@ -32,7 +33,7 @@ type Queue struct {
 	// Err tells why the two were not read.
 	Err error
 	// Report is set by ReadReports. If it stays nil without a ReportErr, the leader gives none.
-	Report    *types.QueueReport
+	Report    *sharereport.Report
 	ReportErr error
 }
 
@@ -71,7 +72,7 @@ func (r *Reader) queues(ctx context.Context, coordinator int32, groups []*Group)
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, g := range groups {
 		asked := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.Name} // no topics means all
-		asked.UnknownTags.Set(types.QueueTag, nil)
+		asked.UnknownTags.Set(sharereport.Tag, nil)
 		req.Groups = append(req.Groups, asked)
 	}
 	resp, err := r.Ask(ctx, coordinator, req)
@@ -90,7 +91,7 @@ func (r *Reader) queues(ctx context.Context, coordinator int32, groups []*Group)
 
 func (g *Group) takeQueues(got kmsg.DescribeShareGroupOffsetsResponseGroup, withLag bool) {
 	g.Err = kerr.ErrorForCode(got.ErrorCode)
-	g.AllTopics = hasTag(&got.UnknownTags, types.QueueTag)
+	g.AllTopics = apis.HasTag(&got.UnknownTags, sharereport.Tag)
 	for _, t := range got.Topics {
 		for _, p := range t.Partitions {
 			q := Queue{TopicPartition: TopicPartition{t.Topic, p.Partition}, Err: kerr.ErrorForCode(p.ErrorCode)}
@@ -136,7 +137,7 @@ func (r *Reader) reports(ctx context.Context, g *Group) {
 			req.ReplicaID = -1
 			for _, t := range req.Topics {
 				for i := range t.Partitions {
-					t.Partitions[i].UnknownTags.Set(types.QueueTag, []byte(g.Name))
+					t.Partitions[i].UnknownTags.Set(sharereport.Tag, []byte(g.Name))
 				}
 			}
 			return req
@@ -152,16 +153,14 @@ func (r *Reader) reports(ctx context.Context, g *Group) {
 		q := &g.Queues[i]
 		a := answers[q.TopicPartition]
 		q.ReportErr = a.err
-		a.value.Each(func(tag uint32, value []byte) {
-			if tag == types.QueueTag && a.err == nil {
-				q.takeReport(value)
-			}
-		})
+		if value, told := apis.FindTag(&a.value, sharereport.Tag); told && a.err == nil {
+			q.takeReport(value)
+		}
 	}
 }
 
 func (q *Queue) takeReport(value []byte) {
-	report, err := types.ParseQueueReport(value)
+	report, err := sharereport.Parse(value)
 	switch {
 	case err != nil:
 		q.ReportErr = err
@@ -170,7 +169,7 @@ func (q *Queue) takeReport(value []byte) {
 	default:
 		q.Report, q.Err, q.Start, q.Unfinished = report, nil, boundary.Offset{}, boundary.Offset{}
 		if report.Notes == nil && report.Start == 0 && report.Finished == 0 { // so none was given up
-			report.Notes = &types.QueueNotes{}
+			report.Notes = &sharereport.Notes{}
 		}
 		if report.Start >= 0 {
 			q.Start, q.Unfinished = boundary.At(report.Start), boundary.At(report.End-report.Start-report.Finished)

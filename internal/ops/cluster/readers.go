@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // addFollowersReaders adds the consumers that read from followers (KIP-392) to those that the leaders have
@@ -29,7 +30,7 @@ func (r *Reader) addFollowersReaders(ctx context.Context, b *logbounds.Bounds) {
 	followed := followersWithRacks(&layout)
 	brokers := slices.Sorted(maps.Keys(followed))
 	var unknown []TopicPartition
-	for i, seen := range Each(brokers, func(id int32) map[TopicPartition][]types.Reader { return r.readersOn(ctx, id, followed[id]) }) {
+	for i, seen := range Each(brokers, func(id int32) map[TopicPartition][]readerreport.Reader { return r.readersOn(ctx, id, followed[id]) }) {
 		for _, p := range followed[brokers[i]] {
 			if readers, ok := seen[p]; !ok {
 				unknown = append(unknown, p)
@@ -62,13 +63,13 @@ func followersWithRacks(l *Layout) map[int32][]TopicPartition {
 }
 
 // readersOn asks a broker who reads its replicas. It leaves out the partitions for which it gets no answer.
-func (r *Reader) readersOn(ctx context.Context, broker int32, partitions []TopicPartition) map[TopicPartition][]types.Reader {
-	seen := map[TopicPartition][]types.Reader{}
+func (r *Reader) readersOn(ctx context.Context, broker int32, partitions []TopicPartition) map[TopicPartition][]readerreport.Reader {
+	seen := map[TopicPartition][]readerreport.Reader{}
 	for some := range slices.Chunk(partitions, maxPartitions) {
 		req := r.logEndsRequest(some)
 		for _, t := range req.Topics {
 			for i := range t.Partitions {
-				t.Partitions[i].UnknownTags.Set(types.ReadersTag, nil)
+				t.Partitions[i].UnknownTags.Set(readerreport.Tag, nil)
 			}
 		}
 		resp, err := r.Ask(ctx, broker, req)
@@ -77,11 +78,9 @@ func (r *Reader) readersOn(ctx context.Context, broker int32, partitions []Topic
 		}
 		for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range t.Partitions {
-				p.UnknownTags.Each(func(tag uint32, value []byte) {
-					if tag == types.ReadersTag && p.ErrorCode == 0 {
-						seen[TopicPartition{t.Topic, p.Partition}], _ = types.ParseReaders(value) // as for a leader
-					}
-				})
+				if value, told := apis.FindTag(&p.UnknownTags, readerreport.Tag); told && p.ErrorCode == 0 {
+					seen[TopicPartition{t.Topic, p.Partition}], _ = readerreport.Parse(value) // as for a leader
+				}
 			}
 		}
 	}
@@ -90,10 +89,10 @@ func (r *Reader) readersOn(ctx context.Context, broker int32, partitions []Topic
 
 // joinReaders joins the readers of two replicas. A consumer that has changed from one to the other is
 // listed by both, and counts only where it reads now.
-func joinReaders(a, b []types.Reader) []types.Reader {
-	movedTo := func(others []types.Reader) func(types.Reader) bool {
-		return func(old types.Reader) bool {
-			return slices.ContainsFunc(others, func(r types.Reader) bool {
+func joinReaders(a, b []readerreport.Reader) []readerreport.Reader {
+	movedTo := func(others []readerreport.Reader) func(readerreport.Reader) bool {
+		return func(old readerreport.Reader) bool {
+			return slices.ContainsFunc(others, func(r readerreport.Reader) bool {
 				return r.ClientID == old.ClientID && r.Host == old.Host && r.ReadingMs < old.IdleMs
 			})
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/denials"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -153,20 +154,19 @@ func wildcard(res kmsg.DescribeACLsResponseResource) bool {
 
 // noDefaultHides reports whether the cluster says that allow.everyone.if.no.acl.found is off, or
 // that it only observes. Only Tidemark tells.
-func (r *Reader) noDefaultHides(ctx context.Context) (certain bool) {
+func (r *Reader) noDefaultHides(ctx context.Context) bool {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(denials.QuestionTag, denials.Question{Subject: denials.Settings, Node: denials.Self}.Bytes())
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		return false
 	}
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == denials.QuestionTag {
-			a, damaged := denials.ParseAnswer(value)
-			certain = damaged == nil && a.Problem == "" && a.Own == "" && (!a.AllowIfNoACL || a.Observing)
-		}
-	})
-	return certain
+	value, told := apis.FindTag(&resp.UnknownTags, denials.QuestionTag)
+	if !told {
+		return false
+	}
+	a, err := denials.ParseAnswer(value)
+	return err == nil && a.Problem == "" && a.Own == "" && (!a.AllowIfNoACL || a.Observing)
 }
 
 // HiddenTopics returns a gap for each of some topics that the user may not describe. For nil it

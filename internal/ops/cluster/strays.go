@@ -8,8 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/strayreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // Strays are the logs that lie aside in a data directory, such as those of topics that were
@@ -39,7 +40,7 @@ func (r *Reader) Strays(ctx context.Context, brokers []int32) cover.Reading[[]St
 func (r *Reader) straysOf(ctx context.Context, broker int32) (found []Strays, err error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would mean all logs
-	req.UnknownTags.Set(types.StraysTag, nil)
+	req.UnknownTags.Set(strayreport.Tag, nil)
 	answer, err := r.Ask(ctx, broker, req)
 	if err != nil {
 		return nil, err
@@ -47,15 +48,16 @@ func (r *Reader) straysOf(ctx context.Context, broker int32) (found []Strays, er
 	resp := answer.(*kmsg.DescribeLogDirsResponse)
 	err = kerr.ErrorForCode(resp.ErrorCode)
 	for _, d := range resp.Dirs {
-		d.UnknownTags.Each(func(key uint32, value []byte) {
-			switch strays, ok := types.ParseStrays(value); {
-			case key != types.StraysTag:
-			case !ok:
-				err = errors.New("its answer cannot be read")
-			case strays.Count > 0:
-				found = append(found, Strays{broker, d.Dir, strays.Count, strays.SizeBytes})
-			}
-		})
+		value, told := apis.FindTag(&d.UnknownTags, strayreport.Tag)
+		if !told {
+			continue
+		}
+		switch strays, ok := strayreport.Parse(value); {
+		case !ok:
+			err = errors.New("its answer cannot be read")
+		case strays.Count > 0:
+			found = append(found, Strays{broker, d.Dir, strays.Count, strays.SizeBytes})
+		}
 	}
 	return found, err
 }

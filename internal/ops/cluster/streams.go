@@ -8,14 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
 // describeStreams describes streams groups as consumer groups: a member has the input partitions of its active tasks.
 func (r *Reader) describeStreams(ctx context.Context, coordinator int32, names []string) (map[string]answer[Description], error) {
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups = names
-	req.UnknownTags.Set(types.StreamsStatusTag, nil)
+	req.UnknownTags.Set(groupreport.StreamsStatusTag, nil)
 	resp, err := r.Ask(ctx, coordinator, req)
 	if err != nil {
 		return nil, err
@@ -51,11 +52,10 @@ func obstacleOf(g *kmsg.StreamsGroupDescribeResponseGroup) (text string) {
 	if g.State == "NotReady" {
 		text = "Topics of its topology are missing or have the wrong number of partitions. The application's log says which."
 	}
-	g.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == types.StreamsStatusTag && len(value) > 0 { // a group that is not ready does not run, with or without a reason
-			text = strings.ReplaceAll(string(value), "\n", " ")
-		}
-	})
+	// A group that is not ready does not run, with or without a reason.
+	if status, _ := apis.FindTag(&g.UnknownTags, groupreport.StreamsStatusTag); len(status) > 0 {
+		text = strings.ReplaceAll(string(status), "\n", " ")
+	}
 	return text
 }
 

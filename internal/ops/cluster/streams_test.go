@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 )
 
 func TestAStreamsGroupThatIsNotReadyAlwaysHasAnObstacle(t *testing.T) {
@@ -16,7 +16,7 @@ func TestAStreamsGroupThatIsNotReadyAlwaysHasAnObstacle(t *testing.T) {
 		{"Stable", "", ""},
 	} {
 		g := kmsg.StreamsGroupDescribeResponseGroup{State: c.state}
-		g.UnknownTags.Set(types.StreamsStatusTag, []byte(c.reason))
+		g.UnknownTags.Set(groupreport.StreamsStatusTag, []byte(c.reason))
 		if got := obstacleOf(&g); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s with the reason %q: got %q, want %q", c.state, c.reason, got, c.want)
 		}

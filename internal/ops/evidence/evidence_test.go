@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
@@ -120,11 +121,11 @@ func TestCompare(t *testing.T) {
 			}
 		}, "committed finding: billing orders/2: EXPIRED 60\n"},
 		"a queue has lost records more than an hour ago": {func(before, after *Evidence) {
-			for e, notes := range map[*Evidence]*types.QueueNotes{before: {Expired: 1}, after: {Expired: 61, GivenUp: 2}} {
+			for e, notes := range map[*Evidence]*sharereport.Notes{before: {Expired: 1}, after: {Expired: 61, GivenUp: 2}} {
 				end := boundary.At(1423)
 				e.Groups[0].Lines[0] = line.Judge(line.Reading{
 					Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end, Effect: end,
-					Queue: &line.Queue{Unfinished: boundary.At(0), Report: &types.QueueReport{Start: 1423, Delivered: 1423, End: 1423, Notes: notes}},
+					Queue: &line.Queue{Unfinished: boundary.At(0), Report: &sharereport.Report{Start: 1423, Delivered: 1423, End: 1423, Notes: notes}},
 				}, line.Options{NowMs: 99_000})
 			}
 		}, "committed finding: billing orders/2: EXPIRED 60 in between\ncommitted info: billing orders/2: 2 given up in between\n"},

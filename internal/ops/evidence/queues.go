@@ -1,8 +1,8 @@
 package evidence
 
 import (
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // lostByQueues adds what share groups have lost between the evidences. Their starts move past such records as if
@@ -30,7 +30,7 @@ func (c *Check) lostByQueue(was, is *line.Line) {
 	case old == nil && len(was.Gaps) > 0, now == nil && len(is.Gaps) > 0: // the gap is named already
 		return
 	case old == nil && now != nil && (now.CompleteFrom <= start || was.NoCommit && !now.Inherited):
-		old = &types.QueueNotes{} // the counts began in between, and before anything more was finished
+		old = &sharereport.Notes{} // the counts began in between, and before anything more was finished
 	case continues(old, now):
 	case finishedNothing(was, is):
 		return
@@ -49,7 +49,7 @@ func (c *Check) lostByQueue(was, is *line.Line) {
 	}
 }
 
-func notesOf(l *line.Line) *types.QueueNotes {
+func notesOf(l *line.Line) *sharereport.Notes {
 	if l.Queue.Report == nil {
 		return nil
 	}
@@ -57,7 +57,7 @@ func notesOf(l *line.Line) *types.QueueNotes {
 }
 
 // continues reports whether the counts of now go on from those of old, as far as the two show.
-func continues(old, now *types.QueueNotes) bool {
+func continues(old, now *sharereport.Notes) bool {
 	return old != nil && now != nil && old.CompleteFrom == now.CompleteFrom && old.Inherited == now.Inherited &&
 		old.GivenUp <= now.GivenUp && old.Expired <= now.Expired
 }

@@ -3,19 +3,19 @@ package evidence
 import (
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // withQueue returns an evidence whose group is a queue. Without notes, it is one of Apache Kafka.
-func withQueue(start int64, notes *types.QueueNotes) *Evidence {
+func withQueue(start int64, notes *sharereport.Notes) *Evidence {
 	const end = 1423
 	e, at := healthy(), boundary.At
 	q := &line.Queue{Unfinished: at(end - start)}
 	if notes != nil {
-		q.Report = &types.QueueReport{Start: start, Delivered: start, End: end, Waiting: end - start, Notes: notes}
+		q.Report = &sharereport.Report{Start: start, Delivered: start, End: end, Waiting: end - start, Notes: notes}
 	}
 	e.Groups[0].Lines[0] = line.Judge(line.Reading{
 		Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: at(0), HighWatermark: at(end), LastStable: at(end),
@@ -25,7 +25,7 @@ func withQueue(start int64, notes *types.QueueNotes) *Evidence {
 }
 
 func TestAQueuePassesOnlyIfItsLossesInBetweenWereSeen(t *testing.T) {
-	type notes = types.QueueNotes
+	type notes = sharereport.Notes
 	noGroup := healthy()
 	noGroup.Groups = nil
 	for name, c := range map[string]struct {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -58,7 +58,7 @@ func (v *View) findSilent(ctx context.Context, from *cluster.Reader) {
 }
 
 // idle returns for how many milliseconds the readers that may be the member have not fetched.
-func (m Member) idle(readers []types.Reader) (ms []int64) {
+func (m Member) idle(readers []readerreport.Reader) (ms []int64) {
 	for _, r := range readers {
 		if r.ClientID == m.Client && r.Host == strings.TrimPrefix(m.Host, "/") {
 			ms = append(ms, r.IdleMs)

@@ -9,12 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -57,7 +57,7 @@ type QueuePartition struct {
 	Unfinished *int64 `json:"unfinished_at_most"`
 	Problem    string `json:"problem,omitempty"`
 	// Report is the leader's view. Apache Kafka gives none.
-	Report *types.QueueReport `json:"report,omitempty"`
+	Report *sharereport.Report `json:"report,omitempty"`
 }
 
 // LoadQueue reads a share group. If there is no group of the name, StartsNew is true of the error.
@@ -157,7 +157,7 @@ func (q *Queue) Reported() bool {
 // Run is a range of unfinished records with its description.
 type Run struct {
 	cluster.TopicPartition
-	types.QueueRun
+	sharereport.Run
 	Text string
 }
 
@@ -183,7 +183,7 @@ func (q *Queue) Runs() (runs []Run, whole bool) {
 // Loss is a range of records that ended without being accepted.
 type Loss struct {
 	cluster.TopicPartition
-	types.QueueLoss
+	sharereport.Loss
 }
 
 // Losses returns those that the leaders remember, the newest first. whole is false if there may be others.

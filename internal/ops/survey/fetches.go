@@ -4,16 +4,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // fetchesOf finds a member among the consumers that the leader of its partition sees. A
 // fetch does not name a group, so the two are matched by client.id and host. Consumers on
 // one host that have the same client.id cannot be told apart. That does not matter while
 // they have the same position.
-func fetchesOf(m *cluster.Member, readers []types.Reader) *line.Fetches {
+func fetchesOf(m *cluster.Member, readers []readerreport.Reader) *line.Fetches {
 	var found *line.Fetches
 	for _, r := range readers {
 		if r.ClientID != m.ClientID || r.Host != strings.TrimPrefix(m.Host, "/") {
@@ -31,9 +31,9 @@ func fetchesOf(m *cluster.Member, readers []types.Reader) *line.Fetches {
 
 // neverFetched reports whether a member is certainly none of the consumers that the leader sees. The
 // host does not count here, because a proxy may give each connection another one.
-func neverFetched(m *cluster.Member, readers []types.Reader) bool {
-	if len(readers) >= types.MaxReaders { // the leader may have forgotten it
+func neverFetched(m *cluster.Member, readers []readerreport.Reader) bool {
+	if len(readers) >= readerreport.MaxReaders { // the leader may have forgotten it
 		return false
 	}
-	return !slices.ContainsFunc(readers, func(r types.Reader) bool { return r.ClientID == m.ClientID })
+	return !slices.ContainsFunc(readers, func(r readerreport.Reader) bool { return r.ClientID == m.ClientID })
 }

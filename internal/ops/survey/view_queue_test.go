@@ -3,22 +3,22 @@ package survey
 import (
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 func TestANamedQueuePassesOnlyWhereItsLossesAreCounted(t *testing.T) {
 	end := boundary.At(9)
-	with := func(notes *types.QueueNotes) *types.QueueReport {
-		return &types.QueueReport{Start: 9, Delivered: 9, End: 9, Notes: notes}
+	with := func(notes *sharereport.Notes) *sharereport.Report {
+		return &sharereport.Report{Start: 9, Delivered: 9, End: 9, Notes: notes}
 	}
-	for report, want := range map[*types.QueueReport]cover.Outcome{
-		nil:                                      cover.Undecided,
-		with(nil):                                cover.Undecided,
-		with(&types.QueueNotes{}):                cover.Pass,
-		with(&types.QueueNotes{Inherited: true}): cover.Pass,
+	for report, want := range map[*sharereport.Report]cover.Outcome{
+		nil:                        cover.Undecided,
+		with(nil):                  cover.Undecided,
+		with(&sharereport.Notes{}): cover.Pass,
+		with(&sharereport.Notes{Inherited: true}): cover.Pass,
 	} {
 		v := View{Group: "resize", Named: true, Lines: []line.Line{line.Judge(line.Reading{
 			Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end,

@@ -36,11 +36,7 @@ const (
 func (f Flag) Set(tags *kmsg.Tags) { tags.Set(uint32(f), nil) }
 
 // In reports whether tags have the flag.
-func (f Flag) In(tags *kmsg.Tags) bool {
-	found := false
-	tags.Each(func(key uint32, _ []byte) { found = found || key == uint32(f) })
-	return found
-}
+func (f Flag) In(tags *kmsg.Tags) bool { return HasTag(tags, uint32(f)) }
 
 // Number is a tagged field of our own that holds an int64.
 type Number uint32
@@ -85,11 +81,9 @@ func (n Number) Set(tags *kmsg.Tags, value int64) {
 
 // Or returns the value of the field, or missing if tags do not have it.
 func (n Number) Or(tags *kmsg.Tags, missing int64) int64 {
-	value := missing
-	tags.Each(func(key uint32, b []byte) {
-		if key == uint32(n) && len(b) == 8 {
-			value = int64(binary.BigEndian.Uint64(b))
-		}
-	})
-	return value
+	content, _ := FindTag(tags, uint32(n))
+	if len(content) != 8 {
+		return missing
+	}
+	return int64(binary.BigEndian.Uint64(content))
 }

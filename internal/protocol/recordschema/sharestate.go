@@ -12,7 +12,7 @@ const (
 	ShareUpdateType   int16 = 1
 )
 
-// queueNotesTag is our tagged field of both values. It has types.QueueNotes.
+// queueNotesTag is our tagged field of both values. It has sharereport.Notes.
 const queueNotesTag = 10_000
 
 // DeliveryState is the state of a record in a share group.
@@ -72,7 +72,7 @@ type ShareUpdateValue struct {
 	// Finished is Kafka's DeliveryCompleteCount, or -1 if unknown.
 	Finished int32
 	Batches  []StateBatch
-	// Notes has types.QueueNotes, or is nil.
+	// Notes has sharereport.Notes, or is nil.
 	Notes       []byte
 	UnknownTags []RawTag
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -27,7 +29,7 @@ const noOffset int64 = -1
 // partition whose offset depends on an open transaction. A request with a member id must
 // have the epoch of that member (KIP-848).
 //
-// If the group of the request has types.CommittedSinceTag, every offset comes with the time
+// If the group of the request has groupreport.CommittedSinceTag, every offset comes with the time
 // since which it has been the committed one.
 func (s *Shard) FetchOffsets(req *kmsg.OffsetFetchRequestGroup, committed int64, requireStable bool) kmsg.OffsetFetchResponseGroup {
 	asOf := committed
@@ -71,11 +73,9 @@ func (s *Shard) FetchOffsets(req *kmsg.OffsetFetchRequestGroup, committed int64,
 	return resp
 }
 
-// addSince adds types.CommittedSinceTag to the offsets, if the request asks for it.
+// addSince adds groupreport.CommittedSinceTag to the offsets, if the request asks for it.
 func (g *groupState) addSince(req *kmsg.OffsetFetchRequestGroup, topics []kmsg.OffsetFetchResponseGroupTopic, asOf int64) {
-	asked := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == types.CommittedSinceTag })
-	if !asked || g == nil {
+	if !apis.HasTag(&req.UnknownTags, groupreport.CommittedSinceTag) || g == nil {
 		return
 	}
 	for i := range topics {
@@ -83,7 +83,7 @@ func (g *groupState) addSince(req *kmsg.OffsetFetchRequestGroup, topics []kmsg.O
 			p := &topics[i].Partitions[j]
 			o, ok := g.offsets.Get(types.TopicPartition{Topic: topics[i].Topic, Partition: p.Partition}, asOf)
 			if ok && p.Offset != noOffset {
-				p.UnknownTags.Set(types.CommittedSinceTag, binary.BigEndian.AppendUint64(nil, uint64(o.SinceMs)))
+				p.UnknownTags.Set(groupreport.CommittedSinceTag, binary.BigEndian.AppendUint64(nil, uint64(o.SinceMs)))
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -264,7 +265,7 @@ func TestCommittedSince(t *testing.T) {
 		if p := h.s.FetchOffsets(req, h.next, false).Topics[0].Partitions[0]; p.UnknownTags.Len() != 0 {
 			t.Error("a client that does not ask gets our tagged field")
 		}
-		req.UnknownTags.Set(types.CommittedSinceTag, nil)
+		req.UnknownTags.Set(groupreport.CommittedSinceTag, nil)
 		partitions := h.s.FetchOffsets(req, h.next, false).Topics[0].Partitions
 		partitions[0].UnknownTags.Each(func(tag uint32, value []byte) {
 			if got := hex.EncodeToString(value); tag != 10_002 || got != "0000000000000002" {

@@ -122,7 +122,7 @@ func (s *Service) Read(ctx context.Context, k types.QueueKey, leaderEpoch int32)
 		}
 		p := resp.Topics[0].Partitions[0]
 		st.StateEpoch, st.StartOffset = p.StateEpoch, p.StartOffset
-		st.Notes, _ = tagged(&p.UnknownTags, notesTag)
+		st.Notes = notesIn(&p.UnknownTags)
 		for _, b := range p.StateBatches {
 			st.Batches = append(st.Batches, stateBatch(b.FirstOffset, b.LastOffset, b.DeliveryState, b.DeliveryCount))
 		}

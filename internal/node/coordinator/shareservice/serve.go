@@ -7,25 +7,26 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// Tagged fields of a partition: types.QueueNotes in a write and in the response to a read, and the mark of a
+// Tagged fields of a partition: sharereport.Notes in a write and in the response to a read, and the mark of a
 // write that replaces the state.
 const (
 	notesTag   = 10_000
 	replaceTag = 10_001
 )
 
-func tagged(tags *kmsg.Tags, want uint32) (value []byte, ok bool) {
-	tags.Each(func(tag uint32, b []byte) {
-		if tag == want {
-			value, ok = append([]byte{}, b...), true
-		}
-	})
-	return value, ok
+// notesIn returns a copy of the notes in tags, or nil if there are none.
+func notesIn(tags *kmsg.Tags) []byte {
+	notes, found := apis.FindTag(tags, notesTag)
+	if !found {
+		return nil
+	}
+	return append([]byte{}, notes...)
 }
 
 // fanOut runs the partitions of one request on their shards.
@@ -139,8 +140,8 @@ func (s *Service) ServeWrite(req *kmsg.WriteShareGroupStateRequest, done func(*k
 		resp.Topics[i].TopicID, resp.Topics[i].Partitions = t.TopicID, out
 		for j, p := range t.Partitions {
 			c := sharestate.Change{StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, Start: p.StartOffset, Finished: p.DeliveryCompleteCount}
-			c.Notes, _ = tagged(&p.UnknownTags, notesTag)
-			_, c.Replace = tagged(&p.UnknownTags, replaceTag)
+			c.Notes = notesIn(&p.UnknownTags)
+			c.Replace = apis.HasTag(&p.UnknownTags, replaceTag)
 			for _, b := range p.StateBatches {
 				c.Batches = append(c.Batches, stateBatch(b.FirstOffset, b.LastOffset, b.DeliveryState, b.DeliveryCount))
 			}

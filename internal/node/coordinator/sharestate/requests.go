@@ -3,6 +3,7 @@ package sharestate
 import (
 	"math"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -21,7 +22,7 @@ type Change struct {
 	Start                   int64
 	Finished                int32
 	Batches                 []recordschema.StateBatch
-	// Notes has types.QueueNotes, or is nil if they stay as they are.
+	// Notes has sharereport.Notes, or is nil if they stay as they are.
 	Notes []byte
 	// Replace makes this the whole state. It needs Notes, whose serial tells a late copy.
 	Replace bool
@@ -61,7 +62,7 @@ func (s *Shard) Initialize(now coordinator.Now, k types.QueueKey, stateEpoch int
 	}
 	if start > 0 && s.env.LeaderEpoch != nil { // so that a leader who has lost the records below start goes back
 		epoch := s.env.LeaderEpoch(types.PartitionKey{TopicID: k.TopicID, Partition: k.Partition})
-		st.Notes = (&types.QueueNotes{LeaderEpoch: epoch, CompleteFrom: start}).Append(nil)
+		st.Notes = (&sharereport.Notes{LeaderEpoch: epoch, CompleteFrom: start}).Append(nil)
 	}
 	if known {
 		st.SnapshotEpoch = old.SnapshotEpoch + 1
@@ -134,7 +135,7 @@ func (s *Shard) Write(now coordinator.Now, k types.QueueKey, c Change) (Outcome,
 }
 
 func serial(notes []byte) int64 {
-	if n, err := types.ParseQueueNotes(notes); err == nil {
+	if n, err := sharereport.ParseNotes(notes); err == nil {
 		return n.Serial
 	}
 	return 0

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/timeline"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -92,7 +93,7 @@ func (st State) with(u *recordschema.ShareUpdateValue) State {
 // notesBehind reports whether the notes are from an earlier leader. Our leaders renew them with their first write,
 // so one that does not is Apache Kafka. Kept notes would make the next leader rewind to the end of their epoch.
 func (st State) notesBehind() bool {
-	n, err := types.ParseQueueNotes(st.Notes)
+	n, err := sharereport.ParseNotes(st.Notes)
 	return err == nil && n.LeaderEpoch < st.LeaderEpoch
 }
 

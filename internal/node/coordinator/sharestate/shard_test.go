@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/timeline"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -121,7 +122,7 @@ func TestQueueTrap05_IdleAndDeletedQueuesDoNotHoldTheLog(t *testing.T) {
 
 func TestQueueTrap01_EpochsFenceAndCopiesChangeNothing(t *testing.T) {
 	l, k := newLogged(t), types.QueueKey{Group: "g"}
-	notes := func(serial int64) []byte { return (&types.QueueNotes{Serial: serial, LeaderEpoch: 5}).Append(nil) }
+	notes := func(serial int64) []byte { return (&sharereport.Notes{Serial: serial, LeaderEpoch: 5}).Append(nil) }
 	write := func(c Change) func() kerrors.Code { return func() kerrors.Code { return l.do(l.Write(now, k, c)) } }
 	rewind := Change{StateEpoch: 2, LeaderEpoch: 5, Start: 4, Notes: notes(2), Replace: true}
 	for _, step := range []struct {
@@ -157,7 +158,7 @@ func TestNotesEndWhenApacheKafkaServesTheQueue(t *testing.T) {
 		l, k := newLogged(t), types.QueueKey{Group: "g"}
 		l.env.UpdatesPerSnapshot = 500
 		l.do(l.Initialize(now, k, 1, 0))
-		l.do(l.Write(now, k, Change{StateEpoch: 1, LeaderEpoch: 5, Start: 4, Notes: (&types.QueueNotes{Serial: 1, LeaderEpoch: 5}).Append(nil)}))
+		l.do(l.Write(now, k, Change{StateEpoch: 1, LeaderEpoch: 5, Start: 4, Notes: (&sharereport.Notes{Serial: 1, LeaderEpoch: 5}).Append(nil)}))
 		l.do(l.Write(now, k, Change{StateEpoch: 1, LeaderEpoch: 5, Start: 9}))
 		l.do(l.Read(now, k, 6))
 		st, _ := l.latest(k)

@@ -50,12 +50,9 @@ func (d Damage) Set(tags *kmsg.Tags) {
 
 // damageIn returns false if the tags have no Damage that can be used.
 func damageIn(tags *kmsg.Tags) (Damage, bool) {
-	d, ok := Damage{PreviousBrokerEpoch: -1}, false
-	tags.Each(func(key uint32, b []byte) {
-		if key == damageTag && len(b) <= maxDamageBytes {
-			ok = json.Unmarshal(b, &d) == nil && len(d.Partitions) > 0
-		}
-	})
+	d := Damage{PreviousBrokerEpoch: -1}
+	content, found := apis.FindTag(tags, damageTag)
+	ok := found && len(content) <= maxDamageBytes && json.Unmarshal(content, &d) == nil && len(d.Partitions) > 0
 	return d, ok
 }
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 type draft struct {
 	offset     int64
 	deliveries int16
-	reason     types.LossReason
+	reason     sharereport.LossReason
 	// original is empty unless copied is set. If the group wants a copy, omitted says why there is none.
 	original record.Record
 	copied   bool

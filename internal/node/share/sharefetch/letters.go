@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
@@ -28,8 +29,8 @@ const (
 )
 
 // causes are the words of Apache Kafka, which programs may look for.
-var causes = map[types.LossReason]string{
-	types.LossRejected: "Offset rejected by client.", types.LossExhausted: "Offset delivery count exceeded the threshold.",
+var causes = map[sharereport.LossReason]string{
+	sharereport.LossRejected: "Offset rejected by client.", sharereport.LossExhausted: "Offset delivery count exceeded the threshold.",
 }
 
 // errLettersForbidden does not name the client, since whoever may describe the group is shown it.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -12,7 +13,7 @@ import (
 
 // Report describes a group's queue in a partition that this broker leads. It delivers and finishes nothing.
 // If no worker uses the queue, it waits for the stored state.
-func (m *Manager) Report(ctx context.Context, group string, tp types.TopicIDPartition) (*types.QueueReport, error) {
+func (m *Manager) Report(ctx context.Context, group string, tp types.TopicIDPartition) (*sharereport.Report, error) {
 	led, code := m.opts.Replicas.Lead(tp)
 	if code != kerrors.None {
 		return nil, code
@@ -30,7 +31,7 @@ func (m *Manager) Report(ctx context.Context, group string, tp types.TopicIDPart
 			return report, nil
 		}
 	}
-	notBegun := &types.QueueReport{Start: -1, Delivered: -1, End: end, DeliveryLimit: s.queue.DeliveryLimit}
+	notBegun := &sharereport.Report{Start: -1, Delivered: -1, End: end, DeliveryLimit: s.queue.DeliveryLimit}
 	if _, ok := s.im.Topics.ByName(types.ShareGroupStateTopic); !ok { // a read would create it
 		return notBegun, nil
 	}
@@ -58,7 +59,7 @@ func (m *Manager) Report(ctx context.Context, group string, tp types.TopicIDPart
 }
 
 // report returns nil if the queue is not loaded, or if nobody uses it, so that it may be from before a reset.
-func (q *queue) report(logStart, end int64) (report *types.QueueReport) {
+func (q *queue) report(logStart, end int64) (report *sharereport.Report) {
 	q.update(func(now sharepartition.Now) {
 		stuck := cmp.Or(q.storing.write, q.storing.letter)
 		if q.core == nil || q.users == 0 && stuck.err == nil {

@@ -3,13 +3,13 @@ package sharefetch
 import (
 	"errors"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/shareservice"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // recheckMs is how often a queue in use reads its stored state. That catches a reset while a member was out
@@ -123,7 +123,7 @@ func (q *queue) begin() (*sharepartition.Queue, error) {
 
 // load builds a core from a stored state that has begun.
 func load(led replica.Led, s *settings, topic string, stored sharestate.State) (*sharepartition.Queue, error) {
-	notes, _ := types.ParseQueueNotes(stored.Notes) // without notes, they begin anew and say so
+	notes, _ := sharereport.ParseNotes(stored.Notes) // without notes, they begin anew and say so
 	core := sharepartition.Load(s.forTopic(topic), led.Epoch, sharepartition.Stored{Start: stored.StartOffset, Batches: stored.Batches, Notes: notes})
 	if notes == nil || !stored.Served() && notes.LeaderEpoch >= led.Epoch { // a reset may be to an offset that is yet to come
 		return core, nil

@@ -3,9 +3,9 @@ package sharepartition
 import (
 	"iter"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // The answers that a worker can give about an offset.
@@ -102,7 +102,7 @@ func (q *Queue) check(member string, s span) error {
 	}
 	for i := q.find(s.first); i < len(q.runs) && q.runs[i].first <= s.last; i++ {
 		r := &q.runs[i]
-		if r.reason != types.LossExpired && (r.holder == nil || r.holder.Member != member) {
+		if r.reason != sharereport.LossExpired && (r.holder == nil || r.holder.Member != member) {
 			return kerrors.New(kerrors.InvalidRecordState, "this member does not hold offset %d; its lock may have expired", max(r.first, s.first))
 		}
 	}
@@ -118,7 +118,7 @@ func (q *Queue) answer(now Now, r *run, answer int8) {
 	case Release:
 		q.release(now, r, q.backoffMs(r.deliveries))
 	case Reject:
-		q.giveUp(now, r, types.LossRejected)
+		q.giveUp(now, r, sharereport.LossRejected)
 	case Renew:
 		r.dueMs = now.TickMs + q.Config.LockMs
 		r.renewals++
@@ -133,7 +133,7 @@ func (q *Queue) finish(r *run, state recordschema.DeliveryState) {
 // release ends a delivery that has not finished the records.
 func (q *Queue) release(now Now, r *run, backoffMs int64) {
 	if r.deliveries >= q.Config.DeliveryLimit {
-		q.giveUp(now, r, types.LossExhausted)
+		q.giveUp(now, r, sharereport.LossExhausted)
 		return
 	}
 	r.marks = marks{state: recordschema.Available, deliveries: r.deliveries, write: q.collect()}

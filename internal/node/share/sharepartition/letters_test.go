@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 func TestDelayedLetterSettlesItsRejectionOnlyIfThatCanBeStored(t *testing.T) {
@@ -24,7 +24,7 @@ func TestDelayedLetterSettlesItsRejectionOnlyIfThatCanBeStored(t *testing.T) {
 			t.Fatalf("level 2: %v; after %+v", level2, w)
 		}
 		next := Load(b.q.Config, 2, Stored{Batches: w.Batches})
-		if letters, _ := next.NextLetters(); level2 && (len(letters) != 1 || letters[0] != Letter{0, 1, 1, types.LossRejected}) {
+		if letters, _ := next.NextLetters(); level2 && (len(letters) != 1 || letters[0] != Letter{0, 1, 1, sharereport.LossRejected}) {
 			t.Errorf("the next leader writes %v", letters)
 		}
 	}
@@ -43,13 +43,13 @@ func TestRewindKeepsALetterThatIsDue(t *testing.T) {
 func TestManyRejectionsHideNoOtherLoss(t *testing.T) {
 	b := newBench(t, 2, nil)
 	b.q.LogStartMoved(b.now, 2)
-	for range 2 * types.MaxQueueRuns {
+	for range 2 * sharereport.MaxRuns {
 		at := b.fetch("w", 1)[0].First
 		b.ack("w", at, at, Accept)
 		b.ack("w", at+1, at+1, Reject)
 		b.store()
 	}
-	if l := b.q.notes.Losses; len(l) != types.MaxQueueRuns || l[0].Reason != types.LossExpired || l[len(l)-1].Last != b.q.Start()-1 {
+	if l := b.q.notes.Losses; len(l) != sharereport.MaxRuns || l[0].Reason != sharereport.LossExpired || l[len(l)-1].Last != b.q.Start()-1 {
 		t.Errorf("%+v", l)
 	}
 }
@@ -76,13 +76,13 @@ func TestNewNotesSayNothingOfWhatApacheKafkaHasArchived(t *testing.T) {
 		t.Errorf("new notes are complete from %d", from)
 	}
 	w := Load(b.q.Config, 2, stored).Report(b.now, 10)
-	if back, err := types.ParseQueueNotes(w.Notes.Append(nil)); err != nil || !back.Inherited {
+	if back, err := sharereport.ParseNotes(w.Notes.Append(nil)); err != nil || !back.Inherited {
 		t.Errorf("the stored notes claim to know all losses: %+v, %v", back, err)
 	}
 	if Begin(b.q.Config, 2, 3).Report(b.now, 10).Notes.Inherited {
 		t.Error("a queue that begins here has inherited something")
 	}
-	stored.Notes = &types.QueueNotes{CompleteFrom: 1}
+	stored.Notes = &sharereport.Notes{CompleteFrom: 1}
 	if from := Load(b.q.Config, 2, stored).Report(b.now, 10).Notes.CompleteFrom; from != 1 {
 		t.Errorf("stored notes are complete from %d", from)
 	}

@@ -3,8 +3,8 @@ package sharepartition
 import (
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // rounds numbers work of which one round is under way, while the next collects what comes meanwhile.
@@ -30,7 +30,7 @@ func (r *rounds) begin() bool {
 
 // giveUp finishes records that nobody has accepted. With dead letters they stay unfinished until
 // LettersDone. That state is stored only after LettersDelayed. Otherwise a crash delivers them once more.
-func (q *Queue) giveUp(now Now, r *run, reason types.LossReason) {
+func (q *Queue) giveUp(now Now, r *run, reason sharereport.LossReason) {
 	if q.Config.DeadLetters {
 		r.marks = marks{state: recordschema.Archiving, deliveries: r.deliveries, letter: q.letters.collect(), reason: reason}
 		if r.letter <= q.parked.letters {
@@ -42,20 +42,20 @@ func (q *Queue) giveUp(now Now, r *run, reason types.LossReason) {
 }
 
 // lose finishes a run and counts it in the notes.
-func (q *Queue) lose(now Now, r *run, reason types.LossReason, lettered bool) {
+func (q *Queue) lose(now Now, r *run, reason sharereport.LossReason, lettered bool) {
 	q.finish(r, recordschema.Archived)
 	q.writes.notes = true
-	if reason == types.LossExpired {
+	if reason == sharereport.LossExpired {
 		r.reason = reason
 		q.notes.Expired += r.count()
 	} else {
 		q.notes.GivenUp += r.count()
 	}
-	loss := types.QueueLoss{First: r.first, Last: r.last, AtMs: now.WallMs, Reason: reason, Deliveries: r.deliveries, Lettered: lettered}
+	loss := sharereport.Loss{First: r.first, Last: r.last, AtMs: now.WallMs, Reason: reason, Deliveries: r.deliveries, Lettered: lettered}
 	losses := q.notes.Losses
 	if n := len(losses) - 1; n >= 0 && losses[n].Last == r.first-1 && losses[n].Reason == reason && losses[n].Deliveries == r.deliveries && losses[n].Lettered == lettered {
 		loss.First, losses = losses[n].First, losses[:n]
-	} else if len(losses) == types.MaxQueueRuns {
+	} else if len(losses) == sharereport.MaxRuns {
 		losses = dropOne(losses)
 	}
 	q.notes.Losses = append(losses, loss)
@@ -63,9 +63,9 @@ func (q *Queue) lose(now Now, r *run, reason types.LossReason, lettered bool) {
 
 // dropOne removes the oldest loss that is not the newest of its kind. So many rejections cannot hide that
 // a record has expired.
-func dropOne(losses []types.QueueLoss) []types.QueueLoss {
+func dropOne(losses []sharereport.Loss) []sharereport.Loss {
 	for i, old := range losses {
-		if slices.ContainsFunc(losses[i+1:], func(l types.QueueLoss) bool { return l.Reason == old.Reason && l.Lettered == old.Lettered }) {
+		if slices.ContainsFunc(losses[i+1:], func(l sharereport.Loss) bool { return l.Reason == old.Reason && l.Lettered == old.Lettered }) {
 			return slices.Delete(losses, i, i+1)
 		}
 	}
@@ -82,7 +82,7 @@ func (q *Queue) LogStartMoved(now Now, logStart int64) {
 	for i := range runs {
 		// A run that waits for its letter is counted when that is written, without the records.
 		if r := &runs[i]; !r.finished() && r.state != recordschema.Archiving {
-			q.lose(now, r, types.LossExpired, false)
+			q.lose(now, r, sharereport.LossExpired, false)
 		}
 	}
 	q.merge()
@@ -92,7 +92,7 @@ func (q *Queue) LogStartMoved(now Now, logStart int64) {
 type Letter struct {
 	First, Last int64
 	Deliveries  int16
-	Reason      types.LossReason
+	Reason      sharereport.LossReason
 }
 
 // NextLetters returns the dead letters to write now, and false if there is nothing to do. Call LettersDone

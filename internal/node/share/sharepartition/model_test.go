@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -86,7 +87,7 @@ func (w *world) elect() {
 	}
 	st := w.commit(w.shard.Read(coordinator.Now{}, testKey, w.epoch))
 	if w.q = Begin(w.cfg, w.epoch, 0); st.StartOffset != sharestate.NotBegun {
-		notes, _ := types.ParseQueueNotes(st.Notes)
+		notes, _ := sharereport.ParseNotes(st.Notes)
 		w.q = Load(w.cfg, w.epoch, Stored{Start: st.StartOffset, Batches: st.Batches, Notes: notes})
 	}
 }
@@ -255,11 +256,11 @@ func (w *world) drain() {
 // checkEnd checks that each record was accepted, or is in the stored notes.
 func (w *world) checkEnd() {
 	st := w.commit(w.shard.Summary(testKey))
-	notes, err := types.ParseQueueNotes(st.Notes)
+	notes, err := sharereport.ParseNotes(st.Notes)
 	if err != nil || st.StartOffset != int64(len(w.offsets)) || !w.q.Idle() {
 		w.t.Fatalf("the queue stands at %d of %d: %v", st.StartOffset, len(w.offsets), err)
 	}
-	listed := map[int64]types.QueueLoss{}
+	listed := map[int64]sharereport.Loss{}
 	for _, l := range notes.Losses {
 		for at := l.First; at <= l.Last; at++ {
 			listed[at] = l
@@ -270,7 +271,7 @@ func (w *world) checkEnd() {
 	}
 	for at, o := range w.offsets {
 		l, lost := listed[int64(at)]
-		if o.hasRecord && !o.accepted && !lost || lost && l.Reason != types.LossExpired && (o.confirmed || w.cfg.DeadLetters && !o.lettered) {
+		if o.hasRecord && !o.accepted && !lost || lost && l.Reason != sharereport.LossExpired && (o.confirmed || w.cfg.DeadLetters && !o.lettered) {
 			w.t.Fatalf("offset %d ends as %+v, and the notes say %+v", at, o, l)
 		}
 	}

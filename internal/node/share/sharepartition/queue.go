@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 const (
@@ -61,7 +61,7 @@ type marks struct {
 	// letter is the number of the round of dead letters while archiving.
 	letter int64
 	// reason is set while archiving, and for a run that has expired.
-	reason types.LossReason
+	reason sharereport.LossReason
 }
 
 func (r *run) count() int64 { return r.last - r.first + 1 }
@@ -77,7 +77,7 @@ type Queue struct {
 	leaderEpoch int32
 	start, end  int64 // runs cover [start, end)
 	runs        []run
-	notes       types.QueueNotes
+	notes       sharereport.Notes
 	writes      writes
 	letters     rounds
 	parked      parked
@@ -89,7 +89,7 @@ type Queue struct {
 type Stored struct {
 	Start   int64
 	Batches []recordschema.StateBatch // sorted, without overlaps
-	Notes   *types.QueueNotes         // nil if Tidemark has never written it
+	Notes   *sharereport.Notes        // nil if Tidemark has never written it
 }
 
 // Begin returns the queue of a group that has never read the partition. It delivers from start on, once
@@ -102,7 +102,7 @@ func Begin(cfg Config, leaderEpoch int32, start int64) *Queue {
 
 // Load returns the queue that a new leader takes over. What was held is available again.
 func Load(cfg Config, leaderEpoch int32, s Stored) *Queue {
-	q := &Queue{Config: cfg, leaderEpoch: leaderEpoch, start: s.Start, end: s.Start, notes: types.QueueNotes{CompleteFrom: s.Start}}
+	q := &Queue{Config: cfg, leaderEpoch: leaderEpoch, start: s.Start, end: s.Start, notes: sharereport.Notes{CompleteFrom: s.Start}}
 	if s.Notes != nil {
 		q.notes = *s.Notes
 		q.notes.Losses = slices.Clone(s.Notes.Losses)
@@ -115,9 +115,9 @@ func Load(cfg Config, leaderEpoch int32, s Stored) *Queue {
 		q.extend(b.First-1, marks{state: recordschema.Available})
 		m := marks{state: b.State, deliveries: b.Deliveries}
 		if b.State == recordschema.Archiving { // its letter is due; the reason is not stored, so guess as Apache Kafka does
-			m.letter, m.reason = q.letters.collect(), types.LossRejected
+			m.letter, m.reason = q.letters.collect(), sharereport.LossRejected
 			if b.Deliveries >= cfg.DeliveryLimit {
-				m.reason = types.LossExhausted
+				m.reason = sharereport.LossExhausted
 			}
 		} else if !m.finished() {
 			m.state = recordschema.Available
@@ -143,7 +143,7 @@ func (q *Queue) Rewind(offset int64) {
 	q.runs = q.runs[:q.split(offset)]
 	q.start, q.end = min(q.start, offset), offset
 	q.notes.CompleteFrom = min(q.notes.CompleteFrom, offset)
-	q.notes.Losses = slices.DeleteFunc(q.notes.Losses, func(l types.QueueLoss) bool { return l.First >= offset })
+	q.notes.Losses = slices.DeleteFunc(q.notes.Losses, func(l sharereport.Loss) bool { return l.First >= offset })
 	for i := range q.notes.Losses {
 		q.notes.Losses[i].Last = min(q.notes.Losses[i].Last, offset-1)
 	}

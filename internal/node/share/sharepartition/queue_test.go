@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -150,7 +151,7 @@ func TestPoisonousRecordIsSeparatedFromItsNeighbours(t *testing.T) {
 			b.q.Leave(b.now, "w")
 			b.store()
 		}
-		want := []types.QueueLoss{{First: 5, Last: 5, Reason: types.LossExhausted, Deliveries: limit}}
+		want := []sharereport.Loss{{First: 5, Last: 5, Reason: sharereport.LossExhausted, Deliveries: limit}}
 		if !slices.Equal(b.q.notes.Losses, want) || b.q.Start() != 16 {
 			t.Errorf("with %d deliveries at %d, given up: %+v", limit, b.q.Start(), b.q.notes.Losses)
 		}
@@ -162,7 +163,7 @@ func TestRejectionWaitsForItsLetterAndThenForItsWrite(t *testing.T) {
 	b.fetch("w", 1)
 	ticket := b.ack("w", 0, 0, Reject)
 	letters, _ := b.q.NextLetters()
-	if b.store(); b.q.Settled(ticket) || b.q.Start() != 0 || !slices.Equal(letters, []Letter{{0, 0, 1, types.LossRejected}}) {
+	if b.store(); b.q.Settled(ticket) || b.q.Start() != 0 || !slices.Equal(letters, []Letter{{0, 0, 1, sharereport.LossRejected}}) {
 		t.Fatalf("before the letter %v, the queue is at %d", letters, b.q.Start())
 	}
 	if b.q.LettersDone(b.now, true); b.q.Settled(ticket) {

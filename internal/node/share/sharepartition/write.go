@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // writes is the progress of storing the queue.
@@ -28,7 +28,7 @@ type Write struct {
 	Finished int32
 	Batches  []recordschema.StateBatch
 	// Notes is nil if they have not changed.
-	Notes *types.QueueNotes
+	Notes *sharereport.Notes
 	// Replace is set if this is the whole state, which may be behind the stored one (see Rewind).
 	Replace bool
 }
@@ -65,7 +65,7 @@ func (q *Queue) NextWrite() (Write, bool) {
 	return w, true
 }
 
-func (q *Queue) copyNotes() *types.QueueNotes {
+func (q *Queue) copyNotes() *sharereport.Notes {
 	notes := q.notes
 	notes.Losses = slices.Clone(notes.Losses)
 	return &notes

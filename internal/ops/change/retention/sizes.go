@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // keptFrom returns, for each partition, an offset from which on its log certainly fits into the
@@ -132,7 +132,7 @@ func measure(ctx context.Context, r *cluster.Reader, at *evidence.Partition, fro
 // fetch returns the batches of a partition from an offset on, or nothing.
 func fetch(ctx context.Context, r *cluster.Reader, at *evidence.Partition, from int64) []byte {
 	req, topic, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	req.UnknownTags.Set(types.ReadersTag, nil) // a consumer may have the same client.id
+	req.UnknownTags.Set(readerreport.Tag, nil) // a consumer may have the same client.id
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.Partition, from, measureBytes
 	topic.Topic, topic.TopicID, topic.Partitions = at.Topic, at.TopicID, append(topic.Partitions, p)
 	req.MaxBytes, req.Topics = measureBytes, append(req.Topics, topic)

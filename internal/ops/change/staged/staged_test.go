@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 var at = boundary.At
@@ -83,7 +83,7 @@ func TestJudge(t *testing.T) {
 			r.Now.Groups[0].Lines[1].OnlyMarkers = true
 		}, Holds, ""},
 		{"a transaction hides records from a queue", Partitions, Drain, func(p *Plan, _ *State, r *Reading) {
-			queueAt90(p, r, 90, &types.QueueReport{Start: 90, Delivered: 90, End: 90})
+			queueAt90(p, r, 90, &sharereport.Report{Start: 90, Delivered: 90, End: 90})
 		}, Waits, "committed 90, barrier 101"},
 		{"the start of a queue trails on Apache Kafka", Partitions, Drain, func(p *Plan, _ *State, r *Reading) { queueAt90(p, r, 101, nil) }, Holds, ""},
 		{"set aside is not done", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) {
@@ -262,7 +262,7 @@ func TestJudge(t *testing.T) {
 }
 
 // queueAt90 makes the group a share group that starts at 90 in partition 1, and counts nothing as unfinished.
-func queueAt90(p *Plan, r *Reading, lastStable int64, report *types.QueueReport) {
+func queueAt90(p *Plan, r *Reading, lastStable int64, report *sharereport.Report) {
 	p.CommitsAreEffects = true
 	r.Now.Groups[0].Lines[1] = line.Judge(line.Reading{
 		Group: "billing", Topic: "orders", Partition: 1, State: "Stable", LogStart: at(0), HighWatermark: at(101), LastStable: at(lastStable),

@@ -3,7 +3,7 @@ package match
 import (
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 )
 
 // QueueReading is what was read of a share group in one partition.
@@ -13,7 +13,7 @@ type QueueReading struct {
 	// Drained means that no offset was unfinished.
 	Drained bool
 	// Report is the leader's, or nil.
-	Report *types.QueueReport
+	Report *sharereport.Report
 	// Letters are the offsets that have a dead letter. They must be read after the rest. A letter outlasts a reset of
 	// the queue, so its record may have been delivered again.
 	Letters map[int64]bool
@@ -38,7 +38,7 @@ func NewQueue(r QueueReading) *Queue {
 	// An old letter could make up for a missing one. So the letters count only if none can be missing.
 	unlisted, countable := r.Report.Notes.GivenUp, r.AllLetters
 	for _, loss := range r.Report.Notes.Losses {
-		if loss.Reason != types.LossExpired {
+		if loss.Reason != sharereport.LossExpired {
 			unlisted -= loss.Last - loss.First + 1
 			countable = countable && loss.Lettered // the notes always keep a loss without a letter, if there was one
 		}
@@ -63,7 +63,7 @@ func (q *Queue) finished(offset int64) bool {
 	if offset < q.Start || r == nil || offset >= r.Delivered {
 		return offset < q.Start
 	}
-	i, _ := slices.BinarySearchFunc(r.Runs, offset, func(run types.QueueRun, offset int64) int {
+	i, _ := slices.BinarySearchFunc(r.Runs, offset, func(run sharereport.Run, offset int64) int {
 		if run.Last < offset {
 			return -1
 		}
@@ -77,8 +77,8 @@ func (q *Queue) finished(offset int64) bool {
 
 // noted reports whether the notes list the record as given up.
 func (q *Queue) noted(offset int64) bool {
-	return q.Report != nil && q.Report.Notes != nil && slices.ContainsFunc(q.Report.Notes.Losses, func(l types.QueueLoss) bool {
-		return l.Reason != types.LossExpired && l.First <= offset && offset <= l.Last
+	return q.Report != nil && q.Report.Notes != nil && slices.ContainsFunc(q.Report.Notes.Losses, func(l sharereport.Loss) bool {
+		return l.Reason != sharereport.LossExpired && l.First <= offset && offset <= l.Last
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 )
 
 // queueHistory is a queue whose true classes are known.
@@ -20,8 +20,8 @@ type queueHistory struct {
 // drawQueue hides a part of the runs, of the losses and of the letters, and adds letters from before a reset.
 func drawQueue(t *rapid.T) queueHistory {
 	truth := rapid.SliceOfN(rapid.SampledFrom([]Word{NoEffect, GivenUp, InHand}), 1, 12).Draw(t, "truth")
-	end, notes, letters := int64(len(truth)), &types.QueueNotes{}, map[int64]bool{}
-	report := &types.QueueReport{Start: end, Delivered: end, End: end, Notes: notes}
+	end, notes, letters := int64(len(truth)), &sharereport.Notes{}, map[int64]bool{}
+	report := &sharereport.Report{Start: end, Delivered: end, End: end, Notes: notes}
 	reset, whole := rapid.Bool().Draw(t, "reset"), rapid.Bool().Draw(t, "whole")
 	allListed, kept := true, map[bool]bool{}
 	for i, w := range truth {
@@ -29,12 +29,12 @@ func drawQueue(t *rapid.T) queueHistory {
 		has := reset && rapid.Bool().Draw(t, "old letter")
 		switch w {
 		case InHand:
-			report.Start, report.Runs = min(report.Start, offset), append(report.Runs, types.QueueRun{First: offset, Last: offset})
+			report.Start, report.Runs = min(report.Start, offset), append(report.Runs, sharereport.Run{First: offset, Last: offset})
 		case GivenUp:
 			lettered := rapid.Bool().Draw(t, "lettered")
 			listed := !kept[lettered] || rapid.Bool().Draw(t, "listed") // the notes keep one of each kind
 			if notes.GivenUp++; listed {
-				notes.Losses = append(notes.Losses, types.QueueLoss{First: offset, Last: offset, Reason: types.LossRejected, Lettered: lettered})
+				notes.Losses = append(notes.Losses, sharereport.Loss{First: offset, Last: offset, Reason: sharereport.LossRejected, Lettered: lettered})
 			}
 			has, allListed, kept[lettered] = has || lettered, allListed && listed, true
 		}
@@ -78,8 +78,8 @@ func TestALetterFromBeforeAResetDoesNotStandInForAnotherRecord(t *testing.T) {
 		{false, map[int64]bool{0: true}, [2]Word{GivenUp, Undecided}},
 		{true, map[int64]bool{0: true, 1: true, 2: true}, [2]Word{Undecided, Undecided}},
 	} {
-		notes := &types.QueueNotes{GivenUp: 2, Losses: []types.QueueLoss{{First: 2, Last: 2, Reason: types.LossRejected, Lettered: c.lettered}}}
-		q := NewQueue(QueueReading{Start: 3, Report: &types.QueueReport{Start: 3, Delivered: 3, End: 3, Notes: notes}, Letters: c.letters, AllLetters: true})
+		notes := &sharereport.Notes{GivenUp: 2, Losses: []sharereport.Loss{{First: 2, Last: 2, Reason: sharereport.LossRejected, Lettered: c.lettered}}}
+		q := NewQueue(QueueReading{Start: 3, Report: &sharereport.Report{Start: 3, Delivered: 3, End: 3, Notes: notes}, Letters: c.letters, AllLetters: true})
 		for offset, want := range c.want {
 			if got, note := q.fate(int64(offset)); got != want {
 				t.Errorf("letters %v: offset %d is %s%s, want %s", c.letters, offset, got, note, want)

@@ -3,8 +3,8 @@ package line
 import (
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // RecentMs is for how long a record that a queue has lost stays in the verdict.
@@ -18,7 +18,7 @@ type Queue struct {
 	// Unfinished counts offsets, so markers and holes are in it.
 	Unfinished Offset `json:"unfinished_at_most"`
 	// Report is the leader's view. Apache Kafka gives none.
-	Report *types.QueueReport `json:"report,omitempty"`
+	Report *sharereport.Report `json:"report,omitempty"`
 
 	// Judge sets the rest. All of it is absent if the leader does not tell.
 
@@ -41,25 +41,17 @@ func (q *Queue) allLossesCounted() bool {
 }
 
 // Losses returns the ranges that are known to have ended without being accepted, oldest first.
-func (q *Queue) Losses() []types.QueueLoss {
+func (q *Queue) Losses() []sharereport.Loss {
 	if q.Report == nil || q.Report.Notes == nil {
 		return nil
 	}
 	return q.Report.Notes.Losses
 }
 
-// ExpiredSinceReset counts the offsets that retention is known to have taken unfinished.
-func (q *Queue) ExpiredSinceReset() int64 {
-	if q.Report == nil || q.Report.Notes == nil {
-		return 0
-	}
-	return q.Report.Notes.Expired
-}
-
 // next returns the first offset that does not wait for the worker that holds it, nor for the time of a retry.
 func (q *Queue) next() int64 {
 	for _, run := range q.Report.Runs {
-		if run.State != types.RunHeld && (run.State != types.RunRetrying || run.DueInMs == 0) {
+		if run.State != sharereport.RunHeld && (run.State != sharereport.RunRetrying || run.DueInMs == 0) {
 			return run.First
 		}
 	}
@@ -178,7 +170,7 @@ func (l *Line) measureQueue(r Reading, o Options) {
 	}
 }
 
-func (l *Line) measureLosses(notes *types.QueueNotes, nowMs int64) {
+func (l *Line) measureLosses(notes *sharereport.Notes, nowMs int64) {
 	var expired, unlettered int64
 	for _, loss := range notes.Losses {
 		age, recent := max(0, nowMs-loss.AtMs), loss.Last-loss.First+1
@@ -186,10 +178,10 @@ func (l *Line) measureLosses(notes *types.QueueNotes, nowMs int64) {
 			recent = 0
 		}
 		switch {
-		case loss.Reason == types.LossExpired:
+		case loss.Reason == sharereport.LossExpired:
 			expired += recent
 			continue
-		case loss.Reason == types.LossExhausted && !loss.Lettered:
+		case loss.Reason == sharereport.LossExhausted && !loss.Lettered:
 			unlettered += recent
 		}
 		l.Queue.GivenUpAgeMs = boundary.At(age)

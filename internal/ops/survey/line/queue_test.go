@@ -7,42 +7,42 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // queueCase edits a queue that has finished all of its 200 records.
 type queueCase struct {
 	name, verdict, says string
 	alarm               bool
-	edit                func(*Reading, *types.QueueReport)
+	edit                func(*Reading, *sharereport.Report)
 }
 
-func hold(rep *types.QueueReport, offset, forMs int64) {
+func hold(rep *sharereport.Report, offset, forMs int64) {
 	rep.Start, rep.Held = min(rep.Start, offset), rep.Held+1
-	rep.Runs = append(rep.Runs, types.QueueRun{First: offset, Last: offset, State: types.RunHeld, Deliveries: 3, Member: "m", HeldForMs: forMs, Renewals: 1})
-	rep.Workers = []types.QueueWorker{{Member: "m", ClientID: "resize-7", Host: "10.0.0.7", Held: 1, Oldest: offset, HeldForMs: forMs}}
+	rep.Runs = append(rep.Runs, sharereport.Run{First: offset, Last: offset, State: sharereport.RunHeld, Deliveries: 3, Member: "m", HeldForMs: forMs, Renewals: 1})
+	rep.Workers = []sharereport.Worker{{Member: "m", ClientID: "resize-7", Host: "10.0.0.7", Held: 1, Oldest: offset, HeldForMs: forMs}}
 }
 
-func retry(r *Reading, rep *types.QueueReport, dueInMs int64) {
+func retry(r *Reading, rep *sharereport.Report, dueInMs int64) {
 	rep.Start, rep.Retrying, rep.IdleMs, r.UncommittedMs = min(rep.Start, 150), rep.Retrying+2, 600_000, ago(900)
-	rep.Runs = append(rep.Runs, types.QueueRun{First: 150, Last: 151, State: types.RunRetrying, Deliveries: 2, DueInMs: dueInMs})
+	rep.Runs = append(rep.Runs, sharereport.Run{First: 150, Last: 151, State: sharereport.RunRetrying, Deliveries: 2, DueInMs: dueInMs})
 	if dueInMs == 0 {
 		r.UnreadMs = ago(900)
 	}
 }
 
-func backlog(r *Reading, rep *types.QueueReport, seconds int64) {
+func backlog(r *Reading, rep *sharereport.Report, seconds int64) {
 	rep.Start, rep.Delivered, rep.Waiting, r.UnreadMs = min(rep.Start, 180), 180, 20, ago(seconds)
 }
 
-func lose(rep *types.QueueReport, reason types.LossReason, lettered bool, seconds int64) {
+func lose(rep *sharereport.Report, reason sharereport.LossReason, lettered bool, seconds int64) {
 	if rep.Notes == nil {
 		return
 	}
-	rep.Notes.Losses = append(rep.Notes.Losses, types.QueueLoss{First: 9, Last: 9, AtMs: now - seconds*1000, Reason: reason, Deliveries: 5, Lettered: lettered})
-	if reason == types.LossExpired {
+	rep.Notes.Losses = append(rep.Notes.Losses, sharereport.Loss{First: 9, Last: 9, AtMs: now - seconds*1000, Reason: reason, Deliveries: 5, Lettered: lettered})
+	if reason == sharereport.LossExpired {
 		rep.Notes.Expired++
 	} else {
 		rep.Notes.GivenUp++
@@ -52,7 +52,7 @@ func lose(rep *types.QueueReport, reason types.LossReason, lettered bool, second
 var queueCases = func() []queueCase {
 	type (
 		R = *Reading
-		Q = *types.QueueReport
+		Q = *sharereport.Report
 	)
 	return []queueCase{
 		{"idle", "IDLE", "nothing is unfinished", false, func(R, Q) {}},
@@ -69,24 +69,24 @@ var queueCases = func() []queueCase {
 		{"deserted", "DESERTED 20 (10m0s), UNREAD 20", "workers have gone", true, func(r R, q Q) { backlog(r, q, 600); r.State, q.Loaded = "Empty", false }},
 		{"a letter that cannot be written", "STALLED at 5 (2m0s), WORKING 1", "no such topic", true, func(_ R, q Q) {
 			q.Start, q.Letters, q.Trouble, q.TroubleMs = 5, 1, "no such topic", 120_000
-			q.Runs = append(q.Runs, types.QueueRun{First: 5, Last: 5, State: types.RunLetter})
+			q.Runs = append(q.Runs, sharereport.Run{First: 5, Last: 5, State: sharereport.RunLetter})
 		}},
-		{"rejected", "GIVEN-UP 1 (4m0s)", "1 given up 4 min ago", false, func(_ R, q Q) { lose(q, types.LossRejected, false, 240) }},
-		{"used up, with a letter", "GIVEN-UP 1 (4m0s)", "quarantine redrive", false, func(_ R, q Q) { lose(q, types.LossExhausted, true, 240) }},
-		{"used up", "GIVEN-UP 1 (4m0s)", "without a dead letter", true, func(_ R, q Q) { lose(q, types.LossExhausted, false, 240) }},
+		{"rejected", "GIVEN-UP 1 (4m0s)", "1 given up 4 min ago", false, func(_ R, q Q) { lose(q, sharereport.LossRejected, false, 240) }},
+		{"used up, with a letter", "GIVEN-UP 1 (4m0s)", "quarantine redrive", false, func(_ R, q Q) { lose(q, sharereport.LossExhausted, true, 240) }},
+		{"used up", "GIVEN-UP 1 (4m0s)", "without a dead letter", true, func(_ R, q Q) { lose(q, sharereport.LossExhausted, false, 240) }},
 		{"rejected, long after one with a letter", "GIVEN-UP 2 (4m0s)", "they have no dead letter", false, func(_ R, q Q) {
-			lose(q, types.LossRejected, true, 7200)
-			lose(q, types.LossRejected, false, 240)
+			lose(q, sharereport.LossRejected, true, 7200)
+			lose(q, sharereport.LossRejected, false, 240)
 		}},
 		{"rejected with and without a letter", "GIVEN-UP 2 (4m0s)", "some of these records have no dead letter", false, func(_ R, q Q) {
-			lose(q, types.LossRejected, false, 300)
-			lose(q, types.LossRejected, true, 240)
+			lose(q, sharereport.LossRejected, false, 300)
+			lose(q, sharereport.LossRejected, true, 240)
 		}},
-		{"used up long ago", "IDLE", "1 given up 2 h ago", false, func(_ R, q Q) { lose(q, types.LossExhausted, false, 7200) }},
-		{"expired", "EXPIRED 1", "deleted by retention", true, func(_ R, q Q) { lose(q, types.LossExpired, false, 240) }},
+		{"used up long ago", "IDLE", "1 given up 2 h ago", false, func(_ R, q Q) { lose(q, sharereport.LossExhausted, false, 7200) }},
+		{"expired", "EXPIRED 1", "deleted by retention", true, func(_ R, q Q) { lose(q, sharereport.LossExpired, false, 240) }},
 		{"behind a transaction", "UNSTABLE 9 (10m0s)", "hidden by", true, func(r R, _ Q) { r.HighWatermark, r.UnstableMs = boundary.At(209), ago(600) }},
 		{"after Apache Kafka", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes = nil }},
-		{"after Apache Kafka and a write", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes = &types.QueueNotes{Inherited: true} }},
+		{"after Apache Kafka and a write", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes = &sharereport.Notes{Inherited: true} }},
 		{"on Apache Kafka", "COMMITTED", "not reported", false, func(r R, _ Q) { r.Queue.Report = nil }},
 		{"on Apache Kafka, unfinished", "UNCOMMITTED 1", "1 unfinished", false, func(r R, q Q) { hold(q, 8, 0); r.Queue.Report = nil }},
 		{"on Apache Kafka, with a start that trails", "COMMITTED", "nothing is unfinished", false, func(r R, q Q) {
@@ -104,7 +104,7 @@ var queueCases = func() []queueCase {
 }()
 
 func judgeQueueCases(cases ...queueCase) Line {
-	rep := &types.QueueReport{Loaded: true, Start: 200, Delivered: 200, End: 200, DeliveryLimit: 5, Notes: &types.QueueNotes{}}
+	rep := &sharereport.Report{Loaded: true, Start: 200, Delivered: 200, End: 200, DeliveryLimit: 5, Notes: &sharereport.Notes{}}
 	r := Reading{Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(200), LastStable: boundary.At(200)}
 	r.Queue = &Queue{Assigned: 2, Report: rep}
 	for _, c := range cases {

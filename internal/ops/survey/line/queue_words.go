@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -154,7 +154,7 @@ func (l *Line) blockingInQueue() (at Offset, what string) {
 	unlettered, _ := q.Unlettered.Get()
 	if l.Verdict.Has(GivenUp) && (unfinished == 0 || unlettered > 0) {
 		for _, loss := range slices.Backward(q.Losses()) {
-			if loss.Reason != types.LossExpired && (unlettered == 0 || loss.Reason == types.LossExhausted && !loss.Lettered) {
+			if loss.Reason != sharereport.LossExpired && (unlettered == 0 || loss.Reason == sharereport.LossExhausted && !loss.Lettered) {
 				return boundary.At(loss.Last), "given up"
 			}
 		}
@@ -227,7 +227,7 @@ func (l *Line) givenUp() string {
 
 // recentLetters reports whether records were given up within RecentMs with a dead letter, and without one.
 func (q *Queue) recentLetters() (with, without bool) {
-	losses := slices.DeleteFunc(slices.Clone(q.Losses()), func(loss types.QueueLoss) bool { return loss.Reason == types.LossExpired })
+	losses := slices.DeleteFunc(slices.Clone(q.Losses()), func(loss sharereport.Loss) bool { return loss.Reason == sharereport.LossExpired })
 	lastAgeMs, _ := q.GivenUpAgeMs.Get()
 	for _, loss := range losses {
 		if lastAgeMs+losses[len(losses)-1].AtMs-loss.AtMs < RecentMs {
@@ -259,7 +259,7 @@ func (q *Queue) Account(first, nowMs int64) (out []string) {
 		return nil
 	}
 	runs := slices.Clone(q.Report.Runs)
-	if i := slices.IndexFunc(runs, func(run types.QueueRun) bool { return run.First <= first && first <= run.Last }); i > 0 {
+	if i := slices.IndexFunc(runs, func(run sharereport.Run) bool { return run.First <= first && first <= run.Last }); i > 0 {
 		runs = slices.Concat(runs[i:i+1], runs[:i], runs[i+1:])
 	}
 	for _, run := range runs[:min(len(runs), maxTold)] {
@@ -287,44 +287,44 @@ func Offsets(first, last int64) string {
 }
 
 // TellRun describes unfinished records of a report.
-func TellRun(report *types.QueueReport, run types.QueueRun) string {
+func TellRun(report *sharereport.Report, run sharereport.Run) string {
 	text := Offsets(run.First, run.Last) + " is "
 	if run.First != run.Last {
 		text = Offsets(run.First, run.Last) + " are "
 	}
 	switch run.State {
-	case types.RunHeld:
+	case sharereport.RunHeld:
 		who := run.Member
-		if i := slices.IndexFunc(report.Workers, func(w types.QueueWorker) bool { return w.Member == run.Member }); i >= 0 {
+		if i := slices.IndexFunc(report.Workers, func(w sharereport.Worker) bool { return w.Member == run.Member }); i >= 0 {
 			who = fmt.Sprintf("%s (%s)", report.Workers[i].ClientID, strings.TrimPrefix(report.Workers[i].Host, "/"))
 		}
 		if text += "held by " + words.Name(who) + " for " + took(run.HeldForMs); run.Renewals > 0 {
 			text += ", renewed " + times(int(run.Renewals))
 		}
 		return fmt.Sprintf("%s, in delivery %d of %d", text, run.Deliveries, report.DeliveryLimit)
-	case types.RunRetrying:
+	case sharereport.RunRetrying:
 		if text += fmt.Sprintf("waiting for delivery %d of %d", run.Deliveries+1, report.DeliveryLimit); run.DueInMs > 0 {
 			text += ", due in " + took(run.DueInMs)
 		}
 		return text
-	case types.RunLetter:
+	case sharereport.RunLetter:
 		return text + "given up, and waiting for the dead letter to be written"
-	case types.RunStoring:
+	case sharereport.RunStoring:
 		return text + "finished, and waiting for that to be stored"
 	}
 	return text + "waiting for a worker"
 }
 
 // TellLoss says when and why records ended without being accepted.
-func TellLoss(loss types.QueueLoss, nowMs int64) string {
+func TellLoss(loss sharereport.Loss, nowMs int64) string {
 	ago, letter := took(nowMs-loss.AtMs)+" ago", "no dead letter"
 	if loss.Lettered {
 		letter = "with a dead letter"
 	}
 	switch loss.Reason {
-	case types.LossExpired:
+	case sharereport.LossExpired:
 		return "deleted by retention unfinished, noticed " + ago
-	case types.LossRejected:
+	case sharereport.LossRejected:
 		return fmt.Sprintf("rejected %s in delivery %d, %s", ago, loss.Deliveries, letter)
 	}
 	return fmt.Sprintf("given up %s after %s, %s", ago, words.Of(int(loss.Deliveries), "delivery"), letter)

@@ -54,11 +54,8 @@ func (w Welcome) Set(tags *kmsg.Tags) {
 
 // WelcomeIn returns the Welcome in the tags of a response, and false if there is none.
 func WelcomeIn(tags *kmsg.Tags) (w Welcome, ok bool) {
-	tags.Each(func(key uint32, b []byte) {
-		if key == uint32(WelcomeTag) {
-			ok = json.Unmarshal(b, &w) == nil
-		}
-	})
+	content, found := apis.FindTag(tags, uint32(WelcomeTag))
+	ok = found && json.Unmarshal(content, &w) == nil
 	return w, ok
 }
 

@@ -1,24 +1,14 @@
-package types
+package readerreport
 
 import (
 	"encoding/binary"
 	"errors"
 )
 
-// ReadersTag is the tagged field of ListOffsets in which a leader tells who reads a
+// Tag is the tagged field of ListOffsets in which a leader tells who reads a
 // partition. Kafka does not know it. A client that wants to know puts the empty field into
 // the partition of its request; the answer has it in the partition of the response.
-const ReadersTag = 10_001
-
-// CommittedSinceTag is the tagged field of OffsetFetch in which a coordinator tells since when
-// an offset has been the committed one, in Unix milliseconds (8 bytes). A client that wants to
-// know puts the empty field into the group of its request; the answer has it in the
-// partitions of the response.
-const CommittedSinceTag = 10_002
-
-// StreamsStatusTag is the tagged field of StreamsGroupDescribe in which a coordinator repeats the status of a
-// group's heartbeats, as text. The request has it empty.
-const StreamsStatusTag = 10_080
+const Tag = 10_001
 
 // Reader is a consumer as the leader of a partition sees it: by its fetches.
 type Reader struct {
@@ -34,8 +24,8 @@ type Reader struct {
 // MaxReaders bounds the readers of one partition.
 const MaxReaders = 16
 
-// AppendReaders appends the value of ReadersTag (docs/formats/wire.md).
-func AppendReaders(dst []byte, readers []Reader) []byte {
+// Append appends the value of Tag (docs/formats/wire.md).
+func Append(dst []byte, readers []Reader) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(readers)))
 	for i := range readers {
 		r := &readers[i]
@@ -52,8 +42,8 @@ func AppendReaders(dst []byte, readers []Reader) []byte {
 
 var errReaders = errors.New("the readers of a partition are malformed")
 
-// ParseReaders reads the output of AppendReaders.
-func ParseReaders(b []byte) ([]Reader, error) {
+// Parse reads the output of Append.
+func Parse(b []byte) ([]Reader, error) {
 	var bad bool
 	number := func() int64 {
 		n, size := binary.Uvarint(b)

@@ -1,4 +1,4 @@
-package types
+package readerreport
 
 import (
 	"encoding/hex"
@@ -10,29 +10,29 @@ import (
 func TestReadersGolden(t *testing.T) {
 	readers := []Reader{{ClientID: "rdkafka", Host: "10.0.0.3", Position: 1402, IdleMs: 250, ReadingMs: 240_000}, {Host: "::1"}}
 	const want = "02" + "0772646b61666b61" + "0831302e302e302e33" + "fa0a" + "fa01" + "80d30e" + "00" + "033a3a31" + "00" + "00" + "00"
-	b := AppendReaders(nil, readers)
+	b := Append(nil, readers)
 	if got := hex.EncodeToString(b); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if got, err := ParseReaders(b); err != nil || !slices.Equal(got, readers) {
+	if got, err := Parse(b); err != nil || !slices.Equal(got, readers) {
 		t.Errorf("%+v %v", got, err)
 	}
 	for i := range b {
-		if _, err := ParseReaders(b[:i]); err == nil {
+		if _, err := Parse(b[:i]); err == nil {
 			t.Errorf("the first %d bytes are accepted", i)
 		}
 	}
 }
 
 func FuzzParseReaders(f *testing.F) {
-	f.Add(AppendReaders(nil, []Reader{{ClientID: "a", Host: "b", Position: 1}}))
+	f.Add(Append(nil, []Reader{{ClientID: "a", Host: "b", Position: 1}}))
 	f.Add([]byte{17})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		readers, err := ParseReaders(b)
+		readers, err := Parse(b)
 		if err != nil {
 			return
 		}
-		if again, err := ParseReaders(AppendReaders(nil, readers)); err != nil || !slices.Equal(again, readers) {
+		if again, err := Parse(Append(nil, readers)); err != nil || !slices.Equal(again, readers) {
 			t.Errorf("%+v became %+v, %v", readers, again, err)
 		}
 	})

@@ -1,11 +1,11 @@
-package types
+package strayreport
 
 import "encoding/binary"
 
-// StraysTag is the tagged field of DescribeLogDirs in which a broker tells of the logs that it has
+// Tag is the tagged field of DescribeLogDirs in which a broker tells of the logs that it has
 // set aside. Kafka does not know it. A client that wants to know puts the empty field into its
 // request; the answer has it in each directory that could be read.
-const StraysTag = 10_040
+const Tag = 10_040
 
 // Strays are the directories *-stray of a data directory. Nothing serves or deletes them.
 type Strays struct {
@@ -15,13 +15,13 @@ type Strays struct {
 
 const straysBytes = 16
 
-// Append appends the value of StraysTag (docs/formats/wire.md).
+// Append appends the value of Tag (docs/formats/wire.md).
 func (s Strays) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(s.Count)), uint64(s.SizeBytes))
 }
 
-// ParseStrays reads the value of StraysTag. It passes over bytes at the end.
-func ParseStrays(b []byte) (Strays, bool) {
+// Parse reads the value of Tag. It passes over bytes at the end.
+func Parse(b []byte) (Strays, bool) {
 	if len(b) < straysBytes {
 		return Strays{}, false
 	}

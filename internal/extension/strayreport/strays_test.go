@@ -1,4 +1,4 @@
-package types
+package strayreport
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ func FuzzStrays(f *testing.F) {
 	f.Add(Strays{2, 258}.Append(nil))
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if s, ok := ParseStrays(b); ok && (s.Count < 0 || s.SizeBytes < 0 || !bytes.HasPrefix(b, s.Append(nil))) {
+		if s, ok := Parse(b); ok && (s.Count < 0 || s.SizeBytes < 0 || !bytes.HasPrefix(b, s.Append(nil))) {
 			t.Errorf("%x was read as %+v", b, s)
 		}
 	})
