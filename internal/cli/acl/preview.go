@@ -9,7 +9,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -53,12 +52,11 @@ func (p preview) needsYes() bool {
 }
 
 func (c *changer) run(ctx context.Context, a *app.App, plan func(access.Rules) (access.Change, error)) error {
-	cl, err := a.Client(ctx)
+	r, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	r := cluster.New(cl, a.Timeout)
+	defer r.Close()
 	reading, cancel := a.Request(ctx)
 	defer cancel()
 	rules, err := access.ReadRules(reading, r)

@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app/contexts"
 	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // App holds the values of the shared flags and the streams of the process.
@@ -140,44 +140,29 @@ func (a *App) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) 
 	return cl, nil
 }
 
-// Admin is a client for admin requests. Raw is the client below it, for requests that
-// kadm does not fully support.
-type Admin struct {
-	*kadm.Client
-	Raw *kgo.Client
-}
-
-// Admin connects to the cluster for admin requests. The caller must close the result.
-func (a *App) Admin(ctx context.Context) (*Admin, error) {
-	cl, err := a.Client(ctx)
-	if err != nil {
-		return nil, err
-	}
-	adm := &Admin{Client: kadm.NewClient(cl), Raw: cl}
-	// Let the cluster give up first, since its answer says more than none.
-	adm.SetTimeoutMillis(int32(min(max(1, a.Timeout.Milliseconds()*3/4), 1<<30)))
-	return adm, nil
-}
-
 // CompleteTopics suggests topic names for shell completion.
 func (a *App) CompleteTopics(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return a.complete(cmd, args, "topics", func(ctx context.Context, adm *Admin) ([]string, error) {
-		topics, err := adm.ListTopics(ctx)
-		return topics.Names(), err
+	return a.complete(cmd, args, "topics", func(ctx context.Context, from *cluster.Reader) ([]string, error) {
+		return from.TopicNames(ctx)
 	})
 }
 
 // CompleteGroups suggests group names for shell completion.
 func (a *App) CompleteGroups(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return a.complete(cmd, args, "groups", func(ctx context.Context, adm *Admin) ([]string, error) {
-		groups, _ := adm.ListGroups(ctx) // ignore brokers that do not answer
-		return groups.Groups(), nil
+	return a.complete(cmd, args, "groups", func(ctx context.Context, from *cluster.Reader) ([]string, error) {
+		reading, err := from.Groups(ctx)
+		groups, _ := reading.Seen() // ignore brokers that do not answer
+		var names []string
+		for _, g := range groups {
+			names = append(names, g.Name)
+		}
+		return names, err
 	})
 }
 
 // complete suggests names for the first argument, or for every argument if the command's
 // annotation of that kind is "many". It suggests nothing if the cluster does not answer.
-func (a *App) complete(cmd *cobra.Command, args []string, kind string, names func(context.Context, *Admin) ([]string, error)) ([]string, cobra.ShellCompDirective) {
+func (a *App) complete(cmd *cobra.Command, args []string, kind string, names func(context.Context, *cluster.Reader) ([]string, error)) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 && cmd.Annotations[kind] != "many" {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -186,12 +171,12 @@ func (a *App) complete(cmd *cobra.Command, args []string, kind string, names fun
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
-	adm, err := a.Admin(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	defer adm.Close()
-	out, err := names(ctx, adm)
+	defer from.Close()
+	out, err := names(ctx, from)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

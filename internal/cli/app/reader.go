@@ -8,16 +8,25 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
+// Reader connects to the cluster. Commands read and change a cluster through the result, which they must close.
+func (a *App) Reader(ctx context.Context) (*cluster.Reader, error) {
+	cl, err := a.Client(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return cluster.New(cl, a.Timeout), nil
+}
+
 // WithReader connects to the cluster and calls do, whose context ends after --timeout.
 func (a *App) WithReader(ctx context.Context, do func(context.Context, *cluster.Reader) error) error {
-	cl, err := a.Client(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	return do(ctx, cluster.New(cl, a.Timeout))
+	return do(ctx, from)
 }
 
 // Confirm asks a question at a terminal, and returns an error unless the answer is yes. Without a

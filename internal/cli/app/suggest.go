@@ -3,10 +3,12 @@ package app
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/similar"
 )
 
@@ -28,12 +30,12 @@ func Similar(name string, known []string) []string {
 
 // SuggestTopic adds the names of similar topics to an error that says that topic does not
 // exist. It returns other errors as they are.
-func (adm *Admin) SuggestTopic(ctx context.Context, topic string, e *Error) *Error {
+func SuggestTopic(ctx context.Context, from *cluster.Reader, topic string, e *Error) *Error {
 	if !errors.Is(e, kerr.UnknownTopicOrPartition) {
 		return e
 	}
-	topics, _ := adm.ListTopics(ctx) // without an answer there is no suggestion
-	if like := Similar(topic, topics.Names()); len(like) > 0 && !topics.Has(topic) {
+	topics, _ := from.TopicNames(ctx) // without an answer there is no suggestion
+	if like := Similar(topic, topics); len(like) > 0 && !slices.Contains(topics, topic) {
 		return e.Fix("did you mean %s? Otherwise %s", strings.Join(like, " or "), e.Hint)
 	}
 	return e

@@ -107,7 +107,19 @@ type target struct {
 	leader    int32
 }
 
-func targets(ctx context.Context, a *app.App, adm *app.Admin, o options) ([]target, error) {
+// adminClient connects for the requests that prepare a run. The caller must close the result.
+func adminClient(ctx context.Context, a *app.App) (*kadm.Client, error) {
+	cl, err := a.Client(ctx)
+	if err != nil {
+		return nil, err
+	}
+	adm := kadm.NewClient(cl)
+	// Let the cluster give up first, since its answer says more than none.
+	adm.SetTimeoutMillis(int32(min(max(1, a.Timeout.Milliseconds()*3/4), 1<<30)))
+	return adm, nil
+}
+
+func targets(ctx context.Context, a *app.App, adm *kadm.Client, o options) ([]target, error) {
 	ask := func() (kadm.TopicDetail, error) {
 		reqCtx, cancel := a.Request(ctx)
 		defer cancel()
@@ -141,7 +153,7 @@ func targets(ctx context.Context, a *app.App, adm *app.Admin, o options) ([]targ
 	return out, nil
 }
 
-func create(ctx context.Context, a *app.App, adm *app.Admin, o options) error {
+func create(ctx context.Context, a *app.App, adm *kadm.Client, o options) error {
 	reqCtx, cancel := a.Request(ctx)
 	defer cancel()
 	r, err := adm.CreateTopic(reqCtx, o.partitions, o.replication, nil, o.topic)
@@ -178,7 +190,7 @@ func setUp(ctx context.Context, a *app.App, o options) ([]target, []*kgo.Client,
 	if err := o.check(); err != nil {
 		return nil, nil, err
 	}
-	adm, err := a.Admin(ctx)
+	adm, err := adminClient(ctx, a)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -43,7 +43,7 @@ func consume(ctx context.Context, a *app.App, o options) error {
 
 // limits returns the log start and the log end of each partition.
 func limits(ctx context.Context, a *app.App, o options) (from, to map[int32]int64, err error) {
-	adm, err := a.Admin(ctx)
+	adm, err := adminClient(ctx, a)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -39,7 +39,7 @@ func trips(ctx context.Context, a *app.App, o options) error {
 	if o.records < 1 || o.recordBytes < 0 || o.recordBytes > maxTripBytes {
 		return app.Usage("--records must be at least 1, and --record-size between 0 and %d", maxTripBytes)
 	}
-	adm, err := a.Admin(ctx)
+	adm, err := adminClient(ctx, a)
 	if err != nil {
 		return err
 	}

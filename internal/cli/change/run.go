@@ -71,23 +71,22 @@ func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(
 	if err != nil {
 		return change.Tools{}, nil, err
 	}
-	adm, err := a.Admin(ctx)
+	r, err := a.Reader(ctx)
 	if err != nil {
 		return change.Tools{}, nil, err
 	}
-	r := cluster.New(adm.Raw, a.Timeout)
 	var effects *source.Effects
 	if len(p.Effects) > 0 && (p.EffectsQuery == "" || !p.CommitsAreEffects) { // then a query needs no offsets
 		effects, err = source.OpenEffects(p.Effects, source.EffectsOptions{Client: r, Timeout: a.Timeout, Query: p.EffectsQuery, ID: id})
 		if err != nil {
-			adm.Close()
+			r.Close()
 			return change.Tools{}, nil, app.Usage("--effects: %v", err)
 		}
 	}
 	t := change.NewTools(r, a.Timeout, effects)
 	t.ID = id
 	t.Outbox = planOutbox{p.Outbox, p.OutboxScope}
-	return t, adm.Close, nil
+	return t, r.Close, nil
 }
 
 // decodedID returns what finds an id in a value of Avro or Protobuf, or nil if the place is no field or no schema

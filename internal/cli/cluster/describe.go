@@ -75,7 +75,7 @@ func describe(ctx context.Context, a *app.App, controllers []string) (*descripti
 		return askControllers(ctx, a, controllers)
 	}
 	began := time.Now()
-	cl, err := a.Client(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		// A controller hangs up at the first question for a broker.
 		if time.Since(began) < a.Timeout {
@@ -85,8 +85,8 @@ func describe(ctx context.Context, a *app.App, controllers []string) (*descripti
 		}
 		return nil, err
 	}
-	defer cl.Close()
-	return askBrokers(ctx, a, cluster.New(cl, a.Timeout))
+	defer from.Close()
+	return askBrokers(ctx, a, from)
 }
 
 func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*description, error) {

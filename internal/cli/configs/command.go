@@ -85,14 +85,14 @@ func describe(cmd *cobra.Command, a *app.App, s *selector, keys []string, all, d
 	if err != nil {
 		return err
 	}
-	adm, err := a.Admin(cmd.Context())
+	from, err := a.Reader(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	entries, err := Fetch(ctx, adm, r, keys...)
+	entries, err := Fetch(ctx, from, r, keys...)
 	if err != nil {
 		return err
 	}

@@ -18,26 +18,26 @@ import (
 )
 
 // Fetch returns the settings of a resource: all, or only those with the given names.
-func Fetch(ctx context.Context, adm *app.Admin, r cluster.Resource, names ...string) ([]cluster.Setting, error) {
-	entries, err := cluster.New(adm.Raw, 0).Settings(ctx, r, names...)
+func Fetch(ctx context.Context, from *cluster.Reader, r cluster.Resource, names ...string) ([]cluster.Setting, error) {
+	entries, err := from.Settings(ctx, r, names...)
 	if err != nil {
-		return nil, refused(ctx, adm, err, r)
+		return nil, refused(ctx, from, err, r)
 	}
 	return entries, nil
 }
 
 // refused explains the error of a request. If there is no broker with that id, it lists
 // the existing ones.
-func refused(ctx context.Context, adm *app.Admin, err error, r cluster.Resource) error {
+func refused(ctx context.Context, from *cluster.Reader, err error, r cluster.Resource) error {
 	if answered := new(kerr.Error); errors.As(err, &answered) || r.Type != kmsg.ConfigResourceTypeBroker || r.Name == "" {
 		return unchanged(err, r)
 	}
-	brokers, listErr := adm.ListBrokers(ctx)
+	brokers, listErr := from.Nodes(ctx)
 	if listErr != nil {
 		return app.From(err)
 	}
 	var ids []string
-	for _, id := range brokers.NodeIDs() {
+	for _, id := range brokers.IDs() {
 		ids = append(ids, strconv.Itoa(int(id)))
 	}
 	if slices.Contains(ids, r.Name) {
@@ -58,27 +58,27 @@ func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change
 			return admin.PlanSettings(ctx, from, a.Timeout, r, c)
 		})
 	}
-	adm, err := a.Admin(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	warnings := losses(ctx, a, adm, r, c)
+	defer from.Close()
+	warnings := losses(ctx, a, from, r, c)
 	reqCtx, cancel := a.Request(ctx)
 	defer cancel()
-	if err := cluster.New(adm.Raw, a.Timeout).Alter(reqCtx, r, c, false); err != nil {
-		return refused(reqCtx, adm, err, r)
+	if err := from.Alter(reqCtx, r, c, false); err != nil {
+		return refused(reqCtx, from, err, r)
 	}
 	for _, text := range warnings {
 		a.Note("warning: %s", text)
 	}
-	c.Set = admin.WithoutSecrets(c.Set, NoteUnused(reqCtx, a, adm, r, c.Set))
+	c.Set = admin.WithoutSecrets(c.Set, NoteUnused(reqCtx, a, from, r, c.Set))
 	return report(a, r, c)
 }
 
 // losses returns the warnings of the preview, if a change is about which records a topic keeps. It looks only briefly:
 // a full disk cannot wait for a coordinator that is down.
-func losses(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resource, c cluster.Change) []string {
+func losses(ctx context.Context, a *app.App, from *cluster.Reader, r cluster.Resource, c cluster.Change) []string {
 	deletes := func(name string) bool {
 		return name == "retention.ms" || name == "retention.bytes" || name == "cleanup.policy"
 	}
@@ -88,7 +88,7 @@ func losses(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resource,
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout/4)
 	defer cancel()
-	p, err := admin.PlanSettings(ctx, cluster.New(adm.Raw, a.Timeout), a.Timeout, r, c)
+	p, err := admin.PlanSettings(ctx, from, a.Timeout, r, c)
 	if err != nil {
 		return nil // the change itself meets the error, if it matters
 	}
@@ -97,11 +97,11 @@ func losses(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resource,
 
 // NoteUnused says which of the settings that were just set the cluster only stores. The
 // change has been made, so it is no error if they cannot be read. It returns those that it has read.
-func NoteUnused(ctx context.Context, a *app.App, adm *app.Admin, r cluster.Resource, set map[string]string) []cluster.Setting {
+func NoteUnused(ctx context.Context, a *app.App, from *cluster.Reader, r cluster.Resource, set map[string]string) []cluster.Setting {
 	if len(set) == 0 {
 		return nil
 	}
-	entries, _ := cluster.New(adm.Raw, a.Timeout).Settings(ctx, r, slices.Sorted(maps.Keys(set))...)
+	entries, _ := from.Settings(ctx, r, slices.Sorted(maps.Keys(set))...)
 	for _, n := range cluster.Notes(entries) {
 		a.Note("note: %s", n)
 	}

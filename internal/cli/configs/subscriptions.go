@@ -2,11 +2,8 @@ package configs
 
 import (
 	"context"
-	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -17,20 +14,11 @@ func subscriptionsCommand(a *app.App) *cobra.Command {
 		Use: "subscriptions", Short: "List the subscriptions to metrics of clients, by the names that --client-metrics takes", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
-				req := kmsg.NewPtrListConfigResourcesRequest()
-				req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeClientMetrics)}
-				resp, err := req.RequestWith(ctx, r)
-				if err == nil {
-					err = kerr.ErrorForCode(resp.ErrorCode)
-				}
+				names, err := r.Subscriptions(ctx)
 				if err != nil {
-					return app.Explain(err, "", "list the subscriptions")
+					return app.From(err)
 				}
-				names := []string{}
-				for _, found := range resp.ConfigResources {
-					names = append(names, found.Name)
-				}
-				if slices.Sort(names); a.JSON() {
+				if a.JSON() {
 					return a.Emit(map[string][]string{"subscriptions": names})
 				}
 				for _, name := range names {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
@@ -39,8 +40,8 @@ type partition struct {
 
 // matching returns the topics whose whole names match one of the patterns. As in Kafka's
 // consumer, internal topics never do.
-func matching(ctx context.Context, adm *app.Admin, patterns []string) ([]string, error) {
-	all, err := adm.ListTopics(ctx)
+func matching(ctx context.Context, brokers *cluster.Reader, patterns []string) ([]string, error) {
+	all, err := brokers.TopicNames(ctx)
 	if err != nil {
 		return nil, app.Explain(err, "", "list topics")
 	}
@@ -51,7 +52,7 @@ func matching(ctx context.Context, adm *app.Admin, patterns []string) ([]string,
 			return nil, app.Usage("--regex: %v", err).Fix("write .* for any text, as in 'orders-.*'")
 		}
 		re.Longest()
-		found := slices.DeleteFunc(all.Names(), func(name string) bool { return re.FindString(name) != name })
+		found := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return re.FindString(name) != name })
 		if len(found) == 0 {
 			return nil, app.Failed("no topic matches %s", pattern).Fix("the whole name must match, as in 'orders-.*'; see \"tidemark topic list\"")
 		}
@@ -61,14 +62,14 @@ func matching(ctx context.Context, adm *app.Admin, patterns []string) ([]string,
 }
 
 // spans finds the offsets to start at and the present log ends.
-func spans(ctx context.Context, adm *app.Admin, topics []string, o options, from where) (out map[partition]span, err error) {
+func spans(ctx context.Context, brokers *cluster.Reader, topics []string, o options, from where) (out map[partition]span, err error) {
 	if o.regex {
-		if topics, err = matching(ctx, adm, topics); err != nil {
+		if topics, err = matching(ctx, brokers, topics); err != nil {
 			return nil, err
 		}
 	}
 	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
-	logs, err := logbounds.Read(ctx, adm.Raw, topics...)
+	logs, err := logbounds.Read(ctx, brokers.Client(), topics...)
 	if err != nil {
 		return nil, app.Explain(err, "", "read %s", strings.Join(topics, ", "))
 	}
@@ -78,12 +79,12 @@ func spans(ctx context.Context, adm *app.Admin, topics []string, o options, from
 	}
 	var times kadm.ListedOffsets
 	if from.Kind == moment.Time {
-		times = logs.At(ctx, adm.Raw, from.N)
+		times = logs.At(ctx, brokers.Client(), from.N)
 	}
 	out = map[partition]span{}
 	for _, topic := range topics {
 		if err := logs.Topics[topic].Err; err != nil {
-			return nil, adm.SuggestTopic(ctx, topic, app.Explain(err, "", "read %s", topic))
+			return nil, app.SuggestTopic(ctx, brokers, topic, app.Explain(err, "", "read %s", topic))
 		}
 		ids, err := choose(topic, logs.Topics[topic].Partitions, o.partitions)
 		if err != nil {

@@ -51,17 +51,17 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if err != nil {
 		return err
 	}
-	adm, err := a.Admin(ctx)
+	brokers, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
 	asking, cancel := a.Request(ctx)
-	todo, err := spans(asking, adm, topics, o, from)
+	todo, err := spans(asking, brokers, topics, o, from)
 	cancel()
 	if err == nil && from.Kind == moment.Shift {
-		err = keepLast(ctx, a, adm.Raw, todo, -from.N, o.isolationLevel())
+		err = keepLast(ctx, a, brokers.Client(), todo, -from.N, o.isolationLevel())
 	}
-	adm.Close()
+	brokers.Close()
 	if err != nil {
 		return err
 	}

@@ -47,12 +47,12 @@ type worker struct {
 // work prints what a share group hands out, and accepts each record after it is printed.
 func (r *reader) work(ctx context.Context) error {
 	w := &worker{reader: r, pipe: pipeOf(r.a.Out)}
-	adm, err := r.a.Admin(ctx)
+	from, err := r.a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	w.cluster = cluster.New(adm.Raw, r.a.Timeout)
+	defer from.Close()
+	w.cluster = from
 	if _, err := groups.LoadQueue(ctx, w.cluster, r.o.share); groups.StartsNew(err) {
 		w.noteStart(ctx)
 	} else if err != nil {

@@ -67,12 +67,12 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 	} else if err != nil {
 		return app.Failed("%w", err)
 	}
-	adm, err := a.Admin(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	surveyor, err := o.Surveyor(adm, a.Timeout)
+	defer from.Close()
+	surveyor, err := o.Surveyor(from, a.Timeout)
 	if err != nil {
 		return err
 	}

@@ -54,12 +54,12 @@ func run(ctx context.Context, a *app.App, o options) error {
 	if err != nil {
 		return app.Usage("--groups: %v", err)
 	}
-	adm, err := a.Admin(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	s, err := o.Surveyor(adm, a.Timeout)
+	defer from.Close()
+	s, err := o.Surveyor(from, a.Timeout)
 	if err != nil {
 		return err
 	}

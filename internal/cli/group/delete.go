@@ -35,11 +35,11 @@ func deleteCommand(a *app.App) *cobra.Command {
 }
 
 // deletable checks every group first, so that all are deleted or none.
-func deletable(ctx context.Context, a *app.App, adm *client, names []string) error {
+func deletable(ctx context.Context, a *app.App, from *cluster.Reader, names []string) error {
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
 	for _, n := range names {
-		v, err := load(ctx, adm, n)
+		v, err := load(ctx, from, n)
 		if errors.Is(err, kerr.GroupIDNotFound) {
 			return app.Explain(kerr.GroupIDNotFound, "", "delete group %s", n)
 		}
@@ -54,12 +54,12 @@ func deletable(ctx context.Context, a *app.App, adm *client, names []string) err
 }
 
 func remove(ctx context.Context, a *app.App, names []string, flags preview.Flags) error {
-	adm, err := connect(ctx, a)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	if err := deletable(ctx, a, adm, names); err != nil {
+	defer from.Close()
+	if err := deletable(ctx, a, from, names); err != nil {
 		return err
 	}
 	if !flags.Yes {
@@ -69,7 +69,7 @@ func remove(ctx context.Context, a *app.App, names []string, flags preview.Flags
 				return admin.PlanDeleteGroup(ctx, r, n)
 			})
 		}
-		if _, err := preview.Review(ctx, a, adm.reader, flags, "deleting "+strings.Join(names, ", "), planners...); err != nil || flags.DryRun {
+		if _, err := preview.Review(ctx, a, from, flags, "deleting "+strings.Join(names, ", "), planners...); err != nil || flags.DryRun {
 			return err
 		}
 	}
@@ -77,7 +77,7 @@ func remove(ctx context.Context, a *app.App, names []string, flags preview.Flags
 	var failed error
 	for _, n := range names {
 		ctx, cancel := a.Request(ctx)
-		if err := admin.DeleteGroup(ctx, adm.reader, n); err == nil {
+		if err := admin.DeleteGroup(ctx, from, n); err == nil {
 			deleted = append(deleted, n)
 		} else if failed == nil {
 			failed = refused(err)

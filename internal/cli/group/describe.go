@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -35,18 +36,18 @@ type description struct {
 }
 
 func describe(cmd *cobra.Command, a *app.App, names []string) error {
-	adm, err := connect(cmd.Context(), a)
+	from, err := a.Reader(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
 	out := []description{}
 	var failed error // of the first group that could not be read; the others are shown
 	var rows []groups.Position
 	for _, name := range names {
-		d, err := read(ctx, adm, name)
+		d, err := read(ctx, from, name)
 		if err != nil {
 			failed = cmp.Or(failed, err)
 			continue
@@ -61,15 +62,15 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 	if failed != nil {
 		return failed
 	}
-	return unread(ctx, a, adm, rows)
+	return unread(ctx, a, from, rows)
 }
 
-func read(ctx context.Context, adm *client, name string) (description, error) {
-	v, err := load(ctx, adm, name)
+func read(ctx context.Context, from *cluster.Reader, name string) (description, error) {
+	v, err := load(ctx, from, name)
 	if err != nil {
 		return description{}, err
 	}
-	rows, err := positions(ctx, adm, v)
+	rows, err := positions(ctx, from, v)
 	return description{v, rows}, err
 }
 

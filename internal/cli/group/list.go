@@ -68,17 +68,17 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 	if err := o.check(); err != nil {
 		return err
 	}
-	adm, err := connect(cmd.Context(), a)
+	from, err := a.Reader(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	reading, err := adm.reader.Groups(ctx)
+	reading, err := from.Groups(ctx)
 	groups, gaps := reading.Seen()
 	if err == nil && len(groups) == 0 && len(gaps) > 0 {
-		err = adm.reader.Ping(cmd.Context())
+		err = from.Ping(cmd.Context())
 	}
 	if err != nil {
 		return app.Explain(err, "", "list groups")

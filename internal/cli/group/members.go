@@ -23,14 +23,14 @@ func membersCommand(a *app.App) *cobra.Command {
 }
 
 func members(cmd *cobra.Command, a *app.App, group string) error {
-	adm, err := connect(cmd.Context(), a)
+	from, err := a.Reader(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	v, err := load(ctx, adm, group)
+	v, err := load(ctx, from, group)
 	if err != nil {
 		return err
 	}

@@ -6,11 +6,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -38,18 +36,18 @@ func offsetsCommand(a *app.App) *cobra.Command {
 }
 
 func showOffsets(parent context.Context, a *app.App, group string) error {
-	adm, err := connect(parent, a)
+	from, err := a.Reader(parent)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(parent)
 	defer cancel()
-	v, err := load(ctx, adm, group)
+	v, err := load(ctx, from, group)
 	if err != nil {
 		return err
 	}
-	all, err := positions(ctx, adm, v)
+	all, err := positions(ctx, from, v)
 	if err != nil {
 		return err
 	}
@@ -72,27 +70,27 @@ func showOffsets(parent context.Context, a *app.App, group string) error {
 	default:
 		a.Print(t)
 	}
-	return unread(ctx, a, adm, rows)
+	return unread(ctx, a, from, rows)
 }
 
 // deleteOffsets deletes the commits of topics that no member reads. The coordinator
 // refuses to delete others (KIP-496).
 func deleteOffsets(parent context.Context, a *app.App, group string, specs []string, yes bool) error {
-	adm, err := connect(parent, a)
+	from, err := a.Reader(parent)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(parent)
 	defer cancel()
-	v, err := load(ctx, adm, group)
+	v, err := load(ctx, from, group)
 	if err != nil {
 		return err
 	}
 	if v.Type == groups.Share {
 		return app.Failed("%s is a share group, which forgets only whole topics", group).Fix("use \"tidemark queue delete %s --topic TOPIC\"", words.Shell(group))
 	}
-	rows, err := positions(ctx, adm, v)
+	rows, err := positions(ctx, from, v)
 	if err != nil {
 		return err
 	}
@@ -100,17 +98,16 @@ func deleteOffsets(parent context.Context, a *app.App, group string, specs []str
 	if err != nil {
 		return app.Usage("%w", err)
 	}
-	set, deleted := kadm.TopicsSet{}, 0
+	var committed []groups.Position
 	for _, r := range chosen {
 		if v.Reads(r.Topic) {
 			return app.Refused("group %s reads %s now: its offsets stay", group, r.Topic).Fix("stop the members first; see \"tidemark group members %s\"", group)
 		}
 		if r.Committed != nil {
-			set.Add(r.Topic, r.Partition)
-			deleted++
+			committed = append(committed, r)
 		}
 	}
-	if len(set) == 0 {
+	if len(committed) == 0 {
 		return app.Failed("group %s has no commit in %s", group, strings.Join(specs, ", ")).Fix("see \"tidemark group offsets %s\"", group)
 	}
 	if !yes {
@@ -120,26 +117,17 @@ func deleteOffsets(parent context.Context, a *app.App, group string, specs []str
 		ctx, cancel = a.Request(parent) // the answer may have taken longer than the timeout
 		defer cancel()
 	}
-	answers, err := adm.DeleteOffsets(ctx, group, set)
-	if err != nil {
-		return refusedOr(err, "delete offsets of group %s", group)
-	}
-	if err := answers.Error(); err != nil {
-		return refusedOr(err, "delete offsets of group %s", group)
+	if err := groups.DeleteCommits(ctx, from, group, committed); err != nil {
+		return refused(err)
 	}
 	if a.JSON() {
 		return a.Emit(map[string]any{"group": group, "deleted": chosen})
 	}
-	a.Printf("deleted %s of group %s\n", words.Of(int64(deleted), "commit"), group)
+	a.Printf("deleted %s of group %s\n", words.Of(len(committed), "commit"), group)
 	return nil
 }
 
-// refusedOr explains an error. If the group has members, the exit code is that of a
-// refusal.
-func refusedOr(err error, format string, args ...any) error {
-	return refused(cluster.Failed(err, format, args...))
-}
-
+// refused explains an error. If the group has members, the exit code is that of a refusal.
 func refused(err error) error {
 	e := app.From(err)
 	for _, busy := range []*kerr.Error{kerr.NonEmptyGroup, kerr.GroupSubscribedToTopic, kerr.UnknownMemberID, kerr.RebalanceInProgress} {

@@ -10,22 +10,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 )
 
-// client changes groups, and has the reader for them.
-type client struct {
-	*app.Admin
-	reader *cluster.Reader
-}
-
-func connect(ctx context.Context, a *app.App) (*client, error) {
-	adm, err := a.Admin(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &client{adm, cluster.New(adm.Raw, a.Timeout)}, nil
-}
-
 // unread ends a command that has shown rows. It returns an error if some could not be read completely.
-func unread(ctx context.Context, a *app.App, adm *client, rows []groups.Position) error {
+func unread(ctx context.Context, a *app.App, from *cluster.Reader, rows []groups.Position) error {
 	var gaps cover.Gaps
 	for _, r := range rows {
 		if r.Unread {
@@ -33,7 +19,7 @@ func unread(ctx context.Context, a *app.App, adm *client, rows []groups.Position
 		}
 	}
 	if len(gaps) == 0 {
-		gaps = adm.reader.HiddenTopics(ctx, nil)
+		gaps = from.HiddenTopics(ctx, nil)
 	}
 	return a.EndListing(gaps)
 }
@@ -47,8 +33,8 @@ func number(n *int64) any {
 }
 
 // load describes a group of either type.
-func load(ctx context.Context, adm *client, name string) (groups.View, error) {
-	v, err := groups.Load(ctx, adm.reader, name)
+func load(ctx context.Context, from *cluster.Reader, name string) (groups.View, error) {
+	v, err := groups.Load(ctx, from, name)
 	if err != nil {
 		return v, app.From(err)
 	}
@@ -56,8 +42,8 @@ func load(ctx context.Context, adm *client, name string) (groups.View, error) {
 }
 
 // positions returns where a group is in each partition.
-func positions(ctx context.Context, adm *client, v groups.View) ([]groups.Position, error) {
-	rows, err := groups.Positions(ctx, adm.reader, v)
+func positions(ctx context.Context, from *cluster.Reader, v groups.View) ([]groups.Position, error) {
+	rows, err := groups.Positions(ctx, from, v)
 	if err != nil {
 		return nil, app.From(err)
 	}

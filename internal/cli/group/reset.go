@@ -71,14 +71,14 @@ func reset(ctx context.Context, a *app.App, group string, o resetOptions) error 
 
 // move shows the moves that plan returns, and makes them if execute is true. to names their target.
 func move(parent context.Context, a *app.App, group, to string, execute bool, plan func(context.Context, *cluster.Reader, groups.View) ([]groups.Move, error)) error {
-	adm, err := connect(parent, a)
+	from, err := a.Reader(parent)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(parent)
 	defer cancel()
-	v, err := load(ctx, adm, group)
+	v, err := load(ctx, from, group)
 	isNew := groups.StartsNew(err)
 	if err != nil && !isNew {
 		return err
@@ -87,12 +87,12 @@ func move(parent context.Context, a *app.App, group, to string, execute bool, pl
 	if v.Active() && execute {
 		return active(v)
 	}
-	moves, err := plan(ctx, adm.reader, v)
+	moves, err := plan(ctx, from, v)
 	if err != nil {
 		return err
 	}
 	if execute {
-		if err := groups.Reset(ctx, adm.reader, v, moves); err != nil {
+		if err := groups.Reset(ctx, from, v, moves); err != nil {
 			return refused(err)
 		}
 	}

@@ -87,12 +87,12 @@ func run(ctx context.Context, a *app.App, group string, o options) error {
 	if o.interval < 100*time.Millisecond {
 		return app.Usage("--interval is %v; it must be at least 100ms", o.interval)
 	}
-	adm, err := a.Admin(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	s, err := o.Surveyor(adm, a.Timeout)
+	defer from.Close()
+	s, err := o.Surveyor(from, a.Timeout)
 	if err != nil {
 		return err
 	}

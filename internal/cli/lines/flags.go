@@ -57,8 +57,8 @@ func (f *Flags) Options() line.Options {
 
 // Surveyor returns a surveyor with the effect sources of the flags. timeout is that of
 // cluster.New.
-func (f *Flags) Surveyor(adm *app.Admin, timeout time.Duration) (*survey.Surveyor, error) {
-	o := survey.Options{Ages: !f.NoAges, Timeout: timeout, Cluster: cluster.New(adm.Raw, timeout)}
+func (f *Flags) Surveyor(from *cluster.Reader, timeout time.Duration) (*survey.Surveyor, error) {
+	o := survey.Options{Ages: !f.NoAges, Timeout: timeout, Cluster: from}
 	if len(f.Effects) > 0 {
 		effects, err := source.OpenEffects(f.Effects, source.EffectsOptions{Client: o.Cluster, Query: f.EffectsQuery, Timeout: timeout})
 		if err != nil {
@@ -66,7 +66,7 @@ func (f *Flags) Surveyor(adm *app.Admin, timeout time.Duration) (*survey.Surveyo
 		}
 		o.Effects = effects
 	}
-	return survey.New(adm.Raw, o), nil
+	return survey.New(from.Client(), o), nil
 }
 
 // given repeats flags of a command line for the next one, which would otherwise ask

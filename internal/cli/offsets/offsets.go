@@ -75,14 +75,13 @@ func run(parent context.Context, a *app.App, topic, at string, committed bool, p
 			a.Note("at %s", moment.Describe(t, time.Now()))
 		}
 	}
-	adm, err := a.Admin(parent)
+	r, err := a.Reader(parent)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer r.Close()
 	ctx, cancel := a.Request(parent)
 	defer cancel()
-	r := cluster.New(adm.Raw, a.Timeout)
 	switch {
 	case p.save != "":
 		return p.write(ctx, a, r, topic)

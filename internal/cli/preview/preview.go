@@ -35,12 +35,11 @@ type Planner func(context.Context, *cluster.Reader) (*admin.Plan, error)
 // Run makes plans and shows them. Unless f says otherwise, it asks. Then it applies them. what
 // names the change, as in "deleting orders".
 func Run(ctx context.Context, a *app.App, f Flags, what string, planners ...Planner) error {
-	cl, err := a.Client(ctx)
+	r, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	r := cluster.New(cl, a.Timeout)
+	defer r.Close()
 	plans, err := Review(ctx, a, r, f, what, planners...)
 	if err != nil || f.DryRun {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 )
 
@@ -31,22 +32,24 @@ func connect(ctx context.Context, a *app.App, topic string, o options, c *counte
 // inspect returns max.message.bytes of a topic, or 0 if it cannot be seen, and
 // whether the topic does not exist yet.
 func inspect(parent context.Context, a *app.App, topic string) (limit int, missing bool, err error) {
-	adm, err := a.Admin(parent)
+	from, err := a.Reader(parent)
 	if err != nil {
 		return 0, false, err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(parent)
 	defer cancel()
-	if topics, err := adm.ListTopics(ctx, topic); err == nil && errors.Is(topics[topic].Err, kerr.UnknownTopicOrPartition) {
-		return 0, true, nil
+	if reading, err := from.Layout(ctx, []string{topic}); err == nil {
+		layout, _ := reading.Seen()
+		if t := layout.Topic(topic); t != nil && errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+			return 0, true, nil
+		}
 	}
-	described, _ := adm.DescribeTopicConfigs(ctx, topic) // to write needs no right to see settings
-	for _, resource := range described {
-		for _, setting := range resource.Configs {
-			if n, err := strconv.Atoi(setting.MaybeValue()); err == nil && setting.Key == "max.message.bytes" {
-				return n, false, nil
-			}
+	// To write needs no right to see settings.
+	settings, _ := from.Settings(ctx, cluster.OfTopic(topic))
+	for _, s := range settings {
+		if n, err := strconv.Atoi(s.Text()); err == nil && s.Name == "max.message.bytes" {
+			return n, false, nil
 		}
 	}
 	return 0, false, nil

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/text/pattern"
@@ -36,12 +35,11 @@ type export struct {
 
 // planCopies reads all input, and shows what writing it would do. Nothing is written unless it returns true.
 func planCopies(ctx context.Context, a *app.App, c *copies, topic string, files []string) (bool, error) {
-	cl, err := a.Client(ctx)
+	reader, err := a.Reader(ctx)
 	if err != nil {
 		return false, err
 	}
-	defer cl.Close()
-	reader := cluster.New(cl, a.Timeout)
+	defer reader.Close()
 	asking, cancel := a.Request(ctx)
 	defer cancel()
 	if c.plan, err = messages.NewPlan(asking, reader, topic); err != nil {
@@ -50,10 +48,10 @@ func planCopies(ctx context.Context, a *app.App, c *copies, topic string, files 
 	if c.o.imports {
 		err = c.open(ctx, a, files)
 	} else {
-		err = c.fetch(ctx, a, cl)
+		err = c.fetch(ctx, a, reader.Client())
 	}
 	if err == nil && c.o.resume {
-		err = c.findWritten(ctx, a, cl)
+		err = c.findWritten(ctx, a, reader.Client())
 	}
 	if err == nil {
 		err = c.each(func(r *kgo.Record) error { c.plan.Add(r, true); return ctx.Err() })

@@ -10,23 +10,22 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // checkTopics finds a misspelt topic or a missing right now, and not at the first bad record.
 func checkTopics(ctx context.Context, a *app.App, c consumer.Config) error {
-	cl, err := a.Client(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
+	defer from.Close()
 	topics := slices.Clone(c.Topics)
 	if c.QuarantineTopic != "" {
 		topics = append(topics, c.QuarantineTopic)
 	}
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	rights, err := cluster.New(cl, a.Timeout).RightsOn(ctx, topics...)
+	rights, err := from.RightsOn(ctx, topics...)
 	if err != nil {
 		return app.Explain(err, "", "look for the topics")
 	}

@@ -72,12 +72,12 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 	if err != nil {
 		return err
 	}
-	adm, err := a.Admin(ctx)
+	reader, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	c, err := load(ctx, a, adm, topic)
+	defer reader.Close()
+	c, err := load(ctx, a, reader, topic)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,6 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 	}
 	todo := quarantine.Change{Redrive: o.redrive, MaxRedrives: o.maxRedrives, Rate: o.rate, Timeout: a.Timeout}
 	todo.ToNewTopic = o.toNewTopic
-	reader := cluster.New(adm.Raw, a.Timeout)
 	if o.redrive {
 		c.ReadOriginals(ctx, reader, a.Timeout, records)
 		c.ReadTopicIDs(ctx, reader)

@@ -54,12 +54,12 @@ func list(ctx context.Context, a *app.App, topic string, s selection) error {
 	if err != nil {
 		return err
 	}
-	adm, err := a.Admin(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	c, err := load(ctx, a, adm, topic)
+	defer from.Close()
+	c, err := load(ctx, a, from, topic)
 	if err != nil {
 		return err
 	}
@@ -139,12 +139,12 @@ func show(ctx context.Context, a *app.App, topic, at string) error {
 	if err != nil {
 		return err
 	}
-	adm, err := a.Admin(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	c, err := load(ctx, a, adm, topic)
+	defer from.Close()
+	c, err := load(ctx, a, from, topic)
 	if err != nil {
 		return err
 	}
@@ -200,8 +200,8 @@ func text(b []byte) any {
 }
 
 // load reads a quarantine topic.
-func load(ctx context.Context, a *app.App, adm *app.Admin, topic string) (*quarantine.Contents, error) {
-	reading, err := quarantine.Read(ctx, cluster.New(adm.Raw, a.Timeout), a.Timeout, topic)
+func load(ctx context.Context, a *app.App, from *cluster.Reader, topic string) (*quarantine.Contents, error) {
+	reading, err := quarantine.Read(ctx, from, a.Timeout, topic)
 	if err != nil {
 		if gap := cluster.GapOf("the records of "+topic, err); gap.Cause != cover.NotRead {
 			return nil, app.Undecided(cover.Gaps{gap})

@@ -37,12 +37,12 @@ func holderOf(pid int) string {
 
 // connected runs do with a reader of the cluster, for as long as it takes, and explains its error.
 func connected(ctx context.Context, a *app.App, do func(*cluster.Reader) error) error {
-	cl, err := a.Client(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	if err = do(cluster.New(cl, a.Timeout)); err == nil || errors.Is(err, context.Canceled) {
+	defer from.Close()
+	if err = do(from); err == nil || errors.Is(err, context.Canceled) {
 		return err
 	}
 	return explain(err)

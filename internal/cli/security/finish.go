@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -37,12 +38,12 @@ func finishCommand(a *app.App, quiet *time.Duration) *cobra.Command {
 		Example: "  tidemark security finish --command-config admin.properties --quiet-for 1d",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cl, err := a.Client(cmd.Context())
+			from, err := a.Reader(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
-			f.from, f.quiet = cluster.New(cl, a.Timeout), *quiet
+			defer from.Close()
+			f.from, f.quiet = from, *quiet
 			return f.run(cmd.Context())
 		},
 	}
@@ -119,18 +120,14 @@ func (f *finisher) check(ctx context.Context) ([]exposure.Report, error) {
 func (f *finisher) users(ctx context.Context) ([]string, error) {
 	ctx, cancel := f.a.Request(ctx)
 	defer cancel()
-	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, f.from)
-	if err == nil {
-		err = cluster.Refused(resp.ErrorCode, resp.ErrorMessage, "list the users")
-	}
+	users, err := access.Users(ctx, f.from)
 	if err != nil {
 		return nil, app.Undecided(cover.Gaps{cluster.GapOf("the users", err)})
 	}
 	names := []string{}
-	for _, r := range resp.Results {
-		names = append(names, r.User)
+	for _, u := range users {
+		names = append(names, u.Name)
 	}
-	slices.Sort(names)
 	if !f.a.JSON() {
 		f.a.Printf("Anybody could create users and ACLs while the cluster was open. It has %s:\n", words.Of(len(names), "stored user"))
 		for _, name := range names {

@@ -47,12 +47,12 @@ func look(ctx context.Context, a *app.App, from *cluster.Reader) (cover.Reading[
 }
 
 func status(ctx context.Context, a *app.App, quiet time.Duration) error {
-	cl, err := a.Client(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	reading, err := look(ctx, a, cluster.New(cl, a.Timeout))
+	defer from.Close()
+	reading, err := look(ctx, a, from)
 	if err != nil {
 		return err
 	}

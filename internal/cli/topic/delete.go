@@ -58,12 +58,11 @@ func (o deleteOptions) review(ctx context.Context, a *app.App, r *cluster.Reader
 }
 
 func remove(ctx context.Context, a *app.App, names []string, o deleteOptions) error {
-	cl, err := a.Client(ctx)
+	r, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	r := cluster.New(cl, a.Timeout)
+	defer r.Close()
 	var plans []*admin.Plan
 	if !o.Yes { // a script needs neither the time nor the rights for a preview
 		plans, err = o.review(ctx, a, r, names)

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
@@ -16,7 +15,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -48,14 +46,14 @@ type listed struct {
 }
 
 func list(cmd *cobra.Command, a *app.App, internal bool) error {
-	adm, err := a.Admin(cmd.Context())
+	from, err := a.Reader(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	all, err := watch.Once(ctx, cluster.New(adm.Raw, a.Timeout))
+	all, err := watch.Once(ctx, from)
 	if err != nil {
 		return app.Explain(err, "", "list topics")
 	}
@@ -130,28 +128,29 @@ type partition struct {
 }
 
 func describe(cmd *cobra.Command, a *app.App, names []string) error {
-	adm, err := a.Admin(cmd.Context())
+	from, err := a.Reader(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	topics, err := adm.ListTopicsWithInternal(ctx, names...)
+	reading, err := from.Layout(ctx, names)
 	if err != nil {
 		return app.Explain(err, "", "describe topics")
 	}
+	layout, _ := reading.Seen() // its gaps are the errors of its topics
 	out := []description{}
 	var forbidden cover.Gaps
 	for _, name := range names {
-		d, ok := topics[name]
-		if !ok {
-			d.Err = kerr.UnknownTopicOrPartition
+		d := layout.Topic(name)
+		if d == nil {
+			d = &cluster.Topic{Err: kerr.UnknownTopicOrPartition}
 		}
 		if d.Err != nil {
-			return adm.SuggestTopic(ctx, name, app.Explain(d.Err, "", "describe topic %s", name))
+			return app.SuggestTopic(ctx, from, name, app.Explain(d.Err, "", "describe topic %s", name))
 		}
-		entries, err := configs.Fetch(ctx, adm, cluster.OfTopic(name))
+		entries, err := configs.Fetch(ctx, from, cluster.OfTopic(name))
 		described := summarize(d, entries)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) { // settings need a right of their own
 			described.Settings = nil
@@ -161,7 +160,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 		}
 		out = append(out, described)
 	}
-	gaps := askLeaders(cmd.Context(), a, adm, names, out)
+	gaps := askLeaders(cmd.Context(), a, from, names, out)
 	if len(gaps) == 0 {
 		gaps = forbidden
 	}
@@ -182,10 +181,10 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 
 // askLeaders marks the partitions whose leaders do not answer for them, and returns a gap for each. The metadata
 // names such a leader, and its in-sync replicas, until its session has ended.
-func askLeaders(ctx context.Context, a *app.App, adm *app.Admin, names []string, topics []description) (gaps cover.Gaps) {
+func askLeaders(ctx context.Context, a *app.App, from *cluster.Reader, names []string, topics []description) (gaps cover.Gaps) {
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	logs, _ := cluster.New(adm.Raw, a.Timeout).Bounds(ctx, names...).Seen()
+	logs, _ := from.Bounds(ctx, names...).Seen()
 	for _, d := range topics {
 		for i := range d.Partitions {
 			p := &d.Partitions[i]
@@ -203,9 +202,9 @@ func askLeaders(ctx context.Context, a *app.App, adm *app.Admin, names []string,
 	return gaps
 }
 
-func summarize(d kadm.TopicDetail, entries []cluster.Setting) description {
+func summarize(d *cluster.Topic, entries []cluster.Setting) description {
 	out := description{
-		Topic: d.Topic, TopicID: types.UUID(d.ID).String(), Internal: d.IsInternal, Replication: d.Partitions.NumReplicas(),
+		Topic: d.Name, TopicID: d.ID.String(), Internal: d.Internal,
 		Settings: map[string]string{}, Partitions: []partition{},
 	}
 	for _, e := range entries {
@@ -214,10 +213,13 @@ func summarize(d kadm.TopicDetail, entries []cluster.Setting) description {
 		}
 	}
 	out.Notes = cluster.Notes(entries)
-	for _, p := range d.Partitions.Sorted() {
+	if len(d.Partitions) > 0 {
+		out.Replication = len(d.Partitions[0].Replicas)
+	}
+	for _, p := range d.Partitions {
 		row := partition{
-			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-			Replicas: noNil(p.Replicas), ISR: noNil(p.ISR), Offline: noNil(p.OfflineReplicas),
+			Partition: p.ID, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
+			Replicas: p.Replicas, ISR: p.ISR, Offline: p.Offline,
 		}
 		if p.Err != nil {
 			row.Error = p.Err.Error()
@@ -225,13 +227,6 @@ func summarize(d kadm.TopicDetail, entries []cluster.Setting) description {
 		out.Partitions = append(out.Partitions, row)
 	}
 	return out
-}
-
-func noNil(ids []int32) []int32 {
-	if ids == nil {
-		return []int32{}
-	}
-	return ids
 }
 
 func printDescription(a *app.App, d description) {

@@ -92,20 +92,20 @@ func create(cmd *cobra.Command, a *app.App, name string, o createOptions) error 
 			return p, err
 		})
 	}
-	adm, err := a.Admin(cmd.Context())
+	from, err := a.Reader(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
+	defer from.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	r, id, err := admin.Create(ctx, cluster.New(adm.Raw, a.Timeout), asked, o.dryRun)
+	r, id, err := admin.Create(ctx, from, asked, o.dryRun)
 	existed := errors.Is(err, kerr.TopicAlreadyExists) && o.ifNotExists
 	if err != nil && !existed {
 		return app.From(err)
 	}
 	if !existed && !o.dryRun {
-		configs.NoteUnused(ctx, a, adm, cluster.OfTopic(name), given)
+		configs.NoteUnused(ctx, a, from, cluster.OfTopic(name), given)
 	}
 	out := created{Topic: name, Partitions: r.Partitions, Replication: r.Replicas, Existed: existed, DryRun: o.dryRun}
 	if id != (types.UUID{}) {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/why"
@@ -37,11 +36,11 @@ refused if the coordinator still owns the transaction, or has committed it.`,
 			if (len(args) == 0) == (o.partition == "") {
 				return app.Usage("name either a transactional id, or --partition and --offset").Fix("see \"tidemark txn list\"")
 			}
-			return connected(cmd, a, func(ctx context.Context, adm *app.Admin) error {
+			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
 				if len(args) == 0 {
-					return o.abortHanging(ctx, a, adm.Raw)
+					return o.abortHanging(ctx, a, r)
 				}
-				return o.abortOpen(ctx, a, adm.Raw, args[0])
+				return o.abortOpen(ctx, a, r, args[0])
 			})
 		},
 	}
@@ -53,8 +52,8 @@ refused if the coordinator still owns the transaction, or has committed it.`,
 	return cmd
 }
 
-func (o abortOptions) abortOpen(ctx context.Context, a *app.App, cl *kgo.Client, id string) error {
-	d, err := txns.Describe(ctx, cl, id)
+func (o abortOptions) abortOpen(ctx context.Context, a *app.App, r *cluster.Reader, id string) error {
+	d, err := txns.Describe(ctx, r.Client(), id)
 	if err != nil {
 		return app.From(err)
 	}
@@ -63,7 +62,7 @@ func (o abortOptions) abortOpen(ctx context.Context, a *app.App, cl *kgo.Client,
 	}
 	text := "its producer would be fenced, and the transaction aborted in all these partitions"
 	if o.yes {
-		if err := txns.Fence(ctx, cl, d); err != nil {
+		if err := txns.Fence(ctx, r.Client(), d); err != nil {
 			return app.From(err)
 		}
 		text = "its producer is fenced, and what it had not committed is aborted"
@@ -71,12 +70,11 @@ func (o abortOptions) abortOpen(ctx context.Context, a *app.App, cl *kgo.Client,
 	return o.report(a, view(d), true, view(d).String()+text)
 }
 
-func (o abortOptions) abortHanging(ctx context.Context, a *app.App, cl *kgo.Client) error {
+func (o abortOptions) abortHanging(ctx context.Context, a *app.App, r *cluster.Reader) error {
 	topic, partition, err := why.ParsePartition(o.partition)
 	if err != nil {
 		return app.Usage("--partition: %v", err)
 	}
-	r := cluster.New(cl, a.Timeout)
 	seen, gaps := txns.Read(ctx, r, []cluster.TopicPartition{{Topic: topic, Partition: partition}}).Whole()
 	if seen == nil {
 		return app.Undecided(gaps)

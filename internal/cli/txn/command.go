@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"context"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,18 +15,6 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "txn", Short: "Look at transactions, find those that hang, and abort them"}
 	cmd.AddCommand(listCommand(a), describeCommand(a), abortCommand(a))
 	return cmd
-}
-
-// connected calls do with a connection to the cluster and the deadline of --timeout.
-func connected(cmd *cobra.Command, a *app.App, do func(context.Context, *app.Admin) error) error {
-	adm, err := a.Admin(cmd.Context())
-	if err != nil {
-		return err
-	}
-	defer adm.Close()
-	ctx, cancel := a.Request(cmd.Context())
-	defer cancel()
-	return do(ctx, adm)
 }
 
 func age(sinceMs int64) string {

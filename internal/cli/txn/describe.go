@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -20,8 +21,8 @@ func describeCommand(a *app.App) *cobra.Command {
 		Example: "  tidemark txn describe billing-1",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return connected(cmd, a, func(ctx context.Context, adm *app.Admin) error {
-				d, err := txns.Describe(ctx, adm.Raw, args[0])
+			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
+				d, err := txns.Describe(ctx, r.Client(), args[0])
 				if err != nil {
 					return app.From(err)
 				}

@@ -31,8 +31,7 @@ Without --topic, it looks at the topics that the user may describe.`,
 		Example: "  tidemark txn list\n  tidemark txn list --topic orders\n  tidemark txn list --ids",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return connected(cmd, a, func(ctx context.Context, adm *app.Admin) error {
-				r := cluster.New(adm.Raw, a.Timeout)
+			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
 				if ids {
 					return listIDs(ctx, a, r)
 				}

@@ -58,12 +58,12 @@ func run(cmd *cobra.Command, a *app.App, f lines.Flags, group, topic string, par
 	if err != nil {
 		return err
 	}
-	adm, err := a.Admin(ctx)
+	from, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	s, err := f.Surveyor(adm, a.Timeout)
+	defer from.Close()
+	s, err := f.Surveyor(from, a.Timeout)
 	if err != nil {
 		return err
 	}

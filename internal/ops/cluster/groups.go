@@ -193,7 +193,7 @@ func (r *Reader) nameTopics(ctx context.Context, groups []Group) {
 	for i := range groups {
 		groups[i].eachUnnamed(func(id types.UUID, _ *string) { ids[id] = true })
 	}
-	names, err := r.topicNames(ctx, ids)
+	names, err := r.namesByID(ctx, ids)
 	unnamed := func(s Share) bool { return s.Topic == "" }
 	for i := range groups {
 		g := &groups[i]

@@ -70,6 +70,8 @@ type Partition struct {
 	// LastKnownELR those that were the last to have them. Both are nil unless
 	// Reader.Partitions has read them from a cluster that tells.
 	ELR, LastKnownELR []int32
+	// Err is the error that the cluster gives for the partition, such as that it has no leader.
+	Err error
 }
 
 // TopicPartition names a partition.
@@ -155,6 +157,18 @@ func (r *Reader) Layout(ctx context.Context, topics []string) (cover.Reading[Lay
 	return r.covered(ctx, l, topics == nil), nil
 }
 
+// TopicNames returns the sorted names of the topics that the user may describe, without Kafka's internal ones.
+func (r *Reader) TopicNames(ctx context.Context) ([]string, error) {
+	l, err := r.layout(ctx, nil)
+	var names []string
+	for _, t := range l.Topics {
+		if !t.Internal {
+			names = append(names, t.Name)
+		}
+	}
+	return names, err
+}
+
 // covered adds the gaps of a layout.
 func (r *Reader) covered(ctx context.Context, l Layout, all bool) cover.Reading[Layout] {
 	gaps := l.gaps()
@@ -193,7 +207,7 @@ func (r *Reader) layout(ctx context.Context, topics []string) (Layout, error) {
 		t := Topic{Name: text(rt.Topic), ID: rt.TopicID, Internal: rt.IsInternal, Err: kerr.ErrorForCode(rt.ErrorCode)}
 		for _, p := range rt.Partitions {
 			t.Partitions = append(t.Partitions, Partition{
-				ID: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
+				ID: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode),
 				Replicas: noNil(p.Replicas), ISR: noNil(p.ISR), Offline: noNil(p.OfflineReplicas),
 			})
 		}
@@ -290,7 +304,7 @@ func (r *Reader) pages(ctx context.Context, l *Layout, topics []string) error {
 			t := &l.Topics[at[name]]
 			for _, p := range rt.Partitions {
 				t.Partitions = append(t.Partitions, Partition{
-					ID: p.Partition, Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch,
+					ID: p.Partition, Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch, Err: kerr.ErrorForCode(p.ErrorCode),
 					Replicas: noNil(p.Replicas), ISR: noNil(p.ISR), Offline: noNil(p.OfflineReplicas),
 					ELR: noNil(p.EligibleLeaderReplicas), LastKnownELR: noNil(p.LastKnownELR),
 				})
@@ -304,8 +318,8 @@ func (r *Reader) pages(ctx context.Context, l *Layout, topics []string) error {
 	return fmt.Errorf("the answer has more than %d pages", maxPages)
 }
 
-// topicNames returns the names of the topics with some ids. Those that were deleted have none.
-func (r *Reader) topicNames(ctx context.Context, ids map[types.UUID]bool) (map[types.UUID]string, error) {
+// namesByID returns the names of the topics with some ids. Those that were deleted have none.
+func (r *Reader) namesByID(ctx context.Context, ids map[types.UUID]bool) (map[types.UUID]string, error) {
 	names := map[types.UUID]string{}
 	if len(ids) == 0 {
 		return names, nil

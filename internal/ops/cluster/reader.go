@@ -59,6 +59,9 @@ func New(cl *kgo.Client, timeout time.Duration) *Reader {
 	}
 }
 
+// Close closes the client below the reader.
+func (r *Reader) Close() { r.cl.Close() }
+
 // Client returns the client below the reader.
 func (r *Reader) Client() *kgo.Client { return r.cl }
 

@@ -163,6 +163,25 @@ func (r *Reader) TopicSettings(ctx context.Context, topics []string) cover.Readi
 	return cover.Of(found, gaps...)
 }
 
+// Subscriptions returns the sorted names of the subscriptions to metrics of clients (KIP-714).
+func (r *Reader) Subscriptions(ctx context.Context) ([]string, error) {
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeClientMetrics)}
+	resp, err := req.RequestWith(ctx, r)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, Failed(err, "list the subscriptions")
+	}
+	names := []string{}
+	for _, found := range resp.ConfigResources {
+		names = append(names, found.Name)
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
 // maxResources bounds the topics whose settings one request asks for.
 const maxResources = 500
 

@@ -91,3 +91,17 @@ func Reset(ctx context.Context, from *cluster.Reader, v View, moves []Move) erro
 	}
 	return cluster.Failed(err, "move offsets of group %s", v.Group)
 }
+
+// DeleteCommits deletes the commits of a group at some positions. The coordinator refuses that for topics that a
+// member reads (KIP-496).
+func DeleteCommits(ctx context.Context, from *cluster.Reader, group string, rows []Position) error {
+	partitions := kadm.TopicsSet{}
+	for _, r := range rows {
+		partitions.Add(r.Topic, r.Partition)
+	}
+	answers, err := kadm.NewClient(from.Client()).DeleteOffsets(ctx, group, partitions)
+	if err == nil {
+		err = answers.Error()
+	}
+	return cluster.Failed(err, "delete offsets of group %s", group)
+}
