@@ -36,7 +36,8 @@ func addCommand(a *app.App) *cobra.Command {
 		Use:   "add NODE",
 		Short: "Give a running controller a vote",
 		Long: "Give a running controller a vote. It must have been formatted with --no-initial-controllers, or have been removed\n" +
-			"before; after \"tidemark cluster join\" it adds itself. The command waits until it has caught up.",
+			"before; a node from \"tidemark cluster add --controller\" adds itself. The command waits until it has caught up.\n" +
+			"It is refused for a mere broker, while a voter has that id with another directory, and for a 16th voter.",
 		Example: "  tidemark cluster voters add 4",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -106,13 +107,20 @@ func removeCommand(a *app.App) *cobra.Command {
 }
 
 func upgradeCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var yes bool
+	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Let the voters of controller.quorum.voters change from now on",
 		Long: "Write the voters of controller.quorum.voters to the metadata log (kraft.version 1), so that they can be added and\n" +
-			"removed. All voters must run. Nothing is restarted, and the step cannot be undone.",
+			"removed. All voters must run, and advertise the addresses that the setting has for them. Nothing is restarted.\n" +
+			"The step cannot be undone, so at a terminal the command asks first. In a script it does not.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if a.Interactive && !yes {
+				if err := confirmUpgrade(cmd.Context(), a); err != nil {
+					return err
+				}
+			}
 			return run(cmd.Context(), a, change{
 				reached: func(q *cluster.Quorum) bool { return !q.Static() },
 				ask:     func(ctx context.Context, r *cluster.Reader, _ *cluster.Quorum) error { return r.UpgradeVoters(ctx) },
@@ -120,6 +128,23 @@ func upgradeCommand(a *app.App) *cobra.Command {
 			})
 		},
 	}
+	app.BindYes(cmd, &yes, "do not ask")
+	return cmd
+}
+
+// confirmUpgrade asks unless there is nothing to do. The time for the answer does not count against --timeout.
+func confirmUpgrade(ctx context.Context, a *app.App) error {
+	return a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
+		q, err := r.Quorum(ctx)
+		if err != nil {
+			return app.From(cluster.Failed(err, "read the quorum"))
+		}
+		if !q.Static() {
+			return nil
+		}
+		voters := app.Ints(slices.Sorted(slices.Values(q.Voters)))
+		return a.Confirm(app.Sprintf("The voters %s move from the settings to the metadata log. That cannot be undone.", voters), "the upgrade")
+	})
 }
 
 // run repeats a change until the quorum has committed it, the cluster refuses it, or the time is up.

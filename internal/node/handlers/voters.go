@@ -33,7 +33,20 @@ func (c *Controller) addVoter(ctx context.Context, _ *network.Request, req *kmsg
 	if err == nil {
 		err = c.d.Quorum.AddVoter(ctx, req.VoterID, req.VoterDirectoryID)
 	}
+	// Only after the wait: a controller that has just started may register its broker first.
+	if kerrors.CodeOf(err) == kerrors.RequestTimedOut && c.isMereBroker(req.VoterID) {
+		err = kerrors.New(kerrors.InvalidRequest, "node %d is only a broker, and only a controller can vote; docs/voters.md says how to make it one", req.VoterID)
+	}
 	return &kmsg.AddRaftVoterResponse{ErrorCode: code(err), ErrorMessage: message(err)}
+}
+
+// isMereBroker reports whether a node has registered as a broker, and is neither a registered controller nor a voter.
+func (c *Controller) isMereBroker(id int32) bool {
+	nodes := c.d.Image().Cluster
+	_, broker := nodes.Broker(id)
+	_, controller := nodes.Controller(id)
+	voters, _ := c.d.Quorum.Voters()
+	return broker && !controller && !slices.Contains(voters, id)
 }
 
 func (c *Controller) removeVoter(ctx context.Context, _ *network.Request, req *kmsg.RemoveRaftVoterRequest) *kmsg.RemoveRaftVoterResponse {
