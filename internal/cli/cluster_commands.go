@@ -19,6 +19,7 @@ func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
 		partitions.ElectCommand(a),
 		partitions.ReassignCommand(a),
 		provision.InitCommand(a, node),
+		provision.AddCommand(a, node),
 		provision.CertCommand(a, node),
 		serve.FormatCommand(a, node),
 		serve.JoinCommand(a, node),

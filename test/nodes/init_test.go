@@ -42,8 +42,8 @@ func awaitCommand(t *testing.T, code int, args []string, want ...string) {
 	})
 }
 
-// TestFromNothingToASecuredCluster runs the files of "cluster init" as they are, adds a broker, and
-// renews all certificates while the nodes run.
+// TestFromNothingToASecuredCluster copies the files of "cluster init" as to other machines, joins the nodes, adds a
+// broker, and renews all certificates while the nodes run. test/manual runs nodes that stay where their files are.
 func TestFromNothingToASecuredCluster(t *testing.T) {
 	dir, port := filepath.Join(t.TempDir(), "a cluster"), testkit.FreePorts(t, 16)
 	addr := func(node int) string { return fmt.Sprint("localhost:", port+4*(node-1)) }
@@ -53,9 +53,16 @@ func TestFromNothingToASecuredCluster(t *testing.T) {
 			t.Fatal(out)
 		}
 	}
+	etc := filepath.Join(t.TempDir(), "etc")
 	start := func(node int) {
+		name := fmt.Sprint("node", node)
+		place := etc // the further nodes of one machine have their directories in that of the first
+		if node > 1 {
+			place = filepath.Join(etc, name)
+		}
+		testkit.Run(t, "cp", "-R", filepath.Join(dir, name), place)
 		var p rig.Process
-		if err := p.Exec(testkit.Binary(t), "server", "--config", filepath.Join(dir, fmt.Sprint("node", node), "server.properties")); err != nil {
+		if err := p.Exec(testkit.Binary(t), "cluster", "join", "--start", "--config", filepath.Join(place, "server.properties")); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() {
@@ -67,7 +74,7 @@ func TestFromNothingToASecuredCluster(t *testing.T) {
 	admin := func(args ...string) []string {
 		return append(args, "--command-config", filepath.Join(dir, "admin.properties"))
 	}
-	must("cluster", "init", "--nodes", addr(1)+","+addr(2)+","+addr(3))
+	must("cluster", "init", "--nodes", addr(1)+","+addr(2)+","+addr(3), "--config-dir", etc, "--data-dir", t.TempDir())
 	for node := 1; node <= 3; node++ {
 		start(node)
 	}
@@ -76,10 +83,14 @@ func TestFromNothingToASecuredCluster(t *testing.T) {
 	awaitCommand(t, 0, admin("consume", "three", "--count", "1"), "hello")
 
 	must("cluster", "cert", "renew", "--add-name", "kafka.test")
-	must("cluster", "cert", "add", addr(4))
+	testkit.Run(t, "cp", filepath.Join(dir, "node1", "node.pem"), filepath.Join(etc, "next.pem"))
+	testkit.Run(t, "mv", filepath.Join(etc, "next.pem"), filepath.Join(etc, "node.pem"))
+	must("cluster", "add", addr(4))
 	start(4)
 	awaitCommand(t, 0, admin("topic", "create", "four", "--replication-factor", "4"))
 	awaitCommand(t, 0, admin("produce", "four"))
+	awaitCommand(t, 0, admin("cluster", "voters", "add", "3"), "the voters are 1,2,3")
+	awaitCommand(t, 4, admin("cluster", "voters", "add", "4"), "node 4 is only a broker")
 	trusted, _ := os.ReadFile(filepath.Join(dir, "ca.pem"))
 	client := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "kafka.test"}
 	client.RootCAs.AppendCertsFromPEM(trusted)

@@ -19,7 +19,7 @@ const envContext = "TIDEMARK_CONTEXT"
 // withoutContext are the commands that reach no cluster, so that a broken context cannot stop them.
 // The console may serve several contexts, and chooses them itself.
 var withoutContext = []string{
-	"cluster adopt", "cluster cert", "cluster format", "cluster init", "cluster join", "cluster recover",
+	"cluster add", "cluster adopt", "cluster cert", "cluster format", "cluster init", "cluster join", "cluster recover",
 	"completion", "console", "context", "help", "log", "server", "version", cobra.ShellCompRequestCmd,
 }
 

@@ -19,62 +19,25 @@ import (
 func CertCommand(a *app.App, server serve.Node) *cobra.Command {
 	var in shared
 	var names []string
-	add := &cobra.Command{
-		Use:   "add HOST[:PORT]",
-		Short: "Write the certificate and settings of one more broker",
-		Long: "Write the directory of one more broker for a cluster that \"tidemark cluster init\" has made. The running nodes\n" +
-			"trust it without a change.",
-		Example: "  tidemark cluster cert add d.example",
-		Args:    cobra.ExactArgs(1),
-		RunE:    func(_ *cobra.Command, args []string) error { return runAdd(a, server, in, args[0]) },
-	}
+	add := AddCommand(a, server)
+	add.Short = `The same as "tidemark cluster add"`
+	add.Long = ""
+	add.Example = ""
 	renew := &cobra.Command{
 		Use:   "renew [NODE-ID...]",
 		Short: "Give nodes a new key and certificate",
 		Long: "Give some or all nodes a new key and certificate, in the node.pem of their directories. The old file stays under\n" +
-			"another name. A running node takes the new one within seconds after it has replaced the file on its machine.",
+			"another name. A running node takes the new one within seconds after it has replaced the file on its machine.\n" +
+			"The authority is valid for twenty years.",
 		Example: `  tidemark cluster cert renew
   tidemark cluster cert renew 2 --add-name kafka.example`,
 		RunE: func(_ *cobra.Command, args []string) error { return runRenew(a, in, args, names) },
 	}
-	in.bind(add)
 	in.bind(renew)
 	renew.Flags().StringSliceVar(&names, "add-name", nil, "another host `NAME` or address under which clients reach these nodes; later renewals keep it")
 	cmd := &cobra.Command{Use: "cert", Short: "Make and renew the certificates of nodes"}
 	cmd.AddCommand(add, renew)
 	return cmd
-}
-
-func runAdd(a *app.App, server serve.Node, in shared, address string) error {
-	h, err := open(in.dir)
-	if err != nil {
-		return err
-	}
-	n, err := h.add(address, false)
-	if err != nil {
-		return app.Usage("%v", err)
-	}
-	files, described, err := h.nodeFiles(n, in.life, "")
-	if err == nil {
-		err = create(files...)
-	}
-	if errors.Is(err, fs.ErrExist) {
-		return app.Refused("%s has files already, but %s does not name that node", described.Dir, planFile).Fix("move that directory away")
-	}
-	if err != nil {
-		return app.Failed("no file was written: %w", err)
-	}
-	if err := h.savePlan(); err != nil {
-		return err
-	}
-	if err := h.format(server, n); err != nil {
-		return err
-	}
-	if a.JSON() {
-		return a.Emit(map[string]any{"cluster_id": h.ClusterID, "formatted": h.inPlace(), "nodes": []written{described}})
-	}
-	h.printStart(a, []written{described})
-	return nil
 }
 
 func (h *home) savePlan() error {
@@ -107,6 +70,9 @@ func runRenew(a *app.App, in shared, ids, names []string) error {
 	h, err := open(in.dir)
 	if err != nil {
 		return err
+	}
+	if h.Open {
+		return app.Refused("the cluster in %s is open, and has no certificates", in.dir).Fix("docs/security.md shows how to secure a running cluster")
 	}
 	chosen, err := h.choose(ids)
 	if err != nil {

@@ -1,11 +1,12 @@
-// Package provision has the commands that write the files of a secured cluster: "cluster init" and
+// Package provision has the commands that write the files of a cluster: "cluster init", "cluster add" and
 // "cluster cert". They talk to no cluster.
 //
-// The operator's directory has the plan of the cluster, its certificate authority, the login of the first
-// user, and a directory for each node.
+// The operator's directory has the plan of the cluster, the client file of its administrator, a directory for each
+// node and, unless the cluster is open, its certificate authority.
 //
 // Invariants:
 //   - A file with a key or a password has mode 0600 from its first byte on.
-//   - No key, password or setting is overwritten. A renewed certificate stays under another name.
+//   - No key, password or setting is overwritten. A renewed certificate stays under another name, and a new node only
+//     adds its address to the lists of the others.
 //   - The key of the authority is in no node's directory.
 package provision

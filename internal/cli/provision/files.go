@@ -105,18 +105,17 @@ func (h *home) keyFile(n node, life time.Duration) (file, time.Time, error) {
 	return file{h.path(n.name(), keyFile), secret, data}, pair.cert.NotAfter, err
 }
 
-// nodeFiles returns the directory of a new node. Only a controller needs the first user.
-func (h *home) nodeFiles(n node, life time.Duration, firstUser string) ([]file, written, error) {
-	key, expires, err := h.keyFile(n, life)
-	if !n.Controller {
-		firstUser = ""
-	}
-	return []file{
-		key,
-		{h.path(n.name(), trustFile), public, h.ca.certPEM()},
+// nodeFiles returns the directory of a new node.
+func (h *home) nodeFiles(n node, life time.Duration, format serve.FormatArguments) ([]file, written, error) {
+	files := []file{
 		{h.path(n.name(), serverFile), public, h.serverSettings(n, h.dir)},
-		{h.path(n.name(), serve.FormatFile), secret, serve.FormatFileText(h.ClusterID, firstUser)},
-	}, h.describe(n, expires), err
+		{h.path(n.name(), serve.FormatFile), secret, format.Text()},
+	}
+	if h.Open {
+		return files, h.describe(n, time.Time{}), nil
+	}
+	key, expires, err := h.keyFile(n, life)
+	return append(files, key, file{h.path(n.name(), trustFile), public, h.ca.certPEM()}), h.describe(n, expires), err
 }
 
 // written tells the operator about the files of a node.
@@ -128,7 +127,7 @@ type written struct {
 	Dir        string `json:"dir"`
 	// Config is where the node's server.properties has to be on its machine.
 	Config  string    `json:"config"`
-	Expires time.Time `json:"certificate_expires"`
+	Expires time.Time `json:"certificate_expires,omitzero"`
 }
 
 func (h *home) describe(n node, expires time.Time) written {
@@ -164,6 +163,9 @@ func open(dir string) (h *home, err error) {
 	}
 	if err != nil {
 		return nil, unreadable(planFile, err)
+	}
+	if h.Open {
+		return h, nil
 	}
 	text, err := textfile.ReadFile(h.path(authorityFile))
 	if err == nil {

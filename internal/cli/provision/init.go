@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,7 +26,7 @@ type shared struct {
 }
 
 func (s *shared) bind(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.dir, "dir", "cluster", "`DIR` for the authority, the admin's login and the files of all nodes")
+	cmd.Flags().StringVar(&s.dir, "dir", "cluster", "`DIR` with the files of the cluster and of all its nodes")
 	cmd.Flags().DurationVar(&s.life, "valid-for", defaultLife, "how long a node's certificate is valid")
 	_ = cmd.MarkFlagDirname("dir")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
@@ -39,6 +41,7 @@ type initFlags struct {
 	shared
 	nodes              []string
 	controllers        int
+	open               bool
 	admin              string
 	configDir, dataDir string
 }
@@ -48,15 +51,21 @@ func InitCommand(a *app.App, server serve.Node) *cobra.Command {
 	var in initFlags
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Write the settings, certificates and first login of a secured cluster",
-		Long: "Write all files of a new, secured cluster: a directory for each node, an authority for their certificates, and\n" +
-			"admin.properties with the login of a super user. Clients use TLS and SCRAM, nodes use mutual TLS, and ACLs are\n" +
-			"enforced. Nothing is overwritten.\n\n" +
+		Short: "Write the files of a new cluster",
+		Long: "Write all files of a new cluster, and say how to start it. Clients use TLS and SCRAM, nodes use mutual TLS, ACLs\n" +
+			"are enforced, and each node writes an audit log, unless the cluster is --open. Nothing is overwritten, and files\n" +
+			"with a key or a password have mode 0600. --dir must be empty, and gets:\n\n" +
+			"  admin.properties  the addresses and the login of a super user, for --command-config and Kafka's tools\n" +
+			"  ca.pem            the certificate of the cluster's authority, which every client must trust\n" +
+			"  authority.pem     the key of that authority. Whoever has it can join the cluster\n" +
+			"  cluster.json      the list of nodes, for \"cluster add\" and \"cluster cert\"\n" +
+			"  node1/, ...       server.properties, the key and certificate node.pem, ca.pem, and format.json with the\n" +
+			"                    cluster's id and the first user\n\n" +
 			"A node serves clients on its PORT (9092), controllers on the next one and brokers on the one after that. Its\n" +
 			"admin listener is on loopback: at 9644, or at PORT+3 if PORT is not 9092. Nodes on loopback run where their\n" +
-			"files are, and are formatted at once. Others are copied to their machines and formatted there.",
+			"files are, and are ready to start. Others are copied to their machines, and run \"tidemark cluster join\" there.",
 		Example: `  tidemark cluster init --nodes a.example,b.example,c.example
-  tidemark cluster init --nodes localhost:9092,localhost:9192,localhost:9292 --dir trial`,
+  tidemark cluster init --nodes localhost:9092,localhost:9192,localhost:9292 --open --dir trial`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := in.plan(cmd.Flags().Changed)
@@ -70,9 +79,12 @@ func InitCommand(a *app.App, server serve.Node) *cobra.Command {
 	f := cmd.Flags()
 	f.StringSliceVar(&in.nodes, "nodes", nil, "the nodes as a `LIST` of HOST or HOST:PORT, as clients and other nodes reach them")
 	f.IntVar(&in.controllers, "controllers", 0, "`NUMBER` of nodes, from the first on, that are controllers too (default 3, or 1 of fewer nodes)")
+	f.BoolVar(&in.open, "open", false, "no TLS, logins or ACLs: whoever reaches a node may do everything")
 	f.StringVar(&in.admin, "admin-user", "admin", "`NAME` of the first user")
 	f.StringVar(&in.configDir, "config-dir", "/etc/tidemark", "`DIR` to which a node's files are copied on its machine")
 	f.StringVar(&in.dataDir, "data-dir", "/var/lib/tidemark", "`DIR` for the data and the audit log on a node's machine")
+	cmd.MarkFlagsMutuallyExclusive("open", "admin-user")
+	cmd.MarkFlagsMutuallyExclusive("open", "valid-for")
 	return cmd
 }
 
@@ -81,7 +93,7 @@ func (in initFlags) plan(given func(flag string) bool) (*plan, error) {
 	if len(in.nodes) == 0 {
 		return nil, app.Usage("--nodes is needed").Fix("name the machines, as in --nodes a.example,b.example,c.example, or try it with --nodes localhost")
 	}
-	p := &plan{Admin: in.admin, Replicas: min(3, len(in.nodes))}
+	p := &plan{Admin: in.admin, Open: in.open, Replicas: min(3, len(in.nodes))}
 	if !given("controllers") {
 		in.controllers = p.Replicas - (1 - p.Replicas%2) // a second one would only add a way to fail
 	}
@@ -112,7 +124,7 @@ func runInit(a *app.App, server serve.Node, p *plan, in shared) (err error) {
 	}
 	if entries, _ := os.ReadDir(h.dir); len(entries) > 0 { // creating the files reports the errors
 		return app.Refused("%s is not empty, and may have the keys of a cluster", in.dir).
-			Fix("name a new directory with --dir; \"tidemark cluster cert add\" adds a node to a cluster")
+			Fix("name a new directory with --dir; \"tidemark cluster add\" adds a node to a cluster")
 	}
 	files, nodes, err := h.newCluster(in.life)
 	if err == nil {
@@ -134,51 +146,94 @@ func runInit(a *app.App, server serve.Node, p *plan, in shared) (err error) {
 	}
 	a.Printf("wrote the files of cluster %s to %s\n\n", p.ClusterID, in.dir)
 	h.printStart(a, nodes)
-	a.Printf("\nThen use it as %s, who may do everything:\n  tidemark cluster describe --command-config %s\n", p.Admin, words.Shell(h.path(adminFile)))
-	a.Printf("\nClients need %s. Keep %s off the nodes: its owner can join the cluster.\n", filepath.Join(in.dir, trustFile), filepath.Join(in.dir, authorityFile))
+	a.Printf("\nThen give the commands its addresses and login:\n  export TIDEMARK_COMMAND_CONFIG=%s\n  tidemark cluster describe\n\n", words.Shell(h.path(adminFile)))
+	if p.Open {
+		a.Printf("The cluster is open: whoever reaches a node may read, change and delete everything.\n")
+		return nil
+	}
+	a.Printf("That is %s, who may do everything. Clients need %s.\nKeep %s off the nodes: its owner can join the cluster.\n",
+		p.Admin, filepath.Join(in.dir, trustFile), filepath.Join(in.dir, authorityFile))
 	return nil
 }
 
-// newCluster makes the id, the authority and the first user, and returns all files.
+// newCluster makes the id and the secrets of the cluster, and returns all files.
 func (h *home) newCluster(life time.Duration) (files []file, nodes []written, err error) {
 	id, err := types.NewUUID(rand.Reader)
 	if err != nil {
 		return nil, nil, err
 	}
 	h.ClusterID = id.String()
-	if h.ca, err = newAuthority(h.ClusterID, time.Now()); err != nil {
+	ofController := serve.FormatArguments{ClusterID: h.ClusterID}
+	if ofController.InitialControllers, err = h.initialControllers(); err != nil {
 		return nil, nil, err
+	}
+	if files, ofController.AddScram, err = h.secrets(); err != nil {
+		return nil, nil, err
+	}
+	planned, err := h.planFile()
+	if err != nil {
+		return nil, nil, err
+	}
+	files = append(files, planned)
+	for _, n := range h.Nodes {
+		format := serve.FormatArguments{ClusterID: h.ClusterID}
+		if n.Controller {
+			format = ofController
+		}
+		own, described, err := h.nodeFiles(n, life, format)
+		if err != nil {
+			return nil, nil, err
+		}
+		files = append(files, own...)
+		nodes = append(nodes, described)
+	}
+	return files, nodes, nil
+}
+
+// initialControllers gives each controller a directory id, and returns the value of --initial-controllers.
+func (p *plan) initialControllers() (string, error) {
+	var all []string
+	for _, n := range p.Nodes {
+		if !n.Controller {
+			continue
+		}
+		directory, err := types.NewUUID(rand.Reader)
+		if err != nil {
+			return "", err
+		}
+		all = append(all, fmt.Sprintf("%d@%s:%s", n.ID, n.address(1), directory))
+	}
+	return strings.Join(all, ","), nil
+}
+
+// secrets makes the authority and the first user, unless the cluster is open. It returns their files, and the value of
+// --add-scram.
+func (h *home) secrets() (files []file, firstUser string, err error) {
+	if h.Open {
+		return []file{{h.path(adminFile), secret, h.adminSettings("", h.dir)}}, "", nil
+	}
+	if h.ca, err = newAuthority(h.ClusterID, time.Now()); err != nil {
+		return nil, "", err
 	}
 	password := rand.Text()
 	authority, keyErr := h.ca.store()
 	firstUser, userErr := h.firstUser(password)
-	planned, planErr := h.planFile()
-	if err := errors.Join(keyErr, userErr, planErr); err != nil {
-		return nil, nil, err
-	}
-	files = []file{
-		planned, {h.path(authorityFile), secret, authority}, {h.path(trustFile), public, h.ca.certPEM()},
+	return []file{
+		{h.path(authorityFile), secret, authority},
+		{h.path(trustFile), public, h.ca.certPEM()},
 		{h.path(adminFile), secret, h.adminSettings(password, h.dir)},
-	}
-	for _, n := range h.Nodes {
-		own, described, err := h.nodeFiles(n, life, firstUser)
-		if err != nil {
-			return nil, nil, err
-		}
-		files, nodes = append(files, own...), append(nodes, described)
-	}
-	return files, nodes, nil
+	}, firstUser, errors.Join(keyErr, userErr)
 }
 
 // printStart shows new nodes, and how to start them.
 func (h *home) printStart(a *app.App, nodes []written) {
 	t := app.NewTable(">NODE", "CLIENTS", "ROLES", "FILES", "CERTIFICATE UNTIL")
 	for _, n := range nodes {
-		roles := "broker"
-		if n.Controller {
-			roles += ",controller"
+		until := "-"
+		if !h.Open {
+			until = n.Expires.Format(time.DateOnly)
 		}
-		t.Row(n.ID, n.Address, roles, n.Dir, n.Expires.Format(time.DateOnly))
+		t.Row(n.ID, n.Address, roles(n.Controller), n.Dir, until)
 	}
 	a.Print(t)
 	if h.inPlace() {
@@ -199,6 +254,9 @@ func (h *home) printStart(a *app.App, nodes []written) {
 			}
 		}
 		a.Printf("\nOn the machine of node %s, copy its files to %s for the user that runs the server. As that user:\n", app.Ints(ids), filepath.Dir(n.Config))
-		a.Printf("  tidemark cluster format --config %[1]s\n  tidemark server --config %[1]s\n", words.Shell(n.Config))
+		a.Printf("  tidemark cluster join --config %[1]s && tidemark server --config %[1]s\n", words.Shell(n.Config))
+	}
+	if len(nodes) > 1 {
+		a.Printf("The nodes wait for each other, so do that on all machines side by side.\n")
 	}
 }

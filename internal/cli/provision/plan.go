@@ -31,6 +31,8 @@ const (
 type plan struct {
 	ClusterID string `json:"cluster_id"`
 	Admin     string `json:"admin"`
+	// Open means without TLS, logins and ACLs.
+	Open bool `json:"open,omitempty"`
 	// ConfigDir and DataDir are on the nodes' machines. Both are empty if the nodes run where the plan is.
 	ConfigDir string `json:"config_dir,omitempty"`
 	DataDir   string `json:"data_dir,omitempty"`
@@ -43,6 +45,8 @@ type node struct {
 	Host       string `json:"host"`
 	Port       int    `json:"port"`
 	Controller bool   `json:"controller"`
+	// Added means that it came after the cluster was founded.
+	Added bool `json:"added,omitempty"`
 	// Names are in its certificate beside Host.
 	Names []string `json:"names,omitempty"`
 }

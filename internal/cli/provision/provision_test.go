@@ -2,6 +2,7 @@ package provision
 
 import (
 	"bytes"
+	"context"
 	"crypto/x509"
 	"fmt"
 	"io/fs"
@@ -27,7 +28,19 @@ import (
 // formats is a server that only notes how it is formatted.
 type formats struct {
 	serve.Node
-	seen []config.Format
+	seen  []config.Format
+	joins int
+	runs  int
+}
+
+func (f *formats) Join(_ context.Context, _ config.ServerConfig, j config.Join) (string, config.JoinOutcome, error) {
+	f.joins++
+	return j.Format.ClusterID, config.JoinFounded, nil
+}
+
+func (f *formats) Run(context.Context, config.ServerConfig, bool) error {
+	f.runs++
+	return nil
 }
 
 func (f *formats) Format(_ config.ServerConfig, how config.Format) (string, error) {
@@ -39,7 +52,8 @@ func run(args ...string) (*formats, string, error) {
 	var out bytes.Buffer
 	a, server := &app.App{Out: &out, Err: &out}, &formats{}
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(InitCommand(a, server), CertCommand(a, server), serve.FormatCommand(a, server))
+	root.AddCommand(InitCommand(a, server), AddCommand(a, server), CertCommand(a, server))
+	root.AddCommand(serve.FormatCommand(a, server), serve.JoinCommand(a, server), serve.Command(a, server))
 	root.SetArgs(args)
 	err := root.Execute()
 	return server, out.String(), err
@@ -136,7 +150,7 @@ func TestSettingsFitTheNumberOfNodes(t *testing.T) {
 			cfg := load(t, all[fmt.Sprintf("node%d/%s", i+1, serverFile)])
 			// The only controller of two nodes notes that it waits for the other.
 			replicas, _ := strconv.Atoi(cfg.Static.Values["default.replication.factor"])
-			if got := [3]int{len(cfg.Voters), replicas, cfg.TopicDefaults.MinInsyncReplicas}; got != want || cfg.IsController != (i < want[0]) || len(cfg.Warnings) > 0 && want[1] != 2 {
+			if got := [3]int{len(cfg.BootstrapServers), replicas, cfg.TopicDefaults.MinInsyncReplicas}; got != want || cfg.IsController != (i < want[0]) || len(cfg.Warnings) > 0 && want[1] != 2 {
 				t.Errorf("node %d of %s: %v, want %v; warnings %q", i+1, nodes, got, want, cfg.Warnings)
 			}
 			place := cfg.Advertised[0].Host + cfg.DataDirs[0]
@@ -195,6 +209,7 @@ func TestBadArgumentsWriteNothing(t *testing.T) {
 		"cannot be the first":     {"--nodes", "a.test", "--admin-user", "a;User:ANONYMOUS"},
 		"not an absolute path":    {"--nodes", "a.test", "--data-dir", "data"},
 		"has a comma":             {"--nodes", "a.test", "--data-dir", "/a,/b"},
+		"none of the others":      {"--nodes", "a.test", "--open", "--admin-user", "root"},
 		"at least a minute":       {"--nodes", "a.test", "--valid-for", "-1h"},
 	} {
 		dir := t.TempDir()

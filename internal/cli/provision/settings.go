@@ -43,20 +43,46 @@ func (s *settings) set(key, value string) {
 	s.WriteByte('\n')
 }
 
+// The lists of addresses, which grow with the cluster.
+const (
+	controllersKey = "controller.quorum.bootstrap.servers"
+	brokersKey     = "bootstrap.servers"
+)
+
 // serverSettings returns the server.properties of a node. dir is the operator's directory.
 func (p *plan) serverSettings(n node, dir string) []byte {
 	configDir, dataDir := p.places(n, dir)
 	var s settings
-	s.comment(fmt.Sprintf("Node %d of cluster %s. docs/security.md explains these settings.", n.ID, p.ClusterID))
-	roles := "broker"
-	if n.Controller {
-		roles += ",controller"
-	}
-	s.set("process.roles", roles)
+	s.comment(fmt.Sprintf("Node %d of cluster %s. docs/configuration.md explains these settings.", n.ID, p.ClusterID))
+	s.set("process.roles", roles(n.Controller))
 	s.set("node.id", strconv.Itoa(n.ID))
 	s.set("log.dirs", filepath.Join(dataDir, "data"))
 	p.listeners(&s, n)
+	if p.Open {
+		s.comment("The cluster is open: whoever reaches this node may do everything.")
+		s.set("listener.security.protocol.map", "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT")
+	} else {
+		p.security(&s, configDir, dataDir)
+	}
 
+	s.comment("Copies of each record.")
+	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor"} {
+		s.set(key, strconv.Itoa(p.Replicas))
+	}
+	for _, key := range []string{"min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"} {
+		s.set(key, strconv.Itoa((p.Replicas+1)/2))
+	}
+	return []byte(s.String())
+}
+
+func roles(controller bool) string {
+	if controller {
+		return "broker,controller"
+	}
+	return "broker"
+}
+
+func (p *plan) security(s *settings, configDir, dataDir string) {
 	s.comment("Clients log in by SCRAM. Nodes show each other their certificates.")
 	s.set("listener.security.protocol.map", "CLIENTS:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL")
 	s.set("ssl.keystore.type", "PEM")
@@ -74,25 +100,19 @@ func (p *plan) serverSettings(n node, dir string) []byte {
 	s.set("authorizer.class.name", config.StandardAuthorizer)
 	s.set("super.users", "User:CN="+nodeName+";User:"+p.Admin)
 	s.set("audit.log.file", filepath.Join(dataDir, "audit.log"))
-
-	s.comment("Copies of each record.")
-	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor"} {
-		s.set(key, strconv.Itoa(p.Replicas))
-	}
-	for _, key := range []string{"min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"} {
-		s.set(key, strconv.Itoa((p.Replicas+1)/2))
-	}
-	return []byte(s.String())
 }
 
 func (p *plan) listeners(s *settings, n node) {
-	var voters []string
+	var controllers []string
 	for _, o := range p.Nodes {
 		if o.Controller {
-			voters = append(voters, fmt.Sprintf("%d@%s", o.ID, o.address(1)))
+			controllers = append(controllers, o.address(1))
 		}
 	}
-	s.set("controller.quorum.voters", strings.Join(voters, ","))
+	s.set(controllersKey, strings.Join(controllers, ","))
+	if n.Controller && n.Added { // "cluster join" needs no such setting, but a node that is formatted does
+		s.set("controller.quorum.auto.join.enable", "true")
+	}
 	list := func(n node) string {
 		all := "CLIENTS://" + n.address(0) + ",INTERNAL://" + n.address(2)
 		if n.Controller {
@@ -116,12 +136,15 @@ const scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 // adminSettings returns the admin.properties of the first user.
 func (p *plan) adminSettings(password, dir string) []byte {
 	var s settings
-	s.comment("For --command-config. This user may do everything.")
+	s.comment("For --command-config. Whoever has this file may do everything.")
 	var addresses []string
 	for _, n := range p.Nodes {
 		addresses = append(addresses, n.address(0))
 	}
-	s.set("bootstrap.servers", strings.Join(addresses, ","))
+	s.set(brokersKey, strings.Join(addresses, ","))
+	if p.Open {
+		return []byte(s.String())
+	}
 	s.set("security.protocol", "SASL_SSL")
 	s.set("ssl.truststore.type", "PEM")
 	s.set("ssl.truststore.location", filepath.Join(dir, trustFile))

@@ -44,12 +44,12 @@ type listener struct {
 var stateWords = map[string]string{
 	"formatted":    "formatted",
 	"new":          "not formatted: the server starts without data there",
-	"needs_format": `not formatted: run "tidemark cluster format" first`,
+	"needs_format": `not formatted: a new node needs "tidemark cluster join", a new disk "tidemark cluster format"`,
 	"unreadable":   "cannot be read by this user",
 }
 
 // report prints what a server would do with a configuration.
-func report(a *app.App, cfg *config.ServerConfig) error {
+func report(a *app.App, src config.ServerSources, cfg *config.ServerConfig) error {
 	if _, err := mask.Parse(cfg.Admin.Masks...); err != nil {
 		return app.Failed("admin.console.mask: %w", err).Fix("change it: with a wrong rule the console serves no page")
 	}
@@ -59,6 +59,9 @@ func report(a *app.App, cfg *config.ServerConfig) error {
 	}
 	u := understand(cfg)
 	u.Notes = append(u.Notes, notes...)
+	if mustJoinFirst(src, cfg) {
+		u.formatsNothing()
+	}
 	if a.JSON() {
 		return a.Emit(u)
 	}
@@ -105,6 +108,16 @@ func understand(cfg *config.ServerConfig) understood {
 	return u
 }
 
+// formatsNothing is for a server that leaves its empty directories alone.
+func (u *understood) formatsNothing() {
+	u.MetadataDir.State = "needs_format"
+	for i, d := range u.DataDirs {
+		if d.State == "new" {
+			u.DataDirs[i].State = "needs_format"
+		}
+	}
+}
+
 func address(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
 func lookAt(cfg *config.ServerConfig, path string) directory {
@@ -126,8 +139,11 @@ func lookAt(cfg *config.ServerConfig, path string) directory {
 	return directory{path, "needs_format"}
 }
 
+// metaPropertiesFile is in every directory that is formatted.
+const metaPropertiesFile = "meta.properties"
+
 func statMetaProperties(dir string) error {
-	_, err := os.Stat(filepath.Join(dir, "meta.properties"))
+	_, err := os.Stat(filepath.Join(dir, metaPropertiesFile))
 	return err
 }
 

@@ -19,14 +19,18 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 	var format config.Format
 	cmd := &cobra.Command{
 		Use:   "format",
-		Short: "Prepare the data directories of a node for a cluster",
-		Long: "Prepare the data directories of a node for a cluster. Run it once on each node, with the settings of its server and\n" +
-			"the same --cluster-id. It deletes nothing, and leaves directories alone that are formatted already.\n\n" +
-			"If controller.quorum.voters names the voters, that is all. With controller.quorum.bootstrap.servers, controllers also\n" +
-			"need --initial-controllers, --standalone or --no-initial-controllers, as in kafka-storage.sh. \"tidemark cluster join\"\n" +
-			"needs none of these, and no id. A single node needs a format only for a disk that is added or replaced.\n\n" +
-			"If \"tidemark cluster init\" has written the settings, the id and the first user come from " + FormatFile + " beside them.",
-		Example: `  tidemark cluster format --config node1.properties
+		Short: "Format a disk that is added to a node, or a node as kafka-storage.sh does",
+		Long: "Format the empty data directories of a stopped node, such as a disk that is added or replaced. It deletes nothing,\n" +
+			"and leaves directories alone that are formatted already.\n\n" +
+			"A cluster is made with \"tidemark cluster init\". This command also founds one in Kafka's way: run it on each node\n" +
+			"with the same --cluster-id. If controller.quorum.voters names the voters, that is all, and they are fixed until\n" +
+			"\"tidemark cluster voters upgrade\". With controller.quorum.bootstrap.servers, the first controllers also need\n" +
+			"--initial-controllers or --standalone, and later ones --no-initial-controllers (KIP-853). \"tidemark cluster new-id\"\n" +
+			"prints ids for the cluster and the directories. Settings from \"cluster init\" have all that in " + FormatFile + ".\n\n" +
+			"The cluster begins when all its controllers run, because only then is it sure that none of them has metadata.\n" +
+			"For the same reason, a voter whose disk is formatted again gives no vote until it has caught up. After an upgrade\n" +
+			"of static voters it is an observer instead: remove its id from the voters, and add it again.",
+		Example: `  tidemark cluster format --config server.properties
   tidemark cluster format --config node2.properties --cluster-id MkU3OEVBNTcwNTJENDM2Qg`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -43,7 +47,11 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			if format, err = completeFormat(format, users, src, &cfg); err != nil {
 				return err
 			}
-			return runFormat(a, node, cfg, format)
+			if err := runFormat(a, node, cfg, format); err != nil {
+				return err
+			}
+			markFounded(src, &cfg)
+			return nil
 		},
 	}
 	settingsFlags(cmd, &src)
@@ -68,7 +76,7 @@ func completeFormat(f config.Format, users []string, src config.ServerSources, c
 		}
 		f.Users = append(f.Users, user)
 	}
-	f, err := withFormatFile(f, settingsFile(src))
+	f, err := withFormatFile(f, settingsFile(src), cfg)
 	if err != nil {
 		return f, app.Failed("%w", err).Fix("restore that file; move it away if these settings are not from \"tidemark cluster init\"")
 	}
@@ -103,15 +111,18 @@ func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) 
 func formatHint(src config.ServerSources, cfg *config.ServerConfig) string {
 	hint := "if a disk is not mounted, mount it and start again; "
 	if cfg.Alone {
-		return hint + "if it is a new one, run \"" + formatLine(src, cfg) + "\", see docs/disks.md"
+		return hint + "if it is a new one, run \"tidemark cluster format" + sourceFlags(src) + "\", see docs/disks.md"
 	}
-	return hint + "if this node or its disk is new, run \"" + formatLine(src, cfg) + "\" for the same cluster on every node, " +
-		"or \"tidemark cluster join\"; a node that has lost its disk needs \"tidemark cluster join --replace\", see docs/voters.md"
+	return hint + joinHint(src)
 }
 
-// formatLine returns the format command for a server that was started with these sources.
-func formatLine(src config.ServerSources, cfg *config.ServerConfig) string {
-	line := "tidemark cluster format"
+func joinHint(src config.ServerSources) string {
+	return "if the node is new, run \"tidemark cluster join" + sourceFlags(src) + "\"; if its disk is new, add --replace, see docs/voters.md"
+}
+
+// sourceFlags returns the flags that give another command the settings of a server that was started with these sources.
+func sourceFlags(src config.ServerSources) string {
+	line := ""
 	if src.FileName != "" {
 		line += " --config " + src.FileName
 	}
@@ -126,13 +137,6 @@ func formatLine(src config.ServerSources, cfg *config.ServerConfig) string {
 	}
 	if src.Flags.NodeID != "" {
 		line += " --set node.id=" + src.Flags.NodeID
-	}
-	if formatFileOf(settingsFile(src)) != "" || cfg.Alone { // the id is in that file, or in the other directories
-		return line
-	}
-	line += " --cluster-id ID"
-	if cfg.IsController && len(cfg.Voters) == 0 {
-		line += " --initial-controllers LIST"
 	}
 	return line
 }

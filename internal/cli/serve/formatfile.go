@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -13,19 +14,21 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
-// FormatFile is the name of the file beside a node's settings in which "cluster init" leaves the arguments
-// of "cluster format". Without it, each node that is formatted in the usual way would get a cluster of its
-// own, in which nobody can log in.
+// FormatFile is the name of the file beside a node's settings in which "cluster init" says which cluster the node
+// belongs to, and how that begins. "cluster join" and "cluster format" read it.
 const FormatFile = "format.json"
 
-type formatArguments struct {
+// FormatArguments are the content of a FormatFile. They are named as the flags of "cluster format".
+type FormatArguments struct {
 	ClusterID string `json:"cluster_id"`
 	AddScram  string `json:"add_scram,omitempty"`
+	// InitialControllers let the first controllers be formatted one after the other. "cluster join" does not need them.
+	InitialControllers string `json:"initial_controllers,omitempty"`
 }
 
-// FormatFileText returns the content of a FormatFile. addScram may be empty.
-func FormatFileText(clusterID, addScram string) []byte {
-	text, _ := json.MarshalIndent(formatArguments{clusterID, addScram}, "", "  ") // strings always encode
+// Text returns the content of the file.
+func (f FormatArguments) Text() []byte {
+	text, _ := json.MarshalIndent(f, "", "  ") // strings always encode
 	return append(text, '\n')
 }
 
@@ -39,12 +42,12 @@ func formatFileOf(settings string) string {
 }
 
 // withFormatFile adds to f what the FormatFile beside a file of settings says, if there is one.
-func withFormatFile(f config.Format, settings string) (config.Format, error) {
+func withFormatFile(f config.Format, settings string, cfg *config.ServerConfig) (config.Format, error) {
 	path := formatFileOf(settings)
 	if path == "" {
 		return f, nil
 	}
-	var in formatArguments
+	var in FormatArguments
 	if err := textfile.ReadJSON(path, &in); err != nil {
 		return f, err
 	}
@@ -55,6 +58,18 @@ func withFormatFile(f config.Format, settings string) (config.Format, error) {
 		return f, fmt.Errorf("%s is for cluster %s, not for %s", path, in.ClusterID, f.ClusterID)
 	}
 	f.ClusterID = in.ClusterID
+	founders, err := config.ParseInitialControllers(in.InitialControllers)
+	if err != nil {
+		return f, fmt.Errorf("%s: initial_controllers: %w", path, err)
+	}
+	saysVoters := f.Standalone || f.NoInitialControllers || len(f.InitialControllers) > 0 || len(cfg.Voters) > 0
+	switch {
+	case !cfg.IsController || saysVoters:
+	case isFounder(cfg, founders):
+		f.InitialControllers = founders
+	default:
+		f.NoInitialControllers = true
+	}
 	if in.AddScram == "" {
 		return f, nil
 	}
@@ -68,6 +83,21 @@ func withFormatFile(f config.Format, settings string) (config.Format, error) {
 	return f, nil
 }
 
+// isFounder reports whether a controller is still one of those with which its cluster begins. It is not once the
+// settings list other controllers: the cluster has grown, and the founders alone could begin a second one. Neither is it
+// if "cluster join" has given its directory another id.
+func isFounder(cfg *config.ServerConfig, founders []config.InitialController) bool {
+	sameList := slices.EqualFunc(founders, cfg.Listed, func(f config.InitialController, l config.ListedController) bool {
+		return address(f.Host, f.Port) == l.Address
+	})
+	own := slices.IndexFunc(founders, func(f config.InitialController) bool { return f.ID == cfg.NodeID })
+	if !sameList || own < 0 {
+		return false
+	}
+	meta, err := readSmallFile(filepath.Join(cfg.MetadataDir, metaPropertiesFile))
+	return err != nil || bytes.Contains(meta, []byte(founders[own].DirectoryID.String())) // the format reports an error
+}
+
 // FormatByFiles formats a node as a file of settings and its FormatFile say, whatever the environment has.
 func FormatByFiles(node Node, settings string) error {
 	text, err := readSmallFile(settings)
@@ -78,7 +108,7 @@ func FormatByFiles(node Node, settings string) error {
 	if err != nil {
 		return err
 	}
-	f, err := withFormatFile(config.Format{}, settings)
+	f, err := withFormatFile(config.Format{}, settings, &cfg)
 	if err == nil {
 		_, err = node.Format(cfg, f)
 	}

@@ -25,20 +25,34 @@ type Member interface {
 // joinTimeout replaces the default of --timeout, because the other machines may still be starting.
 const joinTimeout = 10 * time.Minute
 
+const joinHelp = `Prepare a node for its cluster; then start it with "tidemark server". Run it on the node's machine, as the user of
+the server. It asks the controllers in controller.quorum.bootstrap.servers for the cluster's id, logging in as the
+node does, and formats the node. A controller adds itself to the voters once its server has caught up. It does that
+once, so one that is removed later stays so. On a node that is formatted already, the command does nothing. It says
+what it waits for, and gives up after 10 minutes, or --timeout.
+
+If no cluster answers, the first listed controller founds one, but only while this command runs on all the others
+and finds them empty. So a node that has lost its disk waits for its cluster, and begins no second one. A node knows
+that it is the first by its controller listener, which must be bound to or advertised as exactly that HOST:PORT.
+The id and the first user come from the ` + FormatFile + ` of "tidemark cluster init", or from the flags. A node from
+"cluster init" that is the only controller founds once, and notes that in the file "` + foundedFile + `" beside its settings.
+
+With --replace, the node takes the id of one that is gone for good, and removes the old voter. The command refuses
+while the old process is alive; after the loss of a machine, the cluster needs up to ten seconds to notice. It first
+lists the partitions that had no other complete replica. If the metadata log is there, it only formats the empty
+data directories, and the vote stays. --replace also adds a new node and founds a cluster, so a container needs no
+other command. It takes an empty directory for a new disk, so make sure that the disk is mounted.`
+
 // JoinCommand returns the join command of "tidemark cluster".
-func JoinCommand(a *app.App, node Member) *cobra.Command {
+func JoinCommand(a *app.App, node Node) *cobra.Command {
 	var src config.ServerSources
 	var users []string
 	var j config.Join
+	var start bool
 	cmd := &cobra.Command{
 		Use:   "join",
-		Short: "Prepare a node to join a cluster, to replace a dead node, or to found a cluster",
-		Long: "Prepare a node to join a cluster, and then start it with \"tidemark server\". The command asks the controllers in\n" +
-			"controller.quorum.bootstrap.servers for the cluster's id, and formats the node. A controller adds itself to the voters\n" +
-			"once its server has caught up. On a node that is formatted already, it does nothing.\n\n" +
-			"If no cluster answers, the first listed controller founds one, but only while this command runs on all the others.\n\n" +
-			"With --replace, the node takes the id of one that is gone for good. The command refuses while the old process is\n" +
-			"alive, and first lists the partitions that had no other complete replica. It waits 10 minutes, or --timeout.",
+		Short: "Prepare the disks of a new node, or of one that replaces a dead node",
+		Long:  joinHelp,
 		Example: `  tidemark cluster join --config server.properties && tidemark server --config server.properties
   tidemark cluster join --config server.properties --replace`,
 		Args: cobra.NoArgs,
@@ -50,18 +64,29 @@ func JoinCommand(a *app.App, node Member) *cobra.Command {
 			if j.Format, err = completeFormat(j.Format, users, src, &cfg); err != nil {
 				return err
 			}
+			if err := refuseSecondFounding(src, &cfg); err != nil {
+				return err
+			}
 			timeout := joinTimeout
 			if cmd.Flags().Changed("timeout") {
 				timeout = a.Timeout
 			}
 			ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("still waiting after %v", timeout))
 			defer cancel()
-			return runJoin(ctx, a, node, cfg, j)
+			if err := runJoin(ctx, a, node, cfg, j); err != nil {
+				return err
+			}
+			markFounded(src, &cfg)
+			if !start {
+				return nil
+			}
+			return runServer(cmd.Context(), a, node, src, cfg)
 		},
 	}
 	settingsFlags(cmd, &src)
 	f := cmd.Flags()
 	f.BoolVar(&j.Replace, "replace", false, "take the id of a node that is gone for good, if the cluster has one")
+	f.BoolVar(&start, "start", false, "then run the server in this process, for a container without a shell")
 	f.StringVar(&j.Format.ClusterID, "cluster-id", "", "join only the cluster with this `ID`, or give it to a new one")
 	f.StringArrayVar(&users, "add-scram", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; only the founder's count")
 	return cmd

@@ -59,19 +59,12 @@ func Command(a *app.App, node Node) *cobra.Command {
 				return err
 			}
 			if check {
-				if err = report(a, &cfg); err != nil {
+				if err = report(a, src, &cfg); err != nil {
 					noteWarnings(a.Err, cfg.Warnings)
 				}
 				return err
 			}
-			err = node.Run(cmd.Context(), cfg, a.JSON())
-			if errors.Is(err, config.ErrNeedsFormat) {
-				return app.Failed("%w", err).Fix("%s", formatHint(src, &cfg))
-			}
-			if err != nil {
-				return explain(err)
-			}
-			return nil
+			return runServer(cmd.Context(), a, node, src, cfg)
 		},
 	}
 	settingsFlags(cmd, &src)
@@ -83,6 +76,22 @@ func Command(a *app.App, node Node) *cobra.Command {
 	f.BoolVar(&check, "check", false, "check the configuration, print its directories and listeners, and stop")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
+}
+
+// runServer returns when the server has stopped.
+func runServer(ctx context.Context, a *app.App, node Node, src config.ServerSources, cfg config.ServerConfig) error {
+	if mustJoinFirst(src, &cfg) {
+		return app.Failed("%s is not formatted; %w", cfg.MetadataDir, config.ErrNeedsFormat).
+			Fix("if a disk is not mounted, mount it and start again; %s", joinHint(src))
+	}
+	err := node.Run(ctx, cfg, a.JSON())
+	if errors.Is(err, config.ErrNeedsFormat) {
+		return app.Failed("%w", err).Fix("%s", formatHint(src, &cfg))
+	}
+	if err != nil {
+		return explain(err)
+	}
+	return nil
 }
 
 // settingsFlags adds the flags of every command that reads a node's settings.

@@ -1,0 +1,126 @@
+package provision
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/serve"
+)
+
+// AddCommand returns the add command of "tidemark cluster".
+func AddCommand(a *app.App, server serve.Node) *cobra.Command {
+	var in shared
+	var controller bool
+	cmd := &cobra.Command{
+		Use:   "add HOST[:PORT]",
+		Short: "Write the files of one more node",
+		Long: "Write the directory of one more node for a cluster that \"tidemark cluster init\" has made, and say how to start\n" +
+			"it. The node gets the next id, and the running nodes trust it without a change. A controller adds itself to the\n" +
+			"voters once it has caught up.\n\n" +
+			"The node's address is added to admin.properties, and that of a controller to the other nodes' server.properties in\n" +
+			"--dir. A node needs that list when it has lost its disk.",
+		Example: `  tidemark cluster add d.example
+  tidemark cluster add e.example --controller`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error { return runAdd(a, server, in, args[0], controller) },
+	}
+	in.bind(cmd)
+	cmd.Flags().BoolVar(&controller, "controller", false, "make it a controller as well as a broker, so that it votes")
+	return cmd
+}
+
+func runAdd(a *app.App, server serve.Node, in shared, address string, controller bool) error {
+	h, err := open(in.dir)
+	if err != nil {
+		return err
+	}
+	others := slices.Clone(h.Nodes)
+	n, err := h.add(address, controller)
+	if err != nil {
+		return app.Usage("%v", err)
+	}
+	n.Added = true
+	h.Nodes[len(others)] = n
+	files, described, err := h.nodeFiles(n, in.life, serve.FormatArguments{ClusterID: h.ClusterID})
+	if err == nil {
+		err = create(files...)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return app.Refused("%s has files already, but %s does not name that node", described.Dir, planFile).Fix("move that directory away")
+	}
+	if err != nil {
+		return app.Failed("no file was written: %w", err)
+	}
+	if err := h.savePlan(); err != nil {
+		return err
+	}
+	updated := h.announce(a, n, others)
+	if err := h.format(server, n); err != nil {
+		return err
+	}
+	if a.JSON() {
+		return a.Emit(map[string]any{"cluster_id": h.ClusterID, "formatted": h.inPlace(), "nodes": []written{described}, "updated_nodes": updated})
+	}
+	h.printStart(a, []written{described})
+	if len(updated) > 0 && !h.inPlace() {
+		a.Printf("\nCopy the new %s of node %s to its machine too: after the loss of its disk, a node\n"+
+			"finds its cluster only by the list in that file. No restart is needed.\n", serverFile, app.Ints(updated))
+	}
+	return nil
+}
+
+// announce adds the addresses of a new node to the files of the others, and returns the nodes whose settings have
+// changed. The new node works without that, so a file that cannot be changed is only a note.
+func (h *home) announce(a *app.App, n node, others []node) []int32 {
+	if err := addToList(h.path(adminFile), brokersKey, n.address(0)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		a.Note("%s is not in %s of %s: %v", n.address(0), brokersKey, h.path(adminFile), err)
+	}
+	updated := []int32{}
+	if !n.Controller {
+		return updated
+	}
+	var withoutList []int32
+	for _, o := range others {
+		switch err := addToList(h.path(o.name(), serverFile), controllersKey, n.address(1)); {
+		case err == nil:
+			updated = append(updated, int32(o.ID))
+		case errors.Is(err, errNoList):
+			withoutList = append(withoutList, int32(o.ID))
+		default:
+			a.Note("add %s to %s of node %d yourself: %v", n.address(1), controllersKey, o.ID, err)
+		}
+	}
+	if len(withoutList) > 0 {
+		a.Note("the settings of node %s have no line with %s, to which %s belongs. If they have controller.quorum.voters, "+
+			"the new node gets no vote before \"tidemark cluster voters upgrade\"; see docs/voters.md", app.Ints(withoutList), controllersKey, n.address(1))
+	}
+	return updated
+}
+
+var errNoList = errors.New("the file does not have that setting on one line")
+
+// addToList adds an item to the value of a setting, and leaves all else in the file as the operator has made it.
+func addToList(path, key, item string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	// The group ends with the last character of the value. After a backslash, the value would go on in the next line.
+	line := regexp.MustCompile(`(?m)^[ \t]*` + regexp.QuoteMeta(key) + `[ \t]*=(.*[^\\\s])[ \t\r]*$`)
+	found := line.FindAllSubmatchIndex(text, -1)
+	if len(found) != 1 {
+		return errNoList
+	}
+	end := found[0][3]
+	return replace(file{path, info.Mode().Perm(), slices.Concat(text[:end], []byte(","+item), text[end:])})
+}

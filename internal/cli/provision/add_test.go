@@ -1,0 +1,127 @@
+package provision
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+)
+
+func settingsOf(dir, node string) string { return filepath.Join(dir, node, serverFile) }
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestANewClusterHasVotersThatCanChange(t *testing.T) {
+	dir := t.TempDir()
+	seen := mustRun(t, "init", "--dir", dir, "--nodes", "localhost,localhost,localhost,localhost").seen
+	for i, format := range seen {
+		cfg := load(t, contents(t, dir)[node{ID: i + 1}.name()+"/"+serverFile])
+		if err := format.Check(&cfg); err != nil || len(cfg.Voters) > 0 || cfg.IsController != (len(format.InitialControllers) == 3) {
+			t.Errorf("node %d has the static voters %v, and is formatted with %+v: %v", i+1, cfg.Voters, format, err)
+		}
+	}
+	if len(seen) != 4 {
+		t.Errorf("%d nodes are formatted", len(seen))
+	}
+}
+
+func TestAnOpenClusterHasNoSecrets(t *testing.T) {
+	dir := t.TempDir()
+	mustRun(t, "init", "--dir", dir, "--nodes", "a.test,b.test,c.test", "--open")
+	mustRun(t, "add", "d.test", "--controller", "--dir", dir)
+	for name, text := range contents(t, dir) {
+		if strings.HasSuffix(name, ".pem") || strings.Contains(text, "SSL") || strings.Contains(text, "SCRAM") {
+			t.Errorf("%s has\n%s", name, text)
+		}
+	}
+	if cfg := load(t, contents(t, dir)["node4/"+serverFile]); !cfg.IsController || len(cfg.BootstrapServers) != 4 {
+		t.Errorf("node 4 is no controller, or lists %v", cfg.BootstrapServers)
+	}
+	if _, _, err := run("cert", "renew", "--dir", dir); app.Code(err) != app.ExitRefused {
+		t.Errorf("a renewal ended with %v", err)
+	}
+}
+
+func TestANewControllerIsOnlyAddedToTheListsOfTheOthers(t *testing.T) {
+	dir := t.TempDir()
+	mustRun(t, "init", "--dir", dir, "--nodes", "a.test,b.test,c.test")
+	write(t, settingsOf(dir, "node2"), "# mine\r\n"+controllersKey+" = b.test:9093 \r\nbroker.rack=b\r\n")
+	write(t, settingsOf(dir, "node3"), "controller.quorum.voters=1@a.test:9093\n"+controllersKey+"=a.test:9093,\\\n  b.test:9093\n")
+	want := contents(t, dir)
+	for name, last := range map[string]string{"node1/" + serverFile: "c.test:9093", "node2/" + serverFile: "b.test:9093"} {
+		want[name] = strings.Replace(want[name], last, last+",d.test:9093", 1)
+	}
+	want[adminFile] = strings.Replace(want[adminFile], "c.test:9092", "c.test:9092,d.test:9092", 1)
+
+	_, out, err := run("cert", "add", "d.test", "--controller", "--dir", dir)
+	if err != nil || !strings.Contains(out, "of node 1,2 to its machine") || !strings.Contains(out, "node 3 have no line") {
+		t.Errorf("%v\n%s", err, out)
+	}
+	got := contents(t, dir)
+	for _, name := range slices.Sorted(maps.Keys(want)) {
+		if name != planFile && got[name] != want[name] {
+			t.Errorf("%s is\n%q, want\n%q", name, got[name], want[name])
+		}
+	}
+}
+
+func TestFormatMakesAFounderOnlyOfANodeThatStillIsOne(t *testing.T) {
+	dir, data := t.TempDir(), t.TempDir()
+	mustRun(t, "init", "--dir", dir, "--nodes", "a.test", "--data-dir", data)
+	founds := func(node string) bool {
+		format := mustRun(t, "format", "--config", settingsOf(dir, node)).seen[0]
+		if format.NoInitialControllers == (len(format.InitialControllers) > 0) {
+			t.Fatalf("%s is formatted with %+v", node, format)
+		}
+		return !format.NoInitialControllers
+	}
+	if !founds("node1") {
+		t.Error("the first node is no founder")
+	}
+	if err := os.Mkdir(filepath.Join(data, "data"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	meta := filepath.Join(data, "data", "meta.properties")
+	write(t, meta, "directory.id=MkU3OEVBNTcwNTJENDM2Qg\n")
+	if founds("node1") {
+		t.Error("a node that has joined is asked for another directory id, so it can format no added disk")
+	}
+	if err := os.Remove(meta); err != nil {
+		t.Fatal(err)
+	}
+	mustRun(t, "add", "b.test", "--controller", "--dir", dir)
+	if founds("node1") || founds("node2") {
+		t.Error("a node of a cluster that has grown would found another")
+	}
+}
+
+// The machine of the first node may keep settings from before the cluster has grown.
+func TestTheOnlyControllerFoundsItsClusterOnce(t *testing.T) {
+	dir := t.TempDir()
+	mustRun(t, "init", "--dir", dir, "--nodes", "a.test", "--open", "--data-dir", t.TempDir())
+	settings := settingsOf(dir, "node1")
+	if server, _, err := run("server", "--config", settings); err == nil || server.runs > 0 {
+		t.Errorf("the server has started on an empty disk: %v", err)
+	}
+	if _, out, _ := run("server", "--config", settings, "--check"); !strings.Contains(out, "cluster join") || strings.Contains(out, "starts without data") {
+		t.Errorf("--check says\n%s", out)
+	}
+	mustRun(t, "join", "--config", settings)
+	// The stand-in has formatted nothing, so the disk is as empty as a new one.
+	if server, _, err := run("join", "--config", settings, "--replace"); app.Code(err) != app.ExitRefused || server.joins > 0 {
+		t.Errorf("a second founding ended with %v", err)
+	}
+	mustRun(t, "add", "b.test", "--controller", "--dir", dir)
+	if server := mustRun(t, "join", "--config", settings, "--replace", "--start"); server.joins != 1 || server.runs != 1 {
+		t.Errorf("with another controller to ask, the node has joined %d times and started %d times", server.joins, server.runs)
+	}
+}

@@ -1,0 +1,51 @@
+package serve
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+)
+
+// A node whose settings name no other controller has nobody to ask whether its cluster exists, and founds one on an
+// empty disk. But "cluster add" may have given it other controllers since its settings were copied to its machine. So
+// a node from "cluster init" founds only by "cluster join" or "cluster format", and by the first of them only once.
+
+// foundedFile is beside the FormatFile, and so usually on another disk than the data. It is empty.
+const foundedFile = "founded"
+
+// wouldFound reports whether a node from "cluster init" has no metadata and no other controller to ask.
+func wouldFound(src config.ServerSources, cfg *config.ServerConfig) bool {
+	return cfg.Alone && formatFileOf(settingsFile(src)) != "" && errors.Is(statMetaProperties(cfg.MetadataDir), fs.ErrNotExist)
+}
+
+// mustJoinFirst reports whether the server may not format such a node. With a cluster id in its environment, the
+// operator has asked for that.
+func mustJoinFirst(src config.ServerSources, cfg *config.ServerConfig) bool {
+	return cfg.FirstStart == nil && wouldFound(src, cfg)
+}
+
+func foundedPath(src config.ServerSources) string {
+	return filepath.Join(filepath.Dir(settingsFile(src)), foundedFile)
+}
+
+// markFounded notes that the only controller has its cluster. Where the settings are read-only, as in Kubernetes, it
+// cannot; the chart there lists the present controllers for every pod.
+func markFounded(src config.ServerSources, cfg *config.ServerConfig) {
+	if cfg.Alone && formatFileOf(settingsFile(src)) != "" {
+		_ = os.WriteFile(foundedPath(src), nil, 0o600)
+	}
+}
+
+// refuseSecondFounding returns an error if a join would found the node's cluster once more.
+func refuseSecondFounding(src config.ServerSources, cfg *config.ServerConfig) error {
+	if _, err := os.Lstat(foundedPath(src)); err == nil && wouldFound(src, cfg) {
+		return app.Refused("node %d has founded its cluster before, but %s is empty, and its settings name no other controller to ask", cfg.NodeID, cfg.MetadataDir).
+			Fix("mount the disk; or, if the cluster has other controllers, list them in controller.quorum.bootstrap.servers; "+
+				"or delete %s to begin a new, empty cluster", foundedPath(src))
+	}
+	return nil
+}
