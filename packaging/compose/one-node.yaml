@@ -4,6 +4,7 @@
 #   docker compose -f packaging/compose/one-node.yaml up --wait
 #
 # Programs on this machine use localhost:9092, and other services of this file tidemark:19092.
+# The console is at http://localhost:9644/.
 name: tidemark
 
 services:
@@ -16,6 +17,7 @@ services:
       TIDEMARK_ADVERTISED_LISTENERS: HOST://localhost:9092,INTERNAL://tidemark:19092
       TIDEMARK_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
       TIDEMARK_INTER_BROKER_LISTENER_NAME: INTERNAL
+      TIDEMARK_ADMIN_CONSOLE: change
     ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
     volumes: ["data:/data"]
     healthcheck:

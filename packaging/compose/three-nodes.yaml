@@ -4,11 +4,15 @@
 #   docker compose -f packaging/compose/three-nodes.yaml up --wait
 #
 # Programs on this machine use localhost:9092,localhost:9192,localhost:9292, and other services of this file
-# node-1:19092,node-2:19092,node-3:19092.
+# node-1:19092,node-2:19092,node-3:19092. The console is at http://localhost:9644/. This restarts the nodes:
+#
+#   tidemark cluster roll --exec 'docker compose -f packaging/compose/three-nodes.yaml restart node-{id}'
 name: tidemark-three
 
 x-node: &node
   image: tidemark
+  # Founds the cluster, or replaces a node that has lost its volume, and then runs the server.
+  command: [cluster, join, --replace, --start]
   restart: unless-stopped
   stop_grace_period: 1m
   healthcheck:
@@ -17,16 +21,15 @@ x-node: &node
     start_period: 1m
 
 x-settings: &settings
-  # A node formats an empty volume with this id. "tidemark cluster new-id" prints another.
-  TIDEMARK_CLUSTER_ID: dGlkZW1hcmstY29tcG9zZQ
   TIDEMARK_PROCESS_ROLES: broker,controller
-  TIDEMARK_CONTROLLER_QUORUM_VOTERS: 1@node-1:9093,2@node-2:9093,3@node-3:9093
+  TIDEMARK_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: node-1:9093,node-2:9093,node-3:9093
   TIDEMARK_LISTENERS: HOST://:9092,INTERNAL://:19092,CONTROLLER://:9093
   TIDEMARK_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
   TIDEMARK_INTER_BROKER_LISTENER_NAME: INTERNAL
   TIDEMARK_CONTROLLER_LISTENER_NAMES: CONTROLLER
   TIDEMARK_DEFAULT_REPLICATION_FACTOR: 3
   TIDEMARK_MIN_INSYNC_REPLICAS: 2
+  TIDEMARK_ADMIN_CONSOLE: change
 
 services:
   node-1:

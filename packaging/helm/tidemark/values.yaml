@@ -5,12 +5,21 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The number of nodes. Their ids begin at 1. The first three vote. Of two nodes, both must run.
+# The number of nodes. Their ids begin at 1. The first three vote. Of two nodes, both must run, so two
+# are only a step between one and three.
 replicas: 3
 
 # Settings of all nodes, by the names in docs/configuration.md. A change restarts the pods one by one.
 # super.users, such as [User:ops], adds to the nodes and the first user.
+#
+# The console is off. To open it, set admin.console to read, or to change, run
+# "kubectl port-forward pod/RELEASE-1 9644", and visit http://localhost:9644/. Without security, whoever
+# reaches port 9644 of a pod can use it too.
 settings: {}
+
+# HOST:PORT on which every node serves a schema registry, such as 0.0.0.0:8081, or none. The services get that
+# port. It has the TLS and the logins of port 9644.
+schemaRegistryListener: none
 
 storage:
   size: 20Gi
@@ -22,7 +31,8 @@ security:
   # A secret with the files of "tidemark cluster init": ca.pem, format.json, and node-N.pem for each node.
   secret: ""
   # An issuer of cert-manager, such as {name: tidemark, kind: Issuer}. Whoever gets a certificate from it can
-  # become a super user, so it must serve nothing else.
+  # become a super user, so it must serve nothing else. It issues one certificate for all nodes, must fill in
+  # ca.crt, and needs the format CombinedPEM. Add the first user inside a pod, with "user add admin".
   issuerRef: {}
   # The first user, who may do everything.
   adminUser: admin
@@ -32,13 +42,14 @@ security:
 clientAddress: ""
 clusterDomain: cluster.local
 
-# With OnDelete, a change waits for "tidemark cluster roll".
+# With OnDelete, a change waits for: tidemark cluster roll --exec 'kubectl delete pod RELEASE-{id}'
 updateStrategy: RollingUpdate
 minReadySeconds: 5
 terminationGracePeriodSeconds: 120
 
 # DoNotSchedule keeps a pod waiting rather than let it share a zone or a machine unevenly. It needs the label
-# topology.kubernetes.io/zone on the machines.
+# topology.kubernetes.io/zone on the machines. The zone is a node's rack where Kubernetes copies that label to
+# pods (its feature PodTopologyLabelsAdmission). Elsewhere nodes have no rack.
 spread:
   zones: ScheduleAnyway
   machines: ScheduleAnyway

@@ -38,6 +38,9 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"clientAddress=kafka.example:90": "clientAddress",
 		"security.secret=a,security.issuerRef.name=b": "not both",
 
+		"schemaRegistryListener=8081":               "schemaRegistryListener",
+		`settings.schema\.registry\.listener=:8081`: "as the value schemaRegistryListener",
+
 		`settings.super\.users=ops`:                  "write a list such as",
 		`settings.super\.users=User:ops\,User:audit`: "write a list such as",
 
@@ -61,6 +64,11 @@ func TestSettingsKeepWhatTheChartNeeds(t *testing.T) {
 		secured + "settings: {admin.ssl.listener: CLIENTS}":                         "scheme: HTTPS}",
 		secured + `settings: {admin.ssl.listener: ""}`:                              "scheme: HTTP}",
 		secured: "Prometheus gets 403",
+
+		"schemaRegistryListener: 0.0.0.0:8081": "schema.registry.listener=0.0.0.0:8081\n",
+		`schemaRegistryListener: ":8081"`:      "{name: registry, port: 8081}",
+		"schemaRegistryListener: null":         "The console is off",
+		"settings: {admin.console: read}":      "To open the console, run this",
 
 		"settings: {super.users: [User:ops, User:audit]}": "super.users=User:ops;User:audit\n",
 		`settings: {some.list: [2000000, 'a\b']}`:         `some.list=2000000,a\\b` + "\n",

@@ -19,6 +19,7 @@ import (
 
 // service is what "docker-compose config" makes of one, and its container.
 type service struct {
+	Command     []string
 	Environment map[string]string
 	Healthcheck struct{ Test []string }
 	Ports       []struct {
@@ -47,12 +48,26 @@ func (s *service) argv(command []string) []string {
 }
 
 func (s *service) start() {
-	must(s.box.t, s.process.Exec(s.argv([]string{s.box.entrypoint, s.box.command})...))
+	command := s.Command
+	if command == nil {
+		command = []string{s.box.command}
+	}
+	must(s.box.t, s.process.Exec(s.argv(append([]string{s.box.entrypoint}, command...))...))
 }
 
 func (s *service) healthy(ctx context.Context) error {
 	argv := s.argv(s.Healthcheck.Test[1:])
 	_, err := run(exec.CommandContext(ctx, argv[0], argv[1:]...))
+	return err
+}
+
+func (s *service) hasThreeVoters(ctx context.Context) error {
+	argv := s.argv([]string{s.box.entrypoint, "cluster", "voters", "-b", "localhost:19092", "--format", "json"})
+	out, err := run(exec.CommandContext(ctx, argv[0], argv[1:]...))
+	var got struct{ Voters []json.RawMessage }
+	if err == nil && (json.Unmarshal([]byte(out), &got) != nil || len(got.Voters) != 3) {
+		return fmt.Errorf("the voters are %s", out)
+	}
 	return err
 }
 
@@ -66,11 +81,15 @@ func TestComposeFiles(t *testing.T) {
 			published := map[string]string{}
 			for name, s := range services {
 				testkit.Await(t, name+" to be healthy", s.healthy)
+				testkit.Await(t, "the console of "+name, func(context.Context) error { return probe("http", s.box.ip, 9644, "/topics") })
 				for _, p := range s.Ports {
 					if published["localhost:"+p.Published] = fmt.Sprint(name, ":", p.Target); p.HostIP != "127.0.0.1" {
 						t.Errorf("the open port %s is published on %q", p.Published, p.HostIP)
 					}
 				}
+			}
+			if first := services["node-1"]; first != nil {
+				testkit.Await(t, "three voters", first.hasThreeVoters)
 			}
 			l := startLoad(t, int16(nodes), kgo.SeedBrokers("localhost:9092"), kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 				return e.dial(ctx, network, published[address])

@@ -14,6 +14,11 @@ connections, which a node takes for the death of its peer. */}}
 {{ include "tidemark.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* The port of the schema registry, or nothing. After an upgrade with --reuse-values, the value may be missing. */}}
+{{- define "tidemark.registryPort" -}}
+{{ regexFind "[0-9]+$" (.Values.schemaRegistryListener | default "none") }}
+{{- end }}
+
 {{- define "tidemark.selector" -}}
 app.kubernetes.io/name: tidemark
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

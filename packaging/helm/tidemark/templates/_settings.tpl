@@ -61,6 +61,9 @@ controller.listener.names=CONTROLLER
 {{- else }}
 {{- $_ := set $settings "listener.security.protocol.map" "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT" }}
 {{- end }}
+{{- if include "tidemark.registryPort" $ }}
+{{- $_ := set $settings "schema.registry.listener" $.Values.schemaRegistryListener }}
+{{- end }}
 {{- range $key, $value := $.Values.settings }}
 {{- $text := include "tidemark.setting" (list $key $value) }}
 {{- if eq $key "super.users" }}
@@ -129,6 +132,8 @@ complete. It takes (list OWN GIVEN). */}}
       "controller.quorum.voters" "controller.quorum.bootstrap.servers" "controller.listener.names" "inter.broker.listener.name"
       "admin.listener") -}}
 {{- fail (printf "settings: the chart sets %s itself" $key) -}}
+{{- else if eq $key "schema.registry.listener" -}}
+{{- fail "settings: give schema.registry.listener as the value schemaRegistryListener, which also opens its port" -}}
 {{- else if or (kindIs "map" $value) (not (regexMatch "^[A-Za-z0-9._-]+$" $key)) -}}
 {{- fail (printf "settings: %q is not the whole name of a setting; with --set, write \\. for each dot in it" $key) -}}
 {{- else if kindIs "slice" $value -}}

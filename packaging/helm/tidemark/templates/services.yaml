@@ -13,6 +13,9 @@ spec:
     - {name: controller, port: 9093}
     - {name: internal, port: 9094}
     - {name: admin, port: 9644}
+    {{- with include "tidemark.registryPort" . }}
+    - {name: registry, port: {{ . }}}
+    {{- end }}
 ---
 # For bootstrap.servers of clients.
 apiVersion: v1
@@ -24,3 +27,6 @@ spec:
   selector: {{- include "tidemark.selector" . | nindent 4 }}
   ports:
     - {name: clients, port: 9092}
+    {{- with include "tidemark.registryPort" . }}
+    - {name: registry, port: {{ . }}}
+    {{- end }}

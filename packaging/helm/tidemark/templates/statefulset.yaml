@@ -52,6 +52,9 @@ spec:
             - {name: controller, containerPort: 9093}
             - {name: internal, containerPort: 9094}
             - {name: admin, containerPort: 9644}
+            {{- with include "tidemark.registryPort" . }}
+            - {name: registry, containerPort: {{ . }}}
+            {{- end }}
           {{- $https := not (empty (include "tidemark.https" .)) }}
           # This paces rollouts and evictions. The plain /readyz would fail on all pods when the quorum is lost.
           readinessProbe:
