@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Takes a cluster through its life while a producer commits transactions: from one node to four,
 # a lost disk, the retirement of the first node, and a rolling restart. It prints the longest wait
-# for a commit in each step, and reconciles at the end. The nodes use eight ports from PORT (9292) on.
+# for a commit in each step, and reconciles at the end. The nodes use sixteen ports from PORT (9292) on.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 port=${PORT:-9292}
@@ -17,33 +17,20 @@ export CGO_ENABLED=0 # with the flags of make, so that nothing is compiled twice
 go build -trimpath -o "$dir" ./cmd/tidemark ./examples/grow
 cd "$dir"
 
-clients() { echo "127.0.0.1:$((port + $1 - 1))"; }
-controller() { echo "127.0.0.1:$((port + $1 + 3))"; }
+clients() { echo "127.0.0.1:$((port + 4 * ($1 - 1)))"; }
 servers=$(clients 1),$(clients 2),$(clients 3),$(clients 4)
-for id in 1 2 3 4; do
-  cat >$id.properties <<END
-process.roles=broker,controller
-node.id=$id
-controller.quorum.bootstrap.servers=$(controller 1),$(controller 2),$(controller 3),$(controller 4)
-controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://$(clients $id),CONTROLLER://$(controller $id)
-log.dirs=$dir/data$id
-END
-done
 
 # node stands for systemctl. cluster roll calls it too.
 cat >node <<'END'
 #!/usr/bin/env bash
 do=$1 id=$2
-shift 2
 if [ "$do" != start ]; then
   pid=$(cat "$id.pid") && rm "$id.pid"
   if [ "$do" = kill ]; then kill -9 "$pid"; else kill "$pid"; fi
   while ps -o stat= -p "$pid" | grep -qv Z; do sleep 0.02; done
 fi
 if [ "$do" = start ] || [ "$do" = restart ]; then
-  [ $# -gt 0 ] || set -- --config "$id.properties"
-  ./tidemark server "$@" --admin none >>"$id.log" 2>&1 3>&- &
+  ./tidemark server --config "cluster/node$id/server.properties" --admin none >>"$id.log" 2>&1 3>&- &
   echo $! >"$id.pid"
 fi
 END
@@ -61,15 +48,16 @@ await() {
   return 1
 }
 voters() { [ "$(./tidemark cluster voters --bootstrap-server "$servers" --format json 2>/dev/null | tr -d ' \n' | sed 's/"observers".*//' | grep -o '"node_id"' | wc -l)" -eq "$1" ]; }
-join() {
-  ./tidemark cluster join --config "$1.properties" "${@:2}" >>commands.log 2>&1
+add() {
+  ./tidemark cluster add "$(clients "$1")" --controller >>commands.log 2>&1
   ./node start "$1"
 }
 healthy() { await tidemark cluster describe --check; }
 # step tells the producer what comes next. It then prints the longest wait of the step before.
 step() { echo "$*" >&3; }
 
-./node start 1 --data-dir data1 --listen "$(clients 1)" # as make run does
+./tidemark cluster init --open --nodes "$(clients 1)" >>commands.log 2>&1
+./node start 1
 await tidemark topic create orders --partitions 8
 mkfifo steps
 ./grow "$servers" sent.ndjson <steps &
@@ -78,21 +66,17 @@ exec 3>steps
 step "one node"
 await test -s sent.ndjson
 
-step "restart it with a controller listener"
-./node restart 1
-healthy
-
-step "join two nodes"
-join 2
-join 3
+step "add two nodes"
+add 2
+add 3
 await voters 3
 
 step "raise the topics to three replicas"
 change grow
 tidemark change run plan-grow --all
 
-step "join a fourth node"
-join 4
+step "add a fourth node"
+add 4
 await voters 4
 healthy
 
@@ -102,11 +86,12 @@ tidemark change run plan-balance --all
 
 step "lose node 2 with its disk"
 ./node kill 2
-rm -rf data2
+rm -rf cluster/node2/data
 sleep 2
 
 step "replace it"
-join 2 --replace
+./tidemark cluster join --config cluster/node2/server.properties --replace >>commands.log 2>&1
+./node start 2
 await voters 4
 healthy
 

@@ -125,7 +125,7 @@ func (l *load) pipe(topic string, producer, consumer []string) (flows func()) {
 func TestExample(t *testing.T) {
 	onlySoak(t)
 	cmd := exec.CommandContext(t.Context(), "bash", "examples/cluster/run.sh")
-	cmd.Dir, cmd.Env = testkit.Root(), append(cmd.Environ(), fmt.Sprint("PORT=", testkit.FreePorts(t, 6)))
+	cmd.Dir, cmd.Env = testkit.Root(), append(cmd.Environ(), fmt.Sprint("PORT=", testkit.FreePorts(t, 12)))
 	out, err := cmd.CombinedOutput()
 	if err != nil || !regexp.MustCompile(`(?s)kill -9.*no error.*each once and in order.*fenced broker`).Match(out) {
 		t.Errorf("%v\n%s", err, out)
@@ -135,7 +135,7 @@ func TestExample(t *testing.T) {
 func TestExampleOfGrowth(t *testing.T) {
 	onlySoak(t)
 	cmd := exec.CommandContext(t.Context(), "bash", "examples/grow/run.sh")
-	cmd.Dir, cmd.Env = testkit.Root(), append(cmd.Environ(), fmt.Sprint("PORT=", testkit.FreePorts(t, 8)))
+	cmd.Dir, cmd.Env = testkit.Root(), append(cmd.Environ(), fmt.Sprint("PORT=", testkit.FreePorts(t, 16)))
 	out, err := cmd.CombinedOutput()
 	if err != nil || !regexp.MustCompile(`(?s)restart node by node +[1-9].* 0 refused, 0 without an answer.*all replicas in sync`).Match(out) {
 		t.Errorf("%v\n%s", err, out)
