@@ -7,6 +7,8 @@
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY . .
+# The release that the binary says it is; make reads it from the environment.
+ARG VERSION
 # A new volume gets the owner and mode of the directory on which it is mounted. Group 0 may write,
 # since that is the group of any user that the image does not know.
 RUN make build && umask 002 && mkdir /image && cd /image && \

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -38,6 +39,7 @@ func TestDistribution(t *testing.T) {
 			t.Errorf("install.sh does not say that the service is missing:\n%s", said)
 		}
 		checkFiles(t, dir, "/opt/tm")
+		checkLinks(t, filepath.Join(dir, "opt/tm/share/doc/tidemark"))
 		run(t, "", filepath.Join(dir, "opt/tm/bin/tidemark"), "version")
 	})
 	t.Run("archive of root", func(t *testing.T) { installArchive(t, archive) })
@@ -122,7 +124,7 @@ func checkFiles(t *testing.T, root, prefix string) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages: %v", err)
 	}
-	for _, page := range append(pages, "README.md", "LICENSE", "monitoring/alerts.yml") {
+	for _, page := range append(pages, "README.md", "LICENSE", "monitoring/alerts.yml", "packaging/helm/tidemark/Chart.yaml", "packaging/compose/one-node.yaml") {
 		want = append(want, "share/doc/tidemark/"+page)
 	}
 	_, readme, _ := strings.Cut(unitValue(t, root, prefix, "Documentation"), "file:"+prefix)
@@ -131,6 +133,29 @@ func checkFiles(t *testing.T, root, prefix string) {
 		if info, err := os.Stat(filepath.Join(root, prefix, name)); err != nil || !info.Mode().IsRegular() || info.Mode()&0o006 != 0o004 {
 			t.Errorf("%s/%s is no file that everybody may read and not write: %v", prefix, name, err)
 		}
+	}
+}
+
+// link finds the path in a link of Markdown to another file.
+var link = regexp.MustCompile(`\]\(([\w./-]+)[#)]`)
+
+// checkLinks follows every link of the installed manual.
+func checkLinks(t *testing.T, manual string) {
+	t.Helper()
+	err := filepath.WalkDir(manual, func(page string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(page) != ".md" {
+			return err
+		}
+		text, err := os.ReadFile(page)
+		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
+			if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
+				t.Errorf("%s links to %s, which is not installed", strings.TrimPrefix(page, manual), m[1])
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -1,0 +1,78 @@
+# Builds a release from a tag such as v1.2.3: archives, packages and checksums, and the image.
+#
+# The files go into a draft release, which a maintainer publishes. The image is pushed if the repository has:
+#
+#   variable IMAGE             its name with the registry, as HOST/OWNER/NAME
+#   secret REGISTRY_USER       the login there
+#   secret REGISTRY_PASSWORD
+#
+# The variable MAINTAINER, as "Name <address>", goes into the packages.
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+
+permissions: {}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  files:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - name: Build for all platforms
+        env:
+          MAINTAINER: ${{ vars.MAINTAINER }}
+        run: make dist VERSION="${GITHUB_REF_NAME#v}"
+      - name: Check the sums, and that the binary names the release
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          (cd dist && sha256sum --check SHA256SUMS)
+          tar -xzf "dist/tidemark_${version}_linux_amd64.tar.gz" -C "$RUNNER_TEMP" --strip-components=1
+          "$RUNNER_TEMP/bin/tidemark" version | grep -F "$version"
+      - name: Draft the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: gh release create "$GITHUB_REF_NAME" dist/* --draft --verify-tag --notes "CHANGELOG.md says what is new."
+
+  image:
+    needs: files # a release that does not build gets no image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Build the image, and check that it names the release
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          docker build -f packaging/Dockerfile --build-arg VERSION="$version" -t tidemark .
+          docker run --rm tidemark version | grep -F "$version"
+      - name: Push it
+        if: vars.IMAGE != ''
+        env:
+          IMAGE: ${{ vars.IMAGE }}
+          REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          name=$IMAGE:${version//+/_} # a tag cannot hold a plus
+          docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_PASSWORD"
+          docker tag tidemark "$name"
+          docker push "$name"
