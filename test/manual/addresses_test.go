@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
-	"strings"
 )
 
 const (
@@ -21,23 +20,23 @@ var (
 	machine = regexp.MustCompile(`/(var/lib|etc)/tidemark\b`)
 )
 
-// ports gives each port of each node a free one. Outside the nodes' directories, this machine is node 1.
+// ports gives each port of each node a free one. This machine is node 1.
 type ports struct {
 	free  func() int
 	given map[[2]int]int
 }
 
 func (p *ports) of(node, port int) int {
-	key := [2]int{max(node, 1), port}
+	key := [2]int{node, port}
 	if p.given[key] == 0 {
 		p.given[key] = p.free()
 	}
 	return p.given[key]
 }
 
-// confine returns text with free loopback ports, and with paths below dir, as it is on a node.
+// confine returns text with free loopback ports, and with paths below dir.
 // It refuses text that names another machine.
-func (p *ports) confine(text string, node int, dir string) (string, error) {
+func (p *ports) confine(text, dir string) (string, error) {
 	var foreign []string
 	for _, m := range url.FindAllStringSubmatch(text, -1) {
 		if !ownHost.MatchString(m[1]) {
@@ -57,27 +56,13 @@ func (p *ports) confine(text string, node int, dir string) (string, error) {
 		case own[1] != "":
 			return fmt.Sprintf("localhost:%d", p.of(int(own[1][0]-'0'), port))
 		case m[1] == "localhost":
-			return fmt.Sprintf("localhost:%d", p.of(node, port))
+			return fmt.Sprintf("localhost:%d", p.of(1, port))
 		}
-		return fmt.Sprintf("%s127.0.0.1:%d", m[2], p.of(node, port))
+		return fmt.Sprintf("%s127.0.0.1:%d", m[2], p.of(1, port))
 	})
 	if foreign != nil {
 		return "", fmt.Errorf("%s is not on this machine: write localhost or node1, or mark it as not run", foreign[0])
 	}
 	text = nodeSAN.ReplaceAllString(text, "DNS:localhost")
 	return machine.ReplaceAllString(text, dir+"$0"), nil
-}
-
-var firstNode = regexp.MustCompile(`\b(node|node\.id=|node-id )1\b`)
-
-// asNode turns what is written for node 1 into that for another node.
-func asNode(text string, node int) string {
-	var out strings.Builder
-	for line := range strings.Lines(text) {
-		if !strings.Contains(line, "node2") {
-			line = firstNode.ReplaceAllString(line, "${1}"+strconv.Itoa(node))
-		}
-		out.WriteString(line)
-	}
-	return out.String()
 }

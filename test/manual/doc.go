@@ -15,12 +15,6 @@
 //	<!-- slow: REASON -->            it is run only by "make soak"
 //	<!-- before: COMMAND -->         what the reader is taken to have done already
 //	<!-- afresh -->                  first stop all servers and begin in a new directory
-//	<!-- on each node -->            do it in node1, node2 and node3 in turn
-//	<!-- on node2 -->                do it in the directory of that node
-//
-// A node's directory gets copies of the files that were made outside those directories. With
-// "on each node", node.id=1 and the word node1 become the node's own, except in lines that name
-// node2 as well.
 //
 // Nothing leaves this machine. A port of localhost, 127.0.0.1 or node1 to node9 becomes a free
 // loopback port, and so do the default ports; a block that names another host must be marked as
@@ -29,6 +23,7 @@
 //
 // A reader would give "tidemark server" a terminal of its own. Here it goes to the background, and
 // the next client waits until it is ready. If it is started again with the same --config in the
-// same directory, the running one is stopped first. "cluster describe" is repeated while it misses
-// a broker. The programs in testdata/bin do that.
+// same directory, the running one is stopped first. "stop-server CONFIG" stands for Ctrl-C.
+// "cluster describe" is repeated while it misses a broker, or with --check until that passes, and a
+// plan may fill this machine's disk. The programs in testdata/bin do that.
 package manual

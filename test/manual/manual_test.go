@@ -23,7 +23,7 @@ var always = map[string]bool{
 }
 
 // marked finds a mark of doc.go. Any page that has one is run too.
-var marked = regexp.MustCompile(`<!-- (file|append|output|exit|not run|slow|before|afresh|on)\b`)
+var marked = regexp.MustCompile(`<!-- (file|append|output|exit|not run|slow|before|afresh)\b`)
 
 func TestPages(t *testing.T) {
 	paths, err := fs.Glob(os.DirFS(testkit.Root()), "docs/*.md")
@@ -64,7 +64,6 @@ func TestAStalePageFails(t *testing.T) {
 		"right refusal": {"<!-- exit: 1 -->\n    tidemark server --set no.such=1\n", ""},
 		"some not run":  {"<!-- not run \"false\": why -->\n    false \\\n      more\n    true\n", ""},
 		"afresh":        {"    touch a\n\n<!-- afresh -->\n    test ! -e a\n", ""},
-		"each node":     {"<!-- on each node -->\n<!-- file: f -->\n    node.id=1\n\n<!-- on node3 -->\n    grep -x node.id=3 f\n", ""},
 		"restart": {"    tidemark server &\n    echo kept | tidemark produce t\n    tidemark server\n    tidemark consume t -e -b localhost:9092\n" +
 			"\n<!-- output -->\n    kept\n", ""},
 	} {

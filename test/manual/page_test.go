@@ -26,13 +26,11 @@ type block struct {
 	slow     bool
 	before   []string
 	afresh   bool
-	nodes    []int
 }
 
 var (
 	comment  = regexp.MustCompile(`(?s)<!--\s*(.*?)\s*-->`)
 	someOnly = regexp.MustCompile(`^not run "(.+)"$`)
-	oneNode  = regexp.MustCompile(`^on node([1-9])$`)
 )
 
 // readBlocks returns the code blocks of a page.
@@ -82,10 +80,6 @@ func (b *block) mark(mark string) (err error) {
 		b.before = append(b.before, value)
 	case mark == "afresh":
 		b.afresh = true
-	case mark == "on each node":
-		b.nodes = []int{1, 2, 3}
-	case oneNode.MatchString(mark):
-		b.nodes = append(b.nodes, int(mark[len(mark)-1]-'0'))
 	default:
 		err = fmt.Errorf("<!-- %s --> is no mark of test/manual/doc.go, or lacks its value or reason", mark)
 	}

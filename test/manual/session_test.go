@@ -26,7 +26,6 @@ type session struct {
 	t      *testing.T
 	home   string // where the commands run
 	state  string // the output of each block, and what testdata/bin notes about servers
-	host   string // by which clients name the default broker
 	ports  ports
 	script strings.Builder
 }
@@ -45,7 +44,7 @@ func follow(t *testing.T, page []byte, checkout bool) error {
 	for len(blocks) > 0 {
 		n := 1 + slices.IndexFunc(blocks[1:], func(b block) bool { return b.afresh })
 		n = cmp.Or(n, len(blocks))
-		if err := newSession(t, blocks[:n], checkout).run(blocks[:n]); err != nil {
+		if err := newSession(t, checkout).run(blocks[:n]); err != nil {
 			return err
 		}
 		blocks = blocks[n:]
@@ -78,14 +77,11 @@ func runnable(t *testing.T, blocks []block) []block {
 	return kept
 }
 
-func newSession(t *testing.T, blocks []block, checkout bool) *session {
+func newSession(t *testing.T, checkout bool) *session {
 	t.Helper()
-	s := &session{t: t, home: t.TempDir(), state: t.TempDir(), host: "127.0.0.1"}
+	s := &session{t: t, home: t.TempDir(), state: t.TempDir()}
 	// A node from "cluster init" also takes the three ports after its own.
 	s.ports = ports{free: func() int { return testkit.FreePorts(t, 4) }, given: map[[2]int]int{}}
-	if slices.ContainsFunc(blocks, func(b block) bool { return b.nodes != nil }) {
-		s.host = "localhost" // as in the nodes' certificates
-	}
 	must(t, os.Mkdir(filepath.Join(s.home, "bin"), 0o755))
 	if !checkout {
 		must(t, os.Symlink(filepath.Join(standIns(), "tidemark"), filepath.Join(s.home, "bin", "tidemark")))
@@ -143,39 +139,23 @@ var background = regexp.MustCompile(`(?m)(tidemark server\b(?:.*\\\n)*.*[^&])&[ 
 // add appends a block to the script.
 func (s *session) add(b block) error {
 	fmt.Fprintf(&s.script, "echo %d >%q/line; exec >%[2]q/%[1]d.out 2>&1\n", b.line, s.state)
-	nodes := b.nodes
-	if nodes == nil {
-		nodes = []int{0}
+	text := b.commands()
+	switch {
+	case b.file != "":
+		text = fmt.Sprintf("mkdir -p \"$(dirname %s)\"; cat %s%[1]s <<'END OF BLOCK'\n%[3]sEND OF BLOCK\n",
+			b.file, map[bool]string{false: ">", true: ">>"}[b.appends], b.text)
+	case b.exit != 0:
+		text = fmt.Sprintf("set +e; export MANUAL_FOREGROUND=1\n%scode=$?; set -e; unset MANUAL_FOREGROUND\n"+
+			"[ $code = %d ] || { echo \"the exit code is $code, not %[2]d\"; exit 1; }\n", text, b.exit)
 	}
-	for _, node := range nodes {
-		text, dir := b.commands(), s.home
-		switch {
-		case b.file != "":
-			text = fmt.Sprintf("mkdir -p \"$(dirname %s)\"; cat %s%[1]s <<'END OF BLOCK'\n%[3]sEND OF BLOCK\n",
-				b.file, map[bool]string{false: ">", true: ">>"}[b.appends], b.text)
-		case b.exit != 0:
-			text = fmt.Sprintf("set +e; export MANUAL_FOREGROUND=1\n%scode=$?; set -e; unset MANUAL_FOREGROUND\n"+
-				"[ $code = %d ] || { echo \"the exit code is $code, not %[2]d\"; exit 1; }\n", text, b.exit)
-		}
-		text = strings.Join(append(slices.Clone(b.before), background.ReplaceAllString(text, "$1")), "\n")
-		if len(nodes) > 1 {
-			text = asNode(text, node)
-		}
-		if node != 0 {
-			dir = filepath.Join(s.home, fmt.Sprint("node", node))
-			fmt.Fprintf(&s.script, "mkdir -p %q; find %q -maxdepth 1 -type f -exec cp -pu {} %[1]q \\; ; pushd %[1]q >/dev/null\n", dir, s.home)
-		}
-		text, err := s.ports.confine(text, node, dir)
-		if err != nil {
-			return err
-		}
-		// LISTEN and ADMIN are those of "make run" too.
-		fmt.Fprintf(&s.script, "export LISTEN=127.0.0.1:%d ADMIN=127.0.0.1:%d MANUAL_BROKER=%s:%[1]d\n%[4]s",
-			s.ports.of(node, clientPort), s.ports.of(node, adminPort), s.host, text)
-		if node != 0 {
-			s.script.WriteString("popd >/dev/null\n")
-		}
+	text = strings.Join(append(slices.Clone(b.before), background.ReplaceAllString(text, "$1")), "\n")
+	text, err := s.ports.confine(text, s.home)
+	if err != nil {
+		return err
 	}
+	// LISTEN and ADMIN are those of "make run" too.
+	fmt.Fprintf(&s.script, "export LISTEN=127.0.0.1:%d ADMIN=127.0.0.1:%d MANUAL_BROKER=127.0.0.1:%[1]d\n%[3]s",
+		s.ports.of(1, clientPort), s.ports.of(1, adminPort), text)
 	return nil
 }
 
@@ -211,7 +191,7 @@ func (s *session) environment() []string {
 
 // compare looks for each line that a page shows in what was printed.
 func (s *session) compare(shown, printed string) error {
-	shown, err := s.ports.confine(shown, 0, s.home)
+	shown, err := s.ports.confine(shown, s.home)
 	if err != nil {
 		return err
 	}
