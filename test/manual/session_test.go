@@ -100,6 +100,11 @@ func newSession(t *testing.T, checkout bool) *session {
 		}
 	}
 	testkit.Run(t, "cp", append(args, s.home)...)
+	// Of the tests, "make install" needs the lists to which the manual links.
+	lists, err := filepath.Glob(filepath.Join(testkit.Root(), "test", "*.md"))
+	must(t, err)
+	must(t, os.Mkdir(filepath.Join(s.home, "test"), 0o755))
+	testkit.Run(t, "cp", append(lists, filepath.Join(s.home, "test"))...)
 	return s
 }
 
