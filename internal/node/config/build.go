@@ -23,7 +23,7 @@ func (l *loader) build(c *ServerConfig) error {
 	}
 	l.advertiseHostName(c)
 	c.fill(r)
-	return cmp.Or(l.buildAdmin(c, r), l.checkLast(c))
+	return cmp.Or(l.buildAdmin(c, r), l.checkLast(c), l.checkRegistry(c))
 }
 
 func (l *loader) buildIdentity(c *ServerConfig, r Resolved) error {

@@ -1,6 +1,6 @@
 package config
 
-// brokerAdminRows are the broker settings of the logins and of HTTPS on the admin listener.
+// brokerAdminRows are the broker settings of the logins and of HTTPS on the admin listener and the schema registry.
 var brokerAdminRows = []row{
 	{"admin.console.connect", TypePassword, null, readOnly | ours, into("Admin.Connect", as(SplitList)), webAddresses, "Addresses of the workers of a Kafka Connect cluster, separated by commas, whose connectors the console shows. Write http://USER:PASSWORD@HOST:PORT for one that asks; that is why the value is never shown."},
 	{"admin.console.mask", TypeList, "", readOnly | ours, into("Admin.Masks"), listOf(true), "Rules for what the console hides of records, such as orders:value.card or header.authorization. With a wrong rule the console serves no page."},
@@ -15,4 +15,5 @@ var brokerAdminRows = []row{
 	{"admin.ssl.keystore.password", TypePassword, null, readOnly | ours, byName, free, "The password of admin.ssl.keystore.location."},
 	{"admin.ssl.keystore.type", TypeString, "PEM", readOnly | ours, byName, free, "The format of admin.ssl.keystore.location: PEM, PKCS12 or JKS."},
 	{"admin.ssl.listener", TypeString, null, readOnly | ours, byName, free, "A listener with TLS whose certificate admin.listener uses for HTTPS. If it has the protocol SSL and asks for client certificates, those count as a login here too."},
+	{"schema.registry.listener", TypeString, "none", readOnly | ours, into("RegistryListener", unlessNone), adminAddress, "HOST:PORT on which a broker serves a schema registry with Confluent's REST API. Give it to all brokers. TLS and logins are those of admin.listener. Port 0 picks a free one; none opens no port."},
 }

@@ -35,6 +35,7 @@ type Sections struct {
 	Rack                      *string  // broker.rack
 	LogLevel                  string   // log.level
 	ProducerExpirationCheckMs int64    // producer.id.expiration.check.interval.ms
+	RegistryListener          string   // schema.registry.listener
 	Transition                bool     // security.transition
 }
 
@@ -274,6 +275,10 @@ type TopicConfig struct {
 	CompressionLZ4Level         int               // compression.lz4.level
 	CompressionType             string            // compression.type
 	CompressionZstdLevel        int               // compression.zstd.level
+	KeySchemaValidation         bool              // confluent.key.schema.validation
+	KeySubjects                 SubjectStrategy   // confluent.key.subject.name.strategy
+	ValueSchemaValidation       bool              // confluent.value.schema.validation
+	ValueSubjects               SubjectStrategy   // confluent.value.subject.name.strategy
 	DeleteRetentionMs           int64             // delete.retention.ms
 	Durability                  Durability        // durability
 	FileDeleteDelayMs           int64             // file.delete.delay.ms

@@ -167,7 +167,8 @@ func (c *Conn) askVersions() error {
 			c.versions[k.ApiKey] = k.MaxVersion
 		}
 	}
-	c.versions[wire.KeyRaft] = 0 // never advertised
+	c.versions[wire.KeyRaft] = 0 // our own APIs are never advertised
+	c.versions[wire.KeySchemaLog] = 0
 	return nil
 }
 

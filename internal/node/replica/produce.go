@@ -63,6 +63,9 @@ type produceOp struct {
 	waits   []produceWait
 	one     [1]produceWait // avoids an allocation for the usual single partition
 	done    func([]ProduceResult)
+	// schemasAwaited means that Schemas.AwaitCurrent was called, and has returned schemasErr.
+	schemasAwaited bool
+	schemasErr     error
 }
 
 type produceWait struct {
@@ -83,8 +86,14 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 	}
 	input := log.AppendInput{
 		Records: part.Records, LeaderEpoch: -1, Origin: record.OriginClient, ProduceVersion: in.Version, Guard: part.Guard,
+		Schemas: in.Schemas,
 	}
 	info, v, err := p.appendAsLeader(in.Acks, input)
+	if err != nil && record.NamesUnknownSchema(err) {
+		if err = op.awaitSchemas(in.Schemas); err == nil {
+			info, v, err = p.appendAsLeader(in.Acks, input)
+		}
+	}
 	if err != nil {
 		res.fail(op.m, err, in.Version)
 		if v.log != nil && saysLogStart(kerrors.CodeOf(res.Err)) && record.CheckShape(part.Records, in.Version) == nil {
@@ -105,6 +114,18 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 	op.waits = append(op.waits, produceWait{
 		Append: partition.Append{Acks: in.Acks, NextOffset: info.NextOffset(), Reign: v.Reign}, p: p, index: i,
 	})
+}
+
+// awaitSchemas is called for a batch that names an unknown schema, which another broker may have just registered.
+// A request waits only once. If the broker cannot tell, the error is one that every producer retries.
+func (op *produceOp) awaitSchemas(schemas Schemas) error {
+	if !op.schemasAwaited {
+		op.schemasAwaited = true
+		if err := schemas.AwaitCurrent(); err != nil {
+			op.schemasErr = kerrors.New(kerrors.NotEnoughReplicas, "the schema of a record cannot be looked up now: %v", err)
+		}
+	}
+	return op.schemasErr
 }
 
 // saysLogStart reports whether the response to a refused append carries the log start

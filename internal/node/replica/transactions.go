@@ -63,7 +63,7 @@ func (m *Manager) WriteMarker(in MarkerAppend, done func(error)) {
 		done(err)
 		return
 	}
-	m.produces.TryCompleteOrWatch(&markerOp{p: p, append: a, done: done, code: kerrors.RequestTimedOut}, markerTimeout, p)
+	m.produces.TryCompleteOrWatch(&ackOp{p: p, append: a, done: done, code: kerrors.RequestTimedOut}, markerTimeout, p)
 }
 
 func (m *Manager) appendMarker(in MarkerAppend) (*Partition, partition.Append, error) {
@@ -81,15 +81,15 @@ func (m *Manager) appendMarker(in MarkerAppend) (*Partition, partition.Append, e
 	return p, partition.Append{NextOffset: info.NextOffset(), Reign: v.Reign, Acks: -1, Marker: true}, err
 }
 
-// markerOp is a marker that waits for its acknowledgement.
-type markerOp struct {
+// ackOp is one append that waits for its acknowledgement.
+type ackOp struct {
 	p      *Partition
 	append partition.Append
 	code   kerrors.Code
 	done   func(error)
 }
 
-func (op *markerOp) Ready() bool {
+func (op *ackOp) Ready() bool {
 	final, code := op.p.acked(op.append)
 	if final {
 		op.code = code
@@ -97,7 +97,7 @@ func (op *markerOp) Ready() bool {
 	return final
 }
 
-func (op *markerOp) Finish(purgatory.Reason) {
+func (op *ackOp) Finish(purgatory.Reason) {
 	if op.code != kerrors.None {
 		op.done(op.code)
 		return

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -17,6 +18,15 @@ type ProduceInput struct {
 	// Partitions are appended in order. TP.Topic must be set. TP.TopicID is zero below
 	// Produce v13; otherwise it must match the partition's topic id.
 	Partitions []ProducePartition
+	// Schemas is nil for records that need not name a schema, whatever their topic demands.
+	Schemas Schemas
+}
+
+// Schemas knows the schemas of the registry, as far as this broker has read them.
+type Schemas interface {
+	log.Schemas
+	// AwaitCurrent waits a moment until the broker knows every schema that was registered before the call.
+	AwaitCurrent() error
 }
 
 // ProducePartition holds the data for one partition. Records must not change until

@@ -28,6 +28,8 @@ type InvalidError struct {
 	Code         kerrors.Code
 	Message      string
 	RecordErrors []RecordError
+
+	unknownSchema bool // see NamesUnknownSchema
 }
 
 // RecordError is the reason why one record was rejected (Produce v8+, KIP-467).

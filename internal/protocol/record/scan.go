@@ -32,6 +32,8 @@ type scanner struct {
 	limit int64
 	err   error // first error of src
 	own   []byte
+	// schemas, unless it is nil, gets the parts of each record that may name a schema.
+	schemas *schemaCheck
 }
 
 var scannerPool = sync.Pool{New: func() any { return &scanner{own: make([]byte, scanWindowBytes)} }}
@@ -180,6 +182,9 @@ func (s *scanner) atEnd() (bool, error) {
 // next reads one record and stores its checked parts in m. It is an error if the fields
 // do not fill the length of the record exactly.
 func (s *scanner) next(m *recordMeta) error {
+	if s.schemas != nil {
+		return s.nextSlow(m)
+	}
 	if n := parseMeta(s.buf[s.r:s.w], m); n > 0 {
 		s.r += n
 		return nil
@@ -209,13 +214,7 @@ func (s *scanner) nextSlow(m *recordMeta) error {
 	if m.offsetDelta, err = s.varint(); err != nil {
 		return err
 	}
-	if m.keyBytes, err = s.skipField(end); err != nil {
-		return err
-	}
-	if _, err = s.skipField(end); err != nil {
-		return err
-	}
-	if err = s.skipHeaders(end); err != nil {
+	if m.keyBytes, err = s.skipFields(end); err != nil {
 		return err
 	}
 	if p := s.position(); p != end {
@@ -287,25 +286,51 @@ func zigzagLong(b []byte, i int) (int64, int) {
 	return 0, 0
 }
 
-// skipField reads a length and skips that many bytes. A negative length means null.
-func (s *scanner) skipField(end int64) (int32, error) {
+// skipFields skips the key, the value and the headers of a record that ends at end. It returns the size of the key.
+func (s *scanner) skipFields(end int64) (keyBytes int32, err error) {
+	if s.schemas != nil {
+		err = s.readHeads(end, s.schemas)
+		return s.schemas.key.field.size, err
+	}
+	if keyBytes, err = s.skipField(end); err != nil {
+		return 0, err
+	}
+	if _, err = s.skipField(end); err != nil {
+		return 0, err
+	}
+	return keyBytes, s.skipHeaders(end)
+}
+
+// fieldSize reads the length of a field. A negative length means null.
+func (s *scanner) fieldSize(end int64) (int32, error) {
 	n, err := s.varint()
+	if err == nil && n > 0 && s.position()+int64(n) > end {
+		return n, corrupt("field of %d bytes leaves its record", n)
+	}
+	return n, err
+}
+
+// skipField reads a length and skips that many bytes.
+func (s *scanner) skipField(end int64) (int32, error) {
+	n, err := s.fieldSize(end)
 	if err != nil || n <= 0 {
 		return n, err
-	}
-	if s.position()+int64(n) > end {
-		return n, corrupt("field of %d bytes leaves its record", n)
 	}
 	return n, s.skip(int64(n))
 }
 
-func (s *scanner) skipHeaders(end int64) error {
+func (s *scanner) headerCount(end int64) (int32, error) {
 	count, err := s.varint()
+	if err == nil && (count < 0 || int64(count) > end-s.position()) {
+		return 0, corrupt("%d headers in a record", count)
+	}
+	return count, err
+}
+
+func (s *scanner) skipHeaders(end int64) error {
+	count, err := s.headerCount(end)
 	if err != nil {
 		return err
-	}
-	if count < 0 || int64(count) > end-s.position() {
-		return corrupt("%d headers in a record", count)
 	}
 	for range count {
 		n, err := s.skipField(end)

@@ -50,6 +50,8 @@ type ValidateOptions struct {
 	// DecompressLimitBytes limits the size of the decompressed records. 0 means
 	// DefaultDecompressLimitBytes.
 	DecompressLimitBytes int
+	// Schemas say which schemas the records may name. The zero value checks none.
+	Schemas SchemaRules
 }
 
 // Validated is a batch that was accepted and is ready to be written.

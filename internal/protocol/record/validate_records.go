@@ -16,6 +16,8 @@ type finding struct {
 	errors       []RecordError
 	errorCount   int
 	badTimestamp bool
+	// unknownSchemas counts the errors that are about a schema which SchemaRules do not allow.
+	unknownSchemas int
 }
 
 func (f *finding) blame(index int32, format string, args ...any) {
@@ -82,7 +84,8 @@ func scanRecords(b Batch, o *ValidateOptions, tee io.Writer) (finding, error) {
 	f := finding{maxTimestamp: NoTimestamp}
 	check := recordCheck{b: b, o: o, f: &f, appendTimeBatch: b.TimestampType() == LogAppendTime,
 		baseTimestamp: b.BaseTimestamp(), compressed: b.Codec() != None, longest: o.longestRecord(b),
-		earliest: satSub(o.NowMs, o.TimestampBeforeMaxMs), latest: satAdd(o.NowMs, o.TimestampAfterMaxMs)}
+		earliest: satSub(o.NowMs, o.TimestampBeforeMaxMs), latest: satAdd(o.NowMs, o.TimestampAfterMaxMs),
+		schemas: newSchemaCheck(o.Schemas)}
 	// Most batches without compression have only ordinary records, and need no scanner.
 	first, skipped := int32(0), 0
 	if b.Codec() == None && tee == nil {
@@ -100,6 +103,7 @@ func scanRecords(b Batch, o *ValidateOptions, tee io.Writer) (finding, error) {
 		packed.release()
 	}()
 	s.r += skipped
+	s.schemas = check.schemas
 	var m recordMeta
 	for i, count := first, b.Count(); i < count; i++ {
 		n, used := check.ordinary(s.buf[s.r:s.w], i, count)
@@ -169,6 +173,7 @@ type recordCheck struct {
 	longest         int64 // see longestRecord
 	appendTimeBatch bool
 	compressed      bool
+	schemas         *schemaCheck // nil if the topic checks none
 }
 
 // ordinary checks ordinary records in a fast loop: no headers, lengths and deltas of at
@@ -205,6 +210,7 @@ func (c *recordCheck) ordinary(b []byte, i, count int32) (n int32, used int) {
 		if at == 0 || key&1 != 0 && (key != 1 || c.o.Compacted) {
 			break
 		}
+		keyAt := at
 		if at += shortField(key); at+1 >= end {
 			break
 		}
@@ -212,9 +218,13 @@ func (c *recordCheck) ordinary(b []byte, i, count int32) (n int32, used int) {
 		if at == 0 || value&1 != 0 && value != 1 {
 			break
 		}
+		valueAt := at
 		at += shortField(value)
 		ts := base + unzigzag(delta)
 		if at != end-1 || b[at] != 0 || ts < earliest || ts > latest {
+			break
+		}
+		if s := c.schemas; s != nil && !(s.key.repeats(b[keyAt:], key) && s.value.repeats(b[valueAt:], value)) {
 			break
 		}
 		most = max(most, ts)
@@ -252,7 +262,7 @@ func shortField(length uint32) int {
 
 func unzigzag(v uint32) int64 { return int64(v>>1) ^ -int64(v&1) }
 
-// one checks one record in Kafka's order: inner compression, key, timestamp.
+// one checks one record in Kafka's order: inner compression, key, timestamp. Its schemas come last.
 func (c *recordCheck) one(i int32, m *recordMeta) {
 	if c.compressed && m.attributes&attrCodecMask != 0 {
 		c.f.blame(i, "a record in a compressed batch must not be compressed itself")
@@ -275,6 +285,9 @@ func (c *recordCheck) one(i int32, m *recordMeta) {
 	}
 	if ts > c.f.maxTimestamp {
 		c.f.maxTimestamp = ts
+	}
+	if c.schemas != nil {
+		c.schemas.blame(c.f, i)
 	}
 }
 
@@ -307,5 +320,6 @@ func (f *finding) verdict() error {
 			f.errors[0].BatchIndex, f.errors[0].Message)
 	}
 	e.RecordErrors = f.errors
+	e.unknownSchema = f.unknownSchemas == f.errorCount
 	return e
 }

@@ -1,8 +1,6 @@
 package sharefetch
 
 import (
-	"cmp"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -49,7 +47,7 @@ func scan(r wire.Range, aborted []wire.AbortedTransaction, from, offsets int64) 
 	s.file.refs.Store(1)
 	buf := windows.Get().(*[windowBytes]byte)
 	defer windows.Put(buf)
-	filter := newAbortFilter(aborted)
+	filter := wire.NewAbortFilter(aborted)
 	var window []byte // begins at pos
 	for pos, end := r.Pos, r.Pos+int64(r.Len); offsets > 0 && len(s.batches) < maxHeaders && pos+record.HeaderSize <= end; {
 		if len(window) < record.HeaderSize {
@@ -66,7 +64,7 @@ func scan(r wire.Range, aborted []wire.AbortedTransaction, from, offsets int64) 
 		if pos += size; pos > end {
 			break
 		}
-		b := sharepartition.Batch{First: head.BaseOffset(), Last: head.LastOffset(), Skip: filter.drops(head) || head.Count() == 0}
+		b := sharepartition.Batch{First: head.BaseOffset(), Last: head.LastOffset(), Skip: filter.Drops(head) || head.Count() == 0}
 		if b.Skip {
 			if err := verify(r.File, pos-size, size); err != nil {
 				return s, err
@@ -105,28 +103,4 @@ func (s *stretch) appendTo(p *wire.Payload, indexes []int) {
 		p.AppendRange(wire.Range{File: s.file, Pos: pos, Len: int(s.places[indexes[0]+n] - pos)})
 		indexes = indexes[n:]
 	}
-}
-
-// abortFilter does what a read_committed consumer does with the aborted transactions of a Fetch. ShareFetch
-// has no such list.
-type abortFilter struct {
-	ahead []wire.AbortedTransaction // sorted by their first offsets
-	open  map[int64]bool            // by producer
-}
-
-func newAbortFilter(aborted []wire.AbortedTransaction) abortFilter {
-	slices.SortFunc(aborted, func(a, b wire.AbortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	return abortFilter{ahead: aborted, open: map[int64]bool{}}
-}
-
-// drops reports whether b, the next batch, is a marker or was aborted.
-func (f *abortFilter) drops(b record.Batch) bool {
-	for len(f.ahead) > 0 && f.ahead[0].FirstOffset <= b.LastOffset() {
-		f.open[f.ahead[0].ProducerID], f.ahead = true, f.ahead[1:]
-	}
-	if b.IsControl() {
-		delete(f.open, b.ProducerID())
-		return true
-	}
-	return b.IsTransactional() && f.open[b.ProducerID()]
 }

@@ -19,7 +19,11 @@ func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
 		return AppendInfo{}, err
 	}
 	cfg, nowMs := l.cfg.Load(), l.home.m.o.Now()
-	checked, err := record.Check(in.Records, checkOptions(cfg, &in, nowMs))
+	rules := checkOptions(cfg, &in, nowMs)
+	if in.Schemas != nil && (cfg.KeySchemaValidation || cfg.ValueSchemaValidation) {
+		rules.Schemas = in.Schemas.Rules(l.tp.Topic, cfg)
+	}
+	checked, err := record.Check(in.Records, rules)
 	if err != nil {
 		return AppendInfo{}, err
 	}
@@ -43,6 +47,9 @@ func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
 func (l *Log) leaderLocked(in *AppendInput, checked record.Checked, nowMs int64) (AppendInfo, error) {
 	if err := l.usable(); err != nil {
 		return AppendInfo{}, err
+	}
+	if in.OnlyAt != nil && *in.OnlyAt != l.end.Load() {
+		return AppendInfo{}, kerrors.New(kerrors.OffsetNotAvailable, "another append to %s was first", l.tp)
 	}
 	v := checked.Stamp(l.end.Load(), in.LeaderEpoch, nowMs)
 	info := AppendInfo{

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -20,6 +21,16 @@ type AppendInput struct {
 	// TransactionVersion and MarkerSerial are set for a marker (record.Marker).
 	TransactionVersion int16
 	MarkerSerial       int64
+	// OnlyAt, unless it is nil, is the offset at which the log must end. Otherwise the error is OFFSET_NOT_AVAILABLE.
+	OnlyAt *int64
+	// Schemas is asked if the topic demands that records name a schema. With nil they pass unchecked.
+	Schemas Schemas
+}
+
+// Schemas knows the schemas of the registry.
+type Schemas interface {
+	// Rules returns what the records of a topic with these settings may name. Neither it nor the rules may wait.
+	Rules(topic string, cfg *config.TopicConfig) record.SchemaRules
 }
 
 // AppendInfo is the result of an append (LogAppendInfo.java).
