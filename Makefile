@@ -7,6 +7,7 @@ GO ?= go
 DATA ?= data
 LISTEN ?= 127.0.0.1:9092
 ADMIN ?= 127.0.0.1:9644
+REGISTRY ?= 127.0.0.1:8081
 PREFIX ?= /usr/local
 # The release that a build says it is; without one it names its commit.
 VERSION ?=
@@ -71,9 +72,14 @@ dist: ## build archives, packages and checksums for Linux and macOS in dist/ (VE
 	@rm -rf dist && GO=$(GO) VERSION=$(VERSION) BIN= scripts/dist.sh dist
 
 .PHONY: run
-run: build ## build and start a node of its own in ./data (DATA=, LISTEN=, ADMIN=)
+run: build ## build and start a node of its own in ./data (DATA=, LISTEN=, ADMIN=, REGISTRY=)
 	@echo "open http://$(ADMIN) in a browser; clients connect to $(LISTEN), data is in $(DATA); stop with Ctrl-C"
-	@exec bin/tidemark server --data-dir $(DATA) --listen $(LISTEN) --admin $(ADMIN) \
+	@registry=$(REGISTRY); \
+	if [ $$registry != none ] && (exec 3<>/dev/tcp/$${registry%:*}/$${registry##*:}) 2>/dev/null; then \
+	  echo "$$registry is taken, so the node runs without its schema registry; REGISTRY=HOST:PORT names another address"; \
+	  registry=none; \
+	fi; \
+	exec bin/tidemark server --data-dir $(DATA) --listen $(LISTEN) --admin $(ADMIN) --set schema.registry.listener=$$registry \
 	  --set admin.console=$(or $(TIDEMARK_ADMIN_CONSOLE),local-change)
 
 .PHONY: test

@@ -38,6 +38,7 @@ var layers = map[string]layer{
 	"node/metadata/placement":         core,
 	"node/metadata/quorum/membership": core,
 	"node/network/sasl":               core,
+	"node/registry":                   core,
 	"node/replica/fetchsession":       core,
 	"node/replica/partition":          core,
 	"node/share/sharepartition":       core,
@@ -48,6 +49,9 @@ var layers = map[string]layer{
 	"node/coordinator/runtime":      engine,
 	"node/coordinator/shareservice": engine,
 	"node/coordinator/txnservice":   engine,
+
+	"node/registry/registryservice": engine,
+	"node/registry/rest":            engine,
 
 	"node/handlers": outer,
 	"node/server":   outer,
@@ -122,6 +126,8 @@ var siblings = map[string][]string{
 	},
 	"metadata/quorumcontroller": {"metadata/quorum"},
 	"metadata/quorumnet":        {"peer", "metadata/quorum"},
+	"registry/registryservice":  {"replica"},
+	"registry/rest":             {"registry/registryservice"},
 	"replica": {
 		"peer", "replica/purgatory", "storage/checkpoint", "storage/log",
 		"storage/logdir", "storage/producerstate",

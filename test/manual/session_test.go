@@ -158,8 +158,8 @@ func (s *session) add(b block) error {
 	if err != nil {
 		return err
 	}
-	// LISTEN and ADMIN are those of "make run" too.
-	fmt.Fprintf(&s.script, "export LISTEN=127.0.0.1:%d ADMIN=127.0.0.1:%d MANUAL_BROKER=127.0.0.1:%[1]d\n%[3]s",
+	// LISTEN, ADMIN and REGISTRY are those of "make run" too.
+	fmt.Fprintf(&s.script, "export LISTEN=127.0.0.1:%d ADMIN=127.0.0.1:%d REGISTRY=127.0.0.1:0 MANUAL_BROKER=127.0.0.1:%[1]d\n%[3]s",
 		s.ports.of(1, clientPort), s.ports.of(1, adminPort), text)
 	return nil
 }

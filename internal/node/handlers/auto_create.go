@@ -65,7 +65,8 @@ func (b *Broker) createMissing(ctx context.Context, r *network.Request, req *kms
 type requester struct {
 	identity *principal.Identity
 	clientID string
-	// own is set if the broker needs the topic itself. Unless that is an internal one, it is for dead letters.
+	// own is set if the broker needs the topic itself. Unless that is an internal one or the registry's, it is for
+	// dead letters.
 	own bool
 }
 
@@ -123,7 +124,7 @@ func (b *Broker) createTopic(by requester, name string) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 10_000
 	req.Topics = append(req.Topics, b.newTopic(name))
-	if by.own && !types.IsInternalTopic(name) {
+	if by.own && !types.IsInternalTopic(name) && !b.protects(name) {
 		req.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{
 			{Name: "errors.deadletterqueue.group.enable", Value: new("true")}, {Name: "message.timestamp.type", Value: new("CreateTime")},
 		}
@@ -185,6 +186,13 @@ func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 		set("retention.bytes", "-1")
 		set("segment.bytes", strconv.Itoa(c.TopicSegmentBytes))
 		set("min.insync.replicas", strconv.Itoa(c.TopicMinISR))
+	}
+	if b.protects(name) {
+		t.NumPartitions = 1
+		t.ReplicationFactor = int16(settings.Offsets.TopicReplicationFactor)
+		for _, setting := range schemasTopicSettings {
+			set(setting[0], setting[1])
+		}
 	}
 	return t
 }

@@ -12,10 +12,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/registry/registryservice"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharefetch"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
@@ -47,6 +49,7 @@ type BrokerDeps struct {
 	StreamsGroups StreamsGroups
 	ShareState    *shareservice.Service
 	Queues        *sharefetch.Manager
+	Schemas       *registryservice.Service
 	Quotas        *Quotas
 	Authorizer    *Authorizer
 	Exposure      Exposure
@@ -81,6 +84,9 @@ func NewBroker(d BrokerDeps) *Broker {
 		if r.telemetry && d.ClientMetrics == nil {
 			return nil
 		}
+		if d.Config != nil && d.Config.RegistryListener != "" {
+			return guardSchemas(r.key, r.broker)
+		}
 		return r.broker
 	}
 	b := &Broker{
@@ -89,6 +95,7 @@ func NewBroker(d BrokerDeps) *Broker {
 		topics: topicCreations{inFlight: map[string]chan struct{}{}},
 	}
 	b.door.quotas, b.door.exempt, b.door.auth = d.Quotas, b.fromPeer, d.Authorizer
+	b.door.open[wire.KeySchemaLog] = schemaLogEntry()
 	return b
 }
 

@@ -88,6 +88,9 @@ func (b *Broker) deleteRecords(_ context.Context, r *network.Request, req *kmsg.
 	at, denied := map[types.TopicPartition]int{}, []replica.DeleteRecordsResult(nil)
 	for _, t := range req.Topics {
 		denial := b.door.caller(r).denial(acl.Delete, acl.Topic.Named(t.Topic))
+		if denial == kerrors.None && b.protects(t.Topic) {
+			denial = kerrors.PolicyViolation
+		}
 		for _, p := range t.Partitions {
 			part := replica.DeleteRecordsPartition{TP: types.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Offset: p.Offset}
 			if denial != kerrors.None {

@@ -83,11 +83,18 @@ func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) k
 	req, in := &call.req, &call.in
 	call.acks, call.topics = req.Acks, req.Topics
 	in.Acks, in.TimeoutMs, in.Version, in.ClientID = req.Acks, req.TimeoutMs, r.Header.Version, r.Header.ClientID
+	in.Schemas = nil
+	if !b.fromPeer(r) { // another broker sends only dead letters, which need not name a schema
+		in.Schemas = b.d.Schemas
+	}
 	im, who := b.d.Image(), b.door.caller(r)
 	unauthorized := !mayTransact(who, req)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic, err := who.resolveTopic(acl.Write, im, r.Header.Version >= 13, t.Topic, t.TopicID)
+		if err == nil && b.protects(topic.Name) {
+			err = errProtected
+		}
 		for _, p := range t.Partitions {
 			tp := types.TopicIDPartition{Topic: t.Topic, TopicID: t.TopicID, Partition: p.Partition}
 			if unauthorized {

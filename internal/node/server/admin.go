@@ -16,29 +16,32 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// serveAdmin starts the admin HTTP server: /metrics, /healthz, /readyz, /debug/pprof and the
-// console.
-func (s *Server) serveAdmin() error {
-	if s.cfg.AdminListener == "" {
+// serveHTTP starts the services, and the admin listener: /metrics, /healthz, /readyz, /debug/pprof and the console.
+func (s *Server) serveHTTP() (err error) {
+	if s.cfg.AdminListener == "" && s.cfg.RegistryListener == "" {
 		return nil
 	}
-	keys, err := s.adminKeys()
-	if err != nil {
+	if s.httpKeys, err = s.adminKeys(); err != nil {
 		return err
 	}
-	listener, err := telemetry.ListenAdmin(s.cfg.AdminListener)
+	if s.cfg.AdminListener == "" {
+		_, err = s.startServices(nil)
+		return err
+	}
+	listener, err := telemetry.Listen("admin listener", s.cfg.AdminListener)
 	if err != nil {
 		return err
 	}
 	o := telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, InSync: s.inSync, Logger: s.log}
-	var names []string
-	if keys != nil {
-		o.TLS = forHTTPS(keys)
-		names = keys.Names()
+	if s.httpKeys != nil {
+		o.TLS = forHTTPS(s.httpKeys)
 	}
-	if o.Pages = s.makePages(listener.Addr(), names); s.cfg.Secured() {
+	if o.Pages, err = s.startServices(listener.Addr()); err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	if s.cfg.Secured() {
 		o.Admit = s.admit
-		if keys == nil && !onLoopback(listener.Addr()) && (o.Pages != nil || s.cfg.Admin.MetricsLogin) {
+		if o.TLS == nil && !onLoopback(listener.Addr()) && (o.Pages != nil || s.cfg.Admin.MetricsLogin) {
 			s.log.Warn("other machines cannot log in to the admin listener, because it has no HTTPS; set admin.ssl.listener or admin.ssl.keystore.location")
 		}
 	}
@@ -71,11 +74,14 @@ func forHTTPS(keys *keywatch.Keys) *tls.Config {
 	return conf
 }
 
-func (s *Server) adminURL() string {
+func (s *Server) adminURL() string { return s.httpURL(s.admin.Addr().String()) }
+
+// httpURL returns the URL of one of the node's HTTP listeners, which all have the same certificate.
+func (s *Server) httpURL(address string) string {
 	if s.cfg.AdminTLS == (config.AdminTLS{}) {
-		return "http://" + s.admin.Addr().String()
+		return "http://" + address
 	}
-	return "https://" + s.admin.Addr().String()
+	return "https://" + address
 }
 
 // ready is the readiness probe. A running process is not enough: a write to the
@@ -118,8 +124,8 @@ func (s *Server) banner() {
 	if s.admin != nil {
 		row("admin", s.adminURL()+"/metrics /healthz /readyz")
 	}
-	if s.pages != nil {
-		row("console", s.adminURL()+"/")
+	for _, service := range s.services {
+		row(service.name, service.url)
 	}
 	for _, d := range s.dirs.Dirs {
 		row("data", d.Path)

@@ -38,7 +38,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, need telemetry.Ne
 	if need == telemetry.NeedDescribe && (!s.cfg.Admin.MetricsLogin || s.inTransition()) {
 		return true
 	}
-	who, no := s.identify(r)
+	who, no := s.identify(r, adminName)
 	switch {
 	case no != nil:
 	case need == telemetry.NeedDescribe && !s.authorizer.Allows(&who, acl.Describe, acl.TheCluster):
@@ -51,19 +51,23 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, need telemetry.Ne
 	if no != noLogin && no != notPrivate && no.wait == 0 && s.starting.Load() != nil {
 		no = notNow // the users and the ACLs may not be loaded yet
 	}
-	if no.status == http.StatusUnauthorized {
-		w.Header().Add("WWW-Authenticate", `Basic realm="tidemark", charset="UTF-8"`)
-		w.Header().Add("WWW-Authenticate", `Bearer realm="tidemark"`)
-	}
-	if no.wait > 0 {
-		w.Header().Set("Retry-After", strconv.Itoa(weblogin.Seconds(no.wait)))
-	}
+	no.setHeaders(w.Header())
 	http.Error(w, no.text, no.status)
 	return false
 }
 
+func (no *refusal) setHeaders(h http.Header) {
+	if no.status == http.StatusUnauthorized {
+		h.Add("WWW-Authenticate", `Basic realm="tidemark", charset="UTF-8"`)
+		h.Add("WWW-Authenticate", `Bearer realm="tidemark"`)
+	}
+	if no.wait > 0 {
+		h.Set("Retry-After", strconv.Itoa(weblogin.Seconds(no.wait)))
+	}
+}
+
 // identify returns who has sent a request: by its header Authorization, or else by its certificate.
-func (s *Server) identify(r *http.Request) (principal.Identity, *refusal) {
+func (s *Server) identify(r *http.Request, listener string) (principal.Identity, *refusal) {
 	if !weblogin.Private(r) {
 		return principal.Identity{}, notPrivate // also without credentials, so that no browser asks for them
 	}
@@ -74,7 +78,7 @@ func (s *Server) identify(r *http.Request) (principal.Identity, *refusal) {
 	bearer := strings.EqualFold(scheme, "Bearer")
 	if !basic && !bearer {
 		who, ok := s.certified(r)
-		if who.Address, who.Listener, who.Encrypted = from, adminName, true; !ok {
+		if who.Address, who.Listener, who.Encrypted = from, listener, true; !ok {
 			return who, noLogin
 		}
 		return who, nil
@@ -92,7 +96,7 @@ func (s *Server) identify(r *http.Request) (principal.Identity, *refusal) {
 		who, err = s.logins.Token(r.Context(), strings.TrimSpace(token))
 		who.Mechanism = principal.OAuthBearer
 	}
-	who.Address, who.Listener, who.Encrypted = from, adminName, r.TLS != nil
+	who.Address, who.Listener, who.Encrypted = from, listener, r.TLS != nil
 	s.onLogin(principal.Login{Identity: who, Claimed: user, Err: err})
 	switch {
 	case err == nil:

@@ -43,6 +43,7 @@ type brokerRole struct {
 	groups       *groupservice.Service
 	transactions *txnservice.Service
 	shares       shares
+	schemas      schemas
 
 	clientMetrics *handlers.ClientMetrics // nil without client.telemetry.enable
 
@@ -100,6 +101,7 @@ func (b *brokerRole) openCoordinators(context.Context) error {
 	b.openGroups()
 	b.openTransactions()
 	b.openShares()
+	b.openSchemas()
 	b.replicas.SetLeadership(b.groups, b.transactions.Leadership(), b.shares.state.Leadership())
 	return nil
 }
@@ -217,6 +219,9 @@ func (b *brokerRole) serveClients(ctx context.Context) error {
 	}
 	b.shares.creator.Store(handlers.NewBroker(b.deps()))
 	b.brokerAPIs.Handler = b.shares.creator.Load()
+	if b.schemas.serve != nil {
+		b.schemas.serve()
+	}
 	b.clients.Serve()
 	b.onStop(stopServing, infallible(b.stopServing))
 	return nil
@@ -277,6 +282,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		ShareGroups:   b.groups,
 		ShareState:    b.shares.state,
 		Queues:        b.shares.queues,
+		Schemas:       b.schemas.service,
 		Quotas:        b.quotas,
 		Authorizer:    b.authorizer,
 		Voters:        voters{b.base},

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
@@ -21,6 +22,12 @@ func (s *base) listenersDemand() (all []exposure.Listener) {
 		bound, _ := cmp.Or(s.clients.Addr(e.Listener), s.controllers.Addr(e.Listener)).(*net.TCPAddr)
 		all = append(all, exposure.Listener{
 			Name: e.Listener, TLS: s.tls[e.Listener] != nil, Login: s.cfg.DemandsLogin(e.Listener), Local: bound != nil && bound.IP.IsLoopback(),
+		})
+	}
+	if s.cfg.RegistryListener != "" {
+		all = append(all, exposure.Listener{
+			Name: config.RegistrySetting, TLS: s.cfg.AdminTLS != config.AdminTLS{}, Login: s.cfg.Secured(),
+			Local: s.cfg.RegistryIsLocal(),
 		})
 	}
 	return all

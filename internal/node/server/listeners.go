@@ -36,7 +36,7 @@ func (s *Server) openListeners(context.Context) error {
 	if err := s.controllers.Listen(); err != nil {
 		return err
 	}
-	return s.serveAdmin()
+	return s.serveHTTP()
 }
 
 func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protected bool) (*network.Server, error) {

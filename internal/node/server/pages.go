@@ -5,53 +5,14 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
-	"net/http"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/auth/keywatch"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
-	"github.com/tidemark-io/tidemark/internal/security/weblogin"
 )
-
-// Pages are web pages about the cluster, which the admin listener serves beside the metrics.
-type Pages interface {
-	http.Handler
-	// Close ends what the pages do in the background. Later requests are refused.
-	Close()
-}
-
-// PagesOptions tell the pages how to reach this node. They speak Kafka's protocol, like any
-// client, and get none of the node's rights.
-type PagesOptions struct {
-	// Entrance returns the listener to use. Strangers may see its error.
-	Entrance func() (Entrance, error)
-	// Login is true on a secured node. The pages must then make their visitors log in.
-	Login bool
-	// Limiter counts the failed logins of the whole admin listener.
-	Limiter *weblogin.Limiter
-	// Hosts are the names under which this node is known.
-	Hosts        []string
-	AllowChanges bool
-	Version      string
-	// SchemaRegistry has the addresses of a schema registry, if there is one.
-	SchemaRegistry []string
-	// RegistryLogin tells whose credentials that registry gets.
-	RegistryLogin string
-	// Connect has the addresses of a Kafka Connect cluster, if there is one.
-	Connect []string
-	// Masks are the rules for what the pages hide of messages.
-	Masks []string
-	// Issuer is the provider of single sign-on, or "". The rest describes the pages as its client.
-	Issuer, ClientID, ClientSecret string
-	Scopes                         []string
-	// Warning returns a sentence for every page, or "". It may be called once Entrance has succeeded.
-	Warning func() string
-	Logger  *slog.Logger
-}
 
 // Entrance is a listener of the brokers.
 type Entrance struct {
@@ -72,7 +33,8 @@ const (
 	consoleNone        = "none"
 )
 
-// consoleAt tells what a value of admin.console means for an admin listener at that address.
+// consoleAt tells what a value of admin.console means for an admin listener at that address. Whoever may
+// read the metrics may not be allowed to read all records. So beyond this machine the pages have to be asked for.
 func consoleAt(mode string, admin net.Addr) (served, changes bool) {
 	switch mode {
 	case consoleNone:
@@ -83,31 +45,6 @@ func consoleAt(mode string, admin net.Addr) (served, changes bool) {
 		return onLoopback(admin), onLoopback(admin)
 	}
 	return true, mode == consoleChange
-}
-
-// makePages returns the pages for the admin listener, or nil. Whoever may read the metrics may
-// not be allowed to read all messages. So beyond this machine the pages have to be asked for.
-func (s *Server) makePages(admin net.Addr, certified []string) http.Handler {
-	served, changes := consoleAt(s.cfg.AdminConsole, admin)
-	if s.opts.Pages == nil || !s.cfg.IsBroker || !served {
-		return nil
-	}
-	a := s.cfg.Admin
-	o := PagesOptions{
-		Entrance: s.entrance, Login: s.cfg.Secured(), Limiter: &s.adminLogins, Hosts: slices.Clone(certified), AllowChanges: changes,
-		Version: s.opts.Version, SchemaRegistry: s.cfg.SchemaRegistry, RegistryLogin: a.RegistryLogin, Logger: s.log,
-		Issuer: a.OIDCIssuer, ClientID: a.OIDCClientID, ClientSecret: a.OIDCClientSecret, Scopes: a.OIDCScopes,
-		Connect: a.Connect, Masks: a.Masks,
-		Warning: func() string { return s.openness(admin, s.exposed()) },
-	}
-	for _, e := range s.cfg.Advertised {
-		if e.Host != "" {
-			o.Hosts = append(o.Hosts, e.Host)
-		}
-	}
-	s.pages = s.opts.Pages(o)
-	s.onRelease(stopOwnClients, infallible(s.pages.Close))
-	return s.pages
 }
 
 func onLoopback(at net.Addr) bool {

@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"net"
-	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -11,10 +10,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 )
-
-type noPages struct{ http.Handler }
-
-func (noPages) Close() {}
 
 // TestPagesBeyondThisMachineHaveToBeAskedFor: whoever may read metrics may not be allowed to
 // read messages.
@@ -33,9 +28,8 @@ func TestPagesBeyondThisMachineHaveToBeAskedFor(t *testing.T) {
 			addr net.Addr
 			want bool
 		}{{here, c.here}, {everywhere, c.elsewhere}} {
-			var got *PagesOptions
-			s := newServer(cfg, Options{Pages: func(o PagesOptions) Pages { got = &o; return noPages{http.NotFoundHandler()} }})
-			if served := s.makePages(at.addr, nil) != nil; served != at.want || served && got.AllowChanges != c.changes {
+			got := newServer(cfg, Options{}).host(at.addr)
+			if served := got.PagesURL != ""; served != at.want || served && got.AllowChanges != c.changes {
 				t.Errorf("%s at %v: served %v, options %+v", c.mode, at.addr, served, got)
 			}
 		}

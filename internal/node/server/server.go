@@ -41,8 +41,8 @@ type Options struct {
 	Program string
 	// Version is the version shown on the startup screen and in the metrics.
 	Version string
-	// Pages makes the web pages that the admin listener serves; nil serves none.
-	Pages func(PagesOptions) Pages
+	// Services run in a broker, beside the schema registry.
+	Services []Service
 	// Started, unless it is nil, is called once when the node serves.
 	Started func()
 
@@ -55,9 +55,10 @@ type Server struct {
 	broker     *brokerRole     // nil without the role
 	controller *controllerRole // nil without the role
 
-	admin       *telemetry.Admin       // nil without one
-	pages       Pages                  // nil without them
-	adminLogins weblogin.Limiter       // of the admin listener and its pages
+	admin       *telemetry.Admin // nil without one
+	services    []startedService
+	httpKeys    *keywatch.Keys         // of the admin listener and the services; nil for plain HTTP
+	adminLogins weblogin.Limiter       // of them too
 	starting    atomic.Pointer[string] // the step of the start that runs; nil afterwards
 }
 

@@ -35,7 +35,7 @@ const (
 
 // AdminOptions configure ServeAdmin.
 type AdminOptions struct {
-	// Listener comes from ListenAdmin.
+	// Listener comes from Listen.
 	Listener net.Listener
 	// TLS is nil for plain HTTP.
 	TLS      *tls.Config
@@ -72,19 +72,19 @@ type Admin struct {
 	done chan struct{}
 }
 
-// ListenAdmin binds addr (host:port). Without a host it uses loopback. Port 0 picks a
-// free port. Clients that connect before ServeAdmin wait.
-func ListenAdmin(addr string) (net.Listener, error) {
+// Listen binds addr (host:port) for one of a node's HTTP listeners, which errors call name. Without a host it uses
+// loopback. Port 0 picks a free port. Clients that connect before the listener is served wait.
+func Listen(name, addr string) (net.Listener, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return nil, fmt.Errorf("admin listener %q: %w", addr, err)
+		return nil, fmt.Errorf("%s %q: %w", name, addr, err)
 	}
 	if host == "" {
 		host = "127.0.0.1" // never listen on all interfaces by accident
 	}
 	ln, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", net.JoinHostPort(host, port))
 	if err != nil {
-		return nil, fmt.Errorf("admin listener %q: %w", addr, err)
+		return nil, fmt.Errorf("%s %q: %w", name, addr, err)
 	}
 	return ln, nil
 }

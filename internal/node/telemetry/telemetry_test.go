@@ -74,6 +74,8 @@ func filled() *Registry {
 		counter.Counter = true
 		return clientmetrics.Totals{Series: []clientmetrics.Series{{ClientID: "app"}, counter}}
 	})
+	r.CollectSchemas(func() (SchemaSample, bool) { return SchemaSample{Troubles: map[string]int64{"id_conflict": 1}}, true })
+	r.CollectSchemaRequests(func() (served, refused, failed int64) { return 3, 2, 1 })
 	r.CollectPurgatory("fetch", func() int { return 7 })
 	r.CollectPurgatory("produce", func() int { return 0 })
 	r.CollectMetadata(func() MetadataSample {
@@ -246,7 +248,7 @@ func get(t *testing.T, url string) (int, string) {
 
 func TestAdmin(t *testing.T) {
 	var failing sync.Map
-	ln, err := ListenAdmin(":0")
+	ln, err := Listen("admin listener", ":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -272,10 +274,10 @@ func TestAdmin(t *testing.T) {
 	if code, _ := get(t, base+"/nothing"); code != 404 {
 		t.Errorf("/nothing: %d", code)
 	}
-	if _, err := ListenAdmin(a.Addr().String()); err == nil {
+	if _, err := Listen("admin listener", a.Addr().String()); err == nil {
 		t.Error("a taken port was bound")
 	}
-	if _, err := ListenAdmin("nonsense"); err == nil {
+	if _, err := Listen("admin listener", "nonsense"); err == nil {
 		t.Error("nonsense was bound")
 	}
 	var none *Admin

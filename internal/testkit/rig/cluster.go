@@ -55,7 +55,7 @@ func (c *Cluster) addNode(id int, described NodeSpec) error {
 	if !c.Spec.FromZero {
 		id++
 	}
-	port, err := FreePorts(len(c.listeners) + 1)
+	port, err := FreePorts(len(c.listeners) + 2)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ type Node struct {
 	Home string
 
 	cluster   *Cluster
-	firstPort int // one port for each of the cluster's listeners, then the admin listener's
+	firstPort int // one port for each of the cluster's listeners, then the admin listener's and the registry's
 	cert      Issued
 }
 
@@ -46,6 +46,17 @@ func (n *Node) Addr(listener string) string { return n.at(n.Port(listener)) }
 
 // Admin returns host:port of Tidemark's admin listener.
 func (n *Node) Admin() string { return n.at(n.firstPort + len(n.cluster.listeners)) }
+
+// Registry returns host:port of the schema registry, which listens if Spec.Registry is set.
+func (n *Node) Registry() string { return n.at(n.firstPort + len(n.cluster.listeners) + 1) }
+
+// RegistryURL returns the URL of the schema registry.
+func (n *Node) RegistryURL() string {
+	if slices.ContainsFunc(n.Properties(), func(setting string) bool { return strings.HasPrefix(setting, "admin.ssl.") }) {
+		return "https://" + n.Registry()
+	}
+	return "http://" + n.Registry()
+}
 
 func (n *Node) at(port int) string { return net.JoinHostPort(n.Host, strconv.Itoa(port)) }
 

@@ -13,6 +13,9 @@ func (n *Node) Properties() []string {
 	if n.MetadataDir != "" {
 		all = append(all, "metadata.log.dir="+n.MetadataDir)
 	}
+	if c.Spec.Registry && n.System != Kafka && n.Is(Broker) {
+		all = append(all, "schema.registry.listener="+n.Registry())
+	}
 	switch c.Spec.Quorum {
 	case Static:
 		all = append(all, "controller.quorum.voters="+c.voters(func(v *Node) string { return fmt.Sprintf("%d@%s", v.ID, v.Addr(ControllerListener)) }))

@@ -97,6 +97,9 @@ type Spec struct {
 	Listeners []Listener
 	// Security is nil for an open cluster.
 	Security *Security
+	// Registry lets each broker of Tidemark serve the schema registry, at Node.RegistryURL. With Security, it has the
+	// logins and the certificate of the admin listener.
+	Registry bool
 	// Settings are KEY=VALUE for all nodes. They replace what follows from the other fields.
 	Settings []string
 }

@@ -1,0 +1,185 @@
+package handlers
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// This file has what the handlers do for the schema registry: they serve its own API, and on a broker that runs the
+// registry they keep clients from harming its topic.
+
+// schemaLogEntry is the API by which brokers read and write the registry's topic. It is not in routes, which has
+// Kafka's. Every broker serves it, because any may lead the topic.
+func schemaLogEntry() *entry[*Broker] {
+	decode := func(r *network.Request) (any, error) {
+		req := &wire.SchemaLogRequest{}
+		return req, req.ReadFrom(r.Body)
+	}
+	return &entry[*Broker]{
+		route: route{needs: clusterAction, decode: decode, waits: true},
+		api:   apis.API{Key: wire.KeySchemaLog}, handle: on((*Broker).schemaLog),
+	}
+}
+
+func (b *Broker) schemaLog(ctx context.Context, _ *network.Request, req *wire.SchemaLogRequest) *wire.SchemaLogResponse {
+	return b.d.Schemas.Serve(ctx, req)
+}
+
+// protects reports whether a topic is that of a schema registry which this broker runs.
+func (b *Broker) protects(topic string) bool {
+	return topic == wire.SchemasTopic && b.d.Config.RegistryListener != ""
+}
+
+const protectedWords = wire.SchemasTopic + " holds the schema registry of the brokers (schema.registry.listener), and "
+
+// errProtected refuses a Produce request. Producers give up at this code, as they do for Kafka's internal topics.
+var errProtected = kerrors.New(kerrors.InvalidTopicException, protectedWords+"only they write to it")
+
+// schemasTopicSettings are those of a new topic for the registry. A schema of the largest size may take several times
+// as many bytes in a record.
+var schemasTopicSettings = [][2]string{
+	{"cleanup.policy", "compact"}, {"durability", "strict"}, {"unclean.leader.election.enable", "false"},
+	{"max.message.bytes", "8388608"}, {"segment.bytes", "16777216"},
+}
+
+// guardSchemas returns the handler of an API, with the refusal of what would harm the registry's topic.
+func guardSchemas(key kmsg.Key, next handler[*Broker]) handler[*Broker] {
+	switch key {
+	case kmsg.DeleteTopics:
+		return refusing(next, (*Broker).refuseDeletion)
+	case kmsg.CreatePartitions:
+		return refusing(next, (*Broker).refuseGrowth)
+	case kmsg.AlterConfigs:
+		return refusing(next, (*Broker).refuseReplacement)
+	case kmsg.IncrementalAlterConfigs:
+		return refusing(next, (*Broker).refuseSettings)
+	default:
+		return next
+	}
+}
+
+// refusing returns a handler that passes on what refuse leaves of a request. refuse gets a copy of the request. If it
+// takes something out, it returns a function that adds the error for that to a response.
+func refusing[Q any, P requestOf[Q], R kmsg.Response](next handler[*Broker], refuse func(*Broker, P) func(R)) handler[*Broker] {
+	return func(b *Broker, ctx context.Context, r *network.Request, req any) kmsg.Response {
+		rest := *req.(P)
+		answer := refuse(b, &rest)
+		if answer == nil {
+			return next(b, ctx, r, req)
+		}
+		resp := next(b, ctx, r, P(&rest))
+		answer(resp.(R))
+		return resp
+	}
+}
+
+// takeOut removes some entries from a list without changing its array, and reports whether there were any.
+func takeOut[T any](list *[]T, harms func(T) bool) bool {
+	if !slices.ContainsFunc(*list, harms) {
+		return false
+	}
+	*list = slices.DeleteFunc(slices.Clone(*list), harms)
+	return true
+}
+
+// refuseDeletion lets a topic with several partitions go, which no registry can have used.
+func (b *Broker) refuseDeletion(req *kmsg.DeleteTopicsRequest) func(*kmsg.DeleteTopicsResponse) {
+	topic, ok := b.d.Image().Topics.ByName(wire.SchemasTopic)
+	if !ok || len(topic.Partitions) != 1 {
+		return nil
+	}
+	refusal := kmsg.DeleteTopicsResponseTopic{
+		Topic: &topic.Name, TopicID: topic.ID, ErrorCode: int16(kerrors.PolicyViolation),
+		ErrorMessage: new(protectedWords + "cannot be deleted while they run it"),
+	}
+	byName := takeOut(&req.TopicNames, b.protects)
+	byEither := takeOut(&req.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
+		return b.protects(deref(t.Topic)) || t.TopicID == topic.ID
+	})
+	if !byName && !byEither {
+		return nil
+	}
+	return func(resp *kmsg.DeleteTopicsResponse) { resp.Topics = append(resp.Topics, refusal) }
+}
+
+func (b *Broker) refuseGrowth(req *kmsg.CreatePartitionsRequest) func(*kmsg.CreatePartitionsResponse) {
+	if !takeOut(&req.Topics, func(t kmsg.CreatePartitionsRequestTopic) bool { return b.protects(t.Topic) }) {
+		return nil
+	}
+	return func(resp *kmsg.CreatePartitionsResponse) {
+		resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{
+			Topic: wire.SchemasTopic, ErrorCode: int16(kerrors.PolicyViolation),
+			ErrorMessage: new(protectedWords + "needs exactly one partition"),
+		})
+	}
+}
+
+// neededSettings are the only values that some settings of the registry's topic may be given.
+var neededSettings = map[string]string{"cleanup.policy": "compact", "durability": "strict"}
+
+const settingsWords = protectedWords + "needs cleanup.policy=compact and durability=strict, and no dead letters"
+
+func harmful(name string, value *string) bool {
+	text := strings.TrimSpace(deref(value))
+	if needed, ok := neededSettings[name]; ok {
+		return text != needed
+	}
+	return name == "errors.deadletterqueue.group.enable" && strings.EqualFold(text, "true")
+}
+
+func (b *Broker) refuseReplacement(req *kmsg.AlterConfigsRequest) func(*kmsg.AlterConfigsResponse) {
+	harms := func(res kmsg.AlterConfigsRequestResource) bool {
+		if res.ResourceType != kmsg.ConfigResourceTypeTopic || !b.protects(res.ResourceName) {
+			return false
+		}
+		kept := map[string]bool{} // what the request leaves out gets its default
+		for _, c := range res.Configs {
+			if harmful(c.Name, c.Value) {
+				return true
+			}
+			if _, needed := neededSettings[c.Name]; needed {
+				kept[c.Name] = true
+			}
+		}
+		return len(kept) < len(neededSettings)
+	}
+	if !takeOut(&req.Resources, harms) {
+		return nil
+	}
+	return func(resp *kmsg.AlterConfigsResponse) {
+		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: wire.SchemasTopic,
+			ErrorCode: int16(kerrors.PolicyViolation), ErrorMessage: new(settingsWords),
+		})
+	}
+}
+
+func (b *Broker) refuseSettings(req *kmsg.IncrementalAlterConfigsRequest) func(*kmsg.IncrementalAlterConfigsResponse) {
+	change := func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+		if c.Op != kmsg.IncrementalAlterConfigOpSet {
+			return harmful(c.Name, nil)
+		}
+		return harmful(c.Name, c.Value)
+	}
+	harms := func(res kmsg.IncrementalAlterConfigsRequestResource) bool {
+		return res.ResourceType == kmsg.ConfigResourceTypeTopic && b.protects(res.ResourceName) &&
+			slices.ContainsFunc(res.Configs, change)
+	}
+	if !takeOut(&req.Resources, harms) {
+		return nil
+	}
+	return func(resp *kmsg.IncrementalAlterConfigsResponse) {
+		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: wire.SchemasTopic,
+			ErrorCode: int16(kerrors.PolicyViolation), ErrorMessage: new(settingsWords),
+		})
+	}
+}

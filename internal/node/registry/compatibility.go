@@ -1,0 +1,73 @@
+package registry
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
+)
+
+// ByLevel stands for those versions of a subject that its level names.
+const ByLevel int32 = 0
+
+// Obstacle says why the schema of a draft does not get along with a version of a subject, or returns "". The
+// subject's level gives the direction. number may also be Latest or ByLevel, for which a new subject has no obstacle.
+func (s *State) Obstacle(subject string, number int32, d *Draft) (string, error) {
+	var against []*Version
+	switch v, err := s.Version(subject, number, Live); {
+	case number == ByLevel:
+		against = s.binding(subject)
+	case err == nil:
+		against = []*Version{v}
+	case number != Latest:
+		return "", noVersion(number)
+	}
+	c, err := s.candidateFor(subject, d, Live)
+	if err != nil {
+		return "", err
+	}
+	if err := c.parse(); err != nil {
+		return "", err
+	}
+	return c.obstacle(against), nil
+}
+
+// binding returns the versions that a new one must get along with, the newest first.
+func (s *State) binding(subject string) []*Version {
+	live := slices.Collect(s.newestFirst(subject, Live))
+	if s.Config(subject).Level.transitive() {
+		return live
+	}
+	return live[:min(1, len(live))]
+}
+
+// obstacle returns the first reason why a parsed candidate does not get along with one of some versions, or "".
+func (c *candidate) obstacle(against []*Version) string {
+	config := c.state.Config(c.subject)
+	level := config.Level
+	if !level.backward() && !level.forward() {
+		return ""
+	}
+	policy := schemas.Strict
+	if config.Policy == lenientPolicy {
+		policy = schemas.Lenient
+	}
+	for _, v := range against {
+		earlier, err := c.state.Parse(v.context, v.Schema)
+		if err != nil {
+			return fmt.Sprintf("%s cannot be decided, because version %d does not parse: %v; "+
+				"delete that version, or set the compatibility to NONE", level, v.Number, err)
+		}
+		if level.backward() {
+			if r := schemas.CanRead(c.parsed, earlier, policy); r != nil {
+				return fmt.Sprintf("%s: the new schema cannot read what version %d has written: %s", level, v.Number, r)
+			}
+		}
+		if level.forward() {
+			if r := schemas.CanRead(earlier, c.parsed, policy); r != nil {
+				return fmt.Sprintf("%s: version %d cannot read what the new schema writes: %s", level, v.Number, r)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,214 @@
+package registry
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
+)
+
+// Draft is the body of a request that registers a schema, looks one up or tests one.
+type Draft struct {
+	Schema
+	// ID and Version are 0 unless the client asks for particular ones.
+	ID      int32 `json:"id"`
+	Version int32 `json:"version"`
+}
+
+// decodeBody reads the JSON of a request. It passes over unknown fields.
+func decodeBody[V any](body []byte, into *V) error {
+	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	if !utf8.Valid(body) {
+		return Refuse(BadRequest, "the body is not UTF-8")
+	}
+	err := json.Unmarshal(body, into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		if wrong.Field == "" {
+			return Refuse(BadRequest, "the body must be a JSON object, and is a JSON %s", wrong.Value)
+		}
+		return Refuse(BadRequest, "the field %.100q cannot be a JSON %.40s", wrong.Field, wrong.Value)
+	}
+	if err != nil {
+		return Refuse(BadRequest, "the body is not JSON: %v", err)
+	}
+	return nil
+}
+
+// ParseDraft reads the body of a request. It does not parse the schema in it.
+func ParseDraft(body []byte) (*Draft, error) {
+	var d Draft
+	if err := decodeBody(body, &d); err != nil {
+		return nil, err
+	}
+	if d.Type == Avro {
+		d.Type = ""
+	}
+	d.ID = max(0, d.ID) // some clients send -1 for none
+	d.Version = max(0, d.Version)
+	rest := d.Schema
+	rest.Text = ""
+	switch {
+	case d.Text == "":
+		return nil, Refuse(InvalidSchema, `the body has no field "schema" with the schema as a string`)
+	case len(d.Text) > schemas.MaxBytes || len(encode(rest)) > schemas.MaxBytes:
+		return nil, Refuse(TooLarge, "a schema may have %d bytes, and so may its metadata and rules", schemas.MaxBytes)
+	case len(d.References) > schemas.MaxReferences:
+		return nil, Refuse(InvalidSchema, "the schema has %d references, and may have %d",
+			len(d.References), schemas.MaxReferences)
+	}
+	return &d, nil
+}
+
+// candidate is a draft for one subject, with its references looked up.
+type candidate struct {
+	state   *State
+	subject string
+	Schema
+	parsed *schemas.Schema // nil before parse
+}
+
+// candidateFor replaces the version Latest in the references of a draft by its number. With Live, a reference to a
+// soft-deleted version is refused.
+func (s *State) candidateFor(subject string, d *Draft, references Filter) (*candidate, error) {
+	c := &candidate{state: s, subject: subject, Schema: d.Schema}
+	c.References = slices.Clone(d.References)
+	for i, r := range c.References {
+		filter := references
+		if r.Version == Latest {
+			filter = Live
+		}
+		v, err := s.Version(Qualify(ContextOf(subject), r.Subject), r.Version, filter)
+		if err != nil || r.Name == "" {
+			return nil, Refuse(InvalidSchema, "the reference %.200q needs a name, and version %d of subject %.200q "+
+				"must be registered first", r.Name, r.Version, r.Subject)
+		}
+		c.References[i].Version = v.Number
+	}
+	return c, nil
+}
+
+// parse parses the candidate, and gives it the text under which it would be stored.
+func (c *candidate) parse() (err error) {
+	if c.parsed != nil {
+		return nil
+	}
+	c.parsed, err = c.state.Parse(ContextOf(c.subject), &c.Schema)
+	switch {
+	case errors.Is(err, schemas.ErrTooLarge):
+		return Refuse(TooLarge, "%v", err)
+	case err != nil:
+		return Refuse(InvalidSchema, "Invalid schema: %v", err)
+	}
+	c.Text = c.parsed.Text()
+	return nil
+}
+
+// Parse parses a schema of a context, with all that it refers to.
+func (s *State) Parse(context string, schema *Schema) (*schemas.Schema, error) {
+	source := schemas.Source{Type: schemas.Type(schema.Type), Text: schema.Text}
+	queue := qualified(context, schema.References)
+	seen := map[Reference]bool{}
+	// One reference beyond the limit is enough for the parser to refuse.
+	for ; len(queue) > 0 && len(seen) <= schemas.MaxReferences; queue = queue[1:] {
+		r := queue[0]
+		if seen[r] {
+			continue
+		}
+		seen[r] = true
+		v := s.version(r.Subject, r.Version)
+		if v == nil {
+			return nil, Refuse(InvalidSchema, "it refers to a version that does not exist, by the name %.200q", r.Name)
+		}
+		source.References = append(source.References, schemas.Reference{Name: r.Name, Text: v.Text})
+		queue = append(queue, qualified(v.context, v.References)...)
+	}
+	return schemas.Parse(source)
+}
+
+// qualified returns references with the full names of their subjects.
+func qualified(context string, references []Reference) []Reference {
+	out := slices.Clone(references)
+	for i := range out {
+		out[i].Subject = Qualify(context, out[i].Subject)
+	}
+	return out
+}
+
+// sameReferences reports whether two schemas of a context refer to the same versions, in any order.
+func sameReferences(context string, a, b *Schema) bool {
+	if len(a.References) != len(b.References) {
+		return false
+	}
+	sorted := func(s *Schema) []Reference {
+		return slices.SortedFunc(slices.Values(qualified(context, s.References)), func(a, b Reference) int {
+			return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
+		})
+	}
+	return slices.Equal(sorted(a), sorted(b))
+}
+
+// meanTheSame reports whether one id may stand for two versions. Other registries let their layout differ.
+func (s *State) meanTheSame(a, b *Version) bool {
+	if a.Type != b.Type {
+		return false
+	}
+	if a.Text == b.Text {
+		return true
+	}
+	parsed, err := s.Parse(a.context, a.Schema)
+	return err == nil && s.hasNormalForm(b, parsed)
+}
+
+func (s *State) hasNormalForm(v *Version, wanted *schemas.Schema) bool {
+	parsed, err := s.Parse(v.context, v.Schema)
+	return err == nil && parsed.Normal() == wanted.Normal()
+}
+
+// fits reports whether all but the text of a version is as the candidate asks. Metadata and rules count only if the
+// candidate has them.
+func (c *candidate) fits(v *Version) bool {
+	return v.Type == c.Type && sameReferences(v.context, v.Schema, &c.Schema) &&
+		(c.Metadata == nil || bytes.Equal(encode(c.Metadata), encode(v.Metadata))) &&
+		(c.RuleSet == nil || bytes.Equal(encode(c.RuleSet), encode(v.RuleSet)))
+}
+
+// find returns the version that is the candidate among some of its subject, or nil. An equal text wins over an
+// equal normal form, and then the first in the list. The text as it was sent finds even a schema that does not parse.
+func (c *candidate) find(versions []*Version) (*Version, error) {
+	versions = slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return !c.fits(v) })
+	sameText := func(v *Version) bool { return v.Text == c.Text }
+	if i := slices.IndexFunc(versions, sameText); i >= 0 {
+		return versions[i], nil
+	}
+	if err := c.parse(); err != nil {
+		return nil, err
+	}
+	sameForm := func(v *Version) bool { return c.state.hasNormalForm(v, c.parsed) }
+	for _, same := range []func(*Version) bool{sameText, sameForm} {
+		if i := slices.IndexFunc(versions, same); i >= 0 {
+			return versions[i], nil
+		}
+	}
+	return nil, nil
+}
+
+// Lookup returns the newest version of a subject that is the schema of a draft.
+func (s *State) Lookup(subject string, d *Draft, f Filter) (*Version, error) {
+	versions := slices.Collect(s.newestFirst(subject, f))
+	if len(versions) == 0 {
+		return nil, noSubject(subject)
+	}
+	c, err := s.candidateFor(subject, d, WithDeleted)
+	if err != nil {
+		return nil, err
+	}
+	v, err := c.find(versions)
+	if err == nil && v == nil {
+		return nil, ErrNoSchema
+	}
+	return v, err
+}

@@ -1,0 +1,162 @@
+package registry
+
+import (
+	"cmp"
+	"encoding/json"
+	"math"
+	"slices"
+)
+
+// Register decides on a draft for a subject. If the subject has that schema, Register returns its version and no
+// records. Otherwise it first calls mayAdd, and returns its error: that takes more rights than a look. imports says
+// that the client chooses the id.
+func (s *State) Register(subject string, d *Draft, mayAdd func(imports bool) error) (*Version, []Record, error) {
+	c, err := s.candidateFor(subject, d, WithDeleted)
+	if err != nil {
+		return nil, nil, err
+	}
+	asked := slices.DeleteFunc(slices.Collect(s.newestFirst(subject, Live)), func(v *Version) bool {
+		return d.ID != 0 && d.ID != v.ID || d.Version != 0 && d.Version != v.Number
+	})
+	v, err := c.find(asked)
+	if err != nil || v != nil {
+		return v, nil, err
+	}
+	imports := s.Mode(subject) == Import
+	if err := cmp.Or(mayAdd(imports && d.ID != 0), checkSubject(subject), s.checkWritable(subject)); err != nil {
+		return nil, nil, err
+	}
+	if imports {
+		v, err = c.imported(d)
+	} else {
+		v, err = c.next(d)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	records, err := s.store(v)
+	return v, records, err
+}
+
+// next returns the candidate as the next version of its subject.
+func (c *candidate) next(d *Draft) (*Version, error) {
+	s := c.state
+	number, err := s.nextNumber(c.subject)
+	switch {
+	case err != nil:
+		return nil, err
+	case d.ID != 0:
+		return nil, Refuse(NotPermitted, "%s is not in mode IMPORT, so the registry chooses the id", describe(c.subject))
+	case d.Version != 0 && d.Version != number:
+		return nil, Refuse(InvalidSchema, "the next version of %s is %d, not %d", describe(c.subject), number, d.Version)
+	}
+	if _, err := s.candidateFor(c.subject, d, Live); err != nil {
+		return nil, err
+	}
+	if obstacle := c.obstacle(s.binding(c.subject)); obstacle != "" {
+		return nil, Refuse(Incompatible, "the schema is incompatible with %s under %s", describe(c.subject), obstacle)
+	}
+	if latest := First(s.newestFirst(c.subject, Live)); latest != nil {
+		c.Metadata = cmp.Or(c.Metadata, latest.Metadata)
+		c.RuleSet = cmp.Or(c.RuleSet, latest.RuleSet)
+	}
+	schema := c.Schema
+	v := newVersion(c.subject, number, 0, &schema)
+	same, err := c.find(slices.Collect(s.newestFirst(c.subject, OnlyDeleted)))
+	if err != nil {
+		return nil, err
+	}
+	if same = cmp.Or(same, s.twinOf(v)); same != nil {
+		return same.as(c.subject, number), nil
+	}
+	if s.HighestID(v.context) == math.MaxInt32 {
+		return nil, Refuse(NotPermitted, "an import has taken the highest id of context %q; use another context", v.context)
+	}
+	v.ID = s.HighestID(v.context) + 1
+	s.chooseGUID(v)
+	return v, nil
+}
+
+// imported returns the candidate with the id and the number that the draft asks for.
+func (c *candidate) imported(d *Draft) (*Version, error) {
+	s := c.state
+	if d.ID == 0 {
+		return nil, Refuse(NotPermitted, "%s is in mode IMPORT, which takes only schemas with an id", describe(c.subject))
+	}
+	number := d.Version
+	if number == 0 {
+		var err error
+		if number, err = s.nextNumber(c.subject); err != nil {
+			return nil, err
+		}
+	}
+	if old := s.version(c.subject, number); old != nil && old.ID != d.ID {
+		return nil, Refuse(NotPermitted, "version %d of %s exists, with id %d", number, describe(c.subject), old.ID)
+	}
+	schema := c.Schema
+	if json.Valid([]byte(d.Text)) {
+		schema.Text = d.Text // as the other registry has it, or the GUID would change
+	}
+	v := newVersion(c.subject, number, d.ID, &schema)
+	owner := First(s.WithID(v.context, v.ID))
+	switch {
+	case owner == nil:
+		s.chooseGUID(v)
+	case !c.fits(owner) || !s.meanTheSame(owner, v):
+		return nil, Refuse(NotPermitted, "Overwrite new schema with id %d is not permitted: the id has another schema", v.ID)
+	default:
+		v = owner.as(c.subject, number)
+	}
+	return v, nil
+}
+
+// as returns a live version with the id and the schema of v.
+func (v *Version) as(subject string, number int32) *Version {
+	other := newVersion(subject, number, v.ID, v.Schema)
+	other.GUID = v.GUID
+	return other
+}
+
+func (s *State) nextNumber(subject string) (int32, error) {
+	last := First(s.newestFirst(subject, WithDeleted))
+	if last == nil {
+		return 1, nil
+	}
+	if last.Number == math.MaxInt32 {
+		return 0, Refuse(NotPermitted, "an import has taken the highest version of %s", describe(subject))
+	}
+	return last.Number + 1, nil
+}
+
+// twinOf returns a version of the same context that has the same schema as v in all its parts, or nil.
+func (s *State) twinOf(v *Version) *Version {
+	same := func(other *Version) bool { return other.identity == v.identity }
+	for twin := range run(s.byIdentity, &Version{identity: v.identity}, same) {
+		if twin.context == v.context {
+			return twin
+		}
+	}
+	return nil
+}
+
+// chooseGUID gives a new version another GUID if its usual one stands for a different schema.
+func (s *State) chooseGUID(v *Version) {
+	if other := First(s.WithGUID(v.GUID)); other != nil && other.identity != v.identity {
+		v.GUID = GUID(v.identity)
+	}
+}
+
+// store returns the records for a new version.
+func (s *State) store(v *Version) (records []Record, err error) {
+	if err := s.checkRoom(v.sizeBytes); err != nil {
+		return nil, err
+	}
+	if s.HighestID(v.context) == 0 && v.context != DefaultContext && s.highest.Len() >= maxContexts {
+		return nil, Refuse(NotPermitted, "the registry has had %d contexts, and takes no more", maxContexts)
+	}
+	if _, listed := s.contexts.Get(v.context); !listed && v.context != DefaultContext {
+		listing := contextValue{Tenant: defaultTenant, Context: v.context}
+		records = append(records, recordOf(key{Type: contextRecord, Context: v.context}, listing))
+	}
+	return append(records, v.record()), nil
+}

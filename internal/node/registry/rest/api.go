@@ -1,0 +1,173 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/registry"
+	"github.com/tidemark-io/tidemark/internal/node/registry/registryservice"
+	"github.com/tidemark-io/tidemark/internal/security/httplimit"
+)
+
+const (
+	contentType = "application/vnd.schemaregistry.v1+json"
+
+	// maxBodyBytes has room for the largest schema, when it is a string in JSON.
+	maxBodyBytes = 4 << 20
+	// Only largeBodies requests with more than smallBodyBytes are served at once.
+	smallBodyBytes = 64 << 10
+	largeBodies    = 16
+	// parserPatience is how long a request waits until it may parse.
+	parserPatience = 10 * time.Second
+)
+
+var bodyTypes = []string{
+	contentType, "application/vnd.schemaregistry+json", "application/json", "application/octet-stream",
+}
+
+// Store keeps the registry. It is a *registryservice.Service.
+type Store interface {
+	Known() *registry.State
+	Current(context.Context) (*registry.State, error)
+	Change(context.Context, registryservice.Change) error
+}
+
+// Backend is what the API needs of a broker that has started.
+type Backend struct {
+	Store     Store
+	ClusterID string
+	// Identify returns who has sent a request. Its error is a *registry.Error, for which it may set headers.
+	Identify func(http.Header, *http.Request) (Client, error)
+}
+
+// API is the handler of the registry's listener.
+type API struct {
+	backend  atomic.Pointer[Backend]
+	parsers  chan struct{} // holds a value for each request that parses
+	bodies   *httplimit.Slots
+	answered [6]atomic.Int64 // by the first digit of the status
+}
+
+// New returns an API that answers 503 until Open is called.
+func New() *API {
+	return &API{parsers: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), bodies: httplimit.NewSlots(largeBodies)}
+}
+
+// Open lets the API serve.
+func (a *API) Open(b Backend) { a.backend.Store(&b) }
+
+// Answered returns how many requests were served, were refused, and have failed.
+func (a *API) Answered() (served, refused, failed int64) {
+	return a.answered[2].Load(), a.answered[4].Load(), a.answered[5].Load()
+}
+
+// request is a request that has found its route.
+type request struct {
+	api *API
+	*Backend
+	client Client
+	ctx    context.Context
+	out    http.ResponseWriter
+	query  url.Values
+	body   []byte
+	// context is the one that the path begins with, or "".
+	context string
+	// args are the parts of the path for which the route has a placeholder.
+	args []string
+}
+
+// ServeHTTP implements http.Handler.
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	status := http.StatusOK
+	if err := a.serve(w, r); err != nil {
+		refusal := asRefusal(err)
+		status = refusal.Code.Status()
+		w.WriteHeader(status)
+		_ = json.NewEncoder(w).Encode(refusal) // the client has gone
+	}
+	a.answered[status/100].Add(1)
+}
+
+func asRefusal(err error) *registry.Error {
+	if refusal, ok := errors.AsType[*registry.Error](err); ok {
+		return refusal
+	}
+	return &registry.Error{Code: registry.Unavailable, Message: err.Error()}
+}
+
+func (a *API) serve(w http.ResponseWriter, r *http.Request) (err error) {
+	q := &request{api: a, Backend: a.backend.Load(), ctx: r.Context(), out: w, query: r.URL.Query()}
+	if q.Backend == nil {
+		return registry.Refuse(registry.Unavailable, "the broker is starting")
+	}
+	if q.client, err = q.Identify(w.Header(), r); err != nil {
+		return err
+	}
+	route, err := q.find(r.Method, r.URL.EscapedPath())
+	if err != nil {
+		return err
+	}
+	// Without this, any web page could change a registry that asks for no login, through the browser of its user.
+	if route.method != http.MethodGet && r.Header.Get("Origin") != "" {
+		return registry.Refuse(registry.Forbidden, "a web page may only read the registry")
+	}
+	if route.method != http.MethodPost && route.method != http.MethodPut {
+		return route.handle(q)
+	}
+	if r.ContentLength < 0 || r.ContentLength > smallBodyBytes {
+		from := httplimit.Address(r)
+		if !a.bodies.Take(from) {
+			return q.busy()
+		}
+		defer a.bodies.Release(from)
+	}
+	if q.body, err = readBody(w, r); err != nil {
+		return err
+	}
+	return route.handle(q)
+}
+
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	if header := r.Header.Get("Content-Type"); header != "" {
+		if kind, _, _ := mime.ParseMediaType(header); !slices.Contains(bodyTypes, kind) {
+			return nil, registry.Refuse(registry.UnsupportedMedia, "the Content-Type is %.100q; send application/json", header)
+		}
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, registry.Refuse(registry.TooLarge, "the body has more than %d bytes", maxBodyBytes)
+	}
+	if err != nil {
+		return nil, registry.Refuse(registry.BadRequest, "the body cannot be read: %v", err)
+	}
+	return body, nil
+}
+
+func (q *request) busy() error {
+	q.out.Header().Set("Retry-After", "1")
+	return registry.Refuse(registry.TooManyRequests, "too many schemas are being parsed; try again")
+}
+
+// parsing calls do when a processor may be used for it.
+func (q *request) parsing(do func() error) error {
+	ctx, cancel := context.WithTimeout(q.ctx, parserPatience)
+	defer cancel()
+	select {
+	case q.api.parsers <- struct{}{}:
+		defer func() { <-q.api.parsers }()
+		return do()
+	case <-ctx.Done():
+		return q.busy()
+	}
+}

@@ -1,0 +1,151 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/exposure"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/handlers"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/registry"
+	"github.com/tidemark-io/tidemark/internal/node/registry/registryservice"
+	"github.com/tidemark-io/tidemark/internal/node/registry/rest"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/security/httplimit"
+	"github.com/tidemark-io/tidemark/internal/security/principal"
+)
+
+const (
+	// registryStopTimeout is how long a stop waits for the registry's requests.
+	registryStopTimeout = 2 * time.Second
+	// ownRegistryTimeout limits a request of a service to the registry of its own node.
+	ownRegistryTimeout = 30 * time.Second
+)
+
+// schemas are the parts of a broker that belong to the schema registry.
+type schemas struct {
+	// service exists in every broker, because any may lead the registry's topic or have to check ids.
+	service *registryservice.Service
+	// serve opens the registry's listener to requests, once the broker can answer them. It is nil without one.
+	serve func()
+}
+
+// openSchemas needs the connections to other brokers that openTransactions makes.
+func (b *brokerRole) openSchemas() {
+	service := registryservice.New(registryservice.Options{
+		NodeID: b.cfg.NodeID, Replicas: b.replicas, Image: func() *image.Image { return b.loader.Image() },
+		NewestImage: b.newestImage, Send: b.brokers.Try, Logger: b.log,
+		CreateTopic: func(ctx context.Context) { b.shares.ensureTopic(ctx, wire.SchemasTopic) },
+	})
+	b.schemas.service = service
+	b.onStop(stopServices, infallible(service.Close))
+	b.collect(func(m *telemetry.Registry) {
+		m.CollectSchemas(func() (telemetry.SchemaSample, bool) {
+			st, ok := service.Stats()
+			sample := telemetry.SchemaSample{
+				Versions: st.Versions, SizeBytes: st.SizeBytes, Age: time.Since(st.Checked), Troubles: map[string]int64{},
+			}
+			for kind, n := range st.Troubles {
+				sample.Troubles[string(kind)] = n
+			}
+			return sample, ok
+		})
+	})
+}
+
+// startRegistry starts the listener of the schema registry, and tells the services after it how to get there.
+func (s *Server) startRegistry(host *Host) (*Running, error) {
+	if s.cfg.RegistryListener == "" {
+		return nil, nil
+	}
+	listener, err := telemetry.Listen(config.RegistrySetting, s.cfg.RegistryListener)
+	if err != nil {
+		return nil, err
+	}
+	api := rest.New()
+	s.broker.schemas.serve = func() {
+		service := s.broker.schemas.service
+		service.Follow()
+		api.Open(rest.Backend{Store: service, ClusterID: s.dirs.ClusterID, Identify: s.registryClient})
+	}
+	s.collect(func(m *telemetry.Registry) { m.CollectSchemaRequests(api.Answered) })
+
+	bound := listener.Addr().(*net.TCPAddr)
+	host.RegistryURL = s.httpURL(bound.String())
+	if bound.IP.IsUnspecified() {
+		host.RegistryURL = s.httpURL(net.JoinHostPort("127.0.0.1", strconv.Itoa(bound.Port)))
+	}
+	host.RegistryClient = &http.Client{Timeout: ownRegistryTimeout, Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // the other end is this process
+	}}
+	return &Running{URL: s.httpURL(bound.String()), Stop: s.serveRegistry(listener, api)}, nil
+}
+
+func (s *Server) serveRegistry(listener net.Listener, api http.Handler) (stop func()) {
+	limits := httplimit.Options{OnLimit: func(from netip.Addr) {
+		s.log.Warn("the schema registry has too many connections, and closes some", "remote", from)
+	}}
+	if s.httpKeys != nil {
+		limits.TLS = forHTTPS(s.httpKeys)
+	} else if s.cfg.Secured() && !onLoopback(listener.Addr()) {
+		s.log.Warn("other machines cannot log in to the schema registry, because it has no HTTPS; " +
+			"set admin.ssl.listener or admin.ssl.keystore.location")
+	}
+	server := &http.Server{Handler: api, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
+	go func() {
+		if err := httplimit.Serve(server, listener, limits); !errors.Is(err, http.ErrServerClosed) {
+			s.log.Error("the listener of the schema registry stopped", "error", err)
+		}
+	}()
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), registryStopTimeout)
+		defer cancel()
+		if server.Shutdown(ctx) != nil {
+			_ = server.Close() // the clients that are cut off try another broker
+		}
+		_ = listener.Close() // in case Serve has not begun
+	}
+}
+
+// registryClient returns who has sent a request to the registry. A secured node demands a login, except during a
+// transition.
+func (s *Server) registryClient(answer http.Header, r *http.Request) (rest.Client, error) {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+	client := &handlers.RegistryClient{Authorizer: s.authorizer, Watch: s.watch, Identity: principal.Identity{
+		Principal: principal.Anonymous, Address: from, Listener: config.RegistrySetting, Encrypted: r.TLS != nil,
+	}}
+	if !s.cfg.Secured() {
+		return client, nil
+	}
+	who, no := s.identify(r, config.RegistrySetting)
+	switch {
+	case no == nil:
+		client.Identity = who
+		return client, nil
+	case s.inTransition() && r.Header.Get("Authorization") == "":
+		agent := r.UserAgent()
+		s.transition.holdovers.saw(exposure.Who{
+			Listener: config.RegistrySetting, ClientID: agent[:min(len(agent), maxClientIDBytes)], NoLogin: true,
+			Host: from.Addr().String(), Principal: principal.Anonymous.String(),
+		}, time.Now())
+		return client, nil
+	}
+	no.setHeaders(answer)
+	code := registry.Code(no.status)
+	switch no.status {
+	case http.StatusForbidden:
+		code = registry.Forbidden
+	case http.StatusServiceUnavailable:
+		code = registry.Unavailable
+	}
+	return nil, registry.Refuse(code, "%s", no.text)
+}
