@@ -29,6 +29,8 @@ PLAIN := CGO_ENABLED=0
 TEST_FLAGS := -vet=off
 # The race detector needs a C compiler. Without one the tests run all the same, and scripts/race.sh says so.
 RACE = $(shell scripts/race.sh)
+# SQLite is translated from C, and shares no memory with its callers. The detector would slow it down many times over.
+UNWATCHED := -gcflags='modernc.org/...=-race=false'
 
 # All packages with unit tests; tidy reads source only.
 UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
@@ -69,6 +71,7 @@ rpm: build ## build an RPM package for this machine in bin/ (VERSION=1.2.3)
 
 .PHONY: dist
 dist: ## build archives, packages and checksums for Linux and macOS in dist/ (VERSION=1.2.3, PLATFORMS=)
+	@$(GO) mod verify >/dev/null
 	@rm -rf dist && GO=$(GO) VERSION=$(VERSION) BIN= scripts/dist.sh dist
 
 .PHONY: run
@@ -87,8 +90,8 @@ test: ## everything that CI runs, each stage although another failed; STAGES="li
 	@MAKE="$(MAKE)" scripts/stages.sh $(STAGES)
 
 .PHONY: test-quick
-test-quick: vet tidy ## a few minutes: vet, house rules, unit tests without the race detector
-	$(GO) test -short -timeout 10m $(UNIT)
+test-quick: tidy build ## three minutes: house rules, and the short unit tests without the race detector
+	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test -short -p $(UNIT_JOBS) -parallel 8 -timeout 10m $(UNIT)
 
 .PHONY: needs
 needs: ## install what the tests need beside Go, or say what is missing
@@ -118,7 +121,6 @@ nested: ## go vet of the nested modules, which lint does not see
 tidy: ## house rules: layers, pure cores, sizes, wrapped pages and their links
 	$(PLAIN) $(GO) test ./internal/tidy
 	$(GO) mod tidy -diff
-	$(GO) mod verify >/dev/null
 
 .PHONY: cores
 cores: ## unit and property tests of formats and pure cores
@@ -126,7 +128,7 @@ cores: ## unit and property tests of formats and pure cores
 
 .PHONY: unit
 unit: build ## unit, property and crash tests of all else, with the race detector
-	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
+	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) $(UNWATCHED) -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
 		$(filter-out $(shell $(GO) list $(CORES)),$(UNIT))
 	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^TestProduceAllocations' ./internal/node/server
 

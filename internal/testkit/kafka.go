@@ -24,9 +24,10 @@ func NeedJava(t testing.TB) {
 // cost more than they save.
 const ToolOpts = "-Xmx256m " + briefJVM
 
-// briefJVM are the options for a JVM that runs too briefly for its optimizing compiler to
-// pay off. The benchmark does not use them.
-const briefJVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto"
+// briefJVM are the options for a JVM that runs too briefly for its optimizing compiler to pay off. Nor does it verify
+// the byte code of Kafka's jars, which is a fifth of a tool's work. The benchmark does not use them.
+const briefJVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto -XX:-UsePerfData " +
+	"-XX:+UnlockDiagnosticVMOptions -XX:-PrintWarnings -XX:-BytecodeVerificationRemote"
 
 // SystemsEnv names the variable that chooses the systems of all tests that can run on both:
 // "tidemark", "kafka" or "both". Without it each test has its own default, and a soak runs both.
