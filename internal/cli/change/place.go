@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -27,80 +26,19 @@ type placeOptions struct {
 }
 
 func (o *placeOptions) bind(f *pflag.FlagSet) {
-	f.Int32SliceVar(&o.placement.Among, "brokers", nil, "replicas: `IDS` of the brokers that may have them (all that are up)")
+	f.Int32SliceVar(&o.placement.Among, "brokers", nil, "`IDS` of the brokers that may have them (all that are up)")
 	f.Int64Var(&o.placement.BytesPerSecond, "rate", 0, "`BYTES` that a broker copies in a second, set as Kafka's throttles; 0 sets none "+
 		"(none on Tidemark, which has replication.move.rate; 64 MiB on Apache Kafka)")
 	f.Int64Var(&o.placement.FillPercent, "fill-limit", 85, "no move makes a disk fuller than this `PERCENT`")
 	f.DurationVar(&o.stall, "stall", 5*time.Minute, "stop if moves make no progress for this long")
-	f.DurationVar(&o.sample, "sample", 2*time.Second, "balance and grow: how long to measure the writes by which leaders are evened out")
-	f.BoolVar(&o.placement.FewerRacks, "fewer-racks", false, "remove-node: go ahead although partitions then lie in fewer racks")
-	f.BoolVar(&o.placement.FewerVoters, "fewer-voters", false, "remove-node: go ahead although the voters then survive fewer failures")
-	f.IntVar(&o.placement.MinISR, "min-isr", 0, "grow: the new min.insync.replicas (2, or 1 with --to 2)")
-}
-
-// checkFlags refuses a flag that would have no effect on the moves of a kind of change.
-func checkFlags(kind staged.Kind, given *pflag.FlagSet) (err error) {
-	common := []string{"rate", "fill-limit", "stall"}
-	own := map[staged.Kind][]string{
-		staged.Balance: {"sample"}, staged.Grow: {"sample", "min-isr", "to"}, staged.RemoveNode: {"fewer-racks", "fewer-voters"}, staged.Replicas: {},
-	}
-	allowed, moves := own[kind]
-	if moves {
-		allowed = slices.Concat(allowed, common, []string{"dir", "why", "loss"})
-	}
-	given.VisitAll(func(f *pflag.Flag) {
-		ofMoves := slices.Contains(slices.Concat(common, []string{"sample", "min-isr", "fewer-racks", "fewer-voters"}), f.Name)
-		if f.Changed && (kind.OfCluster() || ofMoves) && !slices.Contains(allowed, f.Name) {
-			err = app.Usage("--%s is no flag of \"change plan %s\"", f.Name, kind).Fix("see \"tidemark change plan --help\"")
-		}
-	})
-	return err
-}
-
-// subject takes the arguments that follow the kind, and fills in what the kind has by default.
-func (o *planOptions) subject(args []string) error {
-	pl := &o.placement
-	pl.StallMs, pl.Replicas = o.stall.Milliseconds(), int(o.To)
-	switch alone := o.Kind == staged.Balance || o.Kind == staged.Grow; {
-	case alone && len(args) > 0:
-		return app.Usage("%s is a change of the whole cluster, and takes no topic", o.Kind)
-	case o.Kind == staged.RemoveNode:
-		node, err := strconv.ParseInt(strings.Join(args, ""), 10, 32)
-		if err != nil {
-			return app.Usage("remove-node needs the id of a node, as in \"tidemark change plan remove-node 4\"")
-		}
-		pl.Node = int32(node)
-	case !alone && len(args) == 0 && slices.Contains(staged.Kinds(), o.Kind):
-		return app.Usage("the topic is missing").Fix("see \"tidemark change plan --help\"")
-	case len(args) > 0:
-		o.Topic = args[0]
-	}
-	if o.Kind == staged.Grow {
-		pl.Replicas = cmp.Or(pl.Replicas, 3)
-		pl.MinISR = cmp.Or(pl.MinISR, min(2, pl.Replicas-1))
-	}
-	if o.Kind == staged.Replicas || o.Kind.OfCluster() {
-		o.Placement, o.To = pl, 0 // in a plan, To is a number of partitions
-	}
-	o.dir = cmp.Or(o.dir, strings.Join(append([]string{"change", string(o.Kind)}, args...), "-"))
-	if o.Kind.OfCluster() {
-		o.Why, o.loss = cmp.Or(o.Why, purposes[o.Kind]), cmp.Or(o.loss, "none")
-	}
-	return nil
-}
-
-// purposes stand for --why where the kind of a change says it all.
-var purposes = map[staged.Kind]string{
-	staged.Balance:    "spread replicas and leaders evenly",
-	staged.RemoveNode: "take it out of the cluster",
-	staged.Grow:       "outlast the loss of a node",
+	f.DurationVar(&o.sample, "sample", 2*time.Second, "how long to measure the writes by which leaders are evened out")
+	f.BoolVar(&o.placement.FewerRacks, "fewer-racks", false, "go ahead although partitions then lie in fewer racks")
+	f.BoolVar(&o.placement.FewerVoters, "fewer-voters", false, "go ahead although the voters then survive fewer failures")
+	f.IntVar(&o.placement.MinISR, "min-isr", 0, "the new min.insync.replicas (2, or 1 with --to 2)")
 }
 
 // place plans the moves of a change.
 func (o *planOptions) place(ctx context.Context, a *app.App, t change.Tools) error {
-	if o.Kind != staged.Balance && o.Kind != staged.Grow {
-		o.sample = 0
-	}
 	r, err := change.Survey(ctx, &o.Plan, t, o.sample)
 	if err != nil {
 		return explain(err, "read the cluster")
@@ -112,9 +50,6 @@ func (o *planOptions) place(ctx context.Context, a *app.App, t change.Tools) err
 		o.Placement.Throttle, o.Placement.BytesPerSecond = false, 0
 	}
 	refusal := o.Place(r)
-	if refusal == nil {
-		refusal = o.PlanVoters(r)
-	}
 	switch {
 	case refusal == nil:
 		return nil
@@ -125,8 +60,8 @@ func (o *planOptions) place(ctx context.Context, a *app.App, t change.Tools) err
 	default:
 		showStuck(a, o.Placement.Stuck)
 	}
-	if o.Kind == staged.RemoveNode && len(o.Placement.Stuck) > 0 {
-		return app.Refused("%w", refusal).Fix("start the brokers that are down, or add one; docs/balancing.md has the other ways out")
+	if fix := o.WayOut(); fix != "" {
+		return app.Refused("%w", refusal).Fix("%s", fix)
 	}
 	return app.Refused("%w", refusal)
 }

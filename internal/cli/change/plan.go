@@ -24,15 +24,7 @@ func Command(a *app.App) *cobra.Command {
 		Use:   "change",
 		Short: "Change a topic or the cluster in steps, and stop before something is lost",
 		Long: "Makes a change in steps, each with a condition that must hold before the next one begins:\n\n" +
-			"  partitions        stop, drain, switch, reconcile: more partitions, with the order of every key kept\n" +
-			"  dual-publish      publish, stop, drain, reconcile: to a new topic, while senders publish to both\n" +
-			"  retention         check, switch, reconcile: retention.ms or retention.bytes\n" +
-			"  isr               check, switch, reconcile: min.insync.replicas\n" +
-			"  replicas          check, switch, reconcile: more or fewer replicas, or on other brokers\n" +
-			"  unclean-election  check, switch, reconcile: a leader that may lack committed records\n" +
-			"  balance           check, move, leaders: replicas and leaders spread evenly over the brokers\n" +
-			"  remove-node       check, cordon, move, vote, shutdown, unregister: a node leaves the cluster\n" +
-			"  grow              check, internal, move, min-isr, leaders: more replicas for all topics, after nodes have joined\n\n" +
+			listKinds() + "\n" +
 			"The directory of a change has its plan and its journal, and for a topic an evidence after every step. A change\n" +
 			"can be continued from there after the tool was killed.",
 	}
@@ -55,8 +47,7 @@ func planCommand(a *app.App) *cobra.Command {
 		Use:   "plan KIND [TOPIC|NODE] [--why TEXT --loss N]",
 		Short: "Write down what is to change, why, and what may be lost",
 		Long: "Makes the directory of a change, and prints its steps and what can be taken back. It changes nothing.\n" +
-			"KIND is partitions, dual-publish, retention, isr, replicas or unclean-election, each with a topic, --why and\n" +
-			"--loss; or balance, grow, or remove-node with the id of a node. See \"tidemark change --help\".\n\n" +
+			"\"tidemark change --help\" describes the kinds. KIND is\n" + listSubjects() + "\n" +
 			"A plan that moves replicas shows each broker before and after, the bytes and the time, and the partitions that\n" +
 			"cannot move. The exit code is 4 if it is refused, and 3 if a part of the cluster could not be seen.",
 		Example: "  tidemark change plan partitions orders --to 6 --why \"billing is behind at noon\" --loss none --group billing\n" +
@@ -67,9 +58,14 @@ func planCommand(a *app.App) *cobra.Command {
 			"  tidemark change plan remove-node 4",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.Kind, o.unthrottled = staged.Kind(args[0]), cmd.Flags().Changed("rate") && o.placement.BytesPerSecond == 0
+			rules, err := staged.RulesOf(staged.Kind(args[0]))
+			if err != nil {
+				return app.Refused("%v", err).Fix("see \"tidemark change plan --help\"")
+			}
+			o.Kind = rules.Kind
+			o.unthrottled = cmd.Flags().Changed("rate") && o.placement.BytesPerSecond == 0
 			o.dirNamed = o.dir != ""
-			if err := cmp.Or(checkFlags(o.Kind, cmd.LocalNonPersistentFlags()), o.subject(args[1:])); err != nil {
+			if err := cmp.Or(checkFlags(rules, cmd.LocalNonPersistentFlags()), o.subject(rules, args[1:])); err != nil {
 				return err
 			}
 			return plan(cmd.Context(), a, o)
@@ -79,11 +75,11 @@ func planCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.dir, "dir", "", "`DIR` of the change (change-KIND-TOPIC)")
 	f.StringVar(&o.Why, "why", "", "the purpose, in a sentence; required for a topic")
 	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, none or any; required for a topic")
-	f.Int32Var(&o.To, "to", 0, "partitions and replicas: the new number; grow: the number of replicas (3)")
+	f.Int32Var(&o.To, "to", 0, "the new number of partitions or replicas (3 for grow)")
 	o.bind(f)
-	f.StringVar(&o.New, "new", "", "dual-publish: the new `TOPIC`")
-	f.StringArrayVar(&o.set, "set", nil, "retention and isr: new setting as `KEY=VALUE`; may be repeated")
-	f.StringVar(&o.Before, "before", "", "unclean-election: `DIR` of an evidence from when there was a leader; it tells how much is lost at least")
+	f.StringVar(&o.New, "new", "", "the new `TOPIC`")
+	f.StringArrayVar(&o.set, "set", nil, "new setting as `KEY=VALUE`; may be repeated")
+	f.StringVar(&o.Before, "before", "", "`DIR` of an evidence from when there was a leader; it tells how much is lost at least")
 	f.StringSliceVar(&o.Groups, "group", nil, "groups that must not miss anything (all that read the topic)")
 	f.BoolVar(&o.CommitsAreEffects, "commits-are-effects", false, "the groups commit only what is done; for consumers without beacons and ledgers")
 	f.StringArrayVar(&o.Sent, "sent", nil, "`SOURCE` of a sender's ledger, as in \"tidemark reconcile\"")
@@ -95,15 +91,16 @@ func planCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.OutboxScope, "outbox-scope", "", "scope of that outbox")
 	f.DurationVar(&o.quiet, "quiet", 30*time.Second, "how long no record may arrive before the senders count as stopped")
 	f.DurationVar(&o.watch, "watch", time.Minute, "how long to watch the stop conditions after the switch")
-	f.DurationVar(&o.refresh, "refresh", staged.DefaultRefreshMs*time.Millisecond, "partitions: metadata.max.age.ms of the senders; one that is not restarted needs this long to learn of new partitions")
+	f.DurationVar(&o.refresh, "refresh", staged.DefaultRefreshMs*time.Millisecond, "metadata.max.age.ms of the senders; one that is not restarted needs this long to learn of new partitions")
 	f.StringArrayVar(&o.stopIf, "stop-if", nil, "also stop at this `VERDICT` of \"tidemark lines\", with a number or an age: \"STALLED 5m\"; may be repeated")
+	nameKinds(f)
 	return cmd
 }
 
 // complete turns the flags into a plan.
 func (o *planOptions) complete() error {
 	o.Format, o.AtMs, o.QuietMs, o.WatchMs = staged.Format, time.Now().UnixMilli(), o.quiet.Milliseconds(), o.watch.Milliseconds()
-	if o.Kind == staged.Partitions {
+	if o.Kind.Rules().MovesKeys {
 		o.RefreshMs = cmp.Or(o.refresh.Milliseconds(), 1) // 0 would stand for the default
 	}
 	switch n, err := strconv.ParseInt(o.loss, 10, 64); {
@@ -229,8 +226,6 @@ func (o *planOptions) examine(ctx context.Context, a *app.App, t change.Tools) e
 		return app.Undecided(now.GapsOfTopic(o.Topic))
 	case have == 0:
 		return app.Failed("there is no topic %s", o.Topic).Fix("see \"tidemark topic list\"")
-	case o.Kind == staged.Partitions && int(o.To) <= have:
-		return app.Refused("%s has %d partitions, and they can only become more", o.Topic, have)
 	}
 	notes, gaps, err := change.Try(ctx, &o.Plan, t, now)
 	if err != nil {

@@ -3,7 +3,6 @@ package change
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,8 +12,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
-	"github.com/tidemark-io/tidemark/internal/text/moment"
-	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 func statusCommand(a *app.App) *cobra.Command {
@@ -66,7 +63,7 @@ func view(c *change.Change) map[string]any {
 		"directory": c.Dir, "kind": c.Plan.Kind, "topic": c.Plan.Topic, "why": c.Plan.Why, "allowed_loss": c.Plan.Loss,
 		"next": c.State.Step, "stopped": c.State.Stopped, "aborted": c.State.Aborted, "can_be_taken_back": c.Plan.Undo(c.State.Switched), "journal": c.Journal,
 	}
-	if c.Plan.Kind == staged.Partitions && c.State.SwitchedAtMs > 0 {
+	if c.Plan.Kind.Rules().MovesKeys && c.State.SwitchedAtMs > 0 {
 		out["restart_senders_until_ms"] = c.Plan.RefreshedAtMs(&c.State)
 	}
 	if c.State.Generation != nil {
@@ -94,14 +91,6 @@ func progress(c *change.Change, name staged.Name) string {
 	return text
 }
 
-// next says what to do for the steps that people have a part in.
-var next = map[staged.Name]string{
-	staged.Stop:     "stop the senders",
-	staged.Publish:  "let the senders publish to both topics",
-	staged.Drain:    "let the consumers run",
-	staged.Shutdown: "stop the node",
-}
-
 func showNext(a *app.App, c *change.Change) {
 	if left := c.Leftovers(); len(left) > 0 {
 		a.Printf("not set back, because the broker was down: %s. If it returns, use \"tidemark config unset\"\n", strings.Join(left, ", "))
@@ -115,29 +104,18 @@ func showNext(a *app.App, c *change.Change) {
 		return
 	case c.State.Over():
 		text := "done"
-		if slices.Contains(staged.Steps(c.Plan.Kind), staged.Stop) {
-			text += "; start the senders again"
-		}
-		refreshed := time.UnixMilli(c.Plan.RefreshedAtMs(&c.State))
-		early := c.Plan.Kind == staged.Partitions && time.Now().Before(refreshed)
-		if early {
-			text += ", as new processes"
-		}
-		if c.Plan.Kind == staged.DualPublish {
-			text += ", and let them publish only to " + c.Plan.New
+		advice := c.Plan.Advice(&c.State, c.Dir, time.Now())
+		if advice.Now != "" {
+			text += "; " + advice.Now
 		}
 		a.Printf("%s. \"tidemark evidence diff\" compares the directories in %s\n", text, c.Dir)
-		if early {
-			a.Printf("a sender that was only paused goes on with the old partitions, and breaks the order of keys: restart it, or keep it paused until %s\n",
-				moment.Describe(refreshed, time.Now()))
-		}
-		if c.Plan.Kind == staged.Partitions {
-			a.Printf("when they have written again, \"tidemark change verify %s\" checks that all use the new partitions\n", words.Shell(c.Dir))
+		for _, note := range advice.Notes {
+			a.Printf("%s\n", note)
 		}
 		return
 	}
 	a.Printf("next: %s", c.State.Step)
-	if hint := next[c.State.Step]; hint != "" {
+	if hint := c.Plan.Kind.Rules().Hint(c.State.Step); hint != "" {
 		a.Printf(" (%s)", hint)
 	}
 	a.Printf(", with \"tidemark change run %s\"\ncan be taken back: %s\n", c.Dir, c.Plan.Undo(c.State.Switched))

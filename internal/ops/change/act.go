@@ -18,29 +18,40 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// act changes the cluster. It may run again after a crash, and then finds its own work done.
+// switcher carries out the action of a switch. Only do is needed.
+type switcher struct {
+	// note adds to the journal's entry what only the moment before the switch shows.
+	note func(*Change, context.Context, Tools, *evidence.Evidence, *staged.Facts)
+	// do may run again after a crash, and then finds its own work done.
+	do func(*Change, context.Context, Tools, *evidence.Evidence) error
+	// whileWaiting is called after each reading that does not show the change yet.
+	whileWaiting func(*Change, context.Context, Tools, *evidence.Evidence) error
+	undo         func(*Change, context.Context, Tools) error
+}
+
+var switchers = map[staged.Action]switcher{
+	// A group may be stopped during the wait, so that its start can be committed.
+	staged.AddPartitions: {note: (*Change).noteGeneration, do: (*Change).grow, whileWaiting: (*Change).commitStarts},
+	staged.Configure:     {do: (*Change).alter, undo: (*Change).setBack},
+	staged.Reassign:      {do: (*Change).reassign, undo: (*Change).cancelReassignment},
+	staged.ElectAny:      {do: (*Change).elect},
+}
+
+func (c *Change) switcher() switcher { return switchers[c.Plan.Kind.Rules().Switch] }
+
+// act changes the cluster.
 func (c *Change) act(ctx context.Context, t Tools, cleared cover.Whole[staged.Facts], now *evidence.Evidence) error {
+	s := c.switcher()
 	facts := cleared.Data()
-	if c.Plan.Kind == staged.Partitions && c.State.Generation == nil {
-		facts.Generation = c.generation(ctx, t, now)
+	if s.note != nil {
+		s.note(c, ctx, t, now, &facts)
 	}
 	if err := c.write(staged.Entry{Step: staged.Switch, Event: staged.Acting, Facts: facts}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	switch c.Plan.Kind {
-	case staged.Partitions:
-		return c.grow(ctx, t, now)
-	case staged.Replicas:
-		if c.Plan.Placement != nil { // the waves follow
-			return nil
-		}
-		return t.Cluster.Reassign(ctx, c.Plan.Topic, c.Plan.Assignment)
-	case staged.Unclean:
-		return c.elect(ctx, t, now)
-	}
-	return t.Cluster.Alter(ctx, cluster.OfTopic(c.Plan.Topic), cluster.Change{Set: c.Plan.Settings}, false)
+	return s.do(c, ctx, t, now)
 }
 
 // undo takes back what a change did, as far as that is possible. It returns the settings that
@@ -57,18 +68,42 @@ func (c *Change) undo(ctx context.Context, t Tools) (left staged.Facts, err erro
 	case c.Plan.Placement != nil:
 		return c.withdraw(ctx, t, m.IDs())
 	}
-	switch replaced, err := c.replaced(one, t); {
-	case err != nil, replaced: // what the change has done went with its topic
+	undo := c.switcher().undo
+	replaced, err := c.replaced(one, t)
+	if err != nil || replaced || undo == nil { // what the change has done to a replaced topic went with it
 		return left, err
-	case c.Plan.Kind == staged.Replicas:
-		return left, t.Cluster.Reassign(one, c.Plan.Topic, make([][]int32, len(c.Plan.Assignment)))
 	}
+	return left, undo(c, one, t)
+}
+
+func (c *Change) alter(ctx context.Context, t Tools, _ *evidence.Evidence) error {
+	return t.Cluster.Alter(ctx, cluster.OfTopic(c.Plan.Topic), cluster.Change{Set: c.Plan.Settings}, false)
+}
+
+func (c *Change) setBack(ctx context.Context, t Tools) error {
 	var back []staged.Setting
 	for key, value := range c.State.Old {
 		back = append(back, staged.Setting{Of: cluster.OfTopic(c.Plan.Topic), Key: key, Value: value})
 	}
-	_, err = configure(ctx, t, back, nil)
-	return left, err
+	_, err := configure(ctx, t, back, nil)
+	return err
+}
+
+func (c *Change) reassign(ctx context.Context, t Tools, _ *evidence.Evidence) error {
+	if c.Plan.Placement != nil { // the waves follow
+		return nil
+	}
+	return t.Cluster.Reassign(ctx, c.Plan.Topic, c.Plan.Assignment)
+}
+
+func (c *Change) cancelReassignment(ctx context.Context, t Tools) error {
+	return t.Cluster.Reassign(ctx, c.Plan.Topic, make([][]int32, len(c.Plan.Assignment)))
+}
+
+func (c *Change) noteGeneration(ctx context.Context, t Tools, now *evidence.Evidence, facts *staged.Facts) {
+	if c.State.Generation == nil {
+		facts.Generation = c.generation(ctx, t, now)
+	}
 }
 
 // replaced reports whether the name of the plan's topic belongs to another topic by now.

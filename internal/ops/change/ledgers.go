@@ -20,6 +20,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
+// matchesLedgers reports whether the last step of a plan compares its ledgers with the log.
+func matchesLedgers(p *staged.Plan) bool {
+	return p.Kind.Rules().Needs(staged.Reconcile).Has(staged.NeedLedgers)
+}
+
 func options(p *staged.Plan, t Tools) (reconcile.Options, error) {
 	id, err := source.ParseID(p.ID)
 	if err != nil {
@@ -30,7 +35,7 @@ func options(p *staged.Plan, t Tools) (reconcile.Options, error) {
 	}
 	// What retention has deleted is no matter of the change, unless a group is EXPIRED by it.
 	o := reconcile.Options{
-		Client: t.Cluster.Client(), Timeout: t.Timeout, Topic: p.Topic, FromStart: p.Kind != staged.DualPublish,
+		Client: t.Cluster.Client(), Timeout: t.Timeout, Topic: p.Topic, FromStart: matchesLedgers(p),
 		ID: id, IDPlace: p.ID, Items: 1, Grace: time.Duration(p.QuietMs) * time.Millisecond,
 	}
 	if len(p.Groups) == 1 {
@@ -102,19 +107,11 @@ func sharedEffects(ctx context.Context, p *staged.Plan, t Tools, now *evidence.E
 // Try finds out what would hold a plan up later, or what it would break. The notes are about the
 // dependents that do not stand in its way.
 func Try(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) (notes []string, gaps cover.Gaps, err error) {
-	var unseen cover.Gaps
-	if p.Kind == staged.Partitions {
-		r := &staged.Reading{Before: now, Now: now}
-		findDependents(ctx, t, p, r)
-		if unseen, err = p.CanGrow(r); err != nil {
-			return nil, nil, err
-		}
-		for _, effect := range r.Dependents.OfGrowth() {
-			notes = append(notes, effect.Text)
-		}
-		if len(r.DependentGaps) > len(unseen) {
-			notes = append(notes, "a streams application may read the topic too; not seen: "+r.DependentGaps.String())
-		}
+	r := &staged.Reading{Before: now, Now: now}
+	readTopic(ctx, t, p, p.Kind.Rules().PlanNeeds, r)
+	notes, unseen, err := p.Vet(r)
+	if err != nil {
+		return nil, nil, err
 	}
 	if err := p.CanStop(now); err != nil {
 		return nil, nil, err
@@ -138,7 +135,7 @@ func tryLedgers(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evid
 			return nil, fmt.Errorf("read a ledger: %w", err)
 		}
 	}
-	if len(o.Sent)+len(o.Effects) > 0 && p.Kind != staged.DualPublish {
+	if len(o.Sent)+len(o.Effects) > 0 && matchesLedgers(p) {
 		if err := sampleIDs(ctx, p, t, o.ID, now); err != nil {
 			return nil, err
 		}

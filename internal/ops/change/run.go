@@ -201,8 +201,8 @@ func (c *Change) await(ctx context.Context, t Tools, step staged.Name) (staged.D
 		case d.Cleared() != nil && !w.listed: // a group may have come since the first reading
 			w.groups = nil
 			continue
-		case d.Word == staged.Waits && step == staged.Switch && !mustAct && c.Plan.Kind == staged.Partitions:
-			if err := c.commitStarts(ctx, t, r.Now); err != nil { // a group may have been stopped for it
+		case d.Word == staged.Waits && step == staged.Switch && !mustAct && c.switcher().whileWaiting != nil:
+			if err := c.switcher().whileWaiting(c, ctx, t, r.Now); err != nil {
 				return d, err
 			}
 		}

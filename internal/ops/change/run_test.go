@@ -220,7 +220,7 @@ func TestComparisonWaitsForALeader(t *testing.T) {
 		return testkit.FailedListing(req.(*kmsg.ListOffsetsRequest), kerr.LeaderNotAvailable), nil, true
 	})
 	w, r := watcher{c: c, t: tools}, &staged.Reading{Now: now}
-	if err := w.complete(t.Context(), r); err != nil || len(r.Open)+len(r.Unseen) == 0 || w.matched {
+	if err := w.complete(t.Context(), staged.NeedLedgers, r); err != nil || len(r.Open)+len(r.Unseen) == 0 || w.matched {
 		t.Errorf("%+v %v", r, err)
 	}
 }

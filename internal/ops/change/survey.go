@@ -57,12 +57,13 @@ func look(ctx context.Context, p *staged.Plan, step staged.Name, t Tools) (*stag
 	dirs, unread := t.Cluster.LogDirs(ctx, layout.IDs()).Seen()
 	r.Fenced, r.TellsFenced, r.Dirs, r.Gaps = fenced.Fenced, fenced.Told, dirs, slices.Concat(r.Gaps, unseen, unread, unexplained(dirs))
 	cluster.Weigh(r.Moves, &r.Layout, r.Dirs)
-	if p.Kind == staged.RemoveNode {
+	needs := p.Kind.Rules().Needs(step)
+	if needs.Has(staged.NeedQuorum) {
 		if r.Quorum, err = t.Cluster.Quorum(ctx); !cluster.Unsupported(err) {
 			lacks("the metadata quorum", err)
 		}
 	}
-	if step == staged.MinISR {
+	if needs.Has(staged.NeedMinISR) {
 		r.Gaps = append(r.Gaps, readMinISR(ctx, t, r)...)
 	}
 	r.NowMs = time.Now().UnixMilli()
@@ -129,13 +130,13 @@ func lowestOf(ctx context.Context, t Tools, brokers []int32, key string) (lowest
 }
 
 // Survey reads the cluster for a plan that moves replicas, and notes in the plan what the cluster
-// can do. It measures for the time sample how fast the partitions grow.
+// can do. If the kind needs that, it measures for the time sample how fast the partitions grow.
 func Survey(ctx context.Context, p *staged.Plan, t Tools, sample time.Duration) (*staged.Survey, error) {
 	r, err := look(ctx, p, staged.Check, t)
 	if err != nil || len(r.Gaps) > 0 {
 		return r, err
 	}
-	if sample > 0 {
+	if sample > 0 && p.Kind.Rules().PlanNeeds.Has(staged.NeedRates) {
 		earlier := r
 		if !(Tools{Every: sample}).pause(ctx) {
 			return nil, ctx.Err()
@@ -179,10 +180,11 @@ func inquire(ctx context.Context, p *staged.Plan, t Tools, layout *cluster.Layou
 			pl.BytesPerSecond = DefaultBytesPerSecond
 		}
 	}
-	switch {
-	case p.Kind == staged.RemoveNode && slices.Contains(brokers, pl.Node):
+	needs := p.Kind.Rules().PlanNeeds
+	if needs.Has(staged.NeedCordon) && slices.Contains(brokers, pl.Node) {
 		pl.Cordon, err = canCordon(ctx, t, pl.Node)
-	case p.Kind == staged.Grow:
+	}
+	if needs.Has(staged.NeedNodeDefaults) && err == nil {
 		err = noteFewer(ctx, pl, t, brokers, replicasKey, "new topics")
 		if err == nil && layout.Topic(types.ShareGroupStateTopic) == nil { // only a share group has it created
 			err = noteFewer(ctx, pl, t, brokers, shareKey, types.ShareGroupStateTopic)

@@ -61,7 +61,7 @@ var ErrNotGrown = errors.New("the change has not added partitions")
 // still use the old routing generation, and the keys that are in two partitions. With watch it reads
 // on until it finds a fault, or until every sender must know the new partitions.
 func (c *Change) Verify(ctx context.Context, t Tools, watch bool) (cover.Reading[Routing], error) {
-	if c.Plan.Kind != staged.Partitions || c.State.SwitchedAtMs == 0 {
+	if !c.Plan.Kind.Rules().MovesKeys || c.State.SwitchedAtMs == 0 {
 		return cover.Reading[Routing]{}, ErrNotGrown
 	}
 	r := &router{

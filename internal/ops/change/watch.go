@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
@@ -68,31 +69,50 @@ func (w *watcher) read(ctx context.Context, switching bool) (*staged.Reading, er
 	if !w.badSince.IsZero() {
 		r.BadMs = at.Sub(w.badSince).Milliseconds()
 	}
-	if err := w.complete(ctx, r); err != nil {
-		return nil, err
+	needs := p.Kind.Rules().Needs(w.c.State.Step)
+	if w.c.State.Step == staged.Switch && !switching { // to find them takes a reading of every group of the cluster
+		needs &^= staged.NeedDependents | staged.NeedDeletable
 	}
-	if (p.Kind == staged.Partitions || p.Kind == staged.Retention) && (switching || w.c.State.Step == staged.Check) {
-		findDependents(ctx, w.t, p, r)
+	if err := w.complete(ctx, needs, r); err != nil {
+		return nil, err
 	}
 	return r, nil
 }
 
-// complete adds what only some steps need.
-func (w *watcher) complete(ctx context.Context, r *staged.Reading) (err error) {
-	p, step := &w.c.Plan, w.c.State.Step
-	switch {
-	case p.Kind == staged.DualPublish && (step == staged.Publish && staged.HasRecords(r.Now, p.New) || step == staged.Reconcile):
-		return orLater(r, w.pair(ctx, r))
-	case step == staged.Reconcile:
-		return orLater(r, w.match(ctx, r))
-	case p.Kind == staged.Unclean:
+// complete adds to a reading what only some steps need.
+func (w *watcher) complete(ctx context.Context, needs staged.Needs, r *staged.Reading) (err error) {
+	p := &w.c.Plan
+	if needs.Has(staged.NeedNewTopic) && (w.c.State.Step != staged.Publish || staged.HasRecords(r.Now, p.New)) {
+		err = orLater(r, w.pair(ctx, r))
+	}
+	if needs.Has(staged.NeedLedgers) && err == nil {
+		err = orLater(r, w.match(ctx, r))
+	}
+	if needs.Has(staged.NeedAcked) && err == nil {
 		r.Sent, err = acked(ctx, p, w.t, r.Now)
-	case p.Kind == staged.Retention:
-		w.t.meter().Weigh(ctx, p, r)
-	case step == staged.Drain || step == staged.Switch && p.Kind == staged.Partitions:
+	}
+	if needs.Has(staged.NeedSharedEffects) && err == nil {
 		r.SharedEffects, err = sharedEffects(ctx, p, w.t, r.Now)
 	}
+	if err == nil {
+		readTopic(ctx, w.t, p, needs, r)
+	}
 	return err
+}
+
+// readTopic adds to a reading what the topic holds and what depends on it. What cannot be read becomes a gap.
+func readTopic(ctx context.Context, t Tools, p *staged.Plan, needs staged.Needs, r *staged.Reading) {
+	if needs.Has(staged.NeedSizes) {
+		t.meter().Weigh(ctx, p, r)
+	}
+	if needs.Has(staged.NeedDeletable) {
+		t.meter().FindDependents(ctx, p, r)
+	}
+	if needs.Has(staged.NeedDependents) {
+		ctx, cancel := context.WithTimeout(ctx, 3*t.Timeout)
+		defer cancel()
+		r.Dependents, r.DependentGaps = dependents.Find(ctx, t.Cluster, p.Topic).Seen()
+	}
 }
 
 // orLater leaves a comparison open if its error may pass. Right after an election, not every

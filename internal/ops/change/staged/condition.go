@@ -12,8 +12,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// always are the verdicts that stop a change without --stop-if: records are lost, or would be.
-var always = []Condition{{Word: line.BeyondEnd}, {Word: line.Replaced}, {Word: line.CommitAhead}, {Word: line.Expired}}
+// losing are the verdicts that stop a change without --stop-if: records are lost, or would be.
+var losing = []Condition{{Word: line.BeyondEnd}, {Word: line.Replaced}, {Word: line.CommitAhead}, {Word: line.Expired}}
 
 // Reading is the state of the cluster on which Judge bases its decision.
 type Reading struct {
@@ -71,15 +71,10 @@ func (p *Plan) Bad(now *evidence.Evidence) string {
 	return ""
 }
 
-// cures reports whether partitions that cannot take writes may be the reason for the present
-// step, and so must not hold it up.
-func (p *Plan) cures(s *State) bool {
-	return p.Kind == Unclean || (p.Kind == ISR || p.Kind == Replicas) && s.Step != Reconcile
-}
-
 // stop returns why the change must stop, or "".
 func (p *Plan) stop(s *State, r *Reading) string {
-	if bad := p.Bad(r.Now); bad != "" && r.BadMs >= patienceMs && !p.cures(s) {
+	rules := p.Kind.Rules()
+	if bad := p.Bad(r.Now); bad != "" && r.BadMs >= patienceMs && !rules.step(s.Step).cures {
 		return bad
 	}
 	if topic := p.replaced(s, r); topic != "" {
@@ -88,10 +83,15 @@ func (p *Plan) stop(s *State, r *Reading) string {
 	if n, _ := p.cut(s, r); n > p.Loss {
 		return fmt.Sprintf("CUT %d: the logs lack committed records, and %s", n, p.Allowed())
 	}
+	if rules.stop != nil {
+		if why := rules.stop(p, r); why != "" {
+			return why
+		}
+	}
 	if why := p.disturbed(s, r); why != "" {
 		return why
 	}
-	if p.Kind == Unclean && !s.Switched {
+	if rules.leaderless && !s.Switched {
 		return "" // the trouble of the groups is the reason for the election, so it must not stop it
 	}
 	return p.verdict(r)
@@ -109,12 +109,13 @@ func (p *Plan) cut(s *State, r *Reading) (n int64, unread cover.Gaps) {
 	for _, was := range s.Reached { // the evidence of an election may be from before an earlier one
 		known[cluster.TopicPartition{Topic: was.Topic, Partition: was.Partition}] = []boundary.Point{was}
 	}
+	leaderless := p.Kind.Rules().leaderless
 	for i := range r.Now.Partitions {
 		at := &r.Now.Partitions[i]
 		ends := known[at.Place()]
 		lost, compared := lacks(at, ends)
 		switch n += lost; {
-		case len(ends) == 0 && p.Kind != Unclean && r.Before.Find(at.Topic, at.Partition) != nil: // an election has its prediction
+		case len(ends) == 0 && !leaderless && r.Before.Find(at.Topic, at.Partition) != nil: // an election has its prediction
 			unread = append(unread, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: "its end was not read before the switch"})
 		case !compared:
 			unread = append(unread, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: "its leader epochs were not read"})
@@ -139,11 +140,9 @@ func lacks(at *evidence.Partition, ends []boundary.Point) (most int64, compared 
 // verdict returns the first verdict of a group that stops the change, or "". The loss that
 // a kind of change is known to cause does so only when a group has lost more than allowed.
 func (p *Plan) verdict(r *Reading) string {
-	expected := map[Kind][]line.Word{Unclean: {line.BeyondEnd, line.Replaced}, Retention: {line.Expired}}[p.Kind]
-	conditions, lost := slices.Concat(always, p.StopIf), map[string]int64{}
-	if p.Kind == Replicas {
-		// Moving replicas does nothing to a group, and after an unclean election the groups
-		// may not be mended before enough replicas are in sync.
+	rules := p.Kind.Rules()
+	conditions, lost := slices.Concat(losing, p.StopIf), map[string]int64{}
+	if rules.sparesGroups {
 		conditions = p.StopIf
 	}
 	known := p.expired(r.Before)
@@ -161,7 +160,7 @@ func (p *Plan) verdict(r *Reading) string {
 					continue
 				}
 			}
-			if n, ok := f.N.Get(); ok && slices.Contains(expected, f.Word) {
+			if n, ok := f.N.Get(); ok && slices.Contains(rules.expected, f.Word) {
 				lost[l.Group] += max(0, n-counted)
 				if counted = max(counted, n); lost[l.Group] <= p.Loss {
 					continue

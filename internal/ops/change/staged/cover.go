@@ -49,7 +49,7 @@ func (p *Plan) seal(d Decision, r *Reading) Decision {
 // gaps returns what every step of a plan depends on, and the reading lacks.
 func (p *Plan) gaps(r *Reading) cover.Gaps {
 	gaps := slices.Concat(r.Unseen, r.Now.GapsOfTopic(p.New))
-	if p.Kind != Unclean && len(r.Now.Topic(p.Topic).Settings) == 0 {
+	if !p.Kind.Rules().leaderless && len(r.Now.Topic(p.Topic).Settings) == 0 {
 		gaps = append(gaps, r.Now.SettingsGap(p.Topic))
 	}
 	if p.watchesGroups(r) {
@@ -58,16 +58,10 @@ func (p *Plan) gaps(r *Reading) cover.Gaps {
 	return gaps
 }
 
-// watchesGroups reports whether a change can harm a group. The other changes are what an outage
-// calls for, so a coordinator that is down must not hold them up.
+// watchesGroups reports whether a change depends on the groups.
 func (p *Plan) watchesGroups(r *Reading) bool {
-	switch {
-	case len(p.StopIf) > 0, p.Kind == Partitions, p.Kind == DualPublish:
-		return true
-	case p.Kind == Retention:
-		return p.Loss != AnyLoss && p.Limits(r).Delete()
-	}
-	return false
+	harms := p.Kind.Rules().harmsGroups
+	return len(p.StopIf) > 0 || harms != nil && harms(p, r)
 }
 
 // groupGaps returns the groups that may read the topic, and the values of theirs, that were not read.
@@ -115,4 +109,13 @@ func (p *Plan) Readers(now *evidence.Evidence) []string {
 	}
 	slices.Sort(groups)
 	return slices.Compact(groups)
+}
+
+// unseenDependents returns the gaps among the dependents that hold a change up. Whoever names the groups answers for
+// there being no others, and may have no right to look.
+func (p *Plan) unseenDependents(r *Reading) cover.Gaps {
+	if len(p.Groups) > 0 {
+		return nil
+	}
+	return r.DependentGaps
 }

@@ -15,7 +15,7 @@ func TestHiddenTopicsHoldUpOnlyWhatTheyCouldChange(t *testing.T) {
 	}
 	p := plan(Partitions)
 	held := func() bool {
-		gaps, err := p.CanGrow(r)
+		gaps, err := p.canGrow(r)
 		return err != nil || len(gaps) > 0
 	}
 	if !held() {

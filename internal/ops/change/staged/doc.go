@@ -3,8 +3,12 @@
 //
 // Every step has a condition that can be observed, and the next step does not begin
 // before that condition holds. A Plan says what is to change, why, and how many records
-// may be lost. Steps lists the steps of each kind of change. Judge compares a step with
-// what was read, and returns whether it is done, waits, cannot be decided, or must stop.
+// may be lost. Judge compares a step with what was read, and returns whether it is done, waits,
+// cannot be decided, or must stop.
+//
+// A kind of change is a row of the table in kinds.go, and the file kind_NAME.go. Its Rules have its
+// steps, flags and checks, and what can be taken back. They name what the engine has to read (Needs)
+// and to do (Action), so the engine changes only for a kind that needs a new reading or action.
 //
 // The changes that move replicas have a Placement, which package balance has planned. Next steers
 // them from a Survey of the cluster: it orders one wave of moves after the other, and what else

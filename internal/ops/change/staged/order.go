@@ -23,6 +23,13 @@ const (
 	Forget     Action = "unregister"  // unregister the node
 )
 
+// The actions of a switch, besides Configure. The journal does not name them.
+const (
+	AddPartitions Action = "add-partitions"
+	Reassign      Action = "reassign"  // give the topic Plan.Assignment
+	ElectAny      Action = "elect-any" // elect any replica where there is no leader
+)
+
 // Setting is a setting of a topic, a broker or the cluster. A nil value is inherited.
 type Setting struct {
 	Of    cluster.Resource `json:"of"`
@@ -79,40 +86,24 @@ func (p *Plan) next(s *State, r *Survey) Order {
 	if o, found := p.interfered(s, r); found {
 		return o
 	}
-	switch {
-	case len(s.Wave) > 0:
+	if len(s.Wave) > 0 {
 		return p.underWay(s, r)
-	case s.Step == Check:
-		return p.recheck(r)
-	case s.Step == Cordon:
-		return p.cordoned(r)
-	case s.Step == Leaders:
-		return preferred(r)
-	case s.Step == Internal && lacksInternal(r) && !slices.Contains(s.Did, Create):
-		return order(Waits, "the internal topics are being created").by(Create)
 	}
-	// Every later step looks again, because topics are created meanwhile.
-	if o, due := p.nextWave(s, r); due {
-		return o
-	}
-	switch s.Step {
-	case Vote, Shutdown, Unregister:
-		return p.retire(s, r)
-	case MinISR:
-		return p.raised(r)
-	}
-	return p.allMoved(s, r)
+	return p.Kind.Rules().step(s.Step).steer(p, s, r)
 }
 
 // recheck plans again, because the plan may be days old.
-func (p *Plan) recheck(r *Survey) Order {
-	if p.Kind != Balance {
-		again, placement := *p, *p.Placement
-		again.Placement = &placement
-		if err := again.Place(r); err != nil {
-			return order(Halt, "%v", err)
-		}
+func (p *Plan) recheck(s *State, r *Survey) Order {
+	again := *p
+	again.Placement = new(*p.Placement)
+	if err := again.place(r); err != nil {
+		return order(Halt, "%v", err)
 	}
+	return p.toMove(s, r)
+}
+
+// toMove tells what is left of the planned moves.
+func (p *Plan) toMove(_ *State, r *Survey) Order {
 	moves := p.pending(r)
 	if len(moves) == 0 {
 		return order(Holds, "nothing to move")
@@ -121,7 +112,7 @@ func (p *Plan) recheck(r *Survey) Order {
 }
 
 // preferred lets the first replica of each partition lead, if it can.
-func preferred(r *Survey) Order {
+func (*Plan) preferred(_ *State, r *Survey) Order {
 	var due []cluster.TopicPartition
 	behind := 0
 	for _, t := range r.Layout.Topics {

@@ -39,41 +39,52 @@ type Placement struct {
 	balance.Plan
 }
 
-// OfCluster reports whether a kind of change is about the whole cluster, and not about one topic.
-func (k Kind) OfCluster() bool { return k == Balance || k == RemoveNode || k == Grow }
+// moveRules are the rules of a kind that moves replicas.
+type moveRules struct {
+	// goal returns what the planner is to reach.
+	goal func(*Plan, *Survey) balance.Goal
 
-// Title names a change for people.
-func (p *Plan) Title() string {
-	switch p.Kind {
-	case Balance:
-		return "balance of the cluster"
-	case RemoveNode:
-		return fmt.Sprintf("removal of node %d", p.Placement.Node)
-	case Grow:
-		return "growth to " + words.Of(p.Placement.Replicas, "replica")
-	}
-	return fmt.Sprintf("%s of %s", p.Kind, p.Topic)
+	// The rest is optional.
+
+	// possible returns why the goal cannot be reached wherever the partitions are.
+	possible func(*Plan, *Survey) error
+	// complete adds to a new plan once it has its moves. Its error tells why the change must not be made.
+	complete func(*Plan, *Survey) error
+	// planned returns the moves of the plan, if they are not those of its Placement.
+	planned func(*Plan, *Survey) []balance.Move
+	// insists is true if the goal must be reached, also for the partitions that come after the plan.
+	insists bool
+	// optional is true if the change does without a move that is impossible or has become risky.
+	optional bool
+	// awaitsLeaders is true if a partition without a leader gets a move, because the first step waits for leaders.
+	awaitsLeaders bool
+	// whenStuck says what to do about partitions that cannot move.
+	whenStuck string
 }
 
-func (p *Plan) validatePlacement() error {
+// moveFlags returns the flags of all kinds that move replicas, and some more.
+func moveFlags(more ...string) []string { return append(more, "rate", "fill-limit", "stall") }
+
+// undoMoves is Rules.undo for a kind that does nothing but move replicas.
+func undoMoves(*Plan) string {
+	return "the moves that are still under way; a partition that has moved goes back only with another change"
+}
+
+func (p *Plan) validatePlacement(rules *Rules) error {
 	pl := p.Placement
 	switch {
-	case pl == nil && p.Kind.OfCluster():
+	case pl == nil && rules.Subject != OfTopic:
 		return errors.New("the moves are missing")
 	case pl == nil:
 		return nil
-	case p.Kind.OfCluster() && p.Loss != 0:
+	case !rules.Moves():
+		return fmt.Errorf("a change of the kind %s moves no replicas", p.Kind)
+	case rules.Subject != OfTopic && p.Loss != 0:
 		return fmt.Errorf("a change of the kind %s loses no records: leave --loss out", p.Kind)
 	case pl.FillPercent < 1 || pl.FillPercent > 100:
 		return errors.New("--fill-limit must be a percentage from 1 to 100")
 	case pl.BytesPerSecond < 0 || pl.StallMs <= 0:
 		return errors.New("--rate and --stall must be more than 0")
-	case p.Kind == RemoveNode && pl.Node < 0:
-		return errors.New("the id of a node is not negative")
-	case p.Kind == Grow && pl.Replicas < 2:
-		return errors.New("--to must be at least 2 replicas")
-	case p.Kind == Grow && (pl.MinISR < 1 || pl.MinISR > pl.Replicas):
-		return fmt.Errorf("%s must be from 1 to the %d replicas", minISR, pl.Replicas)
 	case slices.ContainsFunc(pl.Moves, func(m balance.Move) bool { return len(m.To) == 0 }):
 		return errors.New("a move has no replicas")
 	}
@@ -101,84 +112,54 @@ func (pl *Placement) Cost(moves []balance.Move) string {
 // maxSeconds keeps an estimate within a time.Duration.
 const maxSeconds = 1 << 32
 
-// goal returns what the planner is to reach.
-func (p *Plan) goal(r *Survey) balance.Goal {
-	pl := p.Placement
-	switch p.Kind {
-	case RemoveNode:
-		return balance.Goal{Leaving: []int32{pl.Node}, FewerRacks: pl.FewerRacks}
-	case Grow:
-		return balance.Goal{Replicas: pl.Replicas, Leaders: true}
-	case Replicas: // it is what an outage calls for, and that may have taken a rack
-		return balance.Goal{Replicas: pl.Replicas, Exactly: true, FewerRacks: true, Only: []string{p.Topic}, Leaving: r.otherThan(p.among(r))}
-	}
-	return balance.Goal{Even: true, Leaders: true}
-}
-
-func (p *Plan) among(r *Survey) []int32 {
-	if len(p.Placement.Among) == 0 {
-		return r.Layout.IDs()
-	}
-	return slices.Compact(slices.Sorted(slices.Values(p.Placement.Among)))
-}
-
-// Place plans the moves of a change. The error tells why it must not be made. The plan names the
+// Place plans the moves of a new change. The error tells why it must not be made. The plan names the
 // partitions that are in the way all the same.
 func (p *Plan) Place(r *Survey) error {
-	if err := p.possible(r); err != nil {
+	if err := p.place(r); err != nil {
 		return err
+	}
+	if complete := p.Kind.Rules().moves.complete; complete != nil {
+		return complete(p, r)
+	}
+	return nil
+}
+
+// WayOut says what to do about the partitions that cannot move, or is "".
+func (p *Plan) WayOut() string {
+	if len(p.Placement.Stuck) == 0 {
+		return ""
+	}
+	return p.Kind.Rules().moves.whenStuck
+}
+
+func (p *Plan) place(r *Survey) error {
+	rules := p.Kind.Rules().moves
+	if rules.possible != nil {
+		if err := rules.possible(p, r); err != nil {
+			return err
+		}
 	}
 	if moves := p.inScope(r.Moves); len(moves) > 0 {
 		return fmt.Errorf("%s under way, first that of %v: wait, or cancel them with \"tidemark cluster moves cancel\"",
 			words.Of(len(moves), "move"), moves[0].Place())
 	}
 	c := r.cluster(p.Placement.FillPercent)
-	if p.Kind == Replicas { // its first step waits for leaders
+	if rules.awaitsLeaders {
 		for i := range c.Partitions {
 			c.Partitions[i].Leader = max(0, c.Partitions[i].Leader)
 		}
 	}
-	p.Placement.Plan = balance.Make(c, p.goal(r))
+	p.Placement.Plan = balance.Make(c, rules.goal(p, r))
 	if why := p.inTheWay(p.Placement.Stuck); why != "" {
 		return errors.New(why)
 	}
-	if p.Kind == Replicas {
-		p.assign(r)
-	}
 	return nil
 }
 
-// possible returns why a goal cannot be reached wherever the partitions are.
-func (p *Plan) possible(r *Survey) error {
-	pl := p.Placement
-	switch among := p.among(r); {
-	case p.Kind == RemoveNode:
-		return p.removable(r)
-	case p.Kind == Grow && pl.Replicas > len(among):
-		return fmt.Errorf("%s need as many brokers, and only %v are up: let more nodes join first", words.Of(pl.Replicas, "replica"), among)
-	case p.Kind == Replicas && (pl.Replicas < 1 || pl.Replicas > len(among)):
-		return fmt.Errorf("--to must be a number of replicas from 1 to %d, for the brokers %v", len(among), among)
-	}
-	return nil
-}
-
-// inTheWay names the partitions that keep a change from its goal. A balance does without them.
+// inTheWay names the partitions that keep a change from its goal.
 func (p *Plan) inTheWay(stuck []balance.Stuck) string {
-	if len(stuck) == 0 || p.Kind == Balance {
+	if len(stuck) == 0 || p.Kind.Rules().moves.optional {
 		return ""
 	}
 	return fmt.Sprintf("%s cannot move, first %s/%d: %s", words.Of(len(stuck), "partition"), stuck[0].Topic, stuck[0].Partition, stuck[0].Why)
-}
-
-// assign notes the replicas of every partition of the topic, also of those that do not move.
-func (p *Plan) assign(r *Survey) {
-	p.Assignment = nil
-	if t := r.Layout.Topic(p.Topic); t != nil {
-		for _, at := range t.Partitions {
-			p.Assignment = append(p.Assignment, at.Replicas)
-		}
-	}
-	for _, m := range p.Placement.Moves {
-		p.Assignment[m.Partition] = m.To
-	}
 }

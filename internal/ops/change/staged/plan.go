@@ -1,46 +1,19 @@
 package staged
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
-
-// Kind is a kind of change.
-type Kind string
-
-// Kinds of changes.
-const (
-	// Partitions adds partitions to a topic and keeps the order of every key.
-	Partitions Kind = "partitions"
-	// DualPublish moves senders and consumers to a new topic.
-	DualPublish Kind = "dual-publish"
-	// Retention changes how long records are kept.
-	Retention Kind = "retention"
-	// ISR changes how many replicas must be in sync for a write.
-	ISR Kind = "isr"
-	// Replicas changes how many replicas the partitions have, and on which brokers.
-	Replicas Kind = "replicas"
-	// Unclean makes a replica the leader that may lack committed records.
-	Unclean Kind = "unclean-election"
-	// Balance spreads replicas and leaders over the brokers.
-	Balance Kind = "balance"
-	// RemoveNode empties a node, and takes it out of the cluster.
-	RemoveNode Kind = "remove-node"
-	// Grow gives more replicas to every topic of a cluster that has got more nodes.
-	Grow Kind = "grow"
-)
-
-// Kinds lists all kinds.
-func Kinds() []Kind {
-	return []Kind{Partitions, DualPublish, Retention, ISR, Replicas, Unclean, Balance, RemoveNode, Grow}
-}
 
 // Format is the version of the files of a change.
 const Format = 1
@@ -101,11 +74,21 @@ type Plan struct {
 	AtMs    int64      `json:"at_ms"`
 }
 
-// Validate returns an error for the first thing that is missing or wrong.
+// SetDefaults fills in what a new plan has for its kind, unless people have said otherwise.
+func (p *Plan) SetDefaults() {
+	rules := p.Kind.Rules()
+	p.Why = cmp.Or(p.Why, rules.purpose)
+	if rules.defaults != nil {
+		rules.defaults(p)
+	}
+}
+
+// Validate returns an error for the first thing that is missing or wrong. The other methods need a valid plan.
 func (p *Plan) Validate() error {
+	rules, err := RulesOf(p.Kind)
 	switch {
-	case !slices.Contains(Kinds(), p.Kind):
-		return fmt.Errorf("there is no change %q; it can be partitions, dual-publish, retention, isr, replicas, unclean-election, balance, remove-node or grow", p.Kind)
+	case err != nil:
+		return err
 	case strings.TrimSpace(p.Why) == "":
 		return errors.New("the purpose is missing: say it with --why")
 	case p.Loss < 0:
@@ -114,23 +97,40 @@ func (p *Plan) Validate() error {
 		return errors.New("--quiet must be more than 0, and --watch at least 0")
 	case p.RefreshMs < 0:
 		return errors.New("--refresh must not be negative")
-	case p.Kind == Partitions && p.To <= 1:
-		return errors.New("the new number of partitions is missing: --to")
-	case p.Kind == DualPublish && (p.New == "" || p.New == p.Topic):
-		return errors.New("the new topic is missing: --new")
-	case (p.Kind == Retention || p.Kind == ISR) && len(p.Settings) == 0:
+	}
+	if err := p.validatePlacement(rules); err != nil {
+		return err
+	}
+	if rules.validate != nil {
+		if err := rules.validate(p); err != nil {
+			return err
+		}
+	}
+	return p.validateSettings(rules.settings)
+}
+
+func (p *Plan) validateSettings(allowed []string) error {
+	if len(allowed) > 0 && len(p.Settings) == 0 {
 		return errors.New("the new settings are missing: --set KEY=VALUE")
 	}
-	allowed := map[Kind][]string{Retention: {"retention.ms", "retention.bytes"}, ISR: {minISR}}
 	for key, value := range p.Settings {
-		if !slices.Contains(allowed[p.Kind], key) {
-			return fmt.Errorf("%s is no setting of a change of %s; those are %v", key, p.Kind, allowed[p.Kind])
+		if !slices.Contains(allowed, key) {
+			return fmt.Errorf("%s is no setting of a change of %s; those are %v", key, p.Kind, allowed)
 		}
 		if n, err := strconv.ParseInt(value, 10, 64); err != nil || strconv.FormatInt(n, 10) != value {
 			return fmt.Errorf("%s=%s is not a number", key, value)
 		}
 	}
-	return p.validatePlacement()
+	return nil
+}
+
+// Vet looks at the topic of a new plan. The error tells why the change must not be made, and the gaps what would have
+// to be seen to be sure. The notes are about what does not stand in the way.
+func (p *Plan) Vet(r *Reading) (notes []string, gaps cover.Gaps, err error) {
+	if vet := p.Kind.Rules().vet; vet != nil {
+		return vet(p, r)
+	}
+	return nil, nil, nil
 }
 
 const minISR = "min.insync.replicas"
@@ -168,42 +168,34 @@ const (
 	Unregister Name = "unregister" // the cluster has forgotten it
 )
 
-// Steps returns the steps of a kind of change, in their order.
-func Steps(k Kind) []Name {
-	switch k {
-	case Partitions:
-		return []Name{Stop, Drain, Switch, Reconcile}
-	case DualPublish:
-		return []Name{Publish, Stop, Drain, Reconcile}
-	case Balance:
-		return []Name{Check, Move, Leaders}
-	case RemoveNode:
-		return []Name{Check, Cordon, Move, Vote, Shutdown, Unregister}
-	case Grow:
-		return []Name{Check, Internal, Move, MinISR, Leaders}
+// Title names a change for people.
+func (p *Plan) Title() string {
+	if title := p.Kind.Rules().title; title != nil {
+		return title(p)
 	}
-	return []Name{Check, Switch, Reconcile}
+	return fmt.Sprintf("%s of %s", p.Kind, p.Topic)
 }
 
 // Undo says what can be taken back, before and after the switch.
 func (p *Plan) Undo(switched bool) string {
-	switch {
-	case !switched && p.Kind != DualPublish: // there the senders switch, not the tool
+	rules := p.Kind.Rules()
+	if !switched && !rules.sendersSwitch {
 		return "everything: nothing has been changed yet"
-	case p.Kind == Partitions:
-		return "nothing: partitions cannot be removed, and new records of a key may already be in a new one"
-	case p.Kind == DualPublish:
-		return "the senders can go back to " + p.Topic + ", but consumers there miss what \"tidemark reconcile " + p.Topic + " --pair " + p.New + "\" lists as ONLY NEW"
-	case p.Kind == Retention:
-		return "the settings; records that were deleted in the meantime are gone"
-	case p.Kind == RemoveNode:
-		return "the cordon, and the moves that are still under way; replicas that have left and a vote that was removed do not return"
-	case p.Kind == Grow:
-		return "min.insync.replicas, and the moves that are still under way; replicas that were added stay"
-	case p.Kind == Replicas, p.Kind == Balance:
-		return "the moves that are still under way; a partition that has moved goes back only with another change"
-	case p.Kind == ISR:
-		return "everything: the settings can be set back"
 	}
-	return "nothing: the records that the new leader lacked are gone, and their offsets may belong to others"
+	return rules.undo(p)
+}
+
+// Advice is what people have to do when a change of a topic is done.
+type Advice struct {
+	// Now fits behind "done; ". Notes are lines of their own.
+	Now   string
+	Notes []string
+}
+
+// Advice returns that for a change which is done, and lies in the directory dir.
+func (p *Plan) Advice(s *State, dir string, now time.Time) Advice {
+	if advise := p.Kind.Rules().advise; advise != nil {
+		return advise(p, s, dir, now)
+	}
+	return Advice{}
 }

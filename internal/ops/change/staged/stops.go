@@ -55,7 +55,10 @@ func PlaceOf(m balance.Move) cluster.TopicPartition {
 
 // inScope returns the moves that concern a change.
 func (p *Plan) inScope(moves []cluster.Move) []cluster.Move {
-	return slices.DeleteFunc(slices.Clone(moves), func(m cluster.Move) bool { return !p.Kind.OfCluster() && m.Topic != p.Topic })
+	if p.Kind.OfCluster() {
+		return moves
+	}
+	return slices.DeleteFunc(slices.Clone(moves), func(m cluster.Move) bool { return m.Topic != p.Topic })
 }
 
 // interfered finds what somebody or something else has done to the cluster since the last entry.
@@ -73,8 +76,9 @@ func (p *Plan) interfered(s *State, r *Survey) (Order, bool) {
 			return order(Waits, "somebody else moves %v to %v", m.Place(), m.To), true
 		}
 	}
+	ofNode := p.Kind.Rules().Subject == OfNode
 	for _, id := range s.Up {
-		if retired := p.Kind == RemoveNode && id == p.Placement.Node; !r.up(id) && !(retired && r.held()[id] == 0) {
+		if retired := ofNode && id == p.Placement.Node; !r.up(id) && !(retired && r.held()[id] == 0) {
 			return troubled(r, "broker %d has failed", id), true
 		}
 	}

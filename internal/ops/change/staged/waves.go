@@ -20,33 +20,18 @@ const (
 	unlimitedWaveBytes = 8 << 30
 )
 
-// planned returns the moves of the plan. Those of Replicas begin wherever the partitions are now.
-func (p *Plan) planned(r *Survey) []balance.Move {
-	if p.Kind != Replicas {
-		return p.Placement.Moves
-	}
-	var moves []balance.Move
-	running := map[cluster.TopicPartition]bool{}
-	for _, m := range r.Moves {
-		running[m.Place()] = true
-	}
-	for i, to := range p.Assignment {
-		m := balance.Move{Topic: p.Topic, Partition: int32(i), To: to}
-		if at := r.Layout.Partition(PlaceOf(m)); at != nil && !running[PlaceOf(m)] && !slices.Equal(at.Replicas, to) {
-			m.From = at.Replicas
-			moves = append(moves, m)
-		}
-	}
-	return moves
-}
-
 // pending returns the planned moves that can still be made, with their present sources and sizes.
 func (p *Plan) pending(r *Survey) (moves []balance.Move) {
 	sizes, brokers := Sizes(r.Dirs), map[int32]balance.Broker{}
 	for _, b := range r.brokers(p.Placement.FillPercent) {
 		brokers[b.ID] = b
 	}
-	for _, m := range p.planned(r) {
+	rules := p.Kind.Rules().moves
+	planned := p.Placement.Moves
+	if rules.planned != nil {
+		planned = rules.planned(p, r)
+	}
+	for _, m := range planned {
 		at := r.Layout.Partition(PlaceOf(m))
 		if at == nil || at.Leader < 0 || !slices.Equal(at.Replicas, m.From) || slices.ContainsFunc(m.To, func(id int32) bool {
 			b, known := brokers[id]
@@ -54,7 +39,7 @@ func (p *Plan) pending(r *Survey) (moves []balance.Move) {
 		}) {
 			continue
 		}
-		if p.Kind == Balance && endangers(m, at.ISR) {
+		if rules.optional && endangers(m, at.ISR) {
 			continue
 		}
 		m.Source, m.SizeBytes = at.Leader, sizes[PlaceOf(m)]
@@ -74,7 +59,8 @@ func endangers(m balance.Move, inSync []int32) bool {
 // due returns the moves that the present step has still to make. When the planned ones are made,
 // a change that must reach its goal plans for what has come since.
 func (p *Plan) due(s *State, r *Survey) ([]balance.Move, []balance.Stuck) {
-	moves, goal := p.pending(r), p.goal(r)
+	rules := p.Kind.Rules().moves
+	moves, goal := p.pending(r), rules.goal(p, r)
 	if s.Step == Internal {
 		goal.Only = []string{}
 		for _, t := range r.Layout.Topics {
@@ -84,7 +70,7 @@ func (p *Plan) due(s *State, r *Survey) ([]balance.Move, []balance.Stuck) {
 		}
 		moves = slices.DeleteFunc(moves, func(m balance.Move) bool { return !slices.Contains(goal.Only, m.Topic) })
 	}
-	if len(moves) > 0 || p.Kind != RemoveNode && p.Kind != Grow {
+	if len(moves) > 0 || !rules.insists {
 		return moves, nil
 	}
 	// Leaders are chosen along with new replicas. Alone they would keep the step from ending.
@@ -170,24 +156,18 @@ func (p *Plan) copying(r *Survey, running []cluster.Move) Order {
 	return o
 }
 
-// allMoved ends a step that moves.
-func (p *Plan) allMoved(s *State, r *Survey) Order {
-	text := fmt.Sprintf("%s moved, %s copied", words.Of(s.MovedPartitions, "partition"), words.Bytes(s.MovedBytes))
-	switch {
-	case p.Kind == RemoveNode:
-		text = fmt.Sprintf("node %d has no replicas: %s", p.Placement.Node, text)
-	case s.Step == Internal:
-		text = fmt.Sprintf("the internal topics have %d replicas: %s", p.Placement.Replicas, text)
-	case p.Kind == Grow:
-		text = fmt.Sprintf("every partition has at least %d replicas: %s", p.Placement.Replicas, text)
-	case p.Kind == Balance:
-		left := slices.DeleteFunc(slices.Clone(p.Placement.Moves), func(m balance.Move) bool {
-			at := r.Layout.Partition(PlaceOf(m))
-			return at == nil || slices.Equal(at.Replicas, m.To)
-		})
-		if len(left) > 0 {
-			text += fmt.Sprintf("; %s left out, first that of %v, because the cluster has changed: plan again", words.Of(len(left), "move"), PlaceOf(left[0]))
+// afterMoves returns a step that makes the moves which are due, and then goes on with then. The steps behind the step
+// Move do that too, because topics are created meanwhile.
+func afterMoves(then steer) steer {
+	return func(p *Plan, s *State, r *Survey) Order {
+		if o, due := p.nextWave(s, r); due {
+			return o
 		}
+		return then(p, s, r)
 	}
-	return order(Holds, "%s", text)
+}
+
+// tally says what a change has moved.
+func (m *Moving) tally() string {
+	return fmt.Sprintf("%s moved, %s copied", words.Of(m.MovedPartitions, "partition"), words.Bytes(m.MovedBytes))
 }

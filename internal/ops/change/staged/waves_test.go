@@ -113,7 +113,7 @@ func TestWhatAWaveMeets(t *testing.T) {
 		}, Waits, Submit, "a wave of 1 partition"},
 	} {
 		p, s, r := removal(), &State{Step: Move}, threeNodes()
-		if err := p.Place(r); err != nil {
+		if err := p.place(r); err != nil {
 			t.Fatal(err)
 		}
 		begin := Next(p, s, r)

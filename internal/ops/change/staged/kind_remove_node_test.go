@@ -33,12 +33,12 @@ func TestARemovalAfterWhichFewerFailuresAreSurvivedNeedsAFlag(t *testing.T) {
 		{dead, false, "1 -> 0"},
 	} {
 		p := removal()
-		err := p.PlanVoters(c.r)
+		err := p.planVoters(c.r)
 		if shown := p.Placement.Voters.String(); (err != nil) != c.refused || !strings.Contains(shown, c.shows) {
 			t.Errorf("%v: %v, and shows %q", c.r.Quorum.Voters, err, shown)
 		}
 		p.Placement.FewerVoters = true
-		if err := p.PlanVoters(c.r); err != nil {
+		if err := p.planVoters(c.r); err != nil {
 			t.Errorf("%v, with the flag: %v", c.r.Quorum.Voters, err)
 		}
 	}
@@ -46,7 +46,7 @@ func TestARemovalAfterWhichFewerFailuresAreSurvivedNeedsAFlag(t *testing.T) {
 
 func TestAVoteStaysIfAnotherVoterHasLeftSinceThePlan(t *testing.T) {
 	p := removal()
-	if err := p.PlanVoters(withVoters(1, 2, 3, 4)); err != nil {
+	if err := p.planVoters(withVoters(1, 2, 3, 4)); err != nil {
 		t.Fatal(err)
 	}
 	if o := p.retire(&State{Step: Vote}, withVoters(1, 2, 3)); o.Action == RemoveVote {

@@ -1,7 +1,6 @@
 package staged
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,9 +13,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
+func stopStep() step { return step{name: Stop, judge: (*Plan).silent, hint: "stop the senders"} }
+
+func drainStep() step {
+	return step{name: Drain, judge: (*Plan).drained, needs: NeedSharedEffects, hint: "let the consumers run"}
+}
+
 // silent waits until no sender has written for a while. The log ends prove it. The
 // producers that the partitions remember show who wrote last.
-func (p *Plan) silent(r *Reading) Decision {
+func (p *Plan) silent(_ *State, r *Reading) Decision {
 	var barrier []boundary.Point
 	for _, at := range r.Now.PartitionsOf(p.Topic) {
 		if !at.HighWatermark.Present() {
@@ -55,9 +60,6 @@ func newest(all []evidence.Producer, topic string) int {
 // added since was empty at the barrier.
 func (p *Plan) disturbed(s *State, r *Reading) string {
 	partitions := r.Now.PartitionsOf(p.Topic)
-	if p.Kind == Partitions && len(partitions) > int(p.To) {
-		return fmt.Sprintf("%s has %d partitions by now, more than the %d of this plan", p.Topic, len(partitions), p.To)
-	}
 	if len(s.Barrier.Points) == 0 {
 		return ""
 	}
@@ -171,56 +173,4 @@ func (p *Plan) setAside(now *evidence.Evidence) (total int64) {
 // start in a leader's report is exact, and its count leaves out what an open transaction hides.
 func finishedUnreported(l *line.Line) bool {
 	return l.Queue != nil && !l.Queue.Begun() && l.Queue.Unfinished == boundary.At(0)
-}
-
-// grown waits until every group has a commit in each new partition. To own it is not enough: with
-// auto.offset.reset=latest, a member that is restarted before its first commit skips what was
-// written meanwhile. Kafka takes a commit from outside only while a group has no members. A commit is
-// not enough either: a running group reads a partition only once a member has it.
-func (p *Plan) grown(r *Reading) Decision {
-	if n := len(r.Now.PartitionsOf(p.Topic)); n < int(p.To) {
-		return is(Waits, "%s has %d partitions, not yet %d", p.Topic, n, p.To)
-	}
-	type reader struct {
-		group     string
-		partition int32
-	}
-	lines, old := map[reader]*line.Line{}, len(r.Before.PartitionsOf(p.Topic))
-	running := map[string]bool{}
-	for _, l := range p.lines(r.Now) {
-		lines[reader{l.Group, l.Partition}] = l
-		running[l.Group] = l.State != "" && !l.Stopped()
-	}
-	var idle []string
-	for _, group := range p.Readers(r.Now) {
-		if !running[group] {
-			idle = append(idle, group)
-		}
-		for partition := int32(old); partition < p.To; partition++ {
-			switch l := lines[reader{group, partition}]; {
-			case l == nil || l.Owner == "" && !l.Committed.Present():
-				return is(Waits, "%s does not read %s/%d yet", group, p.Topic, partition)
-			case l.Owner == "" && running[group]:
-				return is(Waits, "no member of %s has %s/%d yet. Members look for new partitions every metadata.max.age.ms, "+
-					"by default 5 minutes, and when one of them is restarted", group, p.Topic, partition)
-			case !l.Committed.Present() && !slices.Contains(r.FromStart, group):
-				return is(Waits, "%s has no commit in %s/%d, so a member that restarts may skip records there. Stop its members until the "+
-					"start is committed for them; or, if they have auto.offset.reset=earliest, run the change again with --from-start %s",
-					group, p.Topic, partition, words.Shell(group))
-			}
-		}
-	}
-	d := is(Holds, "%d partitions, and every group reads all of them", p.To)
-	if len(idle) > 0 {
-		d.Text += fmt.Sprintf(" once it has members; %s without any, first %s", words.Of(len(idle), "group"), idle[0])
-	}
-	return d
-}
-
-// DefaultRefreshMs is the default of metadata.max.age.ms in Kafka's clients, librdkafka and franz-go.
-const DefaultRefreshMs = 300_000
-
-// RefreshedAtMs returns from when on a sender that has kept running knows the new partitions.
-func (p *Plan) RefreshedAtMs(s *State) int64 {
-	return s.SwitchedAtMs + cmp.Or(p.RefreshMs, DefaultRefreshMs)
 }

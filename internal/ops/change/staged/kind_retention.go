@@ -8,10 +8,34 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
+
+// Retention changes how long records are kept.
+const Retention Kind = "retention"
+
+func retentionRules() Rules {
+	return Rules{
+		Kind:    Retention,
+		Summary: "retention.ms or retention.bytes",
+		Subject: OfTopic,
+		Flags:   []string{"set"},
+		Switch:  Configure,
+		steps: []step{
+			{name: Check, judge: (*Plan).expiring, needs: NeedSizes | NeedDeletable},
+			{name: Switch, judge: (*Plan).inForce, needs: NeedSizes | NeedDeletable},
+			{name: Reconcile, judge: (*Plan).reconciled, needs: NeedLedgers},
+		},
+		undo:        says("the settings; records that were deleted in the meantime are gone"),
+		settings:    []string{"retention.ms", "retention.bytes"},
+		ready:       (*Plan).checkAgain,
+		harmsGroups: func(p *Plan, r *Reading) bool { return p.Loss != AnyLoss && p.Limits(r).Delete() },
+		expected:    []line.Word{line.Expired},
+	}
+}
 
 // Limits are the new retention of a topic, and what is known about its logs.
 type Limits struct {
@@ -179,7 +203,7 @@ func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
 
 // expiring checks that a shorter retention deletes no more records than allowed before a
 // group has committed them.
-func (p *Plan) expiring(r *Reading) Decision {
+func (p *Plan) expiring(_ *State, r *Reading) Decision {
 	risks, gaps := p.Risks(r).Seen()
 	switch {
 	case len(risks) > 0 && risks[0].AtMost > p.Loss:
@@ -192,4 +216,30 @@ func (p *Plan) expiring(r *Reading) Decision {
 		return is(Holds, "%v, and %s", risks[0], p.Allowed())
 	}
 	return is(Holds, "no group would lose a record")
+}
+
+// dependentsAtRisk returns what a shorter retention may cost those that no commit protects.
+func (p *Plan) dependentsAtRisk(r *Reading) (risks []Risk, gaps cover.Gaps) {
+	gaps = slices.DeleteFunc(slices.Clone(p.unseenDependents(r)), func(g cover.Gap) bool {
+		return slices.Contains(r.Dependents.UnlistedTopics, g) // other topics lose nothing
+	})
+	if r.Deletable == 0 {
+		return nil, gaps
+	}
+	for _, app := range r.Dependents.Applications {
+		if app.Role == dependents.Changelog {
+			risks = append(risks, Risk{Group: app.Group, AtMost: r.Deletable, State: true})
+		}
+	}
+	if len(p.Groups) > 0 || r.Deletable <= p.Loss {
+		return risks, gaps
+	}
+	for _, queue := range r.Dependents.UnplacedQueues {
+		gaps = append(gaps, cover.Gap{
+			Cause: cover.Unused, What: "whether queue " + queue + " will read " + p.Topic,
+			Why: fmt.Sprintf("it has no workers and no start in any topic, as after its topic was created again, and at most %s may be "+
+				"deleted at once. Give it a start with \"tidemark queue reset\", or delete it", words.Of(r.Deletable, "record")),
+		})
+	}
+	return risks, gaps
 }

@@ -8,8 +8,31 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
+
+// Unclean makes a replica the leader that may lack committed records.
+const Unclean Kind = "unclean-election"
+
+func uncleanRules() Rules {
+	return Rules{
+		Kind:    Unclean,
+		Summary: "a leader that may lack committed records",
+		Subject: OfTopic,
+		Flags:   []string{"before"},
+		Switch:  ElectAny,
+		steps: []step{
+			{name: Check, judge: (*Plan).predict, needs: NeedAcked, cures: true},
+			{name: Switch, judge: (*Plan).elected, needs: NeedAcked, cures: true},
+			{name: Reconcile, judge: (*Plan).lossCounted, needs: NeedLedgers, cures: true},
+		},
+		undo:       says("nothing: the records that the new leader lacked are gone, and their offsets may belong to others"),
+		ready:      (*Plan).checkAgain,
+		expected:   []line.Word{line.BeyondEnd, line.Replaced},
+		leaderless: true,
+	}
+}
 
 // Elect returns the replica that an unclean election makes the leader, and whether it may
 // lack committed records. It follows PartitionChangeBuilder of Apache Kafka: first a replica
@@ -79,7 +102,7 @@ func (p *Plan) reached(at *evidence.Partition, leaderEnd int64, r *Reading) (off
 }
 
 // predict counts the committed records that the next leaders lack.
-func (p *Plan) predict(r *Reading) Decision {
+func (p *Plan) predict(_ *State, r *Reading) Decision {
 	var total int64
 	var notes []string
 	var reached []boundary.Point
@@ -125,4 +148,30 @@ func (p *Plan) predict(r *Reading) Decision {
 	d := is(Holds, "%s", text)
 	d.Predicted, d.AtLeast, d.Reached = boundary.At(total), len(unbounded) > 0, reached
 	return d
+}
+
+// elected waits until every partition has a leader.
+func (p *Plan) elected(_ *State, r *Reading) Decision {
+	for _, at := range r.Now.PartitionsOf(p.Topic) {
+		if at.Leader < 0 {
+			return is(Waits, "%s/%d has no leader", at.Topic, at.Partition)
+		}
+	}
+	return is(Holds, "every partition has a leader")
+}
+
+// lossCounted sets what the logs lack against the prediction.
+func (p *Plan) lossCounted(s *State, r *Reading) Decision {
+	gone, unread := p.cut(s, r)
+	text := p.missing(gone)
+	switch {
+	case len(s.Reached) > 0 && (s.AtLeast || len(p.Sent) == 0): // a journal of 0.2.0 does not tell
+		text = fmt.Sprintf("the logs lack at least %s, and no ledger tells how many more", words.Of(gone, "committed record"))
+		if p.Loss != AnyLoss {
+			unread = append(unread, cover.Gap{Cause: cover.Unused, What: "what the election has lost", Why: text})
+		}
+	case s.Predicted.Present():
+		text = fmt.Sprintf("the logs lack %s, the prediction was %v", words.Of(gone, "committed record"), s.Predicted)
+	}
+	return p.watched(s, r, text, unread)
 }
