@@ -22,7 +22,8 @@ func Find(ctx context.Context, r *cluster.Reader, topic string) cover.Reading[Se
 			f.examineQueue(ctx, g, takesLetters)
 		}
 	}
-	return cover.Of(f.set, slices.Concat(f.set.UnseenReaders, f.gaps)...)
+	f.findSources(ctx) // last, so that a slow status topic takes no time from what decides
+	return cover.Of(f.set, slices.Concat(f.set.UnseenReaders, f.set.UnseenKeys, f.gaps)...)
 }
 
 // finder fills a Set.
@@ -30,7 +31,7 @@ type finder struct {
 	r      *cluster.Reader
 	set    Set
 	groups []cluster.Group // all that could be read
-	gaps   cover.Gaps      // besides those of the groups
+	gaps   cover.Gaps      // besides those of the groups and the keys
 }
 
 // AllGroups reads every group of a cluster.
@@ -86,10 +87,10 @@ func readerOf(g *cluster.Group, topic string) (Reader, bool) {
 func (f *finder) readSettings(ctx context.Context) (takesLetters bool) {
 	topic := f.set.Topic
 	settings, gaps := f.r.TopicSettings(ctx, []string{topic}).Seen()
-	f.gaps = append(f.gaps, gaps...)
+	f.set.UnseenKeys = gaps
 	if strings.Contains(valueOf(settings[topic], "cleanup.policy"), "compact") {
 		logs, unread := f.r.Bounds(ctx, topic).Seen()
-		f.gaps = append(f.gaps, unread...)
+		f.set.UnseenKeys = append(f.set.UnseenKeys, unread...)
 		for _, partition := range logs.Topics[topic].Partitions {
 			start, startErr := logs.Find(logs.LogStart, topic, partition)
 			end, endErr := logs.Find(logs.HighWatermark, topic, partition)

@@ -2,6 +2,7 @@ package dependents
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -17,8 +18,13 @@ type Set struct {
 	Applications  []Application
 	// UnlistedTopics are those gaps of the reading that may hide only an internal topic that is tied to this one.
 	UnlistedTopics cover.Gaps
-	// KeepsKeys is true if the topic is compacted and has records.
-	KeepsKeys bool
+	// KeepsKeys is true if the topic is compacted and has records. UnseenKeys tells why it may be all the same.
+	KeepsKeys  bool
+	UnseenKeys cover.Gaps
+	// Sources are the connectors that have used the topic and have no group, as a sink would. UnreadConnect is true
+	// if Kafka Connect runs, and did not show them. That is no gap: to a change, a source is a sender like any other.
+	Sources       []string
+	UnreadConnect bool
 	// DeadLettersOf are the queues that write what they give up to the topic.
 	DeadLettersOf []string
 	// UnplacedQueues have no workers and no start in any topic, and do not begin at the end. A queue is left so when
@@ -85,7 +91,7 @@ func (s *Set) OfGrowth() (effects []Effect) {
 		effects = append(effects, breaks("the topic %s is compacted, and with more partitions the deletes and updates of a key "+
 			"miss its old record: deleted keys and old values come back", s.Topic))
 	}
-	return append(effects, s.otherReaders()...)
+	return slices.Concat(effects, s.otherReaders(), s.sources(touches, "it is one of the senders"))
 }
 
 func keeping(topics []string) string {
@@ -120,16 +126,31 @@ func (s *Set) OfDeletion() (effects []Effect) {
 			effects = append(effects, breaks("the streams application %s stops without its %s topic %s", app.Group, app.Role, s.Topic))
 		}
 	}
-	return append(effects, s.OfLoss()...)
+	lost := s.sources(breaks, "it fails without the topic or creates it again, and does not send again what it has sent")
+	return slices.Concat(effects, lost, s.OfLoss())
 }
 
-// otherReaders names the queues and the sink connectors, which people do not look for among the groups. Kafka Connect
-// calls the group of a sink connect-NAME, unless the connector overrides that.
+// sources names the source connectors, each with what the change means for it.
+func (s *Set) sources(effect func(string, ...any) Effect, meaning string) (effects []Effect) {
+	for _, connector := range s.Sources {
+		effects = append(effects, effect("the connector %s has used %s, and seems to be a source: %s", connector, s.Topic, meaning))
+	}
+	if s.UnreadConnect {
+		effects = append(effects, touches("a source connector may write to %s: Kafka Connect runs, and its status topic "+
+			"was not found or not read", s.Topic))
+	}
+	return effects
+}
+
+// sinkPrefix begins the name of the group of a sink connector, unless the connector overrides that.
+const sinkPrefix = "connect-"
+
+// otherReaders names the queues and the sink connectors, which people do not look for among the groups.
 func (s *Set) otherReaders() (effects []Effect) {
 	for _, r := range s.Readers {
 		if r.Queue {
 			effects = append(effects, touches("the queue %s takes its records from %s", r.Group, s.Topic))
-		} else if connector, sink := strings.CutPrefix(r.Group, "connect-"); sink {
+		} else if connector, sink := strings.CutPrefix(r.Group, sinkPrefix); sink {
 			effects = append(effects, touches("the sink connector %s reads %s", connector, s.Topic))
 		}
 	}

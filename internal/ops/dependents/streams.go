@@ -2,6 +2,7 @@ package dependents
 
 import (
 	"context"
+	"encoding/base64"
 	"slices"
 	"strings"
 
@@ -29,7 +30,7 @@ func (f *finder) findApplications(ctx context.Context) {
 		}
 		topology, err := f.r.Topology(ctx, g)
 		if err != nil {
-			f.gaps = append(f.gaps, cluster.GapOf("the topology of streams group "+g.Name, err))
+			f.lacksTopology(g, err)
 		} else if len(topology) == 0 {
 			unnamed = append(unnamed, g)
 		} else if app, uses := fromTopology(g.Name, topology, f.set.Topic); uses {
@@ -59,6 +60,15 @@ func (f *finder) findApplications(ctx context.Context) {
 			app.Unseen = f.hiddenState(ctx, g.Name, unlisted)
 		}
 		f.set.Applications = append(f.set.Applications, app)
+	}
+}
+
+// lacksTopology notes a streams group that did not tell its topology. One that reads the topic may have state.
+func (f *finder) lacksTopology(g *cluster.Group, err error) {
+	gap := cluster.GapOf("the topology of streams group "+g.Name, err)
+	f.gaps = append(f.gaps, gap)
+	if _, reads := readerOf(g, f.set.Topic); reads {
+		f.set.Applications = append(f.set.Applications, Application{Group: g.Name, Role: Input, Unseen: cover.Gaps{gap}})
 	}
 }
 
@@ -129,7 +139,15 @@ func (f *finder) fromNames(g *cluster.Group, topics []string) (Application, bool
 			app.Tied = append(app.Tied, name)
 		}
 	}
-	return app, len(app.Tied) > 0 || g.Assignor == streamsAssignor
+	return app, len(app.Tied) > 0 || g.Assignor == streamsAssignor || slices.ContainsFunc(g.Commits, madeByStreams)
+}
+
+// madeByStreams reports whether Kafka Streams has made a commit, which shows an application also after it has stopped.
+// Its metadata is in Base64: the version 1 or 2, and a time of eight bytes (TopicPartitionMetadata).
+func madeByStreams(c cluster.Commit) bool {
+	const leastBytes = 1 + 8
+	data, err := base64.StdEncoding.DecodeString(c.Metadata)
+	return err == nil && len(data) >= leastBytes && (data[0] == 1 || data[0] == 2)
 }
 
 // ownerOf returns the group of which a topic is an internal one by its name, or "". Of the groups count and count-v2,

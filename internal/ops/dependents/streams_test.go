@@ -89,15 +89,29 @@ func TestTheStateOfAClassicApplicationIsUnseenIfItsTopicsAreDenied(t *testing.T)
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
-	for name, want := range map[string]int{"ours": 0, "theirs": 1} {
-		g := cluster.Group{Name: name}
+	find := func(g cluster.Group) []Application {
 		g.Type = cluster.Classic
-		g.Assignor = streamsAssignor
-		g.Members = []cluster.Member{{Subscribed: []string{"clicks"}}}
 		f := finder{r: cluster.New(cl, time.Minute), set: Set{Topic: "clicks"}, groups: []cluster.Group{g}}
 		f.findApplications(t.Context())
-		if apps := f.set.Applications; len(apps) != 1 || len(apps[0].Unseen.Forbidden()) != want {
-			t.Errorf("%s: %+v", name, f.set)
+		return f.set.Applications
+	}
+	stopped := func(name, metadata string) cluster.Group {
+		commit := cluster.Commit{TopicPartition: cluster.TopicPartition{Topic: "clicks"}, Metadata: metadata}
+		return cluster.Group{Name: name, Commits: []cluster.Commit{commit}}
+	}
+	for name, want := range map[string]int{"ours": 0, "theirs": 1} {
+		running := cluster.Group{Name: name}
+		running.Assignor = streamsAssignor
+		running.Members = []cluster.Member{{Subscribed: []string{"clicks"}}}
+		for _, g := range []cluster.Group{running, stopped(name, "AgAAAZQB2n6A"), stopped(name, "Af//////////")} {
+			if apps := find(g); len(apps) != 1 || len(apps[0].Unseen.Forbidden()) != want {
+				t.Errorf("%+v is %+v", g, apps)
+			}
+		}
+	}
+	for _, metadata := range []string{"", "kgo-4f1c2a9e", "bm90IHN0cmVhbXM=", "AgAA"} {
+		if apps := find(stopped("theirs", metadata)); len(apps) > 0 {
+			t.Errorf("a plain consumer that has committed %q is %+v", metadata, apps)
 		}
 	}
 }

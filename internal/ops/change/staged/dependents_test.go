@@ -31,3 +31,23 @@ func TestHiddenTopicsHoldUpOnlyWhatTheyCouldChange(t *testing.T) {
 		t.Error("partitions are added under a named application whose state may be hidden")
 	}
 }
+
+func TestNamedGroupsDoNotExcuseWhatHidesThemOrTheKeys(t *testing.T) {
+	silent := cover.Gaps{{Cause: cover.Silent, What: "something"}}
+	billing := []dependents.Reader{{Group: "billing"}}
+	for name, c := range map[string]struct {
+		set  dependents.Set
+		want Word
+	}{
+		"the topic may be compacted": {dependents.Set{Readers: billing, UnseenKeys: silent}, Open},
+		"the named group is hidden":  {dependents.Set{UnseenReaders: silent}, Open},
+		"another group is hidden":    {dependents.Set{Readers: billing, UnseenReaders: silent}, Holds},
+	} {
+		p := plan(Partitions)
+		p.Groups = []string{"billing"}
+		r := &Reading{Before: state(), Now: state(), Dependents: c.set, DependentGaps: silent}
+		if d := Ready(p, &State{Step: Switch, Barrier: barrier()}, r); d.Word != c.want {
+			t.Errorf("%s: %s %s", name, d.Word, d.Text)
+		}
+	}
+}

@@ -76,7 +76,11 @@ func (p *Plan) canGrow(r *Reading) (cover.Gaps, error) {
 	}
 	gaps := slices.Clone(p.unseenDependents(r))
 	for _, app := range r.Dependents.Applications { // to name the groups says nothing about their state
-		gaps = append(gaps, app.Unseen...)
+		for _, gap := range app.Unseen {
+			if !slices.Contains(gaps, gap) {
+				gaps = append(gaps, gap)
+			}
+		}
 	}
 	return gaps, nil
 }
@@ -99,8 +103,20 @@ func (p *Plan) growable(s *State, r *Reading) Decision {
 		return is(Halt, "%v", err)
 	}
 	d := p.drained(s, r)
-	d.Gaps = append(d.Gaps, gaps...)
+	d.Gaps = slices.Concat(d.Gaps, gaps, p.unseenOfNamed(&r.Dependents))
 	return d
+}
+
+// unseenOfNamed returns the gaps that count although the plan names its groups: those about the topic itself, and
+// those that hide a named group.
+func (p *Plan) unseenOfNamed(s *dependents.Set) cover.Gaps {
+	hidden := func(name string) bool {
+		return !slices.ContainsFunc(s.Readers, func(r dependents.Reader) bool { return r.Group == name })
+	}
+	if slices.ContainsFunc(p.Groups, hidden) {
+		return slices.Concat(s.UnseenKeys, s.UnseenReaders)
+	}
+	return s.UnseenKeys
 }
 
 // grown waits until every group has a commit in each new partition. To own it is not enough: with
