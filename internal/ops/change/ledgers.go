@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -164,6 +165,19 @@ func sampleIDs(ctx context.Context, p *staged.Plan, t Tools, id source.ID, now *
 		return nameless
 	})
 	return nameless
+}
+
+// sampleSources returns the sources of the oldest and newest events of a plan's topics, as an inbox knows them. They
+// serve only a warning, so what cannot be read is left out.
+func sampleSources(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) map[string]map[string]string {
+	sources := map[string]map[string]string{p.Topic: {}, p.New: {}}
+	partitions := slices.Concat(now.PartitionsOf(p.Topic), now.PartitionsOf(p.New))
+	_ = sample(ctx, t, partitions, sampleRecords, func(r *kgo.Record) error {
+		key := consumer.KeyOf(r)
+		sources[r.Topic][key.ID] = key.Source
+		return nil
+	})
+	return sources
 }
 
 // sample is evidence.Sample within the time of one request.

@@ -100,8 +100,12 @@ func (w *watcher) complete(ctx context.Context, needs staged.Needs, r *staged.Re
 	return err
 }
 
-// readTopic adds to a reading what the topic holds and what depends on it. What cannot be read becomes a gap.
+// readTopic adds to a reading what the topic holds and what depends on it. It never fails: what is needed and
+// cannot be read becomes a gap.
 func readTopic(ctx context.Context, t Tools, p *staged.Plan, needs staged.Needs, r *staged.Reading) {
+	if needs.Has(staged.NeedSources) {
+		r.Sources = sampleSources(ctx, p, t, r.Now)
+	}
 	if needs.Has(staged.NeedSizes) {
 		t.meter().Weigh(ctx, p, r)
 	}

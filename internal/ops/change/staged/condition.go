@@ -33,6 +33,8 @@ type Reading struct {
 	Compared       bool // Missing and Extra were counted
 	// Unseen is what that comparison did not see.
 	Unseen cover.Gaps
+	// Sources has the source of some events at the ends of the two topics, by topic and id.
+	Sources map[string]map[string]string
 	// KeptFrom is that of Limits, if retention.bytes is to change.
 	KeptFrom map[int32]int64
 	// Quarantined are the records that wait in the topic, if it is a quarantine topic whose

@@ -3,9 +3,11 @@ package staged
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -15,18 +17,20 @@ const DualPublish Kind = "dual-publish"
 
 func dualPublishRules() Rules {
 	return Rules{
-		Kind:    DualPublish,
-		Summary: "to a new topic, while senders publish to both",
-		Subject: OfTopic,
-		Flags:   []string{"new"},
+		Kind:      DualPublish,
+		Summary:   "to a new topic, while senders publish to both",
+		Subject:   OfTopic,
+		Flags:     []string{"new"},
+		PlanNeeds: NeedSources,
 		steps: []step{
-			{name: Publish, judge: (*Plan).publish, needs: NeedNewTopic, hint: "let the senders publish to both topics"},
+			{name: Publish, judge: (*Plan).publish, needs: NeedNewTopic | NeedSources, hint: "let the senders publish to both topics"},
 			stopStep(),
 			drainStep(),
 			{name: Reconcile, judge: (*Plan).paired, needs: NeedNewTopic},
 		},
 		undo:          (*Plan).undoDualPublish,
 		validate:      (*Plan).validateDualPublish,
+		vet:           (*Plan).vetDualPublish,
 		advise:        (*Plan).adviseNewTopic,
 		harmsGroups:   always,
 		sendersSwitch: true,
@@ -38,6 +42,37 @@ func (p *Plan) validateDualPublish() error {
 		return errors.New("the new topic is missing: --new")
 	}
 	return nil
+}
+
+// ownSource returns the source that an inbox gives to a record without the header ce_source.
+func ownSource(topic string) string { return "/topics/" + topic }
+
+func (p *Plan) sourceAdvice() string {
+	return fmt.Sprintf("Give the records of %s the ce_source of those in %s, or else %s", p.New, p.Topic, ownSource(p.Topic))
+}
+
+// compareSources looks at the events that were seen in both topics. It returns whether there are any, and the first
+// that an inbox would take for two because one of its records names no source.
+func (p *Plan) compareSources(r *Reading) (paired bool, apart string) {
+	for _, id := range slices.Sorted(maps.Keys(r.Sources[p.New])) {
+		now := r.Sources[p.New][id]
+		was, inBoth := r.Sources[p.Topic][id]
+		if inBoth && was != now && (was == ownSource(p.Topic) || now == ownSource(p.New)) {
+			return true, id
+		}
+		paired = paired || inBoth
+	}
+	return paired, ""
+}
+
+// vetDualPublish tells of the header while the senders can still be written to set it.
+func (p *Plan) vetDualPublish(r *Reading) (notes []string, gaps cover.Gaps, err error) {
+	paired, apart := p.compareSources(r)
+	lacking := slices.Contains(slices.Collect(maps.Values(r.Sources[p.Topic])), ownSource(p.Topic))
+	if apart != "" || !paired && lacking {
+		notes = append(notes, "records lack the header ce_source, so an inbox would apply an event once from each topic. "+p.sourceAdvice())
+	}
+	return notes, nil, nil
 }
 
 func (p *Plan) undoDualPublish() string {
@@ -73,6 +108,10 @@ func (p *Plan) publish(_ *State, r *Reading) Decision {
 		return is(Waits, "%s lacks %s: publish them again", p.New, words.Of(r.Missing, "event"))
 	}
 	d := is(Holds, "%s has every event since it began", p.New)
+	if _, apart := p.compareSources(r); apart != "" {
+		d.Text += fmt.Sprintf("; but an inbox would apply some twice, first %q: for lack of the header ce_source, "+
+			"each topic is their source. %s", apart, p.sourceAdvice())
+	}
 	d.NewTopicID = r.Now.Topic(p.New).ID
 	return d
 }

@@ -122,6 +122,7 @@ const (
 	NeedSharedEffects                   // Reading.SharedEffects
 	NeedLedgers                         // Reading.Faults and Open
 	NeedNewTopic                        // Reading.Missing and Extra
+	NeedSources                         // Reading.Sources
 	NeedQuorum                          // Survey.Quorum
 	NeedMinISR                          // Survey.OwnMinISR and InheritedMinISR
 	NeedRates                           // Survey.Rates
