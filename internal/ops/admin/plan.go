@@ -37,7 +37,7 @@ type Plan struct {
 	// Basis changes when a new plan for the same request would touch something else, such as a new
 	// topic of the same name.
 	Basis string `json:"-"`
-	// Stakes is empty for a plan whose harm cannot grow while somebody looks at it.
+	// Stakes bounds the harm of a later plan that needs no new question.
 	Stakes Stakes `json:"-"`
 	// Done reports the change afterwards.
 	Done string `json:"-"`

@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"path"
@@ -109,6 +110,7 @@ func PlanReassign(ctx context.Context, r *cluster.Reader, a Assignment) (*Plan, 
 	if p.Blocked == "" {
 		toDirs = p.moveDirs(a, dirs)
 	}
+	p.Basis = reassignBasis(&l, p.Rows)
 	p.shorten()
 	if len(moves)+len(toDirs) == 0 || p.Blocked != "" {
 		p.Needless = "Every partition has these replicas, or is on its way to them."
@@ -120,6 +122,17 @@ func PlanReassign(ctx context.Context, r *cluster.Reader, a Assignment) (*Plan, 
 	}
 	p.begin(r, moves, toDirs)
 	return p, withDirs(before, a, dirs), nil
+}
+
+// reassignBasis stands for the topics of a reassignment, and for its rows. They say where each replica is now, and
+// may be too many to keep.
+func reassignBasis(l *cluster.Layout, rows [][]string) string {
+	var ids []string
+	for _, t := range l.Topics {
+		ids = append(ids, t.ID.String())
+	}
+	slices.Sort(ids)
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, ids, rows)))
 }
 
 // cost tells what moves between brokers copy. gaps are those of the sizes.

@@ -16,12 +16,24 @@ const unbounded = math.MaxInt64
 
 // Within reports whether the plan does nothing that an earlier plan for the same request has not shown.
 func (p *Plan) Within(basis string, shown Stakes) bool {
-	for kind, n := range p.Stakes {
+	return p.Basis == basis && p.Stakes.Within(shown)
+}
+
+// Within reports whether no harm is beyond what was shown.
+func (s Stakes) Within(shown Stakes) bool {
+	for kind, n := range s {
 		if n > shown[kind] {
 			return false
 		}
 	}
-	return p.Basis == basis
+	return true
+}
+
+// stakeRows makes each row of the table a new harm unless it was shown. No row may have a secret.
+func (p *Plan) stakeRows() {
+	for _, row := range p.Rows {
+		p.stake(strings.Join(row, " "), 1)
+	}
 }
 
 func (p *Plan) stake(kind string, n int64) {
