@@ -48,6 +48,8 @@ func planCommand(a *app.App) *cobra.Command {
 		Short: "Write down what is to change, why, and what may be lost",
 		Long: "Makes the directory of a change, and prints its steps and what can be taken back. It changes nothing.\n" +
 			"\"tidemark change --help\" describes the kinds. KIND is\n" + listSubjects() + "\n" +
+			"A finished change in the usual directory is moved to DIR.1, DIR.2 and so on. Ledgers are refused if the oldest or\n" +
+			"newest records have no id. For --id json:FIELD in Avro or Protobuf, the client file needs schema.registry.url.\n\n" +
 			"A plan that moves replicas shows each broker before and after, the bytes and the time, and the partitions that\n" +
 			"cannot move. The exit code is 4 if it is refused, and 3 if a part of the cluster could not be seen.",
 		Example: "  tidemark change plan partitions orders --to 6 --why \"billing is behind at noon\" --loss none --group billing\n" +

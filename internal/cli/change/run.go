@@ -39,10 +39,15 @@ func runCommand(a *app.App) *cobra.Command {
 		Short: "Do the next step of a change",
 		Long: "Waits until the condition of the present step holds, and says what comes next. With --all it goes on until the\n" +
 			"change is done. It can be interrupted at any time, and run again.\n\n" +
-			"A change stops when the logs lack committed records, a group is BEYOND-END, REPLACED, COMMIT-AHEAD or EXPIRED, a\n" +
-			"partition stays without a leader or below min ISR, or a condition of --stop-if holds. Moves of replicas stop when a\n" +
-			"disk fills up, a broker fails, somebody else moves a partition, or they make no progress. A change goes on only\n" +
-			"with --resume.\n\n" +
+			"A change stops, and goes on only with --resume, when\n" +
+			"  - the logs lack more committed records than allowed, or the comparison by id finds a fault\n" +
+			"  - a group is BEYOND-END, REPLACED, COMMIT-AHEAD or EXPIRED, unless replicas move\n" +
+			"  - a partition stays without a leader or below min ISR\n" +
+			"  - a sender writes when it should not\n" +
+			"  - the topic was created again, or somebody else has added partitions that got records\n" +
+			"  - a condition of --stop-if holds. Its age is that of the oldest record that the verdict speaks of. Consumers\n" +
+			"    report every ten seconds, so the stop can come that much later\n" +
+			"  - during moves of replicas, a disk fills up, a broker fails, somebody else moves a partition, or nothing moves\n\n" +
 			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step still waits or is\n" +
 			"UNDECIDED: something that it depends on could not be seen. Without --wait, it gives up on that after 15 s.",
 		Example: "  tidemark change run change-partitions-orders --all",

@@ -22,7 +22,9 @@ func verifyCommand(a *app.App) *cobra.Command {
 		Short: "After more partitions, find senders that still use the old number",
 		Long: "Reads what was written since the switch. A sender that was paused and not restarted goes on with the old number of\n" +
 			"partitions until it refreshes its metadata. Keys are then in two partitions, and their order is lost. If the switch\n" +
-			"has found the senders' partitioner, such a sender is named at its first record that belongs elsewhere.\n\n" +
+			"has found the senders' partitioner, such a sender is named at its first record that belongs elsewhere.\n" +
+			"It finds murmur2 (Java, franz-go), crc32 (librdkafka) and fnv1a (Sarama), if the newest records have 20 keys in\n" +
+			"two or more partitions; \"change status\" shows which. At most 10 million keys are followed, and 100 senders named.\n\n" +
 			"The exit code is 2 if there is such a key or sender, and 3 if it is too early to tell or a record could not be read.",
 		Example: "  tidemark change verify change-partitions-orders --watch",
 		Args:    cobra.ExactArgs(1),

@@ -18,9 +18,14 @@ func diffCommand(a *app.App) *cobra.Command {
 			"are in order. It needs no cluster. A recovery is complete if nothing was lost in between, all nodes and replicas are\n" +
 			"back, no group needs attention, and no setting protects less than before.\n\n" +
 			"  CUT n         the log of the new leader lacks n records that were committed\n" +
-			"  BEYOND-END n  a group has committed n offsets more than the log has\n" +
+			"  BEYOND-END n  a group has committed n offsets more than the log has, and would skip the next n records\n" +
 			"  SET BACK n    a commit, or the effects, stand n offsets lower than before\n" +
-			"  WEAKER        a setting, or the number of replicas or voters, protects less than before\n" +
+			"  WEAKER        a setting, or the number of replicas or voters, protects less than before: a lower\n" +
+			"                min.insync.replicas or durability, unclean elections, a shorter retention, rarer flushes, or a\n" +
+			"                cleanup.policy that removes more\n" +
+			"  EXPIRED n     retention has deleted n offsets that a group had not finished\n" +
+			"  DOWN, GONE, UNDER-REPLICATED: a broker or a replica is not back\n" +
+			"  oldest unfinished record: its age before and after, if one of them is ten seconds or more\n" +
 			"  ?             a value is missing, so the check is open\n\n" +
 			"The exit code is 2 if something was lost or does not work, else 3 if a check is open.",
 		Example: "  tidemark evidence diff before after",
