@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -101,17 +103,20 @@ func cancelCommand(a *app.App) *cobra.Command {
 }
 
 func cancelMoves(ctx context.Context, a *app.App, names []string, yes bool) error {
-	var chosen []cluster.TopicPartition
-	err := a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) (err error) {
-		chosen, err = choose(ctx, from, names)
-		return err
+	var moves []cluster.Move
+	err := preview.Confirm(a, yes, func() (preview.Question, error) {
+		err := a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) (err error) {
+			moves, err = choose(ctx, from, names)
+			return err
+		})
+		return cancelQuestion(moves), err
 	})
-	if err == nil && len(chosen) > 0 && !yes {
-		count := words.Of(len(chosen), "move")
-		err = a.Confirm(fmt.Sprintf("Cancel %s, first that of %v?", count, chosen[0]), "cancelling "+count)
-	}
 	if err != nil {
 		return err
+	}
+	var chosen []cluster.TopicPartition
+	for _, m := range moves {
+		chosen = append(chosen, m.Place())
 	}
 	return a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) error {
 		if err := from.Cancel(ctx, chosen); err != nil {
@@ -129,16 +134,30 @@ func cancelMoves(ctx context.Context, a *app.App, names []string, yes bool) erro
 	})
 }
 
-// choose returns the partitions with a move that some names stand for. No names stand for all. A name
+func cancelQuestion(moves []cluster.Move) preview.Question {
+	if len(moves) == 0 {
+		return preview.Question{}
+	}
+	count := words.Of(len(moves), "move")
+	q := preview.Question{
+		Text: fmt.Sprintf("Cancel %s, first that of %v?", count, moves[0].Place()), What: "cancelling " + count, Stakes: admin.Stakes{},
+	}
+	for _, m := range moves {
+		q.Stakes[fmt.Sprint(m.Place(), m.To)] = 1
+	}
+	return q
+}
+
+// choose returns the moves that some names stand for. No names stand for all. A name
 // without a move is fine if it exists, so that the command can be repeated.
-func choose(ctx context.Context, from *cluster.Reader, names []string) (chosen []cluster.TopicPartition, err error) {
+func choose(ctx context.Context, from *cluster.Reader, names []string) (chosen []cluster.Move, err error) {
 	moves, err := from.Reassignments(ctx)
 	if err != nil {
 		return nil, app.From(err)
 	}
 	for _, m := range moves {
 		if len(names) == 0 || slices.Contains(names, m.Topic) || slices.Contains(names, m.Place().String()) {
-			chosen = append(chosen, m.Place())
+			chosen = append(chosen, m)
 		}
 	}
 	for _, name := range names {

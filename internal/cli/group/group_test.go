@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -24,12 +25,14 @@ type bench struct {
 	t      *testing.T
 	broker string
 	fake   *kfake.Cluster
+	// person answers the questions, if there is one.
+	person io.Reader
 }
 
 func newBench(t *testing.T) *bench {
 	t.Helper()
 	c := testkit.StartGuardedFake(t, kfake.SeedTopics(2, "orders", "stock"), kfake.GroupMinSessionTimeout(time.Second))
-	b := &bench{t, c.ListenAddrs()[0], c}
+	b := &bench{t: t, broker: c.ListenAddrs()[0], fake: c}
 	cl := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range 20 {
 		r := &kgo.Record{Topic: "orders", Partition: int32(i % 2), Value: []byte("v"), Timestamp: time.UnixMilli(1_000_000 + int64(i))}
@@ -80,6 +83,10 @@ func (b *bench) member(group string, opts ...kgo.Opt) *kgo.Client {
 func (b *bench) run(args ...string) (stdout, stderr string, code int) {
 	var out, errs bytes.Buffer
 	a := &app.App{In: strings.NewReader(""), Out: &out, Err: &errs}
+	if b.person != nil {
+		a.In = b.person
+		a.Interactive = true
+	}
 	root := &cobra.Command{Use: "tidemark", SilenceUsage: true, SilenceErrors: true}
 	a.Bind(root)
 	root.AddCommand(Command(a))

@@ -3,12 +3,16 @@ package group
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -81,42 +85,18 @@ func deleteOffsets(parent context.Context, a *app.App, group string, specs []str
 		return err
 	}
 	defer from.Close()
+	var chosen, committed []groups.Position
+	err = preview.Confirm(a, yes, func() (q preview.Question, err error) {
+		ctx, cancel := a.Request(parent)
+		defer cancel()
+		chosen, committed, err = deletableCommits(ctx, from, group, specs)
+		return commitsQuestion(group, committed), err
+	})
+	if err != nil {
+		return err
+	}
 	ctx, cancel := a.Request(parent)
 	defer cancel()
-	v, err := load(ctx, from, group)
-	if err != nil {
-		return err
-	}
-	if v.Type == groups.Share {
-		return app.Failed("%s is a share group, which forgets only whole topics", group).Fix("use \"tidemark queue delete %s --topic TOPIC\"", words.Shell(group))
-	}
-	rows, err := positions(ctx, from, v)
-	if err != nil {
-		return err
-	}
-	chosen, err := groups.Choose(rows, specs)
-	if err != nil {
-		return app.Usage("%w", err)
-	}
-	var committed []groups.Position
-	for _, r := range chosen {
-		if v.Reads(r.Topic) {
-			return app.Refused("group %s reads %s now: its offsets stay", group, r.Topic).Fix("stop the members first; see \"tidemark group members %s\"", group)
-		}
-		if r.Committed != nil {
-			committed = append(committed, r)
-		}
-	}
-	if len(committed) == 0 {
-		return app.Failed("group %s has no commit in %s", group, strings.Join(specs, ", ")).Fix("see \"tidemark group offsets %s\"", group)
-	}
-	if !yes {
-		if err := a.Confirm("Delete the commits of group "+group+" in "+strings.Join(specs, ", ")+"?", "deleting offsets"); err != nil {
-			return err
-		}
-		ctx, cancel = a.Request(parent) // the answer may have taken longer than the timeout
-		defer cancel()
-	}
 	if err := groups.DeleteCommits(ctx, from, group, committed); err != nil {
 		return refused(err)
 	}
@@ -125,6 +105,56 @@ func deleteOffsets(parent context.Context, a *app.App, group string, specs []str
 	}
 	a.Printf("deleted %s of group %s\n", words.Of(len(committed), "commit"), group)
 	return nil
+}
+
+// deletableCommits returns the partitions that specs name, and those of them that have a commit.
+func deletableCommits(ctx context.Context, from *cluster.Reader, group string, specs []string) (chosen, committed []groups.Position, err error) {
+	v, err := load(ctx, from, group)
+	if err != nil {
+		return nil, nil, err
+	}
+	if v.Type == groups.Share {
+		return nil, nil, app.Failed("%s is a share group, which forgets only whole topics", group).
+			Fix("use \"tidemark queue delete %s --topic TOPIC\"", words.Shell(group))
+	}
+	rows, err := positions(ctx, from, v)
+	if err != nil {
+		return nil, nil, err
+	}
+	chosen, err = groups.Choose(rows, specs)
+	if err != nil {
+		return nil, nil, app.Usage("%w", err)
+	}
+	for _, r := range chosen {
+		if v.Reads(r.Topic) {
+			return nil, nil, app.Refused("group %s reads %s now: its offsets stay", group, r.Topic).
+				Fix("stop the members first; see \"tidemark group members %s\"", group)
+		}
+		if r.Committed != nil {
+			committed = append(committed, r)
+		}
+	}
+	if len(committed) == 0 {
+		return nil, nil, app.Failed("group %s has no commit in %s", group, strings.Join(specs, ", ")).
+			Fix("see \"tidemark group offsets %s\"", group)
+	}
+	return chosen, committed, nil
+}
+
+func commitsQuestion(group string, committed []groups.Position) preview.Question {
+	const maxNamed = 20
+	q := preview.Question{What: "deleting offsets", Stakes: admin.Stakes{}}
+	var named []string
+	for _, r := range committed {
+		commit := fmt.Sprintf("%d in %s/%d", *r.Committed, r.Topic, r.Partition)
+		named = append(named, commit)
+		q.Stakes[commit+" "+r.TopicID] = 1
+	}
+	if more := len(named) - maxNamed; more > 0 {
+		named = append(named[:maxNamed], words.Count(more)+" more")
+	}
+	q.Text = fmt.Sprintf("Delete the commits of group %s: %s?", group, strings.Join(named, ", "))
+	return q
 }
 
 // refused explains an error. If the group has members, the exit code is that of a refusal.

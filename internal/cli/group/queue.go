@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -123,21 +125,56 @@ func queueDeleteCommand(a *app.App) *cobra.Command {
 }
 
 func confirmQueueDeletion(ctx context.Context, a *app.App, name string, topics []string) error {
-	err := a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
-		q, err := idleQueue(ctx, r, name, false)
-		if err != nil {
+	var deletion queueDeletion
+	return preview.Confirm(a, false, func() (preview.Question, error) {
+		var q groups.Queue
+		err := a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) (err error) {
+			q, err = idleQueue(ctx, r, name, false)
 			return err
-		}
-		q.Partitions = slices.DeleteFunc(q.Partitions, func(p groups.QueuePartition) bool { return topics != nil && !slices.Contains(topics, p.Topic) })
+		})
+		q.Partitions = slices.DeleteFunc(q.Partitions, func(p groups.QueuePartition) bool {
+			return topics != nil && !slices.Contains(topics, p.Topic)
+		})
+		return deletion.question(a, &q), err
+	})
+}
+
+// queueDeletion remembers between two looks at a share group whether its unfinished records become more. Once the
+// question has said so, more of them are no reason to ask again, or it would never end.
+type queueDeletion struct {
+	looked, growing bool
+	unfinished      int64
+}
+
+func (d *queueDeletion) question(a *app.App, q *groups.Queue) preview.Question {
+	asked := preview.Question{
+		Text:   "By default, a worker that comes back skips all that is unfinished.",
+		What:   "deleting the offsets of " + q.Group,
+		Stakes: admin.Stakes{"gaps": min(1, int64(len(q.Gaps)))},
+	}
+	asked.Show = func() error {
 		if len(q.Gaps) > 0 {
 			a.Note("not seen, and so not shown: %s", q.Gaps)
 		}
-		return showQueue(&app.App{Out: a.Err}, &q) // beside the question, wherever the result goes
-	})
-	if err != nil {
-		return err
+		return showQueue(&app.App{Out: a.Err}, q) // beside the question, wherever the result goes
 	}
-	return a.Confirm("By default, a worker that comes back skips all that is unfinished.", "deleting the offsets of "+name)
+	var unfinished int64
+	for _, p := range q.Partitions {
+		if p.Start != nil {
+			asked.Stakes[fmt.Sprintf("the start %d in %s/%d", *p.Start, p.Topic, p.Partition)] = 1
+		}
+		if p.Unfinished != nil {
+			unfinished += *p.Unfinished
+		}
+	}
+	d.growing = d.growing || d.looked && unfinished > d.unfinished
+	d.looked = true
+	d.unfinished = unfinished
+	if d.growing {
+		asked.Text += " That includes the records that keep arriving."
+		asked.Stakes["records that keep arriving"] = 1
+	}
+	return asked
 }
 
 func deleteQueue(ctx context.Context, a *app.App, r *cluster.Reader, name string, topics []string) error {

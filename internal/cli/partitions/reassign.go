@@ -39,10 +39,11 @@ func ReassignCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return app.Failed("%w", err)
 			}
+			written := false
 			return preview.Run(cmd.Context(), a, flags, "this reassignment", func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
 				p, before, err := admin.PlanReassign(ctx, r, wanted)
 				if err == nil && undo != "" && !flags.DryRun && p.Blocked+p.Needless == "" {
-					err = keep(a, undo, before)
+					written, err = keep(a, undo, before, written)
 				}
 				return p, err
 			})
@@ -53,15 +54,17 @@ func ReassignCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// keep writes the present replicas. A file of an earlier run has the older ones, and stays.
-func keep(a *app.App, path string, before admin.Assignment) error {
-	if _, err := os.Stat(path); err == nil {
+
+// keep writes the present replicas, and reports whether the file is this run's. That one follows each new plan. A
+// file of an earlier run has the older replicas, and stays.
+func keep(a *app.App, path string, before admin.Assignment, own bool) (bool, error) {
+	if _, err := os.Stat(path); err == nil && !own {
 		a.Note("note: %s exists, and stays as it is", path)
-		return nil
+		return false, nil
 	}
 	text, err := json.Marshal(before)
 	if err != nil {
-		return err
+		return false, err
 	}
-	return durable.WriteFile(path, append(text, '\n'), 0o644)
+	return true, durable.WriteFile(path, append(text, '\n'), 0o644)
 }

@@ -110,7 +110,7 @@ func Review(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what st
 		}
 		moved := false
 		for i, shown := range plans {
-			if len(shown.Stakes) == 0 || shown.Needless != "" {
+			if shown.Needless != "" {
 				continue
 			}
 			now, err := makePlan(planners[i])
@@ -123,7 +123,7 @@ func Review(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what st
 		if !moved {
 			return plans, nil
 		}
-		a.Note("Nothing was changed yet: the cluster is not as it was in that preview.")
+		a.Note(movedSince)
 	}
 }
 

@@ -52,3 +52,19 @@ func TestAPersonIsAskedAgainIfThePlanHasBecomeWorse(t *testing.T) {
 		}
 	}
 }
+
+func TestAPlanWithoutStakesIsMadeAgainToo(t *testing.T) {
+	for second, questions := range map[string]int{"same": 1, "other": 2} {
+		var said strings.Builder
+		a := &app.App{In: iotest.OneByteReader(strings.NewReader("yes\nyes\n")), Err: &said, Interactive: true}
+		basis := "same"
+		_, err := Review(t.Context(), a, nil, Flags{}, "it", func(context.Context, *cluster.Reader) (*admin.Plan, error) {
+			p := &admin.Plan{Basis: basis}
+			basis = second
+			return p, nil
+		})
+		if err != nil || strings.Count(said.String(), "Type yes") != questions {
+			t.Errorf("%s: %v\n%s", second, err, &said)
+		}
+	}
+}
