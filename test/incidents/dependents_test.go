@@ -50,13 +50,15 @@ func TestPartitionsAreNotAddedUnderAStreamsGroupWithState(t *testing.T) {
 		s.tm("topic grow %s -p 6 --dry-run", clicks).wants(0, "It has 3 partitions", "^! The "+broken)
 		s.tm("topic delete %s --dry-run", clicks).wants(0, counter+" stops without its input topic")
 		s.tm("topic delete %s-changelog --dry-run", counter).wants(0, counter+" restores its state from")
-		s.tm("topic grow %s -p 6", clicks).wants(0, "^warning: the "+broken)
+		s.tm("topic grow %s -p 6", clicks).wants(4, "^! The "+broken, "add --yes")
+		s.tm("topic grow %s -p 6 --yes", clicks).wants(0, "It has 3 partitions", "^! The "+broken, "has 6 partitions")
 
 		// The twin has no state.
 		filter, taps := s.name("filter"), s.topic("taps", 3)
 		s.runStreams(filter, streamsapp.Reading(taps))
 		s.tm(toSix+"--dir taps", taps).wants(0, "note: the streams application "+filter+" reads")
 		s.tm("change run taps --all").wants(0)
+		s.tm("topic grow %s -p 7", taps).wants(0, "has 7 partitions").lacks("^(!|warning)")
 	})
 }
 
@@ -90,10 +92,13 @@ func TestPartitionsAreNotAddedToACompactedLog(t *testing.T) {
 		s.both(toSix, prices).wants(4, "deleted keys and old values come back", "dual-publish")
 		s.tm("change run early --all").wants(2, "is compacted", "nothing has been changed yet")
 		s.tm("topic grow %s -p 6 --dry-run", prices).wants(0, "It has 3 partitions", "^! The topic .* is compacted")
+		s.tm("topic grow %s -p 6", prices).wants(4, "It has 3 partitions", "^! The topic .* is compacted", "add --yes")
+		s.tm("topic grow %s -p 2", prices).wants(1)
 
 		// The twin has no key yet.
 		s.tm(toSix+"--dir empty", s.topic("empty", 3, "cleanup.policy=compact")).wants(0)
 		s.tm("change run empty --all").wants(0)
+		s.tm("topic grow %s -p 7", s.name("empty")).wants(0, "has 7 partitions")
 	})
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -123,57 +122,4 @@ func create(cmd *cobra.Command, a *app.App, name string, o createOptions) error 
 		a.Printf("created topic %s: %s, %s\n", name, words.Of(r.Partitions, "partition"), words.Of(int64(r.Replicas), "replica"))
 	}
 	return nil
-}
-
-func growCommand(a *app.App) *cobra.Command {
-	var partitions int32
-	var dry bool
-	cmd := &cobra.Command{
-		Use:               "grow NAME --partitions N",
-		Short:             "Add partitions to a topic, up to N in all",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.CompleteTopics,
-		RunE:              func(cmd *cobra.Command, args []string) error { return grow(cmd, a, args[0], partitions, dry) },
-	}
-	cmd.Flags().Int32VarP(&partitions, "partitions", "p", 0, "number of partitions the topic shall have")
-	_ = cmd.MarkFlagRequired("partitions")
-	preview.BindDryRun(cmd, &dry)
-	return cmd
-}
-
-func grow(cmd *cobra.Command, a *app.App, name string, partitions int32, dry bool) error {
-	if partitions < 1 {
-		return app.Usage("--partitions is %d; it must be at least 1", partitions)
-	}
-	if dry {
-		return preview.Run(cmd.Context(), a, preview.Flags{DryRun: true}, "growing "+name, func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
-			return admin.PlanGrow(ctx, r, name, partitions)
-		})
-	}
-	if err := a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
-		if err := admin.Grow(ctx, r, name, partitions, false); err != nil {
-			return app.From(err)
-		}
-		return nil
-	}); err != nil {
-		return err
-	}
-	warnOfGrowth(cmd.Context(), a, name)
-	if a.JSON() {
-		return a.Emit(map[string]any{"topic": name, "partitions": partitions})
-	}
-	a.Printf("topic %s has %s\n", name, words.Of(int64(partitions), "partition"))
-	a.Note("note: from now on producers may send a key to another partition than before")
-	return nil
-}
-
-// warnOfGrowth names what the new partitions of a topic have broken. They are there, so nothing here is an error.
-func warnOfGrowth(ctx context.Context, a *app.App, name string) {
-	_ = a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
-		set, _ := dependents.Find(ctx, r, name).Seen() // --dry-run names what cannot be seen
-		for _, text := range dependents.Broken(set.OfGrowth()) {
-			a.Note("warning: %s", text)
-		}
-		return nil
-	})
 }

@@ -1,0 +1,98 @@
+package topic
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+func growCommand(a *app.App) *cobra.Command {
+	var partitions int32
+	var flags preview.Flags
+	cmd := &cobra.Command{
+		Use:   "grow NAME --partitions N",
+		Short: "Add partitions to a topic, up to N in all",
+		Long: "It first looks at what depends on the topic. If more partitions would break a Kafka Streams application or a\n" +
+			"compacted topic, it shows that and asks for the topic's name. Otherwise it acts at once.",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.CompleteTopics,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return grow(cmd.Context(), a, args[0], partitions, flags)
+		},
+	}
+	cmd.Flags().Int32VarP(&partitions, "partitions", "p", 0, "number of partitions the topic shall have")
+	_ = cmd.MarkFlagRequired("partitions")
+	flags.Bind(cmd)
+	return cmd
+}
+
+func grow(ctx context.Context, a *app.App, name string, partitions int32, flags preview.Flags) error {
+	if partitions < 1 {
+		return app.Usage("--partitions is %d; it must be at least 1", partitions)
+	}
+	planner := func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+		return admin.PlanGrow(ctx, r, name, partitions)
+	}
+	if flags.DryRun {
+		return preview.Run(ctx, a, flags, "growing "+name, planner)
+	}
+	r, err := a.Reader(ctx)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	request := func(validateOnly bool) error {
+		ctx, cancel := a.Request(ctx)
+		defer cancel()
+		if err := admin.Grow(ctx, r, name, partitions, validateOnly); err != nil {
+			return app.From(err)
+		}
+		return nil
+	}
+	if err := request(true); err != nil { // what the cluster refuses needs no look and no question
+		return err
+	}
+	if needsQuestion(ctx, a, r, name) {
+		if _, err := preview.Review(ctx, a, r, flags, "growing "+name, planner); err != nil {
+			return err
+		}
+	}
+	if err := request(false); err != nil {
+		return err
+	}
+	if a.JSON() {
+		return a.Emit(map[string]any{"topic": name, "partitions": partitions})
+	}
+	a.Printf("topic %s has %s\n", name, words.Of(int64(partitions), "partition"))
+	a.Note("note: from now on producers may send a key to another partition than before")
+	return nil
+}
+
+// needsQuestion reports whether more partitions would break something. A person is also asked if that is likely and
+// cannot be seen. A script goes on then, because it may have no more than the right to grow its topic.
+func needsQuestion(ctx context.Context, a *app.App, r *cluster.Reader, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 3*a.Timeout)
+	defer cancel()
+	set, gaps := dependents.Find(ctx, r, name).Seen()
+	var hiddenState cover.Gaps
+	for _, streams := range set.Applications {
+		hiddenState = append(hiddenState, streams.Unseen...)
+	}
+	switch {
+	case len(dependents.Broken(set.OfGrowth())) > 0, len(hiddenState) > 0 && a.Interactive:
+		return true
+	case len(hiddenState) > 0:
+		a.Note("warning: a streams application reads %s, and stops if it has state; not seen: %s", name, hiddenState)
+	case len(gaps) > 0:
+		a.Note("note: more may depend on %s; not seen: %s", name, gaps.Subjects())
+	}
+	return false
+}
