@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -214,13 +215,7 @@ func TestBeacon(t *testing.T) {
 	cl := b.member("g", kgo.Balancers(kgo.StickyBalancer()))
 	meta := beacon.Encode(beacon.Beacon{AtMs: 1_700_000_000_000, Position: 9, Effect: 6, OldestOffset: -1}, beacon.DefaultLimit)
 	cl.CloseAllowingRebalance()
-	adm := (&app.App{Bootstrap: []string{b.broker}, Timeout: 10 * time.Second})
-	a, err := adm.Admin(b.ctx())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer a.Close()
-	if err := a.CommitAllOffsets(b.ctx(), "g", offsetsOf("orders", 0, 6, meta)); err != nil {
+	if err := kadm.NewClient(b.client()).CommitAllOffsets(b.ctx(), "g", offsetsOf("orders", 0, 6, meta)); err != nil {
 		t.Fatal(err)
 	}
 	b.want(0, []string{"describe", "g"}, "COMMITTED  EFFECT  POSITION  LOG END  UNCOMMITTED", "orders          0          0          6       6         9       10            4")
