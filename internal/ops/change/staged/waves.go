@@ -122,6 +122,10 @@ func (p *Plan) underWay(s *State, r *Survey) Order {
 		case slices.Equal(at.Replicas, m.To):
 			done = append(done, m)
 		case s.Submitted || len(cluster.Without(slices.Concat(m.From, m.To), at.Replicas)) == 0 && !slices.Equal(at.Replicas, m.From):
+			if r.TroubleMs < patienceMs {
+				// The broker that was asked may not have heard yet that the move has ended.
+				return troubled(r, "%v is on %v, not yet on %v", PlaceOf(m), at.Replicas, m.To)
+			}
 			return troubled(r, "%v is on %v, not on %v: it has just moved, or somebody else has cancelled that", PlaceOf(m), at.Replicas, m.To)
 		}
 	}

@@ -95,6 +95,7 @@ func TestWhatAWaveMeets(t *testing.T) {
 		"resumed without goal": {func(_ *Plan, s *State, r *Survey) { fail(r, 2); resume(s) }, Waits, Cancel, "to brokers that are down"},
 		"it is redirected":     {func(_ *Plan, _ *State, r *Survey) { r.Moves[0].To = []int32{3} }, Halt, "", "somebody else moves orders/0 to [3]"},
 		"it is cancelled":      {func(_ *Plan, _ *State, r *Survey) { lieOn(r, 1); long(r) }, Halt, "", "somebody else has cancelled"},
+		"a broker is behind":   {func(_ *Plan, _ *State, r *Survey) { lieOn(r, 2, 1) }, Waits, "", "is on [2 1], not yet on [2]"},
 		"it was not submitted": {func(_ *Plan, s *State, r *Survey) { lieOn(r, 1); s.Submitted = false }, Waits, Settle, "0 partitions moved"},
 		"the topic is made anew": {func(_ *Plan, _ *State, r *Survey) {
 			lieOn(r, 3)
