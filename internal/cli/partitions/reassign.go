@@ -54,7 +54,6 @@ func ReassignCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-
 // keep writes the present replicas, and reports whether the file is this run's. That one follows each new plan. A
 // file of an earlier run has the older replicas, and stays.
 func keep(a *app.App, path string, before admin.Assignment, own bool) (bool, error) {
