@@ -135,6 +135,7 @@ func (l *loop) beaconOf(p *part, now int64) string {
 	b.Generation, b.Since, b.Paused = p.member.Generation, p.since, l.pausedFor(p)
 	b.Retried, b.StoppedMs = p.retried, p.stoppedMs
 	b.TopicID = p.topicIDText
+	b.Home = p.home
 	b.Expired = p.passed.expired.Recent(b.AtMs)
 	b.SetAside = p.passed.setAside.Recent(b.AtMs)
 	if l.waitsForOutage(p) {
@@ -223,7 +224,7 @@ func (l *loop) stepDrains() {
 		return
 	}
 	for _, p := range l.order {
-		if p.held == nil && !p.topicGone && (p.a.Unfinished() > 0 || p.commit.Committed != p.a.Effect()) {
+		if p.held == nil && !p.logDeleted() && (p.a.Unfinished() > 0 || p.commit.Committed != p.a.Effect()) {
 			return
 		}
 	}

@@ -107,7 +107,9 @@ type part struct {
 
 	topicID     types.UUID // zero if unknown
 	topicIDText string
-	topicGone   bool // another topic has its name
+	home        uint32 // see beacon.HomeOf
+	topicGone   bool   // another topic has its name
+	topicAbsent bool   // no broker knows its name; they may all be behind, so this can be taken back
 
 	commit         commitplan.State
 	member         commitplan.Member // of the last commit
@@ -124,6 +126,7 @@ type part struct {
 	expired        int64 // in this assignment
 	passed         passed
 	sourceGone     bool
+	sparing        int // spare copies that are not acknowledged yet
 	repairing      bool
 	assignedAt     time.Time
 	stoppedMs      int64
@@ -140,11 +143,14 @@ func (p *part) setTopicID(id types.UUID) {
 	p.topicIDText = idText(id)
 }
 
+// logDeleted reports whether the topic of the partition was deleted.
+func (p *part) logDeleted() bool { return p.topicGone || p.topicAbsent }
+
 // mayCommit reports whether a commit of the partition is allowed. While a partition is
 // held before its first record, its start is not decided yet. It may then only repeat the
 // offset that the group has committed already, to update the beacon.
 func (p *part) mayCommit() bool {
-	return !p.topicGone && (p.held == nil || p.a.Begun() || p.a.Effect() == p.commit.Committed)
+	return !p.logDeleted() && (p.held == nil || p.a.Begun() || p.a.Effect() == p.commit.Committed)
 }
 
 // active reports whether the beacon has to be refreshed often: records are being

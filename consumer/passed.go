@@ -18,9 +18,12 @@ func (p *part) expire(n int64) {
 // lost returns how many offsets between the commit and the log start the group has neither finished
 // nor counted as expired before.
 func (bg *begin) lost() int64 {
+	if bg.committed == Absent && bg.younger { // the group was due to read it from offset 0
+		return max(0, bg.logStart)
+	}
 	n := bg.d.Expired
 	was := bg.before
-	if n == 0 || !bg.hasBeacon || was.Effect != bg.committed {
+	if n == 0 || !bg.hasBeacon || was.Effect != bg.committed || bg.otherTopic() {
 		return n
 	}
 	for _, r := range was.Done {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/consumer/internal/startpos"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // deleteBelow moves the log start of partition 0.
@@ -69,10 +71,34 @@ func TestLostCountsNoOffsetTwiceAndNoFinishedOne(t *testing.T) {
 		{"finished ahead", beacon.Beacon{Effect: 10, Position: 120, Done: beacon.Set{{First: 91, Last: 119}}}, 81},
 		{"skipped before", beacon.Beacon{Effect: 10, Position: 95, Queued: 5, Expired: beacon.Tally{Count: 80}}, 10},
 		{"the offset was moved", beacon.Beacon{Effect: 50, Position: 99, Done: beacon.Set{{First: 51, Last: 98}}}, 90},
+		{"copied from another topic", beacon.Beacon{Effect: 10, Done: beacon.Set{{First: 51, Last: 98}}, TopicID: "other"}, 90},
 	} {
 		bg := begin{committed: 10, logStart: 100, d: startpos.Decision{Expired: 90}, hasBeacon: true, before: c.before}
+		bg.topicID = types.UUID{1}
 		if got := bg.lost(); got != c.want {
 			t.Errorf("%s: %d lost, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestWhatAnAddedPartitionHasLostBeforeItsFirstOwnerIsCounted(t *testing.T) {
+	for name, c := range map[string]struct {
+		since     int32
+		recreated bool
+		want      int64
+	}{
+		"the group is new":                {},
+		"it is older than the group":      {since: 2},
+		"it was added":                    {since: 1, want: 25},
+		"its topic was created once more": {recreated: true, want: 25},
+	} {
+		b := &bounds{recreated: map[string]bool{"t": c.recreated}, logs: &logbounds.Bounds{
+			LogStart:      kadm.ListedOffsets{"t": {1: {Offset: 25}}},
+			HighWatermark: kadm.ListedOffsets{"t": {1: {Offset: 60}}},
+		}}
+		bg := (&loop{cfg: &Config{}}).decide(b, types.TopicPartition{Topic: "t", Partition: 1}, c.since)
+		if got := bg.lost(); got != c.want {
+			t.Errorf("%s: %d lost, want %d", name, got, c.want)
 		}
 	}
 }

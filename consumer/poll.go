@@ -192,13 +192,14 @@ func (l *loop) rebuild(old *part, from int64, epoch int32, now int64) {
 	p.logStart, p.logEnd, p.stable, p.expired = old.logStart, old.logEnd, old.stable, old.expired
 	p.passed = old.passed
 	p.setTopicID(old.topicID)
+	p.home = old.home
 	p.assignedAt, p.stoppedMs, p.logLine = old.assignedAt, old.stoppedMs, old.logLine
 	p.held, p.refused, p.seek = old.held, old.refused, true
 	l.add(p)
 	l.interruptPoll()
 	if p.refused { // the start has changed, so ask OnAssigned again
 		go l.startLater(p, begin{
-			tp: p.tp, topicID: p.topicID, start: start, committed: p.commit.Committed, movedFrom: Absent,
+			tp: p.tp, topicID: p.topicID, start: start, committed: p.commit.Committed, movedFrom: Absent, ignored: Absent,
 			logStart: p.logStart, logEnd: p.logEnd, held: p.held, refused: true,
 		})
 	}

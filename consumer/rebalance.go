@@ -54,6 +54,7 @@ const leaveStaticEpoch = -2
 func (l *loop) onRevoked(_ context.Context, _ *kgo.Client, m map[string][]int32) {
 	<-l.clientReady
 	begun := time.Now()
+	l.spareBeforeRevoke(m)
 	var r *release
 	ok := l.call(func() {
 		l.membership.revoked(partitionsIn(m), l.cfg.Protocol)
@@ -102,7 +103,7 @@ func (l *loop) stepRelease(now int64) {
 	}
 	busy := false
 	for _, p := range r.parts {
-		busy = busy || !p.dropped && p.a.Busy() > 0
+		busy = busy || !p.dropped && p.a.Busy()+p.sparing > 0
 	}
 	switch {
 	case busy && now < r.drainUntil:

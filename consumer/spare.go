@@ -23,7 +23,7 @@ type spare struct {
 // spareReason returns the reason that a spare copy carries.
 func (l *loop) spareReason(p *part, it *assignment.Item) string {
 	switch {
-	case p.topicGone:
+	case p.logDeleted():
 		return "its topic was deleted before it was done"
 	case l.outage.on:
 		return "retention removed the source during a pause: " + l.outage.reason
@@ -34,24 +34,26 @@ func (l *loop) spareReason(p *part, it *assignment.Item) string {
 // keepSpares copies the unfinished records that the log has lost and that have no copy yet. That takes no
 // budget, because no record leaves its queue by it.
 func (l *loop) keepSpares(p *part) {
-	if !p.sourceGone && !p.topicGone || l.cfg.QuarantineTopic == "" {
+	if !p.sourceGone && !p.logDeleted() || l.cfg.QuarantineTopic == "" {
 		return
 	}
 	var gone []*assignment.Item
 	p.a.Each(func(it *assignment.Item) {
-		if (p.topicGone || it.Offset < p.logStart) && it.Stage != assignment.Quarantining && it.Payload.(*work).spare == nil {
+		if (p.logDeleted() || it.Offset < p.logStart) && it.Stage != assignment.Quarantining && it.Payload.(*work).spare == nil {
 			gone = append(gone, it)
 		}
 	})
 	slices.SortFunc(gone, func(a, b *assignment.Item) int { return cmp.Compare(a.Offset, b.Offset) })
 	for _, it := range gone {
 		it.Payload.(*work).spare = &spare{}
+		p.sparing++
 		l.appendCopy(p, it, l.spareReason(p, it), func(sent *kgo.Record, _ bool, err error) { l.spared(p, it, sent, err) })
 	}
 }
 
 // spared takes the result of the append. After a failure, the next keepSpares tries again.
 func (l *loop) spared(p *part, it *assignment.Item, sent *kgo.Record, err error) {
+	p.sparing--
 	w := it.Payload.(*work)
 	if err != nil {
 		if w.spare = nil; !w.held {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -63,14 +64,16 @@ func (l *loop) onFetched(_ context.Context, _ *kgo.Client, resp *kmsg.OffsetFetc
 type bounds struct {
 	logs        *logbounds.Bounds
 	retentionMs map[string]int64
-	group       kadm.OffsetResponses  // read only if a partition has no commit
-	formerIDs   map[string]types.UUID // of topics that were created again
+	group       kadm.OffsetResponses // read only if a partition has no commit
+	recreated   map[string]bool      // the topics that were deleted and created again
+	clusterID   string
 }
 
 // begin is the decision about where one partition begins.
 type begin struct {
 	tp               types.TopicPartition
 	topicID          types.UUID
+	home             uint32 // see beacon.HomeOf
 	start            int64
 	epoch            int32
 	committed        int64
@@ -86,6 +89,8 @@ type begin struct {
 	foreign          string
 	movedFrom        int64
 	newPartition     bool
+	younger          bool  // the partition is known to be younger than the group
+	ignored          int64 // a commit that was made for a deleted topic, or Absent
 	hasBeacon        bool
 	before           beacon.Beacon // of the previous owner, if hasBeacon
 	unknown          bool          // the log bounds could not be read yet
@@ -105,10 +110,13 @@ func (l *loop) adjust(ctx context.Context, offsets map[string]map[int32]kgo.Offs
 	if err != nil {
 		return nil, err
 	}
-	l.call(func() { b.formerIDs = l.formerIDs(b.logs.Topics) })
+	l.call(func() { b.recreated = l.recreated(b.logs.Topics) })
 	var begins []begin
 	for topic, ps := range offsets {
 		since := l.sinceOf(b, topic)
+		if slices.ContainsFunc(l.commitsOf(b, topic), func(f fetchedOffset) bool { return b.isForDeleted(topic, f) }) {
+			b.recreated[topic] = true
+		}
 		for partition := range ps {
 			bg := l.decide(b, types.TopicPartition{Topic: topic, Partition: partition}, since)
 			l.ask(ctx, &bg)
@@ -149,29 +157,34 @@ func (l *loop) fetchedFor(b *bounds, tp types.TopicPartition) (fetchedOffset, bo
 // count.
 func (l *loop) sinceOf(b *bounds, topic string) int32 {
 	since := int32(0)
-	look := func(text string) {
-		if bc, err := beacon.Decode(text); err == nil && bc.Since > 0 && (since == 0 || bc.Since < since) {
+	for _, commit := range l.commitsOf(b, topic) {
+		if bc, err := beacon.Decode(commit.text); err == nil && bc.Since > 0 && (since == 0 || bc.Since < since) {
 			since = bc.Since
-		}
-	}
-	for _, o := range b.group[topic] {
-		look(o.Metadata)
-	}
-	for partition := range int32(len(b.logs.Topics[topic].Partitions)) {
-		if f, ok := l.fetchedFor(b, types.TopicPartition{Topic: topic, Partition: partition}); ok {
-			look(f.text)
 		}
 	}
 	return since
 }
 
+// commitsOf returns the commits of the group in a topic, as far as they were read.
+func (l *loop) commitsOf(b *bounds, topic string) (commits []fetchedOffset) {
+	for _, o := range b.group[topic] {
+		commits = append(commits, fetchedOffset{o.At, o.LeaderEpoch, o.Metadata})
+	}
+	for partition := range int32(len(b.logs.Topics[topic].Partitions)) {
+		if f, ok := l.fetchedFor(b, types.TopicPartition{Topic: topic, Partition: partition}); ok {
+			commits = append(commits, f)
+		}
+	}
+	return commits
+}
+
 func (l *loop) decide(b *bounds, tp types.TopicPartition, since int32) begin {
-	bg := begin{tp: tp, epoch: -1, committed: Absent, since: since, retentionMs: -1, movedFrom: Absent}
+	bg := begin{tp: tp, epoch: -1, committed: Absent, since: since, retentionMs: -1, movedFrom: Absent, ignored: Absent}
 	bg.topicID = b.logs.Topics[tp.Topic].ID
-	former := b.formerIDs[tp.Topic]
+	bg.home = beacon.HomeOf(b.clusterID, tp.Topic)
 	f, ok := l.fetchedFor(b, tp)
-	// Before OffsetCommit v10 a commit names its topic, so a late one for a deleted topic lands on the new one.
-	if bc, err := beacon.Decode(f.text); err == nil && !former.IsZero() && bc.TopicID == former.String() {
+	if b.isForDeleted(tp.Topic, f) {
+		bg.ignored = f.offset
 		f = fetchedOffset{offset: Absent, epoch: -1}
 	}
 	if ok && f.offset >= 0 {
@@ -185,8 +198,10 @@ func (l *loop) decide(b *bounds, tp types.TopicPartition, since int32) begin {
 		others = others || p != tp.Partition && o.Err == nil && o.At >= 0
 	}
 	bg.newPartition = startpos.IsNew(tp.Partition, since, others && l.cfg.Start != StartNone)
-	if !former.IsZero() && l.cfg.Start != StartNone { // all its records were written while the group was running
+	bg.younger = since > 0 && bg.newPartition
+	if b.recreated[tp.Topic] && l.cfg.Start != StartNone { // all its records were written after the group had begun
 		bg.newPartition = true
+		bg.younger = true
 	}
 	if bg.since == 0 { // no metadata has the count yet, so write it from now on
 		bg.since = int32(len(b.logs.Topics[tp.Topic].Partitions))
@@ -256,8 +271,8 @@ func (bg *begin) readBeacon(f fetchedOffset) {
 	}
 }
 
-// otherTopic reports whether the commit was made for a topic with another id. Its offset is still used, because it
-// may have been copied on purpose from another cluster, together with the records.
+// otherTopic reports whether somebody has brought the commit from a topic with another id. Its offset is used, but
+// not its list of finished records. See bounds.isForDeleted.
 func (bg *begin) otherTopic() bool {
 	return bg.before.TopicID != "" && !bg.topicID.IsZero() && bg.before.TopicID != bg.topicID.String()
 }
@@ -295,6 +310,13 @@ func (c *Consumer) readBounds(ctx context.Context, offsets map[string]map[int32]
 // readBoundsOnce returns what it could read, and an error if anything is missing.
 func (c *Consumer) readBoundsOnce(ctx context.Context, topics []string, group bool) (*bounds, error) {
 	b := &bounds{}
+	brokers, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c.prod)
+	if err != nil {
+		return b, err
+	}
+	if brokers.ClusterID != nil {
+		b.clusterID = *brokers.ClusterID
+	}
 	logs, err := logbounds.Read(ctx, uncached{c.prod}, topics...)
 	if err != nil {
 		return b, err
@@ -362,6 +384,7 @@ func (l *loop) beginAll(begins []begin, now int64) {
 		p := l.newPart(bg.tp, assignment.Options{Start: start, StartEpoch: bg.epoch, Restored: bg.restored, RestoredEpoch: bg.restoredEpoch})
 		p.held, p.refused = bg.held, bg.refused
 		p.setTopicID(bg.topicID)
+		p.home = bg.home
 		p.since = bg.since
 		p.retentionMs = bg.retentionMs
 		p.passed = passed{expired: bg.before.Expired, setAside: bg.before.SetAside}
@@ -385,6 +408,9 @@ func (l *loop) beginAll(begins []begin, now int64) {
 
 func (l *loop) beginEvents(p *part, bg begin) {
 	detail := fmt.Sprintf("log %d..%d", bg.logStart, bg.logEnd)
+	if bg.ignored != Absent {
+		l.partEvent(EventTopicRecreated, p, bg.ignored, "this commit is ignored: it was made for a deleted topic of the same name", nil)
+	}
 	switch {
 	case bg.held != nil:
 		l.partEvent(EventHeld, p, bg.committed, detail, bg.held)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,6 +25,8 @@ const (
 	maxTopicCheck = 5 * time.Second
 	// topicRecheck is the wait before a change is looked at again, and the shortest time between two looks.
 	topicRecheck = 250 * time.Millisecond
+	// revokeCheck is how long a revoke waits to hear whether its topics still exist.
+	revokeCheck = 2 * time.Second
 )
 
 // topicIDs are the ids that a topic's name has had. They are zero if unknown, as with brokers before Kafka 2.8.
@@ -54,12 +57,14 @@ func idText(id types.UUID) string {
 func (l *loop) watchTopics() {
 	missing := map[string]bool{}
 	for {
-		for name, topic := range l.lookAtTopics(l.cfg.Topics...) {
-			absent := errors.Is(topic.Err, kerr.UnknownTopicOrPartition)
+		for name, topic := range l.lookAtTopics(context.Background(), l.cfg.Topics...) {
 			switch {
-			case absent && !missing[name]:
-				missing[name] = true
-				l.awaitTopic(name)
+			case isAbsent(topic):
+				if !missing[name] {
+					missing[name] = true
+					l.awaitTopic(name)
+				}
+				l.spareIfDeleted(context.Background(), name, topic)
 			case topic.Err == nil:
 				l.follow(name, topic)
 				if missing[name] {
@@ -74,9 +79,11 @@ func (l *loop) watchTopics() {
 	}
 }
 
+func isAbsent(topic logbounds.Topic) bool { return errors.Is(topic.Err, kerr.UnknownTopicOrPartition) }
+
 // lookAtTopics returns nothing if no broker answers.
-func (l *loop) lookAtTopics(topics ...string) map[string]logbounds.Topic {
-	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
+func (l *loop) lookAtTopics(ctx context.Context, topics ...string) map[string]logbounds.Topic {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	found, _ := logbounds.Describe(ctx, uncached{l.c.prod}, topics...)
 	return found
@@ -104,10 +111,65 @@ func (l *loop) awaitTopic(name string) {
 	})
 }
 
+// spareIfDeleted stops the commits of the partitions whose topic is deleted, and copies their unfinished records.
+// topic is what one broker has under the name.
+func (l *loop) spareIfDeleted(ctx context.Context, name string, topic logbounds.Topic) {
+	var deleted []*part
+	l.call(func() {
+		for _, p := range l.partsOf(name) {
+			if !p.logDeleted() && (isAbsent(topic) || p.isOlderThan(topic.ID)) {
+				deleted = append(deleted, p)
+			}
+		}
+	})
+	if len(deleted) == 0 || !l.brokersAgree(ctx, name, topic.ID) {
+		return
+	}
+	l.call(func() {
+		for _, p := range deleted {
+			p.topicAbsent = true
+			if !p.dropped {
+				l.keepSpares(p)
+			}
+		}
+	})
+}
+
+// spareBeforeRevoke looks at the topics of which a revoke may drop unfinished records. A group takes the partitions
+// of a deleted topic away, often before watchTopics has noticed, and no next owner could read those records.
+func (l *loop) spareBeforeRevoke(revoked map[string][]int32) {
+	var topics []string
+	l.call(func() {
+		for _, p := range l.live(revoked) {
+			if p.a.Unfinished() > 0 && !slices.Contains(topics, p.tp.Topic) {
+				topics = append(topics, p.tp.Topic)
+			}
+		}
+	})
+	if len(topics) == 0 || l.cfg.QuarantineTopic == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), revokeCheck)
+	defer cancel()
+	for name, topic := range l.lookAtTopics(ctx, topics...) {
+		l.spareIfDeleted(ctx, name, topic)
+	}
+}
+
+// isOlderThan reports whether the partition is known to be of another topic than the one with the present id.
+func (p *part) isOlderThan(present types.UUID) bool {
+	return !present.IsZero() && !p.topicID.IsZero() && p.topicID != present
+}
+
 // follow makes the group's client read a topic as it is now.
 func (l *loop) follow(name string, topic logbounds.Topic) {
 	var old types.UUID
-	l.call(func() { old = l.otherID(name, topic.ID) })
+	l.call(func() {
+		old = l.otherID(name, topic.ID)
+		for _, p := range l.partsOf(name) {
+			p.topicAbsent = p.topicAbsent && p.isOlderThan(topic.ID)
+		}
+	})
 	if old.IsZero() {
 		// The client has no error and no leader for a partition that it has not heard of.
 		if leader, _, err := l.cl.PartitionLeader(name, int32(len(topic.Partitions))-1); leader < 0 && err == nil {
@@ -120,8 +182,9 @@ func (l *loop) follow(name string, topic logbounds.Topic) {
 	}
 }
 
-// brokersAgree reports whether a topic has this id on every broker that answers. Ids have no order, so the deleted
-// topic of a broker that is behind looks like a new one. Taking it for that would throw the group's commits away.
+// brokersAgree reports whether a topic has this id on every broker that answers; one that does not exist has zero.
+// Ids have no order, so the deleted topic of a broker that is behind looks like a new one. Taking it for that would
+// throw the group's commits away.
 func (l *loop) brokersAgree(ctx context.Context, name string, id types.UUID) bool {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -189,7 +252,7 @@ func (l *loop) otherID(name string, present types.UUID) types.UUID {
 		return types.UUID{}
 	}
 	for _, p := range l.order {
-		if p.tp.Topic == name && !p.topicID.IsZero() && p.topicID != present {
+		if p.tp.Topic == name && p.isOlderThan(present) {
 			return p.topicID
 		}
 	}
@@ -202,16 +265,30 @@ func (l *loop) otherID(name string, present types.UUID) types.UUID {
 	return types.UUID{}
 }
 
-// formerIDs returns the ids of deleted topics whose names the present ones have. The group may assign a partition of
-// a new topic before watchTopics has seen it.
-func (l *loop) formerIDs(present map[string]logbounds.Topic) map[string]types.UUID {
-	former := map[string]types.UUID{}
+// recreated returns the topics whose names this consumer has read under another id. The group may assign a partition
+// of a new topic before watchTopics has seen it.
+func (l *loop) recreated(present map[string]logbounds.Topic) map[string]bool {
+	again := map[string]bool{}
 	for name, topic := range present {
-		if id := cmp.Or(l.otherID(name, topic.ID), l.topicIDs[name].former); id != topic.ID {
-			former[name] = id
-		}
+		former := cmp.Or(l.otherID(name, topic.ID), l.topicIDs[name].former)
+		again[name] = !former.IsZero() && former != topic.ID
 	}
-	return former
+	return again
+}
+
+// isForDeleted reports whether a commit was made for a deleted topic of the same name. A client finds the topic of
+// a commit by its name, so a late one lands on the new topic, where it would skip records.
+//
+// A commit with another topic id counts only if somebody has put it here on purpose: it comes from another cluster
+// or name, or its offset is not the one for which the beacon was written.
+func (b *bounds) isForDeleted(topic string, commit fetchedOffset) bool {
+	present := b.logs.Topics[topic].ID
+	was, err := beacon.Decode(commit.text)
+	if err != nil || was.TopicID == "" || present.IsZero() || was.TopicID == present.String() {
+		return false
+	}
+	copied := was.Home != 0 && was.Home != beacon.HomeOf(b.clusterID, topic)
+	return !copied && was.Effect == commit.offset
 }
 
 // noteID remembers the id under which the client reads a topic.

@@ -167,26 +167,67 @@ func TestTheOldIDOfBrokersThatAreBehindIsNoNewTopic(t *testing.T) {
 }
 
 func TestOnlyACommitForTheDeletedTopicIsIgnored(t *testing.T) {
-	present, deleted, elsewhere := types.UUID{1}, types.UUID{2}, types.UUID{3}
+	present, other := types.UUID{1}, types.UUID{2}
+	here := beacon.HomeOf("cluster", "t")
 	for _, c := range []struct {
-		name      string
-		committed types.UUID
-		start     int64
-		finished  int64
+		name                    string
+		id                      types.UUID
+		home                    uint32
+		offset, start, finished int64
 	}{
-		{"this topic", present, 30, 2},
-		{"an owner that writes no id", types.UUID{}, 30, 2},
-		{"copied from another cluster", elsewhere, 30, 0},
-		{"the deleted topic", deleted, 0, 0},
+		{"this topic", present, here, 30, 30, 2},
+		{"an owner that writes no id", types.UUID{}, 0, 30, 30, 2},
+		{"copied from another cluster", other, beacon.HomeOf("old", "t"), 30, 30, 0},
+		{"copied from another name", other, beacon.HomeOf("cluster", "t-old"), 30, 30, 0},
+		{"set by a tool that keeps the metadata", other, here, 20, 20, 0},
+		{"the deleted topic", other, here, 30, 0, 0},
+		{"another topic, and nothing shows a copy", other, 0, 30, 0, 0},
 	} {
 		text := beacon.Encode(beacon.Beacon{
-			Position: 33, Effect: 30, Done: beacon.Set{{First: 31, Last: 32}}, TopicID: idText(c.committed),
+			Position: 33, Effect: 30, Done: beacon.Set{{First: 31, Last: 32}}, TopicID: idText(c.id), Home: c.home,
 		}, beacon.DefaultLimit)
-		l := &loop{cfg: &Config{Start: StartLatest}, fetched: map[fetchedKey]fetchedOffset{{topic: "t"}: {offset: 30, text: text}}}
-		b := &bounds{logs: logOf("t", present, 60), formerIDs: map[string]types.UUID{"t": deleted}}
+		l := &loop{cfg: &Config{}, fetched: map[fetchedKey]fetchedOffset{{topic: "t"}: {offset: c.offset, text: text}}}
+		b := &bounds{logs: logOf("t", present, 60), clusterID: "cluster"}
 		if bg := l.decide(b, types.TopicPartition{Topic: "t"}, 0); bg.start != c.start || bg.restored.Len() != c.finished {
 			t.Errorf("%s: begins at %d with %d finished, want %d and %d", c.name, bg.start, bg.restored.Len(), c.start, c.finished)
 		}
+	}
+}
+
+func TestANewOwnerObeysACopiedCommitAndNotALateOne(t *testing.T) {
+	for name, want := range map[string]struct{ handled, reports int }{"late": {80, 1}, "copied": {10, 0}} {
+		t.Run(name, func(t *testing.T) {
+			cl, _ := fake(t)
+			topic := cl.topic(t, 2)
+			cfg := cl.config(unique(t, "g"), topic)
+			cl.produce(t, topic, 0, 0, 30, 0)
+			first, _ := start(t, cfg, func(context.Context, Record) Outcome { return Done })
+			cl.awaitCommit(t, cfg.Group, topic, 0, 30)
+			stop(t, first)
+			_, text := cl.committed(t, cfg.Group, topic, 0)
+			if name == "late" {
+				cl.createAgain(t, topic, 2)
+			} else {
+				topic = cl.topic(t, 2)
+			}
+			cl.produce(t, topic, 0, 0, 40, 0)
+			cl.produce(t, topic, 1, 40, 40, 0)
+			cfg = cl.config(unique(t, "g"), topic)
+			cfg.Start = StartLatest
+			commits := kadm.Offsets{}
+			commits.Add(kadm.Offset{Topic: topic, At: 30, LeaderEpoch: -1, Metadata: text})
+			if err := cl.admin(t).CommitAllOffsets(ctxOf(t), cfg.Group, commits); err != nil {
+				t.Fatal(err)
+			}
+
+			var got seen
+			_, ev := start(t, cfg, func(_ context.Context, r Record) Outcome { got.add(r.Value); return Done })
+			cl.awaitCommit(t, cfg.Group, topic, 0, 40)
+			cl.awaitCommit(t, cfg.Group, topic, 1, 40)
+			if n := ev.count(EventTopicRecreated); got.distinct() != want.handled || n != want.reports {
+				t.Errorf("%d records were handled and %d commits ignored, want %+v", got.distinct(), n, want)
+			}
+		})
 	}
 }
 
@@ -200,9 +241,19 @@ func logOf(topic string, id types.UUID, end int64) *logbounds.Bounds {
 }
 
 func TestEveryFailingRecordThatTheLogLosesHasACopy(t *testing.T) {
-	for name, lose := range map[string]func(*testing.T, *cluster, string){
-		"retention":       func(t *testing.T, cl *cluster, topic string) { cl.deleteBelow(t, topic, 50) },
-		"a deleted topic": func(t *testing.T, cl *cluster, topic string) { cl.createAgain(t, topic, 1) },
+	remove := func(t *testing.T, cl *cluster, topic string) {
+		if _, err := cl.admin(t).DeleteTopic(ctxOf(t), topic); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, c := range map[string]struct {
+		lose    func(*testing.T, *cluster, string)
+		revoked bool // before the consumer has looked at its topics again
+	}{
+		"retention":               {lose: func(t *testing.T, cl *cluster, topic string) { cl.deleteBelow(t, topic, 50) }},
+		"a topic created again":   {lose: func(t *testing.T, cl *cluster, topic string) { cl.createAgain(t, topic, 1) }},
+		"a deleted topic":         {lose: remove},
+		"a deletion and a revoke": {lose: remove, revoked: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cl, _ := fake(t)
@@ -210,17 +261,23 @@ func TestEveryFailingRecordThatTheLogLosesHasACopy(t *testing.T) {
 			cl.produce(t, topic, 0, 0, 50, 5)
 			cfg := cl.unhurried(unique(t, "g"), topic)
 			cfg.QuarantineTopic = cl.topic(t, 1)
+			if c.revoked {
+				cfg.BeaconInterval = time.Hour
+			}
 			var topicID atomic.Value
 			cfg.OnAssigned = func(ctx context.Context, _ string, _ int32, _ int64) error {
 				topicID.CompareAndSwap(nil, AssignedTopicID(ctx))
 				return nil
 			}
-			c, _ := start(t, cfg, func(context.Context, Record) Outcome { return Retry(0).Because(errors.New("HTTP 500")) })
-			eventually(t, "all are in hand", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Position == 50 })
+			member, _ := start(t, cfg, func(context.Context, Record) Outcome { return Retry(0).Because(errors.New("HTTP 500")) })
+			eventually(t, "all are in hand", func() bool { ln, _ := lineOf(t, member, topic, 0); return ln.Position == 50 })
 			if ends, err := cl.admin(t).ListEndOffsets(ctxOf(t), cfg.QuarantineTopic); err != nil || ends[cfg.QuarantineTopic][0].Offset != 0 {
 				t.Fatalf("records that are still in the log have copies: %v, %v", ends, err)
 			}
-			lose(t, cl, topic)
+			c.lose(t, cl, topic)
+			if c.revoked {
+				stop(t, member)
+			}
 			ctx, cancel := context.WithTimeout(ctxOf(t), patience)
 			defer cancel()
 			reader := cl.client(t, kgo.ConsumeTopics(cfg.QuarantineTopic))

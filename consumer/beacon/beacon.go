@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,6 +108,14 @@ type Beacon struct {
 	// TopicID is the id of the topic whose offsets these are, as Kafka's tools print it, or "" if unknown.
 	// A topic that is deleted and created again gets another.
 	TopicID string
+	// Home is the result of HomeOf for that topic, or 0 if unknown. If a commit has another TopicID than its
+	// topic, Home tells one for a deleted topic from one that was copied here.
+	Home uint32
+}
+
+// HomeOf returns a number that stands for the name of a topic on a cluster.
+func HomeOf(clusterID, topic string) uint32 {
+	return max(1, crc32.ChecksumIEEE([]byte(clusterID+"/"+topic)))
 }
 
 // Waiting counts the records that are queued or wait for a retry.
@@ -123,6 +132,7 @@ func Encode(b Beacon, limit int) string {
 		b.Expired = Tally{}
 		b.SetAside = Tally{}
 		b.TopicID = ""
+		b.Home = 0
 		head = b.head(false)
 	}
 	if len(head) > limit {
@@ -193,6 +203,7 @@ func (b Beacon) head(full bool) string {
 	if isTopicID(b.TopicID) {
 		s = append(s, " tid="+b.TopicID...)
 	}
+	num("home", int64(b.Home), false)
 	if b.Paused != "" {
 		s = append(s, " paused="+field(b.Paused)...)
 	}
@@ -360,10 +371,17 @@ func (b *Beacon) set(key, value string) (err error) {
 		if isTopicID(value) {
 			b.TopicID = value
 		}
+	case "home":
+		b.Home, err = checksum(value)
 	case "aside":
 		b.SetAside, err = parseTally(value)
 	}
 	return err
+}
+
+func checksum(s string) (uint32, error) {
+	n, err := strconv.ParseUint(s, 10, 32)
+	return uint32(n), err
 }
 
 func (b *Beacon) setOldest(value string) error {

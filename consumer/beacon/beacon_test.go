@@ -60,6 +60,12 @@ var golden = []struct {
 			"expired=60@2026-11-30T16:11:33.123Z aside=3@2026-11-30T16:12:33.123Z",
 	},
 	{
+		"the topic for which it was written",
+		Beacon{AtMs: at, Position: 9, Effect: 9, OldestOffset: -1, Generation: 2, DoneEpoch: -1,
+			TopicID: "AQAAAAAAAAAAAAAAAAAAAA", Home: HomeOf("cluster", "orders")},
+		"tm1 at=2026-11-30T16:12:33.123Z pos=9 eff=9 run=0 wait=0 gen=2 tid=AQAAAAAAAAAAAAAAAAAAAA home=73142362",
+	},
+	{
 		"retries, pause and the last error",
 		Beacon{AtMs: at, Position: 9, Effect: 3, Queued: 2, RetryWait: 4, OldestOffset: 3, OldestAgeMs: 1, Attempts: 7, LastError: `dial "db": refused é`, Generation: 9, Paused: "records", DoneEpoch: -1},
 		`tm1 at=2026-11-30T16:12:33.123Z pos=9 eff=3 run=0 wait=6 retry=4 old=1ms@3 try=7 gen=9 paused=records err="dial \"db\": refused \u00e9"`,
