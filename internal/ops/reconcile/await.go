@@ -9,18 +9,17 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
 
-// While events flow, the newest are always on their way. A comparison gives them a moment, or it would
-// never pass on a healthy system.
-const (
-	patience   = 5 * time.Second
-	firstPause = 100 * time.Millisecond
-)
+// Patience is the moment that a comparison gives to the newest events. While events flow, those are always on their
+// way, so it would never pass on a healthy system otherwise.
+const Patience = 5 * time.Second
+
+const firstPause = 100 * time.Millisecond
 
 // awaitOutboxes returns the rows that the senders' outboxes have not published after that moment.
 func (c *comparison) awaitOutboxes(ctx context.Context) ([]source.Unpublished, error) {
 	var all []source.Unpublished
 	for _, l := range c.Sent {
-		rows, gaps, err := l.AwaitOutbox(ctx, patience)
+		rows, gaps, err := l.AwaitOutbox(ctx, Patience)
 		if err != nil {
 			return nil, fmt.Errorf("ledger (sent): %w", err)
 		}
@@ -32,7 +31,7 @@ func (c *comparison) awaitOutboxes(ctx context.Context) ([]source.Unpublished, e
 
 // awaitEffects reads the consumer's ledgers again until no event of the search is in hand, or the moment is over.
 func (c *comparison) awaitEffects(ctx context.Context, l *match.Ledgers) error {
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(Patience)
 	for pause := firstPause; c.AwaitEffects && l.AwaitsEffects() && time.Now().Before(deadline); pause *= 2 {
 		select {
 		case <-time.After(min(pause, time.Until(deadline))):

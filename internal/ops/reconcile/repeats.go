@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
@@ -27,18 +29,22 @@ func (c *comparison) compareRepeats(ctx context.Context, l *match.Ledgers) {
 	for _, r := range repeats {
 		positions = append(positions, source.Position(r.First), source.Position(r.At))
 	}
-	contents := map[source.Position]uint64{}
+	type event struct {
+		content uint64
+		source  string
+	}
+	events := map[source.Position]event{}
 	err := source.ReadPositions(ctx, c.cluster, c.Timeout, positions, func(r *kgo.Record) {
-		contents[source.PositionOf(r)] = source.Content(r)
+		events[source.PositionOf(r)] = event{source.Content(r), consumer.KeyOf(r).Source}
 	})
 	if err != nil {
 		c.lacks(cluster.GapOf("the records of "+c.Topic+" with a repeated id", err))
 	}
 	for _, r := range repeats {
-		first, hasFirst := contents[source.Position(r.First)]
-		later, hasLater := contents[source.Position(r.At)]
-		if hasFirst && hasLater && first != later {
-			l.AnotherEvent(r)
+		first, hasFirst := events[source.Position(r.First)]
+		later, hasLater := events[source.Position(r.At)]
+		if hasFirst && hasLater && first.content != later.content {
+			l.AnotherEvent(r, effect.SharedID(r.ID, first.source), effect.SharedID(r.ID, later.source))
 		}
 	}
 }

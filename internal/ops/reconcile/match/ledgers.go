@@ -90,11 +90,12 @@ type Ledgers struct {
 	oldBelow  map[int32]int64 // the lines show that all offsets below are older than FromMs
 	accounted *table          // the removed offsets that a line tells of
 
-	prunedBelow map[int32]int64 // an inbox has closed all offsets below, and forgotten their events
-	closed      []Spot          // single offsets that it has closed as repeats
-	waiting     *table          // the ids that wait in a quarantine
-	inHand      map[string]Item // the first MaxFollowed ids of the class InHand
-	repeats     []Repeat        // the first MaxFollowed records that share an effect with an earlier one
+	prunedBelow map[int32]int64   // an inbox has closed all offsets below, and forgotten their events
+	closed      []Spot            // single offsets that it has closed as repeats
+	aside       *table            // the ids that were quarantined, each with the position of its last such record
+	inHand      map[string]held   // the first MaxFollowed events of the class InHand, by the id of their effects
+	otherNames  map[string]string // further ids that an effect may have, each with its key in inHand
+	repeats     []Repeat          // the first MaxFollowed records that share an effect with an earlier one
 	repeatCount int64
 }
 
@@ -173,7 +174,7 @@ func NewLedgers(o Options) *Ledgers {
 	l := &Ledgers{
 		o: o, ids: newTable(), entities: newTable(), accounted: newTable(),
 		began: map[int32]int64{}, firstDone: map[int32]int64{}, oldBelow: map[int32]int64{},
-		prunedBelow: map[int32]int64{}, waiting: newTable(), inHand: map[string]Item{},
+		prunedBelow: map[int32]int64{}, aside: newTable(), inHand: map[string]held{}, otherNames: map[string]string{},
 		classes: newClasses(o.Items, Lost, Refused, Recovered, Appended, NotSent, Aborted, Poison, InOutbox, Twice,
 			OutOfOrder, Skipped, SameNumber, Split, Moved, NoEffect, GivenUp, Quarantined, InHand, NoRecord, SecondEffect, Disorder, Undecided),
 	}
@@ -377,6 +378,9 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 		return err
 	}
 	at := Spot{l.o.Topic, partition, offset}
+	if s.state&(done|quarantined) == quarantined {
+		l.followRedrive(string(id), at)
+	}
 	if s.state&once != 0 {
 		l.repeat(string(id), s, at)
 		return nil
@@ -401,10 +405,7 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 		l.report.Pruned++
 	default:
 		class, note := l.noEffect(partition, offset)
-		l.found(class, string(id), "%v%s", at, note)
-		if class == InHand && len(l.inHand) < MaxFollowed {
-			l.inHand[string(id)] = Item{ID: string(id), Note: at.String() + note, At: at}
-		}
+		l.foundUnapplied(class, string(id), held{Item: Item{ID: string(id), Note: at.String() + note, At: at}})
 	}
 	return nil
 }

@@ -1,11 +1,15 @@
 package match
 
+import "fmt"
+
 // Repeat is a record whose id an earlier record has.
 type Repeat struct {
 	ID        string
 	First, At Spot
 	// counted means that this record has put the id into the class Twice.
 	counted bool
+	// applied means that one of the two records has an effect. Otherwise the first is in hand.
+	applied bool
 }
 
 // repeat takes a record whose id has the slot s already.
@@ -16,7 +20,8 @@ func (l *Ledgers) repeat(id string, s *slot, at Spot) {
 		s.state |= twice
 		l.found(Twice, id, "%v and %v", r.First, at)
 	}
-	if s.state&(done|doneTwice|quarantined) != done {
+	r.applied = s.state&(done|doneTwice|quarantined) == done
+	if event, inHand := l.inHand[id]; !r.applied && (!inHand || event.redriven) {
 		return
 	}
 	l.repeatCount++
@@ -25,20 +30,32 @@ func (l *Ledgers) repeat(id string, s *slot, at Spot) {
 	}
 }
 
-// Repeats returns the records that share one effect with an earlier record, and how many more there are. That is
-// right only if both are the same event, which the caller finds out.
+// Repeats returns the records that share one effect with an earlier record, or would, and how many more there are.
+// That is right only if both are the same event, which the caller finds out.
 func (l *Ledgers) Repeats() (first []Repeat, more int64) {
 	return l.repeats, l.repeatCount - int64(len(l.repeats))
 }
 
 // AnotherEvent tells that a repeat has another source or value than the first record with its id. So one of
-// the two has no effect.
-func (l *Ledgers) AnotherEvent(r Repeat) {
+// the two has no effect yet. An inbox gives the id to the one that it applies first, and would know the other as
+// firstID or as laterID.
+func (l *Ledgers) AnotherEvent(r Repeat, firstID, laterID string) {
+	if _, known := l.inHand[laterID]; known { // it repeats an event that is in hand
+		return
+	}
 	if r.counted {
 		l.classes.withdraw(Twice, r.ID)
 	}
 	class, _ := l.noEffect(r.At.Partition, r.At.Offset)
-	l.found(class, r.ID, "%v and %v differ in source or value, and only one was applied", r.First, r.At)
+	note := fmt.Sprintf("%v and %v differ in source or value", r.First, r.At)
+	if r.applied {
+		note += ", and only one was applied"
+		if first, _ := l.noEffect(r.First.Partition, r.First.Offset); first == InHand {
+			class = InHand // the effect may be that of the later one
+		}
+	}
+	l.foundUnapplied(class, laterID, held{Item: Item{ID: r.ID, Note: note, At: r.At}})
+	l.otherNames[firstID] = laterID
 }
 
 // HasEffect reports whether the consumer's ledger has applied an event. Call it before Settle.

@@ -34,18 +34,59 @@ func (l *Ledgers) Closed(partition int32, first, last int64) {
 	l.closed = append(l.closed, Spot{Partition: partition, Offset: first})
 }
 
+// States of an id in Ledgers.aside.
+const (
+	waits    = used << (iota + 1) // nobody has redriven or dropped one of its records
+	followed                      // its redriven record is in a class
+)
+
 func (l *Ledgers) noteQuarantined(e *ledger.Entry) error {
-	if e.Handled {
-		return nil
+	s, err := l.aside.add([]byte(e.ID), used)
+	if err != nil {
+		return err
 	}
-	_, err := l.waiting.add([]byte(e.ID), used)
-	return err
+	if !e.Handled {
+		s.state |= waits
+	}
+	if partition, offset, _ := s.position(); partition != e.Partition || offset < e.Offset {
+		s.put(e.Partition, e.Offset)
+	}
+	return nil
 }
 
 // foundQuarantined reports an event that was quarantined and not applied, unless somebody has handled it.
 func (l *Ledgers) foundQuarantined(id, note string) {
-	if l.waiting.get([]byte(id)) != nil {
+	if l.aside.get([]byte(id)).state&waits != 0 {
 		l.found(Quarantined, id, "%s", note)
+	}
+}
+
+// followRedrive takes a record of an event that was quarantined and not applied. A redrive and a drop leave the
+// same mark in the quarantine topic. But a redrive appends the event to its partition again, and that record needs
+// an effect like any other.
+func (l *Ledgers) followRedrive(id string, at Spot) {
+	s := l.aside.get([]byte(id))
+	partition, offset, _ := s.position()
+	if s.state != used || at.Partition != partition || at.Offset <= offset || at.Offset < l.prunedBelow[partition] {
+		return
+	}
+	s.state |= followed
+	class, note := l.noEffect(at.Partition, at.Offset)
+	l.foundUnapplied(class, id, held{Item: Item{ID: id, Note: "redriven to " + at.String() + note, At: at}, redriven: true})
+}
+
+// held is an event in hand.
+type held struct {
+	Item
+	// redriven means that the report counts it as quarantined.
+	redriven bool
+}
+
+// foundUnapplied adds an event without an effect to its class. effectID is the id that its effect would have.
+func (l *Ledgers) foundUnapplied(class Word, effectID string, event held) {
+	l.found(class, event.ID, "%s", event.Note)
+	if class == InHand && len(l.inHand) < MaxFollowed {
+		l.inHand[effectID] = event
 	}
 }
 
@@ -57,7 +98,9 @@ func (l *Ledgers) AwaitsEffects() bool {
 // LateEffect takes a line of a later reading of the consumer's ledger, after Settle. Only the events that
 // were in hand count.
 func (l *Ledgers) LateEffect(e *ledger.Entry) {
-	if _, inHand := l.inHand[e.ID]; !inHand {
+	key := cmp.Or(l.otherNames[e.ID], e.ID)
+	event, inHand := l.inHand[key]
+	if !inHand || e.Handled {
 		return
 	}
 	switch strings.ToLower(e.Outcome) {
@@ -65,12 +108,15 @@ func (l *Ledgers) LateEffect(e *ledger.Entry) {
 		l.report.Done++
 	case ledger.Quarantined:
 		l.report.Quarantined++
-		l.found(Quarantined, e.ID, "%s", l.where("", e.Partition, e.Offset))
+		l.found(Quarantined, event.ID, "%s", l.where("", e.Partition, e.Offset))
 	default:
 		return
 	}
-	delete(l.inHand, e.ID)
-	l.classes.withdraw(InHand, e.ID)
+	if event.redriven {
+		l.report.Quarantined--
+	}
+	delete(l.inHand, key)
+	l.classes.withdraw(InHand, event.ID)
 }
 
 // nameInHand names other events in hand, if some of those that were named have got their effects.
@@ -80,7 +126,11 @@ func (l *Ledgers) nameInHand() {
 	if len(class.First) >= want {
 		return
 	}
-	class.First = slices.SortedFunc(maps.Values(l.inHand), func(a, b Item) int {
+	events := slices.SortedFunc(maps.Values(l.inHand), func(a, b held) int {
 		return cmp.Or(cmp.Compare(a.At.Partition, b.At.Partition), cmp.Compare(a.At.Offset, b.At.Offset))
-	})[:want]
+	})
+	class.First = nil
+	for _, event := range events[:want] {
+		class.First = append(class.First, event.Item)
+	}
 }
