@@ -85,6 +85,10 @@ func TestAnInboxWithTopicIDsIsComparedWithTheLogToo(t *testing.T) {
 		lines("7", present).wants(0)
 		lines("lost with the end of the log", present).wants(3, `other records`)
 		lines("7", types.UUID{1}.String()).wants(3)
+
+		s.execute("inbox.db", fmt.Sprint("UPDATE tidemark_inbox SET applied_ms = ", time.Now().UnixMilli()))
+		lines("made by the application", present).wants(0)
+		lines("made by the application", "").wants(3, `fill the column topic_id`)
 	})
 }
 

@@ -203,6 +203,7 @@ func (o *options) compare(ctx context.Context, a *app.App, r reconcile.Options) 
 	ledgers := source.LedgerOptions{
 		Client: cluster.New(r.Client, a.Timeout), Timeout: a.Timeout, ID: r.ID, SinceMs: r.SinceMs,
 		Topic: r.Topic, Aliases: o.aliases, Others: o.others, Group: o.group, Values: r.Value != nil,
+		Patience: reconcile.Patience,
 	}
 	switch {
 	case o.pair != "":

@@ -3,15 +3,17 @@ package source
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
-	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 )
 
@@ -28,32 +30,36 @@ type sample struct {
 	offset int64
 	// ofInbox means that the user cannot leave the id out, and that an application may have made it up.
 	ofInbox bool
+	// appliedMs is when an inbox wrote the line.
+	appliedMs int64
 }
+
+// maxClockLead is how far the clock of a producer may be ahead of that of a consumer.
+const maxClockLead = time.Minute
 
 // samples are the lines of a partition with the lowest and the highest offset, or none.
 type samples []sample
 
 // offer keeps a line if it is beyond those that are kept. Of two lines for an offset, the first stays.
-func (s *samples) offer(e *ledger.Entry, ofInbox bool) {
-	line := sample{id: e.ID, offset: e.Offset, ofInbox: ofInbox}
+func (s *samples) offer(line sample) {
 	switch {
-	case e.ID == "" || e.Offset < 0:
+	case line.id == "" || line.offset < 0:
 	case len(*s) == 0:
 		*s = samples{line, line}
-	case e.Offset < (*s)[0].offset:
+	case line.offset < (*s)[0].offset:
 		(*s)[0] = line
-	case e.Offset > (*s)[1].offset:
+	case line.offset > (*s)[1].offset:
 		(*s)[1] = line
 	}
 }
 
 // check returns an error unless the line may be about r. Nobody has said where records have their
-// ids, so an id counts wherever it is found.
-func (s sample) check(r *kgo.Record) error {
+// ids, so an id counts wherever it is found. hasTopicID means that the source has noted the id of r's topic.
+func (s sample) check(r *kgo.Record, hasTopicID bool) error {
 	id := []byte(s.id)
 	inHeader := slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return bytes.Equal(h.Value, id) })
 	own := consumer.KeyOf(r).ID
-	if own == s.id || inHeader || bytes.Equal(r.Key, id) || bytes.Contains(r.Value, id) {
+	if own == s.id || inHeader || bytes.Equal(r.Key, id) || bytes.Contains(r.Value, id) || hasNumber(r, s.id) {
 		return nil
 	}
 	if !s.ofInbox {
@@ -65,7 +71,33 @@ func (s sample) check(r *kgo.Record) error {
 	if strings.HasPrefix(own, position) && !strings.HasPrefix(s.id, position) {
 		return nil // the application has taken the id from somewhere else
 	}
-	return fmt.Errorf("%w: the inbox has the id %.60q at offset %d, and the record there has %.60q", errForeign, s.id, s.offset, own)
+	// Within one topic, only a record that was written after the line can have replaced the one that it is about.
+	if hasTopicID && r.Timestamp.Before(time.UnixMilli(s.appliedMs).Add(maxClockLead)) {
+		return nil
+	}
+	err := fmt.Errorf("%w: the inbox has the id %.60q at offset %d, and the record there has %.60q", errForeign, s.id, s.offset, own)
+	if !hasTopicID {
+		return fmt.Errorf("%w. If the application makes ids of its own, let it fill the column topic_id", err)
+	}
+	return err
+}
+
+// hasNumber reports whether an id is a whole number that the key or the value of r has in a binary form.
+func hasNumber(r *kgo.Record, id string) bool {
+	n, err := strconv.ParseInt(id, 10, 64)
+	if err != nil {
+		return false
+	}
+	avro := binary.AppendVarint(nil, n)
+	protobuf := binary.AppendUvarint(nil, uint64(n))
+	long := binary.BigEndian.AppendUint64(nil, uint64(n))
+	return slices.ContainsFunc([][]byte{r.Key, r.Value}, func(b []byte) bool {
+		if bytes.Equal(b, long) || n == int64(int32(n)) && bytes.Equal(b, long[4:]) { // Kafka's own serializers
+			return true
+		}
+		framed := len(b) > schemaIDBytes && b[0] == 0 && b[schemaIDBytes] != '{'
+		return framed && (bytes.Contains(b[schemaIDBytes:], avro) || bytes.Contains(b[schemaIDBytes:], protobuf))
+	})
 }
 
 // refuseForeign ends the walks whose source has effects beyond the end of the log, or other ids than
@@ -91,7 +123,7 @@ func (ws walks) refuseForeign(ctx context.Context, s *Effects, logs *logbounds.B
 		w := ws.of(r.Topic, r.Partition)
 		for _, line := range w.source.samples {
 			if line.offset == r.Offset && w.Err == nil && (s.o.ID == nil || string(s.o.ID(r)) != line.id) {
-				w.Err = line.check(r)
+				w.Err = line.check(r, w.source.hasTopicID)
 			}
 		}
 	})

@@ -94,7 +94,7 @@ func OpenEffects(specs []string, o EffectsOptions) (*Effects, error) {
 
 func (s *Effects) fromFile(at Place) loader {
 	return func(ctx context.Context, _ request, into *closings) error {
-		_, err := readFile(ctx, at, effectsShape(at), into.add) // an unfinished line closes nothing
+		_, err := readFile(ctx, at, effectsShape(at), 0, into.add) // an unfinished line closes nothing
 		return err
 	}
 }
@@ -134,13 +134,15 @@ func (s *Effects) fromTopic(at Place) loader {
 				return err
 			}
 			if len(waiting) == maxRuns {
-				return errors.New("more than 1,048,576 records wait in quarantine")
+				return errManyAside
 			}
-			waiting[place{r.Partition, r.Offset}] = into.of(e.Topic, e.Partition)
+			p := into.of(e.Topic, e.Partition)
+			p.aside.useCopies()
+			waiting[place{r.Partition, r.Offset}] = p
 			return nil
 		})
 		for _, p := range waiting {
-			p.quarantined++
+			p.aside.copies++
 		}
 		return cmp.Or(err, read.Err())
 	}
@@ -157,12 +159,13 @@ type closings struct {
 
 // partitionState is the content of the source for one partition.
 type partitionState struct {
-	set         runs
-	mark        int64 // everything below is closed, -1 if the source has no line with an effect
-	low         int64 // lowest offset in the source, -1 if there is none
-	unowned     bool  // a line names no group
-	quarantined int64
-	samples     samples
+	set        runs
+	mark       int64 // everything below is closed, -1 if the source has no line with an effect
+	low        int64 // lowest offset in the source, -1 if there is none
+	unowned    bool  // a line names no group
+	hasTopicID bool  // an inbox has a row with the id that the topic has
+	aside      setAside
+	samples    samples
 }
 
 // reach returns the offset after the last one that a line closes.
@@ -210,7 +213,10 @@ func (c *closings) add(e *ledger.Entry) error {
 		p.mark = max(p.mark, e.Effect)
 		return nil
 	}
-	p.samples.offer(e, false)
+	p.samples.offer(sample{id: e.ID, offset: e.Offset})
+	if err := p.aside.take(e); err != nil {
+		return err
+	}
 	if p.low < 0 || e.Offset < p.low {
 		p.low = e.Offset
 	}

@@ -483,7 +483,7 @@ func repeatsInSQL(t *testing.T, db *sql.DB, spec string) {
 }
 
 func TestOnlyRegularFilesAreRead(t *testing.T) {
-	if _, err := readFile(t.Context(), Place{Name: "/dev/null"}, shape{}, nil); err == nil {
+	if _, err := readFile(t.Context(), Place{Name: "/dev/null"}, shape{}, 0, nil); err == nil {
 		t.Error("a device was read")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/text/textfile"
@@ -47,15 +48,20 @@ type textFile struct {
 
 // readFile calls each for every line of a file. It leaves out an unfinished object in the
 // last line, whose writer is still at work or has died, and returns the number of that line.
-func readFile(ctx context.Context, at Place, s shape, each Each) (unfinished int, err error) {
+// patience is that of wholeLines.
+func readFile(ctx context.Context, at Place, s shape, patience time.Duration, each Each) (unfinished int, err error) {
 	if info, err := os.Stat(at.Name); err == nil && !info.Mode().IsRegular() { // opening a pipe may wait for ever
 		return 0, fmt.Errorf("%s is not a regular file, and it may be read twice: save it in one", at)
 	}
-	in, err := os.Open(at.Name)
+	file, err := os.Open(at.Name)
 	if err != nil {
 		return 0, err
 	}
-	defer in.Close()
+	defer file.Close()
+	in, err := wholeLines(ctx, file, patience)
+	if err != nil {
+		return 0, err
+	}
 	head, err := io.ReadAll(io.LimitReader(textfile.NewReader(at.Name, in), headBytes))
 	if err != nil {
 		return 0, err

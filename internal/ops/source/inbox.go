@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/tidemark-io/tidemark/internal/client/ledger"
 )
 
 // inbox reads the table in which package consumer/effect stores applied events.
@@ -75,14 +73,12 @@ const (
 	closedRangesQuery = ` UNION ALL SELECT i.topic, i.part, i.first_off, i.last_off FROM (VALUES %[1]s) AS w
 	JOIN tidemark_closed i ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND %[2]s`
 
-	// inboxSamplesQuery returns the first and the last row of each partition. A log that has lost its end keeps its
-	// topic id, so rows with the right one count too, if they have a source and so their record's own id. Here
-	// %[2]s is the id of the event, %[3]s that of the topic, and %[4]s the source.
-	inboxSamplesQuery = `SELECT %[2]s AS id, i.topic, i.part AS "partition", i.off AS "offset" FROM (VALUES %[1]s) AS w
+	// inboxSamplesQuery returns the first and the last row of each partition. Here %[2]s is the id of the event,
+	// %[3]s that of the topic, and %[4]s the source.
+	inboxSamplesQuery = `SELECT %[2]s, %[3]s, %[4]s, i.topic, i.part, i.off, i.applied_ms FROM (VALUES %[1]s) AS w
 	JOIN tidemark_inbox i ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.off IN (
 		(SELECT min(off) FROM tidemark_inbox WHERE scope = $1 AND topic = w.column1 AND part = w.column2 AND off >= 0),
-		(SELECT max(off) FROM tidemark_inbox WHERE scope = $1 AND topic = w.column1 AND part = w.column2 AND off >= 0))
-	WHERE %[3]s = '' OR w.column4 = '' OR %[3]s = w.column4 AND %[4]s <> ''`
+		(SELECT max(off) FROM tidemark_inbox WHERE scope = $1 AND topic = w.column1 AND part = w.column2 AND off >= 0))`
 )
 
 // errSetBack means that remembered watermarks are not valid any more.
@@ -121,12 +117,39 @@ func (b *inbox) load(ctx context.Context, r request, into *closings) error {
 	if err := b.db.entries(ctx, shape, into.addOwn, fmt.Sprintf(query, wanted, schema.ofTopic("w.column4")), group); err != nil {
 		return err
 	}
-	return b.db.entries(ctx, shape, func(e *ledger.Entry) error {
-		if p := into.partitions[e.Topic][e.Partition]; p != nil {
-			p.samples.offer(e, true)
+	return b.db.query(ctx, func(found batch) error {
+		for _, row := range found.rows {
+			if err := takeSample(row, r.topicIDs, into); err != nil {
+				return err
+			}
 		}
 		return nil
 	}, fmt.Sprintf(inboxSamplesQuery, wanted, schema.eventID(), schema.topicID, schema.source), group)
+}
+
+// takeSample takes a row of inboxSamplesQuery. A log that has lost its end keeps its topic id, so rows with the right
+// one are compared too, if they have a source and so most likely their record's own id.
+func takeSample(row []*string, topicIDs map[string]string, into *closings) error {
+	if slices.Contains(row, nil) {
+		return errors.New("its tables are not those of the consumer library")
+	}
+	id, topicID, source, topic := *row[0], *row[1], *row[2], *row[3]
+	partition, partitionErr := strconv.ParseInt(*row[4], 10, 32)
+	offset, offsetErr := strconv.ParseInt(*row[5], 10, 64)
+	appliedMs, timeErr := strconv.ParseInt(*row[6], 10, 64)
+	if err := errors.Join(partitionErr, offsetErr, timeErr); err != nil {
+		return fmt.Errorf("the row of event %.60q: %w", id, err)
+	}
+	p := into.partitions[topic][int32(partition)]
+	if p == nil || !sameTopic(topicID, topicIDs[topic]) {
+		return nil
+	}
+	identified := topicID != "" && topicID == topicIDs[topic]
+	p.hasTopicID = p.hasTopicID || identified
+	if !identified || source != "" {
+		p.samples.offer(sample{id: id, offset: offset, ofInbox: true, appliedMs: appliedMs})
+	}
+	return nil
 }
 
 func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

@@ -54,6 +54,8 @@ type LedgerOptions struct {
 	ID ID
 	// Values makes it read the field value too.
 	Values bool
+	// Patience is how long the writer of a file may take to finish its last line.
+	Patience time.Duration
 }
 
 // Each is called for every line. The entry is valid until the call returns.
@@ -159,7 +161,7 @@ func (l *Ledger) readFile(ctx context.Context, t *counter, each Each) error {
 		return fmt.Errorf("%s was replaced or shortened while it was read: use a copy", l.at)
 	}
 	l.seen = info
-	t.unfinished, err = readFile(ctx, l.at, l.shape, each)
+	t.unfinished, err = readFile(ctx, l.at, l.shape, l.o.Patience, each)
 	return err
 }
 

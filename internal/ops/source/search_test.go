@@ -1,6 +1,7 @@
 package source
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -77,5 +78,30 @@ func TestTheLinesOfAnotherGroupCloseNothing(t *testing.T) {
 	}
 	if p := c.search("billing", 0, file(t, offsets(0, 0)...)); p.Owned {
 		t.Errorf("a file that names no group is taken for that of billing: %+v", p)
+	}
+}
+
+func TestALineThatSaysQuarantinedIsNotDone(t *testing.T) {
+	c := newCluster(t)
+	line := func(id string, offset int, outcome string) string {
+		return fmt.Sprintf(`{"id":%q,"topic":"orders","partition":0,"offset":%d,"outcome":%q}`, id, offset, outcome)
+	}
+	for _, key := range []string{"a", "a"} {
+		if err := c.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: []byte(key)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, x := range map[string]struct {
+		lines []string
+		want  int64
+	}{
+		"done":                 {[]string{line("a", 0, "done")}, 0},
+		"quarantined":          {[]string{line("a", 0, "quarantined")}, 1},
+		"without ids":          {[]string{line("", 0, "quarantined"), line("", 1, "done")}, 1},
+		"redriven and applied": {[]string{line("a", 0, "quarantined"), line("a", 1, "done")}, 0},
+	} {
+		if got := c.search("billing", 1, file(t, x.lines...)); got.Err != nil || got.Quarantined != x.want {
+			t.Errorf("%s: %+v, want %d in quarantine", name, got, x.want)
+		}
 	}
 }

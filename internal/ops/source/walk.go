@@ -41,7 +41,7 @@ type walk struct {
 
 func newWalk(commit kadm.Offset, p *partitionState, logs *logbounds.Bounds) *walk {
 	w := &walk{source: p, Progress: Progress{
-		Topic: commit.Topic, Partition: commit.Partition, InLog: -1, Quarantined: p.quarantined, Owned: !p.unowned,
+		Topic: commit.Topic, Partition: commit.Partition, InLog: -1, Quarantined: p.aside.count(), Owned: !p.unowned,
 	}}
 	start, err := logs.Find(logs.LogStart, w.Topic, w.Partition)
 	end, endErr := logs.Find(logs.LastStable, w.Topic, w.Partition)
