@@ -348,7 +348,7 @@ func TestWhatAUserMayNotSeeIsUnknown(t *testing.T) {
 	has(t, viewer.get("/"), 200, "≥ 1 topic,")
 	has(t, viewer.get("/topic?name=ann-topic"), 200, "could not be read", "!The topic is empty", "!ann-record")
 	has(t, viewer.get("/topic?name=ann-topic&tab=settings"), 403, "Your user may not do this", "!has its default")
-	has(t, viewer.get("/topic?name=ann-topic&tab=groups"), 200, "Some groups may be missing", "!No group has")
+	has(t, viewer.get("/topic?name=ann-topic&tab=groups"), 200, `"hint">Not seen, for lack of rights`, "!may be missing", "!No group has")
 
 	co.write(&kgo.Record{Topic: "ann-quarantine", Headers: format.Append(nil, format.Origin{Topic: "bob-topic", Group: "g"})})
 	has(t, co.logIn("ann").get("/compare?name=ann-quarantine&partition=0&offset=1"), 200, "The original could not be read", "!bob-record")

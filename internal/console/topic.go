@@ -27,6 +27,8 @@ type topicPage struct {
 	Groups list[topicGroup]
 	// MoreGroups is true if there may be readers that were not seen.
 	MoreGroups bool
+	// GroupsFailed is true if that has another reason than the rights of the user.
+	GroupsFailed bool
 
 	Settings settingsTable
 	// Keeps tells the cleanup policy and the retention, or is "" if they were not seen.
@@ -106,6 +108,7 @@ func (d *topicPage) partitions(r *http.Request) {
 func (d *topicPage) groups(r *http.Request, s *watch.Snapshot) {
 	var rows []topicGroup
 	d.MoreGroups = s.Unlisted || slices.ContainsFunc(s.Groups, func(g watch.Group) bool { return g.Error != "" })
+	d.GroupsFailed = s.ListFailed || slices.ContainsFunc(s.Groups, func(g watch.Group) bool { return g.Error != "" && !g.Forbidden() })
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		row, reads := topicGroup{Group: g}, false
