@@ -24,4 +24,24 @@
 //
 // One goroutine, the loop, owns the client, the partitions and the commits. Type loop
 // explains what may block it.
+//
+// # Bounds
+//
+// Queued, running and waiting records count towards the bounds of Config. A paused partition is fetched again when a
+// quarter of its bound is free. Half of TotalRecords and TotalBytes is divided evenly among the partitions. While a
+// fetch is decompressed, the client needs its size once more. Records are copied out of it, so that a slow one does
+// not keep it in memory.
+//
+// # Logs that change
+//
+// After a truncation, Config.Start decides only if the commit has no leader epoch. A record that was older than
+// retention.ms from the beginning, as in a backfill, is retried as long as it is in the log. A commit is told from
+// one for a deleted topic by its metadata, so that needs a MetadataLimit of some 400 bytes. Open gives a new
+// quarantine topic the largest max.message.bytes of the consumed ones.
+//
+// # Results of Send
+//
+// A refusal is SendRejected, unless an earlier request got no answer. NOT_ENOUGH_REPLICAS_AFTER_APPEND is SendUnknown.
+// Without an answer it is SendUnknown if a request was written, and SendRejected if none was. Send returns at the
+// latest one second after SendTimeout.
 package consumer

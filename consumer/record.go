@@ -96,7 +96,7 @@ func (o Outcome) Because(err error) Outcome {
 
 // Quarantine moves the record to the quarantine topic. The record is closed when the
 // broker has acknowledged the append. It counts as quarantined, not as done. The
-// quarantine budget does not apply, so return Retry while a database is away.
+// quarantine budget does not apply, so return Pause while a database is away.
 func Quarantine(reason string) Outcome { return Outcome{kind: outcomeQuarantine, reason: reason} }
 
 // String returns the outcome with its reason.

@@ -25,4 +25,12 @@
 // A transaction that applied an event locks the row of its entity until it ends. Events
 // of one entity therefore wait for each other, but not for those of others. (SQLite
 // allows only one writer at a time anyway.)
+//
+// If the old and the new owner of a partition apply an event at the same time, one waits and then gets Duplicate.
+// ReachOf tells a new owner how far the effects reach, for consumer.Config.OnAssigned. Markers, repeats and
+// quarantined records leave a small distance to its start. A repeat counts as closed, and so does all below the rows
+// that Prune has deleted.
+//
+// Open migrates the tables, and refuses a database that a newer version has migrated. The driver for SQLite may be
+// modernc.org/sqlite or mattn/go-sqlite3.
 package effect

@@ -22,4 +22,25 @@
 //     cluster refuses one (poison), the later ones of that key wait. Other keys continue.
 //   - The publisher finds new rows by their status. "position > last position" would miss
 //     rows, because transactions do not commit in the order of their positions.
+//
+// # Duplicates
+//
+// A publisher writes nothing to the network after half of its lease, even if it was stopped in between. On Linux the
+// kernel drops what it could not deliver within the other half (TCP_USER_TIMEOUT). The lease runs by the database's
+// clock. The next publisher keeps its own lease while it searches, and stops at records that were written two hours
+// after the rows were marked.
+//
+// An event can still be in the log twice if a broker or a proxy has received the whole request and appends it after
+// the lease, or if the machine stops while it writes the request. Kafka's transactions would not help: aborted
+// records stay in the log, and consumers with read_uncommitted, the default, see them.
+//
+// # Rows that wait
+//
+// Transactions that add messages of one key do not overlap if each also updates the row of that key's entity. A row
+// is poison if the cluster refuses it even alone, or if its id, topic or headers cannot be used. The rows of a topic
+// that is missing or may not be written are tried every fifth of the lease, and are poison after MaxAttempts. Other
+// topics go on meanwhile. Hold stops all publishers until Release.
+//
+// Open migrates the tables, and refuses a database that a newer version has migrated. "tidemark outbox init" switches
+// a file of SQLite to its write-ahead log.
 package outbox

@@ -6,4 +6,8 @@
 // written only after the copy was acknowledged. A crash in between can redrive a record
 // twice, but never lose it. A copy goes to the partition from which the record came. A
 // record that has come back too often is refused.
+//
+// The attempts of a dead letter are its deliveries. Without a copy in the letter, only a timestamp after that of the
+// letter shows that another record is at the offset of its original. If the original cannot be read, a redrive is
+// refused.
 package quarantine

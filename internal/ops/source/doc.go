@@ -19,4 +19,22 @@
 // offsets count (belongs.go). A line that is left out is counted. No error has a password.
 //
 // Effects may be used concurrently.
+//
+// # Effects
+//
+// A record is closed if its outcome is done, applied, duplicate or quarantined, or if the source gives none. The
+// search begins at the lowest offset of the source (searched_from). All partitions of a topic must be readable. Lines
+// without ids are taken at their word.
+//
+// # Forms
+//
+//   - The content of a file tells its form. JSON objects may span lines, as jq prints them, and have 100 levels. A
+//     JSON list has objects or ids. Any line ends and a byte order mark are fine; what is no valid text is refused.
+//   - CSV has commas, semicolons or tabs, and a header below at most 30 lines of title. NULL and \N are no value. In
+//     the titles, case, spaces, dashes and underscores do not matter. A list of ids has no title and no spaces.
+//   - In a choice such as #id=order.no, a dot leads into an object, and an empty name leaves the field out.
+//   - The numbers 44 and 44.0 are the same id as the text 44, but the text 44.0 is another. Ids that are bytes are
+//     refused unless the records have such too. A time in 1970 is refused, and 0 is not known. A group that is an
+//     object or a list is passed over.
+//   - MySQL's VERIFY_IDENTITY uses the authorities of the system.
 package source

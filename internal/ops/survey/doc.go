@@ -18,4 +18,14 @@
 // The losses of a share group that a cluster does not report are a gap of the judgement, if the group is named.
 // They are no gap of the reading, because an evidence or a change needs only the offsets. Held records and retries
 // do not count as waiting, or one long retry would look like a backlog.
+//
+// A cluster leaves out what a user may not describe, and gives no error. So a user without Describe on the cluster
+// and on all topics cannot judge all groups. With allow.everyone.if.no.acl.found, such a user also lacks each topic
+// for which only others have an ACL. Tidemark tells if a named group has no hidden commit. A group of an unknown type
+// without commits is a gap, except for workers of Kafka Connect and schema registries. One broker gets a third of the
+// timeout.
+//
+// A source of effects that cannot be read makes a line UNKNOWN: the beacon is not used in its place. So does a
+// partition that the source does not mention, if the group was named. A source that names no groups counts only for a
+// topic that one of the selected groups reads.
 package survey

@@ -64,7 +64,7 @@ func TestVerdicts(t *testing.T) {
 		name, want string
 		r          Reading
 	}{
-		// The two examples of docs/lines.md.
+		// The two examples of doc.go.
 		{"everything is read, not everything done", "COMMIT-AHEAD 5, EFFECT-BEHIND 25", reading(200, 180, 200, 175)},
 		{"what is read is done", "UNREAD 20", reading(200, 180, 180, 180)},
 		// Healthy groups.
@@ -162,7 +162,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// TestGapsAreToldApart uses the two examples of docs/lines.md. In the first, 25 effects
+// TestGapsAreToldApart uses the two examples of doc.go. In the first, 25 effects
 // are missing. In the second, none is.
 func TestGapsAreToldApart(t *testing.T) {
 	l := Judge(reading(200, 180, 200, 175), Options{NowMs: now})
