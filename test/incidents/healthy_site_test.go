@@ -31,6 +31,8 @@ import (
 //	{jobs}        is the topic of the busy queue {workers}; the queue {resting} has no workers
 //	{streams}     is a streams group that runs
 //	{quarantine}  is a quarantine topic whose records were all handled
+//	pruned.db     is the inbox of {idle} and {aged}, whose rows were all pruned
+//	{open}        is an open transaction and its topic, and {taker} a queue of {twin}; see prepareDisturbance
 //	{disk}        is the data directory of node 1
 //	{new}         is a path that does not exist yet, and {plan} the flags of a change in it
 //	{app}         logs in as a user who may read {busy}, {idle}, {jobs} and {quarantine}, and no more
@@ -63,7 +65,7 @@ func newHealthySite(t *testing.T, system rig.System) *healthySite {
 	h.startStreams()
 	h.addFinished()
 	names := []string{"{app}", "--command-config " + k.AddUser("app"), "{disk}", k.Nodes[0].Dir}
-	for _, stem := range strings.Fields("busy trimmed aged idle twin paid jobs workers resting streams quarantine") {
+	for _, stem := range strings.Fields("busy trimmed aged idle twin paid jobs workers resting streams quarantine open taker") {
 		names = append(names, "{"+stem+"}", s.name(stem))
 	}
 	h.names = strings.NewReplacer(names...)
@@ -78,6 +80,34 @@ func newHealthySite(t *testing.T, system rig.System) *healthySite {
 	s.until("all replicas in sync", "cluster describe")
 	s.flags = s.flags[:2]
 	return h
+}
+
+// newSiteInTransition returns a cluster whose clients all log in, and which only observes their rights. It has one
+// replica of everything, and a second broker.
+func newSiteInTransition(t *testing.T) *healthySite {
+	k := testkit.Start(t, rig.Spec{
+		Nodes: []rig.NodeSpec{{}, {Roles: rig.Broker}}, Security: &rig.Security{},
+		Settings: append(settingsOf(1), "broker.session.timeout.ms=60000", "security.transition=true", "authorizer.mode=observe"),
+	})
+	s := newSite(t, k.Bootstrap(), k.Login(testkit.Superuser).Options()...)
+	s.awaitCluster(2)
+	s.flags = []string{"--timeout", "2m"}
+	h := &healthySite{site: s, admin: "--command-config " + k.ConfigOf(testkit.Superuser), names: strings.NewReplacer()}
+	topic := s.name("orders")
+	_, err := s.adm.CreateTopic(t.Context(), 2, 1, nil, topic)
+	s.must(err)
+	s.awaitLeaders(topic, 2)
+	s.tm("--command-config %s consume %s --from start -e", k.AddUser("app"), topic).wants(0)
+	return h
+}
+
+// prepareDisturbance sets the scene of disturbingRows.
+func (h *healthySite) prepareDisturbance() {
+	topic := h.topic("open", 1)
+	payer := h.client(kgo.TransactionalID(topic), kgo.TransactionTimeout(14*time.Minute))
+	h.must(payer.BeginTransaction())
+	h.sendWith(payer, topic, ids("a", 1))
+	h.until("^"+h.name("twin"), "%s queue reset %s --topic %s --to start --yes", h.admin, h.name("taker"), h.name("twin"))
 }
 
 // note adds a line for each record to a ledger.
@@ -217,6 +247,7 @@ func (h *healthySite) addFinished() {
 		stop := h.follow(topic)
 		h.await("the end of "+topic, func() bool { return h.committed(h.t.Context(), topic)[0].At == int64(len(events)) })
 		stop()
+		h.addPruned(topic, events)
 	}
 	h.write(h.name("idle")+".keys", strings.Join(events, "\n"))
 	aged := h.name("aged")
@@ -236,4 +267,15 @@ func (h *healthySite) addFinished() {
 		starts, _ := h.adm.ListStartOffsets(h.t.Context(), aged)
 		return starts[aged][0].Offset == int64(len(events))
 	})
+}
+
+// addPruned notes the events of a topic in pruned.db, and prunes their rows.
+func (h *healthySite) addPruned(topic string, events []string) {
+	h.tm("outbox init sqlite:pruned.db --inbox").wants(0)
+	var rows []string
+	for offset, id := range events {
+		rows = append(rows, inboxRow(topic, id, topic, offset))
+	}
+	h.execute("pruned.db", rows...)
+	h.pruneInbox("pruned.db", topic)
 }

@@ -22,7 +22,7 @@ type calmRow struct {
 	// judge is the question of judges, or the file of judgedElsewhere, that the row stands for.
 	judge string
 	// commands follow each other, and are separated by ";". They are written with the names that
-	// healthy_site_test.go explains.
+	// healthy_site_test.go explains. After {refused}, a command has nothing to mend and must say so with 4.
 	commands string
 }
 
@@ -52,11 +52,15 @@ var calmRows = []calmRow{
 	{"evidence take", "evidence take {new}"},
 	{"evidence diff", "evidence take {new}a --topic {busy} --effects {busy}.done; evidence take {new}b --topic {busy} --effects {busy}.done; evidence diff {new}a {new}b"},
 	{"evidence diff", "evidence take {new}a --topic {busy},{trimmed}; evidence take {new}b --topic {busy},{trimmed}; evidence diff {new}a {new}b"},
+	{"evidence diff", "evidence take {new}a; evidence take {new}b; evidence diff {new}a {new}b"},
 	{"reconcile --sent", "reconcile {idle} --sent {idle}.sent; reconcile {busy} --sent {busy}.sent"},
 	{"reconcile --sent", "reconcile {aged} --sent {aged}.sent; reconcile {trimmed} --sent {trimmed}.sent"},
 	{"reconcile --effects", "reconcile {busy} --sent {busy}.sent --effects {busy}.done --group {busy}"},
 	{"reconcile --effects", "reconcile {trimmed} --sent {trimmed}.sent --effects {trimmed}.done --group {trimmed}"},
 	{"reconcile --effects", "reconcile {idle} --sent {idle}.sent --effects {idle}.done --group {idle}"},
+	{"reconcile --effects", "reconcile {idle} --sent {idle}.sent --effects sqlite:pruned.db --group {idle}"},
+	{"reconcile --effects", "reconcile {aged} --sent {aged}.sent --effects sqlite:pruned.db --group {aged}"},
+	{"lines", "lines {idle} --once --effects sqlite:pruned.db; lines {aged} --once --effects sqlite:pruned.db"},
 	{"reconcile --pair", "reconcile {idle} --pair {twin}"},
 	{"reconcile --keys", "reconcile {idle} --keys {idle}.keys"},
 	{"change partitions", "change plan partitions {busy} --to 6 --commits-are-effects {plan}"},
@@ -65,6 +69,7 @@ var calmRows = []calmRow{
 	{"change retention", "change plan retention {busy} --set retention.ms=86400000 {plan}; change run {new}"},
 	{"change isr", "change plan isr {busy} --set min.insync.replicas=1 {plan}; change run {new}"},
 	{"change balance", "change plan balance --sample 0 --dir {new}"},
+	{"change unclean-election", "change plan unclean-election {busy} {plan}; change run {new}"},
 	{"change verify", "change verify grown"},
 	{"acl/acl.go", "acl list --as-file"},
 	{"acl/why.go", "acl why app --consume {busy} --group {busy}"},
@@ -94,7 +99,6 @@ var calmRows = []calmRow{
 var calmRowsOfTidemark = []calmRow{
 	{"lines", "lines {workers} --once; lines {resting} --once"},
 	{"why", "why {workers}"},
-	{"evidence diff", "evidence take {new}a; evidence take {new}b; evidence diff {new}a {new}b"},
 	{"lines", "{app} lines {busy} --once; {app} lines {workers} --once"},
 	{"why", "{app} why {busy}"},
 	{"change replicas", "change plan replicas {busy} --to 3 {plan}; change run {new}"},
@@ -108,21 +112,34 @@ var calmRowsOfTidemark = []calmRow{
 	{"security/status.go", "security status"},
 }
 
+// disturbingRows come after the others, which would see their groups and topics half done.
+var disturbingRows = []calmRow{
+	{"txn abort", "txn abort {open}; {refused} txn abort --partition {open}/0 --offset 0"},
+	{"consume/share.go", "consume {twin} --share {taker} --exit-at-end"},
+	{"drill/command.go", "drill reorder"},
+}
+
+// slowRows are the other drills that leave the nodes alone. Those that kill one pass in drill_test.go.
+var slowRows = []calmRow{
+	{"drill/command.go", "drill retention; drill open-transaction; drill auto-commit"},
+	{"drill/command.go", "drill rebalance {group}; drill scale-out --grow 1 {group}; drill restart {group}"},
+}
+
+// rowsInTransition are for a cluster that is about to be secured, and has a broker more than it needs.
+var rowsInTransition = []calmRow{
+	{"acl/propose.go", "acl propose"},
+	{"security/finish.go", "security finish --quiet-for 0s --yes"},
+	{"change remove-node", "change plan remove-node 2 --dir {new}" + anyDisk + "; change run {new}"},
+}
+
 // withoutCalmRow tells why a healthy cluster is not asked a question.
 var withoutCalmRow = map[string]string{
-	"txn abort":               "it needs a transaction that hangs",
-	"change unclean-election": "it needs a partition without a leader",
-	"change remove-node":      "it is refused while all three nodes are needed: nodes_test.go has a fourth",
-	"acl/propose.go":          "it needs a cluster that only observes, and so could not hide anything from the application's user",
-	"security/finish.go":      "it needs a transition to logins, and ends it",
-	"drill/command.go":        "it judges clients of its own, and some drills kill nodes",
-	"consume/share.go":        "it takes records, and so would change the queues for the other questions",
-	"exporter/command.go":     "it has no exit code: the test reads its verdicts in every round",
+	"exporter/command.go": "it has no exit code: the test reads its verdicts in every round",
 }
 
 func TestEveryJudgingCommandIsAskedAboutAHealthyCluster(t *testing.T) {
 	asked := map[string]bool{}
-	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark) {
+	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark, disturbingRows, rowsInTransition) {
 		asked[row.judge] = true
 	}
 	all := slices.Concat(mustBeAsked(), slices.Collect(maps.Keys(judgedElsewhere)))
@@ -156,7 +173,24 @@ func TestNoCommandFindsFaultWithAHealthyCluster(t *testing.T) {
 			}
 		}
 		h.missingRightsAreOneLine(system)
+		h.prepareDisturbance()
+		for round := 0; round < *healthyRounds && !t.Failed(); round++ {
+			h.askAll(disturbingRows)
+		}
+		if testkit.Soak() {
+			h.askAll(slowRows)
+		}
 	})
+}
+
+func TestNoCommandFindsFaultWithAHealthyClusterInTransition(t *testing.T) {
+	t.Parallel()
+	h := newSiteInTransition(t)
+	for round := 0; round < *healthyRounds && !t.Failed(); round++ {
+		for _, row := range rowsInTransition {
+			h.ask(row)
+		}
+	}
 }
 
 // askAll asks a few questions at a time.
@@ -177,14 +211,21 @@ func (h *healthySite) ask(row calmRow) {
 	ctx, cancel := context.WithTimeout(h.t.Context(), patience)
 	defer cancel()
 	commands := strings.ReplaceAll(row.commands, "{plan}", fast+" --dir {new}")
+	commands = strings.ReplaceAll(commands, "{group}", "-m 2 -p 3 --protocol cooperative --settle 500ms --session-timeout 6s")
 	commands = strings.ReplaceAll(commands, "{new}", filepath.Join(h.t.TempDir(), "new"))
 	for command := range strings.SplitSeq(commands, "; ") {
+		command, refused := strings.CutPrefix(command, "{refused} ")
+		want := 0
+		if refused {
+			want = 4
+		}
 		if !strings.HasPrefix(command, "{app}") {
 			command = h.admin + " " + command
 		}
 		command = h.names.Replace(command)
-		if out, err := h.command(ctx, "%s", command).CombinedOutput(); err != nil {
-			h.t.Errorf("tidemark %s: %v\n%s", command, err, out)
+		cmd := h.command(ctx, "%s", command)
+		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != want {
+			h.t.Errorf("tidemark %s: %v, want the exit code %d\n%s", command, err, want, out)
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/consumer/effect"
+	"github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -211,5 +212,21 @@ func TestReconcileFindsIdsBehindTheIdOfAJSONSchema(t *testing.T) {
 			r.Value = []byte(strings.Repeat("\x00", 4) + "\x07" + fmt.Sprintf(`{"no":%q}`, r.Key))
 		})
 		s.both("reconcile %s --sent %[1]s.sent --id json:no", topic).wants(0, `records of 3 ids`)
+	})
+}
+
+func TestARedrivenRecordIsNotDoneUntilItIsApplied(t *testing.T) {
+	onOne(t, func(s *site) {
+		topic, aside, g := s.topic("t", 1), s.topic("aside", 1), s.name("g")
+		s.send(topic, []string{"good", "bad"})
+		s.consume(g, topic, 2, "bad")
+		s.send(aside, []string{"bad"}, func(r *kgo.Record) {
+			r.Headers = quarantine.Append(r.Headers, quarantine.Origin{Topic: topic, Offset: 1, Group: g, QuarantinedMs: time.Now().UnixMilli()})
+		})
+		s.tm("quarantine redrive %s --all --yes", aside).wants(0)
+		compare := func() answer { return s.tm("reconcile %s %s --effects topic:%s --group %s", topic, effects(g), aside, g) }
+		compare().wants(3, `IN HAND +1\n  bad: redriven to \S+/0:2`)
+		s.consume(g, topic, 1)
+		compare().wants(0, `2  done`)
 	})
 }

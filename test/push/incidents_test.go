@@ -192,15 +192,24 @@ func refusals(in *incident) {
 		return http.StatusUnprocessableEntity
 	})
 	in.push("right-model", framework(422, new(atomic.Int64)), "--order", "partition")
-	in.awaitBeacon("wrong-model", in.name, "the pause", func(b beacon.Beacon) bool {
-		return b.Paused == beacon.PausedOutage && strings.Contains(b.LastError, "--max-refusals")
+	const limit, concurrency = 10, 16 // the defaults
+	paused := in.awaitBeacon("wrong-model", in.name, "the pause", func(b beacon.Beacon) bool {
+		return b.Paused == beacon.PausedOutage && strings.Contains(b.LastError, "--max-refusals") && b.SetAside.Count >= limit
 	})
-	mended.Store(true)
-	for group, want := range map[string]int64{"wrong-model": 10, "right-model": 1} {
-		if b := in.awaitCommit(group, in.name, 40); b.SetAside.Count != want {
-			in.t.Errorf("%s has set %d records aside, want %d", group, b.SetAside.Count, want)
-		}
+	if paused.SetAside.Count != limit {
+		in.t.Errorf("%d records were set aside without any success, want %d", paused.SetAside.Count, limit)
 	}
+	mended.Store(true)
+	// A refusal that is still on its way may arrive after the first success, and then begins a new run.
+	if b := in.awaitCommit("wrong-model", in.name, 40); b.SetAside.Count > limit+concurrency {
+		in.t.Errorf("%d records were set aside in all", b.SetAside.Count)
+	}
+	if b := in.awaitCommit("right-model", in.name, 40); b.SetAside.Count != 1 {
+		in.t.Errorf("right-model has set %d records aside, want 1", b.SetAside.Count)
+	}
+	lines := []string{"lines", "--once", "--topic", in.name}
+	in.tm.await(0, "right-model: 1 record quarantined, committed up to the end", lines...)
+	in.tm.await(0, `"word": "QUARANTINED"`, append(lines, "--format", "json")...)
 }
 
 func redrive(in *incident) {
@@ -291,6 +300,7 @@ func expired(in *incident) {
 	if b := run(13); b.Expired.Count != 6 {
 		in.t.Errorf("after a restart: %+v, want 6", b.Expired)
 	}
+	in.tm.run(2, "at most 6 records deleted by retention", "lines", in.name, "--once")
 }
 
 func (in *incident) addRow(db *sql.DB, id string, value []byte, created time.Time) {
