@@ -1,6 +1,8 @@
 package evidence
 
 import (
+	"slices"
+
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -16,14 +18,14 @@ func (c comparison) lostByQueues(k *Check) {
 		}
 		switch was := before[lineName(is)]; {
 		case was != nil && was.Queue != nil:
-			k.lostByQueue(was, is)
+			c.lostByQueue(k, was, is)
 		case is.NotReported != "":
-			k.add(Open, "%s: what it has given up in between is not known: %s", lineName(is), is.NotReported)
+			c.unreportedLosses(k, is, 0)
 		}
 	})
 }
 
-func (c *Check) lostByQueue(was, is *line.Line) {
+func (c comparison) lostByQueue(k *Check, was, is *line.Line) {
 	name, old, now := lineName(is), notesOf(was), notesOf(is)
 	start, _ := was.Committed.Get()
 	switch {
@@ -35,18 +37,34 @@ func (c *Check) lostByQueue(was, is *line.Line) {
 	case finishedNothing(was, is):
 		return
 	case now == nil:
-		c.add(Open, "%s: what it has given up in between is not known: %s", name, is.NotReported)
+		c.unreportedLosses(k, is, start)
 		return
 	default:
-		c.add(Open, "%s: what it has given up in between is not known: it was reset, or Apache Kafka has served it", name)
+		k.add(Open, "%s: what it has given up in between is not known: it was reset, or Apache Kafka has served it", name)
 		return
 	}
 	if n := now.Expired - old.Expired; n > 0 && !is.Verdict.Has(line.Expired) {
-		c.add(Finding, "%s: EXPIRED %d in between", name, n)
+		k.add(Finding, "%s: EXPIRED %d in between", name, n)
 	}
 	if n := now.GivenUp - old.GivenUp; n > 0 {
-		c.add(Info, "%s: %d given up in between", name, n)
+		k.add(Info, "%s: %d given up in between", name, n)
 	}
+}
+
+// unreportedLosses adds a note for a queue whose cluster counts no losses, and which had finished all below start in
+// the first evidence. While the log has all from there on, nothing has expired. What the queue has given up is then
+// open only for somebody who has asked about it by its name, as in "tidemark lines".
+func (c comparison) unreportedLosses(k *Check, is *line.Line, start int64) {
+	if was := c.before.Find(is.Topic, is.Partition); was != nil {
+		logStart, _ := was.LogStart.Get()
+		start = max(start, logStart)
+	}
+	logStart, known := is.LogStart.Get()
+	level := Info
+	if !known || logStart > start || slices.Contains(c.after.Manifest.Groups, is.Group) {
+		level = Open
+	}
+	k.add(level, "%s: what it has given up in between is not known: %s", lineName(is), is.NotReported)
 }
 
 func notesOf(l *line.Line) *sharereport.Notes {

@@ -28,15 +28,26 @@ func TestAQueuePassesOnlyIfItsLossesInBetweenWereSeen(t *testing.T) {
 	type notes = sharereport.Notes
 	noGroup := healthy()
 	noGroup.Groups = nil
+	named := withQueue(1423, nil)
+	named.Manifest.Groups = []string{"billing"}
+	trimmed := func(logStart int64) *Evidence {
+		e := withQueue(1423, nil)
+		e.Groups[0].Lines[0].LogStart = boundary.At(logStart)
+		return e
+	}
 	for name, c := range map[string]struct {
 		before, after *Evidence
 		want          cover.Outcome
 	}{
 		"counted":                        {withQueue(1000, &notes{}), withQueue(1423, &notes{GivenUp: 1}), cover.Pass},
-		"on Apache Kafka":                {withQueue(1000, nil), withQueue(1423, nil), cover.Undecided},
+		"on Apache Kafka":                {withQueue(1000, nil), withQueue(1423, nil), cover.Pass},
+		"named on Apache Kafka":          {withQueue(1000, nil), named, cover.Undecided},
+		"retention behind it":            {withQueue(1000, nil), trimmed(1000), cover.Pass},
+		"retention may have passed it":   {withQueue(1000, nil), trimmed(1001), cover.Undecided},
+		"new, and retention at work":     {noGroup, trimmed(1001), cover.Undecided},
 		"at rest on Apache Kafka":        {withQueue(1423, nil), withQueue(1423, nil), cover.Pass},
-		"new on Apache Kafka":            {noGroup, withQueue(1423, nil), cover.Undecided},
-		"moved to Apache Kafka":          {withQueue(1000, &notes{}), withQueue(1423, nil), cover.Undecided},
+		"new on Apache Kafka":            {noGroup, withQueue(1423, nil), cover.Pass},
+		"moved to Apache Kafka":          {withQueue(1000, &notes{}), withQueue(1423, nil), cover.Pass},
 		"moved here at once":             {withQueue(1000, nil), withQueue(1423, &notes{Inherited: true, CompleteFrom: 1000}), cover.Pass},
 		"moved here, and expired":        {withQueue(1000, nil), withQueue(1423, &notes{Inherited: true, CompleteFrom: 1000, Expired: 1}), cover.Fail},
 		"moved here later":               {withQueue(1000, nil), withQueue(1423, &notes{Inherited: true, CompleteFrom: 1001}), cover.Undecided},
