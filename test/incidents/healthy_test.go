@@ -69,7 +69,7 @@ var calmRows = []calmRow{
 	{"change retention", "change plan retention {busy} --set retention.ms=86400000 {plan}; change run {new}"},
 	{"change isr", "change plan isr {busy} --set min.insync.replicas=1 {plan}; change run {new}"},
 	{"change balance", "change plan balance --sample 0 --dir {new}"},
-	{"change unclean-election", "change plan unclean-election {busy} {plan}; change run {new}"},
+	{"change unclean-election", "change plan unclean-election {busy} {plan}"}, // its first step stops where there are leaders
 	{"change verify", "change verify grown"},
 	{"acl/acl.go", "acl list --as-file"},
 	{"acl/why.go", "acl why app --consume {busy} --group {busy}"},

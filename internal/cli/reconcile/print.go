@@ -45,10 +45,10 @@ func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
 	}
 	more := ""
 	if r.NoID > 0 {
-		more += fmt.Sprintf(", %s records have no id", words.Count(r.NoID))
+		more += fmt.Sprintf(", %s without an id", words.Of(r.NoID, "record"))
 	}
 	if r.Unlisted > 0 {
-		more += fmt.Sprintf(", %s ids are not in the sender's ledger", words.Count(r.Unlisted))
+		more += fmt.Sprintf(", %s not in the sender's ledger", words.Of(r.Unlisted, "id"))
 	}
 	row(a, "log", r.Records, "records of %s ids%s", words.Count(r.IDs), more)
 	if q := r.Sequences; q != nil && q.HolesChecked {
