@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
-	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
@@ -44,7 +43,7 @@ func (c *comparison) compareRepeats(ctx context.Context, l *match.Ledgers) {
 		first, hasFirst := events[source.Position(r.First)]
 		later, hasLater := events[source.Position(r.At)]
 		if hasFirst && hasLater && first.content != later.content {
-			l.AnotherEvent(r, effect.SharedID(r.ID, first.source), effect.SharedID(r.ID, later.source))
+			l.AnotherEvent(r, source.SharedID(r.ID, first.source), source.SharedID(r.ID, later.source))
 		}
 	}
 }
