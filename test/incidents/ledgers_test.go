@@ -224,7 +224,9 @@ func TestARedrivenRecordIsNotDoneUntilItIsApplied(t *testing.T) {
 			r.Headers = quarantine.Append(r.Headers, quarantine.Origin{Topic: topic, Offset: 1, Group: g, QuarantinedMs: time.Now().UnixMilli()})
 		})
 		s.tm("quarantine redrive %s --all --yes", aside).wants(0)
-		compare := func() answer { return s.tm("reconcile %s %s --effects topic:%s --group %s", topic, effects(g), aside, g) }
+		compare := func() answer {
+			return s.tm("reconcile %s %s --effects topic:%s --group %s", topic, effects(g), aside, g)
+		}
 		compare().wants(3, `IN HAND +1\n  bad: redriven to \S+/0:2`)
 		s.consume(g, topic, 1)
 		compare().wants(0, `2  done`)
