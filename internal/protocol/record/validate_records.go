@@ -82,10 +82,11 @@ func (o *ValidateOptions) longestRecord(b Batch) int64 {
 // scanRecords checks every record of b and copies the decompressed bytes to tee.
 func scanRecords(b Batch, o *ValidateOptions, tee io.Writer) (finding, error) {
 	f := finding{maxTimestamp: NoTimestamp}
+	schemas := newSchemaCheck(o.Schemas)
 	check := recordCheck{b: b, o: o, f: &f, appendTimeBatch: b.TimestampType() == LogAppendTime,
 		baseTimestamp: b.BaseTimestamp(), compressed: b.Codec() != None, longest: o.longestRecord(b),
 		earliest: satSub(o.NowMs, o.TimestampBeforeMaxMs), latest: satAdd(o.NowMs, o.TimestampAfterMaxMs),
-		schemas: newSchemaCheck(o.Schemas)}
+		schemas: schemas}
 	// Most batches without compression have only ordinary records, and need no scanner.
 	first, skipped := int32(0), 0
 	if b.Codec() == None && tee == nil {
@@ -103,7 +104,7 @@ func scanRecords(b Batch, o *ValidateOptions, tee io.Writer) (finding, error) {
 		packed.release()
 	}()
 	s.r += skipped
-	s.schemas = check.schemas
+	s.schemas = schemas // not check.schemas, which would move all that check points to into the heap
 	var m recordMeta
 	for i, count := first, b.Count(); i < count; i++ {
 		n, used := check.ordinary(s.buf[s.r:s.w], i, count)
