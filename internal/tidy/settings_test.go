@@ -32,16 +32,16 @@ func TestSettingsInForceAreRead(t *testing.T) {
 	}
 }
 
-// settingsRead returns the settings that the packages below the server read.
+// settingsRead returns the settings that a node reads, with the services that cmd gives it.
 func settingsRead(t *testing.T) map[string]bool {
 	_, files := loadAll(t)
 	c := &checker{files: map[string][]*file{}, done: map[string]*types.Package{}, read: map[string]bool{}, used: map[types.Object]bool{}}
 	for _, f := range files {
-		if !f.test {
+		if !f.test && sideOf(f.dir) != tools {
 			c.files[path.Join(module, f.dir)] = append(c.files[path.Join(module, f.dir)], f)
 		}
 	}
-	if _, err := c.Import(module + "/internal/node/server"); err != nil {
+	if _, err := c.Import(module + "/cmd/tidemark"); err != nil {
 		t.Fatal(err)
 	}
 	for _, key := range tlsconf.ServerKeys {
