@@ -25,6 +25,7 @@ type understood struct {
 	Listeners   []listener  `json:"listeners"`
 	Controllers []string    `json:"controllers"` // empty if the settings name none
 	Admin       string      `json:"admin,omitempty"`
+	Registry    string      `json:"schema_registry,omitempty"`
 	Notes       []string    `json:"notes"`
 }
 
@@ -76,7 +77,8 @@ func report(a *app.App, src config.ServerSources, cfg *config.ServerConfig) erro
 
 func understand(cfg *config.ServerConfig) understood {
 	u := understood{
-		NodeID: cfg.NodeID, Rack: cfg.Rack, Admin: cfg.AdminListener, MetadataDir: lookAt(cfg, cfg.MetadataDir),
+		NodeID: cfg.NodeID, Rack: cfg.Rack, Admin: cfg.AdminListener, Registry: cfg.RegistryListener,
+		MetadataDir: lookAt(cfg, cfg.MetadataDir),
 		Controllers: []string{}, Notes: append([]string{}, cfg.Warnings...),
 	}
 	if cfg.IsBroker {
@@ -172,6 +174,9 @@ func (u *understood) print(a *app.App) {
 	}
 	if u.Admin != "" {
 		line("admin", u.Admin)
+	}
+	if u.Registry != "" {
+		line("registry", u.Registry)
 	}
 	for _, note := range u.Notes {
 		a.Printf("note: %s\n", note)

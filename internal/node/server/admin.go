@@ -153,7 +153,11 @@ func (s *Server) logStart() {
 	if s.admin != nil {
 		admin = s.adminURL()
 	}
-	s.log.Info("the node has started", "version", s.opts.Version, "cluster", s.dirs.ClusterID, "node", s.cfg.NodeID,
+	log := s.log
+	for _, service := range s.services {
+		log = log.With(service.name, service.url)
+	}
+	log.Info("the node has started", "version", s.opts.Version, "cluster", s.dirs.ClusterID, "node", s.cfg.NodeID,
 		"clients", addresses(s.brokerEndpoints()), "controllers", addresses(s.controllerEndpoints()), "admin", admin)
 }
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"hash/maphash"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
@@ -22,6 +24,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/security/httplimit"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
+	"github.com/tidemark-io/tidemark/internal/security/weblogin"
 )
 
 const (
@@ -72,10 +75,11 @@ func (s *Server) startRegistry(host *Host) (*Running, error) {
 		return nil, err
 	}
 	api := rest.New()
+	logins := &registryLogins{Server: s, seed: maphash.MakeSeed()}
 	s.broker.schemas.serve = func() {
 		service := s.broker.schemas.service
 		service.Follow()
-		api.Open(rest.Backend{Store: service, ClusterID: s.dirs.ClusterID, Identify: s.registryClient})
+		api.Open(rest.Backend{Store: service, ClusterID: s.dirs.ClusterID, Identify: logins.client})
 	}
 	s.collect(func(m *telemetry.Registry) { m.CollectSchemaRequests(api.Answered) })
 
@@ -116,9 +120,29 @@ func (s *Server) serveRegistry(listener net.Listener, api http.Handler) (stop fu
 	}
 }
 
-// registryClient returns who has sent a request to the registry. A secured node demands a login, except during a
-// transition.
-func (s *Server) registryClient(answer http.Header, r *http.Request) (rest.Client, error) {
+// registryLogins tells who the clients of the registry are.
+type registryLogins struct {
+	*Server
+	// turns let the logins of one user wait for each other. The limiter counts a login as failed until it has
+	// succeeded, so it would refuse a client that sends several requests at once. There are fewer turns than the
+	// limiter allows logins from one address.
+	turns [16]sync.Mutex
+	seed  maphash.Seed
+}
+
+func (s *registryLogins) inTurn(r *http.Request) (principal.Identity, *refusal) {
+	user, _, basic := r.BasicAuth()
+	if !basic {
+		user = weblogin.Address(r).String()
+	}
+	turn := &s.turns[maphash.String(s.seed, user)%uint64(len(s.turns))]
+	turn.Lock()
+	defer turn.Unlock()
+	return s.identify(r, config.RegistrySetting)
+}
+
+// client returns who has sent a request. A secured node demands a login, except during a transition.
+func (s *registryLogins) client(answer http.Header, r *http.Request) (rest.Client, error) {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
 	client := &handlers.RegistryClient{Authorizer: s.authorizer, Watch: s.watch, Identity: principal.Identity{
 		Principal: principal.Anonymous, Address: from, Listener: config.RegistrySetting, Encrypted: r.TLS != nil,
@@ -126,7 +150,7 @@ func (s *Server) registryClient(answer http.Header, r *http.Request) (rest.Clien
 	if !s.cfg.Secured() {
 		return client, nil
 	}
-	who, no := s.identify(r, config.RegistrySetting)
+	who, no := s.inTurn(r)
 	switch {
 	case no == nil:
 		client.Identity = who
