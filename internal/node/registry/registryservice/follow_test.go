@@ -1,0 +1,125 @@
+package registryservice
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/registry"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// otherBroker leads the topic. Each of its batches has one record, and a compacted one is nil.
+type otherBroker struct {
+	batches []record.Batch
+	// fault, unless it is nil, is asked before each answer.
+	fault func(*wire.SchemaLogRequest) error
+}
+
+func (o *otherBroker) write(subject string, id int) {
+	value := fmt.Appendf(nil, `{"id":%d,"schema":"schema %[1]d"}`, id)
+	b := record.NewBuilder(record.BuilderOptions{BaseOffset: int64(len(o.batches))})
+	b.Append(0, fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`, subject), value)
+	batch, _ := b.Build()
+	o.batches = append(o.batches, batch)
+}
+
+func (o *otherBroker) send(_ context.Context, _ int32, request kmsg.Request) (kmsg.Response, error) {
+	req := request.(*wire.SchemaLogRequest)
+	if o.fault != nil {
+		if err := o.fault(req); err != nil {
+			return nil, err
+		}
+	}
+	resp := &wire.SchemaLogResponse{Next: req.From, End: int64(len(o.batches))}
+	if req.From.Offset > resp.End {
+		return &wire.SchemaLogResponse{ErrorCode: int16(kerrors.OffsetOutOfRange)}, nil
+	}
+	for _, b := range o.batches[req.From.Offset:] {
+		if b != nil {
+			return resp, take(b, wire.NewAbortFilter(nil), resp)
+		}
+	}
+	return resp, nil
+}
+
+func following(t *testing.T, leader *otherBroker) *Service {
+	id, d := types.UUID{1}, image.NewDelta(image.Empty())
+	only := []int32{2}
+	for _, r := range []recordschema.MetadataRecord{
+		&recordschema.TopicRecord{Name: wire.SchemasTopic, TopicID: id},
+		&recordschema.PartitionRecord{TopicID: id, Replicas: only, ISR: only, Leader: 2, Directories: []types.UUID{{2}}},
+	} {
+		if err := d.Replay(r, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	im := d.Apply(0, 1)
+	return New(Options{
+		NodeID: 1, Image: func() *image.Image { return im }, Send: leader.send, Logger: slog.New(slog.DiscardHandler),
+	})
+}
+
+func (s *Service) mustRead(t *testing.T, r *reader, want string) *reader {
+	t.Helper()
+	r, err := s.readOn(r, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(r.state.Subjects("", registry.Live), r.state.HighestID(registry.DefaultContext)); got != want {
+		t.Fatalf("the subjects and the highest id are %s, want %s", got, want)
+	}
+	return r
+}
+
+func TestABrokerThatHasMissedATombstoneReadsAnew(t *testing.T) {
+	leader := &otherBroker{}
+	s := following(t, leader)
+	leader.write("deleted", 1)
+	r := s.mustRead(t, nil, "[deleted] 1")
+	leader.batches = []record.Batch{nil, nil} // the schema and its tombstone have been compacted
+	leader.write("new", 2)
+	s.mustRead(t, r, "[new] 2")
+}
+
+func TestALogThatHasLostRecordsIsReadAnewAndItsIDsStayTaken(t *testing.T) {
+	leader := &otherBroker{}
+	s := following(t, leader)
+	leader.write("kept", 1)
+	leader.write("lost", 2)
+	r := s.mustRead(t, nil, "[kept lost] 2")
+	leader.batches = leader.batches[:1]
+	s.mustRead(t, r, "[kept] 2")
+}
+
+func TestALeaderWithoutTheAPIIsNamed(t *testing.T) {
+	s := following(t, &otherBroker{fault: func(*wire.SchemaLogRequest) error { return io.EOF }})
+	if r, err := s.readOn(nil, true); r != nil || err == nil || !strings.Contains(err.Error(), "release 0.3.0") {
+		t.Errorf("the reading gives %v: %v", r, err)
+	}
+}
+
+func TestADeletionWithoutAnAnswerIsNotDecidedAgain(t *testing.T) {
+	s := following(t, &otherBroker{fault: func(req *wire.SchemaLogRequest) error {
+		if req.Batch != nil {
+			return context.DeadlineExceeded
+		}
+		return nil
+	}})
+	at := s.mustRead(t, nil, "[] 0").snapshot()
+	s.current.Store(at)
+	err := s.commit(t.Context(), Change{}, at, []registry.Record{{Key: []byte("k")}})
+	if err == nil || !strings.Contains(err.Error(), "may or may not") {
+		t.Errorf("the answer is %v", err)
+	}
+}
