@@ -69,7 +69,7 @@ func checkRequests(f *file) (problems []string) {
 		default:
 			continue
 		}
-		problems = append(problems, fmt.Sprintf("%s:%d: %s", f.path, f.fset.Position(s.Pos()).Line, advice))
+		problems = append(problems, fmt.Sprintf("%s:%d: %s", f.path, f.line(s), advice))
 	}
 	return problems
 }

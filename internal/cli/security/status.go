@@ -39,7 +39,7 @@ func Command(a *app.App) *cobra.Command {
 func look(ctx context.Context, a *app.App, from *cluster.Reader) (cover.Reading[[]exposure.Report], error) {
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	reading, err := read(ctx, from)
+	reading, err := from.Exposure(ctx)
 	if err != nil {
 		return reading, app.Explain(err, "", "find the nodes")
 	}

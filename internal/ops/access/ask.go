@@ -1,12 +1,11 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -45,71 +44,50 @@ func ask(ctx context.Context, to kmsg.Requestor, q denials.Question) (denials.An
 	return a, err
 }
 
-// broker sends requests to one broker.
-type broker struct {
-	r  *cluster.Reader
-	id int32
+// askNode gets the answer of a node from a broker, which is that node or passes the question on.
+func askNode(ctx context.Context, broker cluster.BrokerConn, node int32, q denials.Question) (denials.Answer, error) {
+	q.Node = node
+	if node == broker.ID {
+		q.Node = denials.Self
+	}
+	a, err := ask(ctx, broker, q)
+	if err == nil && a.Node != node {
+		err = fmt.Errorf("node %d answers at its address", a.Node)
+	}
+	return a, err
 }
 
-// Request implements kmsg.Requestor.
-func (b broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return b.r.Ask(ctx, b.id, req)
-}
-
-// askAll asks every node: the brokers themselves, and the controllers through a broker. A node that
-// does not answer is a gap, and so is one that is fenced. what names the subject in a gap.
+// askAll asks every node, and fails if the cluster keeps no decisions or makes none. what names the subject in a gap.
 func askAll(ctx context.Context, r *cluster.Reader, q denials.Question, what string) (cover.Reading[[]denials.Answer], error) {
+	var notKept atomic.Bool
+	reading, err := cluster.AskNodes(ctx, r, cluster.NodeQuestion[denials.Answer]{
+		What: func(node int32) string { return fmt.Sprintf("%s of node %d", what, node) },
+		Ask: func(ctx context.Context, broker cluster.BrokerConn, node int32) (denials.Answer, error) {
+			a, err := askNode(ctx, broker, node, q)
+			if errors.Is(err, ErrNotKept) {
+				notKept.Store(true)
+			}
+			return a, err
+		},
+		Names:             func(a denials.Answer) (brokers, controllers []int32) { return nil, a.Controllers },
+		RetryAsController: true,
+	})
+	answers, gaps := reading.Seen()
 	var none cover.Reading[[]denials.Answer]
-	nodes, err := r.Nodes(ctx)
-	if err != nil {
+	switch {
+	case err != nil:
 		return none, cluster.Failed(err, "read %s", what)
-	}
-	answers, failed := map[int32]denials.Answer{}, map[int32]error{}
-	round := func(ids []int32, ask func(id int32) (denials.Answer, error)) {
-		type result struct {
-			denials.Answer
-			err error
-		}
-		for i, got := range cluster.Each(ids, func(id int32) result { a, err := ask(id); return result{a, err} }) {
-			if got.err == nil && got.Node != ids[i] {
-				got.err = fmt.Errorf("node %d answers at its address", got.Node)
-			}
-			if failed[ids[i]] = got.err; got.err == nil {
-				answers[ids[i]] = got.Answer
-				delete(failed, ids[i])
-			}
-		}
-	}
-	q.Node = denials.Self
-	round(nodes.IDs(), func(id int32) (denials.Answer, error) { return ask(ctx, broker{r, id}, q) })
-	if len(answers) == 0 && len(failed) > 0 && errors.Is(failed[nodes.IDs()[0]], ErrNotKept) {
+	case len(answers) == 0 && notKept.Load():
 		return none, cluster.Failed(ErrNotKept, "read %s of the cluster", what)
-	}
-	fenced, gaps := r.Fenced(ctx).Seen()
-	for _, b := range fenced {
-		if _, answered := answers[b.ID]; !answered {
-			failed[b.ID] = errors.New("the broker is fenced")
+	case len(answers) == 0:
+		unknown := cover.Gap{Cause: cover.Silent, What: what + " of the controllers", Why: "no broker has answered"}
+		return cover.Of(answers, slices.Insert(gaps, 0, unknown)...), nil
+	case !slices.ContainsFunc(answers, func(a denials.Answer) bool { return a.Enabled }):
+		return none, &cluster.Error{
+			What: "read " + what, Err: kerr.SecurityDisabled, Message: "the cluster has no authorizer", Fix: needsAuthorizer,
 		}
 	}
-	if len(answers) == 0 {
-		gaps = append(gaps, cover.Gap{Cause: cover.Silent, What: what + " of the controllers", Why: "no broker has answered"})
-	} else {
-		via := slices.Min(slices.Collect(maps.Keys(answers)))
-		others := slices.DeleteFunc(slices.Clone(answers[via].Controllers), func(id int32) bool { _, ok := answers[id]; return ok })
-		round(others, func(id int32) (denials.Answer, error) {
-			passed := q
-			passed.Node = id
-			return ask(ctx, broker{r, via}, passed)
-		})
-	}
-	for _, id := range slices.Sorted(maps.Keys(failed)) {
-		gaps = append(gaps, cluster.GapOf(fmt.Sprintf("%s of node %d", what, id), failed[id]))
-	}
-	byNode := slices.SortedFunc(maps.Values(answers), func(a, b denials.Answer) int { return cmp.Compare(a.Node, b.Node) })
-	if len(byNode) > 0 && !slices.ContainsFunc(byNode, func(a denials.Answer) bool { return a.Enabled }) {
-		return none, &cluster.Error{What: "read " + what, Err: kerr.SecurityDisabled, Message: "the cluster has no authorizer", Fix: needsAuthorizer}
-	}
-	return cover.Of(byNode, gaps...), nil
+	return reading, nil
 }
 
 // Node tells how much one node has seen.

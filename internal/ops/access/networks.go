@@ -74,7 +74,7 @@ func readNetworkSupport(ctx context.Context, r *cluster.Reader, entries []acl.En
 	answers := slices.Compact(cluster.Each(nodes.IDs(), func(id int32) networkSupport {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "tidemark-cli", "1"
-		switch resp, err := req.RequestWith(ctx, broker{r, id}); {
+		switch resp, err := req.RequestWith(ctx, r.Conn(id)); {
 		case err != nil || resp.ErrorCode != 0:
 			return networksUnsure
 		case slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {

@@ -12,6 +12,9 @@
 // Reader routes requests itself: franz-go would look up leaders and coordinators at whichever
 // broker is next.
 //
+// A question that each node answers only for itself goes through AskNodes, which misses neither
+// fenced brokers nor controllers.
+//
 // Locks: Reader.mu guards what a Reader remembers. It is never held during a request.
 //
 // A share group is read as a group whose commits are its first unfinished offsets (queues.go). So every tool that
