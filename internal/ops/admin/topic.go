@@ -21,6 +21,9 @@ type NewTopic struct {
 	Partitions int32
 	Replicas   int16
 	Settings   map[string]string
+	// Assignment has the replicas of each partition, or is nil if the cluster shall choose them. With it, Partitions
+	// and Replicas must be -1.
+	Assignment [][]int32
 }
 
 // Create creates a topic, or only asks whether it could if dry is true. It returns the topic with the
@@ -30,6 +33,10 @@ func Create(ctx context.Context, r *cluster.Reader, t NewTopic, dry bool) (NewTo
 	asked.Topic, asked.NumPartitions, asked.ReplicationFactor = t.Name, t.Partitions, t.Replicas
 	for _, name := range slices.Sorted(maps.Keys(t.Settings)) {
 		asked.Configs = append(asked.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(t.Settings[name])})
+	}
+	for p, replicas := range t.Assignment {
+		placed := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: replicas}
+		asked.ReplicaAssignment = append(asked.ReplicaAssignment, placed)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics, req.ValidateOnly, req.TimeoutMillis = append(req.Topics, asked), dry, patienceMs(ctx)

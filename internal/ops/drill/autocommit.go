@@ -90,9 +90,9 @@ func AutoCommit(ctx context.Context, o Options) (AutoCommitResult, error) {
 	return res, work.Wait()
 }
 
-func (c *cluster) crash(ctx context.Context, o Options, way commitWay) (CommitCase, error) {
+func (c *connection) crash(ctx context.Context, o Options, way commitWay) (CommitCase, error) {
 	out, name := way.CommitCase, "tidemark-drill-commit-"+suffix()
-	if _, err := c.createTopic(ctx, name, o); err != nil {
+	if _, err := c.createTopic(ctx, o.topic(name)); err != nil {
 		return out, err
 	}
 	defer c.cleanUp(name)
@@ -122,7 +122,7 @@ func (c *cluster) crash(ctx context.Context, o Options, way commitWay) (CommitCa
 }
 
 // work consumes until doneAtDeath records are done, and then dies like a killed process.
-func (c *cluster) work(ctx context.Context, o Options, way commitWay, name string) error {
+func (c *connection) work(ctx context.Context, o Options, way commitWay, name string) error {
 	wire := newCable(c.cl)
 	cl, err := o.client(slices.Concat([]kgo.Opt{
 		kgo.ClientID("drill"), kgo.ConsumerGroup(name), kgo.ConsumeTopics(name),
@@ -164,7 +164,7 @@ func (c *cluster) work(ctx context.Context, o Options, way commitWay, name strin
 
 // bury removes a dead member from its group, which could not be deleted otherwise until the
 // session is over.
-func (c *cluster) bury(group string, member *kgo.Client) {
+func (c *connection) bury(group string, member *kgo.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	req := kmsg.NewPtrLeaveGroupRequest()
@@ -175,7 +175,7 @@ func (c *cluster) bury(group string, member *kgo.Client) {
 	_, _ = req.RequestWith(ctx, c.cl)
 }
 
-func (c *cluster) committedAbove(ctx context.Context, group string, offset int64) (bool, error) {
+func (c *connection) committedAbove(ctx context.Context, group string, offset int64) (bool, error) {
 	commits, err := c.adm.FetchOffsets(ctx, group)
 	if err != nil {
 		return false, err

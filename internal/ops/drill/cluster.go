@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // requestTimeout bounds one admin request.
@@ -26,13 +31,19 @@ const (
 	heartbeatKey = "consumer.heartbeat.interval.ms"
 )
 
-// cluster is a connection for admin requests.
-type cluster struct {
-	cl  *kgo.Client
-	adm *kadm.Client
+// connection is the drill's own client. What prepares a drill goes through reader. adm is for the requests that are
+// a drill's subject: commits, and the deletion of records.
+type connection struct {
+	cl     *kgo.Client
+	reader *cluster.Reader
+	adm    *kadm.Client
 }
 
-func connect(ctx context.Context, o Options) (*cluster, error) {
+func newConnection(cl *kgo.Client) *connection {
+	return &connection{cl: cl, reader: cluster.New(cl, requestTimeout), adm: kadm.NewClient(cl)}
+}
+
+func connect(ctx context.Context, o Options) (*connection, error) {
 	cl, err := o.client(
 		kgo.ClientID("drill"), kgo.RetryTimeout(requestTimeout), kgo.MetadataMinAge(askAgain),
 		kgo.WithLogger(kgo.BasicLogger(io.Discard, kgo.LogLevelNone, nil)),
@@ -44,45 +55,46 @@ func connect(ctx context.Context, o Options) (*cluster, error) {
 		cl.Close()
 		return nil, fmt.Errorf("no broker answers: %w", err)
 	}
-	return &cluster{cl, kadm.NewClient(cl)}, nil
+	return newConnection(cl), nil
 }
 
-func (c *cluster) close() { c.cl.Close() }
+func (c *connection) close() { c.cl.Close() }
 
 // has848 reports whether every broker supports version 1 of the KIP-848 heartbeat (Kafka
 // 4.0), which clients need.
-func (c *cluster) has848(ctx context.Context) (bool, error) {
-	if err := c.cl.Ping(ctx); err != nil {
-		return false, err
-	}
-	versions, err := c.adm.ApiVersions(ctx) //nolint:forbidigo // Ping has renewed the list of brokers
+func (c *connection) has848(ctx context.Context) (bool, error) {
+	all, err := c.reader.APIs(ctx)
 	if err != nil {
 		return false, err
 	}
-	for _, b := range versions {
-		if b.Err != nil {
-			return false, b.Err
+	brokers := map[int32]bool{}
+	able := 0
+	for _, api := range all {
+		for _, id := range api.Brokers {
+			brokers[id] = true
 		}
-		if v, ok := b.KeyMaxVersion(int16(kmsg.ConsumerGroupHeartbeat)); !ok || v < 1 {
-			return false, nil
+		if api.Key == int16(kmsg.ConsumerGroupHeartbeat) && api.Max >= 1 {
+			able += len(api.Brokers)
 		}
 	}
-	return len(versions) > 0, nil
+	return able > 0 && able == len(brokers), nil
 }
 
-func (c *cluster) createTopic(parent context.Context, name string, o Options) ([16]byte, error) {
-	ctx, cancel := context.WithTimeout(parent, requestTimeout)
+// topic describes a topic with the partitions and replicas of the options.
+func (o Options) topic(name string) admin.NewTopic {
+	return admin.NewTopic{Name: name, Partitions: int32(o.Partitions), Replicas: o.Replicas}
+}
+
+func (c *connection) createTopic(ctx context.Context, t admin.NewTopic) (types.UUID, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	r, err := c.adm.CreateTopic(ctx, int32(o.Partitions), o.Replicas, nil, name)
-	if err != nil {
-		return [16]byte{}, fmt.Errorf("create the topic %s: %w", name, err)
-	}
-	return r.ID, nil
+	_, id, err := admin.Create(ctx, c.reader, t, false)
+	return id, err
 }
 
 // groupTimeouts sets the timeouts of the group and reports the values that the broker
 // uses. With KIP-848 they are settings of the broker, not of the client.
-func (c *cluster) groupTimeouts(parent context.Context, group string, o Options, out *ProtocolResult) {
+func (c *connection) groupTimeouts(parent context.Context, group string, o Options, out *ProtocolResult) {
 	ctx, cancel := context.WithTimeout(parent, requestTimeout)
 	defer cancel()
 	want := map[string]int64{}
@@ -107,7 +119,7 @@ func (c *cluster) groupTimeouts(parent context.Context, group string, o Options,
 
 // awaitGroupConfig reads the settings of the group until the broker has applied the new
 // ones. The controller answers a change before the brokers apply it.
-func (c *cluster) awaitGroupConfig(ctx context.Context, group string, want map[string]int64) (map[string]int64, error) {
+func (c *connection) awaitGroupConfig(ctx context.Context, group string, want map[string]int64) (map[string]int64, error) {
 	t := time.NewTicker(look)
 	defer t.Stop()
 	soon, cancel := context.WithTimeout(ctx, applyTimeout)
@@ -132,50 +144,29 @@ func (c *cluster) awaitGroupConfig(ctx context.Context, group string, want map[s
 	}
 }
 
-func (c *cluster) alterGroup(ctx context.Context, group, key, value string) error {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	res := kmsg.NewIncrementalAlterConfigsRequestResource()
-	res.ResourceType, res.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
-	set := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	set.Name, set.Value = key, kmsg.StringPtr(value)
-	res.Configs = append(res.Configs, set)
-	req.Resources = append(req.Resources, res)
-	resp, err := req.RequestWith(ctx, c.cl)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			if r.ErrorMessage != nil {
-				return fmt.Errorf("%s", *r.ErrorMessage)
-			}
-			return err
-		}
-	}
-	return nil
+func settingsOf(group string) cluster.Resource {
+	return cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: group}
 }
 
-func (c *cluster) groupConfig(ctx context.Context, group string) (map[string]int64, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	res := kmsg.NewDescribeConfigsRequestResource()
-	res.ResourceType, res.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
-	req.Resources = append(req.Resources, res)
-	resp, err := req.RequestWith(ctx, c.cl)
+// alterGroup changes one setting. Its error has only the reason, since the caller names the setting.
+func (c *connection) alterGroup(ctx context.Context, group, key, value string) error {
+	err := c.reader.Alter(ctx, settingsOf(group), cluster.Change{Set: map[string]string{key: value}}, false)
+	if refused, ok := errors.AsType[*cluster.Error](err); ok {
+		return errors.New(cmp.Or(refused.Message, refused.Err.Error()))
+	}
+	return err
+}
+
+func (c *connection) groupConfig(ctx context.Context, group string) (map[string]int64, error) {
+	settings, err := c.reader.Settings(ctx, settingsOf(group))
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]int64{sessionKey: -1, heartbeatKey: -1}
-	for _, r := range resp.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, err
-		}
-		for _, kv := range r.Configs {
-			if _, ours := out[kv.Name]; !ours || kv.Value == nil {
-				continue
-			}
-			if n, err := strconv.ParseInt(*kv.Value, 10, 64); err == nil {
-				out[kv.Name] = n
-			}
+	for _, s := range settings {
+		_, ours := out[s.Name]
+		if n, err := strconv.ParseInt(s.Text(), 10, 64); ours && err == nil {
+			out[s.Name] = n
 		}
 	}
 	return out, nil
@@ -185,7 +176,7 @@ func (c *cluster) groupConfig(ctx context.Context, group string) (map[string]int
 // leader until its session ends, and after that the client may ask the old leader at first.
 // So every failure is tried again until ctx ends, except one that a broker answers and that
 // will not pass by itself.
-func (c *cluster) ends(ctx context.Context, topic string, partitions int) (out []int64, err error) {
+func (c *connection) ends(ctx context.Context, topic string, partitions int) (out []int64, err error) {
 	err = patiently(ctx, func() error {
 		out, err = c.tryEnds(ctx, topic, partitions)
 		return err
@@ -193,38 +184,31 @@ func (c *cluster) ends(ctx context.Context, topic string, partitions int) (out [
 	return out, err
 }
 
-func (c *cluster) tryEnds(ctx context.Context, topic string, partitions int) ([]int64, error) {
-	listed, err := c.adm.ListEndOffsets(ctx, topic)
-	if err != nil {
-		return nil, fmt.Errorf("log ends of %s: %w", topic, err)
-	}
+func (c *connection) tryEnds(ctx context.Context, topic string, partitions int) ([]int64, error) {
+	logs, _ := c.reader.Bounds(ctx, topic).Seen() // Find returns the error behind each gap
 	out := make([]int64, partitions)
 	for p := range out {
-		o, ok := listed.Lookup(topic, int32(p))
-		if !ok {
-			return nil, fmt.Errorf("no broker knows the log end of %s-%d", topic, p)
+		end, err := logs.Find(logs.HighWatermark, topic, int32(p))
+		if err != nil {
+			return nil, fmt.Errorf("log end of %s-%d: %w", topic, p, err)
 		}
-		if o.Err != nil {
-			return nil, fmt.Errorf("log end of %s-%d: %w", topic, p, o.Err)
-		}
-		out[p] = o.Offset
+		out[p] = end.Offset
 	}
 	return out, nil
 }
 
 // leader returns the broker that leads the first partition of a topic, and its leader epoch.
 // It asks the cluster each time, and not the cache of the client.
-func (c *cluster) leader(ctx context.Context, topic string) (Broker, int32, error) {
-	m, err := c.metadata(ctx, topic)
+func (c *connection) leader(ctx context.Context, topic string) (Broker, int32, error) {
+	layout, err := c.awaitTopic(ctx, topic)
 	if err != nil {
 		return Broker{}, 0, err
 	}
-	for _, t := range m.Topics {
-		for _, p := range t.Partitions {
-			for _, b := range m.Brokers {
-				if p.Partition == 0 && b.NodeID == p.Leader {
-					return Broker{b.NodeID, b.Host, b.Port}, p.LeaderEpoch, nil
-				}
+	if t := layout.Topic(topic); t != nil && len(t.Partitions) > 0 {
+		first := t.Partitions[0]
+		for _, b := range layout.Brokers {
+			if b.ID == first.Leader {
+				return Broker{b.ID, b.Host, b.Port}, first.LeaderEpoch, nil
 			}
 		}
 	}
@@ -233,21 +217,20 @@ func (c *cluster) leader(ctx context.Context, topic string) (Broker, int32, erro
 
 var errNoLeader = errors.New("no leader")
 
-// metadata describes a topic that the drill has created. A broker that has not heard of it yet
+// awaitTopic describes a topic that the drill has created. A broker that has not heard of it yet
 // says nothing about its leader, so the question is repeated.
-func (c *cluster) metadata(ctx context.Context, topic string) (*kmsg.MetadataResponse, error) {
+func (c *connection) awaitTopic(ctx context.Context, topic string) (cluster.Layout, error) {
 	soon, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	for {
-		req := kmsg.NewPtrMetadataRequest()
-		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-		m, err := req.RequestWith(ctx, c.cl)
-		if err != nil || len(m.Topics) == 0 || m.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
-			return m, err
+		reading, err := c.reader.Layout(ctx, []string{topic})
+		layout, _ := reading.Seen()
+		if t := layout.Topic(topic); t == nil || !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+			return layout, err
 		}
 		select {
 		case <-soon.Done():
-			return nil, fmt.Errorf("the topic %s: %w", topic, kerr.UnknownTopicOrPartition)
+			return layout, fmt.Errorf("the topic %s: %w", topic, kerr.UnknownTopicOrPartition)
 		case <-time.After(askAgain):
 		}
 	}
@@ -255,9 +238,9 @@ func (c *cluster) metadata(ctx context.Context, topic string) (*kmsg.MetadataRes
 
 // cleanUp deletes the drill's topic and group. If the group is not empty yet, it stays
 // and expires later.
-func (c *cluster) cleanUp(name string) {
+func (c *connection) cleanUp(name string) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	_, _ = c.adm.DeleteGroup(ctx, name)
-	_, _ = c.adm.DeleteTopic(ctx, name)
+	_ = admin.DeleteGroup(ctx, c.reader, name)
+	_ = admin.Delete(ctx, c.reader, name, types.UUID{})
 }

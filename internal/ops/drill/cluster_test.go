@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,12 +38,13 @@ func TestLogEndsWaitForTheNextLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	c := &cluster{cl, kadm.NewClient(cl)}
+	c := newConnection(cl)
 	if got, err := c.ends(t.Context(), "t", 1); err != nil || got[0] != 0 || refused.Load() <= 3 {
 		t.Errorf("log ends %v after %d attempts to connect, %v", got, refused.Load(), err)
 	}
 
 	fake.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
 		resp := r.ResponseKind().(*kmsg.ListOffsetsResponse)
 		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{
 			{ErrorCode: kerr.TopicAuthorizationFailed.Code},
@@ -77,7 +77,7 @@ func TestABrokerThatHasNotHeardOfTheTopicIsAskedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	c := &cluster{cl, kadm.NewClient(cl)}
+	c := newConnection(cl)
 	if leader, _, err := c.leader(t.Context(), "t"); err != nil || leader.Port == 0 || asked.Load() != 1 {
 		t.Errorf("leader %v after %d answers without the topic, %v", leader, asked.Load(), err)
 	}

@@ -53,7 +53,7 @@ func (r *run) newMember(id int) (participant, error) {
 	if r.protocol == Own {
 		return r.newOwnMember(id)
 	}
-	m := &member{id: id, run: r, cable: newCable(r.cluster.cl), pending: map[int32]int64{}}
+	m := &member{id: id, run: r, cable: newCable(r.conn.cl), pending: map[int32]int64{}}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	opts := []kgo.Opt{
 		kgo.ClientID(m.name()), kgo.WithContext(m.ctx),

@@ -68,18 +68,20 @@ func Acks(ctx context.Context, o Options) (res Trials, err error) {
 	return res, err
 }
 
-func (d *ackDrill) prepare(ctx context.Context, c *cluster, o Options) error {
-	brokers, err := c.adm.ListBrokers(ctx)
+func (d *ackDrill) prepare(ctx context.Context, c *connection, o Options) error {
+	nodes, err := c.reader.Nodes(ctx)
 	if err != nil {
 		return err
 	}
+	brokers := nodes.Brokers
 	if len(brokers) < 2 {
 		return errors.New("it needs two brokers, and the cluster has one")
 	}
 	last := brokers[len(brokers)-1]
-	d.leader, d.follower = brokers[0].NodeID, Broker{last.NodeID, last.Host, last.Port}
+	d.leader = brokers[0].ID
+	d.follower = Broker{last.ID, last.Host, last.Port}
 	for minISR, into := range map[string]**stage{"1": &d.lax, "2": &d.strict} {
-		if *into, err = c.newStage(ctx, o, "acks", map[string]string{"min.insync.replicas": minISR}, []int32{d.leader, last.NodeID}); err != nil {
+		if *into, err = c.newStage(ctx, o, "acks", map[string]string{"min.insync.replicas": minISR}, []int32{d.leader, last.ID}); err != nil {
 			return err
 		}
 	}

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-
-	reader "github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 // ownMember is a member that runs a command of the user. All that is known of it is which records it
@@ -86,7 +84,7 @@ func (o Options) silence() time.Duration { return max(500*time.Millisecond, 5*o.
 
 // commitAll gives a group a commit in all partitions of its topic, as a group has that runs already.
 // Otherwise a client with auto.offset.reset=latest would seem to miss the first records.
-func (c *cluster) commitAll(ctx context.Context, name string, partitions int, at int64) error {
+func (c *connection) commitAll(ctx context.Context, name string, partitions int, at int64) error {
 	offsets := kadm.Offsets{}
 	for p := range int32(partitions) {
 		offsets.AddOffset(name, p, at, -1)
@@ -100,8 +98,8 @@ func (c *cluster) commitAll(ctx context.Context, name string, partitions int, at
 }
 
 // protocolOf says which protocol the clients of the user have chosen.
-func (c *cluster) protocolOf(ctx context.Context, group string) string {
-	groups, _ := reader.New(c.cl, applyTimeout).ReadGroups(ctx, []string{group}).Seen()
+func (c *connection) protocolOf(ctx context.Context, group string) string {
+	groups, _ := c.reader.ReadGroups(ctx, []string{group}).Seen()
 	if len(groups) != 1 || len(groups[0].Members) == 0 {
 		return "the cluster did not tell which protocol the members use"
 	}

@@ -109,8 +109,8 @@ func (s *stage) expire(ctx context.Context) error {
 		}
 	}
 	return patiently(ctx, func() error {
-		starts, _ := s.adm.ListStartOffsets(ctx, s.name)
-		if start, ok := starts.Lookup(s.name, 0); !ok || start.Offset != retentionOld {
+		logs, _ := s.reader.Bounds(ctx, s.name).Seen()
+		if start, err := logs.Find(logs.LogStart, s.name, 0); err != nil || start.Offset != retentionOld {
 			return fmt.Errorf("the old records were not removed within %v; a broker looks for them every log.retention.check.interval.ms", s.o.Timeout)
 		}
 		return nil

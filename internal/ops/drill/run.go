@@ -16,7 +16,7 @@ const look = 10 * time.Millisecond
 // run is the drill for one protocol.
 type run struct {
 	o        Options
-	cluster  *cluster
+	conn     *connection
 	protocol Protocol
 	topic    string
 	topicID  [16]byte
@@ -63,7 +63,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	return res, nil
 }
 
-func rehearse(ctx context.Context, c *cluster, o Options, p Protocol) (ProtocolResult, error) {
+func rehearse(ctx context.Context, c *connection, o Options, p Protocol) (ProtocolResult, error) {
 	out := ProtocolResult{Protocol: p, SessionMs: o.Session.Milliseconds(), HeartbeatMs: o.Heartbeat.Milliseconds(), Events: []Event{}}
 	if p == Consumer {
 		ok, err := c.has848(ctx)
@@ -74,11 +74,11 @@ func rehearse(ctx context.Context, c *cluster, o Options, p Protocol) (ProtocolR
 	}
 	name := "tidemark-drill-" + string(p) + "-" + suffix()
 	r := &run{
-		o: o, cluster: c, protocol: p, topic: name, group: name, start: time.Now(),
+		o: o, conn: c, protocol: p, topic: name, group: name, start: time.Now(),
 		timeline: newTimeline(o.Partitions), acks: newAcks(o.Partitions), ledger: newLedger(o.Partitions), commits: CommitResult{Refused: map[string]int64{}},
 	}
 	var err error
-	if r.topicID, err = c.createTopic(ctx, name, o); err != nil {
+	if r.topicID, err = c.createTopic(ctx, o.topic(name)); err != nil {
 		return out, err
 	}
 	defer c.cleanUp(name)
@@ -129,7 +129,7 @@ func (r *run) events(ctx context.Context, out *ProtocolResult) error {
 		return err
 	}
 	if r.protocol == Own {
-		out.Notes = append(out.Notes, r.cluster.protocolOf(ctx, r.group))
+		out.Notes = append(out.Notes, r.conn.protocolOf(ctx, r.group))
 	}
 	for _, e := range r.scenario(ctx) {
 		r.begin()
@@ -252,7 +252,7 @@ func (r *run) report(name string, began time.Time, settled bool) Event {
 
 // account stops the producer, lets the members read to the log end, and counts missed and
 // repeated records.
-func (r *run) account(ctx context.Context, c *cluster, src *source, out *ProtocolResult) error {
+func (r *run) account(ctx context.Context, c *connection, src *source, out *ProtocolResult) error {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeout)
 	defer cancel()
 	if err := src.finish(ctx); err != nil {

@@ -71,7 +71,7 @@ func (r *run) restart() error {
 
 // killLeader ends the broker that leads the first partition.
 func (r *run) killLeader(ctx context.Context) error {
-	b, epoch, err := r.cluster.leader(ctx, r.topic)
+	b, epoch, err := r.conn.leader(ctx, r.topic)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (r *run) deposed(parent context.Context) cover.Gaps {
 	defer cancel()
 	gap := cover.Gap{Cause: cover.Silent, What: fmt.Sprintf("the death of broker %d", r.victim.ID), Why: "no broker tells who leads now"}
 	for ctx.Err() == nil {
-		b, epoch, err := r.cluster.leader(ctx, r.topic)
+		b, epoch, err := r.conn.leader(ctx, r.topic)
 		switch {
 		case errors.Is(err, errNoLeader), err == nil && (b.ID != r.victim.ID || epoch > r.victimEpoch):
 			return nil

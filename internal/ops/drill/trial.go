@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/internal/client/logread"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
@@ -95,34 +95,28 @@ func (r Trials) tryAll(ctx context.Context, o Options, settings map[string]strin
 
 // stage is a topic with one partition, and a group of the same name.
 type stage struct {
-	*cluster
+	*connection
 	o    Options
 	name string
 	id   [16]byte
 }
 
 // newStage returns when the partition has a leader. If replicas is nil, the cluster chooses them.
-func (c *cluster) newStage(ctx context.Context, o Options, drill string, settings map[string]string, replicas []int32) (*stage, error) {
+func (c *connection) newStage(ctx context.Context, o Options, drill string, settings map[string]string, replicas []int32) (*stage, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	s := &stage{cluster: c, o: o, name: "tidemark-drill-" + drill + "-" + suffix()}
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = s.name, 1, o.Replicas
+	s := &stage{connection: c, o: o, name: "tidemark-drill-" + drill + "-" + suffix()}
+	t := admin.NewTopic{Name: s.name, Partitions: 1, Replicas: o.Replicas, Settings: settings}
 	if replicas != nil {
-		t.NumPartitions, t.ReplicationFactor, t.ReplicaAssignment = -1, -1, []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
+		t.Partitions = -1
+		t.Replicas = -1
+		t.Assignment = [][]int32{replicas}
 	}
-	for name, value := range settings {
-		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
-	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, c.cl)
-	if err == nil && len(resp.Topics) == 1 {
-		s.id, err = resp.Topics[0].TopicID, kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	}
+	id, err := c.createTopic(ctx, t)
 	if err != nil {
-		return nil, fmt.Errorf("create the topic %s: %w", s.name, err)
+		return nil, err
 	}
+	s.id = id
 	if _, err := c.ends(ctx, s.name, 1); err != nil {
 		c.cleanUp(s.name)
 		return nil, err
