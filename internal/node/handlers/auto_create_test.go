@@ -64,7 +64,7 @@ func TestCreateTopicsWaitsForASlowDisk(t *testing.T) {
 
 func TestFirstGroupWaitsForASlowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if _, leader, err := slowBroker(t).homeOf(t.Context(), types.ConsumerOffsetsTopic, "g"); leader != 1 || err != nil {
+		if _, leader, err := slowBroker(t).ensureShard(t.Context(), types.ConsumerOffsetsTopic, "g"); leader != 1 || err != nil {
 			t.Errorf("the coordinator is %d: %v", leader, err)
 		}
 	})

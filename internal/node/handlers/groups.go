@@ -111,7 +111,7 @@ func (b *Broker) shareCoordinator(ctx context.Context, r *network.Request, key s
 }
 
 func (b *Broker) leaderOfHome(ctx context.Context, r *network.Request, topic, key string) (node, error) {
-	_, leader, err := b.homeOf(ctx, topic, key)
+	_, leader, err := b.ensureShard(ctx, topic, key)
 	if err != nil {
 		return node{}, err
 	}
@@ -122,18 +122,18 @@ func (b *Broker) leaderOfHome(ctx context.Context, r *network.Request, topic, ke
 	return n, nil
 }
 
-// homeOf returns the partition of an internal topic that holds a key, and its leader. The first
+// ensureShard returns the partition of an internal topic that holds a key, and its leader. The first
 // call creates the topic.
-func (b *Broker) homeOf(ctx context.Context, name, key string) (tp types.TopicPartition, leader int32, err error) {
-	topic, ok := b.d.Image().Topics.ByName(name)
+func (b *Broker) ensureShard(ctx context.Context, name, key string) (tp types.TopicPartition, leader int32, err error) {
+	tp, leader, ok := runtime.ShardFor(b.d.Image(), name, key)
 	if !ok {
 		b.ensureTopics(ctx, requester{}, []string{name}, settleTimeout)
-		if topic, ok = b.d.Image().Topics.ByName(name); !ok {
-			return tp, -1, kerrors.CoordinatorNotAvailable
-		}
+		tp, leader, ok = runtime.ShardFor(b.d.Image(), name, key)
 	}
-	p := runtime.PartitionFor(key, len(topic.Partitions))
-	return types.TopicPartition{Topic: name, Partition: p}, topic.Partitions[p].Leader, nil
+	if !ok {
+		return tp, -1, kerrors.CoordinatorNotAvailable
+	}
+	return tp, leader, nil
 }
 
 // syncGroup answers SyncGroup (14), versions 0 to 5. The response waits for the assignment

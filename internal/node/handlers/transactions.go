@@ -135,7 +135,7 @@ func (b *Broker) addOffsetsToTxn(ctx context.Context, r *network.Request, req *k
 	answer := func(c kerrors.Code) {
 		b.door.respond(r, &kmsg.AddOffsetsToTxnResponse{ErrorCode: fencedSince(2, r, c)})
 	}
-	tp, _, err := b.homeOf(ctx, types.ConsumerOffsetsTopic, req.Group)
+	tp, _, err := b.ensureShard(ctx, types.ConsumerOffsetsTopic, req.Group)
 	if err != nil {
 		answer(kerrors.CodeOf(err))
 		return

@@ -4,6 +4,8 @@ import (
 	"math"
 
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // PartitionFor returns which of the n partitions of an internal topic holds key. It is
@@ -16,6 +18,17 @@ func PartitionFor(key string, n int) int32 {
 		return 0
 	}
 	return max(h, -h) % int32(n)
+}
+
+// ShardFor returns the partition of an internal topic that holds key, and the broker that leads it. That broker is
+// the key's coordinator. ok is false if the topic does not exist yet.
+func ShardFor(im *image.Image, topic, key string) (tp types.TopicPartition, leader int32, ok bool) {
+	t, ok := im.Topics.ByName(topic)
+	if !ok {
+		return tp, -1, false
+	}
+	p := PartitionFor(key, len(t.Partitions))
+	return types.TopicPartition{Topic: topic, Partition: p}, t.Partitions[p].Leader, true
 }
 
 // FormerPartitionFor returns where release 0.1.0 kept a group. It cleared the sign bit of the

@@ -24,10 +24,10 @@ func Temporary(err error) bool {
 
 // call runs op on this broker if it has the queue's shard, and otherwise remote with the broker that has.
 func (s *Service) call(ctx context.Context, k types.QueueKey, op operation, remote func(broker int32) (sharestate.State, error)) (sharestate.State, error) {
-	_, leader, ok := s.home(k)
+	_, leader, ok := s.shardOf(k)
 	if !ok {
 		s.opts.CreateTopic(ctx)
-		_, leader, _ = s.home(k)
+		_, leader, _ = s.shardOf(k)
 	}
 	switch {
 	case leader < 0:

@@ -83,14 +83,9 @@ func (s *Service) Close() {
 	s.sweeping.Wait()
 }
 
-// home returns the partition of __share_group_state that holds a queue, and its leader.
-func (s *Service) home(k types.QueueKey) (tp types.TopicPartition, leader int32, ok bool) {
-	t, ok := s.opts.Image().Topics.ByName(types.ShareGroupStateTopic)
-	if !ok {
-		return tp, -1, false
-	}
-	p := runtime.PartitionFor(k.String(), len(t.Partitions))
-	return types.TopicPartition{Topic: t.Name, Partition: p}, t.Partitions[p].Leader, true
+// shardOf returns the partition of __share_group_state that holds a queue, and its leader.
+func (s *Service) shardOf(k types.QueueKey) (tp types.TopicPartition, leader int32, ok bool) {
+	return runtime.ShardFor(s.opts.Image(), types.ShareGroupStateTopic, k.String())
 }
 
 // operation is a request as a shard runs it.
@@ -98,7 +93,7 @@ type operation func(*sharestate.Shard, coordinator.Now) (sharestate.Outcome, err
 
 // submit runs op on the shard of a queue, if that is on this broker, and calls done once.
 func (s *Service) submit(k types.QueueKey, op operation, done func(sharestate.State, error)) {
-	tp, _, ok := s.home(k)
+	tp, _, ok := s.shardOf(k)
 	if !ok {
 		done(sharestate.State{}, kerrors.NotCoordinator)
 		return

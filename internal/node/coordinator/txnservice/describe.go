@@ -42,7 +42,7 @@ func (s *Service) Describe(ctx context.Context, req *kmsg.DescribeTransactionsRe
 }
 
 func (s *Service) describe(ctx context.Context, id string) (description, error) {
-	tp, _, err := s.home(id)
+	tp, _, err := s.shardOf(id)
 	if err != nil {
 		return description{}, err
 	}

@@ -58,7 +58,7 @@ func (s *Service) Admit(ctx context.Context, id string, p record.Producer, d Dia
 const gateTimeout = 2 * time.Second
 
 func (s *Service) askCoordinator(ctx context.Context, a txn.Addition) []kerrors.Code {
-	_, leader, err := s.home(a.ID)
+	_, leader, err := s.shardOf(a.ID)
 	if err != nil {
 		return a.Each(kerrors.CodeOf(err))
 	}

@@ -94,17 +94,16 @@ func (s *Service) Close() {
 	s.watching.Wait()
 }
 
-// home returns the partition of __transaction_state that holds an id, and its leader.
-func (s *Service) home(id string) (tp types.TopicPartition, leader int32, err error) {
+// shardOf returns the partition of __transaction_state that holds an id, and its leader.
+func (s *Service) shardOf(id string) (tp types.TopicPartition, leader int32, err error) {
 	if id == "" {
 		return tp, -1, kerrors.InvalidRequest
 	}
-	t, ok := s.opts.Image().Topics.ByName(types.TransactionStateTopic)
+	tp, leader, ok := runtime.ShardFor(s.opts.Image(), types.TransactionStateTopic, id)
 	if !ok {
 		return tp, -1, kerrors.NotCoordinator
 	}
-	p := runtime.PartitionFor(id, len(t.Partitions))
-	return types.TopicPartition{Topic: t.Name, Partition: p}, t.Partitions[p].Leader, nil
+	return tp, leader, nil
 }
 
 // operation is a request as a shard runs it.
@@ -115,7 +114,7 @@ var errDeferred = errors.New("the request waits for the end of the last transact
 // submit runs op on the shard of an id and calls done once. If the id's last transaction is
 // still ending, op first waits a moment for that (txn.Shard.Defer).
 func submit[T any](s *Service, id string, op operation[T], done func(T, error)) {
-	tp, _, err := s.home(id)
+	tp, _, err := s.shardOf(id)
 	if err != nil {
 		var none T
 		done(none, err)
