@@ -48,7 +48,7 @@ func (b *Broker) describeCluster(ctx context.Context, r *network.Request, req *k
 	}
 	b.tellDenials(ctx, r, req, resp)
 	b.d.ClientMetrics.answer(b.door.caller(r), req, resp)
-	b.d.Exposure.answer(ctx, b.door.caller(r), req, resp)
+	b.tellExposure(ctx, r, req, resp)
 	return resp
 }
 

@@ -163,7 +163,7 @@ func (c *Controller) describeConfigs(_ context.Context, _ *network.Request, req 
 
 // describeCluster lists the controllers (endpoint type 2) for tools that
 // bootstrap from the controller listener (KIP-919).
-func (c *Controller) describeCluster(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest) kmsg.Response {
+func (c *Controller) describeCluster(_ context.Context, r *network.Request, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = noOperations
 	if err := checkEndpointType(r.Header.Version, req.EndpointType, endpointControllers); err != nil {
@@ -185,7 +185,7 @@ func (c *Controller) describeCluster(ctx context.Context, r *network.Request, re
 	}
 	c.welcome(req, resp)
 	c.tellDenials(r, req, resp)
-	c.d.Exposure.answer(ctx, c.door.caller(r), req, resp)
+	c.tellExposure(r, req, resp)
 	return resp
 }
 

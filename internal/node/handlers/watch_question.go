@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,16 +20,6 @@ import (
 
 // This file answers the tagged field of DescribeCluster with which "tidemark acl" asks what a node
 // remembers, and keeps authorizer.mode to the super users.
-
-// Voters is the way from a broker to the controllers, active or not.
-type Voters interface {
-	IDs() []int32
-	Try(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
-}
-
-// relayTimeout is how long a broker waits for a controller's answer. Commands give a broker a third of
-// their ten seconds, and should hear which controller is silent.
-const relayTimeout = 2500 * time.Millisecond
 
 // answerDenials adds the answer to a response if the request has the question. Who lacks Describe on the
 // cluster gets only their own denials, and those of the controllers only through answer's filter.
@@ -126,7 +115,7 @@ func (b *Broker) tellDenials(ctx context.Context, r *network.Request, req *kmsg.
 		case !slices.Contains(voters, q.Node):
 			return denials.Answer{Problem: fmt.Sprintf("node %d is no controller", q.Node)}
 		}
-		a, err := b.relay(ctx, q)
+		a, err := b.relayDenials(ctx, q)
 		if err != nil {
 			b.d.Logger.Debug("a controller did not tell its denials", "controller", q.Node, "error", err)
 			return denials.Answer{Problem: fmt.Sprintf("broker %d gets no answer from it: %s", b.d.NodeID, relayProblem(err))}
@@ -143,17 +132,13 @@ func relayProblem(err error) string {
 	return "it is down, or out of reach"
 }
 
-func (b *Broker) relay(ctx context.Context, q denials.Question) (denials.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
-	defer cancel()
+func (b *Broker) relayDenials(ctx context.Context, q denials.Question) (denials.Answer, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.EndpointType = endpointControllers
 	req.UnknownTags.Set(denials.QuestionTag, q.Bytes())
-	got, err := b.d.Voters.Try(ctx, q.Node, req)
+	resp, err := b.relay(ctx, q.Node, req)
 	if err != nil {
 		return denials.Answer{}, err
 	}
-	resp := got.(*kmsg.DescribeClusterResponse)
 	value, answered := apis.FindTag(&resp.UnknownTags, denials.QuestionTag)
 	switch {
 	case resp.ErrorCode != 0:

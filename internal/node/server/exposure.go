@@ -2,14 +2,10 @@ package server
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
 	"github.com/tidemark-io/tidemark/internal/node/config"
@@ -74,25 +70,8 @@ func (s *base) exposedLocally() string {
 		", and add a user there; docs/security.md shows how to secure all listeners"
 }
 
-// exposure answers "tidemark security" about this node, or asks a controller, which clients cannot reach.
-func (s *base) exposure(ctx context.Context, node int32) exposure.Report {
-	if node == s.cfg.NodeID {
-		return s.ownExposure()
-	}
-	req := exposure.Question(node)
-	req.EndpointType = 2 // controllers
-	resp, err := s.askController(ctx, node, req)
-	var report exposure.Report
-	if err == nil {
-		report, err = exposure.In(resp.(*kmsg.DescribeClusterResponse), node)
-	}
-	if err != nil {
-		report.Problem = fmt.Sprintf("broker %d has asked it: %v", s.cfg.NodeID, err)
-	}
-	return report
-}
-
-func (s *base) ownExposure() exposure.Report {
+// exposure answers "tidemark security" about this node.
+func (s *base) exposure() exposure.Report {
 	r := exposure.Report{Node: s.cfg.NodeID, Listeners: s.listenersDemand(), ACLs: s.aclMode()}
 	for b := range s.loader.Image().Cluster.All() {
 		r.Brokers = append(r.Brokers, b.ID)

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
@@ -34,11 +32,6 @@ func (s *base) openDialers(context.Context) (err error) {
 
 // questionTimeout is below the time that the commands give one broker.
 const questionTimeout = 3 * time.Second
-
-// askController sends one request to a controller, whether it is the active one or not.
-func (s *base) askController(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
-	return s.anyController.Try(ctx, id, req)
-}
 
 func (s *base) voterAddress(id int32) (string, error) {
 	for _, v := range s.node.Status().Voters {

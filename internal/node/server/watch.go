@@ -79,5 +79,5 @@ func (v voters) IDs() (ids []int32) {
 
 // Try implements handlers.Voters.
 func (v voters) Try(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
-	return v.askController(ctx, id, req)
+	return v.anyController.Try(ctx, id, req)
 }
