@@ -21,108 +21,114 @@ type resourceKey struct {
 	name string
 }
 
-func (b *Broker) alterConfigs(ctx context.Context, r *network.Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
-	type (
-		resource = kmsg.AlterConfigsRequestResource
-		answer   = kmsg.AlterConfigsResponseResource
-	)
-	api := alterAPI[resource, answer]{
-		asked: func(res *resource) (key resourceKey, changes []configChange) {
-			for _, c := range res.Configs {
-				changes = append(changes, configChange{c.Name, c.Value, c.Value == nil})
-			}
-			return resourceKey{res.ResourceType, res.ResourceName}, changes
-		},
-		answer: func(a *answer) (*kmsg.ConfigResourceType, *string, *int16, **string) {
-			return &a.ResourceType, &a.ResourceName, &a.ErrorCode, &a.ErrorMessage
-		},
-		forward: func(rest []resource) []answer {
-			accepted := *req
-			accepted.Resources = rest
-			return b.forward(ctx, r, &accepted).(*kmsg.AlterConfigsResponse).Resources
-		},
-		refused: func(res resource, a answer) {
-			one := *req
-			one.Resources = []resource{res}
-			b.door.auth.changed(r, &one, &kmsg.AlterConfigsResponse{Resources: []answer{a}})
-		},
+// configAnswer is the answer for one resource. Its fields are the same in both APIs.
+type configAnswer = kmsg.AlterConfigsResponseResource
+
+// configAnswers returns the answers in a response of either API.
+func configAnswers(resp kmsg.Response) (answers []configAnswer) {
+	if whole, ok := resp.(*kmsg.AlterConfigsResponse); ok {
+		return whole.Resources
 	}
-	resp := kmsg.NewPtrAlterConfigsResponse()
-	resp.Resources = api.alter(b, req.Resources)
+	for _, a := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
+		answers = append(answers, configAnswer(a))
+	}
+	return answers
+}
+
+// configResponse returns the response to a request of either API.
+func configResponse(req kmsg.Request, answers ...configAnswer) kmsg.Response {
+	if req.Key() == kmsg.AlterConfigs.Int16() {
+		return &kmsg.AlterConfigsResponse{Resources: answers}
+	}
+	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
+	for _, a := range answers {
+		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource(a))
+	}
 	return resp
+}
+
+func (b *Broker) alterConfigs(ctx context.Context, r *network.Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
+	asked := make([]resourceChanges, len(req.Resources))
+	for i, res := range req.Resources {
+		asked[i].key = resourceKey{res.ResourceType, res.ResourceName}
+		for _, c := range res.Configs {
+			asked[i].changes = append(asked[i].changes, configChange{c.Name, c.Value, c.Value == nil})
+		}
+	}
+	return configResponse(req, b.checkAndForward(ctx, r, asked, func(indexes ...int) kmsg.Request {
+		part := *req
+		part.Resources = elementsAt(req.Resources, indexes)
+		return &part
+	})...)
 }
 
 func (b *Broker) forwardConfigChanges(ctx context.Context, r *network.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
-	type (
-		resource = kmsg.IncrementalAlterConfigsRequestResource
-		answer   = kmsg.IncrementalAlterConfigsResponseResource
-	)
-	api := alterAPI[resource, answer]{
-		asked: func(res *resource) (key resourceKey, changes []configChange) {
-			for _, c := range res.Configs {
-				changes = append(changes, configChange{c.Name, c.Value, c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete})
-			}
-			return resourceKey{res.ResourceType, res.ResourceName}, changes
-		},
-		answer: func(a *answer) (*kmsg.ConfigResourceType, *string, *int16, **string) {
-			return &a.ResourceType, &a.ResourceName, &a.ErrorCode, &a.ErrorMessage
-		},
-		forward: func(rest []resource) []answer {
-			accepted := *req
-			accepted.Resources = rest
-			return b.forward(ctx, r, &accepted).(*kmsg.IncrementalAlterConfigsResponse).Resources
-		},
-		refused: func(res resource, a answer) {
-			one := *req
-			one.Resources = []resource{res}
-			b.door.auth.changed(r, &one, &kmsg.IncrementalAlterConfigsResponse{Resources: []answer{a}})
-		},
+	asked := make([]resourceChanges, len(req.Resources))
+	for i, res := range req.Resources {
+		asked[i].key = resourceKey{res.ResourceType, res.ResourceName}
+		for _, c := range res.Configs {
+			null := c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete
+			asked[i].changes = append(asked[i].changes, configChange{c.Name, c.Value, null})
+		}
 	}
-	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
-	resp.Resources = api.alter(b, req.Resources)
-	return resp
+	return configResponse(req, b.checkAndForward(ctx, r, asked, func(indexes ...int) kmsg.Request {
+		part := *req
+		part.Resources = elementsAt(req.Resources, indexes)
+		return &part
+	})...)
 }
 
-// alterAPI holds what differs between the two APIs. Q is the type of a resource in the
-// request, and A its type in the response.
-type alterAPI[Q, A any] struct {
-	asked   func(*Q) (resourceKey, []configChange)
-	answer  func(*A) (kind *kmsg.ConfigResourceType, name *string, errorCode *int16, words **string)
-	forward func([]Q) []A
-	refused func(Q, A) // tells the Watcher of a resource that the controller does not get
+func elementsAt[T any](all []T, indexes []int) (some []T) {
+	for _, i := range indexes {
+		some = append(some, all[i])
+	}
+	return some
 }
 
-// alter returns an answer for each resource, in the order of the request.
-func (api alterAPI[Q, A]) alter(b *Broker, resources []Q) []A {
-	keys, changes, times := make([]resourceKey, len(resources)), make([][]configChange, len(resources)), map[resourceKey]int{}
-	for i := range resources {
-		keys[i], changes[i] = api.asked(&resources[i])
-		times[keys[i]]++
+// resourceChanges is what a request of either API asks for one resource.
+type resourceChanges struct {
+	key     resourceKey
+	changes []configChange
+}
+
+// checkAndForward returns an answer for each resource, in the order of the request. part returns a copy of the request
+// that has only some of its resources.
+func (b *Broker) checkAndForward(
+	ctx context.Context, r *network.Request, asked []resourceChanges, part func(indexes ...int) kmsg.Request,
+) []configAnswer {
+	times := map[resourceKey]int{}
+	for _, res := range asked {
+		times[res.key]++
 	}
-	refused, rest := make([]error, len(resources)), []Q(nil)
-	for i, res := range resources {
-		if refused[i] = b.checkConfigChange(keys[i], times[keys[i]], changes[i]); refused[i] == nil {
-			rest = append(rest, res)
+	refusals := make([]error, len(asked))
+	var accepted []int
+	for i, res := range asked {
+		refusals[i] = b.checkConfigChange(res.key, times[res.key], res.changes)
+		if refusals[i] == nil {
+			accepted = append(accepted, i)
 		}
 	}
-	done := map[resourceKey]A{}
-	if len(rest) > 0 {
-		for _, a := range api.forward(rest) {
-			kind, name, _, _ := api.answer(&a)
-			done[resourceKey{*kind, *name}] = a
+	done := map[resourceKey]configAnswer{}
+	if len(accepted) > 0 {
+		for _, a := range configAnswers(b.forward(ctx, r, part(accepted...))) {
+			done[resourceKey{a.ResourceType, a.ResourceName}] = a
 		}
 	}
-	out := make([]A, len(resources))
-	for i, key := range keys {
-		out[i] = done[key]
-		kind, name, errorCode, words := api.answer(&out[i])
-		*kind, *name = key.kind, key.name
-		if refused[i] != nil {
-			*errorCode, *words = code(refused[i]), message(refused[i])
-			api.refused(resources[i], out[i])
+	answers := make([]configAnswer, len(asked))
+	for i, res := range asked {
+		a := done[res.key]
+		a.ResourceType = res.key.kind
+		a.ResourceName = res.key.name
+		if refusals[i] != nil {
+			a.ErrorCode = code(refusals[i])
+			a.ErrorMessage = message(refusals[i])
+			// The controller does not get this resource, so the broker must report it for the audit log.
+			refused := part(i)
+			b.door.auth.changed(r, refused, configResponse(refused, a))
 		}
+		answers[i] = a
 	}
-	return out
+	return answers
 }
 
 // configChange is a key to change. null is set if a value is required but missing.

@@ -21,9 +21,9 @@ func (b *Broker) settleSettings(ctx context.Context, req kmsg.Request, resp kmsg
 	var checks []func(*image.Image) bool
 	switch req := req.(type) {
 	case *kmsg.AlterConfigsRequest:
-		checks = replacedConfigs(req, resp.(*kmsg.AlterConfigsResponse))
+		checks = replacedConfigs(req, alteredResources(resp, req.ValidateOnly))
 	case *kmsg.IncrementalAlterConfigsRequest:
-		checks = changedConfigs(req, resp.(*kmsg.IncrementalAlterConfigsResponse))
+		checks = changedConfigs(req, alteredResources(resp, req.ValidateOnly))
 	case *kmsg.AlterClientQuotasRequest:
 		checks = changedQuotas(req, resp.(*kmsg.AlterClientQuotasResponse))
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
@@ -38,11 +38,16 @@ func (b *Broker) settleSettings(ctx context.Context, req kmsg.Request, resp kmsg
 	}
 }
 
-func replacedConfigs(req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse) (checks []func(*image.Image) bool) {
+// alteredResources tells for each resource in a response whether the controller has stored its change.
+func alteredResources(resp kmsg.Response, validateOnly bool) map[resourceKey]bool {
 	done := map[resourceKey]bool{}
-	for _, r := range resp.Resources {
-		done[resourceKey{r.ResourceType, r.ResourceName}] = r.ErrorCode == 0 && !req.ValidateOnly
+	for _, a := range configAnswers(resp) {
+		done[resourceKey{a.ResourceType, a.ResourceName}] = a.ErrorCode == 0 && !validateOnly
 	}
+	return done
+}
+
+func replacedConfigs(req *kmsg.AlterConfigsRequest, done map[resourceKey]bool) (checks []func(*image.Image) bool) {
 	for _, r := range req.Resources {
 		if !done[resourceKey{r.ResourceType, r.ResourceName}] {
 			continue
@@ -57,11 +62,7 @@ func replacedConfigs(req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsRespo
 	return checks
 }
 
-func changedConfigs(req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse) (checks []func(*image.Image) bool) {
-	done := map[resourceKey]bool{}
-	for _, r := range resp.Resources {
-		done[resourceKey{r.ResourceType, r.ResourceName}] = r.ErrorCode == 0 && !req.ValidateOnly
-	}
+func changedConfigs(req *kmsg.IncrementalAlterConfigsRequest, done map[resourceKey]bool) (checks []func(*image.Image) bool) {
 	for _, r := range req.Resources {
 		if !done[resourceKey{r.ResourceType, r.ResourceName}] {
 			continue
