@@ -45,7 +45,7 @@ var table = []Format{
 	{Name: "RaftAPI", Where: "API 20000", Constant: "wire.KeyRaft"},
 	{Name: "SchemaLogAPI", Where: "API 20001", Constant: "wire.KeySchemaLog"},
 	{Name: "RaftSender", Where: "field 10000 of a raft message", Constant: "quorum.senderTag"},
-	{Name: "Welcome", Where: "tag 10040 of DescribeCluster", Constant: "membership.WelcomeTag"},
+	{Name: "JoinInfo", Where: "tag 10040 of DescribeCluster", Constant: "membership.JoinInfoTag"},
 	{Name: "FollowerDurableEnd", Where: "tag 10010 of Fetch", Constant: "wire.durableTag"},
 	{Name: "ISRFsynced", Where: "tag 10000 of an AlterPartition request", Constant: "apis.FlagFsynced"},
 	{Name: "OthersEligible", Where: "tag 10005 of an AlterPartition response", Constant: "apis.FlagOthersEligible"},

@@ -19,11 +19,11 @@ import (
 // that for "there are no ACLs here", but a missing API for a failure.
 
 func (b *Broker) describeACLs(_ context.Context, _ *network.Request, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
-	return describeACLs(b.door.auth, req)
+	return describeACLs(b.dispatcher.auth, req)
 }
 
 func (c *Controller) describeACLs(_ context.Context, _ *network.Request, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
-	return describeACLs(c.door.auth, req)
+	return describeACLs(c.dispatcher.auth, req)
 }
 
 // describeACLs lists the entries that are in force on this node.
@@ -63,8 +63,8 @@ func describeACLs(auth *Authorizer, req *kmsg.DescribeACLsRequest) *kmsg.Describ
 // and has no authorizer either.
 func (b *Broker) forwardACLs(ctx context.Context, r *network.Request, req kmsg.Request) kmsg.Response {
 	resp := b.forward(ctx, r, req)
-	if !b.door.auth.Enforces() && hasCode(reflect.ValueOf(resp).Elem(), kerrors.UnsupportedVersion) {
-		return b.door.refuse(req, kerrors.SecurityDisabled)
+	if !b.dispatcher.auth.Enforces() && hasCode(reflect.ValueOf(resp).Elem(), kerrors.UnsupportedVersion) {
+		return b.dispatcher.refuse(req, kerrors.SecurityDisabled)
 	}
 	return resp
 }
@@ -83,8 +83,8 @@ func (c *Controller) deleteACLs(ctx context.Context, _ *network.Request, req *km
 
 // changeACLs runs a command, and returns when this controller decides by the new entries.
 func changeACLs[S kmsg.Response](ctx context.Context, c *Controller, req kmsg.Request, run func(*controller.Core, quorumcontroller.Input) controller.Result[S]) kmsg.Response {
-	if !c.door.auth.Enforces() {
-		return c.door.refuse(req, kerrors.SecurityDisabled)
+	if !c.dispatcher.auth.Enforces() {
+		return c.dispatcher.refuse(req, kerrors.SecurityDisabled)
 	}
 	resp := submit(ctx, c, req, run)
 	ctx, cancel := context.WithTimeout(ctx, settingsSettleTimeout)

@@ -124,7 +124,7 @@ func (b *Broker) checkAndForward(
 			a.ErrorMessage = message(refusals[i])
 			// The controller does not get this resource, so the broker must report it for the audit log.
 			refused := part(i)
-			b.door.auth.changed(r, refused, configResponse(refused, a))
+			b.dispatcher.auth.changed(r, refused, configResponse(refused, a))
 		}
 		answers[i] = a
 	}

@@ -118,7 +118,7 @@ func (b *Broker) apiVersions(_ context.Context, r *network.Request, req *kmsg.Ap
 	if req != nil && req.ClusterID != nil && wellFormed(r.Header.Version, req) && (*req.ClusterID != b.d.ClusterID || req.NodeID != b.d.NodeID) {
 		return &kmsg.ApiVersionsResponse{ErrorCode: int16(kerrors.RebootstrapRequired), FinalizedFeaturesEpoch: -1}
 	}
-	return apiVersions(r, req, b.door.advertised, featureLevels(b.d.Image(), b.d.KRaftVersion(), b.d.StoredLevel))
+	return apiVersions(r, req, b.dispatcher.advertised, featureLevels(b.d.Image(), b.d.KRaftVersion(), b.d.StoredLevel))
 }
 
 func featureLevels(im *image.Image, kraft int16, stored func() int16) FeatureLevels {

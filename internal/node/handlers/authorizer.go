@@ -54,9 +54,9 @@ type Change struct {
 	Answer kmsg.Response
 }
 
-// Watcher sees what an Authorizer decides. Its methods run on the path of requests, on many goroutines,
+// AuditSink sees what an Authorizer decides. Its methods run on the path of requests, on many goroutines,
 // and must not wait.
-type Watcher interface {
+type AuditSink interface {
 	// Decided is called with each decision. If it returns true for a denial, that is only
 	// observed, and the client is served. If it returns true for a shortcut, that is not
 	// taken, so the narrower questions follow.
@@ -69,7 +69,7 @@ type Watcher interface {
 // allows everything.
 type Authorizer struct {
 	enforces bool
-	watcher  Watcher
+	sink     AuditSink
 	policy   atomic.Pointer[acl.Policy]
 	image    atomic.Pointer[image.Image]
 
@@ -83,8 +83,8 @@ func NewAuthorizer(c config.AuthorizerConfig) *Authorizer {
 	return a
 }
 
-// Watch sets the watcher. Call it before any request is served.
-func (a *Authorizer) Watch(w Watcher) { a.watcher = w }
+// SetAuditSink sets who is told of decisions and changes. Call it before any request is served.
+func (a *Authorizer) SetAuditSink(sink AuditSink) { a.sink = sink }
 
 // OnMetadata puts the ACLs of an image in force. It must get each image before anybody else, so that a
 // new topic never shows without the entries that were written before it.
@@ -114,11 +114,11 @@ func (a *Authorizer) Allows(who *principal.Identity, op acl.Operation, res acl.R
 // decide is the function through which every decision goes.
 func (a *Authorizer) decide(c Check, ask func(*acl.Policy, acl.Client, acl.Operation, acl.Resource) acl.Decision) bool {
 	if c.Operation == acl.ClusterAction && a.trustsAsNode != nil && a.trustsAsNode(c.Identity) {
-		return true // and the watcher is not told, or it would propose that as an ACL
+		return true // and the sink is not told, or it would propose that as an ACL
 	}
 	c.Decision = ask(a.policy.Load(), acl.ClientOf(c.Identity), c.Operation, c.Resource)
 	c.Image = a.image.Load()
-	observed := a.watcher != nil && a.watcher.Decided(c)
+	observed := a.sink != nil && a.sink.Decided(c)
 	if c.Purpose == Shortcut {
 		return c.Decision.Allowed() && !observed
 	}
@@ -128,8 +128,8 @@ func (a *Authorizer) decide(c Check, ask func(*acl.Policy, acl.Client, acl.Opera
 func (a *Authorizer) loading() bool { return a.Enforces() && a.Policy().Loading }
 
 func (a *Authorizer) changed(r *network.Request, req kmsg.Request, resp kmsg.Response) {
-	if a != nil && a.watcher != nil {
-		a.watcher.Changed(Change{r, req, resp})
+	if a != nil && a.sink != nil {
+		a.sink.Changed(Change{r, req, resp})
 	}
 }
 
@@ -142,7 +142,7 @@ type caller struct {
 }
 
 // caller returns the client of a request.
-func (d *door[H]) caller(r *network.Request) caller { return caller{auth: d.auth, r: r} }
+func (d *dispatcher[H]) caller(r *network.Request) caller { return caller{auth: d.auth, r: r} }
 
 // may reports whether the client may do something for which it gets an error otherwise.
 func (c caller) may(op acl.Operation, res acl.Resource) bool { return c.ask(Required, op, res) }

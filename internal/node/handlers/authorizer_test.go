@@ -40,15 +40,15 @@ func from(who principal.Principal, req kmsg.Request) *network.Request {
 	return r
 }
 
-// watcher keeps what it is told.
-type watcher struct {
+// recordingSink keeps what it is told.
+type recordingSink struct {
 	observe bool
 	checks  []Check
 	changes []Change
 }
 
-func (w *watcher) Decided(c Check) bool { w.checks = append(w.checks, c); return w.observe }
-func (w *watcher) Changed(c Change)     { w.changes = append(w.changes, c) }
+func (w *recordingSink) Decided(c Check) bool { w.checks = append(w.checks, c); return w.observe }
+func (w *recordingSink) Changed(c Change)     { w.changes = append(w.changes, c) }
 
 func TestOnlySuperUsersPassUntilTheACLsAreLoaded(t *testing.T) {
 	a := NewAuthorizer(config.AuthorizerConfig{Enabled: true, AllowIfNoACL: true, SuperUsers: []principal.Principal{root}})
@@ -70,9 +70,9 @@ func TestOnlySuperUsersPassUntilTheACLsAreLoaded(t *testing.T) {
 }
 
 func TestObservedDenials(t *testing.T) {
-	w := &watcher{observe: true}
+	w := &recordingSink{observe: true}
 	a := enforcing(t)
-	a.Watch(w)
+	a.SetAuditSink(w)
 	who := caller{auth: a, r: from(ann, &kmsg.MetadataRequest{})}
 	if !who.may(acl.Read, acl.Topic.Named("t")) || !who.sees(acl.Read, acl.Topic.Named("t")) {
 		t.Error("an observed denial stands")
@@ -81,14 +81,14 @@ func TestObservedDenials(t *testing.T) {
 		t.Error("an observed shortcut hides the narrower question")
 	}
 	if len(w.checks) != 3 || w.checks[0].Identity.Principal != ann || w.checks[1].Purpose != Listing || w.checks[0].Decision.Allowed() {
-		t.Errorf("the watcher saw %+v", w.checks)
+		t.Errorf("the sink saw %+v", w.checks)
 	}
 }
 
 func TestObserveModeGivesNoRightThatOutlastsIt(t *testing.T) {
-	a, w := enforcing(t), NewWatch(nil)
+	a, w := enforcing(t), NewAuditor(nil)
 	w.Observe(true)
-	a.Watch(w)
+	a.SetAuditSink(w)
 	who := caller{auth: a, r: from(ann, &kmsg.MetadataRequest{})}
 	for op, res := range map[acl.Operation]acl.Resource{
 		acl.Alter: acl.TheCluster, acl.AlterConfigs: acl.TheCluster, acl.ClusterAction: acl.TheCluster,
@@ -101,9 +101,9 @@ func TestObserveModeGivesNoRightThatOutlastsIt(t *testing.T) {
 }
 
 func TestFetchAsksOnceForEachTopic(t *testing.T) {
-	w := &watcher{}
+	w := &recordingSink{}
 	a := enforcing(t, allow(acl.Read, acl.Topic.Named("a")))
-	a.Watch(w)
+	a.SetAuditSink(w)
 	for range 2 { // the second request must not get the verdicts of the first
 		parts := make([]replica.FetchPartition, 6)
 		for i := range parts {
@@ -123,7 +123,7 @@ func TestFetchAsksOnceForEachTopic(t *testing.T) {
 
 func TestAllowingAFetchAllocatesNothing(t *testing.T) {
 	a := enforcing(t, allow(acl.Read, acl.Topic.Named("a")))
-	a.Watch(NewWatch(nil))
+	a.SetAuditSink(NewAuditor(nil))
 	who, parts := caller{auth: a, r: from(ann, &kmsg.FetchRequest{})}, make([]replica.FetchPartition, 8)
 	for i := range parts {
 		parts[i].TP.Topic = "a"

@@ -39,7 +39,7 @@ func (b *Broker) createMissing(ctx context.Context, r *network.Request, req *kms
 	if !b.d.Config.Requests.AutoCreateTopics || r.Header.Version >= 4 && !req.AllowAutoTopicCreation {
 		return nil
 	}
-	im, who := b.d.Image(), b.door.caller(r)
+	im, who := b.d.Image(), b.dispatcher.caller(r)
 	var missing []string
 	for _, t := range req.Topics {
 		if t.Topic == nil || t.TopicID != [16]byte{} {

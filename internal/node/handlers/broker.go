@@ -69,9 +69,9 @@ type BrokerDeps struct {
 
 // Broker answers the requests of broker listeners.
 type Broker struct {
-	d      BrokerDeps
-	door   door[*Broker]
-	topics topicCreations
+	d          BrokerDeps
+	dispatcher dispatcher[*Broker]
+	topics     topicCreations
 
 	streamsTopics streamsTopics
 
@@ -90,12 +90,12 @@ func NewBroker(d BrokerDeps) *Broker {
 		return r.broker
 	}
 	b := &Broker{
-		d:      d,
-		door:   newDoor(apis.Broker, d.Image, served),
-		topics: topicCreations{inFlight: map[string]chan struct{}{}},
+		d:          d,
+		dispatcher: newDispatcher(apis.Broker, d.Image, served),
+		topics:     topicCreations{inFlight: map[string]chan struct{}{}},
 	}
-	b.door.quotas, b.door.exempt, b.door.auth = d.Quotas, b.fromPeer, d.Authorizer
-	b.door.open[wire.KeySchemaLog] = schemaLogEntry()
+	b.dispatcher.quotas, b.dispatcher.exempt, b.dispatcher.auth = d.Quotas, b.fromPeer, d.Authorizer
+	b.dispatcher.open[wire.KeySchemaLog] = schemaLogEntry()
 	return b
 }
 
@@ -103,4 +103,4 @@ func NewBroker(d BrokerDeps) *Broker {
 // for group members (Produce, and those marked "later" in routes), it returns before
 // they are answered, and the connection's next request can start. All others are answered
 // before it returns.
-func (b *Broker) Handle(ctx context.Context, r *network.Request) { b.door.serve(ctx, b, r) }
+func (b *Broker) Handle(ctx context.Context, r *network.Request) { b.dispatcher.serve(ctx, b, r) }

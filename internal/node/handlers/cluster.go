@@ -44,10 +44,10 @@ func (b *Broker) describeCluster(ctx context.Context, r *network.Request, req *k
 		}
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = b.door.caller(r).clusterOperations()
+		resp.ClusterAuthorizedOperations = b.dispatcher.caller(r).clusterOperations()
 	}
 	b.tellDenials(ctx, r, req, resp)
-	b.d.ClientMetrics.answer(b.door.caller(r), req, resp)
+	b.d.ClientMetrics.answer(b.dispatcher.caller(r), req, resp)
 	b.tellExposure(ctx, r, req, resp)
 	return resp
 }

@@ -53,8 +53,8 @@ type ControllerDeps struct {
 // Controller answers the requests of the controller listener: registrations and heartbeats
 // of brokers, forwarded admin requests, and reads of the metadata log.
 type Controller struct {
-	d    ControllerDeps
-	door door[*Controller]
+	d          ControllerDeps
+	dispatcher dispatcher[*Controller]
 }
 
 // NewController returns the handler for the controller listener.
@@ -62,9 +62,9 @@ func NewController(d ControllerDeps) *Controller {
 	if d.Heard == nil {
 		d.Heard = func(int32, <-chan struct{}) {}
 	}
-	c := &Controller{d: d, door: newDoor(apis.Controller, d.Image, func(r *route) handler[*Controller] { return r.controller })}
-	c.door.auth = d.Authorizer
-	c.door.open[wire.KeyRaft] = &entry[*Controller]{ // not in routes, which has Kafka's APIs
+	c := &Controller{d: d, dispatcher: newDispatcher(apis.Controller, d.Image, func(r *route) handler[*Controller] { return r.controller })}
+	c.dispatcher.auth = d.Authorizer
+	c.dispatcher.open[wire.KeyRaft] = &entry[*Controller]{ // not in routes, which has Kafka's APIs
 		route: route{needs: clusterAction, decode: decodeRaft}, api: apis.API{Key: wire.KeyRaft}, handle: on((*Controller).raft),
 	}
 	return c
@@ -87,22 +87,22 @@ func submit[S kmsg.Response](ctx context.Context, c *Controller, req kmsg.Reques
 	api, _ := apis.ByKey(req.Key())
 	resp, err := quorumcontroller.Submit(ctx, c.d.Shell, api.Name, run)
 	if err != nil {
-		return c.door.refuse(req, kerrors.CodeOf(err))
+		return c.dispatcher.refuse(req, kerrors.CodeOf(err))
 	}
 	return resp
 }
 
 // Handle implements network.Handler.
-func (c *Controller) Handle(ctx context.Context, r *network.Request) { c.door.serve(ctx, c, r) }
+func (c *Controller) Handle(ctx context.Context, r *network.Request) { c.dispatcher.serve(ctx, c, r) }
 
 func (c *Controller) apiVersions(_ context.Context, r *network.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
-	return apiVersions(r, req, c.door.advertised, featureLevels(c.d.Image(), c.d.KRaftVersion(), c.d.StoredLevel))
+	return apiVersions(r, req, c.dispatcher.advertised, featureLevels(c.d.Image(), c.d.KRaftVersion(), c.d.StoredLevel))
 }
 
 func (c *Controller) createTopics(ctx context.Context, r *network.Request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	d, describable := c.describer(), map[string]bool{}
 	for _, t := range req.Topics {
-		describable[t.Topic] = c.door.caller(r).sees(acl.DescribeConfigs, acl.Topic.Named(t.Topic))
+		describable[t.Topic] = c.dispatcher.caller(r).sees(acl.DescribeConfigs, acl.Topic.Named(t.Topic))
 	}
 	quota := c.d.Quotas.mutations(r, 6)
 	return quota.told(submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreateTopicsResponse] {
@@ -122,9 +122,9 @@ func (c *Controller) createTopics(ctx context.Context, r *network.Request, req *
 func (c *Controller) deleteTopics(ctx context.Context, r *network.Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
 	if !c.d.Config.Requests.DeleteTopics {
 		if r.Header.Version < 3 {
-			return c.door.refuse(req, kerrors.InvalidRequest)
+			return c.dispatcher.refuse(req, kerrors.InvalidRequest)
 		}
-		return c.door.refuse(req, kerrors.TopicDeletionDisabled)
+		return c.dispatcher.refuse(req, kerrors.TopicDeletionDisabled)
 	}
 	quota := c.d.Quotas.mutations(r, 5)
 	return quota.told(submit(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[*kmsg.DeleteTopicsResponse] {
@@ -181,9 +181,9 @@ func (c *Controller) describeCluster(_ context.Context, r *network.Request, req 
 		}
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = c.door.caller(r).clusterOperations()
+		resp.ClusterAuthorizedOperations = c.dispatcher.caller(r).clusterOperations()
 	}
-	c.welcome(req, resp)
+	c.tellJoinInfo(req, resp)
 	c.tellDenials(r, req, resp)
 	c.tellExposure(r, req, resp)
 	return resp

@@ -25,7 +25,7 @@ func TestDeleteTopicEnable(t *testing.T) {
 			want = kerrors.InvalidRequest
 		}
 		// There is no controller behind the handler, so a request that got through would panic.
-		resp := c.door.open[api.Key].handle(c, t.Context(), &network.Request{Header: wire.RequestHeader{Version: v}}, req).(*kmsg.DeleteTopicsResponse)
+		resp := c.dispatcher.open[api.Key].handle(c, t.Context(), &network.Request{Header: wire.RequestHeader{Version: v}}, req).(*kmsg.DeleteTopicsResponse)
 		for _, topic := range resp.Topics {
 			if topic.ErrorCode != int16(want) {
 				t.Errorf("v%d: %v, want %v", v, kerrors.Code(topic.ErrorCode), want)

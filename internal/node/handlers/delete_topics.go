@@ -15,12 +15,12 @@ import (
 
 // deleteTopics forwards the part of a DeleteTopics request that is allowed.
 func (b *Broker) deleteTopics(ctx context.Context, r *network.Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
-	return deleteAllowed(b.door.caller(r), b.d.Image, req, func(allowed *kmsg.DeleteTopicsRequest) kmsg.Response { return b.forward(ctx, r, allowed) })
+	return deleteAllowed(b.dispatcher.caller(r), b.d.Image, req, func(allowed *kmsg.DeleteTopicsRequest) kmsg.Response { return b.forward(ctx, r, allowed) })
 }
 
 // deleteAllowedTopics deletes those topics of a request that the client may delete.
 func (c *Controller) deleteAllowedTopics(ctx context.Context, r *network.Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
-	return deleteAllowed(c.door.caller(r), c.d.Image, req, func(allowed *kmsg.DeleteTopicsRequest) kmsg.Response { return c.deleteTopics(ctx, r, allowed) })
+	return deleteAllowed(c.dispatcher.caller(r), c.d.Image, req, func(allowed *kmsg.DeleteTopicsRequest) kmsg.Response { return c.deleteTopics(ctx, r, allowed) })
 }
 
 // deleteAllowed calls run with the topics that the client may delete, and answers for the others.

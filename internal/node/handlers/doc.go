@@ -1,7 +1,7 @@
 // Package handlers answers the requests of clients and brokers.
 //
 // It connects the protocol to the layers below. routes.go has one row for each API of
-// Apache Kafka 4.4. Every request goes through the same steps (door.go): check the version,
+// Apache Kafka 4.4. Every request goes through the same steps (dispatcher.go): check the version,
 // decode the body, check the client's permission, call the handler, apply the client's
 // quotas, send the response.
 //
@@ -10,7 +10,7 @@
 // those of the controller listener.
 //
 // Each route states the permission that it needs (permissions.go), and Authorizer makes every decision.
-// It also states what is audited, and which names are hidden (watch_rules.go).
+// It also states what is audited, and which names are hidden (audit_rules.go).
 // A broker forwards a request in an Envelope, so the controller decides for the same client.
 //
 // Invariants:

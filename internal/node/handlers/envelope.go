@@ -24,7 +24,7 @@ var errEnvelope = errors.New("the controller refuses this broker's Envelope")
 func (b *Broker) sendFor(ctx context.Context, who *principal.Identity, h wire.RequestHeader, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := b.d.Controller.Send(ctx, wire.Seal(who, h, req))
 	switch {
-	case kerrors.CodeOf(err) == kerrors.UnsupportedVersion && !b.door.auth.Enforces():
+	case kerrors.CodeOf(err) == kerrors.UnsupportedVersion && !b.dispatcher.auth.Enforces():
 		return b.d.Controller.Forward(ctx, req)
 	case err != nil:
 		return nil, err
@@ -36,7 +36,7 @@ func (b *Broker) sendFor(ctx context.Context, who *principal.Identity, h wire.Re
 	return wire.Unseal(env, h, req)
 }
 
-// envelope answers Envelope (58), version 0 (KIP-590). The request inside passes the door like any other,
+// envelope answers Envelope (58), version 0 (KIP-590). The request inside passes the dispatcher like any other,
 // with the identity of its client. A sender that cannot vouch for a client gets only its own rights.
 func (c *Controller) envelope(ctx context.Context, r *network.Request, env *kmsg.EnvelopeRequest) *kmsg.EnvelopeResponse {
 	data, err := c.answerSealed(ctx, r, env)
@@ -44,7 +44,7 @@ func (c *Controller) envelope(ctx context.Context, r *network.Request, env *kmsg
 }
 
 func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *kmsg.EnvelopeRequest) ([]byte, error) {
-	if c.door.auth.loading() {
+	if c.dispatcher.auth.loading() {
 		return nil, kerrors.NotController // the broker tries again
 	}
 	who, err := wire.Sender(env)
@@ -52,21 +52,21 @@ func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *
 		return nil, kerrors.PrincipalDeserializationFailure
 	}
 	who.Listener = r.Identity.Listener
-	if !c.door.auth.IsNode(r.Identity) {
+	if !c.dispatcher.auth.IsNode(r.Identity) {
 		who = *r.Identity
 	}
 	inner := &network.Request{Conn: r.Conn, Identity: &who, ReceivedAt: r.ReceivedAt}
 	if inner.Header, inner.Body, err = wire.ParseRequestHeader(env.RequestData); err != nil {
 		return nil, kerrors.UnsupportedVersion
 	}
-	if e := c.door.open[inner.Header.Key]; e == nil || !e.forwardable() {
+	if e := c.dispatcher.open[inner.Header.Key]; e == nil || !e.forwardable() {
 		return nil, kerrors.InvalidRequest
 	}
-	e, req, err := c.door.decode(inner)
+	e, req, err := c.dispatcher.decode(inner)
 	if err != nil {
 		return nil, kerrors.UnsupportedVersion
 	}
-	resp := c.door.answer(ctx, c, e, inner, req)
+	resp := c.dispatcher.answer(ctx, c, e, inner, req)
 	if notController(resp) {
 		return nil, kerrors.NotController
 	}

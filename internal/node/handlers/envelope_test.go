@@ -19,7 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
-// channelTo passes requests through the door of a controller, as a broker with a principal.
+// channelTo passes requests through the dispatcher of a controller, as a broker with a principal.
 type channelTo struct {
 	Forwarder
 	c  *Controller
@@ -27,13 +27,13 @@ type channelTo struct {
 }
 
 func (ch channelTo) Send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return ch.c.door.answer(ctx, ch.c, ch.c.door.open[req.Key()], from(ch.as, req), req), nil
+	return ch.c.dispatcher.answer(ctx, ch.c, ch.c.dispatcher.open[req.Key()], from(ch.as, req), req), nil
 }
 
-// watchedController returns a controller that is not active, and its watcher.
-func watchedController(t *testing.T, entries ...acl.Entry) (*Controller, *watcher) {
-	a, w := enforcing(t, entries...), &watcher{}
-	a.Watch(w)
+// auditedController returns a controller that is not active, and its sink.
+func auditedController(t *testing.T, entries ...acl.Entry) (*Controller, *recordingSink) {
+	a, w := enforcing(t, entries...), &recordingSink{}
+	a.SetAuditSink(w)
 	shell := quorumcontroller.New(quorumcontroller.Options{})
 	shell.Start()
 	shell.Close()
@@ -52,7 +52,7 @@ func createTopic(name string) *kmsg.CreateTopicsRequest {
 
 // TestControllerDecidesForTheClient: the broker enforces nothing here, and is a super user.
 func TestControllerDecidesForTheClient(t *testing.T) {
-	c, w := watchedController(t)
+	c, w := auditedController(t)
 	b, req := forwardingBroker(t, channelTo{c: c, as: root}), createTopic("new")
 	r := from(ann, req)
 	r.Header.ClientID, r.Identity.ByToken = "app", true
@@ -69,7 +69,7 @@ func TestControllerDecidesForTheClient(t *testing.T) {
 
 func TestOnlyInternalTopicsAreCreatedInTheBrokersName(t *testing.T) {
 	for topic, want := range map[string]principal.Principal{"new": ann, types.ConsumerOffsetsTopic: root} {
-		c, w := watchedController(t)
+		c, w := auditedController(t)
 		req := &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
 		b := forwardingBroker(t, channelTo{c: c, as: root})
 		b.createTopic(requester{identity: from(ann, req).Identity}, topic)
@@ -85,7 +85,7 @@ func TestBrokerThatEnforcesACLsNeverAsksInItsOwnName(t *testing.T) {
 	if b.forward(t.Context(), from(ann, req), req); old.resources != 1 {
 		t.Error("an open broker does not work with a controller that lacks Envelope")
 	}
-	b.door.auth = enforcing(t)
+	b.dispatcher.auth = enforcing(t)
 	wantCodes(t, b.forward(t.Context(), from(ann, req), req).(*kmsg.IncrementalAlterConfigsResponse).Resources, kerrors.UnsupportedVersion)
 	if old.resources != 1 {
 		t.Error("the request went to the controller without its client")
@@ -93,7 +93,7 @@ func TestBrokerThatEnforcesACLsNeverAsksInItsOwnName(t *testing.T) {
 }
 
 func TestDeniedBrokerIsNoDenialOfItsClient(t *testing.T) {
-	c, _ := watchedController(t)
+	c, _ := auditedController(t)
 	b, req := forwardingBroker(t, channelTo{c: c, as: ann}), createTopic("new")
 	wantCodes(t, b.forward(t.Context(), from(root, req), req).(*kmsg.CreateTopicsResponse).Topics, kerrors.UnknownServerError)
 }
@@ -120,7 +120,7 @@ func TestRefusedEnvelopes(t *testing.T) {
 		"no principal":                       {seal(createTopic("t"), func(e *kmsg.EnvelopeRequest) { e.RequestPrincipal = nil }), kerrors.PrincipalDeserializationFailure},
 		"no address":                         {seal(createTopic("t"), func(e *kmsg.EnvelopeRequest) { e.ClientHostAddress = nil }), kerrors.PrincipalDeserializationFailure},
 	} {
-		c, w := watchedController(t)
+		c, w := auditedController(t)
 		w.observe = true
 		resp, _ := channelTo{c: c, as: ann}.Send(t.Context(), tc.env)
 		if got := kerrors.Code(resp.(*kmsg.EnvelopeResponse).ErrorCode); got != tc.want || len(w.changes) > 0 {
@@ -130,12 +130,12 @@ func TestRefusedEnvelopes(t *testing.T) {
 }
 
 func TestSenderWithoutALoginHasOnlyItsOwnRightsInAnEnvelope(t *testing.T) {
-	c, _ := watchedController(t)
-	w := NewWatch(nil)
+	c, _ := auditedController(t)
+	w := NewAuditor(nil)
 	w.Observe(true)
-	seen := &recordingChanges{Watcher: w}
-	c.door.auth.Watch(seen)
-	c.door.auth.TrustAsNode(func(*principal.Identity) bool { return true })
+	seen := &recordingChanges{AuditSink: w}
+	c.dispatcher.auth.SetAuditSink(seen)
+	c.dispatcher.auth.TrustAsNode(func(*principal.Identity) bool { return true })
 	b := forwardingBroker(t, channelTo{c: c, as: principal.Anonymous})
 	for _, key := range []kmsg.Key{
 		kmsg.AlterUserSCRAMCredentials, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.CreateDelegationToken, kmsg.RenewDelegationToken,
@@ -161,9 +161,9 @@ func TestSenderWithoutALoginHasOnlyItsOwnRightsInAnEnvelope(t *testing.T) {
 	}
 }
 
-// recordingChanges keeps the last change, and leaves the decisions to another watcher.
+// recordingChanges keeps the last change, and leaves the decisions to another sink.
 type recordingChanges struct {
-	Watcher
+	AuditSink
 	last Change
 }
 

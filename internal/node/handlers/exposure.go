@@ -36,7 +36,7 @@ func (b *Broker) tellExposure(
 	if b.d.Exposure == nil {
 		return
 	}
-	b.door.caller(r).answerExposure(req, resp, func(node int32) exposure.Report {
+	b.dispatcher.caller(r).answerExposure(req, resp, func(node int32) exposure.Report {
 		if node == b.d.NodeID {
 			return b.d.Exposure()
 		}
@@ -55,7 +55,7 @@ func (b *Broker) tellExposure(
 // tellExposure answers for this node, whichever was meant. The report names its node, and the asker checks that.
 func (c *Controller) tellExposure(r *network.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
 	if c.d.Exposure != nil {
-		c.door.caller(r).answerExposure(req, resp, func(int32) exposure.Report { return c.d.Exposure() })
+		c.dispatcher.caller(r).answerExposure(req, resp, func(int32) exposure.Report { return c.d.Exposure() })
 	}
 }
 

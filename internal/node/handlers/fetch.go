@@ -68,8 +68,8 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 		}
 		in.Partitions = append(in.Partitions, fp)
 	}
-	if in.ReplicaID < 0 && b.door.auth.Enforces() {
-		denyUnreadable(b.door.caller(r), in.Partitions)
+	if in.ReplicaID < 0 && b.dispatcher.auth.Enforces() {
+		denyUnreadable(b.dispatcher.caller(r), in.Partitions)
 	}
 	keptBytes := waitingFetchBytes + len(in.RackID) + waitingPartitionBytes*len(in.Partitions)
 	if others := r.Conn.KeptBytes(); others > 0 && others+keptBytes > maxWaitingBytes {
@@ -83,7 +83,7 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 
 // fromNode reports whether a request counts as that of another broker.
 func (b *Broker) fromNode(r *network.Request, why Purpose) bool {
-	return r.Conn.Listener() == b.d.Config.InterBrokerListener && b.door.caller(r).ask(why, acl.ClusterAction, acl.TheCluster)
+	return r.Conn.Listener() == b.d.Config.InterBrokerListener && b.dispatcher.caller(r).ask(why, acl.ClusterAction, acl.TheCluster)
 }
 
 // verdictMaps holds empty maps for denyUnreadable.
@@ -268,7 +268,7 @@ func (c *fetchCall) answer(results []replica.FetchResult) {
 		c.addEndpoints(resp)
 	}
 	if !c.follower { // clients must not be able to hold back replication
-		resp.ThrottleMs = c.b.door.throttle(c.r, use{quota.Fetch, sizeBytes})
+		resp.ThrottleMs = c.b.dispatcher.throttle(c.r, use{quota.Fetch, sizeBytes})
 	}
 	respondFetch(c.r, resp)
 }

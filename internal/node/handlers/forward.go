@@ -31,9 +31,9 @@ func (b *Broker) forward(ctx context.Context, r *network.Request, req kmsg.Reque
 		b.d.Logger.Warn("the active controller did not answer a forwarded request",
 			"api", kmsg.NameForKey(r.Header.Key), "client", r.Header.ClientID, "error", err)
 		if c := kerrors.CodeOf(err); c == kerrors.UnsupportedVersion || errors.Is(err, errEnvelope) {
-			return b.door.refuse(req, c) // asking again would not help
+			return b.dispatcher.refuse(req, c) // asking again would not help
 		}
-		return b.door.refuse(req, kerrors.RequestTimedOut)
+		return b.dispatcher.refuse(req, kerrors.RequestTimedOut)
 	}
 	if t, ok := resp.(kmsg.ThrottleResponse); ok { // the controller has only this broker's connection
 		if ms, _ := t.Throttle(); ms > 0 {

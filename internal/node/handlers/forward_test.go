@@ -68,7 +68,7 @@ func TestTimeoutOfTheRequest(t *testing.T) {
 	c := NewController(ControllerDeps{Config: cfg, Image: image.Empty, Shell: quorumcontroller.New(quorumcontroller.Options{})})
 	tried := 0
 	for _, api := range apis.All() {
-		if c.door.open[api.Key] == nil {
+		if c.dispatcher.open[api.Key] == nil {
 			continue
 		}
 		for name, answer := range map[string]func(context.Context, kmsg.Request) kmsg.Response{
@@ -76,7 +76,7 @@ func TestTimeoutOfTheRequest(t *testing.T) {
 				return b.forward(ctx, inVersion(0), req)
 			},
 			"controller": func(ctx context.Context, req kmsg.Request) kmsg.Response {
-				return c.door.open[api.Key].handle(c, ctx, inVersion(0), req)
+				return c.dispatcher.open[api.Key].handle(c, ctx, inVersion(0), req)
 			},
 		} {
 			for asks, want := range map[int32]time.Duration{3000: 3 * time.Second, 1e9: 30 * time.Second, 0: 30 * time.Second} {

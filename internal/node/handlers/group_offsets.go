@@ -25,7 +25,7 @@ func (b *Broker) offsetCommit(ctx context.Context, r *network.Request, req *kmsg
 	return b.commitKnown(r, req, r.Header.Version >= 10, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 		resp := b.d.Groups.Commit(ctx, known)
 		if req.Generation < 0 && req.MemberID == "" { // as a reset is
-			b.door.auth.changed(r, known, resp)
+			b.dispatcher.auth.changed(r, known, resp)
 		}
 		return resp
 	})
@@ -50,7 +50,7 @@ func (b *Broker) commitKnown(r *network.Request, req *kmsg.OffsetCommitRequest, 
 	known := *req
 	known.Topics = nil
 	for _, t := range req.Topics {
-		topic, err := b.door.caller(r).resolveTopic(acl.Read, im, byID, t.Topic, t.TopicID)
+		topic, err := b.dispatcher.caller(r).resolveTopic(acl.Read, im, byID, t.Topic, t.TopicID)
 		kept := kmsg.NewOffsetCommitRequestTopic()
 		for _, p := range t.Partitions {
 			switch {
@@ -104,7 +104,7 @@ func (b *Broker) offsetFetch(ctx context.Context, r *network.Request, req *kmsg.
 // fetchOffsets returns the offsets of one group, for the topics that the client may describe. From
 // version 10 on, it translates between topic ids and the names that the coordinator uses.
 func (b *Broker) fetchOffsets(ctx context.Context, r *network.Request, g *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
-	im, who, byID := b.d.Image(), b.door.caller(r), r.Header.Version >= 10
+	im, who, byID := b.d.Image(), b.dispatcher.caller(r), r.Header.Version >= 10
 	if c := who.denial(acl.Describe, acl.Group.Named(g.Group)); c != kerrors.None {
 		return kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: int16(c)}
 	}
@@ -223,7 +223,7 @@ func (b *Broker) offsetDelete(ctx context.Context, r *network.Request, req *kmsg
 	known.Topics = nil
 	var unknown []kmsg.OffsetDeleteResponseTopic
 	for _, t := range req.Topics {
-		topic, err := b.door.caller(r).resolveTopic(acl.Read, im, false, t.Topic, types.UUID{})
+		topic, err := b.dispatcher.caller(r).resolveTopic(acl.Read, im, false, t.Topic, types.UUID{})
 		kept := kmsg.OffsetDeleteRequestTopic{Topic: t.Topic}
 		missing := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {

@@ -44,7 +44,7 @@ type Groups interface {
 // (KIP-345); v7 returns the protocol type; v8 has a reason (KIP-800); in v9 the leader can be
 // told to keep the assignment (KIP-814).
 func (b *Broker) joinGroup(_ context.Context, r *network.Request, req *kmsg.JoinGroupRequest) {
-	b.d.Groups.JoinGroup(req, r.Header.ClientID, "/"+r.Conn.RemoteHost(), func(resp *kmsg.JoinGroupResponse) { b.door.respond(r, resp) })
+	b.d.Groups.JoinGroup(req, r.Header.ClientID, "/"+r.Conn.RemoteHost(), func(resp *kmsg.JoinGroupResponse) { b.dispatcher.respond(r, resp) })
 }
 
 // findCoordinator answers FindCoordinator (10), versions 0 to 6. Requests of version 4 and
@@ -92,7 +92,7 @@ func (b *Broker) coordinatorNode(ctx context.Context, r *network.Request, keyTyp
 	default:
 		return node{}, kerrors.New(kerrors.InvalidRequest, "coordinator type %d is unknown", keyType)
 	}
-	if c := b.door.caller(r).denial(acl.Describe, kind.Named(key)); c != kerrors.None {
+	if c := b.dispatcher.caller(r).denial(acl.Describe, kind.Named(key)); c != kerrors.None {
 		return node{}, c
 	}
 	return b.leaderOfHome(ctx, r, topic, key)
@@ -100,7 +100,7 @@ func (b *Broker) coordinatorNode(ctx context.Context, r *network.Request, keyTyp
 
 // shareCoordinator returns the broker with the state of a queue. Only brokers may ask.
 func (b *Broker) shareCoordinator(ctx context.Context, r *network.Request, key string) (node, error) {
-	if c := b.door.caller(r).denial(acl.ClusterAction, acl.TheCluster); c != kerrors.None {
+	if c := b.dispatcher.caller(r).denial(acl.ClusterAction, acl.TheCluster); c != kerrors.None {
 		return node{}, c
 	}
 	k, ok := types.ParseQueueKey(key)
@@ -143,10 +143,10 @@ func (b *Broker) syncGroup(_ context.Context, r *network.Request, req *kmsg.Sync
 	if r.Header.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
 		resp := kmsg.NewPtrSyncGroupResponse()
 		resp.ErrorCode, resp.MemberAssignment = int16(kerrors.InconsistentGroupProtocol), []byte{}
-		b.door.respond(r, resp)
+		b.dispatcher.respond(r, resp)
 		return
 	}
-	b.d.Groups.SyncGroup(req, func(resp *kmsg.SyncGroupResponse) { b.door.respond(r, resp) })
+	b.d.Groups.SyncGroup(req, func(resp *kmsg.SyncGroupResponse) { b.dispatcher.respond(r, resp) })
 }
 
 // heartbeat answers Heartbeat (12), versions 0 to 4. It renews the member's session even if
@@ -172,7 +172,7 @@ func (b *Broker) describeGroups(ctx context.Context, r *network.Request, req *km
 		d := b.d.Groups.DescribeGroup(ctx, id, r.Header.Version)
 		d.AuthorizedOperations = noOperations
 		if req.IncludeAuthorizedOperations && d.ErrorCode == 0 {
-			d.AuthorizedOperations = b.door.caller(r).operations(acl.Group.Named(id))
+			d.AuthorizedOperations = b.dispatcher.caller(r).operations(acl.Group.Named(id))
 		}
 		resp.Groups = append(resp.Groups, d)
 	}
@@ -184,7 +184,7 @@ func (b *Broker) describeGroups(ctx context.Context, r *network.Request, req *km
 //
 // Version notes: v4 can filter by state (KIP-518), and v5 by type (KIP-848).
 func (b *Broker) listGroups(ctx context.Context, r *network.Request, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
-	resp, who := b.d.Groups.ListGroups(ctx, req), b.door.caller(r)
+	resp, who := b.d.Groups.ListGroups(ctx, req), b.dispatcher.caller(r)
 	if !who.mayEverywhere(acl.Describe) {
 		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !who.sees(acl.Describe, acl.Group.Named(g.Group)) })
 	}
@@ -208,7 +208,7 @@ func (b *Broker) deleteGroups(ctx context.Context, _ *network.Request, req *kmsg
 // Version notes: in v1 the client chooses the member id, and can subscribe by a regular
 // expression (RE2).
 func (b *Broker) consumerGroupHeartbeat(ctx context.Context, r *network.Request, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
-	who := b.door.caller(r)
+	who := b.dispatcher.caller(r)
 	visible := func(topic string) bool { return who.sees(acl.Describe, acl.Topic.Named(topic)) }
 	return b.d.Groups.ConsumerHeartbeat(ctx, req, r.Header.ClientID, "/"+r.Conn.RemoteHost(), visible)
 }
@@ -219,14 +219,14 @@ func (b *Broker) consumerGroupDescribe(ctx context.Context, r *network.Request, 
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	for _, id := range req.Groups {
 		d := b.d.Groups.DescribeConsumerGroup(ctx, id)
-		if !mayDescribeAssigned(b.door.caller(r), d.Members) {
+		if !mayDescribeAssigned(b.dispatcher.caller(r), d.Members) {
 			d = kmsg.ConsumerGroupDescribeResponseGroup{
 				Group: id, ErrorCode: int16(kerrors.TopicAuthorizationFailed), ErrorMessage: new("The group reads topics that this client may not describe."),
 			}
 		}
 		d.AuthorizedOperations = noOperations
 		if req.IncludeAuthorizedOperations && d.ErrorCode == 0 {
-			d.AuthorizedOperations = b.door.caller(r).operations(acl.Group.Named(id))
+			d.AuthorizedOperations = b.dispatcher.caller(r).operations(acl.Group.Named(id))
 		}
 		resp.Groups = append(resp.Groups, d)
 	}

@@ -128,7 +128,7 @@ func (b *Broker) incrementalAlterConfigs(ctx context.Context, r *network.Request
 		func(rest *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 			return b.forwardConfigChanges(ctx, r, rest)
 		},
-		func(asked kmsg.Request, answer kmsg.Response) { b.door.auth.changed(r, asked, answer) })
+		func(asked kmsg.Request, answer kmsg.Response) { b.dispatcher.auth.changed(r, asked, answer) })
 }
 
 func (c *Controller) incrementalAlterConfigs(ctx context.Context, r *network.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {

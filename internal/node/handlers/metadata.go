@@ -31,7 +31,7 @@ func (b *Broker) metadata(ctx context.Context, r *network.Request, req *kmsg.Met
 		resp.Topics, resp.ControllerID = refused, -1 // Kafka returns no brokers here
 		return resp
 	}
-	all, who := req.Topics == nil || version == 0 && len(req.Topics) == 0, b.door.caller(r)
+	all, who := req.Topics == nil || version == 0 && len(req.Topics) == 0, b.dispatcher.caller(r)
 	uncreatable := b.createMissing(ctx, r, req)
 	im := b.d.Image()
 	b.metadataNodes(resp, im, listener)
@@ -216,7 +216,7 @@ func (b *Broker) describeTopicPartitions(_ context.Context, r *network.Request, 
 	if c := req.Cursor; c != nil && (c.Partition < 0 || !all && !slices.Contains(names, c.Topic)) {
 		return refuseCursor(req)
 	}
-	who := b.door.caller(r)
+	who := b.dispatcher.caller(r)
 	var denied []kmsg.DescribeTopicPartitionsResponseTopic
 	if !all {
 		names = slices.DeleteFunc(names, func(name string) bool {

@@ -63,7 +63,7 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 			}
 		}
 	}
-	who := b.door.caller(r)
+	who := b.dispatcher.caller(r)
 	seesAll := in.Readers && who.mayEverywhere(acl.Describe)
 	for i, res := range b.d.Replicas.ListOffsets(&in) {
 		op := kmsg.NewListOffsetsResponseTopicPartition()
@@ -87,7 +87,7 @@ func (b *Broker) deleteRecords(_ context.Context, r *network.Request, req *kmsg.
 	in := replica.DeleteRecordsInput{TimeoutMs: req.TimeoutMillis}
 	at, denied := map[types.TopicPartition]int{}, []replica.DeleteRecordsResult(nil)
 	for _, t := range req.Topics {
-		denial := b.door.caller(r).denial(acl.Delete, acl.Topic.Named(t.Topic))
+		denial := b.dispatcher.caller(r).denial(acl.Delete, acl.Topic.Named(t.Topic))
 		if denial == kerrors.None && b.protects(t.Topic) {
 			denial = kerrors.PolicyViolation
 		}
@@ -107,8 +107,8 @@ func (b *Broker) deleteRecords(_ context.Context, r *network.Request, req *kmsg.
 	}
 	b.d.Replicas.DeleteRecords(&in, func(results []replica.DeleteRecordsResult) {
 		resp := deleteRecordsResponse(slices.Concat(results, denied))
-		b.door.auth.changed(r, req, resp)
-		b.door.respond(r, resp)
+		b.dispatcher.auth.changed(r, req, resp)
+		b.dispatcher.respond(r, resp)
 	})
 }
 

@@ -87,7 +87,7 @@ func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) k
 	if !b.fromPeer(r) { // another broker sends only dead letters, which need not name a schema
 		in.Schemas = b.d.Schemas
 	}
-	im, who := b.d.Image(), b.door.caller(r)
+	im, who := b.d.Image(), b.dispatcher.caller(r)
 	unauthorized := !mayTransact(who, req)
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -219,7 +219,7 @@ func (c *produceCall) answer(results []replica.ProduceResult) {
 				return
 			}
 		}
-		c.b.door.throttle(c.r, use{quota.Produce, c.r.SizeBytes()})
+		c.b.dispatcher.throttle(c.r, use{quota.Produce, c.r.SizeBytes()})
 		c.r.NoResponse()
 		return
 	}
@@ -248,7 +248,7 @@ func (c *produceCall) answer(results []replica.ProduceResult) {
 	if hints && c.r.Header.Version >= 10 {
 		c.fillEndpoints(resp)
 	}
-	c.b.door.respond(c.r, resp, use{quota.Produce, c.r.SizeBytes()})
+	c.b.dispatcher.respond(c.r, resp, use{quota.Produce, c.r.SizeBytes()})
 }
 
 func (c *produceCall) result(ref resultRef, results []replica.ProduceResult) *replica.ProduceResult {

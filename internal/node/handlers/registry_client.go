@@ -12,7 +12,7 @@ import (
 type RegistryClient struct {
 	Identity   principal.Identity
 	Authorizer *Authorizer
-	Watch      *Watch
+	Auditor    *Auditor
 }
 
 func (c *RegistryClient) ask(check Check) bool {
@@ -37,7 +37,7 @@ func (c *RegistryClient) May(op acl.Operation, res acl.Resource, named bool) boo
 
 // Changed implements rest.Client.
 func (c *RegistryClient) Changed(action, scope, failure, detail string) {
-	if !c.Watch.log.Wants(audit.Change) {
+	if !c.Auditor.log.Wants(audit.Change) {
 		return
 	}
 	e := eventOf(audit.Change, &c.Identity, nil)
@@ -46,5 +46,5 @@ func (c *RegistryClient) Changed(action, scope, failure, detail string) {
 	e.Resource = scope
 	e.Result = cmp.Or(failure, audit.OK)
 	e.Detail = detail
-	c.Watch.log.Record(e)
+	c.Auditor.log.Record(e)
 }

@@ -23,7 +23,7 @@ type route struct {
 	// controllerNeeds replaces it on the controller listener. A broker checks a request before it forwards
 	// it, and the controller checks it again, so ACLs hold while only one of them enforces them.
 	needs, controllerNeeds permission
-	// audit and names say what the audit log gets, and what "tidemark acl why" must hide (watch_rules.go).
+	// audit and names say what the audit log gets, and what "tidemark acl why" must hide (audit_rules.go).
 	// Every route that is served states both.
 	audit auditRule
 	names nameRule

@@ -92,7 +92,7 @@ func TestRoutesCoverKafka(t *testing.T) {
 // contains the error code in every version.
 func TestRefusalCarriesTheError(t *testing.T) {
 	const code = kerrors.NotController
-	d := newDoor(apis.Broker, nil, func(r *route) handler[*Broker] {
+	d := newDispatcher(apis.Broker, nil, func(r *route) handler[*Broker] {
 		if r.needs.words == "" {
 			return nil
 		}

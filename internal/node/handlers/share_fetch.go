@@ -54,7 +54,7 @@ func (b *Broker) shareRequest(r *network.Request, group, member *string, epoch i
 	if deref(group) == "" || deref(member) == "" || len(*member) > maxMemberIDBytes {
 		return nil, kerrors.New(kerrors.InvalidRequest, "the request needs a group id, and a member id of at most %d bytes", maxMemberIDBytes)
 	}
-	who, owner := b.door.caller(r), r.Identity.Principal.Name
+	who, owner := b.dispatcher.caller(r), r.Identity.Principal.Name
 	if !r.Identity.Authenticated() {
 		owner = r.Conn.RemoteHost()
 	}
@@ -81,7 +81,7 @@ func (b *Broker) shareFetch(_ context.Context, r *network.Request, req *kmsg.Sha
 	if kerrors.CodeOf(err) == kerrors.ShareSessionLimitReached { // or the client would ask again at once
 		r.Throttle(time.Duration(min(req.MaxWaitMillis, maxFetchWaitMs)) * time.Millisecond)
 	}
-	b.door.respond(r, &kmsg.ShareFetchResponse{ErrorCode: code(err), ErrorMessage: message(err)})
+	b.dispatcher.respond(r, &kmsg.ShareFetchResponse{ErrorCode: code(err), ErrorMessage: message(err)})
 }
 
 func (b *Broker) readShareFetch(r *network.Request, req *kmsg.ShareFetchRequest, in *sharefetch.Request) error {
@@ -148,7 +148,7 @@ func (b *Broker) answerShareFetch(r *network.Request, got sharefetch.Response) {
 	for _, n := range hints.nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack})
 	}
-	resp.ThrottleMillis = b.door.throttle(r, use{quota.Fetch, sizeBytes})
+	resp.ThrottleMillis = b.dispatcher.throttle(r, use{quota.Fetch, sizeBytes})
 	var p wire.Payload
 	wire.AppendShareFetchResponse(&p, r.Header, resp, records)
 	r.RespondPayload(p)
@@ -212,7 +212,7 @@ func (b *Broker) shareAcknowledge(_ context.Context, r *network.Request, req *km
 		err = b.d.Queues.Serve(in, func(resp sharefetch.Response) { b.answerShareAcknowledge(r, resp) })
 	}
 	if err != nil {
-		b.door.respond(r, &kmsg.ShareAcknowledgeResponse{ErrorCode: code(err), ErrorMessage: message(err)})
+		b.dispatcher.respond(r, &kmsg.ShareAcknowledgeResponse{ErrorCode: code(err), ErrorMessage: message(err)})
 	}
 }
 
@@ -231,7 +231,7 @@ func (b *Broker) answerShareAcknowledge(r *network.Request, got sharefetch.Respo
 	for _, n := range hints.nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack})
 	}
-	b.door.respond(r, resp)
+	b.dispatcher.respond(r, resp)
 }
 
 // addQueueReports answers the tags of a ListOffsets that ask about queues (docs/formats/wire.md). They take

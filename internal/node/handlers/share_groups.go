@@ -47,7 +47,7 @@ func (b *Broker) shareGroupHeartbeat(ctx context.Context, r *network.Request, re
 
 // shareGroupDescribe answers ShareGroupDescribe (77), version 1.
 func (b *Broker) shareGroupDescribe(ctx context.Context, r *network.Request, req *kmsg.ShareGroupDescribeRequest) *kmsg.ShareGroupDescribeResponse {
-	resp, who := kmsg.NewPtrShareGroupDescribeResponse(), b.door.caller(r)
+	resp, who := kmsg.NewPtrShareGroupDescribeResponse(), b.dispatcher.caller(r)
 	for _, id := range req.GroupIDs {
 		var d kmsg.ShareGroupDescribeResponseGroup
 		err := b.sharesOff()

@@ -30,7 +30,7 @@ var (
 func (b *Broker) describeShareGroupOffsets(ctx context.Context, r *network.Request, req *kmsg.DescribeShareGroupOffsetsRequest) *kmsg.DescribeShareGroupOffsetsResponse {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	resp, who := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), b.door.caller(r)
+	resp, who := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), b.dispatcher.caller(r)
 	for _, g := range req.Groups {
 		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
 		topics, err := b.askedQueues(ctx, who, g)
@@ -111,7 +111,7 @@ func (b *Broker) describeQueue(ctx context.Context, group string, tp types.Topic
 
 // alterShareGroupOffsets answers AlterShareGroupOffsets (91), version 0. The group must be empty.
 func (b *Broker) alterShareGroupOffsets(ctx context.Context, r *network.Request, req *kmsg.AlterShareGroupOffsetsRequest) *kmsg.AlterShareGroupOffsetsResponse {
-	resp, who, im := kmsg.NewPtrAlterShareGroupOffsetsResponse(), b.door.caller(r), b.d.Image()
+	resp, who, im := kmsg.NewPtrAlterShareGroupOffsetsResponse(), b.dispatcher.caller(r), b.d.Image()
 	var topics []recordschema.QueueTopic
 	starts := map[types.PartitionKey]int64{}
 	for _, t := range req.Topics {
@@ -147,7 +147,7 @@ func (b *Broker) alterShareGroupOffsets(ctx context.Context, r *network.Request,
 
 // deleteShareGroupOffsets answers DeleteShareGroupOffsets (92), version 0. The group must be empty.
 func (b *Broker) deleteShareGroupOffsets(ctx context.Context, r *network.Request, req *kmsg.DeleteShareGroupOffsetsRequest) *kmsg.DeleteShareGroupOffsetsResponse {
-	resp, who, allowed := kmsg.NewPtrDeleteShareGroupOffsetsResponse(), b.door.caller(r), []string{}
+	resp, who, allowed := kmsg.NewPtrDeleteShareGroupOffsetsResponse(), b.dispatcher.caller(r), []string{}
 	for _, t := range req.Topics {
 		if who.may(acl.Read, acl.Topic.Named(t.Topic)) {
 			allowed = append(allowed, t.Topic)

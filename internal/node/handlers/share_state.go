@@ -13,7 +13,7 @@ import (
 // onShareState adapts a method of the share coordinator, which answers when its records are committed.
 func onShareState[Q kmsg.Request, S kmsg.Response](serve func(*shareservice.Service, Q, func(S))) handler[*Broker] {
 	return later(func(b *Broker, _ context.Context, r *network.Request, req Q) {
-		serve(b.d.ShareState, req, func(resp S) { b.door.respond(r, resp) })
+		serve(b.d.ShareState, req, func(resp S) { b.dispatcher.respond(r, resp) })
 	})
 }
 

@@ -71,7 +71,7 @@ func (b *Broker) streamsBeat(ctx context.Context, r *network.Request, req *kmsg.
 	if err != nil {
 		return streams.Answer{}, err
 	}
-	if c := topicsDenial(b.door.caller(r), streams.TopicsOf(req.Topology)); c != kerrors.None {
+	if c := topicsDenial(b.dispatcher.caller(r), streams.TopicsOf(req.Topology)); c != kerrors.None {
 		return streams.Answer{}, c
 	}
 	return b.d.StreamsGroups.StreamsHeartbeat(ctx, checked)
@@ -81,7 +81,7 @@ func (b *Broker) streamsBeat(ctx context.Context, r *network.Request, req *kmsg.
 //
 // Version notes: v1 names the assignor, and can ask for the description of the topology, which we do not store.
 func (b *Broker) streamsGroupDescribe(ctx context.Context, r *network.Request, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
-	resp, who := kmsg.NewPtrStreamsGroupDescribeResponse(), b.door.caller(r)
+	resp, who := kmsg.NewPtrStreamsGroupDescribeResponse(), b.dispatcher.caller(r)
 	wantsStatus := apis.HasTag(&req.UnknownTags, groupreport.StreamsStatusTag)
 	for _, id := range req.Groups {
 		d, err := b.describeStreams(ctx, who, id)

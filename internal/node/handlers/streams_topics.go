@@ -97,7 +97,7 @@ func (b *Broker) createForStreams(r *network.Request, group string, topics []kms
 			b.d.Logger.Warn("the internal topics of a streams group could not be created", "group", group, "reason", failure)
 		}
 	}
-	who := b.door.caller(r)
+	who := b.dispatcher.caller(r)
 	who.unnamed = true // only the heartbeat that joins has the topology
 	if !who.mayEverywhere(acl.Create) {
 		var forbidden []string

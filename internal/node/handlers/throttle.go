@@ -112,7 +112,7 @@ type use struct {
 // throttle counts what a request has used. If its client is above a quota, throttle stops
 // reading from the connection, and returns the pause in milliseconds for the answer. Most
 // requests use processor time only.
-func (d *door[H]) throttle(r *network.Request, uses ...use) int32 {
+func (d *dispatcher[H]) throttle(r *network.Request, uses ...use) int32 {
 	q := d.quotas
 	if q == nil || !q.any.Load() || d.exempt(r) {
 		return 0
@@ -139,7 +139,7 @@ type throttledResponse interface {
 }
 
 // respond is the last step of a request: it throttles the client if necessary and answers.
-func (d *door[H]) respond(r *network.Request, resp kmsg.Response, uses ...use) {
+func (d *dispatcher[H]) respond(r *network.Request, resp kmsg.Response, uses ...use) {
 	if ms := d.throttle(r, uses...); ms > 0 {
 		if t, ok := resp.(throttledResponse); ok {
 			byController, _ := t.Throttle()

@@ -55,15 +55,15 @@ func tokenRefusal(who caller, req *kmsg.CreateDelegationTokenRequest) kmsg.Respo
 }
 
 func (b *Broker) createToken(ctx context.Context, r *network.Request, req *kmsg.CreateDelegationTokenRequest) kmsg.Response {
-	if resp := tokenRefusal(b.door.caller(r), req); resp != nil {
-		b.door.auth.changed(r, req, resp)
+	if resp := tokenRefusal(b.dispatcher.caller(r), req); resp != nil {
+		b.dispatcher.auth.changed(r, req, resp)
 		return resp
 	}
 	return b.forward(ctx, r, req)
 }
 
 func (c *Controller) createToken(ctx context.Context, r *network.Request, req *kmsg.CreateDelegationTokenRequest) kmsg.Response {
-	if resp := tokenRefusal(c.door.caller(r), req); resp != nil {
+	if resp := tokenRefusal(c.dispatcher.caller(r), req); resp != nil {
 		return resp
 	}
 	id := newID()
@@ -91,11 +91,11 @@ func expireTokenError(_ *kmsg.ExpireDelegationTokenRequest, resp *kmsg.ExpireDel
 }
 
 func (b *Broker) describeTokens(_ context.Context, r *network.Request, req *kmsg.DescribeDelegationTokenRequest) kmsg.Response {
-	return describeTokens(b.door.caller(r), req, b.d.Image().Tokens, b.d.Config.Controller.TokenSecret)
+	return describeTokens(b.dispatcher.caller(r), req, b.d.Image().Tokens, b.d.Config.Controller.TokenSecret)
 }
 
 func (c *Controller) describeTokens(_ context.Context, r *network.Request, req *kmsg.DescribeDelegationTokenRequest) kmsg.Response {
-	return describeTokens(c.door.caller(r), req, c.d.Image().Tokens, c.d.Config.Controller.TokenSecret)
+	return describeTokens(c.dispatcher.caller(r), req, c.d.Image().Tokens, c.d.Config.Controller.TokenSecret)
 }
 
 // describeTokens lists the tokens that the client may see, with their secrets

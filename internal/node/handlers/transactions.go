@@ -62,15 +62,15 @@ func (b *Broker) initProducerID(ctx context.Context, r *network.Request, req *km
 // to 3, for one transaction. Brokers send the later ones, and their requests wait side by side.
 func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *kmsg.AddPartitionsToTxnRequest) {
 	if r.Header.Version >= 4 {
-		if b.door.auth.Enforces() && r.Conn.Listener() != b.d.Config.InterBrokerListener {
-			b.door.respond(r, b.door.refuse(req, kerrors.ClusterAuthorizationFailed))
+		if b.dispatcher.auth.Enforces() && r.Conn.Listener() != b.d.Config.InterBrokerListener {
+			b.dispatcher.respond(r, b.dispatcher.refuse(req, kerrors.ClusterAuthorizationFailed))
 			return
 		}
-		b.d.Transactions.AddPartitions(req, func(resp *kmsg.AddPartitionsToTxnResponse) { b.door.respond(r, resp) })
+		b.d.Transactions.AddPartitions(req, func(resp *kmsg.AddPartitionsToTxnResponse) { b.dispatcher.respond(r, resp) })
 		return
 	}
 	if resp := b.refuseAdditions(r, req); resp != nil {
-		b.door.respond(r, resp)
+		b.dispatcher.respond(r, resp)
 		return
 	}
 	only := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
@@ -86,7 +86,7 @@ func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
-		b.door.respond(r, resp)
+		b.dispatcher.respond(r, resp)
 	})
 }
 
@@ -95,7 +95,7 @@ func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *
 func (b *Broker) refuseAdditions(r *network.Request, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	denied := map[string]bool{}
 	for _, t := range req.Topics {
-		if types.IsInternalTopic(t.Topic) || !b.door.caller(r).may(acl.Write, acl.Topic.Named(t.Topic)) {
+		if types.IsInternalTopic(t.Topic) || !b.dispatcher.caller(r).may(acl.Write, acl.Topic.Named(t.Topic)) {
 			denied[t.Topic] = true
 		}
 	}
@@ -133,7 +133,7 @@ func partitionsToAdd(req *kmsg.AddPartitionsToTxnRequest) int {
 // __consumer_offsets to the transaction.
 func (b *Broker) addOffsetsToTxn(ctx context.Context, r *network.Request, req *kmsg.AddOffsetsToTxnRequest) {
 	answer := func(c kerrors.Code) {
-		b.door.respond(r, &kmsg.AddOffsetsToTxnResponse{ErrorCode: fencedSince(2, r, c)})
+		b.dispatcher.respond(r, &kmsg.AddOffsetsToTxnResponse{ErrorCode: fencedSince(2, r, c)})
 	}
 	tp, _, err := b.ensureShard(ctx, types.ConsumerOffsetsTopic, req.Group)
 	if err != nil {
@@ -158,7 +158,7 @@ func (b *Broker) endTxn(ctx context.Context, r *network.Request, req *kmsg.EndTx
 // writeTxnMarkers answers WriteTxnMarkers (27), versions 1 and 2. Version 2 names the transaction
 // version (KIP-1228). Our own tagged fields count only if they come from a broker.
 func (b *Broker) writeTxnMarkers(_ context.Context, r *network.Request, req *kmsg.WriteTxnMarkersRequest) {
-	byOperator := b.door.auth.Enforces() && !b.fromNode(r, Listing)
+	byOperator := b.dispatcher.auth.Enforces() && !b.fromNode(r, Listing)
 	if byOperator {
 		for i := range req.Markers {
 			m := &req.Markers[i]
@@ -170,9 +170,9 @@ func (b *Broker) writeTxnMarkers(_ context.Context, r *network.Request, req *kms
 	}
 	b.d.Transactions.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) {
 		if byOperator {
-			b.door.auth.changed(r, req, resp)
+			b.dispatcher.auth.changed(r, req, resp)
 		}
-		b.door.respond(r, resp)
+		b.dispatcher.respond(r, resp)
 	})
 }
 
@@ -227,7 +227,7 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *k
 
 // describeTransactions answers DescribeTransactions (65), version 0 (KIP-664).
 func (b *Broker) describeTransactions(ctx context.Context, r *network.Request, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
-	resp, who := b.d.Transactions.Describe(ctx, req), b.door.caller(r)
+	resp, who := b.d.Transactions.Describe(ctx, req), b.dispatcher.caller(r)
 	for i := range resp.TransactionStates {
 		s := &resp.TransactionStates[i]
 		s.Topics = slices.DeleteFunc(s.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
@@ -240,7 +240,7 @@ func (b *Broker) describeTransactions(ctx context.Context, r *network.Request, r
 // listTransactions answers ListTransactions (66), versions 0 to 2. Version 1 can filter by
 // duration (KIP-994), version 2 by a pattern (KIP-1152).
 func (b *Broker) listTransactions(ctx context.Context, r *network.Request, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
-	resp, who := b.d.Transactions.List(ctx, req), b.door.caller(r)
+	resp, who := b.d.Transactions.List(ctx, req), b.dispatcher.caller(r)
 	resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
 		return !who.sees(acl.Describe, acl.TransactionalID.Named(s.TransactionalID))
 	})

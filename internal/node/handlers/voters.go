@@ -149,7 +149,7 @@ func (c *Controller) updateFeatures(ctx context.Context, r *network.Request, req
 	case kerrors.None:
 		return update(c, ctx, r, req)
 	case kerrors.NotLeaderOrFollower:
-		return c.door.refuse(req, kerrors.NotController)
+		return c.dispatcher.refuse(req, kerrors.NotController)
 	}
 	return &kmsg.UpdateFeaturesResponse{ErrorCode: code(err), ErrorMessage: new(fmt.Sprintf("kraft.version was not raised: %s", kerrors.MessageOf(err)))}
 }

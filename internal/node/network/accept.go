@@ -18,8 +18,8 @@ const (
 // boundListener is a Listener and its socket.
 type boundListener struct {
 	Listener
-	ln    net.Listener
-	lobby *lobby
+	ln            net.Listener
+	pendingLogins *pendingLogins
 }
 
 // Listen binds every listener. Connections queue in the kernel until Serve is called.
@@ -30,7 +30,7 @@ func (s *Server) Listen() error {
 	for _, l := range s.opts.Listeners {
 		ln, err := lc.Listen(context.Background(), "tcp", l.Addr)
 		if err == nil {
-			err = s.addListener(&boundListener{Listener: l, ln: ln, lobby: newLobby()})
+			err = s.addListener(&boundListener{Listener: l, ln: ln, pendingLogins: newPendingLogins()})
 		}
 		if err != nil {
 			s.closeListeners()
@@ -124,7 +124,7 @@ func (s *Server) admit(b *boundListener, nc net.Conn) {
 	ip := addrPortOf(nc.RemoteAddr()).Addr()
 	if takesKept(nc, b.descriptors(s.opts.descriptors)) {
 		s.turnAway(b, nc, ReasonDescriptors)
-		b.lobby.shed(time.Since(s.started)) // for the client's next attempt
+		b.pendingLogins.shed(time.Since(s.started)) // for the client's next attempt
 		return
 	}
 	s.makeRoom(b)

@@ -24,7 +24,7 @@
 //     capped; handshake, frame, idle time and writes have deadlines; unread responses
 //     are bounded.
 //   - On a listener with SASL, the Handler gets only ApiVersions until the client has logged in,
-//     and never the requests of SASL (login.go). What such clients may take is in lobby.go.
+//     and never the requests of SASL (login.go). What such clients may take is in unauthenticated.go.
 //   - A panic in a Handler or encoder ends only its own connection.
 //   - An idle connection costs its descriptor, one parked goroutine and the Conn. It
 //     holds no buffer, and no timer except the read deadline.
@@ -32,7 +32,7 @@
 // It imports telemetry for the samples that an Observer receives.
 //
 // Locks: Server.mu (the set of connections), quota.mu (connection limits), budget.mu
-// (request memory), lobby.mu (connections without a login) and
+// (request memory), pendingLogins.mu (connections without a login) and
 // Conn.mu (the queue of a connection). No goroutine takes one of
 // them while it holds another, or holds one while a Handler runs or during I/O that can
 // block.

@@ -26,9 +26,9 @@ type Authenticator interface {
 
 // login is what a connection knows about its login. But for clientSince, only the reader goroutine uses it.
 type login struct {
-	session  *sasl.Session // nil on a listener without SASL
-	stranger bool          // see lobby.go
-	timer    *time.Timer   // ends a login that takes too long; nil if none is under way
+	session         *sasl.Session // nil on a listener without SASL
+	unauthenticated bool          // see unauthenticated.go
+	timer           *time.Timer   // ends a login that takes too long; nil if none is under way
 	// open is true if the listener was Open when the client connected. unencrypted is true if the client
 	// then left out the listener's TLS.
 	open, unencrypted bool
@@ -40,7 +40,7 @@ type login struct {
 	// nanoseconds since the server's start. While it waits, this is far in the future.
 	clientSince atomic.Int64
 	hasTurn     bool
-	frameBytes  int // charged by takeAsStranger
+	frameBytes  int // charged by takeUnauthenticated
 }
 
 var (
@@ -58,13 +58,13 @@ func (c *Conn) expectLogin() {
 	if l.open || auth == nil && c.gate.TLS == nil {
 		return
 	}
-	if auth != nil { // in a storm, clients are slow too; the lobby drops them if others need the room
+	if auth != nil { // in a storm, clients are slow too; shed drops them if others need the room
 		c.greetBy = c.acceptedAt.Add(c.srv.opts.LoginTime)
 	}
-	l.stranger = true
+	l.unauthenticated = true
 	l.clientSince.Store(int64(c.acceptedAt.Sub(c.srv.started)))
 	c.reader.limit, c.reader.frugal = min(c.reader.limit, c.srv.opts.MaxLoginBytes), true
-	c.gate.lobby.enter(c)
+	c.gate.pendingLogins.enter(c)
 	c.limitLoginTime()
 }
 
@@ -81,10 +81,10 @@ func (c *Conn) endLogin() {
 		l.timer.Stop()
 		l.timer = nil
 	}
-	if l.stranger {
-		l.stranger = false
+	if l.unauthenticated {
+		l.unauthenticated = false
 		c.reader.limit, c.reader.frugal = c.srv.opts.MaxRequestBytes, false
-		c.gate.lobby.leave(c)
+		c.gate.pendingLogins.leave(c)
 	}
 }
 
@@ -92,7 +92,7 @@ func (c *Conn) endLogin() {
 func (c *Conn) abandonLogin() {
 	c.endLogin()
 	c.endTurn()
-	c.releaseAsStranger()
+	c.releaseUnauthenticated()
 }
 
 // admitRequest returns errStopReading if the client may not send r, whose body has not been looked at.

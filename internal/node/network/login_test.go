@@ -90,7 +90,7 @@ func guarded(t *testing.T, o Options, h Handler, test func(s *Server, w *watcher
 	synctest.Test(t, func(t *testing.T) {
 		s, w := pipeServer(t, o, h)
 		defer s.Close()
-		b := &boundListener{Listener: Listener{Name: "SASL", SASL: doorman{}}, lobby: newLobby()}
+		b := &boundListener{Listener: Listener{Name: "SASL", SASL: doorman{}}, pendingLogins: newPendingLogins()}
 		test(s, w, func(host byte) net.Conn {
 			client, server := net.Pipe()
 			s.admit(b, fromHost{server, host})
@@ -151,7 +151,7 @@ func TestALoginHasLimitsOfSizeAndTime(t *testing.T) {
 }
 
 func TestThoseWhoDoNotLogInLockNobodyOut(t *testing.T) {
-	for what, o := range map[string]Options{"room": {MaxStrangers: 8}, "max.connections": {Limits: Limits{MaxConnections: 16}}} {
+	for what, o := range map[string]Options{"room": {MaxUnauthenticated: 8}, "max.connections": {Limits: Limits{MaxConnections: 16}}} {
 		guarded(t, o, whoAmI, func(_ *Server, _ *watcher, connect func(byte) net.Conn) {
 			connected := connect(1)
 			logInAs(connected, "pw")
@@ -175,8 +175,8 @@ func TestThoseWhoDoNotLogInLockNobodyOut(t *testing.T) {
 
 func TestThoseWhoDoNotLogInTakeNoMemoryFromOthers(t *testing.T) {
 	guarded(t, Options{}, whoAmI, func(s *Server, w *watcher, connect func(byte) net.Conn) {
-		s.strangerBytes.Store(strangerMemoryBytes - DefaultMaxLoginBytes*3/2)
-		before := s.strangerBytes.Load()
+		s.unauthenticatedBytes.Store(unauthenticatedMemoryBytes - DefaultMaxLoginBytes*3/2)
+		before := s.unauthenticatedBytes.Load()
 		most := append(binary.BigEndian.AppendUint32(nil, DefaultMaxLoginBytes), make([]byte, DefaultMaxLoginBytes-1)...)
 		first := connect(1)
 		first.Write(most)
@@ -184,13 +184,13 @@ func TestThoseWhoDoNotLogInTakeNoMemoryFromOthers(t *testing.T) {
 		if got := w.awaitClosed(t, 1); got[0] != string(ReasonCrowded) || s.Stats().RequestMemoryBytes != 0 {
 			t.Errorf("%v, with %d bytes of the common budget", got, s.Stats().RequestMemoryBytes)
 		}
-		s.strangerBytes.Add(strangerMemoryBytes)
+		s.unauthenticatedBytes.Add(unauthenticatedMemoryBytes)
 		if got := logInAs(connect(1), "pw"); got != "ann" {
 			t.Errorf("a small login meanwhile: %q", got)
 		}
 		first.Close()
-		if w.awaitClosed(t, 2); s.strangerBytes.Load() != before+strangerMemoryBytes {
-			t.Errorf("%d bytes are not given back", s.strangerBytes.Load()-before-strangerMemoryBytes)
+		if w.awaitClosed(t, 2); s.unauthenticatedBytes.Load() != before+unauthenticatedMemoryBytes {
+			t.Errorf("%d bytes are not given back", s.unauthenticatedBytes.Load()-before-unauthenticatedMemoryBytes)
 		}
 	})
 }
@@ -354,8 +354,8 @@ func FuzzBeforeTheLogin(f *testing.F) {
 			io.Copy(io.Discard, c)
 			synctest.Wait()
 			runtime.ReadMemStats(&after)
-			if used := after.TotalAlloc - before.TotalAlloc; used > uint64(1<<20+64*len(stream)) || s.strangerBytes.Load() != 0 {
-				t.Errorf("%d bytes were allocated for %d, and %d are still charged", used, len(stream), s.strangerBytes.Load())
+			if used := after.TotalAlloc - before.TotalAlloc; used > uint64(1<<20+64*len(stream)) || s.unauthenticatedBytes.Load() != 0 {
+				t.Errorf("%d bytes were allocated for %d, and %d are still charged", used, len(stream), s.unauthenticatedBytes.Load())
 			}
 		})
 	})

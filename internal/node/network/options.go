@@ -45,8 +45,8 @@ const (
 	// DefaultLoginTime is how long a login may take, with its TLS handshake. A client may have to fetch a token
 	// meanwhile, or share its processor with thousands that hash their passwords.
 	DefaultLoginTime = time.Minute
-	// DefaultMaxStrangers limits the connections of one listener that have not logged in.
-	DefaultMaxStrangers = 16_384
+	// DefaultMaxUnauthenticated limits the connections of one listener that have not logged in.
+	DefaultMaxUnauthenticated = 16_384
 )
 
 // Listener is one address to accept on.
@@ -123,10 +123,10 @@ type Options struct {
 	// closed because its address has made too many. It may be nil.
 	AddressRate func(netip.Addr) time.Duration
 
-	MaxLoginBytes    int
-	MaxStrangers     int
-	LoginTime        time.Duration
-	FailedLoginDelay time.Duration // connection.failed.authentication.delay.ms; 0 is none
+	MaxLoginBytes      int
+	MaxUnauthenticated int
+	LoginTime          time.Duration
+	FailedLoginDelay   time.Duration // connection.failed.authentication.delay.ms; 0 is none
 	// StillValid returns an error if the credential of an identity is gone. Give Revoke the same function when
 	// credentials change. It may be nil.
 	StillValid func(*principal.Identity) error

@@ -68,7 +68,7 @@ func (c *Conn) readLoop() error {
 			return errStopReading
 		}
 		c.handle(r)
-		c.releaseAsStranger()
+		c.releaseUnauthenticated()
 	}
 }
 
@@ -264,8 +264,8 @@ func (c *Conn) setArriving(a arrival) {
 
 // takeMemory charges n bytes for the frame being read and waits for them if necessary.
 func (c *Conn) takeMemory(n int) error {
-	if c.login.stranger {
-		return c.takeAsStranger(n)
+	if c.login.unauthenticated {
+		return c.takeUnauthenticated(n)
 	}
 	m := &c.srv.memory
 	if m.tryTake(c.pending, int64(n)) {

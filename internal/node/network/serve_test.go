@@ -602,7 +602,7 @@ func TestL2AcceptSurvivesEMFILE(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, _ := startServer(t, Options{Listeners: []Listener{}}, echo)
-	b := &boundListener{Listener: Listener{Name: "X"}, lobby: newLobby(), ln: &failingListener{Listener: ln, fails: 4}}
+	b := &boundListener{Listener: Listener{Name: "X"}, pendingLogins: newPendingLogins(), ln: &failingListener{Listener: ln, fails: 4}}
 	if err := s.addListener(b); err != nil {
 		t.Fatal(err)
 	}

@@ -34,8 +34,8 @@ type Server struct {
 	held      atomic.Int32 // refused connections that overRate has not closed yet
 	warnings  logLimiter
 
-	sheddingSlow  atomic.Bool  // shedSlow is running
-	strangerBytes atomic.Int64 // see takeAsStranger
+	sheddingSlow         atomic.Bool  // shedSlow is running
+	unauthenticatedBytes atomic.Int64 // see takeUnauthenticated
 
 	ctx        context.Context // parent of every connection's context
 	cancel     context.CancelFunc
@@ -93,7 +93,7 @@ func (o *Options) complete() error {
 		{&o.MaxInFlight, DefaultMaxInFlight, "MaxInFlight"},
 		{&o.MinBytesPerSecond, DefaultMinBytesPerSecond, "MinBytesPerSecond"},
 		{&o.MaxLoginBytes, DefaultMaxLoginBytes, "MaxLoginBytes"},
-		{&o.MaxStrangers, DefaultMaxStrangers, "MaxStrangers"},
+		{&o.MaxUnauthenticated, DefaultMaxUnauthenticated, "MaxUnauthenticated"},
 		{&o.MaxSendfiles, 64, "MaxSendfiles"},
 	} {
 		if *d.v < 0 {

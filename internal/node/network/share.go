@@ -6,7 +6,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
-// A user who has logged in is no stranger, and could open connections from many addresses until none is left for
+// A user who has logged in could open connections from many addresses until none is left for
 // others. A fixed limit for each user would be wrong for a cluster that has one user. So only the last eighth of the
 // connections is kept from a user who has more than half of all.
 const reservedShare = 8

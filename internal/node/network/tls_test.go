@@ -93,7 +93,7 @@ func clientHello(t *testing.T) []byte {
 func (s *Server) connectTLS(conf *tls.Config) net.Conn {
 	client, server := net.Pipe()
 	s.quota.enter(&Listener{Name: "pipe"}, addrPortOf(server.RemoteAddr()).Addr())
-	s.start(server, &boundListener{Listener: Listener{Name: "pipe", TLS: conf}, lobby: newLobby()})
+	s.start(server, &boundListener{Listener: Listener{Name: "pipe", TLS: conf}, pendingLogins: newPendingLogins()})
 	return client
 }
 

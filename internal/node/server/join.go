@@ -123,7 +123,7 @@ func (j *joiner) open(ctx context.Context) (err error) {
 		return err
 	}
 	j.self.Blank = !slices.ContainsFunc(found.dirs, func(d dirContents) bool { return d.used })
-	j.metrics, j.watch = telemetry.New(j.opts.Version), handlers.NewWatch(nil)
+	j.metrics, j.auditor = telemetry.New(j.opts.Version), handlers.NewAuditor(nil)
 	for _, step := range []func(context.Context) error{j.openTLS, j.openDialers, j.openLogins} {
 		if err := step(ctx); err != nil {
 			return err
@@ -150,7 +150,7 @@ func (j *joiner) askAll(ctx context.Context) []membership.Answer {
 	}
 	answers := j.ask(ctx, addresses)
 	for _, a := range answers {
-		if leader := a.Welcome.Leader; leader != "" && !slices.Contains(addresses, leader) {
+		if leader := a.JoinInfo.Leader; leader != "" && !slices.Contains(addresses, leader) {
 			return append(answers, j.ask(ctx, []string{leader})...)
 		}
 	}
@@ -165,8 +165,8 @@ func (j *joiner) ask(ctx context.Context, addresses []string) []membership.Answe
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, questionTimeout)
 			defer cancel()
-			w, err := askWelcome(ctx, channel, j.cfg.NodeID)
-			if answers[i] = (membership.Answer{Address: address, Welcome: w}); err != nil {
+			w, err := askJoinInfo(ctx, channel, j.cfg.NodeID)
+			if answers[i] = (membership.Answer{Address: address, JoinInfo: w}); err != nil {
 				answers[i].Trouble = lastCause(err)
 			}
 		})
@@ -194,23 +194,23 @@ func (j *joiner) channelTo(address string) *peer.Channel {
 	return j.asked[address]
 }
 
-// askWelcome asks a controller what a node with an id needs to know to join.
-func askWelcome(ctx context.Context, channel *peer.Channel, nodeID int32) (membership.Welcome, error) {
+// askJoinInfo asks a controller what a node with an id needs to know to join.
+func askJoinInfo(ctx context.Context, channel *peer.Channel, nodeID int32) (membership.JoinInfo, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType = 2 // controllers
-	membership.WelcomeTag.Set(&req.UnknownTags, int64(nodeID))
+	membership.JoinInfoTag.Set(&req.UnknownTags, int64(nodeID))
 	r, err := channel.Try(ctx, req)
 	if err != nil {
-		return membership.Welcome{}, err
+		return membership.JoinInfo{}, err
 	}
 	resp := r.(*kmsg.DescribeClusterResponse)
-	if w, ok := membership.WelcomeIn(&resp.UnknownTags); ok {
+	if w, ok := membership.JoinInfoIn(&resp.UnknownTags); ok {
 		return w, nil
 	}
 	if err := errorIn(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return membership.Welcome{}, err
+		return membership.JoinInfo{}, err
 	}
-	return membership.Welcome{}, errors.New("it runs Apache Kafka or an older release of Tidemark, which know no join")
+	return membership.JoinInfo{}, errors.New("it runs Apache Kafka or an older release of Tidemark, which know no join")
 }
 
 // carryOut takes a step. alive is for how long the old process has been seen.
@@ -253,7 +253,7 @@ func (j *joiner) found() (string, error) {
 // enter formats the node for a running cluster. The voter that had its id is removed first: that one is dead, so the
 // quorum loses nothing, and Kafka has no two voters with one id.
 func (j *joiner) enter(ctx context.Context, active membership.Answer) (string, config.JoinOutcome, error) {
-	w, outcome := active.Welcome, config.JoinJoined
+	w, outcome := active.JoinInfo, config.JoinJoined
 	if want := j.args.Format.ClusterID; want != "" && want != w.ClusterID {
 		return "", "", fmt.Errorf("%w: %s belongs to cluster %s, not to %s", config.ErrRefused, active.Address, w.ClusterID, want)
 	}

@@ -100,5 +100,5 @@ func orAnonymous(rules principal.CertificateRules) func(*x509.Certificate) (prin
 // onLogin is told each login and its result.
 func (s *base) onLogin(l principal.Login) {
 	s.metrics.Network().Login(l.Identity.Listener, l.Identity.Mechanism, l.Again, authn.Outcome(l.Err))
-	s.watch.LoggedIn(l)
+	s.auditor.LoggedIn(l)
 }

@@ -144,7 +144,7 @@ func (s *registryLogins) inTurn(r *http.Request) (principal.Identity, *refusal) 
 // client returns who has sent a request. A secured node demands a login, except during a transition.
 func (s *registryLogins) client(answer http.Header, r *http.Request) (rest.Client, error) {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
-	client := &handlers.RegistryClient{Authorizer: s.authorizer, Watch: s.watch, Identity: principal.Identity{
+	client := &handlers.RegistryClient{Authorizer: s.authorizer, Auditor: s.auditor, Identity: principal.Identity{
 		Principal: principal.Anonymous, Address: from, Listener: config.RegistrySetting, Encrypted: r.TLS != nil,
 	}}
 	if !s.cfg.Secured() {

@@ -87,7 +87,7 @@ type base struct {
 	loader      *loader.Loader
 	snapshots   *loader.SnapshotGenerator
 	authorizer  *handlers.Authorizer
-	watch       *handlers.Watch
+	auditor     *handlers.Auditor
 	quotas      *handlers.Quotas
 	channel     *peer.Channel   // to the active controller, for what has no connection of its own
 	channels    []*peer.Channel // all that lead there
@@ -218,7 +218,7 @@ func (s *Server) steps() []step {
 		{"open the keys of the listeners", s.openTLS, true},
 		{"prepare the connections to other nodes", s.openDialers, true},
 		{"prepare the logins", s.openLogins, true},
-		{"open the audit log", s.openWatch, true},
+		{"open the audit log", s.openAuditor, true},
 		{"open the listeners", s.openListeners, true},
 		{"open the data directories", s.openDirectories, true},
 		{"look for the end of the transition", s.openTransition, true},

@@ -86,7 +86,7 @@ func (c *controllerRole) askForVote(ctx context.Context) error {
 // removeSilentVoter removes the voter that had this node's id, unless it still runs. Two nodes with one id would
 // otherwise take the vote from each other.
 func (c *controllerRole) removeSilentVoter(ctx context.Context, old quorum.Voter) error {
-	w, err := askWelcome(ctx, c.voteChannel, old.NodeID)
+	w, err := askJoinInfo(ctx, c.voteChannel, old.NodeID)
 	if err != nil {
 		return err
 	}

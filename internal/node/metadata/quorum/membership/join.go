@@ -12,15 +12,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// WelcomeTag is a tagged field of DescribeCluster on a controller listener. In the request it is
-// the id of a node that wants to join. In the response it is a Welcome, in JSON.
-const WelcomeTag apis.Number = 10_040
+// JoinInfoTag is a tagged field of DescribeCluster on a controller listener. In the request it is
+// the id of a node that wants to join. In the response it is a JoinInfo, in JSON.
+const JoinInfoTag apis.Number = 10_040
 
-// MaxNamedPartitions bounds Welcome.Partitions.
+// MaxNamedPartitions bounds JoinInfo.Partitions.
 const MaxNamedPartitions = 1000
 
-// Welcome is what a controller tells a node that wants to join.
-type Welcome struct {
+// JoinInfo is what a controller tells a node that wants to join.
+type JoinInfo struct {
 	// Empty is the answer of a controller that has no data and waits to join itself. Founder is
 	// the first address in its list.
 	Empty   bool   `json:"empty,omitempty"`
@@ -47,20 +47,20 @@ type Welcome struct {
 }
 
 // Set adds w to the tags of a response.
-func (w Welcome) Set(tags *kmsg.Tags) {
+func (w JoinInfo) Set(tags *kmsg.Tags) {
 	b, _ := json.Marshal(w) // its fields always encode
-	tags.Set(uint32(WelcomeTag), b)
+	tags.Set(uint32(JoinInfoTag), b)
 }
 
-// WelcomeIn returns the Welcome in the tags of a response, and false if there is none.
-func WelcomeIn(tags *kmsg.Tags) (w Welcome, ok bool) {
-	content, found := apis.FindTag(tags, uint32(WelcomeTag))
+// JoinInfoIn returns the JoinInfo in the tags of a response, and false if there is none.
+func JoinInfoIn(tags *kmsg.Tags) (w JoinInfo, ok bool) {
+	content, found := apis.FindTag(tags, uint32(JoinInfoTag))
 	ok = found && json.Unmarshal(content, &w) == nil
 	return w, ok
 }
 
 // Directory returns the directory id of the voter, or zero.
-func (w Welcome) Directory() types.UUID {
+func (w JoinInfo) Directory() types.UUID {
 	id, _ := types.ParseUUID(w.VoterDirectory) // a removal with zero is refused
 	return id
 }
@@ -82,9 +82,9 @@ type Newcomer struct {
 
 // Answer is what came back from one of the other controllers.
 type Answer struct {
-	Address string
-	Welcome Welcome
-	// Trouble says why there is no Welcome, and is empty if there is one.
+	Address  string
+	JoinInfo JoinInfo
+	// Trouble says why there is no JoinInfo, and is empty if there is one.
 	Trouble string
 }
 
@@ -115,12 +115,12 @@ type Plan struct {
 func (n Newcomer) Decide(answers []Answer) Plan {
 	var cluster *Answer
 	for i, a := range answers {
-		switch id := a.Welcome.ClusterID; {
+		switch id := a.JoinInfo.ClusterID; {
 		case id == "":
-		case cluster != nil && id != cluster.Welcome.ClusterID:
+		case cluster != nil && id != cluster.JoinInfo.ClusterID:
 			return Plan{Step: Refuse, Reason: fmt.Sprintf("%s belongs to cluster %s, and %s to cluster %s; list the controllers of one cluster",
-				cluster.Address, cluster.Welcome.ClusterID, a.Address, id)}
-		case cluster == nil || a.Welcome.Active:
+				cluster.Address, cluster.JoinInfo.ClusterID, a.Address, id)}
+		case cluster == nil || a.JoinInfo.Active:
 			cluster = &answers[i]
 		}
 	}
@@ -129,8 +129,8 @@ func (n Newcomer) Decide(answers []Answer) Plan {
 		plan := n.withoutCluster(answers)
 		plan.NoCluster = true
 		return plan
-	case !cluster.Welcome.Active:
-		return Plan{Reason: fmt.Sprintf("cluster %s has no active controller; start a majority of its voters", cluster.Welcome.ClusterID)}
+	case !cluster.JoinInfo.Active:
+		return Plan{Reason: fmt.Sprintf("cluster %s has no active controller; start a majority of its voters", cluster.JoinInfo.ClusterID)}
 	}
 	return n.enter(*cluster)
 }
@@ -138,17 +138,17 @@ func (n Newcomer) Decide(answers []Answer) Plan {
 func (n Newcomer) withoutCluster(answers []Answer) Plan {
 	var silent []string
 	for _, a := range answers {
-		if !a.Welcome.Empty {
+		if !a.JoinInfo.Empty {
 			silent = append(silent, a.Address+" ("+a.Trouble+")")
 		}
 	}
-	other := slices.IndexFunc(answers, func(a Answer) bool { return a.Welcome.Founder != n.Founder })
+	other := slices.IndexFunc(answers, func(a Answer) bool { return a.JoinInfo.Founder != n.Founder })
 	switch {
 	case len(silent) > 0:
 		return Plan{Reason: `no cluster answers, and a new one is founded only while "cluster join" runs on all listed controllers; no word from ` + strings.Join(silent, ", ")}
 	case other >= 0:
 		return Plan{Step: Refuse, Reason: fmt.Sprintf("this node lists %s as the first controller, and %s lists %s; give all nodes the same list",
-			n.Founder, answers[other].Address, answers[other].Welcome.Founder)}
+			n.Founder, answers[other].Address, answers[other].JoinInfo.Founder)}
 	case !n.First:
 		return Plan{Reason: fmt.Sprintf("the controllers are empty, and the one that advertises %s founds the cluster", n.Founder)}
 	case !n.Blank:
@@ -158,7 +158,7 @@ func (n Newcomer) withoutCluster(answers []Answer) Plan {
 }
 
 func (n Newcomer) enter(a Answer) Plan {
-	switch w := a.Welcome; {
+	switch w := a.JoinInfo; {
 	case (w.Voter || w.Broker) && !n.Replace:
 		return Plan{Step: Refuse, Reason: fmt.Sprintf("the cluster has a node %d already; take another node.id, or add --replace if that node is gone for good", n.NodeID)}
 	case w.VoterAlive || w.BrokerAlive:

@@ -68,33 +68,33 @@ func TestWhatANewcomerDoes(t *testing.T) {
 	first := Newcomer{NodeID: 1, Controller: true, Founder: "a", First: true, Blank: true}
 	with := func(change func(*Newcomer)) Newcomer { n := first; change(&n); return n }
 	replacing := with(func(n *Newcomer) { n.Replace = true })
-	empty, silent := Welcome{Empty: true, Founder: "a"}, Welcome{}
-	active := func(w Welcome) Welcome { w.ClusterID, w.Active = "c", true; return w }
+	empty, silent := JoinInfo{Empty: true, Founder: "a"}, JoinInfo{}
+	active := func(w JoinInfo) JoinInfo { w.ClusterID, w.Active = "c", true; return w }
 	for name, c := range map[string]struct {
 		node    Newcomer
-		answers []Welcome
+		answers []JoinInfo
 		want    Step
 	}{
-		"all are empty":              {first, []Welcome{empty, empty}, Found},
+		"all are empty":              {first, []JoinInfo{empty, empty}, Found},
 		"nobody else is listed":      {first, nil, Found},
-		"one is silent":              {replacing, []Welcome{empty, silent}, Wait},
-		"it is not the first":        {with(func(n *Newcomer) { n.First = false }), []Welcome{empty, empty}, Wait},
-		"it has records":             {with(func(n *Newcomer) { n.Blank = false }), []Welcome{empty, empty}, Refuse},
-		"the lists differ":           {first, []Welcome{empty, {Empty: true, Founder: "b"}}, Refuse},
-		"a cluster without a leader": {first, []Welcome{empty, {ClusterID: "c"}}, Wait},
-		"two clusters":               {first, []Welcome{active(Welcome{}), {ClusterID: "d"}}, Refuse},
-		"a new id":                   {first, []Welcome{{ClusterID: "c"}, active(Welcome{})}, Join},
-		"the id of a broker":         {first, []Welcome{active(Welcome{Broker: true})}, Refuse},
-		"a dead voter":               {replacing, []Welcome{active(Welcome{Voter: true}), {ClusterID: "c"}}, Join},
-		"a live voter":               {replacing, []Welcome{active(Welcome{Voter: true, VoterAlive: true})}, WaitForEnd},
-		"a live broker":              {replacing, []Welcome{active(Welcome{Broker: true, BrokerAlive: true})}, WaitForEnd},
-		"one more static voter":      {first, []Welcome{active(Welcome{Static: true})}, Refuse},
-		"a dead static voter":        {with(func(n *Newcomer) { n.Replace, n.Listed = true, true }), []Welcome{active(Welcome{Static: true, Voter: true})}, Join},
-		"a broker for static voters": {Newcomer{Blank: true}, []Welcome{active(Welcome{Static: true})}, Join},
+		"one is silent":              {replacing, []JoinInfo{empty, silent}, Wait},
+		"it is not the first":        {with(func(n *Newcomer) { n.First = false }), []JoinInfo{empty, empty}, Wait},
+		"it has records":             {with(func(n *Newcomer) { n.Blank = false }), []JoinInfo{empty, empty}, Refuse},
+		"the lists differ":           {first, []JoinInfo{empty, {Empty: true, Founder: "b"}}, Refuse},
+		"a cluster without a leader": {first, []JoinInfo{empty, {ClusterID: "c"}}, Wait},
+		"two clusters":               {first, []JoinInfo{active(JoinInfo{}), {ClusterID: "d"}}, Refuse},
+		"a new id":                   {first, []JoinInfo{{ClusterID: "c"}, active(JoinInfo{})}, Join},
+		"the id of a broker":         {first, []JoinInfo{active(JoinInfo{Broker: true})}, Refuse},
+		"a dead voter":               {replacing, []JoinInfo{active(JoinInfo{Voter: true}), {ClusterID: "c"}}, Join},
+		"a live voter":               {replacing, []JoinInfo{active(JoinInfo{Voter: true, VoterAlive: true})}, WaitForEnd},
+		"a live broker":              {replacing, []JoinInfo{active(JoinInfo{Broker: true, BrokerAlive: true})}, WaitForEnd},
+		"one more static voter":      {first, []JoinInfo{active(JoinInfo{Static: true})}, Refuse},
+		"a dead static voter":        {with(func(n *Newcomer) { n.Replace, n.Listed = true, true }), []JoinInfo{active(JoinInfo{Static: true, Voter: true})}, Join},
+		"a broker for static voters": {Newcomer{Blank: true}, []JoinInfo{active(JoinInfo{Static: true})}, Join},
 	} {
 		var answers []Answer
 		for _, w := range c.answers {
-			answers = append(answers, Answer{Welcome: w})
+			answers = append(answers, Answer{JoinInfo: w})
 		}
 		if got := c.node.Decide(answers); got.Step != c.want || (got.Reason == "") != (c.want == Join || c.want == Found) {
 			t.Errorf("%s: %+v, want step %d", name, got, c.want)
@@ -102,10 +102,10 @@ func TestWhatANewcomerDoes(t *testing.T) {
 	}
 }
 
-func TestWelcomeGolden(t *testing.T) {
+func TestJoinInfoGolden(t *testing.T) {
 	const text = `{"empty":true,"founder":"a:1","cluster_id":"c","static":true,"active":true,"leader":"b:1","voter":true,` +
 		`"voter_directory":"AQAAAAAAAAAAAAAAAAAAAA","broker":true,"voter_alive":true,"broker_alive":true,"only_copies":2,"partitions":["t-0"]}`
-	want := Welcome{true, "a:1", "c", true, true, "b:1", true, types.UUID{1}.String(), true, true, true, 2, []string{"t-0"}}
+	want := JoinInfo{true, "a:1", "c", true, true, "b:1", true, types.UUID{1}.String(), true, true, true, 2, []string{"t-0"}}
 	var tags kmsg.Tags
 	want.Set(&tags)
 	tags.Each(func(key uint32, b []byte) {
@@ -113,7 +113,7 @@ func TestWelcomeGolden(t *testing.T) {
 			t.Errorf("tag %d is %s", key, b)
 		}
 	})
-	got, ok := WelcomeIn(&tags)
+	got, ok := JoinInfoIn(&tags)
 	if diff := cmp.Diff(want, got); diff != "" || !ok || got.Directory() != (types.UUID{1}) {
 		t.Error(diff, ok)
 	}

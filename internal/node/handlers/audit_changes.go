@@ -23,15 +23,15 @@ import (
 // This file puts changes into words for the audit log. It copies fields one by one, so that a secret does
 // not get there by default, and no error message, since one may quote a value.
 
-// Changed implements Watcher.
-func (w *Watch) Changed(c Change) {
-	if w.log.Wants(audit.Change) {
-		w.routes[c.Asked.Key()].audit.write(w, c)
+// Changed implements AuditSink.
+func (au *Auditor) Changed(c Change) {
+	if au.log.Wants(audit.Change) {
+		au.routes[c.Asked.Key()].audit.write(au, c)
 	}
 }
 
 // writeChange writes a line for each part of a change that describe tells of.
-func (w *Watch) writeChange(c Change, describe func(teller)) {
+func (au *Auditor) writeChange(c Change, describe func(teller)) {
 	asked, answer := reflect.ValueOf(c.Asked).Elem(), reflect.ValueOf(c.Answer).Elem()
 	if dry := asked.FieldByName("ValidateOnly"); dry.IsValid() && dry.Bool() {
 		return
@@ -47,7 +47,7 @@ func (w *Watch) writeChange(c Change, describe func(teller)) {
 		if failure := kerrors.Code(cmp.Or(errorCode, whole)); failure != kerrors.None {
 			e.Result = failure.Name()
 		}
-		w.log.Record(e)
+		au.log.Record(e)
 	}
 	describe(tell)
 	// A request that names nothing needs no permission, so its success must not pass for a change.
@@ -59,7 +59,7 @@ func (w *Watch) writeChange(c Change, describe func(teller)) {
 // offsetsSet writes a commit from outside the group. A reset looks the same as the steady commits of a consumer
 // that chooses its partitions itself, so a connection gets one line for each partition and result. The console
 // keeps its connections, and commits nothing but resets.
-func (w *Watch) offsetsSet(c Change) {
+func (au *Auditor) offsetsSet(c Change) {
 	r, req, resp := c.Request, c.Asked.(*kmsg.OffsetCommitRequest), c.Answer.(*kmsg.OffsetCommitResponse)
 	codes := map[types.TopicPartition]int16{}
 	for _, t := range resp.Topics {
@@ -76,9 +76,9 @@ func (w *Watch) offsetsSet(c Change) {
 				e.Result = kerrors.Code(codes[tp]).Name()
 			}
 			use := audit.Use{Kind: audit.Change, Operation: e.Result, ResourceType: tp.String(), Resource: req.Group}
-			if e.ClientID == denials.ConsoleID || w.log.First(r.Conn, use) {
+			if e.ClientID == denials.ConsoleID || au.log.First(r.Conn, use) {
 				e.Detail = fmt.Sprintf("topic %s, partition %d to offset %d", t.Topic, p.Partition, p.Offset)
-				w.log.Record(e)
+				au.log.Record(e)
 			}
 		}
 	}

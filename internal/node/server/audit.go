@@ -16,8 +16,8 @@ import (
 // auditTimeout is how long a stop waits for the last lines of the audit log.
 const auditTimeout = 2 * time.Second
 
-// openWatch opens the audit log, and lets the node remember what it denies.
-func (s *base) openWatch(context.Context) (err error) {
+// openAuditor opens the audit log, and lets the node remember what it denies.
+func (s *base) openAuditor(context.Context) (err error) {
 	var log *audit.Log
 	if c := s.cfg.Audit; c.File != "" {
 		o := audit.Options{Path: c.File, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Node: s.cfg.NodeID, Logger: s.log}
@@ -36,10 +36,10 @@ func (s *base) openWatch(context.Context) (err error) {
 		}))
 		s.collect(func(m *telemetry.Registry) { m.CollectAudit(log.Counts) })
 	}
-	s.watch = handlers.NewWatch(log)
-	s.authorizer.Watch(s.watch)
+	s.auditor = handlers.NewAuditor(log)
+	s.authorizer.SetAuditSink(s.auditor)
 	if s.authorizer.Enforces() {
-		s.collect(func(m *telemetry.Registry) { m.CollectAuthorizer(s.watch.Counts) })
+		s.collect(func(m *telemetry.Registry) { m.CollectAuthorizer(s.auditor.Counts) })
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (s *base) followMode() func(*image.Delta, *image.Image) {
 		}
 		known = true
 		switch observe := s.cfg.With(im.Configs.Broker(s.cfg.Node)).Authorizer.Observe; {
-		case !s.watch.Observe(observe):
+		case !s.auditor.Observe(observe):
 		case observe:
 			s.log.Warn(`authorizer.mode is observe: clients may use all topics and groups, whatever the ACLs say; see "tidemark acl propose"`)
 		default:

@@ -15,22 +15,22 @@ type auditRule struct {
 	// access means that the request reads or writes the records of topics.
 	access bool
 	// write writes the lines of a change. It is nil if the request changes nothing.
-	write func(*Watch, Change)
+	write func(*Auditor, Change)
 	// byHandler means that the handler reports the change, because it answers later or only some requests are one.
-	// Otherwise the door reports each response.
+	// Otherwise the dispatcher reports each response.
 	byHandler bool
 }
 
 var (
 	auditDenials = auditRule{stated: true}
 	auditAccess  = auditRule{stated: true, access: true}
-	auditResets  = auditRule{stated: true, write: (*Watch).offsetsSet, byHandler: true}
+	auditResets  = auditRule{stated: true, write: (*Auditor).offsetsSet, byHandler: true}
 )
 
 // auditChange is for a request that changes the cluster.
 func auditChange[Q kmsg.Request, S kmsg.Response](describe func(Q, S, teller)) auditRule {
-	return auditRule{stated: true, write: func(w *Watch, c Change) {
-		w.writeChange(c, func(tell teller) { describe(c.Asked.(Q), c.Answer.(S), tell) })
+	return auditRule{stated: true, write: func(au *Auditor, c Change) {
+		au.writeChange(c, func(tell teller) { describe(c.Asked.(Q), c.Answer.(S), tell) })
 	}}
 }
 

@@ -73,7 +73,7 @@ func TestNodeDoesNotStartWithARouteThatSaysNothingOfTheAuditLog(t *testing.T) {
 			t.Errorf("got %q", why)
 		}
 	}()
-	newDoor(apis.Broker, nil, func(r *route) handler[*Broker] {
+	newDispatcher(apis.Broker, nil, func(r *route) handler[*Broker] {
 		r.audit = auditRule{} // of a copy
 		return r.broker
 	})
@@ -95,7 +95,7 @@ func audited(t *testing.T, entries ...acl.Entry) (a *Authorizer, text func() str
 	}
 	a = enforcing(t, entries...)
 	a.image.Store(d.Apply(0, 0))
-	a.Watch(NewWatch(log))
+	a.SetAuditSink(NewAuditor(log))
 	return a, func() string {
 		if err := log.Close(context.Background()); err != nil {
 			t.Fatal(err)
@@ -170,7 +170,7 @@ func TestOwnDenialsNameOnlyTopicsThatTheClientHasNamed(t *testing.T) {
 		&kmsg.FetchRequest{Version: 12}: "payroll", &kmsg.ShareGroupHeartbeatRequest{}: "payroll",
 	} {
 		a := enforcing(t)
-		a.Watch(NewWatch(nil))
+		a.SetAuditSink(NewAuditor(nil))
 		caller{auth: a, r: from(ann, req)}.may(acl.Describe, acl.Topic.Named("payroll"))
 		if got := ownDenials(a); len(got) != 1 || got[0].Resource.Name != want {
 			t.Errorf("%T, version %d: %+v", req, req.GetVersion(), got)

@@ -17,11 +17,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
-// Watch is the Watcher of a node. It remembers denials, carries out authorizer.mode=observe, and writes
+// Auditor is the AuditSink of a node. It remembers denials, carries out authorizer.mode=observe, and writes
 // the audit log. Both roles of a node share one.
 //
 // Locks: mu guards the fields below it. A request that an ACL allows does not take it.
-type Watch struct {
+type Auditor struct {
 	log     *audit.Log // nil without one
 	routes  []route    // by key
 	started time.Time
@@ -35,33 +35,33 @@ type Watch struct {
 	counts        [denials.Unprotected + 1]int64
 }
 
-// NewWatch returns a Watch that enforces until Observe is called. log may be nil.
-func NewWatch(log *audit.Log) *Watch {
-	return &Watch{log: log, routes: routesByKey(), started: time.Now()}
+// NewAuditor returns an Auditor that enforces until Observe is called. log may be nil.
+func NewAuditor(log *audit.Log) *Auditor {
+	return &Auditor{log: log, routes: routesByKey(), started: time.Now()}
 }
 
-// nowMs is the age of the watch. It is never 0, and a change of the system's time does not affect it.
-func (w *Watch) nowMs() int64 { return time.Since(w.started).Milliseconds() + 1 }
+// nowMs is the age of the auditor. It is never 0, and a change of the system's time does not affect it.
+func (au *Auditor) nowMs() int64 { return time.Since(au.started).Milliseconds() + 1 }
 
 // Observe turns observe mode on or off, and reports whether that is a change. What was observed is kept.
-func (w *Watch) Observe(on bool) (changed bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.observing.Swap(on) == on {
+func (au *Auditor) Observe(on bool) (changed bool) {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	if au.observing.Swap(on) == on {
 		return false
 	}
 	if !on {
-		w.observedMs += w.nowMs() - w.observingFrom
+		au.observedMs += au.nowMs() - au.observingFrom
 	}
-	w.observingFrom = w.nowMs()
+	au.observingFrom = au.nowMs()
 	return true
 }
 
 // Counts tells how many requests were denied, how many passed only because of observe mode, and whether that is on.
-func (w *Watch) Counts() (denied, observed int64, observing bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.counts[denials.Denied], w.counts[denials.Observed], w.observing.Load()
+func (au *Auditor) Counts() (denied, observed int64, observing bool) {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	return au.counts[denials.Denied], au.counts[denials.Observed], au.observing.Load()
 }
 
 // observable reports whether observe mode may let a denied request pass. It never hands out power that
@@ -80,9 +80,9 @@ func observable(c *Check) bool {
 	return false
 }
 
-// Decided implements Watcher.
-func (w *Watch) Decided(c Check) (observe bool) {
-	observing, unprotected := w.observing.Load(), c.Decision.Reason == acl.NoACL
+// Decided implements AuditSink.
+func (au *Auditor) Decided(c Check) (observe bool) {
+	observing, unprotected := au.observing.Load(), c.Decision.Reason == acl.NoACL
 	switch {
 	case c.Purpose == Shortcut:
 		// The narrower questions tell what the client needs once the cluster has an ACL.
@@ -91,29 +91,29 @@ func (w *Watch) Decided(c Check) (observe bool) {
 		return observing && observable(&c)
 	case c.Decision.Allowed():
 		if observing && unprotected {
-			w.remember(&c, denials.Unprotected)
+			au.remember(&c, denials.Unprotected)
 		}
-		w.auditFirst(&c, audit.Access, audit.OK)
+		au.auditFirst(&c, audit.Access, audit.OK)
 		return false
 	case observing && observable(&c):
-		w.remember(&c, denials.Observed)
-		w.auditFirst(&c, audit.Access, audit.OK)
-		if w.movesRecords(&c) {
-			w.auditFirst(&c, audit.Denial, audit.Observed)
+		au.remember(&c, denials.Observed)
+		au.auditFirst(&c, audit.Access, audit.OK)
+		if au.movesRecords(&c) {
+			au.auditFirst(&c, audit.Denial, audit.Observed)
 		} else {
-			w.audit(&c, audit.Denial, audit.Observed)
+			au.audit(&c, audit.Denial, audit.Observed)
 		}
 		return true
 	}
-	w.remember(&c, denials.Denied)
-	w.audit(&c, audit.Denial, audit.Denied)
+	au.remember(&c, denials.Denied)
+	au.audit(&c, audit.Denial, audit.Denied)
 	return false
 }
 
-func (w *Watch) remember(c *Check, outcome denials.Outcome) {
-	list := &w.used
+func (au *Auditor) remember(c *Check, outcome denials.Outcome) {
+	list := &au.used
 	if outcome == denials.Denied {
-		list = &w.denied
+		list = &au.denied
 	} else if c.Resource == (acl.Resource{Type: acl.Topic}) {
 		return // a producer id; the topic that the client then writes to gives it one
 	}
@@ -122,19 +122,19 @@ func (w *Watch) remember(c *Check, outcome denials.Outcome) {
 	}, API: -1, Revealing: c.Unnamed}
 	if r := c.Request; r != nil {
 		e.API, e.ClientID = r.Header.Key, r.Header.ClientID
-		e.Revealing = c.Resource.Type == acl.Topic && (c.Unnamed || w.routeOf(r).names.hides(r.Header.Version))
+		e.Revealing = c.Resource.Type == acl.Topic && (c.Unnamed || au.routeOf(r).names.hides(r.Header.Version))
 	}
-	now := w.nowMs()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.counts[outcome]++
+	now := au.nowMs()
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	au.counts[outcome]++
 	list.Add(e, now)
 }
 
 // routeOf returns the route of a request. The messages of voters have an empty one.
-func (w *Watch) routeOf(r *network.Request) *route {
-	if key := int(r.Header.Key); key < len(w.routes) {
-		return &w.routes[key]
+func (au *Auditor) routeOf(r *network.Request) *route {
+	if key := int(r.Header.Key); key < len(au.routes) {
+		return &au.routes[key]
 	}
 	return &route{}
 }
@@ -146,14 +146,14 @@ func isProbe(c *Check) bool {
 }
 
 // movesRecords reports whether a question comes again with each batch of records.
-func (w *Watch) movesRecords(c *Check) bool {
-	return c.Letters != nil || c.Request != nil && w.routeOf(c.Request).audit.access
+func (au *Auditor) movesRecords(c *Check) bool {
+	return c.Letters != nil || c.Request != nil && au.routeOf(c.Request).audit.access
 }
 
 // auditFirst writes an event about records that are read or written: once for each connection, or for each time that
 // a share partition is loaded. It allocates nothing afterwards.
-func (w *Watch) auditFirst(c *Check, kind audit.Kind, result string) {
-	if !w.log.Wants(kind) || !w.movesRecords(c) || kind == audit.Access && !namesATopic(c) {
+func (au *Auditor) auditFirst(c *Check, kind audit.Kind, result string) {
+	if !au.log.Wants(kind) || !au.movesRecords(c) || kind == audit.Access && !namesATopic(c) {
 		return
 	}
 	use := audit.Use{Kind: kind, Operation: c.Operation.String(), ResourceType: c.Resource.Type.String(), Resource: c.Resource.Name}
@@ -164,8 +164,8 @@ func (w *Watch) auditFirst(c *Check, kind audit.Kind, result string) {
 	} else {
 		conn = c.Request.Conn
 	}
-	if w.log.First(conn, use) {
-		w.audit(c, kind, result)
+	if au.log.First(conn, use) {
+		au.audit(c, kind, result)
 	}
 }
 
@@ -179,8 +179,8 @@ func namesATopic(c *Check) bool {
 	return exists || c.Letters != nil
 }
 
-func (w *Watch) audit(c *Check, kind audit.Kind, result string) {
-	if !w.log.Wants(kind) {
+func (au *Auditor) audit(c *Check, kind audit.Kind, result string) {
+	if !au.log.Wants(kind) {
 		return
 	}
 	e := eventOf(kind, c.Identity, c.Request)
@@ -198,7 +198,7 @@ func (w *Watch) audit(c *Check, kind audit.Kind, result string) {
 			e.Principal = ""
 		}
 	}
-	w.log.Record(e)
+	au.log.Record(e)
 }
 
 // eventOf returns an event with its client. r may be nil.
@@ -214,8 +214,8 @@ func eventOf(kind audit.Kind, who *principal.Identity, r *network.Request) audit
 }
 
 // LoggedIn writes an attempt to log in to the audit log.
-func (w *Watch) LoggedIn(l principal.Login) {
-	if !w.log.Wants(audit.Login) {
+func (au *Auditor) LoggedIn(l principal.Login) {
+	if !au.log.Wants(audit.Login) {
 		return
 	}
 	e := eventOf(audit.Login, &l.Identity, nil)
@@ -226,5 +226,5 @@ func (w *Watch) LoggedIn(l principal.Login) {
 		e.Detail = "token " + l.Identity.TokenID
 	}
 	e.Again = l.Again
-	w.log.Record(e)
+	au.log.Record(e)
 }

@@ -76,7 +76,7 @@ func (a *Authorizer) remembered(node int32, q denials.Question) denials.Answer {
 	if !answer.Enabled {
 		return answer
 	}
-	w, ok := a.watcher.(*Watch)
+	au, ok := a.sink.(*Auditor)
 	if !ok {
 		return denials.Answer{Problem: "the node remembers no decisions"}
 	}
@@ -84,32 +84,32 @@ func (a *Authorizer) remembered(node int32, q denials.Question) denials.Answer {
 	for _, who := range a.Policy().SuperUsers {
 		answer.SuperUsers = append(answer.SuperUsers, who.String())
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := w.nowMs()
-	answer.RunningMs, answer.ObservedMs, answer.Observing = now, w.observedMs, w.observing.Load()
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	now := au.nowMs()
+	answer.RunningMs, answer.ObservedMs, answer.Observing = now, au.observedMs, au.observing.Load()
 	if answer.Observing {
-		answer.ObservedMs += now - w.observingFrom
+		answer.ObservedMs += now - au.observingFrom
 	}
 	if q.Subject == denials.Refusals {
-		w.denied.Tell(&answer, q, now)
+		au.denied.Tell(&answer, q, now)
 	}
 	if q.Subject != denials.Settings {
-		w.used.Tell(&answer, q, now)
+		au.used.Tell(&answer, q, now)
 	}
 	return answer
 }
 
 // tellDenials answers for this node, or passes the question to a controller, which clients cannot reach.
 func (b *Broker) tellDenials(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
-	b.door.caller(r).answerDenials(req, resp, func(q denials.Question) denials.Answer {
+	b.dispatcher.caller(r).answerDenials(req, resp, func(q denials.Question) denials.Answer {
 		if b.d.Voters == nil {
 			return denials.Answer{Problem: "the broker has no way to the controllers"}
 		}
 		voters := b.d.Voters.IDs()
 		switch {
 		case q.Node == denials.Self || q.Node == b.d.NodeID:
-			a := b.door.auth.remembered(b.d.NodeID, q)
+			a := b.dispatcher.auth.remembered(b.d.NodeID, q)
 			a.Controllers = voters
 			return a
 		case !slices.Contains(voters, q.Node):
@@ -154,7 +154,7 @@ func (b *Broker) relayDenials(ctx context.Context, q denials.Question) (denials.
 }
 
 func (c *Controller) tellDenials(r *network.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
-	c.door.caller(r).answerDenials(req, resp, func(q denials.Question) denials.Answer { return c.door.auth.remembered(c.d.NodeID, q) })
+	c.dispatcher.caller(r).answerDenials(req, resp, func(q denials.Question) denials.Answer { return c.dispatcher.auth.remembered(c.d.NodeID, q) })
 }
 
 func (c *Controller) alterConfigs(ctx context.Context, r *network.Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
@@ -186,7 +186,7 @@ func guardMode[Q kmsg.Request, S kmsg.Response](
 	ctx context.Context, c *Controller, r *network.Request, req Q, validateOnly bool,
 	run func(*controller.Core, Q) controller.Result[S], refuse func(S),
 ) kmsg.Response {
-	super := c.door.auth.IsSuperUser(r.Identity.Principal)
+	super := c.dispatcher.auth.IsSuperUser(r.Identity.Principal)
 	return submit(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[S] {
 		result := run(core, req)
 		refused := !super && slices.ContainsFunc(result.Records, func(rec recordschema.MetadataRecord) bool {

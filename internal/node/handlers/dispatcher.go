@@ -14,9 +14,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
-// door receives all requests of one kind of listener and passes them to their handlers,
+// dispatcher receives all requests of one kind of listener and passes them to their handlers,
 // which are methods of H.
-type door[H any] struct {
+type dispatcher[H any] struct {
 	open map[int16]*entry[H]
 	// advertised lists the APIs for ApiVersions. That handler cannot compute the list from
 	// routes, because routes refers to the handler, and Go does not allow such a cycle.
@@ -33,13 +33,13 @@ type entry[H any] struct {
 	route
 	api    apis.API
 	handle handler[H]
-	// forwards means that the controller carries out the change and tells the Watcher, if the request gets there.
+	// forwards means that the controller carries out the change and tells the AuditSink, if the request gets there.
 	forwards bool
 }
 
-// newDoor returns a door for the APIs for which handlerOf returns a handler.
-func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func(*route) handler[H]) door[H] {
-	d := door[H]{open: map[int16]*entry[H]{}, image: current}
+// newDispatcher returns a dispatcher for the APIs for which handlerOf returns a handler.
+func newDispatcher[H any](l apis.Listener, current func() *image.Image, handlerOf func(*route) handler[H]) dispatcher[H] {
+	d := dispatcher[H]{open: map[int16]*entry[H]{}, image: current}
 	for _, r := range routes {
 		if h := handlerOf(&r); h != nil {
 			api, _ := apis.ByKey(int16(r.key))
@@ -60,7 +60,7 @@ func newDoor[H any](l apis.Listener, current func() *image.Image, handlerOf func
 //
 // If the API or version is not served, or the body cannot be decoded, serve closes the
 // connection, as Kafka does: there is no response that every client would understand.
-func (d *door[H]) serve(ctx context.Context, h H, r *network.Request) {
+func (d *dispatcher[H]) serve(ctx context.Context, h H, r *network.Request) {
 	e, req, err := d.decode(r)
 	if err != nil {
 		r.Close(err)
@@ -70,7 +70,7 @@ func (d *door[H]) serve(ctx context.Context, h H, r *network.Request) {
 }
 
 // decode finds the route of a request, and decodes its body within the limits.
-func (d *door[H]) decode(r *network.Request) (*entry[H], any, error) {
+func (d *dispatcher[H]) decode(r *network.Request) (*entry[H], any, error) {
 	e := d.open[r.Header.Key]
 	if e == nil || !e.anyVersion && !e.api.Supports(r.Header.Version) {
 		return nil, nil, fmt.Errorf("%w: %s version %d on this listener", wire.ErrUnsupportedVersion, kmsg.NameForKey(r.Header.Key), r.Header.Version)
@@ -95,7 +95,7 @@ var errLoading = errors.New("until the ACLs are loaded, only super.users are ser
 
 // answer checks the client's permission, and calls the handler with as much of the request as is allowed.
 // It returns nil if the request is answered elsewhere.
-func (d *door[H]) answer(ctx context.Context, h H, e *entry[H], r *network.Request, req any) (resp kmsg.Response) {
+func (d *dispatcher[H]) answer(ctx context.Context, h H, e *entry[H], r *network.Request, req any) (resp kmsg.Response) {
 	who, loading := d.caller(r), d.auth.loading()
 	denial := e.needs.denial(who, req)
 	switch {
@@ -119,7 +119,7 @@ func decodeRequest(r *network.Request) (any, error) { return wire.DecodeRequest(
 
 // refuse returns the API's response with the same error for every topic or resource that
 // the request names (getErrorResponse in Kafka's request classes).
-func (d *door[H]) refuse(req kmsg.Request, c kerrors.Code) kmsg.Response {
+func (d *dispatcher[H]) refuse(req kmsg.Request, c kerrors.Code) kmsg.Response {
 	resp := req.ResponseKind()
 	if e := d.open[req.Key()]; e != nil && e.route.refuse != nil {
 		e.route.refuse(req, resp, c)

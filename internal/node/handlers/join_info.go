@@ -18,14 +18,14 @@ import (
 
 // This file answers the question of "tidemark cluster join", which is a tagged field of DescribeCluster.
 
-func (c *Controller) welcome(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
-	asked := membership.WelcomeTag.Or(&req.UnknownTags, -1)
+func (c *Controller) tellJoinInfo(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	asked := membership.JoinInfoTag.Or(&req.UnknownTags, -1)
 	if asked < 0 {
 		return
 	}
 	st := c.d.Quorum.Status()
 	_, active := c.d.Shell.Active()
-	w := membership.Welcome{ClusterID: c.d.ClusterID, Static: c.d.KRaftVersion() == 0, Active: active && st.IsLeader}
+	w := membership.JoinInfo{ClusterID: c.d.ClusterID, Static: c.d.KRaftVersion() == 0, Active: active && st.IsLeader}
 	if i := slices.IndexFunc(st.Voters, func(v quorum.Voter) bool { return v.NodeID == st.LeaderID }); i >= 0 && !st.IsLeader {
 		w.Leader = st.Voters[i].Address()
 	}
@@ -37,7 +37,7 @@ func (c *Controller) welcome(req *kmsg.DescribeClusterRequest, resp *kmsg.Descri
 }
 
 // describeVoter takes a voter for alive if it was heard after sinceMs.
-func describeVoter(w *membership.Welcome, st quorum.Status, id int32, sinceMs int64) {
+func describeVoter(w *membership.JoinInfo, st quorum.Status, id int32, sinceMs int64) {
 	for _, v := range st.VoterStates {
 		if v.NodeID == id {
 			w.Voter, w.VoterDirectory, w.VoterAlive = true, v.DirectoryID.String(), v.LastFetchTimeMs > sinceMs
@@ -45,7 +45,7 @@ func describeVoter(w *membership.Welcome, st quorum.Status, id int32, sinceMs in
 	}
 }
 
-func describeBroker(w *membership.Welcome, im *image.Image, id int32) {
+func describeBroker(w *membership.JoinInfo, im *image.Image, id int32) {
 	if b, ok := im.Cluster.Broker(id); ok {
 		w.Broker, w.BrokerAlive = true, !b.Fenced
 	}
@@ -69,8 +69,8 @@ func OnlyOn(im *image.Image, brokers []int32) (partitions []string) {
 
 // Empty answers on the controller listener of a node that has no data and waits to join. It says only that.
 type Empty struct {
-	founder string
-	door    door[*Empty]
+	founder    string
+	dispatcher dispatcher[*Empty]
 }
 
 // NewEmpty returns the handler for a node whose list of controllers begins with the address founder.
@@ -79,19 +79,19 @@ func NewEmpty(founder string) *Empty {
 		kmsg.ApiVersions: on((*Empty).apiVersions), kmsg.DescribeCluster: on((*Empty).describeCluster),
 		kmsg.SASLHandshake: noSASL[*Empty], kmsg.SASLAuthenticate: noSASL[*Empty],
 	}
-	return &Empty{founder, newDoor(apis.Controller, image.Empty, func(r *route) handler[*Empty] { return handlers[r.key] })}
+	return &Empty{founder, newDispatcher(apis.Controller, image.Empty, func(r *route) handler[*Empty] { return handlers[r.key] })}
 }
 
 // Handle implements network.Handler.
-func (e *Empty) Handle(ctx context.Context, r *network.Request) { e.door.serve(ctx, e, r) }
+func (e *Empty) Handle(ctx context.Context, r *network.Request) { e.dispatcher.serve(ctx, e, r) }
 
 func (e *Empty) apiVersions(_ context.Context, r *network.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
-	return apiVersions(r, req, e.door.advertised, featureLevels(image.Empty(), 0, nil))
+	return apiVersions(r, req, e.dispatcher.advertised, featureLevels(image.Empty(), 0, nil))
 }
 
 func (e *Empty) describeCluster(context.Context, *network.Request, *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ErrorCode, resp.ErrorMessage = int16(kerrors.NotController), new("this node is empty and waits to join a cluster")
-	membership.Welcome{Empty: true, Founder: e.founder}.Set(&resp.UnknownTags)
+	membership.JoinInfo{Empty: true, Founder: e.founder}.Set(&resp.UnknownTags)
 	return resp
 }
