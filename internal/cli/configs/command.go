@@ -16,7 +16,7 @@ import (
 // selector holds the flags that select the resource.
 type selector struct {
 	topic, group, metrics string
-	broker                int32
+	broker, logger        int32
 	cluster               bool
 }
 
@@ -24,6 +24,7 @@ func (s *selector) bind(cmd *cobra.Command, a *app.App) {
 	f := cmd.Flags()
 	f.StringVarP(&s.topic, "topic", "t", "", "settings of this topic")
 	f.Int32Var(&s.broker, "broker", -1, "settings of the broker with this id")
+	f.Int32Var(&s.logger, "broker-logger", -1, "levels of the log of the broker with this id, until it restarts")
 	f.BoolVar(&s.cluster, "cluster", false, "cluster-wide dynamic settings of all brokers")
 	f.StringVarP(&s.group, "group", "g", "", "settings of this group")
 	f.StringVar(&s.metrics, "client-metrics", "", "settings of this client metrics subscription")
@@ -40,6 +41,9 @@ func (s *selector) resource() (cluster.Resource, error) {
 	if s.broker >= 0 {
 		found = append(found, cluster.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(s.broker))})
 	}
+	if s.logger >= 0 {
+		found = append(found, cluster.Resource{Type: kmsg.ConfigResourceTypeBrokerLogger, Name: strconv.Itoa(int(s.logger))})
+	}
 	if s.cluster {
 		found = append(found, cluster.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: ""})
 	}
@@ -51,7 +55,7 @@ func (s *selector) resource() (cluster.Resource, error) {
 	}
 	if len(found) != 1 {
 		return cluster.Resource{}, app.Usage("say whose settings you mean, once").
-			Fix("use one of --topic NAME, --broker ID, --cluster, --group NAME, --client-metrics NAME")
+			Fix("use one of --topic NAME, --broker ID, --cluster, --group NAME, --client-metrics NAME, --broker-logger ID")
 	}
 	return found[0], nil
 }
@@ -163,10 +167,11 @@ func setCommand(a *app.App) *cobra.Command {
 	var dry bool
 	var s selector
 	cmd := &cobra.Command{
-		Use:     "set KEY=VALUE...",
-		Short:   "Give settings a value",
-		Example: "  tidemark config set --topic orders retention.ms=86400000\n  tidemark config set --cluster log.cleaner.threads=2",
-		Args:    cobra.MinimumNArgs(1),
+		Use:   "set KEY=VALUE...",
+		Short: "Give settings a value",
+		Example: "  tidemark config set --topic orders retention.ms=86400000\n  tidemark config set --cluster log.cleaner.threads=2\n" +
+			"  tidemark config set --broker-logger 1 root=DEBUG",
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			values := map[string]string{}
 			for _, arg := range args {

@@ -29,7 +29,7 @@ func Fetch(ctx context.Context, from *cluster.Reader, r cluster.Resource, names 
 // refused explains the error of a request. If there is no broker with that id, it lists
 // the existing ones.
 func refused(ctx context.Context, from *cluster.Reader, err error, r cluster.Resource) error {
-	if answered := new(kerr.Error); errors.As(err, &answered) || r.Type != kmsg.ConfigResourceTypeBroker || r.Name == "" {
+	if answered := new(kerr.Error); errors.As(err, &answered) || !r.OfOneBroker() {
 		return unchanged(err, r)
 	}
 	brokers, listErr := from.Nodes(ctx)
@@ -47,7 +47,11 @@ func refused(ctx context.Context, from *cluster.Reader, err error, r cluster.Res
 	if tried := new(cluster.Error); errors.As(err, &tried) {
 		what = tried.What
 	}
-	return app.Failed("%s: the cluster has no such broker", what).Fix("use one of --broker %s, or --cluster for all of them", strings.Join(ids, ", "))
+	unknown := app.Failed("%s: the cluster has no such broker", what)
+	if r.Type == kmsg.ConfigResourceTypeBrokerLogger {
+		return unknown.Fix("use one of --broker-logger %s; for a node that is only a controller, see docs/monitoring.md", strings.Join(ids, ", "))
+	}
+	return unknown.Fix("use one of --broker %s, or --cluster for all of them", strings.Join(ids, ", "))
 }
 
 // Alter sets and unsets settings of a resource in one atomic request and prints the

@@ -33,7 +33,8 @@ func Command(a *app.App) *cobra.Command {
 		Short: "Serve the lines of consumer groups as Prometheus metrics",
 		Long: "Serves the lines of all consumer groups on /metrics: the offsets, gaps, ages and verdicts of \"tidemark lines\"\n" +
 			"as tidemark_line_*, and kafka_exporter's series of brokers, topics and groups for what was made for those.\n" +
-			"Every scrape reads the cluster. What was not seen has no series, and is counted in tidemark_survey_gaps.",
+			"Every scrape reads the cluster. What was not seen has no series, and is counted in tidemark_survey_gaps.\n\n" +
+			likeKafkaExporter,
 		Example: "  tidemark exporter --listen 127.0.0.1:9308\n  tidemark exporter --groups '^billing' --effects postgres://db/app",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -144,3 +145,14 @@ func (c *collector) survey() {
 		}
 	}
 }
+
+const likeKafkaExporter = `The series of kafka_exporter, with their labels:
+  kafka_brokers, kafka_broker_info (id, address), kafka_topic_partitions (topic)
+  kafka_topic_partition_ (topic, partition) with current_offset, oldest_offset, leader, leader_is_preferred,
+    replicas, in_sync_replica, under_replicated_partition
+  kafka_consumergroup_ (consumergroup, topic, partition) with current_offset, lag
+  kafka_consumergroup_ (consumergroup, topic) with current_offset_sum, lag_sum
+  kafka_consumergroup_members (consumergroup)
+They differ in four ways. A partition without a committed offset has no series for its group, where
+kafka_exporter gives -1. A lag is never negative. A sum has no series while one of its partitions cannot be
+read. Groups in ZooKeeper are not read.`

@@ -24,6 +24,11 @@ type Resource struct {
 // OfTopic returns the resource for a topic.
 func OfTopic(name string) Resource { return Resource{kmsg.ConfigResourceTypeTopic, name} }
 
+// OfOneBroker reports whether the resource is a broker or its loggers. Only that broker can answer for it.
+func (r Resource) OfOneBroker() bool {
+	return r.Name != "" && (r.Type == kmsg.ConfigResourceTypeBroker || r.Type == kmsg.ConfigResourceTypeBrokerLogger)
+}
+
 // String returns the resource for display.
 func (r Resource) String() string {
 	switch {
@@ -33,6 +38,8 @@ func (r Resource) String() string {
 		return "group " + r.Name
 	case r.Type == kmsg.ConfigResourceTypeClientMetrics:
 		return "client metrics " + r.Name
+	case r.Type == kmsg.ConfigResourceTypeBrokerLogger:
+		return "loggers of broker " + r.Name
 	}
 	return strings.ToLower(r.Type.String()) + " " + r.Name
 }
@@ -71,6 +78,7 @@ func (e Setting) Text() string {
 var sourceWords = map[string]string{
 	"DYNAMIC_TOPIC_CONFIG": "topic", "DYNAMIC_BROKER_CONFIG": "broker", "DYNAMIC_DEFAULT_BROKER_CONFIG": "cluster",
 	"STATIC_BROKER_CONFIG": "static", "DEFAULT_CONFIG": "default", "GROUP_CONFIG": "group", "CLIENT_METRICS_CONFIG": "client-metrics",
+	"DYNAMIC_BROKER_LOGGER_CONFIG": "logger",
 }
 
 // Layer returns where the value comes from in one word, such as topic or default.
@@ -188,7 +196,7 @@ const maxResources = 500
 // holder returns whom to ask about a resource. Only a broker itself can answer for its
 // settings; for the rest there is anybody.
 func (r *Reader) holder(of Resource, anybody kmsg.Requestor) kmsg.Requestor {
-	if of.Type == kmsg.ConfigResourceTypeBroker && of.Name != "" {
+	if of.OfOneBroker() {
 		if id, err := strconv.ParseInt(of.Name, 10, 32); err == nil {
 			return r.cl.Broker(int(id))
 		}
