@@ -35,6 +35,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/schema"
 	"github.com/tidemark-io/tidemark/internal/cli/security"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
+	"github.com/tidemark-io/tidemark/internal/cli/support"
 	"github.com/tidemark-io/tidemark/internal/cli/topic"
 	"github.com/tidemark-io/tidemark/internal/cli/txn"
 	"github.com/tidemark-io/tidemark/internal/cli/user"
@@ -126,7 +127,7 @@ func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
 	root.AddCommand(clusterCommand(a, node))
-	root.AddCommand(disk.Command(a))
+	root.AddCommand(disk.Command(a), support.Command(a, Version()))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
 	root.AddCommand(contextcmd.Command(a), quota.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))

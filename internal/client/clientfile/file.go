@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
@@ -34,6 +35,7 @@ type File struct {
 	Notes []string
 
 	s            settings
+	password     *url.Userinfo // see Password
 	withoutLogin bool
 	getenv       func(string) string // nil if the options for Java do not count
 	numbers      map[string]int64

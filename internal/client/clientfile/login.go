@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
 
@@ -99,6 +100,9 @@ func (f *File) credentials(m module) (user, password string, err error) {
 	return user, password, nil
 }
 
+// Password returns the user and the password of PLAIN or SCRAM, which a node's admin listener takes too, or nil.
+func (f *File) Password() *url.Userinfo { return f.password }
+
 func (f *File) withPassword(mechanism string, m module) error {
 	user, password, err := f.credentials(m)
 	if err != nil {
@@ -106,6 +110,9 @@ func (f *File) withPassword(mechanism string, m module) error {
 	}
 	f.Who = "user " + user + " with " + mechanism
 	auth := scram.Auth{User: user, Pass: password, IsToken: m.options.is("tokenauth", "true")}
+	if !auth.IsToken {
+		f.password = url.UserPassword(user, password)
+	}
 	switch mechanism {
 	case "PLAIN":
 		f.Login = plain.Auth{User: user, Pass: password}.AsMechanism()

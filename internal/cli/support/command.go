@@ -1,0 +1,136 @@
+package support
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/durable"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+const help = `Writes a .tar.gz with versions, settings, the quorum, partitions, disks and groups of any Kafka cluster, and with
+the metrics and profiles of Tidemark's nodes. bundle.json in it lists what could not be had, and why. The exit
+code is 0 if an archive was written.
+
+It has no records, passwords, keys or tokens, no ACLs, and not the servers' logs. It has the names of hosts,
+topics, groups and clients.
+
+Metrics and profiles come from each broker's admin.listener. --admin adds a controller, or a node of a cluster
+that does not answer. Profiles are served only on a node's own machine. A secured node gets the password of
+--command-config, over HTTPS or loopback only; for profiles it must be a super user's.
+
+A file in it has at most 32 MiB, and all have 256 MiB. Each reading ends after --timeout, and the command
+after twelve times that, plus --cpu-profile.`
+
+const (
+	// timeoutsInAll is the time for the whole bundle, in units of --timeout.
+	timeoutsInAll = 12
+	// maxAtOnce limits the readings of the state, and the nodes, that are under way at the same time.
+	maxAtOnce     = 8
+	maxCPUProfile = time.Minute
+)
+
+type options struct {
+	admin      []string
+	cpuProfile time.Duration
+}
+
+// Command returns the support command. version is that of this binary.
+func Command(a *app.App, version string) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use:     "bundle [FILE]",
+		Short:   "Write one archive about a cluster, for somebody who is to help",
+		Long:    help,
+		Example: "  tidemark support bundle\n  tidemark support bundle incident.tar.gz --admin http://127.0.0.1:9644",
+		Args:    cobra.MaximumNArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, version, args, o) },
+	}
+	cmd.Flags().StringArrayVar(&o.admin, "admin", nil, "`URL` of the admin listener of another node; may be repeated")
+	cmd.Flags().DurationVar(&o.cpuProfile, "cpu-profile", 5*time.Second, "how long to profile each node's CPU; 0 does not")
+	parent := &cobra.Command{Use: "support", Short: "Collect what somebody needs to help with a cluster"}
+	parent.AddCommand(cmd)
+	return parent
+}
+
+func run(ctx context.Context, a *app.App, version string, args []string, o options) error {
+	now := time.Now()
+	name := "tidemark-bundle-" + now.UTC().Format("20060102-150405")
+	path := name + ".tar.gz"
+	if len(args) > 0 {
+		path = args[0]
+	}
+	if _, err := os.Lstat(path); err == nil {
+		return app.Refused("%s exists", path).Fix("name another file")
+	}
+	if o.cpuProfile != 0 && (o.cpuProfile < time.Second || o.cpuProfile > maxCPUProfile) {
+		return app.Usage("--cpu-profile is %v; it can be 1s to 1m, or 0", o.cpuProfile)
+	}
+	named, err := namedNodes(o.admin)
+	if err != nil {
+		return err
+	}
+	b, err := collect(ctx, a, named, o.cpuProfile)
+	if err != nil {
+		return err
+	}
+	c := b.contents(version, now)
+	archive, err := b.archive(name, c)
+	if err == nil {
+		err = durable.WriteFile(path, archive, 0o600)
+	}
+	if err != nil {
+		return app.Failed("write %s: %w", path, err)
+	}
+	if a.JSON() {
+		return a.Emit(struct {
+			File string `json:"file"`
+			contents
+		}{path, c})
+	}
+	a.Printf("wrote %s: %s, %s\n", path, words.Of(len(c.Files), "file"), words.Bytes(int64(len(archive))))
+	if len(c.Missing) > 0 {
+		a.Note("note: it lacks %s, which its bundle.json lists; the first is %s", words.Of(len(c.Missing), "thing"), c.Missing[0])
+	}
+	return nil
+}
+
+// collect reads all that it can get. It fails if that is nothing.
+func collect(parent context.Context, a *app.App, named []node, cpuProfile time.Duration) (*bundle, error) {
+	ctx, cancel := context.WithTimeout(parent, timeoutsInAll*a.Timeout+cpuProfile)
+	defer cancel()
+	b := newBundle()
+	var nodes []node
+	from, unreached := a.Reader(ctx)
+	if unreached == nil {
+		defer from.Close()
+		nodes = state{a, from, b}.read(ctx, named)
+	} else {
+		b.lacks(cluster.GapOf("the state and the settings of the cluster", unreached))
+	}
+	var work errgroup.Group
+	work.SetLimit(maxAtOnce)
+	for _, n := range append(named, nodes...) {
+		work.Go(func() error {
+			n.read(ctx, a, b, cpuProfile)
+			return nil
+		})
+	}
+	_ = work.Wait() // failures are gaps
+	switch {
+	case parent.Err() != nil:
+		return nil, parent.Err()
+	case len(b.files) > 0:
+		return b, nil
+	case unreached != nil && len(named) == 0:
+		e := app.From(unreached)
+		return nil, e.Fix("%s; or get only a node's metrics and profiles with --admin URL", e.Hint)
+	}
+	return nil, app.Failed("nothing could be read: %s", b.gaps)
+}
