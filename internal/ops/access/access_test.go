@@ -74,6 +74,7 @@ func TestALineThatWouldNotDoWhatItSeemsToIsRefusedWithItsNumber(t *testing.T) {
 		"allow a --admin=maybe":                   "--admin cannot be",
 		"allow a --consume t --yes":               "unknown flag",
 		"allow a --consume 't":                    "not closed",
+		"deny\u00a0a --consume t":                 "no-break space",
 		"deny “a” --consume t":                    "typographic quotes",
 		`allow a --consume t \`:                   "on one line",
 		"remove a --consume t":                    "begins with allow",

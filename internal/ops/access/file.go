@@ -88,6 +88,8 @@ func split(line string) (args []string, err error) {
 			return args, nil
 		case typographic(line[i:]): // it would become part of a name, and a DENY would deny nobody
 			return nil, errors.New(`it has typographic quotes; write plain ones (")`)
+		case noBreakSpace(line[i:]):
+			return nil, errors.New("it has a no-break space, as web pages write them; type a plain one")
 		case c != ' ' && c != '\t':
 			word = append(word, c)
 		case word != nil:
@@ -107,6 +109,11 @@ func split(line string) (args []string, err error) {
 func typographic(text string) bool {
 	r, _ := utf8.DecodeRuneInString(text)
 	return strings.ContainsRune("“”„‘’", r)
+}
+
+func noBreakSpace(text string) bool {
+	r, _ := utf8.DecodeRuneInString(text)
+	return strings.ContainsRune("\u00a0\u2007\u202f", r)
 }
 
 // Line returns the line of a file that makes exactly this entry, which is also a command after "tidemark

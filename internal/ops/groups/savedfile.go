@@ -3,6 +3,7 @@ package groups
 import (
 	"bytes"
 	"encoding/csv"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -81,9 +82,9 @@ func (f *savedFile) add(group string, o SavedOffset) error {
 
 func (f *savedFile) readJSON(name string, text []byte) error {
 	var file struct {
-		Group     string    `json:"group"`
-		ClusterID string    `json:"cluster_id"`
-		At        time.Time `json:"saved_at"`
+		Group     string          `json:"group"`
+		ClusterID string          `json:"cluster_id"`
+		At        json.RawMessage `json:"saved_at"`
 		Offsets   []struct {
 			Topic     string `json:"topic"`
 			TopicID   string `json:"topic_id"`
@@ -95,7 +96,10 @@ func (f *savedFile) readJSON(name string, text []byte) error {
 	if err := textfile.DecodeJSON(name, text, &file); err != nil {
 		return err
 	}
-	f.ClusterID, f.At = file.ClusterID, file.At
+	f.ClusterID = file.ClusterID
+	if f.At.UnmarshalJSON(file.At) != nil {
+		f.At = time.Time{} // it is only shown, and no offset depends on it
+	}
 	for i, o := range file.Offsets {
 		err := errors.New(`it needs "partition" and "committed"`)
 		if o.Partition != nil && o.Committed != nil {
@@ -167,9 +171,14 @@ func bare(line string) (columns, bool) {
 // remark matches the lines that are no data: empty rows, comments, and what Kafka's tool says beside its output.
 var remark = pattern.Lazy(`^([\s,;|"]*$|#|sep=.$|WARN: |Warning: |Consumer group '.*' (has no active members|is rebalancing))`)
 
+var beginsJSON = pattern.Lazy(`^\s*\{\s*("\w+"\s*:|$)`)
+
 func (f *savedFile) readTable(name, text string) error {
 	var c columns
 	lines := strings.Split(strings.ReplaceAll(text, "\r", "\n"), "\n")
+	if i := slices.IndexFunc(lines[:min(len(lines), 30)], beginsJSON().MatchString); i > 0 {
+		return fmt.Errorf("%s: JSON has no comments or titles; delete the lines above the first {", name)
+	}
 	// The lines above a header are a title, unless they are data.
 	first := slices.IndexFunc(lines[:min(len(lines), 30)], func(line string) bool { _, ok := header(line); return ok })
 	for i, line := range lines {
@@ -188,6 +197,8 @@ func (f *savedFile) readTable(name, text string) error {
 			err = fmt.Errorf("%.80q is not TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET", line)
 		} else if err = f.readRow(guess, cells(line, guess.delimiter)); err == nil {
 			c = guess
+		} else if guess.delimiter == ' ' { // any three or four words
+			err = fmt.Errorf("%.80q is no row of offsets (%w); a comment begins with #", line, err)
 		}
 		if err != nil && (i > first || c.count > 0) {
 			return &textfile.Error{File: name, Line: i + 1, Err: err}

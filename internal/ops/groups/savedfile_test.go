@@ -25,6 +25,8 @@ var sameCommits = []string{
 	"Offsets of Monday\nOffset\tTopic\tPartition\tNote\n1200\torders\t0\n7\torders\t1\tchecked\n",
 	"topic,partition,offset\norders,0.0,1200.0\norders,1,7.0\n",
 	described,
+	`{"saved_at": "27.12.2026 05:00", "offsets": [{"topic": "orders", "partition": 0, "committed": 1200}, {"topic": "orders", "partition": 1, "committed": 7}]}`,
+	`{"saved_at": 1798235000, "offsets": [{"topic": "orders", "partition": 0, "committed": 1200}, {"topic": "orders", "partition": 1, "committed": 7}]}`,
 	`{"group": "billing", "offsets": [{"topic": "orders", "partition": 0, "committed": 1200}, {"topic": "orders", "partition": 1, "committed": 7}]}`,
 }
 
@@ -38,15 +40,17 @@ func TestEveryFormOfAFileGivesTheSameCommits(t *testing.T) {
 
 func TestADoubtfulFileIsRefusedWithTheCause(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                             "has no offset",
-		"orders,0,5\norders,1,1,200\n": "a number has a ','",
-		"orders,0,1.2E+07\n":           "a spreadsheet",
-		"orders;0;1.200\n":             "a spreadsheet",
-		"orders,0,5\norders,1\n":       "cut off",
-		"orders,0,5\norders,0,6\n":     "two offsets",
-		"orders,0,-1\n":                "negative",
-		"shipping,orders,0,5\n":        `only of ["shipping"]`,
-		"orders,0,5\nTotal,,5\n":       "no whole number",
+		"":                                "has no offset",
+		"orders,0,5\norders,1,1,200\n":    "a number has a ','",
+		"orders,0,1.2E+07\n":              "a spreadsheet",
+		"orders;0;1.200\n":                "a spreadsheet",
+		"orders,0,5\norders,1\n":          "cut off",
+		"orders,0,5\norders,0,6\n":        "two offsets",
+		"// exported today\norders,0,5\n": "a comment begins with #",
+		"# exported\n{\n\"offsets\": []}": "delete the lines above",
+		"orders,0,-1\n":                   "negative",
+		"shipping,orders,0,5\n":           `only of ["shipping"]`,
+		"orders,0,5\nTotal,,5\n":          "no whole number",
 		`{"offsets": [{"topic": "orders", "partition": 0, "offset": 5}]}`: `needs "partition" and "committed"`,
 	} {
 		if s, err := ParseSaved("f", []byte(text), "billing"); err == nil || !strings.Contains(err.Error(), want) {

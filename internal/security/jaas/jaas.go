@@ -23,6 +23,19 @@ func (m Module) Format(f fmt.State, _ rune) { fmt.Fprint(f, m.Class) }
 // leave when they copy one: quotes around it all, the section of a JAAS file, values without quotes, and no
 // semicolon.
 func ParseEntry(text string) (Module, error) {
+	m, err := parseEntry(text)
+	return m, withInvisibleCause(err, text)
+}
+
+// withInvisibleCause adds a likely cause to an error that nobody could see in the text.
+func withInvisibleCause(err error, text string) error {
+	if err != nil && strings.ContainsAny(text, "\u00a0\u2007\u202f") {
+		return fmt.Errorf("%w; it has a no-break space, as web pages write them: type a plain one", err)
+	}
+	return err
+}
+
+func parseEntry(text string) (Module, error) {
 	if n := len(text); n > 1 && (text[0] == '"' || text[0] == '\'') && text[n-1] == text[0] {
 		text = text[1 : n-1]
 	}
@@ -60,7 +73,7 @@ func ParseFile(text string) (map[string][]Module, error) {
 	s, sections := &scanner{rest: text}, map[string][]Module{}
 	for !s.atEnd() {
 		if err := s.section(sections); err != nil {
-			return nil, fmt.Errorf("line %d: %w", 1+strings.Count(text[:len(text)-len(s.rest)], "\n"), err)
+			return nil, fmt.Errorf("line %d: %w", 1+strings.Count(text[:len(text)-len(s.rest)], "\n"), withInvisibleCause(err, text))
 		}
 	}
 	return sections, nil

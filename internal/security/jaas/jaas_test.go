@@ -30,6 +30,7 @@ func TestBadTextIsExplainedAndNotQuoted(t *testing.T) {
 		`a.B password="hunter2";`:            "the word required",
 		`a.B required password="hunter2;`:    "option 1 has a quote that is not closed",
 		`a.B required password=“hunter2”;`:   "typographic",
+		"a.B\u00a0required x=hunter2;":       "no-break space",
 		`a.B required password=;`:            "has no value",
 		`a.B required password="a"hunter2";`: "what follows option 1",
 		`a.B required; a.C required;`:        "one login module",
@@ -43,6 +44,7 @@ func TestBadTextIsExplainedAndNotQuoted(t *testing.T) {
 		`a.B required x=hunter2;`:               "line 1: a section must begin",
 		"S {\na.B required x=\"hunter2\"\n};":   "line 3: what follows option 1",
 		"S { a.B required; };\nS { };":          "line 2: an earlier section",
+		"S {\u00a0a.B required x=hunter2; };":   "no-break space",
 		"S { a.B required x=hunter2;":           "does not end",
 		"S { a.B required; }; /* hunter2 S {};": "a section must begin",
 	} {
