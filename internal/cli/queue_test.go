@@ -70,7 +70,12 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 		s.run(0, nil, "group describe readers")
 		s.comesTo(1, "queue describe readers", "(?s)commits offsets.*tidemark group describe readers")
 		s.comesTo(1, "consume jobs --share readers", "commits offsets")
-		s.comesTo(1, "consume jobs --share workers --from end", "tidemark queue reset workers")
+		s.comesTo(0, "consume jobs --share newcomers --from 4 --count 2", "^4\n5\n$")
+		s.comesTo(1, "consume jobs --share newcomers --from start", "(?s)exists.*tidemark queue reset newcomers")
+		s.comesTo(0, "queue list", `\nnewcomers +share`)
+		if listed := s.run(0, nil, "queue list"); strings.Contains(listed, "readers") {
+			t.Errorf("a consumer group is among the share groups:\n%s", listed)
+		}
 		s.comesTo(1, "consume jobs --share workers --key-has a", "would lose the records")
 	})
 	t.Run("a hidden topic", func(t *testing.T) {

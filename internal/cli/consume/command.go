@@ -15,6 +15,7 @@ import (
 type options struct {
 	partitions []int32
 	from       string
+	fromGiven  bool
 	count      int64
 	exitAtEnd  bool
 	layout     string
@@ -35,17 +36,30 @@ type options struct {
 
 const help = `Read records of topics and print their values, or more.
 
-With --group, the command joins a consumer group, continues at its commits, and
-commits what it has printed. Other consumers of that group do not get those records.
+With --group, the command joins a consumer group, continues at its offsets, and
+commits what it has printed. Other consumers of that group do not get those records,
+and --exit-at-end waits only for the command's own partitions.
 With --share, it is a worker of a share group, and accepts what it has printed.
 Into a pipe it takes one record at a time, and ends when the reader has gone.
 
-In JSON, a key or value is a string, {"base64": "..."} if it is not UTF-8, or null
-if the record has none.
+--from -N and --count count printed records, not offsets. --regex leaves out internal
+topics. A terminal gets control characters, direction marks and what is not UTF-8 as
+escapes; a pipe or a file gets the bytes as they are.
+
+--format json prints one object in each line. A key, value or header is a string,
+{"base64": "..."} if it is not UTF-8, or null if the record has none. key_base64 and
+value_base64 are deprecated. "decoded" and "masked" tell that a schema or a mask was
+applied. --csv writes binary data as base64:..., and ' before what could be taken for
+a formula; such rows cannot be written back.
 
 A condition is NAME=VALUE, or has one of != ~ (contains) < <= > >= in place of =,
 or is only a NAME that must be there. The name of a field is its path, as in
-customer.city or items.0.name; with key: before it, the field is in the key.
+customer.city or items.0.name; with key: before it, the field is in the key. In an
+array, and among headers of one name, any one counts. " && " joins up to 32 conditions.
+
+A schema is named at the start of the data, or in the header __key_schema_id or
+__value_schema_id. An id is looked up in the context of the subject TOPIC-key or
+TOPIC-value; to name a context, end the registry's URL with /contexts/.NAME.
 
 A layout prints each record with percent verbs and backslash escapes:
   %t topic  %p partition  %o offset  %e leader epoch  %k key  %v value
@@ -76,7 +90,8 @@ func Command(a *app.App) *cobra.Command {
 			if err := o.checkShare(cmd.Flags().Changed); err != nil {
 				return err
 			}
-			if o.group != "" && !cmd.Flags().Changed("from") {
+			o.fromGiven = cmd.Flags().Changed("from")
+			if o.group != "" && !o.fromGiven {
 				o.from = cmp.Or(a.File.Reset(), o.from)
 			}
 			if o.exitAtEnd = o.exitAtEnd || o.export; o.export && !cmd.Flags().Changed("isolation") {
@@ -96,8 +111,8 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.timestamps, "timestamps", false, "print the timestamp before the value")
 	f.BoolVar(&o.offsets, "offsets", false, "print partition and offset before the value, and the topic if there may be several")
 	f.StringVar(&o.isolation, "isolation", "read_uncommitted", "read_uncommitted, or read_committed to see no open or aborted transactions")
-	f.StringVarP(&o.group, "group", "g", "", "read as a member of this `GROUP`, and commit; --from applies only where it has no commit")
-	f.StringVar(&o.share, "share", "", "read as a worker of this share `GROUP`, and accept each record after it is printed")
+	f.StringVarP(&o.group, "group", "g", "", "read as a member of this `GROUP`, and commit; --from applies only where it has no offset")
+	f.StringVar(&o.share, "share", "", "read as a worker of this share `GROUP`, and accept each record after it is printed; --from is only for a new group")
 	f.BoolVar(&o.regex, "regex", false, "each TOPIC is a regular expression for whole names; topics that are created later are not read")
 	f.StringVar(&o.filter.KeyHas, "key-has", "", "print only records whose key contains this `TEXT`, in upper or lower case")
 	f.StringVar(&o.filter.ValueHas, "value-has", "", "print only records whose value contains this `TEXT`, in upper or lower case")

@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -27,8 +28,6 @@ func (o *options) checkShare(given func(flag string) bool) error {
 	switch group := words.Shell(o.share); {
 	case o.group != "" || len(o.partitions) > 0 || o.export:
 		return app.Usage("a share group decides itself which records a worker gets").Fix("drop --group, --partition and --export, or --share")
-	case given("from"):
-		return app.Usage("a share group has one start for all its workers").Fix("set it with \"tidemark queue reset %s\"", group)
 	case given("isolation"):
 		return app.Usage("a share group has one isolation level for all its workers").Fix("see \"tidemark config set --group %s share.isolation.level=...\"", group)
 	}
@@ -53,10 +52,8 @@ func (r *reader) work(ctx context.Context) error {
 	}
 	defer from.Close()
 	w.cluster = from
-	if _, err := groups.LoadQueue(ctx, w.cluster, r.o.share); groups.StartsNew(err) {
-		w.noteStart(ctx)
-	} else if err != nil {
-		return app.From(err)
+	if err := w.begin(ctx); err != nil {
+		return err
 	}
 	tuning, err := r.a.Tuning(clientfile.Consumer)
 	if err != nil {
@@ -73,6 +70,38 @@ func (r *reader) work(ctx context.Context) error {
 		go w.pipe.watch(ctx, stop)
 	}
 	return w.loop(ctx)
+}
+
+// begin gives a new group the start of --from. A group that exists has one start for all its workers, and keeps it.
+func (w *worker) begin(ctx context.Context) error {
+	q, err := groups.LoadQueue(ctx, w.cluster, w.o.share)
+	isNew := groups.StartsNew(err)
+	switch {
+	case err != nil && !isNew:
+		return app.From(err)
+	case !w.o.fromGiven && isNew:
+		w.noteStart(ctx)
+		return nil
+	case !w.o.fromGiven:
+		return nil
+	case !isNew:
+		return app.Usage("share group %s exists, and has one start for all its workers", w.o.share).
+			Fix("drop --from, or move the start with \"tidemark queue reset %s\"", words.Shell(w.o.share))
+	}
+	to, err := groups.ParseTarget(w.o.from, time.Now())
+	if err != nil || to.Kind == moment.Shift {
+		return app.Usage("--from is %q; for a share group it can be start, end, an offset or a time", w.o.from)
+	}
+	ctx, cancel := w.a.Request(ctx)
+	defer cancel()
+	moves, err := q.Plan(ctx, w.cluster, w.topics(), to)
+	if err == nil {
+		err = q.Reset(ctx, w.cluster, moves)
+	}
+	if err != nil {
+		return app.From(err)
+	}
+	return nil
 }
 
 // noteStart warns if a new group may skip records.
@@ -95,18 +124,22 @@ func (w *worker) noteStart(ctx context.Context) {
 	w.a.Note("note: share group %s is new, and %s; see \"tidemark queue reset --help\"", w.o.share, what)
 }
 
-func (w *worker) options() []kgo.Opt {
+func (w *worker) topics() []string {
 	var topics []string
 	for p := range w.spans {
 		topics = append(topics, p.topic)
 	}
+	return slices.Compact(slices.Sorted(slices.Values(topics)))
+}
+
+func (w *worker) options() []kgo.Opt {
 	// A record that is taken and not printed has used up a delivery.
 	most := int32(500)
 	if w.o.count > 0 || w.pipe != nil {
 		most = 1
 	}
 	return []kgo.Opt{
-		kgo.ShareGroup(w.o.share), kgo.ConsumeTopics(slices.Compact(slices.Sorted(slices.Values(topics)))...),
+		kgo.ShareGroup(w.o.share), kgo.ConsumeTopics(w.topics()...),
 		kgo.ShareMaxRecords(most), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(500 * time.Millisecond),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {

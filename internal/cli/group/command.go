@@ -18,8 +18,8 @@ func Command(a *app.App) *cobra.Command {
 func QueueCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "queue", Short: "Look at share groups, move and delete their offsets",
-		Long: "\"tidemark group list --type share\" lists them. See docs/queues.md.",
+		Long: "A share group reads a topic as a queue. See docs/queues.md.",
 	}
-	cmd.AddCommand(queueDescribeCommand(a), queueResetCommand(a), queueDeleteCommand(a))
+	cmd.AddCommand(queueListCommand(a), queueDescribeCommand(a), queueResetCommand(a), queueDeleteCommand(a))
 	return cmd
 }

@@ -29,6 +29,15 @@ func listCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
+func queueListCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List share groups with their state",
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return list(cmd, a, listOptions{types: []string{"share"}}) },
+	}
+}
+
 // The values that brokers know.
 var (
 	groupTypes  = []string{"classic", "consumer", "share", "streams"}
@@ -100,6 +109,8 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 		}
 	case table.Len() > 0:
 		a.Print(table)
+	case len(gaps) == 0 && len(o.types) == 1:
+		a.Note("no %s groups", o.types[0])
 	case len(gaps) == 0:
 		a.Note("no groups")
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
+	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
+	"github.com/tidemark-io/tidemark/internal/text/similar"
 )
 
 func connect(ctx context.Context, a *app.App, topic string, o options, c *counter) (*messages.Writer, error) {
@@ -20,7 +23,7 @@ func connect(ctx context.Context, a *app.App, topic string, o options, c *counte
 	if err != nil {
 		return nil, err
 	}
-	limit, missing, err := inspect(ctx, a, topic)
+	limit, missing, err := inspect(ctx, a, topic, o.create && !o.copies())
 	if err != nil {
 		return nil, err
 	}
@@ -30,8 +33,8 @@ func connect(ctx context.Context, a *app.App, topic string, o options, c *counte
 }
 
 // inspect returns max.message.bytes of a topic, or 0 if it cannot be seen, and
-// whether the topic does not exist yet.
-func inspect(parent context.Context, a *app.App, topic string) (limit int, missing bool, err error) {
+// whether the topic does not exist yet. If the command would create it, a name that looks misspelt gets a note.
+func inspect(parent context.Context, a *app.App, topic string, creates bool) (limit int, missing bool, err error) {
 	from, err := a.Reader(parent)
 	if err != nil {
 		return 0, false, err
@@ -42,6 +45,9 @@ func inspect(parent context.Context, a *app.App, topic string) (limit int, missi
 	if reading, err := from.Layout(ctx, []string{topic}); err == nil {
 		layout, _ := reading.Seen()
 		if t := layout.Topic(topic); t != nil && errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+			if creates {
+				noteMisspelling(ctx, a, from, topic)
+			}
 			return 0, true, nil
 		}
 	}
@@ -53,4 +59,15 @@ func inspect(parent context.Context, a *app.App, topic string) (limit int, missi
 		}
 	}
 	return 0, false, nil
+}
+
+// noteMisspelling names a topic that is nearly the new one. It does not refuse, because scripts rely on the creation,
+// and it passes over names that differ only in a number, as orders-1 and orders-2 do.
+func noteMisspelling(ctx context.Context, a *app.App, from *cluster.Reader, topic string) {
+	withoutDigits := func(name string) string { return strings.Join(strings.FieldsFunc(name, unicode.IsDigit), "") }
+	known, _ := from.TopicNames(ctx) // without an answer there is no suggestion
+	known = slices.DeleteFunc(known, func(name string) bool { return withoutDigits(name) == withoutDigits(topic) })
+	if meant := similar.Nearest(topic, known, min(app.SuggestionDistance, len(topic)/3)); meant != "" {
+		a.Note("note: there is no topic %s; did you mean %s? With --create=false, none is created", topic, meant)
+	}
 }

@@ -33,12 +33,31 @@ type options struct {
 	dryRun, yes, unmasked, resume       bool
 }
 
+const help = `Write records to a topic: one for each line of the input or of files. See docs/records.md.
+
+A line ends with LF or CRLF, not with CR alone. With -k, blank lines are skipped. A byte order mark is dropped,
+UTF-16 with such a mark becomes UTF-8, and gzip is unpacked. Other lines are written as they are, with a note if
+one is not UTF-8. Only --max-record-bytes and the topic's max.message.bytes limit a record.
+
+A union of Avro may be written as its value or as {"string": ...}. A JSON Schema is checked as draft 7 or 2020-12,
+without "format". Its references must be paths such as #/definitions/Item, in itself or in the registry; nothing
+else is fetched. A schema of Protobuf with several messages needs SUBJECT#MESSAGE.
+
+In a file for --import, a record needs only "value". It may span lines, and stand in a JSON list. kcat and rpk do
+not keep bytes that are no text, so such records are refused. rpk also prints an empty key as none, and leaves
+out a null value; the error says how to put that back.
+
+--resume leaves out each record that its partition has with the same key, value, headers and timestamp. It takes
+up to 50 million records. It asks first if there are no timestamps to compare, or if records are missing before
+others that are there; in a compacted topic it refuses the latter.`
+
 // Command returns the produce command.
 func Command(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC [FILE...]",
 		Short: "Write records to a topic: one for each line of the input or of files",
+		Long: help,
 		Example: `  echo hello | tidemark produce greetings
   tidemark produce orders -k : -H source=shell < orders.txt
   tidemark produce images --whole a.png b.png --acks leader
