@@ -162,7 +162,7 @@ func commits(s *scene, tab *tab) {
 	tab.confirm("reports-2")
 
 	tab.visit("/commits?name=reports", "Delete the group")
-	tab.preview("delete", "This deletes 6 commits", "With earliest it reads at most 60 records again")
+	tab.preview("delete", "This deletes 6 committed offsets", "With earliest it reads at most 60 records again")
 	tab.everywhere()
 	tab.confirm("Restore a group from a file")
 
@@ -170,7 +170,7 @@ func commits(s *scene, tab *tab) {
 	tab.shows("Offsets of a group")
 	tab.eval(fmt.Sprintf(`{ const d = new DataTransfer(); d.items.add(new File([%q], "saved.json")); document.querySelector("#file").files = d.files; }`, saved), nil)
 	tab.fill("#group", "reports")
-	tab.preview("restore", "The commits are those of group reports", "first commit")
+	tab.preview("restore", "The offsets are those of group reports", "first commit")
 	tab.everywhere()
 	tab.confirm("Groups")
 	for _, group := range []string{"reports", "reports-2"} {

@@ -21,7 +21,7 @@ func describeCommand(a *app.App) *cobra.Command {
 		Short: "Show state, epochs and where groups stand in each partition",
 		Long: "Show state, epochs and where groups stand in each partition.\n\n" +
 			"COMMITTED is the group's checkpoint, UNCOMMITTED (lag) what lies between it and LOG END: read or not, done or not.\n" +
-			"POSITION is what a consumer will fetch next; only consumers that report it with their commits have one. What\n" +
+			"POSITION is what a consumer will fetch next; only consumers that report it with their offsets have one. What\n" +
 			"is unread and what is unfinished is apart in \"tidemark lines\".",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.CompleteGroups,
@@ -125,7 +125,7 @@ func classicMembers(v groups.View) int {
 
 func printPositions(a *app.App, rows []groups.Position) {
 	if len(rows) == 0 {
-		a.Printf("no commits and nothing assigned\n")
+		a.Printf("no offsets and nothing assigned\n")
 		return
 	}
 	effects := slices.ContainsFunc(rows, func(r groups.Position) bool { return r.Effect != nil })

@@ -19,7 +19,7 @@ import (
 )
 
 func bindTopics(cmd *cobra.Command, topics *[]string) {
-	cmd.Flags().StringArrayVar(topics, "topic", nil, "only the commits in `TOPIC[:PARTITION,...]`; may be repeated")
+	cmd.Flags().StringArrayVar(topics, "topic", nil, "only the offsets in `TOPIC[:PARTITION,...]`; may be repeated")
 }
 
 func saveCommand(a *app.App) *cobra.Command {
@@ -27,16 +27,16 @@ func saveCommand(a *app.App) *cobra.Command {
 	var csv, replace bool
 	cmd := &cobra.Command{
 		Use:   "save NAME FILE",
-		Short: "Write a group's commits to a file",
-		Long: "Writes the commits with the ids of their topics, as JSON. With --csv, or if FILE ends with .csv, it writes the CSV\n" +
-			"of Apache Kafka's tools, which has only the offsets. - is standard output. The group may be running.",
+		Short: "Write a group's offsets to a file",
+		Long: "Writes the offsets with the ids of their topics, as JSON. With --csv, or if FILE ends with .csv, it writes the CSV\n" +
+			"of Apache Kafka's tools, which has no ids. - is standard output. The group may be running.",
 		Example:           "  tidemark group save billing billing.json",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeGroupThenFile(a),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			group, path := args[0], args[1]
 			if info, err := os.Stat(path); path != "-" && err == nil && (!replace || !info.Mode().IsRegular()) {
-				return app.Refused("%s exists, and may be the only copy of earlier commits", path).Fix("name another file, or add --replace")
+				return app.Refused("%s exists, and may be the only copy of earlier offsets", path).Fix("name another file, or add --replace")
 			}
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
 				s, err := groups.Save(ctx, r, group, topics)
@@ -77,7 +77,7 @@ func write(a *app.App, s groups.Saved, path string, csv bool) error {
 	if a.JSON() {
 		return a.Emit(map[string]any{"group": s.Group, "file": path, "commits": len(s.Offsets)})
 	}
-	a.Printf("saved %s of group %s to %s\n", words.Of(len(s.Offsets), "commit"), s.Group, path)
+	a.Printf("saved %s of group %s to %s\n", words.Of(len(s.Offsets), "offset"), s.Group, path)
 	return nil
 }
 
@@ -92,9 +92,9 @@ func restoreCommand(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore NAME FILE",
-		Short: "Give a group without members the commits of a file; shows the plan unless --yes is given",
+		Short: "Give a group without members the offsets of a file; shows the plan unless --yes is given",
 		Long: "FILE is from \"group save\", or what Apache Kafka's tool for consumer groups has written: the CSV of --export,\n" +
-			"or the table of --describe. - is standard input. Commits that the file lacks stay as they are.",
+			"or the table of --describe. - is standard input. Offsets that the file lacks stay as they are.",
 		Example:           "  tidemark group restore billing billing.json\n  tidemark group restore billing-2 offsets.csv --from-group billing --yes",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeGroupThenFile(a),
@@ -107,8 +107,8 @@ func restoreCommand(a *app.App) *cobra.Command {
 		},
 	}
 	o.bind(cmd)
-	cmd.Flags().StringVar(&o.fromGroup, "from-group", "", "take the commits that the file has for this other `GROUP`")
-	cmd.Flags().BoolVar(&o.anyTopic, "ignore-topic-ids", false, "accept commits of another topic with the same name, such as one in another cluster")
+	cmd.Flags().StringVar(&o.fromGroup, "from-group", "", "take the offsets that the file has for this other `GROUP`")
+	cmd.Flags().BoolVar(&o.anyTopic, "ignore-topic-ids", false, "accept offsets of another topic with the same name, such as one in another cluster")
 	return cmd
 }
 
@@ -116,7 +116,7 @@ func copyCommand(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
 		Use:               "copy FROM TO",
-		Short:             "Give a group without members the commits of another; shows the plan unless --yes is given",
+		Short:             "Give a group without members the offsets of another; shows the plan unless --yes is given",
 		Example:           "  tidemark group copy billing billing-v2 --yes",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.CompleteGroups,
@@ -160,7 +160,7 @@ func (o restoreOptions) read(a *app.App, path, group string) (s groups.Saved, er
 }
 
 func (o restoreOptions) restore(ctx context.Context, a *app.App, group string, source func(context.Context, *cluster.Reader) (groups.Saved, error)) error {
-	return move(ctx, a, group, "the saved commits", o.execute, func(ctx context.Context, r *cluster.Reader, v groups.View) ([]groups.Move, error) {
+	return move(ctx, a, group, "the saved offsets", o.execute, func(ctx context.Context, r *cluster.Reader, v groups.View) ([]groups.Move, error) {
 		s, err := source(ctx, r)
 		if err != nil {
 			return nil, app.From(err)

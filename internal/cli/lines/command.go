@@ -132,7 +132,7 @@ func follow(ctx context.Context, r *reader) error {
 		switch {
 		case errors.Is(err, errNoGroup):
 			if !waits {
-				r.a.Note("group %s has no commits and no members yet; waiting for it", r.group)
+				r.a.Note("group %s has no offsets and no members yet; waiting for it", r.group)
 			}
 			waits = true
 		case err != nil:

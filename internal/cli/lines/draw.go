@@ -132,7 +132,7 @@ func (m *model) table() []row {
 	entries := m.entries
 	switch {
 	case m.waits:
-		return message("waiting for group " + m.group + ": it has no commits and no members yet")
+		return message("waiting for group " + m.group + ": it has no offsets and no members yet")
 	case m.readAt.IsZero():
 		return message("reading ...")
 	case len(m.all.Groups) == 0 && m.all.Missing != "":

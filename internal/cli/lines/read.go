@@ -44,7 +44,7 @@ func (r *reading) forbidden() string {
 }
 
 // errNoGroup means that the group which was asked for has no commits and no members.
-var errNoGroup = errors.New("it has no commits and no members")
+var errNoGroup = errors.New("it has no offsets and no members")
 
 // reader reads the groups that the command line selects.
 type reader struct {

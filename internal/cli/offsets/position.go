@@ -31,9 +31,9 @@ type position struct {
 
 func (p *position) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&p.save, "save", "", "save the present end as a position in this `FILE`; with --group its commits, with --effects where the effects end")
+	f.StringVar(&p.save, "save", "", "save the present end as a position in this `FILE`; with --group its offsets, with --effects where the effects end")
 	f.StringVar(&p.from, "from", "", "say whether a replay from `POSITION` is complete: a saved file, the directory of an evidence, or a time as in --at")
-	f.StringVar(&p.group, "group", "", "group whose commits or effects are the position to save")
+	f.StringVar(&p.group, "group", "", "group whose offsets or effects are the position to save")
 	f.StringArrayVar(&p.effects, "effects", nil, "`SOURCE` of effects, as in \"tidemark lines\"; name the copy of a database, not the running one")
 	f.StringVar(&p.effectsQuery, "effects-query", "", "`SQL` for --effects, as in \"tidemark lines\"")
 	f.StringVar(&p.snapshot, "snapshot", "", "`FILE` to which the position belongs: --save notes its SHA-256, and --from checks it")

@@ -108,7 +108,7 @@ func (o *options) check() error {
 	c := o.consumer
 	switch {
 	case c.Group == "":
-		return app.Usage("--group is missing").Fix("name the consumer group, whose commits tell where push goes on after a restart")
+		return app.Usage("--group is missing").Fix("name the consumer group, whose offsets tell where push goes on after a restart")
 	case (o.endpoint.URL == "") == (o.exec == ""):
 		return app.Usage("give either --to URL or --exec COMMAND")
 	case o.exec != "" && (o.endpoint.HeaderFile+o.ca+o.cert+o.key != "" || o.endpoint.Structured):

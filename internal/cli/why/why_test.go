@@ -100,7 +100,7 @@ func story(t *testing.T, broker string) {
 		t.Fatal(err)
 	}
 	b.want(0, "lines --once", "no group has committed")
-	b.want(1, "lines nobody --once", "no commits and no members")
+	b.want(1, "lines nobody --once", "no offsets and no members")
 	b.want(1, "lines --interval 1ms", "--interval")
 	for i := range 200 {
 		key := []byte{'k', byte('a' + i%26)}
@@ -172,7 +172,7 @@ func (b *bench) why() {
 	b.want(0, "why nocommit orders/0 --stalled-after 24h --behind-after 0", "committed none", "what moves it: the group has not committed anything here")
 	b.want(1, "why idle orders/9", "no line for orders/9")
 	b.want(1, "why idle orders", "TOPIC/PARTITION")
-	b.want(1, "why nobody orders/0", "no commits and no members")
+	b.want(1, "why nobody orders/0", "no offsets and no members")
 }
 
 // moreMembers lets a group grow from too few members to too many. They commit nothing.

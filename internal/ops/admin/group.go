@@ -77,11 +77,11 @@ func PlanDeleteGroup(ctx context.Context, r *cluster.Reader, group string) (*Pla
 	if v.Type == groups.Share {
 		p.warn("This is a share group. A worker that comes back under this name starts where share.auto.offset.reset says.")
 	} else {
-		p.warn("This deletes %s. A consumer that comes back under this name starts where its auto.offset.reset says.", words.Of(commits, "commit"))
+		p.warn("This deletes %s. A consumer that comes back under this name starts where its auto.offset.reset says.", words.Of(commits, "committed offset"))
 	}
 	p.note("With earliest it reads %s again. With latest it skips %s.", atMost(again, whole), atMost(skipped, whole))
 	if v.Type != groups.Share {
-		p.note("Save the commits first if you may need them again.")
+		p.note("Save the offsets first if you may need them again.")
 	}
 	return p, nil
 }

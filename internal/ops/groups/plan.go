@@ -70,7 +70,7 @@ func (t Target) move(r Position, at func(Position) (int64, error)) (Move, error)
 		want = m.LogEnd
 	case moment.Shift:
 		if r.Committed == nil {
-			return Move{}, &cluster.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New("it has no commit to move from"), Fix: "give an offset or a time"}
+			return Move{}, &cluster.Error{What: fmt.Sprintf("%s-%d", r.Topic, r.Partition), Err: errors.New("it has no offset to move from"), Fix: "give an offset or a time"}
 		}
 		want = *r.Committed + min(t.N, math.MaxInt64-max(0, *r.Committed))
 	case moment.Time:

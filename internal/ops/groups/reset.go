@@ -45,11 +45,11 @@ func plan(ctx context.Context, from *cluster.Reader, group string, rows []Positi
 	}
 	if len(specs) == 0 {
 		if gaps := from.HiddenTopics(ctx, nil); len(gaps) > 0 {
-			return nil, &cluster.Error{What: "all commits of group " + group, Err: errors.New("not seen: " + gaps.String()), Fix: "name the topics"}
+			return nil, &cluster.Error{What: "all offsets of group " + group, Err: errors.New("not seen: " + gaps.String()), Fix: "name the topics"}
 		}
 	}
 	if len(moves) == 0 {
-		return nil, &cluster.Error{What: "group " + group, Err: errors.New("it has no commit to move"), Fix: "name a topic"}
+		return nil, &cluster.Error{What: "group " + group, Err: errors.New("it has no offset to move"), Fix: "name a topic"}
 	}
 	return moves, nil
 }

@@ -40,7 +40,7 @@ type SavedOffset struct {
 
 // Save reads the commits of a group. specs are as for Plan. It fails unless it has seen them all.
 func Save(ctx context.Context, from *cluster.Reader, group string, specs []string) (Saved, error) {
-	what := "the commits of group " + group
+	what := "the offsets of group " + group
 	found, gaps := from.ReadGroups(ctx, []string{group}).Seen()
 	if err := found[0].Err; err != nil {
 		return Saved{}, cluster.Failed(err, "%s", what)
@@ -105,7 +105,7 @@ func (s Saved) Only(specs []string) (Saved, error) {
 			}
 		}
 		if !found {
-			return Saved{}, &cluster.Error{What: text, Err: errors.New("there is no commit in it")}
+			return Saved{}, &cluster.Error{What: text, Err: errors.New("there is no offset in it")}
 		}
 	}
 	all := s.Offsets
@@ -191,7 +191,7 @@ func (s Saved) isOfOther(o SavedOffset, now *cluster.Layout) bool {
 
 func (s Saved) notes(now []Position, saved map[cluster.TopicPartition]SavedOffset) (notes []string) {
 	if !s.At.IsZero() {
-		notes = append(notes, "The commits are those of group "+s.Group+" at "+moment.Describe(s.At, time.Now())+".")
+		notes = append(notes, "The offsets are those of group "+s.Group+" at "+moment.Describe(s.At, time.Now())+".")
 	}
 	if slices.ContainsFunc(s.Offsets, func(o SavedOffset) bool { return o.TopicID == "" }) {
 		notes = append(notes, "The file has no ids of topics, so nothing shows that its offsets are from these very topics.")

@@ -22,7 +22,7 @@ import (
 const maxSaved = 1_000_000
 
 // ErrOtherGroup says that a file has only the commits of other groups.
-var ErrOtherGroup = errors.New("it has no commit of group")
+var ErrOtherGroup = errors.New("it has no offset of group")
 
 // ParseSaved reads the commits of a group from the content of a file, whose name is for errors. That
 // is our JSON, the CSV of kafka-consumer-groups with or without the column of the group, or a table
@@ -69,7 +69,7 @@ func (f *savedFile) add(group string, o SavedOffset) error {
 	case o.Partition < 0 || o.Committed < 0:
 		return fmt.Errorf("%s: a partition or an offset is negative", place)
 	case len(f.Offsets)+len(f.passed) >= maxSaved:
-		return fmt.Errorf("there are more than %s", words.Of(maxSaved, "commit"))
+		return fmt.Errorf("there are more than %s", words.Of(maxSaved, "offset"))
 	case group != "" && group != f.want:
 		f.passed[group] = true
 	case twice && earlier != o.Committed:

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrMovedOn says that the moves of a preview would do something else by now.
-var ErrMovedOn = errors.New("the commits or the logs are not as they were in the preview")
+var ErrMovedOn = errors.New("the offsets or the logs are not as they were in the preview")
 
 // Shown returns what AsShown needs to know of the moves in a preview: a digest of where they begin, and their offsets.
 func Shown(moves []Move) string {

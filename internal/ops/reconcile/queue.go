@@ -25,7 +25,7 @@ func (c *comparison) queues(ctx context.Context, groups []cluster.Group) map[int
 			continue
 		}
 		if q.ReportErr != nil {
-			c.lacks(cluster.GapOf("the leader's view of the queue in "+q.String(), q.ReportErr))
+			c.lacks(cluster.GapOf("the leader's view of the share group in "+q.String(), q.ReportErr))
 		}
 		if start, ok := q.Start.Get(); ok {
 			queues[q.Partition] = match.NewQueue(match.QueueReading{

@@ -30,10 +30,10 @@ func readQueues(g *cluster.Group, readings []line.Reading) {
 			r.Owner = words.Of(workers[at], "worker")
 		}
 		if q.Err != nil {
-			r.Lacks(cluster.GapOf("start of the queue", q.Err))
+			r.Lacks(cluster.GapOf("start of the share group", q.Err))
 		}
 		if q.ReportErr != nil {
-			r.Lacks(cluster.GapOf("the leader's view of the queue", q.ReportErr))
+			r.Lacks(cluster.GapOf("the leader's view of the share group", q.ReportErr))
 		}
 	}
 }

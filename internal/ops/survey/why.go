@@ -77,7 +77,7 @@ type NoLineError struct {
 // Error implements error.
 func (e *NoLineError) Error() string {
 	if len(e.Have) == 0 {
-		return fmt.Sprintf("group %s has no commits and no members", e.Group)
+		return fmt.Sprintf("group %s has no offsets and no members", e.Group)
 	}
 	return fmt.Sprintf("group %s has no line for %s/%d; it has %s", e.Group, e.Topic, e.Partition, strings.Join(e.Have, ", "))
 }

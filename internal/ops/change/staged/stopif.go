@@ -135,7 +135,7 @@ func (p *Plan) source(w line.Word) (needs string, shows func(*line.Line) bool) {
 	hasEffects := func(l *line.Line) bool { return l.Queue == nil && (reports(l) || len(p.Effects) > 0) }
 	switch w {
 	case line.GivenUp, line.Full, line.Retrying:
-		return "a queue whose leaders report on it", isQueue
+		return "a share group whose leaders report on it", isQueue
 	case line.Working:
 		return "a group that reports what it has in hand", func(l *line.Line) bool { return reports(l) || isQueue(l) }
 	case line.EffectBehind:

@@ -103,9 +103,9 @@ func (q *Queue) fate(offset int64) (_ Word, note string) {
 	case letter && covered && q.stale:
 		return Undecided, " is finished; its dead letter may be from before the last reset, and a worker may have accepted it since"
 	case letter:
-		return GivenUp, ", with a dead letter; if the queue was reset since, a worker may have had it again"
+		return GivenUp, ", with a dead letter; if the share group was reset since, a worker may have had it again"
 	case covered:
 		return Undecided, " is finished; the leader does not remember whether it was accepted or given up"
 	}
-	return Undecided, " is below the start of the queue; the cluster does not tell whether it was accepted, given up or skipped"
+	return Undecided, " is below the start of the share group; the cluster does not tell whether it was accepted, given up or skipped"
 }

@@ -198,7 +198,7 @@ func (l *Line) silent() bool {
 func (l *Line) unread() string {
 	switch {
 	case l.Left:
-		return fmt.Sprintf("no member of the group reads the topic: subscribe to it again or, if that is meant, delete its commits (tidemark group offsets %s --delete %s)", words.Shell(l.Group), l.Topic)
+		return fmt.Sprintf("no member of the group reads the topic: subscribe to it again or, if that is meant, delete its offsets (tidemark group offsets %s --delete %s)", words.Shell(l.Group), l.Topic)
 	case l.Stopped():
 		return "the group has no members: start the consumer. If it runs, it may hang and have lost its membership"
 	case l.Away:

@@ -113,7 +113,7 @@ func (l *Line) concludeQueue(r Reading) {
 	case q.Report == nil:
 		l.NotReported = "the cluster does not tell who holds which record, nor which were given up"
 	case !q.allLossesCounted():
-		l.NotReported = "Apache Kafka has served the queue, and does not tell which records were given up"
+		l.NotReported = "Apache Kafka has served the share group, and does not tell which records were given up"
 	}
 	if l.NotReported != "" {
 		l.Unknown = append(l.Unknown, l.NotReported)

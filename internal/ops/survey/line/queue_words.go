@@ -172,7 +172,7 @@ func (l *Line) moveInQueue(f Finding) string {
 	case CommitAhead:
 		return fmt.Sprintf("the record at %v is finished and has no effect. Tell what was accepted from what was given up (tidemark reconcile %s --group %s --effects ...)", l.Effect, l.Topic, group)
 	case Expired:
-		return "retention has deleted records before they were finished, and the queue goes on behind them. Decide about the loss, and raise retention before it happens again"
+		return "retention has deleted records before they were finished, and the share group goes on behind them. Decide about the loss, and raise retention before it happens again"
 	case Stalled:
 		return l.stalledQueue(f)
 	case Deserted:
@@ -182,7 +182,7 @@ func (l *Line) moveInQueue(f Finding) string {
 	case GivenUp:
 		return l.givenUp()
 	case Full:
-		return "the queue has as many unfinished records as it may. If they wait for retries, mend what makes them fail; if workers hold them, raise share.partition.max.record.locks of the group"
+		return "the share group has as many unfinished records as it may. If they wait for retries, mend what makes them fail; if workers hold them, raise share.partition.max.record.locks of the group"
 	case Retrying:
 		return "workers have released records or let their locks expire, and they are delivered again: the workers' logs say why"
 	case Working:
