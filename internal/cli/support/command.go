@@ -2,7 +2,9 @@ package support
 
 import (
 	"context"
+	"errors"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -123,14 +125,14 @@ func collect(parent context.Context, a *app.App, named []node, cpuProfile time.D
 		})
 	}
 	_ = work.Wait() // failures are gaps
+	e, explained := errors.AsType[*app.Error](unreached)
 	switch {
 	case parent.Err() != nil:
 		return nil, parent.Err()
 	case len(b.files) > 0:
 		return b, nil
-	case unreached != nil && len(named) == 0:
-		e := app.From(unreached)
-		return nil, e.Fix("%s; or get only a node's metrics and profiles with --admin URL", e.Hint)
+	case explained && len(named) == 0:
+		return nil, e.Fix("%s", strings.TrimPrefix(e.Hint+"; --admin URL gets a node's metrics and profiles without the cluster", "; "))
 	}
 	return nil, app.Failed("nothing could be read: %s", b.gaps)
 }
