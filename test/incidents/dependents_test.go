@@ -157,7 +157,7 @@ func TestRetentionAsksAboutAQueueWhoseTopicWasCreatedAgain(t *testing.T) {
 		s.await("the queue to forget the old topic", func() bool { return !s.tm("queue describe %s", queue).matches("^" + topic) })
 		s.send(topic, ids("a", 30), anHourOld)
 		s.tm("change plan retention %s --dir short --set retention.ms=60000 "+fast, topic).wants(0)
-		s.tm("change run short").wants(3, "whether queue "+queue+" will read", "at most 30 records").lacks("no group would lose")
+		s.tm("change run short").wants(3, "whether share group "+queue+" will read", "at most 30 records").lacks("no group would lose")
 
 		// The twins: a retention that deletes nothing, and a queue that begins at the end.
 		s.tm("change plan retention %s --dir long --set retention.ms=86400000 "+fast, topic).wants(0)

@@ -16,7 +16,7 @@ import (
 // something could not be read.
 func TestDeniedTopic(t *testing.T) {
 	b := newBench(t)
-	b.want(0, []string{"reset", "g", "--topic", "orders", "--topic", "stock", "--to", "start", "--yes"}, "moved 4 commits")
+	b.want(0, []string{"reset", "g", "--topic", "orders", "--topic", "stock", "--to", "start", "--yes"}, "moved 4 offsets")
 	cl := b.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders", "stock"), kgo.DisableAutoCommit(), kgo.Balancers(kgo.RangeBalancer()))
 	for n := 0; n < 20; { // wait until the member has its partitions
 		n += cl.PollFetches(b.ctx()).NumRecords()
@@ -47,7 +47,7 @@ func TestDeniedTopic(t *testing.T) {
 	b.want(1, []string{"describe", "nobody", "g"}, "group g  classic", "nobody: GROUP_ID_NOT_FOUND")
 
 	cl.CloseAllowingRebalance()
-	b.want(0, []string{"reset", "g", "--topic", "orders", "--to", "@1000010", "--yes"}, "moved 2 commits")
+	b.want(0, []string{"reset", "g", "--topic", "orders", "--to", "@1000010", "--yes"}, "moved 2 offsets")
 	b.want(1, []string{"reset", "g", "--topic", "stock", "--to", "end"}, "TOPIC_AUTHORIZATION_FAILED")
 	b.want(1, []string{"reset", "g", "--all-topics", "--to", "end"}, "stock-0: TOPIC_AUTHORIZATION_FAILED", "fix: leave it out with --topic")
 }
@@ -56,7 +56,7 @@ func TestDeniedTopic(t *testing.T) {
 // Moving to the log end instead would skip all records.
 func TestTimeNotRead(t *testing.T) {
 	b := newBench(t)
-	b.want(0, []string{"reset", "g", "--topic", "orders", "--to", "start", "--yes"}, "moved 2 commits")
+	b.want(0, []string{"reset", "g", "--topic", "orders", "--to", "start", "--yes"}, "moved 2 offsets")
 	b.fake.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		b.fake.KeepControl()
 		list := req.(*kmsg.ListOffsetsRequest)

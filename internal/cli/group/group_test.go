@@ -169,8 +169,8 @@ func TestRefusesAnActiveGroup(t *testing.T) {
 				t.Errorf("offsets changed:\n%s%s", before, after)
 			}
 			cl.CloseAllowingRebalance()
-			b.want(0, []string{"reset", "busy", "--topic", "orders", "--to", "start", "--yes"}, "moved 2 commits")
-			b.want(0, []string{"offsets", "busy", "--delete", "orders:1", "--yes"}, "deleted 1 commit of group busy")
+			b.want(0, []string{"reset", "busy", "--topic", "orders", "--to", "start", "--yes"}, "moved 2 offsets")
+			b.want(0, []string{"offsets", "busy", "--delete", "orders:1", "--yes"}, "deleted 1 offset of group busy")
 			b.want(0, []string{"delete", "busy", "--yes"}, "deleted busy")
 		})
 	}
@@ -200,7 +200,7 @@ func TestReset(t *testing.T) {
 	b.want(0, []string{"reset", "g", "--topic", "stock", "--to", "start"}, "stock          1       -      0  first commit")
 	b.want(0, []string{"reset", "fresh", "--topic", "orders", "--to", "end"}, "there is no group fresh yet", "add --yes to make it")
 	b.want(1, []string{"describe", "fresh", "g"}, "group g  ", "fresh: GROUP_ID_NOT_FOUND")
-	b.want(0, []string{"reset", "fresh", "--topic", "orders", "--to", "end", "--yes"}, "first commit, 10 records skipped", "moved 2 commits")
+	b.want(0, []string{"reset", "fresh", "--topic", "orders", "--to", "end", "--yes"}, "first commit, 10 records skipped", "moved 2 offsets")
 	b.want(1, []string{"reset", "g", "--topic", "orders:x", "--to", "end"}, "is not a partition")
 	b.want(1, []string{"reset", "g", "--topic", "nosuch", "--to", "end"}, "UNKNOWN_TOPIC_OR_PARTITION")
 	b.want(1, []string{"reset", "g", "--to", "end"}, "say which topics")

@@ -22,7 +22,7 @@ func offsetsCommand(a *app.App) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "offsets NAME",
-		Short: "Show a group's commits with their metadata, or delete those of a topic",
+		Short: "Show a group's offsets with their metadata, or delete those of a topic",
 		Example: "  tidemark group offsets billing\n" +
 			"  tidemark group offsets billing --delete old-orders --yes\n  tidemark group offsets billing --delete orders:3,4 --yes",
 		Args:              cobra.ExactArgs(1),
@@ -34,7 +34,7 @@ func offsetsCommand(a *app.App) *cobra.Command {
 			return showOffsets(cmd.Context(), a, args[0])
 		},
 	}
-	cmd.Flags().StringArrayVar(&remove, "delete", nil, "delete the commits of `TOPIC[:PARTITION,...]` that no member reads; may be repeated")
+	cmd.Flags().StringArrayVar(&remove, "delete", nil, "delete the offsets of `TOPIC[:PARTITION,...]` that no member reads; may be repeated")
 	app.BindYes(cmd, &yes, "do not ask")
 	return cmd
 }
@@ -103,7 +103,7 @@ func deleteOffsets(parent context.Context, a *app.App, group string, specs []str
 	if a.JSON() {
 		return a.Emit(map[string]any{"group": group, "deleted": chosen})
 	}
-	a.Printf("deleted %s of group %s\n", words.Of(len(committed), "commit"), group)
+	a.Printf("deleted %s of group %s\n", words.Of(len(committed), "offset"), group)
 	return nil
 }
 
@@ -135,7 +135,7 @@ func deletableCommits(ctx context.Context, from *cluster.Reader, group string, s
 		}
 	}
 	if len(committed) == 0 {
-		return nil, nil, app.Failed("group %s has no commit in %s", group, strings.Join(specs, ", ")).
+		return nil, nil, app.Failed("group %s has no offset in %s", group, strings.Join(specs, ", ")).
 			Fix("see \"tidemark group offsets %s\"", group)
 	}
 	return chosen, committed, nil
@@ -153,7 +153,7 @@ func commitsQuestion(group string, committed []groups.Position) preview.Question
 	if more := len(named) - maxNamed; more > 0 {
 		named = append(named[:maxNamed], words.Count(more)+" more")
 	}
-	q.Text = fmt.Sprintf("Delete the commits of group %s: %s?", group, strings.Join(named, ", "))
+	q.Text = fmt.Sprintf("Delete the offsets of group %s: %s?", group, strings.Join(named, ", "))
 	return q
 }
 

@@ -32,7 +32,7 @@ func TestACommitThatCameDuringTheQuestionIsShownBeforeItIsDeleted(t *testing.T) 
 		commit("3")
 		person := &agreeing{meanwhile: func(int) { commit(to) }}
 		b.person = person
-		b.want(0, []string{"offsets", "g", "--delete", "orders"}, to+" in orders/1?", "deleted 2 commits")
+		b.want(0, []string{"offsets", "g", "--delete", "orders"}, to+" in orders/1?", "deleted 2 offsets")
 		if person.answers != questions {
 			t.Errorf("with the commit at %s there were %d questions", to, person.answers)
 		}

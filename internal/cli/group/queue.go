@@ -29,7 +29,7 @@ func queueDescribeCommand(a *app.App) *cobra.Command {
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
 				q, err := groups.LoadQueue(ctx, r, args[0])
 				if _, answered := errors.AsType[*kerr.Error](err); answered && !groups.StartsNew(err) {
-					return app.Undecided(cover.Gaps{cluster.GapOf("the queue", err)})
+					return app.Undecided(cover.Gaps{cluster.GapOf("the share group", err)})
 				}
 				if err != nil {
 					return app.From(err)

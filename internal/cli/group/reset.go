@@ -24,7 +24,7 @@ func resetCommand(a *app.App) *cobra.Command {
 	var o resetOptions
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE (--topic TOPIC[:PARTITIONS] | --all-topics)",
-		Short: "Move the commits of a group without members; shows the plan unless --yes is given",
+		Short: "Move the offsets of a group without members; shows the plan unless --yes is given",
 		Example: "  tidemark group reset billing --topic orders --to start\n" +
 			"  tidemark group reset billing --topic orders:0,3 --to 2026-11-30T12:00:00Z --yes\n" +
 			"  tidemark group reset billing --all-topics --to -100 --yes",
@@ -34,8 +34,8 @@ func resetCommand(a *app.App) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&o.topics, "topic", nil, "`TOPIC[:PARTITION,...]` to move in; may be repeated")
-	f.BoolVar(&o.allTopics, "all-topics", false, "move in all topics that the group has commits in")
-	f.StringVar(&o.to, "to", "", "`WHERE`: start, end, an offset, +N or -N from the commit, or a time: "+moment.Forms)
+	f.BoolVar(&o.allTopics, "all-topics", false, "move in all topics that the group has offsets in")
+	f.StringVar(&o.to, "to", "", "`WHERE`: start, end, an offset, +N or -N from the committed offset, or a time: "+moment.Forms)
 	bindExecute(cmd, &o.execute)
 	_ = cmd.MarkFlagRequired("to")
 	cmd.MarkFlagsMutuallyExclusive("topic", "all-topics")
@@ -104,7 +104,7 @@ func move(parent context.Context, a *app.App, group, to string, execute bool, pl
 		return active(v)
 	case a.JSON():
 	case execute:
-		a.Note("moved %s of group %s", words.Of(int64(len(moves)), "commit"), group)
+		a.Note("moved %s of group %s", words.Of(int64(len(moves)), "offset"), group)
 	case isNew:
 		a.Note("there is no group %s yet (see \"tidemark group list\"); nothing was changed: add --yes to make it", group)
 	case v.Type == groups.Share:

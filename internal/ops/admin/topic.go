@@ -207,7 +207,7 @@ func PlanDelete(ctx context.Context, r *cluster.Reader, topic string) (*Plan, er
 	if p.Gaps = gaps; whole {
 		p.count("records_at_most", all.len())
 	}
-	p.warn("This deletes %s with %s, its settings, and the commits of all groups in it.", words.Of(len(t.Partitions), "partition"), atMost(all.len(), whole))
+	p.warn("This deletes %s with %s, its settings, and the offsets of all groups in it.", words.Of(len(t.Partitions), "partition"), atMost(all.len(), whole))
 	d := p.dependentsOf(ctx, r, topic)
 	p.countUncommitted(d, all, whole, "That includes %s that %s has not committed.")
 	p.tell(d.OfDeletion())

@@ -119,7 +119,7 @@ func (f *finder) examineQueue(ctx context.Context, g *cluster.Group, takesLetter
 	of := cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: g.Name}
 	settings, err := f.r.Settings(ctx, of, startKey, lettersKey)
 	if err != nil {
-		f.gaps = append(f.gaps, cluster.GapOf("the settings of queue "+g.Name, err))
+		f.gaps = append(f.gaps, cluster.GapOf("the settings of share group "+g.Name, err))
 		return
 	}
 	if start := valueOf(settings, startKey); unplaced && start != "" && !strings.EqualFold(start, "latest") {

@@ -110,10 +110,10 @@ func (s *Set) OfLoss() (effects []Effect) {
 		}
 	}
 	for _, queue := range s.DeadLettersOf {
-		effects = append(effects, breaks("the topic %s has the dead letters of queue %s", s.Topic, queue))
+		effects = append(effects, breaks("the topic %s has the dead letters of share group %s", s.Topic, queue))
 	}
 	for _, queue := range s.UnplacedQueues {
-		effects = append(effects, touches("the queue %s has no workers and no start in any topic, so it may yet read %s "+
+		effects = append(effects, touches("the share group %s has no workers and no start in any topic, so it may yet read %s "+
 			"from its beginning", queue, s.Topic))
 	}
 	return append(effects, s.otherReaders()...)
@@ -149,7 +149,7 @@ const sinkPrefix = "connect-"
 func (s *Set) otherReaders() (effects []Effect) {
 	for _, r := range s.Readers {
 		if r.Queue {
-			effects = append(effects, touches("the queue %s takes its records from %s", r.Group, s.Topic))
+			effects = append(effects, touches("the share group %s takes its records from %s", r.Group, s.Topic))
 		} else if connector, sink := strings.CutPrefix(r.Group, sinkPrefix); sink {
 			effects = append(effects, touches("the sink connector %s reads %s", connector, s.Topic))
 		}

@@ -236,7 +236,7 @@ func (p *Plan) dependentsAtRisk(r *Reading) (risks []Risk, gaps cover.Gaps) {
 	}
 	for _, queue := range r.Dependents.UnplacedQueues {
 		gaps = append(gaps, cover.Gap{
-			Cause: cover.Unused, What: "whether queue " + queue + " will read " + p.Topic,
+			Cause: cover.Unused, What: "whether share group " + queue + " will read " + p.Topic,
 			Why: fmt.Sprintf("it has no workers and no start in any topic, as after its topic was created again, and at most %s may be "+
 				"deleted at once. Give it a start with \"tidemark queue reset\", or delete it", words.Of(r.Deletable, "record")),
 		})
