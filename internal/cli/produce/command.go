@@ -57,7 +57,7 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC [FILE...]",
 		Short: "Write records to a topic: one for each line of the input or of files",
-		Long: help,
+		Long:  help,
 		Example: `  echo hello | tidemark produce greetings
   tidemark produce orders -k : -H source=shell < orders.txt
   tidemark produce images --whole a.png b.png --acks leader
