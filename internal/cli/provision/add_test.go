@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/node/config"
 )
 
 func settingsOf(dir, node string) string { return filepath.Join(dir, node, serverFile) }
@@ -123,5 +125,53 @@ func TestTheOnlyControllerFoundsItsClusterOnce(t *testing.T) {
 	mustRun(t, "add", "b.test", "--controller", "--dir", dir)
 	if server := mustRun(t, "join", "--config", settings, "--replace", "--start"); server.joins != 1 || server.runs != 1 {
 		t.Errorf("with another controller to ask, the node has joined %d times and started %d times", server.joins, server.runs)
+	}
+}
+
+func TestNoCommandFoundsAClusterASecondTime(t *testing.T) {
+	for _, host := range []string{"a.test", "localhost"} {
+		dir := t.TempDir()
+		settings := settingsOf(dir, "node1")
+		if host == "localhost" { // init formats such a node
+			mustRun(t, "init", "--dir", dir, "--nodes", host, "--open")
+		} else {
+			mustRun(t, "init", "--dir", dir, "--nodes", host, "--open", "--data-dir", t.TempDir())
+			mustRun(t, "format", "--config", settings)
+		}
+		// The stand-in has formatted nothing, so the disk is as empty as a new one.
+		for _, command := range []string{"format", "join"} {
+			server, _, err := run(command, "--config", settings)
+			if app.Code(err) != app.ExitRefused || len(server.seen)+server.joins > 0 {
+				t.Errorf("%s on %s ended with %v", command, host, err)
+			}
+		}
+		t.Run("a server with a cluster id on "+host, func(t *testing.T) {
+			t.Setenv("TIDEMARK_CLUSTER_ID", "MkU3OEVBNTcwNTJENDM2Qg")
+			server, _, err := run("server", "--config", settings)
+			if !errors.Is(err, config.ErrNeedsFormat) || server.runs > 0 {
+				t.Errorf("it ended with %v", err)
+			}
+		})
+		if err := os.Remove(filepath.Join(dir, "node1", "founded")); err != nil {
+			t.Fatal(err)
+		}
+		mustRun(t, "format", "--config", settings)
+	}
+}
+
+func TestAFoundingThatCannotBeNotedIsAWarning(t *testing.T) {
+	dir := t.TempDir()
+	data := t.TempDir()
+	mustRun(t, "init", "--dir", dir, "--nodes", "a.test", "--open", "--data-dir", data)
+	// Unlike a missing permission, a directory in the file's place also stops root.
+	for _, path := range []string{filepath.Join(dir, "node1", "founded"), filepath.Join(data, "data")} {
+		if err := os.Mkdir(path, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(t, filepath.Join(data, "data", "meta.properties"), "")
+	_, out, err := run("join", "--config", settingsOf(dir, "node1"))
+	if err != nil || !strings.Contains(out, "second cluster") {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

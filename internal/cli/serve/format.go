@@ -47,10 +47,13 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			if format, err = completeFormat(format, users, src, &cfg); err != nil {
 				return err
 			}
+			if err := refuseSecondFounding(src, &cfg); err != nil {
+				return err
+			}
 			if err := runFormat(a, node, cfg, format); err != nil {
 				return err
 			}
-			markFounded(src, &cfg)
+			markFoundedOrWarn(a, src, &cfg)
 			return nil
 		},
 	}

@@ -104,13 +104,17 @@ func FormatByFiles(node Node, settings string) error {
 	if err != nil {
 		return err
 	}
-	cfg, err := config.LoadServer(config.ServerSources{FileName: settings, File: text})
+	src := config.ServerSources{FileName: settings, File: text}
+	cfg, err := config.LoadServer(src)
 	if err != nil {
 		return err
 	}
 	f, err := withFormatFile(config.Format{}, settings, &cfg)
-	if err == nil {
-		_, err = node.Format(cfg, f)
+	if err != nil {
+		return err
 	}
-	return err
+	if _, err := node.Format(cfg, f); err != nil {
+		return err
+	}
+	return markFounded(src, &cfg)
 }

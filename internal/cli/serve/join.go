@@ -76,7 +76,7 @@ func JoinCommand(a *app.App, node Node) *cobra.Command {
 			if err := runJoin(ctx, a, node, cfg, j); err != nil {
 				return err
 			}
-			markFounded(src, &cfg)
+			markFoundedOrWarn(a, src, &cfg)
 			if !start {
 				return nil
 			}
