@@ -126,6 +126,15 @@ func TestAVariableOfTheScriptsWithoutEffectIsNamed(t *testing.T) {
 	}
 }
 
+func TestTheLogLevelOfAnotherProgramIsNoSetting(t *testing.T) {
+	if c := mustLoad(t, disk{}.with("KAFKA_LOG_LEVEL=OFF")); c.LogLevel != "INFO" {
+		t.Errorf("the level is %s", c.LogLevel)
+	}
+	if c := mustLoad(t, disk{}.with("TIDEMARK_LOG_LEVEL=DEBUG")); c.LogLevel != "DEBUG" {
+		t.Errorf("by the server's own variable, the level is %s", c.LogLevel)
+	}
+}
+
 func TestFileNameOfAStoreWinsAsInTheImages(t *testing.T) {
 	const store = " KAFKA_SSL_KEYSTORE_TYPE=PEM KAFKA_SSL_KEYSTORE_FILENAME=a.pem KAFKA_SSL_KEYSTORE_LOCATION=/b.pem " +
 		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=SSL:SSL,OUT:SSL KAFKA_INTER_BROKER_LISTENER_NAME="

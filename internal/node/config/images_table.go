@@ -39,6 +39,7 @@ var scriptVariables = []struct {
 		[]string{"KAFKA_CLIENT_LISTENER", "KAFKA_CLIENT_LISTENER_NAME", "KAFKA_CLIENT_SASL_MECHANISM", "KAFKA_CFG_MAX_REQUEST_SIZE", "KAFKA_CFG_MAX_PARTITION_FETCH_BYTES"},
 		"since the server writes no producer.properties or consumer.properties",
 	},
+	{[]string{"KAFKA_LOG_LEVEL"}, "since it may be meant for another program; TIDEMARK_LOG_LEVEL sets the server's"},
 	{[]string{"CONFLUENT_SUPPORT_*", "CONFLUENT_METRICS_*"}, "since nothing is reported to Confluent"},
 	{
 		[]string{

@@ -86,7 +86,8 @@ func TestVariablesThatAreNoSettingsDoNotStopTheStart(t *testing.T) {
 func TestEverySettingHasAVariable(t *testing.T) {
 	for _, k := range Broker() {
 		name := kafkaPrefix + strings.ToUpper(strings.ReplaceAll(k.Name, ".", "_"))
-		if keyOfVariable(name) != k.Name || scriptRow(name) >= 0 {
+		ofOtherPrograms := k.Name == "log.level"
+		if keyOfVariable(name) != k.Name || (scriptRow(name) >= 0) != ofOtherPrograms {
 			t.Errorf("%s does not set %s", name, k.Name)
 		}
 	}
