@@ -162,7 +162,8 @@ func (s *Server) logStart() {
 }
 
 // clientFlags returns the flags that a command on this machine needs to reach this
-// broker. It prefers a listener with SASL, and then one without TLS.
+// broker. It prefers a listener with SASL, and then one without TLS. A node does not know where
+// the clients' files are, so their directory is a placeholder.
 func (s *Server) clientFlags() (string, bool) {
 	all := s.brokerEndpoints()
 	if len(all) == 0 {
@@ -180,7 +181,7 @@ func (s *Server) clientFlags() (string, bool) {
 		flags = " --bootstrap-server " + addr
 	}
 	if file != "" {
-		flags += " --command-config " + file
+		flags += " --command-config PATH/TO/" + file
 	}
 	return flags, true
 }
