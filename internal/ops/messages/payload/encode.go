@@ -64,7 +64,7 @@ func (d *Decoder) Encoder(ctx context.Context, choice, own string) (*Encoder, er
 		e.body, err = jsonChecker(s.source)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("schema %s: %w", e.Choice, explain(err))
+		return nil, fmt.Errorf("schema %s: %w", e.Choice, Explain(err))
 	}
 	e.Kind = s.kind
 	e.prefix, err = new(sr.ConfluentHeader).AppendEncode(nil, e.ID, index)
@@ -73,9 +73,9 @@ func (d *Decoder) Encoder(ctx context.Context, choice, own string) (*Encoder, er
 
 func (d *Decoder) choose(ctx context.Context, name, own string) (sr.SubjectSchema, error) {
 	if id, err := strconv.ParseUint(name, 10, 31); err == nil && d.registry != nil {
-		found, err := d.registry.fetch(ctx, reference{id: int(id), subject: own})
+		found, err := Fetch(ctx, d.registry.cl, Reference{ID: int(id), Subject: own})
 		if found.ID = int(id); err != nil {
-			return found, fmt.Errorf("schema %d: %w", id, explain(err))
+			return found, fmt.Errorf("schema %d: %w", id, Explain(err))
 		}
 		return found, nil
 	}
@@ -213,17 +213,17 @@ func (d *Decoder) ChoiceOf(ctx context.Context, p Part) string {
 	if !d.hasSchema(p) || p.header != nil {
 		return ""
 	}
-	ref, rest, _ := p.split() // only a header can be wrong
+	ref, rest, _ := p.Split() // only a header can be wrong
 	s := d.registry.schema(ctx, ref)
 	if s.err != nil {
 		return ""
 	}
 	if s.kind != Protobuf {
-		return strconv.Itoa(ref.id)
+		return strconv.Itoa(ref.ID)
 	}
-	m, _, err := s.messageOf(rest)
+	m, _, err := schemas.ProtobufMessage(s.file, rest)
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("%d#%s", ref.id, m.FullName())
+	return fmt.Sprintf("%d#%s", ref.ID, m.FullName())
 }

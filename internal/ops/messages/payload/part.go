@@ -34,18 +34,19 @@ func partOf(r *kgo.Record, data []byte, name string) Part {
 	return p
 }
 
-// reference names a schema: by its GUID, or by an id within the context of a subject.
-type reference struct {
-	guid    string
-	id      int
-	subject string
+// Reference names a schema: by its GUID, or by an id within the context of a subject.
+type Reference struct {
+	GUID    string
+	ID      int
+	Subject string
 }
 
-func (r reference) String() string {
-	if r.guid != "" {
-		return "schema " + r.guid
+// String names the schema for people.
+func (r Reference) String() string {
+	if r.GUID != "" {
+		return "schema " + r.GUID
 	}
-	return fmt.Sprintf("schema %d", r.id)
+	return fmt.Sprintf("schema %d", r.ID)
 }
 
 // The forms of a reference. A byte for the form comes first.
@@ -56,21 +57,21 @@ const (
 
 func beginsWithID(b []byte) bool { return len(b) >= idBytes && b[0] == byID }
 
-// namesSchema reports whether there is data, and a schema to look for.
-func (p Part) namesSchema() bool { return p.Data != nil && (p.header != nil || beginsWithID(p.Data)) }
+// NamesSchema reports whether there is data, and a schema to look for.
+func (p Part) NamesSchema() bool { return p.Data != nil && (p.header != nil || beginsWithID(p.Data)) }
 
-// split returns the schema of a part, and what follows it: the indexes of a Protobuf
+// Split returns the schema of a part that names one, and what follows it: the indexes of a Protobuf
 // message, if it is one, and the data.
-func (p Part) split() (reference, []byte, error) {
+func (p Part) Split() (Reference, []byte, error) {
 	b := p.Data
 	if p.header != nil {
 		b = slices.Concat(p.header, p.Data)
 	}
 	switch {
 	case p.header == nil || beginsWithID(p.header):
-		return reference{id: int(binary.BigEndian.Uint32(b[1:])), subject: p.subject}, b[idBytes:], nil
+		return Reference{ID: int(binary.BigEndian.Uint32(b[1:])), Subject: p.subject}, b[idBytes:], nil
 	case len(p.header) >= guidBytes && b[0] == byGUID:
-		return reference{guid: fmt.Sprintf("%x-%x-%x-%x-%x", b[1:5], b[5:7], b[7:9], b[9:11], b[11:guidBytes])}, b[guidBytes:], nil
+		return Reference{GUID: fmt.Sprintf("%x-%x-%x-%x-%x", b[1:5], b[5:7], b[7:9], b[9:11], b[11:guidBytes])}, b[guidBytes:], nil
 	}
-	return reference{}, nil, errors.New("the header for the schema has neither an id nor a GUID")
+	return Reference{}, nil, errors.New("the header for the schema has neither an id nor a GUID")
 }

@@ -75,7 +75,7 @@ func New(cl *sr.Client) *Decoder {
 	if cl == nil {
 		return &Decoder{}
 	}
-	return &Decoder{&registry{cl: cl, known: map[reference]*schema{}}}
+	return &Decoder{&registry{cl: cl, known: map[Reference]*schema{}}}
 }
 
 // maxDump bounds how many bytes of binary data are shown.
@@ -106,7 +106,7 @@ func (d *Decoder) Decode(ctx context.Context, p Part) View {
 }
 
 // hasSchema reports whether data names a schema, and there is a registry to ask for it.
-func (d *Decoder) hasSchema(p Part) bool { return d.registry != nil && p.namesSchema() }
+func (d *Decoder) hasSchema(p Part) bool { return d.registry != nil && p.NamesSchema() }
 
 // ErrUnread is wrapped by the error about a schema that the registry may have, and did not give.
 var ErrUnread = errors.New("a schema could not be loaded")

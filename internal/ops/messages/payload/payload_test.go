@@ -116,7 +116,7 @@ func TestPlainChangesOnlyWhatItCanDecode(t *testing.T) {
 	}
 	ready := make(chan struct{})
 	close(ready)
-	d := &Decoder{&registry{known: map[reference]*schema{{id: 1}: {loaded: ready, kind: Avro, avro: s}}}}
+	d := &Decoder{&registry{known: map[Reference]*schema{{ID: 1}: {loaded: ready, kind: Avro, avro: s}}}}
 	const rome = "\x00\x00\x00\x00\x01\x08Rome"
 	for _, c := range []struct {
 		d        *Decoder
@@ -143,7 +143,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	ready := make(chan struct{})
 	close(ready)
-	d := &Decoder{&registry{known: map[reference]*schema{{id: 1}: {loaded: ready, kind: Avro, avro: s}}}}
+	d := &Decoder{&registry{known: map[Reference]*schema{{ID: 1}: {loaded: ready, kind: Avro, avro: s}}}}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= 5 && b[0] == 0 {
 			copy(b[1:], []byte{0, 0, 0, 1}) // the only schema there is

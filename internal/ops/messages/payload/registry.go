@@ -22,7 +22,6 @@ import (
 
 const (
 	maxSchemas  = 1000
-	maxNesting  = 16 // of a Protobuf message within others
 	loadTimeout = 3 * time.Second
 	retryAfter  = 30 * time.Second
 )
@@ -32,7 +31,7 @@ type registry struct {
 	cl *sr.Client
 
 	mu    sync.Mutex
-	known map[reference]*schema
+	known map[Reference]*schema
 }
 
 // schema is a compiled schema of one of three types.
@@ -49,20 +48,20 @@ type schema struct {
 
 // decode decodes a part that names its schema.
 func (r *registry) decode(ctx context.Context, p Part) View {
-	ref, rest, err := p.split()
+	ref, rest, err := p.Split()
 	if err != nil {
 		return View{Problem: err.Error()}
 	}
 	s := r.schema(ctx, ref)
 	if s.err != nil {
 		refused, ok := errors.AsType[*sr.ResponseError](s.err)
-		return View{Schema: ref.id, Problem: fmt.Sprintf("%s: %v", ref, s.err), unread: !ok || refused.StatusCode != http.StatusNotFound}
+		return View{Schema: ref.ID, Problem: fmt.Sprintf("%s: %v", ref, s.err), unread: !ok || refused.StatusCode != http.StatusNotFound}
 	}
 	text, err := s.text(rest)
 	if err != nil {
-		return View{Schema: ref.id, Problem: fmt.Sprintf("does not fit %s: %v", ref, err)}
+		return View{Schema: ref.ID, Problem: fmt.Sprintf("does not fit %s: %v", ref, err)}
 	}
-	return View{Kind: s.kind, Text: text, Schema: ref.id}
+	return View{Kind: s.kind, Text: text, Schema: ref.ID}
 }
 
 func (s *schema) text(b []byte) (string, error) {
@@ -78,7 +77,7 @@ func (s *schema) text(b []byte) (string, error) {
 			return "", err
 		}
 	case Protobuf:
-		kind, rest, err := s.messageOf(b)
+		kind, rest, err := schemas.ProtobufMessage(s.file, b)
 		if err != nil {
 			return "", err
 		}
@@ -101,35 +100,8 @@ func (s *schema) text(b []byte) (string, error) {
 	return string(out), nil
 }
 
-// messageOf returns the message of Protobuf that data begins by naming, and the rest of the data.
-func (s *schema) messageOf(b []byte) (protoreflect.MessageDescriptor, []byte, error) {
-	index, rest, err := new(sr.ConfluentHeader).DecodeIndex(b, maxNesting)
-	if err != nil {
-		return nil, nil, err
-	}
-	kind, err := message(s.file, index)
-	return kind, rest, err
-}
-
-// message follows the indexes from the first level of a file to a nested message.
-func message(file protoreflect.FileDescriptor, index []int) (protoreflect.MessageDescriptor, error) {
-	list := file.Messages()
-	var found protoreflect.MessageDescriptor
-	for _, i := range index {
-		if i < 0 || i >= list.Len() {
-			return nil, fmt.Errorf("it has no message %v", index)
-		}
-		found = list.Get(i)
-		list = found.Messages()
-	}
-	if found == nil {
-		return nil, errors.New("the data names no message")
-	}
-	return found, nil
-}
-
 // schema returns a schema, which the first caller loads. It waits until ctx ends.
-func (r *registry) schema(ctx context.Context, ref reference) *schema {
+func (r *registry) schema(ctx context.Context, ref Reference) *schema {
 	r.mu.Lock()
 	s, ok := r.known[ref]
 	if ok {
@@ -157,26 +129,27 @@ func (r *registry) schema(ctx context.Context, ref reference) *schema {
 }
 
 // load sets the fields of s. Others may wait for it, so it does not end with its caller.
-func (r *registry) load(parent context.Context, ref reference, s *schema) {
+func (r *registry) load(parent context.Context, ref Reference, s *schema) {
 	ctx, cancel := context.WithTimeout(parent, loadTimeout)
 	defer cancel()
 	defer close(s.loaded)
 	s.at = time.Now()
-	found, err := r.fetch(ctx, ref)
+	found, err := Fetch(ctx, r.cl, ref)
 	if err == nil {
 		err = r.compile(ctx, found, s)
 	}
-	s.err = explain(err)
+	s.err = Explain(err)
 }
 
-func (r *registry) fetch(ctx context.Context, ref reference) (sr.SubjectSchema, error) {
-	if ref.guid != "" {
-		return r.cl.SchemaByGUID(ctx, ref.guid)
+// Fetch asks a registry for the schema that a record names.
+func Fetch(ctx context.Context, cl *sr.Client, ref Reference) (sr.SubjectSchema, error) {
+	if ref.GUID != "" {
+		return cl.SchemaByGUID(ctx, ref.GUID)
 	}
-	found, err := r.cl.SchemaByID(sr.WithParams(ctx, sr.Subject(ref.subject)), ref.id)
+	found, err := cl.SchemaByID(sr.WithParams(ctx, sr.Subject(ref.Subject)), ref.ID)
 	// A subject need not be named after its topic.
-	if refused, ok := errors.AsType[*sr.ResponseError](err); ok && refused.StatusCode == http.StatusNotFound && ref.subject != "" {
-		found, err = r.cl.SchemaByID(ctx, ref.id)
+	if refused, ok := errors.AsType[*sr.ResponseError](err); ok && refused.StatusCode == http.StatusNotFound && ref.Subject != "" {
+		found, err = cl.SchemaByID(ctx, ref.ID)
 	}
 	return sr.SubjectSchema{Schema: found}, err
 }
@@ -217,8 +190,8 @@ type references struct {
 	found []schemas.Reference
 }
 
-// within returns a subject in the context of its parent, unless it names one as in :.shop:orders.
-func within(parent, subject string) string {
+// Within returns a subject in the context of its parent, unless it names one as in :.shop:orders.
+func Within(parent, subject string) string {
 	if end := strings.Index(parent[min(2, len(parent)):], ":"); strings.HasPrefix(parent, ":.") && end >= 0 && !strings.HasPrefix(subject, ":.") {
 		return parent[:2+end+1] + subject
 	}
@@ -233,7 +206,7 @@ func (r *references) load(ctx context.Context, parent string, refs []sr.SchemaRe
 		if len(r.found) >= schemas.MaxReferences {
 			return fmt.Errorf("more than %d references", schemas.MaxReferences)
 		}
-		subject := within(parent, ref.Subject)
+		subject := Within(parent, ref.Subject)
 		// Old records keep their schema after it was deleted.
 		found, err := r.cl.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), subject, ref.Version)
 		if err != nil {

@@ -76,7 +76,7 @@ func TestARecordNamesItsSchemaByHeaderAndTopic(t *testing.T) {
 
 func TestAReferenceStaysInItsContext(t *testing.T) {
 	for _, c := range [][3]string{{":.shop:orders", "money", ":.shop:money"}, {":.shop:orders", ":.:money", ":.:money"}, {"a:b:c", "money", "money"}, {"", "money", "money"}} {
-		if got := within(c[0], c[1]); got != c[2] {
+		if got := Within(c[0], c[1]); got != c[2] {
 			t.Errorf("%s below %s is %s, want %s", c[1], c[0], got, c[2])
 		}
 	}

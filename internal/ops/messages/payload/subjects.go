@@ -44,6 +44,14 @@ func (s Subject) Indented() string {
 // HasRegistry reports whether there is a schema registry to ask.
 func (d *Decoder) HasRegistry() bool { return d.registry != nil }
 
+// Client returns the client of the schema registry, or nil.
+func (d *Decoder) Client() *sr.Client {
+	if d.registry == nil {
+		return nil
+	}
+	return d.registry.cl
+}
+
 // SubjectNames returns the names of all subjects, sorted.
 func (d *Decoder) SubjectNames(ctx context.Context) ([]string, error) {
 	if d.registry == nil {
@@ -51,7 +59,7 @@ func (d *Decoder) SubjectNames(ctx context.Context) ([]string, error) {
 	}
 	names, err := d.registry.cl.Subjects(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the subjects of the schema registry: %w", explain(err))
+		return nil, fmt.Errorf("list the subjects of the schema registry: %w", Explain(err))
 	}
 	slices.Sort(names)
 	return names, nil
@@ -85,7 +93,7 @@ func (d *Decoder) Describe(ctx context.Context, name string, version int) (Subje
 	s := subjectOf(found)
 	s.References, s.Schema = found.References, found.Schema.Schema
 	if s.Versions, err = d.registry.cl.SubjectVersions(ctx, name); err != nil {
-		return Subject{}, fmt.Errorf("the versions of subject %s: %w", name, explain(err))
+		return Subject{}, fmt.Errorf("the versions of subject %s: %w", name, Explain(err))
 	}
 	if levels := d.registry.cl.Compatibility(sr.WithParams(ctx, sr.DefaultToGlobal), name); len(levels) == 1 && levels[0].Err == nil {
 		s.Compatibility = levels[0].Level.String()
@@ -102,7 +110,7 @@ func (d *Decoder) version(ctx context.Context, name string, version int) (sr.Sub
 		err = errNoSchema
 	}
 	if err != nil {
-		return found, fmt.Errorf("subject %s: %w", name, explain(err))
+		return found, fmt.Errorf("subject %s: %w", name, Explain(err))
 	}
 	found.Subject = name
 	return found, nil
@@ -114,8 +122,8 @@ func subjectOf(s sr.SubjectSchema) Subject {
 
 var errNoSchema = errors.New("the answer is not a schema: is this the address of a schema registry?")
 
-// explain replaces the error for an answer that is not a registry's.
-func explain(err error) error {
+// Explain replaces the error for an answer that is not a registry's.
+func Explain(err error) error {
 	_, notJSON := errors.AsType[*json.SyntaxError](err)
 	if _, otherJSON := errors.AsType[*json.UnmarshalTypeError](err); notJSON || otherJSON {
 		return errNoSchema
