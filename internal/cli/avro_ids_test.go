@@ -4,11 +4,9 @@ import (
 	"path/filepath"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
-	"github.com/tidemark-io/tidemark/internal/testkit/mock"
 )
 
-func idsAreFoundInAvroValues(s shell) {
-	registry := mock.Registry(s.t, mock.Shop()...)
+func idsAreFoundInAvroValues(s shell, registry string) {
 	file := " --command-config " + testkit.WriteProperties(s.t, "schema.registry.url="+registry)
 	s.run(0, nil, "topic create avro-ids")
 	s.says(0, `{"id":41}`+"\n"+`{"id":42}`, "produce avro-ids --value-schema sales-value"+file)

@@ -41,13 +41,13 @@ func (s shell) exported(topic string) string {
 	return regexp.MustCompile(`"(topic|offset|leader_epoch)":[^,]*,`).ReplaceAllString(lines, "")
 }
 
-func anExportIsWrittenBackUnchanged(s shell) {
+func anExportIsWrittenBackUnchanged(s shell, registry string) {
 	s.run(0, nil, "topic create odd -p 3 -c retention.ms=-1")
 	s.run(0, nil, "topic create odd-copy -p 3 -c retention.ms=-1")
 	s.says(0, oddRecords, "produce odd --import --dry-run", "4 records", "2 partitions of odd", "No group reads")
 	s.says(1, oddRecords+`{"key":"k"}`, "produce odd --import", "line 5")
 	s.says(0, oddRecords, "produce odd --import")
-	file := testkit.WriteFile(s.t, "odd.jsonl", []byte(s.run(0, nil, "consume odd --export --schema-registry "+mock.Registry(s.t, mock.Shop()...))))
+	file := testkit.WriteFile(s.t, "odd.jsonl", []byte(s.run(0, nil, "consume odd --export --schema-registry "+registry)))
 	s.says(0, "", "produce odd-copy --import "+file)
 	if got := s.exported("odd-copy"); got != oddRecords {
 		s.t.Errorf("got\n%s", got)
@@ -85,8 +85,8 @@ func anExportLeavesOutWhatIsNotCommitted(s shell) {
 	s.says(1, "", "produce undecided --again 0:0", "no committed record")
 }
 
-func schemasFiltersAndMasks(s shell) {
-	file := " --command-config " + testkit.WriteProperties(s.t, "schema.registry.url="+mock.Registry(s.t, mock.Shop()...), "mask.rules=sales:value.card, sales:value.card_number")
+func schemasFiltersAndMasks(s shell, registry string) {
+	file := " --command-config " + testkit.WriteProperties(s.t, "schema.registry.url="+registry, "mask.rules=sales:value.card, sales:value.card_number")
 	s.run(0, nil, "topic create sales")
 	s.run(0, nil, "topic create open-sales")
 	s.says(0, "", "schema list"+file, "sales-value  Avro               2   2", "till")

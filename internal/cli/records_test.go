@@ -49,11 +49,25 @@ func TestRecordsGoInAndComeOut(t *testing.T) {
 		for name, test := range map[string]func(shell){
 			"text as people save it": textAsPeopleSaveIt, "bytes that are no text": bytesThatAreNoText,
 			"only the topic limits a record": onlyTheTopicLimitsARecord, "the last N are records": theLastNAreRecords,
-			"a carriage return stays in its record": aCarriageReturnStaysInItsRecord,
-			"an export is written back unchanged":   anExportIsWrittenBackUnchanged, "an export leaves out what is not committed": anExportLeavesOutWhatIsNotCommitted,
-			"schemas, filters and masks": schemasFiltersAndMasks, "ids are found in Avro values": idsAreFoundInAvroValues,
+			"a carriage return stays in its record":      aCarriageReturnStaysInItsRecord,
+			"an export leaves out what is not committed": anExportLeavesOutWhatIsNotCommitted,
 		} {
 			t.Run(name, func(t *testing.T) { test(shell{t, bootstrap}) })
+		}
+		registry := testkit.StartRegistry(t, testkit.ShopSchemas()...)
+		for _, c := range []struct {
+			name string
+			test func(shell, string)
+		}{
+			{"an export is written back unchanged", anExportIsWrittenBackUnchanged},
+			{"schemas, filters and masks", schemasFiltersAndMasks},
+			{"ids are found in Avro values", idsAreFoundInAvroValues},
+			{"a registry that fails proves nothing", aRegistryThatFailsProvesNothing},
+			// The rest add subjects.
+			{"check finds what BACKWARD lets through", checkFindsWhatBackwardLetsThrough},
+			{"JSON is checked record by record", jsonIsCheckedRecordByRecord},
+		} {
+			t.Run(c.name, func(t *testing.T) { c.test(shell{t, bootstrap}, registry) })
 		}
 	})
 }

@@ -255,6 +255,8 @@ var probes = map[string][]probe{
 	"GET /written":             {{"/written?partition=0&offset=0", "Logged in as @"}},
 	"GET /schemas":             {{"/schemas", "Logged in as @"}},
 	"GET /schema":              {{"/schema?name=till", "Logged in as @"}},
+	"GET /schemas/new":         {{"/schemas/new?name=till", "Logged in as @"}},
+	"POST /change/schema":      {{`/change/schema?subject=ann-topic-value&type=avro&schema="int"#root`, "ann-topic/0:0"}},
 	"GET /transactions":        {{"/transactions", "Logged in as @"}},
 	"GET /changes":             {{"/changes#root", "no change of this cluster"}},
 	"GET /connectors":          {{"/connectors#root", "stock/feed"}},

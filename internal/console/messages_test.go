@@ -24,6 +24,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/mock"
 )
 
@@ -31,7 +32,7 @@ import (
 func withMocks(t *testing.T) func(*Options) {
 	return func(o *Options) {
 		var err error
-		if o.Registry, err = payload.Registry([]string{mock.Registry(t, mock.Shop()...)}); err != nil {
+		if o.Registry, err = payload.Registry([]string{testkit.StartRegistry(t, testkit.ShopSchemas()...)}); err != nil {
 			t.Fatal(err)
 		}
 		o.Connect = connect.New([]string{mock.Connect(t).URL}, nil, http.DefaultClient)

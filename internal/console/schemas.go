@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -46,16 +47,31 @@ func (v *viewer) schemas(r *http.Request) (page, error) {
 	return p, registryProblem(err)
 }
 
-// schema shows one version of a subject.
+type schemaPage struct {
+	payload.Subject
+	// Against is the version that it is compared with, or 0.
+	Against    int
+	Difference []diffLine
+}
+
+// schema shows one version of a subject, or how it differs from another.
 func (v *viewer) schema(r *http.Request) (page, error) {
-	version := payload.Latest
-	if n, err := strconv.ParseUint(r.FormValue("version"), 10, 31); err == nil {
-		version = int(n)
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
-	s, err := v.decoder.Describe(ctx, r.FormValue("name"), version)
-	return page{Template: "schema", Title: s.Name, Nav: "topics", Data: s}, registryProblem(err)
+	s, err := v.decoder.Describe(ctx, r.FormValue("name"), cmp.Or(versionIn(r, "version"), payload.Latest))
+	d := schemaPage{Subject: s, Against: versionIn(r, "against")}
+	if err == nil && d.Against > 0 {
+		var other payload.Subject
+		other, err = v.decoder.Describe(ctx, s.Name, d.Against)
+		d.Difference = schemaDifference(other, s)
+	}
+	return page{Template: "schema", Title: s.Name, Nav: "topics", Data: d}, registryProblem(err)
+}
+
+// versionIn returns 0 if a field has no version.
+func versionIn(r *http.Request, field string) int {
+	n, _ := strconv.ParseUint(r.FormValue(field), 10, 31)
+	return int(n)
 }
 
 func registryProblem(err error) error {

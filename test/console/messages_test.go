@@ -36,7 +36,7 @@ func TestMessagesAndWhatRunsInACluster(t *testing.T) {
 		d := desk{scene: newScene(t, c.Bootstrap()), cluster: c, worker: mock.Connect(t), changes: t.TempDir()}
 		d.orders(0, 40)
 		d.commit("billing", 0)
-		page := b.openTrusting(t, startConsole(t, c.Bootstrap(), "--allow-changes", "--schema-registry", mock.Registry(t, mock.Shop()...),
+		page := b.openTrusting(t, startConsole(t, c.Bootstrap(), "--allow-changes", "--schema-registry", testkit.StartRegistry(t, testkit.ShopSchemas()...),
 			"--connect", d.worker.URL, "--changes", d.changes, "--mask", "sales:value.card"))
 		t.Cleanup(func() { page.call("Page.navigate", map[string]any{"url": "about:blank"}, nil) }) // before the console ends
 		for _, test := range []struct {
@@ -157,6 +157,12 @@ func (d desk) schemas() {
 	d.check("schemas", "sales-value", "Protobuf", "JSON Schema")
 	d.click("a[href*=sales-value]")
 	d.check("schema", "Version 1", "BACKWARD", `"city"`)
+	d.click("a[href*=against]")
+	d.check("schema-difference", "Difference from version 1", `"city"`)
+	d.click("#new-version")
+	d.check("schema-form", "Register a schema")
+	d.click("#register button")
+	d.shows("has it already, as version 2")
 
 	d.createTopic("sales", 1)
 	d.click("#write")

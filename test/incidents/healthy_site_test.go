@@ -34,6 +34,7 @@ import (
 //	pruned.db     is the inbox of {idle} and {aged}, whose rows were all pruned
 //	{open}        is an open transaction and its topic, and {taker} a queue of {twin}; see prepareDisturbance
 //	{disk}        is the data directory of node 1
+//	{avro}        is a topic that order.avsc can read, with the schemas of the registry at {registry}
 //	{new}         is a path that does not exist yet, and {plan} the flags of a change in it
 //	{app}         logs in as a user who may read {busy}, {idle}, {jobs} and {quarantine}, and no more
 type healthySite struct {
@@ -68,7 +69,7 @@ func newHealthySite(t *testing.T, system rig.System) *healthySite {
 	for _, stem := range strings.Fields("busy trimmed aged idle twin paid jobs workers resting streams quarantine open taker") {
 		names = append(names, "{"+stem+"}", s.name(stem))
 	}
-	h.names = strings.NewReplacer(names...)
+	h.names = strings.NewReplacer(append(names, h.addAvroTopic()...)...)
 	var rights []kmsg.CreateACLsRequestCreation
 	for _, stem := range strings.Fields("busy idle jobs quarantine") {
 		rights = append(rights, testkit.ACLs("app", kmsg.ACLResourceTypeTopic, s.name(stem), kadm.OpRead)...)

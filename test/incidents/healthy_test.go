@@ -79,6 +79,11 @@ var calmRows = []calmRow{
 	{"outbox/status.go", "outbox status sqlite:outbox.db"},
 	{"quarantine/change.go", "quarantine drop {quarantine} --all"},
 	{"roll/features.go", "cluster features list"},
+	{"schema check", "schema check {avro} order.avsc --schema-registry {registry}; schema check {paid} --schema-registry {registry}"},
+	{"schema check", "schema check {trimmed} object.json --schema-registry {registry}"},
+	{"schema check", "{app} schema check {busy} object.json --group {busy} --schema-registry {registry}"},
+	{"schema delete", "schema delete sales-value --version 1 --permanent --topic {avro} --dry-run --schema-registry {registry}"},
+	{"schema/copy.go", "schema copy --schema-registry {registry} --to {registry}"},
 
 	{"lines", "{app} lines {busy} --once --topic {busy}"},
 	{"why", "{app} why {busy} {busy}/0"},

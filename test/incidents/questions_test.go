@@ -32,7 +32,7 @@ func allQuestions(s *site) (all []question) {
 		}
 		all = slices.Concat(all, c.recovery(), c.comparisons(), c.guards(), c.moves(), c.queues())
 	}
-	return slices.Concat(transactionQuestions(s), all, listingQuestions(s)) // a transaction does not stay open for ever
+	return slices.Concat(transactionQuestions(s), all, listingQuestions(s), schemaQuestions(s)) // a transaction does not stay open for ever
 }
 
 // scene sets up topics that are healthy, or damaged in the way that a command must find.

@@ -40,6 +40,11 @@ func Run(ctx context.Context, a *app.App, f Flags, what string, planners ...Plan
 		return err
 	}
 	defer r.Close()
+	return RunOn(ctx, a, r, f, what, planners...)
+}
+
+// RunOn is Run with a reader. That may be nil for plans that do not need the cluster.
+func RunOn(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what string, planners ...Planner) error {
 	plans, err := Review(ctx, a, r, f, what, planners...)
 	if err != nil || f.DryRun {
 		return err

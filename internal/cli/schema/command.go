@@ -1,12 +1,14 @@
 package schema
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
@@ -14,47 +16,54 @@ import (
 
 // Command returns the schema command.
 func Command(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "schema", Short: "Show, check, register and copy the schemas of a schema registry"}
+	cmd.AddCommand(listCommand(a), describeCommand(a), checkCommand(a), registerCommand(a), configCommand(a),
+		deleteCommand(a), copyCommand(a))
+	return cmd
+}
+
+// withRegistry gives a command the flag --schema-registry, and runs do with that registry.
+func withRegistry(a *app.App, cmd *cobra.Command, do func(*cobra.Command, *sr.Client, []string) error) *cobra.Command {
 	var addresses []string
-	var version uint32
-	with := func(do func(context.Context, *payload.Decoder, []string) error) func(*cobra.Command, []string) error {
-		return func(cmd *cobra.Command, args []string) error {
-			registry, err := a.Registry(addresses)
-			if err != nil {
-				return err
-			}
-			if registry == nil {
-				return app.NoRegistry()
-			}
-			return do(cmd.Context(), payload.New(registry), args)
+	cmd.Flags().StringArrayVar(&addresses, "schema-registry", nil,
+		"`URL` of the schema registry; or schema.registry.url of --command-config")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		registry, err := a.Registry(addresses)
+		if err != nil {
+			return err
 		}
+		if registry == nil {
+			return app.NoRegistry()
+		}
+		return do(cmd, registry, args)
 	}
-	listing := &cobra.Command{
+	return cmd
+}
+
+func listCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
 		Use:     "list [TEXT]",
 		Short:   "List the subjects with their newest versions, or those with TEXT in their names",
 		Example: "  tidemark schema list --schema-registry http://registry:8081\n  tidemark schema list orders",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: with(func(ctx context.Context, d *payload.Decoder, args []string) error {
-			return list(ctx, a, d, strings.Join(args, ""))
-		}),
 	}
-	describing := &cobra.Command{
+	return withRegistry(a, cmd, func(cmd *cobra.Command, registry *sr.Client, args []string) error {
+		return list(cmd.Context(), a, payload.New(registry), strings.Join(args, ""))
+	})
+}
+
+func describeCommand(a *app.App) *cobra.Command {
+	var version uint32
+	cmd := &cobra.Command{
 		Use:     "describe SUBJECT",
 		Short:   "Print the schema of a subject; its versions and references go to standard error",
 		Example: "  tidemark schema describe orders-value\n  tidemark schema describe orders-value --version 2 > order.avsc",
 		Args:    cobra.ExactArgs(1),
-		RunE: with(func(ctx context.Context, d *payload.Decoder, args []string) error {
-			if version == 0 {
-				return describe(ctx, a, d, args[0], payload.Latest)
-			}
-			return describe(ctx, a, d, args[0], int(version))
-		}),
 	}
-	describing.Flags().Uint32Var(&version, "version", 0, "show this version, not the newest")
-	app.BindRegistry(listing, &addresses)
-	app.BindRegistry(describing, &addresses)
-	cmd := &cobra.Command{Use: "schema", Short: "List and show the schemas of a schema registry"}
-	cmd.AddCommand(listing, describing)
-	return cmd
+	cmd.Flags().Uint32Var(&version, "version", 0, "show this version, not the newest")
+	return withRegistry(a, cmd, func(cmd *cobra.Command, registry *sr.Client, args []string) error {
+		return describe(cmd.Context(), a, payload.New(registry), args[0], cmp.Or(int(version), payload.Latest))
+	})
 }
 
 func list(ctx context.Context, a *app.App, d *payload.Decoder, text string) error {

@@ -1,6 +1,7 @@
 package mock
 
 import (
+	"encoding/json"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -85,4 +86,10 @@ func Connect(t testing.TB) *Worker {
 	t.Cleanup(s.Close)
 	worker.URL = s.URL
 	return worker
+}
+
+func answer(w http.ResponseWriter, status int, body any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // if this fails, the client is gone
 }

@@ -1,3 +1,3 @@
-// Package mock has a schema registry and a worker of Kafka Connect for tests. They listen on loopback,
-// and answer the few requests that the tools send as the real ones do.
+// Package mock has a worker of Kafka Connect for tests. It listens on loopback, and answers the few requests that the
+// tools send as a real one does.
 package mock

@@ -6,18 +6,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/tidemark-io/tidemark/internal/testkit/mock"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 func TestEncode(t *testing.T) {
 	jsonSchema := func(id int, subject, text string, refs ...sr.SchemaReference) sr.SubjectSchema {
 		return sr.SubjectSchema{Subject: subject, Version: 1, ID: id, Schema: sr.Schema{Type: sr.TypeJSON, Schema: text, References: refs}}
 	}
-	cl, err := Registry([]string{mock.Registry(t, append(mock.Shop(),
+	cl, err := Registry([]string{testkit.StartRegistry(t, append(testkit.ShopSchemas(),
 		jsonSchema(5, "refers", `{"allOf":[{"$ref":"shop.json"}],"properties":{"next":{"$ref":"#"}}}`, sr.SchemaReference{Name: "shop.json", Subject: "sales-key", Version: 1}),
-		jsonSchema(6, "loop", `{"definitions":{"a":{"anyOf":[{"$ref":"#"}]}},"not":{"$ref":"#/definitions/a"}}`),
-		jsonSchema(7, "remote", `{"properties":{"a":{"$ref":"http://elsewhere.invalid/a.json"}}}`),
-		sr.SubjectSchema{Subject: ":.eu:union", Version: 1, ID: 8, Schema: sr.Schema{Schema: `["int","long"]`}},
+		sr.SubjectSchema{Subject: "a:union", Version: 1, ID: 8, Schema: sr.Schema{Schema: `["int","long"]`}},
 		sr.SubjectSchema{Subject: "nested", Version: 1, ID: 9, Schema: sr.Schema{Schema: `["null",{"type":"array","items":["null",` +
 			`{"type":"record","name":"x.R","fields":[{"name":"n","type":"int","default":0}]}]}]`}},
 	)...)})
@@ -30,7 +28,7 @@ func TestEncode(t *testing.T) {
 		{"topic", `{"id":1,"card":"ab","city":"c"}`, "\x02" + "\x02\x02\x04ab\x02c", ""},
 		{"sales-value:1", `{"id":-1,"card":{"string":"ab"}}`, "\x01" + "\x01\x02\x04ab", ""},
 		{"1", `{"id":1}`, "\x01" + "\x02\x00", ""},
-		{":.eu:union", `{"long":1}`, "\x08" + "\x02\x02", ""},
+		{"a:union", `{"long":1}`, "\x08" + "\x02\x02", ""},
 		{"nested", `[{"n":1},{"x.R":{"n":2}},{},null]`, "\x09" + "\x02\x08\x02\x02\x02\x04\x02\x00\x00\x00", ""},
 		{"nested", `[{"n":1},{"m":1}]`, "", `no field "m"`},
 		{"till#Till", `{"number":3}`, "\x03" + "\x00\x08\x03", ""},
@@ -44,9 +42,7 @@ func TestEncode(t *testing.T) {
 		{"till#Till", `{"nope":1}`, "", "nope"},
 		{"topic#Till", "{}", "", "only Protobuf"},
 		{"refers", `{"shop":1,"next":{"shop":"x"}}`, "", "does not fit"},
-		{"loop", "{}", "", "without end"},
-		{"remote", "{}", "", "no reference for"},
-		{"nope", "{}", "", "Subject not found"},
+		{"nope", "{}", "", "not found"},
 	} {
 		var got []byte
 		e, err := d.Encoder(t.Context(), c.choice, "sales-value")

@@ -1,0 +1,152 @@
+package schema
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+func bindTopic(cmd *cobra.Command, topic *string) {
+	cmd.Flags().StringVar(topic, "topic", "",
+		"the `TOPIC` that has the subject's records, if the subject is not TOPIC-key or TOPIC-value; "+admin.NoTopic+" reads no records")
+}
+
+// runPlan connects to the cluster only for a plan that reads records.
+func runPlan(ctx context.Context, a *app.App, f preview.Flags, readsRecords bool, what string, plan preview.Planner) error {
+	if readsRecords {
+		return preview.Run(ctx, a, f, what, plan)
+	}
+	return preview.RunOn(ctx, a, nil, f, what, plan)
+}
+
+func registerCommand(a *app.App) *cobra.Command {
+	var flags preview.Flags
+	var file draftFlags
+	var topic string
+	cmd := &cobra.Command{
+		Use:   "register SUBJECT FILE",
+		Short: "Register a schema, after a check against the earlier versions and the topic's records",
+		Long: `Register the schema in FILE as the next version of a subject. The preview names the records of the subject's topic
+that the schema cannot read. It reads for at most three times --timeout; "tidemark schema check" has no such limit.
+A schema that breaks the subject's compatibility is refused with the exit code 4.`,
+		Example: "  tidemark schema register orders-value order.avsc\n  tidemark schema register orders-value order.proto --reference money.proto=money:2 --yes",
+		Args:    cobra.ExactArgs(2),
+	}
+	flags.Bind(cmd)
+	file.bind(cmd)
+	bindTopic(cmd, &topic)
+	return withRegistry(a, cmd, func(cmd *cobra.Command, registry *sr.Client, args []string) error {
+		draft, err := file.read(args[1])
+		if err != nil {
+			return err
+		}
+		masks, err := a.Masks(nil)
+		if err != nil {
+			return err
+		}
+		s := admin.Subject{Registry: registry, Name: args[0], Topic: topic}
+		plan := func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+			return admin.PlanRegister(ctx, r, s, draft, masks)
+		}
+		return runPlan(cmd.Context(), a, flags, s.ReadsRecords(), "registering "+args[1], plan)
+	})
+}
+
+func deleteCommand(a *app.App) *cobra.Command {
+	var flags preview.Flags
+	var d admin.SchemaDeletion
+	cmd := &cobra.Command{
+		Use:   "delete SUBJECT",
+		Short: "Delete a subject or one of its versions",
+		Long: `Delete the versions of a subject. Their ids go on answering, so that records stay readable.
+
+With --permanent the ids go too. That is refused with the exit code 4 while a record of the subject's topic names one
+of them, and ends with 3 unless the whole topic was read within three times --timeout.`,
+		Example: "  tidemark schema delete orders-value --version 3\n  tidemark schema delete orders-value --permanent",
+		Args:    cobra.ExactArgs(1),
+	}
+	flags.Bind(cmd)
+	bindTopic(cmd, &d.Topic)
+	cmd.Flags().IntVar(&d.Version, "version", 0, "delete only this version")
+	cmd.Flags().BoolVar(&d.Permanent, "permanent", false, "delete for good, also what is soft-deleted")
+	return withRegistry(a, cmd, func(cmd *cobra.Command, registry *sr.Client, args []string) error {
+		if cmd.Flags().Changed("version") && d.Version < 1 {
+			return app.Usage("--version is %d; versions begin with 1", d.Version)
+		}
+		d.Registry = registry
+		d.Name = args[0]
+		var unseen cover.Gaps
+		plan := func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+			p, err := admin.PlanDeleteSchemas(ctx, r, d)
+			if err == nil {
+				unseen = p.Gaps
+			}
+			return p, err
+		}
+		err := runPlan(cmd.Context(), a, flags, d.Permanent && d.ReadsRecords(), "the deletion in "+d.Name, plan)
+		if len(unseen) > 0 { // they have blocked the plan
+			return app.Undecided(unseen)
+		}
+		return err
+	})
+}
+
+func configCommand(a *app.App) *cobra.Command {
+	var flags preview.Flags
+	var wanted admin.SchemaSettings
+	var reset bool
+	cmd := &cobra.Command{
+		Use:     "config [SUBJECT]",
+		Short:   "Show or change the compatibility and the mode of a subject, or of the whole registry",
+		Example: "  tidemark schema config\n  tidemark schema config orders-value --compatibility BACKWARD_TRANSITIVE\n  tidemark schema config --mode READONLY",
+		Args:    cobra.MaximumNArgs(1),
+	}
+	flags.Bind(cmd)
+	f := cmd.Flags()
+	f.StringVar(&wanted.Compatibility, "compatibility", "", "set the `LEVEL`: BACKWARD, FORWARD or FULL, each also with _TRANSITIVE, or NONE")
+	f.StringVar(&wanted.Policy, "policy", "", "set STRICT, or LENIENT to let a JSON Schema add and drop optional properties")
+	f.StringVar(&wanted.Mode, "mode", "", "set READWRITE, READONLY or IMPORT")
+	f.BoolVar(&reset, "reset", false, "let the subject inherit all three again")
+	for _, name := range []string{"compatibility", "policy", "mode"} {
+		cmd.MarkFlagsMutuallyExclusive(name, "reset")
+	}
+	return withRegistry(a, cmd, func(cmd *cobra.Command, registry *sr.Client, args []string) error {
+		scope := strings.Join(args, "")
+		if len(args) == 1 && scope == "" { // an empty variable in a script must not change the whole registry
+			return app.Usage("the subject has no name").Fix("leave it out to mean the whole registry")
+		}
+		if !reset && wanted == (admin.SchemaSettings{}) {
+			return showSettings(cmd.Context(), a, registry, scope)
+		}
+		plan := func(ctx context.Context, _ *cluster.Reader) (*admin.Plan, error) {
+			if reset {
+				return admin.PlanResetSchemaSettings(ctx, registry, scope)
+			}
+			return admin.PlanSchemaSettings(ctx, registry, scope, wanted)
+		}
+		return runPlan(cmd.Context(), a, flags, false, "changing the settings", plan)
+	})
+}
+
+func showSettings(ctx context.Context, a *app.App, registry *sr.Client, scope string) error {
+	s, err := admin.ReadSchemaSettings(ctx, registry, scope)
+	if err != nil {
+		return app.From(err)
+	}
+	if a.JSON() {
+		return a.Emit(s)
+	}
+	table := app.NewTable("COMPATIBILITY", "POLICY", "MODE")
+	table.Row(cmp.Or(s.Compatibility, "-"), s.Policy, cmp.Or(s.Mode, "-"))
+	a.Print(table)
+	return nil
+}

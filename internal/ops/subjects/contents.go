@@ -1,0 +1,237 @@
+package subjects
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/sr"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
+)
+
+// Place is a version of a subject.
+type Place struct {
+	Subject string
+	Version int
+}
+
+// String names the place for people.
+func (p Place) String() string { return fmt.Sprintf("version %d of %s", p.Version, p.Subject) }
+
+func comparePlaces(a, b Place) int {
+	return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
+}
+
+// Version is what a registry has at a place, in the form in which another one imports it.
+type Version struct {
+	Version    int                  `json:"version"`
+	ID         int                  `json:"id"`
+	Type       string               `json:"schemaType,omitempty"`
+	Schema     string               `json:"schema"`
+	References []sr.SchemaReference `json:"references,omitempty"`
+	// The types of package sr would drop the fields that they do not know.
+	Metadata json.RawMessage `json:"metadata,omitempty"`
+	RuleSet  json.RawMessage `json:"ruleSet,omitempty"`
+
+	Deleted bool `json:"-"`
+}
+
+// Contents is all that a registry lists, soft-deleted versions too.
+type Contents struct {
+	Versions map[Place]Version
+	// Configs has what is set for the registry, each context and each subject.
+	Configs map[string]Config
+}
+
+// maxContentsBytes bounds the schemas of a registry in memory. It is four times what Tidemark's registry holds.
+const maxContentsBytes = 1 << 30
+
+var errTooMuch = fmt.Errorf("the registry has more than %d bytes of schemas", maxContentsBytes)
+
+// ReadContents stops at the first error, which is the one gap of the reading.
+func ReadContents(ctx context.Context, cl *sr.Client, name string) cover.Reading[*Contents] {
+	r := contentsReader{cl: cl, out: &Contents{Versions: map[Place]Version{}, Configs: map[string]Config{}}}
+	if err := r.read(ctx); err != nil {
+		return cover.Of(r.out, gapOf(name, err))
+	}
+	return cover.Of(r.out)
+}
+
+type contentsReader struct {
+	cl *sr.Client
+
+	mu        sync.Mutex
+	out       *Contents
+	sizeBytes int
+}
+
+func (r *contentsReader) read(ctx context.Context) error {
+	scopes, err := r.scopes(ctx)
+	if err != nil {
+		return err
+	}
+	const atOnce = 8
+	reading, ctx := errgroup.WithContext(ctx)
+	reading.SetLimit(atOnce)
+	for _, scope := range scopes {
+		reading.Go(func() error {
+			if err := r.scope(ctx, scope); err != nil {
+				return fmt.Errorf("%s: %w", ScopeName(scope), payload.Explain(err))
+			}
+			return nil
+		})
+	}
+	return reading.Wait()
+}
+
+// scopes returns "" for the registry, and the contexts and the subjects. It asks for each context by name, because a
+// registry without contexts takes the wildcard for a prefix that nothing has.
+func (r *contentsReader) scopes(ctx context.Context) ([]string, error) {
+	contexts, err := r.cl.Contexts(ctx)
+	if err != nil && !hasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented) {
+		return nil, err
+	}
+	prefixes := []string{""}
+	for _, name := range contexts {
+		if name != "." {
+			prefixes = append(prefixes, ":"+name+":")
+		}
+	}
+	scopes := slices.Clone(prefixes)
+	for _, prefix := range prefixes {
+		names, err := r.cl.Subjects(sr.WithParams(ctx, sr.ShowDeleted, sr.SubjectPrefix(prefix)))
+		if err != nil {
+			return nil, err
+		}
+		scopes = append(scopes, names...)
+	}
+	slices.Sort(scopes)
+	return slices.Compact(scopes), nil
+}
+
+func (r *contentsReader) scope(ctx context.Context, scope string) error {
+	config, err := ReadConfig(ctx, r.cl, scope, false)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	r.out.Configs[scope] = config
+	r.mu.Unlock()
+	if scope == ContextOf(scope) {
+		return nil
+	}
+	// In this order, a version that is registered meanwhile is not taken for a deleted one.
+	all, err := Versions(ctx, r.cl, scope, true)
+	if err != nil {
+		return err
+	}
+	live, err := Versions(ctx, r.cl, scope, false)
+	if err != nil {
+		return err
+	}
+	for _, number := range all {
+		v := Version{Deleted: !slices.Contains(live, number)}
+		path := fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(scope), number)
+		if err := r.cl.Do(sr.WithParams(ctx, sr.ShowDeleted), http.MethodGet, path, nil, &v); err != nil {
+			return err
+		}
+		if v.Schema == "" || v.Version != number {
+			return errors.New("the answer is not the version that was asked for")
+		}
+		if err := r.add(Place{scope, number}, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *contentsReader) add(at Place, v Version) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.out.Versions[at] = v
+	r.sizeBytes += len(v.Schema) + len(v.Metadata) + len(v.RuleSet)
+	if r.sizeBytes > maxContentsBytes {
+		return errTooMuch
+	}
+	return nil
+}
+
+// places returns all places in order.
+func (c *Contents) places() []Place { return slices.SortedFunc(maps.Keys(c.Versions), comparePlaces) }
+
+// Subjects returns the number of subjects.
+func (c *Contents) Subjects() int {
+	return len(slices.CompactFunc(c.places(), func(a, b Place) bool { return a.Subject == b.Subject }))
+}
+
+// referred returns the places that a version refers to directly.
+func (c *Contents) referred(from Place) []Place {
+	var out []Place
+	for _, ref := range c.Versions[from].References {
+		out = append(out, Place{payload.Within(from.Subject, ref.Subject), ref.Version})
+	}
+	return out
+}
+
+// normal returns the normal form of a schema, or its text if it does not parse.
+func (c *Contents) normal(at Place) string {
+	v := c.Versions[at]
+	src := schemas.Source{Type: schemas.Type(v.Type), Text: v.Schema}
+	queue := []Place{at}
+	for i := 0; i < len(queue) && len(src.References) <= schemas.MaxReferences; i++ {
+		for j, target := range c.referred(queue[i]) {
+			name := c.Versions[queue[i]].References[j].Name
+			if !slices.ContainsFunc(src.References, func(r schemas.Reference) bool { return r.Name == name }) {
+				src.References = append(src.References, schemas.Reference{Name: name, Text: c.Versions[target].Schema})
+				queue = append(queue, target)
+			}
+		}
+	}
+	parsed, err := schemas.Parse(src)
+	if err != nil {
+		return v.Schema
+	}
+	return parsed.Normal()
+}
+
+// differs returns what is not the same in the schemas at two places, or "". A registry may store another layout than
+// it was given.
+func differs(a *Contents, atA Place, b *Contents, atB Place) string {
+	left := a.Versions[atA]
+	right := b.Versions[atB]
+	sameNames := slices.EqualFunc(left.References, right.References, func(l, r sr.SchemaReference) bool { return l.Name == r.Name })
+	switch {
+	case left.ID != right.ID:
+		return fmt.Sprintf("the id %d in the target, and %d in the source", right.ID, left.ID)
+	case cmp.Or(left.Type, "AVRO") != cmp.Or(right.Type, "AVRO"), left.Schema != right.Schema && a.normal(atA) != b.normal(atB):
+		return "another schema in the target"
+	case !sameNames || !slices.Equal(a.referred(atA), b.referred(atB)):
+		return "other references in the target"
+	case !sameJSON(left.Metadata, right.Metadata) || !sameJSON(left.RuleSet, right.RuleSet):
+		return "other metadata or rules in the target"
+	}
+	return ""
+}
+
+func sameJSON(a, b json.RawMessage) bool {
+	sorted := func(text json.RawMessage) string {
+		var value any
+		if isUnset(text) || json.Unmarshal(text, &value) != nil {
+			return ""
+		}
+		out, _ := json.Marshal(value) // what was decoded can be encoded
+		return string(out)
+	}
+	return sorted(a) == sorted(b)
+}
