@@ -4,6 +4,7 @@
 #   scripts/clients.sh python     a virtual environment: FOLDER/bin/python
 #   scripts/clients.sh node       FOLDER/node_modules
 #   scripts/clients.sh browser    the same, with what the tests load into a browser
+#   scripts/clients.sh registry   both, with the clients of a schema registry
 #
 # They stay in the user's cache directory, one directory for each set of versions, so
 # that only the first run after a change of versions has to install them.
@@ -16,7 +17,8 @@ case $kind in
   python) files=(requirements.txt) ;;
   node) files=(package.json package-lock.json) ;;
   browser) cd browser; files=(package.json package-lock.json) ;;
-  *) echo "usage: $0 python|node|browser" >&2; exit 1 ;;
+  registry) cd registry; files=(requirements.txt package.json package-lock.json) ;;
+  *) echo "usage: $0 python|node|browser|registry" >&2; exit 1 ;;
 esac
 
 can_install() {
@@ -24,6 +26,7 @@ can_install() {
     python) python3 -c 'import ensurepip' ;;
     node) type node npm && printf '#include <%s>\n' zlib.h zstd.h | g++ -x c++ -E - ;;
     browser) type npm ;;
+    registry) type node npm && python3 -c 'import ensurepip' ;;
   esac
 }
 can_install >/dev/null 2>&1 || exit 3
@@ -54,6 +57,13 @@ install_node() {
 install_browser() {
   cp "${files[@]}" "$dir"
   npm ci --prefix "$dir" --no-audit --no-fund --silent
+}
+
+# The package for JavaScript brings the libraries of several clouds for its encryption rules. No test loads them.
+install_registry() {
+  install_python
+  cp package.json package-lock.json "$dir"
+  npm ci --prefix "$dir" --no-audit --no-fund --silent --ignore-scripts
 }
 
 if [ ! -e "$dir/complete" ]; then

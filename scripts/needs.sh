@@ -97,6 +97,6 @@ fi
 if command -v java >/dev/null && command -v mvn >/dev/null; then
   test/peers/kafka install >/dev/null
 fi
-for kind in python node browser; do
+for kind in python node browser registry; do
   scripts/clients.sh "$kind" >/dev/null || [ $? -eq 3 ] # the tests say what they leave out
 done

@@ -108,7 +108,7 @@ if [ $# -eq 0 ]; then
   TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/permissions >"$work/out" 2>&1 || status=1
   report "permissions, compared with Apache Kafka" "$status" $((SECONDS - begin))
   begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -timeout 60m ./internal/testkit ./test/conformance ./test/logins ./test/access ./test/console ./test/cases ./test/groups >"$work/out" 2>&1 || status=1
+  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -timeout 60m ./internal/testkit ./test/conformance ./test/logins ./test/access ./test/console ./test/cases ./test/groups ./test/schemas >"$work/out" 2>&1 || status=1
   report "clients, groups, Kafka's tools, logins, ACLs, the console and the field cases, on Apache Kafka too" "$status" $((SECONDS - begin))
 fi
 exit "$failed"
