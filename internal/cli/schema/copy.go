@@ -156,9 +156,10 @@ func (c copying) plan(ctx context.Context, before comparison) (*admin.Plan, erro
 }
 
 func (c copying) end(read cover.Reading[comparison], copied int) error {
+	a := c.app
 	after, _ := read.Seen()
 	verdict := cover.Judge(read, func(c comparison) bool { return len(c.Differences) > 0 })
-	return c.app.End(app.Ending{
+	return a.End(app.Ending{
 		Verdict: verdict,
 		JSON: struct {
 			app.Judged
@@ -167,13 +168,13 @@ func (c copying) end(read cover.Reading[comparison], copied int) error {
 		}{app.JudgedBy(verdict), copied, after},
 		Text: func() {
 			if copied > 0 {
-				c.app.Printf("copied %s\n", words.Of(copied, "version"))
+				a.Printf("copied %s\n", words.Of(copied, "version"))
 			}
 			for _, difference := range after.Differences[:min(len(after.Differences), maxDifferences)] {
-				c.app.Printf("%s\n", difference)
+				a.Printf("%s\n", difference)
 			}
 			if verdict.Outcome() == cover.Pass {
-				c.app.Printf("PASS: the target has the %s that the source lists, with %s and the same ids\n",
+				a.Printf("PASS: the target has the %s that the source lists, with %s and the same ids\n",
 					words.Of(after.Subjects, "subject"), words.Of(after.Versions, "version"))
 			}
 		},
