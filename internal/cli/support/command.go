@@ -21,7 +21,7 @@ the metrics and profiles of Tidemark's nodes. bundle.json in it lists what could
 code is 0 if an archive was written.
 
 It has no records, passwords, keys or tokens, no ACLs, and not the servers' logs. It has the names of hosts,
-topics, groups and clients.
+topics, groups, clients and super users.
 
 Metrics and profiles come from each broker's admin.listener. --admin adds a controller, or a node of a cluster
 that does not answer. Profiles are served only on a node's own machine. A secured node gets the password of
