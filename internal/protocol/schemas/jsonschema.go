@@ -39,7 +39,7 @@ func parseJSONSchema(text string, references []Reference) (*Schema, error) {
 		c.documents.add(ref.Name, referred)
 	}
 	root := c.nodeAt(main)
-	for i := 0; i < len(c.places); i++ { // compiling a place adds those that it uses
+	for i := 0; i < len(c.places); i++ { //nolint:intrange // compiling a place adds those that it uses
 		if err := c.compile(c.places[i]); err != nil {
 			return nil, err
 		}

@@ -24,7 +24,7 @@ func (s *Schema) Validator() (*Validator, error) {
 	w := jsonWriter{queued: map[*jsonNode]bool{}}
 	document := object{"$ref": w.refer(s.json)}
 	definitions := object{}
-	for i := 0; i < len(w.targets); i++ {
+	for i := 0; i < len(w.targets); i++ { //nolint:intrange // writing a target adds those that it refers to
 		definitions[strconv.Itoa(w.targets[i].id)] = w.write(w.targets[i])
 	}
 	document["$defs"] = definitions
