@@ -23,11 +23,13 @@ func parseAvro(text string, references []Reference) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
+	tree = unflatten(tree)
 	known := avroNames{}
 	trees := make([]any, len(references))
 	for i, ref := range references {
 		trees[i], _, err = decodeJSON(ref.Text)
 		if err == nil {
+			trees[i] = unflatten(trees[i])
 			err = known.define(trees[i], "")
 		}
 		if err != nil {

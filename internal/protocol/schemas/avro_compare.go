@@ -9,7 +9,7 @@ import (
 )
 
 func compareAvro(reader, writer *avroSchema) *Refusal {
-	if avroSteps(reader, writer) > MaxSteps {
+	if avroSteps(reader, writer) > MaxSteps || avroPathBytes(reader, writer) > maxAvroPathBytes {
 		return tooManySteps()
 	}
 	err := avro.CheckCompatibility(writer.compared, reader.compared)

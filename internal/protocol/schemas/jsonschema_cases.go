@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 )
@@ -213,10 +212,10 @@ func (c *jsonComparison) property(nodes []*jsonNode, name string) []*jsonNode {
 			return nil
 		}
 		for _, pattern := range sortedKeys(patterns) {
-			compiled := c.compiled(pattern)
-			if compiled == nil {
+			found, supported := c.matches(pattern, name)
+			if !supported {
 				c.giveUp(&Refusal{Reason: "the pattern " + shorten(pattern) + " is not supported", Undecided: true})
-			} else if compiled.MatchString(name) {
+			} else if found {
 				out = append(out, patterns[pattern])
 			}
 		}
@@ -225,17 +224,6 @@ func (c *jsonComparison) property(nodes []*jsonNode, name string) []*jsonNode {
 		}
 	}
 	return out
-}
-
-// compiled returns nil for a pattern that Go cannot compile, or that is very long.
-func (c *jsonComparison) compiled(pattern string) *regexp.Regexp {
-	const maxPatternBytes, stepsPerPattern = 1000, 1000
-	compiled, known := c.patterns[pattern]
-	if !known && len(pattern) <= maxPatternBytes && c.spend(stepsPerPattern) {
-		compiled, _ = regexp.Compile(pattern)
-		c.patterns[pattern] = compiled
-	}
-	return compiled
 }
 
 // required returns the properties that any of the nodes requires.

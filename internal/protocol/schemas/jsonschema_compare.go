@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 )
 
@@ -23,7 +22,7 @@ type jsonComparison struct {
 	equal    assumptions[[2]*jsonNode]
 	unequal  map[[2]*jsonNode]bool
 	enums    map[*jsonNode]map[string]any
-	patterns map[string]*regexp.Regexp
+	patterns map[string]jsonPattern
 }
 
 // jsonPair is a node of the reader, and the ids of the writer's nodes that apply to the same value.
@@ -64,7 +63,7 @@ func compareJSON(reader, writer *jsonNode, policy Policy) *Refusal {
 		refused:  map[jsonPair]*Refusal{},
 		unequal:  map[[2]*jsonNode]bool{},
 		enums:    map[*jsonNode]map[string]any{},
-		patterns: map[string]*regexp.Regexp{},
+		patterns: map[string]jsonPattern{},
 	}
 	refusal := c.accepts(reader, []*jsonNode{writer})
 	return cmp.Or(c.gaveUp, refusal)

@@ -156,7 +156,7 @@ func (c *jsonComparison) text(reader *jsonNode, written jsonCase) *Refusal {
 		return refusal
 	}
 	if pattern, has := reader.words["pattern"].(string); has && exact && c.spend(len(text)) {
-		if compiled := c.compiled(pattern); compiled != nil && compiled.MatchString(text) {
+		if found, _ := c.matches(pattern, text); found {
 			return nil
 		}
 	}

@@ -111,6 +111,9 @@ func (c *protobufCompiler) compileText(name, text string) (linker.Result, error)
 	if err != nil {
 		return nil, withLine(err)
 	}
+	if err := checkProtobufNames(parsed.FileDescriptorProto()); err != nil {
+		return nil, err
+	}
 	imported, err := c.importAll(parsed.FileDescriptorProto().GetDependency())
 	if err != nil {
 		return nil, err
@@ -178,11 +181,20 @@ func (c *protobufCompiler) importOne(name string) (linker.File, error) {
 	return file, nil
 }
 
-// checkProtobufDepth limits brackets, and the dots in a name, each of which is a level in an option.
+// checkProtobufDepth limits brackets, the length of a word, and the dots in a name, each of which is a level in an
+// option.
 func checkProtobufDepth(text string) error {
 	depth := 0
 	dots := 0
+	wordBytes := 0
 	for i := 0; i < len(text); i++ {
+		wordBytes++
+		if !isWordByte(text[i]) {
+			wordBytes = 0
+		}
+		if wordBytes > maxProtobufNameBytes {
+			return errLongName
+		}
 		switch text[i] {
 		case '"', '\'':
 			i = endOfString(text, i) - 1

@@ -30,6 +30,9 @@ func decodeDescriptor(text string) *descriptorpb.FileDescriptorProto {
 
 // print returns the text of a descriptor.
 func (c *protobufCompiler) print(descriptor *descriptorpb.FileDescriptorProto) (string, error) {
+	if err := checkProtobufNames(descriptor); err != nil {
+		return "", err
+	}
 	if _, err := c.importAll(descriptor.GetDependency()); err != nil {
 		return "", err
 	}

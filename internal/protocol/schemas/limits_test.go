@@ -1,0 +1,119 @@
+package schemas
+
+import (
+	"encoding/base64"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// wantLittleMemory fails if do allocates more than a few hundred times the size of the schemas in these tests.
+func wantLittleMemory(t *testing.T, what string, do func()) {
+	t.Helper()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	do()
+	runtime.ReadMemStats(&after)
+	if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 50 {
+		t.Errorf("%s takes %d MiB", what, mib)
+	}
+}
+
+func TestProtobufNamesDoNotMultiply(t *testing.T) {
+	long := strings.Repeat("N", 50_000)
+	message := &descriptorpb.DescriptorProto{Name: &long}
+	var inner strings.Builder
+	for i := range 2000 {
+		fmt.Fprintf(&inner, "message M%d {}", i)
+		message.NestedType = append(message.NestedType, &descriptorpb.DescriptorProto{Name: new(fmt.Sprint("M", i))})
+	}
+	descriptor, err := proto.Marshal(&descriptorpb.FileDescriptorProto{MessageType: []*descriptorpb.DescriptorProto{message}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for what, text := range map[string]string{
+		"a long name":  "message " + long + "{" + inner.String() + "}",
+		"nested names": strings.Repeat("message "+long[:maxProtobufNameBytes]+"{", 3) + "}}}",
+		"a descriptor": base64.StdEncoding.EncodeToString(descriptor),
+	} {
+		wantLittleMemory(t, what, func() {
+			if _, err := Parse(Source{Type: Protobuf, Text: text}); err == nil || !strings.Contains(err.Error(), "a name") {
+				t.Errorf("%s: %.200v", what, err)
+			}
+		})
+	}
+	mustParse(t, Protobuf, `option java_package = "`+long+`"; message A {} // `+long)
+}
+
+// linkedRecords returns a schema whose field "first" leads through n records, which are defined side by side in the
+// field defs. In a ring they have one short name, and the last leads to itself.
+func linkedRecords(defs string, n int, ring bool) string {
+	name := func(i int) string {
+		if ring {
+			return fmt.Sprintf("n%d.R", i%n)
+		}
+		return fmt.Sprint("R", i)
+	}
+	var records []string
+	for i := range n {
+		next := name(i + 1)
+		if i == n-1 && !ring {
+			next = "int"
+		}
+		records = append(records, fmt.Sprintf(`{"name":"%s%d","default":null,"type":["null",`+
+			`{"type":"record","name":%q,"fields":[{"name":%q,"type":["null",%q]}]}]}`,
+			defs, i, name(i), strings.Repeat("f", 200), next))
+	}
+	return fmt.Sprintf(`{"type":"record","name":"Top","fields":[%s,{"name":"first","type":%q}]}`,
+		strings.Join(records, ","), name(0))
+}
+
+func TestAvroPathsDoNotMultiply(t *testing.T) {
+	for _, c := range []struct {
+		reader, writer int
+		ring, decided  bool
+	}{{100, 100, false, true}, {1000, 1000, false, false}, {10, 11, true, true}, {40, 41, true, false}} {
+		reader := mustParse(t, Avro, linkedRecords("r", c.reader, c.ring))
+		writer := mustParse(t, Avro, linkedRecords("w", c.writer, c.ring))
+		wantLittleMemory(t, fmt.Sprintf("%+v", c), func() {
+			if refusal := CanRead(reader, writer, Strict); (refusal == nil) != c.decided {
+				t.Errorf("%+v: %v", c, refusal)
+			}
+		})
+	}
+}
+
+func TestAvroTypesThatAreWrittenIntoTheirFieldAreSeen(t *testing.T) {
+	const record = `{"type":"record","name":"R","fields":[{"name":"F","default":%s}]}`
+	const fields = `"fields":[{"name":"g","type":"int"}]`
+	for flat, nested := range map[string]string{
+		`[],"type":"array","items":"R"`:     `[],"type":{"type":"array","items":"R"}`,
+		`{"g":1},"type":"record",` + fields: `{"g":1},"type":{"type":"record","name":"F",` + fields + `}`,
+	} {
+		if mustParse(t, Avro, fmt.Sprintf(record, flat)).Normal() != mustParse(t, Avro, fmt.Sprintf(record, nested)).Normal() {
+			t.Errorf("%s is not %s", flat, nested)
+		}
+	}
+}
+
+func TestPatternsOfJSONSchemaDoNotMultiply(t *testing.T) {
+	var patterns []string
+	for i := range 3 {
+		patterns = append(patterns, fmt.Sprintf(`"%d(%s){1000}":{"type":"string"}`, i, strings.Repeat("ab", 450)))
+	}
+	writer := mustParse(t, JSON, `{"properties":{"a":{"type":"integer"}},"additionalProperties":false}`)
+	reader := mustParse(t, JSON, `{"patternProperties":{`+strings.Join(patterns, ",")+`}}`)
+	wantLittleMemory(t, "a comparison", func() {
+		if refusal := CanRead(reader, writer, Strict); refusal == nil || !refusal.Undecided {
+			t.Errorf("the refusal is %v", refusal)
+		}
+	})
+	usual := mustParse(t, JSON, `{"patternProperties":{"^\\p{L}{1,255}$":{"type":"number"}}}`)
+	if refusal := CanRead(usual, writer, Strict); refusal != nil {
+		t.Error(refusal)
+	}
+}
