@@ -61,8 +61,16 @@ func ParseDraft(body []byte) (*Draft, error) {
 	case len(d.References) > schemas.MaxReferences:
 		return nil, Refuse(InvalidSchema, "the schema has %d references, and may have %d",
 			len(d.References), schemas.MaxReferences)
+	case slices.ContainsFunc(d.References, namesNoSubject):
+		return nil, Refuse(InvalidSchema, "a reference names a subject of more than %d bytes", maxSubjectBytes)
 	}
 	return &d, nil
+}
+
+// namesNoSubject is true of a name that is too long. It must not get into the list of denials, which it would fill.
+func namesNoSubject(r Reference) bool {
+	_, name := Split(r.Subject)
+	return len(name) > maxSubjectBytes
 }
 
 // candidate is a draft for one subject, with its references looked up.
