@@ -75,7 +75,7 @@ func (s *Server) startRegistry(host *Host) (*Running, error) {
 		return nil, err
 	}
 	api := rest.New()
-	logins := &registryLogins{Server: s, seed: maphash.MakeSeed()}
+	logins := &registryLogins{Server: s, seed: maphash.MakeSeed(), local: onLoopback(listener.Addr()), names: host.Names}
 	s.broker.schemas.serve = func() {
 		service := s.broker.schemas.service
 		service.Follow()
@@ -128,6 +128,9 @@ type registryLogins struct {
 	// limiter allows logins from one address.
 	turns [16]sync.Mutex
 	seed  maphash.Seed
+
+	local bool     // the listener is on loopback
+	names []string // under which this node is known
 }
 
 func (s *registryLogins) inTurn(r *http.Request) (principal.Identity, *refusal) {
@@ -148,7 +151,7 @@ func (s *registryLogins) client(answer http.Header, r *http.Request) (rest.Clien
 		Principal: principal.Anonymous, Address: from, Listener: config.RegistrySetting, Encrypted: r.TLS != nil,
 	}}
 	if !s.cfg.Secured() {
-		return client, nil
+		return client, s.checkHost(r)
 	}
 	who, no := s.inTurn(r)
 	switch {
@@ -161,7 +164,7 @@ func (s *registryLogins) client(answer http.Header, r *http.Request) (rest.Clien
 			Listener: config.RegistrySetting, ClientID: agent[:min(len(agent), maxClientIDBytes)], NoLogin: true,
 			Host: from.Addr().String(), Principal: principal.Anonymous.String(),
 		}, time.Now())
-		return client, nil
+		return client, s.checkHost(r)
 	}
 	no.setHeaders(answer)
 	code := registry.Code(no.status)
@@ -172,4 +175,14 @@ func (s *registryLogins) client(answer http.Header, r *http.Request) (rest.Clien
 		code = registry.Unavailable
 	}
 	return nil, registry.Refuse(code, "%s", no.text)
+}
+
+// checkHost keeps websites from reading a registry that has nothing but loopback to protect it. Beyond loopback,
+// clients use names that the node cannot know. With HTTPS, the browser checks the name.
+func (s *registryLogins) checkHost(r *http.Request) error {
+	if !s.local || r.TLS != nil || weblogin.NamesThisMachine(r, s.names...) {
+		return nil
+	}
+	return registry.Refuse(registry.Forbidden, "a registry on loopback is not served as %.100q without a login; "+
+		"use an IP address, localhost or a host of advertised.listeners", r.Host)
 }

@@ -10,9 +10,6 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"net/netip"
-	"net/url"
-	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -212,20 +209,12 @@ func localOnly(h http.Handler, o AdminOptions) http.Handler {
 			h.ServeHTTP(w, r)
 		case !weblogin.Local(r):
 			http.Error(w, "profiles are served on loopback only, and not through a proxy", http.StatusForbidden)
-		case o.Admit == nil && !namesThisMachine(r.Host):
+		case o.Admit == nil && !weblogin.NamesThisMachine(r):
 			http.Error(w, "profiles are not served under this name; use localhost or an IP address", http.StatusForbidden)
 		default:
 			h.ServeHTTP(w, r)
 		}
 	})
-}
-
-// namesThisMachine reports whether a Host header cannot be that of a website. A website can make its name lead to
-// 127.0.0.1 (DNS rebinding), and a browser on this machine then lets it read what needs no login.
-func namesThisMachine(host string) bool {
-	name := (&url.URL{Host: host}).Hostname()
-	own, _ := os.Hostname()
-	return net.ParseIP(name) != nil || strings.EqualFold(name, "localhost") || strings.EqualFold(name, own)
 }
 
 func onLoopback(addr string) bool {

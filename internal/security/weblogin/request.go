@@ -1,8 +1,12 @@
 package weblogin
 
 import (
+	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
+	"os"
+	"slices"
 	"strings"
 )
 
@@ -16,6 +20,16 @@ func Private(r *http.Request) bool {
 func Local(r *http.Request) bool {
 	hints := r.Header.Get("X-Real-Ip") + r.Header.Get("X-Forwarded-Host") + r.Header.Get("Via")
 	return peer(r).IsLoopback() && !forwarded(r) && hints == ""
+}
+
+// NamesThisMachine reports whether the Host header cannot be that of a website: it has an IP address, localhost, the
+// name of the machine, or one of the given names. A website can make its name lead to 127.0.0.1 (DNS rebinding), and a
+// browser on this machine then lets it read what needs no login.
+func NamesThisMachine(r *http.Request, names ...string) bool {
+	name := (&url.URL{Host: r.Host}).Hostname()
+	own, _ := os.Hostname()
+	same := func(known string) bool { return strings.EqualFold(name, known) }
+	return net.ParseIP(name) != nil || same("localhost") || same(own) || slices.ContainsFunc(names, same)
 }
 
 // HTTPS reports whether the client has used HTTPS, to this server or to a proxy on this machine.
