@@ -37,7 +37,8 @@ func consoleOptions(host *server.Host) (console.Options, error) {
 		return console.Options{}, err
 	}
 	pages := console.Options{
-		Registry: registry, AllowChanges: host.AllowChanges, Hosts: host.Names, Warning: host.Warning, Version: host.Version,
+		Registry: registry, AllowChanges: host.AllowChanges, Hosts: host.Names, Warning: host.Warning,
+		Version: host.Version,
 	}
 	if pages.Masks, err = mask.Parse(settings.Masks...); err != nil {
 		return pages, fmt.Errorf("admin.console.mask: %w", err)
@@ -73,7 +74,8 @@ func consoleRegistry(host *server.Host) (*sr.Client, console.RegistryLogin, erro
 	}
 	named, err := payload.Registry(host.Config.SchemaRegistry)
 	if err != nil { // its text may contain a password
-		return nil, "", errors.New("admin.console.schema.registry is not a valid URL; write special characters of a password as %NN")
+		return nil, "", errors.New("admin.console.schema.registry is not a valid URL; " +
+			"write special characters of a password as %NN")
 	}
 	return named, console.RegistryLogin(host.Config.Admin.RegistryLogin), nil
 }

@@ -68,7 +68,9 @@ func guardSchemas(key kmsg.Key, next handler[*Broker]) handler[*Broker] {
 
 // refusing returns a handler that passes on what refuse leaves of a request. refuse gets a copy of the request. If it
 // takes something out, it returns a function that adds the error for that to a response.
-func refusing[Q any, P requestOf[Q], R kmsg.Response](next handler[*Broker], refuse func(*Broker, P) func(R)) handler[*Broker] {
+func refusing[Q any, P requestOf[Q], R kmsg.Response](
+	next handler[*Broker], refuse func(*Broker, P) func(R),
+) handler[*Broker] {
 	return func(b *Broker, ctx context.Context, r *network.Request, req any) kmsg.Response {
 		rest := *req.(P)
 		answer := refuse(b, &rest)

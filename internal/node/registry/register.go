@@ -103,7 +103,7 @@ func (c *candidate) imported(d *Draft) (*Version, error) {
 	case owner == nil:
 		s.chooseGUID(v)
 	case !c.fits(owner) || !s.meanTheSame(owner, v):
-		return nil, Refuse(NotPermitted, "Overwrite new schema with id %d is not permitted: the id has another schema", v.ID)
+		return nil, Refuse(NotPermitted, "Overwrite new schema with id %d is not permitted: it has another", v.ID)
 	default:
 		v = owner.as(c.subject, number)
 	}

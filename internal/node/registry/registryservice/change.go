@@ -70,7 +70,7 @@ func (s *Service) commit(ctx context.Context, c Change, at *snapshot, records []
 		open = open || unclear
 		switch {
 		case code == kerrors.MessageTooLarge || code == kerrors.RecordListTooLarge:
-			return registry.Refuse(registry.TooLarge, "topic %s does not take the records: %s", wire.SchemasTopic, words(err))
+			return registry.Refuse(registry.TooLarge, "topic %s refuses the records: %s", wire.SchemasTopic, words(err))
 		case code == kerrors.OffsetNotAvailable: // another broker was first
 			retry = firstRetry
 		case unclear && c.Repeatable && code != kerrors.KafkaStorageError || movesOn(code):

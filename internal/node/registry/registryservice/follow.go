@@ -106,7 +106,8 @@ func (s *Service) catchUp(ctx context.Context) (*snapshot, error) {
 			return nil, registry.Refuse(registry.Unavailable, "the broker is stopping")
 		}
 		if !pause(ctx, retry) {
-			return nil, registry.Refuse(registry.Unavailable, "topic %s cannot be read now: %s", wire.SchemasTopic, words(why))
+			return nil, registry.Refuse(registry.Unavailable, "topic %s cannot be read now: %s",
+				wire.SchemasTopic, words(why))
 		}
 	}
 }

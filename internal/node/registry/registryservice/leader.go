@@ -74,7 +74,7 @@ func (s *Service) confirm(ctx context.Context, led replica.Led, topicID types.UU
 	defer cancel()
 	im, err := s.opts.NewestImage(ctx)
 	if err != nil {
-		return kerrors.New(kerrors.NotLeaderOrFollower, "no controller confirms that broker %d still leads it", s.opts.NodeID)
+		return kerrors.New(kerrors.NotLeaderOrFollower, "no controller confirms that its leader still leads")
 	}
 	if t, ok := im.Topics.ByID(topicID); !ok || t.Partitions[0].LeaderEpoch != led.Epoch {
 		return kerrors.NotLeaderOrFollower

@@ -30,7 +30,9 @@ type reader struct {
 func newReader(topicID types.UUID, logger *slog.Logger) *reader {
 	return &reader{
 		state: registry.NewState(), position: wire.LogStart(topicID), logger: logger,
-		troubles: map[registry.TroubleKind]int64{registry.UnknownRecord: 0, registry.IgnoredSetting: 0, registry.IDConflict: 0},
+		troubles: map[registry.TroubleKind]int64{
+			registry.UnknownRecord: 0, registry.IgnoredSetting: 0, registry.IDConflict: 0,
+		},
 	}
 }
 

@@ -141,7 +141,8 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) (err error) {
 func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if header := r.Header.Get("Content-Type"); header != "" {
 		if kind, _, _ := mime.ParseMediaType(header); !slices.Contains(bodyTypes, kind) {
-			return nil, registry.Refuse(registry.UnsupportedMedia, "the Content-Type is %.100q; send application/json", header)
+			return nil, registry.Refuse(registry.UnsupportedMedia, "the Content-Type is %.100q; send application/json",
+				header)
 		}
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))

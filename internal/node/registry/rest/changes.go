@@ -45,7 +45,7 @@ func (q *request) register() error {
 	subject := q.scope()
 	var v *registry.Version
 	var decidedOn *registry.State
-	err = q.commit(change{"RegisterSchema", true, func(state *registry.State) (records []registry.Record, _ string, err error) {
+	decide := func(state *registry.State) (records []registry.Record, _ string, err error) {
 		decidedOn = state
 		if err := q.needToPropose(state, subject, d); err != nil {
 			return nil, "", err
@@ -63,8 +63,8 @@ func (q *request) register() error {
 			return nil, "", err
 		}
 		return records, fmt.Sprintf("version %d with id %d", v.Number, v.ID), nil
-	}})
-	if err != nil {
+	}
+	if err := q.commit(change{"RegisterSchema", true, decide}); err != nil {
 		return err
 	}
 	return q.replyVersion(decidedOn, v)

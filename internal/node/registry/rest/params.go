@@ -29,7 +29,8 @@ func (q *request) number() (int32, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 1 && int32(n) != registry.Latest {
-		return 0, registry.Refuse(registry.InvalidVersion, "the version is %.40q, and must be a number from 1 on, or latest", text)
+		return 0, registry.Refuse(registry.InvalidVersion,
+			"the version is %.40q, and must be a number from 1 on, or latest", text)
 	}
 	return int32(n), nil
 }
