@@ -47,7 +47,7 @@ type scene struct {
 func start(t *testing.T, system rig.System, node rig.NodeSpec) *scene {
 	t.Helper()
 	c := testkit.Start(t, rig.Spec{
-		System: system, Nodes: []rig.NodeSpec{node}, Security: &rig.Security{Mechanisms: []string{rig.Plain}},
+		System: system, Nodes: []rig.NodeSpec{node}, Registry: true, Security: &rig.Security{Mechanisms: []string{rig.Plain}},
 		Listeners: []rig.Listener{{Protocol: rig.SSL, ClientCert: true}},
 		Settings: []string{
 			"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "delegation.token.secret.key=of-this-test",

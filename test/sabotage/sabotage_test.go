@@ -66,6 +66,11 @@ var sabotages = []sabotage{
 		by: guard{"node/metadata/quorum", "TestOneVotePerTerm"}, complaint: "gave 2 votes in one term",
 	},
 	{
+		name: "append to the registry's topic wherever it ends", file: "node/replica/conditional.go",
+		right: "OnlyAt: &offset,", wrong: "",
+		by: guard{"node/server", "TestAnAppendAtAnOldOffsetIsRefused"}, complaint: "has not seen the last record gets NONE",
+	},
+	{
 		name: "forget a pending ISR change", file: "node/replica/partition/isr.go",
 		right: "c.maximal = isr", wrong: "",
 		by: simulator, complaint: "may be elected but",
