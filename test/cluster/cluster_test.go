@@ -30,6 +30,7 @@ type layout struct {
 	disks      diskUse
 	fileSystem testkit.FileSystem // of those disks
 	settings   string
+	registry   bool // each serves the schema registry
 }
 
 // diskUse says what is on a node's loop disk.
@@ -87,6 +88,10 @@ func newCluster(t *testing.T, l layout) *cluster {
 			"min.insync.replicas=2", "default.replication.factor=3", "offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3",
 			"initial.broker.registration.timeout.ms=180000",
 		}, slices.Concat(queueSettings, strings.Fields(l.settings))...),
+	}
+	spec.Registry = l.registry
+	if l.registry && !*open {
+		spec.Settings = append(spec.Settings, "admin.ssl.listener="+string(rig.SASLSSL))
 	}
 	if !*open {
 		spec.Listeners[0].Protocol, spec.Security = rig.SASLSSL, &rig.Security{Users: []string{loadUser}}

@@ -38,6 +38,7 @@ func (o *operator) check() {
 	o.checkOffsets()
 	o.checkInternalReplicas()
 	o.checkSettings()
+	o.checkSchemas()
 	o.checks++
 }
 

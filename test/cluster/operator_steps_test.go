@@ -60,6 +60,7 @@ var steps = []step{
 	{"fill a disk", 1, fillDisk},
 	{"run short of space everywhere", 1, runShortEverywhere},
 	{"change a subscription to client metrics", 1, changeSubscription},
+	{"register and delete schemas through faults", 2, registerAndDeleteSchemas},
 }
 
 // topicKind is a topic of the load, and the values that its settings may take. It is created with

@@ -44,6 +44,7 @@ type operator struct {
 	random    *rand.Rand
 	model     model
 	access    access
+	registry  registryModel
 	placement map[string][][]int32 // the replicas that were asked for, by topic and partition
 	copies    map[*node]string     // where old copies of their disks are
 	story     []string
@@ -88,8 +89,8 @@ func TestRandomOperator(t *testing.T) {
 		o.letLead(n)
 		o.check()
 	}
-	t.Logf("checked: %s, seed %d, %d checks, %d kills and power cuts, %d records, %d transactions, %d commits",
-		t.Name(), seed, o.checks, o.strikes, o.model.writes, o.transactions.Load(), o.commits.Load())
+	t.Logf("checked: %s, seed %d, %d checks, %d kills and power cuts, %d records, %d transactions, %d commits, %d schemas",
+		t.Name(), seed, o.checks, o.strikes, o.model.writes, o.transactions.Load(), o.commits.Load(), len(o.registry.schemas))
 }
 
 // operatorSettings let the cleaner and retention work within seconds, and keep the metadata log small.
@@ -109,7 +110,7 @@ var internalTopics = []string{"__consumer_offsets", transactionLog}
 
 func newOperator(t *testing.T, seed uint64) *operator {
 	o := &operator{
-		cluster: newCluster(t, layout{network: true, disks: metadataApart, settings: operatorSettings}),
+		cluster: newCluster(t, layout{network: true, disks: metadataApart, settings: operatorSettings, registry: true}),
 		random:  rand.New(rand.NewPCG(seed, 0)),
 		model:   model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
 	}
