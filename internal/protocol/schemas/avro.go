@@ -16,6 +16,7 @@ type avroSchema struct {
 	named map[string]object // the records, enums and fixed types
 	// compared is the schema for comparisons. The order of its unions is not that of the data.
 	compared *avro.Schema
+	flat     avroFlatFields // without those of the references
 }
 
 func parseAvro(text string, references []Reference) (*Schema, error) {
@@ -23,13 +24,14 @@ func parseAvro(text string, references []Reference) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	tree = unflatten(tree)
+	var flat avroFlatFields
+	tree = flat.unflatten(tree)
 	known := avroNames{}
 	trees := make([]any, len(references))
 	for i, ref := range references {
 		trees[i], _, err = decodeJSON(ref.Text)
 		if err == nil {
-			trees[i] = unflatten(trees[i])
+			trees[i] = new(avroFlatFields).unflatten(trees[i])
 			err = known.define(trees[i], "")
 		}
 		if err != nil {
@@ -47,7 +49,7 @@ func parseAvro(text string, references []Reference) (*Schema, error) {
 	tree = known.qualify(tree, "")
 	normal := encodeJSON(tree)
 
-	a := &avroSchema{named: map[string]object{}}
+	a := &avroSchema{named: map[string]object{}, flat: flat}
 	in := avroInliner{known: known, own: own, done: a.named}
 	a.root = in.inline(tree, false, 0)
 	if in.tooDeep {

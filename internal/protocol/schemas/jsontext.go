@@ -66,6 +66,38 @@ func blankComments(text string) ([]byte, error) {
 	return out, nil
 }
 
+// checkValues refuses texts with more than MaxValues, before any of them is decoded.
+func checkValues(text string, references []Reference) error {
+	values := countValues(text)
+	for _, ref := range references {
+		values += countValues(ref.Text)
+	}
+	if values > MaxValues {
+		return fmt.Errorf("%w: with its references it has about %d JSON values, and the limit is %d",
+			ErrTooLarge, values, MaxValues)
+	}
+	return nil
+}
+
+// countValues counts an empty object or array twice, and nothing in a text that decodeJSON refuses at once.
+func countValues(text string) int {
+	plain, err := blankComments(text)
+	if err != nil {
+		return 0
+	}
+	text = string(plain)
+	values := 1
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '"':
+			i = endOfString(text, i) - 1
+		case '{', '[', ',':
+			values++
+		}
+	}
+	return values
+}
+
 // endOfString returns the index after the string whose quote is at start. A line break ends it too.
 func endOfString(text string, start int) int {
 	for i := start + 1; i < len(text); i++ {

@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -116,4 +117,16 @@ func TestPatternsOfJSONSchemaDoNotMultiply(t *testing.T) {
 	if refusal := CanRead(usual, writer, Strict); refusal != nil {
 		t.Error(refusal)
 	}
+}
+
+func TestTheValuesOfASchemaAndItsReferencesAreLimitedTogether(t *testing.T) {
+	many := `{"type":"string","examples":[` + strings.Repeat("0,", MaxValues/2) + `0]}`
+	for _, kind := range []Type{JSON, Avro} {
+		_, err := Parse(Source{Type: kind, Text: many, References: []Reference{{Name: "r", Text: many}}})
+		if !errors.Is(err, ErrTooLarge) {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
+	commas := strings.Repeat(",", MaxValues)
+	mustParse(t, JSON, `{"title":"`+commas+`"} // `+commas)
 }

@@ -24,10 +24,12 @@ const (
 	MaxReferences = 100          // also indirect ones
 	MaxDepth      = 100          // of brackets within each other
 	MaxSteps      = 1_000_000
+	// MaxValues is for the JSON of a schema with its references. Two bytes of text can take hundreds in memory.
+	MaxValues = 200_000
 )
 
-// ErrTooLarge is wrapped by the error about a schema beyond MaxBytes or MaxTotalBytes. Every other error of Parse
-// means that the schema is invalid.
+// ErrTooLarge is wrapped by the error about a schema beyond MaxBytes, MaxTotalBytes or MaxValues. Every other error
+// of Parse means that the schema is invalid.
 var ErrTooLarge = errors.New("the schema is too large")
 
 // Source is the text of a schema, with all that it needs.
@@ -76,6 +78,11 @@ func Parse(src Source) (s *Schema, err error) {
 	references, err := cleanReferences(src.References)
 	if err != nil {
 		return nil, err
+	}
+	if src.Type != Protobuf {
+		if err := checkValues(text, references); err != nil {
+			return nil, err
+		}
 	}
 	switch src.Type {
 	case Avro, "":
