@@ -125,14 +125,17 @@ func (b *Broker) refuseGrowth(req *kmsg.CreatePartitionsRequest) func(*kmsg.Crea
 }
 
 // neededSettings are the only values that some settings of the registry's topic may be given.
-var neededSettings = map[string]string{"cleanup.policy": "compact", "durability": "strict"}
+var neededSettings = map[string]string{
+	"cleanup.policy": "compact", "durability": "strict", "unclean.leader.election.enable": "false",
+}
 
-const settingsWords = protectedWords + "needs cleanup.policy=compact and durability=strict, and no dead letters"
+const settingsWords = protectedWords + "needs cleanup.policy=compact, durability=strict and " +
+	"unclean.leader.election.enable=false, and no dead letters"
 
 func harmful(name string, value *string) bool {
 	text := strings.TrimSpace(deref(value))
 	if needed, ok := neededSettings[name]; ok {
-		return text != needed
+		return !strings.EqualFold(text, needed)
 	}
 	return name == "errors.deadletterqueue.group.enable" && strings.EqualFold(text, "true")
 }

@@ -29,7 +29,7 @@ func (s *State) Obstacle(subject string, number int32, d *Draft) (string, error)
 	if err := c.parse(); err != nil {
 		return "", err
 	}
-	return c.obstacle(against), nil
+	return c.obstacle(against)
 }
 
 // binding returns the versions that a new one must get along with, the newest first.
@@ -42,31 +42,42 @@ func (s *State) binding(subject string) []*Version {
 }
 
 // obstacle returns the first reason why a parsed candidate does not get along with one of some versions, or "".
-func (c *candidate) obstacle(against []*Version) string {
+func (c *candidate) obstacle(against []*Version) (string, error) {
 	config := c.state.Config(c.subject)
 	level := config.Level
 	if !level.backward() && !level.forward() {
-		return ""
+		return "", nil
 	}
 	policy := schemas.Strict
 	if config.Policy == lenientPolicy {
 		policy = schemas.Lenient
 	}
 	for _, v := range against {
-		earlier, err := c.state.Parse(v.context, v.Schema)
-		if err != nil {
-			return fmt.Sprintf("%s cannot be decided, because version %d does not parse: %v; "+
-				"delete that version, or set the compatibility to NONE", level, v.Number, err)
+		if err := c.state.checkLimit(); err != nil {
+			return "", err
 		}
-		if level.backward() {
-			if r := schemas.CanRead(c.parsed, earlier, policy); r != nil {
-				return fmt.Sprintf("%s: the new schema cannot read what version %d has written: %s", level, v.Number, r)
-			}
+		if obstacle := c.obstacleIn(v, level, policy); obstacle != "" {
+			return obstacle, nil
 		}
-		if level.forward() {
-			if r := schemas.CanRead(earlier, c.parsed, policy); r != nil {
-				return fmt.Sprintf("%s: version %d cannot read what the new schema writes: %s", level, v.Number, r)
-			}
+	}
+	return "", nil
+}
+
+// obstacleIn is obstacle for one version.
+func (c *candidate) obstacleIn(v *Version, level Level, policy schemas.Policy) string {
+	earlier, err := c.state.Parse(v.context, v.Schema)
+	if err != nil {
+		return fmt.Sprintf("%s cannot be decided, because version %d does not parse: %v; "+
+			"delete that version, or set the compatibility to NONE", level, v.Number, err)
+	}
+	if level.backward() {
+		if r := schemas.CanRead(c.parsed, earlier, policy); r != nil {
+			return fmt.Sprintf("%s: the new schema cannot read what version %d has written: %s", level, v.Number, r)
+		}
+	}
+	if level.forward() {
+		if r := schemas.CanRead(earlier, c.parsed, policy); r != nil {
+			return fmt.Sprintf("%s: version %d cannot read what the new schema writes: %s", level, v.Number, r)
 		}
 	}
 	return ""

@@ -1,9 +1,6 @@
 package registry
 
-import (
-	"maps"
-	"slices"
-)
+import "slices"
 
 // DeleteVersion decides on the deletion of one version, and returns it. Only a soft-deleted version can be deleted
 // permanently.
@@ -90,7 +87,7 @@ func (s *State) beginDeletion(versions []*Version, permanent bool) ([]Record, er
 	if !permanent {
 		return records, nil
 	}
-	records = append(records, recordOf(key{Type: noopRecord}, noopValue{maps.Collect(s.highest.Scan)}))
+	records = append(records, s.highestRecord())
 	for _, v := range versions {
 		records = append(records, s.tombstones(versionKey(subject, v.Number))...)
 	}

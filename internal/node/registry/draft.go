@@ -197,10 +197,15 @@ func (c *candidate) find(versions []*Version) (*Version, error) {
 	if err := c.parse(); err != nil {
 		return nil, err
 	}
-	sameForm := func(v *Version) bool { return c.state.hasNormalForm(v, c.parsed) }
-	for _, same := range []func(*Version) bool{sameText, sameForm} {
-		if i := slices.IndexFunc(versions, same); i >= 0 {
-			return versions[i], nil
+	if i := slices.IndexFunc(versions, sameText); i >= 0 { // parse has changed the text
+		return versions[i], nil
+	}
+	for _, v := range versions {
+		if err := c.state.checkLimit(); err != nil {
+			return nil, err
+		}
+		if c.state.hasNormalForm(v, c.parsed) {
+			return v, nil
 		}
 	}
 	return nil, nil

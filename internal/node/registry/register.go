@@ -8,9 +8,9 @@ import (
 )
 
 // Register decides on a draft for a subject. If the subject has that schema, Register returns its version and no
-// records. Otherwise it first calls mayAdd, and returns its error: that takes more rights than a look. imports says
-// that the client chooses the id.
-func (s *State) Register(subject string, d *Draft, mayAdd func(imports bool) error) (*Version, []Record, error) {
+// records. Otherwise it first calls mayAdd, and returns its error: that takes more rights than a look. affectsAll says
+// that the client chooses the id, or takes more than its topic's share of the registry.
+func (s *State) Register(subject string, d *Draft, mayAdd func(affectsAll bool) error) (*Version, []Record, error) {
 	c, err := s.candidateFor(subject, d, WithDeleted)
 	if err != nil {
 		return nil, nil, err
@@ -35,7 +35,15 @@ func (s *State) Register(subject string, d *Draft, mayAdd func(imports bool) err
 		return nil, nil, err
 	}
 	records, err := s.store(v)
-	return v, records, err
+	if err != nil {
+		return nil, nil, err
+	}
+	if excess := s.beyondShare(v); excess != "" {
+		if err := mayAdd(true); err != nil {
+			return nil, nil, Refuse(Forbidden, "%s, so %v", excess, err)
+		}
+	}
+	return v, records, nil
 }
 
 // next returns the candidate as the next version of its subject.
@@ -53,7 +61,14 @@ func (c *candidate) next(d *Draft) (*Version, error) {
 	if _, err := s.candidateFor(c.subject, d, Live); err != nil {
 		return nil, err
 	}
-	if obstacle := c.obstacle(s.binding(c.subject)); obstacle != "" {
+	if err := c.parsed.CheckPortable(); err != nil {
+		return nil, Refuse(InvalidSchema, "Invalid schema: %v", err)
+	}
+	obstacle, err := c.obstacle(s.binding(c.subject))
+	if err != nil {
+		return nil, err
+	}
+	if obstacle != "" {
 		return nil, Refuse(Incompatible, "the schema is incompatible with %s under %s", describe(c.subject), obstacle)
 	}
 	if latest := First(s.newestFirst(c.subject, Live)); latest != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"iter"
+	"maps"
 	"math"
 	"strings"
 
@@ -62,6 +63,8 @@ type State struct {
 	modes    *btree.Map[string, Mode]   // by scope
 	contexts *btree.Map[string, bool]   // those with a CONTEXT record
 	highest  *btree.Map[string, int32]  // the highest id that was ever seen, by context
+	// lost has the contexts whose highest id is in no record of the log.
+	lost *btree.Map[string, bool]
 
 	// spellings has, by the usual spelling of a key, the others under which the log may have a value. Compaction
 	// takes them for different keys, so each needs its own tombstone.
@@ -71,6 +74,9 @@ type State struct {
 	hidden *btree.Map[string, *Version]
 
 	sizeBytes int
+
+	// mayGoOn is nil unless the state comes from Limited.
+	mayGoOn func() error
 }
 
 // NewState returns the state of an empty topic.
@@ -92,6 +98,7 @@ func NewState() *State {
 		}),
 		configs: new(btree.Map[string, Config]), modes: new(btree.Map[string, Mode]),
 		contexts: new(btree.Map[string, bool]), highest: new(btree.Map[string, int32]),
+		lost:      new(btree.Map[string, bool]),
 		spellings: new(btree.Map[string, []string]), hidden: new(btree.Map[string, *Version]),
 	}
 }
@@ -111,7 +118,23 @@ func (s *State) Snapshot() *State {
 		versions: s.versions.Copy(), byID: s.byID.Copy(), byGUID: s.byGUID.Copy(), byIdentity: s.byIdentity.Copy(),
 		links: s.links.Copy(), configs: s.configs.Copy(), modes: s.modes.Copy(), contexts: s.contexts.Copy(),
 		highest: s.highest.Copy(), spellings: s.spellings.Copy(), hidden: s.hidden.Copy(), sizeBytes: s.sizeBytes,
+		lost: s.lost.Copy(),
 	}
+}
+
+// Limited returns a view of a snapshot for one request. A decision on it calls mayGoOn before each stored version
+// that it parses and compares, and ends with its error.
+func (s *State) Limited(mayGoOn func() error) *State {
+	view := *s
+	view.mayGoOn = mayGoOn
+	return &view
+}
+
+func (s *State) checkLimit() error {
+	if s.mayGoOn == nil {
+		return nil
+	}
+	return s.mayGoOn()
 }
 
 // Size returns the number of versions, and the bytes that count against MaxBytes.
@@ -230,11 +253,30 @@ func (s *State) sawID(context string, id int32) {
 	if id > s.HighestID(context) {
 		s.highest.Set(context, id)
 	}
+	if id == s.HighestID(context) {
+		s.lost.Delete(context)
+	}
 }
 
 // KeepIDsOf makes s give none of the ids that an earlier state has seen. It is for a log that has lost records.
 func (s *State) KeepIDsOf(earlier *State) {
 	for context, id := range earlier.highest.Scan {
-		s.sawID(context, id)
+		if id > s.HighestID(context) {
+			s.highest.Set(context, id)
+			s.lost.Set(context, true)
+		}
 	}
+}
+
+// LostIDs returns the record that tells the log of the ids that only KeepIDsOf has kept, or nothing.
+func (s *State) LostIDs() []Record {
+	if s.lost.Len() == 0 {
+		return nil
+	}
+	return []Record{s.highestRecord()}
+}
+
+// highestRecord returns the record that keeps all ids taken, whatever becomes of their schemas.
+func (s *State) highestRecord() Record {
+	return recordOf(key{Type: noopRecord}, noopValue{maps.Collect(s.highest.Scan)})
 }

@@ -112,16 +112,7 @@ func (s *Service) append(ctx context.Context, at wire.LogPosition, records []reg
 		}
 		return kerrors.New(kerrors.UnknownTopicID, "it has just been created")
 	}
-	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch})
-	nowMs := time.Now().UnixMilli()
-	for _, r := range records {
-		b.Append(nowMs, r.Key, r.Value)
-	}
-	batch, err := b.Build()
-	if err != nil {
-		return err
-	}
-	resp, err := s.askLeader(ctx, &wire.SchemaLogRequest{From: at, Batch: batch})
+	resp, err := s.sendRecords(ctx, at, records)
 	if err != nil {
 		return err
 	}
@@ -131,4 +122,20 @@ func (s *Service) append(ctx context.Context, at wire.LogPosition, records []reg
 		pause(ctx, giveWay)
 	}
 	return nil
+}
+
+// sendRecords asks the leader to append records as one batch, if its log ends at a position.
+func (s *Service) sendRecords(
+	ctx context.Context, at wire.LogPosition, records []registry.Record,
+) (*wire.SchemaLogResponse, error) {
+	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch})
+	nowMs := time.Now().UnixMilli()
+	for _, r := range records {
+		b.Append(nowMs, r.Key, r.Value)
+	}
+	batch, err := b.Build()
+	if err != nil {
+		return nil, err
+	}
+	return s.askLeader(ctx, &wire.SchemaLogRequest{From: at, Batch: batch})
 }

@@ -135,6 +135,9 @@ func (s *Service) readOn(r *reader, certain bool) (*reader, error) {
 	sameTopic := r != nil && r.position.TopicID == topic.ID
 	if sameTopic {
 		err = s.readToEnd(r, false)
+		if err == nil {
+			s.writeLostIDs(r)
+		}
 		if kerrors.CodeOf(err) != kerrors.OffsetOutOfRange {
 			return r, err
 		}
@@ -146,8 +149,23 @@ func (s *Service) readOn(r *reader, certain bool) (*reader, error) {
 	}
 	if sameTopic {
 		anew.state.KeepIDsOf(r.state)
+		s.writeLostIDs(anew)
 	}
 	return anew, nil
+}
+
+// writeLostIDs tells the log of ids that it has lost and this broker has seen. They then stay taken on all brokers,
+// and after a restart. Each round tries again until it reads such a record, so a failure need not stop the reading.
+func (s *Service) writeLostIDs(r *reader) {
+	records := r.state.LostIDs()
+	if len(records) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.running, readTimeout)
+	defer cancel()
+	if _, err := s.sendRecords(ctx, r.position, records); err == nil {
+		s.opts.Logger.Warn("the schema registry has lost schemas; their ids stay taken", "topic", wire.SchemasTopic)
+	}
 }
 
 // findTopic returns nil if the topic does not exist.

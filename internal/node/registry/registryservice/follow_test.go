@@ -2,6 +2,7 @@ package registryservice
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/registry"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
@@ -44,6 +46,12 @@ func (o *otherBroker) send(_ context.Context, _ int32, request kmsg.Request) (km
 	resp := &wire.SchemaLogResponse{Next: req.From, End: int64(len(o.batches))}
 	if req.From.Offset > resp.End {
 		return &wire.SchemaLogResponse{ErrorCode: int16(kerrors.OffsetOutOfRange)}, nil
+	}
+	if req.Batch != nil {
+		binary.BigEndian.PutUint64(req.Batch, uint64(resp.End)) // its base offset
+		batch, err := record.Parse(req.Batch)
+		o.batches = append(o.batches, batch)
+		return resp, err
 	}
 	for _, b := range o.batches[req.From.Offset:] {
 		if b != nil {
@@ -100,6 +108,30 @@ func TestALogThatHasLostRecordsIsReadAnewAndItsIDsStayTaken(t *testing.T) {
 	r := s.mustRead(t, nil, "[kept lost] 2")
 	leader.batches = leader.batches[:1]
 	s.mustRead(t, r, "[kept] 2")
+	s.mustRead(t, nil, "[kept] 2") // as after a restart
+}
+
+func TestLostIDsAreWrittenOnceWhenTheLeaderTakesThem(t *testing.T) {
+	leader := &otherBroker{}
+	s := following(t, leader)
+	leader.write("lost", 1)
+	r := s.mustRead(t, nil, "[lost] 1")
+	leader.batches = nil
+	leader.fault = func(req *wire.SchemaLogRequest) error {
+		if req.Batch != nil {
+			return io.EOF
+		}
+		return nil
+	}
+	r = s.mustRead(t, r, "[] 1")
+	leader.fault = nil
+	for range 3 {
+		r = s.mustRead(t, r, "[] 1")
+	}
+	s.mustRead(t, nil, "[] 1")
+	if len(leader.batches) != 1 {
+		t.Errorf("the log has %d batches", len(leader.batches))
+	}
 }
 
 func TestALeaderWithoutTheAPIIsNamed(t *testing.T) {
@@ -121,5 +153,14 @@ func TestADeletionWithoutAnAnswerIsNotDecidedAgain(t *testing.T) {
 	err := s.commit(t.Context(), Change{}, at, []registry.Record{{Key: []byte("k")}})
 	if err == nil || !strings.Contains(err.Error(), "may or may not") {
 		t.Errorf("the answer is %v", err)
+	}
+}
+
+func TestNothingIsWrittenToATopicThatAllowsUncleanElections(t *testing.T) {
+	for _, unclean := range []bool{false, true} {
+		cfg := config.TopicConfig{CleanupCompact: true, Durability: config.Strict, UncleanLeaderElectionEnable: unclean}
+		if err := checkSettings(cfg); (err != nil) != unclean {
+			t.Errorf("with unclean elections %v: %v", unclean, err)
+		}
 	}
 }

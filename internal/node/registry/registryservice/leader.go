@@ -164,8 +164,9 @@ func (s *Service) appendAt(led replica.Led, offset int64, batch []byte, resp *wi
 
 // checkSettings refuses to write to a topic that somebody else has created, if it could forget a confirmed id.
 func checkSettings(cfg config.TopicConfig) error {
-	if cfg.CleanupCompact && !cfg.CleanupDelete && cfg.Durability == config.Strict {
+	if cfg.CleanupCompact && !cfg.CleanupDelete && cfg.Durability == config.Strict && !cfg.UncleanLeaderElectionEnable {
 		return nil
 	}
-	return kerrors.New(kerrors.InvalidConfig, "it could lose schemas; give it cleanup.policy=compact and durability=strict")
+	return kerrors.New(kerrors.InvalidConfig, "it could lose schemas; give it cleanup.policy=compact, "+
+		"durability=strict and unclean.leader.election.enable=false")
 }

@@ -31,7 +31,7 @@ func (q *request) schemaOf(state *registry.State, v *registry.Version) (schemaAn
 	if schemas.Type(v.Type) != schemas.Protobuf || q.query.Get("format") != "serialized" {
 		return answer, nil
 	}
-	err := q.parsing(func() error {
+	err := q.parsing(state, func(state *registry.State) error {
 		parsed, err := state.Parse(v.Context(), v.Schema)
 		if err == nil {
 			answer.Text, err = parsed.Serialized()

@@ -28,6 +28,8 @@ const (
 	largeBodies    = 16
 	// parserPatience is how long a request waits until it may parse.
 	parserPatience = 10 * time.Second
+	// parserTurn is how long it may then go from one version to the next, while others wait.
+	parserTurn = 5 * time.Second
 )
 
 var bodyTypes = []string{
@@ -160,14 +162,20 @@ func (q *request) busy() error {
 	return registry.Refuse(registry.TooManyRequests, "too many schemas are being parsed; try again")
 }
 
-// parsing calls do when a processor may be used for it.
-func (q *request) parsing(do func() error) error {
+var errTurnOver = registry.Refuse(registry.TooLarge, "comparing the schema with the versions of the subject takes "+
+	"more than %v; delete old versions permanently, or use another subject", parserTurn)
+
+// parsing calls do when a processor may be used for it. The decisions of the state that do gets end after parserTurn,
+// or when the client has gone.
+func (q *request) parsing(state *registry.State, do func(*registry.State) error) error {
 	ctx, cancel := context.WithTimeout(q.ctx, parserPatience)
 	defer cancel()
 	select {
 	case q.api.parsers <- struct{}{}:
 		defer func() { <-q.api.parsers }()
-		return do()
+		turn, end := context.WithTimeoutCause(q.ctx, parserTurn, errTurnOver)
+		defer end()
+		return do(state.Limited(func() error { return context.Cause(turn) }))
 	case <-ctx.Done():
 		return q.busy()
 	}

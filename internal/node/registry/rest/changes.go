@@ -50,9 +50,9 @@ func (q *request) register() error {
 		if err := q.needToPropose(state, subject, d); err != nil {
 			return nil, "", err
 		}
-		err = q.parsing(func() (err error) {
-			v, records, err = state.Register(subject, d, func(imports bool) error {
-				if imports {
+		err = q.parsing(state, func(state *registry.State) (err error) {
+			v, records, err = state.Register(subject, d, func(affectsAll bool) error {
+				if affectsAll {
 					return q.needImport()
 				}
 				return q.needOnSubject(acl.Write)

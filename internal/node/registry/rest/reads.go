@@ -171,7 +171,7 @@ func (q *request) lookUp() error {
 		return err
 	}
 	var v *registry.Version
-	err = q.parsing(func() (err error) {
+	err = q.parsing(state, func(state *registry.State) (err error) {
 		v, err = state.Lookup(q.scope(), d, q.filter())
 		return err
 	})
@@ -197,7 +197,7 @@ func (q *request) testCompatibility() (err error) {
 		return err
 	}
 	obstacle := ""
-	err = q.parsing(func() (err error) {
+	err = q.parsing(state, func(state *registry.State) (err error) {
 		obstacle, err = state.Obstacle(q.scope(), number, d)
 		return err
 	})
