@@ -30,7 +30,8 @@ TEST_FLAGS := -vet=off
 # The race detector needs a C compiler. Without one the tests run all the same, and scripts/race.sh says so.
 RACE = $(shell scripts/race.sh)
 # SQLite is translated from C, and shares no memory with its callers. The detector would slow it down many times over.
-UNWATCHED := -gcflags='modernc.org/...=-race=false'
+# Name no package here that instantiates generic code: the linker might take its copy for all, and hide atomics.
+UNWATCHED := -gcflags=modernc.org/sqlite/lib=-race=false
 
 # All packages with unit tests; tidy reads source only.
 UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
