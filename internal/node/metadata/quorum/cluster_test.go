@@ -62,6 +62,9 @@ func (p port) FetchSnapshot(_ context.Context, from Voter, id SnapshotID, positi
 
 func (p port) Announce(_ context.Context, to, self Voter) (Lead, error) {
 	p.net.mu.Lock()
+	if p.net.relisted && to.Address() != "" && to.Endpoints[0] == endpoint(to.NodeID, 0) {
+		to.NodeID = -1 // a node asks each address once, so this one stands for the bootstrap server too
+	}
 	id := p.net.at(to)
 	n, apart := p.net.nodes[id], p.net.cut[id] || p.net.cut[p.self] || p.net.side[id] != p.net.side[p.self]
 	p.net.mu.Unlock()
