@@ -374,7 +374,7 @@ func (c *cluster) nothing() {
 	}
 	var none *survey.NoLineError
 	_, err = survey.New(c.cl, survey.Options{}).Why(c.t.Context(), "nobody", "orders", 0, line.Options{}, nil)
-	if !errors.As(err, &none) || !strings.Contains(err.Error(), "no commits") {
+	if !errors.As(err, &none) || !strings.Contains(err.Error(), "no offsets") {
 		c.t.Errorf("%v", err)
 	}
 	r, err := survey.Record(c.t.Context(), c.cl, "orders", 0, 17)
