@@ -13,7 +13,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
@@ -38,7 +37,7 @@ func startDisks(fs vfs.FS, paths ...string) (*disks, error) {
 	d.now.Store(day0)
 	d.m, err = OpenManager(ManagerOptions{
 		FS: fs, Dirs: set.Dirs, Now: d.now.Load, Uptime: func() int64 { return 0 }, Logger: slog.New(slog.DiscardHandler),
-		Config: config.Defaults().Log, Cleaner: inForeground(), Defaults: compactConfig(),
+		Config: nodeDefaults.Log, Cleaner: inForeground(), Defaults: compactConfig(),
 	})
 	if err != nil {
 		return nil, err

@@ -56,7 +56,7 @@ func start(fs vfs.FS, cfg config.TopicConfig, tune ...func(*ManagerOptions)) (*h
 	o := ManagerOptions{
 		HoldAfterBytes: 1,
 		FS:             fs, Dirs: []*logdir.Dir{dir}, Now: h.now.Load, Uptime: h.now.Load, Logger: slog.New(slog.NewTextHandler(h.logged, &slog.HandlerOptions{Level: slog.LevelWarn})),
-		Jitter: func(int64) int64 { return 0 }, Config: config.Defaults().Log, Cleaner: inForeground(), Defaults: config.DefaultTopicConfig(),
+		Jitter: func(int64) int64 { return 0 }, Config: nodeDefaults.Log, Cleaner: inForeground(), Defaults: topicDefaults,
 	}
 	for _, t := range tune {
 		t(&o)
@@ -69,9 +69,20 @@ func start(fs vfs.FS, cfg config.TopicConfig, tune ...func(*ManagerOptions)) (*h
 	return h, nil
 }
 
+// The tests of crashes open a manager thousands of times. So the defaults are resolved once, and an index is not
+// preallocated with 10 MiB, which the file system in memory would fill with zeros each time.
+var (
+	nodeDefaults  = config.Defaults()
+	topicDefaults = func() config.TopicConfig {
+		cfg := config.DefaultTopicConfig()
+		cfg.SegmentIndexBytes = 64 << 10
+		return cfg
+	}()
+)
+
 // inForeground returns settings with which only Manager.CleanNow cleans.
 func inForeground() config.CleanerConfig {
-	c := config.Defaults().Cleaner
+	c := nodeDefaults.Cleaner
 	c.Threads = 0
 	return c
 }
