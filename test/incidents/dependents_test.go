@@ -145,7 +145,7 @@ func TestStopConditionsWithAnAgeStopAChange(t *testing.T) {
 			s.tm("change run %s-%s --until switch", healthy, word).wants(0)
 		}
 		s.tm(toSix+"--stop-if 'STALLED 3'", healthy).wants(1, "STALLED has no number")
-		s.tm(toSix+"--stop-if RETRYING", healthy).wants(4, "would never stop the change: it needs a queue")
+		s.tm(toSix+"--stop-if RETRYING", healthy).wants(4, "would never stop the change: it needs a share group")
 	})
 }
 
