@@ -91,7 +91,7 @@ test: ## everything that CI runs, each stage although another failed; STAGES="li
 	@MAKE="$(MAKE)" scripts/stages.sh $(STAGES)
 
 .PHONY: test-quick
-test-quick: tidy build ## three minutes: house rules, and the short unit tests without the race detector
+test-quick: tidy build ## house rules, and the short unit tests without the race detector
 	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test -short -p $(UNIT_JOBS) -parallel 8 -timeout 10m $(UNIT)
 
 .PHONY: needs
