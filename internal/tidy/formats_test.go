@@ -102,7 +102,7 @@ func checkFormats(files []*file, table []formats.Format) (problems []string) {
 		}
 	}
 	for _, row := range table {
-		if !declared[row.Constant] {
+		if row.Constant != "" && !declared[row.Constant] {
 			problems = append(problems, row.Constant+" is in internal/extension/formats/table.go, but no tag or file has that name")
 		}
 		delete(declared, row.Constant)

@@ -8,6 +8,7 @@
 // Invariants:
 //   - Level 0 is what release 0.2.0 writes, and what that release may ignore without harm.
 //   - Level 1 has what release 0.2.0 would drop or overlook.
+//   - Level 2 has what release 0.3.0 would overlook.
 //   - The level of a format never changes once it is released.
 //   - internal/tidy checks that the table is complete, and that a function which writes a
 //     format above level 0 asks Allows first.

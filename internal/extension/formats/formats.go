@@ -1,5 +1,7 @@
 package formats
 
+import "math"
+
 // Feature is the name of the feature whose level says which formats a cluster may write.
 const Feature = "tidemark.version"
 
@@ -17,7 +19,7 @@ type Format struct {
 	Level int16
 	// Where says for people in which record, message or directory it is.
 	Where string
-	// Constant declares its tag, API key or file name, as "package.name".
+	// Constant declares its tag, API key or file name, as "package.name". Settings have none.
 	Constant string
 	// Fields are the names of the struct fields that hold it. A function writes the format if
 	// it sets one of them. Without fields, it does so if it uses Constant.
@@ -38,13 +40,16 @@ func Newest() int16 {
 
 // Allows reports whether a cluster whose tidemark.version is level may write a format. It is
 // false for a name that is not in the table.
-func Allows(level int16, name Name) bool {
+func Allows(level int16, name Name) bool { return level >= LevelOf(name) }
+
+// LevelOf returns the level from which a format may be written. No cluster reaches that of an unknown name.
+func LevelOf(name Name) int16 {
 	for _, f := range table {
 		if f.Name == name {
-			return level >= f.Level
+			return f.Level
 		}
 	}
-	return false
+	return math.MaxInt16
 }
 
 // All returns the table. The caller must not change it.

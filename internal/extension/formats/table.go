@@ -3,6 +3,10 @@ package formats
 // StopLeases is the name of the format in which the metadata log has the stop leases.
 const StopLeases Name = "StopLeases"
 
+// Mirrors is the name of the settings that make a topic a mirror. An older leader would pass over them, and accept
+// producers.
+const Mirrors Name = "Mirrors"
+
 // table has one row for each of our own formats. After a change, run
 // "go test ./internal/extension/formats -update" to rewrite docs/formats/versions.md.
 var table = []Format{
@@ -14,6 +18,7 @@ var table = []Format{
 		Name: StopLeases, Level: 1, Where: "tag 10000 of NoOpRecord", Constant: "recordschema.stopLeasesTag",
 		Fields: []string{"StopLeases"}, Copiers: []string{"image.leases"},
 	},
+	{Name: Mirrors, Level: 2, Where: "the settings `mirror.*` of a topic"},
 
 	// Internal topics.
 	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
@@ -68,6 +73,7 @@ var table = []Format{
 	// Requests of clients.
 	{Name: "QueueReport", Where: "tag 10050 of ListOffsets and DescribeShareGroupOffsets", Constant: "sharereport.Tag"},
 	{Name: "Readers", Where: "tag 10001 of ListOffsets and Fetch", Constant: "readerreport.Tag"},
+	{Name: "MirrorReport", Where: "tag 10090 of ListOffsets", Constant: "mirroring.Tag"},
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "groupreport.CommittedSinceTag"},
 	{Name: "StreamsStatus", Where: "tag 10080 of StreamsGroupDescribe", Constant: "groupreport.StreamsStatusTag"},

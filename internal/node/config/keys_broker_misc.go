@@ -20,6 +20,8 @@ var brokerMiscRows = []row{
 	{"metrics.num.samples", TypeInt, "2", readOnly, javaOnly, atLeast(1), "Samples kept for Kafka's rate metrics."},
 	{"metrics.recording.level", TypeString, "INFO", readOnly, javaOnly, free, "Level of detail of Kafka's metrics."},
 	{"metrics.sample.window.ms", TypeLong, "30000", readOnly, javaOnly, atLeast(1), "Length of one sample of Kafka's rate metrics, in ms."},
+	{"mirror.rate", TypeLong, "0", clusterWide | ours, into("Mirrors.Rate"), atLeast(0), "Most bytes a second that a broker copies from the sources of all its mirrors. 0: no limit."},
+	{"mirror.sources.dir", TypeString, "", readOnly | ours, into("Mirrors.SourcesDir"), free, "Directory with a client file NAME.properties for each cluster that mirrors copy from. A file that has changed is read again after an error. A new cluster that has this setting begins at the tidemark.version that mirrors need."},
 	{"quota.window.num", TypeInt, "11", readOnly, into("Quotas.Samples"), atLeast(1), "Number of samples kept for client quotas."},
 	{"quota.window.size.seconds", TypeInt, "1", readOnly, into("Quotas.SampleSeconds"), atLeast(1), "Length of one sample of client quotas, in seconds."},
 	{"replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, null, clusterWide | internal, into("Moves.DirRate", optionalLong), atLeast(0), "Most bytes a second for moving replicas between data directories. Unset: replication.move.rate."},

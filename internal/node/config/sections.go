@@ -2,6 +2,8 @@
 
 package config
 
+import "github.com/tidemark-io/tidemark/internal/extension/mirroring"
+
 // Sections has a field for every broker setting that goes to one. Sizes are in bytes and
 // times in milliseconds, unless a name says otherwise.
 type Sections struct {
@@ -15,6 +17,7 @@ type Sections struct {
 	Disks          DisksConfig
 	Lifecycle      LifecycleConfig
 	Log            LogConfig
+	Mirrors        MirrorsConfig
 	Moves          MovesConfig
 	Network        NetworkConfig
 	Offsets        OffsetsConfig
@@ -130,6 +133,12 @@ type LogConfig struct {
 	RecoveryThreadsPerDataDir int      // num.recovery.threads.per.data.dir
 	ProducerIDExpirationMs    int64    // producer.id.expiration.ms
 	VerifyTransactions        bool     // transaction.partition.verification.enable
+}
+
+// MirrorsConfig is the type of ServerConfig.Mirrors.
+type MirrorsConfig struct {
+	Rate       int64  // mirror.rate
+	SourcesDir string // mirror.sources.dir
 }
 
 // MovesConfig is the type of ServerConfig.Moves.
@@ -269,39 +278,42 @@ type TransactionsConfig struct {
 
 // TopicConfig holds the settings of one topic.
 type TopicConfig struct {
-	CleanupDelete               bool              // cleanup.policy
-	CleanupCompact              bool              // cleanup.policy
-	CompressionGzipLevel        int               // compression.gzip.level
-	CompressionLZ4Level         int               // compression.lz4.level
-	CompressionType             string            // compression.type
-	CompressionZstdLevel        int               // compression.zstd.level
-	KeySchemaValidation         bool              // confluent.key.schema.validation
-	KeySubjects                 SubjectStrategy   // confluent.key.subject.name.strategy
-	ValueSchemaValidation       bool              // confluent.value.schema.validation
-	ValueSubjects               SubjectStrategy   // confluent.value.subject.name.strategy
-	DeleteRetentionMs           int64             // delete.retention.ms
-	Durability                  Durability        // durability
-	FileDeleteDelayMs           int64             // file.delete.delay.ms
-	FlushMessages               int64             // flush.messages
-	FlushMs                     int64             // flush.ms
-	FollowerThrottled           ThrottledReplicas // follower.replication.throttled.replicas
-	IndexIntervalBytes          int               // index.interval.bytes
-	InternalSegmentBytes        int               // internal.segment.bytes
-	LeaderThrottled             ThrottledReplicas // leader.replication.throttled.replicas
-	MaxCompactionLagMs          int64             // max.compaction.lag.ms
-	MaxDecompressedMessageBytes int               // max.decompressed.message.bytes
-	MaxMessageBytes             int               // max.message.bytes
-	MessageTimestampAfterMaxMs  int64             // message.timestamp.after.max.ms
-	MessageTimestampBeforeMaxMs int64             // message.timestamp.before.max.ms
-	MessageTimestampLogAppend   bool              // message.timestamp.type
-	MinCleanableDirtyRatio      float64           // min.cleanable.dirty.ratio
-	MinCompactionLagMs          int64             // min.compaction.lag.ms
-	MinInsyncReplicas           int               // min.insync.replicas
-	RetentionBytes              int64             // retention.bytes
-	RetentionMs                 int64             // retention.ms
-	SegmentBytes                int               // segment.bytes
-	SegmentIndexBytes           int               // segment.index.bytes
-	SegmentJitterMs             int64             // segment.jitter.ms
-	SegmentMs                   int64             // segment.ms
-	UncleanLeaderElectionEnable bool              // unclean.leader.election.enable
+	CleanupDelete               bool               // cleanup.policy
+	CleanupCompact              bool               // cleanup.policy
+	CompressionGzipLevel        int                // compression.gzip.level
+	CompressionLZ4Level         int                // compression.lz4.level
+	CompressionType             string             // compression.type
+	CompressionZstdLevel        int                // compression.zstd.level
+	KeySchemaValidation         bool               // confluent.key.schema.validation
+	KeySubjects                 SubjectStrategy    // confluent.key.subject.name.strategy
+	ValueSchemaValidation       bool               // confluent.value.schema.validation
+	ValueSubjects               SubjectStrategy    // confluent.value.subject.name.strategy
+	DeleteRetentionMs           int64              // delete.retention.ms
+	Durability                  Durability         // durability
+	FileDeleteDelayMs           int64              // file.delete.delay.ms
+	FlushMessages               int64              // flush.messages
+	FlushMs                     int64              // flush.ms
+	FollowerThrottled           ThrottledReplicas  // follower.replication.throttled.replicas
+	IndexIntervalBytes          int                // index.interval.bytes
+	InternalSegmentBytes        int                // internal.segment.bytes
+	LeaderThrottled             ThrottledReplicas  // leader.replication.throttled.replicas
+	MaxCompactionLagMs          int64              // max.compaction.lag.ms
+	MaxDecompressedMessageBytes int                // max.decompressed.message.bytes
+	MaxMessageBytes             int                // max.message.bytes
+	MessageTimestampAfterMaxMs  int64              // message.timestamp.after.max.ms
+	MessageTimestampBeforeMaxMs int64              // message.timestamp.before.max.ms
+	MessageTimestampLogAppend   bool               // message.timestamp.type
+	MinCleanableDirtyRatio      float64            // min.cleanable.dirty.ratio
+	MinCompactionLagMs          int64              // min.compaction.lag.ms
+	MinInsyncReplicas           int                // min.insync.replicas
+	MirrorSource                string             // mirror.source
+	MirrorSourceID              mirroring.SourceID // mirror.source.id
+	MirrorState                 mirroring.State    // mirror.state
+	RetentionBytes              int64              // retention.bytes
+	RetentionMs                 int64              // retention.ms
+	SegmentBytes                int                // segment.bytes
+	SegmentIndexBytes           int                // segment.index.bytes
+	SegmentJitterMs             int64              // segment.jitter.ms
+	SegmentMs                   int64              // segment.ms
+	UncleanLeaderElectionEnable bool               // unclean.leader.election.enable
 }

@@ -12,6 +12,8 @@ const sectionsHead = `// Code generated from the tables of this package by "make
 
 package config
 
+import "github.com/tidemark-io/tidemark/internal/extension/mirroring"
+
 // Sections has a field for every broker setting that goes to one. Sizes are in bytes and
 // times in milliseconds, unless a name says otherwise.
 type Sections struct {

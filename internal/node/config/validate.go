@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
 	"github.com/tidemark-io/tidemark/internal/text/similar"
 )
@@ -224,6 +225,9 @@ func ValidateTopic(stored, overrides map[string]string, brokerLayers ...Layer) e
 	r := Effective(ScopeTopic, append([]Layer{{Source: SourceTopic, Values: overrides}}, brokerLayers...)...)
 	if low, high := r.Long("min.compaction.lag.ms"), r.Long("max.compaction.lag.ms"); low > high {
 		return conflict(overrides, "min.compaction.lag.ms", fmt.Sprintf("is %d, more than max.compaction.lag.ms, which is %d", low, high))
+	}
+	if _, err := mirroring.ParseSettings(overrides); err != nil {
+		return conflict(overrides, mirroring.StateSetting, err.Error())
 	}
 	if !r.Bool("remote.storage.enable") {
 		return nil

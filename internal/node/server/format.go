@@ -133,7 +133,11 @@ func (s *base) distrustNewDisk() error {
 }
 
 func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
-	o := s.formatOptions(f, 0)
+	var level int16
+	if s.cfg.Mirrors.SourcesDir != "" {
+		level = formats.LevelOf(formats.Mirrors)
+	}
+	o := s.formatOptions(f, level)
 	o.Voters, o.Joins = voters, f.Observes(s.cfg)
 	o.WantsVote = o.Joins && s.cfg.Quorum.AutoJoin
 	return quorum.Format(s.fs, s.metadataDir().Path, o)

@@ -228,6 +228,15 @@ func (b Batch) SetPartitionLeaderEpoch(e int32) {
 	binary.BigEndian.PutUint32(b[leaderEpochPos:], uint32(e))
 }
 
+// SetProducerID sets the producer id. It computes the CRC again if that changes anything.
+func (b Batch) SetProducerID(id int64) {
+	if b.ProducerID() == id {
+		return
+	}
+	binary.BigEndian.PutUint64(b[producerIDPos:], uint64(id))
+	b.setCRC()
+}
+
 // SetMaxTimestamp sets the largest timestamp and the timestamp type. It computes the CRC
 // again if anything changes.
 func (b Batch) SetMaxTimestamp(ts int64, t TimestampType) {
