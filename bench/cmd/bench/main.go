@@ -69,9 +69,7 @@ func readme(file string) error {
 	return os.WriteFile("README.md", []byte(text), 0o644)
 }
 
-func measure(args []string) error {
-	f := flag.NewFlagSet("bench", flag.ContinueOnError)
-	o := suite.Options{Log: os.Stderr}
+func optionFlags(f *flag.FlagSet, o *suite.Options) {
 	f.StringVar(&o.Root, "root", ".", "root directory of the repository")
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
@@ -81,6 +79,8 @@ func measure(args []string) error {
 	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, brief 3, quick 2")
 	f.IntVar(&o.Slow, "slow", 0, "rounds of what takes minutes; 0: 2, quick 1")
 	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h15m, brief 50m, quick 7m")
+	f.DurationVar(&o.Time, "time", 0, "length of a measure of lasting, same-promise, tail, produce, fetch, latency and many-partitions; 0: their own")
+	f.Float64Var(&o.TailRate, "tail-rate", 0, "MB/s of the row tail; 0: half of Apache Kafka's lasting rate, or 100 without that")
 	f.StringVar(&o.Other, "other", "", "a second tidemark binary, measured in turn with the one under test")
 	f.StringVar(&o.OtherDurability, "other-durability", "replicated", "durability of the second binary: strict or replicated")
 	f.BoolFunc("acks1", "produce with acks=1, whatever the titles say; only for comparing two binaries", func(string) error {
@@ -88,6 +88,12 @@ func measure(args []string) error {
 		return nil
 	})
 	f.StringVar(&o.Profiles, "profiles", "", "directory for CPU profiles of Tidemark; measures are slower with them")
+}
+
+func measure(args []string) error {
+	f := flag.NewFlagSet("bench", flag.ContinueOnError)
+	o := suite.Options{Log: os.Stderr}
+	optionFlags(f, &o)
 	dir := f.String("dir", "", "directory for the systems' data; empty: a temporary one")
 	out := f.String("out", "bench/results", "directory for results")
 	name := f.String("name", "", "name of the result files; empty: latest, or quick")
@@ -95,6 +101,9 @@ func measure(args []string) error {
 	systems := f.String("systems", "", "comma separated parts of systems' names, for example replicated,kafka")
 	if err := f.Parse(args); err != nil {
 		return err
+	}
+	if o.Time != 0 && o.Time < time.Second || o.TailRate < 0 {
+		return errors.New("-time must be at least 1s, and -tail-rate above 0")
 	}
 	o.Rows, o.Systems = list(*only), list(*systems)
 	defaults(&o, name)

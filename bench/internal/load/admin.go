@@ -234,7 +234,13 @@ func Ends(addr, topic string, n int) ([]int64, error) {
 	return ends(c, topic, n)
 }
 
-func listEnds(c *Conn, topic string, ids []int32) (*kmsg.ListOffsetsResponse, error) {
+// These timestamps ask ListOffsets for the ends of a log.
+const (
+	latest   = -1
+	earliest = -2
+)
+
+func listOffsets(c *Conn, topic string, ids []int32, timestamp int64) (*kmsg.ListOffsetsResponse, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.SetVersion(4)
 	req.ReplicaID = -1
@@ -242,7 +248,7 @@ func listEnds(c *Conn, topic string, ids []int32) (*kmsg.ListOffsetsResponse, er
 	t.Topic = topic
 	for _, id := range ids {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = id, -1, -1
+		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = id, timestamp, -1
 		t.Partitions = append(t.Partitions, p)
 	}
 	req.Topics = append(req.Topics, t)
@@ -251,7 +257,7 @@ func listEnds(c *Conn, topic string, ids []int32) (*kmsg.ListOffsetsResponse, er
 }
 
 func ends(c *Conn, topic string, n int) ([]int64, error) {
-	resp, err := listEnds(c, topic, firstIDs(n))
+	resp, err := listOffsets(c, topic, firstIDs(n), latest)
 	if err != nil {
 		return nil, err
 	}

@@ -24,6 +24,8 @@ type SaturateOptions struct {
 	// means no limit.
 	For   time.Duration
 	Limit int64
+	// AtLeast lets the run go on after For, until so many bytes are sent.
+	AtLeast int64
 }
 
 // Written is the result of Saturate. Bytes is the size of the acknowledged batches as
@@ -50,7 +52,9 @@ func Saturate(o SaturateOptions) (Written, error) {
 	begin := time.Now()
 	deadline := begin.Add(o.For)
 	more := func() bool {
-		return first.Load() == nil && time.Now().Before(deadline) && issued.Add(1) <= limit
+		n := issued.Add(1)
+		owed := (n-1)*int64(len(o.Batch.Bytes)*o.PerRequest) < o.AtLeast
+		return first.Load() == nil && n <= limit && (owed || time.Now().Before(deadline))
 	}
 	var wg sync.WaitGroup
 	for i := range o.Conns {

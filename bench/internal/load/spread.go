@@ -61,7 +61,7 @@ func AwaitServed(addrs []string, topics ...Topic) error {
 func unserved(conns []*Conn, topic string, ids []int32) ([]int32, error) {
 	ids = slices.Clone(ids)
 	for i := 0; i < len(conns) && len(ids) > 0; i++ {
-		resp, err := listEnds(conns[i], topic, ids)
+		resp, err := listOffsets(conns[i], topic, ids, latest)
 		if err != nil {
 			return nil, err
 		}

@@ -17,6 +17,9 @@ import (
 // minute, the benchmark could fill the disk.
 const deleteSoon = "log.segment.delete.delay.ms=100"
 
+// deleteFromStart lets Apache Kafka delete files during its first 30 s too.
+const deleteFromStart = "log.initial.task.delay.ms=100"
+
 // broker is a node of Tidemark, or of Apache Kafka with Kafka's own JVM settings. Its first
 // listener is always open and plaintext, so that every row sets the scene in the same way.
 type broker struct {
@@ -62,7 +65,9 @@ func NewKafka(root, dir string) (Peer, error) {
 	if out, err := exec.Command("bash", Script(root), "install").CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("install: %w: %s", err, bytes.TrimSpace(out))
 	}
-	return newBroker(Kafka, filepath.Join(dir, "kafka"), rig.Spec{System: rig.Kafka, KafkaScript: Script(root), Settings: []string{deleteSoon}})
+	return newBroker(Kafka, filepath.Join(dir, "kafka"), rig.Spec{
+		System: rig.Kafka, KafkaScript: Script(root), Settings: []string{deleteSoon, deleteFromStart},
+	})
 }
 
 // Script returns the path of the script that runs Kafka's own tools.
@@ -85,6 +90,31 @@ func WithListener(p Peer, protocol rig.Protocol, env ...string) (Peer, error) {
 		spec.Security = &rig.Security{Nodes: rig.Plaintext, Mechanisms: []string{rig.Scram512}, Users: []string{User}}
 	}
 	return newBroker(open.name, open.dir+"-"+string(protocol), spec)
+}
+
+// LookOften is the setting of the brokers of Deleting.
+const LookOften = "log.retention.check.interval.ms=500"
+
+// Deleting returns another broker of the same kind, whose retention acts within a measure. The other
+// rows keep the default, because each look costs time for every partition.
+func Deleting(p Peer) (Peer, error) {
+	b, ok := p.(*broker)
+	if !ok {
+		return nil, fmt.Errorf("%s has no retention", p.Name())
+	}
+	spec := b.spec
+	spec.Settings = append(slices.Clone(spec.Settings), LookOften)
+	return newBroker(b.name, b.dir+"-deleting", spec)
+}
+
+// Segments returns the files with the records of a topic.
+func Segments(p Peer, topic string) []string {
+	b, ok := p.(*broker)
+	if !ok {
+		return nil
+	}
+	files, _ := filepath.Glob(filepath.Join(b.node.Dirs[0], topic+"-*", "*.log")) // it fails only for a bad pattern
+	return files
 }
 
 // Login returns how the load reaches a peer: through the last of its listeners for clients.

@@ -15,6 +15,7 @@ const (
 	Kafka      = "Apache Kafka"
 	Other      = "the other binary"
 	Open       = "open"
+	Disk       = "the disk"
 	Ceiling    = "ceiling"
 	CeilingF   = "ceiling, fdatasync"
 	RabbitQ    = "RabbitMQ quorum queue"

@@ -80,8 +80,8 @@ func (r *Results) markdownRow(b *strings.Builder, row string) {
 	systems := append(slices.Clone(columns), others...)
 	against := measuringSticks(others)
 	fmt.Fprintf(b, "| | %s | replicated × Kafka | strict × Kafka |", strings.Join(systems, " | "))
-	for _, name := range against {
-		fmt.Fprintf(b, " replicated × %s |", name)
+	for _, pair := range against {
+		fmt.Fprintf(b, " %s × %s |", strings.TrimPrefix(pair[0], "Tidemark "), pair[1])
 	}
 	b.WriteString(" n |\n" + strings.Repeat("|---", len(systems)+4+len(against)) + "|\n")
 	for _, l := range lines {
@@ -98,16 +98,24 @@ func (r *Results) markdownRow(b *strings.Builder, row string) {
 			fmt.Fprintf(b, " %s |", Figure(Median(s.Values)))
 		}
 		fmt.Fprintf(b, " %s | %s |", ratio(get(peer.Replicated), get(peer.Kafka)), ratio(get(peer.Strict), get(peer.Kafka)))
-		for _, name := range against {
-			fmt.Fprintf(b, " %s |", ratio(get(peer.Replicated), get(name)))
+		for _, pair := range against {
+			fmt.Fprintf(b, " %s |", ratio(get(pair[0]), get(pair[1])))
 		}
 		fmt.Fprintf(b, " %d |\n", n)
 	}
 }
 
-// measuringSticks returns the systems besides Kafka that get a column of ratios.
-func measuringSticks(systems []string) []string {
-	return slices.DeleteFunc(slices.Clone(systems), func(s string) bool { return s != peer.Ceiling && s != peer.Other && s != peer.Open })
+// measuringSticks returns the columns of ratios to systems besides Kafka: ours, and the other one.
+func measuringSticks(systems []string) (pairs [][2]string) {
+	for _, s := range systems {
+		switch s {
+		case peer.Ceiling, peer.Open:
+			pairs = append(pairs, [2]string{peer.Replicated, s})
+		case peer.Other:
+			pairs = append(pairs, [2]string{peer.Replicated, s}, [2]string{peer.Strict, s})
+		}
+	}
+	return pairs
 }
 
 func ratio(a, b *Series) string {

@@ -4,7 +4,11 @@ import "strings"
 
 // rows has the title of each row. Stored results and command lines may name a row by its code.
 var rows = map[string]struct{ code, title string }{
-	"produce":         {"P1", "Produce, broker-bound, acks=all, batches built in advance"},
+	"lasting":         {title: "Lasting: produce while retention deletes and a consumer reads"},
+	"same-promise":    {title: "The same promise: Apache Kafka with flush.messages=1"},
+	"tail":            {title: "The tail: from producer to consumer at half of Kafka's lasting rate"},
+	"disk":            {title: "The disk, without a broker"},
+	"produce":         {"P1", "Bursts of produce, acks=all, batches built in advance"},
 	"other-clients":   {"P1b", "Produce with other clients"},
 	"fetch":           {"P2", "Fetch"},
 	"fetch-tls":       {"P2-TLS", "Fetch over TLS"},

@@ -48,7 +48,7 @@ func (r *Run) fetch() error {
 			}
 		}
 	}()
-	settle()
+	r.settle()
 	if !r.fetchRounds(ready, "fetch", "warm") {
 		return nil
 	}

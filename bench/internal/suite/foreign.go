@@ -72,7 +72,7 @@ func (r *Run) perfTest(p peer.Peer) error {
 		return err
 	}
 	defer drop()
-	settle()
+	r.settle()
 	cmd := exec.Command("bash", peer.Script(r.o.Root), "run", "producer-perf-test", "--topic", topic,
 		"--num-records", strconv.Itoa(r.foreignRecords()), "--record-size", "100", "--throughput", "-1",
 		"--command-property", "bootstrap.servers="+p.Addr(), "acks=all", "batch.size=65536", "linger.ms=5")
@@ -116,7 +116,7 @@ func (r *Run) kcat(p peer.Peer, lines string) error {
 		return err
 	}
 	defer drop()
-	settle()
+	r.settle()
 	in, err := os.Open(lines)
 	if err != nil {
 		return err

@@ -121,6 +121,7 @@ func (r *Run) await(row string, p *progress, done <-chan struct{}) (err error) {
 func (r *Run) beginAgain(row string) error {
 	r.Abort()
 	r.running, r.large = nil, nil
+	r.deleting = false
 	_ = os.RemoveAll(r.o.Dir) // what stays is removed at the end
 	r.o.Dir = filepath.Join(r.o.Dir, "after-"+row)
 	if err := os.MkdirAll(r.o.Dir, 0o755); err != nil {

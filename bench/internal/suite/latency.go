@@ -61,7 +61,7 @@ func (r *Run) addLatency(c peer.Cluster, s report.Series, rate, round int) error
 	if r.o.Quick {
 		long = 3 * time.Second
 	}
-	lat, cores, err := r.latencyOnce(c, rate, long)
+	lat, cores, err := r.latencyOnce(c, rate, r.length(long))
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (r *Run) latencyOnce(c peer.Cluster, rate int, long time.Duration) (lat *lo
 	}
 	defer awaitRemoval(c, 1, topic)
 	defer func() { _ = load.DeleteTopic(c[0].Addr(), topic) }()
-	settle()
+	r.settle()
 	defer r.profile(c[0], fmt.Sprintf("latency %d on %d", rate, len(c)))()
 	before, errBefore := c.CPUSeconds()
 	lat, err = load.OpenLoop(load.OpenLoopOptions{

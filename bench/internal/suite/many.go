@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/bench/internal/disk"
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
@@ -22,20 +23,39 @@ const (
 // many measures ten thousand partitions on one node. It leaves the brokers to the row large-group.
 func (r *Run) many() error {
 	const row = "many-partitions"
-	for range r.rounds(row, r.o.Slow) {
-		r.up()
-		r.large = map[string][]string{}
-		few := r.topic()
-		started := slices.DeleteFunc(slices.Clone(r.brokers), func(p peer.Peer) bool { return !slices.Contains(r.running, p) })
-		systems := r.onEach(row, started, func(p peer.Peer) error { return r.grow(p, few) })
+	r.up()
+	r.large = map[string][]string{}
+	few := r.topic()
+	started := slices.DeleteFunc(slices.Clone(r.brokers), func(p peer.Peer) bool { return !slices.Contains(r.running, p) })
+	systems := r.onEach(row, started, func(p peer.Peer) error { return r.grow(p, few) })
+	if r.o.Time == 0 {
 		r.addIdle(systems, "10,000 partitions, idle")
+	}
+	// Each round has a topic of its own, so that each includes the first records of its partitions.
+	for round := range r.rounds(row, min(r.o.Pairs, manyTopics)) {
 		systems = r.onEach(row, systems, func(p peer.Peer) error {
-			if err := r.paced(p, "1 of 10,000 partitions active", few, 1); err != nil {
-				return err
-			}
-			return r.paced(p, "1,000 of 10,000 partitions active", r.large[p.Name()][0], manyEach)
+			return r.paced(p, report.ManyActive, r.large[p.Name()][round], manyEach)
 		})
-		r.idleConsumers(systems)
+		if err := r.addFsync(); err != nil {
+			return err
+		}
+	}
+	if r.o.Brief || r.o.Time > 0 {
+		return nil
+	}
+	r.idleConsumers(r.onEach(row, systems, func(p peer.Peer) error { return r.paced(p, "1 of 10,000 partitions active", few, 1) }))
+	return nil
+}
+
+// addFsync measures what strict cannot avoid.
+func (r *Run) addFsync() error {
+	r.settle()
+	h, err := disk.Fsyncs(r.o.Dir, 1000)
+	if err != nil {
+		return err
+	}
+	for _, q := range []string{"p50", "p99"} {
+		r.addLess(report.Series{Row: "disk", Case: report.OneFsync, System: peer.Disk}, q, "ms", h.Quantile(quantiles[q]).Seconds()*1e3)
 	}
 	return nil
 }
@@ -79,8 +99,10 @@ func (r *Run) createLarge(p peer.Peer) error {
 
 // paced measures the latency of 1,000 single messages per second.
 func (r *Run) paced(p peer.Peer, what, topic string, partitions int) error {
+	r.settle()
 	h, err := load.Paced(load.PacedOptions{
-		Addr: p.Addr(), Topic: topic, Partitions: partitions, RecordBytes: 100, PerSecond: 1000, For: 4 * time.Second, InFlight: 50,
+		Addr: p.Addr(), Topic: topic, Partitions: partitions, RecordBytes: 100, PerSecond: 1000, InFlight: 50,
+		For: r.length(4 * time.Second),
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)

@@ -27,8 +27,8 @@ const (
 	// produceTime is long enough to include work that a broker puts off: the fsyncs of replicated
 	// after a second, and a checkpoint that empties the journal.
 	produceTime = 2 * time.Second
-	// deletionTime is ample for a broker to remove the logs of a few deleted partitions.
-	deletionTime = 1300 * time.Millisecond
+	// deletionTime is ample for a broker to remove some gigabytes, even if it does that in small steps.
+	deletionTime = 20 * time.Second
 )
 
 // produceCase is one point in the grid of produce.
@@ -40,7 +40,8 @@ type produceCase struct {
 
 // goalCases are the loads that have a goal in bench/README.md. They run on one node and on three.
 var goalCases = []produceCase{
-	{100, 16, 16, record.None, 0}, {100, 16, 16, record.None, 16}, {100, 64, 16, record.None, 0}, {100, 1, 1000, record.None, 50},
+	{100, 16, 16, record.None, 0}, {100, 16, 16, record.None, 4}, {100, 16, 16, record.None, 16},
+	{100, 64, 16, record.None, 0}, {100, 1, 1000, record.None, 50},
 }
 
 func (c produceCase) String() string {
@@ -85,7 +86,7 @@ func (r *Run) allProduceCases() []produceCase {
 	})
 }
 
-// produce measures the throughput of producers, and the CPU that it costs the broker.
+// produce measures the throughput of producers in bursts, and the CPU that it costs the broker.
 func (r *Run) produce() error {
 	r.up()
 	return r.produceOn(singles(r.running), r.allProduceCases(), names{row: "produce", cpuRow: "cpu", cpuCase: "produce "})
@@ -142,7 +143,7 @@ func (r *Run) produceOnce(s peer.Cluster, c produceCase, batch load.Batch, round
 		return work{}, err
 	}
 	defer r.profile(s[0], fmt.Sprintf("produce %v on %d", c, len(s)))()
-	return t.saturate(batch, produceTime)
+	return t.saturate(batch, r.length(produceTime))
 }
 
 func (r *Run) addWorkOf(system, what string, to names, w work) {
@@ -191,7 +192,7 @@ func (r *Run) newTarget(s peer.Cluster, c produceCase) (*target, error) {
 			return t, err
 		}
 	}
-	settle()
+	r.settle()
 	return t, nil
 }
 
@@ -224,8 +225,7 @@ func (t *target) remove() {
 func (t *target) replace() { _ = touch(t.s[0], topicPrefix+"none", 1) }
 
 // awaitRemoval waits until the logs of deleted topics have left the disks, since their removal
-// would disturb the next measure. The wait has a limit, because Apache Kafka removes nothing
-// during its first 30 s.
+// would disturb the next measure. The wait has a limit.
 func awaitRemoval(c peer.Cluster, partitions int, topics ...string) {
 	const pause = 50 * time.Millisecond
 	deadline := time.Now().Add(deletionTime + time.Duration(partitions)*10*time.Millisecond)

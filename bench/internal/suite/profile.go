@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
@@ -15,14 +16,20 @@ import (
 // profile takes a CPU profile of a Tidemark node during a measure, if the run was asked
 // for profiles. That makes the measure slower. Call wait when the measure is over.
 func (r *Run) profile(p peer.Peer, name string) (wait func()) {
+	return r.profileFor(p, name, time.Second)
+}
+
+// profileFor is profile for a longer measure, of which it takes the whole seconds.
+func (r *Run) profileFor(p peer.Peer, name string, long time.Duration) (wait func()) {
 	addr, ok := peer.Admin(p)
 	if r.o.Profiles == "" || !ok {
 		return func() {}
 	}
 	file := strings.NewReplacer(" ", "-", ",", "", "/", "-").Replace(p.Name() + "-" + name + ".pprof")
+	url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", addr, max(long/time.Second, 1))
 	done := make(chan error, 1)
 	go func() {
-		done <- fetchProfile("http://"+addr+"/debug/pprof/profile?seconds=1", filepath.Join(r.o.Profiles, file))
+		done <- fetchProfile(url, filepath.Join(r.o.Profiles, file))
 	}()
 	return func() {
 		if err := <-done; err != nil {

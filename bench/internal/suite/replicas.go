@@ -68,7 +68,7 @@ func (r *Run) fetchOnClusters(clusters []peer.Cluster) error {
 			filled[i] = append(filled[i], f)
 		}
 	}
-	settle()
+	r.settle()
 	for round := range r.rounds("replicas, fetch", r.o.Pairs) {
 		for i, c := range clusters {
 			w, err := r.warmed(c[0], round, func(long time.Duration) (work, error) {

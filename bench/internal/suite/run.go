@@ -1,15 +1,16 @@
 package suite
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/bench/internal/disk"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
 )
@@ -25,6 +26,10 @@ type Options struct {
 	Full   bool // measure the whole grid of produce
 	// Budget is how long the run may take; see budget.go.
 	Budget time.Duration
+	// Time is the length of a measure, or 0 for what each row chooses.
+	Time time.Duration
+	// TailRate is the load of the row tail in MB/s, or 0 for half of Apache Kafka's lasting rate.
+	TailRate float64
 	// Other is a second Tidemark binary to compare with, or empty.
 	Other string
 	// OtherDurability is strict or replicated.
@@ -55,6 +60,8 @@ type Run struct {
 	ceilings []peer.Peer
 	running  []peer.Peer
 	topics   int
+	// deleting is set while the running systems are those of upDeleting.
+	deleting bool
 	// large has the topics of each running broker that has ten thousand partitions. While it is
 	// set, the running systems are no longer those that up starts.
 	large map[string][]string
@@ -76,6 +83,10 @@ type row struct {
 }
 
 var rows = []row{
+	// These share the brokers of upDeleting.
+	{"lasting", false, 14, (*Run).lasting},
+	{"same-promise", false, 2, (*Run).samePromise},
+	{"tail", false, 8, (*Run).tail},
 	{"replicas", false, 14, (*Run).replicas},
 	// These share the brokers of up, so that Apache Kafka is started and warmed once.
 	{"produce", true, 18, (*Run).produce},
@@ -157,17 +168,19 @@ func (r *Run) findSystems() error {
 		}
 		add(p)
 	}
-	if k, err := peer.NewKafka(o.Root, o.Dir); err != nil {
-		r.Out.Absent[peer.Kafka] = err.Error()
-	} else {
-		add(k)
+	if r.wanted(peer.Kafka) {
+		if k, err := peer.NewKafka(o.Root, o.Dir); err != nil {
+			r.Out.Absent[peer.Kafka] = err.Error()
+		} else {
+			add(k)
+		}
 	}
 	for _, sync := range []bool{false, true} {
 		if c := peer.NewCeiling(o.Self, o.Dir, sync); r.wanted(c.Name()) && !(sync && o.Quick) {
 			r.ceilings = append(r.ceilings, c)
 		}
 	}
-	if len(r.brokers) == 0 {
+	if len(r.brokers) == 0 && !r.wanted(peer.Disk) {
 		return errors.New("no system to measure")
 	}
 	return nil
@@ -231,11 +244,35 @@ func (r *Run) topic() string {
 
 // up starts and warms the systems that do not run yet.
 func (r *Run) up() {
-	if r.running != nil && r.large == nil {
+	if r.running != nil && r.large == nil && !r.deleting {
 		return
 	}
 	r.down()
-	for _, p := range slices.Concat(r.brokers, r.ceilings) {
+	r.startAll(slices.Concat(r.brokers, r.ceilings))
+}
+
+// upDeleting is up for the rows in which retention deletes.
+func (r *Run) upDeleting() {
+	if r.deleting {
+		return
+	}
+	r.down()
+	var all []peer.Peer
+	for _, usual := range r.brokers {
+		p, err := peer.Deleting(usual)
+		if err != nil {
+			r.fail("start of "+usual.Name(), err)
+			continue
+		}
+		all = append(all, p)
+	}
+	r.Out.Settings["Each broker of the rows lasting, same-promise and tail"] = []string{peer.LookOften}
+	r.startAll(all)
+	r.deleting = true
+}
+
+func (r *Run) startAll(systems []peer.Peer) {
+	for _, p := range systems {
 		if err := r.startWarm(p); err != nil {
 			r.fail("start of "+p.Name(), err)
 			continue
@@ -265,32 +302,13 @@ func (r *Run) down() {
 		peer.Remove(p)
 	}
 	r.running, r.large = nil, nil
+	r.deleting = false
 }
 
 func isCeiling(p peer.Peer) bool { return p.Name() == peer.Ceiling || p.Name() == peer.CeilingF }
 
-// settle waits until most pending writes are on disk, for a few seconds at most.
-// Otherwise the next system would have to wait for them.
-func settle() {
-	deadline := time.Now().Add(1500 * time.Millisecond)
-	for time.Now().Before(deadline) && dirtyMiB() > 512 {
-		time.Sleep(20 * time.Millisecond)
-	}
-}
+// settle keeps the writes and deletions of one measure out of the next.
+func (r *Run) settle() { disk.Settle(r.o.Dir) }
 
-func dirtyMiB() int {
-	b, err := os.ReadFile("/proc/meminfo")
-	if err != nil {
-		return 0
-	}
-	total := 0
-	for line := range strings.Lines(string(b)) {
-		var kib int
-		if n, _ := fmt.Sscanf(line, "Dirty: %d", &kib); n == 1 {
-			total += kib
-		} else if n, _ := fmt.Sscanf(line, "Writeback: %d", &kib); n == 1 {
-			total += kib
-		}
-	}
-	return total >> 10
-}
+// length returns how long a measure takes, whose row would choose usual.
+func (r *Run) length(usual time.Duration) time.Duration { return cmp.Or(r.o.Time, usual) }

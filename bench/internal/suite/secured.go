@@ -200,7 +200,7 @@ func (r *Run) write(p peer.Peer, batchBytes int, long time.Duration) (work, erro
 	if err := touch(p, topic, partitions); err != nil {
 		return work{}, err
 	}
-	settle()
+	r.settle()
 	wrote, err := costOf(p, func() (work, error) {
 		w, err := load.Saturate(load.SaturateOptions{
 			Addr: login.Addrs[0], Login: login, Topic: topic, Partitions: partitions, Conns: conns, InFlight: inFlight, Batch: batch,

@@ -97,7 +97,6 @@ func (r *Run) startKilled(p peer.Peer, bytes int64, partitions int) error {
 		return err
 	}
 	p.Kill()
-	settle()
 	at, err := p.Exec()
 	if err != nil {
 		return err

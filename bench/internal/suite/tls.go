@@ -32,7 +32,7 @@ func (r *Run) fetchTLS() error {
 		}
 		ready = append(ready, f)
 	}
-	settle()
+	r.settle()
 	r.fetchRounds(ready, "fetch over TLS", "TLS")
 	return nil
 }

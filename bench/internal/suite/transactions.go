@@ -65,7 +65,7 @@ func (r *Run) transact(p peer.Peer, c txCase, long time.Duration) (*load.Transac
 		return nil, err
 	}
 	defer func() { _ = load.DeleteTopic(p.Addr(), topic) }()
-	settle()
+	r.settle()
 	return load.Transact(load.TransactOptions{
 		Addr: p.Addr(), Topic: topic, Producers: c.producers, Partitions: c.partitions, Records: 10, RecordBytes: 100, For: long,
 	})

@@ -83,7 +83,7 @@ func (r *Run) warmed(p peer.Peer, round int, do func(long time.Duration) (work, 
 			return work{}, err
 		}
 	}
-	return do(measureTime)
+	return do(r.length(measureTime))
 }
 
 // untilWarm repeats a load on Apache Kafka until its rate has not risen twice in a row. Its rate
