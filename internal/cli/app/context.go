@@ -111,6 +111,20 @@ func (a *App) For(name string) (*App, error) {
 	return other, other.loadSecurity()
 }
 
+// Beside returns an App for the context of a second cluster, such as the source of a mirror. The flags that choose
+// the first cluster do not count for it.
+func (a *App) Beside(name string) (*App, error) {
+	other := &App{In: a.In, Out: a.Out, Err: a.Err, Format: a.Format, Timeout: cmp.Or(a.ownTimeout, a.Timeout)}
+	if err := other.enter(name); err != nil {
+		return nil, err
+	}
+	err := other.loadSecurity()
+	if a.gave("timeout") {
+		other.Timeout = a.Timeout
+	}
+	return other, err
+}
+
 // CompleteContexts suggests the names of contexts for shell completion.
 func CompleteContexts(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 	var names []string

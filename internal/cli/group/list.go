@@ -84,7 +84,7 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 	defer from.Close()
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
-	reading, err := from.Groups(ctx)
+	reading, err := from.GroupsAndNotes(ctx)
 	groups, gaps := reading.Seen()
 	if err == nil && len(groups) == 0 && len(gaps) > 0 {
 		err = from.Ping(cmd.Context())

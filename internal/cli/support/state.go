@@ -189,7 +189,7 @@ type member struct {
 
 func (s state) groups(ctx context.Context) {
 	const file = "cluster/groups.json"
-	reading, err := s.from.Groups(ctx)
+	reading, err := s.from.GroupsAndNotes(ctx)
 	if err != nil {
 		s.b.lacks(cluster.GapOf(file, err))
 		return

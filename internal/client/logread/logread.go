@@ -81,6 +81,9 @@ type Reader struct {
 	// Aborted is called for the records of aborted transactions that read_committed leaves
 	// out, unless it is nil.
 	Aborted func(*kgo.Record)
+	// Raw, unless it is nil, gets each answer in place of decoding it, so Next returns no records. It returns the
+	// offset after the last whole batch, or first if there is none.
+	Raw func(answer *kmsg.FetchResponseTopicPartition, first int64) (next int64, err error)
 
 	cl        Client
 	isolation kgo.IsolationLevel
@@ -292,9 +295,7 @@ func (r *Reader) take(ctx context.Context, topic string, p *kmsg.FetchResponseTo
 	if !ok {
 		return nil, nil
 	}
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
-		Offset: span.First, IsolationLevel: r.isolation, Topic: topic, Partition: p.Partition,
-	}, p, r.unpack, nil)
+	got, next := r.decode(topic, p, span.First)
 	switch {
 	case errors.Is(got.Err, kerr.OffsetOutOfRange):
 		var err error
@@ -321,6 +322,20 @@ func (r *Reader) take(ctx context.Context, topic string, p *kmsg.FetchResponseTo
 		}
 	}
 	return got.Records, nil
+}
+
+// decode returns the records of an answer from first on, and the offset at which to go on.
+func (r *Reader) decode(topic string, p *kmsg.FetchResponseTopicPartition, first int64) (kgo.FetchPartition, int64) {
+	if r.Raw == nil {
+		return kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+			Offset: first, IsolationLevel: r.isolation, Topic: topic, Partition: p.Partition,
+		}, p, r.unpack, nil)
+	}
+	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+		return kgo.FetchPartition{Err: err}, first
+	}
+	next, err := r.Raw(p, first)
+	return kgo.FetchPartition{Err: err}, next
 }
 
 // passRemoved returns where the log begins, if that is why a span is out of range.

@@ -132,23 +132,8 @@ func (r *Reader) reports(ctx context.Context, g *Group) {
 		partitions[i] = q.TopicPartition
 	}
 	answers := askLeaders(ctx, r, partitions,
-		func(some []TopicPartition) kmsg.Request {
-			req := r.logEndsRequest(some)
-			req.ReplicaID = -1
-			for _, t := range req.Topics {
-				for i := range t.Partitions {
-					t.Partitions[i].UnknownTags.Set(sharereport.Tag, []byte(g.Name))
-				}
-			}
-			return req
-		},
-		func(resp kmsg.Response, take func(TopicPartition, kmsg.Tags, int16)) {
-			for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
-				for _, p := range t.Partitions {
-					take(TopicPartition{t.Topic, p.Partition}, p.UnknownTags, p.ErrorCode)
-				}
-			}
-		})
+		func(some []TopicPartition) kmsg.Request { return r.taggedEndsRequest(some, sharereport.Tag, []byte(g.Name)) },
+		takeTags)
 	for i := range g.Queues {
 		q := &g.Queues[i]
 		a := answers[q.TopicPartition]

@@ -143,8 +143,8 @@ func (r *Reader) Settings(ctx context.Context, of Resource, names ...string) ([]
 	return entries, nil
 }
 
-// TopicSettings returns all settings of topics, by topic.
-func (r *Reader) TopicSettings(ctx context.Context, topics []string) cover.Reading[map[string][]Setting] {
+// TopicSettings returns the settings of topics, by topic: all, or only those with the given names.
+func (r *Reader) TopicSettings(ctx context.Context, topics []string, names ...string) cover.Reading[map[string][]Setting] {
 	found := map[string][]Setting{}
 	var gaps cover.Gaps
 	for some := range slices.Chunk(topics, maxResources) {
@@ -152,6 +152,7 @@ func (r *Reader) TopicSettings(ctx context.Context, topics []string) cover.Readi
 		for _, name := range some {
 			res := kmsg.NewDescribeConfigsRequestResource()
 			res.ResourceType, res.ResourceName = kmsg.ConfigResourceTypeTopic, name
+			res.ConfigNames = names
 			req.Resources = append(req.Resources, res)
 		}
 		resp, err := req.RequestWith(ctx, r)

@@ -18,6 +18,37 @@ const (
 	streamsAssignor   = "stream"
 )
 
+// StreamsTopics returns, by group, those of some topics that belong to a Kafka Streams application: all that the
+// topology of a streams group names, and for other groups the internal topics that bear their name.
+func StreamsTopics(
+	ctx context.Context, r *cluster.Reader, groups []cluster.Group, topics []string,
+) cover.Reading[map[string][]string] {
+	f := finder{groups: groups}
+	owned := map[string][]string{}
+	for _, topic := range topics {
+		if owner := f.ownerOf(topic); owner != "" {
+			owned[owner] = append(owned[owner], topic)
+		}
+	}
+	var gaps cover.Gaps
+	for i := range groups {
+		g := &groups[i]
+		if g.Type != cluster.Streams {
+			continue
+		}
+		topology, err := r.Topology(ctx, g)
+		if err != nil {
+			gaps = append(gaps, cluster.GapOf("the topology of streams group "+g.Name, err))
+		}
+		for _, s := range topology {
+			named := slices.Concat(s.Sources, s.RepartitionSources, s.RepartitionSinks, s.Changelogs)
+			named = slices.DeleteFunc(named, func(topic string) bool { return !slices.Contains(topics, topic) })
+			owned[g.Name] = append(owned[g.Name], named...)
+		}
+	}
+	return cover.Of(owned, gaps...)
+}
+
 // findApplications finds the Kafka Streams applications. A streams group tells its topology. A classic group does
 // not, so there the names of the topics have to do.
 func (f *finder) findApplications(ctx context.Context) {

@@ -1,0 +1,88 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+)
+
+// MirrorReports has what the leaders of partitions tell about their copies.
+type MirrorReports map[TopicPartition]mirroring.Report
+
+// Compare orders partitions by topic and number.
+func (p TopicPartition) Compare(other TopicPartition) int {
+	return cmp.Or(cmp.Compare(p.Topic, other.Topic), cmp.Compare(p.Partition, other.Partition))
+}
+
+// MirrorReports asks the leaders of partitions how their copies go (docs/formats/mirror.md). A leader that knows
+// nothing of mirrors counts as that of an ordinary topic.
+func (r *Reader) MirrorReports(ctx context.Context, partitions []TopicPartition) cover.Reading[MirrorReports] {
+	answers := askLeaders(ctx, r, partitions,
+		func(some []TopicPartition) kmsg.Request { return r.taggedEndsRequest(some, mirroring.Tag, nil) }, takeTags)
+	reports := MirrorReports{}
+	var lacking missing
+	for _, at := range slices.SortedFunc(slices.Values(partitions), TopicPartition.Compare) {
+		a := answers[at]
+		report := mirroring.Ordinary()
+		if value, told := apis.FindTag(&a.value, mirroring.Tag); told && a.err == nil {
+			report, a.err = mirroring.ParseReport(value)
+		}
+		if a.err != nil {
+			lacking.add(at.String(), a.err)
+			continue
+		}
+		reports[at] = report
+	}
+	return cover.Of(reports, lacking.gaps("the copy of")...)
+}
+
+// MirrorsAmong returns the reports on those of some logs that are mirrors. Most topics are none, so it first asks
+// about one partition of each. A partition whose bounds were not read is passed over, since that is a gap already.
+func (r *Reader) MirrorsAmong(ctx context.Context, logs *logbounds.Bounds) cover.Reading[MirrorReports] {
+	answered := map[string][]TopicPartition{}
+	var probes []TopicPartition
+	for topic, partitions := range logs.Readers { // only Tidemark names readers, and only it has mirrors
+		for number := range partitions {
+			answered[topic] = append(answered[topic], TopicPartition{topic, number})
+		}
+		if len(partitions) > 0 {
+			probes = append(probes, answered[topic][0])
+		}
+	}
+	probed, _ := r.MirrorReports(ctx, probes).Seen()
+	var suspects []TopicPartition
+	for _, at := range probes {
+		if report, told := probed[at]; !told || report.State != "" {
+			suspects = append(suspects, answered[at.Topic]...)
+		}
+	}
+	return r.MirrorReports(ctx, suspects)
+}
+
+// taggedEndsRequest asks leaders for the high watermarks of partitions, with a tagged field in each.
+func (r *Reader) taggedEndsRequest(partitions []TopicPartition, tag uint32, value []byte) kmsg.Request {
+	req := r.logEndsRequest(partitions)
+	req.ReplicaID = -1
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			t.Partitions[i].UnknownTags.Set(tag, value)
+		}
+	}
+	return req
+}
+
+// takeTags passes on the tagged fields of each partition in the answer to a taggedEndsRequest.
+func takeTags(resp kmsg.Response, take func(TopicPartition, kmsg.Tags, int16)) {
+	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for _, p := range t.Partitions {
+			take(TopicPartition{t.Topic, p.Partition}, p.UnknownTags, p.ErrorCode)
+		}
+	}
+}
