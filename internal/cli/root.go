@@ -25,6 +25,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/group"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
 	"github.com/tidemark-io/tidemark/internal/cli/logdump"
+	"github.com/tidemark-io/tidemark/internal/cli/mirror"
 	"github.com/tidemark-io/tidemark/internal/cli/offsets"
 	"github.com/tidemark-io/tidemark/internal/cli/outbox"
 	"github.com/tidemark-io/tidemark/internal/cli/produce"
@@ -131,5 +132,5 @@ func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
 	root.AddCommand(contextcmd.Command(a), quota.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
-	root.AddCommand(schema.Command(a), connect.Command(a))
+	root.AddCommand(schema.Command(a), connect.Command(a), mirror.Command(a))
 }

@@ -140,6 +140,10 @@ var rowsInTransition = []calmRow{
 // withoutCalmRow tells why a healthy cluster is not asked a question.
 var withoutCalmRow = map[string]string{
 	"exporter/command.go": "it has no exit code: the test reads its verdicts in every round",
+	"mirror/check.go":     "it needs a second cluster: test/mirror",
+	"mirror/skip.go":      "the same",
+	"mirror/status.go":    "the same",
+	"mirror/verify.go":    "the same",
 }
 
 func TestEveryJudgingCommandIsAskedAboutAHealthyCluster(t *testing.T) {

@@ -1,0 +1,100 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+)
+
+// Command returns the mirror command.
+func Command(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "mirror",
+		Short: "Copy topics of another cluster with their offsets, to move here or as a second site",
+		Long: "SOURCE is the name of the other cluster. For these commands it is a context (\"tidemark context add\"). Each\n" +
+			"broker here needs the client file SOURCE.properties in its mirror.sources.dir. See docs/mirror.md.",
+	}
+	cmd.AddCommand(checkCommand(a), runCommand(a), statusCommand(a), verifyCommand(a), skipCommand(a))
+	return cmd
+}
+
+// checkName returns an error unless name can be that of a source.
+func checkName(name string) error {
+	if err := mirroring.CheckSourceName(name); err != nil {
+		return app.Usage("the name of a source %v", err)
+	}
+	return nil
+}
+
+// Connect connects to the cluster of the shared flags, and to the source, which is a context. Close the result.
+func Connect(ctx context.Context, a *app.App, source string) (*mirror.Pair, error) {
+	if err := checkName(source); err != nil {
+		return nil, err
+	}
+	if a.Context.Name == source {
+		return nil, app.Usage("%s is the source, and also the cluster that this command works on", source).
+			Fix("choose the cluster that has the mirrors with --context")
+	}
+	other, err := a.Beside(source)
+	if err != nil {
+		return nil, err
+	}
+	here, err := a.Reader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	there, err := other.Reader(ctx)
+	if err != nil {
+		here.Close()
+		if failed, ok := errors.AsType[*app.Error](err); ok {
+			failed.Message = "source " + source + ": " + failed.Message
+		}
+		return nil, err
+	}
+	return &mirror.Pair{Name: source, Source: there, Here: here, Timeout: a.Timeout}, nil
+}
+
+// bindTopics adds --topics to a command. Pass its value to selection.
+func bindTopics(cmd *cobra.Command, patterns *[]string) {
+	cmd.Flags().StringArrayVar(patterns, "topics", nil, "`REGEX` that the whole name of a topic of the source must match; may be repeated")
+}
+
+func selection(patterns []string) (mirror.Selection, error) {
+	chosen, err := mirror.Select(patterns)
+	if err != nil {
+		return chosen, app.Usage("--topics: %v", err).Fix("'.*' matches every topic, and 'orders|payments' two")
+	}
+	return chosen, nil
+}
+
+// completeSource suggests a context as the first argument, and topics after it.
+func completeSource(a *app.App) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return app.CompleteContexts(cmd, args, typed)
+		}
+		return a.CompleteTopics(cmd, args[1:], typed)
+	}
+}
+
+// maxShown bounds the entries of one list in text. JSON has them all.
+const maxShown = 20
+
+// showSome calls show for the first entries of a list, and counts the others.
+func showSome[T any](a *app.App, entries []T, show func(T)) {
+	for _, e := range entries[:min(len(entries), maxShown)] {
+		show(e)
+	}
+	if len(entries) > maxShown {
+		a.Printf("  and %d more, which --format json lists\n", len(entries)-maxShown)
+	}
+}
+
+func noMirrors(source string) error {
+	return app.Failed("no topic here is a mirror of %s", source).Fix("create some with \"tidemark mirror run %s --topics REGEX\"", source)
+}

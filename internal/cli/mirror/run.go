@@ -1,0 +1,130 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+)
+
+const (
+	defaultEvery = 5 * time.Second
+	// roundTimeout ends a round that hangs. The next one goes on with what is left.
+	roundTimeout = time.Minute
+)
+
+type runOptions struct {
+	topics []string
+	every  time.Duration
+}
+
+func runCommand(a *app.App) *cobra.Command {
+	var o runOptions
+	cmd := &cobra.Command{
+		Use:   "run SOURCE [--topics REGEX]",
+		Short: "Create mirrors, and copy their settings and commits until it is stopped",
+		Long: "Brokers copy the records, also while this does not run. It creates a mirror for each topic that matches, adds\n" +
+			"partitions, and copies settings and the commits of groups. Without --topics it keeps up the mirrors that exist.\n" +
+			"It never changes an ordinary topic, and follows no deletion and no shorter retention.\n\n" +
+			"It keeps no file, and may be killed or run twice. It logs what it changes, and each trouble once.",
+		Example:           "  tidemark mirror run old --topics 'orders.*' --topics _schemas",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: app.CompleteContexts,
+		RunE:              func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), a, args[0]) },
+	}
+	bindTopics(cmd, &o.topics)
+	cmd.Flags().DurationVar(&o.every, "interval", defaultEvery, "time between two rounds, at most 10s")
+	return cmd
+}
+
+func (o runOptions) run(ctx context.Context, a *app.App, source string) error {
+	if o.every <= 0 || o.every > 2*defaultEvery {
+		return app.Usage("--interval must be above 0, and at most 10s")
+	}
+	chosen, err := selection(o.topics)
+	if err != nil {
+		return err
+	}
+	pair, err := Connect(ctx, a, source)
+	if err != nil {
+		return err
+	}
+	defer pair.Close()
+	runner := mirror.Runner{Pair: pair, Topics: chosen}
+	log := roundLog{log: a.Logger(), source: source}
+	log.log.Info("running", "source", source)
+	for {
+		limited, cancel := context.WithTimeout(ctx, max(roundTimeout, a.Timeout))
+		round, err := runner.Round(limited)
+		cancel()
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // it runs until it is stopped
+		}
+		log.write(round, err)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(o.every):
+		}
+	}
+}
+
+// roundLog logs rounds. What stays the same from one round to the next is logged once.
+type roundLog struct {
+	log    *slog.Logger
+	source string
+	said   map[string]bool
+	warned bool
+}
+
+func (l *roundLog) write(r mirror.Round, failed error) {
+	before := l.said
+	wasWarned := l.warned
+	l.said = map[string]bool{}
+	l.warned = false
+	once := func(level slog.Level, text, fix string) {
+		l.warned = l.warned || level > slog.LevelInfo
+		l.said[text] = true
+		switch {
+		case before[text]:
+		case fix == "":
+			l.log.Log(context.Background(), level, text)
+		default:
+			l.log.Log(context.Background(), level, text, "fix", fix)
+		}
+	}
+	if failed != nil {
+		r.Errors = append(r.Errors, failed)
+	} else if len(r.Mirrors)+len(r.Done)+len(r.Errors)+len(r.Gaps) == 0 {
+		once(slog.LevelWarn, "no topic here is a mirror of "+l.source+", and no new one matches --topics", "see \"tidemark mirror check\"")
+	}
+	for _, text := range r.Done {
+		l.log.Info(text)
+	}
+	for _, text := range r.Remarks {
+		once(slog.LevelInfo, text, "")
+	}
+	for _, err := range r.Errors {
+		explained := app.From(err)
+		once(slog.LevelError, explained.Message, explained.Hint)
+	}
+	for _, gap := range r.Gaps {
+		once(slog.LevelWarn, "not seen: "+gap.String(), "")
+	}
+	for _, s := range r.Mirrors {
+		if text := s.FirstCopy(); text != "" {
+			once(slog.LevelInfo, s.Topic+": first copy: "+text, "")
+		}
+		for _, t := range alike(s.Troubles) {
+			once(slog.LevelWarn, fmt.Sprintf("%s: %s: %s", t.places, t.Word, t.Why), t.Fix)
+		}
+	}
+	if wasWarned && !l.warned {
+		l.log.Info("no trouble is left")
+	}
+}

@@ -1,0 +1,143 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/compare"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+func verifyCommand(a *app.App) *cobra.Command {
+	var o mirror.VerifyOptions
+	cmd := &cobra.Command{
+		Use:   "verify SOURCE [TOPIC...]",
+		Short: "Read both clusters, and prove that the mirrors have the source's records and commits",
+		Long: "Compares every record, what read_committed sees, the last value of each key in a compacted topic, and the commits.\n" +
+			"It saves how far it has come, so the next run reads only the tail. What retention has removed on one side is\n" +
+			"named as not compared. For a topic that was promoted, name it: all that only the source has is listed.\n\n" +
+			"The exit code is 2 if something differs or is held, and 3 if something could not be read or is not copied yet.",
+		Example:           "  tidemark mirror verify old\n  tidemark mirror verify old orders --full",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: completeSource(a),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				o.Topics = args[1:]
+			}
+			return verify(cmd.Context(), a, args[0], o)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&o.Full, "full", false, "also read what an earlier run has verified")
+	f.BoolVar(&o.WithoutCommits, "no-commits", false, "compare only the records")
+	f.DurationVar(&o.Wait, "wait", 30*time.Second, "how long records, and then commits, may take to arrive here")
+	return cmd
+}
+
+func verify(ctx context.Context, a *app.App, source string, o mirror.VerifyOptions) error {
+	pair, err := Connect(ctx, a, source)
+	if err != nil {
+		return err
+	}
+	defer pair.Close()
+	var progress *app.Progress
+	o.Progress = func(done, total int64) {
+		if progress == nil {
+			progress = a.Progress("offsets compared", total)
+		}
+		progress.Done(done)
+	}
+	reading, err := pair.Verify(ctx, o)
+	if progress != nil {
+		progress.End()
+	}
+	if errors.Is(err, mirror.ErrNoMirrors) {
+		return app.Failed("no topic here is a mirror of %s", source).Fix("to compare a topic that was promoted, name it")
+	}
+	if err != nil {
+		return app.From(err)
+	}
+	proof, _ := reading.Seen()
+	if proof.Unsaved != "" {
+		a.Note("note: the next run cannot go on from here: %s", proof.Unsaved)
+	}
+	verdict := mirror.JudgeProof(reading)
+	return a.End(app.Ending{
+		Verdict: verdict,
+		JSON: struct {
+			app.Judged
+			mirror.Proof
+		}{app.JudgedBy(verdict), proof},
+		Text:    func() { showProof(a, proof) },
+		Finding: "the copy is not the same as " + source,
+		Fix:     "see \"When verify finds a difference\" in docs/mirror.md",
+	})
+}
+
+func showProof(a *app.App, proof mirror.Proof) {
+	var findings, notCompared []string
+	var same int64
+	for _, p := range proof.Partitions {
+		same += p.Same
+		findings = append(findings, findingsOf(p)...)
+		if r := p.NotCompared; r != nil {
+			notCompared = append(notCompared, fmt.Sprintf("%s/%d %s, removed %s", p.Topic, p.Partition, offsets(r.First, r.Last), r.Where))
+		}
+	}
+	for _, c := range proof.Commits.Ahead {
+		findings = append(findings, fmt.Sprintf("%s/%d: COMMIT AHEAD: group %s is at %d here and at %d at the source, so it would skip records",
+			c.Topic, c.Partition, c.Group, c.Here, c.Source))
+	}
+	a.Printf("the same on both sides: %s that were read in %s, and %s\n",
+		words.Of(same, "record"), words.Of(len(proof.Partitions), "partition"), words.Of(proof.Commits.Same, "commit"))
+	showSome(a, notCompared, func(text string) { a.Printf("not compared: %s\n", text) })
+	if moved := proof.Commits.Moved; len(moved) > 0 {
+		a.Printf("not compared: the commits of groups that have moved here: %s\n", strings.Join(moved, ", "))
+	}
+	showSome(a, findings, func(text string) { a.Printf("%s\n", text) })
+}
+
+// meanings explain the kinds of differences.
+var meanings = map[compare.Kind]string{
+	compare.Missing:       "only at the source",
+	compare.Extra:         "only here",
+	compare.Changed:       "other records here than at the source",
+	compare.Visibility:    "read_committed gets them in one cluster only",
+	compare.Damaged:       "the batch cannot be read here, and nothing after it was compared",
+	compare.KeyMissing:    "the source's last value of a key is not the last one here",
+	compare.KeyNotDeleted: "the source no longer has this record of a key, which is the last one here",
+	compare.Open:          "the transaction has ended at the source, and stays open here",
+}
+
+func findingsOf(p mirror.PartitionProof) []string {
+	var lines []string
+	place := fmt.Sprintf("%s/%d", p.Topic, p.Partition)
+	if p.Hold != "" {
+		lines = append(lines, fmt.Sprintf("%s: %s: the copy is held; \"tidemark mirror status\" says what to do", place, p.Hold))
+	}
+	for _, d := range p.Differences {
+		where := offsets(d.First, d.Last)
+		if d.Last > d.First {
+			where += " (" + words.Of(d.Records, "record") + ")"
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s %s: %s", place, d.Kind, where, meanings[d.Kind]))
+	}
+	if p.Unlisted > 0 {
+		lines = append(lines, fmt.Sprintf("%s: and %s beyond those", place, words.Of(p.Unlisted, "difference")))
+	}
+	return lines
+}
+
+func offsets(first, last int64) string {
+	if first == last {
+		return fmt.Sprintf("offset %d", first)
+	}
+	return fmt.Sprintf("offsets %d to %d", first, last)
+}

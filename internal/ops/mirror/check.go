@@ -1,0 +1,284 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+)
+
+// Readiness tells whether some topics can be mirrored, and what else a move takes.
+type Readiness struct {
+	Topics []CheckedTopic `json:"topics"`
+	Units  []Unit         `json:"units"`
+	// Obstacles keep a topic from being mirrored. Remarks do not, but matter before clients move.
+	Obstacles []Advice `json:"obstacles"`
+	Remarks   []Advice `json:"remarks"`
+	// ACLs and Users are those of the source that this cluster lacks.
+	ACLs  []string `json:"missing_acls"`
+	Users []string `json:"missing_users"`
+}
+
+// CheckedTopic is a chosen topic of the source.
+type CheckedTopic struct {
+	Name       string `json:"topic"`
+	Partitions int    `json:"partitions"`
+	// SizeBytes is that of one replica on the source's disks. It is absent if the source does not tell.
+	SizeBytes boundary.Offset `json:"size_bytes"`
+	// Here is "new", "ordinary", "other mirror", or the state of its mirror.
+	Here string `json:"here"`
+}
+
+// Advice is a sentence on what was found, and one on what to do, which may be empty.
+type Advice struct {
+	Text string `json:"text"`
+	Fix  string `json:"fix,omitempty"`
+}
+
+// JudgeReadiness fails if there is an obstacle.
+func JudgeReadiness(r cover.Reading[Readiness]) cover.Verdict {
+	return cover.Judge(r, func(found Readiness) bool { return len(found.Obstacles) > 0 })
+}
+
+// checker is a call of Check.
+type checker struct {
+	*Pair
+	Readiness
+	source cluster.Layout
+	gaps   cover.Gaps
+}
+
+// Check finds out whether the chosen topics can be mirrored. It changes nothing. The error means that a cluster has
+// not answered.
+func (p *Pair) Check(ctx context.Context, chosen Selection) (cover.Reading[Readiness], error) {
+	reading, err := p.Source.Layout(ctx, nil)
+	if err != nil {
+		return cover.Reading[Readiness]{}, cluster.Failed(err, "list the topics of %s", p.Name)
+	}
+	here, unread, err := readSettings(ctx, p.Here, nil)
+	if err != nil {
+		return cover.Reading[Readiness]{}, err
+	}
+	c := checker{Pair: p, Readiness: Readiness{
+		Topics: []CheckedTopic{}, Obstacles: []Advice{}, Remarks: []Advice{}, ACLs: []string{}, Users: []string{},
+	}}
+	layout, gaps := reading.Seen()
+	c.source = layout
+	c.gaps = append(unread, AtSource(gaps)...).Failures()
+	if len(gaps.Forbidden()) > 0 {
+		c.remark("", "the source may have topics that your user there may not describe, and those are not mirrored")
+	}
+	var names []string
+	for i := range layout.Topics {
+		if chosen.Has(&layout.Topics[i]) {
+			names = append(names, layout.Topics[i].Name)
+		}
+	}
+	if len(names)+len(c.gaps) == 0 {
+		c.obstacle("see \"tidemark topic list --context "+p.Name+"\"", "no topic of %s matches", p.Name)
+	}
+	c.checkTopics(ctx, names, here, c.checkRights(ctx, names))
+	units, err := p.Units(ctx, names)
+	if err != nil {
+		return cover.Reading[Readiness]{}, err
+	}
+	c.checkUnits(units, names)
+	c.checkAccess(ctx)
+	return cover.Of(c.Readiness, distinct(c.gaps)...), nil
+}
+
+func (c *checker) obstacle(fix, format string, args ...any) {
+	c.Obstacles = append(c.Obstacles, Advice{Text: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+func (c *checker) remark(fix, format string, args ...any) {
+	c.Remarks = append(c.Remarks, Advice{Text: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+// checkRights checks the rights of the user in both clusters, and reports whether the user may create mirrors.
+func (c *checker) checkRights(ctx context.Context, topics []string) bool {
+	if len(topics) == 0 {
+		return false
+	}
+	rights, err := c.Source.RightsOn(ctx, topics...)
+	if err != nil {
+		c.gaps = append(c.gaps, cluster.GapOf("the rights at the source", err))
+	}
+	for _, right := range []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationDescribeConfigs} {
+		var lacking []string
+		for _, t := range rights {
+			if t.Lacks(right) {
+				lacking = append(lacking, t.Topic)
+			}
+		}
+		if len(lacking) > 0 {
+			slices.Sort(lacking)
+			c.obstacle("allow it there with \"tidemark acl allow --context "+c.Name+"\"",
+				"your user at the source lacks %s on topic %s", acl.Operation(right), firstAndMore(lacking))
+		}
+	}
+	allowed, told, err := c.Here.Allows(ctx, kmsg.ACLOperationAlter)
+	if err != nil {
+		c.gaps = append(c.gaps, cluster.GapOf("the rights here", err))
+	}
+	if told && !allowed {
+		c.obstacle("brokers read the source with their own login, so a mirror takes this right", "your user here lacks Alter on the cluster")
+	}
+	return allowed || !told
+}
+
+func (c *checker) checkTopics(ctx context.Context, names []string, here []Topic, mayCreate bool) {
+	theirs, gaps := c.Source.TopicSettings(ctx, names, copiedSettings...).Seen()
+	c.gaps = append(c.gaps, AtSource(gaps)...)
+	dirs, _ := c.Source.LogDirs(ctx, c.source.IDs()).Seen() // a size that is not told is absent
+	for _, name := range names {
+		t := c.source.Topic(name)
+		row := CheckedTopic{Name: name, Partitions: len(t.Partitions), SizeBytes: sizeOf(t, dirs), Here: "new"}
+		if i := slices.IndexFunc(here, func(ours Topic) bool { return ours.Name == name }); i >= 0 {
+			row.Here = c.checkExisting(ctx, here[i], valuesOf(theirs[name]))
+		} else if mayCreate && theirs[name] != nil {
+			c.checkNew(ctx, t, valuesOf(theirs[name]))
+		}
+		c.Topics = append(c.Topics, row)
+	}
+	if mayCreate {
+		c.checkBrokers(ctx)
+	}
+}
+
+// sizeOf returns the size of the leaders' logs.
+func sizeOf(t *cluster.Topic, dirs []cluster.Dir) boundary.Offset {
+	size := figure{join: sum}
+	for _, p := range t.Partitions {
+		at := cluster.TopicPartition{Topic: t.Name, Partition: p.ID}
+		i := slices.IndexFunc(dirs, func(d cluster.Dir) bool {
+			_, has := d.Sizes[at]
+			return has && d.Broker == p.Leader
+		})
+		if i < 0 {
+			return boundary.Offset{}
+		}
+		size.add(dirs[i].Sizes[at], true)
+	}
+	return size.total()
+}
+
+func (c *checker) checkNew(ctx context.Context, t *cluster.Topic, source values) {
+	_, refused, err := c.planTopic(ctx, &c.source, t, source)
+	for _, text := range refused {
+		c.remark("", "%s: %s", t.Name, text)
+	}
+	_, answered := errors.AsType[*kerr.Error](err)
+	switch {
+	case answered, errors.Is(err, errNoTopicID):
+		c.obstacle("", "%v", err)
+	case err != nil:
+		c.gaps = append(c.gaps, cluster.GapOf("whether "+t.Name+" can be created", err))
+	}
+}
+
+// checkExisting checks a topic that both clusters have, and returns what it is here.
+func (c *checker) checkExisting(ctx context.Context, t Topic, source values) string {
+	const fix = "leave it out of --topics, or delete it here if nobody needs its records"
+	switch {
+	case !t.Mirror.IsMirror():
+		c.obstacle(fix, "%s: %s, and is never overwritten", t.Name, notOurs(t))
+		return "ordinary"
+	case t.Mirror.Source != c.Name:
+		c.obstacle(fix, "%s: %s", t.Name, notOurs(t))
+		return "other mirror"
+	case original(&c.source, t) == nil:
+		c.obstacle(fix, "%s: it is the mirror of another topic or cluster than %s has now", t.Name, c.Name)
+		return "other mirror"
+	}
+	ours, gaps := c.Here.TopicSettings(ctx, []string{t.Name}, copiedSettings...).Seen()
+	c.gaps = append(c.gaps, gaps...)
+	if len(gaps) == 0 {
+		_, notFollowed := follow(source, valuesOf(ours[t.Name]))
+		for _, text := range notFollowed {
+			c.remark("", "%s: %s", t.Name, text)
+		}
+	}
+	return string(t.Mirror.State)
+}
+
+// checkBrokers looks whether each broker has a directory for client files. What is in it shows only once a mirror
+// exists.
+func (c *checker) checkBrokers(ctx context.Context) {
+	nodes, err := c.Here.Nodes(ctx)
+	if err != nil {
+		c.gaps = append(c.gaps, cluster.GapOf("the brokers", err))
+	}
+	for _, id := range nodes.IDs() {
+		broker := cluster.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: fmt.Sprint(id)}
+		found, err := c.Here.Settings(ctx, broker, mirroring.SourcesDirSetting)
+		if err != nil {
+			c.gaps = append(c.gaps, cluster.GapOf("the settings of "+broker.String(), err))
+		} else if valuesOf(found)[mirroring.SourcesDirSetting] == "" {
+			c.obstacle("name a directory that has "+mirroring.ClientFile(c.Name)+", and restart the broker",
+				"%s has no %s", broker, mirroring.SourcesDirSetting)
+		}
+	}
+}
+
+func (c *checker) checkUnits(reading cover.Reading[[]Unit], chosen []string) {
+	units, gaps := reading.Seen()
+	c.Readiness.Units = units
+	c.gaps = append(c.gaps, gaps...)
+	for _, u := range units {
+		outside := slices.DeleteFunc(slices.Clone(u.Topics), func(name string) bool { return slices.Contains(chosen, name) })
+		if len(outside) > 0 {
+			inside := slices.DeleteFunc(slices.Clone(u.Topics), func(name string) bool { return slices.Contains(outside, name) })
+			c.remark("add them to --topics before you move clients",
+				"clients of %s also use topics that are not chosen: %s", firstAndMore(inside), strings.Join(outside, ", "))
+		}
+	}
+	if c.source.Topic(SchemasTopic) != nil && !slices.Contains(chosen, SchemasTopic) {
+		c.remark("add it to --topics if the records name schemas", "%s is not chosen", SchemasTopic)
+	}
+}
+
+// checkAccess lists the ACLs and users that this cluster lacks. The copy does not need them, so what cannot be read
+// is only a remark.
+func (c *checker) checkAccess(ctx context.Context) {
+	compared := func(what string, err error) bool {
+		if err != nil && !errors.Is(err, kerr.SecurityDisabled) && !cluster.Unsupported(err) {
+			c.remark("", "the %s were not compared: %v", what, err)
+			return false
+		}
+		return true
+	}
+	theirACLs, err := access.ReadACLs(ctx, c.Source)
+	if compared("ACLs", err) && len(theirACLs) > 0 {
+		ours, err := access.ReadACLs(ctx, c.Here)
+		if compared("ACLs", err) {
+			for _, e := range access.Without(theirACLs, ours) {
+				c.ACLs = append(c.ACLs, access.Sentence(e))
+			}
+		}
+	}
+	theirUsers, err := access.Users(ctx, c.Source)
+	if !compared("users", err) || len(theirUsers) == 0 {
+		return
+	}
+	ours, err := access.Users(ctx, c.Here)
+	if !compared("users", err) {
+		return
+	}
+	for _, u := range theirUsers {
+		if !slices.ContainsFunc(ours, func(own access.User) bool { return own.Name == u.Name }) {
+			c.Users = append(c.Users, u.Name)
+		}
+	}
+}

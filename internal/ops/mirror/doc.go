@@ -1,0 +1,20 @@
+// Package mirror does all for a mirror that brokers do not: it creates the topics, copies their settings and the
+// commits of their groups, tells how the copy goes, and proves that it is right. Package extension/mirroring says what
+// a mirror is.
+//
+// Read and ReadStatus need only the cluster that has the mirrors, which is called "here". All else is a method of a
+// Pair, which also has the source.
+//
+// The tools keep no file. What they must remember is in the commits of three groups here (notes.go). Each group has
+// one kind of writer, so "run", "verify" and a promotion do not overwrite each other.
+//
+// Invariants:
+//   - Nothing here removes a record because the source has lost it, and nothing writes to the source. Only Skip, which
+//     a person starts, lets a partition begin again.
+//   - A Runner never changes an ordinary topic or a stopped mirror, so a promotion lasts.
+//   - A copied commit has no leader epoch, is never beyond the high watermark here, and is never written into a group
+//     that has members here, or for a partition whose offsets may mean other records than at the source.
+//   - Verify believes no broker's word about the copy. It reads both clusters, and package compare judges.
+//
+// A Runner must be used by one goroutine at a time. A Pair may be used concurrently.
+package mirror

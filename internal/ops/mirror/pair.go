@@ -1,0 +1,51 @@
+package mirror
+
+import (
+	"context"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// Pair is a source, and the cluster that has mirrors of its topics.
+type Pair struct {
+	// Name is that of the source: the value of mirror.source, and the name of its context.
+	Name         string
+	Source, Here *cluster.Reader
+	// Timeout is how long a partition may be without a leader that answers.
+	Timeout time.Duration
+}
+
+// Close closes the clients of both clusters.
+func (p *Pair) Close() {
+	p.Source.Close()
+	p.Here.Close()
+}
+
+// SetState sets the state of a mirror. Its leaders obey a moment later, which their reports show.
+func SetState(ctx context.Context, here *cluster.Reader, topic string, state mirroring.State) error {
+	change := cluster.Change{Set: map[string]string{mirroring.StateSetting: string(state)}}
+	return here.Alter(ctx, cluster.OfTopic(topic), change, false)
+}
+
+// AtSource marks gaps as those of the source, since both clusters have the same names for their parts.
+func AtSource(gaps cover.Gaps) cover.Gaps {
+	marked := make(cover.Gaps, len(gaps))
+	for i, g := range gaps {
+		g.What = "at the source, " + g.What
+		marked[i] = g
+	}
+	return marked
+}
+
+// pause waits for a time, and reports whether ctx has lasted that long.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

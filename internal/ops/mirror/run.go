@@ -1,0 +1,224 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Runner copies all but the records. It remembers nothing between two rounds, so it may be killed or run twice.
+type Runner struct {
+	Pair *Pair
+	// Topics are those of the source that get a mirror. The mirrors that exist are kept up, whether they are among
+	// them or not.
+	Topics Selection
+}
+
+// Round is what a Runner has done and seen in one round.
+type Round struct {
+	// Done has a sentence for each change of a topic.
+	Done []string
+	// Commits counts the commits that were copied.
+	Commits int
+	// Remarks are sentences on what is left as it is on purpose. Every round has them again.
+	Remarks []string
+	// Errors are the changes that failed, and Gaps what could not be read. The next round tries again.
+	Errors []error
+	Gaps   cover.Gaps
+	// Mirrors is how the mirrors go that existed when the round began.
+	Mirrors []Status
+}
+
+// round has what one round reads.
+type round struct {
+	*Pair
+	Round
+	source cluster.Layout
+	// ours and theirs are the settings of the topics here and at the source.
+	ours, theirs map[string][]cluster.Setting
+}
+
+// Round does all that is due. The error means that one of the clusters has not answered at all.
+func (r *Runner) Round(ctx context.Context) (Round, error) {
+	topics, gaps, err := readSettings(ctx, r.Pair.Here, nil)
+	if err != nil {
+		return Round{}, err
+	}
+	reading, err := r.Pair.Source.Layout(ctx, nil)
+	if err != nil {
+		return Round{}, cluster.Failed(err, "list the topics of %s", r.Pair.Name)
+	}
+	c := round{Pair: r.Pair}
+	layout, hidden := reading.Seen()
+	c.source = layout
+	c.Gaps = append(gaps, AtSource(hidden)...).Failures() // neither login need see other topics
+	absent := c.absent(r.Topics, topics)
+	mirrors := slices.DeleteFunc(topics, func(t Topic) bool { return t.Mirror.Source != c.Name })
+	running := slices.DeleteFunc(slices.Clone(mirrors), func(t Topic) bool {
+		return !t.Mirror.State.Copies() || original(&c.source, t) == nil
+	})
+	c.readSettings(ctx, Names(running), absent)
+	groups, unread := c.Groups(ctx, Names(running)).Seen() // before the reports, so that fewer commits lie beyond them
+	c.Gaps = slices.Concat(c.Gaps, unread, withReports(ctx, c.Here, mirrors).Gaps())
+	c.Commits, err = c.CopyCommits(ctx, groups, running, Forward)
+	c.failed(err)
+	notes := c.note(ctx, running)
+	for _, t := range running {
+		c.keepUp(ctx, t, notes)
+	}
+	for _, name := range absent {
+		c.create(ctx, c.source.Topic(name))
+	}
+	for _, t := range mirrors {
+		c.Mirrors = append(c.Mirrors, statusOf(t, notes, time.Now().UnixMilli()))
+	}
+	return c.Round, nil
+}
+
+// failed notes an error, and reports whether there is one.
+func (c *round) failed(err error) bool {
+	if err != nil {
+		c.Errors = append(c.Errors, err)
+	}
+	return err != nil
+}
+
+// absent returns the chosen topics of the source that this cluster lacks.
+func (c *round) absent(chosen Selection, here []Topic) []string {
+	known := map[string]Topic{}
+	for _, t := range here {
+		known[t.Name] = t
+	}
+	var names []string
+	for i := range c.source.Topics {
+		if t := &c.source.Topics[i]; chosen.Has(t) {
+			ours, exists := known[t.Name]
+			if !exists {
+				names = append(names, t.Name)
+			} else if ours.Mirror.Source != c.Name {
+				c.Remarks = append(c.Remarks, t.Name+": "+notOurs(ours)+", and is left alone")
+			}
+		}
+	}
+	return names
+}
+
+// notOurs says what a topic is, if it is no mirror of the source in question.
+func notOurs(t Topic) string {
+	if t.Mirror.IsMirror() {
+		return "it is a mirror of " + t.Mirror.Source + " here"
+	}
+	return "it is an ordinary topic here"
+}
+
+func (c *round) readSettings(ctx context.Context, mirrors, absent []string) {
+	var ours, theirs cover.Gaps
+	c.ours, ours = c.Here.TopicSettings(ctx, mirrors, copiedSettings...).Seen()
+	c.theirs, theirs = c.Source.TopicSettings(ctx, slices.Concat(mirrors, absent), copiedSettings...).Seen()
+	c.Gaps = slices.Concat(c.Gaps, ours, AtSource(theirs))
+}
+
+// note writes a new note on each partition, and returns all notes. It writes none unless it has read the old ones,
+// which may say that deletions are missing.
+func (c *round) note(ctx context.Context, mirrors []Topic) Notes {
+	notes, gaps := ReadNotes(ctx, c.Here, c.Name).Seen()
+	if len(gaps) > 0 {
+		c.Gaps = append(c.Gaps, gaps...)
+		return Notes{}
+	}
+	fresh := map[cluster.TopicPartition]Note{}
+	nowMs := time.Now().UnixMilli()
+	for _, t := range mirrors {
+		if c.theirs[t.Name] == nil {
+			continue // without its settings, nobody knows for how long the source keeps deletions
+		}
+		keepsDeletesMs := int64(math.MaxInt64)
+		if source := valuesOf(c.theirs[t.Name]); source.compacted() {
+			keepsDeletesMs = source.limit(deleteRetentionMs)
+		}
+		for _, p := range t.Partitions {
+			if p.Report != nil {
+				fresh[p.TopicPartition] = notes.Progress[p.TopicPartition].next(*p.Report, nowMs, keepsDeletesMs)
+				notes.Progress[p.TopicPartition] = fresh[p.TopicPartition]
+			}
+		}
+	}
+	c.failed(saveProgress(ctx, c.Here, c.Name, fresh))
+	return notes
+}
+
+// keepUp gives a mirror the partitions and settings of its source, and ends its first copy.
+func (c *round) keepUp(ctx context.Context, t Topic, notes Notes) {
+	if c.ours[t.Name] != nil {
+		set, notFollowed := follow(valuesOf(c.theirs[t.Name]), valuesOf(c.ours[t.Name]))
+		for _, text := range notFollowed {
+			c.Remarks = append(c.Remarks, t.Name+": "+text)
+		}
+		c.set(ctx, t.Name, set)
+	}
+	if n := len(c.source.Topic(t.Name).Partitions); n > len(t.Partitions) {
+		if !c.failed(admin.Grow(ctx, c.Here, t.Name, int32(n), false)) {
+			c.Done = append(c.Done, fmt.Sprintf("%s: it has %s now", t.Name, words.Of(n, "partition")))
+		}
+		return
+	}
+	behind := func(p Partition) bool {
+		r := p.Report
+		return r == nil || r.State != mirroring.Starting || r.Hold != "" || !r.Compared || !notes.Progress[p.TopicPartition].caughtUp()
+	}
+	if t.Mirror.State != mirroring.Starting || slices.ContainsFunc(t.Partitions, behind) {
+		return
+	}
+	// A failover may have stopped it since the round began.
+	now, err := c.Here.Settings(ctx, cluster.OfTopic(t.Name), mirroring.StateSetting)
+	if c.failed(err) || valuesOf(now)[mirroring.StateSetting] != string(mirroring.Starting) {
+		return
+	}
+	if !c.failed(SetState(ctx, c.Here, t.Name, mirroring.Following)) {
+		c.Done = append(c.Done, t.Name+": it has caught up, and is following")
+	}
+}
+
+// set changes the settings of a topic one by one, so that one that is refused does not hold up the others. Two that
+// depend on each other take two rounds at most.
+func (c *round) set(ctx context.Context, topic string, settings values) {
+	for _, name := range copiedSettings {
+		value, due := settings[name]
+		if !due {
+			continue
+		}
+		err := c.Here.Alter(ctx, cluster.OfTopic(topic), cluster.Change{Set: values{name: value}}, false)
+		if errors.Is(err, kerr.InvalidConfig) {
+			c.Remarks = append(c.Remarks, fmt.Sprintf("%s: %s=%s is left out: %v", topic, name, value, err))
+		} else if !c.failed(err) {
+			c.Done = append(c.Done, fmt.Sprintf("%s: %s is %s now", topic, name, value))
+		}
+	}
+}
+
+func (c *round) create(ctx context.Context, t *cluster.Topic) {
+	if c.theirs[t.Name] == nil {
+		return // with this cluster's defaults it might remove what the source keeps
+	}
+	planned, _, err := c.planTopic(ctx, &c.source, t, valuesOf(c.theirs[t.Name]))
+	if err == nil {
+		_, _, err = admin.Create(ctx, c.Here, planned, false)
+	}
+	if errors.Is(err, kerr.TopicAlreadyExists) { // another Runner was faster
+		return
+	}
+	if !c.failed(err) {
+		c.Done = append(c.Done, fmt.Sprintf("%s: created with %s", t.Name, words.Of(len(t.Partitions), "partition")))
+	}
+}

@@ -1,0 +1,140 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+const (
+	cleanupPolicy     = "cleanup.policy"
+	deleteRetentionMs = "delete.retention.ms"
+)
+
+// limits are the settings that say how long records stay. A lower value would remove records here.
+var limits = []string{deleteRetentionMs, "min.compaction.lag.ms", "retention.bytes", "retention.ms"}
+
+// copiedSettings are those that belong to the records. Replication, durability, tiering and the keys of vendors
+// belong to a cluster, and stay as they are here.
+var copiedSettings = slices.Concat(limits, []string{
+	cleanupPolicy, "compression.gzip.level", "compression.lz4.level", "compression.type", "compression.zstd.level",
+	"errors.deadletterqueue.group.enable", "index.interval.bytes", "max.compaction.lag.ms",
+	"max.decompressed.message.bytes", "max.message.bytes", "message.timestamp.after.max.ms",
+	"message.timestamp.before.max.ms", "message.timestamp.type", "min.cleanable.dirty.ratio", "segment.bytes",
+	"segment.index.bytes", "segment.jitter.ms", "segment.ms",
+})
+
+// values are the settings of a topic that are in force, by name.
+type values map[string]string
+
+func valuesOf(settings []cluster.Setting) values {
+	found := values{}
+	for _, s := range settings {
+		if s.Value != nil {
+			found[s.Name] = *s.Value
+		}
+	}
+	return found
+}
+
+func (v values) compacted() bool { return slices.Contains(v.policy(), "compact") }
+
+func (v values) policy() []string {
+	words := strings.FieldsFunc(v[cleanupPolicy], func(r rune) bool { return r == ',' || r == ' ' })
+	return slices.Compact(slices.Sorted(slices.Values(words)))
+}
+
+// limit returns the value of one of the limits. No limit, and one that is not known, is the highest.
+func (v values) limit(name string) int64 {
+	n, err := strconv.ParseInt(v[name], 10, 64)
+	if err != nil || n < 0 {
+		return math.MaxInt64
+	}
+	return n
+}
+
+func decidesWhatStays(name string) bool {
+	return name == cleanupPolicy || slices.Contains(limits, name)
+}
+
+// follow returns the settings that a mirror takes over from its source, and sentences on those that it does not,
+// because they could remove records.
+func follow(source, here values) (set values, notFollowed []string) {
+	set = values{}
+	for _, name := range copiedSettings {
+		value, told := source[name]
+		switch {
+		case !told, value == here[name]:
+		case name == cleanupPolicy && slices.Equal(source.policy(), here.policy()):
+		case name == cleanupPolicy, slices.Contains(limits, name) && source.limit(name) < here.limit(name):
+			notFollowed = append(notFollowed, fmt.Sprintf("%s is %s at the source, and stays %s here", name, value, here[name]))
+		default:
+			set[name] = value
+		}
+	}
+	return set, notFollowed
+}
+
+// firstSettings returns the settings with which a mirror is created. Those that decide which records stay are always
+// among them, so that a change of this cluster's defaults removes nothing.
+func firstSettings(source, defaults values) values {
+	set := values{}
+	for _, name := range copiedSettings {
+		if value, told := source[name]; told && (decidesWhatStays(name) || value != defaults[name]) {
+			set[name] = value
+		}
+	}
+	return set
+}
+
+// errNoTopicID is the error of a source that cannot tell a topic from an earlier one with the same name.
+var errNoTopicID = errors.New("the source tells no id of the topic or of itself, as Apache Kafka does from 2.8 on")
+
+// planTopic returns the mirror to create for a topic of the source, which this cluster has said that it would accept.
+// refused has the cluster's words on settings that are left out for that.
+func (p *Pair) planTopic(
+	ctx context.Context, layout *cluster.Layout, t *cluster.Topic, source values,
+) (planned admin.NewTopic, refused []string, err error) {
+	if t.ID.IsZero() || layout.ID == "" {
+		return planned, nil, cluster.Failed(errNoTopicID, "mirror topic %s", t.Name)
+	}
+	own := mirroring.Settings{Source: p.Name, ID: sourceID(layout, t), State: mirroring.Starting}
+	with := func(settings values) admin.NewTopic {
+		all := own.Values()
+		maps.Copy(all, settings)
+		return admin.NewTopic{Name: t.Name, Partitions: int32(len(t.Partitions)), Replicas: -1, Settings: all}
+	}
+	bare, _, err := admin.Create(ctx, p.Here, with(nil), true)
+	if err != nil {
+		return planned, nil, err
+	}
+	wanted := firstSettings(source, bare.Settings)
+	if _, _, err = admin.Create(ctx, p.Here, with(wanted), true); !errors.Is(err, kerr.InvalidConfig) {
+		return with(wanted), nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		_, _, err := admin.Create(ctx, p.Here, with(values{name: wanted[name]}), true)
+		switch {
+		case err == nil:
+		case !errors.Is(err, kerr.InvalidConfig), decidesWhatStays(name):
+			return planned, nil, err
+		default:
+			refused = append(refused, fmt.Sprintf("%s=%s is left out: %v", name, wanted[name], err))
+			delete(wanted, name)
+		}
+	}
+	return with(wanted), refused, nil
+}
+
+func unknown(err error) bool { return errors.Is(err, kerr.UnknownTopicOrPartition) }

@@ -1,0 +1,138 @@
+package mirror
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
+	"github.com/tidemark-io/tidemark/internal/ops/txns"
+)
+
+// SchemasTopic is where a schema registry keeps its schemas. Its producer is that registry, so it is a unit of its
+// own, whoever else reads it.
+const SchemasTopic = "_schemas"
+
+// Unit is topics that must move together, because a client knows only one cluster.
+type Unit struct {
+	Topics []string `json:"topics"`
+	// Groups are those that read the topics, or own them as a Kafka Streams application.
+	Groups []string `json:"groups"`
+	// Producers counts the transactional producers that have written to the topics.
+	Producers int `json:"transactional_producers"`
+}
+
+// tie is a client of the source, with the topics that it uses.
+type tie struct {
+	group  string // "" for a transactional producer
+	topics []string
+}
+
+// Units returns the units that have one of some topics of the source. A unit may have further topics. The error
+// means that the source has not answered.
+//
+// Brokers do not tell which group a producer belongs to, so the input of an application is not tied to its output,
+// unless one transaction writes that and a changelog.
+func (p *Pair) Units(ctx context.Context, topics []string) (cover.Reading[[]Unit], error) {
+	reading, err := p.Source.Layout(ctx, nil)
+	if err != nil {
+		return cover.Reading[[]Unit]{}, cluster.Failed(err, "list the topics of %s", p.Name)
+	}
+	layout, gaps := reading.Seen()
+	gaps = gaps.Failures() // a login for the mirror need not see other topics
+	var names []string
+	var wanted, others []cluster.TopicPartition
+	for i := range layout.Topics {
+		t := &layout.Topics[i]
+		if !isUsers(t) {
+			continue
+		}
+		names = append(names, t.Name)
+		list := &others
+		if slices.Contains(topics, t.Name) {
+			list = &wanted
+		}
+		for _, partition := range t.Partitions {
+			*list = append(*list, cluster.TopicPartition{Topic: t.Name, Partition: partition.ID})
+		}
+	}
+	groups, unread := dependents.AllGroups(ctx, p.Source)
+	internal, untold := dependents.StreamsTopics(ctx, p.Source, groups, names).Seen()
+	var ties []tie
+	for i := range groups {
+		g := &groups[i]
+		ties = append(ties, tie{group: g.Name, topics: append(topicsOf(g), internal[g.Name]...)})
+	}
+	producers, unasked := txns.Producers(ctx, p.Source, wanted).Seen()
+	elsewhere, unaskedElsewhere := txns.Producers(ctx, p.Source, others).Seen()
+	ties = append(ties, transactionTies(append(producers, elsewhere...))...)
+	gaps = slices.Concat(gaps, unread, untold, unasked, unaskedElsewhere.Failures())
+	return cover.Of(unitsOf(topics, ties), AtSource(gaps)...), nil
+}
+
+// transactionTies returns a tie for each producer that has begun or ended a transaction in some partition.
+func transactionTies(producers []txns.Producer) []tie {
+	written := map[int64][]string{}
+	for _, p := range producers {
+		if p.CurrentTxnStartOffset >= 0 || p.CoordinatorEpoch >= 0 {
+			written[p.ProducerID] = append(written[p.ProducerID], p.Topic)
+		}
+	}
+	var ties []tie
+	for _, id := range slices.Sorted(maps.Keys(written)) {
+		ties = append(ties, tie{topics: written[id]})
+	}
+	return ties
+}
+
+// unitsOf returns the units that have one of some topics, in the order of their first topics.
+func unitsOf(topics []string, ties []tie) []Unit {
+	tiesOf := map[string][]int{}
+	for i, t := range ties {
+		for _, topic := range t.topics {
+			if topic != SchemasTopic {
+				tiesOf[topic] = append(tiesOf[topic], i)
+			}
+		}
+	}
+	placed := map[string]bool{}
+	followed := map[int]bool{}
+	units := []Unit{}
+	for _, first := range topics {
+		if placed[first] {
+			continue
+		}
+		placed[first] = true
+		u := Unit{Topics: []string{first}, Groups: []string{}}
+		for next := 0; next < len(u.Topics); next++ {
+			for _, i := range tiesOf[u.Topics[next]] {
+				if !followed[i] {
+					followed[i] = true
+					u.add(ties[i], placed)
+				}
+			}
+		}
+		slices.Sort(u.Topics)
+		slices.Sort(u.Groups)
+		units = append(units, u)
+	}
+	slices.SortFunc(units, func(a, b Unit) int { return slices.Compare(a.Topics, b.Topics) })
+	return units
+}
+
+// add adds a client to the unit, and those of its topics that are not placed yet.
+func (u *Unit) add(t tie, placed map[string]bool) {
+	if t.group == "" {
+		u.Producers++
+	} else {
+		u.Groups = append(u.Groups, t.group)
+	}
+	for _, topic := range t.topics {
+		if !placed[topic] && topic != SchemasTopic {
+			placed[topic] = true
+			u.Topics = append(u.Topics, topic)
+		}
+	}
+}
