@@ -1,0 +1,94 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// TestRunCopiesAllButTheRecords follows one pair of clusters from the check to a mirror that is kept up.
+func TestRunCopiesAllButTheRecords(t *testing.T) {
+	t.Parallel()
+	onEachSource(t, func(s *site) {
+		s.old.CreateTopic("orders", 1, "retention.ms=123456789", "max.message.bytes=2000000", "min.insync.replicas=1")
+		s.send(s.old, "orders", numbered("o", 10)...)
+		s.commit(s.old, "billing", "orders", 4)
+		s.checkProposesUnits()
+
+		run := s.run("orders|taken")
+		s.awaitFollowing("orders")
+		if commit := s.awaitCommit(s.fresh, "billing", "orders", 4); commit.LeaderEpoch != -1 {
+			s.t.Errorf("the copied commit has the leader epoch %d", commit.LeaderEpoch)
+		}
+		s.untilCode(0, "mirror status old").wants(0, `^orders +old +following +1 +0 `).lacks("taken")
+		s.tm("mirror verify old").wants(0, "10 records that were read in 1 partition, and 1 commit")
+		s.tm("lines --once").wants(0, "billing").lacks("tidemark.mirror")
+
+		s.settingsAndPartitionsFollow(run.Log)
+		s.commitsOnlyMoveForward()
+		s.shareGroupsFollow()
+
+		run.Kill()
+		s.send(s.old, "orders", numbered("later", 3)...)
+		s.tm("mirror verify old --no-commits").wants(0, " 4 records that were read") // the last one is read again
+		s.tm("mirror verify old --no-commits --full").wants(0, " 13 records that were read")
+		s.commit(s.old, "billing", "orders", 12)
+		s.tm("mirror verify old --wait 1ms").wants(3, "commits of group billing.*not copied yet")
+	})
+}
+
+func (s *site) checkProposesUnits() {
+	for _, topic := range []string{"refunds", "paid", "booked", "taken", "billing-totals-changelog", "_schemas"} {
+		s.old.CreateTopic(topic, 1)
+	}
+	s.fresh.CreateTopic("taken", 1)
+	s.commit(s.old, "billing", "refunds", 0)
+	s.commit(s.old, "billing", "_schemas", 0)
+	payer := s.old.Client(testkit.Superuser, kgo.TransactionalID("payer"))
+	s.must(payer.BeginTransaction(), payer.ProduceSync(s.t.Context(), &kgo.Record{Topic: "paid"}, &kgo.Record{Topic: "booked"}).FirstErr(),
+		payer.EndTransaction(s.t.Context(), kgo.TryCommit))
+	s.tm("mirror check old --topics orders|paid|_schemas").wants(0, `^orders +1 +\d+ B +new`,
+		`^  billing-totals-changelog, orders, refunds \(read by billing\)`, `^  booked, paid \(1 transactional producer\)`,
+		`^  _schemas \(written by`, "not chosen: billing-totals-changelog, refunds")
+	s.tm("mirror check old --topics taken").wants(2, "taken: it is an ordinary topic here")
+	s.tm("mirror check old --topics order").wants(2, "no topic of old matches")
+	s.tm("mirror status").wants(0, "no topic is a mirror")
+}
+
+func (s *site) settingsAndPartitionsFollow(log func() string) {
+	s.tm("config describe --all --topic orders").wants(0, `retention.ms +123456789`, `max.message.bytes +2000000`)
+	changes := []kadm.AlterConfig{
+		{Name: "retention.ms", Value: new("100000000")}, {Name: "max.message.bytes", Value: new("3000000")},
+	}
+	_, err := s.old.Admin().AlterTopicConfigs(s.t.Context(), changes, "orders")
+	_, grown := s.old.Admin().UpdatePartitions(s.t.Context(), 2, "orders")
+	s.must(err, grown)
+	s.until(`max.message.bytes +3000000`, "config describe --all --topic orders").wants(0, `retention.ms +123456789`)
+	s.until(`^orders +old +following +2 +0 `, "mirror status old")
+	testkit.Until(s.t, "the remarks of run", func() bool {
+		said := answer{out: log()}
+		return said.matches("retention.ms is 100000000 at the source, and stays 123456789 here") &&
+			said.matches("taken: it is an ordinary topic here, and is left alone")
+	})
+}
+
+func (s *site) commitsOnlyMoveForward() {
+	s.commit(s.old, "eager", "orders", 99)
+	s.awaitCommit(s.fresh, "eager", "orders", 10)
+	s.commit(s.old, "eager", "orders", 10)
+	s.commit(s.old, "billing", "orders", 2)
+	s.tm("mirror verify old").wants(2, "COMMIT AHEAD: group billing is at 4 here and at 2 at the source")
+	s.commit(s.old, "billing", "orders", 7)
+	s.awaitCommit(s.fresh, "billing", "orders", 7)
+}
+
+func (s *site) shareGroupsFollow() {
+	for _, start := range []string{"3", "6"} {
+		s.untilCode(0, "queue reset workers --context old --topic orders:0 --to %s --yes", start)
+		s.until(`"committed": `+start, "lines workers --once --format json")
+	}
+	s.tm("mirror verify old").wants(0, "and 3 commits")
+}
