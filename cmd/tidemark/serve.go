@@ -41,6 +41,8 @@ func (node) Run(ctx context.Context, cfg config.ServerConfig, logJSON bool) erro
 		Version:  cli.Version(),
 		Services: []server.Service{{Name: "console", Start: startConsole}},
 		Started:  unmap.Binary,
+
+		OpenMirrorSource: openMirrorSource,
 	}
 	if !logJSON {
 		o.Out = os.Stdout

@@ -40,6 +40,7 @@ var layers = map[string]layer{
 	"node/network/sasl":               core,
 	"node/registry":                   core,
 	"node/replica/fetchsession":       core,
+	"node/replica/mirror":             core,
 	"node/replica/partition":          core,
 	"node/share/sharepartition":       core,
 	"node/telemetry/clientmetrics":    core,
@@ -128,6 +129,7 @@ var siblings = map[string][]string{
 	"metadata/quorumnet":        {"peer", "metadata/quorum"},
 	"registry/registryservice":  {"replica"},
 	"registry/rest":             {"registry/registryservice"},
+	"replica/mirrorfetch":       {"replica"},
 	"replica": {
 		"peer", "replica/purgatory", "storage/checkpoint", "storage/log",
 		"storage/logdir", "storage/producerstate",

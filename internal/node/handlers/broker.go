@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/registry/registryservice"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
+	"github.com/tidemark-io/tidemark/internal/node/replica/mirrorfetch"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharefetch"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
@@ -40,6 +41,7 @@ type BrokerDeps struct {
 	Config        *config.ServerConfig
 	Image         func() *image.Image // newest published metadata
 	Replicas      *replica.Manager
+	Mirrors       *mirrorfetch.Service
 	Sessions      *fetchsession.Cache
 	Controller    Forwarder
 	ProducerIDs   ProducerIDs

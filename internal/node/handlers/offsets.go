@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/network"
@@ -29,6 +30,7 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 		ReplicaID: req.ReplicaID, ReadCommitted: req.IsolationLevel == 1, Version: r.Header.Version,
 	}
 	count, queues := map[types.TopicPartition]int{}, map[types.TopicPartition]string{}
+	mirrors := map[types.TopicPartition]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			count[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
@@ -52,6 +54,9 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 				if group, asked := apis.FindTag(&p.UnknownTags, sharereport.Tag); asked {
 					queues[tp] = string(group)
 				}
+				if apis.HasTag(&p.UnknownTags, mirroring.Tag) {
+					mirrors[tp] = true
+				}
 				in.Partitions = append(in.Partitions, replica.ListOffsetsPartition{
 					TP: tp, CurrentLeaderEpoch: p.CurrentLeaderEpoch, Timestamp: p.Timestamp,
 				})
@@ -73,6 +78,9 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 			op.UnknownTags.Set(readerreport.Tag, readerreport.Append(nil, res.Readers))
 		}
 		add(in.Partitions[i].TP, op)
+	}
+	if len(mirrors) > 0 {
+		b.addMirrorReports(who, mirrors, resp)
 	}
 	if len(queues) > 0 {
 		b.addQueueReports(ctx, who, queues, resp)

@@ -92,10 +92,11 @@ func takeOut[T any](list *[]T, harms func(T) bool) bool {
 	return true
 }
 
-// refuseDeletion lets a topic with several partitions go, which no registry can have used.
+// refuseDeletion lets a topic with several partitions go, which no registry can have used. It also lets a mirror go,
+// which has to be copied again once it differs from its source.
 func (b *Broker) refuseDeletion(req *kmsg.DeleteTopicsRequest) func(*kmsg.DeleteTopicsResponse) {
 	topic, ok := b.d.Image().Topics.ByName(wire.SchemasTopic)
-	if !ok || len(topic.Partitions) != 1 {
+	if !ok || len(topic.Partitions) != 1 || b.d.Image().Configs.IsMirror(topic.Name) {
 		return nil
 	}
 	refusal := kmsg.DeleteTopicsResponseTopic{

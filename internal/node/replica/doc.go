@@ -9,6 +9,7 @@
 // Partitions that other brokers lead are copied by one fetcher for each of those brokers.
 // internal/node/peer opens their connections. Replicas that are being added have fetchers of their own, and
 // throttles limit them on both sides. A dirMove takes a replica to another data directory.
+// The leader of a mirror gets its batches from internal/node/replica/mirrorfetch, and none from producers (mirror.go).
 //
 // Work that repeats does not walk all partitions. A partition tells those who need to know when it
 // changes: its fetcher, the Feed of each follower, and the manager's worklists.

@@ -31,7 +31,9 @@ type fetchers struct {
 
 // follow gives each partition to the fetcher of its current leader, or to none. It does not
 // wait for a fetch that is under way: a fetcher drops the answers for partitions that it has lost.
+// The leaders of mirrors follow their sources instead.
 func (m *Manager) follow(parts []*Partition) {
+	m.mirrors.note(parts)
 	fs := &m.fetchers
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

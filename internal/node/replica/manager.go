@@ -32,6 +32,7 @@ type Manager struct {
 	feeds       feeds
 	waker       *waker
 	fetchers    fetchers
+	mirrors     mirrors
 
 	dirMoves   dirMoves
 	throttles  throttles
@@ -66,6 +67,8 @@ func New(opts Options) *Manager {
 	m := &Manager{opts: opts.withDefaults(), stop: make(chan struct{}), replicated: make(chan struct{}), reportDue: make(chan struct{}, 1)}
 	m.setReplicated = sync.OnceFunc(func() { close(m.replicated) })
 	m.table.Store(&table{})
+	m.mirrors.led = map[*Partition]bool{}
+	m.mirrors.changed = make(chan struct{}, 1)
 	m.feeds.byConn = map[uint64]*Feed{}
 	m.ticking.flag = func(p *Partition) *atomic.Bool { return &p.ticking }
 	m.unreported.flag = func(p *Partition) *atomic.Bool { return &p.unreported }

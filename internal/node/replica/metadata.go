@@ -30,6 +30,7 @@ func (m *Manager) ApplyDelta(d *image.Delta, im *image.Image) {
 	changes := d.LocalChanges(m.opts.NodeID)
 	m.retire(changes)
 	m.deleteAll(changes.Deletes)
+	m.applyMirrors(d, im)
 	atOnce, takeovers := m.splitTakeovers(changes)
 	m.createAll(im, atOnce)
 	m.takeOver(im, takeovers)

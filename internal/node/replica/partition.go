@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
@@ -54,6 +55,8 @@ type Partition struct {
 	outflows map[int32]*outflow              // by follower
 
 	view atomic.Pointer[view]
+	// mirror is nil unless the topic is a mirror. It changes only while leadership is held exclusively.
+	mirror atomic.Pointer[mirroring.Settings]
 	// listener is the coordinator of this partition, which follows the high watermark.
 	listener atomic.Pointer[HighWatermarkListener]
 	// tailReaders counts waiting fetches that read up to the log end (followers and
@@ -95,6 +98,7 @@ type view struct {
 func newPartition(m *Manager, tp types.TopicIDPartition, cfg *config.TopicConfig, highWatermark int64) *Partition {
 	p := &Partition{tp: tp, m: m, announced: -1}
 	p.setConfig(cfg)
+	p.mirror.Store(mirrorOf(cfg))
 	p.core = partition.New(p.coreConfig(cfg), highWatermark)
 	p.view.Store(&view{View: p.core.View()})
 	return p

@@ -206,6 +206,11 @@ func (p *Partition) admit(v *view, acks int16, in *log.AppendInput) error {
 	if code == kerrors.None {
 		code = v.Admit(acks)
 	}
+	if code == kerrors.None || code == kerrors.NotEnoughReplicas {
+		if err := p.admitToMirror(v, in); err != nil {
+			return err
+		}
+	}
 	switch {
 	case code == kerrors.NotEnoughReplicas:
 		return kerrors.New(code, "the in-sync replicas of %s are fewer than min.insync.replicas", p.tp.TopicPartition())

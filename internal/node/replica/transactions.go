@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
@@ -37,6 +38,9 @@ func (m *Manager) Guard(tp types.TopicPartition, producer record.Producer, seque
 	v := p.view.Load()
 	if code := v.leading(-1); code != kerrors.None {
 		return Admission{Err: code}
+	}
+	if err := p.refuseProducer(); err != nil {
+		return Admission{Err: err}
 	}
 	a.Guard, a.Err = v.log.Producers().Guard(producer, sequence, implicit)
 	return a
@@ -78,6 +82,9 @@ func (m *Manager) appendMarker(in MarkerAppend) (*Partition, partition.Append, e
 	info, v, err := p.appendAsLeader(-1, log.AppendInput{
 		Records: batch, LeaderEpoch: in.LeaderEpoch, Origin: record.OriginCoordinator, TransactionVersion: in.Marker.Version, MarkerSerial: in.Marker.Serial,
 	})
+	if errors.Is(err, errNoMarkerNeeded) { // an earlier one may have ended the transaction, and not be committed yet
+		return p, partition.Append{NextOffset: v.log.LogEndOffset(), Reign: v.Reign, Acks: -1}, nil
+	}
 	return p, partition.Append{NextOffset: info.NextOffset(), Reign: v.Reign, Acks: -1, Marker: true}, err
 }
 
@@ -113,11 +120,12 @@ type OpenTransaction struct {
 	CoordinatorEpoch int32 // of the producer's last marker, or -1
 }
 
-// OpenTransactions lists those that hold back readers of the partitions that this broker leads.
+// OpenTransactions lists those that hold back readers of the partitions that this broker leads. It passes over
+// mirrors, whose transactions no coordinator here knows.
 func (m *Manager) OpenTransactions() (out []OpenTransaction) {
 	for _, p := range m.table.Load().all() {
 		v := p.view.Load()
-		if v.leading(-1) != kerrors.None || v.log.LastStableOffset() == v.log.HighWatermark() {
+		if v.leading(-1) != kerrors.None || p.mirror.Load() != nil || v.log.LastStableOffset() == v.log.HighWatermark() {
 			continue
 		}
 		for _, e := range v.log.Producers().InTransaction() {

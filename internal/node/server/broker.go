@@ -20,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
+	"github.com/tidemark-io/tidemark/internal/node/replica/mirrorfetch"
 	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
@@ -39,6 +40,7 @@ type brokerRole struct {
 	producers    *lifecycle.ProducerIDs
 	logs         *log.Manager
 	replicas     *replica.Manager
+	mirrors      *mirrorfetch.Service
 	brokers      *peer.Peers
 	groups       *groupservice.Service
 	transactions *txnservice.Service
@@ -83,6 +85,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	b.lifecycle.Cordon(b.logs.Cordoned())
 	b.replicas.Start(b.logs)
 	b.onStop(stopServices, infallible(b.replicas.Close))
+	b.openMirrors()
 	b.collect(func(m *telemetry.Registry) {
 		for kind, waiting := range b.replicas.Waiting() {
 			m.CollectPurgatory(kind, waiting)
@@ -273,6 +276,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		NodeID: b.cfg.NodeID, ClusterID: b.dirs.ClusterID, Config: b.cfg,
 		Image:         func() *image.Image { return b.loader.Image() },
 		Replicas:      b.replicas,
+		Mirrors:       b.mirrors,
 		Sessions:      fetchsession.NewCache(fetchsession.Options{MaxSessions: b.cfg.Requests.FetchSessionCacheSlots, Random: rand2.Uint32}),
 		Controller:    b.channel,
 		ProducerIDs:   b.producers,

@@ -21,6 +21,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorumnet"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/node/replica/mirrorfetch"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/diskwatch"
@@ -43,6 +44,8 @@ type Options struct {
 	Version string
 	// Services run in a broker, beside the schema registry.
 	Services []Service
+	// OpenMirrorSource makes the client with which a broker reaches the source of a mirror. Without it, none copies.
+	OpenMirrorSource mirrorfetch.Open
 	// Started, unless it is nil, is called once when the node serves.
 	Started func()
 

@@ -97,7 +97,9 @@ func runNode(cfg config.ServerConfig, fsys vfs.FS) *node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &node{out: newScreen(), logs: newScreen(), stop: cancel, done: make(chan error, 1)}
 	go func() {
-		n.done <- Run(ctx, cfg, Options{Out: n.out, Logger: slog.New(slog.NewTextHandler(n.logs, nil)), Version: "test", fs: fsys})
+		n.done <- Run(ctx, cfg, Options{
+			Out: n.out, Logger: slog.New(slog.NewTextHandler(n.logs, nil)), Version: "test", OpenMirrorSource: openMirrorSource, fs: fsys,
+		})
 	}()
 	return n
 }

@@ -34,6 +34,7 @@ func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
 	b.logs.Reconfigure(now.Log, now.Cleaner, now.TopicDefaults)
 	b.keepFree(now.Disks)
 	b.replicas.SetMoveRates(now.Moves)
+	b.mirrors.Reconfigure(now.Mirrors)
 	b.lifecycle.Cordon(b.logs.Cordoned())
 	if !reflect.DeepEqual(now.Network, b.inForce.Network) || !maps.Equal(now.MaxConnections, b.inForce.MaxConnections) { // other changes must not repeat the host name lookups
 		b.clients.SetLimits(b.connectionLimits(now))

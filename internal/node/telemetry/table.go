@@ -99,6 +99,22 @@ var (
 	topicRecopied  = define("tidemark_topic_cleaner_written_bytes_total", counter, "Bytes of the new segments that took their place.", "topic")
 )
 
+// Mirrors. The leader of a partition reports them.
+var (
+	mirrorState = define("tidemark_mirror_state", gauge, "Always 1; one series for each partition of a mirror, with the state that its leader obeys.",
+		"source", "topic", "partition", "state")
+	mirrorLagRecords = define("tidemark_mirror_lag_records", gauge, "Offsets that the source had in its last answer and consumers cannot read here yet.",
+		"source", "topic", "partition")
+	mirrorLagSeconds = define("tidemark_mirror_lag_seconds", gauge, "The copy has all that the source had so long ago. It grows while the source is silent.",
+		"source", "topic", "partition")
+	mirrorHeld = define("tidemark_mirror_held", gauge, "1 while a partition is held: AHEAD, DIVERGED, GONE, OTHER TOPIC or UNREADABLE. Otherwise absent.",
+		"source", "topic", "partition", "hold")
+	mirrorLinkDown = define("tidemark_mirror_link_down", gauge,
+		"1 while a partition cannot be copied: connecting, no client file, silent, login refused, denied, unavailable or blocked. Otherwise absent.",
+		"source", "topic", "partition", "link")
+	mirrorBytes = define("tidemark_mirror_fetched_bytes_total", counter, "Bytes of record batches that a source has sent. mirror.rate limits their sum.", "source")
+)
+
 // Topics.
 var (
 	topicRecordsIn = define("tidemark_topic_records_in_total", counter, "Records appended by producers.", "topic")

@@ -58,7 +58,7 @@ func (s *Shard) catchUp(now coordinator.Now, id string) []coordinator.Record {
 	var out []coordinator.Record
 	for topic, committedMs := range g.firstCommits() {
 		t, ok := s.env.Metadata.Topic(topic)
-		if !ok {
+		if !ok || t.Mirror {
 			continue
 		}
 		from, had := dealt[topic]

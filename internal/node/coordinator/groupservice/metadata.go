@@ -27,7 +27,7 @@ func (t *topics) Topic(name string) (assignor.Topic, bool) {
 	if !ok {
 		return assignor.Topic{}, false
 	}
-	out := assignor.Topic{ID: topic.ID, Partitions: int32(len(topic.Partitions))}
+	out := assignor.Topic{ID: topic.ID, Partitions: int32(len(topic.Partitions)), Mirror: t.im.Configs.IsMirror(name)}
 	if t.racks {
 		out.Racks = func(p int32) []string { return t.racksOf(topic.Partitions[p]) }
 	}
@@ -88,7 +88,7 @@ func (s *Service) OnMetadata(d *image.Delta, im *image.Image) {
 		next.version = im.Offset
 	}
 	if s.opts.Group.Offsets.NewPartitionsEarliest {
-		s.onTopicsGrown(d)
+		s.onTopicsGrown(d, im)
 	}
 	s.topics.Store(next)
 	s.configs.reset()
@@ -112,11 +112,12 @@ func topicsChanged(d *image.Delta, racks bool) bool {
 	return false
 }
 
-// onTopicsGrown commits offset 0 of new partitions for the groups that read their topics.
-func (s *Service) onTopicsGrown(d *image.Delta) {
+// onTopicsGrown commits offset 0 of new partitions for the groups that read their topics. The groups of a
+// mirror get their offsets from its source.
+func (s *Service) onTopicsGrown(d *image.Delta, im *image.Image) {
 	var grown []group.Growth
 	for c := range d.ChangedTopics() {
-		if !c.Created() && len(c.Before.Partitions) < len(c.After.Partitions) {
+		if !c.Created() && len(c.Before.Partitions) < len(c.After.Partitions) && !im.Configs.IsMirror(c.After.Name) {
 			grown = append(grown, group.Growth{
 				Topic: c.After.Name, TopicID: c.After.ID, From: int32(len(c.Before.Partitions)), To: int32(len(c.After.Partitions)),
 			})

@@ -24,7 +24,9 @@ func (c *Core) checkConfigs(r image.Resource, proposed map[string]string) *kerro
 	var err error
 	switch r.Type {
 	case image.ResourceTopic:
-		err = config.ValidateTopic(stored, proposed, layers...)
+		if err = config.ValidateTopic(stored, proposed, layers...); err == nil {
+			return c.checkMirror(r.Name, proposed)
+		}
 	case image.ResourceGroup:
 		err = config.ValidateGroup(stored, proposed, layers...)
 	case image.ResourceBroker:

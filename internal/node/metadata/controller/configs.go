@@ -140,7 +140,7 @@ func (c *Core) planIncremental(r image.Resource, ops []configOp, created bool) (
 		if err != nil {
 			return nil, err
 		}
-		records = appendConfig(records, r, op.key, current, next)
+		records = appendConfig(records, r, op.key, current, storedValue(r, op.key, next))
 	}
 	if err := c.validateConfigs(r, existing, records, created); err != nil {
 		return nil, err
@@ -405,6 +405,12 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 			nulls = append(nulls, cfg.Name)
 			continue
 		}
+		if isMirrorSetting(r, cfg.Name) {
+			if err := checkMirrorKept(cfg.Name, existing[cfg.Name], *cfg.Value); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		var current *string
 		if v, ok := existing[cfg.Name]; ok {
 			current = &v
@@ -415,7 +421,7 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 		return nil, kerrors.New(kerrors.InvalidRequest, "Null value not supported for : %s", strings.Join(nulls, ", "))
 	}
 	for _, key := range slices.Sorted(maps.Keys(existing)) {
-		if !wanted[key] {
+		if !wanted[key] && !isMirrorSetting(r, key) {
 			records = append(records, &recordschema.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
 		}
 	}

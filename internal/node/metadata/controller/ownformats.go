@@ -25,5 +25,8 @@ func (c *Core) needsMoreThan(level int16) string {
 	if leases := c.now().Leases; len(leases) > 0 && !formats.Allows(level, formats.StopLeases) {
 		return fmt.Sprintf("%s has the stop lease of node %d. Wait until it ends, or release it.", leases[0].Holder, leases[0].NodeID)
 	}
+	if topic := c.firstMirror(); topic != "" && !formats.Allows(level, formats.Mirrors) {
+		return fmt.Sprintf("Topic %s is a mirror. Promote or delete all mirrors first.", topic)
+	}
 	return ""
 }

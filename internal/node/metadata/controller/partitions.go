@@ -96,7 +96,9 @@ func (c *Core) growTopic(req *kmsg.CreatePartitionsRequestTopic, seed uint64, ro
 	}
 	records := make([]recordschema.MetadataRecord, 0, len(parts))
 	for i, part := range parts {
-		part.GrownTimeMs = nowMs
+		if !c.now().Configs.IsMirror(t.Name) { // its groups get their offsets from the source
+			part.GrownTimeMs = nowMs
+		}
 		part.Fsynced = c.beginsFsynced(t.Name, "", part)
 		records = append(records, part.Record(t.ID, have+int32(i)))
 	}

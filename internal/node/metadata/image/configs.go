@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strconv"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 )
 
@@ -65,6 +66,12 @@ func (c Configs) Get(t ResourceType, name string) map[string]string {
 func (c Configs) Value(t ResourceType, name, key string) (string, bool) {
 	v, ok := c.Get(t, name)[key]
 	return v, ok
+}
+
+// IsMirror reports whether a topic is a mirror.
+func (c Configs) IsMirror(topic string) bool {
+	state, _ := c.Value(ResourceTopic, topic, mirroring.StateSetting)
+	return state != ""
 }
 
 // BrokerLayers returns the settings that a broker has: its own dynamic ones, the

@@ -71,6 +71,8 @@ func (s *Service) commit(ctx context.Context, c Change, at *snapshot, records []
 		switch {
 		case code == kerrors.MessageTooLarge || code == kerrors.RecordListTooLarge:
 			return registry.Refuse(registry.TooLarge, "topic %s refuses the records: %s", wire.SchemasTopic, words(err))
+		case code == kerrors.PolicyViolation && !open:
+			return registry.Refuse(registry.NotPermitted, "the registry is in read-only mode: %s", words(err))
 		case code == kerrors.OffsetNotAvailable: // another broker was first
 			retry = firstRetry
 		case unclear && c.Repeatable && code != kerrors.KafkaStorageError || movesOn(code):

@@ -144,8 +144,11 @@ func (s *Service) appendAt(led replica.Led, offset int64, batch []byte, resp *wi
 	if b, err := record.Parse(batch); err != nil || b.HasProducerID() || b.IsTransactional() {
 		return kerrors.New(kerrors.InvalidRecord, "an append must be one batch without a producer")
 	}
-	if err := checkSettings(led.Config()); err != nil {
-		return err
+	// A mirror refuses the append itself, and its settings count only once it is promoted.
+	if cfg := led.Config(); !cfg.Mirror().IsMirror() {
+		if err := checkSettings(cfg); err != nil {
+			return err
+		}
 	}
 	committed := make(chan error, 1)
 	err := led.AppendAt(offset, batch, commitTimeout, func(err error) { committed <- err })

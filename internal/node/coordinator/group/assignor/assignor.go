@@ -56,6 +56,8 @@ func CompareIDs(a, b types.UUID) int { return bytes.Compare(a[:], b[:]) }
 type Topic struct {
 	ID         types.UUID
 	Partitions int32
+	// Mirror means that the topic is copied from another cluster. No assignor cares.
+	Mirror bool
 	// Racks returns the racks of a partition's replicas; nil when no broker has
 	// a rack.
 	Racks func(partition int32) []string

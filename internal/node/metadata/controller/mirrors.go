@@ -1,0 +1,60 @@
+package controller
+
+import (
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+func isMirrorSetting(r image.Resource, key string) bool {
+	return r.Type == image.ResourceTopic && mirroring.IsSetting(key)
+}
+
+// storedValue returns what is stored for a setting that is given a value. An ordinary topic has none of the settings
+// of a mirror, not even an empty one.
+func storedValue(r image.Resource, key string, value *string) *string {
+	if value == nil || !isMirrorSetting(r, key) {
+		return value
+	}
+	if text := strings.TrimSpace(*value); text != "" {
+		return &text
+	}
+	return nil
+}
+
+// checkMirror checks what the tables of the settings cannot: whether this cluster, and this topic, may have a mirror.
+func (c *Core) checkMirror(topic string, proposed map[string]string) *kerrors.Error {
+	switch {
+	case proposed[mirroring.StateSetting] == "":
+		return nil
+	case types.IsInternalTopic(topic):
+		return kerrors.New(kerrors.InvalidConfig, "%s belongs to the coordinators of this cluster, and cannot be a mirror", topic)
+	case !c.now().Features.Allows(formats.Mirrors):
+		return kerrors.New(kerrors.InvalidConfig, "a mirror needs %s %d, and this cluster has %d; raise it with "+
+			"\"tidemark cluster upgrade\"", formats.Feature, formats.LevelOf(formats.Mirrors), c.now().Features.Level(formats.Feature))
+	}
+	return nil
+}
+
+// checkMirrorKept refuses an AlterConfigs request that would change a setting of a mirror. That request removes what it
+// leaves out, so a program that knows nothing of mirrors would promote them. It may repeat the present value.
+func checkMirrorKept(key, present, asked string) error {
+	if strings.TrimSpace(asked) == present {
+		return nil
+	}
+	return kerrors.New(kerrors.InvalidConfig, "%s is changed with IncrementalAlterConfigs, not with AlterConfigs", key)
+}
+
+// firstMirror returns the name of a topic that is a mirror, or "".
+func (c *Core) firstMirror() string {
+	for r, values := range c.now().Configs.All() {
+		if r.Type == image.ResourceTopic && values[mirroring.StateSetting] != "" {
+			return r.Name
+		}
+	}
+	return ""
+}
