@@ -162,7 +162,8 @@ bench: build ## speed and memory beside Apache Kafka, RabbitMQ and NATS, over an
 	$(GO) run ./bench/cmd/bench $(BENCH_FLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## every row in 45 minutes, into bench/results/published.* and the README
+bench-publish: build ## the rows that the README and docs/performance.md quote, in 28 minutes, and their tables
+	rm -f bench/results/published-*.svg
 	s=0; $(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
 
 .PHONY: bench-quick

@@ -4,7 +4,7 @@
 //
 //	bench [flags]            run
 //	bench render FILE.json   write table and plots of a run again
-//	bench readme FILE.json   put the main figures of a run into README.md
+//	bench readme FILE.json   put the figures of a run into README.md and docs/performance.md
 //	bench ceiling [flags]    the ceiling server, which the bench starts itself
 //	bench crowd              the clients that connect at once, likewise
 package main
@@ -52,33 +52,41 @@ func command(args []string) error {
 	return measure(args)
 }
 
-// readme writes the main figures of a run between the marks in README.md.
+// readme writes the figures of a run between the marks of the pages that quote it.
 func readme(file string) error {
 	run, err := report.ReadJSON(file)
 	if err != nil {
 		return err
 	}
-	old, err := os.ReadFile("README.md")
-	if err != nil {
-		return err
+	for _, page := range report.Pages {
+		old, err := os.ReadFile(page.Path)
+		if err != nil {
+			return err
+		}
+		text, missing, err := page.Fill(string(old), strings.TrimSuffix(file, ".json")+".md", run)
+		if err != nil {
+			return err
+		}
+		for _, label := range missing {
+			fmt.Fprintf(os.Stderr, "%s: the run has no figure for %q\n", page.Path, label)
+		}
+		if err := os.WriteFile(page.Path, []byte(text), 0o644); err != nil {
+			return err
+		}
 	}
-	text, err := report.IntoReadme(string(old), strings.TrimSuffix(file, ".json"), run)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile("README.md", []byte(text), 0o644)
+	return nil
 }
 
 func optionFlags(f *flag.FlagSet, o *suite.Options) {
 	f.StringVar(&o.Root, "root", ".", "root directory of the repository")
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
-	f.BoolVar(&o.Brief, "brief", false, "every row in 45 minutes: the loads with a goal get three rounds, the other rows one")
+	f.BoolVar(&o.Brief, "brief", false, "the rows that the pages quote, in 28 minutes")
 	f.BoolVar(&o.Full, "full", false, "produce over the whole grid of sizes, partitions and codecs")
 	f.StringVar(&o.Case, "case", "", "only the cases of produce, latency and replicas with this in their names")
 	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, brief 3, quick 2")
 	f.IntVar(&o.Slow, "slow", 0, "rounds of what takes minutes; 0: 2, quick 1")
-	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h15m, brief 50m, quick 7m")
+	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h40m, brief 28m, quick 7m")
 	f.DurationVar(&o.Time, "time", 0, "length of a measure of lasting, same-promise, tail, produce, fetch, latency and many-partitions; 0: their own")
 	f.Float64Var(&o.TailRate, "tail-rate", 0, "MB/s of the row tail; 0: half of Apache Kafka's lasting rate, or 100 without that")
 	f.StringVar(&o.Other, "other", "", "a second tidemark binary, measured in turn with the one under test")
@@ -160,11 +168,11 @@ func endOnSignal(r *suite.Run, dir string) (stop func()) {
 }
 
 func defaults(o *suite.Options, name *string) {
-	pairs, slow, file, budget := 5, 2, "latest", 75*time.Minute
+	pairs, slow, file, budget := 5, 2, "latest", 100*time.Minute
 	if o.Quick {
 		pairs, slow, file, budget = 2, 1, "quick", 7*time.Minute
 	} else if o.Brief {
-		pairs, budget = 3, 50*time.Minute
+		pairs, budget = 3, suite.BriefBudget
 	}
 	if o.Budget == 0 {
 		o.Budget = budget

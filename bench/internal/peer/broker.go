@@ -107,6 +107,14 @@ func Deleting(p Peer) (Peer, error) {
 	return newBroker(b.name, b.dir+"-deleting", spec)
 }
 
+// Program returns the binary of a Tidemark node.
+func Program(p Peer) (string, bool) {
+	if b, ok := p.(*broker); ok && b.node.System == rig.Tidemark {
+		return b.spec.Program, true
+	}
+	return "", false
+}
+
 // Segments returns the files with the records of a topic.
 func Segments(p Peer, topic string) []string {
 	b, ok := p.(*broker)

@@ -45,16 +45,21 @@ type Peer interface {
 
 // Start prepares an empty directory, starts the process, and waits until it responds.
 func Start(p Peer) error {
+	if err := Reset(p); err != nil {
+		return err
+	}
+	return Up(p)
+}
+
+// Reset prepares an empty directory.
+func Reset(p Peer) error {
 	if err := os.RemoveAll(p.Dir()); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(p.Dir(), 0o755); err != nil {
 		return err
 	}
-	if err := p.Prepare(); err != nil {
-		return err
-	}
-	return Up(p)
+	return p.Prepare()
 }
 
 // Up starts the process on the existing directory, and waits until it responds.

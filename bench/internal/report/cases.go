@@ -15,4 +15,32 @@ const (
 	ManyActive = "1,000 of 10,000 partitions active"
 	FirstStart = "exec to first ack, empty directory"
 	CleanStart = "exec to first ack, clean stop"
+	ColdStart  = "exec to first ack, empty directory, program read from the disk"
+)
+
+// key selects the series of one figure, of which each system has its own.
+type key struct{ row, what, metric string }
+
+func (r *Results) series(k key, system string) *Series {
+	return r.Find(k.row, k.what, k.metric, system)
+}
+
+func burst(what string) key { return key{"produce", "100 B in " + what, "throughput"} }
+
+// These are the figures that more than one table has.
+var (
+	lastingRate = key{"lasting", LastingLoad, "throughput"}
+	promiseRate = key{"same-promise", LastingLoad, "throughput"}
+	diskRate    = key{"disk", NewBlocks, "throughput"}
+	fsyncTime   = key{"disk", OneFsync, "p50"}
+	smallBurst  = burst("1 KiB, 1000 p, none, 50 a request")
+	fetchRate   = key{"fetch", "warm, 1024 KiB a partition", "throughput"}
+	slowLatency = key{"latency", "1000 msg/s of 100 B", "p99"}
+	fastLatency = key{"latency", "20000 msg/s of 100 B", "p99"}
+	manyLatency = key{"many-partitions", ManyActive, "produce p99"}
+	idleMemory  = key{"memory", "idle, no topic", "memory"}
+	idleCPU     = key{"idle-partitions", "30000 partitions, idle", "CPU"}
+	firstStart  = key{"start", FirstStart, "time"}
+	queueRate   = key{"queues", "one node, batches of 1, workers: 16", "confirmed accepts"}
+	clusterRate = key{"replicas", "100 B in 16 KiB, 16 p, none", "throughput"}
 )

@@ -43,6 +43,7 @@ func (r *Results) Markdown() string {
 	for _, row := range r.rows() {
 		r.markdownRow(&b, row)
 	}
+	r.markdownGoals(&b)
 	return b.String()
 }
 
@@ -52,9 +53,6 @@ func (r *Results) rows() []string {
 		if !slices.Contains(out, s.Row) {
 			out = append(out, s.Row)
 		}
-	}
-	if i := slices.Index(out, "latency"); i > 0 && out[0] == "replicas" { // it runs first, but reads better after one node
-		out = slices.Insert(out[1:], i, "replicas")
 	}
 	return out
 }

@@ -7,42 +7,84 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 )
 
-// A brief run has every row in about 45 minutes. The rows with goals keep their rounds, but only
-// for the loads that have a goal. Every other row gets one round, and some a smaller form. Apache
-// Kafka is warmed as in a whole run.
+// A brief run is the one that gets published. It has the rows that README.md and docs/performance.md quote, and
+// of most only the quoted cases. Apache Kafka is warmed as in a whole run.
 
-// goalRows are the rows whose loads have goals in bench/README.md.
-var goalRows = []string{"produce", "fetch", "latency", "replicas", "queues"}
+// BriefBudget is how long a brief run may take.
+const BriefBudget = 28 * time.Minute
 
-// briefSeconds is about how long each row of a brief run takes on two idle cores.
-var briefSeconds = map[string]int{
-	"replicas": 630, "produce": 355, "fetch": 55, "latency": 105,
-	"rabbitmq": 35, "other-clients": 25, "cleaner": 30, "transactions": 50, "consumers": 25, "push": 45,
-	"many-partitions": 115, "large-group": 40, "start": 55, "memory": 35, "clients": 35, "fetch-tls": 10,
-	"idle-partitions": 90, "huge-node": 80,
-	"sasl-ssl": 85, "logins": 35, "failover": 65, "moves": 25, "acls": 40, "balance": 20, "queues": 470,
-	"silence": 115, "controller": 45,
+// briefRow is a row of the brief run. Its times are about those of two idle cores.
+type briefRow struct {
+	name    string
+	rounds  int
+	seconds int
+	// aloneSeconds is its time without Apache Kafka, if it says enough without it. See withoutKafka.
+	aloneSeconds int
+	without      []string // systems that no page quotes from it
+}
+
+// briefRows has the rows with goals first, so that a run that is stopped has those.
+var briefRows = []briefRow{
+	{name: "lasting", rounds: 2, seconds: 410}, // with a warm-up of Apache Kafka
+	{name: "same-promise", rounds: 3, seconds: 40},
+	{name: "tail", rounds: 2, seconds: 180},
+	{name: "produce", rounds: 3, seconds: 320}, // with a warm-up
+	{name: "latency", rounds: 3, seconds: 105},
+	{name: "fetch", rounds: 3, seconds: 40},
+	{name: "many-partitions", rounds: 3, seconds: 95},
+	{name: "memory", rounds: 1, seconds: 15},
+	{name: "start", rounds: 3, seconds: 40, without: []string{peer.Replicated}},
+	{name: "idle-partitions", rounds: 1, seconds: 45},
+
+	{name: "failover", rounds: 1, seconds: 50, aloneSeconds: 10, without: []string{peer.Replicated}},
+	{name: "silence", rounds: 1, seconds: 15, without: []string{peer.Replicated, peer.Kafka}},
+	{name: "clients", rounds: 1, seconds: 28, aloneSeconds: 12, without: []string{peer.Replicated}},
+	{name: "consumers", rounds: 1, seconds: 7, without: []string{peer.Strict, peer.Kafka}},
+	{name: "push", rounds: 1, seconds: 15, without: []string{peer.Strict, peer.Kafka}},
+	{name: "queues", rounds: 1, seconds: 115, aloneSeconds: 25},
+	{name: "replicas", rounds: 1, seconds: 150, aloneSeconds: 45},
+}
+
+// briefly returns the plan of a row. One that only -only brings into a brief run gets one round.
+func briefly(row string) briefRow {
+	if i := slices.IndexFunc(briefRows, func(b briefRow) bool { return b.name == row }); i >= 0 {
+		return briefRows[i]
+	}
+	return briefRow{name: row, rounds: 1, seconds: 120}
 }
 
 // briefTime returns how long a row of a brief run should take.
-func briefTime(row string) time.Duration {
-	seconds, listed := briefSeconds[row]
-	if !listed {
-		seconds = 60
+func briefTime(row string) time.Duration { return time.Duration(briefly(row).seconds) * time.Second }
+
+// briefTodo returns the rows of a brief run in their order.
+func briefTodo() []row {
+	var todo []row
+	for _, b := range briefRows {
+		if i := slices.IndexFunc(rows, func(r row) bool { return r.name == b.name }); i >= 0 {
+			todo = append(todo, rows[i])
+		}
 	}
-	return time.Duration(seconds) * time.Second
+	return todo
 }
 
 // forRow returns the options with the rounds of one row.
 func (o Options) forRow(row string) Options {
-	if o.Brief && !slices.Contains(goalRows, row) {
-		o.Pairs, o.Slow = 1, 1
+	if o.Brief {
+		o.Pairs = min(o.Pairs, briefly(row).rounds)
+		o.Slow = 1
 	}
 	return o
+}
+
+// brokersFor returns the brokers that a row measures.
+func (r *Run) brokersFor(row string) []peer.Peer {
+	return slices.DeleteFunc(slices.Clone(r.brokers), func(p peer.Peer) bool {
+		return r.o.Brief && slices.Contains(briefly(row).without, p.Name())
+	})
 }
 
 // short reports whether rows take their smaller form.
 func (r *Run) short() bool { return r.o.Quick || r.o.Brief }
 
-// spares reports whether p is the system that a brief run leaves out of a row.
+// spares reports whether p is the system that a brief run leaves out of a part of a row.
 func (r *Run) spares(p peer.Peer, system string) bool { return r.o.Brief && p.Name() == system }

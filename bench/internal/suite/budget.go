@@ -62,16 +62,10 @@ func (r *Run) fits(row string) bool {
 	return !r.over(row)
 }
 
-// aloneSeconds is how long a row of a brief run takes without Apache Kafka, for the rows that say
-// enough without it.
-var aloneSeconds = map[string]int{
-	"many-partitions": 55, "large-group": 20, "start": 15, "memory": 22, "clients": 18, "sasl-ssl": 14, "logins": 6, "failover": 20,
-}
-
 // withoutKafka reports whether Apache Kafka must be left out of a row, so that the rows after it
 // still have time.
 func (r *Run) withoutKafka(name string) bool {
-	if _, may := aloneSeconds[name]; !may || !r.o.Brief {
+	if !r.o.Brief || briefly(name).aloneSeconds == 0 {
 		return false
 	}
 	todo, needed := r.todo(), briefTime(name)
@@ -83,7 +77,7 @@ func (r *Run) withoutKafka(name string) bool {
 
 // leastTime returns how long a row of a brief run takes in its smallest form.
 func leastTime(row string) time.Duration {
-	if seconds, listed := aloneSeconds[row]; listed {
+	if seconds := briefly(row).aloneSeconds; seconds > 0 {
 		return time.Duration(seconds) * time.Second
 	}
 	return briefTime(row)

@@ -24,7 +24,7 @@ func (r *Run) cleaner() error {
 	r.up()
 	for range r.rounds("cleaner", r.o.Pairs) {
 		for _, p := range r.running {
-			if isCeiling(p) || r.spares(p, peer.Kafka) { // its cleaner rests for longer than a short measure takes
+			if isCeiling(p) {
 				continue
 			}
 			for _, policy := range []string{"delete", "compact"} {

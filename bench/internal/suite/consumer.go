@@ -36,18 +36,10 @@ func work1ms() { time.Sleep(time.Millisecond) }
 // compares the clients, because the broker's work is the same for all.
 func (r *Run) consumers() error {
 	r.up()
-	java, err := peer.NewParallelConsumer(r.o.Root)
-	if err != nil {
-		r.Out.Absent["consumers with parallel-consumer"] = err.Error()
-	} else {
-		r.Out.Versions["parallel-consumer"] = java.Version() + " (io.confluent.parallelconsumer from Maven)"
-	}
+	java := r.parallelConsumer()
 	topics := map[string]string{}
 	for _, p := range r.running {
 		if isCeiling(p) || p.Name() == peer.Strict { // reading does not wait for fsyncs, so strict would show the same
-			continue
-		}
-		if r.spares(p, peer.Kafka) {
 			continue
 		}
 		topics[p.Name()] = r.topic()
@@ -70,6 +62,20 @@ func (r *Run) consumers() error {
 		}
 	}
 	return nil
+}
+
+// parallelConsumer returns nil if the run does without it.
+func (r *Run) parallelConsumer() *peer.ParallelConsumer {
+	if r.o.Brief {
+		return nil
+	}
+	java, err := peer.NewParallelConsumer(r.o.Root)
+	if err != nil {
+		r.Out.Absent["consumers with parallel-consumer"] = err.Error()
+		return nil
+	}
+	r.Out.Versions["parallel-consumer"] = java.Version() + " (io.confluent.parallelconsumer from Maven)"
+	return java
 }
 
 // consumerRates measures the three clients in turn, on one broker.

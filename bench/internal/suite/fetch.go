@@ -49,7 +49,7 @@ func (r *Run) fetch() error {
 		}
 	}()
 	r.settle()
-	if !r.fetchRounds(ready, "fetch", "warm") {
+	if !r.fetchRounds(ready, "fetch", "warm") || r.o.Brief {
 		return nil
 	}
 	return r.fetchCold(ready)

@@ -34,9 +34,6 @@ func (r *Run) group() error {
 // groupOnce takes the broker of many-partitions, or else starts one.
 func (r *Run) groupOnce(p peer.Peer) error {
 	defer p.Kill()
-	if r.spares(p, peer.Strict) { // heartbeats do not wait for the disk
-		return nil
-	}
 	if r.large[p.Name()] == nil {
 		p.Kill()
 		r.running = append(r.running, p)

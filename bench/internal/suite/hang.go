@@ -29,9 +29,6 @@ var patience = func(o Options, row string) time.Duration {
 	if !o.Brief {
 		return 10 * time.Minute
 	}
-	if _, listed := briefSeconds[row]; !listed {
-		return 150 * time.Second
-	}
 	return min(30*time.Second+briefTime(row), 110*time.Second)
 }
 
@@ -64,8 +61,9 @@ func (r *Run) one(row row) {
 	own, out := *r, *r.Out
 	out.Versions, out.Settings, out.Absent = maps.Clone(out.Versions), maps.Clone(out.Settings), maps.Clone(out.Absent)
 	own.o, own.Out, own.progress = r.o.forRow(row.name), &out, &progress{last: time.Now()}
+	own.brokers = r.brokersFor(row.name)
 	if r.withoutKafka(row.name) {
-		own.brokers = slices.DeleteFunc(slices.Clone(r.brokers), func(p peer.Peer) bool { return p.Name() == peer.Kafka })
+		own.brokers = slices.DeleteFunc(own.brokers, func(p peer.Peer) bool { return p.Name() == peer.Kafka })
 		own.leaveOut(peer.Kafka + " in " + row.name)
 	}
 	done := make(chan struct{})

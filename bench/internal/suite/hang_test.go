@@ -61,35 +61,3 @@ func TestRowThatHangsIsGivenUp(t *testing.T) {
 		t.Errorf("series %v, failed %v", got, r.Out.Failed)
 	}
 }
-
-// TestBriefRun: only rows with goals get all rounds, and a row that would not end in time makes
-// room for a shorter one.
-func TestBriefRun(t *testing.T) {
-	var ran []string
-	counted := func(name string) row {
-		return row{name: name, share: 1, f: func(r *Run) error {
-			for range r.rounds(name, r.o.Pairs) {
-				ran = append(ran, name)
-			}
-			return nil
-		}}
-	}
-	r := runRows(t, Options{Brief: true, Pairs: 3, Budget: briefTime("replicas") - time.Second}, counted("replicas"), counted("balance"), counted("fetch"))
-	if !slices.Equal(ran, []string{"balance", "fetch", "fetch", "fetch"}) || r.Out.Absent["replicas"] == "" {
-		t.Errorf("ran %v, left out %v", ran, r.Out.Absent)
-	}
-}
-
-// TestKafkaMakesRoomForLaterRows: only as long as the time is short.
-func TestKafkaMakesRoomForLaterRows(t *testing.T) {
-	r := testRun(Options{Brief: true, Rows: []string{"sasl-ssl", "logins", "balance"}})
-	needed := briefTime("sasl-ssl") + leastTime("logins") + briefTime("balance")
-	r.end = time.Now().Add(needed - time.Second)
-	if !r.withoutKafka("sasl-ssl") || r.withoutKafka("balance") {
-		t.Error("with too little time, sasl-ssl must run without Kafka, and balance has no other form")
-	}
-	r.end = time.Now().Add(needed + time.Hour)
-	if r.withoutKafka("sasl-ssl") {
-		t.Error("Kafka is left out although there is time")
-	}
-}

@@ -32,8 +32,6 @@ func (r *Run) logins() error {
 	clients, topic := 10_000, r.topic()
 	if r.o.Quick {
 		clients = 1000
-	} else if r.o.Brief {
-		clients = 2000
 	}
 	r.Out.Settings[peer.Kafka+" for logins"] = []string{largerHeap}
 	for _, open := range r.securable() {

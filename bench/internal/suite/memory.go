@@ -30,6 +30,9 @@ func (r *Run) memory() error {
 		r.running = slices.Clone(r.brokers)
 		up := r.onEach("memory", r.brokers, peer.Start)
 		r.addIdle(up, "idle, no topic")
+		if r.o.Brief {
+			break
+		}
 		r.addIdle(r.onEach("memory", up, func(p peer.Peer) error {
 			return load.CreateTopics(p.Addr(), load.Topic{Name: r.topic(), Partitions: 1000})
 		}), "1,000 partitions, idle")

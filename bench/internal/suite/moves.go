@@ -30,7 +30,7 @@ const (
 func (r *Run) moves() error {
 	r.down()
 	for _, p := range r.brokers {
-		if p.Name() == peer.Kafka || r.spares(p, peer.Strict) || r.over("moves on "+p.Name()) {
+		if p.Name() == peer.Kafka || r.over("moves on "+p.Name()) {
 			continue
 		}
 		if err := r.movesOf(p); err != nil {

@@ -34,7 +34,7 @@ const (
 func (r *Run) push() error {
 	r.up()
 	for _, p := range r.running {
-		if isCeiling(p) || p.Name() == peer.Strict || r.spares(p, peer.Kafka) { // reading does not wait for fsyncs
+		if isCeiling(p) || p.Name() == peer.Strict { // reading does not wait for fsyncs
 			continue
 		}
 		if err := r.pushOn(p); err != nil {
@@ -49,11 +49,15 @@ func (r *Run) pushOn(p peer.Peer) error {
 	if err := errors.Join(fillForConsumers(p, topic), fillBacklog(p, backlog)); err != nil {
 		return err
 	}
+	concurrencies := []int{pushParallel, rateParallel}
+	if r.o.Brief {
+		concurrencies = []int{rateParallel}
+	}
 	for range r.rounds("push", r.o.Pairs) {
 		if r.over("push on " + p.Name()) {
 			break
 		}
-		for _, concurrency := range []int{pushParallel, rateParallel} {
+		for _, concurrency := range concurrencies {
 			if err := r.pushAgainstLibrary(p, topic, concurrency); err != nil {
 				return err
 			}

@@ -2,6 +2,7 @@ package suite
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,12 @@ func (r *Run) replicas() error {
 		}
 		clusters = append(clusters, c)
 	}
-	err := r.produceOn(clusters, goalCases, names{row: "replicas", cpuRow: "replicas"})
+	to := names{row: "replicas", cpuRow: "replicas"}
+	if r.o.Brief { // Apache Kafka takes minutes to get warm with 3,000 replicas
+		ours := slices.DeleteFunc(slices.Clone(clusters), func(c peer.Cluster) bool { return c.Name() == peer.Kafka })
+		return errors.Join(r.produceOn(clusters, goalCases[:1], to), r.produceOn(ours, goalCases[len(goalCases)-1:], to))
+	}
+	err := r.produceOn(clusters, goalCases, to)
 	r.latencyOn(clusters, "replicas", 1000, 20_000)
 	return errors.Join(err, r.fetchOnClusters(clusters))
 }

@@ -120,6 +120,9 @@ var rows = []row{
 
 // todo returns the rows of this run.
 func (r *Run) todo() []row {
+	if r.o.Brief && len(r.o.Rows) == 0 {
+		return briefTodo()
+	}
 	var out []row
 	for _, row := range rows {
 		if len(r.o.Rows) > 0 && slices.Contains(r.o.Rows, row.name) || len(r.o.Rows) == 0 && (row.quick || !r.o.Quick) {
@@ -176,7 +179,7 @@ func (r *Run) findSystems() error {
 		}
 	}
 	for _, sync := range []bool{false, true} {
-		if c := peer.NewCeiling(o.Self, o.Dir, sync); r.wanted(c.Name()) && !(sync && o.Quick) {
+		if c := peer.NewCeiling(o.Self, o.Dir, sync); r.wanted(c.Name()) && !(sync && o.Quick) && !o.Brief {
 			r.ceilings = append(r.ceilings, c)
 		}
 	}

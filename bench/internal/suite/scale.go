@@ -69,6 +69,12 @@ func (s *scaled) besideIdle(p peer.Peer) error {
 	if err != nil {
 		return err
 	}
+	if s.o.Brief {
+		if err := s.grow(c, 10); err != nil {
+			return err
+		}
+		return s.rest(c)
+	}
 	busy := make([]string, len(c))
 	for i := range c {
 		if busy[i], err = s.ledTopic(c, i, 1); err != nil {
@@ -154,12 +160,13 @@ func (s *scaled) growUnderLoad(c peer.Cluster, topic string) error {
 
 // rest records the CPU and the memory of the idle node that takes most.
 func (s *scaled) rest(c peer.Cluster) error {
+	s.settle()
 	time.Sleep(quiet)
 	cpu, rss := make([]float64, len(c)), make([]float64, len(c))
 	var g errgroup.Group
 	for i, p := range c {
 		g.Go(func() (err error) {
-			if cpu[i], err = cores(p.PID(), costPeriod/2); err == nil {
+			if cpu[i], err = cores(p.PID(), costPeriod); err == nil {
 				rss[i], err = peer.RSSMiB(p.PID())
 			}
 			return err

@@ -4,22 +4,26 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tidemark-io/tidemark/bench/internal/disk"
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
-// start measures the time from exec to the first acknowledgement, after a clean stop
-// without data, and after kill -9 with a lot of data.
+// start measures the time from exec to the first acknowledgement: in an empty directory, after a
+// clean stop, and after kill -9 with a lot of data.
 func (r *Run) start() error {
 	r.down()
 	bytes, partitions := int64(10)<<30, 2000
 	if r.short() {
 		bytes, partitions = 1<<30, 200
 	}
-	for range r.rounds("start", r.o.Pairs) {
+	for round := range r.rounds("start", r.o.Pairs) {
 		for _, p := range r.brokers {
+			if round > 0 && r.spares(p, peer.Kafka) {
+				continue
+			}
 			if r.over("start on " + p.Name()) {
 				return nil
 			}
@@ -45,15 +49,11 @@ func (r *Run) start() error {
 	return nil
 }
 
+// startClean measures a first start, and one after a clean stop. That one has less to do: the metadata log
+// and the topic exist. Tidemark then starts anew, with its program not in the page cache.
 func (r *Run) startClean(p peer.Peer) error {
-	if err := peer.Start(p); err != nil {
-		return err
-	}
-	topic, batch, err := r.oneBatch(p, 1)
+	topic, batch, err := r.startFirst(p, report.FirstStart)
 	if err != nil {
-		return err
-	}
-	if _, err := load.AwaitAck(p.Addr(), topic, 1, batch, time.Minute); err != nil {
 		return err
 	}
 	p.Stop()
@@ -61,12 +61,44 @@ func (r *Run) startClean(p peer.Peer) error {
 	if err != nil {
 		return err
 	}
-	acked, err := load.AwaitAck(p.Addr(), topic, 1, batch, time.Minute)
-	if err != nil {
+	if err := r.addStart(p, report.CleanStart, at, topic, batch); err != nil {
 		return err
 	}
-	r.add(report.Series{Row: "start", Case: "exec to first ack, clean stop", Metric: "time", Unit: "s", System: p.Name(), Less: true}, acked.Sub(at).Seconds())
-	return nil
+	program, ok := peer.Program(p)
+	if !ok {
+		return nil
+	}
+	p.Kill()
+	if err := disk.Evict(program); err != nil {
+		return err
+	}
+	_, _, err = r.startFirst(p, report.ColdStart)
+	return err
+}
+
+// startFirst starts a node in an empty directory, creates a topic, and writes to it. Formatting Apache
+// Kafka's directory does not count.
+func (r *Run) startFirst(p peer.Peer, what string) (topic string, batch []byte, err error) {
+	if err := peer.Reset(p); err != nil {
+		return "", nil, err
+	}
+	r.settle()
+	at := time.Now()
+	if err := peer.Up(p); err != nil {
+		return "", nil, err
+	}
+	if topic, batch, err = r.oneBatch(p, 1); err != nil {
+		return "", nil, err
+	}
+	return topic, batch, r.addStart(p, what, at, topic, batch)
+}
+
+func (r *Run) addStart(p peer.Peer, what string, started time.Time, topic string, batch []byte) error {
+	acked, err := load.AwaitAck(p.Addr(), topic, 1, batch, time.Minute)
+	if err == nil {
+		r.addLess(report.Series{Row: "start", Case: what, System: p.Name()}, "time", "s", acked.Sub(started).Seconds())
+	}
+	return err
 }
 
 func (r *Run) oneBatch(p peer.Peer, partitions int) (string, []byte, error) {

@@ -18,9 +18,6 @@ func (r *Run) fetchTLS() error {
 		if p.Name() == peer.Strict {
 			continue // reading does not depend on the durability
 		}
-		if r.spares(p, peer.Kafka) {
-			continue // sasl-ssl compares with it
-		}
 		s, err := peer.WithListener(p, rig.SSL)
 		var f fetched
 		if err == nil {

@@ -1,0 +1,155 @@
+package report
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/bench/internal/peer"
+)
+
+// Page is a page with figures of the published run. Each of its parts stands between a line
+// "<!-- bench:NAME -->" and a line "<!-- bench:end -->".
+type Page struct {
+	Path  string // from the root of the repository
+	parts []part
+}
+
+// part is a table, a text, or a table and then a text.
+type part struct {
+	name  string
+	table *table
+	// text gets the link to the run's own page.
+	text func(r *Results, link string) string
+}
+
+const endMark = "<!-- bench:end -->"
+
+// Fill returns the text of the page with the figures of a run, whose own page is runPage. A line of
+// which the run has no figure is left out, and its label is in missing.
+func (p Page) Fill(text, runPage string, r *Results) (filled string, missing []string, err error) {
+	link, err := filepath.Rel(filepath.Dir(p.Path), runPage)
+	if err != nil {
+		return "", nil, err
+	}
+	for _, part := range p.parts {
+		mark := "<!-- bench:" + part.name + " -->\n"
+		head, rest, begins := strings.Cut(text, mark)
+		old, foot, ends := strings.Cut(rest, endMark)
+		if !begins || !ends || strings.Contains(old, "<!-- bench:") {
+			return "", nil, fmt.Errorf("%s needs the lines %s and %s", p.Path, strings.TrimSpace(mark), endMark)
+		}
+		var pieces []string
+		if part.table != nil {
+			lines, absent := part.table.write(r)
+			pieces = append(pieces, lines)
+			missing = append(missing, absent...)
+		}
+		if part.text != nil {
+			pieces = append(pieces, part.text(r, link))
+		}
+		text = head + mark + strings.Join(pieces, "\n") + endMark + foot
+	}
+	return text, missing, nil
+}
+
+// table has a column for each system. Apache Kafka is the first if it has one.
+type table struct {
+	head    string
+	systems []string
+	// ratios shows the other systems as multiples of Apache Kafka.
+	ratios bool
+	quotes []quote
+}
+
+// quote is a line of a table.
+type quote struct {
+	label string
+	key
+	// longest shows the largest value instead of the median.
+	longest bool
+}
+
+func (t *table) write(r *Results) (text string, missing []string) {
+	for _, q := range t.quotes {
+		var cells []string
+		for _, system := range t.systems {
+			cells = append(cells, t.cell(r, q, system))
+		}
+		if strings.Join(cells, "") == "" {
+			missing = append(missing, q.label)
+			continue
+		}
+		text += "| " + q.label + " | " + strings.Join(cells, " | ") + " |\n"
+	}
+	if text == "" {
+		return "The run has not measured this.\n", missing
+	}
+	return t.head + "\n" + strings.Repeat("|---", len(t.systems)+1) + "|\n" + text, missing
+}
+
+// cell returns one figure, in bold if Apache Kafka is better, or nothing.
+func (t *table) cell(r *Results, q quote, system string) string {
+	s := r.series(q.key, system)
+	if s == nil {
+		return ""
+	}
+	kafka := r.series(q.key, peer.Kafka)
+	figure := q.value(s)
+	against := figure
+	if kafka != nil {
+		against = q.value(kafka)
+	}
+	if t.ratios && system == peer.Kafka {
+		return grouped(figure) + " " + s.Unit
+	}
+	if t.ratios {
+		ratio, ok := Ratio(s, kafka)
+		if !ok {
+			return ""
+		}
+		figure = ratio.Median
+		against = 1
+	}
+	if s.Less && figure > against || !s.Less && figure < against {
+		return "**" + grouped(figure) + "**"
+	}
+	return grouped(figure)
+}
+
+func (q quote) value(s *Series) float64 {
+	if q.longest {
+		return slices.Max(s.Values)
+	}
+	return Median(s.Values)
+}
+
+// grouped is Figure with commas between the thousands.
+func grouped(v float64) string {
+	text := Figure(v)
+	if strings.Contains(text, ".") {
+		return text
+	}
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
+// QuotedRows returns the rows of which a page has a figure.
+func QuotedRows() []string {
+	var all []string
+	for _, p := range Pages {
+		for _, part := range p.parts {
+			if part.table == nil {
+				continue
+			}
+			for _, q := range part.table.quotes {
+				all = append(all, q.row)
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

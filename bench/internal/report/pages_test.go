@@ -1,0 +1,118 @@
+package report
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/tidemark-io/tidemark/bench/internal/peer"
+)
+
+const (
+	root    = "../../../"
+	runPage = "bench/results/published.md"
+)
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	b, err := os.ReadFile(root + path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+func put(r *Results, k key, system string, values ...float64) {
+	for _, v := range values {
+		r.Add(Series{Row: k.row, Case: k.what, Metric: k.metric, Unit: "u", System: system, Less: k.metric != "throughput"}, v)
+	}
+}
+
+func wantLines(t *testing.T, text string, lines ...string) {
+	t.Helper()
+	for _, want := range lines {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
+		}
+	}
+}
+
+func TestPagesHaveTheFiguresOfThePublishedRun(t *testing.T) {
+	run, err := ReadJSON(root + "bench/results/published.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range Pages {
+		text := readFile(t, page.Path)
+		want, _, err := page.Fill(text, runPage, run)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(want, text); diff != "" {
+			t.Errorf("%s: run \"go run ./bench/cmd/bench readme bench/results/published.json\":\n%s", page.Path, diff)
+		}
+	}
+}
+
+func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {
+	r := &Results{Box: map[string]string{"CPU": "2 × X", "disk": "xfs /dev/x"}}
+	put(r, lastingRate, peer.Kafka, 1000, 2000, 4000)
+	put(r, lastingRate, peer.Replicated, 2000, 4000, 8000)
+	put(r, lastingRate, peer.Strict, 500, 1000, 2000)
+	put(r, promiseRate, peer.Kafka, 20)
+	put(r, promiseRate, peer.Strict, 200)
+	put(r, fastLatency, peer.Kafka, 2)
+	put(r, fastLatency, peer.Replicated, 1)
+	put(r, fastLatency, peer.Strict, 3)
+	put(r, diskRate, peer.Disk, 300)
+	put(r, key{"failover", "each kill", "pause"}, peer.Strict, 1, 3, 2)
+	for i, want := range [][]string{
+		{"reads | 2,000 u | 2.00 | **0.50** |", "| 20.0 u |  | 10.0 |", "| 2.00 u | 0.50 | **1.50** |", "(" + runPage + ")", "300 MB/s"},
+		{"MB/s | 2,000 | 4,000 | **1,000** |", "| 2.00 | 1.00 | **3.00** |", "six |  | 3.00 |", "(../" + runPage + ")", "2 cores and xfs"},
+	} {
+		text, missing, err := Pages[i].Fill(readFile(t, Pages[i].Path), runPage, r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantLines(t, text, want...)
+		if strings.Contains(text, "| fetch") || !strings.Contains(strings.Join(missing, "\n"), "fetch") {
+			t.Errorf("%s must leave out the fetch and say so, but misses %q", Pages[i].Path, missing)
+		}
+	}
+}
+
+func TestPageWithoutItsMarksIsRefused(t *testing.T) {
+	page := Pages[1]
+	for _, text := range []string{"no marks", strings.Replace(readFile(t, page.Path), endMark, "", 1)} {
+		if _, _, err := page.Fill(text, runPage, &Results{}); err == nil {
+			t.Errorf("a page of %d bytes was taken", len(text))
+		}
+	}
+}
+
+func TestRunEndsWithItsGoals(t *testing.T) {
+	r := &Results{}
+	put(r, lastingRate, peer.Kafka, 200)
+	put(r, lastingRate, peer.Strict, 220)
+	put(r, lastingRate, peer.Replicated, 210)
+	put(r, diskRate, peer.Disk, 250)
+	put(r, key{"tail", Undisturbed, LongestWait}, peer.Strict, 10)
+	put(r, key{"tail", Deleting, LongestWait}, peer.Strict, 30)
+	put(r, manyLatency, peer.Kafka, 1)
+	put(r, manyLatency, peer.Strict, 3)
+	put(r, fsyncTime, peer.Disk, 0.5)
+	put(r, idleMemory, peer.Strict, 16)
+	put(r, idleCPU, peer.Strict, 0.02)
+	_, goals, _ := strings.Cut(r.Markdown(), "\n## Goals\n")
+	wantLines(t, goals,
+		"`strict`, times Kafka | at least 1.3 | 1.10 | the other way |\n| or times the disk | at least 0.85 | 0.88 | yes |",
+		"| at least 1.6 | 1.05 | **no** |\n| or times the disk | at least 0.9 | 0.84 | **no** |",
+		"| at least 10 |  | not measured |",
+		"`strict`, times that without | at most 3 | 3.00 | yes |",
+		"two fsyncs | at most 1 | 1.50 | **no** |",
+		"32 MiB | at most 1 | 0.50 | yes |",
+		"of a core | below 1 | 1.00 | **no** |",
+	)
+}

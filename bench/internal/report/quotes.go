@@ -1,0 +1,148 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/bench/internal/peer"
+)
+
+// Pages are the pages that "bench readme" writes. The brief run must have what they quote.
+var Pages = []Page{
+	{"README.md", []part{{name: "begin", table: &summary, text: (*Results).belowSummary}}},
+	{"docs/performance.md", []part{
+		{name: "source", text: (*Results).source},
+		{name: "lasting", table: &lastingTable, text: func(r *Results, _ string) string { return r.diskSentences() }},
+		{name: "tail", table: &tailTable},
+		{name: "latency", table: &latencyTable},
+		{name: "bursts", table: &burstTable},
+		{name: "replicas", table: &replicasTable},
+		{name: "memory", table: &memoryTable},
+		{name: "failures", table: &failureTable},
+		{name: "other", table: &otherTable},
+		{name: "tools", table: &toolsTable},
+	}},
+}
+
+func quoted(label string, k key) quote { return quote{label: label, key: k} }
+
+var threeSystems = []string{peer.Kafka, peer.Replicated, peer.Strict}
+
+func ofThree(corner string, quotes ...quote) table {
+	return table{head: "| " + corner + " | Kafka | `replicated` | `strict` |", systems: threeSystems, quotes: quotes}
+}
+
+func ofTwo(corner string, quotes ...quote) table {
+	return table{head: "| " + corner + " | Kafka | Tidemark |", systems: []string{peer.Kafka, peer.Strict}, quotes: quotes}
+}
+
+var summary = table{
+	head: "| load | Apache Kafka | `replicated` × Kafka | `strict` × Kafka |", systems: threeSystems, ratios: true,
+	quotes: []quote{
+		quoted("lasting rate of producers, while retention deletes and a consumer reads", lastingRate),
+		quoted("the same promise: Kafka fsyncs too, with `flush.messages=1`", promiseRate),
+		quoted("p99 from producer to consumer at half of Kafka's lasting rate, while retention deletes", key{"tail", Deleting, "p99"}),
+		quoted("p99.9 of the same", key{"tail", Deleting, "p99.9"}),
+		quoted("p99 at that rate, while another consumer reads old records from the disk", key{"tail", OldReader, "p99"}),
+		quoted("p99.9 of the same", key{"tail", OldReader, "p99.9"}),
+		quoted("p99 from producer to consumer at 1,000 records a second", slowLatency),
+		quoted("the same at 20,000 a second", fastLatency),
+		quoted("fetch, 1 MiB a partition", fetchRate),
+	},
+}
+
+var lastingTable = ofThree("one node",
+	quoted("lasting rate, MB/s", lastingRate),
+	quoted("CPU of the broker for that, seconds a GB", key{"lasting", LastingLoad, "CPU"}),
+	quoted("the same promise, MB/s", promiseRate),
+)
+
+var tailTable = ofThree("ms",
+	quoted("p99, undisturbed", key{"tail", Undisturbed, "p99"}),
+	quoted("p99 while retention deletes", key{"tail", Deleting, "p99"}),
+	quoted("p99 beside a reader of old records", key{"tail", OldReader, "p99"}),
+	quoted("p99.9, undisturbed", key{"tail", Undisturbed, "p99.9"}),
+	quoted("p99.9 while retention deletes", key{"tail", Deleting, "p99.9"}),
+	quoted("p99.9 beside a reader of old records", key{"tail", OldReader, "p99.9"}),
+	quoted("longest wait of a producer, undisturbed", key{"tail", Undisturbed, LongestWait}),
+	quoted("longest wait of a producer while retention deletes", key{"tail", Deleting, LongestWait}),
+)
+
+var latencyTable = ofThree("p99 of single records, ms",
+	quoted("from producer to consumer, at 1,000 a second", slowLatency),
+	quoted("the same at 20,000 a second", fastLatency),
+	quoted("until the acknowledgement, with 1,000 of 10,000 partitions active", manyLatency),
+)
+
+var burstTable = ofThree("one node, MB/s",
+	quoted("produce 16 KiB batches to 16 partitions, one in each request", burst("16 KiB, 16 p, none")),
+	quoted("the same, four in each request", burst("16 KiB, 16 p, none, 4 a request")),
+	quoted("the same, all 16 in each request", burst("16 KiB, 16 p, none, 16 a request")),
+	quoted("produce 64 KiB batches", burst("64 KiB, 16 p, none")),
+	quoted("produce 1 KiB batches to 1,000 partitions", smallBurst),
+	quoted("fetch from the page cache", fetchRate),
+)
+
+var replicasTable = ofThree("three nodes, three replicas",
+	quoted("produce 16 KiB batches, one in each request, MB/s", clusterRate),
+	quoted("CPU of all nodes for that, seconds a GB", key{"replicas", clusterRate.what, "CPU"}),
+	quoted("the same for 1 KiB batches to 1,000 partitions", key{"replicas", smallBurst.what, "CPU"}),
+)
+
+var memoryTable = ofTwo("memory",
+	quoted("an idle node, MiB", idleMemory),
+	quoted("with 10,000 idle partitions", key{"memory", "10,000 partitions, idle", "memory"}),
+	quoted("with 30,000, as one of three replicas", key{"idle-partitions", idleCPU.what, "memory"}),
+	quoted("a connected client, KiB", key{"clients", "10000 clients", "memory"}),
+	quoted("the same with TLS, after a batch of 16 KiB", key{"clients", "2500 clients with TLS", "memory"}),
+)
+
+var failureTable = ofTwo("seconds until the next acknowledgement, after",
+	quoted("a first start, which creates the data directory and a topic", firstStart),
+	quoted("the same, if the program must be read from the disk", key{"start", ColdStart, "time"}),
+	quoted("a start after kill -9, with 1 GB in 200 partitions", key{"start", "kill -9 with 1 GB, 200 p, first ack", "time"}),
+	quote{label: "kill -9 of a leader; for Tidemark the longest of six", key: key{"failover", "each kill", "pause"}, longest: true},
+	quoted("the silence of a node, with [short timeouts](cluster.md#a-silent-machine)", key{"silence", "another node", "pause"}),
+	quoted("the silence of the active controller", key{"silence", "the active controller", "pause"}),
+)
+
+var otherTable = ofTwo("work",
+	quoted("thousand accepts a second in a share group, 16 workers, one record at a time", queueRate),
+	quoted("the same with batches of 500", key{"queues", "one node, batches of 500, workers: 16", queueRate.metric}),
+	quoted("the same with 200 workers, one at a time, if one record in 1,000 takes 10 s",
+		key{"queues", "one node, one record in 1,000 takes 10 s, workers: 200", queueRate.metric}),
+	quoted("seconds to create 10,000 partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
+)
+
+var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, quotes: []quote{
+	quoted("records a second of a bare poll loop, with 64 handlers of 1 ms", key{"consumers", "bare franz-go poll loop", "rate"}),
+	quoted("of package `consumer`, with the same", key{"consumers", "package consumer", "rate"}),
+	quoted("of `push` to such an endpoint, which uses up both cores", key{"push", "64 at once", "rate of push, bare"}),
+	quoted("memory of `push`, 400 MB behind, MiB", key{"push", "400 MB behind", "peak memory"}),
+}}
+
+// source says where the figures of a page come from.
+func (r *Results) source(link string) string {
+	cores, _, _ := strings.Cut(r.Box["CPU"], " ")
+	fileSystem, _, _ := strings.Cut(r.Box["disk"], " ")
+	kafka, _, _ := strings.Cut(r.Versions["Apache Kafka"], " ")
+	return fmt.Sprintf("The figures are medians of [one run](%s) on a machine with %s cores and %s,\n"+
+		"at %s, beside a warm Apache Kafka %s. Kafka is better where a figure is bold.\n",
+		link, cores, fileSystem, r.Versions["Tidemark"], kafka)
+}
+
+// diskSentences returns a line for each figure of the disk that the run has.
+func (r *Results) diskSentences() (text string) {
+	if s := r.series(diskRate, peer.Disk); s != nil {
+		text += fmt.Sprintf("Without a broker, the disk made %s MB/s durable in new blocks.\n", grouped(Median(s.Values)))
+	}
+	if s := r.series(fsyncTime, peer.Disk); s != nil {
+		text += fmt.Sprintf("One small append with its fsync took %s ms.\n", grouped(Median(s.Values)))
+	}
+	return text
+}
+
+func (r *Results) belowSummary(link string) string {
+	return r.source(link) + r.diskSentences() +
+		"[Performance](docs/performance.md) has more figures, and what is slow. `make bench-quick` measures your machine.\n"
+}
