@@ -143,6 +143,6 @@ func (r *Results) diskSentences() (text string) {
 }
 
 func (r *Results) belowSummary(link string) string {
-	return r.source(link) + r.diskSentences() +
+	return "Rates are better above 1, and times below.\n" + r.source(link) + r.diskSentences() +
 		"[Performance](docs/performance.md) has more figures, and what is slow. `make bench-quick` measures your machine.\n"
 }

@@ -101,6 +101,15 @@ func (r *Run) samePromise() error {
 	return nil
 }
 
+// warmLasting warms a system with the producers and the consumer of lasting. A fetch that waits for records takes
+// paths through a JVM's code that other loads do not.
+func (r *Run) warmLasting(p peer.Peer) error {
+	return r.untilWarm(p, jvmWarmTime, func() (float64, error) {
+		got, err := r.lastingOnce("warming", p, lastingPlan{long: warmTurn(p)})
+		return got.megabytesPerSecond(), err
+	})
+}
+
 // lasted is the result of a lastingPlan.
 type lasted struct {
 	work

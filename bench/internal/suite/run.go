@@ -251,7 +251,7 @@ func (r *Run) up() {
 		return
 	}
 	r.down()
-	r.startAll(slices.Concat(r.brokers, r.ceilings))
+	r.startAll(slices.Concat(r.brokers, r.ceilings), func(p peer.Peer) error { return r.warm(peer.Cluster{p}) })
 }
 
 // upDeleting is up for the rows in which retention deletes.
@@ -270,13 +270,13 @@ func (r *Run) upDeleting() {
 		all = append(all, p)
 	}
 	r.Out.Settings["Each broker of the rows lasting, same-promise and tail"] = []string{peer.LookOften}
-	r.startAll(all)
+	r.startAll(all, r.warmLasting)
 	r.deleting = true
 }
 
-func (r *Run) startAll(systems []peer.Peer) {
+func (r *Run) startAll(systems []peer.Peer, warm func(peer.Peer) error) {
 	for _, p := range systems {
-		if err := r.startWarm(p); err != nil {
+		if err := startWarm(p, warm); err != nil {
 			r.fail("start of "+p.Name(), err)
 			continue
 		}
@@ -284,11 +284,11 @@ func (r *Run) startAll(systems []peer.Peer) {
 	}
 }
 
-func (r *Run) startWarm(p peer.Peer) error {
+func startWarm(p peer.Peer, warm func(peer.Peer) error) error {
 	if err := peer.Start(p); err != nil {
 		return err
 	}
-	err := r.warm(peer.Cluster{p})
+	err := warm(p)
 	if err != nil {
 		p.Kill()
 	}
