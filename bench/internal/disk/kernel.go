@@ -42,7 +42,7 @@ func StateOf(dir string) State {
 	var s State
 	var system unix.Statfs_t
 	if unix.Statfs(dir, &system) == nil {
-		s.Free = int64(system.Bavail) * int64(system.Bsize)
+		s.Free = int64(system.Bavail * uint64(system.Bsize))
 	}
 	var file unix.Stat_t
 	if unix.Stat(dir, &file) != nil {
