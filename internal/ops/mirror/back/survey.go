@@ -1,0 +1,151 @@
+package back
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+const groupPrefix = "tidemark.back."
+
+// Group returns the group as which the way back to a source reads.
+func Group(source string) string { return groupPrefix + source }
+
+// IsGroup reports whether a group is that of a way back. It stays in its cluster.
+func IsGroup(name string) bool { return strings.HasPrefix(name, groupPrefix) }
+
+// sides is what a round reads of both clusters before it begins.
+type sides struct {
+	here, old *logbounds.Bounds
+	leaders   cluster.Layout // of the old cluster
+	settings  map[string][]cluster.Setting
+}
+
+// survey returns the partitions whose bounds were read on both sides.
+func (w *Way) survey(ctx context.Context) ([]*lane, cover.Gaps, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*w.timeout)
+	defer cancel()
+	if gaps := w.readNotes(ctx); len(gaps) > 0 {
+		return nil, gaps, nil
+	}
+	var names []string
+	for _, t := range w.topics {
+		names = append(names, t.Name)
+	}
+	layout, err := w.old.Layout(ctx, names)
+	if err != nil {
+		return nil, cover.Gaps{cluster.GapOf("the old cluster", err)}, nil
+	}
+	old := w.old.Bounds(ctx, names...)
+	here := w.here.Bounds(ctx, names...)
+	settings := w.here.TopicSettings(ctx, names) // after the bounds: what lies below them was not copied if it is no mirror
+	var s sides
+	s.leaders, _ = layout.Seen()
+	s.old, _ = old.Seen()
+	s.here, _ = here.Seen()
+	s.settings, _ = settings.Seen()
+	gaps := slices.Concat(layout.Gaps(), old.Gaps(), here.Gaps(), settings.Gaps())
+	var lanes []*lane
+	for _, t := range w.topics {
+		seen, err := s.check(t)
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", t.Name, err)
+		}
+		if !seen {
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "topic " + t.Name, Why: "it was not read on both sides"})
+			continue
+		}
+		for _, id := range slices.Sorted(slices.Values(s.here.Topics[t.Name].Partitions)) {
+			l, err := w.lane(&s, t, id)
+			if err != nil {
+				gaps = append(gaps, cluster.GapOf(fmt.Sprintf("the way back of %s/%d", t.Name, id), err))
+				continue
+			}
+			lanes = append(lanes, l)
+		}
+	}
+	return lanes, gaps, nil
+}
+
+func (w *Way) readNotes(ctx context.Context) cover.Gaps {
+	if w.notes != nil {
+		return nil
+	}
+	groups, gaps := w.here.ReadGroups(ctx, []string{w.group}).Seen()
+	if len(gaps) > 0 {
+		return gaps
+	}
+	w.notes = map[cluster.TopicPartition]string{}
+	for _, c := range groups[0].Commits {
+		w.notes[c.TopicPartition] = c.Metadata
+	}
+	return nil
+}
+
+// check returns why a topic cannot go back. seen is false if too little of it was read to tell.
+func (s *sides) check(t Topic) (seen bool, err error) {
+	here := s.here.Topics[t.Name]
+	old := s.old.Topics[t.Name]
+	isMirror := func(s cluster.Setting) bool {
+		return s.Name == mirroring.StateSetting && s.Value != nil && *s.Value != ""
+	}
+	switch {
+	case errors.Is(here.Err, kerr.UnknownTopicOrPartition), here.Err == nil && here.ID != t.ID:
+		return false, errors.New("the topic that the cut-over has promoted is not in this cluster")
+	case errors.Is(old.Err, kerr.UnknownTopicOrPartition), old.Err == nil && old.ID != t.OldID:
+		return false, errors.New("the topic from which it was copied is not in the old cluster")
+	case here.Err != nil || old.Err != nil || len(s.settings[t.Name]) == 0:
+		return false, nil
+	case slices.ContainsFunc(s.settings[t.Name], isMirror):
+		return false, errMirrorAgain
+	case len(old.Partitions) < len(here.Partitions):
+		return false, fmt.Errorf("it has %d partitions here, and %d in the old cluster: add them there",
+			len(here.Partitions), len(old.Partitions))
+	}
+	return true, nil
+}
+
+// lane gives a partition its present bounds and its old leader.
+func (w *Way) lane(s *sides, t Topic, id int32) (*lane, error) {
+	at := cluster.TopicPartition{Topic: t.Name, Partition: id}
+	start, noStart := s.here.Find(s.here.LogStart, t.Name, id)
+	stable, noStable := s.here.Find(s.here.LastStable, t.Name, id)
+	end, noEnd := s.here.Find(s.here.HighWatermark, t.Name, id)
+	oldStart, noOldStart := s.old.Find(s.old.LogStart, t.Name, id)
+	top, noTop := s.old.Find(s.old.HighWatermark, t.Name, id)
+	led := s.leaders.Partition(at)
+	switch err := cmp.Or(noStart, noStable, noEnd, noOldStart, noTop); {
+	case err != nil:
+		return nil, err
+	case led == nil || led.Leader < 0:
+		return nil, kerr.LeaderNotAvailable
+	case top.Offset < t.End(id):
+		return nil, fmt.Errorf("the old log ends at %d, and has ended at %d at the switch", top.Offset, t.End(id))
+	}
+	l := w.lanes[at]
+	if l == nil {
+		writer := newWriter(t.ID, t.End(id))
+		l = &lane{partition: newPartition(writer, writer.resume(w.notes[at])), at: at}
+		w.lanes[at] = l
+	}
+	l.old = leader{cluster: w.old, broker: led.Leader, at: at, topicID: t.OldID, timeout: w.timeout}
+	l.oldStart = oldStart.Offset
+	l.top = top.Offset
+	l.start = start.Offset
+	l.stable = stable.Offset
+	l.end = end.Offset
+	if l.next > l.end {
+		return nil, fmt.Errorf("the log here ends at %d, and what has gone back at %d", l.end, l.next)
+	}
+	return l, nil
+}
