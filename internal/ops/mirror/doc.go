@@ -2,8 +2,8 @@
 // commits of their groups, tells how the copy goes, and proves that it is right. Package extension/mirroring says what
 // a mirror is.
 //
-// Read and ReadStatus need only the cluster that has the mirrors, which is called "here". All else is a method of a
-// Pair, which also has the source.
+// Read, ReadStatus and Failover need only the cluster that has the mirrors, which is called "here". All else is a method
+// of a Pair, which also has the source.
 //
 // The tools keep no file. What they must remember is in the commits of three groups here (notes.go). Each group has
 // one kind of writer, so "run", "verify" and a promotion do not overwrite each other.

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
@@ -30,14 +31,25 @@ func SetState(ctx context.Context, here *cluster.Reader, topic string, state mir
 	return here.Alter(ctx, cluster.OfTopic(topic), change, false)
 }
 
+const atSource = "at the source, "
+
 // AtSource marks gaps as those of the source, since both clusters have the same names for their parts.
 func AtSource(gaps cover.Gaps) cover.Gaps {
 	marked := make(cover.Gaps, len(gaps))
 	for i, g := range gaps {
-		g.What = "at the source, " + g.What
+		g.What = atSource + g.What
 		marked[i] = g
 	}
 	return marked
+}
+
+// SwapSides corrects the gaps of a Pair whose clusters were swapped.
+func SwapSides(gaps cover.Gaps) cover.Gaps {
+	swapped := AtSource(gaps)
+	for i := range swapped {
+		swapped[i].What = strings.TrimPrefix(swapped[i].What, atSource+atSource)
+	}
+	return swapped
 }
 
 // pause waits for a time, and reports whether ctx has lasted that long.

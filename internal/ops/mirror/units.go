@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
 
@@ -31,11 +32,11 @@ type tie struct {
 }
 
 // Units returns the units that have one of some topics of the source. A unit may have further topics. The error
-// means that the source has not answered.
+// means that the source has not answered. The groups in apart tie nothing.
 //
 // Brokers do not tell which group a producer belongs to, so the input of an application is not tied to its output,
 // unless one transaction writes that and a changelog.
-func (p *Pair) Units(ctx context.Context, topics []string) (cover.Reading[[]Unit], error) {
+func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cover.Reading[[]Unit], error) {
 	reading, err := p.Source.Layout(ctx, nil)
 	if err != nil {
 		return cover.Reading[[]Unit]{}, cluster.Failed(err, "list the topics of %s", p.Name)
@@ -63,7 +64,9 @@ func (p *Pair) Units(ctx context.Context, topics []string) (cover.Reading[[]Unit
 	var ties []tie
 	for i := range groups {
 		g := &groups[i]
-		ties = append(ties, tie{group: g.Name, topics: append(topicsOf(g), internal[g.Name]...)})
+		if !slices.Contains(apart, g.Name) && !back.IsGroup(g.Name) {
+			ties = append(ties, tie{group: g.Name, topics: append(topicsOf(g), internal[g.Name]...)})
+		}
 	}
 	producers, unasked := txns.Producers(ctx, p.Source, wanted).Seen()
 	elsewhere, unaskedElsewhere := txns.Producers(ctx, p.Source, others).Seen()

@@ -35,6 +35,9 @@ type VerifyOptions struct {
 	Full bool
 	// WithoutCommits leaves the groups out.
 	WithoutCommits bool
+	// UpToPromotion leaves out what the source has beyond the promotion of a topic. AsMirrors compares ordinary topics
+	// up to their ends, as if they were mirrors that run.
+	UpToPromotion, AsMirrors bool
 	// Wait is how long the copy may take to reach what the source had at the beginning.
 	Wait time.Duration
 	// Progress, unless it is nil, is told how many offsets of the source have been read.
@@ -174,6 +177,9 @@ func (v *verification) readTopics(ctx context.Context) ([]Topic, error) {
 	v.theirs, theirs = v.Source.TopicSettings(ctx, present, cleanupPolicy).Seen()
 	notes, unread := ReadNotes(ctx, v.Here, v.Name).Seen()
 	v.notes = notes
+	if v.AsMirrors { // what was noted is of another time
+		v.notes.Promoted = nil
+	}
 	if !slices.ContainsFunc(topics, func(t Topic) bool { return !t.Mirror.IsMirror() }) {
 		unread = nil // for a mirror, the notes only save time
 	}
@@ -247,7 +253,7 @@ func (v *verification) jobsOf(ctx context.Context, t Topic) []job {
 		switch {
 		case theirs.Err != nil, copiedFrom != j.id, onlyHere && t.Mirror.IsMirror():
 			j.proof.Hold = string(mirroring.OtherTopic)
-		case onlyHere:
+		case onlyHere, onlyThere && (v.AsMirrors || v.UpToPromotion && !t.Mirror.IsMirror()):
 			continue // it was added after the promotion
 		case onlyThere && t.Mirror.State.Copies():
 			v.lacks(cover.Gap{Cause: cover.NotRead, What: at.String(), Why: "\"mirror run\" has not added the partition here"})
@@ -291,7 +297,12 @@ func (v *verification) plan(ctx context.Context, j *job, t Topic, onlyThere bool
 			v.lacks(cover.Gap{Cause: cover.NotRead, What: "the end of " + at.String(), Why: why})
 		}
 	case t.Mirror.IsMirror():
+	case v.AsMirrors:
+		o.Source.End = min(source.end, here.end)
 	case noted:
+		if v.UpToPromotion {
+			o.Source.End = min(source.end, promoted.Offset)
+		}
 		o.Copy.End = min(here.end, promoted.Offset)
 		o.First = max(source.start, min(here.start, o.Copy.End))
 	default:
