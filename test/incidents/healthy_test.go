@@ -141,6 +141,8 @@ var rowsInTransition = []calmRow{
 var withoutCalmRow = map[string]string{
 	"exporter/command.go": "it has no exit code: the test reads its verdicts in every round",
 	"mirror/check.go":     "it needs a second cluster: test/mirror",
+	"mirror/failover.go":  "the same",
+	"mirror/reverse.go":   "the same",
 	"mirror/skip.go":      "the same",
 	"mirror/status.go":    "the same",
 	"mirror/verify.go":    "the same",

@@ -56,6 +56,8 @@ var judgedElsewhere = map[string]string{
 	"exporter/command.go":  "TestAHiddenPartNeverGivesAFalsePass in test/views",
 	"logdump/command.go":   "it reads files, and no cluster",
 	"mirror/check.go":      "test/mirror",
+	"mirror/failover.go":   "TestFailOverWithoutTheSourceAndReverse in test/mirror",
+	"mirror/reverse.go":    "the same",
 	"mirror/skip.go":       "test/mirror",
 	"mirror/status.go":     "test/mirror",
 	"mirror/verify.go":     "test/mirror",
@@ -71,9 +73,13 @@ var judgedElsewhere = map[string]string{
 	"quarantine/change.go": "gaps_test.go beside it",
 }
 
+// kindsOfChange leaves out those that need a second cluster. Parts are hidden from them by
+// TestACutoverAndItsRollbackStopAtWhatWouldBeLostOrRepeated in test/mirror.
 func kindsOfChange() (names []string) {
 	for _, kind := range staged.Kinds() {
-		names = append(names, "change "+string(kind))
+		if kind.Rules().Direction == 0 {
+			names = append(names, "change "+string(kind))
+		}
 	}
 	return names
 }

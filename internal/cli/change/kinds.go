@@ -56,14 +56,17 @@ var (
 	// commonFlags are for every kind.
 	commonFlags = []string{"dir", "why", "loss"}
 	// strictFlags are the only ones that the change of a topic refuses. Scripts may pass it the others in vain.
-	strictFlags = []string{"rate", "fill-limit", "stall", "sample", "min-isr", "fewer-racks", "fewer-voters"}
+	strictFlags = []string{"rate", "fill-limit", "stall", "sample", "min-isr", "fewer-racks", "fewer-voters", "mirror", "fence", "moved", "cutover"}
 )
 
 // checkFlags refuses a flag that would have no effect on the moves of a kind of change.
 func checkFlags(rules *staged.Rules, given *pflag.FlagSet) (err error) {
 	allowed := slices.Concat(commonFlags, rules.Flags)
+	if rules.Direction != 0 {
+		allowed = append(allowed, "quiet", "watch")
+	}
 	given.VisitAll(func(f *pflag.Flag) {
-		strict := rules.Subject != staged.OfTopic || slices.Contains(strictFlags, f.Name)
+		strict := rules.Subject != staged.OfTopic || rules.Direction != 0 || slices.Contains(strictFlags, f.Name)
 		if f.Changed && strict && !slices.Contains(allowed, f.Name) {
 			err = app.Usage("--%s is no flag of \"change plan %s\"", f.Name, rules.Kind).Fix("see \"tidemark change plan --help\"")
 		}
@@ -89,6 +92,11 @@ func (o *planOptions) subject(rules *staged.Rules, args []string) error {
 			return app.Usage("the topic is missing").Fix("see \"tidemark change plan --help\"")
 		}
 		o.Topic = args[0]
+	}
+	if rules.Direction != 0 {
+		if err := o.chooseHandover(rules.Direction); err != nil {
+			return err
+		}
 	}
 	if rules.Moves() {
 		o.Placement = &o.placement

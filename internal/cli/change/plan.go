@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
@@ -35,6 +36,7 @@ func Command(a *app.App) *cobra.Command {
 type planOptions struct {
 	staged.Plan
 	placeOptions
+	handoverOptions
 	dir, loss             string
 	dirNamed              bool // by --dir
 	set, stopIf           []string
@@ -56,6 +58,7 @@ func planCommand(a *app.App) *cobra.Command {
 			"  tidemark change plan retention orders --set retention.ms=86400000 --why \"the disks are full\" --loss none\n" +
 			"  tidemark change plan replicas orders --to 3 --brokers 2,3,4 --why \"broker 4 replaces broker 1\" --loss none\n" +
 			"  tidemark change plan unclean-election orders --sent sends.ndjson --why \"broker 1 is gone for good\" --loss 20\n" +
+			"  tidemark change plan cutover orders --mirror old --why \"we leave the old cluster\" --loss none\n" +
 			"  tidemark change plan balance\n" +
 			"  tidemark change plan remove-node 4",
 		Args: cobra.RangeArgs(1, 2),
@@ -79,6 +82,7 @@ func planCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, none or any; required for a topic")
 	f.Int32Var(&o.To, "to", 0, "the new number of partitions or replicas (3 for grow)")
 	o.bind(f)
+	o.bindHandover(f)
 	f.StringVar(&o.New, "new", "", "the new `TOPIC`")
 	f.StringArrayVar(&o.set, "set", nil, "new setting as `KEY=VALUE`; may be repeated")
 	f.StringVar(&o.Before, "before", "", "`DIR` of an evidence from when there was a leader; it tells how much is lost at least")
@@ -178,10 +182,14 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 		return err
 	}
 	defer closeAll()
-	if !o.Kind.OfCluster() {
-		if err := o.examine(ctx, a, t); err != nil {
-			return err
-		}
+	switch {
+	case o.Handover != nil:
+		err = o.examineHandover(ctx, a, t)
+	case !o.Kind.OfCluster():
+		err = o.examine(ctx, a, t)
+	}
+	if err != nil {
+		return err
 	}
 	if o.Placement != nil {
 		if err := o.place(ctx, a, t); err != nil {
@@ -229,7 +237,14 @@ func (o *planOptions) examine(ctx context.Context, a *app.App, t change.Tools) e
 	case have == 0:
 		return app.Failed("there is no topic %s", o.Topic).Fix("see \"tidemark topic list\"")
 	}
+	o.Cluster = now.Cluster.ID
+	o.TopicID = now.Topic(o.Topic).ID
 	notes, gaps, err := change.Try(ctx, &o.Plan, t, now)
+	return vetted(a, notes, gaps, err)
+}
+
+// vetted prints the notes on a plan, or returns why it is not made.
+func vetted(a *app.App, notes []string, gaps cover.Gaps, err error) error {
 	if err != nil {
 		return app.Refused("%w", err)
 	}
@@ -239,7 +254,5 @@ func (o *planOptions) examine(ctx context.Context, a *app.App, t change.Tools) e
 	for _, note := range notes {
 		a.Note("note: %s", note)
 	}
-	o.Cluster = now.Cluster.ID
-	o.TopicID = now.Topic(o.Topic).ID
 	return nil
 }

@@ -30,6 +30,7 @@ type runOptions struct {
 	patient      bool
 	fromStart    []string
 	sendersEnded bool
+	moved        []string
 }
 
 func runCommand(a *app.App) *cobra.Command {
@@ -47,6 +48,7 @@ func runCommand(a *app.App) *cobra.Command {
 			"  - the topic was created again, or somebody else has added partitions that got records\n" +
 			"  - a condition of --stop-if holds. Its age is that of the oldest record that the verdict speaks of. Consumers\n" +
 			"    report every ten seconds, so the stop can come that much later\n" +
+			"  - in a cutover or rollback, a mirror is held, the clusters differ, or records or commits come LATE\n" +
 			"  - during moves of replicas, a disk fills up, a broker fails, somebody else moves a partition, or nothing moves\n\n" +
 			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step still waits or is\n" +
 			"UNDECIDED: something that it depends on could not be seen. Without --wait, it gives up on that after 15 s.",
@@ -64,6 +66,7 @@ func runCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.resume, "resume", "", "go on after a stop, for this `REASON`")
 	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions: these running `GROUPS` have auto.offset.reset=earliest, and need no commit in the new partitions")
 	f.BoolVar(&o.sendersEnded, "senders-ended", false, "partitions: the processes of all senders have ended, so do not wait until a paused one knows the new partitions")
+	f.StringSliceVar(&o.moved, "moved", nil, "cutover, rollback: "+movedUsage)
 	return cmd
 }
 
@@ -72,6 +75,14 @@ const patience = 15 * time.Second
 
 // tools connects to the cluster. The caller must call the returned function.
 func tools(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(), error) {
+	if p.Handover != nil {
+		return toolsOfPair(ctx, a, p)
+	}
+	return toolsOfCluster(ctx, a, p)
+}
+
+// toolsOfCluster is tools without the source of a mirror.
+func toolsOfCluster(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools, func(), error) {
 	id, err := decodedID(ctx, a, p.ID)
 	if err != nil {
 		return change.Tools{}, nil, err
@@ -151,6 +162,7 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 	}
 	defer closeAll()
 	t.Wait, t.FromStart, t.SendersEnded = o.wait, o.fromStart, o.sendersEnded
+	t.Moved = o.moved
 	if !o.patient {
 		t.Patience, t.WhileMoving = patience, true
 	}
@@ -195,6 +207,9 @@ func narrator(a *app.App, width int) func(staged.Name, staged.Decision) {
 func explain(err error, what string) error {
 	if errors.Is(err, change.ErrOtherCluster) {
 		return app.Refused("%w", err).Fix("name its brokers with -b")
+	}
+	if errors.Is(err, change.ErrHalfSwitched) {
+		return app.Refused("%w", err)
 	}
 	if tried, ok := errors.AsType[*cluster.Error](err); ok {
 		return app.Explain(tried.Err, tried.Message, "%s: %s", what, tried.What)

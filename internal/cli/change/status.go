@@ -69,6 +69,11 @@ func view(c *change.Change) map[string]any {
 	if c.State.Generation != nil {
 		out["routing_generation"] = c.State.Generation
 	}
+	if h := c.Plan.Handover; h != nil {
+		out["mirror"] = h.Mirror
+		out["topics"] = h.Names()
+		out["handed"] = c.State.Handed
+	}
 	if pl := c.Plan.Placement; pl != nil {
 		out["placement"], out["takes_ms"], out["leftover_settings"] = pl, pl.Takes(pl.Moves).Milliseconds(), append([]string{}, c.Leftovers()...)
 		out["copy_bytes"], _ = balance.Cost(pl.Moves)
@@ -146,6 +151,9 @@ func abort(ctx context.Context, a *app.App, dir, why string) error {
 		return app.Refused("%s is over", dir)
 	}
 	t, closeAll, err := tools(ctx, a, &c.Plan)
+	if err != nil && c.Plan.Handover != nil { // the source may be lost, and producers wait here
+		t, closeAll, err = toolsOfCluster(ctx, a, &c.Plan)
+	}
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ func Command(a *app.App) *cobra.Command {
 			"broker here needs the client file SOURCE.properties in its mirror.sources.dir. See docs/mirror.md.",
 	}
 	cmd.AddCommand(checkCommand(a), runCommand(a), statusCommand(a), verifyCommand(a), skipCommand(a))
+	cmd.AddCommand(failoverCommand(a), backCommand(a))
 	return cmd
 }
 

@@ -19,8 +19,9 @@ const (
 )
 
 type runOptions struct {
-	topics []string
-	every  time.Duration
+	topics  []string
+	every   time.Duration
+	reverse bool
 }
 
 func runCommand(a *app.App) *cobra.Command {
@@ -30,7 +31,7 @@ func runCommand(a *app.App) *cobra.Command {
 		Short: "Create mirrors, and copy their settings and commits until it is stopped",
 		Long: "Brokers copy the records, also while this does not run. It creates a mirror for each topic that matches, adds\n" +
 			"partitions, and copies settings and the commits of groups. Without --topics it keeps up the mirrors that exist.\n" +
-			"It never changes an ordinary topic, and follows no deletion and no shorter retention.\n\n" +
+			"Without --reverse it never changes an ordinary topic. It follows no deletion and no shorter retention.\n\n" +
 			"It keeps no file, and may be killed or run twice. It logs what it changes, and each trouble once.",
 		Example:           "  tidemark mirror run old --topics 'orders.*' --topics _schemas",
 		Args:              cobra.ExactArgs(1),
@@ -39,12 +40,17 @@ func runCommand(a *app.App) *cobra.Command {
 	}
 	bindTopics(cmd, &o.topics)
 	cmd.Flags().DurationVar(&o.every, "interval", defaultEvery, "time between two rounds, at most 10s")
+	cmd.Flags().BoolVar(&o.reverse, "reverse", false,
+		"first turn the ordinary topics that match into mirrors, if each of their logs is a prefix of the source's")
 	return cmd
 }
 
 func (o runOptions) run(ctx context.Context, a *app.App, source string) error {
 	if o.every <= 0 || o.every > 2*defaultEvery {
 		return app.Usage("--interval must be above 0, and at most 10s")
+	}
+	if o.reverse && len(o.topics) == 0 {
+		return app.Usage("--reverse needs --topics")
 	}
 	chosen, err := selection(o.topics)
 	if err != nil {
@@ -55,6 +61,11 @@ func (o runOptions) run(ctx context.Context, a *app.App, source string) error {
 		return err
 	}
 	defer pair.Close()
+	if o.reverse {
+		if err := reverse(ctx, a, pair, chosen); err != nil {
+			return err
+		}
+	}
 	runner := mirror.Runner{Pair: pair, Topics: chosen}
 	log := roundLog{log: a.Logger(), source: source}
 	log.log.Info("running", "source", source)

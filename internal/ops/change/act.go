@@ -65,6 +65,8 @@ func (c *Change) undo(ctx context.Context, t Tools) (left staged.Facts, err erro
 		return left, err
 	case m.ID != c.Plan.Cluster:
 		return left, ErrOtherCluster
+	case c.Plan.Handover != nil:
+		return left, c.takeBack(ctx, t)
 	case c.Plan.Placement != nil:
 		return c.withdraw(ctx, t, m.IDs())
 	}

@@ -13,6 +13,9 @@
 // again: it waits for what is under way, and leaves the rest to the next wave. So a move that somebody has
 // cancelled can be told from one that never began.
 //
+// A change that hands topics over reads two clusters. Its journal has the ends of the logs before the first topic is
+// promoted, and from then on the switch only goes forward.
+//
 // Guards can be set aside by name: --fewer-racks lets the last broker of a rack leave, and --fill-limit lets a dead
 // broker be removed from a full cluster. Growing a cluster has missing internal topics created and then raises
 // their replicas, because a node's file may still name one.

@@ -20,7 +20,10 @@ import (
 
 // Tools are what a change needs to read and to change the cluster.
 type Tools struct {
-	Cluster  *cluster.Reader
+	Cluster *cluster.Reader
+	// Source is the other cluster of a change that hands topics over, and Moved names further groups that it leaves alone.
+	Source   *cluster.Reader
+	Moved    []string
 	Surveyor *survey.Surveyor
 	Effects  *source.Effects // those of the surveyor, or nil
 	Lines    line.Options
@@ -97,6 +100,9 @@ func take(ctx context.Context, p *staged.Plan, t Tools, groups []string) (*evide
 	if p.New != "" {
 		topics = append(topics, p.New)
 	}
+	if p.Handover != nil {
+		topics = p.Handover.Names()
+	}
 	now, err := evidence.Take(ctx, evidence.Options{
 		Surveyor: t.Surveyor, Lines: p.Thresholds(t.Lines), Topics: topics, Groups: groups, Timeout: t.Timeout, Why: p.Why, NoMarks: true,
 	})
@@ -164,6 +170,9 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 	}
 	if c.Plan.Kind.OfCluster() {
 		return c.move(ctx, t, step)
+	}
+	if c.Plan.Handover != nil {
+		return c.handOver(ctx, t, step)
 	}
 	return c.await(ctx, t, step)
 }

@@ -30,7 +30,7 @@ type Entry struct {
 	Step  Name   `json:"step"`
 	Event Event  `json:"event"`
 	Note  string `json:"note,omitempty"`
-	// Action is what the tool is about to do or has done, in a change that moves replicas.
+	// Action is what the tool is about to do or has done, in a change that moves replicas or hands topics over.
 	Action Action `json:"action,omitempty"`
 	Facts
 }
@@ -65,6 +65,8 @@ type Facts struct {
 	// wave ends. Replaced are set again only if the change is aborted.
 	Throttles []Setting `json:"throttles_were,omitempty"`
 	Replaced  []Setting `json:"settings_were,omitempty"`
+
+	Handed *Handed `json:"handed,omitempty"`
 }
 
 // State says where a change is. Only Replay changes it.
@@ -85,6 +87,7 @@ type State struct {
 	SwitchedAtMs int64
 	Generation   *Generation
 	NewTopicID   types.UUID
+	Handed       Handed
 	Moving
 }
 
@@ -175,6 +178,7 @@ func (s *State) Replay(k Kind, e Entry) {
 		s.NewTopicID = e.NewTopicID
 	}
 	s.replay(e)
+	s.Handed.replay(e.Handed)
 	switch e.Event {
 	case Begun:
 		s.Begun, s.SinceMs = true, e.AtMs

@@ -22,6 +22,8 @@ func table() []Rules {
 		isrRules(),
 		replicasRules(),
 		uncleanRules(),
+		cutoverRules(),
+		rollbackRules(),
 		balanceRules(),
 		removeNodeRules(),
 		growRules(),
@@ -42,6 +44,8 @@ type Rules struct {
 	PlanNeeds Needs
 	// MovesKeys is true if keys go to other partitions afterwards, which the senders have to learn.
 	MovesKeys bool
+	// Direction is set for a kind that hands topics over. Its plans have a Handover.
+	Direction Direction
 
 	steps []step
 	// needs is what is read in every step.
@@ -63,7 +67,7 @@ type Rules struct {
 	vet      func(*Plan, *Reading) (notes []string, gaps cover.Gaps, err error)
 	advise   func(p *Plan, s *State, dir string, now time.Time) Advice
 
-	// ready is the last look before the switch. A kind with that step must have it.
+	// ready is the last look before the switch. A kind with that step must have it, unless it hands topics over.
 	ready judge
 	// stop returns a further reason to stop in any step, or "".
 	stop func(*Plan, *Reading) string
@@ -98,11 +102,12 @@ type judge func(*Plan, *State, *Reading) Decision
 type steer func(*Plan, *State, *Survey) Order
 
 // step is one step of a kind. The step of a topic has judge, that of a node or a cluster has steer. One that moves the
-// replicas of a topic has both.
+// replicas of a topic has both. One that hands topics over has only cross.
 type step struct {
 	name  Name
 	judge judge
 	steer steer
+	cross crosser
 	needs Needs
 	// hint says what people have to do for it.
 	hint string

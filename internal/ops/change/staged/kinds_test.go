@@ -24,7 +24,9 @@ func lacking(r Rules) (missing []string) {
 	need(r.Subject != 0, "a subject")
 	need(len(r.steps) > 0, "steps")
 	need(r.undo != nil, "what can be taken back")
-	need(switches == (r.Switch != "") && switches == (r.ready != nil), "an action and a last look, just if it has a switch")
+	crosses := r.Direction != 0
+	acts := switches && !crosses
+	need(acts == (r.Switch != "") && acts == (r.ready != nil), "an action and a last look, just if it has a switch")
 	need(ofTopic || r.Moves() && r.title != nil && r.purpose != "", "moves, a title and a purpose")
 	need(!r.Moves() || r.moves.goal != nil, "a goal")
 	need(r.Moves() == slices.Contains(r.Flags, "rate"), "the flags of moves, just if it has moves")
@@ -33,7 +35,8 @@ func lacking(r Rules) (missing []string) {
 	names := map[Name]bool{}
 	for _, s := range r.steps {
 		need(s.name != "" && !names[s.name], "a name of its own for each step")
-		need(ofTopic == (s.judge != nil), "a judge for "+string(s.name)+", just if it is of a topic")
+		need((ofTopic && !crosses) == (s.judge != nil), "a judge for "+string(s.name)+", just if it is of a topic")
+		need(crosses == (s.cross != nil), "a crosser for "+string(s.name)+", just if it hands topics over")
 		need((!ofTopic || r.Moves() && s.name == Switch) == (s.steer != nil), "steering for "+string(s.name)+", just if it moves")
 		names[s.name] = true
 	}
@@ -60,6 +63,8 @@ func TestTheStepsAreThoseOfStoredJournals(t *testing.T) {
 		"isr":              "[check switch reconcile]",
 		"replicas":         "[check switch reconcile]",
 		"unclean-election": "[check switch reconcile]",
+		"cutover":          "[stop drain switch reconcile]",
+		"rollback":         "[stop drain switch reconcile]",
 		"balance":          "[check move leaders]",
 		"remove-node":      "[check cordon move vote shutdown unregister]",
 		"grow":             "[check internal move min-isr leaders]",

@@ -37,13 +37,14 @@ type Setting struct {
 	Value *string          `json:"value"`
 }
 
-// Order is a decision about a change that moves replicas, with what the tool is to do for it.
+// Order is a decision about a change that moves replicas or hands topics over, with what the tool is to do for it.
 type Order struct {
 	Decision
 	// Action is empty if there is nothing to do. Only Cancel is ordered while something is not seen.
 	Action     Action
 	Partitions []cluster.TopicPartition
 	Settings   []Setting
+	Groups     []Group
 	// Left measures what a wave has still to do, and is 0 without one.
 	Left int64
 	// Trouble is true if the change must stop unless the reason for waiting passes soon.

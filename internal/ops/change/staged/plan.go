@@ -38,6 +38,8 @@ type Plan struct {
 	// Placement is set for the kinds that move replicas. Plans of 0.2.0 have none, and move all
 	// partitions of their topic at once.
 	Placement *Placement `json:"placement,omitempty"`
+	// Handover is set for the kinds that hand topics over. Topic is then the one by which the unit was named.
+	Handover *Handover `json:"handover,omitempty"`
 
 	// Groups are the consumers that must not miss anything. None means all that read the
 	// topic.
@@ -97,6 +99,9 @@ func (p *Plan) Validate() error {
 		return errors.New("--quiet must be more than 0, and --watch at least 0")
 	case p.RefreshMs < 0:
 		return errors.New("--refresh must not be negative")
+	}
+	if p.Handover != nil && rules.Direction == 0 {
+		return fmt.Errorf("a change of the kind %s hands no topics over", p.Kind)
 	}
 	if err := p.validatePlacement(rules); err != nil {
 		return err

@@ -1,0 +1,102 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+)
+
+// backEvery is the pause after a round that has left nothing to write, or has failed.
+const backEvery = 500 * time.Millisecond
+
+func backCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "back DIR",
+		Short: "After a cut-over, write new records to the old cluster too, until it is stopped",
+		Long: "DIR is the directory of a cutover whose switch is done. Each record that is committed here goes to the old topic\n" +
+			"once and in order, also if this is killed or run twice. It keeps its offset if it can, and otherwise gets the\n" +
+			"header " + mirroring.OffsetHeader + ". \"tidemark change plan rollback\" then moves the clients back.\n\n" +
+			"It needs Read and Write on the old topics, and reads here as the group " + back.Group("SOURCE") + ".",
+		Example: "  tidemark mirror back change-cutover-orders",
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return goBack(cmd.Context(), a, args[0]) },
+	}
+}
+
+func goBack(ctx context.Context, a *app.App, dir string) error {
+	handover, err := change.WayBack(dir)
+	if err != nil {
+		return app.Refused("%w", err)
+	}
+	pair, err := Connect(ctx, a, handover.Mirror)
+	if err != nil {
+		return err
+	}
+	defer pair.Close()
+	way := back.New(pair.Here, pair.Source, pair.Name, handover.Topics, a.Timeout)
+	log := backLog{log: a.Logger()}
+	log.log.Info("running", "source", pair.Name)
+	for {
+		reading, err := way.Round(ctx, back.Write)
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // it runs until it is stopped
+		}
+		if err != nil {
+			return app.Failed("the way back cannot go on: %w", err)
+		}
+		if more := log.write(reading); more {
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(backEvery):
+		}
+	}
+}
+
+// backLog logs rounds. What stays the same from one round to the next is logged once.
+type backLog struct {
+	log  *slog.Logger
+	said map[string]bool
+}
+
+// write reports whether records wait that can be written at once.
+func (l *backLog) write(reading cover.Reading[[]back.Progress]) (more bool) {
+	before := l.said
+	l.said = map[string]bool{}
+	once := func(level slog.Level, format string, args ...any) {
+		text := fmt.Sprintf(format, args...)
+		l.said[text] = true
+		if !before[text] {
+			l.log.Log(context.Background(), level, text)
+		}
+	}
+	all, gaps := reading.Seen()
+	for _, gap := range gaps {
+		once(slog.LevelWarn, "not seen: %v", gap)
+	}
+	for _, p := range all {
+		if p.Gone > 0 {
+			once(slog.LevelError, "%v: GONE: retention has deleted records here that have not gone back, so this partition "+
+				"waits. A rollback counts them, and goes on if its --loss allows that", p.Place())
+		}
+		if p.Late > 0 {
+			once(slog.LevelWarn, "%v: LATE: other producers have written to the old cluster since the switch", p.Place())
+		}
+		if p.Drifted {
+			once(slog.LevelInfo, "%v: offsets differ in the old cluster, so records get the header %s", p.Place(), mirroring.OffsetHeader)
+		}
+		more = more || p.Gone == 0 && p.Next < p.Stable
+	}
+	return more && len(gaps) == 0
+}

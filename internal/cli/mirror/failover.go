@@ -1,0 +1,121 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+func failoverCommand(a *app.App) *cobra.Command {
+	var f mirror.Failover
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "failover SOURCE [TOPIC...]",
+		Short: "Let mirrors take writes when their source is lost; shows what that costs unless --yes is given",
+		Long: "Ends the copy, aborts the transactions that are open in it, and makes the mirrors ordinary topics. It does not ask\n" +
+			"the source. What was not copied is lost here; the last lag that was seen is the least that this is. While the\n" +
+			"source answers, \"tidemark change plan cutover\" loses nothing.\n\n" +
+			"It can be killed and run again. The exit code is 3 if a topic could not be seen, or takes no writes yet.",
+		Example:           "  tidemark mirror failover old\n  tidemark mirror failover old --yes",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: completeSource(a),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.Source = args[0]
+			if len(args) > 1 {
+				f.Topics = args[1:]
+			}
+			return failover(cmd.Context(), a, f, yes)
+		},
+	}
+	app.BindYes(cmd, &yes, "promote the mirrors")
+	cmd.Flags().DurationVar(&f.Wait, "wait", time.Minute, "how long to wait for leaders and replicas")
+	return cmd
+}
+
+func failover(ctx context.Context, a *app.App, f mirror.Failover, yes bool) (err error) {
+	if err := checkName(f.Source); err != nil {
+		return err
+	}
+	f.Here, err = a.Reader(ctx)
+	if err != nil {
+		return err
+	}
+	defer f.Here.Close()
+	f.Timeout = a.Timeout
+	f.Aborting = func(t mirror.Unfinished) { a.Note("aborting %s", describeUnfinished(t)) }
+	do := f.Preview
+	if yes {
+		do = f.Run
+	}
+	reading, err := do(ctx)
+	if errors.Is(err, mirror.ErrNoMirrors) {
+		return app.Failed("no topic here is a mirror of %s", f.Source).Fix("see \"tidemark mirror status\"")
+	}
+	if err != nil {
+		return app.From(err)
+	}
+	losses, gaps := reading.Seen()
+	if losses.Unnoted != "" {
+		a.Note("note: the ends of the copies are not noted, so \"mirror verify\" will list more than was lost: %s", losses.Unnoted)
+	}
+	verdict := cover.Judge(reading, func(mirror.Losses) bool { return false })
+	return a.End(app.Ending{
+		Verdict: verdict,
+		JSON: struct {
+			app.Judged
+			mirror.Losses
+			Executed bool `json:"executed"`
+		}{app.JudgedBy(verdict), losses, yes},
+		Text: func() {
+			switch {
+			case len(losses.Topics) > 0:
+				showLosses(a, losses)
+				concludeFailover(a, f.Source, losses, yes, len(gaps) == 0)
+			case len(gaps) == 0:
+				a.Printf("no mirror of %s is left to promote\n", f.Source)
+			}
+		},
+	})
+}
+
+func describeUnfinished(t mirror.Unfinished) string {
+	return app.Sprintf("the transaction of producer %d in %s/%d, from offset %d", t.ProducerID, t.Topic, t.Partition, t.FirstOffset)
+}
+
+func showLosses(a *app.App, losses mirror.Losses) {
+	table := app.NewTable("PARTITION", ">ENDS AT", ">LOST AT LEAST", ">SOURCE LAST SEEN")
+	for _, l := range losses.Partitions {
+		seen := known(l.SeenMs, func(ms int64) string { return words.Time(time.Duration(ms)*time.Millisecond) + " ago" })
+		table.Row(cluster.TopicPartition{Topic: l.Topic, Partition: l.Partition}, l.End, known(l.AtLeast, words.Count), seen)
+	}
+	a.Print(table)
+	a.Printf("lost: at least %s, and all that the source has got since it was last seen\n", words.Of(losses.AtLeast, "offset"))
+	if len(losses.Aborted) > 0 {
+		a.Printf("aborted, although they may be committed in other partitions:\n")
+	}
+	showSome(a, losses.Aborted, func(t mirror.Unfinished) { a.Printf("  %s\n", describeUnfinished(t)) })
+}
+
+func concludeFailover(a *app.App, source string, losses mirror.Losses, executed, whole bool) {
+	switch {
+	case executed && whole:
+		a.Printf("promoted: %s. When %s returns, keep its producers away; \"tidemark mirror verify %s TOPIC\" lists what was lost\n",
+			strings.Join(losses.Topics, ", "), source, source)
+	case executed:
+		a.Note("not every topic takes writes yet: run it again")
+	case slices.ContainsFunc(losses.Partitions, func(l mirror.Loss) bool { return l.Linked }):
+		a.Note("nothing was changed. %s still answers, so \"tidemark change plan cutover\" would lose nothing; otherwise add --yes", source)
+	default:
+		a.Note("nothing was changed: add --yes to promote %s", words.Of(len(losses.Topics), "topic"))
+	}
+}

@@ -1,0 +1,41 @@
+package mirror
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+)
+
+// reverse turns the chosen ordinary topics into mirrors, all or none. It is done once and not in every round, so that
+// a later promotion lasts.
+func reverse(ctx context.Context, a *app.App, pair *mirror.Pair, chosen mirror.Selection) error {
+	reading, err := pair.PlanReverse(ctx, chosen)
+	if err != nil {
+		return app.From(err)
+	}
+	plan, _ := reading.Seen()
+	if len(plan.Obstacles) > 0 {
+		for _, text := range plan.Obstacles[:min(len(plan.Obstacles), maxShown)] {
+			a.Note("%s", text)
+		}
+		return app.Refused("not every log here is a prefix of that in %s, so no topic was reversed", pair.Name).
+			Fix("in %s, \"tidemark mirror verify\" lists what only this cluster has. Save it, and delete that topic here: it is then copied anew", pair.Name)
+	}
+	whole, gaps := reading.Whole()
+	if whole == nil {
+		return app.Undecided(gaps)
+	}
+	for _, topic := range slices.Sorted(maps.Keys(plan.Topics)) {
+		limited, cancel := a.Request(ctx)
+		err := pair.Reverse(limited, whole, topic)
+		cancel()
+		if err != nil {
+			return app.From(err)
+		}
+		a.Logger().Info(topic + ": it is a prefix of the source's, and is following")
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package change
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+)
+
+// WayBack returns the handover that leads back from the finished switch of the change in a directory.
+func WayBack(dir string) (*staged.Handover, error) {
+	c, err := Open(dir, false)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	switch {
+	case c.Plan.Kind.Rules().Direction != staged.FromSource:
+		return nil, fmt.Errorf("%s has a change of the kind %s, and no cutover", dir, c.Plan.Kind)
+	case c.State.SwitchedAtMs == 0:
+		return nil, fmt.Errorf("the cutover in %s has not done its switch", dir)
+	}
+	was := c.Plan.Handover
+	return &staged.Handover{
+		Mirror: was.Mirror, SourceCluster: was.SourceCluster, Topics: promoted(&c.Plan, &c.State), Denials: c.State.Handed.Denials,
+	}, nil
+}
+
+// PlanHandover completes a new plan that hands topics over, and finds out whether it can be made. The error tells why
+// not, and the gaps what would have to be seen to be sure. The notes are about what does not stand in the way.
+func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string, gaps cover.Gaps, err error) {
+	h := newHandover(p, &staged.State{Step: staged.Drain}, t)
+	limited, cancel := context.WithTimeout(ctx, 10*t.Timeout)
+	defer cancel()
+	nodes, err := t.Cluster.Nodes(limited)
+	if err != nil {
+		return nil, nil, err
+	}
+	p.Cluster = nodes.ID
+	r := &staged.Sides{}
+	if h.toSource() {
+		for _, progress := range h.round(ctx, r, p.Handover.Topics, back.Look) {
+			r.Logs = append(r.Logs, staged.Log{At: progress.Place(), End: progress.End})
+		}
+		err = h.mayWrite(limited)
+	} else if notes, gaps, err = h.findUnit(limited); err == nil && len(gaps) == 0 {
+		h.readCopy(ctx, r, false)
+	}
+	if err == nil && r.Broken != "" {
+		err = errors.New(r.Broken)
+	}
+	if gaps = append(gaps, r.Gaps...); err != nil || len(gaps) > 0 {
+		return nil, gaps, err
+	}
+	h.state.Handed.Final = true // nothing is translated for a plan
+	h.readGroups(ctx, r)
+	notes = append(notes, staged.SayAgain(r.Again())...)
+	if p.Handover.Fence {
+		more, err := h.tryFence(limited)
+		return append(notes, more...), r.Gaps, err
+	}
+	return notes, r.Gaps, nil
+}
+
+func (h *handover) mayWrite(ctx context.Context) error {
+	rights, err := h.t.Source.RightsOn(ctx, h.plan.Handover.Names()...)
+	for _, r := range rights {
+		if r.Lacks(kmsg.ACLOperationWrite) {
+			return fmt.Errorf("your user in %s may not write to %s. If the fence denies that to all, use a super user", h.pair.Name, r.Topic)
+		}
+	}
+	return err
+}
+
+// findUnit puts the topics that the plan names into it, with the mirrors that must move together with them.
+func (h *handover) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps, err error) {
+	plan := h.plan.Handover
+	named := strings.Split(h.plan.Topic, ",")
+	reading, err := mirror.Read(ctx, h.t.Cluster, plan.Mirror)
+	if err != nil {
+		return nil, nil, err
+	}
+	mirrors, gaps := reading.Seen()
+	for _, name := range named {
+		if slices.Contains(mirror.Names(mirrors), name) {
+			continue
+		}
+		if len(gaps) > 0 {
+			return nil, gaps, nil
+		}
+		return nil, nil, fmt.Errorf("%s is no mirror of %s; see \"tidemark mirror status\"", name, plan.Mirror)
+	}
+	found, err := h.pair.Units(ctx, named, plan.Moved...)
+	if err != nil {
+		return nil, nil, err
+	}
+	units, unseen := found.Seen()
+	var tied []string
+	for _, u := range units {
+		tied = append(tied, u.Topics...)
+	}
+	for _, name := range tied {
+		i := slices.IndexFunc(mirrors, func(m mirror.Topic) bool { return m.Name == name })
+		if i < 0 {
+			notes = append(notes, fmt.Sprintf("clients of these topics also use %s, which is no mirror of %s", name, plan.Mirror))
+			unseen = append(unseen, gaps...) // it may be one that was not seen
+			continue
+		}
+		if !slices.Contains(named, name) {
+			notes = append(notes, name+" moves too, because a group or a transaction ties it to the others")
+		}
+		plan.SourceCluster = mirrors[i].Mirror.ID.ClusterID
+		plan.Topics = append(plan.Topics, back.Topic{Name: name, ID: mirrors[i].ID, OldID: mirrors[i].Mirror.ID.TopicID})
+	}
+	return notes, unseen, nil
+}
+
+// tryFence finds out whether the source can be fenced, and whom that would stop.
+func (h *handover) tryFence(ctx context.Context) (notes []string, err error) {
+	rules, err := access.ReadRules(ctx, h.t.Source)
+	if err != nil {
+		return nil, fmt.Errorf("--fence needs the ACLs of %s: %w", h.pair.Name, err)
+	}
+	allowed, told, err := h.t.Source.Allows(ctx, kmsg.ACLOperationAlter)
+	if err != nil {
+		return nil, err
+	}
+	if told && !allowed {
+		return nil, fmt.Errorf("--fence needs Alter on the cluster %s", h.pair.Name)
+	}
+	return h.plan.Handover.VetFence(rules.Entries, rules.Open)
+}

@@ -1,0 +1,208 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// read takes one reading of both clusters. On the way back it also writes the records back that it finds.
+func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
+	began := time.Now()
+	r := &staged.Sides{}
+	step := h.state.Step
+	// From its last action on, a switch must end even if the cluster that is left is gone.
+	ending := step == staged.Switch && h.state.Handed.Final
+	if h.plan.Kind.Rules().Direction == staged.FromSource {
+		h.readCopy(ctx, r, ending)
+	} else if !ending {
+		h.readWayBack(ctx, r)
+	}
+	if step != staged.Stop && !ending && r.Broken == "" && len(r.Gaps) == 0 {
+		h.readGroups(ctx, r)
+	}
+	if step == staged.Drain || step == staged.Switch {
+		h.readFence(ctx, r)
+	}
+	r.NowMs = time.Now().UnixMilli()
+	// What was read late in the first reading is known to have stood still only from its end on.
+	if now := fmt.Sprint(r.Ends(), r.Commits()); len(r.Gaps) == 0 && now != h.still {
+		h.still = now
+		h.stillSince = time.Now()
+	}
+	if len(r.Gaps) == 0 {
+		r.StillMs = max(0, began.Sub(h.stillSince).Milliseconds())
+	}
+	return r, ctx.Err()
+}
+
+// readCopy reads the mirrors, and then the source. So a copy that is reported as stopped has ended before the source
+// showed its ends.
+func (h *handover) readCopy(ctx context.Context, r *staged.Sides, onlyHere bool) {
+	limited, cancel := context.WithTimeout(ctx, 4*h.t.Timeout)
+	defer cancel()
+	reading, err := mirror.ReadTopics(limited, h.t.Cluster, h.plan.Handover.Names())
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		r.Broken = err.Error()
+	}
+	if err != nil {
+		r.Gaps = append(r.Gaps, cluster.GapOf("the mirrors", err))
+		return
+	}
+	mirrors, gaps := reading.Seen()
+	r.Gaps = append(r.Gaps, gaps...)
+	source := &logbounds.Bounds{}
+	if !onlyHere {
+		source, gaps = h.t.Source.Bounds(limited, h.plan.Handover.Names()...).Seen()
+		r.Gaps = append(r.Gaps, mirror.AtSource(gaps)...)
+	}
+	for _, t := range h.plan.Handover.Topics {
+		i := slices.IndexFunc(mirrors, func(m mirror.Topic) bool { return m.Name == t.Name })
+		switch theirs := source.Topics[t.Name]; {
+		case i < 0: // that is a gap
+		case mirrors[i].ID != t.ID:
+			r.Broken = t.Name + " was deleted and created again: the change is about the old topic, so abort it and plan again"
+		case onlyHere:
+			for _, p := range mirrors[i].Partitions {
+				r.Logs = append(r.Logs, staged.Log{At: p.TopicPartition, Copy: p.Report})
+			}
+		case isOther(theirs, t.OldID):
+			r.Broken = fmt.Sprintf("%s does not have the topic %s that was copied: check its context", h.pair.Name, t.Name)
+		default:
+			r.Logs = append(r.Logs, logsOf(mirrors[i], source)...)
+		}
+	}
+	r.Proof = h.proof
+	r.Gaps = append(r.Gaps, h.unproved...)
+	h.unproved = nil // so that the next reading leads to another comparison
+	if h.state.Step == staged.Reconcile && r.Broken == "" {
+		h.readLate(ctx, r)
+	}
+}
+
+func isOther(t logbounds.Topic, id types.UUID) bool {
+	return errors.Is(t.Err, kerr.UnknownTopicOrPartition) || t.Err == nil && t.ID != id
+}
+
+// logsOf returns the source's partitions of a mirror. One whose bounds were not read is a gap already.
+func logsOf(m mirror.Topic, source *logbounds.Bounds) (logs []staged.Log) {
+	for _, number := range slices.Sorted(slices.Values(source.Topics[m.Name].Partitions)) {
+		stable, noStable := source.Find(source.LastStable, m.Name, number)
+		end, noEnd := source.Find(source.HighWatermark, m.Name, number)
+		if cmp.Or(noStable, noEnd) != nil {
+			continue
+		}
+		l := staged.Log{At: cluster.TopicPartition{Topic: m.Name, Partition: number}, End: end.Offset, Open: stable.Offset < end.Offset}
+		if int(number) < len(m.Partitions) {
+			l.Copy = m.Partitions[number].Report
+		}
+		logs = append(logs, l)
+	}
+	return logs
+}
+
+// round lets the way back have a round. It counts the records of other producers in the old cluster.
+func (h *handover) round(ctx context.Context, r *staged.Sides, topics []back.Topic, mode back.Mode) []back.Progress {
+	if h.way == nil {
+		h.way = back.New(h.t.Cluster, h.t.Source, h.pair.Name, topics, h.t.Timeout)
+	}
+	reading, err := h.way.Round(ctx, mode)
+	if err != nil {
+		r.Broken = err.Error()
+		return nil
+	}
+	all, gaps := reading.Seen()
+	r.Gaps = append(r.Gaps, gaps...)
+	for _, p := range all {
+		r.AddLate(p.Place(), p.Late)
+	}
+	return all
+}
+
+// readLate counts what the source has got since the promotion, apart from markers and from what has gone back.
+func (h *handover) readLate(ctx context.Context, r *staged.Sides) {
+	if r.Grown(&h.state.Handed) == 0 {
+		return
+	}
+	h.round(ctx, r, promoted(h.plan, h.state), back.Look)
+	for _, l := range r.Logs {
+		if l.Copy == nil { // it was added there
+			r.AddLate(l.At, l.End)
+		}
+	}
+}
+
+// promoted returns the topics of a change with their ends at the switch.
+func promoted(p *staged.Plan, s *staged.State) []back.Topic {
+	topics := slices.Clone(p.Handover.Topics)
+	for i := range topics {
+		topics[i].Ends = s.Handed.Ends[topics[i].Name]
+	}
+	return topics
+}
+
+// readWayBack writes back what is new, and compares it with what the old cluster has got.
+func (h *handover) readWayBack(ctx context.Context, r *staged.Sides) {
+	mode := back.Write
+	if h.passGone {
+		mode = back.PastGone
+		h.passGone = false
+	}
+	for _, p := range h.round(ctx, r, h.plan.Handover.Topics, mode) {
+		r.Logs = append(r.Logs, staged.Log{At: p.Place(), End: p.End, Open: p.Stable < p.End, Back: p})
+	}
+	if r.Broken != "" || len(r.Gaps) > 0 {
+		return
+	}
+	proofs, gaps := h.way.Compare(ctx, h.proofs).Seen()
+	h.proofs = proofs
+	r.Gaps = gaps
+	r.Proof = &staged.Proof{Back: proofs}
+	var same, oneSided int64
+	for _, l := range r.Logs {
+		proof := proofs[l.At.String()]
+		same += proof.Same
+		oneSided += proof.OneSided
+		if proof.Fault != "" && r.Proof.Fault == "" {
+			r.Proof.Fault = fmt.Sprintf("%v: %s", l.At, proof.Fault)
+		}
+	}
+	r.Proof.Text = fmt.Sprintf("both clusters have the same %s since the cut-over", words.Of(same, "record"))
+	if oneSided > 0 {
+		r.Proof.Text += fmt.Sprintf(", and retention or compaction has removed %d from one", oneSided)
+	}
+}
+
+// readFence reads the ACLs of the source, if the change has to add or remove some.
+func (h *handover) readFence(ctx context.Context, r *staged.Sides) {
+	plan := h.plan.Handover
+	if !(plan.Fence && !h.state.Handed.Final) && len(plan.Denials) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.t.Timeout)
+	defer cancel()
+	entries, err := access.ReadACLs(ctx, h.t.Source)
+	if err != nil {
+		r.Gaps = append(r.Gaps, cluster.GapOf("at the source, the ACLs", err))
+		return
+	}
+	r.Fenced = slices.ContainsFunc(plan.Denials, func(e acl.Entry) bool { return slices.Contains(entries, e) })
+	if plan.Fence {
+		r.Unfenced = access.Without(staged.Denials(entries, plan.Names(), plan.Login), entries)
+	}
+}

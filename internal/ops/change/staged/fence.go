@@ -1,0 +1,53 @@
+package staged
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+)
+
+// Denials returns the ACLs that keep producers from some topics. A denial for all would also stop the way back, since
+// it beats every ALLOW. So it is for each principal that may write, except login.
+func Denials(entries []acl.Entry, topics []string, login string) (denials []acl.Entry) {
+	for _, topic := range topics {
+		for _, e := range entries {
+			writes := e.Permission == acl.Allow && (e.Operation == acl.Write || e.Operation == acl.All)
+			if writes && e.Principal != login && e.Covers(acl.Resource{Type: acl.Topic, Name: topic}) {
+				denials = union(denials, []acl.Entry{{
+					Type: acl.Topic, Name: topic, Pattern: acl.Literal, Principal: e.Principal, Host: acl.Wildcard,
+					Operation: acl.Write, Permission: acl.Deny,
+				}})
+			}
+		}
+	}
+	return denials
+}
+
+// VetFence tells whom the fence would stop, given the ACLs of the source. open is true if a topic without any may be
+// open to all there.
+func (h *Handover) VetFence(entries []acl.Entry, open bool) (notes []string, err error) {
+	for _, topic := range h.Names() {
+		covers := func(e acl.Entry) bool { return e.Covers(acl.Resource{Type: acl.Topic, Name: topic}) }
+		if open && !slices.ContainsFunc(entries, covers) {
+			return nil, fmt.Errorf("%s has no ACL in %s, so a first one would also lock out its readers: give them ACLs, "+
+				"or leave out --fence", topic, h.Mirror)
+		}
+	}
+	var denied []string
+	for _, e := range Denials(entries, h.Names(), h.Login) {
+		denied = union(denied, []string{e.Principal})
+	}
+	if len(denied) == 0 {
+		return []string{"the fence stops nobody: no ACL lets others write to these topics, and super users always may"}, nil
+	}
+	notes = []string{"the fence denies Write to " + strings.Join(denied, ", ") + ", but not to super users"}
+	if slices.Contains(denied, acl.Everybody) {
+		return append(notes, "the way back needs a super user in "+h.Mirror), nil
+	}
+	if h.Login == "" {
+		return append(notes, "the way back needs a login in "+h.Mirror+" that is not among them"), nil
+	}
+	return append(notes, "your login "+h.Login+" is not fenced, so that the way back can write"), nil
+}

@@ -1,0 +1,267 @@
+package staged
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Direction says which way a change hands topics over between this cluster and the source of a mirror. It is 0 for a
+// change within one cluster.
+type Direction int
+
+// The directions.
+const (
+	FromSource Direction = iota + 1
+	ToSource
+)
+
+// The actions of the changes that hand topics over.
+const (
+	Compare      Action = "compare"       // verify the copy, for Sides.Proof
+	SetSwitching Action = "set-switching" // let producers wait, while the copy runs
+	SetStopped   Action = "set-stopped"   // end the copy
+	Promote      Action = "promote"       // make the mirrors ordinary topics
+	Fence        Action = "fence"         // add Sides.Unfenced to the ACLs of the source
+	LiftFence    Action = "lift-fence"    // remove Handover.Denials from them
+	CopyCommits  Action = "copy-commits"  // give Order.Groups their commits in the cluster that takes over
+	PassGone     Action = "pass-gone"     // let the way back go on where retention has taken records
+)
+
+// Handover is the part of a plan that hands topics over.
+type Handover struct {
+	// Mirror names the source, and SourceCluster is its id.
+	Mirror        string `json:"mirror"`
+	SourceCluster string `json:"source_cluster"`
+	// Topics are the unit. Their ends are known only in the plan of the way back.
+	Topics []back.Topic `json:"topics"`
+	// Fence denies Write at the source, except to the principal Login, if that is known.
+	Fence bool   `json:"fence,omitempty"`
+	Login string `json:"login,omitempty"`
+	// Moved are the groups whose commits are left as they are on both sides.
+	Moved []string `json:"moved,omitempty"`
+	// Denials are the ACLs that an earlier change has added as its fence.
+	Denials []acl.Entry `json:"denials,omitempty"`
+}
+
+// Names returns the names of the topics.
+func (h *Handover) Names() []string {
+	var names []string
+	for _, t := range h.Topics {
+		names = append(names, t.Name)
+	}
+	return names
+}
+
+func (p *Plan) validateHandover() error {
+	if p.Handover == nil || p.Handover.Mirror == "" {
+		return errors.New("the source is missing: --mirror NAME")
+	}
+	if err := mirroring.CheckSourceName(p.Handover.Mirror); err != nil {
+		return fmt.Errorf("--mirror %w", err)
+	}
+	return nil
+}
+
+func (p *Plan) titleOfHandover() string {
+	return fmt.Sprintf("%s of %s, with %s", p.Kind, strings.Join(p.Handover.Names(), ", "), p.Handover.Mirror)
+}
+
+// Handed is what the journal has of a handover. An entry has only the fields that it changes.
+type Handed struct {
+	// Ends are those of the cluster that is left, by topic and partition, and Commits those of its groups, by group
+	// and TOPIC/PARTITION. The other cluster has both.
+	Ends    map[string][]int64          `json:"ends,omitempty"`
+	Commits map[string]map[string]int64 `json:"commits,omitempty"`
+	// Final is true from the action on that cannot be taken back. Ends never changes after it.
+	Final bool `json:"final,omitempty"`
+	// Again is an upper bound of the records that each share group has finished, and gets again.
+	Again map[string]int64 `json:"again,omitempty"`
+	// Moved, Denials and Gone add up. Gone counts the offsets that retention has taken before they went back.
+	Moved   []string    `json:"moved,omitempty"`
+	Denials []acl.Entry `json:"denials,omitempty"`
+	Gone    int64       `json:"gone,omitempty"`
+	// Accepted is the count of LATE and GONE at which the change has stopped. Who resumes it accepts that many.
+	// AcceptedHere is the same for what this cluster gets after the way back.
+	Accepted     int64 `json:"accepted,omitempty"`
+	AcceptedHere int64 `json:"accepted_here,omitempty"`
+	// Proofs say how far the way back was compared.
+	Proofs back.Proofs `json:"proofs,omitempty"`
+}
+
+func (h *Handed) replay(e *Handed) {
+	if e == nil {
+		return
+	}
+	if e.Ends != nil {
+		h.Ends = e.Ends
+		h.Again = e.Again
+	}
+	if e.Ends != nil || e.Commits != nil {
+		h.Commits = e.Commits
+	}
+	if e.Proofs != nil {
+		h.Proofs = e.Proofs
+	}
+	h.Final = h.Final || e.Final
+	h.Moved = union(h.Moved, e.Moved)
+	h.Denials = union(h.Denials, e.Denials)
+	h.Gone += e.Gone
+	h.Accepted = max(h.Accepted, e.Accepted)
+	h.AcceptedHere = max(h.AcceptedHere, e.AcceptedHere)
+}
+
+func union[T comparable](all, more []T) []T {
+	for _, one := range more {
+		if !slices.Contains(all, one) {
+			all = append(all, one)
+		}
+	}
+	return all
+}
+
+// end returns where a partition of the cluster that is left has ended. One that was added since was empty.
+func (h *Handed) end(at cluster.TopicPartition) int64 {
+	return back.Topic{Ends: h.Ends[at.Topic]}.End(at.Partition)
+}
+
+// Sides is one reading of both clusters.
+type Sides struct {
+	NowMs int64
+	// StillMs is how long the ends and the commits of the cluster that is left have not changed.
+	StillMs int64
+	// Logs are the partitions of the cluster that is left, in the order of topics and numbers.
+	Logs []Log
+	// Groups are those that read them, except the moved ones.
+	Groups []Group
+	// Unfenced are the ACLs of the fence that the source lacks. Fenced tells that it has one of Handover.Denials.
+	Unfenced []acl.Entry
+	Fenced   bool
+	// Late counts the records that others have written to the source since the promotion, and FirstLate is the first
+	// partition that has some.
+	Late      int64
+	FirstLate cluster.TopicPartition
+	// Proof is nil until the records were compared.
+	Proof *Proof
+	// Broken tells why the change cannot go on, such as a topic that was created again.
+	Broken string
+	Gaps   cover.Gaps
+}
+
+// Log is a partition of the cluster that is left.
+type Log struct {
+	At cluster.TopicPartition
+	// End is its high watermark. Open tells that a transaction is open below it.
+	End  int64
+	Open bool
+	// Copy is the report of the mirror's leader, or nil if the mirror lacks the partition.
+	Copy *mirroring.Report
+	// Back is set on the way back.
+	Back back.Progress
+}
+
+// Proof is the result of a comparison of both sides.
+type Proof struct {
+	// Fault is the first difference, or "". Text says what was compared.
+	Fault, Text string
+	Back        back.Proofs
+}
+
+// A crosser decides about a step that hands topics over, and orders what is due.
+type crosser func(*Plan, *State, *Sides) Order
+
+// Cross decides what a change that hands topics over does now. With a gap, it only stops.
+func Cross(p *Plan, s *State, r *Sides) Order {
+	if r.Broken != "" {
+		return order(Halt, "%s", r.Broken)
+	}
+	if r.Proof != nil && r.Proof.Fault != "" {
+		return order(Halt, "the two clusters differ: %s", r.Proof.Fault)
+	}
+	if len(r.Gaps) > 0 {
+		return Order{Decision: undecided(r.Gaps)}
+	}
+	o := p.Kind.Rules().step(s.Step).cross(p, s, r)
+	if o.Word == Holds {
+		o.cleared, _ = cover.Of(o.Facts, r.Gaps...).Whole()
+	}
+	return o
+}
+
+func (o Order) noting(h Handed) Order {
+	o.Handed = &h
+	return o
+}
+
+// Ends returns the ends of the logs, by topic and partition.
+func (r *Sides) Ends() map[string][]int64 {
+	ends := map[string][]int64{}
+	for _, l := range r.Logs {
+		ends[l.At.Topic] = append(ends[l.At.Topic], l.End)
+	}
+	return ends
+}
+
+// AddLate counts records that others have written to a partition of the source.
+func (r *Sides) AddLate(at cluster.TopicPartition, records int64) {
+	if r.Late == 0 {
+		r.FirstLate = at
+	}
+	r.Late += records
+}
+
+// Grown counts the offsets by which the logs have changed since the journal has noted their ends.
+func (r *Sides) Grown(h *Handed) (offsets int64) {
+	for _, l := range r.Logs {
+		offsets += max(l.End-h.end(l.At), h.end(l.At)-l.End)
+	}
+	return offsets
+}
+
+// silentIn waits until nothing changes in the cluster that is left, which is called where. Once the journal has its
+// ends and commits, it is enough that they are the same.
+func (p *Plan) silentIn(where string, s *State, r *Sides) (Order, bool) {
+	for _, l := range r.Logs {
+		if l.Open {
+			return order(Waits, "a transaction is open in %v %s: let its producer end it, or wait for its timeout", l.At, where), false
+		}
+	}
+	for _, g := range r.Groups {
+		switch {
+		case g.Members > 0:
+			return order(Waits, "group %s has %s %s: stop them", g.Name, words.Of(g.Members, "member"), where), false
+		case g.Pending:
+			return order(Waits, "group %s has commits in an open transaction %s", g.Name, where), false
+		}
+	}
+	unchanged := s.Handed.Ends != nil && r.Grown(&s.Handed) == 0 && r.committedSince(&s.Handed) == ""
+	if !unchanged && r.StillMs < p.QuietMs {
+		return order(Waits, "the ends and commits %s must stand still for %ds, and have for %ds",
+			where, p.QuietMs/1000, r.StillMs/1000), false
+	}
+	return Order{}, true
+}
+
+// tolerated reports whether a count of LATE and GONE lets the change go on.
+func (p *Plan) tolerated(s *State, n int64) bool { return n <= max(p.Loss, s.Handed.Accepted) }
+
+// watchedSides ends the last step with text, if no group has committed in the cluster that was left, and that was
+// watched long enough.
+func (p *Plan) watchedSides(where, text string, s *State, r *Sides) Order {
+	if group := r.committedSince(&s.Handed); group != "" {
+		return order(Halt, "LATE: group %s has committed %s after the switch, so records may be processed in both "+
+			"clusters. Stop its members there", group, where).noting(Handed{Commits: r.Commits()})
+	}
+	if leftMs := p.WatchMs - (r.NowMs - s.SinceMs); leftMs > 0 {
+		return order(Waits, "%s; writes %s are watched for %ds more", text, where, leftMs/1000)
+	}
+	return order(Holds, "%s", text)
+}

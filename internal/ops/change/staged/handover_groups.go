@@ -1,0 +1,148 @@
+package staged
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Group is a group of the cluster that is left. The target is the cluster that takes over.
+type Group struct {
+	Name    string
+	Share   bool
+	Members int
+	// Pending is true if an open transaction has commits for it.
+	Pending bool
+	Commits []Commit
+	// TargetMembers counts its members in the target. TargetUsed is true if it has ever had some there.
+	TargetMembers int
+	TargetUsed    bool
+}
+
+// Commit is the commit of a group in one partition, or the first unfinished offset of a share group.
+type Commit struct {
+	At       cluster.TopicPartition
+	Offset   int64
+	Metadata string
+	// Again is an upper bound of the records above Offset that a share group has finished.
+	Again int64
+	// Want is the same place in the target, and Has the commit there. On the way back, Want is absent until the
+	// records before it have gone back.
+	Want, Has   Offset
+	HasMetadata string
+}
+
+// QueueCommit returns the commit that stands for the state of a share group in a log with an end. A queue that has
+// finished everything goes on at the end, because the start that Apache Kafka tells may trail.
+func QueueCommit(q cluster.Queue, end int64) Commit {
+	start, _ := q.Start.Get()
+	unfinished, known := q.Unfinished.Get()
+	if known && unfinished == 0 {
+		return Commit{At: q.TopicPartition, Offset: max(start, end)}
+	}
+	return Commit{At: q.TopicPartition, Offset: start, Again: max(0, end-start-unfinished)}
+}
+
+func (g *Group) offsets() map[string]int64 {
+	offsets := map[string]int64{}
+	for _, c := range g.Commits {
+		offsets[c.At.String()] = c.Offset
+	}
+	return offsets
+}
+
+// Commits returns the commits of all groups, as Handed has them.
+func (r *Sides) Commits() map[string]map[string]int64 {
+	all := map[string]map[string]int64{}
+	for i := range r.Groups {
+		all[r.Groups[i].Name] = r.Groups[i].offsets()
+	}
+	return all
+}
+
+// committedSince returns a group with a commit that the journal does not have, or "". Commits may expire. And a share
+// group that had finished everything falls back to its true start when the log grows.
+func (r *Sides) committedSince(h *Handed) string {
+	for _, g := range r.Groups {
+		for _, c := range g.Commits {
+			was, noted := h.Commits[g.Name][c.At.String()]
+			if !noted || c.Offset > was || c.Offset < was && !(g.Share && h.Final) {
+				return g.Name
+			}
+		}
+	}
+	return ""
+}
+
+// Again returns for each share group that gets finished records again how many that are at most.
+func (r *Sides) Again() map[string]int64 {
+	again := map[string]int64{}
+	for _, g := range r.Groups {
+		for _, c := range g.Commits {
+			if c.Again > 0 {
+				again[g.Name] += c.Again
+			}
+		}
+	}
+	return again
+}
+
+// SayAgain puts the result of Sides.Again into words, one sentence for each group.
+func SayAgain(again map[string]int64) (sentences []string) {
+	for _, name := range slices.Sorted(maps.Keys(again)) {
+		sentences = append(sentences, fmt.Sprintf("share group %s gets up to %s again that it has finished",
+			name, words.Of(again[name], "record")))
+	}
+	return sentences
+}
+
+// commitsCopied waits until every group has its commits in the target, which is called where, and orders that.
+func commitsCopied(where string, s *State, r *Sides) (Order, bool) {
+	const keep = "If it has moved already, name it with --moved"
+	var due []Group
+	for _, g := range r.Groups {
+		var ahead, differs, lacks bool
+		for _, c := range g.Commits {
+			if !c.Want.Present() {
+				return order(Waits, "the commit of group %s in %v is not translated yet", g.Name, c.At), false
+			}
+			n, has := c.Has.Minus(c.Want)
+			// A share group that had finished everything falls back to its true start when the log grows.
+			ahead = ahead || n > 0 && !(g.Share && c.Has == boundary.At(s.Handed.Commits[g.Name][c.At.String()]))
+			lacks = lacks || !has || n < 0
+			differs = differs || c.Has != c.Want || c.HasMetadata != c.Metadata
+		}
+		// A group may start in the target once its commits were handed over, and is then left alone.
+		handed := s.Handed.Commits[g.Name] != nil && maps.Equal(s.Handed.Commits[g.Name], g.offsets())
+		switch {
+		case handed && (g.TargetMembers > 0 || ahead || !lacks):
+		case g.TargetMembers > 0:
+			return order(Waits, "group %s has %s %s, so it cannot get its commits: stop them. %s",
+				g.Name, words.Of(g.TargetMembers, "member"), where, keep), false
+		case ahead && g.TargetUsed:
+			return order(Waits, "group %s has read further %s, and would get records again. %s. Otherwise reset it there",
+				g.Name, where, keep), false
+		case differs:
+			due = append(due, g)
+		}
+	}
+	if len(due) == 0 {
+		return Order{}, true
+	}
+	o := order(Waits, "the commits of %s are copied", words.Of(len(due), "group")).by(CopyCommits)
+	o.Groups = due
+	return o, false
+}
+
+// handedOver is the decision that the target has all records and commits. It notes them.
+func handedOver(text string, r *Sides) Order {
+	again := r.Again()
+	parts := append([]string{text + ", and the commits of " + words.Of(len(r.Groups), "group")}, SayAgain(again)...)
+	o := order(Holds, "%s", strings.Join(parts, "; "))
+	return o.noting(Handed{Ends: r.Ends(), Commits: r.Commits(), Again: again})
+}

@@ -1,0 +1,258 @@
+package staged
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+)
+
+// mirroredTopic is a topic of one partition in a model of both clusters. Its leader obeys the setting late.
+type mirroredTopic struct {
+	setting, obeyed mirroring.State
+	source, copied  int64
+	open            bool
+}
+
+// twoClusters is that model, with one group in the first topic.
+type twoClusters struct {
+	plan            Plan
+	state           State
+	topics          []*mirroredTopic
+	members         int
+	commit, commits int64 // at the source, and here
+	nowMs, stillMs  int64
+	proof           *Proof
+}
+
+func newTwoClusters(kind Kind) *twoClusters {
+	w := &twoClusters{state: NewState(kind), plan: Plan{Kind: kind, QuietMs: 2, Handover: &Handover{Mirror: "old"}}}
+	for range 2 {
+		w.topics = append(w.topics, &mirroredTopic{setting: mirroring.Following, obeyed: mirroring.Following})
+	}
+	return w
+}
+
+func (w *twoClusters) read() *Sides {
+	w.nowMs++
+	w.stillMs++
+	r := &Sides{NowMs: w.nowMs, StillMs: w.stillMs, Proof: w.proof}
+	for i, t := range w.topics {
+		at := cluster.TopicPartition{Topic: fmt.Sprint(i)}
+		report := &mirroring.Report{State: t.obeyed, Link: mirroring.LinkUp, Compared: true, End: t.copied, HighWatermark: t.copied}
+		r.Logs = append(r.Logs, Log{At: at, End: t.source, Open: t.open, Copy: report, Back: back.Progress{Next: t.copied}})
+		if w.state.Handed.Final {
+			r.AddLate(at, t.source-w.state.Handed.end(at))
+		}
+	}
+	commit := Commit{At: r.Logs[0].At, Offset: w.commit, Want: boundary.At(w.commit), Has: boundary.At(w.commits)}
+	r.Groups = []Group{{Name: "billing", Members: w.members, Commits: []Commit{commit}}}
+	return r
+}
+
+// journal replays an entry as a later process would read it.
+func (w *twoClusters) journal(event Event, facts Facts) {
+	text, _ := json.Marshal(Entry{AtMs: w.nowMs, Step: w.state.Step, Event: event, Facts: facts})
+	var e Entry
+	_ = json.Unmarshal(text, &e) // it was just written
+	w.state.Replay(w.plan.Kind, e)
+}
+
+// advance does what the engine does with one reading. It is killed after it has acted on some topics.
+func (w *twoClusters) advance(topics int) Order {
+	o := Cross(&w.plan, &w.state, w.read())
+	switch {
+	case o.Cleared() != nil:
+		w.journal(Done, o.Facts)
+		w.proof = nil
+	case o.Word == Halt:
+		w.journal(Stopped, o.Facts)
+	case o.Action == Compare:
+		w.proof = &Proof{}
+	case o.Action != "":
+		w.journal(Acting, o.Facts)
+	}
+	states := map[Action]mirroring.State{SetSwitching: mirroring.Switching, SetStopped: mirroring.Stopped, Promote: ""}
+	for _, t := range w.topics[:topics] {
+		if state, sets := states[o.Action]; sets && t.setting != "" {
+			t.setting = state
+		}
+		if o.Action == CopyCommits {
+			w.commits, _ = o.Groups[0].Commits[0].Want.Get()
+		}
+	}
+	return o
+}
+
+func (t *mirroredTopic) copy() {
+	if t.obeyed.Copies() {
+		t.copied = t.source
+	}
+}
+
+// settle lets the change run in peace until it is over or stops.
+func (w *twoClusters) settle() (o Order) {
+	for i := 0; i < 50 && !w.state.Over() && o.Word != Halt; i++ {
+		for _, t := range w.topics {
+			t.obeyed = t.setting
+			t.copy()
+		}
+		o = w.advance(len(w.topics))
+	}
+	return o
+}
+
+func TestACutoverPromotesOnlyAWholeCopyAndCountsWhatComesLate(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newTwoClusters(Cutover)
+		final := func() {
+			for _, topic := range w.topics {
+				if topic.obeyed != mirroring.Stopped || topic.copied != topic.source || topic.open || w.members > 0 || w.commits != w.commit {
+					t.Fatalf("the promotion begins with %+v and %+v", topic, w)
+				}
+			}
+		}
+		for range rapid.IntRange(0, 300).Draw(t, "events") {
+			topic := w.topics[rapid.IntRange(0, 1).Draw(t, "topic")]
+			switch event := rapid.IntRange(0, 30).Draw(t, "event"); {
+			case event == 30:
+				topic.source++
+				topic.open = rapid.IntRange(0, 5).Draw(t, "in a transaction") == 5
+				w.stillMs = 0
+			case event == 29 && !w.state.Handed.Final:
+				w.commit = rapid.Int64Range(0, w.topics[0].source).Draw(t, "commit")
+				w.members = rapid.IntRange(0, 5).Draw(t, "members") / 5
+				w.stillMs = 0
+			case event >= 22:
+				topic.obeyed = topic.setting
+			case event >= 16:
+				topic.copy()
+			case w.state.Step != Reconcile:
+				wasFinal := w.state.Handed.Final
+				if w.advance(2 - rapid.IntRange(0, 2).Draw(t, "topics left out by a kill")); w.state.Handed.Final && !wasFinal {
+					final()
+				}
+			}
+		}
+		w.members = 0
+		for _, topic := range w.topics {
+			topic.open = false
+		}
+		o := w.settle()
+		var late int64
+		for _, topic := range w.topics {
+			late += topic.source - topic.copied
+		}
+		if late > 0 && !strings.HasPrefix(o.Text, fmt.Sprintf("LATE %d:", late)) || late == 0 && !w.state.Over() {
+			t.Fatalf("%d records were not copied, and the change ends with %q", late, o.Text)
+		}
+		if late > 0 {
+			w.journal(Resumed, Facts{})
+		}
+		if o := w.settle(); !w.state.Over() {
+			t.Errorf("after a resume: %s", o.Text)
+		}
+	})
+}
+
+// atStep returns a model whose change has come to a step in peace.
+func atStep(kind Kind, name Name) *twoClusters {
+	w := newTwoClusters(kind)
+	w.commit = 5
+	w.topics[0].source = 9
+	for w.state.Step != name {
+		w.proof = &Proof{}
+		for _, t := range w.topics {
+			t.obeyed = t.setting
+			t.copy()
+		}
+		w.advance(2)
+	}
+	w.proof = &Proof{}
+	w.stillMs = 100
+	return w
+}
+
+func TestWhatHoldsUpAHandover(t *testing.T) {
+	further := func(r *Sides) { r.Groups[0].Commits[0].Has = boundary.At(8) }
+	for _, c := range []struct {
+		kind Kind
+		step Name
+		edit func(*Sides)
+		word Word
+		text string
+	}{
+		{Cutover, Stop, func(r *Sides) { r.Logs[1].Copy.State = mirroring.Starting }, Waits, "first copy"},
+		{Cutover, Stop, func(r *Sides) { r.Logs[1].Copy = nil }, Waits, "first copy"},
+		{Cutover, Stop, func(r *Sides) { r.Logs[0].Copy.BehindMs = closeMs + 1 }, Waits, "9 records behind"},
+		{Cutover, Stop, func(r *Sides) { r.Logs[1].Copy.Link = mirroring.LinkSilent }, Waits, "silent"},
+		{Cutover, Stop, func(r *Sides) { r.Proof.Fault = "a record" }, Halt, "differ"},
+		{Cutover, Drain, func(r *Sides) { r.Logs[1].Copy.Hold = mirroring.Diverged }, Halt, "DIVERGED"},
+		{Cutover, Drain, func(r *Sides) { r.Logs[1].Copy.State = "" }, Halt, "somebody else"},
+		{Cutover, Drain, func(r *Sides) { r.Gaps = cover.Gaps{{What: "a group"}} }, Open, "a group"},
+		{Cutover, Drain, func(r *Sides) { r.StillMs = 1 }, Waits, "stand still"},
+		{Cutover, Drain, func(r *Sides) { r.Groups[0].Pending = true }, Waits, "open transaction"},
+		{Cutover, Drain, func(r *Sides) { r.Groups[0].TargetMembers = 1 }, Waits, "--moved"},
+		{Cutover, Drain, further, Waits, "are copied"},
+		{Cutover, Drain, func(r *Sides) { further(r); r.Groups[0].TargetUsed = true }, Waits, "read further"},
+		{Cutover, Switch, func(r *Sides) { further(r); r.Groups[0].TargetMembers = 1 }, Waits, "the copy is ended"},
+		{Cutover, Switch, func(r *Sides) { r.Groups[0].Commits[0].Has = boundary.At(4) }, Waits, "are copied"},
+		{Cutover, Reconcile, func(r *Sides) { r.Groups[0].Commits[0].Offset++ }, Halt, "LATE: group billing"},
+		{Rollback, Stop, func(r *Sides) { r.Logs[0].Back.Gone = 3 }, Halt, "GONE 3"},
+		{Rollback, Drain, func(r *Sides) { r.Late = 2 }, Halt, "LATE 2"},
+		{Rollback, Drain, func(r *Sides) { r.Logs[0].Open = true }, Waits, "transaction"},
+		{Rollback, Switch, func(r *Sides) { r.Logs[1].End++ }, Waits, "must go back"},
+		{Rollback, Reconcile, func(r *Sides) { r.Logs[1].End++ }, Halt, "LATE 1"},
+	} {
+		w := atStep(c.kind, c.step)
+		r := w.read()
+		c.edit(r)
+		if o := Cross(&w.plan, &w.state, r); o.Word != c.word || !strings.Contains(o.Text, c.text) || o.Cleared() != nil {
+			t.Errorf("%s, %s: %s %q, want %s %q", c.kind, c.step, o.Word, o.Text, c.word, c.text)
+		}
+	}
+}
+
+func TestAShareGroupGetsAgainWhatItHasFinishedBeyondItsStart(t *testing.T) {
+	for _, c := range []struct {
+		unfinished    Offset
+		offset, again int64
+	}{{boundary.At(7), 10, 3}, {boundary.At(0), 20, 0}, {Offset{}, 10, 10}} {
+		got := QueueCommit(cluster.Queue{Start: boundary.At(10), Unfinished: c.unfinished}, 20)
+		if got.Offset != c.offset || got.Again != c.again {
+			t.Errorf("with %v unfinished: %+v", c.unfinished, got)
+		}
+	}
+}
+
+func TestTheFenceStopsProducersButNeitherReadersNorTheWayBack(t *testing.T) {
+	allow := func(principal, prefix string, op acl.Operation) acl.Entry {
+		return acl.Entry{Type: acl.Topic, Name: prefix, Pattern: acl.Prefixed, Principal: principal, Host: "*", Operation: op, Permission: acl.Allow}
+	}
+	entries := []acl.Entry{
+		allow("User:shop", "ord", acl.Write), allow("User:shop", "o", acl.All), allow("User:ops", "ord", acl.Write),
+		allow("User:billing", "ord", acl.Read), allow("User:other", "pay", acl.Write),
+	}
+	denials := Denials(entries, []string{"orders"}, "User:ops")
+	if len(denials) != 1 || denials[0].Principal != "User:shop" || denials[0].Name != "orders" || denials[0].Operation != acl.Write {
+		t.Errorf("the fence is %v", denials)
+	}
+	h := Handover{Topics: []back.Topic{{Name: "orders"}}, Login: "User:ops"}
+	notes, err := h.VetFence(append(entries, allow(acl.Everybody, "ord", acl.Write)), true)
+	if err != nil || !slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, "needs a super user") }) {
+		t.Errorf("a fence for all: %q, %v", notes, err)
+	}
+	if _, err := h.VetFence(entries[4:], true); err == nil {
+		t.Error("a first ACL on an open topic is accepted")
+	}
+}

@@ -1,0 +1,139 @@
+package staged
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Rollback returns topics to the cluster from which a cut-over has taken them.
+const Rollback Kind = "rollback"
+
+func rollbackRules() Rules {
+	return Rules{
+		Kind:      Rollback,
+		Summary:   "back to that source, after a cutover",
+		Subject:   OfTopic,
+		Flags:     []string{"cutover", "mirror", "moved"},
+		Direction: ToSource,
+		steps: []step{
+			{name: Stop, cross: (*Plan).closeAhead},
+			{name: Drain, cross: (*Plan).drainedBack, hint: "stop the producers and the consumers"},
+			{name: Switch, cross: (*Plan).returned},
+			{name: Reconcile, cross: (*Plan).silentHere, hint: "start producers and consumers against the old cluster"},
+		},
+		undo: says("until the switch, producers and consumers can go on here. After it, they come back by a new mirror and " +
+			"a new cutover"),
+		title:    (*Plan).titleOfHandover,
+		validate: (*Plan).validateHandover,
+		advise:   (*Plan).adviseReturned,
+	}
+}
+
+func (p *Plan) adviseReturned(s *State, _ string, _ time.Time) Advice {
+	last := "the topics here still take writes: stop \"tidemark mirror back\", and delete them"
+	return Advice{Now: "producers and consumers belong " + p.inSource(), Notes: append(SayAgain(s.Handed.Again), last)}
+}
+
+// whole checks what groups would miss in the old cluster: records that retention has taken here, and those of other
+// producers there, which a translated commit passes.
+func (p *Plan) whole(s *State, r *Sides) (Order, bool) {
+	var gone int64
+	for _, l := range r.Logs {
+		gone += l.Back.Gone
+	}
+	var losses []string
+	if all := s.Handed.Gone + gone; all > 0 {
+		losses = append(losses, fmt.Sprintf("GONE %d: retention has deleted records here before they went back", all))
+	}
+	if r.Late > 0 {
+		losses = append(losses, fmt.Sprintf("LATE %d: %s has got records from other producers since the cut-over, first in %v, "+
+			"which groups would pass unread", r.Late, p.Handover.Mirror, r.FirstLate))
+	}
+	if lost := s.Handed.Gone + gone + r.Late; !p.tolerated(s, lost) {
+		return order(Halt, "%s; %s", strings.Join(losses, "; "), p.Allowed()).noting(Handed{Accepted: lost}), false
+	}
+	if gone > 0 {
+		return order(Waits, "GONE %d is passed", gone).by(PassGone).noting(Handed{Gone: gone}), false
+	}
+	return Order{}, true
+}
+
+// wentBack waits until at most some offsets of each log have not gone back.
+func wentBack(r *Sides, most int64) (Order, bool) {
+	for _, l := range r.Logs {
+		if left := l.End - l.Back.Next; left > most {
+			return order(Waits, "%v has %s that must go back", l.At, words.Of(left, "offset")), false
+		}
+	}
+	return Order{}, true
+}
+
+// closeOffsets is how far a partition of the old cluster may be behind when the producers are told to stop.
+const closeOffsets = 10_000
+
+// closeAhead waits until most records have gone back and are compared, so that producers stand still only briefly.
+func (p *Plan) closeAhead(s *State, r *Sides) Order {
+	if o, ok := p.whole(s, r); !ok {
+		return o
+	}
+	if o, ok := wentBack(r, closeOffsets); !ok {
+		return o
+	}
+	return order(Holds, "%s", r.Proof.Text).noting(Handed{Proofs: r.Proof.Back})
+}
+
+// drainedBack waits until this cluster is silent, and the old one has all its records and commits.
+func (p *Plan) drainedBack(s *State, r *Sides) Order {
+	if o, ok := p.whole(s, r); !ok {
+		return o
+	}
+	if o, ok := p.silentIn("here", s, r); !ok {
+		return o
+	}
+	if o, ok := wentBack(r, 0); !ok {
+		return o
+	}
+	if o, ok := commitsCopied(p.inSource(), s, r); !ok {
+		return o
+	}
+	o := handedOver(p.Handover.Mirror+" has every committed record", r)
+	o.Handed.Proofs = r.Proof.Back
+	return o
+}
+
+// returned looks at both clusters for the last time, and lifts the fence.
+func (p *Plan) returned(s *State, r *Sides) Order {
+	lift := order(Waits, "%s is opened to its producers", p.Handover.Mirror).by(LiftFence)
+	switch {
+	case s.Handed.Final && r.Fenced:
+		return lift
+	case s.Handed.Final:
+		return order(Holds, "%s takes writes", p.Handover.Mirror)
+	}
+	o := p.drainedBack(s, r) // again, since that step may be hours ago
+	if o.Word != Holds {
+		return o
+	}
+	o.Handed.Final = true
+	return lift.noting(*o.Handed)
+}
+
+// silentHere watches this cluster for records that have come too late. They go back too, but not in their order.
+func (p *Plan) silentHere(s *State, r *Sides) Order {
+	late := r.Grown(&s.Handed)
+	if late > max(p.Loss, s.Handed.AcceptedHere) {
+		return order(Halt, "LATE %d: this cluster has got records after the switch. They may follow newer ones in %s. "+
+			"Stop their producer; --resume writes the rest back", late, p.Handover.Mirror).noting(Handed{AcceptedHere: late})
+	}
+	if o, ok := wentBack(r, 0); !ok {
+		return o
+	}
+	text := r.Proof.Text + "; nothing was written late"
+	if late > 0 {
+		text = fmt.Sprintf("%s, also the %s that came late", r.Proof.Text, words.Of(late, "offset"))
+	}
+	return p.watchedSides("here", text, s, r)
+}
