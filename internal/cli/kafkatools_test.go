@@ -46,7 +46,6 @@ func TestEveryScriptOfKafkaHasItsCommand(t *testing.T) {
 func TestNoPageSendsTheReaderToAScriptOfKafka(t *testing.T) {
 	allowed := map[string]string{
 		"moving.md kafka-features":                 "a task on Apache Kafka",
-		"moving.md connect-mirror-maker":           "a client of both clusters, not a tool for one",
 		"groups.md kafka-consumer-groups":          "names a file that Tidemark reads",
 		"voters.md kafka-metadata-quorum":          "stands beside the command of Tidemark",
 		"voters.md kafka-features":                 "the same",

@@ -1,3 +1,3 @@
-// Package mirrormaker moves a running Apache Kafka to three nodes of Tidemark with MirrorMaker 2, as
-// docs/moving.md describes. It starts several JVMs, so only "make soak" includes it.
+// Package mirrormaker moves a running Apache Kafka to three nodes of Tidemark with MirrorMaker 2, which
+// is a client like any other. It starts several JVMs, so only "make soak" includes it.
 package mirrormaker

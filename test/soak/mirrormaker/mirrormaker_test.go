@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,7 +23,7 @@ const (
 )
 
 // TestMoveWhileKafkaRuns copies committed and aborted transactions while MirrorMaker and a new node are killed.
-// Then a group moves. The settings of MirrorMaker are those in the manual.
+// Then a group moves.
 func TestMoveWhileKafkaRuns(t *testing.T) {
 	old := testkit.StartKafka(t, "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")
 	fresh := testkit.Start(t, rig.Spec{Nodes: rig.Combined(3), Settings: []string{"min.insync.replicas=2", "group.initial.rebalance.delay.ms=0"}})
@@ -105,11 +103,11 @@ func transact(t *testing.T, cl *kgo.Client, first int, commit bool) {
 
 func startMirrorMaker(t *testing.T, old, fresh *testkit.Cluster) *rig.Process {
 	t.Helper()
-	manual, err := os.ReadFile(filepath.Join(testkit.Root(), "docs", "moving.md"))
+	text, err := os.ReadFile("testdata/mm2.properties")
 	must(t, err)
 	settings := strings.NewReplacer(
-		"    ", "", "old.example:9092", old.Bootstrap(), "new.example:9092", fresh.Bootstrap(), ":8083", fmt.Sprint(":", testkit.FreePort(t)),
-	).Replace(regexp.MustCompile(`(?m)^    clusters=.*\n(    .*\n)+`).FindString(string(manual)))
+		"old.example:9092", old.Bootstrap(), "new.example:9092", fresh.Bootstrap(), ":8083", fmt.Sprint(":", testkit.FreePort(t)),
+	).Replace(string(text))
 	p := &rig.Process{}
 	must(t, p.Exec("env", "KAFKA_TOOL_OPTS="+testkit.ToolOpts, "bash", testkit.PeerScript(), "run", "connect-mirror-maker", testkit.WriteProperties(t, settings)))
 	t.Cleanup(func() {
