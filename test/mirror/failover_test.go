@@ -1,0 +1,79 @@
+package mirror
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+)
+
+// leaveOpen writes a record in a transaction to partition 0 of a topic, and returns its producer.
+func (s *site) leaveOpen(c *testkit.Cluster, user, topic, value string) *kgo.Client {
+	s.t.Helper()
+	cl := c.Client(user, kgo.TransactionalID("open-"+topic), kgo.TransactionTimeout(14*time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	s.must(cl.BeginTransaction(), cl.ProduceSync(s.t.Context(), &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
+	return cl
+}
+
+// TestFailOverWithoutTheSourceAndReverse loses the first site with an open transaction and with records that were not
+// copied. When it returns, it becomes the mirror of the second, and takes over again.
+func TestFailOverWithoutTheSourceAndReverse(t *testing.T) {
+	t.Parallel()
+	sources := t.TempDir()
+	s := newSite(t, rig.Spec{Settings: []string{"mirror.sources.dir=" + sources}}, rig.Spec{})
+	s.must(os.Symlink(s.path("contexts/new.properties"), sources+"/new.properties"))
+	for _, topic := range []string{"orders", "payments", "refunds"} {
+		s.old.CreateTopic(topic, 1)
+		s.send(s.old, topic, numbered(topic, 4)...)
+	}
+	s.leaveOpen(s.old, testkit.Superuser, "payments", "torn")
+	run := s.run(".*")
+	s.awaitFollowing("orders", "payments", "refunds")
+	s.awaitEnd(s.fresh, "payments", 5)
+	s.tm("mirror failover old").wants(0, "still answers", "nothing was changed")
+	s.tm("mirror failover odl --yes").wants(1, "no topic here is a mirror of odl")
+	s.tm("mirror run new --context old --reverse --topics orders").wants(4, "it is a mirror at the source")
+	run.Kill()
+
+	s.fresh.Kill(1)
+	s.send(s.old, "refunds", numbered("lost", 3)...)
+	s.old.Kill(1)
+	s.fresh.Up(1)
+	s.untilCode(0, "mirror failover old").wants(0, `^refunds/0 +4 +0 .* ago`, `producer \d+ in payments/0, from offset 4`, "add --yes")
+	s.start("mirror failover old --yes").Kill()
+	twin := s.start("mirror failover old --yes")
+	s.tm("mirror failover old --yes").wants(0)
+	testkit.Until(t, "the end of the second failover", func() bool { return !twin.Running() })
+	s.tm("mirror failover old --yes").wants(0, "no mirror of old is left")
+	for _, topic := range []string{"orders", "payments", "refunds"} {
+		s.send(s.fresh, topic, numbered("after", 5)...)
+	}
+	s.tm("consume payments --isolation read_committed --exit-at-end").wants(0, "payments3", "after4").lacks("torn")
+
+	s.old.Up(1)
+	s.untilCode(0, "mirror verify old orders")
+	s.until("MISSING", "mirror verify old refunds").wants(2, `refunds/0: MISSING offsets 4 to 6 \(3 records\)`)
+	s.reverseAndReturn()
+}
+
+func (s *site) reverseAndReturn() {
+	const reverse = "mirror run new --context old --interval 300ms --reverse --topics "
+	s.tm(reverse+"orders|payments").wants(4, "payments/0: a transaction is open", "no topic was reversed")
+	s.tm(reverse+"orders|refunds").wants(4, "refunds/0: CHANGED at offset 4")
+	s.tm("mirror status --context old").wants(0, "no topic is a mirror")
+	s.tm("topic delete refunds --context old --yes").wants(0)
+	s.start("%s", reverse+"orders|refunds")
+	for _, topic := range []string{"orders", "refunds"} {
+		s.until("^"+topic+" +new +following +1 +0 ", "mirror status new --context old")
+	}
+	s.tm("mirror verify new --context old --full").wants(0, "18 records")
+	s.tm("change plan cutover orders,refunds --mirror new --context old %s --dir home", briefly).wants(0)
+	s.tm("change run home --all --context old").wants(0, "nothing was written late")
+	s.send(s.old, "orders", "home")
+	s.tm("mirror status --context old").wants(0, "no topic is a mirror")
+}
