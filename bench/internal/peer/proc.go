@@ -54,3 +54,16 @@ func StatusMiB(pid int, name string) (float64, error) {
 	}
 	return 0, errors.New("no " + name)
 }
+
+// FreesLogs reports whether a broker has a removed segment open. Tidemark frees those in steps.
+func FreesLogs(p Peer) bool {
+	dir := fmt.Sprintf("/proc/%d/fd/", p.PID())
+	entries, _ := os.ReadDir(dir) // a process that has ended has no files
+	for _, e := range entries {
+		target, _ := os.Readlink(dir + e.Name())
+		if strings.Contains(target, ".log") && strings.HasSuffix(target, " (deleted)") {
+			return true
+		}
+	}
+	return false
+}

@@ -29,6 +29,8 @@ const (
 	produceTime = 2 * time.Second
 	// deletionTime is ample for a broker to remove some gigabytes, even if it does that in small steps.
 	deletionTime = 20 * time.Second
+	// freeingTime is ample for freeing the largest topic of a run.
+	freeingTime = 20 * time.Second
 )
 
 // produceCase is one point in the grid of produce.
@@ -234,6 +236,9 @@ func awaitRemoval(c peer.Cluster, partitions int, topics ...string) {
 			for peer.HasLogs(p, topic) && time.Now().Before(deadline) {
 				time.Sleep(pause)
 			}
+		}
+		for until := time.Now().Add(freeingTime); peer.FreesLogs(p) && time.Now().Before(until); {
+			time.Sleep(pause)
 		}
 	}
 	time.Sleep(2 * pause) // the kernel frees the pages when the last descriptor is closed
