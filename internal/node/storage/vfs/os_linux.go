@@ -12,14 +12,13 @@ import (
 // call only if a signal interrupted it before anything was written.
 func syncData(f *os.File) error {
 	for {
-		err := unix.Fdatasync(int(f.Fd()))
-		if errors.Is(err, unix.EINTR) {
-			continue
+		errno := fdatasync(f.Fd())
+		if errno == 0 {
+			return nil
 		}
-		if err != nil {
-			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
+		if errno != unix.EINTR {
+			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: errno}
 		}
-		return nil
 	}
 }
 
@@ -27,6 +26,19 @@ func syncData(f *os.File) error {
 // wait would take an error of the disk away from the next fsync, which has to report it.
 func writeOut(fd uintptr, pos, n int64) {
 	_ = unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE)
+}
+
+// unshared relies on write leases: the kernel grants one only if no other descriptor has the file open.
+func unshared(fd uintptr) bool {
+	var st unix.Stat_t
+	if unix.Fstat(int(fd), &st) != nil || st.Nlink != 0 {
+		return false
+	}
+	if _, err := unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
 }
 
 func setDirect(fd uintptr, on bool) error {

@@ -12,6 +12,7 @@ import (
 func syncData(f *os.File) error { return f.Sync() }
 
 func reserve(*os.File, int64, int64) error { return errors.ErrUnsupported }
+func unshared(uintptr) bool                { return false }
 func writeOut(uintptr, int64, int64)       {}
 func unreserve(*os.File) error             { return nil }
 
