@@ -19,6 +19,8 @@ var ErrNoRoom = errors.New("no room in the journal")
 const (
 	// growBytes is the step in which a file is filled with zeros ahead of the rounds.
 	growBytes = 256 << 10
+	// A round of largeRoundBytes or more gets no zeros ahead. They would cost more than the few rounds save that fit in.
+	largeRoundBytes = growBytes / 8
 	// blockBytes is the unit of all writes, so that they can bypass the page cache.
 	blockBytes = 4096
 	// maxFileBytes bounds what a start reads. It is half the largest log.journal.bytes.
@@ -63,7 +65,7 @@ func (f *File) Append(r *Round) error {
 	}
 	seal(b, f.stamp[:])
 	upTo := end
-	if end > f.size {
+	if end > f.size && len(b) < largeRoundBytes {
 		upTo += growBytes
 	}
 	blocks := f.blocks(upTo - f.end + int64(len(f.last)))

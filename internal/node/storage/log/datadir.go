@@ -26,8 +26,11 @@ type dataDir struct {
 	dir     *logdir.Dir
 	loop    *flusher.Loop
 	journal *journaler
+	quiet   quietLogs
 	trickle trickle
+	reclaim reclaimer
 	logger  *slog.Logger
+	kick    chan struct{} // wakes run
 
 	logs map[types.TopicPartition]*Log // also those of futures; guarded by Manager.mu
 
@@ -64,6 +67,8 @@ type dataDir struct {
 
 	checkpointMu sync.Mutex  // lets one goroutine at a time write the checkpoint files
 	offsetFiles  offsetFiles // guarded by checkpointMu
+	// hurried counts the reasons why a checkpoint must not take its time; see syncGently.
+	hurried atomic.Int32
 }
 
 // removal is a file or directory to remove once dueMs has passed.
@@ -75,6 +80,7 @@ type removal struct {
 func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 	d := &dataDir{
 		m: m, dir: dir, logger: m.o.Logger.With(slog.String("dir", dir.Path)),
+		kick:  make(chan struct{}, 1),
 		dueMs: none, stale: map[types.TopicPartition]bool{}, changed: map[types.TopicPartition]bool{},
 		logs: map[types.TopicPartition]*Log{}, offsetFiles: offsetFiles{cleaned: checkpoint.TableOf(nil)},
 	}
@@ -82,6 +88,9 @@ func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 	o := m.o.Flusher
 	o.OnOffline = d.offline
 	d.trickle.logs.kind = forTrickle
+	d.quiet.d = d
+	d.quiet.logs.kind = forQuiet
+	d.reclaim.d = d
 	d.loop = flusher.New(o)
 	d.journal = newJournaler(d)
 	return d
@@ -126,6 +135,9 @@ func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 	switch {
 	case strict(l, cfg), marker, end-l.durable.Load() >= cfg.FlushMessages:
 		d.journal.request(l)
+		d.journal.inPlace.noteArrived(int64(sizeBytes))
+	case cfg.Durability == config.Replicated && d.quiet.takes(l, cfg):
+		d.quiet.add(l)
 	case cfg.Durability == config.Replicated, cfg.FlushMs < int64(time.Hour/time.Millisecond):
 		d.loop.Defer(l, time.Duration(min(cfg.FlushMs, 1000))*time.Millisecond, int64(sizeBytes))
 	}
@@ -138,6 +150,7 @@ func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
 		d.mu.Unlock()
 	}
+	d.reclaim.noteAppended(int64(sizeBytes))
 	if d.bytes.Add(int64(sizeBytes)) >= d.m.o.CheckpointBytes {
 		d.bytes.Store(0)
 		d.mu.Lock()
@@ -171,7 +184,7 @@ func (d *dataDir) syncNamesTo(made int64) error {
 func (d *dataDir) due(atMs int64) {
 	if d.dueMs == none || atMs < d.dueMs {
 		d.dueMs = atMs
-		d.m.wake()
+		d.wake()
 	}
 }
 
@@ -198,12 +211,19 @@ func (d *dataDir) later(delayMs int64, remove func() error) {
 	defer d.mu.Unlock()
 	dueMs := d.m.o.Uptime() + delayMs
 	d.removals = slices.Insert(d.removals, d.removalsBy(dueMs), removal{dueMs, remove})
-	d.m.wake()
+	d.wake()
 }
 
 // checkpoint empties the journal, and writes the recovery points, the log starts and the
-// cleaner's offsets.
+// cleaner's offsets. It is for a caller who waits for that.
 func (d *dataDir) checkpoint() error {
+	d.hurried.Add(1)
+	defer d.hurried.Add(-1)
+	return d.checkpointAtLeisure()
+}
+
+// checkpointAtLeisure is a checkpoint that nobody waits for yet.
+func (d *dataDir) checkpointAtLeisure() error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	if err := d.err(); err != nil {
@@ -251,12 +271,37 @@ func (d *dataDir) redirty(logs []*Log, all bool) {
 		if !l.dirty.Load() && !l.dirty.Swap(true) {
 			d.dirty = append(d.dirty, l)
 		}
-		if l.durable.Load() < l.end.Load() || l.tailBytes() > 0 {
+		served := l.queued[forRound].Load() || l.queued[forQuiet].Load() // an fsync is on its way
+		if !served && (l.durable.Load() < l.end.Load() || l.tailBytes() > 0) {
 			d.loop.Background(l, l.tailBytes())
 		}
 	}
 	if len(d.dirty) > 0 {
 		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
+	}
+}
+
+func (d *dataDir) wake() {
+	select {
+	case d.kick <- struct{}{}:
+	default:
+	}
+}
+
+// run does the checkpoints and removals of the data directory when they are due.
+func (d *dataDir) run() {
+	var due <-chan time.Time
+	for {
+		select {
+		case <-d.m.stop:
+			return
+		case <-d.kick:
+		case <-due:
+		}
+		due = nil
+		if next := d.tick(d.m.o.Uptime()); next != none {
+			due = time.After(time.Duration(max(1, next-d.m.o.Uptime())) * time.Millisecond)
+		}
 	}
 }
 
@@ -274,7 +319,7 @@ func (d *dataDir) tick(uptimeMs int64) int64 {
 		return none
 	}
 	if due {
-		d.retryCheckpoint(d.checkpointNow())
+		d.retryCheckpoint(d.storage(d.checkpointAtLeisure(), "checkpoints of "+d.dir.Path))
 	}
 	for _, r := range ready {
 		if err := r.remove(); err != nil {
@@ -311,7 +356,7 @@ func (d *dataDir) removeTree(tp types.TopicPartition, path string) {
 		// A start takes a recovery point without any directory for a loss. If the checkpoint
 		// fails, go on all the same: a full disk needs the space.
 		d.retryCheckpoint(d.storage(d.forget(tp), "checkpoints of "+d.dir.Path))
-		if err := d.m.o.FS.RemoveAll(path); err != nil {
+		if err := d.reclaim.removeTree(path); err != nil {
 			return err
 		}
 		d.logger.Info("removed a deleted partition", "directory", filepath.Base(path))

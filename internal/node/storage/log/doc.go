@@ -26,7 +26,8 @@
 //     journal is written with direct I/O, and a leader holds what is in it in memory until the checkpoint. So a
 //     small append costs one write and not two.
 //   - A disk serves writes in the order of their arrival, so work that nobody waits for comes in small pieces.
-//     Strict logs go to the disk while they grow (trickle.go).
+//     Strict logs go to the disk while they grow (trickle.go), a checkpoint fsyncs one log at a time (gentle.go),
+//     and removed files are freed in steps (reclaim.go).
 //   - Kafka's checkpoint files can only be replaced whole. Their lines are kept sorted and encoded, and a
 //     checkpoint looks only at the logs that have changed (offsetfiles.go).
 //   - Recovery writes the batches before the cut again and fsyncs them before anyone reads them, because an earlier

@@ -278,7 +278,7 @@ func TestNothingCanBeOpened(t *testing.T) {
 			}
 			f := h.m.dirs[0]
 			h.now.Add(f.m.o.CheckpointMs)
-			h.m.wake()
+			h.m.dirs[0].wake()
 			awaitOpen(checkpoint.TempSuffix)
 			h.m.SyncNames()
 			if got := l.DurableEndOffset(); got != 0 {

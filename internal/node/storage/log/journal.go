@@ -3,22 +3,22 @@ package log
 import (
 	"cmp"
 	"errors"
-	"io/fs"
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
-	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 var journalFiles = [2]string{"journal.0", "journal.1"}
 
 const (
 	// maxTailBytes is where writing a tail twice costs as much as an fsync of its own.
-	maxTailBytes = 64 << 10
+	maxTailBytes = 32 << 10
+	// maxInPlaceBytes is the longest tail that waits for a round.
+	maxInPlaceBytes = 512 << 10
 	// maxRoundBytes bounds the memory of a round. Further logs wait for the next one.
 	maxRoundBytes = 2 << 20
 )
@@ -30,7 +30,10 @@ const (
 // journaler copies the tail of each waiting log, the bytes that are not durable yet, into one
 // file and fsyncs that. To the flusher it is one more log, so its rounds grow with the load.
 //
-// It is only a short cut. A log is fsynced itself if its tail is large, if it needs more than
+// A longer tail is not worth writing twice, so the round has it fsynced in its segment. Those fsyncs begin
+// together, and share the disk's flushes. Type inPlace says when the next round follows.
+//
+// It is only a short cut. A log is fsynced outside the rounds if its tail is large, if it needs more than
 // its tail (a new segment, say), or if the journal has no room.
 //
 // # How entries go away
@@ -53,6 +56,7 @@ type journaler struct {
 
 	waiting logQueue // for a round
 	served  logQueue // for their OnDurable
+	inPlace inPlace
 
 	// roundMu is held from the copy of the first tail until the round is durable.
 	roundMu sync.Mutex
@@ -60,6 +64,7 @@ type journaler struct {
 	round   journal.Round
 	tail    []byte
 	copied  []copiedTail
+	long    []*Log
 
 	spare  journalHalf // guarded by dataDir.checkpointMu
 	closed bool        // changing it takes both locks
@@ -83,13 +88,14 @@ func newJournaler(d *dataDir) *journaler {
 	}
 	return &journaler{
 		d: d, waiting: logQueue{kind: forRound}, served: logQueue{kind: forTelling},
-		active: half(journalFiles[0]), spare: half(journalFiles[1]),
+		inPlace: inPlace{changed: make(chan struct{}, 1)},
+		active:  half(journalFiles[0]), spare: half(journalFiles[1]),
 	}
 }
 
 // request makes l durable soon, in one way or the other.
 func (j *journaler) request(l *Log) {
-	if j.d.m.o.Config.JournalBytes == 0 || l.tailBytes() > maxTailBytes {
+	if j.d.m.o.Config.JournalBytes == 0 || l.tailBytes() > maxInPlaceBytes {
 		j.d.loop.Request(l)
 		return
 	}
@@ -99,17 +105,47 @@ func (j *journaler) request(l *Log) {
 
 // Sync implements flusher.Flushable. It runs one round.
 func (j *journaler) Sync() error {
+	j.inPlace.awaitTurn()
 	j.roundMu.Lock()
 	defer j.roundMu.Unlock()
-	j.round.Clear()
-	j.copied = j.copied[:0]
-	for _, l := range j.waiting.take() {
-		if j.round.SizeBytes() >= maxRoundBytes {
-			j.request(l)
-		} else if !j.copyTail(l) {
+	longBytes := j.sort(j.waiting.take())
+	if len(j.long) > 0 {
+		for _, l := range j.long {
+			l.WriteOut() // all of them before the first flush of the disk
+		}
+		j.inPlace.begin(j.long, longBytes, time.Now())
+		for _, l := range j.long {
 			j.d.loop.Request(l)
 		}
 	}
+	return j.writeRound()
+}
+
+// sort copies the short tails into the round, and notes the logs with long ones. It returns the size of
+// those. The caller holds j.roundMu.
+func (j *journaler) sort(logs []*Log) (longBytes int64) {
+	j.round.Clear()
+	clear(j.copied)
+	clear(j.long)
+	j.copied = j.copied[:0]
+	j.long = j.long[:0]
+	for _, l := range logs {
+		tail := l.tailBytes()
+		switch {
+		case tail > maxTailBytes:
+			j.long = append(j.long, l)
+			longBytes += tail
+		case j.round.SizeBytes() >= maxRoundBytes:
+			j.request(l)
+		case !j.copyTail(l):
+			j.d.loop.Request(l)
+		}
+	}
+	return longBytes
+}
+
+// writeRound makes the copied tails durable. The caller holds j.roundMu.
+func (j *journaler) writeRound() error {
 	if len(j.copied) == 0 {
 		return nil
 	}
@@ -127,6 +163,7 @@ func (j *journaler) Sync() error {
 	}
 	if !j.active.urged && j.active.file.FillsUp() {
 		j.active.urged = true
+		j.d.hurried.Add(1)
 		j.d.checkpointWithin(0)
 	}
 	return nil
@@ -148,7 +185,7 @@ func (j *journaler) copyTail(l *Log) bool {
 	if n == 0 { // usually the last round has taken this append along
 		return l.durable.Load() == l.end.Load()
 	}
-	if n > min(maxTailBytes, l.segs.Active().Size()) || l.usable() != nil || l.newID || !l.segs.OnlyTailUnsynced() {
+	if n > min(2*maxTailBytes, l.segs.Active().Size()) || !l.onlyTailUnsynced() { // it may have grown since sort looked
 		return false
 	}
 	tail, err := l.segs.Active().ReadTail(j.tail, n)
@@ -196,7 +233,7 @@ func (j *journaler) emptySpare() error {
 	if j.closed {
 		return filecache.ErrClosed
 	}
-	err := each(slices.Collect(maps.Keys(j.spare.logs)), flusher.DefaultParallel, (*Log).syncJournaled)
+	err := j.d.syncGently(slices.Collect(maps.Keys(j.spare.logs)))
 	if err = cmp.Or(err, j.d.err()); err != nil {
 		return err
 	}
@@ -206,55 +243,20 @@ func (j *journaler) emptySpare() error {
 		return j.d.synced(err, "empty the journal")
 	}
 	clear(j.spare.logs)
+	if j.spare.urged {
+		j.d.hurried.Add(-1)
+	}
 	j.spare.urged = false
 	return nil
 }
 
 // close keeps the files as they are from now on. Call it before the logs are closed.
 func (j *journaler) close() {
-	j.d.checkpointMu.Lock()
+	j.d.lockCheckpoint()
 	defer j.d.checkpointMu.Unlock()
 	j.roundMu.Lock()
 	defer j.roundMu.Unlock()
 	j.closed = true
 	j.active.file.Close()
 	j.spare.file.Close()
-}
-
-// readJournal returns the entries that the last process has left, by partition.
-func (d *dataDir) readJournal() (map[types.TopicPartition][]journal.Entry, error) {
-	found := map[types.TopicPartition][]journal.Entry{}
-	for _, name := range journalFiles {
-		entries, err := journal.Read(d.m.o.FS, d.dir.Join(name))
-		if errors.Is(err, journal.ErrDamaged) {
-			d.logger.Error("the disk has spoilt fsynced data; after a power cut, the last records of any partition here may be lost", "error", err)
-			d.noteLossAnywhere()
-		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
-		for _, e := range entries {
-			found[e.TP] = append(found[e.TP], e)
-		}
-	}
-	if d.dir.CleanStart && len(found) > 0 {
-		d.logger.Warn("dropping a journal that Apache Kafka or an older build has ignored; the last records from before the crash or kill may be lost", "partitions", len(found))
-		return nil, d.removeJournal()
-	}
-	return found, nil
-}
-
-// removeJournal removes the files, when all logs are fsynced and nobody appends.
-func (d *dataDir) removeJournal() error {
-	removed := false
-	for _, name := range journalFiles {
-		err := d.m.o.FS.Remove(d.dir.Join(name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		removed = removed || err == nil
-	}
-	if !removed {
-		return nil
-	}
-	return d.syncNames()
 }

@@ -30,6 +30,7 @@ type journalRig struct {
 	written  [3][]string
 	promised [3]int64
 	values   int
+	staysNew bool // create fsyncs no more than a broker does
 	removing bool // a crash now may look like a loss
 }
 
@@ -62,6 +63,10 @@ func (r *journalRig) create(p int) {
 	var err error
 	r.logs[p], err = r.m.Create(partitionN(p), testID, r.cfg)
 	r.must(err)
+	if r.staysNew {
+		r.m.SyncNames()
+		return
+	}
 	r.must(r.logs[p].Flush())
 }
 
@@ -125,6 +130,9 @@ func (r *journalRig) check(left vfs.FS) (restoredBytes int64, err error) {
 		var got []string
 		if l, ok := h.m.Get(partitionN(p)); ok {
 			got, err = readAll(l, 0, l.LogEndOffset())
+			if r.promised[p] > 0 && l.TopicID() != testID {
+				err = fmt.Errorf("the topic id is %s", l.TopicID())
+			}
 		}
 		if err != nil || len(got) < int(r.promised[p]) || len(got) > len(written) || !slices.Equal(got, written[:len(got)]) {
 			return 0, errors.Join(err, fmt.Errorf("partition %d has %d records, want the first %d to %d that were written\n%s", p, len(got), r.promised[p], len(written), h.logged))
@@ -151,6 +159,7 @@ func TestJournalSurvivesAPowerCutAfterEveryOperation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	err := errfs.EachCrash(vfs.NewMem(), func(fs vfs.FS, _ func()) error {
 		r = newJournalRig(t, fs)
+		r.staysNew = true
 		for range 70 {
 			r.randomStep(rng)
 		}

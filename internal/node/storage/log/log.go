@@ -112,6 +112,8 @@ type Log struct {
 	dirty atomic.Bool
 	// savesStart is set while SaveLogStartSoon has work scheduled.
 	savesStart atomic.Bool
+	// round is the round of the journaler that waits for the next Sync, or nil.
+	round atomic.Pointer[inPlaceRound]
 	// queued says which logQueues of the data directory have the log.
 	queued [queueKinds]atomic.Bool
 

@@ -9,6 +9,7 @@ const (
 	forRound queueKind = iota
 	forTelling
 	forTrickle
+	forQuiet
 	queueKinds
 )
 

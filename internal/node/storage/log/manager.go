@@ -45,10 +45,9 @@ type Manager struct {
 	cleaner *cleaner.Cleaner
 
 	striped    [32]sync.Mutex // serialise creating and deleting a partition; see lock
-	kick       chan struct{}
 	stop       chan struct{}
 	stopped    sync.Once
-	runner     sync.WaitGroup // the background loop
+	runner     sync.WaitGroup // the background loops
 	background sync.WaitGroup // goroutines that take data directories offline
 }
 
@@ -61,7 +60,7 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 	m := &Manager{
 		o: o, cache: filecache.New(o.FS, o.MaxOpenFiles),
 		logs: map[types.TopicPartition]*Log{}, held: map[*dataDir]int{},
-		kick: make(chan struct{}, 1), stop: make(chan struct{}),
+		stop: make(chan struct{}),
 	}
 	m.cleaner = cleaner.New(cleaner.Options{Logs: m.compactedLogs, Now: o.Now, Logger: o.Logger})
 	m.Reconfigure(o.Config, o.Cleaner, o.Defaults)
@@ -73,6 +72,9 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 		return nil, errors.Join(err, closeErr)
 	}
 	m.runner.Go(m.run)
+	for _, d := range m.dirs {
+		m.runner.Go(d.run)
+	}
 	return m, nil
 }
 
@@ -157,8 +159,8 @@ func (m *Manager) attach(l *Log) bool {
 // the log exists, Create returns that one, or INCONSISTENT_TOPIC_ID if the topic ids
 // differ.
 //
-// Create does not wait for the disk. The topic id and the names are fsynced before the
-// first record counts as durable. If a power cut comes earlier, no durable record is
+// Create does not wait for the disk. The topic id and the names are fsynced, or in the journal,
+// before the first record counts as durable. If a power cut comes earlier, no durable record is
 // lost, and the next Create creates the log again. SyncNames makes the directory itself
 // durable.
 func (m *Manager) Create(tp types.TopicPartition, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
@@ -235,9 +237,9 @@ func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUI
 	}
 	l.made = made
 	// Do not wait for the disk here. The first Sync makes the names and the topic id
-	// durable (newNames, newID). The id is written before any record, so after a kill no
-	// log has records without an id.
-	if err = d.identify(l, topicID); err != nil {
+	// durable, and until then the journal can restore them. The id is written before any
+	// record, so after a kill no log has records without an id.
+	if err = l.writeID(topicID); err != nil {
 		l.abandon()
 		return nil, err
 	}
@@ -270,17 +272,30 @@ func (d *dataDir) identify(l *Log, id types.UUID) error {
 	case !have.IsZero():
 		return kerrors.New(kerrors.InconsistentTopicID, "the log of %s has topic id %s, not %s", l.tp, have, id)
 	}
-	if err := logdir.WritePartitionMetadata(d.m.o.FS, l.dir.Path(), id); err != nil {
-		return l.storage(err, "topic id")
+	if err := l.writeID(id); err != nil {
+		return err
 	}
-	l.topicID.Store(&id)
 	l.mu.Lock()
-	l.newID = true
 	l.segs.NamesChanged()
 	l.mu.Unlock()
 	if l.end.Load() > l.start.Load() {
 		d.loop.Request(l) // there may be no append for a long time
 	}
+	return nil
+}
+
+// writeID stores the topic id of a log that has none. The next Sync fsyncs it.
+func (l *Log) writeID(id types.UUID) error {
+	if id.IsZero() {
+		return nil
+	}
+	if err := logdir.WritePartitionMetadata(l.home.m.o.FS, l.dir.Path(), id); err != nil {
+		return l.storage(err, "topic id")
+	}
+	l.topicID.Store(&id)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.newID = true
 	return nil
 }
 
@@ -418,14 +433,7 @@ func (m *Manager) removeExpiredProducers() {
 	}
 }
 
-func (m *Manager) wake() {
-	select {
-	case m.kick <- struct{}{}:
-	default:
-	}
-}
-
-// run is the background goroutine. It sleeps until some work is due. It uses Uptime and
+// run applies retention and lets producers expire. It sleeps until that is due. It uses Uptime and
 // not the wall clock. If somebody set that clock back, all work would be delayed.
 func (m *Manager) run() {
 	now := m.o.Uptime()
@@ -436,7 +444,6 @@ func (m *Manager) run() {
 		select {
 		case <-m.stop:
 			return
-		case <-m.kick:
 		case <-timer.C:
 		}
 		now = m.o.Uptime()
@@ -449,11 +456,6 @@ func (m *Manager) run() {
 			expiry = now + m.o.ProducerExpirationCheckMs
 		}
 		next := min(retention, expiry)
-		for _, d := range m.dirs {
-			if at := d.tick(now); at != none {
-				next = min(next, at)
-			}
-		}
 		timer.Reset(time.Duration(max(1, next-m.o.Uptime())) * time.Millisecond)
 	}
 }
@@ -490,6 +492,7 @@ func (m *Manager) Close(clean bool) ([]*logdir.Dir, error) {
 }
 
 func (d *dataDir) close(clean bool) error {
+	d.reclaim.finish()
 	d.journal.close()
 	logs := d.m.logsOf(d)
 	if !clean {
@@ -609,6 +612,9 @@ func (d *dataDir) load() error {
 		return err
 	}
 	journaled, err := d.readJournal()
+	if err == nil {
+		names, err = d.restoreDirectories(names, journaled)
+	}
 	if err != nil {
 		return err
 	}
@@ -730,6 +736,9 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 		return err
 	}
 	src.topicID = id
+	if err := d.restoreID(&src); err != nil {
+		return err
+	}
 	scans <- struct{}{}
 	l, err := open(d, src)
 	<-scans

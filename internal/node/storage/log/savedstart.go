@@ -17,7 +17,7 @@ func (l *Log) SaveLogStart() error {
 	if l.savedStart.Load() >= start {
 		return nil
 	}
-	d.checkpointMu.Lock()
+	d.lockCheckpoint()
 	defer d.checkpointMu.Unlock()
 	if err := l.usable(); err != nil || l.savedStart.Load() >= start {
 		return err

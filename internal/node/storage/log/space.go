@@ -30,12 +30,13 @@ func (m *Manager) FreeSpace(dirID types.UUID) {
 		if d.dir.ID != dirID {
 			continue
 		}
+		d.reclaim.hurry()
 		m.deleteOldSegments(m.logsOf(d))
 		d.mu.Lock()
 		for i := range d.removals {
 			d.removals[i].dueMs = 0
 		}
 		d.mu.Unlock()
-		m.wake()
+		d.wake()
 	}
 }

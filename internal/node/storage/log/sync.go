@@ -32,6 +32,7 @@ func (l *Log) FlushUpTo() int64 {
 // could not write. The exception is an fsync that never began (vfs.MayRepeatSync):
 // then the next Sync does the work that this one did not finish.
 func (l *Log) Sync() error {
+	defer l.home.journal.inPlace.end(l.round.Swap(nil))
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	if l.gone.Load() {
@@ -69,6 +70,12 @@ func (l *Log) raiseDurable(m mark) bool {
 	l.durable.Store(max(l.durable.Load(), m.end))
 	l.durableBytes.Store(max(l.durableBytes.Load(), m.appendedBytes))
 	return true
+}
+
+// onlyTailUnsynced reports whether the log is durable once the last batches of its active segment are.
+// The caller holds l.mu.
+func (l *Log) onlyTailUnsynced() bool {
+	return l.usable() == nil && l.segs.OnlyTailUnsynced() && l.home.named.Load() >= l.made
 }
 
 // syncJournaled fsyncs the segments, so that the durable records need the journal no longer.

@@ -244,6 +244,9 @@ func (s *Segment) FilePath(kind uint8) string {
 	return s.path(kind, s.suffix)
 }
 
+// LogPath returns the current path of the .log.
+func (s *Segment) LogPath() string { return s.FilePath(kindLog) }
+
 func (s *Segment) path(kind uint8, suffix string) string {
 	return filepath.Join(s.directory.Path(), FileName(s.base, suffixes[kind]+suffix))
 }

@@ -14,6 +14,9 @@ type Tail struct {
 	Batches    []byte
 }
 
+// IsFirst reports whether t is the beginning of a log.
+func (t Tail) IsFirst() bool { return t.BaseOffset == 0 && t.Position == 0 }
+
 // ReadTail copies the last n bytes, which must be whole batches, into the memory of buf. It
 // checks what it reads from the file, because the kernel may drop a page that it could not
 // write. Nobody may append meanwhile.

@@ -29,6 +29,9 @@ type List struct {
 	view atomic.Pointer[View]
 	// syncingMore is set while a Sync has names or sealed segments to cover.
 	syncingMore atomic.Bool
+	// firstNames is set from the creation of a log at offset 0 until its names are durable. A start
+	// can make such a log again from its tails alone.
+	firstNames atomic.Bool
 
 	// The owner's lock guards the fields below.
 

@@ -40,6 +40,9 @@ func (s *Start) isLoss(offset int64) bool {
 	return offset >= s.HolesFrom || s.journaled()[offset]
 }
 
+// hasFirstTail reports whether the sorted tails begin with the first batch that the log ever had.
+func (s *Start) hasFirstTail() bool { return len(s.Tails) > 0 && s.Tails[0].IsFirst() }
+
 // Opened is the result of Open.
 type Opened struct {
 	// End is the offset after the last record.
@@ -75,6 +78,12 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 	slices.SortFunc(from.Tails, func(a, b segment.Tail) int {
 		return cmp.Or(cmp.Compare(a.BaseOffset, b.BaseOffset), cmp.Compare(a.Position, b.Position))
 	})
+	if len(v) == 0 && from.hasFirstTail() { // a power cut has taken the name of the first segment
+		if err := l.create(0); err != nil {
+			return nil, Opened{}, err
+		}
+		v = l.View()
+	}
 	if len(v) == 0 {
 		if err := l.setTailsAside(from.Offset, &from); err != nil {
 			return nil, Opened{}, err
@@ -157,7 +166,8 @@ func (l *List) create(base int64) error {
 	if err != nil {
 		return err
 	}
-	l.newNames = true
+	l.firstNames.Store(base == 0)
+	l.newNames = base != 0
 	l.publish(View{seg})
 	return nil
 }
@@ -267,6 +277,7 @@ func (l *List) restore(out *Opened, from Start) error {
 	}
 	if out.RestoredBytes = active.Size() - size; out.RestoredBytes > 0 {
 		l.unsettled = append(l.unsettled, unsettled{active, size})
+		l.unsettledNames = true // see firstNames
 	}
 	return nil
 }

@@ -19,8 +19,8 @@ type Unsynced struct {
 // end. Pass it to Sync without the lock, so that appends can go on. If Sync fails, give it
 // back with PutBack. The caller holds the owner's lock.
 func (l *List) TakeUnsynced() Unsynced {
-	u := Unsynced{names: l.newNames, sealed: l.unsynced, active: l.Active()}
-	l.syncingMore.Store(u.names || len(u.sealed) > 0)
+	u := Unsynced{names: l.newNames || l.firstNames.Load(), sealed: l.unsynced, active: l.Active()}
+	l.syncingMore.Store(l.newNames || len(u.sealed) > 0)
 	l.newNames, l.unsynced = false, nil
 	return u
 }
@@ -76,19 +76,22 @@ func (l *List) Sync(u Unsynced) error {
 			return err
 		}
 	}
+	l.firstNames.Store(false)
 	l.syncingMore.Store(false)
 	return nil
 }
 
-// OnlyTailUnsynced reports whether all is durable but the last batches of the active segment.
-// A start can then restore the log from a copy of them. The caller holds the owner's lock.
+// OnlyTailUnsynced reports whether a start can restore the log from copies of the last batches of the
+// active segment. All else is durable then, or the log is new. The caller holds the owner's lock.
 func (l *List) OnlyTailUnsynced() bool {
-	return !l.NamesUnsynced() && len(l.unsynced) == 0
+	return !l.newNames && !l.syncingMore.Load() && len(l.unsynced) == 0
 }
 
 // NamesUnsynced reports whether a power cut may undo a change of the partition directory. The
 // caller holds the owner's lock.
-func (l *List) NamesUnsynced() bool { return l.newNames || l.syncingMore.Load() }
+func (l *List) NamesUnsynced() bool {
+	return l.newNames || l.syncingMore.Load() || l.firstNames.Load()
+}
 
 // NamesChanged notes that a file was created in the partition directory, so that the next
 // Sync makes its name durable. The caller holds the owner's lock.

@@ -1,0 +1,225 @@
+package log
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+)
+
+// fsyncs notes the files and directories that were fsynced.
+type fsyncs struct {
+	mu    sync.Mutex
+	paths []string
+}
+
+func (s *fsyncs) watch(fs vfs.FS) vfs.FS {
+	return errfs.Wrap(fs, errfs.Hooks{After: func(op errfs.Op, _ error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if op.Kind == errfs.Sync || op.Kind == errfs.SyncDir {
+			s.paths = append(s.paths, op.Path)
+		}
+	}})
+}
+
+// take returns the paths since the last call, sorted.
+func (s *fsyncs) take() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	paths := slices.Sorted(slices.Values(s.paths))
+	s.paths = nil
+	return paths
+}
+
+// newRoundsRig has three new logs with large segments, which were never fsynced.
+func newRoundsRig(t *testing.T, fs vfs.FS, durability config.Durability) *journalRig {
+	t.Helper()
+	cfg := testConfig()
+	cfg.SegmentBytes = 4 << 20
+	cfg.IndexIntervalBytes = 4096
+	cfg.Durability = durability
+	r := &journalRig{t: t, host: mustStart(t, fs, cfg), staysNew: true}
+	r.quiet()
+	for p := range r.logs {
+		r.create(p)
+	}
+	return r
+}
+
+// appendLong appends a batch that is too long for the journal.
+func (r *journalRig) appendLong(p int) {
+	value := strings.Repeat("x", maxTailBytes)
+	r.written[p] = append(r.written[p], fmt.Sprintf("%d:%s", len(r.written[p]), value))
+	_, err := appendValues(r.logs[p], day0, value)
+	r.must(err)
+}
+
+func TestFirstRecordsOfNewLogsShareOneFsync(t *testing.T) {
+	var synced fsyncs
+	mem := vfs.NewMem()
+	r := newRoundsRig(t, synced.watch(mem), config.Strict)
+	r.commit(0) // creates the journal
+	synced.take()
+	r.commit(1, 2)
+	if got := synced.take(); !slices.Equal(got, []string{"/data/journal.1"}) || r.promised != [3]int64{1, 1, 1} {
+		t.Errorf("the fsyncs of %v made the logs durable up to %v", got, r.promised)
+	}
+	r.survivesPowerCut(mem)
+}
+
+// The start removes the journal, so by then all that it has made again must be durable.
+func TestNewLogsAreMadeAgainFromTheJournal(t *testing.T) {
+	mem := vfs.NewMem()
+	r := newRoundsRig(t, mem, config.Strict)
+	r.commit(0, 1, 2)
+	r.commit(0, 1)
+	left := mem.CrashClone(vfs.CrashOptions{})
+	r.must(left.RemoveAll("/data/t-1"))
+	r.must(left.SyncDir("/data"))
+	r.must(errfs.EachCrash(left, func(fs vfs.FS, _ func()) error {
+		_, err := r.check(fs)
+		return err
+	}, func(c errfs.Crash) {
+		if _, err := r.check(c.Left); err != nil {
+			t.Errorf("after %s %s, keeping %d%%: %v", c.After.Kind, c.After.Path, c.Percent, err)
+		}
+	}))
+}
+
+func TestTheJournalBringsNoDeletedLogBack(t *testing.T) {
+	mem := vfs.NewMem()
+	r := newRoundsRig(t, mem, config.Strict)
+	r.commit(0, 1)
+	r.must(r.m.Delete(partitionN(0)))
+	r.must(mem.SyncDir("/data"))
+	h := mustStart(t, mem.CrashClone(vfs.CrashOptions{}), r.cfg)
+	defer func() { _ = h.stop(false) }()
+	if _, back := h.m.Get(partitionN(0)); back || h.m.LostRecords().Any() {
+		t.Errorf("the log is back: %v\n%s", back, h.logged)
+	}
+}
+
+func TestALogWhoseDirectoryMayVanishStaysOutOfTheJournal(t *testing.T) {
+	r := newRoundsRig(t, vfs.NewMem(), config.Strict)
+	var err error
+	r.logs[0], err = r.m.Create(partitionN(3), testID, r.cfg)
+	r.must(err)
+	if r.commit(0, 1); r.promised != [3]int64{0, 1, 0} {
+		t.Errorf("the journal made the logs durable up to %v", r.promised)
+	}
+}
+
+func TestARoundHasLongTailsFsyncedInTheirSegments(t *testing.T) {
+	var synced fsyncs
+	mem := vfs.NewMem()
+	r := newRoundsRig(t, synced.watch(mem), config.Strict)
+	r.commit(0, 1, 2)
+	r.must(r.m.Checkpoint())
+	r.commit(0) // creates the other file of the journal
+	synced.take()
+	r.appendLong(1)
+	r.commit(0, 2)
+	if got := synced.take(); !slices.Equal(got, []string{"/data/journal.0"}) || r.promised != [3]int64{3, 1, 2} {
+		t.Errorf("the fsyncs of %v made the logs durable up to %v", got, r.promised)
+	}
+	round := r.logs[1].round.Load()
+	r.logs[1].FlushUpTo() // as the flusher does
+	r.must(r.logs[1].Sync())
+	r.promised[1] = r.logs[1].DurableEndOffset()
+	if round == nil || round.left != 0 || r.promised[1] != 2 {
+		t.Errorf("the log is durable up to %d, and its round is %+v", r.promised[1], round)
+	}
+	r.survivesPowerCut(mem)
+}
+
+func TestARoundWaitsUntilTheDiskIsIdleOrItHasItsUsualSize(t *testing.T) {
+	p := inPlace{changed: make(chan struct{}, 1)}
+	now := time.UnixMilli(day0)
+	first := []*Log{{}, {}}
+	second := []*Log{{}}
+	for _, step := range []struct {
+		what  string
+		do    func()
+		waits bool
+	}{
+		{"nothing is under way", func() {}, false},
+		{"a round has begun", func() { p.begin(first, 1600, now) }, true},
+		{"a part has arrived", func() { p.noteArrived(1000) }, true},
+		{"the rest has arrived", func() { p.noteArrived(600) }, false},
+		{"two rounds are under way", func() { p.begin(second, 1600, now) }, true},
+		{"one fsync of the first has ended", func() { p.end(first[0].round.Swap(nil)) }, true},
+		{"the first has ended", func() { p.end(first[1].round.Swap(nil)) }, false},
+		{"nothing new has arrived", func() { p.arrivedBytes.Store(0) }, true},
+		{"the second hangs", func() { now = now.Add(maxRoundWait) }, false},
+	} {
+		step.do()
+		if wait := p.longestWait(now); (wait > 0) != step.waits {
+			t.Errorf("%s: the next round waits for %v", step.what, wait)
+		}
+	}
+}
+
+func TestQuietReplicatedLogsShareOneFsync(t *testing.T) {
+	var synced fsyncs
+	mem := vfs.NewMem()
+	r := newRoundsRig(t, synced.watch(mem), config.Replicated)
+	secondPasses := func() {
+		r.must(r.m.dirs[0].quiet.Sync())
+		r.must(r.round())
+	}
+	r.append(0)
+	secondPasses() // creates the journal
+	synced.take()
+	if r.commit(0, 1, 2); r.promised != [3]int64{1, 0, 0} {
+		t.Errorf("before their time, the logs are durable up to %v", r.promised)
+	}
+	secondPasses()
+	if got := synced.take(); !slices.Equal(got, []string{"/data/journal.1"}) || r.promised != [3]int64{2, 1, 1} {
+		t.Errorf("the fsyncs of %v made the logs durable up to %v", got, r.promised)
+	}
+	r.survivesPowerCut(mem)
+}
+
+// Each fsync of a segment waits here until the test lets it go on.
+func TestACheckpointFsyncsOneLogAtATimeUntilSomebodyWaits(t *testing.T) {
+	var holding atomic.Bool
+	begun := make(chan string)
+	goOn := make(chan bool)
+	cfg := testConfig()
+	r := &journalRig{t: t, host: mustStart(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if holding.Load() && op.Kind == errfs.Sync && strings.HasSuffix(op.Path, ".log") {
+			begun <- op.Path
+			<-goOn
+		}
+		return nil
+	}}), cfg)}
+	defer func() { _ = r.stop(false) }()
+	for p := range r.logs {
+		r.create(p)
+	}
+	r.append(0, 1, 2)
+	r.must(r.round())
+	d := r.m.dirs[0]
+	holding.Store(true)
+	done := make(chan error)
+	go func() { done <- d.checkpointAtLeisure() }()
+	<-begun
+	if d.mustHurry() {
+		t.Error("the checkpoint hurries although nobody waits")
+	}
+	d.hurried.Add(1)
+	goOn <- true
+	<-begun
+	<-begun // never comes if the other two go one after the other
+	holding.Store(false)
+	close(goOn)
+	r.must(<-done)
+}
