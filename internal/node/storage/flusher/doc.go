@@ -11,8 +11,9 @@
 // An append that comes during the fsync puts its log back in the queue, and the next
 // fsync covers all such appends together. So groups grow with the load, and nobody waits
 // for a group to fill. A slow file delays only its own log, as long as another worker is
-// free. The data directory's journal counts as one log here, and requests the fsyncs of other logs in rounds.
-// Syncs that nobody waits for take turns, so that they fill neither the workers nor the disk's queue (background.go).
+// free. The data directory's journal counts as one log here. It requests the fsyncs of other
+// logs in rounds, and waits a little for those. Syncs that nobody waits for take turns, so
+// that they fill neither the workers nor the disk's queue (background.go).
 //
 // The only pause is one turn of the Go scheduler before each fsync. It lets appends that
 // are ready to run join the group. BenchmarkLoopLinger on ext4 (2 cores, 0.2 ms an fsync)

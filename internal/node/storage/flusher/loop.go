@@ -41,6 +41,12 @@ type Flushable interface {
 	OnFailed(err error)
 }
 
+// Relay is a Flushable whose Sync is no fsync, or more than one. The Observer is not told of it.
+type Relay interface {
+	Flushable
+	Relays()
+}
+
 // Observer is told about each sync. Calls come from several goroutines.
 type Observer interface {
 	// Synced reports one sync: how long it took, how many requests it served,

@@ -53,7 +53,7 @@ func (l *Loop) syncSlot(s *slot) {
 	runtime.Gosched()
 	upTo := s.f.FlushUpTo()
 	err := s.f.Sync()
-	if l.o.Observer != nil {
+	if _, relays := s.f.(Relay); l.o.Observer != nil && !relays {
 		l.o.Observer.Synced(time.Since(start), requests, err)
 	}
 

@@ -57,6 +57,8 @@ type dataDir struct {
 	// A new partition of the same name must wait until they are rewritten. Otherwise,
 	// after a kill, it would get the recovery point and the log start of the old one.
 	stale map[types.TopicPartition]bool
+	// deleted counts the directories of each partition that wait for their removal.
+	deleted map[types.TopicPartition]int
 
 	names groupSync // fsyncs the names of the partition directories
 	// made numbers the partition directories in the order of their creation since the start.
@@ -80,7 +82,7 @@ type removal struct {
 func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 	d := &dataDir{
 		m: m, dir: dir, logger: m.o.Logger.With(slog.String("dir", dir.Path)),
-		kick:  make(chan struct{}, 1),
+		kick: make(chan struct{}, 1), deleted: map[types.TopicPartition]int{},
 		dueMs: none, stale: map[types.TopicPartition]bool{}, changed: map[types.TopicPartition]bool{},
 		logs: map[types.TopicPartition]*Log{}, offsetFiles: offsetFiles{cleaned: checkpoint.TableOf(nil)},
 	}
@@ -318,7 +320,9 @@ func (d *dataDir) tick(uptimeMs int64) int64 {
 	if d.err() != nil {
 		return none
 	}
-	if due {
+	if due && len(ready) > 0 {
+		d.retryCheckpoint(d.checkpointNow())
+	} else if due {
 		d.retryCheckpoint(d.storage(d.checkpointAtLeisure(), "checkpoints of "+d.dir.Path))
 	}
 	for _, r := range ready {
@@ -352,6 +356,7 @@ func (d *dataDir) removalsBy(uptimeMs int64) int {
 
 // removeTree schedules the removal of a deleted partition's directory.
 func (d *dataDir) removeTree(tp types.TopicPartition, path string) {
+	d.countDeleted(tp, 1)
 	d.later(d.m.defaults.Load().FileDeleteDelayMs, func() error {
 		// A start takes a recovery point without any directory for a loss. If the checkpoint
 		// fails, go on all the same: a full disk needs the space.
@@ -359,6 +364,7 @@ func (d *dataDir) removeTree(tp types.TopicPartition, path string) {
 		if err := d.reclaim.removeTree(path); err != nil {
 			return err
 		}
+		d.countDeleted(tp, -1)
 		d.logger.Info("removed a deleted partition", "directory", filepath.Base(path))
 		return nil
 	})

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
@@ -57,6 +58,8 @@ type journaler struct {
 	waiting logQueue // for a round
 	served  logQueue // for their OnDurable
 	inPlace inPlace
+	// requests counts the calls of request since the last round, for the flusher's Observer.
+	requests atomic.Int64
 
 	// roundMu is held from the copy of the first tail until the round is durable.
 	roundMu sync.Mutex
@@ -99,9 +102,43 @@ func (j *journaler) request(l *Log) {
 		j.d.loop.Request(l)
 		return
 	}
+	j.requests.Add(1)
 	j.waiting.add(l)
 	j.d.loop.Request(j)
 }
+
+// requestInBackground is request for logs that nobody waits for. It returns those that the journal will
+// not take. An eighth of its places is left to the logs that somebody waits for.
+func (j *journaler) requestInBackground(logs []*Log) (refused []*Log) {
+	j.roundMu.Lock()
+	defer j.roundMu.Unlock()
+	places := j.d.m.o.MaxJournaledLogs - j.d.m.o.MaxJournaledLogs/8 - len(j.active.logs)
+	for _, l := range logs {
+		if !j.active.logs[l] && places <= 0 || j.active.urged || !l.hasShortTail() {
+			refused = append(refused, l)
+			continue
+		}
+		if !j.active.logs[l] {
+			places--
+		}
+		j.request(l)
+	}
+	return refused
+}
+
+// hasShortTail reports whether a round could copy all that l lacks to be durable.
+func (l *Log) hasShortTail() bool {
+	if l.tailBytes() > maxTailBytes || !l.cutMu.TryLock() { // see copyTail
+		return false
+	}
+	defer l.cutMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.onlyTailUnsynced()
+}
+
+// Relays implements flusher.Relay. writeRound reports the fsync of a round that has one.
+func (j *journaler) Relays() {}
 
 // Sync implements flusher.Flushable. It runs one round.
 func (j *journaler) Sync() error {
@@ -146,11 +183,17 @@ func (j *journaler) sort(logs []*Log) (longBytes int64) {
 
 // writeRound makes the copied tails durable. The caller holds j.roundMu.
 func (j *journaler) writeRound() error {
+	requests := j.requests.Swap(0)
 	if len(j.copied) == 0 {
 		return nil
 	}
+	began := time.Now()
 	err := j.active.file.Append(&j.round)
-	if err != nil && !errors.Is(err, journal.ErrNoRoom) {
+	noRoom := errors.Is(err, journal.ErrNoRoom)
+	if o := j.d.m.o.Flusher.Observer; o != nil && !noRoom {
+		o.Synced(time.Since(began), int(requests), err)
+	}
+	if err != nil && !noRoom {
 		return err
 	}
 	for _, c := range j.copied {

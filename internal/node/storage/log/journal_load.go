@@ -35,11 +35,14 @@ func (d *dataDir) readJournal() (map[types.TopicPartition][]journal.Entry, error
 
 // restoreDirectories makes the directories of new partitions again that a power cut has taken, and adds
 // them to names. ext4 without a journal of its own can lose a directory whose name was fsynced.
+//
+// Another directory of the partition shows that it was deleted or moved. So a log that is created beside
+// such a directory stays out of the journal until it is fsynced, and so does the copy of a move.
 func (d *dataDir) restoreDirectories(names []string, journaled map[types.TopicPartition][]journal.Entry) ([]string, error) {
 	missing := maps.Clone(journaled)
 	for i := 0; i < len(names) && len(missing) > 0; i++ {
 		if tp, _, err := ParseDirectoryName(names[i]); err == nil {
-			delete(missing, tp) // also if it was deleted or moved
+			delete(missing, tp)
 		}
 	}
 	for tp, entries := range missing {

@@ -47,7 +47,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	l.cfg.Store(home.m.share(src.cfg))
 	l.topicID.Store(new(src.topicID)) // a copy, or the log would keep all of src, with its part of the journal
 	// After a kill, the topic id may not be on disk. If anything above the log start is
-	// durable, the fsync that made it so included the id.
+	// below the recovery point, the fsync that made it so included the id.
 	l.newID = !src.clean && !src.topicID.IsZero() && src.recoveryPoint <= src.logStart
 	fs, nowMs := home.m.o.FS, home.m.o.Now()
 	var err error

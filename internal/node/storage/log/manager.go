@@ -233,6 +233,9 @@ func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUI
 		return nil, err
 	}
 	l.made = made
+	if name != tp.String() || d.hasRetired(tp) {
+		l.segs.NamesChanged() // keeps it out of the journal; see restoreDirectories
+	}
 	// Do not wait for the disk here. The first Sync makes the names and the topic id
 	// durable, and until then the journal can restore them. The id is written before any
 	// record, so after a kill no log has records without an id.

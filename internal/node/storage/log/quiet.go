@@ -28,17 +28,16 @@ func (q *quietLogs) add(l *Log) {
 	}
 }
 
-// Sync implements flusher.Flushable.
+// Sync implements flusher.Flushable. A log that the journal will not take gets an fsync of its own, in its turn.
 func (q *quietLogs) Sync() error {
-	for _, l := range q.logs.take() {
-		if tail := l.tailBytes(); tail > maxTailBytes {
-			q.d.loop.Background(l, tail)
-		} else {
-			q.d.journal.request(l)
-		}
+	for _, l := range q.d.journal.requestInBackground(q.logs.take()) {
+		q.d.loop.Background(l, l.tailBytes())
 	}
 	return nil
 }
+
+// Relays implements flusher.Relay.
+func (q *quietLogs) Relays() {}
 
 // FlushUpTo implements flusher.Flushable.
 func (q *quietLogs) FlushUpTo() int64 { return 0 }

@@ -79,6 +79,12 @@ func (r *reclaimer) removeTree(path string) error {
 		}
 	}
 	err := r.d.m.o.FS.RemoveAll(path)
+	if err != nil && len(large) > 0 { // the open files may be in the way, or have the last descriptors
+		for _, f := range large {
+			_ = f.Close() // nothing was written
+		}
+		return r.d.m.o.FS.RemoveAll(path)
+	}
 	for _, f := range large {
 		r.add(removedFile{f, r.d.dir.Path})
 	}
@@ -88,7 +94,7 @@ func (r *reclaimer) removeTree(path string) error {
 // openIfLarge returns nil for a file that is freed whole. The caller has opened some already.
 func (r *reclaimer) openIfLarge(path string, opened int) vfs.File {
 	r.mu.Lock()
-	full := len(r.files)+opened >= maxReclaimed
+	full := len(r.files)+opened >= min(maxReclaimed, r.d.m.o.MaxJournaledLogs) // that follows the limit of open files
 	r.mu.Unlock()
 	if full || r.d.m.o.Admit(r.d.dir.Path) != nil { // a full disk needs the space now
 		return nil

@@ -1,6 +1,11 @@
 package log
 
-import "github.com/tidemark-io/tidemark/internal/protocol/types"
+import (
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
 
 // Delete deletes a partition. Its directory is renamed to "topic-partition.id-delete" at
 // once and removed after the delete delay. Deleting an unknown partition is no error.
@@ -42,6 +47,27 @@ func (m *Manager) retireLog(l *Log, suffix string) error {
 		d.retired(l, suffix)
 	}
 	return err
+}
+
+// hasRetired reports whether a deleted or stray directory of a partition may be on the disk.
+func (d *dataDir) hasRetired(tp types.TopicPartition) bool {
+	d.mu.Lock()
+	deleted := d.deleted[tp] > 0
+	d.mu.Unlock()
+	d.m.mu.RLock()
+	defer d.m.mu.RUnlock()
+	prefix := d.dir.Join(tp.String()) + "."
+	return deleted || slices.ContainsFunc(d.m.strays, func(path string) bool { return strings.HasPrefix(path, prefix) })
+}
+
+// countDeleted notes that a partition has more or fewer directories that wait for their removal.
+func (d *dataDir) countDeleted(tp types.TopicPartition, more int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.deleted[tp] += more
+	if d.deleted[tp] == 0 {
+		delete(d.deleted, tp)
+	}
 }
 
 func (d *dataDir) noteStale(tp types.TopicPartition) {

@@ -107,6 +107,18 @@ func TestTheJournalBringsNoDeletedLogBack(t *testing.T) {
 	}
 }
 
+// A start would take the old directory as proof that the partition was deleted.
+func TestALogThatIsCreatedBesideItsOldDirectoryStaysOutOfTheJournal(t *testing.T) {
+	r := newRoundsRig(t, vfs.NewMem(), config.Strict)
+	r.must(r.m.Delete(partitionN(0)))
+	r.must(r.m.MarkStray(partitionN(1)))
+	r.create(0)
+	r.create(1)
+	if r.commit(0, 1, 2); r.promised != [3]int64{0, 0, 1} {
+		t.Errorf("the journal made the logs durable up to %v", r.promised)
+	}
+}
+
 func TestALogWhoseDirectoryMayVanishStaysOutOfTheJournal(t *testing.T) {
 	r := newRoundsRig(t, vfs.NewMem(), config.Strict)
 	var err error
@@ -189,7 +201,7 @@ func TestQuietReplicatedLogsShareOneFsync(t *testing.T) {
 }
 
 // Each fsync of a segment waits here until the test lets it go on.
-func TestACheckpointFsyncsOneLogAtATimeUntilSomebodyWaits(t *testing.T) {
+func TestACheckpointFsyncsOneLogAtATimeUntilTheNextIsDue(t *testing.T) {
 	var holding atomic.Bool
 	begun := make(chan string)
 	goOn := make(chan bool)
@@ -215,7 +227,7 @@ func TestACheckpointFsyncsOneLogAtATimeUntilSomebodyWaits(t *testing.T) {
 	if d.mustHurry() {
 		t.Error("the checkpoint hurries although nobody waits")
 	}
-	d.hurried.Add(1)
+	d.checkpointWithin(0) // the manager's own goroutine then waits for this one
 	goOn <- true
 	<-begun
 	<-begun // never comes if the other two go one after the other
