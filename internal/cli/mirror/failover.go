@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
@@ -118,4 +119,12 @@ func concludeFailover(a *app.App, source string, losses mirror.Losses, executed,
 	default:
 		a.Note("nothing was changed: add --yes to promote %s", words.Of(len(losses.Topics), "topic"))
 	}
+}
+
+// known writes a number, or a question mark if it is absent.
+func known(n boundary.Offset, write func(int64) string) string {
+	if value, ok := n.Get(); ok {
+		return write(value)
+	}
+	return "?"
 }

@@ -131,8 +131,8 @@ func (l *roundLog) write(r mirror.Round, failed error) {
 		if text := s.FirstCopy(); text != "" {
 			once(slog.LevelInfo, s.Topic+": first copy: "+text, "")
 		}
-		for _, t := range alike(s.Troubles) {
-			once(slog.LevelWarn, fmt.Sprintf("%s: %s: %s", t.places, t.Word, t.Why), t.Fix)
+		for _, t := range mirror.Alike(s.Troubles) {
+			once(slog.LevelWarn, fmt.Sprintf("%s: %s: %s", t.Places, t.Word, t.Why), t.Fix)
 		}
 	}
 	if wasWarned && !l.warned {

@@ -3,14 +3,10 @@ package mirror
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -79,56 +75,13 @@ func showStatus(a *app.App, all []mirror.Status) {
 	}
 	table := app.NewTable("TOPIC", "SOURCE", "STATE", ">PARTITIONS", ">LAG", ">BEHIND", "REMARK")
 	for _, s := range all {
-		var remarks []string
-		if text := s.FirstCopy(); text != "" {
-			remarks = append(remarks, "first copy: "+text)
-		}
-		for _, t := range s.Troubles {
-			if !slices.Contains(remarks, t.Word) && len(remarks) < 3 {
-				remarks = append(remarks, t.Word)
-			}
-		}
-		behind := known(s.BehindMs, func(ms int64) string { return words.Time(time.Duration(ms) * time.Millisecond) })
-		table.Row(s.Topic, s.Source, s.State, len(s.Reports), known(s.Lag, words.Count), behind, strings.Join(remarks, ", "))
+		table.Row(s.Topic, s.Source, s.State, len(s.Reports), s.LagText(), s.BehindText(), s.Remark())
 	}
 	a.Print(table)
 }
 
-// known writes a number, or a question mark if it is absent.
-func known(n boundary.Offset, write func(int64) string) string {
-	if value, ok := n.Get(); ok {
-		return write(value)
-	}
-	return "?"
-}
-
-// sharedTrouble is a trouble that some partitions have alike.
-type sharedTrouble struct {
-	mirror.Trouble
-	places string
-}
-
-// alike joins troubles that differ only in their partitions. A source that is down is that of them all.
-func alike(troubles []mirror.Trouble) []sharedTrouble {
-	var joined []sharedTrouble
-	counts := map[[3]string]int{}
-	key := func(t mirror.Trouble) [3]string { return [3]string{t.Word, t.Why, t.Fix} }
-	for _, t := range troubles {
-		counts[key(t)]++
-		if counts[key(t)] == 1 {
-			joined = append(joined, sharedTrouble{Trouble: t, places: t.Place().String()})
-		}
-	}
-	for i, t := range joined {
-		if more := counts[key(t.Trouble)] - 1; more > 0 {
-			joined[i].places += fmt.Sprintf(" and %d more", more)
-		}
-	}
-	return joined
-}
-
 func showTroubles(a *app.App, troubles []mirror.Trouble) {
-	showSome(a, alike(troubles), func(t sharedTrouble) {
-		a.Printf("\n%s: %s: %s\n  %s\n", t.places, t.Word, t.Why, t.Fix)
+	showSome(a, mirror.Alike(troubles), func(t mirror.SharedTrouble) {
+		a.Printf("\n%s: %s: %s\n  %s\n", t.Places, t.Word, t.Why, t.Fix)
 	})
 }

@@ -95,7 +95,7 @@ func showProof(a *app.App, proof mirror.Proof) {
 		findings = append(findings, fmt.Sprintf("%s/%d: COMMIT AHEAD: group %s is at %d here and at %d at the source, so it would skip records",
 			c.Topic, c.Partition, c.Group, c.Here, c.Source))
 	}
-	a.Printf("the same on both sides: %s that were read in %s, and %s\n",
+	a.Printf("the same on both sides: %s read in %s, and %s\n",
 		words.Of(same, "record"), words.Of(len(proof.Partitions), "partition"), words.Of(proof.Commits.Same, "commit"))
 	showSome(a, notCompared, func(text string) { a.Printf("not compared: %s\n", text) })
 	if moved := proof.Commits.Moved; len(moved) > 0 {

@@ -181,6 +181,8 @@ func (c *checker) checkNew(ctx context.Context, t *cluster.Topic, source values)
 	}
 	_, answered := errors.AsType[*kerr.Error](err)
 	switch {
+	case errors.Is(err, kerr.TopicAlreadyExists): // its settings were not read
+		c.gaps = append(c.gaps, cluster.GapOf("what "+t.Name+" is here", err))
 	case answered, errors.Is(err, errNoTopicID):
 		c.obstacle("", "%v", err)
 	case err != nil:

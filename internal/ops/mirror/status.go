@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
@@ -132,11 +132,14 @@ func percent(part, whole int64) int64 {
 	return min(99, int64(100*float64(max(part, 0))/float64(max(whole, 1))))
 }
 
+// maxLeftMs bounds the time left of a copy that hardly gains: about thirty years.
+const maxLeftMs = 1e12
+
 func leftMs(lag int64, gain float64) int64 {
 	if gain <= 0 {
 		return 0
 	}
-	return int64(min(float64(lag)/gain*1000, float64(math.MaxInt64/time.Millisecond)))
+	return int64(min(float64(lag)/gain*1000, maxLeftMs))
 }
 
 // FirstCopy tells how far the first copy has come, such as "42%, 3 min left". It is "" in other states.
@@ -149,6 +152,37 @@ func (s Status) FirstCopy() string {
 		return fmt.Sprintf("%d%%, %s left", done, words.Time(max(time.Duration(ms)*time.Millisecond, time.Second)))
 	}
 	return fmt.Sprintf("%d%%", done)
+}
+
+// LagText returns the lag for people, or a question mark.
+func (s Status) LagText() string {
+	if n, known := s.Lag.Get(); known {
+		return words.Count(n)
+	}
+	return "?"
+}
+
+// BehindText is LagText for the lag in time.
+func (s Status) BehindText() string {
+	if ms, known := s.BehindMs.Get(); known {
+		return words.Time(time.Duration(ms) * time.Millisecond)
+	}
+	return "?"
+}
+
+// Remark returns the first words of the troubles, after the progress of a first copy.
+func (s Status) Remark() string {
+	const most = 3
+	var remarks []string
+	if text := s.FirstCopy(); text != "" {
+		remarks = append(remarks, "first copy: "+text)
+	}
+	for _, t := range s.Troubles {
+		if len(remarks) < most && !slices.Contains(remarks, t.Word) {
+			remarks = append(remarks, t.Word)
+		}
+	}
+	return strings.Join(remarks, ", ")
 }
 
 // statusGaps names the mirrors of which it is not known whether all is well. It names those that lack the same once.

@@ -109,3 +109,28 @@ func deletesMissing(at cluster.TopicPartition, source string) Trouble {
 		Fix: fmt.Sprintf("\"tidemark mirror verify %s %s\" finds out, and ends this if it passes", source, words.Shell(at.Topic)),
 	}
 }
+
+// SharedTrouble is a trouble that some partitions have alike.
+type SharedTrouble struct {
+	Trouble
+	Places string
+}
+
+// Alike joins troubles that differ only in their partitions. A source that is down is that of them all.
+func Alike(troubles []Trouble) []SharedTrouble {
+	var joined []SharedTrouble
+	counts := map[[3]string]int{}
+	key := func(t Trouble) [3]string { return [3]string{t.Word, t.Why, t.Fix} }
+	for _, t := range troubles {
+		counts[key(t)]++
+		if counts[key(t)] == 1 {
+			joined = append(joined, SharedTrouble{Trouble: t, Places: t.Place().String()})
+		}
+	}
+	for i, t := range joined {
+		if more := counts[key(t.Trouble)] - 1; more > 0 {
+			joined[i].Places += fmt.Sprintf(" and %d more", more)
+		}
+	}
+	return joined
+}

@@ -77,7 +77,9 @@ func (v *verification) behind(groups []Group) cover.Gaps {
 		g := &groups[i]
 		lower := func(c cluster.Commit) bool {
 			ours, committed := g.commitHere(c.TopicPartition)
-			return c.Err == nil && (!committed || ours.Offset < c.Offset)
+			goal, known := boundsOf(v.goal, c.TopicPartition)
+			copyable := !known || c.Offset <= goal.end // a client may commit any number
+			return c.Err == nil && copyable && (!committed || ours.Offset < c.Offset)
 		}
 		if g.Here.Err == nil && !g.hasMoved() && slices.ContainsFunc(g.Source.Commits, lower) {
 			names = append(names, g.Name)
