@@ -106,6 +106,8 @@ func refusal(t *txns.Open, objection error) error {
 	switch {
 	case t.Verdict == txns.Running:
 		return e.Fix("abort it in all its partitions with \"tidemark txn abort %s\"", words.Shell(t.ID))
+	case errors.Is(objection, txns.ErrMirrored):
+		return e.Fix("end it at the source; if that is lost, \"tidemark mirror failover\" stops the copy and aborts it")
 	case errors.Is(objection, txns.ErrForgotten):
 		return e.Fix("look at its records; if nobody should get them, add --force")
 	case errors.Is(objection, txns.ErrCommitted):

@@ -22,6 +22,7 @@ var (
 	ErrNotAsked  = errors.New("it is not known whether a coordinator still owns it")
 	ErrCommitted = errors.New("its coordinator has committed it, and other partitions may show its records")
 	ErrForgotten = errors.New("no coordinator tells how it ended, so it may be committed in other partitions")
+	ErrMirrored  = errors.New("the topic is a mirror that runs, and gets the marker from its source")
 	ErrEnded     = errors.New("it has ended meanwhile")
 )
 
@@ -39,6 +40,8 @@ func (o *Open) Objection(force bool) error {
 	switch {
 	case o.Verdict == Unknown:
 		return ErrNotAsked
+	case o.Verdict == Mirrored:
+		return ErrMirrored
 	case o.Verdict != Hanging:
 		return ErrOwned
 	case state == "CompleteCommit" && raised == 1:

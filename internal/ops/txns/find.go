@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
@@ -23,6 +24,8 @@ const (
 	Ending  Verdict = "ENDING"  // the coordinator, which is writing the markers
 	Hanging Verdict = "HANGING" // nobody
 	Unknown Verdict = "UNKNOWN" // a broker could not be asked, or may hide it from the user
+	// Mirrored is a transaction of another cluster, in a mirror that runs. Its marker will be copied.
+	Mirrored Verdict = "MIRRORED"
 )
 
 // Open is a transaction that is open in one partition.
@@ -43,8 +46,8 @@ type Open struct {
 	known            kadm.DescribedTransaction
 }
 
-// Scan finds the open transactions of some topics, or of all. The error means that no broker
-// answers, or that one of the topics does not exist.
+// Scan finds the open transactions of some topics, or of all, except those that are Mirrored. The error means that no
+// broker answers, or that one of the topics does not exist.
 func Scan(ctx context.Context, r *cluster.Reader, topics ...string) (cover.Reading[[]Open], error) {
 	if len(topics) == 0 {
 		topics = nil
@@ -71,7 +74,10 @@ func Scan(ctx context.Context, r *cluster.Reader, topics ...string) (cover.Readi
 			unstable = append(unstable, cluster.TopicPartition{Topic: stable.Topic, Partition: stable.Partition})
 		}
 	})
-	return Read(ctx, r, unstable).Lacking(append(gaps, unread...)...), nil
+	own := cover.Map(Read(ctx, r, unstable), func(open []Open) []Open {
+		return slices.DeleteFunc(open, func(o Open) bool { return o.Verdict == Mirrored })
+	})
+	return own.Lacking(append(gaps, unread...)...), nil
 }
 
 // Judge fails if a transaction hangs.
@@ -88,7 +94,7 @@ func Read(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPart
 	if len(open) == 0 {
 		return cover.Of(open, gaps...)
 	}
-	gaps = append(gaps, askCoordinators(ctx, r, open)...)
+	gaps = slices.Concat(gaps, judgeCopied(ctx, r, open), askCoordinators(ctx, r, open))
 	var suspect []cluster.TopicPartition
 	for _, o := range open {
 		if o.Verdict == Hanging {
@@ -154,12 +160,42 @@ func askLeaders(ctx context.Context, r *cluster.Reader, partitions []cluster.Top
 	return open, gaps
 }
 
+// copied reports whether the producer is one of another cluster, which no coordinator here knows.
+func (o *Open) copied() bool { return mirroring.IsCopiedProducerID(o.ProducerID) }
+
+// judgeCopied judges the transactions that a mirror has copied. Once the copy has stopped, nobody ends them.
+func judgeCopied(ctx context.Context, r *cluster.Reader, open []Open) cover.Gaps {
+	var places []cluster.TopicPartition
+	for i := range open {
+		if open[i].copied() {
+			places = append(places, open[i].place())
+		}
+	}
+	reports, gaps := r.MirrorReports(ctx, slices.Compact(places)).Seen()
+	for i := range open {
+		o := &open[i]
+		switch report, told := reports[o.place()]; {
+		case !o.copied(), !told:
+		case report.State.Copies():
+			o.Verdict = Mirrored
+		default:
+			o.Verdict = Hanging
+		}
+	}
+	return gaps
+}
+
 // askCoordinators judges transactions by what the coordinators know about their producers. It
 // returns why some stay Unknown. What the list lacks does not matter if it names every producer.
 func askCoordinators(ctx context.Context, r *cluster.Reader, open []Open) cover.Gaps {
-	producers := make([]int64, len(open))
+	var producers []int64
 	for i := range open {
-		producers[i] = open[i].ProducerID
+		if !open[i].copied() {
+			producers = append(producers, open[i].ProducerID)
+		}
+	}
+	if len(producers) == 0 {
+		return nil
 	}
 	slices.Sort(producers)
 	listed, unlisted := List(ctx, r, slices.Compact(producers)).Seen()
@@ -168,7 +204,7 @@ func askCoordinators(ctx context.Context, r *cluster.Reader, open []Open) cover.
 	for i := range open {
 		if d, ok := known[open[i].ProducerID]; ok {
 			open[i].judge(d)
-		} else {
+		} else if !open[i].copied() {
 			unnamed = append(unnamed, &open[i])
 		}
 	}
