@@ -199,6 +199,8 @@ func trouble(p *evidence.Partition) string {
 		return fmt.Sprintf("is below min ISR %v, in sync {%s}%s", p.MinISR, app.Ints(p.ISR), elr)
 	case len(p.ISR) < len(p.Replicas):
 		return "is under-replicated, in sync {" + app.Ints(p.ISR) + "}" + elr
+	case p.Mirror != nil && line.MirrorOf(*p.Mirror).Obstacle != "":
+		return "is a mirror that " + line.MirrorOf(*p.Mirror).Obstacle
 	}
 	return ""
 }

@@ -51,6 +51,7 @@ With --format json and in the metrics of "tidemark exporter", every partition ha
   REPLACED n       n committed offsets hold other records than the group has read: the log was cut and has grown again
   UNSTABLE n       n offsets are behind an old open transaction, which read_committed cannot pass
   QUARANTINED n    n records were set aside and are not done, the last of them within an hour
+  UPSTREAM n       the group is at the end of a mirror that is n offsets behind its source, or is not copied
   UNKNOWN          a reading failed
 
 A share group counts what is finished as committed, and has three more words:

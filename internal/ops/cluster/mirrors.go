@@ -43,8 +43,8 @@ func (r *Reader) MirrorReports(ctx context.Context, partitions []TopicPartition)
 	return cover.Of(reports, lacking.gaps("the copy of")...)
 }
 
-// MirrorsAmong returns the reports on those of some logs that are mirrors. Most topics are none, so it first asks
-// about one partition of each. A partition whose bounds were not read is passed over, since that is a gap already.
+// MirrorsAmong returns the reports on some logs. Most topics are no mirrors, so it first asks about one partition of
+// each, and lets that speak for the others. It passes over logs whose bounds were not read, and over Apache Kafka.
 func (r *Reader) MirrorsAmong(ctx context.Context, logs *logbounds.Bounds) cover.Reading[MirrorReports] {
 	answered := map[string][]TopicPartition{}
 	var probes []TopicPartition
@@ -57,13 +57,19 @@ func (r *Reader) MirrorsAmong(ctx context.Context, logs *logbounds.Bounds) cover
 		}
 	}
 	probed, _ := r.MirrorReports(ctx, probes).Seen()
-	var suspects []TopicPartition
+	var suspects, ordinary []TopicPartition
 	for _, at := range probes {
 		if report, told := probed[at]; !told || report.State != "" {
 			suspects = append(suspects, answered[at.Topic]...)
+		} else {
+			ordinary = append(ordinary, answered[at.Topic]...)
 		}
 	}
-	return r.MirrorReports(ctx, suspects)
+	reports, gaps := r.MirrorReports(ctx, suspects).Seen()
+	for _, at := range ordinary {
+		reports[at] = mirroring.Ordinary()
+	}
+	return cover.Of(reports, gaps...)
 }
 
 // taggedEndsRequest asks leaders for the high watermarks of partitions, with a tagged field in each.

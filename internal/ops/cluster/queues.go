@@ -132,7 +132,9 @@ func (r *Reader) reports(ctx context.Context, g *Group) {
 		partitions[i] = q.TopicPartition
 	}
 	answers := askLeaders(ctx, r, partitions,
-		func(some []TopicPartition) kmsg.Request { return r.taggedEndsRequest(some, sharereport.Tag, []byte(g.Name)) },
+		func(some []TopicPartition) kmsg.Request {
+			return r.taggedEndsRequest(some, sharereport.Tag, []byte(g.Name))
+		},
 		takeTags)
 	for i := range g.Queues {
 		q := &g.Queues[i]

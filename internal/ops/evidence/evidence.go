@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -108,6 +109,8 @@ type Partition struct {
 	Epochs []EpochEnd `json:"epochs"`
 	// Marks has the first record of each of the newest epochs, the newest first.
 	Marks []boundary.Mark `json:"marks,omitempty"`
+	// Mirror is the leader's report on the copy. It is nil unless the topic is a mirror.
+	Mirror *mirroring.Report `json:"mirror,omitempty"`
 }
 
 // Place returns the name of the partition.

@@ -15,8 +15,12 @@ import (
 // bounds reads where the logs of the leaders start and end.
 func (t taker) bounds(ctx context.Context) {
 	logs, gaps := t.r.Bounds(ctx, t.e.topicNames()...).Seen()
-	t.e.Manifest.miss(gaps...)
+	reports, unreported := t.r.MirrorsAmong(ctx, logs).Seen()
+	t.e.Manifest.miss(append(gaps, unreported...)...)
 	for _, p := range t.e.led() {
+		if report := reports[p.Place()]; report.State != "" {
+			p.Mirror = &report
+		}
 		if at, err := logs.Find(logs.LogStart, p.Topic, p.Partition); err == nil {
 			p.LogStart = boundary.At(at.Offset)
 		}

@@ -22,6 +22,8 @@ import (
 type Offsets struct {
 	Groups []cluster.Group
 	Logs   *logbounds.Bounds
+	// mirrors has the reports on those logs that are mirrors. Only a survey reads them.
+	mirrors cover.Reading[cluster.MirrorReports]
 }
 
 // ReadOffsets reads groups and their logs. If topics is not nil, it leaves out all others.
@@ -190,6 +192,7 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 				}
 			}
 			o.readBounds(&r)
+			o.readMirror(&r)
 			readings = append(readings, r)
 		}
 	}
@@ -233,6 +236,19 @@ func readEpoch(r *line.Reading, e cluster.Epoch, epochs cover.Reading[map[cluste
 		r.Lacks(cover.Gap{Cause: gaps[0].Cause, What: "end of the commit's leader epoch", Why: gaps[0].Why})
 	case end.End >= 0:
 		r.EpochEnd = boundary.At(end.End)
+	}
+}
+
+// readMirror notes how far a mirror is behind. A partition without a report is ordinary, unless its leader was asked
+// in vain.
+func (o *Offsets) readMirror(r *line.Reading) {
+	reports, gaps := o.mirrors.Seen()
+	report, told := reports[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]
+	switch {
+	case told:
+		r.Mirror = line.MirrorOf(report)
+	case len(gaps) > 0 && len(r.Gaps) == 0:
+		r.Lacks(cover.Gap{Cause: gaps[0].Cause, What: "whether it is a mirror", Why: gaps[0].Why})
 	}
 }
 

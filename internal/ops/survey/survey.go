@@ -209,6 +209,7 @@ func (s *Surveyor) Read(ctx context.Context, group string) (Group, error) {
 func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line.Options) []Group {
 	offsets := ReadOffsets(ctx, s.from, names, scope.Topics)
 	at := time.Now()
+	offsets.mirrors = s.from.MirrorsAmong(ctx, offsets.Logs)
 	epochs := offsets.epochEnds(ctx, s.from)
 	groups := make([]Group, len(names))
 	for i := range offsets.Groups {

@@ -43,6 +43,9 @@ func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading
 			if t.Verdict == txns.Running || t.Verdict == txns.Ending {
 				r.UnstableMs = boundary.At(t.SinceMs)
 			}
+			if t.Verdict == txns.Mirrored && r.Mirror.CatchesUp() { // its marker may be among what is still to be copied
+				r.UnstableMs = boundary.At(o.NowMs)
+			}
 		case len(gaps) == 0: // it has ended since the offsets were read
 			r.UnstableMs = boundary.At(o.NowMs)
 		}

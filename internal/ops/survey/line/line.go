@@ -99,6 +99,8 @@ type Reading struct {
 
 	// Queue is nil unless the group is a share group.
 	Queue *Queue
+	// Mirror is nil unless the topic is a mirror.
+	Mirror *Mirror
 
 	// Problems describes what could not be read or understood. Gaps are those of them
 	// without which there is no verdict.
@@ -293,6 +295,8 @@ type Line struct {
 
 	// Queue is nil unless the group is a share group. Uncommitted then counts the unfinished offsets.
 	Queue *Queue `json:"queue,omitempty"`
+	// Mirror is that of the reading.
+	Mirror *Mirror `json:"mirror,omitempty"`
 
 	// InFlight is nil if it is not known which records the consumer holds.
 	InFlight    *InFlight `json:"in_flight,omitempty"`
@@ -374,6 +378,7 @@ func Judge(r Reading, o Options) Line {
 		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
 		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
 		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Pace: r.Pace, Unowned: r.Unowned, NotFetched: r.NotFetched,
+		Mirror: r.Mirror,
 	}
 	if r.Queue != nil {
 		l.judgeQueue(r, o)

@@ -58,6 +58,9 @@ func (l *Line) Moves() []string {
 }
 
 func (l *Line) move(f Finding) string {
+	if l.Mirror != nil && (f.Word == Upstream || f.Word == Unstable) {
+		return l.Mirror.move(f.Word)
+	}
 	if l.Queue != nil {
 		if text := l.moveInQueue(f); text != "" {
 			return text

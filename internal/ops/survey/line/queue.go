@@ -122,6 +122,8 @@ func (l *Line) concludeQueue(r Reading) {
 	case len(l.Gaps) > 0:
 		l.Verdict = append(l.Verdict, Finding{Word: Unknown})
 	case len(l.Verdict) > 0:
+	case l.Mirror.lags():
+		l.Verdict = Verdict{l.Mirror.finding()}
 	case l.NotReported == "":
 		l.Verdict = Verdict{{Word: Idle}}
 	default:

@@ -66,6 +66,9 @@ func Summarize(lines []Line) Summary {
 			}
 		}
 	}
+	if worst == Upstream {
+		return withQuarantine(summarizeUpstream(lines), worst, lines)
+	}
 	if lines[0].Queue != nil {
 		return t.summarizeQueue(worst, lines)
 	}
@@ -88,7 +91,7 @@ func (l *Line) topic() Word {
 		if l.Verdict[0].Unlettered {
 			return first
 		}
-	case BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Committed, Idle:
+	case BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Upstream, Committed, Idle:
 		return first
 	case Unstable:
 		if l.Verdict.NeedsAttention() || !l.Verdict.Has(Unknown) {
@@ -102,7 +105,7 @@ func (l *Line) topic() Word {
 }
 
 // ranks lists the results of topic, the worst first.
-var ranks = []Word{BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Unknown, Uncommitted, Committed, Idle}
+var ranks = []Word{BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Unknown, Uncommitted, Upstream, Committed, Idle}
 
 func rank(w Word) int {
 	for i, r := range ranks {

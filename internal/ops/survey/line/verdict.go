@@ -64,6 +64,9 @@ const (
 	// Quarantined n (age): n records were set aside and are not done, the last of them within an
 	// hour. With a source of effects, n are still in quarantine, and there is no age.
 	Quarantined Word = "QUARANTINED"
+	// Upstream n: the group has all that is here, but the topic is a mirror that lacks n offsets of its source.
+	// Without a number, the copy does not run.
+	Upstream Word = "UPSTREAM"
 	// Unknown: a value that is needed could not be read.
 	Unknown Word = "UNKNOWN"
 	// Committed: everything is committed. The consumer does not report whether it is
@@ -77,7 +80,7 @@ const (
 func Words() []Word {
 	return []Word{
 		BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Full, Retrying,
-		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Quarantined, Unknown, Committed, Idle,
+		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Quarantined, Upstream, Unknown, Committed, Idle,
 	}
 }
 
@@ -210,6 +213,8 @@ func (l *Line) judge(r Reading, o Options) {
 	}
 	switch {
 	case len(l.Verdict) > 0:
+	case l.Mirror.lags():
+		l.Verdict = Verdict{l.Mirror.finding()}
 	case known || l.empty():
 		l.Verdict = Verdict{{Word: Idle}}
 	default:

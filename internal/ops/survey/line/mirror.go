@@ -1,0 +1,81 @@
+package line
+
+import (
+	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Mirror tells how far the end of a partition is from that of the topic that it copies.
+type Mirror struct {
+	Source string `json:"source"`
+	// Lag is absent if the leader has not seen the source's end.
+	Lag Offset `json:"lag"`
+	// Obstacle is "" while the copy runs. Otherwise it ends a sentence about the mirror, such as "is held as GONE 5".
+	Obstacle string `json:"obstacle,omitempty"`
+}
+
+// MirrorOf returns what a leader's report means for consumers, or nil for an ordinary topic.
+func MirrorOf(r mirroring.Report) *Mirror {
+	if r.State == "" {
+		return nil
+	}
+	m := &Mirror{Source: r.Source}
+	if n, known := r.Lag(); known {
+		m.Lag = boundary.At(n)
+	}
+	switch {
+	case r.Hold != "":
+		m.Obstacle = "is held as " + r.HoldText()
+	case r.State == mirroring.Stopped:
+		m.Obstacle = "is stopped"
+	case r.Link != mirroring.LinkUp:
+		m.Obstacle = fmt.Sprintf("is not copied (%s)", r.Link)
+	}
+	return m
+}
+
+// lags reports whether the source may have records that are not here. m may be nil.
+func (m *Mirror) lags() bool { return m != nil && (m.Obstacle != "" || m.Lag != boundary.At(0)) }
+
+// CatchesUp reports whether the copy runs, and has not reached the source's end. m may be nil.
+func (m *Mirror) CatchesUp() bool { return m.lags() && m.Obstacle == "" }
+
+func (m *Mirror) finding() Finding {
+	if n, _ := m.Lag.Get(); n > 0 {
+		return Finding{Word: Upstream, N: m.Lag}
+	}
+	return Finding{Word: Upstream}
+}
+
+func (m *Mirror) move(w Word) string {
+	status := "tidemark mirror status " + words.Shell(m.Source)
+	switch {
+	case m.Obstacle != "":
+		return fmt.Sprintf("the topic is a mirror that %s, so nothing new arrives (%s)", m.Obstacle, status)
+	case w == Unstable:
+		return fmt.Sprintf("the topic is a mirror, so the transaction is open at its source: end it there (tidemark txn list --context %s)",
+			words.Shell(m.Source))
+	}
+	return fmt.Sprintf("the group has all that is here; the topic is a mirror, and the rest is being copied (%s)", status)
+}
+
+// summarizeUpstream is the summary of a group that is at the end everywhere, and waits for a mirror.
+func summarizeUpstream(lines []Line) Summary {
+	const text = "committed up to the end"
+	var lag int64
+	for i := range lines {
+		m := lines[i].Mirror
+		if m == nil {
+			continue
+		}
+		if m.Obstacle != "" {
+			return Summary{Warning, text, fmt.Sprintf("but the mirror %s/%d %s", lines[i].Topic, lines[i].Partition, m.Obstacle)}
+		}
+		n, _ := m.Lag.Get()
+		lag += n
+	}
+	return Summary{Note, text, "but the mirror is " + words.Of(lag, "offset") + " behind its source"}
+}
