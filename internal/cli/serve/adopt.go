@@ -42,7 +42,7 @@ func AdoptCommand(a *app.App, node Adopter) *cobra.Command {
 			"  2. Copy the files of all controllers into one directory on each controller.\n" +
 			"  3. Run it with --from on every controller. Each takes the newest metadata, and sets its own log aside.\n\n" +
 			"Then start \"tidemark server\" on all nodes. Without a flag it only checks. Every step can be repeated.\n" +
-			"The exit code is 4 if the node cannot be taken over as it is.",
+			"The exit code is 4 if the node cannot be taken over as it is. For a cluster that must not stop, see \"tidemark mirror\".",
 		Example: `  tidemark cluster adopt --config server.properties --save adopt
   tidemark cluster adopt --config server.properties --from adopt`,
 		Args: cobra.NoArgs,
