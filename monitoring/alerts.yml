@@ -78,6 +78,39 @@ groups:
         annotations:
           summary: "Tidemark on {{ $labels.instance }} survived a bug in {{ $labels.where }}"
           description: "Please report it with the log lines around \"a panic was contained\"."
+      - alert: MirrorHeld
+        expr: tidemark_mirror_held == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the mirror {{ $labels.topic }}/{{ $labels.partition }} is held as {{ $labels.hold }}"
+          description: "It keeps its records, and copies no more. `tidemark mirror status {{ $labels.source }}` says why, and what to type."
+      - alert: MirrorCutOff
+        expr: count by (cluster, source) (tidemark_mirror_link_down == 1) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions cannot be copied from {{ $labels.source }}"
+          description: "`tidemark mirror status {{ $labels.source }}` says whether the source is silent or refuses the login, or this cluster cannot append."
+      # A first copy is behind by all its history, and a stopped one does not try.
+      - alert: MirrorBehindInTime
+        expr: >-
+          max by (cluster, source, topic) (tidemark_mirror_lag_seconds
+          and ignoring (state) tidemark_mirror_state{state=~"following|switching"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the mirror {{ $labels.topic }} is {{ $value | humanizeDuration }} behind {{ $labels.source }}"
+          description: "A failover would lose that much. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
+      - alert: MirrorBehindInRecords
+        expr: >-
+          sum by (cluster, source, topic) (tidemark_mirror_lag_records
+          and ignoring (state) tidemark_mirror_state{state=~"following|switching"}) > 1000000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the mirror {{ $labels.topic }} is {{ $value | humanize }} offsets behind {{ $labels.source }}"
+          description: "A failover would lose that many. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
 
   - name: tidemark-groups
     rules:

@@ -258,6 +258,7 @@ var probes = map[string][]probe{
 	"GET /schemas/new":         {{"/schemas/new?name=till", "Logged in as @"}},
 	"POST /change/schema":      {{`/change/schema?subject=ann-topic-value&type=avro&schema="int"#root`, "ann-topic/0:0"}},
 	"GET /transactions":        {{"/transactions", "Logged in as @"}},
+	"GET /mirrors":             {{"/mirrors", "Logged in as @"}},
 	"GET /changes":             {{"/changes#root", "no change of this cluster"}},
 	"GET /connectors":          {{"/connectors#root", "stock/feed"}},
 	"GET /connector":           {{"/connector?name=archive#root", "JdbcSinkConnector"}},

@@ -15,6 +15,7 @@ var tabs = []tab{
 	{"cluster", "/clients", "Clients"},
 	{"cluster", "/changes", "Changes"},
 	{"cluster", "/transactions", "Transactions"},
+	{"cluster", "/mirrors", "Mirrors"},
 	{"cluster", "/connectors", "Connectors"},
 }
 

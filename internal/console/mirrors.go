@@ -1,0 +1,53 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+)
+
+// maxTroubles bounds the troubles that the page of mirrors explains.
+const maxTroubles = 20
+
+type mirrorsPage struct {
+	List     list[mirror.Status]
+	Troubles []mirror.SharedTrouble
+	// More counts the troubles beyond maxTroubles.
+	More    int
+	Unseen  cover.Gaps
+	Running bool
+}
+
+// mirrors lists the mirrors of all sources, first those in trouble.
+func (v *viewer) mirrors(r *http.Request) (page, error) {
+	type reading = cover.Reading[[]mirror.Status]
+	p := page{Template: "mirrors", Title: "Mirrors", Nav: "cluster", Refresh: refreshNormally}
+	read, running, err := later(v.jobs, "mirrors", func(ctx context.Context, _ func(*reading)) (*reading, error) {
+		read, err := mirror.ReadStatus(ctx, v.reader, "")
+		return &read, err
+	})
+	if read == nil || err != nil {
+		p.Data = mirrorsPage{Running: true}
+		if running {
+			p.Refresh = refreshSoon
+		}
+		return p, err
+	}
+	all, gaps := read.Seen()
+	rows := slices.Clone(all) // other requests share the reading
+	slices.SortStableFunc(rows, func(a, b mirror.Status) int { return min(len(b.Troubles), 1) - min(len(a.Troubles), 1) })
+	var troubles []mirror.Trouble
+	for _, s := range rows {
+		troubles = append(troubles, s.Troubles...)
+	}
+	shared := mirror.Alike(troubles)
+	shown := min(len(shared), maxTroubles)
+	p.Data = mirrorsPage{
+		List:     newList(r, rows, func(s *mirror.Status) string { return s.Topic + " " + s.Source }, "trouble", nil),
+		Troubles: shared[:shown], More: len(shared) - shown, Unseen: gaps,
+	}
+	return p, nil
+}
