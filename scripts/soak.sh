@@ -107,6 +107,11 @@ if [ $# -eq 0 ]; then
   begin=$SECONDS status=0
   TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/permissions >"$work/out" 2>&1 || status=1
   report "permissions, compared with Apache Kafka" "$status" $((SECONDS - begin))
+  for version in 4.4.0 4.3.1; do
+    begin=$SECONDS status=0
+    TESTKIT_SOAK=1 KAFKA_VERSION=$version $GO test -count=1 -parallel 1 -timeout 60m ./test/mirror >"$work/out" 2>&1 || status=1
+    report "mirrors of Apache Kafka $version" "$status" $((SECONDS - begin))
+  done
   begin=$SECONDS status=0
   TESTKIT_SOAK=1 $GO test -count=1 -p 1 -timeout 60m ./internal/testkit ./test/conformance ./test/logins ./test/access ./test/console ./test/cases ./test/groups ./test/schemas >"$work/out" 2>&1 || status=1
   report "clients, groups, Kafka's tools, logins, ACLs, the console and the field cases, on Apache Kafka too" "$status" $((SECONDS - begin))

@@ -137,20 +137,28 @@ var rowsInTransition = []calmRow{
 	{"change remove-node", "change plan remove-node 2 --dir {new}" + anyDisk + "; change run {new}"},
 }
 
+// rowsOfMirrors are for a cluster that mirrors the topic busy of the source old, which is written and read all the time.
+var rowsOfMirrors = []calmRow{
+	{"mirror/check.go", "mirror check old --topics busy"},
+	{"mirror/status.go", "mirror status; mirror status old"},
+	{"mirror/verify.go", "mirror verify old --wait 2m; mirror verify old busy --full --wait 2m"},
+	{"mirror/skip.go", "{refused} mirror skip old busy"},
+	{"lines", "lines --once"},
+	{"why", "why busy"},
+	{"txn list", "txn list"},
+	{"evidence diff", "evidence take {new}a; evidence take {new}b; evidence diff {new}a {new}b"},
+}
+
 // withoutCalmRow tells why a healthy cluster is not asked a question.
 var withoutCalmRow = map[string]string{
 	"exporter/command.go": "it has no exit code: the test reads its verdicts in every round",
-	"mirror/check.go":     "it needs a second cluster: test/mirror",
-	"mirror/failover.go":  "the same",
+	"mirror/failover.go":  "it needs a second cluster that is lost: test/mirror",
 	"mirror/reverse.go":   "the same",
-	"mirror/skip.go":      "the same",
-	"mirror/status.go":    "the same",
-	"mirror/verify.go":    "the same",
 }
 
 func TestEveryJudgingCommandIsAskedAboutAHealthyCluster(t *testing.T) {
 	asked := map[string]bool{}
-	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark, disturbingRows, rowsInTransition) {
+	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark, disturbingRows, rowsInTransition, rowsOfMirrors) {
 		asked[row.judge] = true
 	}
 	all := slices.Concat(mustBeAsked(), slices.Collect(maps.Keys(judgedElsewhere)))

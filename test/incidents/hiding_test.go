@@ -44,30 +44,35 @@ func TestHiddenPartsGiveTheTrueVerdictOrUndecided(t *testing.T) {
 	asked := map[string]bool{}
 	for _, q := range allQuestions(s) {
 		asked[q.judge] = true
-		q.ask(v.draw).wants(q.truth, q.shows)
-		v.draw()
-		undecided, noted := 0, 0
-		for round := range len(q.asks) + 4 {
-			hidden, edits := hiding(random, q.asks, round)
-			a := q.ask(func(always ...func(kmsg.Response)) { v.draw(append(always, edits...)...) })
-			v.draw()
-			switch {
-			case a.code == 3 && a.matches("UNDECIDED: not seen: ."):
-				undecided++
-			case q.lists && a.code == 0 && a.matches("^note: left out for lack of rights: .") && forbids(hidden):
-				noted++
-			case a.code != q.truth || !a.matches(q.shows):
-				t.Errorf("%s, %s, without %v: exit code %d, want %d and %q, or UNDECIDED\n%s", q.judge, q.name, hidden, a.code, q.truth, q.shows, a.out)
-			}
-		}
-		if undecided+noted == 0 {
-			t.Errorf("%s, %s: nothing that was hidden has mattered", q.judge, q.name)
-		}
+		v.askHiding(t, random, q)
 	}
 	for _, judge := range mustBeAsked() {
 		if !asked[judge] {
 			t.Errorf("there is no question for %q", judge)
 		}
+	}
+}
+
+// askHiding asks a question once as it is, and then with one part after the other hidden.
+func (v *veil) askHiding(t *testing.T, random *rand.Rand, q question) {
+	q.ask(v.draw).wants(q.truth, q.shows)
+	v.draw()
+	undecided, noted := 0, 0
+	for round := range len(q.asks) + 4 {
+		hidden, edits := hiding(random, q.asks, round)
+		a := q.ask(func(always ...func(kmsg.Response)) { v.draw(append(always, edits...)...) })
+		v.draw()
+		switch {
+		case a.code == 3 && a.matches("UNDECIDED: not seen: ."):
+			undecided++
+		case q.lists && a.code == 0 && a.matches("^note: left out for lack of rights: .") && forbids(hidden):
+			noted++
+		case a.code != q.truth || !a.matches(q.shows):
+			t.Errorf("%s, %s, without %v: exit code %d, want %d and %q, or UNDECIDED\n%s", q.judge, q.name, hidden, a.code, q.truth, q.shows, a.out)
+		}
+	}
+	if undecided+noted == 0 {
+		t.Errorf("%s, %s: nothing that was hidden has mattered", q.judge, q.name)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/cli/app/contexts"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
@@ -232,6 +233,7 @@ func (s *site) command(ctx context.Context, format string, args ...any) *exec.Cm
 	words := slices.Concat([]string{"-b", s.bootstrap}, s.flags, arguments(fmt.Sprintf(format, args...)))
 	cmd := exec.CommandContext(ctx, testkit.Binary(s.t), words...)
 	cmd.Dir = s.dir
+	cmd.Env = append(cmd.Environ(), contexts.EnvDir+"="+s.path("contexts"))
 	return cmd
 }
 

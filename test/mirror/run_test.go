@@ -24,7 +24,7 @@ func TestRunCopiesAllButTheRecords(t *testing.T) {
 			s.t.Errorf("the copied commit has the leader epoch %d", commit.LeaderEpoch)
 		}
 		s.untilCode(0, "mirror status old").wants(0, `^orders +old +following +1 +0 `).lacks("taken")
-		s.tm("mirror verify old").wants(0, "10 records that were read in 1 partition, and 1 commit")
+		s.tm("mirror verify old").wants(0, "10 records read in 1 partition, and 1 commit")
 		s.tm("lines --once").wants(0, "billing").lacks("tidemark.mirror")
 
 		s.settingsAndPartitionsFollow(run.Log)
@@ -33,8 +33,8 @@ func TestRunCopiesAllButTheRecords(t *testing.T) {
 
 		run.Kill()
 		s.send(s.old, "orders", numbered("later", 3)...)
-		s.tm("mirror verify old --no-commits").wants(0, " 4 records that were read") // the last one is read again
-		s.tm("mirror verify old --no-commits --full").wants(0, " 13 records that were read")
+		s.tm("mirror verify old --no-commits").wants(0, " 4 records read") // the last one is read again
+		s.tm("mirror verify old --no-commits --full").wants(0, " 13 records read")
 		s.commit(s.old, "billing", "orders", 12)
 		s.tm("mirror verify old --wait 1ms").wants(3, "commits of group billing.*not copied yet")
 	})
@@ -59,14 +59,14 @@ func (s *site) checkProposesUnits() {
 }
 
 func (s *site) settingsAndPartitionsFollow(log func() string) {
-	s.tm("config describe --all --topic orders").wants(0, `retention.ms +123456789`, `max.message.bytes +2000000`)
+	s.tm("config describe --topic orders").wants(0, `retention.ms +123456789`, `max.message.bytes +2000000`)
 	changes := []kadm.AlterConfig{
 		{Name: "retention.ms", Value: new("100000000")}, {Name: "max.message.bytes", Value: new("3000000")},
 	}
 	_, err := s.old.Admin().AlterTopicConfigs(s.t.Context(), changes, "orders")
 	_, grown := s.old.Admin().UpdatePartitions(s.t.Context(), 2, "orders")
 	s.must(err, grown)
-	s.until(`max.message.bytes +3000000`, "config describe --all --topic orders").wants(0, `retention.ms +123456789`)
+	s.until(`max.message.bytes +3000000`, "config describe --topic orders").wants(0, `retention.ms +123456789`)
 	s.until(`^orders +old +following +2 +0 `, "mirror status old")
 	testkit.Until(s.t, "the remarks of run", func() bool {
 		said := answer{out: log()}
@@ -90,5 +90,5 @@ func (s *site) shareGroupsFollow() {
 		s.untilCode(0, "queue reset workers --context old --topic orders:0 --to %s --yes", start)
 		s.until(`"committed": `+start, "lines workers --once --format json")
 	}
-	s.tm("mirror verify old").wants(0, "and 3 commits")
+	s.tm("mirror verify old").wants(0, "and [34] commits") // the share group may have a start in the new partition too
 }
