@@ -16,7 +16,7 @@ run tidemark context add old --bootstrap-server "$old"
 say "2. Mirror the topics. The registry serves the old schemas as soon as it has them."
 run tidemark mirror check old --topics 'orders|_schemas'
 start mirror tidemark mirror run old --topics 'orders|_schemas'
-await tidemark schema get orders-value --schema-registry "$REGISTRY"
+await tidemark schema describe orders-value --schema-registry "$REGISTRY"
 start producer "$PYTHON" shop.py produce "$old"
 start consumer "$PYTHON" shop.py consume "$old"
 await_orders
@@ -60,8 +60,8 @@ stop back
 run tidemark change plan rollback _schemas --why "this is a rehearsal" --loss none --quiet 1s --watch 0s
 run tidemark change run change-rollback-_schemas --all
 
-say "7. Kafka has the new schema, and every order once, at the offset that its producer was told."
-run tidemark consume _schemas --context old
+say "7. Kafka has the new schema, and every order was written once and billed once."
+run tidemark consume _schemas --context old --exit-at-end
 await_orders
 stop producer
 await_billed

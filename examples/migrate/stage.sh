@@ -9,22 +9,34 @@ dir=$(mktemp -d)
 
 say() { printf '\n== %s\n' "$1"; }
 
-# run prints a command and runs it.
+# typed prints a command as one would type it.
+typed() {
+  local word
+  printf '\n$'
+  for word in "$@"; do
+    case $word in
+      *[' |']*) printf " '%s'" "$word" ;;
+      *) printf ' %s' "$word" ;;
+    esac
+  done
+  printf '\n'
+}
+
 run() {
-  printf '\n$ %s\n' "$*"
+  typed "$@"
   "$@" 2>&1
 }
 
 # start runs a command in the background under a name, and stop ends such commands and waits for them.
 start() {
-  printf '\n$ %s &\n' "${*:2}"
+  typed "${@:2}" '&'
   "${@:2}" >>"$1.log" 2>&1 &
   echo $! >"$1.pid"
 }
 stop() {
   local name
   for name in "$@"; do
-    printf '\n(the %s is stopped)\n' "$name"
+    printf '\n(stopped: %s)\n' "$name"
     kill "$(cat "$name.pid")"
     wait "$(cat "$name.pid")"
     rm "$name.pid"
@@ -45,6 +57,7 @@ await_orders() { await billed $(($(wc -l <sent.ndjson) + 100)); }
 
 clean_up() {
   [ $? = 0 ] || tail "$dir"/*.log >&2 || true
+  disown -a # or the shell reports the kills
   cat "$dir"/*.pid 2>/dev/null | xargs kill -9 2>/dev/null || true
   "$kafka" stop -d "$dir/kafka" -9
   rm -rf "$dir"

@@ -2,8 +2,8 @@ package mirror
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,7 +44,7 @@ func (p *shop) open(c *testkit.Cluster) (stop func()) {
 					}
 					return
 				}
-				time.Sleep(50 * time.Millisecond) // the pace of the load
+				time.Sleep(100 * time.Millisecond) // the pace of the load
 			}
 		})
 	}
@@ -101,7 +101,7 @@ func (p *shop) ledger(topics ...string) (records []*kgo.Record) {
 func (p *shop) awaitMore() {
 	for _, topic := range []string{"orders", "payments"} {
 		before := len(p.ledger(topic))
-		testkit.Until(p.t, "more "+topic, func() bool { return len(p.ledger(topic)) >= before+16 })
+		testkit.Until(p.t, "more "+topic, func() bool { return len(p.ledger(topic)) >= before+12 })
 	}
 }
 
@@ -110,6 +110,7 @@ type reader struct {
 	rig.Process
 	group string
 	share bool
+	file  string
 	// argv returns its command line for a cluster, which the commands know as a context.
 	argv func(c *testkit.Cluster, context string) []string
 }
@@ -121,13 +122,21 @@ func (r *reader) topics() []string {
 	return []string{"orders", "payments"}
 }
 
-var printedValue = regexp.MustCompile(`(?m)^(orders|payments)-\d+$`)
+// start lets it print into a file. Into a pipe, a worker of the command line would take one record at a time.
+func (r *reader) start(s *site, c *testkit.Cluster, context string) {
+	r.file = s.path(r.group + ".out")
+	s.must(r.Exec(append([]string{"sh", "-c", `exec "$@" >>"$0"`, r.file}, r.argv(c, context)...)...))
+	s.t.Cleanup(r.Kill)
+}
 
 // counts tells how often each value was processed, in all runs.
 func (r *reader) counts() map[string]int {
+	printed, _ := os.ReadFile(r.file) // it is missing until the process has started
 	counts := map[string]int{}
-	for _, value := range printedValue.FindAllString(r.Log(), -1) {
-		counts[value]++
+	for _, value := range strings.Fields(string(printed)) {
+		if strings.HasPrefix(value, "orders-") || strings.HasPrefix(value, "payments-") {
+			counts[value]++
+		}
 	}
 	return counts
 }

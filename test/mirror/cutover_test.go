@@ -137,8 +137,7 @@ func (s *site) moveThereAndBack(readers []*reader) {
 // consume starts the consumers, and waits until each has processed all that is acknowledged by then.
 func (m *move) consume(c *testkit.Cluster, name string) {
 	for _, r := range m.readers {
-		m.must(r.Exec(r.argv(c, name)...))
-		m.t.Cleanup(r.Kill)
+		r.start(m.site, c, name)
 	}
 	testkit.Until(m.t, "the first payments", func() bool { return len(m.ledger("payments")) > 0 })
 	for _, r := range m.readers {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"os"
 	"testing"
 	"time"
@@ -72,8 +73,28 @@ func (s *site) reverseAndReturn() {
 		s.until("^"+topic+" +new +following +1 +0 ", "mirror status new --context old")
 	}
 	s.tm("mirror verify new --context old --full").wants(0, "18 records")
-	s.tm("change plan cutover orders,refunds --mirror new --context old %s --dir home", briefly).wants(0)
-	s.tm("change run home --all --context old").wants(0, "nothing was written late")
+	s.finishAllButTheFirst("workers", "orders", 9)
+	const again = "share group workers gets up to 8 records again"
+	s.tm("change plan cutover orders,refunds --mirror new --context old %s --dir home", briefly).wants(0, again)
+	s.tm("change run home --all --context old").wants(0, "nothing was written late", again)
 	s.send(s.old, "orders", "home")
 	s.tm("mirror status --context old").wants(0, "no topic is a mirror")
+}
+
+// finishAllButTheFirst lets a new share group take the records of a topic here, and release the first.
+func (s *site) finishAllButTheFirst(group, topic string, records int) {
+	s.untilCode(0, "queue reset %s --topic %s --to start --yes", group, topic)
+	worker := s.fresh.Client(testkit.Superuser, kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
+	defer worker.Close()
+	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Patience)
+	defer cancel()
+	taken := worker.PollFetches(ctx).Records() // one fetch has them all
+	if len(taken) != records {
+		s.t.Fatalf("the worker has got %d of %d records", len(taken), records)
+	}
+	taken[0].Ack(kgo.AckRelease)
+	for _, r := range taken[1:] {
+		r.Ack(kgo.AckAccept)
+	}
+	s.must(worker.FlushAcks(ctx))
 }
