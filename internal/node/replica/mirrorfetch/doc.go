@@ -1,7 +1,7 @@
 // Package mirrorfetch copies the partitions of mirrors that this broker leads from their sources. Package mirror
 // decides what each answer means, and package replica appends.
 //
-// Each source has a link, which looks partitions up in the source's metadata and gives them to fetchers: one for each
+// Each source has a link, which looks partitions up in the source's metadata and gives them to fetchers: two for each
 // broker there that leads some. After an error a fetcher gives the partitions back. Each link and each fetcher has a
 // goroutine and a connection of its own, so a silent source or broker holds up no other.
 //

@@ -31,12 +31,24 @@ const (
 // errReconnected ends a fetcher whose client has opened a new connection. Another process may be at the address now.
 var errReconnected = errors.New("the connection is new")
 
-// fetcher copies the partitions that one broker of a source leads.
-type fetcher struct {
-	link    *link
+// fetchersPerBroker is how many fetchers share the partitions that one broker of a source leads. A fetcher waits for
+// a response and then appends it, so with only one, each cluster would be idle while the other works.
+const fetchersPerBroker = 2
+
+// fetcherID is the address of a broker of the source, and the number of a fetcher among those for that broker.
+type fetcherID struct {
 	address string
-	wake    chan struct{}
-	added   []*task // guarded by link.mu
+	number  int
+}
+
+// fetcher copies some of the partitions that one broker of a source leads.
+type fetcher struct {
+	fetcherID
+	link *link
+	wake chan struct{}
+	// added are the tasks that it has not taken yet, and given counts all that it ever got. link.mu guards both.
+	added []*task
+	given int
 
 	// Only the goroutine of the fetcher uses the rest.
 	client Client
@@ -78,7 +90,7 @@ func (f *fetcher) collect() bool {
 	f.tasks = slices.DeleteFunc(append(f.tasks, f.added...), func(t *task) bool { return t.ended.Load() })
 	f.added = nil
 	if len(f.tasks) == 0 {
-		delete(f.link.fetchers, f.address)
+		delete(f.link.fetchers, f.fetcherID)
 	}
 	return len(f.tasks) > 0
 }
@@ -86,7 +98,7 @@ func (f *fetcher) collect() bool {
 // end gives all tasks back to the link.
 func (f *fetcher) end(state mirroring.Link, err error) {
 	f.link.mu.Lock()
-	delete(f.link.fetchers, f.address)
+	delete(f.link.fetchers, f.fetcherID)
 	tasks := slices.Concat(f.tasks, f.added)
 	f.link.mu.Unlock()
 	if !errors.Is(err, errReconnected) {

@@ -34,8 +34,8 @@ type link struct {
 	wake   chan struct{}
 
 	mu       sync.Mutex
-	waiting  []*task             // for a look-up
-	fetchers map[string]*fetcher // by the address of their broker
+	waiting  []*task // for a look-up
+	fetchers map[fetcherID]*fetcher
 
 	// Only the goroutine of the link uses the rest.
 	client Client
@@ -47,7 +47,7 @@ type link struct {
 
 func (s *Service) startLink(ctx context.Context, source string) *link {
 	ctx, stop := context.WithCancel(ctx)
-	l := &link{s: s, source: source, stop: stop, wake: make(chan struct{}, 1), fetchers: map[string]*fetcher{}}
+	l := &link{s: s, source: source, stop: stop, wake: make(chan struct{}, 1), fetchers: map[fetcherID]*fetcher{}}
 	s.running.Go(func() { l.run(ctx) })
 	return l
 }
@@ -186,17 +186,30 @@ func (l *link) askForMetadata(ctx context.Context, tasks []*task) (*kmsg.Metadat
 	}
 }
 
-// place gives a task to the fetcher of a broker, which it starts if there is none.
+// place gives a task to that fetcher of a broker which has been given fewest, and starts it if it does not run.
 func (l *link) place(ctx context.Context, t *task, address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f := l.fetchers[address]
+	given := func(id fetcherID) int {
+		if f := l.fetchers[id]; f != nil {
+			return f.given
+		}
+		return 0
+	}
+	id := fetcherID{address: address}
+	for number := 1; number < fetchersPerBroker; number++ {
+		if other := (fetcherID{address, number}); given(other) < given(id) {
+			id = other
+		}
+	}
+	f := l.fetchers[id]
 	if f == nil {
-		f = &fetcher{link: l, address: address, wake: make(chan struct{}, 1)}
-		l.fetchers[address] = f
+		f = &fetcher{link: l, fetcherID: id, wake: make(chan struct{}, 1)}
+		l.fetchers[id] = f
 		l.s.running.Go(func() { f.run(ctx) })
 	}
 	f.added = append(f.added, t)
+	f.given++
 	signal(f.wake)
 }
 
