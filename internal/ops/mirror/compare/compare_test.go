@@ -175,6 +175,18 @@ func TestACompactedCopyDiffersExactlyIfALastValueDoes(t *testing.T) {
 	})
 }
 
+// The source has removed the value at 0 and its tombstone at 2, which was never copied. Both tails are the same.
+func TestAHoleInTheTailHasTheKeysBelowItCompared(t *testing.T) {
+	source := []entry{{offset: 1, batch: 1, key: "kept", value: "a"}, {offset: 3, batch: 3, key: "new", value: "b"}}
+	copied := append([]entry{{key: "deleted", value: "c"}}, source...)
+	got, err := Partition(Options{
+		Source: sideOf(source, 4, 4), Copy: sideOf(copied, 4, 4), Verified: 2, Stable: 4, Compacted: true, MaxKeys: 9,
+	})
+	if diff := cmp.Diff([]Difference{{Kind: KeyNotDeleted, Records: 1}}, got.Differences); diff != "" || err != nil {
+		t.Error(diff, err)
+	}
+}
+
 func TestRecordsThatOnlyOneSideHasAbortedDiffer(t *testing.T) {
 	source := []entry{{offset: 0, value: "a"}, {offset: 1, value: "b"}}
 	copied := []entry{{offset: 0, value: "a", aborted: true}, {offset: 1, value: "b", aborted: true}}
