@@ -66,13 +66,6 @@ func onEachSource(t *testing.T, test func(*site)) {
 	testkit.OnEach(t, func(t *testing.T, system rig.System) { test(newSite(t, rig.Spec{System: system}, rig.Spec{})) })
 }
 
-// in returns the same site for a subtest.
-func (s *site) in(t *testing.T) *site {
-	within := *s
-	within.t = t
-	return &within
-}
-
 // logInToSource gives the brokers and the commands a login at the source.
 func (s *site) logInToSource(login rig.Login) {
 	s.writeClientFile("sources/old.properties", login)

@@ -109,7 +109,7 @@ func unitsOf(topics []string, ties []tie) []Unit {
 		}
 		placed[first] = true
 		u := Unit{Topics: []string{first}, Groups: []string{}}
-		for next := 0; next < len(u.Topics); next++ {
+		for next := 0; next < len(u.Topics); next++ { //nolint:intrange // the list grows in the loop
 			for _, i := range tiesOf[u.Topics[next]] {
 				if !followed[i] {
 					followed[i] = true
