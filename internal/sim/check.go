@@ -24,8 +24,10 @@ type history struct {
 	// lossEpoch began with the last unclean election that was allowed to lose records. What
 	// earlier leaders commit does not count.
 	lossEpoch int32
-	acked     int
-	wasAlone  bool // it has had only one replica
+	// skippedBelow is where a mirror has started again. The records below it do not count either.
+	skippedBelow int64
+	acked        int
+	wasAlone     bool // it has had only one replica
 
 	// At droppedMs, the replicas dropped their tombstones below droppedBelow.
 	droppedBelow, droppedMs int64
@@ -127,7 +129,7 @@ func (t *topic) checkLeader(r *replica, epoch int32) {
 	if t.newest != nil && epoch >= t.committedEpoch && !holds(r.log, t.newest) {
 		t.violated("n%d leads epoch %d without committed offset %d", r.id(), epoch, t.newest.offset)
 	}
-	for offset := r.core.HighWatermark() - 1; offset >= r.log.start && t.committed[offset] != r.log.at(offset); offset-- {
+	for offset := r.core.HighWatermark() - 1; offset >= max(r.log.start, t.skippedBelow) && t.committed[offset] != r.log.at(offset); offset-- {
 		if t.committed[offset] != nil {
 			t.violated("n%d commits a second record at offset %d", r.id(), offset)
 		}
@@ -177,7 +179,7 @@ func (t *topic) checkAcked(r *replica, a waitingAppend) {
 		t.acked++
 		t.w.result.Acked++
 		copies = min(t.w.shape.minISR, len(r.registration.Replicas))
-		if rec.epoch >= t.lossEpoch && t.committed[rec.offset] != rec {
+		if rec.epoch >= t.lossEpoch && rec.offset >= t.skippedBelow && t.committed[rec.offset] != rec {
 			t.violated("n%d acknowledges offset %d, which is not committed", r.id(), rec.offset)
 		}
 	}
@@ -189,7 +191,7 @@ func (t *topic) checkAcked(r *replica, a waitingAppend) {
 // checkConsumed ignores partitions that were allowed to lose records, because replicas that
 // have not heard of that still serve them.
 func (t *topic) checkConsumed(r *replica, rec *record) {
-	if t.lossEpoch == 0 && t.committed[rec.offset] != rec {
+	if t.lossEpoch == 0 && rec.offset >= t.skippedBelow && t.committed[rec.offset] != rec {
 		t.violated("n%d serves offset %d, which is not committed", r.id(), rec.offset)
 	}
 }

@@ -24,6 +24,8 @@
 //     has one holder in a leader epoch. Once an accept or a rejection is confirmed, the record
 //     is not delivered in that epoch or a later one. Every record ends as accepted, given up
 //     or expired (queue_check.go).
+//   - A mirror copies nothing once its leader has read that it is stopped, continues its log only
+//     with the same history, and drops records only while it is starting (mirror.go).
 //
 // A run is a function of its seed. To watch one:
 //

@@ -168,13 +168,7 @@ func changeMinISR(w *world, _ *node, _ int64) {
 
 func (w *world) configure(name, value string) {
 	w.note("an operator sets " + name + "=" + value)
-	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: w.topics[changingTopic].name,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
-	}}}
-	administer(w, func(c *controller.Core) controller.Result[*kmsg.IncrementalAlterConfigsResponse] {
-		return c.IncrementalAlterConfigs(req)
-	})
+	w.topics[changingTopic].configure(name, value)
 }
 
 // deleteRecords lets retention run on one node. The state of queues has none.

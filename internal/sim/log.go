@@ -17,7 +17,7 @@ type record struct {
 	fsyncedBy uint
 	// cleanedBy has a bit for each node on which compaction has removed it. Only queues look at that.
 	cleanedBy uint
-	// content is nil, a txnBatch, a coordinator.Record or a stateRecord.
+	// content is nil, a txnBatch, a coordinator.Record, a stateRecord or an *original.
 	content any
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
@@ -35,7 +36,11 @@ type batch struct {
 
 func newQuorum(w *world) *quorum {
 	q := &quorum{w: w, state: image.NewState(image.Empty()), image: image.Empty()}
-	q.apply(controller.BootstrapRecords(controller.BootstrapInput{Features: controller.DefaultFeatures(), MinISR: w.shape.minISR}))
+	features := controller.DefaultFeatures()
+	if w.mirrors {
+		features[formats.Feature] = formats.LevelOf(formats.Mirrors)
+	}
+	q.apply(controller.BootstrapRecords(controller.BootstrapInput{Features: features, MinISR: w.shape.minISR}))
 	q.tick()
 	return q
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/replica/mirror"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -34,7 +35,8 @@ type replica struct {
 	fetches  int // counts the fetches sent; only the answer to the last leads to another
 	appends  []waitingAppend
 	parked   []*fetch
-	leads    *leadership // only with transactions or queues
+	leads    *leadership  // only with transactions or queues
+	copy     *mirror.Copy // of its last leader epoch, in a mirror
 }
 
 type waitingAppend struct {
@@ -106,6 +108,9 @@ func (r *replica) become(st partition.State) {
 	fx := r.core.BecomeLeader(r.w.nowMs, st, r.log.ends())
 	if fx.NewEpoch {
 		r.log.epochs.AssignNoFlush(st.LeaderEpoch, fx.EpochStart)
+	}
+	if fx.NewEpoch && r.topic.source != nil {
+		r.startCopying(st.LeaderEpoch)
 	}
 	r.settle(fx)
 }

@@ -24,10 +24,11 @@ const (
 
 // topic is a partition as its clients and the checks see it.
 type topic struct {
-	w     *world
-	index int
-	name  string
-	id    types.UUID
+	w      *world
+	index  int
+	name   string
+	id     types.UUID
+	source *source // nil unless it is a mirror
 	history
 }
 
@@ -42,6 +43,9 @@ func (w *world) createTopic() {
 		rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "durability", Value: new("replicated")}}
 	case uncleanTopic:
 		rt.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "unclean.leader.election.enable", Value: new("true")}}
+	}
+	if w.mirrors && i < changingTopic {
+		rt.Configs = append(rt.Configs, t.makeMirror()...)
 	}
 	administer(w, func(c *controller.Core) controller.Result[*kmsg.CreateTopicsResponse] {
 		req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{rt}}
@@ -80,7 +84,9 @@ func (t *topic) eachReplica(do func(*replica)) {
 func (t *topic) runClients() {
 	w := t.w
 	t.eachReplica(func(r *replica) {
-		r.produce(pick[int16](w, -1, -1, 1), nil)
+		if t.source == nil {
+			r.produce(pick[int16](w, -1, -1, 1), nil)
+		}
 		r.consume()
 	})
 	w.after(w.between(0, pick[int64](w, 5, 100, 1500)), t.runClients)
@@ -99,5 +105,15 @@ func (t *topic) moveTo(target ...int32) {
 	}
 	administer(t.w, func(c *controller.Core) controller.Result[*kmsg.AlterPartitionAssignmentsResponse] {
 		return c.AlterPartitionReassignments(req)
+	})
+}
+
+func (t *topic) configure(name, value string) {
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
+	}}}
+	administer(t.w, func(c *controller.Core) controller.Result[*kmsg.IncrementalAlterConfigsResponse] {
+		return c.IncrementalAlterConfigs(req)
 	})
 }

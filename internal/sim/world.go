@@ -28,6 +28,7 @@ type Result struct {
 	Transactions int
 	OldCopies    int
 	Queues       QueueCounts
+	Mirrors      MirrorCounts
 }
 
 // Add adds the counts of another run.
@@ -40,6 +41,7 @@ func (r *Result) Add(other Result) {
 	r.Transactions += other.Transactions
 	r.OldCopies += other.OldCopies
 	r.Queues.add(other.Queues)
+	r.Mirrors.add(other.Mirrors)
 }
 
 // String returns the counts.
@@ -69,7 +71,10 @@ func RunOldCopies(seed uint64, trace io.Writer) (Result, error) {
 }
 
 func simulate(seed uint64, trace io.Writer, scenario func(*world)) (Result, error) {
-	w := newWorld(seed, trace)
+	return newWorld(seed, trace).simulate(seed, scenario)
+}
+
+func (w *world) simulate(seed uint64, scenario func(*world)) (Result, error) {
 	s := w.drawShape()
 	s.probing = seed%3 == 0
 	w.form(s)
@@ -102,6 +107,8 @@ type world struct {
 	quorum *quorum
 	topics []*topic
 	queues []*queue
+	// mirrors makes mirrors of the first two topics.
+	mirrors bool
 
 	nodes, brokers, voters []*node
 

@@ -27,6 +27,7 @@ type guard struct{ pkg, test string }
 var (
 	simulator    = guard{"sim", "TestSeeds"}
 	transactions = guard{"sim", "TestTxnTrap07.*"}
+	mirrors      = guard{"sim", "TestMirrorsKeepWhatTheyHaveCopied"}
 )
 
 var sabotages = []sabotage{
@@ -119,6 +120,21 @@ var sabotages = []sabotage{
 		name: "let a deposed leader write the state of a queue", file: "node/coordinator/sharestate/requests.go",
 		right: "case leaderEpoch < st.LeaderEpoch:", wrong: "case false:",
 		by: guard{"sim", "TestQueueTrap01.*"}, complaint: "the deposed leader of epoch|after its end was confirmed",
+	},
+	{
+		name: "continue a mirror without the comparison", file: "node/replica/mirror/copy.go",
+		right: "if c.comparedEnd != l.End && !l.empty() {", wrong: "if false {",
+		by: mirrors, complaint: "with another history",
+	},
+	{
+		name: "append to a mirror in any state", file: "node/replica/mirror/answer.go",
+		right: "return l.State.Copies() && l.End == s.End", wrong: "return l.End == s.End",
+		by: mirrors, complaint: "after the mirror was stopped",
+	},
+	{
+		name: "copy producer ids without bit 62", file: "node/replica/mirror/answer.go",
+		right: "mirroring.Stamp(b, tail.LeaderEpoch)", wrong: "b.SetPartitionLeaderEpoch(tail.LeaderEpoch)",
+		by: guard{"node/replica/mirror", "TestNoCopiedProducerIsTakenForALocalOne"}, complaint: "dropped as a duplicate",
 	},
 	{
 		name: "skip the check of a transactional id", file: "node/handlers/produce.go",
