@@ -54,13 +54,25 @@ func (c *rolling) finish() {
 	}
 }
 
-// TestRollingUpgradeFromTheLastReleaseAndBack needs no downgrade, because both have the same highest level.
+// TestRollingUpgradeFromTheLastReleaseAndBack goes to the level of mirrors, which the last release lacks.
 func TestRollingUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	t.Parallel()
 	last := releases[len(releases)-1].binary(t)
 	c := startRolling(t, last)
 	c.expect(0, "tidemark.version", "upgrade")
 	c.roll(testkit.Binary(t))
+	c.expect(0, "from 1 to 2", "upgrade")
+	_, err := c.admin.CreateTopic(patient(t), 1, 3, map[string]*string{
+		"mirror.source": new("old"), "mirror.source.id": new("old:AAAAAAAAAAAAAAAAAAAAAg"), "mirror.state": new("stopped"),
+	}, "mirrored")
+	must(t, err)
+	c.expect(4, "Topic mirrored is a mirror", "downgrade", "--to", "1")
+	_, err = c.admin.AlterTopicConfigs(patient(t), []kadm.AlterConfig{
+		{Op: kadm.DeleteConfig, Name: "mirror.source"}, {Op: kadm.DeleteConfig, Name: "mirror.source.id"},
+		{Op: kadm.DeleteConfig, Name: "mirror.state"},
+	}, "mirrored")
+	must(t, err)
+	c.expect(0, "a release with level 1 can return", "downgrade", "--to", "1", "--wait", patience.String())
 	c.roll(last)
 	c.finish()
 }
@@ -81,7 +93,7 @@ func TestRollingUpgradeFromLevel0AndBack(t *testing.T) {
 	c.expect(4, " 3 does not support", "upgrade")
 	c.expect(4, " 3 only supports versions 30", "features", "set", "metadata.version=33", "--yes")
 	c.roll(today, "--nodes", "3", "--upgrade")
-	c.expect(0, "tidemark.version is 1 already", "upgrade")
+	c.expect(0, "tidemark.version is 2 already", "upgrade")
 	c.refusesToStart(c.nodes[0], older)
 	c.expect(3, "the snapshot of node 1", "downgrade", "--wait", "1s")
 	c.nodes[0].Program = today
@@ -123,8 +135,8 @@ func (c *rolling) refusesToStart(n *testkit.Server, program string) {
 	c.t.Helper()
 	n.Stop()
 	n.Program = program
-	if err := n.TryStart(patience); err == nil || !strings.Contains(err.Error(), "tidemark.version=1") {
-		c.t.Fatalf("the older release at level 1: %v", err)
+	if err := n.TryStart(patience); err == nil || !strings.Contains(err.Error(), "tidemark.version") {
+		c.t.Fatalf("the older release at level 2: %v", err)
 	}
 }
 
