@@ -46,6 +46,7 @@ func TestTraps(t *testing.T) {
 	t.Run("only a broker's marker keeps its tagged fields", s.markerFields)
 	t.Run("a dead letter needs the Write and the Read of its group's administrator", s.deadLetters)
 	t.Run("raft's messages need ClusterAction", s.raft)
+	t.Run("only Alter on the cluster makes or promotes a mirror", s.mirrors)
 }
 
 func (s *scene) pushingClients(t *testing.T) {

@@ -78,7 +78,7 @@ func (w *world) register(a args, out *strings.Builder) recs {
 	}
 	features := a.str("features", "metadata.version:1-30,group.version:0-1,eligible.leader.replicas.version:0-1")
 	if a.str("release", "0.2.0") == "current" {
-		features += "," + formats.Feature + ":0-1"
+		features += fmt.Sprintf(",%s:0-%d", formats.Feature, formats.Newest())
 	}
 	for _, f := range strings.FieldsFunc(features, func(r rune) bool { return r == ',' }) {
 		name, span, _ := strings.Cut(f, ":")
