@@ -13,12 +13,7 @@ import (
 func rollCluster(o *operator) *node {
 	config, command := o.kit.ConfigOf(testkit.Superuser), pick(o.random, "upgrade", "upgrade", "downgrade")
 	o.tell("cluster %s, and roll", command)
-	o.await("cluster "+command, func(ctx context.Context) error {
-		if out, err := exec.CommandContext(ctx, testkit.Binary(o.t), "cluster", command, "--command-config", config).CombinedOutput(); err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		return nil
-	})
+	o.changeLevel(command)
 	killed := o.anyNode()
 	testkit.StartRoll(o.t, "--command-config", config, "--accept").Finish(func(id int) {
 		n := o.nodes[id-1]
@@ -31,4 +26,15 @@ func rollCluster(o *operator) *node {
 		o.start(n)
 	})
 	return killed
+}
+
+// changeLevel runs "cluster upgrade" or "cluster downgrade".
+func (o *operator) changeLevel(command string) {
+	config := o.kit.ConfigOf(testkit.Superuser)
+	o.await("cluster "+command, func(ctx context.Context) error {
+		if out, err := exec.CommandContext(ctx, testkit.Binary(o.t), "cluster", command, "--command-config", config).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
 }

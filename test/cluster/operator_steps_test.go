@@ -61,6 +61,8 @@ var steps = []step{
 	{"run short of space everywhere", 1, runShortEverywhere},
 	{"change a subscription to client metrics", 1, changeSubscription},
 	{"register and delete schemas through faults", 2, registerAndDeleteSchemas},
+	{"cut the link of mirrors", 1, cutTheLinkOfMirrors},
+	{"fail over to mirrors and reverse", 1, failOverAndReverse},
 }
 
 // topicKind is a topic of the load, and the values that its settings may take. It is created with

@@ -45,6 +45,7 @@ type operator struct {
 	model     model
 	access    access
 	registry  registryModel
+	site      secondSite
 	placement map[string][][]int32 // the replicas that were asked for, by topic and partition
 	copies    map[*node]string     // where old copies of their disks are
 	story     []string
@@ -109,8 +110,11 @@ delegation.token.secret.key=the-secret-of-all-tokens
 var internalTopics = []string{"__consumer_offsets", transactionLog}
 
 func newOperator(t *testing.T, seed uint64) *operator {
+	site := secondSite{dir: t.TempDir()}
+	settings := operatorSettings + "mirror.sources.dir=" + site.dir
 	o := &operator{
-		cluster: newCluster(t, layout{network: true, disks: metadataApart, settings: operatorSettings, registry: true}),
+		cluster: newCluster(t, layout{network: true, disks: metadataApart, settings: settings, registry: true}),
+		site:    site,
 		random:  rand.New(rand.NewPCG(seed, 0)),
 		model:   model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
 	}
@@ -122,6 +126,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 			o.report(seed)
 		}
 	})
+	o.changeLevel("downgrade") // to where a cluster without mirror.sources.dir begins
 	o.allowLoad()
 	o.beginAccess()
 	o.reader, o.writer, o.transactor = o.plainClient(testkit.Superuser), &idempotentWriter{worker: o.newWorker()}, o.newTransactor()
