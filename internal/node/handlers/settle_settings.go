@@ -2,12 +2,14 @@ package handlers
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 )
 
@@ -53,10 +55,15 @@ func replacedConfigs(req *kmsg.AlterConfigsRequest, done map[resourceKey]bool) (
 			continue
 		}
 		checks = append(checks, func(im *image.Image) bool {
-			now := im.Configs.Get(image.ResourceType(r.ResourceType), r.ResourceName)
-			return len(now) == len(r.Configs) && !slices.ContainsFunc(r.Configs, func(c kmsg.AlterConfigsRequestResourceConfig) bool {
-				return !configShows(now, c.Name, kmsg.IncrementalAlterConfigOpSet, deref(c.Value))
-			})
+			now := maps.Clone(im.Configs.Get(image.ResourceType(r.ResourceType), r.ResourceName))
+			for _, c := range r.Configs {
+				if !configShows(now, c.Name, kmsg.IncrementalAlterConfigOpSet, deref(c.Value)) {
+					return false
+				}
+				delete(now, c.Name)
+			}
+			maps.DeleteFunc(now, func(key, _ string) bool { return mirroring.IsSetting(key) }) // AlterConfigs keeps them
+			return len(now) == 0
 		})
 	}
 	return checks
@@ -83,6 +90,8 @@ func configShows(now map[string]string, key string, op kmsg.IncrementalAlterConf
 	switch {
 	case op == kmsg.IncrementalAlterConfigOpDelete:
 		return !set
+	case mirroring.IsSetting(key): // an empty value is not stored
+		return got == strings.TrimSpace(value)
 	case !set || op == kmsg.IncrementalAlterConfigOpSet:
 		return set && got == value
 	}

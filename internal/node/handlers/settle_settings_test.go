@@ -12,6 +12,7 @@ import (
 
 func TestChangedSettingsAreAnsweredWhenTheyShow(t *testing.T) {
 	const group, key = kmsg.ConfigResourceTypeGroupConfig, "k"
+	const topic = kmsg.ConfigResourceTypeTopic
 	config := func(value *string) recordschema.MetadataRecord {
 		return &recordschema.ConfigRecord{ResourceType: int8(group), ResourceName: "g", Name: key, Value: value}
 	}
@@ -38,6 +39,14 @@ func TestChangedSettingsAreAnsweredWhenTheyShow(t *testing.T) {
 			&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: group, ResourceName: "g"}}},
 			&kmsg.AlterConfigsResponse{Resources: []kmsg.AlterConfigsResponseResource{{ResourceType: group, ResourceName: "g"}}}, config(nil),
 		},
+		"replace in a mirror": {
+			&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+				ResourceType: topic, ResourceName: "m",
+				Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: key, Value: new("v")}, {Name: "mirror.source", Value: new("")}},
+			}}},
+			&kmsg.AlterConfigsResponse{Resources: []kmsg.AlterConfigsResponseResource{{ResourceType: topic, ResourceName: "m"}}},
+			&recordschema.ConfigRecord{ResourceType: int8(topic), ResourceName: "m", Name: key, Value: new("v")},
+		},
 		"quota": {
 			&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
 				Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: image.QuotaUser}}, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: image.QuotaFetch, Value: 5}},
@@ -52,7 +61,8 @@ func TestChangedSettingsAreAnsweredWhenTheyShow(t *testing.T) {
 			}
 			return d.Apply(im.Offset+1, 1)
 		}
-		old, waits := after(image.Empty(), config(new("a,b"))), 0
+		mirror := &recordschema.ConfigRecord{ResourceType: int8(topic), ResourceName: "m", Name: "mirror.state", Value: new("stopped")}
+		old, waits := after(after(image.Empty(), mirror), config(new("a,b"))), 0
 		b := &Broker{d: BrokerDeps{AwaitImage: func(_ context.Context, ready func(*image.Image) bool) error {
 			if waits++; ready(old) || !ready(after(old, tc.record)) {
 				t.Errorf("%s: waits for something else than the change", name)
