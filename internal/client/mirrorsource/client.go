@@ -98,6 +98,7 @@ func (c *Client) turnTo(address string) (err error) {
 	c.Close()
 	opts := append(c.file.Options(clientfile.Any),
 		kgo.SeedBrokers(address), kgo.Dialer(c.dial), kgo.DisableClientMetrics(),
+		kgo.MetadataMaxAge(time.Hour), // its own look-ups serve nobody, and open connections
 		kgo.RequestTimeoutOverhead(maxResponseTime), kgo.BrokerMaxReadBytes(maxResponseBytes))
 	if c.file.ClientID() == "" {
 		opts = append(opts, kgo.ClientID("tidemark-mirror"))

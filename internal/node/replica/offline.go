@@ -41,6 +41,7 @@ func (m *Manager) OnDirOffline(dir *logdir.Dir, err error) {
 func (m *Manager) resign(p *Partition) {
 	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Resign() })
 	m.waker.wake(p) // the partition answers KAFKA_STORAGE_ERROR, whatever its role was
+	m.mirrors.note([]*Partition{p})
 	m.announce(p)
 }
 

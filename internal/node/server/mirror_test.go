@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,7 +35,7 @@ func TestMirrorOnThreeBrokers(t *testing.T) {
 }
 
 func (s side) transactional(id, topic string, opts ...kgo.Opt) *kgo.Client {
-	opts = append(opts, kgo.TransactionalID(id), kgo.DefaultProduceTopic(topic))
+	opts = append(opts, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic(topic))
 	return testkit.ClientOf(s.t, s.clientAddr(0), opts...)
 }
 
@@ -229,7 +230,7 @@ func survivesElections(p *mirrorPair, topic string) {
 	p.wantCopy(topic)
 
 	p.target.stop(2)
-	p.target.awaitPartition(0, topic, func(part kmsg.MetadataResponseTopicPartition) bool { return len(part.ISR) == 1 })
+	testkit.AwaitMetric(p.t, p.target.adminOf(0), fmt.Sprintf(`tidemark_partition_under_min_isr{partition="0",topic=%q}`, topic), "1")
 	p.source.write(topic, 1, 5, "third")
 	if r := p.target.awaitLink(topic, mirroring.LinkBlocked); r.End != 20 || r.SourceEnd != 25 || !strings.Contains(r.Detail, "min.insync") {
 		p.t.Errorf("below the minimum ISR: %+v", r)
