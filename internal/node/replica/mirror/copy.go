@@ -155,7 +155,7 @@ type Found struct {
 // LookedUp reports whether the metadata shows the topic of mirror.source.id, with a leader for the partition.
 func (c *Copy) LookedUp(nowMs int64, want mirroring.SourceID, partition int32, f Found) bool {
 	c.Interrupted()
-	other := ""
+	var other string
 	switch {
 	case f.ID.ClusterID != want.ClusterID:
 		other = fmt.Sprintf("the client file leads to cluster %s, and the mirror is of %s", f.ID.ClusterID, want.ClusterID)
