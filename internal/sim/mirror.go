@@ -296,7 +296,8 @@ func (c *copier) change(step mirror.Step) {
 		c.settle(c.core.StartedAgain(nowMs, c.log.ends()))
 		c.Applied(nowMs, step, c.log.end(), nil)
 	default:
-		for b := range format.Batches(step.Batches) {
+		for b, err := range format.Batches(step.Batches) {
+			c.w.must(err)
 			o := c.topic.source.originalOf(b)
 			c.checkCopy(b, o)
 			c.produce(-1, o)

@@ -265,7 +265,10 @@ func appendBatches(v *view, batches []byte) (marker bool, err error) {
 	if kerrors.CodeOf(err) != kerrors.CorruptMessage {
 		return info.Marker, err
 	}
-	for b := range record.Batches(batches) {
+	for b, malformed := range record.Batches(batches) {
+		if malformed != nil {
+			return marker, err
+		}
 		one, err := v.log.AppendAsFollower(b, v.LeaderEpoch)
 		marker = marker || one.Marker
 		if err != nil {
