@@ -103,7 +103,7 @@ func (h *handover) complete(
 // translate returns the offset in the cluster that takes over for a commit in a log.
 func (h *handover) translate(ctx context.Context, l staged.Log, committed int64) (staged.Offset, error) {
 	if !h.toSource() {
-		return boundary.At(committed), nil
+		return boundary.At(min(committed, l.End)), nil // a commit beyond the end would pass the first new records
 	}
 	key := commitAt{l.At, min(committed, l.End)}
 	if key.offset > l.Back.Next {

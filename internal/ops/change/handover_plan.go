@@ -64,6 +64,9 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 	h.state.Handed.Final = true // nothing is translated for a plan
 	h.readGroups(ctx, r)
 	notes = append(notes, staged.SayAgain(r.Again())...)
+	if unread, sentence := r.Unread(); unread > 0 {
+		notes = append(notes, sentence+", which stops the drain unless the group reads on or --loss allows it")
+	}
 	if p.Handover.Fence {
 		more, err := h.tryFence(limited)
 		return append(notes, more...), r.Gaps, err

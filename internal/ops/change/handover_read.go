@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -38,6 +40,9 @@ func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
 	}
 	if step == staged.Drain || step == staged.Switch {
 		h.readFence(ctx, r)
+		if !ending && r.Broken == "" && len(r.Gaps) == 0 {
+			h.readUnreplicated(ctx, r)
+		}
 	}
 	r.NowMs = time.Now().UnixMilli()
 	// What was read late in the first reading is known to have stood still only from its end on.
@@ -49,6 +54,46 @@ func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
 		r.StillMs = max(0, began.Sub(h.stillSince).Milliseconds())
 	}
 	return r, ctx.Err()
+}
+
+// readUnreplicated asks the leaders of the cluster that is left what they have beyond their high watermarks.
+func (h *handover) readUnreplicated(ctx context.Context, r *staged.Sides) {
+	ctx, cancel := context.WithTimeout(ctx, 2*h.t.Timeout)
+	defer cancel()
+	ends, gaps := leaderEnds(ctx, h.sides().Source, h.plan.Handover.Names(), r.Logs)
+	if !h.toSource() {
+		gaps = mirror.AtSource(gaps)
+	}
+	r.Gaps = append(r.Gaps, gaps...)
+	for i, l := range r.Logs {
+		r.Logs[i].Unreplicated = max(0, ends[l.At]-l.End)
+	}
+}
+
+// leaderEnds returns the log ends of the leaders of some logs. A follower would answer too, so it looks them up anew.
+func leaderEnds(
+	ctx context.Context, from *cluster.Reader, topics []string, logs []staged.Log,
+) (map[cluster.TopicPartition]int64, cover.Gaps) {
+	reading, err := from.Layout(ctx, topics)
+	if err != nil {
+		return nil, cover.Gaps{cluster.GapOf("the leaders", err)}
+	}
+	layout, gaps := reading.Seen()
+	led := map[int32][]cluster.TopicPartition{}
+	for _, l := range logs {
+		if p := layout.Partition(l.At); p != nil && p.Leader >= 0 {
+			led[p.Leader] = append(led[p.Leader], l.At)
+		} else {
+			gaps = append(gaps, cluster.GapOf("the log end of "+l.At.String(), kerr.LeaderNotAvailable))
+		}
+	}
+	ends := map[cluster.TopicPartition]int64{}
+	for _, leader := range slices.Sorted(maps.Keys(led)) {
+		some, unread := from.LogEnds(ctx, leader, led[leader]).Seen()
+		maps.Copy(ends, some)
+		gaps = append(gaps, unread...)
+	}
+	return ends, gaps
 }
 
 // readCopy reads the mirrors, and then the source. So a copy that is reported as stopped has ended before the source
@@ -102,14 +147,19 @@ func isOther(t logbounds.Topic, id types.UUID) bool {
 // logsOf returns the source's partitions of a mirror. One whose bounds were not read is a gap already.
 func logsOf(m mirror.Topic, source *logbounds.Bounds) (logs []staged.Log) {
 	for _, number := range slices.Sorted(slices.Values(source.Topics[m.Name].Partitions)) {
+		start, noStart := source.Find(source.LogStart, m.Name, number)
 		stable, noStable := source.Find(source.LastStable, m.Name, number)
 		end, noEnd := source.Find(source.HighWatermark, m.Name, number)
-		if cmp.Or(noStable, noEnd) != nil {
+		if cmp.Or(noStart, noStable, noEnd) != nil {
 			continue
 		}
-		l := staged.Log{At: cluster.TopicPartition{Topic: m.Name, Partition: number}, End: end.Offset, Open: stable.Offset < end.Offset}
+		at := cluster.TopicPartition{Topic: m.Name, Partition: number}
+		l := staged.Log{At: at, Start: start.Offset, End: end.Offset, Open: stable.Offset < end.Offset}
 		if int(number) < len(m.Partitions) {
 			l.Copy = m.Partitions[number].Report
+		}
+		if l.Copy != nil {
+			l.Kept = l.Copy.Start
 		}
 		logs = append(logs, l)
 	}
@@ -164,7 +214,11 @@ func (h *handover) readWayBack(ctx context.Context, r *staged.Sides) {
 		h.passGone = false
 	}
 	for _, p := range h.round(ctx, r, h.plan.Handover.Topics, mode) {
-		r.Logs = append(r.Logs, staged.Log{At: p.Place(), End: p.End, Open: p.Stable < p.End, Back: p})
+		kept, err := h.way.Kept(ctx, p.Place())
+		if err != nil {
+			r.Gaps = append(r.Gaps, cluster.GapOf("the first record of "+p.Place().String()+" in the old cluster", err))
+		}
+		r.Logs = append(r.Logs, staged.Log{At: p.Place(), Start: p.Start, Kept: kept, End: p.End, Open: p.Stable < p.End, Back: p})
 	}
 	if r.Broken != "" || len(r.Gaps) > 0 {
 		return

@@ -85,14 +85,17 @@ type Handed struct {
 	Final bool `json:"final,omitempty"`
 	// Again is an upper bound of the records that each share group has finished, and gets again.
 	Again map[string]int64 `json:"again,omitempty"`
+	// Unread is the result of Sides.Unread at those ends.
+	Unread int64 `json:"unread,omitempty"`
 	// Moved, Denials and Gone add up. Gone counts the offsets that retention has taken before they went back.
 	Moved   []string    `json:"moved,omitempty"`
 	Denials []acl.Entry `json:"denials,omitempty"`
 	Gone    int64       `json:"gone,omitempty"`
 	// Accepted is the count of LATE and GONE at which the change has stopped. Who resumes it accepts that many.
-	// AcceptedHere is the same for what this cluster gets after the way back.
-	Accepted     int64 `json:"accepted,omitempty"`
-	AcceptedHere int64 `json:"accepted_here,omitempty"`
+	// AcceptedHere is the same for what this cluster gets after the way back, and AcceptedUnread for Unread.
+	Accepted       int64 `json:"accepted,omitempty"`
+	AcceptedHere   int64 `json:"accepted_here,omitempty"`
+	AcceptedUnread int64 `json:"accepted_unread,omitempty"`
 	// Proofs say how far the way back was compared.
 	Proofs back.Proofs `json:"proofs,omitempty"`
 }
@@ -104,6 +107,7 @@ func (h *Handed) replay(e *Handed) {
 	if e.Ends != nil {
 		h.Ends = e.Ends
 		h.Again = e.Again
+		h.Unread = e.Unread
 	}
 	if e.Ends != nil || e.Commits != nil {
 		h.Commits = e.Commits
@@ -117,6 +121,7 @@ func (h *Handed) replay(e *Handed) {
 	h.Gone += e.Gone
 	h.Accepted = max(h.Accepted, e.Accepted)
 	h.AcceptedHere = max(h.AcceptedHere, e.AcceptedHere)
+	h.AcceptedUnread = max(h.AcceptedUnread, e.AcceptedUnread)
 }
 
 func union[T comparable](all, more []T) []T {
@@ -162,6 +167,11 @@ type Log struct {
 	// End is its high watermark. Open tells that a transaction is open below it.
 	End  int64
 	Open bool
+	// Unreplicated counts the offsets that its leader has beyond End. With acks=1 they are acknowledged, and below
+	// the minimum ISR the high watermark stands still while they come. It is read for the drain and the switch.
+	Unreplicated int64
+	// Start is its log start. The cluster that takes over has its records from the offset Kept on.
+	Start, Kept int64
 	// Copy is the report of the mirror's leader, or nil if the mirror lacks the partition.
 	Copy *mirroring.Report
 	// Back is set on the way back.
@@ -247,11 +257,19 @@ func (p *Plan) silentIn(where string, s *State, r *Sides) (Order, bool) {
 		return order(Waits, "the ends and commits %s must stand still for %ds, and have for %ds",
 			where, p.QuietMs/1000, r.StillMs/1000), false
 	}
+	for _, l := range r.Logs {
+		if l.Unreplicated > 0 {
+			return order(Waits, "%v has %s %s that too few replicas have, and that nobody can read: bring its replicas in sync",
+				l.At, words.Of(l.Unreplicated, "offset"), where), false
+		}
+	}
 	return Order{}, true
 }
 
 // tolerated reports whether a count of LATE and GONE lets the change go on.
-func (p *Plan) tolerated(s *State, n int64) bool { return n <= max(p.Loss, s.Handed.Accepted) }
+func (p *Plan) tolerated(s *State, n int64) bool {
+	return n <= max(p.Loss-s.Handed.Unread, s.Handed.Accepted)
+}
 
 // watchedSides ends the last step with text, if no group has committed in the cluster that was left, and that was
 // watched long enough.

@@ -101,6 +101,43 @@ func SayAgain(again map[string]int64) (sentences []string) {
 	return sentences
 }
 
+// Unread counts the offsets that a group has yet to read in the cluster that is left, and that the target has removed.
+// Each cluster applies retention at its own time. The sentence names the first such group, and is "" if there is none.
+func (r *Sides) Unread() (offsets int64, sentence string) {
+	logs := map[cluster.TopicPartition]Log{}
+	for _, l := range r.Logs {
+		logs[l.At] = l
+	}
+	most := map[cluster.TopicPartition]int64{}
+	for _, g := range r.Groups {
+		for _, c := range g.Commits {
+			l := logs[c.At]
+			first := max(c.Offset, l.Start)
+			missed := min(l.Kept, l.End) - first
+			if missed <= most[c.At] {
+				continue
+			}
+			offsets += missed - most[c.At]
+			most[c.At] = missed
+			if sentence == "" {
+				sentence = fmt.Sprintf("group %s has not read %v from offset %d on, and the cluster that takes over has removed "+
+					"the records below %d", g.Name, c.At, first, l.Kept)
+			}
+		}
+	}
+	return offsets, sentence
+}
+
+// nothingUnread stops a change after which groups would miss records that they can still read.
+func (p *Plan) nothingUnread(s *State, r *Sides) (Order, bool) {
+	unread, sentence := r.Unread()
+	if unread <= max(p.Loss-s.Handed.Gone-r.Late, s.Handed.AcceptedUnread) {
+		return Order{}, true
+	}
+	return order(Halt, "EXPIRED %d: %s; %s. Let the group read them first, or name it with --moved", unread, sentence, p.Allowed()).
+		noting(Handed{AcceptedUnread: unread}), false
+}
+
 // commitsCopied waits until every group has its commits in the target, which is called where, and orders that.
 func commitsCopied(where string, s *State, r *Sides) (Order, bool) {
 	const keep = "If it has moved already, name it with --moved"
@@ -143,6 +180,10 @@ func commitsCopied(where string, s *State, r *Sides) (Order, bool) {
 func handedOver(text string, r *Sides) Order {
 	again := r.Again()
 	parts := append([]string{text + ", and the commits of " + words.Of(len(r.Groups), "group")}, SayAgain(again)...)
+	unread, _ := r.Unread()
+	if unread > 0 {
+		parts = append(parts, "but groups miss "+words.Of(unread, "offset")+" that retention has removed")
+	}
 	o := order(Holds, "%s", strings.Join(parts, "; "))
-	return o.noting(Handed{Ends: r.Ends(), Commits: r.Commits(), Again: again})
+	return o.noting(Handed{Ends: r.Ends(), Commits: r.Commits(), Again: again, Unread: unread})
 }

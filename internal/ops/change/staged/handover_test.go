@@ -207,6 +207,11 @@ func TestWhatHoldsUpAHandover(t *testing.T) {
 		{Cutover, Drain, func(r *Sides) { further(r); r.Groups[0].TargetUsed = true }, Waits, "read further"},
 		{Cutover, Switch, func(r *Sides) { further(r); r.Groups[0].TargetMembers = 1 }, Waits, "the copy is ended"},
 		{Cutover, Switch, func(r *Sides) { r.Groups[0].Commits[0].Has = boundary.At(4) }, Waits, "are copied"},
+		{Cutover, Drain, func(r *Sides) { r.Logs[1].Unreplicated = 2 }, Waits, "2 offsets in old that too few replicas"},
+		{Cutover, Switch, func(r *Sides) { r.Logs[1].Unreplicated = 2 }, Waits, "too few replicas"},
+		{Rollback, Switch, func(r *Sides) { r.Logs[1].Unreplicated = 2 }, Waits, "too few replicas"},
+		{Cutover, Drain, func(r *Sides) { r.Logs[0].Kept = 8 }, Halt, "EXPIRED 3: group billing"},
+		{Rollback, Drain, func(r *Sides) { r.Logs[0].Kept = 8 }, Halt, "EXPIRED 3: group billing"},
 		{Cutover, Reconcile, func(r *Sides) { r.Groups[0].Commits[0].Offset++ }, Halt, "LATE: group billing"},
 		{Rollback, Stop, func(r *Sides) { r.Logs[0].Back.Gone = 3 }, Halt, "GONE 3"},
 		{Rollback, Drain, func(r *Sides) { r.Late = 2 }, Halt, "LATE 2"},
@@ -219,6 +224,26 @@ func TestWhatHoldsUpAHandover(t *testing.T) {
 		c.edit(r)
 		if o := Cross(&w.plan, &w.state, r); o.Word != c.word || !strings.Contains(o.Text, c.text) || o.Cleared() != nil {
 			t.Errorf("%s, %s: %s %q, want %s %q", c.kind, c.step, o.Word, o.Text, c.word, c.text)
+		}
+	}
+}
+
+func TestOnlyRecordsThatAGroupCanStillReadCountAsLostAndShareTheLimit(t *testing.T) {
+	for _, c := range []struct{ start, kept, loss, want int64 }{{0, 5, 0, 0}, {8, 8, 0, 0}, {6, 8, 2, 2}} {
+		w := atStep(Cutover, Drain)
+		w.plan.Loss = c.loss
+		w.commits = w.commit
+		r := w.read()
+		r.Logs[0].Start = c.start
+		r.Logs[0].Kept = c.kept
+		r.Groups = append(r.Groups, r.Groups[0])
+		o := Cross(&w.plan, &w.state, r)
+		if o.Word != Holds || o.Handed.Unread != c.want {
+			t.Fatalf("%+v: %s %q", c, o.Word, o.Text)
+		}
+		w.journal(Done, o.Facts)
+		if w.plan.tolerated(&w.state, 1) {
+			t.Errorf("%+v: a late record is within the limit too", c)
 		}
 	}
 }

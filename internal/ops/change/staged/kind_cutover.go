@@ -133,6 +133,9 @@ func (p *Plan) copied(s *State, r *Sides) Order {
 			return order(Waits, "%v ends at %d here, and at %d %s", l.At, l.Copy.HighWatermark, l.End, p.inSource())
 		}
 	}
+	if o, ok := p.nothingUnread(s, r); !ok {
+		return o
+	}
 	if o, ok := commitsCopied("here", s, r); !ok {
 		return o
 	}

@@ -96,6 +96,9 @@ func (p *Plan) drainedBack(s *State, r *Sides) Order {
 	if o, ok := wentBack(r, 0); !ok {
 		return o
 	}
+	if o, ok := p.nothingUnread(s, r); !ok {
+		return o
+	}
 	if o, ok := commitsCopied(p.inSource(), s, r); !ok {
 		return o
 	}

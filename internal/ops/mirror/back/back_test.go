@@ -294,6 +294,31 @@ func TestSequenceNumbersWrapAround(t *testing.T) {
 	}
 }
 
+func TestItTellsFromWhereTheOldLogStillHasTheRecords(t *testing.T) {
+	s := newScene()
+	s.commit()
+	s.end += 5
+	s.commit()
+	p := s.process("")
+	if err := s.turn(p); err != nil {
+		t.Fatal(err)
+	}
+	for oldStart, want := range map[int64]int64{40: 40, switchEnd: switchEnd, switchEnd + 1: switchEnd + 6, switchEnd + 2: s.end} {
+		p.oldStart = oldStart
+		if got, err := p.kept(t.Context()); got != want || err != nil {
+			t.Errorf("with the old log from %d on: %d, want %d (%v)", oldStart, got, want, err)
+		}
+	}
+}
+
+func TestAPositionThatStandsStillIsCommittedAgainBeforeItExpires(t *testing.T) {
+	l := lane{partition: newScene().process(""), committedAt: time.UnixMilli(1)}
+	noted := l.note(l.position)
+	if l.due(noted, l.committedAt.Add(time.Second)) || !l.due(noted, l.committedAt.Add(time.Hour)) {
+		t.Error("it must be due after an hour, and not after a second")
+	}
+}
+
 func FuzzResume(f *testing.F) {
 	f.Add(testWriter.note(position{next: 120, oldEnd: 110, written: 9, markers: 1}))
 	f.Add(newWriter(types.UUID{2}, switchEnd).note(position{next: 120, oldEnd: 110}))

@@ -142,6 +142,18 @@ func (p *partition) translate(ctx context.Context, committed int64) (int64, erro
 	return low, nil
 }
 
+// kept returns the offset here below which retention has taken the records from the old log.
+func (p *partition) kept(ctx context.Context) (int64, error) {
+	if p.oldStart <= p.switchEnd {
+		return p.oldStart, nil
+	}
+	first, found, err := p.firstFrom(ctx, p.oldStart)
+	if !found {
+		return p.next, err
+	}
+	return first.origin, nil
+}
+
 // firstFrom returns the first record of the way back at or after an offset of the old log.
 func (p *partition) firstFrom(ctx context.Context, offset int64) (first returned, found bool, err error) {
 	err = walk(ctx, p.old, offset, p.oldEnd, func(b record.Batch) error {

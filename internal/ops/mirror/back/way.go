@@ -42,9 +42,10 @@ func (t Topic) End(partition int32) int64 {
 type Progress struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	// Next is the offset here below which the old log has every committed record. End is the high watermark here,
-	// and Stable the last stable offset.
+	// Next is the offset here below which the old log has got every committed record. Start is the log start here,
+	// End the high watermark, and Stable the last stable offset.
 	Next   int64 `json:"next"`
+	Start  int64 `json:"start"`
 	End    int64 `json:"end"`
 	Stable int64 `json:"stable"`
 	// Written counts the records that have gone back, and Late those that others have written to the old log.
@@ -76,6 +77,9 @@ const (
 	atOnce = 8
 	// turn is how long a partition writes before the next one may, and before its position is committed.
 	turn = time.Second
+	// renewEvery is how often a position that stands still is committed again. Commits expire after
+	// offsets.retention.minutes, and by then the old log may no longer tell what it has got.
+	renewEvery = 10 * time.Minute
 )
 
 // Way is the way back of one cut-over.
@@ -94,6 +98,12 @@ type lane struct {
 	*partition
 	at                      cluster.TopicPartition
 	start, stable, end, top int64 // top is the high watermark of the old log
+	committedAt             time.Time
+}
+
+// due reports whether the position must be committed, given the note that its commit has.
+func (l *lane) due(noted string, now time.Time) bool {
+	return !l.blind && (l.note(l.position) != noted || now.Sub(l.committedAt) >= renewEvery)
 }
 
 // New returns the way from the cluster here back to old, which has the name source. timeout is for one request.
@@ -121,7 +131,7 @@ func (w *Way) Round(ctx context.Context, mode Mode) (cover.Reading[[]Progress], 
 			gaps = append(gaps, cluster.GapOf("the way back of "+l.at.String(), failures[i]))
 		}
 		all = append(all, Progress{
-			Topic: l.at.Topic, Partition: l.at.Partition, Next: l.next, End: l.end, Stable: l.stable,
+			Topic: l.at.Topic, Partition: l.at.Partition, Next: l.next, Start: l.start, End: l.end, Stable: l.stable,
 			Written: l.written, Late: l.late(l.position), Drifted: !l.keepsOffset(l.position, l.next),
 			Gone: max(0, l.start-l.next),
 		})
@@ -199,7 +209,8 @@ func (w *Way) reader(at cluster.TopicPartition, first, end int64) *logread.Reade
 func (w *Way) commit(ctx context.Context, lanes []*lane) cover.Gaps {
 	commits := kadm.Offsets{}
 	for _, l := range lanes {
-		if note := l.note(l.position); note != w.notes[l.at] && !l.blind {
+		if l.due(w.notes[l.at], time.Now()) {
+			note := l.note(l.position)
 			commits.Add(kadm.Offset{Topic: l.at.Topic, Partition: l.at.Partition, At: l.next, LeaderEpoch: -1, Metadata: note})
 		}
 	}
@@ -212,7 +223,9 @@ func (w *Way) commit(ctx context.Context, lanes []*lane) cover.Gaps {
 		return cover.Gaps{cluster.GapOf("the commits of group "+w.group, err)}
 	}
 	commits.Each(func(o kadm.Offset) {
-		w.notes[cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o.Metadata
+		at := cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+		w.notes[at] = o.Metadata
+		w.lanes[at].committedAt = time.Now()
 	})
 	return nil
 }
@@ -225,6 +238,15 @@ func (w *Way) Translate(ctx context.Context, at cluster.TopicPartition, committe
 		return 0, fmt.Errorf("%v was not read", at)
 	}
 	return l.translate(ctx, committed)
+}
+
+// Kept returns the offset here from which the old log still has the records that have gone back, as of the last round.
+func (w *Way) Kept(ctx context.Context, at cluster.TopicPartition) (int64, error) {
+	l := w.lanes[at]
+	if l == nil {
+		return 0, fmt.Errorf("%v was not read", at)
+	}
+	return l.kept(ctx)
 }
 
 // Proofs has a proof for each partition, by TOPIC/PARTITION.

@@ -1,0 +1,27 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+)
+
+func TestACutoverMovesNoGroupPastRecordsThatItHasNotRead(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, rig.Spec{}, rig.Spec{})
+	s.old.CreateTopic("orders", 1)
+	s.send(s.old, "orders", numbered("o", 10)...)
+	s.commit(s.old, "slow", "orders", 2)
+	s.commit(s.old, "beyond", "orders", 1000)
+	s.run("orders")
+	s.awaitFollowing("orders")
+	s.awaitEnd(s.fresh, "orders", 10)
+	s.tm("topic empty orders --partition 0 --before 6 --yes").wants(0)
+
+	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly).wants(0, "group slow has not read orders/0 from offset 2")
+	s.tm("change run change-cutover-orders --all").wants(2, "EXPIRED 4: group slow")
+	s.commit(s.old, "slow", "orders", 6)
+	s.tm("change run change-cutover-orders --resume read --all").wants(0, "takes writes").lacks("groups miss")
+	s.awaitCommit(s.fresh, "slow", "orders", 6)
+	s.awaitCommit(s.fresh, "beyond", "orders", 10)
+}
