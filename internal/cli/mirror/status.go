@@ -19,7 +19,7 @@ func statusCommand(a *app.App) *cobra.Command {
 		Long: "Asks the leaders here, and does not need the source. LAG counts the offsets that consumers cannot read here yet,\n" +
 			"and BEHIND is the same in time.\n\n" +
 			"The exit code is 2 if a partition is held or cut off from its source, or may lack deletions. It is 3 if a leader\n" +
-			"does not answer, or if \"mirror run\" has not been at work for a minute.",
+			"does not answer, if a mirror is stopped, or if \"mirror run\" has not copied the commits for a minute.",
 		Example:           "  tidemark mirror status old",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: app.CompleteContexts,

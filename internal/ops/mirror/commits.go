@@ -90,19 +90,10 @@ func (g *Group) commitHere(at cluster.TopicPartition) (cluster.Commit, bool) {
 	return g.Here.Commits[i], true
 }
 
-// CommitMode says which commits are copied.
-type CommitMode int
-
-const (
-	// Forward moves a commit only forward, and as far as the copy has come. Without a commit, a consumer might begin
-	// at the end and skip records.
-	Forward CommitMode = iota
-	// Exactly also moves one back, and leaves one alone that is beyond the copy. It is for a group that has stopped.
-	Exactly
-)
-
-// Due returns the commits to write here, given the reports of the leaders. A group with members here gets none.
-func (g *Group) Due(reports cluster.MirrorReports, mode CommitMode) []cluster.Commit {
+// Due returns the commits to write here, given the reports of the leaders. A group with members here gets none. A
+// commit moves only forward, and as far as the copy has come: without one, a consumer might begin at the end and skip
+// records.
+func (g *Group) Due(reports cluster.MirrorReports) []cluster.Commit {
 	if len(g.Here.Members) > 0 {
 		return nil
 	}
@@ -114,14 +105,13 @@ func (g *Group) Due(reports cluster.MirrorReports, mode CommitMode) []cluster.Co
 			continue
 		}
 		if c.Offset > r.HighWatermark {
-			if mode == Exactly || r.HighWatermark == r.Start { // an empty copy may yet start at a later offset
+			if r.HighWatermark == r.Start { // an empty copy may yet start at a later offset
 				continue
 			}
 			c.Offset = r.HighWatermark
 			c.Metadata = "" // it speaks of the other offset
 		}
-		differs := c.Offset != ours.Offset || c.Metadata != ours.Metadata
-		if !committed || c.Offset > ours.Offset || mode == Exactly && differs {
+		if !committed || c.Offset > ours.Offset {
 			c.LeaderEpoch = -1
 			due = append(due, c)
 		}
@@ -155,7 +145,7 @@ func reportsOf(topics []Topic) cluster.MirrorReports {
 
 // CopyCommits writes what is due for some groups in the mirrors among some topics, and returns how many commits that
 // were. After an error it goes on with the other groups.
-func (p *Pair) CopyCommits(ctx context.Context, groups []Group, topics []Topic, mode CommitMode) (int, error) {
+func (p *Pair) CopyCommits(ctx context.Context, groups []Group, topics []Topic) (int, error) {
 	reports := reportsOf(topics)
 	errs := make([]error, len(groups))
 	copied := make([]int, len(groups))
@@ -163,7 +153,7 @@ func (p *Pair) CopyCommits(ctx context.Context, groups []Group, topics []Topic, 
 	work.SetLimit(groupsAtOnce)
 	for i := range groups {
 		g := &groups[i]
-		due := g.Due(reports, mode)
+		due := g.Due(reports)
 		if len(due) == 0 {
 			continue
 		}

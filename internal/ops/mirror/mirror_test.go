@@ -93,7 +93,7 @@ func TestACopiedCommitOnlyMovesForwardWithinTheCopy(t *testing.T) {
 		g.Here.Members = make([]cluster.Member, rapid.IntRange(0, 1).Draw(t, "members"))
 		r := copying(offset.Draw(t, "high watermark"), 9)
 		r.Hold = rapid.SampledFrom([]mirroring.Hold{"", mirroring.Ahead, mirroring.Diverged, mirroring.OtherTopic}).Draw(t, "hold")
-		due := g.Due(cluster.MirrorReports{orders0: r}, Forward)
+		due := g.Due(cluster.MirrorReports{orders0: r})
 		want := min(theirs.Offset, r.HighWatermark)
 		if want <= ours.Offset || r.Hold != "" || len(g.Here.Members) > 0 {
 			if len(due) > 0 {
@@ -132,6 +132,38 @@ func TestUnitsFollowChainsOfClientsAndLeaveTheSchemasAlone(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestStatusDoesNotPassWhileRunFailsToCopyCommits(t *testing.T) {
+	round := func(n Note, nowMs int64, failing bool) Note {
+		return n.next(copying(100, 100), nowMs, dayMs).failed(failing)
+	}
+	first := round(Note{}, 1000, true)
+	still := round(first, 1000+staleMs, true)
+	for n, want := range map[Note]cover.Outcome{first: cover.Pass, still: cover.Undecided, round(still, 99_000, false): cover.Pass} {
+		if got := outcome(statusWith(copying(100, 100), n, 0, n.AtMs)); got != want {
+			t.Errorf("%+v: %s, want %s", n, got, want)
+		}
+	}
+}
+
+func TestStatusDoesNotPassAMirrorThatWasLeftStopped(t *testing.T) {
+	r := copying(100, 100)
+	n := Note{}.next(r, 1000, dayMs)
+	r.State = mirroring.Stopped
+	if got := outcome(statusWith(r, n, 0, 1000)); got != cover.Undecided {
+		t.Error(got)
+	}
+}
+
+func TestDeletesStayVerifiedWhenTheNoteOfVerifyExpires(t *testing.T) {
+	suspect := Note{}.next(copying(100, 100), 1000, dayMs).next(copying(300, 300), 2*dayMs, dayMs)
+	for verified, want := range map[int64]cover.Outcome{299: cover.Fail, 300: cover.Pass} {
+		n := suspect.verified(verified).next(copying(400, 400), 2*dayMs+5000, dayMs)
+		if got := outcome(statusWith(copying(400, 400), n, 0, n.AtMs)); got != want {
+			t.Errorf("verified up to %d: %s, want %s", verified, got, want)
+		}
 	}
 }
 

@@ -20,6 +20,27 @@ type Note struct {
 	// SuspectBelow is the offset below which the source may have removed tombstones and markers before they were
 	// copied.
 	SuspectBelow int64 `json:"suspect_below,omitempty"`
+	// FailingMs is since when every round has left some commits or partitions uncopied, or 0.
+	FailingMs int64 `json:"failing_ms,omitempty"`
+}
+
+// verified drops a suspicion that Verify has cleared up to an offset. Its own note expires like any commit.
+func (n Note) verified(offset int64) Note {
+	if offset >= n.SuspectBelow {
+		n.SuspectBelow = 0
+	}
+	return n
+}
+
+// failed notes whether the round has left something uncopied.
+func (n Note) failed(failing bool) Note {
+	switch {
+	case !failing:
+		n.FailingMs = 0
+	case n.FailingMs == 0:
+		n.FailingMs = n.AtMs
+	}
+	return n
 }
 
 // caughtUpMs is how far a copy may be behind to count as caught up. Notes are some seconds apart.

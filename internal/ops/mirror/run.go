@@ -71,9 +71,9 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	c.readSettings(ctx, Names(running), absent)
 	groups, unread := c.Groups(ctx, Names(running)).Seen() // before the reports, so that fewer commits lie beyond them
 	c.Gaps = slices.Concat(c.Gaps, unread, withReports(ctx, c.Here, mirrors).Gaps())
-	c.Commits, err = c.CopyCommits(ctx, groups, running, Forward)
-	c.failed(err)
-	notes := c.note(ctx, running)
+	c.Commits, err = c.CopyCommits(ctx, groups, running)
+	failing := c.failed(err) || len(unread) > 0
+	notes := c.note(ctx, running, failing)
 	for _, t := range running {
 		c.keepUp(ctx, t, notes)
 	}
@@ -130,8 +130,8 @@ func (c *round) readSettings(ctx context.Context, mirrors, absent []string) {
 }
 
 // note writes a new note on each partition, and returns all notes. It writes none unless it has read the old ones,
-// which may say that deletions are missing.
-func (c *round) note(ctx context.Context, mirrors []Topic) Notes {
+// which may say that deletions are missing. failing tells that some commits were not read or not written.
+func (c *round) note(ctx context.Context, mirrors []Topic, failing bool) Notes {
 	notes, gaps := ReadNotes(ctx, c.Here, c.Name).Seen()
 	if len(gaps) > 0 {
 		c.Gaps = append(c.Gaps, gaps...)
@@ -147,9 +147,11 @@ func (c *round) note(ctx context.Context, mirrors []Topic) Notes {
 		if source := valuesOf(c.theirs[t.Name]); source.compacted() {
 			keepsDeletesMs = source.limit(deleteRetentionMs)
 		}
+		lacksPartitions := len(c.source.Topic(t.Name).Partitions) > len(t.Partitions)
 		for _, p := range t.Partitions {
 			if p.Report != nil {
-				fresh[p.TopicPartition] = notes.Progress[p.TopicPartition].next(*p.Report, nowMs, keepsDeletesMs)
+				last := notes.Progress[p.TopicPartition].verified(notes.Verified[p.TopicPartition].Offset)
+				fresh[p.TopicPartition] = last.next(*p.Report, nowMs, keepsDeletesMs).failed(failing || lacksPartitions)
 				notes.Progress[p.TopicPartition] = fresh[p.TopicPartition]
 			}
 		}

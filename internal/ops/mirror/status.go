@@ -34,7 +34,9 @@ type Status struct {
 	LeftMs  boundary.Offset `json:"first_copy_left_ms"`
 	// NotesAgeMs is the age of the oldest note of "mirror run". It is absent if a partition has none.
 	NotesAgeMs boundary.Offset `json:"notes_age_ms"`
-	Troubles   []Trouble       `json:"troubles"`
+	// RunFails is true if "mirror run" has left some commits or partitions uncopied for a minute.
+	RunFails bool      `json:"run_fails"`
+	Troubles []Trouble `json:"troubles"`
 	// Reports has the report of each partition, or null if its leader has not answered.
 	Reports []*mirroring.Report `json:"partitions"`
 }
@@ -79,6 +81,7 @@ func statusOf(t Topic, notes Notes, nowMs int64) Status {
 		s.Reports = append(s.Reports, p.Report)
 		note, noted := notes.Progress[p.TopicPartition]
 		age.add(max(0, nowMs-note.AtMs), noted)
+		s.RunFails = s.RunFails || note.FailingMs > 0 && note.AtMs-note.FailingMs >= staleMs
 		r := mirroring.Ordinary()
 		if p.Report != nil {
 			r = *p.Report
@@ -212,13 +215,21 @@ func firstAndMore(names []string) string {
 
 func (s Status) gaps() cover.Gaps {
 	if !s.State.Copies() {
-		return nil
+		return cover.Gaps{{
+			Cause: cover.NotRead, What: "the source's end of",
+			Why: "the copy is stopped, and producers wait; finish the cut-over or the failover",
+		}}
 	}
 	var gaps cover.Gaps
 	if age, noted := s.NotesAgeMs.Get(); !noted || age >= staleMs {
 		gaps = append(gaps, cover.Gap{
 			Cause: cover.NotRead, What: "the commits and settings of",
 			Why: fmt.Sprintf("\"tidemark mirror run %s\" has not copied them for a minute; start it", s.Source),
+		})
+	} else if s.RunFails {
+		gaps = append(gaps, cover.Gap{
+			Cause: cover.NotRead, What: "some commits or partitions of",
+			Why: fmt.Sprintf("\"tidemark mirror run %s\" has failed to copy them for a minute; its log says why", s.Source),
 		})
 	}
 	unheard := func(r *mirroring.Report) bool {

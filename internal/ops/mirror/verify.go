@@ -280,7 +280,8 @@ func (v *verification) plan(ctx context.Context, j *job, t Topic, onlyThere bool
 	o := &compare.Options{
 		Source: v.side(ctx, v.Source, at, source), Copy: v.side(ctx, v.Here, at, here),
 		First: max(source.start, here.start), Stable: min(source.stable, here.stable), MaxKeys: maxKeys,
-		Compacted: valuesOf(v.ours[t.Name]).compacted() || valuesOf(v.theirs[t.Name]).compacted(),
+		Compacted:   valuesOf(v.ours[t.Name]).compacted() || valuesOf(v.theirs[t.Name]).compacted(),
+		OneKeepsAll: !valuesOf(v.ours[t.Name]).compacted() || !valuesOf(v.theirs[t.Name]).compacted(),
 	}
 	if v.ours[t.Name] == nil || v.theirs[t.Name] == nil {
 		return false // a record that compaction has removed would look like a loss

@@ -196,6 +196,20 @@ func TestRecordsThatOnlyOneSideHasAbortedDiffer(t *testing.T) {
 	}
 }
 
+func TestACopyMayLackARecordOnlyIfBothSidesAreCompacted(t *testing.T) {
+	log := []entry{{offset: 0, key: "k", value: "a"}, {offset: 1, batch: 1, key: "k", value: "b"}}
+	o := Options{Source: sideOf(log, 2, 2), Copy: sideOf(log[1:], 2, 2), Stable: 2, Compacted: true, OneKeepsAll: true, MaxKeys: 9}
+	got, err := Partition(o)
+	if diff := cmp.Diff([]Difference{{Kind: Missing, Records: 1}}, got.Differences); diff != "" || err != nil {
+		t.Error(diff, err)
+	}
+	o.Source = sideOf(log[1:], 2, 2)
+	o.Copy = sideOf(log, 2, 2)
+	if got, err := Partition(o); len(got.Differences) > 0 || err != nil {
+		t.Errorf("with a record that the source has compacted: %v, %v", got.Differences, err)
+	}
+}
+
 func FuzzSplit(f *testing.F) {
 	var data []byte
 	for _, b := range batchesOf([]entry{{offset: 0, key: "k"}, {offset: 1, batch: 1, value: "v"}}) {

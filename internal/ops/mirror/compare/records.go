@@ -36,8 +36,9 @@ type Options struct {
 	First, Verified int64
 	// Stable is the lower of the two last stable offsets. Above it, nobody knows yet which records are aborted.
 	Stable int64
-	// Compacted is true if either side is.
-	Compacted bool
+	// Compacted is true if either side is. OneKeepsAll is true if the other is not. A record that the copy lacks is
+	// then a difference: either nothing here has removed it, or the source's readers count on getting every record.
+	Compacted, OneKeepsAll bool
 	// MaxKeys bounds the keys that are held at once. With more, the logs are read several times.
 	MaxKeys int
 }
@@ -155,7 +156,7 @@ func (c *comparison) step(source, copied *cursor) error {
 func (c *comparison) alone(kind Kind, side *cursor, otherEnd int64) {
 	switch at := side.offset(); {
 	case at < c.Removed:
-	case c.Compacted && at < otherEnd:
+	case c.Compacted && at < otherEnd && (kind == Extra || !c.OneKeepsAll):
 		c.thinned = true
 	default:
 		c.differs(kind, at, at, side.visible())
