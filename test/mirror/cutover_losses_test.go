@@ -3,6 +3,9 @@ package mirror
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
@@ -24,4 +27,25 @@ func TestACutoverMovesNoGroupPastRecordsThatItHasNotRead(t *testing.T) {
 	s.tm("change run change-cutover-orders --resume read --all").wants(0, "takes writes").lacks("groups miss")
 	s.awaitCommit(s.fresh, "slow", "orders", 6)
 	s.awaitCommit(s.fresh, "beyond", "orders", 10)
+}
+
+// Below the minimum ISR a leader acknowledges with acks=1, and its high watermark stands still.
+func TestACutoverWaitsForAcknowledgedRecordsAboveTheHighWatermark(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, rig.Spec{Nodes: rig.WithRoles(rig.Both, rig.Broker)}, rig.Spec{})
+	s.old.CreateTopic("orders", 1)
+	s.send(s.old, "orders", numbered("o", 3)...)
+	s.run("orders")
+	s.awaitFollowing("orders")
+	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly)
+	s.untilCode(0, "change run change-cutover-orders --until drain")
+
+	s.old.Kill(2)
+	producer := s.old.Client(testkit.Superuser, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
+	defer producer.Close()
+	s.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("on one replica")}).FirstErr())
+	s.until("that too few replicas have", "change run change-cutover-orders --wait 1s").wants(3)
+	s.old.Up(2)
+	s.untilCode(0, "change run change-cutover-orders --until reconcile")
+	s.awaitEnd(s.fresh, "orders", 4)
 }
