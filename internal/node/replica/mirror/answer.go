@@ -165,6 +165,12 @@ func (c *Copy) unreadable(nowMs, at int64, err error) Step {
 // take returns the step that appends the sound batches at the beginning of an answer. If another follows them, the
 // next answer begins with that one, and holds the partition.
 func (c *Copy) take(nowMs int64, a Answer, l Local, tail Tail) Step {
+	sound, misplaced := withoutMisplaced(a.Records, l.End)
+	c.misplaced = misplaced != nil || c.misplaced && len(sound) == 0
+	if misplaced != nil && len(sound) == 0 {
+		return c.unreadable(nowMs, l.End, misplaced)
+	}
+	a.Records = sound
 	size := 0
 	next := l.End
 	for {
@@ -201,6 +207,29 @@ func (c *Copy) take(nowMs int64, a Answer, l Local, tail Tail) Step {
 	}
 	c.goesOn(l.End)
 	return Step{}
+}
+
+// withoutMisplaced cuts records off before a batch that leaves out offsets which the batch after it has. It looks like
+// one that compaction has left, but its base offset is damaged, and the copy would pass over all records up to there.
+func withoutMisplaced(records []byte, next int64) (sound []byte, why error) {
+	size := 0
+	var leaping record.Batch // the batch before b, if it leaves out offsets
+	for b, err := range record.Batches(records) {
+		if err != nil {
+			break
+		}
+		if leaping != nil && b.BaseOffset() < next {
+			return records[:size-len(leaping)], fmt.Errorf("it claims to begin at offset %d, and the next one at %d",
+				leaping.BaseOffset(), b.BaseOffset())
+		}
+		leaping = nil
+		if b.BaseOffset() > next {
+			leaping = b
+		}
+		size += len(b)
+		next = b.NextOffset()
+	}
+	return records, nil
 }
 
 // checkPlace checks the base offset of a batch, which its checksum does not cover.

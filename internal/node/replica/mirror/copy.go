@@ -31,6 +31,9 @@ type Copy struct {
 	// doubted is set once the source has shown that it lacks records of this log. It may have given their offsets to
 	// others, so only a comparison that succeeds lets the copy go on.
 	doubted bool
+	// misplaced is set while the next batch has a wrong base offset. Only the batch after it shows that, so a small
+	// answer will not do.
+	misplaced bool
 	// awaited is the log end before the last append. The next fetch waits until that is committed, or the leader would
 	// run away from its followers.
 	awaited int64
@@ -82,7 +85,7 @@ func (c *Copy) Next(nowMs int64, l Local) (Question, Wait) {
 	case l.HighWatermark < min(c.awaited, l.End) && !l.UnderMinISR:
 		return Question{}, ForCommit
 	}
-	q := Question{Offset: l.End, End: l.End, Probes: c.hold != "" || c.link == mirroring.LinkBlocked}
+	q := Question{Offset: l.End, End: l.End, Probes: (c.hold != "" || c.link == mirroring.LinkBlocked) && !c.misplaced}
 	if c.comparedEnd != l.End && !l.empty() {
 		q.Offset = l.End - 1
 		q.Compares = true
