@@ -21,6 +21,8 @@ const (
 	maxNap = 100 * time.Millisecond
 	// probeBytes is what a partition asks for if it is unlikely to append it.
 	probeBytes = 64 << 10
+	// minEmptyRound is the least time that a fetch without records takes, unless it was not meant to wait so long.
+	minEmptyRound = 20 * time.Millisecond
 	// maxThrottle limits the pause that a source can ask for at once.
 	maxThrottle = time.Minute
 	// pausePerPartition follows a response that was not full. Each request names all partitions, so a few records in
@@ -119,6 +121,7 @@ func (f *fetcher) round(ctx context.Context) error {
 		sleep(ctx, wait, f.wake)
 		return nil
 	}
+	began := time.Now()
 	answer, connected, err := f.client.Request(ctx, f.address, fetchRequest(parts, maxBytes, wait))
 	if err != nil {
 		return err
@@ -130,12 +133,20 @@ func (f *fetcher) round(ctx context.Context) error {
 	resp := answer.(*kmsg.FetchResponse)
 	unbounded, bytes := f.take(parts, resp)
 	f.link.s.pay(f.link.source, int64(bytes))
-	pause = min(time.Duration(resp.ThrottleMillis)*time.Millisecond, maxThrottle)
-	if n := len(parts); bytes < maxBytes/2 && n > int(minNap/pausePerPartition) {
-		pause = max(pause, time.Duration(n)*pausePerPartition)
-	}
-	sleep(ctx, pause, nil)
+	throttle := min(time.Duration(resp.ThrottleMillis)*time.Millisecond, maxThrottle)
+	sleep(ctx, max(throttle, pauseAfter(len(parts), bytes, maxBytes, wait, time.Since(began))), nil)
 	return f.askBounds(ctx, unbounded)
+}
+
+// pauseAfter returns the pause after a fetch that got so many bytes, was allowed to wait so long, and took so long.
+func pauseAfter(partitions, bytes, maxBytes int, wait, took time.Duration) (pause time.Duration) {
+	if bytes < maxBytes/2 && partitions > int(minNap/pausePerPartition) {
+		pause = time.Duration(partitions) * pausePerPartition
+	}
+	if bytes == 0 { // a source does not wait if one partition has an error, or if it names another replica to read from
+		pause = max(pause, min(wait, minEmptyRound)-took)
+	}
+	return pause
 }
 
 // plan returns what to ask, and how long the fetch may wait.

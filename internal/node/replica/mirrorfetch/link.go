@@ -22,6 +22,9 @@ const (
 	maxAttempts = 3
 	// lookUpPause is the least time between two look-ups.
 	lookUpPause = 50 * time.Millisecond
+	// turnInterval is how long look-ups stay with one broker that answers. It may be cut off from its controllers, or
+	// have an address that another cluster has taken over.
+	turnInterval = 30 * time.Second
 	// warnInterval is the least time between two lines of the log about a source that cannot be reached.
 	warnInterval = time.Minute
 )
@@ -43,6 +46,9 @@ type link struct {
 	known  []string
 	next   int // the address to ask first
 	warned time.Time
+	// turned is when next was last set to an address of the client file, and turns counts how often.
+	turned time.Time
+	turns  int
 }
 
 func (s *Service) startLink(ctx context.Context, source string) *link {
@@ -173,6 +179,11 @@ func (l *link) askForMetadata(ctx context.Context, tasks []*task) (*kmsg.Metadat
 		if !slices.Contains(addresses, address) {
 			addresses = append(addresses, address)
 		}
+	}
+	if time.Since(l.turned) > turnInterval {
+		l.next = l.turns % len(l.client.Bootstrap())
+		l.turned = time.Now()
+		l.turns++
 	}
 	for attempt := 1; ; attempt++ {
 		resp, _, err := l.client.Request(ctx, addresses[l.next%len(addresses)], req)
