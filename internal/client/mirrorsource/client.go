@@ -24,6 +24,9 @@ const (
 	// line may take up to maxResponseTime.
 	maxSilence      = 6 * time.Second
 	maxResponseTime = 10 * time.Minute
+	// maxIdle keeps the connection through the pauses of mirror.rate and of a quota. On a new one the last batch is
+	// fetched again first, and if the pause for that ended the connection too, nothing more would ever be copied.
+	maxIdle = 15 * time.Minute
 	// tokenTimeout is below maxSilence, so that a login without a token says why.
 	tokenTimeout = 4 * time.Second
 	// maxResponseBytes is a little above the largest request that a broker takes by default, and so above any batch.
@@ -100,6 +103,7 @@ func (c *Client) turnTo(address string) (err error) {
 		kgo.SeedBrokers(address), kgo.Dialer(c.dial), kgo.DisableClientMetrics(),
 		kgo.MetadataMaxAge(time.Hour), // its own look-ups serve nobody, and open connections
 		kgo.RequestTimeoutOverhead(maxResponseTime), kgo.BrokerMaxReadBytes(maxResponseBytes))
+	opts = append(opts, kgo.ConnIdleTimeout(maxIdle))
 	if c.file.ClientID() == "" {
 		opts = append(opts, kgo.ClientID("tidemark-mirror"))
 	}
