@@ -28,6 +28,8 @@ func storedValue(r image.Resource, key string, value *string) *string {
 
 // checkMirror checks what the tables of the settings cannot: whether this cluster, and this topic, may have a mirror.
 func (c *Core) checkMirror(topic string, proposed map[string]string) *kerrors.Error {
+	_, exists := c.now().Topics.ByName(topic)
+	ordinary := exists && !c.now().Configs.IsMirror(topic)
 	switch {
 	case proposed[mirroring.StateSetting] == "":
 		return nil
@@ -36,6 +38,9 @@ func (c *Core) checkMirror(topic string, proposed map[string]string) *kerrors.Er
 	case !c.now().Features.Allows(formats.Mirrors):
 		return kerrors.New(kerrors.InvalidConfig, "a mirror needs %s %d, and this cluster has %d; raise it with "+
 			"\"tidemark cluster upgrade\"", formats.Feature, formats.LevelOf(formats.Mirrors), c.now().Features.Level(formats.Feature))
+	case ordinary && proposed[mirroring.StateSetting] == string(mirroring.Starting):
+		return kerrors.New(kerrors.InvalidConfig, "%s may have records of its own, which a mirror that is %s would drop; "+
+			"set %s=%s", topic, mirroring.Starting, mirroring.StateSetting, mirroring.Following)
 	}
 	return nil
 }
