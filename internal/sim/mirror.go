@@ -144,8 +144,13 @@ func (s *source) mend() {
 		if r.copy == nil || r.core.View().Role != partition.RoleLeader {
 			return
 		}
-		if hold, _ := r.copy.Hold(); hold == mirroring.Diverged {
+		switch hold, _ := r.copy.Hold(); hold {
+		case mirroring.Diverged:
 			s.continueCopy()
+		case mirroring.Gone: // as mirror skip does
+			t.w.after(100, func() { t.setMirrorState(mirroring.Following) })
+			t.w.after(2500, func() { t.setMirrorState(mirroring.Starting) })
+		default:
 		}
 	})
 	t.w.after(5000, s.mend)

@@ -58,7 +58,7 @@ func skip(ctx context.Context, a *app.App, here *cluster.Reader, source, name st
 		return app.Undecided(unsure)
 	}
 	if yes {
-		if err := mirror.SetState(ctx, here, name, mirroring.Starting); err != nil {
+		if err := mirror.Skip(ctx, here, topic); err != nil {
 			return app.From(err)
 		}
 	}

@@ -243,10 +243,18 @@ func (f *failing) round(ctx context.Context, begun []string) ([]string, cover.Ga
 }
 
 var (
-	errNotObeyed   = errors.New("not every leader has heard of its new state")
-	errUncommitted = errors.New("its last records are not on enough replicas")
-	errAborting    = errors.New("transactions are being aborted")
+	errNotObeyed    = errors.New("not every leader has heard of its new state")
+	errUncommitted  = errors.New("its last records are not on enough replicas")
+	errAborting     = errors.New("transactions are being aborted")
+	errStartedApart = errors.New("it is starting, and a replica is out of sync; start that broker, or move the replica")
 )
+
+// mayHaveStartedApart reports whether a replica may have started again at an offset that its leader has not reached.
+// Its log is empty, so nothing would show that it lacks the records which producers write below that offset.
+func mayHaveStartedApart(t Topic) bool {
+	outOfSync := func(p Partition) bool { return p.OutOfSync }
+	return t.Mirror.State == mirroring.Starting && slices.ContainsFunc(t.Partitions, outOfSync)
+}
 
 // advance does what is due for a topic. It returns why the topic takes no writes yet, or nil.
 func (f *failing) advance(ctx context.Context, t Topic) error {
@@ -256,6 +264,8 @@ func (f *failing) advance(ctx context.Context, t Topic) error {
 		return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Report == nil || test(p.Report) })
 	}
 	switch {
+	case mayHaveStartedApart(t):
+		return errStartedApart
 	case t.Mirror.State.Copies():
 		return cmp.Or(SetState(limited, f.Here, t.Name, mirroring.Stopped), errNotObeyed)
 	case some(func(r *mirroring.Report) bool { return r.State != t.Mirror.State }):

@@ -23,7 +23,7 @@ func copying(end, sourceEnd int64) mirroring.Report {
 }
 
 func statusWith(r mirroring.Report, n Note, verified, nowMs int64) Status {
-	topic := Topic{Name: "orders", Mirror: mirroring.Settings{Source: "old", State: r.State}, Partitions: []Partition{{orders0, &r}}}
+	topic := Topic{Name: "orders", Mirror: mirroring.Settings{Source: "old", State: r.State}, Partitions: []Partition{{TopicPartition: orders0, Report: &r}}}
 	return statusOf(topic, Notes{
 		Progress: map[cluster.TopicPartition]Note{orders0: n}, Verified: Positions{orders0: {Offset: verified}},
 	}, nowMs)

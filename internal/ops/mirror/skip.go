@@ -1,7 +1,12 @@
 package mirror
 
 import (
+	"context"
+	"slices"
+	"time"
+
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
@@ -39,4 +44,43 @@ func Unheard(t Topic) cover.Gaps {
 		}
 	}
 	return gaps
+}
+
+// Skip lets the partitions of a topic that are held as GONE start again. A leader that has never compared its log
+// drops it only if it sees the state go from following to starting. So a topic that is starting goes back first.
+func Skip(ctx context.Context, here *cluster.Reader, t Topic) error {
+	if t.Mirror.State == mirroring.Starting {
+		if err := SetState(ctx, here, t.Name, mirroring.Following); err != nil {
+			return err
+		}
+		if err := awaitGoneWhileFollowing(ctx, here, t); err != nil {
+			return err
+		}
+	}
+	return SetState(ctx, here, t.Name, mirroring.Starting)
+}
+
+// awaitGoneWhileFollowing waits until each leader that holds its partition as GONE has asked the source in that state.
+func awaitGoneWhileFollowing(ctx context.Context, here *cluster.Reader, t Topic) error {
+	var gone []cluster.TopicPartition
+	for _, s := range Skips(t) {
+		gone = append(gone, cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition})
+	}
+	obeysSince := map[cluster.TopicPartition]time.Time{}
+	for len(gone) > 0 {
+		if !pause(ctx, pollEvery) {
+			return cluster.Failed(ctx.Err(), "wait for the leaders of %s", t.Name)
+		}
+		asked := time.Now()
+		reports, _ := here.MirrorReports(ctx, gone).Seen() // a leader that is missing is asked again
+		gone = slices.DeleteFunc(gone, func(at cluster.TopicPartition) bool {
+			r := reports[at]
+			since, obeys := obeysSince[at]
+			if !obeys && r.State == mirroring.Following {
+				obeysSince[at] = time.Now()
+			}
+			return obeys && r.Link == mirroring.LinkUp && r.AnswerAgeMs < asked.Sub(since).Milliseconds()
+		})
+	}
+	return nil
 }

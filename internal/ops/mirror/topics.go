@@ -27,6 +27,8 @@ type Partition struct {
 	cluster.TopicPartition
 	// Report is nil if the leader has not answered, which is a gap of the reading.
 	Report *mirroring.Report
+	// OutOfSync is true if a replica is not in the ISR.
+	OutOfSync bool
 }
 
 // Read reads the mirrors of a source, or of all sources if that is "", by name. The error means that no broker has
@@ -82,7 +84,7 @@ func readSettings(ctx context.Context, here *cluster.Reader, names []string) ([]
 		}
 		for _, p := range layout.Topic(name).Partitions {
 			at := cluster.TopicPartition{Topic: name, Partition: p.ID}
-			t.Partitions = append(t.Partitions, Partition{TopicPartition: at})
+			t.Partitions = append(t.Partitions, Partition{TopicPartition: at, OutOfSync: len(p.ISR) < len(p.Replicas)})
 		}
 		topics = append(topics, t)
 	}

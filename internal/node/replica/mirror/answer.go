@@ -268,9 +268,10 @@ func (c *Copy) Bounded(nowMs, start, end int64, l Local) Step {
 	case start == l.End:
 		c.goesOn(l.End) // the source no longer has the last batch
 		c.notBeforeMs = nowMs + minPauseMs
-	case l.State == mirroring.Starting:
+	case l.State == mirroring.Starting && (c.mayDrop || l.empty()):
 		return Step{Action: StartAgain, End: l.End, Start: start}
 	default:
+		c.mayDrop = c.mayDrop || l.State == mirroring.Following
 		return c.holdAs(nowMs, mirroring.Gone, start-l.End,
 			fmt.Sprintf("the source starts at %d, and the copy ends at %d", start, l.End))
 	}

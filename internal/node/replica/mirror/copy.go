@@ -31,6 +31,9 @@ type Copy struct {
 	// doubted is set once the source has shown that it lacks records of this log. It may have given their offsets to
 	// others, so only a comparison that succeeds lets the copy go on.
 	doubted bool
+	// mayDrop is set once this leader has found that the source continues the log, or has held it as GONE in the state
+	// following, which only a person ends. Until then an earlier leader may have had doubts.
+	mayDrop bool
 	// misplaced is set while the next batch has a wrong base offset. Only the batch after it shows that, so a small
 	// answer will not do.
 	misplaced bool
@@ -138,6 +141,7 @@ func (c *Copy) goesOn(end int64) {
 	c.answers()
 	c.comparedEnd = end
 	c.doubted = false
+	c.mayDrop = true
 	c.hold = ""
 	c.holdNumber = 0
 	c.holdReason = ""

@@ -205,6 +205,26 @@ func TestWhatTheLeaderFindsAtTheSource(t *testing.T) {
 	}
 }
 
+func TestANewLeaderDropsNoCopyThatItCannotCompare(t *testing.T) {
+	p := copied(5, 5)
+	p.state = mirroring.Starting
+	p.source.keep(1)
+	p.settle()
+	p.source.write(9, "other")
+	p.source.start = 14
+	p.Copy = New()
+	p.settle()
+	if r := p.report(); r.HoldText() != "GONE 4" || p.copy.start != 0 {
+		t.Fatalf("the copy starts at %d: %+v", p.copy.start, r)
+	}
+	for _, p.state = range []mirroring.State{mirroring.Following, mirroring.Starting} { // mirror skip
+		p.settle()
+	}
+	if r := p.report(); r.Hold != "" || p.copy.start != 14 {
+		t.Errorf("after a skip, the copy starts at %d: %+v", p.copy.start, r)
+	}
+}
+
 func TestOnlyTheNamedTopicIsCopied(t *testing.T) {
 	want := mirroring.SourceID{ClusterID: "old", TopicID: types.UUID{1}}
 	for _, c := range []struct {
