@@ -95,7 +95,7 @@ groups:
       # A first copy is behind by all its history, and a stopped one does not try.
       - alert: MirrorBehindInTime
         expr: >-
-          max by (cluster, source, topic) (tidemark_mirror_lag_seconds
+          max by (cluster, source, topic) (tidemark_mirror_behind_seconds
           and ignoring (state) tidemark_mirror_state{state=~"following|switching"}) > 300
         for: 5m
         labels: {severity: warning}
@@ -104,7 +104,7 @@ groups:
           description: "A failover would lose that much. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
       - alert: MirrorBehindInRecords
         expr: >-
-          sum by (cluster, source, topic) (tidemark_mirror_lag_records
+          sum by (cluster, source, topic) (tidemark_mirror_behind_records
           and ignoring (state) tidemark_mirror_state{state=~"following|switching"}) > 1000000
         for: 15m
         labels: {severity: warning}

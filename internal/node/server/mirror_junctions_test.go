@@ -180,6 +180,8 @@ func movesWhileStartingAgain(p *mirrorPair, topic string) {
 	p.target.must(err)
 	p.source.write(topic, 4, 5, "kept")
 	p.source.deleteBelow(topic, 57)
+	p.target.setState(topic, mirroring.Following)
+	p.target.awaitHold(topic, "GONE 7")
 	p.target.setState(topic, mirroring.Starting)
 	p.target.awaitCopy(topic, 70)
 	if _, future := p.target.dirsOf(topic); future != to {

@@ -206,7 +206,7 @@ func holdsAsGone(p *mirrorPair, topic string) {
 	p.wantCopyOf(kept, topic)
 	series := fmt.Sprintf(`tidemark_mirror_held{hold="GONE",partition="0",source="old",topic=%q}`, topic)
 	testkit.AwaitMetric(p.t, p.target.adminOf(1), series, "1")
-	testkit.AwaitMetric(p.t, p.target.adminOf(1), fmt.Sprintf(`tidemark_mirror_lag_records{partition="0",source="old",topic=%q}`, topic), "15")
+	testkit.AwaitMetric(p.t, p.target.adminOf(1), fmt.Sprintf(`tidemark_mirror_behind_records{partition="0",source="old",topic=%q}`, topic), "15")
 
 	p.target.setState(topic, mirroring.Starting)
 	p.target.awaitCopy(topic, 25)

@@ -103,9 +103,9 @@ var (
 var (
 	mirrorState = define("tidemark_mirror_state", gauge, "Always 1; one series for each partition of a mirror, with the state that its leader obeys.",
 		"source", "topic", "partition", "state")
-	mirrorLagRecords = define("tidemark_mirror_lag_records", gauge, "Offsets that the source had in its last answer and consumers cannot read here yet.",
+	mirrorLagRecords = define("tidemark_mirror_behind_records", gauge, "Offsets that the source had in its last answer and consumers cannot read here yet.",
 		"source", "topic", "partition")
-	mirrorLagSeconds = define("tidemark_mirror_lag_seconds", gauge, "The copy has all that the source had so long ago. It grows while the source is silent.",
+	mirrorLagSeconds = define("tidemark_mirror_behind_seconds", gauge, "The copy has all that the source had so long ago. It grows while the source is silent.",
 		"source", "topic", "partition")
 	mirrorHeld = define("tidemark_mirror_held", gauge, "1 while a partition is held: AHEAD, DIVERGED, GONE, OTHER TOPIC or UNREADABLE. Otherwise absent.",
 		"source", "topic", "partition", "hold")

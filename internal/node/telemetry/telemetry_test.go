@@ -21,7 +21,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"go.uber.org/goleak"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry/clientmetrics"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/metrics.md")
@@ -98,6 +100,13 @@ func filled() *Registry {
 	r.CollectGroups(func() iter.Seq[GroupSample] {
 		return slices.Values([]GroupSample{{Group: "billing", Type: "consumer", State: "Stable", Epoch: 4, Members: 3, Rebalances: 2, StoppedSeconds: 1.5}})
 	})
+	held := mirroring.Report{Source: "old", State: mirroring.Following, Hold: mirroring.Gone, Link: mirroring.LinkDenied, SourceEnd: 9}
+	r.CollectMirrors(
+		func() map[types.TopicPartition]mirroring.Report {
+			return map[types.TopicPartition]mirroring.Report{{Topic: "orders"}: held}
+		},
+		func() map[string]int64 { return map[string]int64{"old": 100} },
+	)
 	return r
 }
 

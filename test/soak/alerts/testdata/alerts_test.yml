@@ -27,12 +27,12 @@ tests:
       - {series: 'tidemark_queue_given_up_without_letter{group="resize",topic="images",partition="0"}', values: 0x20}
       - {series: 'up{job="tidemark-exporter"}', values: 1x20}
       - {series: 'tidemark_mirror_state{source="old",topic="orders",partition="0",state="following"}', values: 1x20}
-      - {series: 'tidemark_mirror_lag_seconds{source="old",topic="orders",partition="0"}', values: 1x17 400x2}
-      - {series: 'tidemark_mirror_lag_records{source="old",topic="orders",partition="0"}', values: 40x17 2000000x2}
+      - {series: 'tidemark_mirror_behind_seconds{source="old",topic="orders",partition="0"}', values: 1x17 400x2}
+      - {series: 'tidemark_mirror_behind_records{source="old",topic="orders",partition="0"}', values: 40x17 2000000x2}
       - {series: 'tidemark_mirror_link_down{source="old",topic="orders",partition="0",link="silent"}', values: _x18 1 1}
       - {series: 'tidemark_mirror_state{source="old",topic="history",partition="0",state="starting"}', values: 1x20}
-      - {series: 'tidemark_mirror_lag_seconds{source="old",topic="history",partition="0"}', values: 90000x20}
-      - {series: 'tidemark_mirror_lag_records{source="old",topic="history",partition="0"}', values: 90000000x20}
+      - {series: 'tidemark_mirror_behind_seconds{source="old",topic="history",partition="0"}', values: 90000x20}
+      - {series: 'tidemark_mirror_behind_records{source="old",topic="history",partition="0"}', values: 90000000x20}
     promql_expr_test:
       - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
@@ -223,12 +223,12 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'tidemark_mirror_state{source="old",topic="orders",partition="0",state="following"}', values: 1x20}
-      - {series: 'tidemark_mirror_lag_seconds{source="old",topic="orders",partition="0"}', values: 0+60x20}
+      - {series: 'tidemark_mirror_behind_seconds{source="old",topic="orders",partition="0"}', values: 0+60x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MirrorBehindInTime"}', value: 1}]}
   - interval: 1m
     input_series:
       - {series: 'tidemark_mirror_state{source="old",topic="orders",partition="0",state="following"}', values: 1x20}
-      - {series: 'tidemark_mirror_lag_records{source="old",topic="orders",partition="0"}', values: 2000000x20}
+      - {series: 'tidemark_mirror_behind_records{source="old",topic="orders",partition="0"}', values: 2000000x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MirrorBehindInRecords"}', value: 1}]}
