@@ -3,9 +3,11 @@ package load
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 )
 
 // reader fetches partitions of a topic as Kafka's consumer does by default: one request at a time,
@@ -48,19 +50,25 @@ func (r *reader) fetch() (bytes int64, err error) {
 	return bytes, nil
 }
 
-// Follow reads a topic from offset 0 until ctx ends. It fails if retention overtakes it.
-func Follow(ctx context.Context, addr, topic string, partitions int) error {
-	r, err := newReader(addr, topic, make([]int64, partitions))
-	if err != nil {
-		return err
-	}
-	defer r.c.Close()
-	for ctx.Err() == nil {
-		if _, err := r.fetch(); err != nil {
+// Follow reads a topic from offset 0 until ctx ends, as a group of so many members would. A single
+// connection cannot keep up with several that produce. It fails if retention overtakes a member.
+func Follow(ctx context.Context, addr, topic string, partitions, members int) error {
+	g, ctx := errgroup.WithContext(ctx)
+	for member := range members {
+		g.Go(func() error {
+			r, err := newReader(addr, topic, make([]int64, partitions))
+			if err != nil {
+				return err
+			}
+			defer r.c.Close()
+			maps.DeleteFunc(r.next, func(partition int32, _ int64) bool { return int(partition)%members != member })
+			for ctx.Err() == nil && err == nil {
+				_, err = r.fetch()
+			}
 			return err
-		}
+		})
 	}
-	return nil
+	return g.Wait()
 }
 
 // ReplayOptions configure Replay.

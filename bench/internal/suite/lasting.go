@@ -147,7 +147,7 @@ func (r *Run) lastingOnce(row string, p peer.Peer, plan lastingPlan) (lasted, er
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	followed := make(chan error, 1)
-	go func() { followed <- load.Follow(ctx, p.Addr(), topic, lastingPartitions) }()
+	go func() { followed <- load.Follow(ctx, p.Addr(), topic, lastingPartitions, conns) }()
 	got, err := r.writeLasting(row, p, topic, plan)
 	stop()
 	return got, cmp.Or(err, <-followed)
