@@ -72,11 +72,14 @@ type Options struct {
 // Loop fsyncs the logs of one data directory; see the package comment.
 type Loop struct {
 	o Options
+	// worker is l.work. A goroutine that starts from it needs no closure of its own.
+	worker func()
 
 	mu         sync.Mutex
 	idle       *sync.Cond // workers reached zero
 	slots      map[Flushable]*slot
 	queue      []*slot // slots for a worker to take, oldest request first
+	spare      []*slot // forgotten ones, for the next requests
 	deferred   deadlines
 	turns      list.List // of *slot: background syncs that are due, and have no room yet
 	weight     int64     // of the background syncs that are queued or under way
@@ -142,6 +145,7 @@ func New(o Options) *Loop {
 		o.DirtyBytes = 256 << 20
 	}
 	l := &Loop{o: o, slots: map[Flushable]*slot{}}
+	l.worker = l.work
 	l.idle = sync.NewCond(&l.mu)
 	return l
 }
@@ -210,10 +214,17 @@ func (l *Loop) Defer(f Flushable, delay time.Duration, sizeBytes int64) {
 
 func (l *Loop) slotOf(f Flushable) *slot {
 	s := l.slots[f]
-	if s == nil {
-		s = &slot{f: f}
-		l.slots[f] = s
+	if s != nil {
+		return s
 	}
+	if last := len(l.spare) - 1; last >= 0 {
+		s = l.spare[last]
+		l.spare = l.spare[:last]
+	} else {
+		s = &slot{}
+	}
+	s.f = f
+	l.slots[f] = s
 	return s
 }
 
@@ -233,7 +244,7 @@ func (l *Loop) enqueue(s *slot) {
 	l.queue = append(l.queue, s)
 	if l.workers < l.o.Parallel {
 		l.workers++
-		go l.work()
+		go l.worker()
 	}
 }
 

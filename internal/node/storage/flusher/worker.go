@@ -14,18 +14,25 @@ func (l *Loop) work() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for len(l.queue) > 0 && l.failed == nil {
-		s := l.queue[0]
-		l.queue[0] = nil
-		l.queue = l.queue[1:]
-		l.syncSlot(s)
-	}
-	if len(l.queue) == 0 {
-		l.queue = nil
+		l.syncSlot(l.dequeue())
 	}
 	l.workers--
 	if l.workers == 0 {
 		l.idle.Broadcast()
 	}
+}
+
+// dequeue takes the oldest slot from the queue. The place of the last one is used again, so that a lone
+// request allocates nothing.
+func (l *Loop) dequeue() *slot {
+	s := l.queue[0]
+	l.queue[0] = nil
+	if len(l.queue) == 1 {
+		l.queue = l.queue[:0]
+	} else {
+		l.queue = l.queue[1:]
+	}
+	return s
 }
 
 // syncSlot syncs one log and reports the result. The caller holds l.mu; syncSlot releases
@@ -146,6 +153,10 @@ func (l *Loop) forget(s *slot) {
 	owedFailure := l.failed != nil && !s.failTold
 	if !s.queued && !s.syncing && !s.deferred && s.turn == nil && !owedFailure && l.slots[s.f] == s {
 		delete(l.slots, s.f)
+		if l.failed == nil && len(l.spare) < l.o.Parallel { // fail may still hold the slot
+			*s = slot{}
+			l.spare = append(l.spare, s)
+		}
 	}
 }
 
