@@ -11,7 +11,7 @@ import (
 // of most only the quoted cases. Apache Kafka is warmed as in a whole run.
 
 // BriefBudget is how long a brief run may take.
-const BriefBudget = 28 * time.Minute
+const BriefBudget = 33 * time.Minute
 
 // briefRow is a row of the brief run. Its times are about those of two idle cores.
 type briefRow struct {
@@ -25,9 +25,9 @@ type briefRow struct {
 
 // briefRows has the rows with goals first, so that a run that is stopped has those.
 var briefRows = []briefRow{
-	{name: "lasting", rounds: 2, seconds: 410}, // with a warm-up of Apache Kafka
+	{name: "lasting", rounds: 2, seconds: 580}, // with a warm-up of Apache Kafka
 	{name: "same-promise", rounds: 3, seconds: 40},
-	{name: "tail", rounds: 2, seconds: 180},
+	{name: "tail", rounds: 2, seconds: 240},
 	{name: "produce", rounds: 3, seconds: 320}, // with a warm-up
 	{name: "latency", rounds: 3, seconds: 105},
 	{name: "fetch", rounds: 3, seconds: 40},

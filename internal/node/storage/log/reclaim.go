@@ -16,7 +16,7 @@ import (
 const (
 	// reclaimStep is how much of a removed file is freed at once. It is a multiple of the largest piece of the
 	// page cache: the kernel zeroes the rest of a piece that it cuts, and a socket may still be sending that.
-	reclaimStep = 4 << 20
+	reclaimStep = 16 << 20
 	// maxReclaimed is how many removed files may stay open. Further ones are freed whole.
 	maxReclaimed = 256
 	// maxReclaimPause bounds the pause after a step that had to wait for the disk itself.
