@@ -39,21 +39,35 @@ func wantLines(t *testing.T, text string, lines ...string) {
 	}
 }
 
-func TestPagesHaveTheFiguresOfThePublishedRun(t *testing.T) {
-	run, err := ReadJSON(root + "bench/results/published.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range Pages {
-		text := readFile(t, page.Path)
-		want, _, err := page.Fill(text, runPage, run)
+func TestPagesHaveTheFiguresOfThePublishedRuns(t *testing.T) {
+	for _, name := range []string{"bench/results/" + FirstRun, "bench/results/" + MoreRun} {
+		run, err := ReadJSON(root + name + ".json")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, text); diff != "" {
-			t.Errorf("%s: run \"go run ./bench/cmd/bench readme bench/results/published.json\":\n%s", page.Path, diff)
+		for _, page := range Pages {
+			text := readFile(t, page.Path)
+			want, _, err := page.Fill(text, name+".md", run)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if diff := cmp.Diff(want, text); diff != "" {
+				t.Errorf("%s: run \"go run ./bench/cmd/bench readme %s.json\":\n%s", page.Path, name, diff)
+			}
 		}
 	}
+}
+
+func TestSecondRunFillsOnlyItsOwnParts(t *testing.T) {
+	r := &Results{}
+	put(r, key{"failover", "each kill", "pause"}, peer.Strict, 1, 3, 2)
+	before := readFile(t, Pages[1].Path)
+	text, _, err := Pages[1].Fill(before, "bench/results/"+MoreRun+".md", r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, _, _ := strings.Cut(before, "<!-- bench:more -->")
+	wantLines(t, text, "six |  | 3.00 |", first)
 }
 
 func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {
@@ -67,10 +81,9 @@ func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {
 	put(r, fastLatency, peer.Replicated, 1)
 	put(r, fastLatency, peer.Strict, 3)
 	put(r, diskRate, peer.Disk, 300)
-	put(r, key{"failover", "each kill", "pause"}, peer.Strict, 1, 3, 2)
 	for i, want := range [][]string{
 		{"reads | 2,000 u | 2.00 | **0.50** |", "| 20.0 u |  | 10.0 |", "| 2.00 u | 0.50 | **1.50** |", "(" + runPage + ")", "300 MB/s"},
-		{"MB/s | 2,000 | 4,000 | **1,000** |", "| 2.00 | 1.00 | **3.00** |", "six |  | 3.00 |", "(../" + runPage + ")", "2 cores and xfs"},
+		{"MB/s | 2,000 | 4,000 | **1,000** |", "| 2.00 | 1.00 | **3.00** |", "(../" + runPage + ")", "2 cores and xfs"},
 	} {
 		text, missing, err := Pages[i].Fill(readFile(t, Pages[i].Path), runPage, r)
 		if err != nil {

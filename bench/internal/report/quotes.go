@@ -7,7 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 )
 
-// Pages are the pages that "bench readme" writes. The brief run must have what they quote.
+// Pages are the pages that "bench readme" writes. The brief runs must have what they quote.
 var Pages = []Page{
 	{"README.md", []part{{name: "begin", table: &summary, text: (*Results).belowSummary}}},
 	{"docs/performance.md", []part{
@@ -16,11 +16,13 @@ var Pages = []Page{
 		{name: "tail", table: &tailTable},
 		{name: "latency", table: &latencyTable},
 		{name: "bursts", table: &burstTable},
-		{name: "replicas", table: &replicasTable},
 		{name: "memory", table: &memoryTable},
-		{name: "failures", table: &failureTable},
-		{name: "other", table: &otherTable},
-		{name: "tools", table: &toolsTable},
+		{name: "starts", table: &startTable},
+		{name: "more", more: true, text: (*Results).source},
+		{name: "replicas", more: true, table: &replicasTable},
+		{name: "failures", more: true, table: &failureTable},
+		{name: "other", more: true, table: &otherTable},
+		{name: "tools", more: true, table: &toolsTable},
 	}},
 }
 
@@ -93,14 +95,16 @@ var memoryTable = ofTwo("memory",
 	quoted("an idle node, MiB", idleMemory),
 	quoted("with 10,000 idle partitions", key{"memory", "10,000 partitions, idle", "memory"}),
 	quoted("with 30,000, as one of three replicas", key{"idle-partitions", idleCPU.what, "memory"}),
-	quoted("a connected client, KiB", key{"clients", "10000 clients", "memory"}),
-	quoted("the same with TLS, after a batch of 16 KiB", key{"clients", "2500 clients with TLS", "memory"}),
 )
 
-var failureTable = ofTwo("seconds until the next acknowledgement, after",
+var startTable = ofTwo("seconds until a node serves, after",
 	quoted("a first start, which creates the data directory and a topic", firstStart),
 	quoted("the same, if the program must be read from the disk", key{"start", ColdStart, "time"}),
 	quoted("a start after kill -9, with 1 GB in 200 partitions", key{"start", "kill -9 with 1 GB, 200 p, first ack", "time"}),
+	quoted("asking for 10,000 new partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
+)
+
+var failureTable = ofTwo("seconds until the next acknowledgement, after",
 	quote{label: "kill -9 of a leader; for Tidemark the longest of six", key: key{"failover", "each kill", "pause"}, longest: true},
 	quoted("the silence of a node, with [short timeouts](cluster.md#a-silent-machine)", key{"silence", "another node", "pause"}),
 	quoted("the silence of the active controller", key{"silence", "the active controller", "pause"}),
@@ -111,7 +115,8 @@ var otherTable = ofTwo("work",
 	quoted("the same with batches of 500", key{"queues", "one node, batches of 500, workers: 16", queueRate.metric}),
 	quoted("the same with 200 workers, one at a time, if one record in 1,000 takes 10 s",
 		key{"queues", "one node, one record in 1,000 takes 10 s, workers: 200", queueRate.metric}),
-	quoted("seconds to create 10,000 partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
+	quoted("memory for a connected client, KiB", key{"clients", "10000 clients", "memory"}),
+	quoted("the same with TLS, after a batch of 16 KiB", key{"clients", "2500 clients with TLS", "memory"}),
 )
 
 var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, quotes: []quote{

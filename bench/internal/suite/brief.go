@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
+	"github.com/tidemark-io/tidemark/bench/internal/report"
 )
 
-// A brief run is the one that gets published. It has the rows that README.md and docs/performance.md quote, and
+// Two brief runs get published. They have the rows that README.md and docs/performance.md quote, and
 // of most only the quoted cases. Apache Kafka is warmed as in a whole run.
 
 // BriefBudget is how long a brief run may take.
-const BriefBudget = 33 * time.Minute
+const BriefBudget = 40 * time.Minute
 
 // briefRow is a row of the brief run. Its times are about those of two idle cores.
 type briefRow struct {
@@ -23,7 +24,7 @@ type briefRow struct {
 	without      []string // systems that no page quotes from it
 }
 
-// briefRows has the rows with goals first, so that a run that is stopped has those.
+// briefRows has the rows of both runs. Those with goals come first.
 var briefRows = []briefRow{
 	{name: "lasting", rounds: 2, seconds: 580}, // with a warm-up of Apache Kafka
 	{name: "same-promise", rounds: 3, seconds: 40},
@@ -56,11 +57,12 @@ func briefly(row string) briefRow {
 // briefTime returns how long a row of a brief run should take.
 func briefTime(row string) time.Duration { return time.Duration(briefly(row).seconds) * time.Second }
 
-// briefTodo returns the rows of a brief run in their order.
-func briefTodo() []row {
+// briefTodo returns the rows of the first brief run, or of the second, in their order.
+func briefTodo(more bool) []row {
 	var todo []row
+	quoted := report.QuotedRows(more)
 	for _, b := range briefRows {
-		if i := slices.IndexFunc(rows, func(r row) bool { return r.name == b.name }); i >= 0 {
+		if i := slices.IndexFunc(rows, func(r row) bool { return r.name == b.name }); i >= 0 && slices.Contains(quoted, b.name) {
 			todo = append(todo, rows[i])
 		}
 	}

@@ -9,13 +9,20 @@ import (
 )
 
 func TestBriefRunHasTheQuotedRowsAndNoOther(t *testing.T) {
-	var names []string
-	for _, row := range testRun(Options{Brief: true}).todo() {
-		names = append(names, row.name)
+	rows := 0
+	for _, more := range []bool{false, true} {
+		var names []string
+		for _, row := range testRun(Options{Brief: true, More: more}).todo() {
+			names = append(names, row.name)
+		}
+		slices.Sort(names)
+		if quoted := report.QuotedRows(more); !slices.Equal(names, quoted) {
+			t.Errorf("a brief run has %v, and the pages quote %v", names, quoted)
+		}
+		rows += len(names)
 	}
-	slices.Sort(names)
-	if quoted := report.QuotedRows(); !slices.Equal(names, quoted) {
-		t.Errorf("the brief run has %v, and the pages quote %v", names, quoted)
+	if rows != len(briefRows) {
+		t.Errorf("the two runs have %d rows of %d", rows, len(briefRows))
 	}
 }
 
@@ -41,8 +48,8 @@ func TestBriefRun(t *testing.T) {
 		}}
 	}
 	r := runRows(t, Options{Brief: true, Pairs: 3, Budget: briefTime("lasting") - time.Second},
-		counted("balance"), counted("push"), counted("lasting"), counted("fetch"))
-	if !slices.Equal(ran, []string{"fetch", "fetch", "fetch", "push"}) || r.Out.Absent["lasting"] == "" {
+		counted("balance"), counted("memory"), counted("lasting"), counted("fetch"))
+	if !slices.Equal(ran, []string{"fetch", "fetch", "fetch", "memory"}) || r.Out.Absent["lasting"] == "" {
 		t.Errorf("ran %v, left out %v", ran, r.Out.Absent)
 	}
 }

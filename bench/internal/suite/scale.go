@@ -30,6 +30,12 @@ type scaled struct {
 func (r *Run) scale(row string, each int, measure func(*scaled, peer.Peer) error) error {
 	r.down()
 	defer r.down()
+	defer func() { // removing so many directories would look like a row that hangs
+		for _, p := range r.running {
+			p.Kill()
+			peer.SetAside(p)
+		}
+	}()
 	if r.o.Quick {
 		each /= 10
 	}
@@ -162,6 +168,7 @@ func (s *scaled) growUnderLoad(c peer.Cluster, topic string) error {
 func (s *scaled) rest(c peer.Cluster) error {
 	s.settle()
 	time.Sleep(quiet)
+	defer s.profileFor(c[0], s.row+" idle", costPeriod)()
 	cpu, rss := make([]float64, len(c)), make([]float64, len(c))
 	var g errgroup.Group
 	for i, p := range c {
