@@ -42,6 +42,7 @@ var layers = map[string]layer{
 	"node/replica/fetchsession":       core,
 	"node/replica/mirror":             core,
 	"node/replica/partition":          core,
+	"node/storage/tier":               core,
 	"node/share/sharepartition":       core,
 	"node/telemetry/clientmetrics":    core,
 	"extension/report":                core,
@@ -132,7 +133,7 @@ var siblings = map[string][]string{
 	"replica/mirrorfetch":       {"replica"},
 	"replica": {
 		"peer", "replica/purgatory", "storage/checkpoint", "storage/log",
-		"storage/logdir", "storage/producerstate",
+		"storage/logdir", "storage/objstore", "storage/producerstate", "storage/remote",
 	},
 	"storage/cleaner":    {"storage/index", "storage/segment"},
 	"storage/epochcache": {"storage/checkpoint"},
@@ -145,6 +146,7 @@ var siblings = map[string][]string{
 	},
 	"storage/logdir":        {"storage/checkpoint"},
 	"storage/producerstate": {"storage/checkpoint"},
+	"storage/remote":        {"storage/log", "storage/objstore", "storage/producerstate"},
 	"storage/segment":       {"storage/filecache", "storage/index"},
 	"storage/segments":      {"storage/filecache", "storage/index", "storage/segment"},
 }

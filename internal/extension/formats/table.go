@@ -7,6 +7,10 @@ const StopLeases Name = "StopLeases"
 // producers.
 const Mirrors Name = "Mirrors"
 
+// Tiering is the name of the setting that a tiered topic has, and of the file of its logs. An older node would raise the
+// log start to the first segment.
+const Tiering Name = "Tiering"
+
 // table has one row for each of our own formats. After a change, run
 // "go test ./internal/extension/formats -update" to rewrite docs/formats/versions.md.
 var table = []Format{
@@ -19,6 +23,7 @@ var table = []Format{
 		Fields: []string{"StopLeases"}, Copiers: []string{"image.leases"},
 	},
 	{Name: Mirrors, Level: 2, Where: "the settings `mirror.*` of a topic"},
+	{Name: Tiering, Level: 2, Where: "the setting `remote.log.id` of a topic"},
 
 	// Internal topics.
 	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
@@ -29,6 +34,7 @@ var table = []Format{
 
 	// Files of a data directory.
 	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "log.journalFiles"},
+	{Name: "TieredPart", Where: "file `tiered`, only in the logs of topics with `remote.log.id`", Constant: "log.tieredFile"},
 	{Name: "LostRecords", Where: "file `lost-records`", Constant: "log.lostFile"},
 	{Name: "DamagedSegment", Where: "files `*.damaged` in a stray directory", Constant: "segments.damagedSuffix"},
 	{Name: "JournalAside", Where: "files `*.journal.log` in a stray directory", Constant: "segments.journalSuffix"},
@@ -74,6 +80,7 @@ var table = []Format{
 	{Name: "QueueReport", Where: "tag 10050 of ListOffsets and DescribeShareGroupOffsets", Constant: "sharereport.Tag"},
 	{Name: "Readers", Where: "tag 10001 of ListOffsets and Fetch", Constant: "readerreport.Tag"},
 	{Name: "MirrorReport", Where: "tag 10090 of ListOffsets", Constant: "mirroring.Tag"},
+	{Name: "TieringReport", Where: "tag 10100 of ListOffsets", Constant: "tiering.Tag"},
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "groupreport.CommittedSinceTag"},
 	{Name: "StreamsStatus", Where: "tag 10080 of StreamsGroupDescribe", Constant: "groupreport.StreamsStatusTag"},

@@ -23,7 +23,7 @@ var byName = effect{}
 var (
 	needsTwoPhase  = effect{reason: "waits for InitProducerId version 6, which Apache Kafka 4.4 does not serve either"}
 	noWarmUps      = effect{reason: "no warm-up tasks are assigned, as in Apache Kafka 4.4"}
-	needsTiered    = effect{reason: "waits for tiered storage"}
+	needsTiered    = effect{reason: "has no meaning here, tiered storage needs only remote.log.storage.url and no plug-in"}
 	noSamples      = effect{reason: "has no meaning here, a throttle keeps its rate within each second"}
 	needsReserving = effect{reason: "segment files grow as they are written"}
 	goRuntime      = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}

@@ -7,7 +7,7 @@ var brokerLogRows = []row{
 	{"default.replication.factor", TypeInt, "1", readOnly, into("Controller.ReplicationFactor"), atLeast(1), "Replicas of a topic whose creator does not say, including topics that are created automatically."},
 	{"delete.records.purgatory.purge.interval.requests", TypeInt, "1", readOnly, goRuntime, free, "Sweep the list of waiting DeleteRecords requests after so many were added. Tidemark removes each waiting request when it ends."},
 	{"delete.topic.enable", TypeBool, "true", readOnly, into("Requests.DeleteTopics"), free, "Allow topics to be deleted."},
-	{"follower.fetch.last.tiered.offset.enable", TypeBool, "false", clusterWide, needsTiered, free, "A new follower of a tiered partition starts from the last tiered offset instead of the log start (KIP-1023)."},
+	{"follower.fetch.last.tiered.offset.enable", TypeBool, "false", clusterWide, into("Remote.FollowFromTieredEnd"), free, "A new follower of a tiered partition starts from the last tiered offset instead of the log start (KIP-1023)."},
 	{"log.cleaner.backoff.ms", TypeLong, "15000", clusterWide, into("Cleaner.BackoffMs"), atLeast(0), "Pause of the log cleaner when there is nothing to clean, in ms."},
 	{"log.cleaner.dedupe.buffer.size", TypeLong, "134217728", clusterWide, into("Cleaner.DedupeBufferBytes"), free, "Memory for the cleaner's map of keys to offsets, over all its threads. A cleaning takes only what the keys need."},
 	{"log.cleaner.enable", TypeBool, "true", readOnly, into("Cleaner.Enabled"), free, "Run the log cleaner. Deprecated since 4.1: without it, compacted topics and __consumer_offsets grow for ever."},

@@ -229,10 +229,7 @@ func ValidateTopic(stored, overrides map[string]string, brokerLayers ...Layer) e
 	if _, err := mirroring.ParseSettings(overrides); err != nil {
 		return conflict(overrides, mirroring.StateSetting, err.Error())
 	}
-	if !r.Bool("remote.storage.enable") {
-		return nil
-	}
-	return &Error{Key: "remote.storage.enable", Value: "true", Reason: "tiered storage is not served yet"}
+	return validateTiered(stored, overrides, r, Effective(ScopeBroker, brokerLayers...))
 }
 
 func conflict(values map[string]string, key, reason string) *Error {

@@ -71,7 +71,7 @@ func (b *Broker) forwardACLs(ctx context.Context, r *network.Request, req kmsg.R
 
 func (c *Controller) createACLs(ctx context.Context, _ *network.Request, req *kmsg.CreateACLsRequest) kmsg.Response {
 	return changeACLs(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[*kmsg.CreateACLsResponse] {
-		return core.CreateACLs(req, newID)
+		return core.CreateACLs(req, NewID)
 	})
 }
 

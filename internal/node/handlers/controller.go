@@ -107,7 +107,7 @@ func (c *Controller) createTopics(ctx context.Context, r *network.Request, req *
 	quota := c.d.Quotas.mutations(r, 6)
 	return quota.told(submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.CreateTopicsResponse] {
 		return core.CreateTopics(controller.CreateTopicsInput{
-			Req: req, NewID: newID, Random: randomSeed(), Quota: quota.admit,
+			Req: req, NewID: NewID, Random: randomSeed(), Quota: quota.admit,
 			Describable: func(topic string) bool { return describable[topic] },
 			DescribeConfigs: func(_ string, overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
 				return d.createdConfigs(overrides)
@@ -189,8 +189,8 @@ func (c *Controller) describeCluster(_ context.Context, r *network.Request, req 
 	return resp
 }
 
-// newID returns a random topic id. crypto/rand does not fail on a supported system.
-func newID() types.UUID {
+// NewID returns a random id, as for a topic. crypto/rand does not fail on a supported system.
+func NewID() types.UUID {
 	id, err := types.NewUUID(rand.Reader)
 	if err != nil {
 		panic(err)
@@ -199,7 +199,7 @@ func newID() types.UUID {
 }
 
 func randomSeed() uint64 {
-	id := newID()
+	id := NewID()
 	var n uint64
 	for _, b := range id[8:] {
 		n = n<<8 | uint64(b)

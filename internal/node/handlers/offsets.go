@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -29,6 +30,10 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 	in := replica.ListOffsetsInput{
 		ReplicaID: req.ReplicaID, ReadCommitted: req.IsolationLevel == 1, Version: r.Header.Version,
 	}
+	if in.Version >= 10 {
+		in.TimeoutMs = req.TimeoutMillis
+	}
+	tiered := map[types.TopicPartition]int64{}
 	count, queues := map[types.TopicPartition]int{}, map[types.TopicPartition]string{}
 	mirrors := map[types.TopicPartition]bool{}
 	for _, t := range req.Topics {
@@ -57,6 +62,9 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 				if apis.HasTag(&p.UnknownTags, mirroring.Tag) {
 					mirrors[tp] = true
 				}
+				if value, asked := apis.FindTag(&p.UnknownTags, tiering.Tag); asked {
+					tiered[tp] = tiering.AskedAbout(value)
+				}
 				in.Partitions = append(in.Partitions, replica.ListOffsetsPartition{
 					TP: tp, CurrentLeaderEpoch: p.CurrentLeaderEpoch, Timestamp: p.Timestamp,
 				})
@@ -81,6 +89,9 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 	}
 	if len(mirrors) > 0 {
 		b.addMirrorReports(who, mirrors, resp)
+	}
+	if len(tiered) > 0 {
+		b.addTieringReports(ctx, who, tiered, resp)
 	}
 	if len(queues) > 0 {
 		b.addQueueReports(ctx, who, queues, resp)

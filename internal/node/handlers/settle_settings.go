@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 )
 
@@ -62,7 +63,9 @@ func replacedConfigs(req *kmsg.AlterConfigsRequest, done map[resourceKey]bool) (
 				}
 				delete(now, c.Name)
 			}
-			maps.DeleteFunc(now, func(key, _ string) bool { return mirroring.IsSetting(key) }) // AlterConfigs keeps them
+			maps.DeleteFunc(now, func(key, _ string) bool { // AlterConfigs keeps them
+				return mirroring.IsSetting(key) || key == tiering.IDSetting
+			})
 			return len(now) == 0
 		})
 	}
@@ -90,7 +93,7 @@ func configShows(now map[string]string, key string, op kmsg.IncrementalAlterConf
 	switch {
 	case op == kmsg.IncrementalAlterConfigOpDelete:
 		return !set
-	case mirroring.IsSetting(key): // an empty value is not stored
+	case mirroring.IsSetting(key), key == tiering.IDSetting, key == tiering.RestoreSetting: // an empty value is not stored
 		return got == strings.TrimSpace(value)
 	case !set || op == kmsg.IncrementalAlterConfigOpSet:
 		return set && got == value

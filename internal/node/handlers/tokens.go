@@ -66,7 +66,7 @@ func (c *Controller) createToken(ctx context.Context, r *network.Request, req *k
 	if resp := tokenRefusal(c.dispatcher.caller(r), req); resp != nil {
 		return resp
 	}
-	id := newID()
+	id := NewID()
 	return tokenCommand(func(core *controller.Core, req *kmsg.CreateDelegationTokenRequest, in controller.TokenInput) controller.Result[*kmsg.CreateDelegationTokenResponse] {
 		return core.CreateDelegationToken(req, in, id)
 	})(c, ctx, r, req)

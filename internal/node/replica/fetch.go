@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -136,6 +137,10 @@ func (m *Manager) readPartition(in *FetchInput, fp *FetchPartition, res *FetchRe
 	if code == kerrors.None {
 		return
 	}
+	if code == kerrors.OffsetMovedToTieredStorage {
+		res.ErrorCode = int16(code) // its offsets say where the follower goes on
+		return
+	}
 	res.Records.Release()
 	logStart := res.LogStartOffset
 	res.reset(fp)
@@ -174,6 +179,12 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	l := v.log
 	end := l.LogEndOffset()
 	res.LogStartOffset, res.LastStableOffset, res.HighWatermark = l.LogStartOffset(), l.LastStableOffset(), l.HighWatermark() // lowest first, because all of them rise
+	if from, moved := p.resumeAt(l, fp); moved && in.fromFollower() {
+		noted := l.Tiered()
+		res.HighWatermark = from
+		res.LastStableOffset = noted.End()
+		return kerrors.OffsetMovedToTieredStorage
+	}
 	if c := checkPosition(l, fp, res); c != kerrors.None || res.DivergingEpoch != nil {
 		if in.ReplicaID == consumerReplica && p.confirm(v) != kerrors.None {
 			return kerrors.NotLeaderOrFollower // on either answer the consumer would give up its position
@@ -186,7 +197,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 		p.trackDelivery(v, in, fp, res, maxBytes)
 		return code
 	case in.ReplicaID != consumerReplica:
-		return readLog(l, in, fp, res, maxBytes, minOne)
+		return p.readLog(l, in, fp, res, maxBytes, minOne)
 	case v.Role == partition.RoleFollower:
 		p.noteConsumer(l)
 	default:
@@ -195,7 +206,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 			return kerrors.None
 		}
 	}
-	code := readLog(l, in, fp, res, maxBytes, minOne)
+	code := p.readLog(l, in, fp, res, maxBytes, minOne)
 	if code == kerrors.None {
 		p.readers.note(v.LeaderEpoch, &in.Client, res.next(fp, maxBytes), in.nowMs)
 	}
@@ -224,7 +235,7 @@ func (p *Partition) readForFollower(l *log.Log, in *FetchInput, fp *FetchPartiti
 		}
 		maxBytes = min(maxBytes, a.bytes)
 	}
-	code := readLog(l, in, fp, res, maxBytes, minOne)
+	code := p.readLog(l, in, fp, res, maxBytes, minOne)
 	p.sent(a, in.ReplicaID, fp.FetchOffset, res.Records.SizeBytes())
 	return code
 }
@@ -253,7 +264,7 @@ func checkPosition(l *log.Log, fp *FetchPartition, res *FetchResult) kerrors.Cod
 	return kerrors.None
 }
 
-func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, maxBytes int, minOne bool) kerrors.Code {
+func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, maxBytes int, minOne bool) kerrors.Code {
 	upper := in.visibleEnd(l)
 	res.visibleEnd = upper
 	if in.ReplicaID == -1 && in.ReadCommitted {
@@ -262,10 +273,13 @@ func readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	if fp.FetchOffset >= upper || (maxBytes <= 0 && !minOne) {
 		return kerrors.None
 	}
-	got, err := l.Read(log.ReadInput{
+	got, err := p.readRecords(l, log.ReadInput{
 		StartOffset: fp.FetchOffset, MaxBytes: max(maxBytes, 0), UpperBound: upper, MinOneBatch: minOne,
 		IncludeAborted: in.ReplicaID == -1 && in.ReadCommitted,
 	})
+	if errors.Is(err, ErrLoading) {
+		return kerrors.None
+	}
 	if err != nil {
 		return kerrors.CodeOf(err)
 	}
@@ -405,6 +419,9 @@ func (op *FetchOp) readyAt(i int, have *int) bool {
 	}
 	if t.held || op.in.visibleEnd(v.log) <= fp.FetchOffset {
 		return false
+	}
+	if fp.FetchOffset < v.log.LocalStartOffset() {
+		return op.in.fromFollower() || t.p.tieredReady(fp.FetchOffset)
 	}
 	*have += op.available(v.log, fp, t.seenEnd)
 	return *have >= int(op.in.MinBytes)

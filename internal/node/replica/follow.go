@@ -12,7 +12,9 @@ import (
 // leaderAnswer is one partition of a leader's Fetch response.
 type leaderAnswer struct {
 	partition.FetchAnswer
+	// With OFFSET_MOVED_TO_TIERED_STORAGE, the follower goes on at a boundary of slices between these two.
 	highWatermark int64
+	lastStable    int64
 	records       []byte
 }
 
@@ -94,8 +96,12 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 			}
 			return c.FollowerAppended(logEnds(l), a.highWatermark)
 		})
-	case partition.Truncate, partition.Restart, partition.Recopy:
-		err = p.cut(l, asked, next)
+	case partition.Truncate, partition.Restart, partition.Recopy, partition.Rebuild:
+		if next.Action == partition.Rebuild {
+			err = p.rebuild(l, asked, a)
+		} else {
+			err = p.cut(l, asked, next)
+		}
 		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(l)) })
 		p.m.checkpoints.unsaved.add(p)
 	}

@@ -221,7 +221,7 @@ func answersOf(resp *kmsg.FetchResponse) iter.Seq2[types.PartitionKey, leaderAns
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
 				p := &t.Partitions[i]
-				a := leaderAnswer{highWatermark: p.HighWatermark, records: p.RecordBatches}
+				a := leaderAnswer{highWatermark: p.HighWatermark, lastStable: p.LastStableOffset, records: p.RecordBatches}
 				a.Code, a.LogStart = kerrors.Code(p.ErrorCode), p.LogStartOffset
 				if d := p.DivergingEpoch; d.Epoch >= 0 {
 					a.Diverging = &partition.EpochEnd{Epoch: d.Epoch, EndOffset: d.EndOffset}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"math"
 	"sync/atomic"
 
@@ -59,10 +60,10 @@ func (l Led) Bounds(readCommitted bool) (start, end int64, err error) {
 }
 
 // Read returns committed batches from the one with offset on, at least one if there is any. The last may be
-// cut short. If the range has a file, the caller releases it.
+// cut short. If the range has a file, the caller releases it. The error may be ErrLoading.
 func (l Led) Read(offset int64, maxBytes int, readCommitted bool) (records wire.Range, aborted []wire.AbortedTransaction, err error) {
 	err = l.with(func(lg *log.Log) error {
-		got, err := lg.Read(log.ReadInput{
+		got, err := l.p.readRecords(lg, log.ReadInput{
 			StartOffset: offset, MaxBytes: maxBytes, MinOneBatch: true, IncludeAborted: readCommitted,
 			UpperBound: partition.VisibleEnd(lg, consumerReplica, readCommitted),
 		})
@@ -74,16 +75,28 @@ func (l Led) Read(offset int64, maxBytes int, readCommitted bool) (records wire.
 	return records, aborted, err
 }
 
-// OffsetAt returns the first committed offset with a timestamp of timeMs or later, or else the high watermark.
+// OffsetAt returns the first committed offset with a timestamp of timeMs or later, or else the high watermark. It may
+// wait for tiered storage.
 func (l Led) OffsetAt(timeMs int64) (offset int64, err error) {
+	var search *tieredSearch
 	err = l.with(func(lg *log.Log) error {
 		offset = lg.HighWatermark()
 		found, ok, err := lg.OffsetForTimestamp(timeMs, offset)
+		search = l.p.searchBefore(lg, timeMs, offset)
 		if ok {
 			offset = found.Offset
 		}
 		return err
 	})
+	if err != nil || search == nil {
+		return offset, err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), l.p.m.tieredTimeout(0))
+	defer cancel()
+	found, ok, err := search.first(ctx, timeMs, false)
+	if ok {
+		offset = found.Offset
+	}
 	return offset, err
 }
 

@@ -101,6 +101,7 @@ func (m *Manager) deleteAll(gone []image.LocalPartition) {
 	m.table.Store(edit.table())
 	m.parallel(len(removed), func(i int) { m.deletePartition(removed[i]) })
 	m.follow(removed)
+	m.applyTiering(removed)
 	m.checkpoints.recount.Store(true)
 }
 
@@ -159,6 +160,7 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 		m.announce(p)
 	}
 	m.follow(parts)
+	m.applyTiering(parts)
 	if slices.ContainsFunc(changes.Followers, func(lp image.LocalPartition) bool { return m.awaitsElection(lp.After) }) {
 		signal(m.reportDue)
 	}
@@ -167,6 +169,7 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 // become gives a partition the role that the metadata assigns to this broker.
 func (m *Manager) become(p *Partition, reg *image.Partition) {
 	st := StateOf(reg)
+	st.Tiered = m.isTiered(p.tp.Topic)
 	v := p.view.Load()
 	if v.deleted || v.log != nil && (v.log.Dir().IsOffline() || st.PartitionEpoch < v.PartitionEpoch) {
 		return // a partition that never got a log is tried again
@@ -364,6 +367,7 @@ func (m *Manager) reconfigure(parts []*Partition, cfg *topicConfig) {
 		p.reconfigure(cfg)
 	}
 	m.follow(parts) // a throttle may name other replicas now
+	m.applyTiering(parts)
 }
 
 func (p *Partition) reconfigure(cfg *topicConfig) {

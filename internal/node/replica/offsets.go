@@ -2,6 +2,9 @@ package replica
 
 import (
 	"cmp"
+	"context"
+	"slices"
+	"sync"
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
@@ -17,7 +20,7 @@ const (
 	consumerReplica           int32 = -1
 )
 
-// ListOffsets finds offsets by time or special timestamp. It may read from disk. A
+// ListOffsets finds offsets by time or special timestamp. It may read from disk, and wait for tiered storage. A
 // partition that occurs twice in the request gets INVALID_REQUEST.
 func (m *Manager) ListOffsets(in *ListOffsetsInput) []ListOffsetsResult {
 	seen := make(map[types.TopicPartition]int, len(in.Partitions))
@@ -37,7 +40,41 @@ func (m *Manager) ListOffsets(in *ListOffsetsInput) []ListOffsetsResult {
 			m.listOffset(in, q, res)
 		}
 	}
+	m.searchTiered(in, results)
 	return results
+}
+
+// searchTiered finishes the searches by time that need the bucket. They run side by side, and without a lock.
+func (m *Manager) searchTiered(in *ListOffsetsInput, results []ListOffsetsResult) {
+	if !slices.ContainsFunc(results, func(r ListOffsetsResult) bool { return r.search != nil }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), m.tieredTimeout(in.TimeoutMs))
+	defer cancel()
+	var searches sync.WaitGroup
+	for i := range results {
+		res := &results[i]
+		if res.search == nil {
+			continue
+		}
+		ts := in.Partitions[i].Timestamp
+		largest := ts == TimestampMax
+		if largest {
+			ts = res.Timestamp
+		}
+		searches.Go(func() {
+			found, ok, err := res.search.first(ctx, ts, largest)
+			res.search = nil
+			if err != nil {
+				*res = ListOffsetsResult{TP: res.TP, Code: kerrors.CodeOf(err), Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+			} else if ok {
+				*res = ListOffsetsResult{
+					TP: res.TP, Timestamp: found.TimestampMs, Offset: found.Offset, LeaderEpoch: found.LeaderEpoch, Readers: res.Readers,
+				}
+			}
+		})
+	}
+	searches.Wait()
 }
 
 // timestampVersion returns the first version that supports a special timestamp.
@@ -104,14 +141,21 @@ func (p *Partition) listOffset(in *ListOffsetsInput, q *ListOffsetsPartition, re
 		}
 		res.Offset, res.LeaderEpoch = fetchable, v.LeaderEpoch
 		return kerrors.None
-	case TimestampEarliest, TimestampEarliestLocal:
+	case TimestampEarliest:
 		res.Offset = l.LogStartOffset()
 		res.LeaderEpoch = epochAt(l, res.Offset)
 		return kerrors.None
-	case TimestampLatestTiered, TimestampEarliestPendingUpload:
-		return kerrors.None // there is no tiered storage: -1
+	case TimestampEarliestLocal, TimestampLatestTiered, TimestampEarliestPendingUpload:
+		p.tieredOffset(l, q.Timestamp, res)
+		return kerrors.None
 	}
-	return lookupTime(l, q.Timestamp, fetchable, lagging, res)
+	code := lookupTime(l, q.Timestamp, fetchable, lagging, res)
+	if code == kerrors.None && q.Timestamp == TimestampMax {
+		res.search = p.searchBefore(l, res.Timestamp, fetchable)
+	} else if code == kerrors.None {
+		res.search = p.searchBefore(l, q.Timestamp, fetchable)
+	}
+	return code
 }
 
 func lookupTime(l *log.Log, ts, fetchable int64, lagging bool, res *ListOffsetsResult) kerrors.Code {

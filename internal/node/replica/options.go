@@ -12,6 +12,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -52,6 +54,8 @@ type Options struct {
 	Config      config.ReplicaConfig
 	// Moves has the first rates of the throttles. See SetMoveRates.
 	Moves config.MovesConfig
+	// Remote is the tiered storage. Its owner closes it before the manager. Default: one without a bucket.
+	Remote *remote.Service
 	// Controller receives ISR proposals. It is nil if there are no other replicas.
 	Controller AlterPartitionSender
 	// Listener is the name of the listener on which followers reach their leaders, and Dial
@@ -93,6 +97,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Lease == nil {
 		o.Lease = func() brokerlease.State { return brokerlease.Steady }
+	}
+	if o.Remote == nil {
+		o.Remote = remote.New(remote.Options{Store: objstore.Failing(remote.ErrNoStore), Config: config.RemoteConfig{TaskIntervalMs: 30_000}})
 	}
 	if o.MaxParked == 0 {
 		o.MaxParked = 200_000

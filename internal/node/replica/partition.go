@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -57,6 +58,8 @@ type Partition struct {
 	view atomic.Pointer[view]
 	// mirror is nil unless the topic is a mirror. It changes only while leadership is held exclusively.
 	mirror atomic.Pointer[mirroring.Settings]
+	// tiered is nil unless the topic is tiered. Changing it takes Manager.applyMu.
+	tiered atomic.Pointer[remote.Partition]
 	// listener is the coordinator of this partition, which follows the high watermark.
 	listener atomic.Pointer[HighWatermarkListener]
 	// tailReaders counts waiting fetches that read up to the log end (followers and
@@ -131,7 +134,7 @@ func (p *Partition) logConfig(cfg config.TopicConfig) config.TopicConfig {
 }
 
 func logEnds(l *log.Log) partition.LogEnds {
-	return partition.LogEnds{Start: l.LogStartOffset(), End: l.LogEndOffset(), Durable: l.DurableEndOffset()}
+	return partition.LogEnds{Start: l.LogStartOffset(), Local: l.LocalStartOffset(), End: l.LogEndOffset(), Durable: l.DurableEndOffset()}
 }
 
 // publish makes the state of the core visible, if it has changed. The caller holds p.mu.

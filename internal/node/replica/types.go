@@ -126,7 +126,8 @@ type ListOffsetsInput struct {
 	ReplicaID     int32 // -1 consumer, -2 debugging consumer
 	ReadCommitted bool
 	Version       int16
-	Readers       bool // also return who reads the partitions
+	TimeoutMs     int32 // for tiered storage; 0 means the broker's setting
+	Readers       bool  // also return who reads the partitions
 	Partitions    []ListOffsetsPartition
 }
 
@@ -155,6 +156,8 @@ type ListOffsetsResult struct {
 	Offset      int64 // -1: none
 	LeaderEpoch int32 // -1: none
 	Readers     []readerreport.Reader
+
+	search *tieredSearch // what is left to do
 }
 
 // EpochEndInput asks for the end offset of an epoch (OffsetForLeaderEpoch).

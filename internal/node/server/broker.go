@@ -24,6 +24,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -41,6 +42,7 @@ type brokerRole struct {
 	logs         *log.Manager
 	replicas     *replica.Manager
 	mirrors      *mirrorfetch.Service
+	remote       *remote.Service
 	brokers      *peer.Peers
 	groups       *groupservice.Service
 	transactions *txnservice.Service
@@ -56,9 +58,12 @@ type brokerRole struct {
 // openLogs opens the partitions' logs and recovers them after a crash.
 func (b *brokerRole) openLogs(context.Context) error {
 	b.openLifecycle() // first, because a data directory may fail during recovery
+	if err := b.openRemote(); err != nil {
+		return err
+	}
 	b.replicas = replica.New(replica.Options{
 		NodeID: b.cfg.NodeID, Dirs: b.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(b.dirs.Failed)), TopicConfig: b.topicConfig,
-		Config: b.cfg.Replica, Moves: b.cfg.Moves, Logger: b.log, OnPanic: b.contained("purgatory"),
+		Config: b.cfg.Replica, Moves: b.cfg.Moves, Remote: b.remote, Logger: b.log, OnPanic: b.contained("purgatory"),
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
 		Dial:        b.toBrokers.Dial,
@@ -85,6 +90,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	b.lifecycle.Cordon(b.logs.Cordoned())
 	b.replicas.Start(b.logs)
 	b.onStop(stopServices, infallible(b.replicas.Close))
+	b.onStop(stopServices, infallible(b.remote.Close))
 	b.openMirrors()
 	b.collect(func(m *telemetry.Registry) {
 		for kind, waiting := range b.replicas.Waiting() {

@@ -30,6 +30,7 @@ func (c *controllerRole) open(context.Context) error {
 		return err
 	}
 	core := controller.Options{Node: c.cfg.Node, ClusterID: c.dirs.ClusterID, Config: c.cfg.Controller, IncarnationID: c.incarnation}
+	core.NewID = handlers.NewID
 	core.Voters, core.KRaftVersion = c.node.Voters()
 	c.shell = quorumcontroller.New(quorumcontroller.Options{
 		Log: c.node, AwaitImage: c.loader.AwaitApplied, Core: core, Voters: c.node.Voters, Bootstrap: bootstrap,

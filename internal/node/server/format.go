@@ -137,6 +137,9 @@ func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
 	if s.cfg.Mirrors.SourcesDir != "" {
 		level = formats.LevelOf(formats.Mirrors)
 	}
+	if s.cfg.Remote.URL != "" {
+		level = max(level, formats.LevelOf(formats.Tiering))
+	}
 	o := s.formatOptions(f, level)
 	o.Voters, o.Joins = voters, f.Observes(s.cfg)
 	o.WantsVote = o.Joins && s.cfg.Quorum.AutoJoin

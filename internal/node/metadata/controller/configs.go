@@ -145,7 +145,8 @@ func (c *Core) planIncremental(r image.Resource, ops []configOp, created bool) (
 	if err := c.validateConfigs(r, existing, records, created); err != nil {
 		return nil, err
 	}
-	return asRecords(records), nil
+	records, err := c.withTieringID(r, existing, records, created)
+	return asRecords(records), err
 }
 
 func (c *Core) applyOp(r image.Resource, op configOp, current *string) (*string, *kerrors.Error) {
@@ -421,11 +422,15 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 		return nil, kerrors.New(kerrors.InvalidRequest, "Null value not supported for : %s", strings.Join(nulls, ", "))
 	}
 	for _, key := range slices.Sorted(maps.Keys(existing)) {
-		if !wanted[key] && !isMirrorSetting(r, key) {
+		if !wanted[key] && !isMirrorSetting(r, key) && !isTieringSetting(r, key) {
 			records = append(records, &recordschema.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
 		}
 	}
 	if err := c.validateConfigs(r, existing, records, false); err != nil {
+		return nil, err
+	}
+	records, err := c.withTieringID(r, existing, records, false)
+	if err != nil {
 		return nil, err
 	}
 	return asRecords(records), nil

@@ -34,6 +34,8 @@ type Options struct {
 	Config    config.ControllerConfig
 	// IncarnationID is that of the process in which this core runs.
 	IncarnationID types.UUID
+	// NewID returns a random id for a topic whose tiering is turned on, from a secure source.
+	NewID func() types.UUID
 	// Features are the levels that this controller supports, by feature name. Nil means
 	// SupportedFeatures().
 	Features map[string]image.FeatureRange

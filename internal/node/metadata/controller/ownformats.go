@@ -28,5 +28,8 @@ func (c *Core) needsMoreThan(level int16) string {
 	if topic := c.firstMirror(); topic != "" && !formats.Allows(level, formats.Mirrors) {
 		return fmt.Sprintf("Topic %s is a mirror. Promote or delete all mirrors first.", topic)
 	}
+	if topic := c.firstTiered(""); topic != "" && !formats.Allows(level, formats.Tiering) {
+		return fmt.Sprintf("Topic %s is tiered. Turn that off for all topics first, or delete them.", topic)
+	}
 	return ""
 }

@@ -133,6 +133,8 @@ type topicCreator struct {
 	p  *plan
 	// ids are those of the topics so far.
 	ids map[types.UUID]bool
+	// restored are the ids in the bucket that they continue.
+	restored []string
 }
 
 func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
@@ -151,11 +153,16 @@ func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopi
 	if err != nil {
 		return createError(t.Topic, err)
 	}
+	leaderEpoch, err := tc.firstLeaderEpoch(overrides)
+	if err != nil {
+		return createError(t.Topic, err)
+	}
 	// Kafka writes the configs between the topic and its partitions.
 	tc.p.add(&recordschema.TopicRecord{Name: t.Topic, TopicID: id})
 	tc.p.records = append(tc.p.records, configRecords...)
 	for i, part := range parts {
 		part.Fsynced = tc.c.beginsFsynced(t.Topic, overrides[configDurability], part)
+		part.LeaderEpoch = leaderEpoch
 		tc.p.add(part.Record(id, int32(i)))
 	}
 	out := kmsg.NewCreateTopicsResponseTopic()

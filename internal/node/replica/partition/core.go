@@ -57,9 +57,11 @@ type State struct {
 	ISR            []int32
 	Adding         []int32
 	Removing       []int32
-	// Recovering is LeaderRecoveryState 1: the leader was elected uncleanly. In Tidemark
-	// such a leader has nothing to recover, and its next AlterPartition reports that.
+	// Recovering is LeaderRecoveryState 1: the leader was elected uncleanly. Its next AlterPartition
+	// reports that it has recovered. It has something to do before that only if Tiered is set.
 	Recovering bool
+	// Tiered is set if the topic has a part in tiered storage.
+	Tiered bool
 	// Fsynced is a leader's promise, stored by the controller, that every committed record
 	// is fsynced on all replicas that may be elected. They are then complete after a crash
 	// too.
@@ -98,6 +100,7 @@ type Core struct {
 	reign          int32 // leader epoch in which the current unbroken leadership began
 	epochStart     int64 // log end at which this leadership's epoch began; UnknownOffset unless leading
 	retiring       bool  // see Retire
+	awaitsBucket   bool  // see View.AwaitsBucket
 	replicas       []int32
 	adding         []int32
 	removing       []int32
@@ -113,13 +116,14 @@ type Core struct {
 
 	remotes []remote // all other replicas; empty unless leading
 
-	logStart  int64
-	deleted   int64 // see DeletedBelow; a new leader takes its log start
-	logEnd    int64
-	durable   int64
-	hw        int64
-	markerEnd int64 // the offset after the newest transaction marker
-	leaderHW  int64 // what a follower last heard from the leader of this epoch
+	logStart   int64
+	localStart int64 // at most that of the log
+	deleted    int64 // see DeletedBelow; a new leader takes its log start
+	logEnd     int64
+	durable    int64
+	hw         int64
+	markerEnd  int64 // the offset after the newest transaction marker
+	leaderHW   int64 // what a follower last heard from the leader of this epoch
 
 	inISR     bool  // a follower is in the ISR
 	reachedMs int64 // when a follower last had all committed records (see OwnStanding)

@@ -61,11 +61,13 @@ const (
 	BackOff
 	// Recopy the log: truncate it at Step.Offset, which is its start, and call Truncated.
 	Recopy
+	// Rebuild the log from tiered storage, which has the records that come next, and call Truncated.
+	Rebuild
 )
 
 // String returns the action in lower case.
 func (a Action) String() string {
-	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy"}[a]
+	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy", "rebuild"}[a]
 }
 
 // Step is the next thing that a follower does to its log.
@@ -105,11 +107,13 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 		return Step{Action: Ignore}
 	case a.Code == kerrors.OffsetOutOfRange:
 		return c.outOfRange(a.LogStart)
+	case a.Code == kerrors.OffsetMovedToTieredStorage:
+		return Step{Action: Rebuild}
 	case a.Code != kerrors.None:
 		return Step{Action: BackOff}
 	case a.Diverging != nil:
 		return c.diverged(*a.Diverging, log)
-	case c.leaderHW == UnknownOffset && c.logStart < c.logEnd && c.logEnd == a.LogStart:
+	case c.leaderHW == UnknownOffset && c.hasLocalRecords() && c.logEnd == a.LogStart:
 		// The logs have not been compared yet, and cannot be: the leader has deleted all
 		// offsets of this one. Its records may never have been committed, so the high
 		// watermark must not pass over them.
@@ -131,7 +135,7 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 func (c *Core) noteAbsence(st State) {
 	skipped := st.PartitionEpoch > c.partitionEpoch+1 && st.LeaderEpoch > c.leaderEpoch
 	inSync := slices.Contains(st.ISR, c.cfg.NodeID)
-	c.mayMissDeletions = (c.mayMissDeletions || skipped) && !inSync && c.logStart < c.logEnd
+	c.mayMissDeletions = (c.mayMissDeletions || skipped) && !inSync && c.hasLocalRecords()
 }
 
 // MayMissDeletions reports whether Fetched looks at FetchAnswer.Compacted.
@@ -152,7 +156,7 @@ func (c *Core) diverged(leader EpochEnd, log Epochs) Step {
 // that would come next. It does the same for an empty log that is ahead of the leader after
 // an unclean election, because such a log has no epoch to compare.
 func (c *Core) outOfRange(leaderStart int64) Step {
-	emptyAndAhead := c.logStart == c.logEnd && 0 <= leaderStart && leaderStart < c.logEnd
+	emptyAndAhead := !c.hasLocalRecords() && 0 <= leaderStart && leaderStart < c.logEnd
 	if leaderStart > c.logEnd || emptyAndAhead {
 		return Step{Action: Restart, Offset: leaderStart}
 	}
@@ -176,7 +180,7 @@ func (c *Core) Truncated(log LogEnds) Effects {
 	c.setLog(log)
 	c.durable, c.markerEnd = min(c.durable, c.logEnd), min(c.markerEnd, c.logEnd)
 	c.leaderHW = UnknownOffset
-	c.mayMissDeletions = c.mayMissDeletions && c.logStart < c.logEnd
+	c.mayMissDeletions = c.mayMissDeletions && c.hasLocalRecords()
 	c.clampHighWatermark()
 	return c.effects()
 }

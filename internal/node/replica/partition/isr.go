@@ -13,8 +13,8 @@ type AlterPartition struct {
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	ISR            []ISRMember
-	// Recovered reports LeaderRecoveryState 0. It is always true, because a leader needs
-	// no recovery here.
+	// Recovered reports LeaderRecoveryState 0. It is always true, because a leader proposes
+	// nothing while it waits for the bucket.
 	Recovered bool
 	// Fsynced is the new value of State.Fsynced.
 	Fsynced bool
@@ -67,7 +67,7 @@ func (c *Core) expand(r *remote) *AlterPartition {
 // and stalled ones as long as min ISR others remain. It also keeps State.Fsynced up to date,
 // and hands over if appends fail. Call it several times within each of the two limits.
 func (c *Core) Tick(nowMs int64) Effects {
-	if c.role != RoleLeader {
+	if c.role != RoleLeader || c.awaitsBucket {
 		return c.effects()
 	}
 	c.findStalled(nowMs)

@@ -5,6 +5,7 @@ import "slices"
 // LogEnds holds the offsets of the local log.
 type LogEnds struct {
 	Start   int64 // log start offset
+	Local   int64 // local start offset; 0 stands for Start
 	End     int64 // log end offset
 	Durable int64 // everything below is fsynced
 }
@@ -32,6 +33,7 @@ func (c *Core) BecomeLeader(nowMs int64, st State, log LogEnds) Effects {
 	c.setRemotes(nowMs, st, interrupted, newEpoch)
 	if interrupted {
 		c.deleted = c.logStart
+		c.awaitsBucket = c.awaitsBucket || st.Tiered && doubtsItsLog(st, log)
 	}
 	if !repeated {
 		c.commitISR(st.ISR, st.Recovering)
@@ -65,6 +67,7 @@ func (c *Core) BecomeFollower(st State, log LogEnds) Effects {
 	c.noteAbsence(st)
 	c.setRegistration(st)
 	c.role = RoleFollower
+	c.awaitsBucket = false
 	c.refusals.open = false
 	if c.inISR {
 		c.refusals.restUntilMs = 0 // the leader waits for it
@@ -85,6 +88,7 @@ func (c *Core) BecomeFollower(st State, log LogEnds) Effects {
 func (c *Core) Resign() Effects {
 	fx := Effects{RoleChanged: c.role == RoleLeader, HighWatermark: c.hw}
 	c.role = RoleNone
+	c.awaitsBucket = false
 	c.remotes = nil
 	c.epochStart = UnknownOffset
 	c.commitISR(nil, false)
@@ -93,12 +97,13 @@ func (c *Core) Resign() Effects {
 
 func (c *Core) setLog(log LogEnds) {
 	c.logStart, c.logEnd, c.durable = log.Start, log.End, log.Durable
+	c.localStart = log.Local
 }
 
 // clampHighWatermark moves a checkpointed high watermark into the range of the log, which
 // recovery may have truncated (UnifiedLog.updateHighWatermark).
 func (c *Core) clampHighWatermark() {
-	c.hw = min(max(c.hw, c.logStart), c.logEnd)
+	c.hw = min(max(c.hw, c.logStart, c.localStart), c.logEnd)
 }
 
 func (c *Core) setRegistration(st State) {

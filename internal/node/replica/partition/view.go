@@ -29,6 +29,9 @@ type View struct {
 	InSync bool
 	// Heir is the follower to which a record with acks=1 is sent before it is acknowledged, or NoLeader.
 	Heir int32
+	// AwaitsBucket is true for a leader that may lack records which tiered storage has. It serves nobody until
+	// Core.BucketRead.
+	AwaitsBucket bool
 
 	retiring   bool // see Core.Retire
 	strict     bool // acknowledged means fsynced
@@ -41,7 +44,7 @@ func (c *Core) View() View {
 	return View{
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
 		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR, Heir: c.heir(), retiring: c.retiring,
-		strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
+		AwaitsBucket: c.awaitsBucket, strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
 	}
 }
 
@@ -56,7 +59,7 @@ func (v *View) Serve(epoch int32, leaderOnly bool) kerrors.Code {
 		}
 		return kerrors.UnknownLeaderEpoch // this broker has not heard of it yet
 	}
-	if v.Role == RoleLeader || v.Role == RoleFollower && !leaderOnly {
+	if v.Role == RoleLeader && !v.AwaitsBucket || v.Role == RoleFollower && !leaderOnly {
 		return kerrors.None
 	}
 	return kerrors.NotLeaderOrFollower
@@ -67,7 +70,7 @@ func (v *View) Serve(epoch int32, leaderOnly bool) kerrors.Code {
 // invisible to consumers until the ISR has grown.
 func (v *View) Admit(acks int16) kerrors.Code {
 	switch {
-	case v.Role != RoleLeader || v.retiring:
+	case v.Role != RoleLeader || v.retiring || v.AwaitsBucket:
 		return kerrors.NotLeaderOrFollower
 	case acks == -1 && !v.enoughISR:
 		return kerrors.NotEnoughReplicas

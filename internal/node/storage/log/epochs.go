@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/epochcache"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -60,6 +61,16 @@ func (e *epochs) truncate(offset int64) error {
 func (e *epochs) drop(offset int64) {
 	e.TruncateFromEndNoFlush(offset)
 	e.behind = e.behind || e.LatestEpoch() != e.latest
+	e.latest = e.LatestEpoch()
+}
+
+// replace puts other epochs in the place of all, and leaves the file to catchUp.
+func (e *epochs) replace(others []tier.Epoch) {
+	e.Clear()
+	for _, other := range others {
+		e.AssignNoFlush(other.Epoch, other.StartOffset)
+	}
+	e.behind = true
 	e.latest = e.LatestEpoch()
 }
 

@@ -85,6 +85,7 @@ func (m *Manager) BeginFuture(tp types.TopicPartition, dirID types.UUID) (*Futur
 // what retention deletes.
 func futureConfig(c config.TopicConfig) config.TopicConfig {
 	c.Durability, c.FlushMessages, c.FlushMs, c.CleanupDelete = config.Relaxed, math.MaxInt64, math.MaxInt64, false
+	c.RemoteLogID = ""
 	return c
 }
 
@@ -138,7 +139,7 @@ func (f *Future) Copy(maxBytes int) (Copied, error) {
 	from, upTo := f.Ends()
 	batches, err := f.read(from, upTo, min(maxBytes, maxCopyBytes))
 	switch {
-	case f.cutAt.Load() != notCut, kerrors.CodeOf(err) == kerrors.OffsetOutOfRange:
+	case f.cutAt.Load() != notCut, isBelowLocal(err):
 		return Copied{}, nil // the source has changed during the read
 	case err != nil:
 		return Copied{}, err
@@ -172,14 +173,16 @@ func (f *Future) follow() error {
 		l.Reconfigure(futureConfig(*cfg))
 	}
 	f.source.mu.Lock() // a truncation notes itself and changes the offsets in one go
-	at, start := f.cutAt.Swap(notCut), f.source.start.Load()
+	at := f.cutAt.Swap(notCut)
+	start := f.source.start.Load()
+	local := f.source.local.Load()
 	f.source.mu.Unlock()
 	var err error
 	if at != emptied && at < l.end.Load() {
 		err = l.TruncateTo(at)
 	}
-	if err == nil && (at == emptied || start > l.end.Load()) {
-		if err = l.TruncateFullyAndStartAt(start); err != nil {
+	if err == nil && (at == emptied || local > l.end.Load()) {
+		if err = l.restartAt(local, start); err != nil {
 			at = emptied
 		}
 	}

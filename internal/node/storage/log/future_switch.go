@@ -114,6 +114,9 @@ func (f *Future) markComplete() error {
 	if err := l.epochs.Flush(); err != nil {
 		return l.storage(err, "leader epochs")
 	}
+	if err := f.source.copyTieredTo(l); err != nil {
+		return err
+	}
 	if err := l.close(); err != nil {
 		return d.storage(err, "close the copy of "+l.tp.String())
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -49,15 +50,23 @@ func open(home *dataDir, src source) (*Log, error) {
 	// After a kill, the topic id may not be on disk. If anything above the log start is
 	// below the recovery point, the fsync that made it so included the id.
 	l.newID = !src.clean && !src.topicID.IsZero() && src.recoveryPoint <= src.logStart
-	fs, nowMs := home.m.o.FS, home.m.o.Now()
+	fs := home.m.o.FS
 	var err error
 	if l.epochs, err = openEpochs(fs, filepath.Join(src.path, checkpoint.LeaderEpochFile), home.logger); err != nil {
 		return nil, err
 	}
+	var tiered *tier.Local
+	if !src.isNew {
+		if tiered, err = l.readTiered(); err != nil {
+			return nil, err
+		}
+	}
+	onDisk := l.epochs.Entries()
+	_, lowest := startsOf(tiered, src.logStart, 0)
 	var opened segments.Opened
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
-		Offset: src.logStart, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
+		Offset: lowest, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
 		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew,
 	})
 	if err != nil {
@@ -72,26 +81,41 @@ func open(home *dataDir, src source) (*Log, error) {
 	if opened.Lost {
 		l.epochs.Clear()
 	}
-	start := max(src.logStart, l.segs.View()[0].BaseOffset())
-	if err := l.epochs.settle(l.segs, start, opened.End); err != nil {
-		return nil, err
-	}
-	l.producers, err = openProducers(fs, l.segs, opened.Names, src.tp, home.m.cfg.Load().ProducerIDExpirationMs, home.logger)
-	if err != nil {
-		return nil, err
-	}
-	if err := l.producers.reload(start, opened.End, nowMs); err != nil {
-		return nil, err
-	}
+	start, local := startsOf(tiered, src.logStart, l.segs.View()[0].BaseOffset())
 	l.cleaned.Store(src.cleaned)
 	l.start.Store(start)
+	l.local.Store(local)
 	l.savedStart.Store(src.logStart)
 	l.end.Store(opened.End)
 	l.durable.Store(opened.End)
 	l.synced.Store(opened.End)
-	l.hw.Store(start)
-	l.updateUnstable()
+	l.hw.Store(local)
+	if err := l.epochs.settle(l.segs, local, opened.End); err != nil {
+		return nil, err
+	}
+	if tiered != nil {
+		if err := l.loadTiered(tiered, onDisk); err != nil {
+			return nil, err
+		}
+	}
+	if err := l.loadProducers(opened.Names); err != nil {
+		return nil, err
+	}
 	return l, nil
+}
+
+// loadProducers is the last step of open. names are the files of the partition directory.
+func (l *Log) loadProducers(names []string) (err error) {
+	m := l.home.m
+	l.producers, err = openProducers(m.o.FS, l.segs, names, l.tp, m.cfg.Load().ProducerIDExpirationMs, l.home.logger)
+	if err != nil {
+		return err
+	}
+	if err := l.reloadProducers(l.end.Load()); err != nil {
+		return err
+	}
+	l.updateUnstable()
+	return nil
 }
 
 // settle fsyncs what open recovered, names included.

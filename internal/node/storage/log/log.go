@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -26,11 +27,14 @@ const none int64 = -1
 //	start <= last stable offset <= hw <= end
 //	start <= durable <= end
 //	synced <= durable
+//	start <= local <= hw
 //
 // The offsets mean:
 //
 //   - start: the log start offset, the first offset that may be read. Retention and
 //     DeleteRecords raise it.
+//   - local: the first offset that the segments serve. It equals start, unless the records in
+//     between are only in tiered storage (tiered.go).
 //   - end: the log end offset, which the next record gets. An append stores it last, when
 //     the segment has the bytes and the producer state is up to date. So whatever lies
 //     below end can be read in whole batches.
@@ -85,6 +89,7 @@ type Log struct {
 	// The offsets, as explained above. Anyone may read them. Changing one takes mu,
 	// except in SetHighWatermark while no transaction is open.
 	start    atomic.Int64
+	local    atomic.Int64
 	end      atomic.Int64
 	hw       atomic.Int64
 	unstable atomic.Int64 // none if no transaction is undecided
@@ -94,6 +99,9 @@ type Log struct {
 	savedStart atomic.Int64
 	// cleaned is the offset up to which compaction has cleaned the log.
 	cleaned atomic.Int64
+
+	// tiered is the summary of the file "tiered", or nil without one. Changing it takes files.
+	tiered atomic.Pointer[tier.Local]
 
 	// Bytes appended since the log was opened, and how many of them are durable.
 	appendedBytes, durableBytes atomic.Int64
@@ -202,7 +210,7 @@ func (l *Log) LastStableOffset() int64 {
 	return hw
 }
 
-// SetHighWatermark moves the high watermark to offset, limited to [log start, log end],
+// SetHighWatermark moves the high watermark to offset, limited to [local start, log end],
 // and returns the new value. It may go down, after a truncation.
 //
 // While no transaction is open, storing the offset is enough and needs no lock. With one,
@@ -212,7 +220,7 @@ func (l *Log) LastStableOffset() int64 {
 // store.
 func (l *Log) SetHighWatermark(offset int64) int64 {
 	if l.unstable.Load() == none {
-		hw := max(min(offset, l.end.Load()), l.start.Load())
+		hw := max(min(offset, l.end.Load()), l.local.Load())
 		l.hw.Store(hw)
 		if l.unstable.Load() == none && hw <= l.end.Load() {
 			return hw
@@ -224,7 +232,7 @@ func (l *Log) SetHighWatermark(offset int64) int64 {
 }
 
 func (l *Log) setHighWatermarkLocked(offset int64) int64 {
-	hw := max(min(offset, l.end.Load()), l.start.Load())
+	hw := max(min(offset, l.end.Load()), l.local.Load())
 	l.hw.Store(hw)
 	l.producers.OnHighWatermark(hw)
 	l.updateUnstable()

@@ -61,8 +61,8 @@ func openProducers(fs vfs.FS, segs *segments.List, names []string, tp types.Topi
 }
 
 // reload rebuilds the producer state from the newest snapshot in [start, end] and the
-// batches after it. After an error it may be called again.
-func (p *producers) reload(start, end, nowMs int64) error {
+// batches after it, and adds the producers that only the tiered part has. After an error it may be called again.
+func (p *producers) reload(start, end, nowMs int64, older tieredProducers) error {
 	if p.partial {
 		p.SetEndOffset(none) // otherwise what is there could pass for the state at end
 	}
@@ -74,6 +74,9 @@ func (p *producers) reload(start, end, nowMs int64) error {
 	p.sinceSnap, p.atRoll = 0, nil
 	if p.strayOf > end {
 		p.strayOf = none
+	}
+	if older.end <= from {
+		p.AddMissing(older.entries)
 	}
 	if from < end {
 		err := p.segs.Walk(from, func(b record.Batch, seg *segment.Segment) error {
@@ -87,6 +90,7 @@ func (p *producers) reload(start, end, nowMs int64) error {
 			return err
 		}
 	}
+	p.AddMissing(older.entries)
 	p.SetEndOffset(end)
 	p.partial = false
 	return nil
@@ -244,6 +248,9 @@ func (p Producers) Guard(producer record.Producer, sequence int32, implicit bool
 	defer p.l.mu.Unlock()
 	return p.l.producers.Guard(producer, sequence, implicit, m.o.Now())
 }
+
+// ExpirationMs returns producer.id.expiration.ms.
+func (p Producers) ExpirationMs() int64 { return p.l.home.m.cfg.Load().ProducerIDExpirationMs }
 
 // RemoveExpired forgets those that have written nothing for producer.id.expiration.ms. It
 // returns how many.

@@ -9,7 +9,8 @@ import (
 
 // Read returns batches from a single segment, beginning with the one that holds
 // StartOffset. If StartOffset is below the log start or above the log end, Read returns
-// OFFSET_OUT_OF_RANGE. If it is at or above UpperBound, the result is empty.
+// OFFSET_OUT_OF_RANGE. If only the bucket has it, the error is OFFSET_MOVED_TO_TIERED_STORAGE.
+// If it is at or above UpperBound, the result is empty.
 func (l *Log) Read(in ReadInput) (ReadResult, error) {
 	if err := l.usable(); err != nil {
 		return ReadResult{}, err
@@ -23,6 +24,7 @@ func (l *Log) Read(in ReadInput) (ReadResult, error) {
 }
 
 func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
+	local := l.local.Load() // first, because the log start rises before it
 	r := ReadResult{LogStartOffset: l.start.Load()}
 	if in.IncludeAborted {
 		r.Aborted = []wire.AbortedTransaction{}
@@ -30,6 +32,9 @@ func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
 	end := l.end.Load()
 	if in.StartOffset < r.LogStartOffset || in.StartOffset > end {
 		return r, kerrors.New(kerrors.OffsetOutOfRange, "offset %d of %s is outside [%d, %d]", in.StartOffset, l.tp, r.LogStartOffset, end)
+	}
+	if in.StartOffset < local {
+		return r, kerrors.OffsetMovedToTieredStorage
 	}
 	upper := min(in.UpperBound, end)
 	if in.StartOffset >= upper {
@@ -63,15 +68,15 @@ func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
 func (l *Log) repairTxns(seg *segment.Segment, reason error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.rebuildTxns(seg, l.start.Load(), reason)
+	return l.producers.rebuildTxns(seg, l.local.Load(), reason)
 }
 
-// OffsetForTimestamp returns the first record with timestamp ts or later. It returns
+// OffsetForTimestamp returns the first local record with timestamp ts or later. It returns
 // false if there is none below offset upper. It answers ListOffsets with a time (case
 // C049).
 func (l *Log) OffsetForTimestamp(ts, upper int64) (TimestampOffset, bool, error) {
 	f, ok, err := l.find("look up a time in the log", func(v segments.View) (segment.Found, bool, error) {
-		return v.FirstSince(ts, l.start.Load(), upper)
+		return v.FirstSince(ts, l.local.Load(), upper)
 	})
 	return f, ok && f.Offset < upper, err
 }

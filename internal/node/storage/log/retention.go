@@ -4,6 +4,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
@@ -35,6 +36,7 @@ func (l *Log) raiseStart(offset int64) (bool, error) {
 		return false, nil
 	}
 	l.start.Store(offset)
+	l.local.Store(max(l.local.Load(), offset))
 	if l.durable.Load() < offset {
 		l.durable.Store(offset) // records below the log start need no fsync any more
 	}
@@ -47,7 +49,7 @@ func (l *Log) raiseStart(offset int64) (bool, error) {
 
 // DeleteOldSegments deletes the segments that the topic's retention no longer keeps, and
 // returns how many. The rules apply in Kafka's order: segments below the log start, then
-// by size, then by time. A segment with records at or above the high watermark always
+// by size, then by time. Local retention comes last. A segment with records at or above the high watermark always
 // stays.
 //
 // # Deciding without the lock
@@ -68,8 +70,11 @@ func (l *Log) DeleteOldSegments(nowMs int64) (int, error) {
 	if err := l.usable(); err != nil {
 		return 0, err
 	}
+	if err := l.expireTiered(nowMs); err != nil {
+		return 0, err
+	}
 	n := 0
-	for _, r := range []rule{{"log start offset", belowStart}, {"retention.bytes", beyondSize}, {"retention.ms", expired}} {
+	for _, r := range retentionRules {
 		gone, err := l.deleteWhile(r, nowMs)
 		n += gone
 		if err != nil {
@@ -87,11 +92,38 @@ func (l *Log) DeleteOldSegments(nowMs int64) (int, error) {
 type retained struct {
 	segs       segments.View
 	start      int64
+	local      int64
 	end        int64
 	generation uint64
 	cfg        *config.TopicConfig
+	tiered     *tier.Local
+	moving     bool // to another data directory
+	full       bool // the data directory of a tiered log takes no records
 	nowMs      int64
+	keepsStart bool // see rule
 }
+
+func (l *Log) retainedAt(nowMs int64) *retained {
+	full := l.cfg.Load().RemoteLogID != "" && l.home.m.o.Admit(l.home.dir.Path) != nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return &retained{
+		segs: l.segs.View(), start: l.start.Load(), local: l.local.Load(), end: l.end.Load(), generation: l.segs.Generation(),
+		cfg: l.cfg.Load(), tiered: l.tiered.Load(), moving: l.future.Load() != nil, full: full, nowMs: nowMs,
+	}
+}
+
+// upperOf returns where the segment before next ends. next is nil after the active one.
+func (r *retained) upperOf(next *segment.Segment) int64 {
+	if next == nil {
+		return r.end
+	}
+	return next.BaseOffset()
+}
+
+// deletesRecords reports whether retention.bytes and retention.ms apply to the segments. The oldest records go first,
+// so they do not while some are only in the bucket.
+func (r *retained) deletesRecords() bool { return r.cfg.CleanupDelete && r.start == r.local }
 
 // due reports whether seg, the oldest segment that is left, may be deleted. next is the
 // segment after it, or nil if seg is the active one.
@@ -102,18 +134,27 @@ type due func(seg, next *segment.Segment) (bool, error)
 type rule struct {
 	reason string
 	begin  func(r *retained) due
+	// keepsStart is set if only the local start rises.
+	keepsStart bool
+}
+
+var retentionRules = []rule{
+	{reason: "log start offset", begin: belowStart, keepsStart: true},
+	{reason: "retention.bytes", begin: beyondSize},
+	{reason: "retention.ms", begin: expired},
+	localRule,
 }
 
 func never(_, _ *segment.Segment) (bool, error) { return false, nil }
 
 func belowStart(r *retained) due {
 	return func(_, next *segment.Segment) (bool, error) {
-		return next != nil && next.BaseOffset() <= r.start, nil
+		return next != nil && next.BaseOffset() <= r.local, nil
 	}
 }
 
 func beyondSize(r *retained) due {
-	if !r.cfg.CleanupDelete || r.cfg.RetentionBytes < 0 {
+	if !r.deletesRecords() || r.cfg.RetentionBytes < 0 {
 		return never
 	}
 	excess := r.segs.SizeBytes() - r.cfg.RetentionBytes
@@ -124,7 +165,7 @@ func beyondSize(r *retained) due {
 }
 
 func expired(r *retained) due {
-	if !r.cfg.CleanupDelete || r.cfg.RetentionMs < 0 {
+	if !r.deletesRecords() || r.cfg.RetentionMs < 0 {
 		return never
 	}
 	return func(seg, _ *segment.Segment) (bool, error) {
@@ -136,32 +177,11 @@ func expired(r *retained) due {
 // deleteWhile deletes segments, from the oldest on, as long as the rule says that they
 // are due. DeleteOldSegments explains why it decides without the lock.
 func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
-	l.mu.Lock()
-	r := &retained{segs: l.segs.View(), start: l.start.Load(), end: l.end.Load(), generation: l.segs.Generation(), cfg: l.cfg.Load(), nowMs: nowMs}
-	l.mu.Unlock()
-	segs, due := r.segs, rule.begin(r)
-	n := 0
-	for n < len(segs) {
-		var next *segment.Segment
-		upper := r.end
-		if n+1 < len(segs) {
-			next = segs[n+1]
-			upper = next.BaseOffset()
-		}
-		if l.hw.Load() < upper || next == nil && segs[n].Size() == 0 {
-			break
-		}
-		ok, err := due(segs[n], next)
-		if segments.Vanished(err) && l.segs.Changed(segs) {
-			return 0, nil // somebody else deleted the segment; the next pass decides again
-		}
-		if err != nil {
-			return 0, err
-		}
-		if !ok {
-			break
-		}
-		n++
+	r := l.retainedAt(nowMs)
+	r.keepsStart = rule.keepsStart
+	n, err := l.countDue(r, rule.begin(r))
+	if err != nil {
+		return 0, err
 	}
 	deleted, err := l.deleteHead(r, n)
 	if deleted > 0 {
@@ -169,6 +189,27 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 			"segments", deleted, "logStartOffset", l.start.Load())
 	}
 	return deleted, err
+}
+
+// countDue returns how many of the oldest segments are due.
+func (l *Log) countDue(r *retained, isDue due) (int, error) {
+	for n, seg := range r.segs {
+		var next *segment.Segment
+		if n+1 < len(r.segs) {
+			next = r.segs[n+1]
+		}
+		if l.hw.Load() < r.upperOf(next) || next == nil && seg.Size() == 0 {
+			return n, nil
+		}
+		ok, err := isDue(seg, next)
+		if segments.Vanished(err) && l.segs.Changed(r.segs) {
+			return 0, nil // somebody else deleted the segment; the next pass decides again
+		}
+		if err != nil || !ok {
+			return n, err
+		}
+	}
+	return len(r.segs), nil
 }
 
 // deleteHead deletes the n oldest segments of r, as long as r describes the log.
@@ -201,7 +242,10 @@ func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, err := l.raiseStart(l.segs.View()[1].BaseOffset()); err != nil {
+	next := l.segs.View()[1].BaseOffset()
+	if r.keepsStart {
+		l.local.Store(max(l.local.Load(), next))
+	} else if _, err := l.raiseStart(next); err != nil {
 		return false, err
 	}
 	gone, err := l.segs.DropOldest(1)
@@ -216,6 +260,8 @@ func (l *Log) confirm(r *retained, i int) (bool, error) {
 	switch {
 	case l.gone.Load() || l.cutting != nil || l.segs.Generation() != r.generation || l.cfg.Load() != r.cfg || now[0] != r.segs[i]:
 		return false, nil
+	case l.tiered.Load() != r.tiered:
+		return false, nil // what the bucket is known to have has changed
 	case i+1 == len(r.segs) && (l.end.Load() != r.end || l.hw.Load() < r.end):
 		return false, nil // the active segment got records since
 	case len(now) == 1:

@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -17,6 +18,9 @@ import (
 // either nothing has changed, or the log has its new end and the files are not there yet.
 // Appends finish that work first, and fail while it fails. Until then a crash may bring the
 // records back.
+//
+// If only the bucket has offset, the log begins again at its start, empty. The start must not rise, because the slices
+// below it would be deleted.
 func (l *Log) TruncateTo(offset int64) error {
 	if offset < 0 {
 		return kerrors.New(kerrors.InvalidRequest, "truncate %s to offset %d", l.tp, offset)
@@ -25,13 +29,19 @@ func (l *Log) TruncateTo(offset int64) error {
 		if offset >= l.end.Load() {
 			return l.epochs.truncate(l.end.Load())
 		}
+		if start := l.start.Load(); start < l.local.Load() && offset < l.local.Load() {
+			return l.beginAnew(unfinishedCut{end: min(start, offset)})
+		}
 		if hw := l.hw.Load(); offset < hw {
 			l.home.logger.Warn("truncating below the high watermark", "partition", l.tp.String(), "offset", offset, "highWatermark", hw)
 		}
 		if l.segs.View()[0].BaseOffset() > offset {
-			return l.beginRestart(unfinishedCut{end: offset})
+			return l.beginAnew(unfinishedCut{end: offset})
 		}
 		end, err := l.segs.EndBelow(offset)
+		if err == nil {
+			err = l.lowerTiered(end)
+		}
 		if err == nil {
 			l.beginCut(unfinishedCut{end: end})
 		}
@@ -44,12 +54,16 @@ func (l *Log) TruncateTo(offset int64) error {
 //
 // On some file systems a new segment needs free space. If there is none, the old records go
 // first, and the log may stay empty at a lower offset.
-func (l *Log) TruncateFullyAndStartAt(offset int64) error {
-	restart := func(c unfinishedCut) error { return l.cut(func() error { return l.beginRestart(c) }) }
-	err := restart(unfinishedCut{end: offset})
+func (l *Log) TruncateFullyAndStartAt(offset int64) error { return l.restartAt(offset, offset) }
+
+// restartAt is like TruncateFullyAndStartAt, with a log start that may lie below offset.
+func (l *Log) restartAt(offset, start int64) error {
+	restart := func(c unfinishedCut) error { return l.cut(func() error { return l.beginAnew(c) }) }
+	whole := unfinishedCut{end: offset, tieredOffsets: offset - start}
+	err := restart(whole)
 	if base := l.segs.Active().BaseOffset(); vfs.IsFull(err) && base < offset && l.SizeBytes() > 0 {
-		if err = restart(unfinishedCut{end: base, needsRoom: true}); err == nil || vfs.IsFull(err) {
-			err = restart(unfinishedCut{end: offset})
+		if err = restart(unfinishedCut{end: base, tieredOffsets: max(0, base-start), needsRoom: true}); err == nil || vfs.IsFull(err) {
+			err = restart(whole)
 		}
 	}
 	return err
@@ -76,6 +90,11 @@ type unfinishedCut struct {
 	all bool
 	// needsRoom is set if the files must go at once, without file.delete.delay.ms.
 	needsRoom bool
+	// With all, the log start lies tieredOffsets below end, and producers are those at end.
+	tieredOffsets int64
+	producers     []producerstate.Entry
+	// forgets is set if the log has no tiered part afterwards.
+	forgets bool
 }
 
 // cut truncates the log and makes the result durable.
@@ -178,7 +197,11 @@ func (l *Log) cutFiles(begin func() error) error {
 	l.raiseDurable(upTo)
 	l.synced.Store(upTo.end)
 	return l.changeFiles(func() error {
+		forgets := l.cutting.forgets
 		l.cutting = nil
+		if forgets { // only now, because a start without the file would take the first old segment for the log start
+			return errors.Join(l.forgetTiered(), l.epochs.catchUp())
+		}
 		return l.epochs.catchUp()
 	})
 }
@@ -201,6 +224,7 @@ func (l *Log) beginCut(c unfinishedCut) {
 	l.noteCut(c)
 	l.end.Store(c.end)
 	l.start.Store(min(l.start.Load(), c.end))
+	l.local.Store(min(l.local.Load(), c.end))
 	l.hw.Store(min(l.hw.Load(), c.end))
 	l.synced.Store(min(l.synced.Load(), c.end))
 	l.durable.Store(min(l.durable.Load(), c.end))
@@ -210,6 +234,15 @@ func (l *Log) beginCut(c unfinishedCut) {
 	l.cutting = &c
 	l.pointAhead.Store(true)
 	l.home.noteChanged(l.tp)
+}
+
+// beginAnew is like beginRestart, and gives up what the log knows of the bucket.
+func (l *Log) beginAnew(c unfinishedCut) error {
+	if err := l.lowerTiered(c.end); err != nil {
+		return err
+	}
+	c.forgets = true
+	return l.beginRestart(c)
 }
 
 // beginRestart is like beginCut, and empties the log. A shortage changes nothing.
@@ -223,7 +256,8 @@ func (l *Log) beginRestart(c unfinishedCut) error {
 	}
 	c.all = true
 	l.beginCut(c)
-	l.start.Store(c.end)
+	l.start.Store(c.end - c.tieredOffsets)
+	l.local.Store(c.end)
 	l.hw.Store(c.end)
 	l.durable.Store(c.end)
 	l.epochs.drop(0)
@@ -249,8 +283,9 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 	if c.all {
 		l.producers.strayOf, l.producers.atRoll = none, nil
 		err = l.producers.TruncateFullyAndStartAt(c.end)
+		l.producers.AddMissing(c.producers)
 	} else {
-		err = l.producers.reload(l.start.Load(), c.end, l.home.m.o.Now())
+		err = l.reloadProducers(c.end)
 	}
 	l.setHighWatermarkLocked(l.hw.Load())
 	return err

@@ -1,0 +1,116 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// isTieringSetting reports whether a setting is one that no request stores.
+func isTieringSetting(r image.Resource, key string) bool {
+	return r.Type == image.ResourceTopic && (key == tiering.IDSetting || key == tiering.RestoreSetting)
+}
+
+func isEnabled(settings map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(settings[tiering.EnableSetting]), "true")
+}
+
+// withTieringID returns the records of a change of settings, with the one that gives a topic its remote.log.id or takes
+// it away. The records have been validated. A new topic never gets the id that its request names, because programs
+// copy the settings of one topic to another.
+func (c *Core) withTieringID(
+	r image.Resource, existing map[string]string, records []*recordschema.ConfigRecord, created bool,
+) ([]*recordschema.ConfigRecord, *kerrors.Error) {
+	if r.Type != image.ResourceTopic {
+		return records, nil
+	}
+	proposed := afterRecords(existing, records)
+	had := existing[tiering.IDSetting]
+	restore := strings.TrimSpace(proposed[tiering.RestoreSetting])
+	switch {
+	case !created && strings.TrimSpace(proposed[tiering.IDSetting]) != had:
+		return nil, kerrors.New(kerrors.InvalidConfig, "%s is read-only; it comes and goes with %s", tiering.IDSetting, tiering.EnableSetting)
+	case restore != "" && (!created || !isEnabled(proposed)):
+		return nil, kerrors.New(kerrors.InvalidConfig, "%s is only for a new topic with %s=true", tiering.RestoreSetting, tiering.EnableSetting)
+	}
+	records = slices.DeleteFunc(records, func(rec *recordschema.ConfigRecord) bool { return isTieringSetting(r, rec.Name) })
+	if isEnabled(proposed) == (had != "") {
+		return records, nil
+	}
+	change := &recordschema.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: tiering.IDSetting}
+	if had == "" {
+		id, err := c.newTieringID(r.Name, restore)
+		if err != nil {
+			return nil, err
+		}
+		change.Value = &id
+	}
+	return append(records, change), nil
+}
+
+func afterRecords(existing map[string]string, records []*recordschema.ConfigRecord) map[string]string {
+	after := map[string]string{}
+	maps.Copy(after, existing)
+	for _, rec := range records {
+		if rec.Value == nil {
+			delete(after, rec.Name)
+		} else {
+			after[rec.Name] = *rec.Value
+		}
+	}
+	return after
+}
+
+// newTieringID checks whether a topic may be tiered, and returns its id. restore is the value of remote.log.restore.
+func (c *Core) newTieringID(topic, restore string) (string, *kerrors.Error) {
+	switch {
+	case types.IsInternalTopic(topic):
+		return "", kerrors.New(kerrors.InvalidConfig, "%s belongs to the coordinators of this cluster, and cannot be tiered", topic)
+	case !c.now().Features.Allows(formats.Tiering):
+		return "", kerrors.New(kerrors.InvalidConfig, "tiered storage needs %s %d, and this cluster has %d; raise it with "+
+			"\"tidemark cluster upgrade\"", formats.Feature, formats.LevelOf(formats.Tiering), c.now().Features.Level(formats.Feature))
+	case restore == "":
+		return c.opts.NewID().String(), nil
+	}
+	from, err := tiering.ParseRestore(restore)
+	if err != nil {
+		return "", kerrors.New(kerrors.InvalidConfig, "%s %v", tiering.RestoreSetting, err)
+	}
+	if other := c.firstTiered(from.ID); other != "" {
+		return "", kerrors.New(kerrors.InvalidConfig, "%s names the id of topic %s", tiering.RestoreSetting, other)
+	}
+	return from.ID, nil
+}
+
+// firstTiered returns the name of the topic with that remote.log.id, or with any if id is "". It returns "" if there is
+// none.
+func (c *Core) firstTiered(id string) string {
+	for r, values := range c.now().Configs.All() {
+		if has := values[tiering.IDSetting]; r.Type == image.ResourceTopic && has != "" && (id == "" || id == has) {
+			return r.Name
+		}
+	}
+	return ""
+}
+
+// firstLeaderEpoch returns the epoch in which the partitions of a new topic begin. Those of a restored topic must
+// begin above all that the bucket has. It refuses a second topic of the request with the same id.
+func (tc *topicCreator) firstLeaderEpoch(overrides map[string]string) (int32, *kerrors.Error) {
+	value := strings.TrimSpace(overrides[tiering.RestoreSetting])
+	if value == "" {
+		return 0, nil
+	}
+	from, err := tiering.ParseRestore(value)
+	if err != nil || slices.Contains(tc.restored, from.ID) {
+		return 0, kerrors.New(kerrors.InvalidConfig, "%s names the id of another topic of this request", tiering.RestoreSetting)
+	}
+	tc.restored = append(tc.restored, from.ID)
+	return from.Epoch + 1, nil
+}

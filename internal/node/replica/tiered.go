@@ -1,0 +1,173 @@
+package replica
+
+import (
+	"errors"
+	"maps"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// This file connects a replica with its tiered part. Package remote talks to the bucket.
+
+// isTiered reports whether the newest image gives the topic a remote.log.id. A change of role comes before the settings
+// of the same image are applied.
+func (m *Manager) isTiered(topic string) bool {
+	id, _ := m.image.Load().Configs.Value(image.ResourceTopic, topic, tiering.IDSetting)
+	return id != ""
+}
+
+// applyTiering follows the ids and roles of partitions. The caller holds m.applyMu.
+func (m *Manager) applyTiering(parts []*Partition) {
+	for _, p := range parts {
+		p.applyTiering()
+	}
+}
+
+func (p *Partition) applyTiering() {
+	v := p.view.Load()
+	id, _ := p.m.image.Load().Configs.Value(image.ResourceTopic, p.tp.Topic, tiering.IDSetting)
+	old := p.tiered.Load()
+	if old != nil && (v.deleted || old.ID() != id) {
+		p.tiered.Store(nil)
+		old.Close()
+	}
+	if v.check() != kerrors.None {
+		return
+	}
+	before := v.log.LogStartOffset()
+	if err := v.log.KeepTiered(id); err != nil {
+		p.m.opts.Logger.Error("cannot turn off the tiering of a log", "partition", p.tp.TopicPartition().String(), "error", err)
+	}
+	if start := v.log.LogStartOffset(); start != before {
+		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(start) })
+		p.m.waker.wake(p)
+	}
+	switch tiered := p.tiered.Load(); {
+	case id == "" && v.AwaitsBucket:
+		_ = tieredHost{p}.Recovered(v.LeaderEpoch, nil) // only a change of the log can fail
+	case id == "":
+	case tiered == nil:
+		p.tiered.Store(p.m.opts.Remote.Open(p.tp.TopicPartition(), id, tieredHost{p}))
+	default:
+		tiered.Changed()
+	}
+}
+
+// tieredHost is a Partition as package remote sees it.
+type tieredHost struct{ p *Partition }
+
+// Replica implements remote.Host.
+func (h tieredHost) Replica() remote.Replica {
+	p := h.p
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.view.Load()
+	r := remote.Replica{Config: p.cfg, LeaderEpoch: v.LeaderEpoch}
+	if v.check() == kerrors.None {
+		r.Log = v.log
+		r.Leads = v.Role == partition.RoleLeader
+		r.AwaitsBucket = v.AwaitsBucket
+	}
+	return r
+}
+
+// Wake implements remote.Host.
+func (h tieredHost) Wake() { h.p.m.waker.wake(h.p) }
+
+// Topic implements remote.Host.
+func (h tieredHost) Topic() (tier.Topic, bool) {
+	im := h.p.m.image.Load()
+	t, ok := im.Topics.ByID(h.p.tp.TopicID)
+	if !ok {
+		return tier.Topic{}, false
+	}
+	first := t.Partitions[0]
+	return tier.Topic{
+		Name: t.Name, TopicID: t.ID.String(), Partitions: int32(len(t.Partitions)),
+		ReplicationFactor: int16(len(first.Replicas) - len(first.AddingReplicas)),
+		Settings:          maps.Clone(im.Configs.Get(image.ResourceTopic, t.Name)),
+	}, true
+}
+
+// RaiseStart implements remote.Host.
+func (h tieredHost) RaiseStart(leaderEpoch int32, offset int64) error {
+	defer h.Wake() // the followers have to learn it
+	return h.p.followLogStart(leaderEpoch, offset)
+}
+
+// Recovered implements remote.Host.
+func (h tieredHost) Recovered(leaderEpoch int32, from *tier.Local) error {
+	p := h.p
+	if err := p.leaveRecovery(leaderEpoch, from); err != nil {
+		return err
+	}
+	p.m.checkpoints.unsaved.add(p)
+	p.m.mirrors.note([]*Partition{p})
+	p.m.waker.wake(p)
+	return nil
+}
+
+func (p *Partition) leaveRecovery(leaderEpoch int32, from *tier.Local) error {
+	p.following.Lock()
+	defer p.following.Unlock()
+	p.leadership.Lock()
+	defer p.leadership.Unlock()
+	v := p.view.Load()
+	if v.check() != kerrors.None || !v.AwaitsBucket || v.LeaderEpoch != leaderEpoch {
+		return nil
+	}
+	if from != nil {
+		if err := v.log.ContinueFromBucket(*from); err != nil {
+			return err
+		}
+		if err := v.log.AssignLeaderEpoch(leaderEpoch); err != nil {
+			return err
+		}
+	}
+	p.step(func(c *partition.Core, now int64) partition.Effects { return c.BucketRead(now, logEnds(v.log)) })
+	return nil
+}
+
+// resumeAt tells a follower where to begin again, if the leader does not give it the records from its offset on. It
+// returns false if the follower simply reads on.
+//
+// Such a follower is never sent to the log start, even if it is below that. It would be empty there, and might still be
+// in sync, as in a restored topic. If it were elected then, it would use the offsets in the bucket again.
+func (p *Partition) resumeAt(l *log.Log, fp *FetchPartition) (from int64, moved bool) {
+	if p.tiered.Load() == nil {
+		return 0, false
+	}
+	local := l.LocalStartOffset()
+	start := l.LogStartOffset()
+	tiered := l.Tiered()
+	if fp.FetchOffset == 0 && tiered.End() > start && p.m.opts.Remote.Config().FollowFromTieredEnd {
+		return tiered.End(), true
+	}
+	return local, start < local && fp.FetchOffset < local
+}
+
+// rebuild lets a follower begin again from the bucket, at the first boundary of slices that its leader has named. It
+// returns an error until that is loaded. The caller holds p.following, and p.leadership shared.
+func (p *Partition) rebuild(l *log.Log, asked partition.FetchPosition, a *leaderAnswer) error {
+	tiered := p.tiered.Load()
+	if tiered == nil {
+		return errors.New("the leader has moved records to tiered storage, which is not turned on here yet")
+	}
+	from, err := tiered.Boundary(asked.LeaderEpoch, a.highWatermark, a.lastStable)
+	if err != nil {
+		return err
+	}
+	if from.End() <= asked.Offset {
+		return remote.ErrLoading
+	}
+	from.LogStart = max(from.LogStart, a.LogStart)
+	p.m.opts.Logger.Info("the records that come next are in tiered storage; going on after them",
+		"partition", p.tp.TopicPartition().String(), "leader", asked.Leader, "logEnd", asked.Offset, "offset", from.End())
+	return l.ContinueFromBucket(*from)
+}

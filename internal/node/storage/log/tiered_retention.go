@@ -1,0 +1,89 @@
+package log
+
+import (
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+)
+
+// This file has the retention of a tiered log. Local retention deletes segments that the bucket has, and leaves the log
+// start alone. Single slices are removed by the leader, which has the manifest (package remote).
+
+// localRule is the rule of local retention.
+var localRule = rule{reason: "local retention", begin: inBucket, keepsStart: true}
+
+// inBucket lets a segment go if local retention no longer keeps it, and the bucket has it. While the log is copied to
+// another data directory, only a full disk is a reason.
+func inBucket(r *retained) due {
+	if r.tiered == nil || r.tiered.ID != r.cfg.RemoteLogID || r.moving && !r.full {
+		return never
+	}
+	unwanted := beyondLocalRetention(r)
+	return func(seg, next *segment.Segment) (bool, error) {
+		if r.upperOf(next) > r.tiered.End() {
+			return false, nil
+		}
+		return unwanted(seg, next)
+	}
+}
+
+func beyondLocalRetention(r *retained) due {
+	if r.cfg.RemoteLogID == "" {
+		return never
+	}
+	limitBytes, limitMs := r.cfg.LocalRetention()
+	excess := r.segs.SizeBytes() - limitBytes
+	return func(seg, _ *segment.Segment) (bool, error) {
+		excess -= seg.Size()
+		if r.full || limitBytes >= 0 && excess >= 0 {
+			return true, nil
+		}
+		if limitMs < 0 {
+			return false, nil
+		}
+		ts, err := seg.LargestTimestamp()
+		return r.nowMs-ts > limitMs, err
+	}
+}
+
+// UnwantedEnd returns the offset below which local retention would delete the segments, if the bucket had them. It is
+// 0 if it keeps all.
+func (l *Log) UnwantedEnd(nowMs int64) (int64, error) {
+	if err := l.usable(); err != nil {
+		return 0, err
+	}
+	r := l.retainedAt(nowMs)
+	n, err := l.countDue(r, beyondLocalRetention(r))
+	switch {
+	case err != nil || n == 0:
+		return 0, l.storage(err, "retention")
+	case n == len(r.segs):
+		return r.end, nil
+	}
+	return r.segs[n].BaseOffset(), nil
+}
+
+// ApplyRetention is DeleteOldSegments as the manager runs it from time to time.
+func (l *Log) ApplyRetention() { l.home.m.deleteOldSegments([]*Log{l}) }
+
+// expireTiered raises the log start to the local start if retention keeps nothing of what is only in the bucket. That
+// needs no store, so retention still limits the disk while the store is down.
+func (l *Log) expireTiered(nowMs int64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.tiered.Load()
+	cfg := l.cfg.Load()
+	if t == nil || l.start.Load() == l.local.Load() || !cfg.CleanupDelete || l.cutting != nil {
+		return nil
+	}
+	tooLarge := cfg.RetentionBytes >= 0 && countedBytes(l.segs.View(), l.local.Load()) >= cfg.RetentionBytes
+	tooOld := cfg.RetentionMs >= 0 && t.End() > 0 && nowMs-t.NewestMs > cfg.RetentionMs
+	if !tooLarge && !tooOld {
+		return nil
+	}
+	_, err := l.raiseStart(l.local.Load())
+	l.home.checkpointWithin(startDelayMs)
+	return err
+}
+
+// countedBytes leaves out the segments that a crash has left below the local start.
+func countedBytes(v segments.View, local int64) int64 { return v[v.Floor(local):].SizeBytes() }

@@ -1,0 +1,112 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// shownManifest is the manifest that readers use. Partition.mu guards it.
+type shownManifest struct {
+	seen       *sighting // nil until there is one
+	refreshing bool
+	trouble    trouble
+}
+
+// look reads the newest manifest, for the caller and for the readers.
+func (p *Partition) look(ctx context.Context) (*sighting, error) {
+	p.mu.Lock()
+	known := p.shown.seen
+	p.mu.Unlock()
+	seen, err := p.bucket.newest(ctx, known)
+	if err == nil {
+		p.show(seen)
+	}
+	return seen, err
+}
+
+// show gives the readers a manifest, unless they have a newer one.
+func (p *Partition) show(seen *sighting) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if old := p.shown.seen; old == nil || seen.name.Compare(old.name) > 0 {
+		p.shown.seen = seen
+	}
+}
+
+// manifestOf returns a manifest that covers the offsets from first to last. If there is none, it has one loaded.
+func (p *Partition) manifestOf(first, last int64) (*tier.Manifest, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if seen := p.shown.seen; seen != nil && seen.Covers(first) && seen.Covers(last) {
+		return seen.Manifest, nil
+	}
+	p.refreshSoon(first, last)
+	return nil, p.shown.trouble.forReader()
+}
+
+// refreshSoon lists again, for a reader of the offsets from first to last. The caller holds p.mu.
+func (p *Partition) refreshSoon(first, last int64) {
+	if p.shown.refreshing || !p.shown.trouble.mayTry() {
+		return
+	}
+	p.shown.refreshing = true
+	p.s.spawn(func() {
+		began := time.Now()
+		seen, err := p.look(p.ctx)
+		if err == nil && (!seen.Covers(first) || !seen.Covers(last)) {
+			err = fmt.Errorf("no manifest in %s has the offsets %d to %d: %w", p.bucket.folder, first, last, objstore.ErrNotFound)
+		}
+		p.mu.Lock()
+		p.shown.refreshing = false
+		p.shown.trouble.note(began, err)
+		p.mu.Unlock()
+		p.loaded(err)
+	})
+}
+
+// loaded is called when a request for the readers has ended.
+func (p *Partition) loaded(err error) {
+	p.mu.Lock()
+	if err != nil && p.ctx.Err() == nil {
+		if time.Since(p.readErrAt) >= readTroubleLasts {
+			p.logger.Warn("cannot read from tiered storage; readers of old records wait", "error", err)
+		}
+		p.readErr = err
+		p.readErrAt = time.Now()
+	}
+	if p.woken != nil {
+		close(p.woken)
+		p.woken = nil
+	}
+	p.mu.Unlock()
+	p.host.Wake()
+}
+
+// await calls try until it no longer returns ErrLoading.
+func (p *Partition) await(ctx context.Context, try func() error) error {
+	for {
+		p.mu.Lock()
+		if p.woken == nil {
+			p.woken = make(chan struct{})
+		}
+		woken := p.woken
+		p.mu.Unlock()
+		if err := try(); !errors.Is(err, ErrLoading) {
+			return err
+		}
+		select {
+		case <-woken:
+		case <-time.After(firstPause): // a load that has failed is repeated when somebody asks again
+		case <-ctx.Done():
+			return kerrors.New(kerrors.RequestTimedOut, "tiered storage has not answered in time")
+		case <-p.ctx.Done():
+			return kerrors.NotLeaderOrFollower
+		}
+	}
+}

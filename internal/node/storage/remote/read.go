@@ -1,0 +1,139 @@
+package remote
+
+import (
+	"errors"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+)
+
+// located is the block that has an offset, in memory. The caller releases it.
+type located struct {
+	*entry
+	manifest *tier.Manifest
+	meta     *tier.Meta
+	block    tier.Block
+}
+
+// locate returns the first block that ends above offset, or has it loaded.
+func (p *Partition) locate(offset int64) (located, error) {
+	m, err := p.manifestOf(offset, offset)
+	if err != nil {
+		return located{}, err
+	}
+	slice := m.From(offset)[0]
+	at := located{manifest: m}
+	if at.meta, err = p.s.cache.meta(p, slice); err == nil {
+		i := at.meta.BlockOf(offset)
+		at.block = at.meta.Blocks[i]
+		at.entry, err = p.s.cache.block(p, slice, at.meta, i)
+	}
+	if errors.Is(err, objstore.ErrNotFound) { // a newer manifest may have other slices
+		p.mu.Lock()
+		p.refreshSoon(offset, offset)
+		p.mu.Unlock()
+	}
+	return at, err
+}
+
+// Ready reports whether a Read at offset would have an answer. Otherwise it has that loaded.
+func (p *Partition) Ready(offset int64) bool {
+	at, err := p.locate(offset)
+	if err == nil {
+		at.Release()
+	}
+	return !errors.Is(err, ErrLoading)
+}
+
+// Read is like Log.Read, for an offset between the two starts. It returns whole batches of one block. Its errors are
+// ErrLoading and KAFKA_STORAGE_ERROR.
+func (p *Partition) Read(in log.ReadInput) (log.ReadResult, error) {
+	at, err := p.locate(in.StartOffset)
+	if err != nil {
+		return log.ReadResult{}, err
+	}
+	result, next := cut(at.data, in)
+	if in.IncludeAborted {
+		result.Aborted = abortedBetween(at.meta, in.StartOffset, next)
+	}
+	if result.SizeBytes == 0 {
+		at.Release()
+		return result, nil
+	}
+	result.Records.File = at.entry
+	result.OlderSegment = next < in.UpperBound
+	if next == at.block.End {
+		p.s.cache.spend(at.entry)
+	}
+	p.mu.Lock()
+	window := p.cursors.advance(in.StartOffset, next, result.SizeBytes)
+	p.mu.Unlock()
+	if window > 0 {
+		p.s.cache.readAhead(p, at.manifest.From(next), next, window)
+	}
+	return result, nil
+}
+
+// cut finds the batches of a block that a read gets, and the offset after them.
+func cut(block []byte, in log.ReadInput) (result log.ReadResult, next int64) {
+	next = in.StartOffset
+	for b, err := range record.Batches(block) {
+		if err != nil || b.BaseOffset() >= in.UpperBound { // the block was verified
+			break
+		}
+		if b.NextOffset() <= in.StartOffset {
+			result.Records.Pos += int64(len(b))
+			continue
+		}
+		first := result.SizeBytes == 0
+		if result.SizeBytes+len(b) > in.MaxBytes && (!first || !in.MinOneBatch) {
+			result.FirstBatchIncomplete = first
+			break
+		}
+		result.SizeBytes += len(b)
+		next = b.NextOffset()
+	}
+	result.Records.Len = result.SizeBytes
+	return result, next
+}
+
+func abortedBetween(meta *tier.Meta, from, upper int64) []wire.AbortedTransaction {
+	aborted := []wire.AbortedTransaction{}
+	for _, t := range meta.Aborted {
+		if t.LastOffset >= from && t.FirstOffset < upper {
+			aborted = append(aborted, wire.AbortedTransaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
+		}
+	}
+	return aborted
+}
+
+// maxAheadBytes is the most that is loaded ahead of one reader.
+const maxAheadBytes = 4 * maxLoadBytes
+
+// cursors are the last reads of a partition. A read that begins where one of them has ended is that of a sequential
+// reader. With more readers than cursors, each is forgotten before it comes back, and nothing is loaded ahead.
+type cursors struct {
+	all [8]struct {
+		next      int64
+		readBytes int64
+	}
+	oldest int
+}
+
+// advance notes a read, and returns how much to load ahead of it. That grows with what the reader has read.
+func (c *cursors) advance(from, next int64, sizeBytes int) (windowBytes int64) {
+	for i := range c.all {
+		if cursor := &c.all[i]; cursor.next == from && cursor.readBytes > 0 {
+			cursor.next = next
+			cursor.readBytes += int64(sizeBytes)
+			return min(4*cursor.readBytes, maxAheadBytes)
+		}
+	}
+	c.all[c.oldest].next = next
+	c.all[c.oldest].readBytes = int64(sizeBytes)
+	c.oldest = (c.oldest + 1) % len(c.all)
+	return 0
+}

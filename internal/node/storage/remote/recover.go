@@ -1,0 +1,62 @@
+package remote
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+)
+
+// recover is the round of a leader that may lack committed records. It first commits a manifest of its own epoch, so
+// that no earlier leader can add anything. Then the bucket wins, and only then does the leader serve.
+func (w *writer) recover(ctx context.Context, r Replica) error {
+	w.p.noteDue(true, false)
+	if err := w.takeOver(ctx); err != nil {
+		if errors.Is(err, errDeposed) {
+			return nil
+		}
+		return err
+	}
+	state, err := compare(r.Log, w.base.Manifest)
+	if err != nil {
+		return err
+	}
+	var from *tier.Local
+	if w.base.Wins(state) {
+		last, err := w.lastMeta(ctx)
+		if err != nil {
+			return err
+		}
+		from = w.base.LocalAt(w.p.id, last)
+		w.p.logger.Warn("the bucket has records that this leader lacks; its log begins again after them",
+			"logEnd", state.End, "offset", w.base.Next())
+	}
+	if err := w.p.host.Recovered(w.epoch, from); err != nil {
+		return local(err)
+	}
+	w.base = nil // it has not been found to agree yet
+	w.p.Changed()
+	return nil
+}
+
+// takeOver commits the newest manifest again, under this epoch. It goes on where an earlier call has failed.
+func (w *writer) takeOver(ctx context.Context) error {
+	if w.base != nil && w.pending == nil {
+		return nil
+	}
+	if w.pending == nil {
+		if _, err := w.look(ctx); err != nil { // a leader that is fenced writes nothing
+			return err
+		}
+		if err := w.claim(ctx); err != nil {
+			return err
+		}
+		seen, err := w.look(ctx)
+		if err != nil {
+			return err
+		}
+		w.base = seen
+		w.pending = &draft{Manifest: seen.Manifest}
+	}
+	return w.commit(ctx)
+}
