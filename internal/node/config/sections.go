@@ -202,11 +202,23 @@ type QuotasConfig struct {
 	SampleSeconds         int // quota.window.size.seconds
 }
 
+// RemoteConfig is the type of ServerConfig.Remote.
 type RemoteConfig struct {
-	FollowFromTieredEnd, Role                                                                              bool
-	ListOffsetsTimeoutMs, CacheBytes, DeleteDelayMs, CopyRate, FetchRate, TaskIntervalMs, UploadIntervalMs int64
-	CopierThreads, ReaderThreads, SliceBytes                                                               int
-	AccessKey, SecretKey, URL                                                                              string
+	FollowFromTieredEnd  bool   // follower.fetch.last.tiered.offset.enable
+	ListOffsetsTimeoutMs int64  // remote.list.offsets.request.timeout.ms
+	CacheBytes           int64  // remote.log.cache.bytes
+	DeleteDelayMs        int64  // remote.log.delete.delay.ms
+	CopierThreads        int    // remote.log.manager.copier.thread.pool.size
+	CopyRate             int64  // remote.log.manager.copy.max.bytes.per.second
+	FetchRate            int64  // remote.log.manager.fetch.max.bytes.per.second
+	TaskIntervalMs       int64  // remote.log.manager.task.interval.ms
+	ReaderThreads        int    // remote.log.reader.threads
+	SliceBytes           int    // remote.log.slice.bytes
+	AccessKey            string // remote.log.storage.access.key
+	Role                 bool   // remote.log.storage.credentials
+	SecretKey            string // remote.log.storage.secret.key
+	URL                  string // remote.log.storage.url
+	UploadIntervalMs     int64  // remote.log.upload.interval.ms
 }
 
 // ReplicaConfig is the type of ServerConfig.Replica.
@@ -286,45 +298,48 @@ type TransactionsConfig struct {
 
 // TopicConfig holds the settings of one topic.
 type TopicConfig struct {
-	CleanupDelete                                                              bool               // cleanup.policy
-	CleanupCompact                                                             bool               // cleanup.policy
-	CompressionGzipLevel                                                       int                // compression.gzip.level
-	CompressionLZ4Level                                                        int                // compression.lz4.level
-	CompressionType                                                            string             // compression.type
-	CompressionZstdLevel                                                       int                // compression.zstd.level
-	KeySchemaValidation                                                        bool               // confluent.key.schema.validation
-	KeySubjects                                                                SubjectStrategy    // confluent.key.subject.name.strategy
-	ValueSchemaValidation                                                      bool               // confluent.value.schema.validation
-	ValueSubjects                                                              SubjectStrategy    // confluent.value.subject.name.strategy
-	DeleteRetentionMs                                                          int64              // delete.retention.ms
-	Durability                                                                 Durability         // durability
-	FileDeleteDelayMs                                                          int64              // file.delete.delay.ms
-	FlushMessages                                                              int64              // flush.messages
-	FlushMs                                                                    int64              // flush.ms
-	FollowerThrottled                                                          ThrottledReplicas  // follower.replication.throttled.replicas
-	IndexIntervalBytes                                                         int                // index.interval.bytes
-	InternalSegmentBytes                                                       int                // internal.segment.bytes
-	LeaderThrottled                                                            ThrottledReplicas  // leader.replication.throttled.replicas
-	MaxCompactionLagMs                                                         int64              // max.compaction.lag.ms
-	MaxDecompressedMessageBytes                                                int                // max.decompressed.message.bytes
-	MaxMessageBytes                                                            int                // max.message.bytes
-	MessageTimestampAfterMaxMs                                                 int64              // message.timestamp.after.max.ms
-	MessageTimestampBeforeMaxMs                                                int64              // message.timestamp.before.max.ms
-	MessageTimestampLogAppend                                                  bool               // message.timestamp.type
-	MinCleanableDirtyRatio                                                     float64            // min.cleanable.dirty.ratio
-	MinCompactionLagMs                                                         int64              // min.compaction.lag.ms
-	MinInsyncReplicas                                                          int                // min.insync.replicas
-	MirrorSource                                                               string             // mirror.source
-	MirrorSourceID                                                             mirroring.SourceID // mirror.source.id
-	MirrorState                                                                mirroring.State    // mirror.state
-	LocalRetentionBytes, LocalRetentionMs, RemoteCopyLagBytes, RemoteCopyLagMs int64
-	RemoteCopyDisabled                                                         bool
-	RemoteLogID                                                                string
-	RetentionBytes                                                             int64 // retention.bytes
-	RetentionMs                                                                int64 // retention.ms
-	SegmentBytes                                                               int   // segment.bytes
-	SegmentIndexBytes                                                          int   // segment.index.bytes
-	SegmentJitterMs                                                            int64 // segment.jitter.ms
-	SegmentMs                                                                  int64 // segment.ms
-	UncleanLeaderElectionEnable                                                bool  // unclean.leader.election.enable
+	CleanupDelete               bool               // cleanup.policy
+	CleanupCompact              bool               // cleanup.policy
+	CompressionGzipLevel        int                // compression.gzip.level
+	CompressionLZ4Level         int                // compression.lz4.level
+	CompressionType             string             // compression.type
+	CompressionZstdLevel        int                // compression.zstd.level
+	KeySchemaValidation         bool               // confluent.key.schema.validation
+	KeySubjects                 SubjectStrategy    // confluent.key.subject.name.strategy
+	ValueSchemaValidation       bool               // confluent.value.schema.validation
+	ValueSubjects               SubjectStrategy    // confluent.value.subject.name.strategy
+	DeleteRetentionMs           int64              // delete.retention.ms
+	Durability                  Durability         // durability
+	FileDeleteDelayMs           int64              // file.delete.delay.ms
+	FlushMessages               int64              // flush.messages
+	FlushMs                     int64              // flush.ms
+	FollowerThrottled           ThrottledReplicas  // follower.replication.throttled.replicas
+	IndexIntervalBytes          int                // index.interval.bytes
+	InternalSegmentBytes        int                // internal.segment.bytes
+	LeaderThrottled             ThrottledReplicas  // leader.replication.throttled.replicas
+	LocalRetentionBytes         int64              // local.retention.bytes
+	LocalRetentionMs            int64              // local.retention.ms
+	MaxCompactionLagMs          int64              // max.compaction.lag.ms
+	MaxDecompressedMessageBytes int                // max.decompressed.message.bytes
+	MaxMessageBytes             int                // max.message.bytes
+	MessageTimestampAfterMaxMs  int64              // message.timestamp.after.max.ms
+	MessageTimestampBeforeMaxMs int64              // message.timestamp.before.max.ms
+	MessageTimestampLogAppend   bool               // message.timestamp.type
+	MinCleanableDirtyRatio      float64            // min.cleanable.dirty.ratio
+	MinCompactionLagMs          int64              // min.compaction.lag.ms
+	MinInsyncReplicas           int                // min.insync.replicas
+	MirrorSource                string             // mirror.source
+	MirrorSourceID              mirroring.SourceID // mirror.source.id
+	MirrorState                 mirroring.State    // mirror.state
+	RemoteCopyLagBytes          int64              // remote.copy.lag.bytes
+	RemoteCopyLagMs             int64              // remote.copy.lag.ms
+	RemoteCopyDisabled          bool               // remote.log.copy.disable
+	RemoteLogID                 string             // remote.log.id
+	RetentionBytes              int64              // retention.bytes
+	RetentionMs                 int64              // retention.ms
+	SegmentBytes                int                // segment.bytes
+	SegmentIndexBytes           int                // segment.index.bytes
+	SegmentJitterMs             int64              // segment.jitter.ms
+	SegmentMs                   int64              // segment.ms
+	UncleanLeaderElectionEnable bool               // unclean.leader.election.enable
 }
