@@ -1,8 +1,9 @@
 package objstore
 
 import (
+	"cmp"
 	"context"
-	"crypto/md5" //nolint:gosec // the same check as on S3
+	"crypto/md5" // the same check as on S3
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -11,7 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
+	"syscall"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
@@ -27,27 +28,31 @@ func Directory(fsys vfs.FS, root string) Store {
 	return &directory{fs: fsys, root: filepath.Clean(root)}
 }
 
-// pathOf refuses a key that would lead out of the root.
-func (d *directory) pathOf(ctx context.Context, key string) (string, error) {
-	if key != "" && !fs.ValidPath(strings.TrimSuffix(key, "/")) {
-		return "", fmt.Errorf("%q is no key of an object", key)
-	}
-	return filepath.Join(d.root, filepath.FromSlash(key)), ctx.Err()
+func (d *directory) pathOf(ctx context.Context, key string, check func(string) error) (string, error) {
+	return filepath.Join(d.root, filepath.FromSlash(key)), cmp.Or(check(key), ctx.Err())
 }
 
 func (d *directory) checkRoot() error {
-	if _, err := d.fs.Stat(d.root); err != nil {
-		return fmt.Errorf("the directory of the bucket must exist: %w", err)
+	_, err := d.fs.Stat(d.root)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: create or mount the directory %s", ErrNoBucket, d.root)
 	}
-	return nil
+	return err
+}
+
+func writeFailed(key string, err error) error {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		err = fmt.Errorf("%w: %w", ErrFull, err)
+	}
+	return fmt.Errorf("write %s: %w", key, err)
 }
 
 func (d *directory) Put(ctx context.Context, key string, content Content) error {
 	return d.write(ctx, key, func(w io.Writer) error {
-		sum := md5.New() //nolint:gosec // see the import
+		sum := md5.New()
 		n, err := io.Copy(io.MultiWriter(w, sum), content.Reader)
 		if err == nil && (n != content.SizeBytes || [md5.Size]byte(sum.Sum(nil)) != content.MD5) {
-			err = errors.New("the content has changed while it was sent")
+			err = errChanged
 		}
 		return err
 	})
@@ -67,17 +72,17 @@ func (d *directory) Copy(ctx context.Context, from, to string) error {
 
 // write gives the file its name when it is whole and fsynced.
 func (d *directory) write(ctx context.Context, key string, fill func(io.Writer) error) error {
-	name, err := d.pathOf(ctx, key)
+	name, err := d.pathOf(ctx, key, checkKey)
 	if err != nil {
 		return err
 	}
 	if err := d.makeFolder(path.Dir(key)); err != nil {
-		return fmt.Errorf("write %s: %w", key, err)
+		return writeFailed(key, err)
 	}
 	temporary := name + "." + rand.Text() + ".tmp"
 	f, err := d.fs.Create(temporary)
 	if err != nil {
-		return fmt.Errorf("write %s: %w", key, err)
+		return writeFailed(key, err)
 	}
 	err = fill(io.NewOffsetWriter(f, 0))
 	if err == nil {
@@ -89,9 +94,12 @@ func (d *directory) write(ctx context.Context, key string, fill func(io.Writer) 
 	}
 	if err != nil {
 		_ = d.fs.Remove(temporary) // otherwise it is an orphan, like an upload that no manifest names
-		return fmt.Errorf("write %s: %w", key, err)
+		return writeFailed(key, err)
 	}
-	return d.fs.SyncDir(filepath.Dir(name))
+	if err := d.fs.SyncDir(filepath.Dir(name)); err != nil {
+		return writeFailed(key, err)
+	}
+	return nil
 }
 
 // makeFolder fsyncs the way to a folder each time, because whoever has created it may not have got that far.
@@ -112,7 +120,7 @@ func (d *directory) makeFolder(folder string) error {
 }
 
 func (d *directory) Get(ctx context.Context, key string, position, sizeBytes int64) (io.ReadCloser, error) {
-	name, err := d.pathOf(ctx, key)
+	name, err := d.pathOf(ctx, key, checkKey)
 	if err != nil {
 		return nil, err
 	}
@@ -128,16 +136,13 @@ func (d *directory) Get(ctx context.Context, key string, position, sizeBytes int
 	if sizeBytes == ToEnd {
 		sizeBytes = 1 << 62
 	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{io.NewSectionReader(f, position, sizeBytes), f}, nil
+	return readCloser{io.NewSectionReader(f, position, sizeBytes), f}, nil
 }
 
 // List fsyncs the folder after it has read it. A writer may have died between its rename and its fsync, and whoever
 // sees a manifest relies on it.
 func (d *directory) List(ctx context.Context, folder string) ([]Entry, error) {
-	dir, err := d.pathOf(ctx, folder)
+	dir, err := d.pathOf(ctx, folder, checkFolder)
 	if err != nil {
 		return nil, err
 	}
@@ -164,17 +169,14 @@ func (d *directory) List(ctx context.Context, folder string) ([]Entry, error) {
 			entries = append(entries, Entry{Name: name, SizeBytes: info.Size(), Modified: info.ModTime()})
 		}
 	}
-	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(entries, byName)
 	return entries, nil
 }
 
 func (d *directory) Delete(ctx context.Context, key string) error {
-	name, err := d.pathOf(ctx, key)
+	name, err := d.pathOf(ctx, key, checkDeleted)
 	if err != nil {
 		return err
-	}
-	if name == d.root {
-		return errors.New("the bucket itself is never deleted")
 	}
 	err = d.fs.Remove(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net/url"
 	"path/filepath"
+	"regexp"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
@@ -15,15 +17,111 @@ type Options struct {
 	// Without these two, the keys are those of the AWS variables.
 	AccessKey string
 	SecretKey string
-	// Role allows asking a token service or the machine for keys.
+	// Role allows asking a profile, a token service or the machine for keys.
 	Role bool
 }
 
-// Open checks the options, and returns the store. It makes no request.
+// Open checks the options, and returns the store. It makes no request. Its errors repeat no part of the URL, because
+// somebody may have put keys into it.
 func Open(o Options) (Store, error) {
-	u, err := url.Parse(o.URL)
-	if err != nil || u.Scheme != "file" || u.Host != "" || !filepath.IsAbs(u.Path) {
-		return nil, errors.New("the URL of a bucket is s3://BUCKET/PREFIX or file:///DIR")
+	at, err := parseURL(o.URL)
+	if err != nil {
+		return nil, err
 	}
-	return Directory(vfs.OS(), u.Path), nil
+	if at.dir != "" {
+		return Directory(vfs.OS(), at.dir), nil
+	}
+	return openS3(at, o, newTransport())
+}
+
+// location is what a URL says: a directory, or all the rest.
+type location struct {
+	dir string
+
+	bucket string
+	prefix string // empty, or with a slash at its end
+	region string
+	host   string
+	secure bool
+}
+
+var (
+	bucketName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{1,61}[a-zA-Z0-9]$`)
+	regionName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$`)
+
+	errNoURL = errors.New("the URL of a bucket is s3://BUCKET/PREFIX?region=REGION, with &endpoint=URL for another store " +
+		"than AWS, or file:///DIR")
+	errKeysInURL = errors.New("the URL of a bucket must not hold keys, because it is shown to others; " + whereKeysGo)
+)
+
+func parseURL(text string) (location, error) {
+	u, err := url.Parse(text)
+	switch {
+	// A secret with a slash keeps the parser from seeing the user.
+	case strings.Contains(text, "@") && (err != nil || u.Scheme != "file" || u.User != nil):
+		return location{}, errKeysInURL
+	case err != nil || strings.Contains(text, "#"):
+		return location{}, errNoURL
+	case u.Scheme == "s3":
+		return parseS3(u)
+	case u.Scheme != "file":
+		return location{}, errNoURL
+	case u.Host != "" || !filepath.IsAbs(u.Path) || u.RawQuery != "":
+		return location{}, errors.New("the URL of a directory is file:///DIR, with three slashes and without parameters")
+	}
+	return location{dir: filepath.Clean(u.Path)}, nil
+}
+
+func parseS3(u *url.URL) (location, error) {
+	at := location{bucket: u.Host, secure: true}
+	if !bucketName.MatchString(at.bucket) {
+		return location{}, errors.New("s3:// must be followed by the name of a bucket, which has 3 to 63 letters, digits, " +
+			"dots or hyphens; the address of a store goes into ?endpoint=URL")
+	}
+	if prefix := strings.TrimSuffix(strings.TrimPrefix(u.Path, "/"), "/"); prefix != "" {
+		at.prefix = prefix + "/"
+	}
+	if checkFolder(at.prefix) != nil {
+		return location{}, errors.New(`the prefix in the URL of a bucket must be UTF-8, without "//" and without a part "." or ".."`)
+	}
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return location{}, errNoURL
+	}
+	for name, values := range query {
+		if name != "region" && name != "endpoint" || len(values) > 1 {
+			return location{}, errors.New("the URL of a bucket takes only the parameters region and endpoint, each once; " + whereKeysGo)
+		}
+	}
+	at.region = query.Get("region")
+	switch {
+	case query.Has("region") && !regionName.MatchString(at.region):
+		return location{}, errors.New("the region in the URL of a bucket must be a name like eu-west-1")
+	case query.Has("endpoint"):
+		return at.withEndpoint(query.Get("endpoint"))
+	case at.region == "":
+		return location{}, errors.New("the URL of a bucket needs ?region=REGION, or ?endpoint=URL for another store than AWS")
+	}
+	at.host = "s3." + at.region + ".amazonaws.com"
+	if strings.HasPrefix(at.region, "cn-") {
+		at.host += ".cn"
+	}
+	return at, nil
+}
+
+func (at location) withEndpoint(text string) (location, error) {
+	u, err := url.Parse(text)
+	switch {
+	case strings.Contains(text, "@"):
+		return location{}, errKeysInURL
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
+		!strings.EqualFold(strings.TrimSuffix(text, "/"), u.Scheme+"://"+u.Host):
+		return location{}, errors.New("the endpoint in the URL of a bucket is https://HOST or http://HOST, with or without :PORT")
+	}
+	at.host = u.Host
+	at.secure = u.Scheme == "https"
+	if at.region == "" {
+		at.region = "us-east-1" // what stores without regions expect in a signature
+	}
+	return at, nil
 }

@@ -3,16 +3,25 @@ package objstore
 import (
 	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // S3 asks for it, against damage on the way
+	"crypto/md5" // S3 asks for it, against damage on the way
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 	"time"
 )
 
 // ErrNotFound is the error for an object that does not exist.
 var ErrNotFound = errors.New("no such object")
+
+// The reasons for which a whole store fails.
+var (
+	ErrNoBucket = errors.New("the bucket does not exist")
+	ErrRefused  = errors.New("the store refuses the keys")
+	ErrFull     = errors.New("the store is full")
+	ErrNoAnswer = errors.New("the store does not answer")
+)
 
 // ErrTooLarge is the error of ReadAll for an object above its limit.
 var ErrTooLarge = errors.New("the object is larger than any that Tidemark writes")
@@ -28,9 +37,28 @@ type Store interface {
 	Copy(ctx context.Context, from, to string) error
 	// List returns the objects and folders right within a folder, in the order of their names.
 	List(ctx context.Context, folder string) ([]Entry, error)
-	// Delete removes an object or an empty folder. It is no error if there is none.
+	// Delete removes an object or an empty folder. It is no error if there is none. It leaves a folder that is not
+	// empty, with or without an error.
 	Delete(ctx context.Context, key string) error
 }
+
+// checkKey refuses a name that would lead out of the bucket, or mean something else in another store.
+func checkKey(key string) error {
+	if key == "." || !fs.ValidPath(key) {
+		return fmt.Errorf("%q is no key of an object", key)
+	}
+	return nil
+}
+
+func checkFolder(folder string) error {
+	if key, ok := strings.CutSuffix(folder, "/"); folder != "" && (!ok || checkKey(key) != nil) {
+		return fmt.Errorf("%q is no name of a folder", folder)
+	}
+	return nil
+}
+
+// checkDeleted refuses what is neither an object nor a folder below the bucket.
+func checkDeleted(key string) error { return checkKey(strings.TrimSuffix(key, "/")) }
 
 // ToEnd is a size for Get.
 const ToEnd int64 = -1
@@ -42,9 +70,16 @@ type Content struct {
 	MD5       [md5.Size]byte
 }
 
+var errChanged = errors.New("the content has changed while it was sent")
+
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
+
 // Bytes returns b as a Content.
 func Bytes(b []byte) Content {
-	return Content{Reader: bytes.NewReader(b), SizeBytes: int64(len(b)), MD5: md5.Sum(b)} //nolint:gosec // see the import
+	return Content{Reader: bytes.NewReader(b), SizeBytes: int64(len(b)), MD5: md5.Sum(b)}
 }
 
 // Entry is a line of a listing.
@@ -54,6 +89,8 @@ type Entry struct {
 	SizeBytes int64
 	Modified  time.Time
 }
+
+func byName(a, b Entry) int { return strings.Compare(a.Name, b.Name) }
 
 // IsFolder reports whether the entry is no object.
 func (e Entry) IsFolder() bool { return strings.HasSuffix(e.Name, "/") }
