@@ -2,7 +2,7 @@
 # Makes sure that this machine has what the tests use beside Go, Apache Kafka's
 # jars and the client libraries of other projects included.
 #
-# As root on Debian it installs what is missing. Otherwise it says what is missing
+# As root on Debian it installs what is missing, and SeaweedFS wherever micromamba is. Otherwise it says what is missing
 # and how to get it, and the tests that need it are left out. With TESTKIT_NEED_ALL,
 # as in CI, that is a failure.
 set -euo pipefail
@@ -100,3 +100,13 @@ fi
 for kind in python node browser registry; do
   scripts/clients.sh "$kind" >/dev/null || [ $? -eq 3 ] # the tests say what they leave out
 done
+
+# Debian has no SeaweedFS.
+if ! scripts/seaweedfs.sh >/dev/null; then
+  echo "The tests of tiered storage on S3 need SeaweedFS: put its program weed, or micromamba, into the PATH." >&2
+  if [ -n "${TESTKIT_NEED_ALL:-}" ]; then
+    echo "TESTKIT_NEED_ALL is set, so they cannot be left out." >&2
+    exit 1
+  fi
+  echo "They are left out, and listed at the end." >&2
+fi
