@@ -26,6 +26,7 @@ type Delta struct {
 	acls        bool
 	scram       bool
 	scramGone   []*recordschema.RemoveUserScramCredentialRecord
+	tieringGone []string
 	tokens      bool
 	producerIDs bool
 	snapshot    bool
@@ -73,10 +74,14 @@ func (d *Delta) Replay(rec recordschema.MetadataRecord, offset int64) error {
 	if r, ok := rec.(*recordschema.ClearElrRecord); ok {
 		d.noteClearElr(r)
 	}
+	endedID := d.tieringIDEndedBy(rec)
 	if err := d.state.Replay(rec); err != nil {
 		return fmt.Errorf("metadata offset %d: %w", offset, err)
 	}
 	d.note(rec)
+	if endedID != "" {
+		d.tieringGone = append(d.tieringGone, endedID)
+	}
 	if removed != nil {
 		d.configs[Resource{ResourceTopic, removed.Name}] = struct{}{}
 	}
