@@ -111,6 +111,32 @@ groups:
         annotations:
           summary: "the mirror {{ $labels.topic }} is {{ $value | humanize }} offsets behind {{ $labels.source }}"
           description: "A failover would lose that many. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
+      # It has no "for": the value is an age already, and a change of the cause begins another series.
+      - alert: TieredUploadsOverdue
+        expr: max by (cluster, topic, cause) (tidemark_tiered_overdue_seconds) > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "records of {{ $labels.topic }} are {{ $value | humanizeDuration }} overdue for the bucket: {{ $labels.cause }}"
+          description: >-
+            They stay on the local disks, which fill up.
+            {{ if eq $labels.cause "open transaction" }}`tidemark txn list --topic {{ $labels.topic }}` names the transaction.
+            {{- else if eq $labels.cause "busy" }}The store is too slow, or remote.log.manager.copy.max.bytes.per.second too low.
+            {{- else }}The log of the leader has the error, and `tidemark remote check URL` tries the store.{{ end }}
+      # With 0, no upload is due. A follower cannot read the manifest, or a leader cannot delete, or is fenced.
+      - alert: TieredUpkeepFails
+        expr: count by (cluster, instance, cause) (tidemark_tiered_overdue_seconds == 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot work with the bucket for {{ $value }} partitions: {{ $labels.cause }}"
+          description: "Old records may stay on its disk or in the bucket. Its log has the error."
+      - alert: TieredReadsFail
+        expr: count by (cluster, topic, cause) (tidemark_tiered_reads_failing == 1)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "old records of {{ $labels.topic }} cannot be read from the bucket: {{ $labels.cause }}"
+          description: "Their consumers wait, and skip nothing. `tidemark remote check URL {{ $labels.topic }}` looks for missing objects."
 
   - name: tidemark-groups
     rules:

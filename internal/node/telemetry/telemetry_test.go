@@ -107,6 +107,7 @@ func filled() *Registry {
 		},
 		func() map[string]int64 { return map[string]int64{"old": 100} },
 	)
+	fillTiered(r)
 	return r
 }
 

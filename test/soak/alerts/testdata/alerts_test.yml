@@ -26,6 +26,9 @@ tests:
       - {series: 'tidemark_queue_given_up_total{group="resize",topic="images",partition="0"}', values: 3x20}
       - {series: 'tidemark_queue_given_up_without_letter{group="resize",topic="images",partition="0"}', values: 0x20}
       - {series: 'up{job="tidemark-exporter"}', values: 1x20}
+      - {series: 'tidemark_tiered_overdue_seconds{topic="clicks",partition="0",cause="busy"}', values: 20x20}
+      - {series: 'tidemark_tiered_overdue_seconds{topic="clicks",partition="1",cause="store fails"}', values: _x15 0x5}
+      - {series: 'tidemark_tiered_reads_failing{topic="clicks",partition="0",cause="store fails"}', values: _x18 1x2}
       - {series: 'tidemark_mirror_state{source="old",topic="orders",partition="0",state="following"}', values: 1x20}
       - {series: 'tidemark_mirror_behind_seconds{source="old",topic="orders",partition="0"}', values: 1x17 400x2}
       - {series: 'tidemark_mirror_behind_records{source="old",topic="orders",partition="0"}', values: 40x17 2000000x2}
@@ -232,3 +235,34 @@ tests:
       - {series: 'tidemark_mirror_behind_records{source="old",topic="orders",partition="0"}', values: 2000000x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MirrorBehindInRecords"}', value: 1}]}
+  - name: the age of an upload outlasts a change of its cause, and the alert names the cause
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_tiered_overdue_seconds{topic="clicks",partition="0",cause="busy"}', values: 1+60x18 stale}
+      - {series: 'tidemark_tiered_overdue_seconds{topic="clicks",partition="0",cause="open transaction"}', values: _x19 1140 1200}
+      - {series: 'tidemark_tiered_overdue_seconds{topic="views",partition="0",cause="store fails"}', values: 1+60x19 1200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TieredUploadsOverdue"}', value: 2}]}
+    alert_rule_test:
+      - alertname: TieredUploadsOverdue
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, topic: clicks, cause: open transaction}
+            exp_annotations:
+              summary: "records of clicks are 20m 0s overdue for the bucket: open transaction"
+              description: "They stay on the local disks, which fill up. `tidemark txn list --topic clicks` names the transaction."
+          - exp_labels: {severity: warning, topic: views, cause: store fails}
+            exp_annotations:
+              summary: "records of views are 20m 0s overdue for the bucket: store fails"
+              description: "They stay on the local disks, which fill up. The log of the leader has the error, and `tidemark remote check URL` tries the store."
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_tiered_overdue_seconds{topic="clicks",partition="0",cause="store fails"}', values: 0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TieredUpkeepFails"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_tiered_reads_failing{topic="clicks",partition="0",cause="damaged"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TieredReadsFail"}', value: 1}]}
