@@ -43,6 +43,7 @@ type brokerRole struct {
 	replicas     *replica.Manager
 	mirrors      *mirrorfetch.Service
 	remote       *remote.Service
+	remover      *remote.Remover // nil without remote.log.storage.url
 	brokers      *peer.Peers
 	groups       *groupservice.Service
 	transactions *txnservice.Service
@@ -126,6 +127,7 @@ func (b *brokerRole) publishers() []loader.Publisher {
 		publisher{"keys", b.followKeys},
 		publisher{"settings", b.followSettings},
 		b.openClientMetrics(),
+		publisher{"deleted tiered topics", b.markDeletedFolders},
 		publisher{"unused settings", b.warnOfUnusedSettings()},
 		publisher{"metrics", func(d *image.Delta, _ *image.Image) {
 			for t := range d.DeletedTopics() {

@@ -1,11 +1,20 @@
 package server
 
 import (
+	"context"
 	"fmt"
+	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
+
+// tieredClusterTimeout bounds the wait for the newest metadata. The caller tries again.
+const tieredClusterTimeout = 30 * time.Second
 
 // openRemote prepares tiered storage. It makes no request, so a store that is down does not hold up the start.
 func (b *brokerRole) openRemote() (err error) {
@@ -18,5 +27,54 @@ func (b *brokerRole) openRemote() (err error) {
 		}
 	}
 	b.remote = remote.New(remote.Options{Store: store, ClusterID: b.dirs.ClusterID, Config: cfg, Logger: b.log})
+	b.onRelease(stopBackgroundWork, infallible(b.remote.Cancel))
+	if cfg.URL != "" {
+		b.remover = b.remote.StartRemover(b.tieredCluster)
+	}
+	b.collect(func(m *telemetry.Registry) {
+		m.CollectTieredPartitions(b.tieredSamples)
+		if cfg.URL != "" {
+			m.CollectTieredStore(func() telemetry.TieredStoreSample { return telemetry.TieredStoreSample(b.remote.Stats()) })
+		}
+	})
 	return nil
+}
+
+// markDeletedFolders follows the metadata from the start, because only then does it see the records that are replayed.
+func (b *brokerRole) markDeletedFolders(d *image.Delta, _ *image.Image) {
+	if b.remover != nil {
+		b.remover.Mark(d.RemovedTieringIDs())
+	}
+}
+
+// tieredCluster asks the controller first. A broker that is cut off must not remove anything on its old metadata.
+func (b *brokerRole) tieredCluster(ctx context.Context) (remote.Cluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, tieredClusterTimeout)
+	defer cancel()
+	im, err := b.newestImage(ctx)
+	if err != nil {
+		return remote.Cluster{}, err
+	}
+	cluster := remote.Cluster{IDs: map[string]bool{}}
+	for r, values := range im.Configs.All() {
+		if id := values[tiering.IDSetting]; r.Type == image.ResourceTopic && id != "" {
+			cluster.IDs[id] = true
+		}
+	}
+	for broker := range im.Cluster.All() { // by id
+		if !broker.Fenced {
+			cluster.Removes = broker.ID == b.cfg.NodeID
+			break
+		}
+	}
+	return cluster, nil
+}
+
+func (b *brokerRole) tieredSamples() map[types.TopicPartition]telemetry.TieredSample {
+	samples := map[types.TopicPartition]telemetry.TieredSample{}
+	for _, p := range b.remote.Partitions() {
+		report, leads := p.Report()
+		samples[p.TopicPartition()] = telemetry.TieredSample{Report: report, Leads: leads}
+	}
+	return samples
 }

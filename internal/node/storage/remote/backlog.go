@@ -1,42 +1,100 @@
 package remote
 
 import (
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
 
+const (
+	// arrivalSteps is into how many steps the time is divided for which records wait on purpose.
+	arrivalSteps = 64
+	// maxArrivals is reached only while uploads are overdue. Later records then count as having come with the last.
+	maxArrivals = 4 * arrivalSteps
+)
+
+// backlog knows since when the records of a leader wait for the bucket. Their timestamps do not tell, because producers
+// choose those. It has a lock of its own, so that a report can bring it up to date while a round hangs.
+type backlog struct {
+	mu       sync.Mutex
+	arrivals []arrival // the oldest first
+	dueSince time.Time // zero while no upload is due
+	blocked  bool      // by an open transaction
+}
+
+// arrival stands for the records below end that no earlier one has.
+type arrival struct {
+	end int64
+	at  time.Time
+}
+
 // stableEnd returns the offset at which a slice ends at the latest. The records below it are committed, their
 // transactions have ended, and no power cut takes them from this log.
 func stableEnd(l *log.Log) int64 { return min(l.LastStableOffset(), l.DurableEndOffset()) }
 
-// uploadIsDue reports whether a slice should leave now, and can. It notes for the reports what waits.
-func (w *writer) uploadIsDue(r Replica) (bool, error) {
-	l := r.Log
-	noted := l.Tiered()
-	from := max(noted.End(), l.LocalStartOffset())
-	if w.base != nil {
-		from = max(w.base.Next(), l.LogStartOffset())
-	}
-	due, err := w.isDue(r, from)
-	if err != nil {
-		return false, err
-	}
-	w.p.noteDue(due, due && from >= l.LastStableOffset())
-	return due && from < stableEnd(l), nil
+// uploadIsDue reports whether a slice from offset from on should leave now, and can.
+func (w *writer) uploadIsDue(r Replica, from int64) (bool, error) {
+	b := &w.p.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	due, err := b.isDue(w.p.scheduleOf(r), r, from)
+	return due && from < stableEnd(r.Log), err
 }
 
-// isDue reports whether the committed records from offset from on should be in the bucket by now.
-func (w *writer) isDue(r Replica, from int64) (bool, error) {
+func (p *Partition) scheduleOf(r Replica) tier.Schedule {
+	cfg := p.s.Config()
+	schedule := tier.Schedule{SliceBytes: int64(cfg.SliceBytes), IntervalMs: cfg.UploadIntervalMs}
+	schedule.LagBytes, schedule.LagMs = r.Config.RemoteCopyLag()
+	return schedule
+}
+
+// noteBacklog notes for the reports whether records are overdue. They are until the log knows that the bucket has them.
+func (p *Partition) noteBacklog(r Replica) {
+	b := &p.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.blocked = false
+	due := r.Leads
+	if !r.Leads || r.AwaitsBucket {
+		b.arrivals = nil
+	} else {
+		noted := r.Log.Tiered()
+		from := max(noted.End(), r.Log.LocalStartOffset())
+		b.arrivals = slices.DeleteFunc(b.arrivals, func(a arrival) bool { return a.end <= from })
+		var err error
+		due, err = b.isDue(p.scheduleOf(r), r, from)
+		b.blocked = due && from >= r.Log.LastStableOffset()
+		due = due || err != nil // the round reports the error
+	}
+	switch {
+	case !due:
+		b.dueSince = time.Time{}
+	case b.dueSince.IsZero():
+		b.dueSince = time.Now()
+	}
+}
+
+// overdue returns for how long an upload has been due, or 0, and whether a transaction holds it back.
+func (b *backlog) overdue() (ms int64, blocked bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.dueSince.IsZero() {
+		return 0, false
+	}
+	return max(1, time.Since(b.dueSince).Milliseconds()), b.blocked
+}
+
+// isDue reports whether the committed records from offset from on should be in the bucket by now. The caller holds b.mu.
+func (b *backlog) isDue(schedule tier.Schedule, r Replica, from int64) (bool, error) {
 	l := r.Log
-	if r.Config.RemoteCopyDisabled || from >= l.HighWatermark() {
-		w.waitingSince = time.Time{}
+	committed := l.HighWatermark()
+	if r.Config.RemoteCopyDisabled || from >= committed {
 		return false, nil
 	}
-	if w.waitingSince.IsZero() {
-		w.waitingSince = time.Now()
-	}
+	b.arrive(committed, max(schedule.IntervalMs, schedule.LagMs)/arrivalSteps)
 	sizeBytes, err := l.BytesFrom(from)
 	if err != nil {
 		return false, local(err)
@@ -45,9 +103,19 @@ func (w *writer) isDue(r Replica, from int64) (bool, error) {
 	if err != nil {
 		return false, local(err)
 	}
-	cfg := w.p.s.Config()
-	schedule := tier.Schedule{SliceBytes: int64(cfg.SliceBytes), IntervalMs: cfg.UploadIntervalMs}
-	schedule.LagBytes, schedule.LagMs = r.Config.RemoteCopyLag()
-	backlog := tier.Backlog{SizeBytes: sizeBytes, AgeMs: time.Since(w.waitingSince).Milliseconds(), HoldsSegments: unwanted > from}
-	return schedule.Due(backlog), nil
+	first := b.arrivals[slices.IndexFunc(b.arrivals, func(a arrival) bool { return a.end > from })]
+	waiting := tier.Backlog{SizeBytes: sizeBytes, AgeMs: time.Since(first.at).Milliseconds(), HoldsSegments: unwanted > from}
+	return schedule.Due(waiting), nil
+}
+
+// arrive notes that the records below end are there. Those that come within stepMs share an arrival.
+func (b *backlog) arrive(end, stepMs int64) {
+	if n := len(b.arrivals); n > 0 {
+		last := &b.arrivals[n-1]
+		if end <= last.end || n == maxArrivals || time.Since(last.at).Milliseconds() < stepMs {
+			last.end = max(last.end, end)
+			return
+		}
+	}
+	b.arrivals = append(b.arrivals, arrival{end: end, at: time.Now()})
 }

@@ -3,7 +3,7 @@
 //
 // Each tiered replica has a Partition, with one goroutine. While the replica leads, that uploads slices, applies
 // retention to them, and deletes what no manifest names (writer). While it follows, it reads the manifest when local
-// retention waits for it. Readers share one cache.
+// retention waits for it. Readers share one cache. The Remover takes away the folders of deleted topics.
 //
 // Invariants:
 //   - Only methods with a context wait for the store. The others return ErrLoading, and call Host.Wake later.

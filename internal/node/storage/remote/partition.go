@@ -2,6 +2,8 @@ package remote
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -51,14 +53,16 @@ type Partition struct {
 	close context.CancelFunc
 	kick  chan struct{}
 
+	writer  *writer // nil unless the replica has led in its present epoch; only for the rounds
+	backlog backlog
+
 	mu sync.Mutex
-	// endRound cancels the round that works in roundEpoch.
+	// endRound cancels the round that works in roundEpoch. It is nil between rounds.
 	endRound       context.CancelFunc
 	roundEpoch     int32
 	upkeep         trouble   // of the rounds
 	upkeepReported bool      // the log has a warning about them
-	dueSince       time.Time // zero while no upload is due
-	blocked        bool      // by an open transaction
+	progressAt     time.Time // of the running round; zero while it waits for its turn to upload
 	readErr        error     // of the last read that has failed
 	readErrAt      time.Time
 	woken          chan struct{} // closed by the next wake; nil while nobody waits
@@ -69,6 +73,13 @@ type Partition struct {
 
 // Open begins the work for a replica of a topic whose remote.log.id is id.
 func (s *Service) Open(tp types.TopicPartition, id string, host Host) *Partition {
+	p := s.register(tp, id, host)
+	s.spawn(p.run)
+	return p
+}
+
+// register returns a partition whose rounds have not begun.
+func (s *Service) register(tp types.TopicPartition, id string, host Host) *Partition {
 	p := &Partition{
 		s: s, host: host, tp: tp, id: id, logger: s.logger.With("partition", tp.String()), kick: make(chan struct{}, 1),
 		bucket: bucket{store: s.store, folder: tier.PartitionFolder(tier.TopicFolder(s.clusterID, id), tp.Partition)},
@@ -77,7 +88,6 @@ func (s *Service) Open(tp types.TopicPartition, id string, host Host) *Partition
 	s.mu.Lock()
 	s.partitions[p] = true
 	s.mu.Unlock()
-	s.spawn(p.run)
 	return p
 }
 
@@ -112,7 +122,6 @@ func (p *Partition) Changed() {
 func (p *Partition) run() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var w *writer
 	for {
 		select {
 		case <-p.ctx.Done():
@@ -120,48 +129,82 @@ func (p *Partition) run() {
 		case <-p.kick:
 		case <-timer.C:
 		}
-		r := p.host.Replica()
-		switch {
-		case !r.Leads:
-			w = nil
-			p.noteDue(false, false)
-		case w == nil || w.epoch != r.LeaderEpoch:
-			w = newWriter(p, r.LeaderEpoch)
-		}
-		timer.Reset(p.round(r, w))
+		timer.Reset(p.round())
 	}
 }
 
-// round does what is due, and returns the time until the next one. w is nil unless the replica leads.
-func (p *Partition) round(r Replica, w *writer) time.Duration {
+// round does what is due, and returns the time until the next one.
+func (p *Partition) round() time.Duration {
 	interval := time.Duration(p.s.Config().TaskIntervalMs) * time.Millisecond
+	ctx, cancel := context.WithCancel(p.ctx)
+	defer cancel()
+	r := p.host.Replica()
+	p.noteBacklog(r)
 	if r.Log == nil || r.Config.RemoteLogID != p.id {
 		return interval
 	}
-	ctx, cancel := context.WithCancel(p.ctx)
-	defer cancel()
-	p.mu.Lock()
-	p.endRound = cancel
-	p.roundEpoch = r.LeaderEpoch
-	p.mu.Unlock()
+	p.setRound(cancel, r.LeaderEpoch)
 	began := time.Now()
-	var err error
-	switch {
-	case w == nil:
-		err = p.follow(ctx, r)
-	case r.AwaitsBucket:
-		err = w.recover(ctx, r)
-	default:
-		err = w.work(ctx)
-	}
+	more, err := p.playRole(ctx, r)
+	p.setRound(nil, r.LeaderEpoch)
 	r.Log.ApplyRetention()
-	if ctx.Err() != nil {
-		return interval // Changed has asked for the next one
+	p.noteBacklog(p.host.Replica())
+	if ctx.Err() != nil || errors.Is(err, errDeposed) {
+		return interval // Changed asks for the next one
 	}
-	if retryAt := p.noteRound(began, err); err != nil {
+	retryAt := p.noteRound(began, err)
+	switch {
+	case more: // deletions that fail must not slow down the uploads
+		return 0
+	case err != nil:
 		return min(interval, time.Until(retryAt))
 	}
 	return interval
+}
+
+func (p *Partition) playRole(ctx context.Context, r Replica) (more bool, err error) {
+	if p.writer != nil && p.writer.epoch != r.LeaderEpoch {
+		p.writer = nil
+	}
+	if !r.Leads {
+		return false, p.follow(ctx, r)
+	}
+	if p.writer == nil {
+		p.writer = &writer{p: p, epoch: r.LeaderEpoch}
+	}
+	if r.AwaitsBucket {
+		return false, p.writer.recover(ctx, r)
+	}
+	return p.writer.work(ctx, r)
+}
+
+func (p *Partition) setRound(end context.CancelFunc, epoch int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.endRound = end
+	p.roundEpoch = epoch
+	p.progressAt = time.Now()
+}
+
+// noteProgress notes that the running round does not hang.
+func (p *Partition) noteProgress() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.progressAt = time.Now()
+}
+
+// noteWaiting notes that the running round waits for other partitions, or for the rate.
+func (p *Partition) noteWaiting() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.progressAt = time.Time{}
+}
+
+// running reports whether a round is under way.
+func (p *Partition) running() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.endRound != nil
 }
 
 // reportAfter is how long rounds must fail until they are worth a line in the log. A leader that was just replaced
@@ -181,18 +224,6 @@ func (p *Partition) noteRound(began time.Time, err error) (retryAt time.Time) {
 		p.logger.Info("tiered storage works again for a partition")
 	}
 	return p.upkeep.retryAt
-}
-
-func (p *Partition) noteDue(due, blocked bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.blocked = blocked
-	switch {
-	case !due:
-		p.dueSince = time.Time{}
-	case p.dueSince.IsZero():
-		p.dueSince = time.Now()
-	}
 }
 
 // readTroubleLasts is for how long a report names a read that has failed.
@@ -218,27 +249,33 @@ func (p *Partition) Report() (report tiering.Report, leads bool) {
 	if report.TieredEnd == 0 && report.Start < report.LocalStart { // the log has forgotten what the bucket has
 		report.RemoteBytes = tiering.Unknown
 	}
+	if p.running() { // it may hang
+		p.noteBacklog(r)
+	}
 	p.addTrouble(&report)
 	return report, r.Leads
 }
 
 func (p *Partition) addTrouble(report *tiering.Report) {
+	overdueMs, blocked := p.backlog.overdue()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.readErr != nil && time.Since(p.readErrAt) < readTroubleLasts {
 		report.ReadCause = causeOf(p.readErr)
 		report.Detail = p.readErr.Error()
 	}
-	if !p.dueSince.IsZero() {
-		report.OverdueMs = max(1, time.Since(p.dueSince).Milliseconds())
-		report.Cause = tiering.Busy
-	}
-	if p.blocked {
-		report.Cause = tiering.OpenTransaction
-	}
-	if p.upkeep.err != nil {
+	report.OverdueMs = overdueMs
+	switch {
+	case p.upkeep.err != nil:
 		report.Cause = causeOf(p.upkeep.err)
 		report.Detail = p.upkeep.err.Error()
+	case p.endRound != nil && !p.progressAt.IsZero() && time.Since(p.progressAt) >= patience:
+		report.Cause = tiering.StoreFails
+		report.Detail = fmt.Sprintf("a request to the store has made no progress for %s", time.Since(p.progressAt).Round(time.Second))
+	case blocked:
+		report.Cause = tiering.OpenTransaction
+	case overdueMs > 0:
+		report.Cause = tiering.Busy
 	}
 	if len(report.Detail) > tiering.MaxDetailBytes {
 		report.Detail = strings.ToValidUTF8(report.Detail[:tiering.MaxDetailBytes], "")

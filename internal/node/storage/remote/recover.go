@@ -2,7 +2,6 @@ package remote
 
 import (
 	"context"
-	"errors"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
@@ -10,11 +9,7 @@ import (
 // recover is the round of a leader that may lack committed records. It first commits a manifest of its own epoch, so
 // that no earlier leader can add anything. Then the bucket wins, and only then does the leader serve.
 func (w *writer) recover(ctx context.Context, r Replica) error {
-	w.p.noteDue(true, false)
 	if err := w.takeOver(ctx); err != nil {
-		if errors.Is(err, errDeposed) {
-			return nil
-		}
 		return err
 	}
 	state, err := compare(r.Log, w.base.Manifest)
@@ -23,7 +18,7 @@ func (w *writer) recover(ctx context.Context, r Replica) error {
 	}
 	var from *tier.Local
 	if w.base.Wins(state) {
-		last, err := w.lastMeta(ctx)
+		last, err := w.lastMeta(ctx, r.Log)
 		if err != nil {
 			return err
 		}
@@ -41,7 +36,7 @@ func (w *writer) recover(ctx context.Context, r Replica) error {
 
 // takeOver commits the newest manifest again, under this epoch. It goes on where an earlier call has failed.
 func (w *writer) takeOver(ctx context.Context) error {
-	if w.base != nil && w.pending == nil {
+	if w.owns() {
 		return nil
 	}
 	if w.pending == nil {

@@ -33,7 +33,7 @@ type Options struct {
 	Logger    *slog.Logger
 }
 
-// Service is the tiered storage of a broker. It has no goroutine until a partition is opened.
+// Service is the tiered storage of a broker. It has no goroutine until a partition is opened, or its Remover started.
 type Service struct {
 	store     objstore.Store
 	clusterID string
@@ -107,11 +107,16 @@ func (s *Service) spawn(work func()) {
 	}
 }
 
-// Close cancels all requests to the store.
-func (s *Service) Close() {
+// Cancel cancels all requests to the store, and does not wait.
+func (s *Service) Cancel() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.stop()
-	s.mu.Unlock()
+}
+
+// Close is like Cancel, but waits for the goroutines.
+func (s *Service) Close() {
+	s.Cancel()
 	ended := make(chan struct{})
 	go func() {
 		s.running.Wait()

@@ -20,9 +20,10 @@ const (
 // trash has the objects that a leader may delete by rule 5, once their readers have had time. No later manifest can
 // name them, so that stays true when the leader is deposed.
 type trash struct {
-	queue   []discarded
-	queued  map[string]bool
-	sweepAt time.Time
+	queue      []discarded
+	queued     map[string]bool
+	sweepAt    time.Time // zero until the first sweep, which finds what earlier leaders have left
+	overflowed bool      // since the last sweep
 }
 
 type discarded struct {
@@ -35,7 +36,11 @@ func (t *trash) add(keys ...string) {
 		t.queued = map[string]bool{}
 	}
 	for _, key := range keys {
-		if !t.queued[key] && len(t.queue) < maxTrash {
+		switch {
+		case t.queued[key]:
+		case len(t.queue) >= maxTrash:
+			t.overflowed = true
+		default:
 			t.queued[key] = true
 			t.queue = append(t.queue, discarded{key: key, since: time.Now()})
 		}
@@ -54,7 +59,9 @@ func (t *trash) addReplaced(b bucket, before, counted *tier.Manifest, older tier
 	}
 }
 
-func (t *trash) sweepIsDue() bool { return !time.Now().Before(t.sweepAt) }
+func (t *trash) sweepIsDue() bool {
+	return !time.Now().Before(t.sweepAt) || t.overflowed && len(t.queue) < maxTrash/2
+}
 
 // sweep adds the orphans. counted is the last manifest of the leader of epoch, which has no upload under way.
 func (t *trash) sweep(ctx context.Context, b bucket, counted *tier.Manifest, epoch int32) error {
@@ -62,6 +69,7 @@ func (t *trash) sweep(ctx context.Context, b bucket, counted *tier.Manifest, epo
 	if err != nil {
 		return err
 	}
+	t.overflowed = false
 	for _, name := range counted.Orphans(names, epoch) {
 		t.add(b.folder + name)
 	}
@@ -69,15 +77,20 @@ func (t *trash) sweep(ctx context.Context, b bucket, counted *tier.Manifest, epo
 	return nil
 }
 
-// empty deletes what has waited for delay.
-func (t *trash) empty(ctx context.Context, b bucket, delay time.Duration) error {
-	for n := 0; n < deletionsAtOnce && len(t.queue) > 0 && time.Since(t.queue[0].since) >= delay; n++ {
-		key := t.queue[0].key
-		if err := b.store.Delete(ctx, key); err != nil {
-			return err
+// empty deletes what has waited for delay. leftOver is set if it has stopped at deletionsAtOnce.
+func (t *trash) empty(ctx context.Context, b bucket, delay time.Duration, onDelete func()) (leftOver bool, err error) {
+	for range deletionsAtOnce {
+		if len(t.queue) == 0 || time.Since(t.queue[0].since) < delay {
+			return false, nil
 		}
-		delete(t.queued, key)
+		first := t.queue[0]
 		t.queue = t.queue[1:]
+		if err := b.store.Delete(ctx, first.key); err != nil {
+			t.queue = append(t.queue, first) // one that can never be deleted must not keep the others
+			return false, err
+		}
+		delete(t.queued, first.key)
+		onDelete()
 	}
-	return nil
+	return true, nil
 }

@@ -18,35 +18,130 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
-// upload writes the objects of the slice after the last one of a draft. The meta is nil if there is no batch for one.
-func (w *writer) upload(ctx context.Context, l *log.Log, after *draft) (tier.Slice, *tier.Meta, error) {
+// rescanAfter is for how long a slice that could not be sent is sent again as it is. Without that, a store that is down
+// would have each partition read a slice every few seconds, beside the producers.
+const rescanAfter = 5 * time.Minute
+
+// outgoing is a slice after its first read.
+type outgoing struct {
+	from  int64
+	slice tier.Slice
+	meta  *tier.Meta
+	md5   [md5.Size]byte
+}
+
+// upload writes the objects of the slice after the last one of a draft. It returns nil if there is no batch for one.
+func (w *writer) upload(ctx context.Context, l *log.Log, after *draft) (*outgoing, error) {
 	s := w.p.s
+	w.p.noteWaiting()
 	leave, err := s.copiers.enter(ctx)
+	w.p.noteProgress()
 	if err != nil {
-		return tier.Slice{}, nil, err
+		return nil, err
 	}
+	var sentBytes int64
+	defer func() { leave(sentBytes) }()
 	from := after.Next()
-	id := tier.SliceID{Base: from, Epoch: w.epoch, Random: rand.Uint64()}
-	scan := sliceScan{Builder: tier.NewBuilder(id, int64(s.Config().SliceBytes), time.Now().UnixMilli())}
-	defer func() { leave(scan.Slice.SizeBytes) }()
-	if err := scan.run(l, from, after.last.Producers); err != nil || scan.Slice.SizeBytes == 0 {
-		return tier.Slice{}, nil, local(err)
+	now := time.Now().UnixMilli()
+	if old := w.unsent; old != nil && (old.from != from || now-old.slice.UploadedMs >= rescanAfter.Milliseconds()) {
+		w.discardUnsent()
 	}
+	if w.unsent == nil {
+		producers := after.last.Producers
+		if from > after.End() { // they may have written to the offsets between
+			producers = nil
+		}
+		builder := tier.NewBuilder(tier.SliceID{Base: from, Epoch: w.epoch, Random: rand.Uint64()}, int64(s.Config().SliceBytes), now)
+		if w.unsent, err = scanSlice(builder, w.batches(l, from, stableEnd(l)), producers); w.unsent == nil {
+			return nil, local(err)
+		}
+	}
+	sent := w.unsent
+	if err := w.send(ctx, l, sent); err != nil {
+		return nil, err
+	}
+	w.unsent = nil
+	sentBytes = sent.slice.SizeBytes
+	return sent, nil
+}
+
+// discardUnsent gives up the slice whose upload has failed. The store may have taken it all the same.
+func (w *writer) discardUnsent() {
+	if w.unsent != nil {
+		w.trash.add(w.p.bucket.logKey(w.unsent.slice.SliceID), w.p.bucket.metaKey(w.unsent.slice.SliceID))
+		w.unsent = nil
+	}
+}
+
+func (w *writer) batches(l *log.Log, from, end int64) *batchReader {
+	return &batchReader{log: l, next: from, end: end, onRead: w.p.noteProgress}
+}
+
+// send is the second read of a slice.
+func (w *writer) send(ctx context.Context, l *log.Log, o *outgoing) error {
 	b := w.p.bucket
-	content := objstore.Content{
-		Reader: &batchReader{log: l, next: from, end: scan.Slice.End}, SizeBytes: scan.Slice.SizeBytes,
-		MD5: [md5.Size]byte(scan.sum.Sum(nil)),
+	meta := o.meta.Encode()
+	if len(meta) > tier.MaxObjectBytes { // no reader would take it
+		return local(errors.New("a slice has too many producers or aborted transactions; lower remote.log.slice.bytes"))
 	}
-	err = b.store.Put(ctx, b.logKey(scan.Meta.ID), content)
-	if err == nil {
-		err = b.store.Put(ctx, b.metaKey(scan.Meta.ID), objstore.Bytes(scan.Meta.Encode()))
+	content := objstore.Content{Reader: w.batches(l, o.from, o.slice.End), SizeBytes: o.slice.SizeBytes, MD5: o.md5}
+	if err := b.store.Put(ctx, b.logKey(o.slice.SliceID), content); err != nil {
+		return err
 	}
+	w.p.s.uploadedBytes.Add(o.slice.SizeBytes)
+	return b.store.Put(ctx, b.metaKey(o.slice.SliceID), objstore.Bytes(meta))
+}
+
+// mendLastSlice uploads the last slice of the base again, whose meta is damaged or missing, before local retention
+// deletes the only copy that can be read. If the log lacks it, the damage must not stop all later uploads.
+func (w *writer) mendLastSlice(ctx context.Context, l *log.Log, damage error) (*tier.Meta, error) {
+	again, err := w.rescanLastSlice(ctx, l)
 	if err != nil {
-		w.trash.add(b.logKey(scan.Meta.ID), b.metaKey(scan.Meta.ID))
-		return tier.Slice{}, nil, err
+		return nil, err
 	}
-	s.uploadedBytes.Add(scan.Slice.SizeBytes)
-	return scan.Slice, &scan.Meta, nil
+	if again == nil {
+		w.p.logger.Error("the last slice in the bucket cannot be read, and later ones begin without its producers", "error", damage)
+		return &tier.Meta{Last: w.base.Last}, nil
+	}
+	if err := w.send(ctx, l, again); err != nil {
+		return nil, err
+	}
+	w.p.logger.Warn("the last slice in the bucket could not be read, and has been uploaded again", "error", damage)
+	return again.meta, nil
+}
+
+// rescanLastSlice returns nil unless the log has all of that slice.
+func (w *writer) rescanLastSlice(ctx context.Context, l *log.Log) (*outgoing, error) {
+	n := len(w.base.Slices)
+	last := w.base.Slices[n-1]
+	if has, err := l.HasBatch(w.base.Last); !has || last.Base < l.LocalStartOffset() {
+		return nil, local(err)
+	}
+	var producers []byte
+	if n > 1 {
+		before, err := w.p.bucket.meta(ctx, w.base.Slices[n-2])
+		if err == nil {
+			producers = before.Producers
+		} else if !isDamage(err) {
+			return nil, err
+		}
+	}
+	builder := tier.NewBuilder(last.SliceID, last.SizeBytes, last.UploadedMs)
+	again, err := scanSlice(builder, w.batches(l, last.Base, last.End), producers)
+	if again == nil || again.slice != last || again.meta.Last != w.base.Last {
+		return nil, local(err)
+	}
+	return again, nil
+}
+
+// scanSlice returns nil if there is no batch. snapshot has the producers before the first one, or is empty.
+func scanSlice(builder *tier.Builder, batches *batchReader, snapshot []byte) (*outgoing, error) {
+	from := batches.next
+	scan := sliceScan{Builder: builder}
+	if err := scan.run(batches, snapshot); err != nil || scan.Slice.SizeBytes == 0 {
+		return nil, err
+	}
+	return &outgoing{from: from, slice: scan.Slice, meta: &scan.Meta, md5: [md5.Size]byte(scan.sum.Sum(nil))}, nil
 }
 
 // sliceScan is the first of the two reads of a slice.
@@ -56,8 +151,9 @@ type sliceScan struct {
 	producers *producerstate.State
 }
 
-// run reads from offset from on. snapshot has the producers before that, or is empty.
-func (s *sliceScan) run(l *log.Log, from int64, snapshot []byte) (err error) {
+func (s *sliceScan) run(batches *batchReader, snapshot []byte) (err error) {
+	l := batches.log
+	from := batches.next
 	s.sum = md5.New() //nolint:gosec // see the import
 	s.producers = producerstate.NewState()
 	if len(snapshot) > 0 {
@@ -67,7 +163,7 @@ func (s *sliceScan) run(l *log.Log, from int64, snapshot []byte) (err error) {
 		}
 		s.producers.AddMissing(entries)
 	}
-	if err := s.readBatches(&batchReader{log: l, next: from, end: stableEnd(l)}); err != nil || s.Slice.SizeBytes == 0 {
+	if err := s.readBatches(batches); err != nil || s.Slice.SizeBytes == 0 {
 		return err
 	}
 	s.producers.RemoveExpired(s.Slice.UploadedMs, l.Producers().ExpirationMs())
@@ -125,6 +221,7 @@ const readBytes = 256 << 10
 type batchReader struct {
 	log       *log.Log
 	next, end int64
+	onRead    func()
 	buffer    []byte
 	unread    []byte
 }
@@ -146,6 +243,7 @@ func (r *batchReader) nextBatches() ([]byte, error) {
 	if r.next >= r.end {
 		return nil, io.EOF
 	}
+	r.onRead()
 	got, err := r.log.Read(log.ReadInput{StartOffset: r.next, MaxBytes: readBytes, UpperBound: r.end, MinOneBatch: true})
 	defer got.Release()
 	if err != nil {

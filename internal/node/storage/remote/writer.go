@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +13,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
 
-// slicesAtOnce is how many slices one manifest adds at most. Local segments go only after it.
-const slicesAtOnce = 4
+const (
+	// slicesAtOnce is how many slices one manifest adds at most. Local segments go only after it.
+	slicesAtOnce = 4
+	// maxSlices keeps a manifest below tier.MaxObjectBytes, with room for 390,000 leader epochs.
+	maxSlices = 1_200_000
+)
 
-// writer changes the bucket for the leader of one epoch. Only the goroutine of its Partition uses it.
+// writer changes the bucket for the leader of one epoch. Only the goroutine of its Partition uses it. There is never a
+// second one for that epoch, which would send other bytes under the name of a manifest that is still on its way.
 type writer struct {
 	p     *Partition
 	epoch int32
@@ -28,10 +34,12 @@ type writer struct {
 	claimed bool // base was read after the claim of this epoch
 	// pending is the manifest that may have been written, and is not known to count.
 	pending *draft
+	// unsent is the slice whose upload has failed.
+	unsent *outgoing
 
-	described    []byte    // the topic, as this leader has written it
-	waitingSince time.Time // zero while the bucket has all records
-	trash        trash
+	described   []byte // the topic, as this leader has written it
+	describedAt time.Time
+	trash       trash
 }
 
 // draft is the manifest after base.
@@ -40,60 +48,77 @@ type draft struct {
 	last *tier.Meta
 }
 
-func newWriter(p *Partition, epoch int32) *writer {
-	return &writer{p: p, epoch: epoch, trash: trash{sweepAt: time.Now().Add(sweepInterval)}}
+var (
+	// errDeposed ends a round whose replica has changed its role.
+	errDeposed = errors.New("this broker no longer leads")
+
+	errTooManySlices = local(errors.New("the partition has too many slices; lower its retention, and raise remote.log.slice.bytes"))
+)
+
+// replica returns the present state, since a request may have taken minutes.
+func (w *writer) replica() (Replica, error) {
+	r := w.p.host.Replica()
+	if !r.Leads || r.LeaderEpoch != w.epoch || r.Log == nil || r.Config.RemoteLogID != w.p.id {
+		return r, errDeposed
+	}
+	return r, nil
 }
 
-// errDeposed ends a round whose replica has changed its role.
-var errDeposed = errors.New("this broker no longer leads")
-
-// work is the round of a leader that serves.
-func (w *writer) work(ctx context.Context) error {
-	for {
-		r := w.p.host.Replica()
-		if !r.Leads || r.LeaderEpoch != w.epoch || r.Log == nil || r.Config.RemoteLogID != w.p.id {
-			return nil
-		}
-		more, err := w.step(ctx, r)
-		if errors.Is(err, errDeposed) {
-			return nil
-		}
-		if err != nil || !more {
-			return err
-		}
-		r.Log.ApplyRetention()
-	}
+// owns reports whether the base is a counted manifest of this leader. Then no earlier leader can change anything.
+func (w *writer) owns() bool {
+	return w.base != nil && w.pending == nil && w.claimed && w.counted && w.base.name.Epoch == w.epoch
 }
 
-// step does the next thing that is due. more is false if that was nothing.
-func (w *writer) step(ctx context.Context, r Replica) (more bool, err error) {
-	due, err := w.uploadIsDue(r) // first, so that the age of the backlog grows while the store fails
-	switch {
-	case err != nil:
-		return false, err
-	case w.pending != nil:
-		return true, w.commit(ctx)
-	case w.base == nil:
-		return true, w.read(ctx, r.Log)
+// work is the round of a leader that serves. It commits at most one manifest. more is set if the next round should
+// follow at once.
+func (w *writer) work(ctx context.Context, r Replica) (more bool, err error) {
+	changed, err := w.advance(ctx, r)
+	if changed {
+		err = cmp.Or(err, w.settle(ctx))
 	}
-	if err := w.settle(ctx, r); err != nil {
+	if w.base == nil { // rule 4 may have stopped it
 		return false, err
 	}
-	if !due && !w.owesManifest(r.Log) {
-		return false, w.tidy(ctx)
+	// Also after an error, because a store that is full needs the deletions.
+	leftOver, tidyErr := w.tidy(ctx)
+	return changed || leftOver, cmp.Or(err, tidyErr)
+}
+
+// advance commits the next manifest, if one is due.
+func (w *writer) advance(ctx context.Context, r Replica) (changed bool, err error) {
+	if w.pending != nil {
+		err := w.commit(ctx)
+		return err == nil, err
+	}
+	if w.base == nil {
+		if err := w.read(ctx, r.Log); err != nil {
+			return false, err
+		}
+	}
+	if err := w.settle(ctx); err != nil {
+		return false, err
+	}
+	due, err := w.uploadIsDue(r, max(w.base.Next(), r.Log.LogStartOffset()))
+	if !due {
+		w.discardUnsent()
+	}
+	if err != nil || !due && !w.owesManifest(r.Log) {
+		return false, err
 	}
 	if !w.claimed {
-		w.base = nil
 		if err := w.claim(ctx); err != nil {
 			return false, err
 		}
-		return true, w.read(ctx, r.Log)
+		if err := w.read(ctx, r.Log); err != nil {
+			return false, err
+		}
 	}
 	return w.change(ctx, r)
 }
 
 // claim follows rule 1. Whatever was read before it is no ground for a change.
 func (w *writer) claim(ctx context.Context) error {
+	w.base = nil
 	if err := w.describe(ctx); err != nil {
 		return err
 	}
@@ -102,7 +127,6 @@ func (w *writer) claim(ctx context.Context) error {
 		return err
 	}
 	w.claimed = true
-	w.trash.sweepAt = time.Time{} // the leader before may have left orphans
 	return nil
 }
 
@@ -134,37 +158,34 @@ func (w *writer) read(ctx context.Context, l *log.Log) error {
 	if w.counted, err = w.p.bucket.counts(ctx, seen); err != nil {
 		return err
 	}
-	w.base = seen
+	// Beyond its last batch, the manifest's log start may be that of another history.
+	compared := *seen.Manifest
+	compared.LogStart = min(seen.LogStart, seen.End())
+	w.base = &sighting{Manifest: &compared, name: seen.name, listing: seen.listing}
 	w.last = nil
 	return nil
 }
 
-func (w *writer) lastMeta(ctx context.Context) (*tier.Meta, error) {
+// lastMeta returns that of the last slice of base.
+func (w *writer) lastMeta(ctx context.Context, l *log.Log) (*tier.Meta, error) {
 	if w.last != nil {
 		return w.last, nil
 	}
 	last, err := w.p.bucket.lastMeta(ctx, w.base.Manifest)
-	if isDamage(err) { // it must not stop all later uploads
-		w.p.logger.Error("the producers of the last slice are lost; later slices begin without them", "error", err)
-		last, err = &tier.Meta{Last: w.base.Last}, nil
+	if isDamage(err) {
+		last, err = w.mendLastSlice(ctx, l, err)
 	}
 	w.last = last
 	return last, err
 }
 
 // settle tells the log what the base covers, and applies retention to the slices.
-func (w *writer) settle(ctx context.Context, r Replica) error {
-	l := r.Log
-	noted := l.Tiered()
-	if w.counted && w.base.End() > 0 && (noted.Last != w.base.Last || noted.RemoteBytes != w.base.SizeBytes()) {
-		last, err := w.lastMeta(ctx)
-		if err != nil {
-			return err
-		}
-		if err := w.p.adopt(l, w.base.Manifest, last); err != nil {
-			return err
-		}
+func (w *writer) settle(ctx context.Context) error {
+	r, err := w.replica()
+	if err != nil {
+		return err
 	}
+	l := r.Log
 	start := w.base.LogStart
 	if r.Config.CleanupDelete {
 		waitingBytes, err := l.BytesFrom(max(w.base.End(), l.LogStartOffset()))
@@ -174,61 +195,73 @@ func (w *writer) settle(ctx context.Context, r Replica) error {
 		limits := tier.Retention{Bytes: r.Config.RetentionBytes, Ms: r.Config.RetentionMs}
 		start = w.base.RetainedStart(limits, waitingBytes, time.Now().UnixMilli())
 	}
-	// Beyond its last batch, the manifest's log start may be that of another history.
-	if start = min(start, w.base.End()); start > l.LogStartOffset() {
+	if start > l.LogStartOffset() {
 		if err := w.p.host.RaiseStart(w.epoch, start); err != nil {
 			return local(err)
+		}
+	}
+	noted := l.Tiered()
+	if w.counted && w.base.End() > 0 && (noted.Last != w.base.Last || noted.RemoteBytes != w.base.SizeBytes()) {
+		last, err := w.lastMeta(ctx, l)
+		if err != nil {
+			return err
+		}
+		if err := w.p.adopt(l, w.base.Manifest, last); err != nil {
+			return err
 		}
 	}
 	return local(l.SaveLogStart())
 }
 
-// owesManifest reports whether a manifest is due although it would add no slice.
+// owesManifest reports whether a manifest is due although it would add no slice. A new leader writes one at once.
+// Otherwise the one before could go on removing slices that this one serves, and what it has left would never be swept.
 func (w *writer) owesManifest(l *log.Log) bool {
-	if len(w.base.Slices) == 0 {
-		return false
-	}
-	sweeps := !w.claimed && w.trash.sweepIsDue()
-	return !w.counted || sweeps || l.SavedLogStartOffset() > w.base.LogStart
+	takesOver := len(w.base.listing) > 0 && !w.owns()
+	return takesOver || len(w.base.Slices) > 0 && l.SavedLogStartOffset() > w.base.LogStart
 }
 
-// change uploads what is due, and writes the next manifest.
+// change uploads what is due, and writes the next manifest. It commits the slices before one that fails.
 func (w *writer) change(ctx context.Context, r Replica) (changed bool, err error) {
-	last, err := w.lastMeta(ctx)
+	last, err := w.lastMeta(ctx, r.Log)
 	if err != nil {
 		return false, err
 	}
 	next := &draft{Manifest: w.base.StartingAt(r.Log.SavedLogStartOffset()), last: last}
-	failure := w.addSlices(ctx, r, next)
+	var failure error
+	// After a claim no manifest counts, and new followers need one. So that one does not wait for uploads.
+	if w.owns() || len(w.base.Slices) == 0 {
+		failure = w.addSlices(ctx, r, next)
+	}
 	if next.End() == w.base.End() && !w.owesManifest(r.Log) {
 		return false, failure
 	}
 	// A truncation may have come between the reads. Then this broker has been deposed.
 	if state, err := compare(r.Log, next.Manifest); err != nil || !next.Agrees(state) {
 		w.base = nil
-		return false, errors.Join(err, ctx.Err())
+		return false, err
 	}
 	w.pending = next
 	if err := w.commit(ctx); err != nil {
 		return false, err
 	}
-	return true, errors.Join(failure, w.tidy(ctx))
+	return true, failure
 }
 
 // addSlices uploads slices while they are due, and adds them to next.
 func (w *writer) addSlices(ctx context.Context, r Replica, next *draft) error {
 	for range slicesAtOnce {
-		due, err := w.isDue(r, next.Next())
-		if err != nil || !due || next.Next() >= stableEnd(r.Log) {
+		if due, err := w.uploadIsDue(r, next.Next()); err != nil || !due {
 			return err
 		}
-		slice, meta, err := w.upload(ctx, r.Log, next)
-		if err != nil || meta == nil {
+		if len(next.Slices) >= maxSlices {
+			return errTooManySlices
+		}
+		sent, err := w.upload(ctx, r.Log, next)
+		if err != nil || sent == nil {
 			return err
 		}
-		next.Manifest = next.With(slice, meta.Last, r.Log.Epochs())
-		next.last = meta
-		w.waitingSince = time.Now()
+		next.Manifest = next.With(sent.slice, sent.meta.Last, r.Log.Epochs())
+		next.last = sent.meta
 	}
 	return nil
 }
@@ -243,7 +276,8 @@ func (w *writer) commit(ctx context.Context) error {
 	data := w.pending.Encode()
 	if len(data) > tier.MaxObjectBytes {
 		w.pending = nil
-		return local(errors.New("the partition has too many slices; raise remote.log.slice.bytes, or lower its retention"))
+		w.base = nil
+		return errTooManySlices
 	}
 	if err := b.store.Put(ctx, b.manifestKey(name), objstore.Bytes(data)); err != nil {
 		return err
@@ -252,13 +286,8 @@ func (w *writer) commit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if theirs, ok := listing.Fences(w.epoch); ok {
-		w.pending = nil
-		w.base = nil
-		return fenced(theirs, w.epoch)
-	}
 	if !listing.Counts(name) {
-		return fmt.Errorf("the store does not list %s as the newest manifest, although it was just written", b.manifestKey(name))
+		return w.uncounted(name, listing)
 	}
 	w.trash.addReplaced(b, w.base.Manifest, w.pending.Manifest, listing.Older(name))
 	w.base = &sighting{Manifest: w.pending.Manifest, name: name, listing: listing}
@@ -269,20 +298,37 @@ func (w *writer) commit(ctx context.Context) error {
 	return nil
 }
 
-// tidy keeps the description of the topic current, and deletes what no manifest names.
-func (w *writer) tidy(ctx context.Context) error {
-	if w.p.tp.Partition == 0 {
-		if err := w.describe(ctx); err != nil {
-			return err
-		}
+// uncounted gives up the pending manifest if a newer name has come, and returns why it does not count.
+func (w *writer) uncounted(name tier.Name, listing tier.Listing) error {
+	key := w.p.bucket.manifestKey(name)
+	if len(listing.Older(name)) == len(listing) {
+		return fmt.Errorf("the store does not list %s, although it was just written", key)
 	}
-	if w.counted && w.base.name.Epoch == w.epoch && w.trash.sweepIsDue() {
-		if err := w.trash.sweep(ctx, w.p.bucket, w.base.Manifest, w.epoch); err != nil {
-			return err
-		}
+	w.pending = nil
+	w.base = nil
+	if theirs, ok := listing.Fences(w.epoch); ok {
+		return fenced(theirs, w.epoch)
 	}
-	return w.trash.empty(ctx, w.p.bucket, time.Duration(w.p.s.Config().DeleteDelayMs)*time.Millisecond)
+	return fmt.Errorf("%w: somebody else has written a manifest after %s. Does a copy of this cluster use the bucket?", errDisagrees, key)
 }
+
+// tidy keeps the description of the topic current, and deletes what no manifest names. leftOver is set if more
+// deletions are due.
+func (w *writer) tidy(ctx context.Context) (leftOver bool, err error) {
+	if w.owns() && w.unsent == nil && w.trash.sweepIsDue() {
+		err = w.trash.sweep(ctx, w.p.bucket, w.base.Manifest, w.epoch)
+	}
+	if w.p.tp.Partition == 0 {
+		err = cmp.Or(err, w.describe(ctx))
+	}
+	delay := time.Duration(w.p.s.Config().DeleteDelayMs) * time.Millisecond
+	leftOver, deleteErr := w.trash.empty(ctx, w.p.bucket, delay, w.p.noteProgress)
+	return leftOver, cmp.Or(err, deleteErr)
+}
+
+// describeInterval is how often the topic's object is written although it has not changed. The leader of another
+// partition, whose metadata was older, may have replaced it.
+const describeInterval = time.Hour
 
 // describe writes the topic's object, if that has changed.
 func (w *writer) describe(ctx context.Context) error {
@@ -291,7 +337,7 @@ func (w *writer) describe(ctx context.Context) error {
 		return errDeposed
 	}
 	data := topic.Encode()
-	if bytes.Equal(data, w.described) {
+	if bytes.Equal(data, w.described) && time.Since(w.describedAt) < describeInterval {
 		return nil
 	}
 	key := tier.TopicFolder(w.p.s.clusterID, w.p.id) + tier.TopicObject
@@ -299,5 +345,6 @@ func (w *writer) describe(ctx context.Context) error {
 		return err
 	}
 	w.described = data
+	w.describedAt = time.Now()
 	return nil
 }
