@@ -151,29 +151,54 @@ func TestSabotageIsCaught(t *testing.T) {
 			cmd.Dir = testkit.Root()
 			// A suite then builds its own binary, with the overlay.
 			cmd.Env = append(os.Environ(), "TESTKIT_BIN=", "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+s.overlay(t))
-			out, err := cmd.CombinedOutput()
-			line := regexp.MustCompile(`\S.*(` + s.complaint + `)`).Find(out)
-			if err == nil || line == nil {
-				t.Fatalf("%s should have failed with %q:\n%s", s.by.test, s.complaint, out)
-			}
-			t.Logf("%s", line)
+			s.mustFail(t, cmd)
 		})
 	}
+}
+
+// mustFail runs the guard of a sabotage.
+func (s sabotage) mustFail(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	out, err := cmd.CombinedOutput()
+	line := regexp.MustCompile(`\S.*(` + s.complaint + `)`).Find(out)
+	if err == nil || line == nil {
+		t.Fatalf("%s should have failed with %q:\n%s", s.by.test, s.complaint, out)
+	}
+	t.Logf("%s", line)
 }
 
 // overlay returns the path of a file for -overlay.
 func (s sabotage) overlay(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(testkit.Root(), "internal", s.file)
+	return overlayOf(t, map[string]string{path: s.apply(t, readSource(t, path))})
+}
+
+func readSource(t *testing.T, path string) string {
+	t.Helper()
 	source, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := strings.Count(string(source), s.right); n != 1 {
+	return string(source)
+}
+
+func (s sabotage) apply(t *testing.T, source string) string {
+	t.Helper()
+	if n := strings.Count(source, s.right); n != 1 {
 		t.Fatalf("%s has %q %d times instead of once: adapt this sabotage to the new code", s.file, s.right, n)
 	}
-	broken := testkit.WriteFile(t, "broken.go", []byte(strings.Replace(string(source), s.right, s.wrong, 1)))
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {path: broken}})
+	return strings.Replace(source, s.right, s.wrong, 1)
+}
+
+// overlayOf returns the path of a file for -overlay that puts each source at its path.
+func overlayOf(t *testing.T, sources map[string]string) string {
+	t.Helper()
+	replace := map[string]string{}
+	for path, source := range sources {
+		replace[path] = testkit.WriteFile(t, filepath.Base(path), []byte(source))
+	}
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
 	if err != nil {
 		t.Fatal(err)
 	}
