@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -138,11 +139,12 @@ func (b *toolbox) configs(t *testing.T) {
 	b.same(t, "configs", "--alter", "--entity-type", "brokers", "--entity-default", "--delete-config", "log.retention.ms")
 }
 
-// scrubTopicConfigs also removes the topic setting that Apache Kafka lacks.
+// scrubTopicConfigs also removes the topic settings that Apache Kafka lacks.
 func scrubTopicConfigs(p peer, out string) string {
 	var keep []string
 	for line := range strings.Lines(scrub(p, out)) {
-		if name, _, _ := strings.Cut(strings.TrimSpace(line), "="); name != "durability" {
+		name, _, _ := strings.Cut(strings.TrimSpace(line), "=")
+		if k, _ := config.Lookup(config.ScopeTopic, name); !k.Ours {
 			keep = append(keep, strings.TrimRight(line, "\n"))
 		}
 	}

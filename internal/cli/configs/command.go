@@ -152,6 +152,9 @@ func printEntries(a *app.App, r cluster.Resource, entries []cluster.Setting, doc
 		if e.ReadOnly {
 			change = "restart"
 		}
+		if e.ReadOnly && r.Type == kmsg.ConfigResourceTypeTopic {
+			change = "read-only"
+		}
 		t.Row(e.Name, e.Text(), e.Layer(), e.Type, change)
 	}
 	a.Print(t)

@@ -92,8 +92,8 @@ func (k Key) defaultWords() string {
 
 func (k Key) changeWords() string {
 	switch {
-	case k.Scope != ScopeBroker:
-		return "at run time"
+	case k.ReadOnly && k.Scope == ScopeTopic:
+		return "read-only"
 	case k.ReadOnly:
 		return "restart"
 	case k.PerBroker:

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 )
 
 // Type is the type of a setting. The numbers are those of DescribeConfigs
@@ -98,7 +101,7 @@ type Key struct {
 	Doc     string
 
 	Sensitive  bool   // the value is never returned
-	ReadOnly   bool   // a broker key that changes only with a restart
+	ReadOnly   bool   // a broker key that changes only with a restart, or a topic key that no request changes
 	PerBroker  bool   // a broker key that can change at run time, but only for one named broker
 	Internal   bool   // accepted, but not in DescribeConfigs (ConfigDef.defineInternal)
 	InForce    bool   // the setting has an effect; the others are only stored
@@ -146,8 +149,13 @@ func (k Key) Warning(value string) string {
 }
 
 // WarningOfStored is Warning for a setting in the metadata, where Apache Kafka may have put one that we read only
-// at the start.
-func WarningOfStored(scope Scope, name, value string) string {
+// at the start, or a topic that its plug-in has tiered. stored has all settings of the resource.
+func WarningOfStored(scope Scope, name string, stored map[string]string) string {
+	value := stored[name]
+	if name == tiering.EnableSetting && strings.EqualFold(trim(value), "true") && stored[tiering.IDSetting] == "" {
+		return name + " is set but not in force: Apache Kafka has set it, and what its plug-in has stored cannot be read. " +
+			"Set it again to begin tiering with the local records"
+	}
 	if scope == ScopeBroker && decidesLogins(name) {
 		return name + " is set but not in force: the settings of SASL count only in the node's own configuration"
 	}

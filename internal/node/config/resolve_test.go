@@ -192,7 +192,6 @@ func TestValidateTopic(t *testing.T) {
 		{"durability", "fast", "strict, replicated or relaxed"},
 		{"min.compaction.lag.ms", "9223372036854775807", ""},
 		{"message.format.version", "3.0", "no such topic setting"},
-		{"remote.storage.enable", "true", "not served yet"},
 	} {
 		err := ValidateTopic(nil, map[string]string{tc.key: tc.value})
 		checkError(t, tc.key+"="+tc.value, err, tc.want)

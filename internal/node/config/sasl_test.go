@@ -137,7 +137,7 @@ func TestACheckOfRevocationStopsOnlyASecuredNode(t *testing.T) {
 
 func TestAStoredSettingOfSASLIsReported(t *testing.T) {
 	for name, reported := range map[string]bool{"listener.name.a.plain.sasl.jaas.config": true, "sasl.enabled.mechanisms": true, "max.connections": false} {
-		if w := WarningOfStored(ScopeBroker, name, planted); (w != "") != reported || strings.Contains(w, planted) {
+		if w := WarningOfStored(ScopeBroker, name, values(name, planted)); (w != "") != reported || strings.Contains(w, planted) {
 			t.Errorf("%s: %q", name, w)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 type change int8
 
 const (
-	readOnly    change = 0 // with a restart
+	readOnly    change = 0 // with a restart; of a topic: no request changes it
 	clusterWide change = 1 // at run time, for the cluster or one broker
 	perBroker   change = 2 // at run time, for one named broker only
 	ours        change = 4 // unknown to Apache Kafka (Key.Ours)
@@ -55,8 +55,10 @@ func (r row) key(scope Scope) Key {
 	if r.def != null {
 		k.Default = &r.def
 	}
-	if scope == ScopeBroker {
+	if scope == ScopeBroker || scope == ScopeTopic {
 		k.ReadOnly = r.change&(clusterWide|perBroker) == 0
+	}
+	if scope == ScopeBroker {
 		k.PerBroker = r.change&perBroker != 0
 		k.Synonyms = brokerSynonyms(r.name)
 	}

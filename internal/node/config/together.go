@@ -11,7 +11,7 @@ import (
 // change at run time. r contains the change.
 func checkTogether(r Resolved) error {
 	for _, check := range []func(Resolved) error{
-		checkLogs, checkCleaner, checkCordoned, checkConnections, checkReplication, checkGroups,
+		checkLogs, checkCleaner, checkCordoned, checkConnections, checkReplication, checkGroups, checkTieredDefaults,
 	} {
 		if err := check(r); err != nil {
 			return err

@@ -12,6 +12,10 @@ func ToTopicConfig(r Resolved) TopicConfig {
 	if c.InternalSegmentBytes > 0 {
 		c.SegmentBytes = c.InternalSegmentBytes
 	}
+	// A tiered topic cannot have compact itself, but the default of a broker can become that at any time.
+	if c.RemoteLogID != "" {
+		c.CleanupCompact = false
+	}
 	return c
 }
 

@@ -229,7 +229,7 @@ func ValidateTopic(stored, overrides map[string]string, brokerLayers ...Layer) e
 	if _, err := mirroring.ParseSettings(overrides); err != nil {
 		return conflict(overrides, mirroring.StateSetting, err.Error())
 	}
-	return validateTiered(stored, overrides, r, Effective(ScopeBroker, brokerLayers...))
+	return validateTiered(stored, overrides, r)
 }
 
 func conflict(values map[string]string, key, reason string) *Error {

@@ -28,7 +28,7 @@ func TestAdoptNamesEveryObstacle(t *testing.T) {
 		return &recordschema.ConfigRecord{ResourceType: int8(image.ResourceTopic), ResourceName: "archive", Name: "remote.storage.enable", Value: &value}
 	}
 	got := obstacles(level("metadata.version", 27), level("streams.version", 2), tiered("TRUE"))
-	for _, want := range []string{"upgrade --feature metadata.version=30", "downgrade --feature streams.version=1", "tiered storage, which Tidemark cannot read: archive"} {
+	for _, want := range []string{"upgrade --feature metadata.version=30", "downgrade --feature streams.version=1", "a Kafka plug-in, which Tidemark cannot read: archive", "tidemark mirror"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in:\n%s", want, got)
 		}

@@ -63,7 +63,7 @@ func (b *brokerRole) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
 				}
 				// Both types have the numbers of Kafka's ConfigResource.Type.
 				scope := config.Scope(r.Type)
-				if w := config.WarningOfStored(scope, key, now[key]); w != "" {
+				if w := config.WarningOfStored(scope, key, now); w != "" {
 					if warned++; warned <= maxSettingWarnings {
 						b.log.Warn("a stored setting has no effect", "of", scope.String(), "name", r.Name, "setting", w)
 					}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/formats"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -28,7 +29,7 @@ func (w *world) run(a args, out *strings.Builder) recs {
 		"create": w.create, "delete": w.delete, "grow": w.grow,
 		"incremental": w.incremental, "replace-configs": w.replaceConfigs,
 		"alter-partition": w.alterPartition, "elect": w.elect, "assign-dirs": w.assignDirs,
-		"reassign": w.reassign, "reassignments": w.reassignments, "inject": w.inject,
+		"reassign": w.reassign, "reassignments": w.reassignments, "inject": w.inject, "inject-config": w.injectConfig,
 		"features": w.features, "quotas": w.quotas, "producer-ids": w.producerIDs, "show": w.show,
 		"users": w.users, "token": w.token, "stop": w.stop, "new-controller": w.newController,
 	}[a.d.Cmd]
@@ -599,6 +600,13 @@ func (w *world) inject(a args, _ *strings.Builder) recs {
 		}
 	}
 	return recs{r}
+}
+
+// injectConfig stores a setting of a topic without any check, as Apache Kafka may have done.
+func (w *world) injectConfig(a args, _ *strings.Builder) recs {
+	return recs{&recordschema.ConfigRecord{
+		ResourceType: int8(image.ResourceTopic), ResourceName: a.str("topic", ""), Name: a.str("key", ""), Value: new(a.str("value", "")),
+	}}
 }
 
 // featuresRequest reads one update per line: name level [type]

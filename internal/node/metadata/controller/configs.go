@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -145,7 +146,10 @@ func (c *Core) planIncremental(r image.Resource, ops []configOp, created bool) (
 	if err := c.validateConfigs(r, existing, records, created); err != nil {
 		return nil, err
 	}
-	records, err := c.withTieringID(r, existing, records, created)
+	records, err := c.withTieringID(r, records, tieringRequest{
+		created:     created,
+		namesSwitch: slices.ContainsFunc(ops, func(op configOp) bool { return op.key == tiering.EnableSetting }),
+	})
 	return asRecords(records), err
 }
 
@@ -211,28 +215,19 @@ func asRecords(in []*recordschema.ConfigRecord) []recordschema.MetadataRecord {
 
 // validateConfigs checks the configs that a resource would have after the records.
 func (c *Core) validateConfigs(r image.Resource, existing map[string]string, records []*recordschema.ConfigRecord, created bool) *kerrors.Error {
-	proposed := map[string]string{}
-	for k, v := range existing {
-		proposed[k] = v
-	}
 	for _, rec := range records {
 		if err := c.checkMinISRChange(r, rec); err != nil {
 			return err
 		}
-		switch {
-		case rec.Value == nil:
-			delete(proposed, rec.Name)
-		case len(*rec.Value) > maxConfigValueBytes:
+		if rec.Value != nil && len(*rec.Value) > maxConfigValueBytes {
 			return kerrors.New(kerrors.InvalidConfig, "The configuration value cannot be added because "+
 				"it exceeds the maximum value size of %d bytes.", maxConfigValueBytes)
-		default:
-			proposed[rec.Name] = *rec.Value
 		}
 	}
 	if err := checkResourceName(r); err != nil {
 		return err
 	}
-	if err := c.checkConfigs(r, proposed); err != nil {
+	if err := c.checkConfigs(r, afterRecords(existing, records)); err != nil {
 		return err
 	}
 	if created {
@@ -421,6 +416,9 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 	if len(nulls) > 0 {
 		return nil, kerrors.New(kerrors.InvalidRequest, "Null value not supported for : %s", strings.Join(nulls, ", "))
 	}
+	if err := checkTieringKept(r, existing, wanted); err != nil {
+		return nil, err
+	}
 	for _, key := range slices.Sorted(maps.Keys(existing)) {
 		if !wanted[key] && !isMirrorSetting(r, key) && !isTieringSetting(r, key) {
 			records = append(records, &recordschema.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
@@ -429,7 +427,7 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 	if err := c.validateConfigs(r, existing, records, false); err != nil {
 		return nil, err
 	}
-	records, err := c.withTieringID(r, existing, records, false)
+	records, err := c.withTieringID(r, records, tieringRequest{namesSwitch: wanted[tiering.EnableSetting]})
 	if err != nil {
 		return nil, err
 	}

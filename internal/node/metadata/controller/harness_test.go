@@ -295,6 +295,8 @@ func TestScripts(t *testing.T) {
 			if d.Cmd == "new" {
 				o := testOptions(100)
 				o.Config.ReplicationFactor, o.Config.NumPartitions = int(a.int("rf", 1)), int(a.int("partitions", 1))
+				o.NewID = func() types.UUID { return w.newID() }
+				o.Static = config.Layer{Source: config.SourceStatic, Values: map[string]string{config.BucketSetting: a.str("bucket", "")}}
 				w = newWorld(o, a.str("elr", "on") == "on")
 				return ""
 			}

@@ -175,7 +175,7 @@ func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopi
 	out.NumPartitions = int32(len(parts))
 	out.ReplicationFactor = int16(len(parts[0].Replicas))
 	if tc.in.DescribeConfigs != nil {
-		out.Configs = tc.in.DescribeConfigs(t.Topic, overrides)
+		out.Configs = tc.in.DescribeConfigs(t.Topic, withStoredID(overrides, configRecords))
 	}
 	return out
 }
