@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/formats"
@@ -34,13 +33,7 @@ func (s *scene) mirrors(t *testing.T) {
 		entry(owner, acl.Allow, acl.Create, acl.Cluster, ""))
 
 	for _, mode := range []string{"observe", "enforce"} {
-		_, err := s.Admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "authorizer.mode", Value: &mode}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		testkit.Until(t, "the mode "+mode, func() bool {
-			return (s.askReport(owner, s.theirs.topic).ErrorCode == 0) == (mode == "observe")
-		})
+		s.setMode(t, owner, mode)
 		for _, listener := range listeners {
 			at := mode + " on " + listener + ": "
 			const denied = kerrors.ClusterAuthorizationFailed

@@ -47,6 +47,7 @@ func TestTraps(t *testing.T) {
 	t.Run("a dead letter needs the Write and the Read of its group's administrator", s.deadLetters)
 	t.Run("raft's messages need ClusterAction", s.raft)
 	t.Run("only Alter on the cluster makes or promotes a mirror", s.mirrors)
+	t.Run("only Alter on the cluster restores a topic from the bucket", s.restores)
 }
 
 func (s *scene) pushingClients(t *testing.T) {

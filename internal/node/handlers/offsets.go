@@ -34,13 +34,9 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 		in.TimeoutMs = req.TimeoutMillis
 	}
 	tiered := map[types.TopicPartition]int64{}
-	count, queues := map[types.TopicPartition]int{}, map[types.TopicPartition]string{}
+	count := countMentions(req)
+	queues := map[types.TopicPartition]string{}
 	mirrors := map[types.TopicPartition]bool{}
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			count[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
-		}
-	}
 	resp := kmsg.NewPtrListOffsetsResponse()
 	topics := byTopic[kmsg.ListOffsetsResponseTopic]{}
 	add := func(tp types.TopicPartition, op kmsg.ListOffsetsResponseTopicPartition) {
@@ -78,7 +74,7 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 	}
 	who := b.dispatcher.caller(r)
 	seesAll := in.Readers && who.mayEverywhere(acl.Describe)
-	for i, res := range b.d.Replicas.ListOffsets(&in) {
+	for i, res := range b.findOffsets(r, &in) {
 		op := kmsg.NewListOffsetsResponseTopicPartition()
 		op.ErrorCode = int16(res.Code)
 		op.Timestamp, op.Offset, op.LeaderEpoch = res.Timestamp, res.Offset, res.LeaderEpoch
@@ -91,12 +87,23 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 		b.addMirrorReports(who, mirrors, resp)
 	}
 	if len(tiered) > 0 {
-		b.addTieringReports(ctx, who, tiered, resp)
+		b.addTieringReports(ctx, r, tiered, resp)
 	}
 	if len(queues) > 0 {
 		b.addQueueReports(ctx, who, queues, resp)
 	}
 	return resp
+}
+
+// countMentions returns how often a request names each of its partitions.
+func countMentions(req *kmsg.ListOffsetsRequest) map[types.TopicPartition]int {
+	count := map[types.TopicPartition]int{}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			count[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}]++
+		}
+	}
+	return count
 }
 
 // deleteRecords answers DeleteRecords (21), versions 0 to 2. Offset -1 means the high

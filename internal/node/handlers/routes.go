@@ -89,7 +89,7 @@ var routes = []route{
 	{key: kmsg.ListGroups, waits: true, broker: on((*Broker).listGroups), needs: toListGroups, audit: auditDenials, names: namesSent},
 	{key: kmsg.SASLHandshake, broker: noSASL[*Broker], controller: noSASL[*Controller], needs: anybody, audit: auditDenials, names: namesSent},
 	{key: kmsg.ApiVersions, anyVersion: true, decode: decodeAPIVersions, broker: on((*Broker).apiVersions), controller: on((*Controller).apiVersions), needs: anybody, audit: auditDenials, names: namesSent},
-	{key: kmsg.CreateTopics, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createTopics), needs: toCreateTopics.forMirrors(), refuse: form(createTopicsError), audit: auditChange(tellCreateTopics), names: namesSent},
+	{key: kmsg.CreateTopics, waits: true, broker: (*Broker).forwarded, controller: on((*Controller).createTopics), needs: toCreateTopics.forMirrors().forRestores(), refuse: form(createTopicsError), audit: auditChange(tellCreateTopics), names: namesSent},
 	{key: kmsg.DeleteTopics, waits: true, broker: on((*Broker).deleteTopics), controller: on((*Controller).deleteAllowedTopics), needs: toDeleteTopics, refuse: form(deleteTopicsError), audit: auditChange(tellDeleteTopics), names: namesHiddenFrom(6)},
 	{key: kmsg.DeleteRecords, broker: later((*Broker).deleteRecords), needs: toDeleteRecords, audit: auditChange(tellDeleteRecords).fromHandler(), names: namesSent},
 	{key: kmsg.InitProducerID, waits: true, broker: on((*Broker).initProducerID), needs: toInitProducer, refuse: form(initProducerIDError), audit: auditDenials, names: namesSent},

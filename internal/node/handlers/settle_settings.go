@@ -93,7 +93,9 @@ func configShows(now map[string]string, key string, op kmsg.IncrementalAlterConf
 	switch {
 	case op == kmsg.IncrementalAlterConfigOpDelete:
 		return !set
-	case mirroring.IsSetting(key), key == tiering.IDSetting, key == tiering.RestoreSetting: // an empty value is not stored
+	case key == tiering.IDSetting, key == tiering.RestoreSetting: // no request stores them
+		return true
+	case mirroring.IsSetting(key): // an empty value is not stored
 		return got == strings.TrimSpace(value)
 	case !set || op == kmsg.IncrementalAlterConfigOpSet:
 		return set && got == value

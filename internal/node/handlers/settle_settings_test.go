@@ -47,6 +47,17 @@ func TestChangedSettingsAreAnsweredWhenTheyShow(t *testing.T) {
 			&kmsg.AlterConfigsResponse{Resources: []kmsg.AlterConfigsResponseResource{{ResourceType: topic, ResourceName: "m"}}},
 			&recordschema.ConfigRecord{ResourceType: int8(topic), ResourceName: "m", Name: key, Value: new("v")},
 		},
+		"hand back the settings of a topic, and turn tiering off": {
+			&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+				ResourceType: topic, ResourceName: "m",
+				Configs: []kmsg.AlterConfigsRequestResourceConfig{
+					{Name: "remote.storage.enable", Value: new("false")},
+					{Name: "remote.log.id", Value: new("AAAAAAAAAAAAAAAAAAAAAg")}, {Name: "remote.log.restore", Value: new("")},
+				},
+			}}},
+			&kmsg.AlterConfigsResponse{Resources: []kmsg.AlterConfigsResponseResource{{ResourceType: topic, ResourceName: "m"}}},
+			&recordschema.ConfigRecord{ResourceType: int8(topic), ResourceName: "m", Name: "remote.storage.enable", Value: new("false")},
+		},
 		"quota": {
 			&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
 				Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: image.QuotaUser}}, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: image.QuotaFetch, Value: 5}},

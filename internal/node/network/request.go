@@ -76,7 +76,8 @@ type Request struct {
 	wait      Wait
 	keptBytes int
 
-	startedAt time.Time // when Handle began
+	startedAt time.Time     // when Handle began
+	waited    time.Duration // see Waited
 	queued    time.Duration
 	throttle  time.Duration // set before r is answered
 	bytesOut  int
@@ -151,14 +152,21 @@ func (r *Request) Throttle(d time.Duration) {
 // SizeBytes returns the size of the request on the wire.
 func (r *Request) SizeBytes() int { return r.sizeBytes }
 
+// Waited takes a time out of HandleTime in which Handle has only waited. Handle calls it.
+func (r *Request) Waited(d time.Duration) {
+	r.Conn.mu.Lock()
+	defer r.Conn.mu.Unlock()
+	r.waited += d
+}
+
 // HandleTime returns how long Handle has run for r.
 func (r *Request) HandleTime() time.Duration {
 	r.Conn.mu.Lock()
 	defer r.Conn.mu.Unlock()
 	if r.handledAt.IsZero() {
-		return time.Since(r.startedAt)
+		return time.Since(r.startedAt) - r.waited
 	}
-	return r.handledAt.Sub(r.startedAt)
+	return r.handledAt.Sub(r.startedAt) - r.waited
 }
 
 // Respond answers with resp and sets its version to Header.Version.
