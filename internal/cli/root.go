@@ -33,6 +33,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/quarantine"
 	"github.com/tidemark-io/tidemark/internal/cli/quota"
 	"github.com/tidemark-io/tidemark/internal/cli/reconcile"
+	"github.com/tidemark-io/tidemark/internal/cli/remote"
 	"github.com/tidemark-io/tidemark/internal/cli/schema"
 	"github.com/tidemark-io/tidemark/internal/cli/security"
 	"github.com/tidemark-io/tidemark/internal/cli/serve"
@@ -132,5 +133,5 @@ func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
 	root.AddCommand(contextcmd.Command(a), quota.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
-	root.AddCommand(schema.Command(a), connect.Command(a), mirror.Command(a))
+	root.AddCommand(schema.Command(a), connect.Command(a), mirror.Command(a), remote.Command(a))
 }

@@ -10,6 +10,10 @@ var toolExceptions = map[string]map[string]string{
 		"internal/node/storage/checkpoint":    "reads files of a data directory, not a cluster",
 		"internal/node/storage/producerstate": "reads files of a data directory, not a cluster",
 	},
+	"internal/ops/remote": {
+		"internal/node/storage/objstore": "reads and writes a bucket, also when no cluster is left",
+		"internal/node/storage/tier":     "has the formats of the objects in a bucket",
+	},
 }
 
 // coreExceptions are forbidden imports that a core has all the same, with the reason.

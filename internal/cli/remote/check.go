@@ -1,0 +1,108 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/remote"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+func checkCommand(a *app.App) *cobra.Command {
+	var full bool
+	cmd := &cobra.Command{
+		Use:   "check URL [TOPIC]",
+		Short: "Try whether a store can serve as the bucket, or look for damage in what it has of a topic",
+		Long: "Without TOPIC it writes, reads, lists, copies and deletes a few small objects, and leaves nothing behind. With\n" +
+			"TOPIC it only reads: it compares the newest manifests with the size and the index of each slice. It needs no\n" +
+			"cluster.\n\n" +
+			"The exit code is 2 if a step fails or an object is missing or damaged, and 3 if a part could not be read.",
+		Example: "  tidemark remote check 's3://logs/kafka?region=eu-west-1'\n  tidemark remote check file:///mnt/bucket clicks --full",
+		Args:    cobra.RangeArgs(1, 2),
+	}
+	cmd.Flags().BoolVar(&full, "full", false, "also download every slice of TOPIC, and compare its checksums")
+	return withBucket(cmd, func(ctx context.Context, b *remote.Bucket, args []string) error {
+		switch {
+		case len(args) > 0:
+			return checkTopic(ctx, a, b, args[0], full)
+		case full:
+			return app.Usage("--full needs a TOPIC")
+		}
+		return checkStore(ctx, a, b)
+	})
+}
+
+func checkStore(ctx context.Context, a *app.App, b *remote.Bucket) error {
+	probed := b.Probe(ctx)
+	if probed.Left != "" {
+		a.Note("note: small objects may have stayed in %s", probed.Left)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	failure, failed := probed.Failure()
+	verdict := remote.JudgeProbe(probed)
+	return a.End(app.Ending{
+		Verdict: verdict,
+		JSON: struct {
+			app.Judged
+			remote.Probed
+		}{app.JudgedBy(verdict), probed},
+		Text: func() {
+			for _, s := range probed.Steps {
+				if s.Error == "" {
+					a.Printf("ok: %s\n", s.Name)
+				}
+			}
+			if !failed {
+				showNotProved(a, probed.NotProved)
+			}
+		},
+		Finding: "the step \"" + failure.Name + "\" has failed: " + failure.Error,
+		Fix:     "see \"Keys and permissions\" in docs/tiered.md",
+	})
+}
+
+func checkTopic(ctx context.Context, a *app.App, b *remote.Bucket, topic string, full bool) error {
+	prefix, err := b.Find(ctx, topic)
+	if err != nil {
+		return explain(err)
+	}
+	show, end := progress(a, "slices checked")
+	reading, err := b.Check(ctx, prefix, remote.CheckOptions{Full: full, Progress: show})
+	end()
+	if err != nil {
+		return explain(err)
+	}
+	checked, _ := reading.Seen()
+	verdict := remote.JudgeCheck(reading)
+	return a.End(app.Ending{
+		Verdict: verdict,
+		JSON: struct {
+			app.Judged
+			remote.Checked
+		}{app.JudgedBy(verdict), checked},
+		Text:    func() { showChecked(a, checked) },
+		Finding: prefix.String() + " is damaged in " + words.Of(len(checked.Damage), "place"),
+		Fix:     "see \"A damaged bucket\" in docs/tiered.md",
+	})
+}
+
+func showChecked(a *app.App, c remote.Checked) {
+	showRanges(a, c.Ranges)
+	a.Printf("%s in %s: no fault in %s\n", cmp.Or(c.Prefix.Topic, "a topic without a name"), c.Prefix, words.Of(c.Sound, "slice"))
+	if c.Expired > 0 {
+		a.Printf("retention has deleted %s meanwhile\n", words.Of(c.Expired, "slice"))
+	}
+	showDamage(a, c.Damage)
+	showNotProved(a, c.NotProved)
+}
+
+func showNotProved(a *app.App, all []string) {
+	for _, what := range all {
+		a.Printf("not proved: %s\n", what)
+	}
+}

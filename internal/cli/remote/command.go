@@ -1,0 +1,121 @@
+package remote
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/remote"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Command returns the remote command.
+func Command(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remote",
+		Short: "Check the bucket of tiered storage, and restore topics from it",
+		Long: "URL is the brokers' remote.log.storage.url. These commands reach the bucket themselves, with the keys in\n" +
+			"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Each topic has a prefix CLUSTER/ID there. TOPIC is its name, or\n" +
+			"ID or CLUSTER/ID if several prefixes have that name. See docs/tiered.md.",
+	}
+	cmd.AddCommand(checkCommand(a), listCommand(a), restoreCommand(a), deleteCommand(a))
+	return cmd
+}
+
+// withBucket lets a command run with the bucket that its first argument names, and with the other arguments.
+func withBucket(cmd *cobra.Command, run func(ctx context.Context, b *remote.Bucket, args []string) error) *cobra.Command {
+	var role bool
+	cmd.Flags().BoolVar(&role, "allow-role", false, "also take keys from a profile, a token service or the machine, as the SDKs of AWS do")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		b, err := remote.Open(args[0], role)
+		if err != nil {
+			return app.Usage("%w", err)
+		}
+		return run(cmd.Context(), b, args[1:])
+	}
+	return cmd
+}
+
+// explain turns an error of ops/remote into one for the user.
+func explain(err error) *app.Error {
+	if _, ok := errors.AsType[*cluster.Error](err); ok {
+		return app.From(err)
+	}
+	if refused, ok := errors.AsType[*remote.RefusedError](err); ok {
+		return app.Refused("%s", refused.Why).Fix("%s", refused.Fix)
+	}
+	// An error of the store may quote the bucket, so it is one line whatever it holds.
+	e := app.Failed("%s", err.Error())
+	e.Cause = err
+	if errors.Is(err, remote.ErrNoPrefix) {
+		e.Hint = "see \"tidemark remote list\"; a topic appears with its first upload"
+	}
+	return e
+}
+
+// askOwners asks the cluster of the shared flags which prefixes its topics have. The commands work without a cluster,
+// so one that does not answer gets a note.
+func askOwners(ctx context.Context, a *app.App) (owners remote.Owners) {
+	err := a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) (err error) {
+		owners, err = remote.ReadOwners(ctx, r)
+		return err
+	})
+	if err != nil {
+		a.Note("note: no cluster has said which prefixes its topics have: %s", err.Error())
+	}
+	return owners
+}
+
+// progress returns a function that shows how many slices are done, and one that ends that.
+func progress(a *app.App, what string) (show func(done, total int64), end func()) {
+	var p *app.Progress
+	show = func(done, total int64) {
+		if p == nil {
+			p = a.Progress(what, total)
+		}
+		p.Done(done)
+	}
+	return show, func() {
+		if p != nil {
+			p.End()
+		}
+	}
+}
+
+// maxShown bounds the entries of one list in text. JSON has them all.
+const maxShown = 50
+
+func showSome[T any](entries []T, show func(T)) (more int) {
+	for _, e := range entries[:min(len(entries), maxShown)] {
+		show(e)
+	}
+	return max(0, len(entries)-maxShown)
+}
+
+func showMore(a *app.App, more int) {
+	if more > 0 {
+		a.Printf("and %d more, which --format json lists\n", more)
+	}
+}
+
+func showRanges(a *app.App, ranges []remote.Range) {
+	table := app.NewTable(">PARTITION", ">START", ">END", ">SLICES", ">SIZE")
+	more := showSome(ranges, func(r remote.Range) { table.Row(r.Partition, r.Start, r.End, r.Slices, words.Bytes(r.SizeBytes)) })
+	a.Print(table)
+	showMore(a, more)
+}
+
+func showDamage(a *app.App, damage []remote.Damage) {
+	showMore(a, showSome(damage, func(d remote.Damage) { a.Printf("DAMAGED: %s\n", d) }))
+}
+
+func sum(ranges []remote.Range) (offsets, sizeBytes int64) {
+	for _, r := range ranges {
+		offsets += r.End - r.Start
+		sizeBytes += r.SizeBytes
+	}
+	return offsets, sizeBytes
+}

@@ -1,0 +1,66 @@
+package remote
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/remote"
+)
+
+func deleteCommand(a *app.App) *cobra.Command {
+	var yes, clusterGone bool
+	cmd := &cobra.Command{
+		Use:   "delete URL CLUSTER/ID",
+		Short: "Remove a prefix that no topic has; shows the plan unless --yes is given",
+		Long: "Its records cannot be restored afterwards. The command asks the prefix's cluster, and refuses if a topic has it.\n" +
+			"Without that cluster, it removes only a prefix that is marked as deleted, unless you add --cluster-gone.",
+		Example: "  tidemark remote delete file:///mnt/bucket MkU3OEVBNTcwNTJENDM2Qg/q1Sh9_ISia2zwGINzRvyQw",
+		Args:    cobra.ExactArgs(2),
+	}
+	app.BindYes(cmd, &yes, "remove the prefix")
+	cmd.Flags().BoolVar(&clusterGone, "cluster-gone", false, "the cluster of the prefix no longer exists, so it cannot be asked")
+	return withBucket(cmd, func(ctx context.Context, b *remote.Bucket, args []string) error {
+		return remove(ctx, a, b, args[0], clusterGone, yes)
+	})
+}
+
+func remove(ctx context.Context, a *app.App, b *remote.Bucket, wanted string, clusterGone, yes bool) error {
+	prefix, err := b.Find(ctx, wanted)
+	if err != nil {
+		return explain(err)
+	}
+	if wanted == prefix.Topic { // by the time of --yes, a name may stand for another prefix
+		return app.Refused("%s is the name of a topic", wanted).Fix("give its prefix, %s", prefix)
+	}
+	holding, _ := b.Measure(ctx, prefix).Seen() // a damaged prefix can be deleted too
+	owners := askOwners(ctx, a)
+	holding.State = owners.StateOf(prefix)
+	switch gaps, err := remote.MayDelete(prefix, owners, clusterGone); {
+	case err != nil:
+		return explain(err)
+	case len(gaps) > 0:
+		return app.Undecided(gaps)
+	}
+	if !a.JSON() {
+		showHoldings(a, []remote.Holding{holding})
+	}
+	if yes {
+		if err := b.Delete(ctx, prefix); err != nil {
+			return explain(err).Fix("a part of the prefix may be gone; the same command removes the rest")
+		}
+	}
+	switch {
+	case a.JSON():
+		return a.Emit(struct {
+			Prefix   remote.Holding `json:"prefix"`
+			Executed bool           `json:"executed"`
+		}{holding, yes})
+	case yes:
+		a.Printf("deleted %s\n", prefix)
+	default:
+		a.Note("nothing was changed: add --yes to delete these records for good")
+	}
+	return nil
+}

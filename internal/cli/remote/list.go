@@ -1,0 +1,82 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/remote"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+func listCommand(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "list URL",
+		Short: "List the topics in a bucket, also deleted ones and those of other clusters",
+		Long: "The state \"in use\" or \"no topic\" comes from the cluster, if one answers. The prefixes of other clusters are\n" +
+			"\"unknown\". Brokers remove a prefix only if it is \"deleted\"; \"tidemark remote delete\" removes the others.",
+		Example: "  tidemark remote list 's3://logs/kafka?region=eu-west-1'",
+		Args:    cobra.ExactArgs(1),
+	}
+	return withBucket(cmd, func(ctx context.Context, b *remote.Bucket, _ []string) error { return list(ctx, a, b) })
+}
+
+func list(ctx context.Context, a *app.App, b *remote.Bucket) error {
+	reading, err := b.List(ctx)
+	if err != nil {
+		return explain(err)
+	}
+	found, _ := reading.Seen()
+	if len(found.Prefixes) > 0 {
+		owners := askOwners(ctx, a)
+		for i := range found.Prefixes {
+			found.Prefixes[i].State = owners.StateOf(found.Prefixes[i].Prefix)
+		}
+		reading = reading.Lacking(owners.Gaps...)
+	}
+	return a.End(app.Ending{
+		Verdict: cover.Judge(reading, func(remote.Inventory) bool { return false }),
+		Listing: true,
+		JSON: struct {
+			remote.Inventory
+			Gaps cover.Gaps `json:"gaps"`
+		}{found, append(cover.Gaps{}, reading.Gaps()...)},
+		Text: func() {
+			showHoldings(a, found.Prefixes)
+			if found.Foreign > 0 {
+				a.Note("note: objects and folders that belong to no topic are left out: %d", found.Foreign)
+			}
+		},
+	})
+}
+
+func showHoldings(a *app.App, all []remote.Holding) {
+	if len(all) == 0 {
+		a.Printf("no topics\n")
+		return
+	}
+	table := app.NewTable("TOPIC", "STATE", ">PARTITIONS", ">OFFSETS", ">SIZE", "LAST UPLOAD", "PREFIX")
+	for _, h := range all {
+		offsets := words.Count(h.Offsets)
+		size := words.Bytes(h.SizeBytes)
+		if h.Partial {
+			offsets = "?"
+			size = "?"
+		}
+		last := "-"
+		if !h.LastUpload.IsZero() {
+			last = h.LastUpload.Format(time.RFC3339)
+		}
+		table.Row(cmp.Or(h.Topic, "?"), h.State, h.Partitions, offsets, size, last, h.Prefix)
+	}
+	a.Print(table)
+	for _, h := range all {
+		if h.Damage != "" {
+			a.Note("note: %s: %s", h.Prefix, h.Damage)
+		}
+	}
+}

@@ -1,0 +1,204 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/remote"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+type restoreFlags struct {
+	name                string
+	replicas            int16
+	set, unset, startAt []string
+	wait                time.Duration
+	yes                 bool
+}
+
+func restoreCommand(a *app.App) *cobra.Command {
+	var o restoreFlags
+	cmd := &cobra.Command{
+		Use:   "restore URL TOPIC",
+		Short: "Create a topic from what a bucket has of it, with the same offsets; shows the plan unless --yes is given",
+		Long: "Copies the topic's objects to a new prefix in the same bucket, downloads them to compare their checksums, and\n" +
+			"creates the topic. The source stays as it is, and may still be in use. If the copy is interrupted, the same\n" +
+			"command goes on with it. It needs Create on the topic and Alter on the cluster.\n\n" +
+			"The exit code is 2 if the source is damaged or the brokers use another bucket, and 3 if a leader has not shown\n" +
+			"the offsets in time.",
+		Example: "  tidemark remote restore file:///mnt/bucket clicks\n  tidemark remote restore file:///mnt/bucket clicks --as clicks-old --yes",
+		Args:    cobra.ExactArgs(2),
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.name, "as", "", "`NAME` of the new topic, if not the old one")
+	f.Int16Var(&o.replicas, "replication-factor", 0, "replicas of each partition; without it as many as before, if there are enough brokers")
+	f.StringArrayVar(&o.set, "config", nil, "`KEY=VALUE` in place of a setting that the topic had; may be repeated")
+	f.StringArrayVar(&o.unset, "unset", nil, "`KEY` of a setting that the new topic does not take over; may be repeated")
+	f.StringArrayVar(&o.startAt, "start-at", nil, "`PARTITION=OFFSET` below which records are left out, such as damaged ones; may be repeated")
+	f.DurationVar(&o.wait, "wait", 2*time.Minute, "how long the new leaders may take to show the offsets")
+	app.BindYes(cmd, &o.yes, "copy the records and create the topic")
+	return withBucket(cmd, func(ctx context.Context, b *remote.Bucket, args []string) error {
+		return restore(ctx, a, b, args[0], o)
+	})
+}
+
+func (f restoreFlags) options(timeout time.Duration) (remote.RestoreOptions, error) {
+	o := remote.RestoreOptions{
+		Name: f.name, Replicas: f.replicas, Settings: cluster.Change{Set: map[string]string{}, Unset: f.unset},
+		StartAt: map[int32]int64{}, Timeout: timeout,
+	}
+	if f.replicas < 0 {
+		return o, app.Usage("--replication-factor is %d; it must be at least 1", f.replicas)
+	}
+	for _, text := range f.set {
+		key, value, ok := strings.Cut(text, "=")
+		if !ok || key == "" {
+			return o, app.Usage("--config: %q is not KEY=VALUE", text)
+		}
+		o.Settings.Set[key] = value
+	}
+	for _, text := range f.startAt {
+		first, second, _ := strings.Cut(text, "=")
+		partition, badPartition := strconv.ParseUint(first, 10, 31)
+		offset, badOffset := strconv.ParseUint(second, 10, 62)
+		if badPartition != nil || badOffset != nil {
+			return o, app.Usage("--start-at: %q is not PARTITION=OFFSET", text)
+		}
+		o.StartAt[int32(partition)] = int64(offset)
+	}
+	return o, nil
+}
+
+// restored is the JSON of a restore.
+type restored struct {
+	*remote.Restore
+	Executed bool   `json:"executed"`
+	Target   string `json:"target,omitempty"`
+	*app.Judged
+	*remote.Served
+}
+
+func restore(ctx context.Context, a *app.App, b *remote.Bucket, topic string, f restoreFlags) error {
+	o, err := f.options(a.Timeout)
+	if err != nil {
+		return err
+	}
+	source, err := b.Find(ctx, topic)
+	if err != nil {
+		return explain(err)
+	}
+	here, err := a.Reader(ctx)
+	if err != nil {
+		return err
+	}
+	defer here.Close()
+	plan, err := b.PlanRestore(ctx, here, source, o)
+	if err != nil {
+		return explainRestore(err, "")
+	}
+	if !a.JSON() {
+		showPlan(a, plan)
+	}
+	switch {
+	case f.yes:
+		return apply(ctx, a, plan, f.wait)
+	case a.JSON():
+		return a.Emit(restored{Restore: plan})
+	}
+	a.Note("nothing was changed: add --yes to restore")
+	return nil
+}
+
+// explainRestore gives an error without a hint of its own the hint fix.
+func explainRestore(err error, fix string) error {
+	if damaged, ok := errors.AsType[*remote.DamageError](err); ok {
+		return app.Finding("%s", damaged.Error()).
+			Fix("no topic was created; \"tidemark remote check --full\" lists the damage, and --start-at leaves it out")
+	}
+	e := explain(err)
+	if e.Hint == "" {
+		e.Hint = fix
+	}
+	return e
+}
+
+func showPlan(a *app.App, plan *remote.Restore) {
+	offsets, sizeBytes := sum(plan.Ranges)
+	a.Printf("Restore %s as topic %s: %s, %s to copy within the bucket.\n\n",
+		plan.Source, plan.Topic, words.Of(offsets, "offset"), words.Bytes(sizeBytes))
+	showRanges(a, plan.Ranges)
+	a.Printf("\n")
+	if plan.Replicas > 0 {
+		a.Printf("Each partition gets %s. ", words.Of(int(plan.Replicas), "replica"))
+	}
+	a.Printf("The topic gets these settings:\n")
+	for _, name := range slices.Sorted(maps.Keys(plan.Settings)) {
+		a.Printf("  %s=%s\n", name, plan.Settings[name])
+	}
+	if plan.Resumes {
+		a.Printf("An earlier restore has copied a part to %s, which is used.\n", plan.Target())
+	}
+	for _, note := range plan.Notes {
+		a.Printf("%s\n", note)
+	}
+	showWarnings(a, plan.Warnings)
+}
+
+func showWarnings(a *app.App, warnings []string) {
+	for _, warning := range warnings {
+		a.Printf("WARNING: %s\n", warning)
+	}
+}
+
+func apply(ctx context.Context, a *app.App, plan *remote.Restore, wait time.Duration) error {
+	shown := len(plan.Warnings)
+	show, end := progress(a, "slices copied")
+	err := plan.Copy(ctx, show)
+	end()
+	if err == nil {
+		err = plan.Create(ctx)
+	}
+	if err != nil {
+		return explainRestore(err, "the same command goes on with the copy")
+	}
+	reading := plan.Await(ctx, wait)
+	served, _ := reading.Seen()
+	verdict := remote.JudgeServed(reading)
+	return a.End(app.Ending{
+		Verdict: verdict,
+		JSON:    restored{Restore: plan, Executed: true, Target: plan.Target(), Judged: new(app.JudgedBy(verdict)), Served: &served},
+		Text: func() {
+			showWarnings(a, plan.Warnings[shown:])
+			showOutcome(a, plan, served, verdict.Outcome())
+		},
+		Finding: "topic " + plan.Topic + " was created without the records of " + words.Of(len(served.Elsewhere), "partition") +
+			", whose leaders use another bucket",
+		Fix: "delete the topic, give all brokers this URL as remote.log.storage.url, and restore " + plan.Source.String() + " again",
+	})
+}
+
+func showOutcome(a *app.App, plan *remote.Restore, served remote.Served, outcome cover.Outcome) {
+	switch outcome {
+	case cover.Pass:
+		copied, _ := sum(plan.Ranges)
+		offsets, _ := sum(served.Ranges)
+		a.Printf("\nrestored topic %s in %s: its leaders show %s\n", plan.Topic, plan.Target(), words.Of(offsets, "offset"))
+		if offsets < copied {
+			a.Printf("WARNING: retention has deleted %s already. The source still has them.\n", words.Of(copied-offsets, "offset"))
+		}
+	case cover.Undecided:
+		a.Printf("\ntopic %s was created, and its leaders keep trying to read %s; see \"tidemark offsets %s\" and their logs\n",
+			plan.Topic, plan.Target(), words.Shell(plan.Topic))
+	case cover.Fail:
+	}
+}

@@ -1,0 +1,117 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+)
+
+const (
+	// atOnce bounds the requests of one loop that are under way together.
+	atOnce = 8
+	// tries is how often a request is sent. Each pause is four times as long as the one before.
+	tries      = 4
+	firstPause = 100 * time.Millisecond
+)
+
+// Bucket is a store whose requests are repeated when they fail. It is safe for concurrent use.
+type Bucket struct {
+	store objstore.Store
+	pause time.Duration
+}
+
+// Open returns the bucket at a URL, and makes no request. The keys are those of the AWS variables. With role, they may
+// also come from a token service or the machine.
+func Open(url string, role bool) (*Bucket, error) {
+	store, err := objstore.Open(objstore.Options{URL: url, Role: role})
+	if err != nil {
+		return nil, err
+	}
+	return &Bucket{store: store, pause: firstPause}, nil
+}
+
+// RefusedError means that something was not done, because it could do harm or is not clear.
+type RefusedError struct{ Why, Fix string }
+
+// Error implements error.
+func (e *RefusedError) Error() string { return e.Why }
+
+// isDamage reports whether the store has answered, and an object is not what was written.
+func isDamage(err error) bool {
+	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) || errors.Is(err, tier.ErrDamaged)
+}
+
+func (b *Bucket) retry(ctx context.Context, request func() error) error {
+	pause := b.pause
+	for try := 1; ; try++ {
+		err := request()
+		if err == nil || isDamage(err) || try == tries || !sleep(ctx, pause) {
+			return err
+		}
+		pause *= 4
+	}
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+func (b *Bucket) list(ctx context.Context, folder string) (entries []objstore.Entry, err error) {
+	err = b.retry(ctx, func() error {
+		entries, err = b.store.List(ctx, folder)
+		return err
+	})
+	return entries, err
+}
+
+// sizes returns the size of each object in a folder, by name.
+func (b *Bucket) sizes(ctx context.Context, folder string) (map[string]int64, error) {
+	entries, err := b.list(ctx, folder)
+	sizes := make(map[string]int64, len(entries))
+	for _, e := range entries {
+		sizes[e.Name] = e.SizeBytes
+	}
+	return sizes, err
+}
+
+func (b *Bucket) read(ctx context.Context, key string, limitBytes int64) (data []byte, err error) {
+	err = b.retry(ctx, func() error {
+		data, err = objstore.ReadAll(ctx, b.store, key, limitBytes)
+		return err
+	})
+	return data, err
+}
+
+// write puts a small object, and reads it back.
+func (b *Bucket) write(ctx context.Context, key string, data []byte) error {
+	return b.retry(ctx, func() error {
+		if err := b.store.Put(ctx, key, objstore.Bytes(data)); err != nil {
+			return err
+		}
+		return b.expect(ctx, key, data)
+	})
+}
+
+// each calls do for 0 to n-1, a few at a time, until one fails.
+func each(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
+	work, running := errgroup.WithContext(ctx)
+	work.SetLimit(atOnce)
+	for i := 0; i < n && running.Err() == nil; i++ {
+		work.Go(func() error { return do(running, i) })
+	}
+	if err := work.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}

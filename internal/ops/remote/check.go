@@ -1,0 +1,198 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// Damage is something that the bucket has lost or changed.
+type Damage struct {
+	// Partition is -1 for the description of the topic.
+	Partition int32 `json:"partition"`
+	// The records from Start to End, which is not among them, cannot be read. Both are -1 if it is not known which.
+	Start int64  `json:"start"`
+	End   int64  `json:"end"`
+	Why   string `json:"why"`
+}
+
+// String describes the damage for people.
+func (d Damage) String() string {
+	switch {
+	case d.Partition < 0:
+		return d.Why
+	case d.End < 0:
+		return fmt.Sprintf("partition %d: %s", d.Partition, d.Why)
+	}
+	return fmt.Sprintf("partition %d, offsets %d to %d: %s", d.Partition, d.Start, d.End-1, d.Why)
+}
+
+func (p *partition) damageOf(s tier.Slice, err error) Damage {
+	return Damage{Partition: p.number, Start: max(s.Base, p.manifest.LogStart), End: s.End, Why: err.Error()}
+}
+
+// Checked is the result of Check.
+type Checked struct {
+	Prefix *Prefix `json:"prefix"`
+	Ranges []Range `json:"ranges"`
+	// Sound counts the slices in which nothing was found, and Expired those that retention has removed meanwhile.
+	Sound   int      `json:"sound_slices"`
+	Expired int      `json:"expired_slices"`
+	Damage  []Damage `json:"damage"`
+	// NotProved has what a pass does not mean.
+	NotProved []string `json:"not_proved"`
+}
+
+// CheckOptions say how a topic is checked.
+type CheckOptions struct {
+	// Full downloads every slice.
+	Full bool
+	// Progress is told the slices that are done, unless it is nil.
+	Progress func(done, total int64)
+}
+
+// JudgeCheck fails on damage.
+func JudgeCheck(r cover.Reading[Checked]) cover.Verdict {
+	return cover.Judge(r, func(c Checked) bool { return len(c.Damage) > 0 })
+}
+
+// Check compares the newest manifests of a prefix with its objects.
+func (b *Bucket) Check(ctx context.Context, of *Prefix, o CheckOptions) (cover.Reading[Checked], error) {
+	all, err := b.partitions(ctx, of)
+	if err != nil {
+		return cover.Reading[Checked]{}, err
+	}
+	c := &checker{b: b, full: o.Full, meter: newMeter(all, o.Progress)}
+	c.Checked = Checked{Prefix: of, Ranges: []Range{}, Damage: []Damage{}, NotProved: []string{
+		"that the bucket has all that the brokers have uploaded: only its newest manifests say what belongs to the topic",
+	}}
+	if !o.Full {
+		c.NotProved = append(c.NotProved, "the checksums of the records: --full downloads them")
+	}
+	if of.Damage != "" {
+		c.Damage = append(c.Damage, Damage{Partition: -1, Start: -1, End: -1, Why: of.Damage})
+	}
+	if of.CopyOf != "" {
+		return cover.Of(c.Checked, cover.Gap{Cause: cover.NotRead, What: of.String(), Why: "a restore has not finished it"}), nil
+	}
+	for _, p := range all {
+		c.partition(ctx, p)
+	}
+	return cover.Of(c.Checked, c.gaps...), ctx.Err()
+}
+
+type checker struct {
+	Checked
+	b     *Bucket
+	full  bool
+	meter *meter
+	gaps  cover.Gaps
+}
+
+func (c *checker) partition(ctx context.Context, p *partition) {
+	what := fmt.Sprintf("partition %d", p.number)
+	switch {
+	case isDamage(p.err):
+		c.Damage = append(c.Damage, Damage{Partition: p.number, Start: -1, End: -1, Why: p.err.Error()})
+	case p.err != nil:
+		c.gaps = append(c.gaps, cluster.GapOf(what, p.err))
+	case p.unnamed:
+		c.gaps = append(c.gaps, cover.Gap{
+			Cause: cover.NotRead, What: what, Why: "it has slices and no manifest: its first upload has not ended, or the manifest is lost",
+		})
+	default:
+		c.Ranges = append(c.Ranges, p.extent())
+		if err := c.slices(ctx, p); err != nil {
+			c.gaps = append(c.gaps, cluster.GapOf(what, err))
+		}
+	}
+}
+
+// slices stops at a request that fails, and keeps the damage that it has found until then.
+func (c *checker) slices(ctx context.Context, p *partition) error {
+	rows := p.manifest.Slices
+	if len(rows) == 0 {
+		return nil
+	}
+	sizes, err := c.b.sizes(ctx, p.folder)
+	if err != nil {
+		return err
+	}
+	faults := make([]error, len(rows))
+	sound := make([]bool, len(rows))
+	failure := each(ctx, len(rows), func(ctx context.Context, i int) error {
+		meta, err := c.b.inspect(ctx, p, rows[i], sizes)
+		if err == nil && c.full {
+			err = c.b.verifyBlocks(ctx, p.folder+logName(rows[i]), meta)
+		}
+		c.meter.step()
+		sound[i] = err == nil
+		if isDamage(err) {
+			faults[i] = err
+			return nil
+		}
+		return err
+	})
+	for _, ok := range sound {
+		if ok {
+			c.Sound++
+		}
+	}
+	damage, expired, err := c.b.confirm(ctx, p, faults)
+	c.Damage = append(c.Damage, damage...)
+	c.Expired += len(expired)
+	if failure != nil {
+		return failure
+	}
+	return err
+}
+
+// confirm tells damage from the work of retention. faults has an entry for each slice of the manifest.
+func (b *Bucket) confirm(ctx context.Context, p *partition, faults []error) (damage []Damage, expired []tier.Slice, err error) {
+	if errors.Join(faults...) == nil {
+		return nil, nil, nil
+	}
+	start, err := b.startNow(ctx, p)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, s := range p.manifest.Slices {
+		switch {
+		case faults[i] == nil:
+		case s.End <= start:
+			expired = append(expired, s)
+		default:
+			damage = append(damage, p.damageOf(s, faults[i]))
+		}
+	}
+	return damage, expired, nil
+}
+
+// meter counts the slices that are done. Its lock lets only one goroutine at a time tell of them.
+type meter struct {
+	mu          sync.Mutex
+	done, total int64
+	tell        func(done, total int64)
+}
+
+func newMeter(all []*partition, tell func(done, total int64)) *meter {
+	m := &meter{tell: tell}
+	for _, p := range all {
+		m.total += int64(len(p.manifest.Slices))
+	}
+	return m
+}
+
+func (m *meter) step() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.done++
+	if m.tell != nil {
+		m.tell(m.done, m.total)
+	}
+}

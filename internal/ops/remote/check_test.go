@@ -1,0 +1,236 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+func (f *fixture) check(b *Bucket, prefix string, full bool) (Checked, cover.Outcome) {
+	reading, err := b.Check(f.t.Context(), f.find(prefix), CheckOptions{Full: full})
+	f.must(err)
+	checked, _ := reading.Seen()
+	return checked, JudgeCheck(reading).Outcome()
+}
+
+func TestCheckFindsEachKindOfDamage(t *testing.T) {
+	for name, c := range map[string]struct {
+		harm        func(*fixture)
+		plain, full cover.Outcome
+	}{
+		"none":             {func(*fixture) {}, cover.Pass, cover.Pass},
+		"a later claim":    {func(f *fixture) { f.put(f.manifestKey(4, 0), nil) }, cover.Pass, cover.Pass},
+		"no slice":         {func(f *fixture) { f.remove(f.logKey(1)) }, cover.Fail, cover.Fail},
+		"no meta":          {func(f *fixture) { f.remove(f.metaKey(1)) }, cover.Fail, cover.Fail},
+		"a short slice":    {func(f *fixture) { f.put(f.logKey(0), []byte("x")) }, cover.Fail, cover.Fail},
+		"a bit of a slice": {func(f *fixture) { f.flip(f.logKey(2)) }, cover.Pass, cover.Fail},
+		"a bit of a meta":  {func(f *fixture) { f.flip(f.metaKey(2)) }, cover.Fail, cover.Fail},
+		"another meta":     {func(f *fixture) { f.put(f.metaKey(0), f.get(f.metaKey(1))) }, cover.Fail, cover.Fail},
+		"the manifest":     {func(f *fixture) { f.flip(f.manifestKey(3, 1)) }, cover.Fail, cover.Fail},
+		"no manifest":      {func(f *fixture) { f.remove(f.manifestKey(3, 1)) }, cover.Fail, cover.Fail},
+		"no description":   {func(f *fixture) { f.remove(f.source + "/" + tier.TopicObject) }, cover.Fail, cover.Fail},
+		"partition 2^30":   {func(f *fixture) { f.put(f.source+"/1073741824/x", nil) }, cover.Fail, cover.Fail},
+		"only a claim": {func(f *fixture) {
+			f.remove(f.manifestKey(3, 1))
+			f.put(f.manifestKey(3, 0), nil)
+		}, cover.Undecided, cover.Undecided},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			c.harm(f)
+			for full, want := range map[bool]cover.Outcome{false: c.plain, true: c.full} {
+				if checked, got := f.check(f.Bucket, f.source, full); got != want {
+					t.Errorf("with full=%v: %s, want %s: %+v", full, got, want, checked)
+				}
+			}
+		})
+	}
+}
+
+// atRequest returns a hook that acts once, before the request with some number, and whether it has.
+func atRequest(number int, act func()) (hook func(string, string) error, acted func() bool) {
+	var mu sync.Mutex
+	seen := 0
+	hook = func(string, string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if seen++; seen == number {
+			act()
+		}
+		return nil
+	}
+	return hook, func() bool { return seen >= number }
+}
+
+// failingFrom returns a hook that fails the request with some number and all after it, and whether it has.
+func failingFrom(number int) (hook func(string, string) error, failed func() bool) {
+	var mu sync.Mutex
+	seen := 0
+	hook = func(string, string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if seen++; seen >= number {
+			return errDown
+		}
+		return nil
+	}
+	return hook, func() bool { return seen >= number }
+}
+
+func TestRetentionAtAnyMomentOfACheckIsNoDamage(t *testing.T) {
+	expired := 0
+	for number := 1; ; number++ {
+		f := newFixture(t)
+		hook, acted := atRequest(number, f.expire)
+		checked, got := f.check(f.with(hook), f.source, true)
+		if got != cover.Pass {
+			t.Fatalf("with retention before request %d: %s: %+v", number, got, checked)
+		}
+		expired += checked.Expired
+		if !acted() {
+			break
+		}
+	}
+	if expired == 0 {
+		t.Error("no check has met a slice that was gone")
+	}
+}
+
+func TestAStoreThatFailsAtAnyMomentLeavesACheckUndecided(t *testing.T) {
+	for number := 1; ; number++ {
+		f := newFixture(t)
+		hook, failed := failingFrom(number)
+		checked, got := f.check(f.with(hook), f.source, true)
+		if !failed() {
+			return
+		}
+		if got != cover.Undecided {
+			t.Fatalf("with a failure from request %d on: %s: %+v", number, got, checked)
+		}
+	}
+}
+
+// sloppy is a store with one fault that gives no error.
+type sloppy struct {
+	objstore.Store
+	fault string
+}
+
+func (s sloppy) Get(ctx context.Context, key string, position, size int64) (io.ReadCloser, error) {
+	if s.fault == "ranged read" {
+		position = 0
+	}
+	return s.Store.Get(ctx, key, position, size)
+}
+
+func (s sloppy) List(ctx context.Context, folder string) ([]objstore.Entry, error) {
+	if s.fault == "listing after write" {
+		return nil, nil
+	}
+	return s.Store.List(ctx, folder)
+}
+
+func (s sloppy) Copy(ctx context.Context, from, to string) error {
+	if s.fault == "copy" {
+		data, err := objstore.ReadAll(ctx, s.Store, from, 1<<20)
+		return errors.Join(err, s.Put(ctx, to, objstore.Bytes(make([]byte, len(data)))))
+	}
+	return s.Store.Copy(ctx, from, to)
+}
+
+func (s sloppy) Delete(ctx context.Context, key string) error {
+	if s.fault == "delete" {
+		return nil
+	}
+	return s.Store.Delete(ctx, key)
+}
+
+func TestAProbeNamesWhatAStoreCannotDoAndLeavesNothing(t *testing.T) {
+	for _, fault := range []string{"", "ranged read", "listing after write", "copy", "delete"} {
+		f := newFixture(t)
+		probed := (&Bucket{store: sloppy{f.store, fault}}).Probe(t.Context())
+		if step, failed := probed.Failure(); failed != (fault != "") || failed && step.Name != fault {
+			t.Errorf("with the fault %q: %+v", fault, probed)
+		}
+		top, err := f.list(t.Context(), "")
+		f.must(err)
+		if stays := fault == "delete"; len(top) > 1 != stays || probed.Left != "" != stays {
+			t.Errorf("with the fault %q the bucket has %v, and the probe names %q", fault, top, probed.Left)
+		}
+	}
+}
+
+func TestANameCountsOnlyWhereItIsTheOnlyMatch(t *testing.T) {
+	f := newFixture(t)
+	f.put("photos/2026/cat.jpg", nil)
+	f.put("new/"+idOf(2)+"/"+restoreObject, restoreNote{From: f.source, Name: "clicks"}.encode())
+	f.put("old/"+idOf(3)+"/"+tier.DeletedObject, nil)
+	for _, wanted := range []string{"clicks", idOf(1), f.source, f.source + "/"} {
+		if got := f.find(wanted); got.String() != f.source {
+			t.Errorf("%s is %s", wanted, got)
+		}
+	}
+	for _, wanted := range []string{"", "views", "../" + idOf(1), "old/..", "old/" + idOf(9), f.source + "/0"} {
+		if got, err := f.Find(t.Context(), wanted); err == nil {
+			t.Errorf("%q is %s", wanted, got)
+		}
+	}
+	other := "other/" + idOf(4)
+	for _, description := range []string{`{"name": "clicks", "partitions": 1}`, `{"name": "cli`, `{"name": "a\nb", "partitions": 1}`} {
+		f.put(other+"/"+tier.TopicObject, []byte(description))
+		_, err := f.Find(t.Context(), "clicks")
+		if refused, ok := errors.AsType[*RefusedError](err); !ok || !strings.Contains(refused.Why, other) {
+			t.Errorf("beside %s: %v", description, err)
+		}
+	}
+}
+
+func TestAPrefixMayGoOnlyIfNoTopicCanHaveIt(t *testing.T) {
+	has := Owners{ClusterID: "old", Topics: map[string]string{"id": "clicks"}}
+	hides := Owners{ClusterID: "old", Gaps: cover.Gaps{{What: "other topics"}}}
+	for i, c := range []struct {
+		owners             Owners
+		marked, gone, want bool
+	}{
+		{owners: has}, {owners: has, marked: true, gone: true},
+		{owners: hides}, {owners: hides, marked: true, gone: true},
+		{owners: Owners{ClusterID: "old"}, want: true},
+		{owners: Owners{ClusterID: "new"}}, {},
+		{marked: true, want: true}, {gone: true, want: true},
+	} {
+		gaps, err := MayDelete(&Prefix{Cluster: "old", ID: "id", marked: c.marked}, c.owners, c.gone)
+		if got := err == nil && len(gaps) == 0; got != c.want {
+			t.Errorf("case %d: %v, %v", i, gaps, err)
+		}
+	}
+}
+
+func TestAnInterruptedDeletionLeavesNothingThatPassesForATopic(t *testing.T) {
+	for number := 1; ; number++ {
+		f := newFixture(t)
+		hook, failed := failingFrom(number)
+		err := f.with(hook).Delete(t.Context(), f.find(f.source))
+		if failed() != (err != nil) {
+			t.Fatalf("with a failure from request %d on: %v", number, err)
+		}
+		switch left, findErr := f.Find(t.Context(), f.source); {
+		case errors.Is(findErr, ErrNoPrefix):
+		case findErr != nil || err == nil:
+			t.Fatalf("after the deletion: %v, %v", left, findErr)
+		case !left.marked:
+			if checked, got := f.check(f.Bucket, f.source, true); got != cover.Pass || checked.Sound != 3 {
+				t.Fatalf("a failure at request %d leaves a part without the mark: %+v", number, checked)
+			}
+		}
+		if err == nil {
+			return
+		}
+	}
+}

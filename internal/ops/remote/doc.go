@@ -1,0 +1,14 @@
+// Package remote reads and changes the bucket of tiered storage for "tidemark remote": it tries a store, lists and
+// checks what that holds, restores a topic from it, and deletes what no topic has (docs/tiered.md).
+//
+// A Prefix is the folder CLUSTER/ID of one topic. Several may have the same topic name, so a name counts only where it
+// is the only match.
+//
+// Invariants:
+//   - Whatever the bucket holds is untrusted. No text from it becomes a key unless it is a name from a listing or an
+//     id, and no number from it sizes a buffer.
+//   - An object that is missing counts as damage only if a manifest that was read afterwards still names it.
+//   - A restore writes only below a new id, and only while that has a restoreNote. It removes the note before it offers
+//     the id to the cluster, so it never writes to a prefix that a topic has or had.
+//   - In a copy, a meta is written when its slice was read back, and the manifests when all metas are there.
+package remote

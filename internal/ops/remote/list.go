@@ -1,0 +1,156 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// Owners is what a cluster says about the ids of its topics. The zero value is that of a cluster that was not reached.
+type Owners struct {
+	ClusterID string
+	// Topics has the name of the topic for each remote.log.id. If there are Gaps, it may lack some.
+	Topics map[string]string
+	Gaps   cover.Gaps
+}
+
+// ReadOwners asks a cluster. Its topics get their ids before any object is written, so read the bucket first.
+func ReadOwners(ctx context.Context, r *cluster.Reader) (Owners, error) {
+	reading, err := r.Layout(ctx, nil)
+	if err != nil {
+		return Owners{}, cluster.Failed(err, "list the topics")
+	}
+	layout, gaps := reading.Seen()
+	var names []string
+	for _, t := range layout.Topics {
+		if t.Err == nil && !t.Internal {
+			names = append(names, t.Name)
+		}
+	}
+	settings, unread := r.TopicSettings(ctx, names, tiering.IDSetting).Seen()
+	o := Owners{ClusterID: layout.ID, Topics: map[string]string{}, Gaps: append(gaps, unread...)}
+	for topic, found := range settings {
+		if id := idAmong(found); id != "" {
+			o.Topics[id] = topic
+		}
+	}
+	return o, nil
+}
+
+func idAmong(settings []cluster.Setting) string {
+	for _, s := range settings {
+		if s.Name == tiering.IDSetting && s.Value != nil {
+			return *s.Value
+		}
+	}
+	return ""
+}
+
+// State says who needs a prefix.
+type State string
+
+// The states.
+const (
+	// InUse is the prefix of a topic of the cluster that was asked.
+	InUse State = "in use"
+	// Deleted has the mark of a broker, and goes a day later if its cluster runs.
+	Deleted State = "deleted"
+	// Unfinished is the copy of a restore that runs or was interrupted.
+	Unfinished State = "unfinished restore"
+	// Unused belongs to the cluster that was asked, and to none of its topics.
+	Unused State = "no topic"
+	// Unknown belongs to a cluster that was not asked, or that has not shown all topics.
+	Unknown State = "unknown"
+)
+
+// StateOf returns the state of a prefix.
+func (o Owners) StateOf(p *Prefix) State {
+	asked := p.Cluster == o.ClusterID
+	switch {
+	case asked && o.Topics[p.ID] != "":
+		return InUse
+	case p.marked:
+		return Deleted
+	case p.CopyOf != "":
+		return Unfinished
+	case asked && len(o.Gaps) == 0:
+		return Unused
+	}
+	return Unknown
+}
+
+// Holding is a prefix with the sums of its newest manifests.
+type Holding struct {
+	*Prefix
+	// State is "" until the caller has asked a cluster.
+	State     State `json:"state"`
+	Offsets   int64 `json:"offsets"`
+	SizeBytes int64 `json:"size_bytes"`
+	// LastUpload is zero without slices.
+	LastUpload time.Time `json:"last_upload,omitzero"`
+	// Partial is set if the sums lack a partition.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// Inventory is what a bucket holds.
+type Inventory struct {
+	Prefixes []Holding `json:"prefixes"`
+	// Foreign counts the objects and folders that are no prefix of a topic.
+	Foreign int `json:"foreign_entries"`
+}
+
+// List reads all prefixes with their manifests.
+func (b *Bucket) List(ctx context.Context) (cover.Reading[Inventory], error) {
+	all, foreign, err := b.scan(ctx)
+	if err != nil {
+		return cover.Reading[Inventory]{}, err
+	}
+	found := Inventory{Prefixes: make([]Holding, len(all)), Foreign: foreign}
+	lacking := make([]cover.Gaps, len(all))
+	err = each(ctx, len(all), func(ctx context.Context, i int) error {
+		found.Prefixes[i], lacking[i] = b.Measure(ctx, all[i]).Seen()
+		return nil
+	})
+	var gaps cover.Gaps
+	for _, more := range lacking {
+		gaps = append(gaps, more...)
+	}
+	return cover.Of(found, gaps...), err
+}
+
+// Measure reads the manifests of a prefix. Its gap names the first that it could not read.
+func (b *Bucket) Measure(ctx context.Context, of *Prefix) cover.Reading[Holding] {
+	h := Holding{Prefix: of}
+	if of.CopyOf != "" { // its manifests come last
+		h.Partial = true
+		return cover.Of(h)
+	}
+	all, err := b.partitions(ctx, of)
+	if err != nil {
+		h.Partial = true
+		return cover.Of(h, cluster.GapOf(of.String(), err))
+	}
+	var gaps cover.Gaps
+	for _, p := range all {
+		if p.err != nil && !h.Partial {
+			h.Partial = true
+			gaps = append(gaps, cluster.GapOf(fmt.Sprintf("partition %d of %s", p.number, of), p.err))
+		}
+		r := p.extent()
+		h.Offsets += r.End - r.Start
+		h.SizeBytes += r.SizeBytes
+		for _, s := range p.manifest.Slices {
+			if at := time.UnixMilli(s.UploadedMs).UTC(); at.After(h.LastUpload) && at.Year() <= maxYear {
+				h.LastUpload = at
+			}
+		}
+	}
+	return cover.Of(h, gaps...)
+}
+
+// maxYear is the last that JSON can hold.
+const maxYear = 9999

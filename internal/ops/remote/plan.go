@@ -1,0 +1,264 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// RestoreOptions say how the new topic differs from the old one.
+type RestoreOptions struct {
+	// Name is "" for the old name, and Replicas 0 for as many as before.
+	Name     string
+	Replicas int16
+	Settings cluster.Change
+	// StartAt has the offsets below which partitions leave their records out.
+	StartAt map[int32]int64
+	// Timeout bounds one step at the cluster.
+	Timeout time.Duration
+}
+
+// Restore is the plan of a restore. Making it changes nothing.
+type Restore struct {
+	Source *Prefix `json:"source"`
+	Topic  string  `json:"topic"`
+	// Resumes is set if an earlier restore has copied a part.
+	Resumes  bool              `json:"resumes"`
+	Replicas int16             `json:"replication_factor"`
+	Settings map[string]string `json:"settings"`
+	Ranges   []Range           `json:"ranges"`
+	// Notes and Warnings are sentences. A warning tells of harm.
+	Notes    []string `json:"notes"`
+	Warnings []string `json:"warnings"`
+
+	b          *Bucket
+	here       *cluster.Reader
+	timeout    time.Duration
+	partitions []*partition
+	target     *Prefix
+	epoch      int32 // the highest that the source has
+}
+
+// DamageError means that a restore cannot bring back all that the manifests name.
+type DamageError struct{ Damage []Damage }
+
+// Error implements error.
+func (e *DamageError) Error() string {
+	text := "the bucket is damaged: " + e.Damage[0].String()
+	if more := len(e.Damage) - 1; more > 0 {
+		text += fmt.Sprintf("; and %d more", more)
+	}
+	return text
+}
+
+// PlanRestore reads the newest manifests of a prefix, and asks the cluster whether it would create the topic.
+func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *Prefix, o RestoreOptions) (*Restore, error) {
+	r := &Restore{
+		Source: source, Topic: cmp.Or(o.Name, source.Topic), Warnings: []string{}, b: b, here: here, timeout: o.Timeout,
+	}
+	switch {
+	case source.CopyOf != "":
+		return nil, &RefusedError{Why: source.String() + " is an unfinished copy", Fix: "restore its source, " + source.CopyOf}
+	case source.Partitions == 0:
+		return nil, fmt.Errorf("%s has no partitions", source)
+	case r.Topic == "":
+		return nil, &RefusedError{Why: source.String() + " does not tell the name of its topic", Fix: "give one with --as"}
+	}
+	if err := r.readSource(ctx, o.StartAt); err != nil {
+		return nil, err
+	}
+	asking, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	nodes, err := here.Nodes(asking)
+	if err != nil {
+		return nil, cluster.Failed(err, "list the brokers")
+	}
+	if !isFolderName(nodes.ID) {
+		return nil, fmt.Errorf("the id of the cluster, %q, cannot name a folder", nodes.ID)
+	}
+	fenced, _ := here.Fenced(asking).Seen() // without them the plan shows fewer replicas
+	if r.target, err = b.target(ctx, nodes.ID, r.note()); err != nil {
+		return nil, err
+	}
+	r.Resumes = r.target.exists
+	if err := r.fit(ctx, o, len(nodes.Brokers)+len(fenced)); err != nil {
+		return nil, err
+	}
+	r.Notes = append(r.Notes,
+		"Records that had not been uploaded are not restored, and new ones get their offsets.",
+		"A transaction at the end may be cut: some of its records are there and others are not.",
+		"The bucket has no commits, ACLs or schemas. \"tidemark group restore\" brings back commits that were saved.")
+	return r, nil
+}
+
+func (r *Restore) note() restoreNote { return restoreNote{From: r.Source.String(), Name: r.Topic} }
+
+func (r *Restore) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (r *Restore) readSource(ctx context.Context, startAt map[int32]int64) (err error) {
+	for _, number := range slices.Sorted(maps.Keys(startAt)) {
+		if number >= r.Source.Partitions {
+			return fmt.Errorf("%s has no partition %d", r.Source, number)
+		}
+	}
+	if r.partitions, err = r.b.partitions(ctx, r.Source); err != nil {
+		return err
+	}
+	var damage []Damage
+	var empty []string
+	for _, p := range r.partitions {
+		start, chosen := startAt[p.number]
+		switch {
+		case p.err != nil && !isDamage(p.err):
+			return p.err
+		case p.err != nil && !chosen:
+			damage = append(damage, Damage{Partition: p.number, Start: -1, End: -1, Why: p.err.Error()})
+		case !p.found && !chosen:
+			empty = append(empty, strconv.Itoa(int(p.number)))
+		case start > p.manifest.LogStart || !p.found:
+			r.warn("Partition %d begins at offset %d, without the records below that.", p.number, start)
+		}
+		r.epoch = max(r.epoch, p.highestEpoch())
+		p.manifest = p.manifest.StartingAt(start)
+		r.Ranges = append(r.Ranges, p.extent())
+	}
+	if len(damage) > 0 {
+		return &DamageError{damage}
+	}
+	if len(empty) > 0 {
+		r.warn("These partitions have no manifest, and begin empty at offset 0: %s.", some(empty))
+	}
+	if r.Source.Damage != "" {
+		r.warn("The topic may lack settings or partitions, because %s.", r.Source.Damage)
+	}
+	if r.Source.marked {
+		r.warn("The source was deleted at %s. Its brokers remove it a day after that, also during a restore.",
+			r.Source.Deleted.Format(time.RFC3339))
+	}
+	return nil
+}
+
+func (p *partition) highestEpoch() int32 {
+	highest, _ := p.listing.Fences(0)
+	highest = max(highest, p.manifest.Last.Epoch)
+	for _, e := range p.manifest.Epochs {
+		highest = max(highest, e.Epoch)
+	}
+	for _, s := range p.manifest.Slices {
+		highest = max(highest, s.Epoch)
+	}
+	return highest
+}
+
+const minISR = "min.insync.replicas"
+
+// isOwn reports whether a restore sets or withholds a setting, whatever the user says.
+func isOwn(name string) bool {
+	return name == tiering.EnableSetting || name == tiering.IDSetting || name == tiering.RestoreSetting ||
+		strings.HasPrefix(name, "mirror.")
+}
+
+// settingsFor returns the settings of the new topic. Throttles name brokers of the old cluster, and the consent to
+// delete the tiered records was given for the old topic.
+func settingsFor(old map[string]string, change cluster.Change) (map[string]string, error) {
+	settings := map[string]string{}
+	for name, value := range old {
+		if !isOwn(name) && !strings.HasSuffix(name, ".throttled.replicas") && name != "remote.log.delete.on.disable" {
+			settings[name] = value
+		}
+	}
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(change.Set)), change.Unset) {
+		if isOwn(name) {
+			return nil, fmt.Errorf("%s cannot be chosen for a restored topic", name)
+		}
+		delete(settings, name)
+	}
+	maps.Copy(settings, change.Set)
+	settings[tiering.EnableSetting] = "true"
+	return settings, nil
+}
+
+// fit chooses the replicas and settings for a cluster with some number of brokers.
+func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (err error) {
+	if r.Settings, err = settingsFor(r.Source.described.Settings, o.Settings); err != nil {
+		return err
+	}
+	had := r.Source.described.ReplicationFactor
+	r.Replicas = cmp.Or(o.Replicas, int16(min(int(max(had, 0)), brokers)), -1)
+	got, err := r.create(ctx, true)
+	if err != nil {
+		return err
+	}
+	if got.Replicas > 0 { // the cluster tells only those who may describe settings
+		r.Replicas = got.Replicas
+	}
+	switch {
+	case o.Replicas == 0 && r.Replicas < had:
+		r.warn("The topic had %d replicas and gets %d, because this cluster has %s.", had, r.Replicas, words.Of(brokers, "broker"))
+	case r.Replicas == 1 && brokers > 1:
+		r.warn("With one replica, the loss of one disk loses the records that are not yet uploaded.")
+	}
+	needed, _ := strconv.Atoi(strings.TrimSpace(cmp.Or(got.Settings[minISR], r.Settings[minISR])))
+	if _, chosen := o.Settings.Set[minISR]; !chosen && r.Replicas > 0 && needed > int(r.Replicas) {
+		r.Settings[minISR] = strconv.Itoa(int(r.Replicas))
+		r.warn("%s is %d in place of %d, because the topic has no more replicas.", minISR, r.Replicas, needed)
+	}
+	r.warnOfRetention(got.Settings, time.Now().UnixMilli())
+	return nil
+}
+
+// warnOfRetention takes the settings that would be in force.
+func (r *Restore) warnOfRetention(settings map[string]string, nowMs int64) {
+	ms, badMs := strconv.ParseInt(strings.TrimSpace(settings["retention.ms"]), 10, 64)
+	limitBytes, badBytes := strconv.ParseInt(strings.TrimSpace(settings["retention.bytes"]), 10, 64)
+	if badMs != nil || badBytes != nil {
+		r.warn("The cluster does not tell the retention of the new topic, which may delete its records at once.")
+		return
+	}
+	if !strings.Contains(settings["cleanup.policy"], "delete") {
+		return
+	}
+	var lost, all int64
+	for _, p := range r.partitions {
+		m := p.manifest
+		lost += m.RetainedStart(tier.Retention{Bytes: limitBytes, Ms: ms}, 0, nowMs) - m.LogStart
+		all += m.Next() - m.LogStart
+	}
+	if lost > 0 {
+		r.warn("Retention deletes %s of the %s at once, with retention.ms=%d and retention.bytes=%d. "+
+			"To keep them, add --config retention.ms=-1 --config retention.bytes=-1.",
+			words.Count(lost), words.Of(all, "offset"), ms, limitBytes)
+	}
+}
+
+// create creates the topic, or only asks whether it could if dry is true.
+func (r *Restore) create(ctx context.Context, dry bool) (admin.NewTopic, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	t := admin.NewTopic{Name: r.Topic, Partitions: r.Source.Partitions, Replicas: r.Replicas, Settings: maps.Clone(r.Settings)}
+	t.Settings[tiering.RestoreSetting] = tiering.Restore{ID: r.target.ID, Epoch: r.epoch}.String()
+	got, _, err := admin.Create(ctx, r.here, t, dry)
+	if errors.Is(err, kerr.TopicAlreadyExists) {
+		return got, &RefusedError{Why: "topic " + r.Topic + " exists in this cluster", Fix: "restore under another name with --as"}
+	}
+	if refused, ok := errors.AsType[*cluster.Error](err); ok && errors.Is(err, kerr.InvalidConfig) {
+		refused.Fix = "--config and --unset change the settings that the topic had; the cluster needs tiered storage (docs/tiered.md)"
+	}
+	return got, err
+}

@@ -1,0 +1,112 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// pollInterval is the pause between two questions to the new leaders.
+const pollInterval = 200 * time.Millisecond
+
+// Target returns the new prefix. Unless the restore resumes, each plan has another.
+func (r *Restore) Target() string { return r.target.String() }
+
+// Create gives the finished copy to a new topic.
+func (r *Restore) Create(ctx context.Context) error {
+	if _, err := r.create(ctx, true); err != nil { // the copy has taken a while, and can still be resumed
+		return err
+	}
+	if err := r.b.retry(ctx, func() error { return r.b.store.Delete(ctx, r.target.folder()+restoreObject) }); err != nil {
+		return err
+	}
+	_, err := r.create(ctx, false)
+	if err == nil || r.topicHasCopy(ctx) { // the answer may have been lost
+		return nil
+	}
+	return &cluster.Error{
+		What: "the copy is whole, and the topic may not exist", Err: err, Message: err.Error(),
+		Fix: fmt.Sprintf("if \"tidemark topic list\" lacks it, restore %s again, and remove %s with \"tidemark remote delete\"", r.Source, r.target),
+	}
+}
+
+func (r *Restore) topicHasCopy(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	for {
+		settings, err := r.here.Settings(ctx, cluster.OfTopic(r.Topic), tiering.IDSetting)
+		if err == nil {
+			return idAmong(settings) == r.target.ID
+		}
+		if !sleep(ctx, pollInterval) {
+			return false
+		}
+	}
+}
+
+// Served is what the leaders of a restored topic show.
+type Served struct {
+	// Ranges has the partitions whose leaders continue the copy. Start is theirs, so it shows what retention has deleted.
+	Ranges []Range `json:"served"`
+	// Elsewhere has those whose leaders serve without having been to this bucket.
+	Elsewhere []int32 `json:"not_from_this_bucket,omitempty"`
+}
+
+// JudgeServed passes if every leader continues the copy.
+func JudgeServed(r cover.Reading[Served]) cover.Verdict {
+	return cover.Judge(r, func(s Served) bool { return len(s.Elsewhere) > 0 })
+}
+
+// Await asks the leaders until each shows the offsets of the copy, or until wait is over.
+func (r *Restore) Await(ctx context.Context, wait time.Duration) cover.Reading[Served] {
+	deadline := time.Now().Add(wait)
+	visited := map[int32]bool{}
+	for {
+		reading := r.askLeaders(ctx, visited)
+		if JudgeServed(reading).Outcome() != cover.Undecided || time.Now().After(deadline) || !sleep(ctx, pollInterval) {
+			return reading
+		}
+	}
+}
+
+// askLeaders notes in visited the partitions whose leaders have written to the copy. A leader does that before it
+// serves. Offsets alone prove nothing, since producers may have filled a topic that began empty.
+func (r *Restore) askLeaders(ctx context.Context, visited map[int32]bool) cover.Reading[Served] {
+	asking, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	logs, _ := r.here.Bounds(asking, r.Topic).Seen() // Find has the same errors
+	served := Served{Ranges: []Range{}}
+	var gaps cover.Gaps
+	for _, p := range r.partitions {
+		want := p.extent()
+		start, err := logs.Find(logs.LogStart, r.Topic, p.number)
+		end, endErr := logs.Find(logs.HighWatermark, r.Topic, p.number)
+		if err == nil {
+			err = endErr
+		}
+		if err == nil && want.End > 0 && !visited[p.number] {
+			var listing tier.Listing
+			listing, err = r.b.listing(ctx, tier.PartitionFolder(r.target.folder(), p.number))
+			_, visited[p.number] = listing.Fences(r.epoch)
+		}
+		what := "the leader of " + cluster.TopicPartition{Topic: r.Topic, Partition: p.number}.String()
+		switch {
+		case err != nil:
+			gaps = append(gaps, cluster.GapOf(what, err))
+		case want.End > 0 && !visited[p.number]:
+			served.Elsewhere = append(served.Elsewhere, p.number)
+		case end.Offset < want.End || start.Offset < want.Start:
+			why := fmt.Sprintf("its log is from %d to %d, and the copy from %d to %d", start.Offset, end.Offset, want.Start, want.End)
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: what, Why: why})
+		default:
+			left := partition{number: p.number, manifest: p.manifest.StartingAt(min(start.Offset, want.End))}
+			served.Ranges = append(served.Ranges, left.extent())
+		}
+	}
+	return cover.Of(served, gaps...)
+}
