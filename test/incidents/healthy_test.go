@@ -149,6 +149,14 @@ var rowsOfMirrors = []calmRow{
 	{"evidence diff", "evidence take {new}a; evidence take {new}b; evidence diff {new}a {new}b"},
 }
 
+// rowsOfBuckets are for a cluster with the tiered topic busy, and a prefix that no topic has.
+var rowsOfBuckets = []calmRow{
+	{"remote/check.go", "remote check {bucket}; remote check {bucket} busy; remote check {bucket} busy --full"},
+	{"remote/restore.go", "remote restore {bucket} busy --as copy --yes; remote check {bucket} copy"},
+	{"remote/list.go", "remote list {bucket}"},
+	{"remote/delete.go", "remote delete {bucket} {unused} --yes; {refused} remote delete {bucket} {in use} --yes"},
+}
+
 // withoutCalmRow tells why a healthy cluster is not asked a question.
 var withoutCalmRow = map[string]string{
 	"exporter/command.go": "it has no exit code: the test reads its verdicts in every round",
@@ -158,7 +166,7 @@ var withoutCalmRow = map[string]string{
 
 func TestEveryJudgingCommandIsAskedAboutAHealthyCluster(t *testing.T) {
 	asked := map[string]bool{}
-	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark, disturbingRows, rowsInTransition, rowsOfMirrors) {
+	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark, disturbingRows, rowsInTransition, rowsOfMirrors, rowsOfBuckets) {
 		asked[row.judge] = true
 	}
 	all := slices.Concat(mustBeAsked(), slices.Collect(maps.Keys(judgedElsewhere)))
