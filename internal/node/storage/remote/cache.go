@@ -2,38 +2,42 @@ package remote
 
 import (
 	"container/list"
-	"errors"
 	"io"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
 
 const (
-	// protectedFor is how long an entry stays after its last use, unless it was read to its end.
+	// protectedFor is how long a block stays after its arrival, unless it was read to its end. Reads do not prolong that,
+	// or slow readers would keep all others out. A meta stays as long after its last use.
 	protectedFor = 10 * time.Second
-	// idleFor is how long it stays if nobody needs its memory.
+	// idleFor is how long an unused entry stays if nobody needs its memory.
 	idleFor = time.Minute
 	// metaBlock stands for the meta of a slice in a cacheKey.
 	metaBlock = -1
 )
 
 // cache has the blocks and metas that readers need, within remote.log.cache.bytes. Its mu guards all entries.
+//
+// Readers drive it. One that got ErrLoading is woken when its load has ended, and also asks again several times a
+// second. Only then is a load repeated after a failure, or started because the protection of a block is over.
 type cache struct {
-	s *Service
+	s      *Service
+	memory memory
 
 	mu      sync.Mutex
 	entries map[cacheKey]*entry
 	// usedBytes counts what is in memory or being loaded, and blockBytes the blocks among that.
 	usedBytes, blockBytes int64
-	// The entries in memory that nobody holds, the least recently used first.
-	spent, protected list.List
-	queue            []*load // wait for memory, the oldest first
-	store            trouble // of all loads together
-	janitor          *time.Timer
+	// present has the entries in memory, in the order in which their protection ends. spent has the blocks among them
+	// that were last read to their end, the oldest first.
+	present, spent list.List
+	queue          []*load // wait for memory, the oldest first
+	running        int     // loads that have their memory
+	store          trouble // of all loads together
+	janitor        *time.Timer
 }
 
 type cacheKey struct {
@@ -55,9 +59,10 @@ type entry struct {
 
 	chargedBytes int64
 	holders      int
-	isSpent      bool
 	usedAt       time.Time
-	place        *list.Element // in spent or protected, or nil
+	// since is when its protection began. Before it is in memory, that is when readers began to wait for it.
+	since              time.Time
+	inPresent, inSpent *list.Element
 }
 
 func (e *entry) inMemory() bool { return e.data != nil || e.meta != nil }
@@ -80,7 +85,7 @@ func (e *entry) Release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e.holders--
-	c.touch(e)
+	e.usedAt = time.Now()
 	c.startQueued()
 }
 
@@ -110,15 +115,18 @@ func (c *cache) block(p *Partition, s tier.Slice, meta *tier.Meta, i int) (*entr
 		return nil, err
 	}
 	e.holders++
-	c.touch(e)
 	return e, nil
 }
 
-// spend notes that a block has been read to its end, so that it may go when it is released. The caller holds it.
-func (c *cache) spend(e *entry) {
+// noteRead notes whether a read has reached the end of a block. Then the block may go when it is released, unless
+// another reader is in the middle of it by then. The caller holds it.
+func (c *cache) noteRead(e *entry, toItsEnd bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e.isSpent = true
+	unlist(&c.spent, &e.inSpent)
+	if toItsEnd {
+		e.inSpent = c.spent.PushBack(e)
+	}
 }
 
 // demand returns the first entry of a load if it is in memory. Otherwise it queues the load.
@@ -126,31 +134,49 @@ func (c *cache) demand(ld load) (*entry, error) {
 	key := ld.keyOf(ld.first)
 	e := c.entries[key]
 	if e != nil && e.inMemory() {
-		c.touch(e)
+		e.usedAt = time.Now()
+		if key.block == metaBlock {
+			c.protect(e)
+		}
 		return e, nil
 	}
-	if e == nil && len(c.queue) < maxQueued {
-		e = c.add(key)
-	}
-	if e == nil {
+	full := len(c.queue)+c.running >= maxLoads
+	if e == nil && full {
+		c.startQueued()
 		return nil, c.store.forReader()
 	}
+	if e == nil {
+		e = c.add(key)
+	}
+	if time.Since(e.usedAt) >= patience { // what failed for an earlier reader says nothing about this one
+		e.since = time.Now()
+		e.trouble = trouble{}
+	}
 	e.usedAt = time.Now()
-	if !e.loading && e.trouble.mayTry() {
-		e.loading = true
+	if !e.loading && !full && e.trouble.mayTry() {
 		queued := ld
 		queued.entries = []*entry{e}
 		c.enqueue(&queued)
 	}
 	c.startQueued()
-	if err := e.trouble.forReader(); !errors.Is(err, ErrLoading) {
-		return nil, err
+	return nil, c.forReader(e)
+}
+
+// forReader returns the error for an entry that is not in memory. Its load may wait behind others that hang.
+func (c *cache) forReader(e *entry) error {
+	switch {
+	case isDamage(e.trouble.err):
+		return e.trouble.forReader()
+	case time.Since(e.since) < patience:
+		return ErrLoading
+	case e.trouble.err != nil && time.Since(e.trouble.since) >= patience:
+		return e.trouble.forReader()
 	}
-	return nil, c.store.forReader()
+	return c.store.forReader()
 }
 
 func (c *cache) add(key cacheKey) *entry {
-	e := &entry{c: c, key: key, usedAt: time.Now()}
+	e := &entry{c: c, key: key, usedAt: time.Now(), since: time.Now()}
 	c.entries[key] = e
 	if c.janitor == nil {
 		c.janitor = time.AfterFunc(idleFor, func() { c.dropIdle(time.Now().Add(-idleFor)) })
@@ -158,39 +184,49 @@ func (c *cache) add(key cacheKey) *entry {
 	return e
 }
 
-// touch notes a use of an entry that is in memory, and puts it on the list that it belongs to.
-func (c *cache) touch(e *entry) {
-	c.unlist(e)
-	e.usedAt = time.Now()
-	switch {
-	case e.holders > 0:
-	case e.isSpent:
-		e.place = c.spent.PushBack(e)
-	default:
-		e.place = c.protected.PushBack(e)
+// protect begins the protection of an entry that is in memory.
+func (c *cache) protect(e *entry) {
+	e.since = time.Now()
+	if e.inPresent == nil {
+		e.inPresent = c.present.PushBack(e)
+	}
+	c.present.MoveToBack(e.inPresent)
+}
+
+func unlist(l *list.List, place **list.Element) {
+	if *place != nil {
+		l.Remove(*place)
+		*place = nil
 	}
 }
 
-func (c *cache) unlist(e *entry) {
-	if e.place != nil { // a list passes over an element of another one
-		c.spent.Remove(e.place)
-		c.protected.Remove(e.place)
-		e.place = nil
-	}
-}
-
-// makeRoom drops entries until sizeBytes more fit into limitBytes, and reports whether they do.
-func (c *cache) makeRoom(sizeBytes, limitBytes int64) bool {
-	for c.usedBytes+sizeBytes > limitBytes {
-		oldest := c.spent.Front()
-		if oldest == nil {
-			oldest = c.protected.Front()
+// firstUnheld returns the first entry of a list that nobody holds, or nil.
+func firstUnheld(l *list.List) *entry {
+	for place := l.Front(); place != nil; place = place.Next() {
+		if e := place.Value.(*entry); e.holders == 0 {
+			return e
 		}
-		if oldest == nil {
+	}
+	return nil
+}
+
+// dropSpent drops blocks that were read until sizeBytes more fit into limitBytes, and reports whether they do.
+func (c *cache) dropSpent(sizeBytes, limitBytes int64) bool {
+	for c.usedBytes+sizeBytes > limitBytes {
+		e := firstUnheld(&c.spent)
+		if e == nil {
 			return false
 		}
-		e := oldest.Value.(*entry)
-		if !e.isSpent && time.Since(e.usedAt) < protectedFor {
+		c.drop(e)
+	}
+	return true
+}
+
+// makeRoom is like dropSpent, for a reader that waits. It also drops entries whose protection is over.
+func (c *cache) makeRoom(sizeBytes int64) bool {
+	for !c.dropSpent(sizeBytes, c.s.Config().CacheBytes) {
+		e := firstUnheld(&c.present)
+		if e == nil || time.Since(e.since) < protectedFor {
 			return false
 		}
 		c.drop(e)
@@ -209,9 +245,10 @@ func (c *cache) charge(e *entry, sizeBytes int64) {
 
 // drop removes an entry that nobody holds or loads.
 func (c *cache) drop(e *entry) {
-	c.unlist(e)
+	unlist(&c.present, &e.inPresent)
+	unlist(&c.spent, &e.inSpent)
 	c.charge(e, 0)
-	free(e.data)
+	c.memory.free(e.data, c.s.Config().CacheBytes)
 	e.data = nil
 	delete(c.entries, e.key)
 }
@@ -225,24 +262,15 @@ func (c *cache) dropIdle(before time.Time) {
 			c.drop(e)
 		}
 	}
+	c.startQueued()
+	c.memory.freeSpare()
 	if c.janitor == nil {
 		return
 	}
-	c.startQueued()
 	if len(c.entries) > 0 && !before.IsZero() {
 		c.janitor.Reset(protectedFor)
 		return
 	}
 	c.janitor.Stop()
 	c.janitor = nil
-}
-
-func allocate(sizeBytes int) ([]byte, error) {
-	return unix.Mmap(-1, 0, sizeBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
-}
-
-func free(data []byte) {
-	if data != nil {
-		_ = unix.Munmap(data) // it fails only for memory that is not ours
-	}
 }

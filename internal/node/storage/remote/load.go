@@ -6,14 +6,17 @@ import (
 	"io"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
 
 const (
 	// maxLoadBytes is the most that one request reads, unless a block is larger.
 	maxLoadBytes = 8 << 20
-	// maxQueued limits the loads that wait for memory. Further readers ask again.
-	maxQueued = 10_000
+	// maxLoads limits the loads that wait or run. Further readers ask again.
+	maxLoads = 10_000
+	// maxSlicesAhead limits the slices that are looked at for one reader.
+	maxSlicesAhead = 8
 	// metaEntryBytes is about the memory of one block or aborted transaction in a meta.
 	metaEntryBytes = 40
 )
@@ -24,8 +27,10 @@ type load struct {
 	p       *Partition
 	slice   tier.Slice
 	meta    *tier.Meta
-	first   int // a block, or metaBlock
-	entries []*entry
+	first   int      // a block, or metaBlock
+	entries []*entry // those that have not arrived
+	// watchdog tells the readers when nothing arrives. A request to a directory may hang for ever.
+	watchdog *time.Timer
 }
 
 func (ld *load) keyOf(block int) cacheKey {
@@ -35,9 +40,10 @@ func (ld *load) keyOf(block int) cacheKey {
 // enqueue lets a load wait for its memory. A meta is small and of unknown size, so it is charged afterwards.
 func (c *cache) enqueue(ld *load) {
 	if ld.first == metaBlock {
-		c.s.spawn(func() { c.run(ld) })
+		c.start(ld)
 		return
 	}
+	ld.entries[0].loading = true
 	c.queue = append(c.queue, ld)
 }
 
@@ -47,8 +53,7 @@ func (c *cache) startQueued() {
 		ld := c.queue[0]
 		e := ld.entries[0]
 		wanted := time.Since(e.usedAt) < idleFor && ld.p.ctx.Err() == nil
-		sizeBytes := int64(ld.meta.Blocks[ld.first].SizeBytes)
-		if wanted && !c.makeRoom(sizeBytes, c.s.Config().CacheBytes) && c.blockBytes > 0 {
+		if wanted && !c.makeRoom(footprint(ld.meta.Blocks[ld.first])) && c.blockBytes > 0 {
 			return
 		}
 		c.queue[0] = nil
@@ -64,26 +69,30 @@ func (c *cache) startQueued() {
 func (c *cache) start(ld *load) {
 	for i, e := range ld.entries {
 		e.loading = true
-		c.charge(e, int64(ld.meta.Blocks[ld.first+i].SizeBytes))
+		if ld.first != metaBlock {
+			c.charge(e, footprint(ld.meta.Blocks[ld.first+i]))
+		}
 	}
+	c.running++
 	c.s.spawn(func() { c.run(ld) })
 }
 
 // readAhead loads what is missing of the windowBytes from offset on. slices begin with the one that has it. It leaves a
-// quarter of the cache to readers that wait.
+// quarter of the cache to readers that wait, and drops only what was read.
 func (c *cache) readAhead(p *Partition, slices []tier.Slice, offset, windowBytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	limitBytes := c.s.Config().CacheBytes / 4 * 3
 	windowBytes = min(windowBytes, limitBytes/3)
 	loadBytes := min(maxLoadBytes, windowBytes/2)
-	for _, s := range slices {
-		if windowBytes <= 0 || len(c.queue) > 0 || c.store.err != nil {
+	for _, s := range slices[:min(len(slices), maxSlicesAhead)] {
+		if windowBytes <= 0 || len(c.queue) > 0 || c.running >= maxLoads/2 || c.store.err != nil {
 			return
 		}
 		e, err := c.demand(load{p: p, slice: s, first: metaBlock})
 		if err != nil {
-			return
+			windowBytes -= s.SizeBytes
+			continue
 		}
 		ld := load{p: p, slice: s, meta: e.meta}
 		for i := ld.meta.BlockOf(offset); i < len(ld.meta.Blocks) && windowBytes > 0; i++ {
@@ -99,13 +108,13 @@ func (c *cache) readAhead(p *Partition, slices []tier.Slice, offset, windowBytes
 // startRun loads the missing blocks from first on, up to loadBytes, and reports whether there was room.
 func (c *cache) startRun(ld load, first int, loadBytes, limitBytes int64) bool {
 	blocks := ld.meta.Blocks
-	sizeBytes := int64(blocks[first].SizeBytes)
+	sizeBytes := footprint(blocks[first])
 	end := first + 1
-	for end < len(blocks) && c.entries[ld.keyOf(end)] == nil && sizeBytes+int64(blocks[end].SizeBytes) <= loadBytes {
-		sizeBytes += int64(blocks[end].SizeBytes)
+	for end < len(blocks) && c.entries[ld.keyOf(end)] == nil && sizeBytes+footprint(blocks[end]) <= loadBytes {
+		sizeBytes += footprint(blocks[end])
 		end++
 	}
-	if !c.makeRoom(sizeBytes, limitBytes) {
+	if !c.dropSpent(sizeBytes, limitBytes) {
 		return false
 	}
 	ld.first = first
@@ -122,17 +131,20 @@ func (c *cache) run(ld *load) {
 	leave, err := c.s.readers.enter(ld.p.ctx)
 	if err == nil {
 		began = time.Now()
+		ld.watchdog = time.AfterFunc(patience, func() { c.hangs(ld.p) })
 		var sizeBytes int64
 		if ld.first == metaBlock {
 			err = c.loadMeta(ld)
 		} else {
 			sizeBytes, err = c.loadBlocks(ld)
 		}
+		ld.watchdog.Stop()
 		c.s.downloadedBytes.Add(sizeBytes)
 		leave(sizeBytes)
 	}
 	c.mu.Lock()
-	for _, e := range ld.entries { // those that have not arrived
+	c.running--
+	for _, e := range ld.entries {
 		e.loading = false
 		e.trouble.note(began, err)
 		c.charge(e, 0)
@@ -147,6 +159,15 @@ func (c *cache) run(ld *load) {
 	}
 }
 
+var errHangs = fmt.Errorf("%w: nothing has arrived for %v", objstore.ErrNoAnswer, patience)
+
+func (c *cache) hangs(p *Partition) {
+	c.mu.Lock()
+	c.store.note(time.Now().Add(-patience), errHangs)
+	c.mu.Unlock()
+	p.loaded(errHangs)
+}
+
 func (c *cache) loadMeta(ld *load) error {
 	meta, err := ld.p.bucket.meta(ld.p.ctx, ld.slice)
 	if err != nil {
@@ -154,8 +175,8 @@ func (c *cache) loadMeta(ld *load) error {
 	}
 	meta.Producers = nil
 	c.arrived(ld, func(e *entry) {
-		sizeBytes := int64(len(meta.Blocks)+len(meta.Aborted)+8) * metaEntryBytes
-		c.makeRoom(sizeBytes, c.s.Config().CacheBytes)
+		sizeBytes := entryBytes + int64(len(meta.Blocks)+len(meta.Aborted))*metaEntryBytes
+		c.makeRoom(sizeBytes)
 		c.charge(e, sizeBytes)
 		e.meta = meta
 	})
@@ -173,7 +194,7 @@ func (c *cache) loadBlocks(ld *load) (sizeBytes int64, err error) {
 	}
 	defer body.Close()
 	for _, block := range blocks {
-		data, err := readBlock(body, block)
+		data, err := c.readBlock(body, block)
 		if err != nil {
 			c.forgetAllButFirst(ld)
 			return sizeBytes, fmt.Errorf("%s at byte %d: %w", key, block.Position, err)
@@ -184,8 +205,8 @@ func (c *cache) loadBlocks(ld *load) (sizeBytes int64, err error) {
 	return sizeBytes, nil
 }
 
-func readBlock(body io.Reader, block tier.Block) ([]byte, error) {
-	data, err := allocate(int(block.SizeBytes))
+func (c *cache) readBlock(body io.Reader, block tier.Block) ([]byte, error) {
+	data, err := c.memory.allocate(int(block.SizeBytes))
 	if err != nil {
 		return nil, local(err)
 	}
@@ -195,11 +216,11 @@ func readBlock(body io.Reader, block tier.Block) ([]byte, error) {
 		more, err = body.Read(data[n:])
 		n += more
 	}
-	if n == len(data) || errors.Is(err, io.EOF) { // a connection that breaks gives io.ErrUnexpectedEOF
+	if n == len(data) || errors.Is(err, io.EOF) { // the object is cut short; a connection breaks with another error
 		err = block.Verify(data[:n])
 	}
 	if err != nil {
-		free(data)
+		c.memory.free(data, 0)
 		return nil, err
 	}
 	return data, nil
@@ -217,13 +238,15 @@ func (c *cache) forgetAllButFirst(ld *load) {
 
 // arrived fills the first entry of a load, takes it from the load, and wakes the readers.
 func (c *cache) arrived(ld *load, fill func(*entry)) {
+	ld.watchdog.Reset(patience)
 	c.mu.Lock()
 	e := ld.entries[0]
 	ld.entries = ld.entries[1:]
 	fill(e)
 	e.loading = false
 	e.trouble = trouble{}
-	c.touch(e)
+	e.usedAt = time.Now()
+	c.protect(e)
 	c.mu.Unlock()
 	ld.p.loaded(nil)
 }

@@ -15,7 +15,9 @@ import (
 type shownManifest struct {
 	seen       *sighting // nil until there is one
 	refreshing bool
-	trouble    trouble
+	// refreshedAt is when the last refresh began.
+	refreshedAt time.Time
+	trouble     trouble
 }
 
 // look reads the newest manifest, for the caller and for the readers.
@@ -36,6 +38,7 @@ func (p *Partition) show(seen *sighting) {
 	defer p.mu.Unlock()
 	if old := p.shown.seen; old == nil || seen.name.Compare(old.name) > 0 {
 		p.shown.seen = seen
+		p.shown.trouble = trouble{}
 	}
 }
 
@@ -46,8 +49,28 @@ func (p *Partition) manifestOf(first, last int64) (*tier.Manifest, error) {
 	if seen := p.shown.seen; seen != nil && seen.Covers(first) && seen.Covers(last) {
 		return seen.Manifest, nil
 	}
+	shown := &p.shown
+	switch {
+	case shown.refreshing && time.Since(shown.refreshedAt) >= patience:
+		return nil, kerrors.Wrap(kerrors.KafkaStorageError, errHangs, "tiered storage")
+	case !shown.refreshing && time.Since(shown.trouble.retryAt) >= patience: // that was for an earlier reader
+		shown.trouble = trouble{}
+	}
 	p.refreshSoon(first, last)
-	return nil, p.shown.trouble.forReader()
+	return nil, shown.trouble.forReader()
+}
+
+// noteMissing lists again if the slice with offset is gone, because a newer manifest may have other slices. The end of
+// that wakes the readers, who would have it list again at once.
+func (p *Partition) noteMissing(err error, offset int64) {
+	if !errors.Is(err, objstore.ErrNotFound) {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.shown.refreshedAt) >= longestPause {
+		p.refreshSoon(offset, offset)
+	}
 }
 
 // refreshSoon lists again, for a reader of the offsets from first to last. The caller holds p.mu.
@@ -56,6 +79,7 @@ func (p *Partition) refreshSoon(first, last int64) {
 		return
 	}
 	p.shown.refreshing = true
+	p.shown.refreshedAt = time.Now()
 	p.s.spawn(func() {
 		began := time.Now()
 		seen, err := p.look(p.ctx)

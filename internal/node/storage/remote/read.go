@@ -2,9 +2,10 @@ package remote
 
 import (
 	"errors"
+	"math"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
-	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -31,11 +32,7 @@ func (p *Partition) locate(offset int64) (located, error) {
 		at.block = at.meta.Blocks[i]
 		at.entry, err = p.s.cache.block(p, slice, at.meta, i)
 	}
-	if errors.Is(err, objstore.ErrNotFound) { // a newer manifest may have other slices
-		p.mu.Lock()
-		p.refreshSoon(offset, offset)
-		p.mu.Unlock()
-	}
+	p.noteMissing(err, offset)
 	return at, err
 }
 
@@ -65,11 +62,9 @@ func (p *Partition) Read(in log.ReadInput) (log.ReadResult, error) {
 	}
 	result.Records.File = at.entry
 	result.OlderSegment = next < in.UpperBound
-	if next == at.block.End {
-		p.s.cache.spend(at.entry)
-	}
+	p.s.cache.noteRead(at.entry, next == at.block.End)
 	p.mu.Lock()
-	window := p.cursors.advance(in.StartOffset, next, result.SizeBytes)
+	window := p.cursors.advance(in.StartOffset, next, result.SizeBytes, time.Now())
 	p.mu.Unlock()
 	if window > 0 {
 		p.s.cache.readAhead(p, at.manifest.From(next), next, window)
@@ -115,25 +110,31 @@ const maxAheadBytes = 4 * maxLoadBytes
 
 // cursors are the last reads of a partition. A read that begins where one of them has ended is that of a sequential
 // reader. With more readers than cursors, each is forgotten before it comes back, and nothing is loaded ahead.
-type cursors struct {
-	all [8]struct {
-		next      int64
-		readBytes int64
-	}
-	oldest int
+type cursors [8]cursor
+
+type cursor struct {
+	next   int64
+	readAt time.Time
+	// recentBytes is what the reader has read. Each second halves the weight of that.
+	recentBytes float64
 }
 
-// advance notes a read, and returns how much to load ahead of it. That grows with what the reader has read.
-func (c *cursors) advance(from, next int64, sizeBytes int) (windowBytes int64) {
-	for i := range c.all {
-		if cursor := &c.all[i]; cursor.next == from && cursor.readBytes > 0 {
-			cursor.next = next
-			cursor.readBytes += int64(sizeBytes)
-			return min(4*cursor.readBytes, maxAheadBytes)
+// advance notes a read, and returns how much to load ahead of it. That is what the reader takes in about six seconds,
+// so that no block is dropped before its reader gets there.
+func (c *cursors) advance(from, next int64, sizeBytes int, now time.Time) (windowBytes int64) {
+	oldest := &c[0]
+	for i := range c {
+		at := &c[i]
+		if at.next == from && !at.readAt.IsZero() {
+			at.recentBytes = at.recentBytes/math.Exp2(now.Sub(at.readAt).Seconds()) + float64(sizeBytes)
+			at.next = next
+			at.readAt = now
+			return int64(min(4*at.recentBytes, maxAheadBytes))
+		}
+		if at.readAt.Before(oldest.readAt) {
+			oldest = at
 		}
 	}
-	c.all[c.oldest].next = next
-	c.all[c.oldest].readBytes = int64(sizeBytes)
-	c.oldest = (c.oldest + 1) % len(c.all)
+	*oldest = cursor{next: next, readAt: now, recentBytes: float64(sizeBytes)}
 	return 0
 }

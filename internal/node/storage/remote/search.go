@@ -30,6 +30,7 @@ func (p *Partition) awaitMeta(ctx context.Context, s tier.Slice) (meta *tier.Met
 		meta, err = p.s.cache.meta(p, s)
 		return err
 	})
+	p.noteMissing(err, s.End-1)
 	return meta, err
 }
 
@@ -66,10 +67,11 @@ func (p *Partition) findInSlice(ctx context.Context, s tier.Slice, ts, from int6
 			return err
 		})
 		if err != nil {
+			p.noteMissing(err, s.End-1)
 			return log.TimestampOffset{}, false, err
 		}
 		found, ok, err := findInBlock(block.data, ts, from)
-		p.s.cache.spend(block)
+		p.s.cache.noteRead(block, true)
 		block.Release()
 		if ok || err != nil {
 			return found, ok, err
