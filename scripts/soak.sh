@@ -66,6 +66,9 @@ if [ $# -eq 0 ]; then
   begin=$SECONDS status=0
   SOAK_CHECKS=$((checks / 4)) $GO test -count=1 -timeout 0 ./internal/node/storage/remote -run '^TestEveryTieredOffsetStaysReadable$' >"$work/out" 2>&1 || status=1
   report "leaders on one bucket, $((checks / 4)) seeds" "$status" $((SECONDS - begin))
+  begin=$SECONDS status=0
+  TESTKIT_SOAK=1 $GO test -count=1 ./internal/node/storage/log -run '^TestTieredLogSurvives' >"$work/out" 2>&1 || status=1
+  report "power cuts and errors of tiered logs" "$status" $((SECONDS - begin))
   FUZZ_LIBRARIES=1 FUZZ_TIME=${SOAK_FUZZ:-2m} scripts/fuzz.sh || failed=1
   for ((i = 1; i <= rounds; i++)); do
     begin=$SECONDS status=0

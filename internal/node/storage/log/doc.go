@@ -6,6 +6,10 @@
 // The Manager loads and recovers all logs at start, creates and deletes them, and runs
 // the background work, among it the cleaner of compacted logs.
 //
+// The log of a tiered topic has two starts. The records from the log start to the local start
+// are only in the bucket. Its file "tiered" says how far that has the log, and has the epochs and
+// producers up to there (tiered.go). So a log loads, and retention decides, without the store.
+//
 // Invariants:
 //
 //   - Readers see whole batches only. An append publishes the new log end after its segment
@@ -16,7 +20,9 @@
 //     fsynced. A failed fsync takes the data directory offline.
 //   - log start <= last stable offset <= high watermark <= log end, and durable end <= log
 //     end.
-//   - Everything except the bytes in the .log files can be rebuilt from them.
+//   - Everything except the bytes in the .log files and the file "tiered" can be rebuilt from them.
+//   - Local retention deletes a segment only when the fsynced file "tiered" covers it. No crash and no
+//     truncation raises the log start of a tiered log, because its leader would delete the slices below.
 //
 // Log explains its locks and their order. Manager.mu guards the table of logs. Do not
 // wait for a log's lock while you hold it.

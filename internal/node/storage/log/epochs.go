@@ -93,14 +93,14 @@ func (e *epochs) written(err error) error {
 }
 
 // settle removes epochs that lie outside [start, end). If the epoch file is missing, it
-// reads the epochs from the batches.
-func (e *epochs) settle(segs *segments.List, start, end int64) error {
+// reads the epochs from the batches, which begin at local.
+func (e *epochs) settle(segs *segments.List, start, local, end int64) error {
 	if err := e.truncate(end); err != nil {
 		return err
 	}
 	e.TruncateFromStart(start)
-	if e.LatestEpoch() < 0 && end > start {
-		err := segs.Walk(start, func(b record.Batch, _ *segment.Segment) error { e.Visit(b); return nil })
+	if e.LatestEpoch() < 0 && end > local {
+		err := segs.Walk(local, func(b record.Batch, _ *segment.Segment) error { e.Visit(b); return nil })
 		// A full disk does not stop the start: the next append has to write the file.
 		if err == nil && e.LatestEpoch() >= 0 {
 			err = e.Flush()

@@ -2,6 +2,7 @@ package log
 
 import (
 	"path/filepath"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
@@ -55,19 +56,16 @@ func open(home *dataDir, src source) (*Log, error) {
 	if l.epochs, err = openEpochs(fs, filepath.Join(src.path, checkpoint.LeaderEpochFile), home.logger); err != nil {
 		return nil, err
 	}
-	var tiered *tier.Local
-	if !src.isNew {
-		if tiered, err = l.readTiered(); err != nil {
-			return nil, err
-		}
+	names, tiered, err := l.listFiles(src.isNew)
+	if err != nil {
+		return nil, err
 	}
-	onDisk := l.epochs.Entries()
 	_, lowest := startsOf(tiered, src.logStart, 0)
 	var opened segments.Opened
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
 		Offset: lowest, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
-		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew,
+		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew, Names: names,
 	})
 	if err != nil {
 		return nil, err
@@ -90,11 +88,11 @@ func open(home *dataDir, src source) (*Log, error) {
 	l.durable.Store(opened.End)
 	l.synced.Store(opened.End)
 	l.hw.Store(local)
-	if err := l.epochs.settle(l.segs, local, opened.End); err != nil {
+	if err := l.epochs.settle(l.segs, start, local, opened.End); err != nil {
 		return nil, err
 	}
 	if tiered != nil {
-		if err := l.loadTiered(tiered, onDisk); err != nil {
+		if err := l.loadTiered(tiered); err != nil {
 			return nil, err
 		}
 	}
@@ -102,6 +100,22 @@ func open(home *dataDir, src source) (*Log, error) {
 		return nil, err
 	}
 	return l, nil
+}
+
+// listFiles returns the names in the partition directory, and what the file "tiered" says if there is one.
+func (l *Log) listFiles(isNew bool) (names []string, tiered *tier.Local, err error) {
+	if isNew {
+		return nil, nil, nil
+	}
+	if names, err = l.home.m.o.FS.List(l.dir.Path()); err != nil || !slices.Contains(names, tieredFile) {
+		return names, nil, err
+	}
+	tiered, err = l.readTiered()
+	if isSpoilt(err) { // the log keeps its start, and deletes nothing until it has seen a manifest again
+		l.home.logger.Warn("the note of a log's tiered part is damaged; it is read from the bucket again", "file", l.tieredPath(), "error", err)
+		return names, &tier.Local{}, nil
+	}
+	return names, tiered, err
 }
 
 // loadProducers is the last step of open. names are the files of the partition directory.

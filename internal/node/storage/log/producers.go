@@ -61,8 +61,9 @@ func openProducers(fs vfs.FS, segs *segments.List, names []string, tp types.Topi
 }
 
 // reload rebuilds the producer state from the newest snapshot in [start, end] and the
-// batches after it, and adds the producers that only the tiered part has. After an error it may be called again.
-func (p *producers) reload(start, end, nowMs int64, older tieredProducers) error {
+// batches after it. tiered are the producers at the end of the log's tiered part, whose batches
+// the segments may lack. After an error it may be called again.
+func (p *producers) reload(start, end, nowMs int64, tiered []producerstate.Entry) error {
 	if p.partial {
 		p.SetEndOffset(none) // otherwise what is there could pass for the state at end
 	}
@@ -74,9 +75,6 @@ func (p *producers) reload(start, end, nowMs int64, older tieredProducers) error
 	p.sinceSnap, p.atRoll = 0, nil
 	if p.strayOf > end {
 		p.strayOf = none
-	}
-	if older.end <= from {
-		p.AddMissing(older.entries)
 	}
 	if from < end {
 		err := p.segs.Walk(from, func(b record.Batch, seg *segment.Segment) error {
@@ -90,7 +88,10 @@ func (p *producers) reload(start, end, nowMs int64, older tieredProducers) error
 			return err
 		}
 	}
-	p.AddMissing(older.entries)
+	if len(tiered) > 0 {
+		p.AddMissing(tiered)
+		p.RemoveExpired(nowMs) // the log may have had later batches of those, and forgotten them
+	}
 	p.SetEndOffset(end)
 	p.partial = false
 	return nil

@@ -49,8 +49,8 @@ func (l *Log) raiseStart(offset int64) (bool, error) {
 
 // DeleteOldSegments deletes the segments that the topic's retention no longer keeps, and
 // returns how many. The rules apply in Kafka's order: segments below the log start, then
-// by size, then by time. Local retention comes last. A segment with records at or above the high watermark always
-// stays.
+// by size, then by time. Local retention comes last. A segment with records at or above the
+// high watermark always stays.
 //
 // # Deciding without the lock
 //

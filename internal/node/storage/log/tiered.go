@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
@@ -35,6 +36,13 @@ func (l *Log) Tiered() tier.Local {
 	return tier.Local{}
 }
 
+// DoubtsTiered reports whether the log has had a tiered part, and no longer knows where that ends. It may have lost
+// records that the bucket has. That lasts, also over a restart, until it has seen a manifest that agrees.
+func (l *Log) DoubtsTiered() bool {
+	t := l.tiered.Load()
+	return t != nil && t.End() == 0
+}
+
 // NoteTiered records that the bucket has the log below t.End, so that local retention may delete those segments. t must
 // come from a counted manifest that agrees with the log.
 func (l *Log) NoteTiered(t tier.Local) error {
@@ -49,8 +57,8 @@ func (l *Log) NoteTiered(t tier.Local) error {
 		return ErrBehindBucket
 	}
 	old := l.Tiered()
-	if t.End() < old.End() {
-		return ErrBehindBucket
+	if local := l.local.Load(); t.ID == old.ID && t.End() < old.End() || t.LogStart < local && t.End() < local {
+		return ErrBehindBucket // a start would take the second case for a log start that has risen
 	}
 	t.RestartedAt = old.RestartedAt
 	return l.saveTiered(&t)
@@ -88,22 +96,33 @@ func summaryOf(t *tier.Local) *tier.Local {
 	return &summary
 }
 
-// readTiered returns nil if there is no file. A damaged one gives a value without id and last batch: the log keeps its
-// start, and deletes nothing until it has seen a manifest again.
 func (l *Log) readTiered() (*tier.Local, error) {
 	b, err := checkpoint.ReadFile(l.home.m.o.FS, l.tieredPath(), tier.MaxObjectBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	if err != nil {
+		return nil, err
 	}
-	var t *tier.Local
-	if err == nil {
-		t, err = tier.DecodeLocal(b)
+	return tier.DecodeLocal(b)
+}
+
+// isSpoilt reports whether readTiered has failed for good.
+func isSpoilt(err error) bool {
+	return errors.Is(err, tier.ErrDamaged) || errors.Is(err, checkpoint.ErrCorrupt) || errors.Is(err, fs.ErrNotExist)
+}
+
+// wholeTiered returns a copy of l.tiered, which must not be nil, with the epochs and producers of the file. It goes
+// without them if the file is spoilt, or is from a write that was reported as failed.
+func (l *Log) wholeTiered() (*tier.Local, error) {
+	whole := l.Tiered()
+	stored, err := l.readTiered()
+	switch {
+	case isSpoilt(err):
+	case err != nil:
+		return nil, err
+	case stored.Last == whole.Last:
+		whole.Epochs = stored.Epochs
+		whole.Producers = stored.Producers
 	}
-	if errors.Is(err, tier.ErrDamaged) || errors.Is(err, checkpoint.ErrCorrupt) {
-		l.home.logger.Warn("the note of a log's tiered part is damaged; it is read from the bucket again", "file", l.tieredPath(), "error", err)
-		return &tier.Local{}, nil
-	}
-	return t, err
+	return &whole, nil
 }
 
 // startsOf returns both starts of a log that is being opened. t may be nil. savedStart is that of the checkpoint.
@@ -120,103 +139,151 @@ func startsOf(t *tier.Local, savedStart, firstSegment int64) (start, local int64
 	return start, local
 }
 
-// loadTiered gives a log that is being opened the epochs of its tiered part. onDisk are the entries of the epoch file.
-func (l *Log) loadTiered(t *tier.Local, onDisk []checkpoint.EpochEntry) error {
+// loadTiered gives a log that is being opened the epochs of its tiered part. They win over those of the epoch file,
+// which may be from before ContinueFromBucket.
+func (l *Log) loadTiered(t *tier.Local) error {
 	l.tiered.Store(summaryOf(t))
-	local := l.local.Load()
-	older := tier.EpochsBelow(t.Epochs, local)
-	if len(older) == 0 {
-		older = tier.EpochsBelow(tierEpochs(onDisk), local)
-	}
-	own := l.epochs.Entries()
-	l.epochs.replace(older)
-	for _, e := range own {
-		if e.Epoch > l.epochs.LatestEpoch() && e.StartOffset < l.end.Load() {
-			l.epochs.AssignNoFlush(e.Epoch, e.StartOffset)
+	start, local, end := l.start.Load(), l.local.Load(), l.end.Load()
+	if older := tier.EpochsBelow(t.Epochs, local); start < local && len(older) > 0 {
+		have := l.Epochs()
+		want := epochsFrom(older, start)
+		for _, e := range epochsFrom(have, local) {
+			if e.Epoch > want[len(want)-1].Epoch && e.StartOffset < end {
+				want = append(want, e)
+			}
+		}
+		if !slices.Equal(have, want) {
+			l.epochs.replace(want)
 		}
 	}
-	l.epochs.TruncateFromStart(l.start.Load())
-	l.epochs.latest = l.epochs.LatestEpoch()
-	l.epochs.behind = !slices.Equal(onDisk, l.epochs.Entries())
-	return l.lowerTiered(l.end.Load()) // the disk may have lost records
+	return l.lowerTiered(end) // the disk may have lost records
 }
 
-// lowerTiered takes back the claim of the file, if the log is about to end at offset and that lies below the tiered
-// end. The caller holds l.files, or is opening the log.
+// epochsFrom returns a copy of the epochs that begins at offset.
+func epochsFrom(epochs []tier.Epoch, offset int64) []tier.Epoch {
+	first := max(0, len(tier.EpochsBelow(epochs, offset+1))-1)
+	rest := slices.Clone(epochs[first:])
+	if len(rest) > 0 {
+		rest[0].StartOffset = max(rest[0].StartOffset, offset)
+	}
+	return rest
+}
+
+// lowerTiered takes back what the file says about offset and those above it, because the log is about to end there.
+// The caller holds l.files, or is opening the log.
 func (l *Log) lowerTiered(offset int64) error {
 	old := l.tiered.Load()
 	if old == nil || offset >= max(old.End(), old.RestartedAt, old.LogStart) {
 		return nil
 	}
-	t := &tier.Local{ID: old.ID, LogStart: min(l.start.Load(), offset), RestartedAt: min(old.RestartedAt, offset)}
+	return l.rewriteTiered(offset, min(l.start.Load(), offset), min(old.RestartedAt, offset))
+}
+
+// pinTiered is lowerTiered for a log that is about to begin again at offset. Until the file is removed, a start keeps
+// both starts. Otherwise a new segment below the old ones would make their gap look like records that never were.
+func (l *Log) pinTiered(offset int64) error {
+	old := l.tiered.Load()
+	if old == nil || offset >= max(old.End(), l.local.Load()) {
+		return nil
+	}
+	return l.rewriteTiered(offset, l.start.Load(), l.local.Load())
+}
+
+// rewriteTiered leaves the file with what it knows of the records below end, and with these starts.
+func (l *Log) rewriteTiered(end, logStart, restartedAt int64) error {
+	t, err := l.wholeTiered()
+	if err != nil {
+		return err
+	}
+	if end < t.End() || t.End() == 0 {
+		kept := max(end, restartedAt)
+		t = &tier.Local{ID: t.ID, Epochs: tier.EpochsBelow(t.Epochs, kept), Producers: producersBelow(l.producersOf(t), kept)}
+	}
+	t.LogStart = logStart
+	t.RestartedAt = restartedAt
 	if err := checkpoint.WriteFile(l.home.m.o.FS, l.tieredPath(), t.Encode()); err != nil {
 		return err
 	}
-	l.tiered.Store(t)
+	l.tiered.Store(summaryOf(t))
 	return nil
 }
 
-// tieredProducers are the producers of a log at the end of its tiered part.
-type tieredProducers struct {
-	end     int64
-	entries []producerstate.Entry
-}
-
-// producersOf returns none for nil.
-func producersOf(t *tier.Local) (tieredProducers, error) {
-	if t == nil || len(t.Producers) == 0 {
-		return tieredProducers{}, nil
+// producersOf returns the producers at the end of the tiered part.
+func (l *Log) producersOf(t *tier.Local) []producerstate.Entry {
+	if len(t.Producers) == 0 {
+		return nil
 	}
 	entries, err := producerstate.DecodeSnapshot(t.Producers)
-	return tieredProducers{end: t.End(), entries: entries}, err
+	if err != nil {
+		l.home.logger.Warn("the producers of a log's tiered part do not verify; it goes on without them", "partition", l.tp.String(), "error", err)
+		return nil
+	}
+	return entries
+}
+
+// producersBelow returns a snapshot with the batches below offset.
+func producersBelow(entries []producerstate.Entry, offset int64) []byte {
+	var kept []producerstate.Entry
+	for i := range entries {
+		if e, ok := entries[i].Below(offset); ok {
+			kept = append(kept, e)
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	return producerstate.EncodeSnapshot(kept)
 }
 
 // reloadProducers reads the producers again after a truncation. The caller holds l.files and l.mu.
-func (l *Log) reloadProducers(end int64) (err error) {
-	var t *tier.Local
+func (l *Log) reloadProducers(end int64) error {
+	var tiered []producerstate.Entry
 	if l.tiered.Load() != nil {
-		if t, err = l.readTiered(); err != nil {
+		t, err := l.wholeTiered()
+		if err != nil {
 			return err
 		}
+		tiered = l.producersOf(t)
 	}
-	older, err := producersOf(t)
-	if err != nil {
-		return err
-	}
-	return l.producers.reload(l.local.Load(), end, l.home.m.o.Now(), older)
+	return l.producers.reload(l.local.Load(), end, l.home.m.o.Now(), tiered)
 }
 
 // ContinueFromBucket removes all local records. The log goes on at t.End, with the epochs and producers of t, and the
-// bucket has the records before that. t must come from a counted manifest. Errors are as for TruncateTo.
+// bucket has the records before that. t must come from a counted manifest. Errors are as for TruncateTo, but the log
+// may also have become shorter.
 //
-// The file decides: a start that finds it begins the log at t.End, whatever older segments there are. So the records
-// from there on must be gone before it is written.
+// The file decides: a start that finds it, and a log that ends below t.End, drops all segments. So the log is first
+// made to end there.
 func (l *Log) ContinueFromBucket(t tier.Local) error {
+	t.LogStart = max(t.LogStart, l.start.Load())
+	t.RestartedAt = t.End()
 	if t.LogStart >= t.End() {
 		return l.TruncateFullyAndStartAt(t.LogStart)
 	}
-	older, err := producersOf(&t)
-	if err != nil {
-		return kerrors.Wrap(kerrors.KafkaStorageError, err, "the producers of %s in the bucket", l.tp)
-	}
-	if l.end.Load() > t.End() {
-		if err := l.TruncateTo(t.End()); err != nil {
+	if l.end.Load() >= t.End() {
+		if err := l.TruncateTo(t.End() - 1); err != nil {
 			return err
 		}
 	}
-	t.RestartedAt = t.End()
-	t.LogStart = min(max(t.LogStart, l.start.Load()), t.End())
+	err := l.restartFrom(&t)
+	if keep := max(l.local.Load(), l.Tiered().Last.End); vfs.IsFull(err) && keep < l.end.Load() {
+		// There is no room even for the file. What the file does not mention can go without it.
+		return errors.Join(err, l.TruncateTo(keep))
+	}
+	return err
+}
+
+// restartFrom is ContinueFromBucket for a log that ends below t.End.
+func (l *Log) restartFrom(t *tier.Local) error {
+	restart := unfinishedCut{end: t.End(), tieredOffsets: t.End() - t.LogStart, producers: l.producersOf(t)}
 	var refused error
-	err = l.cut(func() error {
-		if refused = l.writeTiered(&t); refused != nil {
+	err := l.cut(func() error {
+		if refused = l.writeTiered(t); refused != nil {
 			return nil // nothing has changed, and the error has been dealt with
 		}
-		if err := l.beginRestart(unfinishedCut{end: t.End(), tieredOffsets: t.End() - t.LogStart, producers: older.entries}); err != nil {
-			return err
-		}
-		l.tiered.Store(summaryOf(&t))
-		l.epochs.replace(t.Epochs)
-		l.epochs.TruncateFromStart(t.LogStart)
+		l.tiered.Store(summaryOf(t))
+		l.beginRestart(restart)
+		l.epochs.replace(epochsFrom(t.Epochs, t.LogStart))
 		return nil
 	})
 	return cmp.Or(refused, err)
@@ -225,38 +292,47 @@ func (l *Log) ContinueFromBucket(t tier.Local) error {
 // KeepTiered is told the topic's remote.log.id, which is "" if it has none. If the log's tiered part belongs to another
 // id, tiering has been turned off, and the log start rises to the local start. Call it only with current metadata.
 func (l *Log) KeepTiered(id string) error {
-	t := l.tiered.Load()
-	if t == nil || id != "" && (t.ID == id || t.ID == "") {
+	if t := l.tiered.Load(); t == nil || id != "" && (t.ID == id || t.ID == "") {
 		return nil
 	}
 	err := l.changeFiles(func() error {
-		if _, err := l.raiseStart(l.local.Load()); err != nil {
-			return err
-		}
-		return l.forgetTiered()
+		_, err := l.raiseStart(l.local.Load())
+		return err
 	})
-	l.home.checkpointWithin(startDelayMs)
-	return l.storage(err, "turn off the tiering")
+	if err == nil {
+		err = l.SaveLogStart() // first, because only the file hides the segments that a crash has left below the local start
+	}
+	if err != nil {
+		return err
+	}
+	return l.storage(l.changeFiles(l.forgetTiered), "turn off the tiering")
 }
 
-// forgetTiered removes the file of a log whose two starts are the same. The caller holds l.files.
+// forgetTiered removes the file of a log whose two starts are the same. After an error it may be called again. The
+// caller holds l.files.
 func (l *Log) forgetTiered() error {
-	if l.tiered.Swap(nil) == nil {
+	if l.tiered.Load() == nil {
 		return nil
 	}
 	if err := l.home.m.o.FS.Remove(l.tieredPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return l.segs.SyncNames()
+	if err := l.segs.SyncNames(); err != nil {
+		return err
+	}
+	l.tiered.Store(nil)
+	return nil
 }
 
 // copyTieredTo gives the file to the copy of a move, before that takes the log's place.
 func (l *Log) copyTieredTo(future *Log) error {
+	l.files.Lock()
+	defer l.files.Unlock()
 	if l.tiered.Load() == nil {
 		return nil
 	}
-	t, err := l.readTiered()
-	if err != nil || t == nil {
+	t, err := l.wholeTiered()
+	if err != nil {
 		return l.storage(err, "read the note of the tiered part")
 	}
 	err = checkpoint.WriteFile(l.home.m.o.FS, future.tieredPath(), t.Encode())

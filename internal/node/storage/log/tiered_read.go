@@ -17,6 +17,10 @@ func (l *Log) HasBatch(m tier.Mark) (bool, error) {
 	if l.Tiered().Last == m {
 		return true, nil
 	}
+	if local := l.local.Load(); l.DoubtsTiered() && m.End == local && l.start.Load() < local {
+		epoch, known := l.EpochForOffset(local - 1) // that is all that is left of the batch
+		return known && epoch == m.Epoch, nil
+	}
 	got, err := l.Read(ReadInput{StartOffset: m.End - 1, MaxBytes: 1, UpperBound: m.End, MinOneBatch: true})
 	defer got.Release()
 	if isBelowLocal(err) {

@@ -20,10 +20,16 @@ import (
 // records back.
 //
 // If only the bucket has offset, the log begins again at its start, empty. The start must not rise, because the slices
-// below it would be deleted.
+// below it would be deleted. The local records go first, in a truncation of their own, so that a power cut leaves no
+// hole between the new segment and an old one.
 func (l *Log) TruncateTo(offset int64) error {
 	if offset < 0 {
 		return kerrors.New(kerrors.InvalidRequest, "truncate %s to offset %d", l.tp, offset)
+	}
+	if local := l.local.Load(); offset < local && l.start.Load() < local && local < l.end.Load() {
+		if err := l.TruncateTo(local); err != nil {
+			return err
+		}
 	}
 	return l.cut(func() error {
 		if offset >= l.end.Load() {
@@ -197,11 +203,12 @@ func (l *Log) cutFiles(begin func() error) error {
 	l.raiseDurable(upTo)
 	l.synced.Store(upTo.end)
 	return l.changeFiles(func() error {
-		forgets := l.cutting.forgets
-		l.cutting = nil
-		if forgets { // only now, because a start without the file would take the first old segment for the log start
-			return errors.Join(l.forgetTiered(), l.epochs.catchUp())
+		if l.cutting.forgets { // only now, because a start without the file would take the first old segment for the log start
+			if err := l.forgetTiered(); err != nil {
+				return err
+			}
 		}
+		l.cutting = nil
 		return l.epochs.catchUp()
 	})
 }
@@ -236,17 +243,11 @@ func (l *Log) beginCut(c unfinishedCut) {
 	l.home.noteChanged(l.tp)
 }
 
-// beginAnew is like beginRestart, and gives up what the log knows of the bucket.
+// beginAnew is like beginRestart, and gives up what the log knows of the bucket. A shortage changes nothing.
 func (l *Log) beginAnew(c unfinishedCut) error {
-	if err := l.lowerTiered(c.end); err != nil {
+	if err := l.pinTiered(c.end); err != nil {
 		return err
 	}
-	c.forgets = true
-	return l.beginRestart(c)
-}
-
-// beginRestart is like beginCut, and empties the log. A shortage changes nothing.
-func (l *Log) beginRestart(c unfinishedCut) error {
 	if !l.segs.View().Has(c.end) {
 		gone, err := l.segs.RestartAt(c.end)
 		l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
@@ -254,6 +255,13 @@ func (l *Log) beginRestart(c unfinishedCut) error {
 			return err
 		}
 	}
+	c.forgets = true
+	l.beginRestart(c)
+	return nil
+}
+
+// beginRestart is like beginCut, and empties the log.
+func (l *Log) beginRestart(c unfinishedCut) {
 	c.all = true
 	l.beginCut(c)
 	l.start.Store(c.end - c.tieredOffsets)
@@ -261,14 +269,27 @@ func (l *Log) beginRestart(c unfinishedCut) error {
 	l.hw.Store(c.end)
 	l.durable.Store(c.end)
 	l.epochs.drop(0)
-	return nil
+}
+
+// restartSegments replaces all segments by an empty one at offset. If that needs space, the old records go first.
+func (l *Log) restartSegments(offset int64) ([]*segment.Segment, error) {
+	gone, err := l.segs.RestartAt(offset)
+	if !vfs.IsFull(err) || l.segs.View().Has(offset) {
+		return gone, err
+	}
+	gone, err = l.segs.RestartAt(l.segs.Active().BaseOffset())
+	l.discard(gone, none)
+	if err != nil {
+		return nil, err
+	}
+	return l.segs.RestartAt(offset)
 }
 
 // cutSegments is the second step of cut. The caller holds l.files and l.mu.
 func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 	var gone []*segment.Segment
 	if c.all {
-		gone, err = l.segs.RestartAt(c.end)
+		gone, err = l.restartSegments(c.end)
 	} else {
 		_, gone, err = l.segs.TruncateTo(c.end)
 	}

@@ -129,6 +129,31 @@ func (e *Entry) setEpoch(epoch int16) {
 	}
 }
 
+// Below returns the entry without its batches from offset on, and whether any is left.
+func (e *Entry) Below(offset int64) (Entry, bool) {
+	rest := *e
+	for rest.count > 0 && rest.LastOffset() >= offset {
+		rest.count--
+	}
+	return rest, rest.count > 0
+}
+
+// addEarlier fills the window of batches from an earlier entry of the same producer.
+func (e *Entry) addEarlier(earlier Entry) {
+	e.CoordinatorEpoch = max(e.CoordinatorEpoch, earlier.CoordinatorEpoch)
+	if earlier.Epoch != e.Epoch {
+		return
+	}
+	if e.count > 0 {
+		earlier, _ = earlier.Below(e.batches[0].LastOffset)
+	}
+	for _, m := range e.batches[:e.count] {
+		earlier.addBatch(e.Epoch, m)
+	}
+	e.batches = earlier.batches
+	e.count = earlier.count
+}
+
 func (e *Entry) addBatch(epoch int16, m BatchMeta) {
 	e.setEpoch(epoch)
 	if e.count == WindowBatches {

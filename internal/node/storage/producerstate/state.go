@@ -334,14 +334,17 @@ func (p Producers) Entries() []Entry {
 // Entries returns copies of all entries, ordered by producer id.
 func (s *State) Entries() []Entry { return Producers{&s.producers}.Entries() }
 
-// AddMissing adds the producers that the state lacks, from the state after a slice of tiered storage. Their
-// transactions count as ended, because a slice has only records whose fate is known.
+// AddMissing adds what the state lacks of an earlier one, from the end of a slice of tiered storage: whole producers,
+// and the older batches of those that it has. Their transactions count as ended, because a slice has only records whose
+// fate is known.
 func (s *State) AddMissing(entries []Entry) {
 	for _, e := range entries {
-		if _, known := s.producers.Get(e.ProducerID); !known {
-			e.CurrentTxnFirstOffset = NoOffset
-			s.load(e)
+		if known, ok := s.producers.GetMut(e.ProducerID); ok {
+			known.addEarlier(e)
+			continue
 		}
+		e.CurrentTxnFirstOffset = NoOffset
+		s.load(e)
 	}
 }
 

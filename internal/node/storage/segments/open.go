@@ -20,6 +20,8 @@ type Start struct {
 	Clean bool
 	// New is set if the owner has just created the directory, so that Open need not look into it.
 	New bool
+	// Names are the files in the directory, sorted, if the owner has listed them already.
+	Names []string
 	// RecoveryPoint is the offset below which everything was fsynced.
 	RecoveryPoint int64
 	// HolesFrom tells two kinds of holes between segments apart. At or above this offset, a
@@ -67,7 +69,7 @@ type Opened struct {
 func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 	o := options()
 	l := &List{options: options, fs: o.Cache.FS(), dir: o.Directory, logger: o.Logger}
-	names, err := l.names(from.New)
+	names, err := l.names(&from)
 	if err != nil {
 		return nil, Opened{}, err
 	}
@@ -115,13 +117,14 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 }
 
 // names removes what a crash left behind, and returns the other names in the directory, sorted.
-func (l *List) names(isNew bool) ([]string, error) {
-	if isNew {
+func (l *List) names(from *Start) (names []string, err error) {
+	if from.New {
 		return []string{}, nil
 	}
-	names, err := l.fs.List(l.dir.Path())
-	if err != nil {
-		return nil, err
+	if names = from.Names; names == nil {
+		if names, err = l.fs.List(l.dir.Path()); err != nil {
+			return nil, err
+		}
 	}
 	names, err = l.sweep(names)
 	return append([]string{}, names...), err
