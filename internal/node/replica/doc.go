@@ -11,6 +11,9 @@
 // throttles limit them on both sides. A dirMove takes a replica to another data directory.
 // The leader of a mirror gets its batches from internal/node/replica/mirrorfetch, and none from producers (mirror.go).
 //
+// A replica of a tiered topic has a remote.Partition, which talks to the bucket (tiered.go). Reads below the local start
+// go through it (tiered_read.go).
+//
 // Work that repeats does not walk all partitions. A partition tells those who need to know when it
 // changes: its fetcher, the Feed of each follower, and the manager's worklists.
 //
@@ -22,6 +25,9 @@
 //     that is replaced while it runs first lets its successor fetch what it has acknowledged (succession.go).
 //   - When a data directory fails, its partitions answer KAFKA_STORAGE_ERROR. All other
 //     partitions continue.
+//   - Nothing waits for tiered storage under a lock. A read that needs it gets ErrLoading, and is woken later.
+//   - A leader that may lack records of the bucket serves nobody until it has read it. The only broker of a cluster
+//     does not wait for that after a crash, unless its log is empty or has lost tiered records.
 //
 // Partitions are found without a lock (see table). Type Partition explains the locks and
 // their order.
@@ -31,6 +37,7 @@
 //   - A follower reports the log start of its checkpoint file, not the one in memory, and joins the ISR only when
 //     it has fsynced its leader's. So DeleteRecords is confirmed from disk without a change of the protocol. Unlike
 //     in Kafka, OFFSET_OUT_OF_RANGE tells a follower the log start.
+//   - OFFSET_MOVED_TO_TIERED_STORAGE tells a follower between which offsets it may go on, so it needs no ListOffsets.
 //   - What producers write is credited to a throttle in offsets, because a follower knows no more of its leader's
 //     log. The leader counts a fetch before it throttles it, and a follower counts itself as caught up at least as
 //     long as its leader may. So the high watermark never waits for a throttle.

@@ -75,9 +75,27 @@ func (l Led) Read(offset int64, maxBytes int, readCommitted bool) (records wire.
 	return records, aborted, err
 }
 
+// Available returns how many bytes a Read would return, up to limitBytes. Records from tiered storage are always enough
+// once they are loaded, because the next read follows at once.
+func (l Led) Available(offset int64, limitBytes int) (sizeBytes int, err error) {
+	err = l.with(func(lg *log.Log) error {
+		got, err := lg.Read(log.ReadInput{StartOffset: offset, MaxBytes: limitBytes, MinOneBatch: true, UpperBound: lg.HighWatermark()})
+		defer got.Release()
+		sizeBytes = got.SizeBytes
+		if kerrors.CodeOf(err) != kerrors.OffsetMovedToTieredStorage {
+			return err
+		}
+		if l.p.tieredReady(offset) {
+			sizeBytes = limitBytes
+		}
+		return nil
+	})
+	return sizeBytes, err
+}
+
 // OffsetAt returns the first committed offset with a timestamp of timeMs or later, or else the high watermark. It may
 // wait for tiered storage.
-func (l Led) OffsetAt(timeMs int64) (offset int64, err error) {
+func (l Led) OffsetAt(ctx context.Context, timeMs int64) (offset int64, err error) {
 	var search *tieredSearch
 	err = l.with(func(lg *log.Log) error {
 		offset = lg.HighWatermark()
@@ -91,7 +109,7 @@ func (l Led) OffsetAt(timeMs int64) (offset int64, err error) {
 	if err != nil || search == nil {
 		return offset, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), l.p.m.tieredTimeout(0))
+	ctx, cancel := context.WithTimeout(ctx, l.p.m.tieredTimeout(0))
 	defer cancel()
 	found, ok, err := search.first(ctx, timeMs, false)
 	if ok {

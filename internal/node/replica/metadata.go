@@ -169,7 +169,6 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 // become gives a partition the role that the metadata assigns to this broker.
 func (m *Manager) become(p *Partition, reg *image.Partition) {
 	st := StateOf(reg)
-	st.Tiered = m.isTiered(p.tp.Topic)
 	v := p.view.Load()
 	if v.deleted || v.log != nil && (v.log.Dir().IsOffline() || st.PartitionEpoch < v.PartitionEpoch) {
 		return // a partition that never got a log is tried again
@@ -183,6 +182,8 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 		m.missing.Add(1)
 		return
 	}
+	st.Tiered = m.isTiered(p.tp.Topic)
+	st.SoleUploader = st.Tiered && m.isSoleUploader(l, reg)
 	p.leadership.Lock()
 	defer p.leadership.Unlock()
 	// While a replica is out of sync, all others keep their tombstones. Any of them may be
@@ -264,8 +265,10 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	}
 	known, failed := slices.ContainsFunc(m.dirs(), func(d *logdir.Dir) bool { return d.ID == assigned }), m.dirFailed()
 	// If the metadata names no data directory, the log may be in one that has failed. Only a
-	// partition that is still in its first epochs is new and cannot have a log yet.
-	old := reg.LeaderEpoch > 0 || reg.PartitionEpoch > 0
+	// partition that is still in its first epochs is new and cannot have a log yet. The first
+	// leader epoch of a topic that is restored from a bucket is above 0.
+	tiered := m.isTiered(tp.Topic)
+	old := reg.PartitionEpoch > 0 || reg.LeaderEpoch > 0 && !tiered
 	_, here := m.logs.Get(tp)
 	dir := assigned
 	switch {
@@ -277,7 +280,11 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	}
 	l, err := m.logs.CreateIn(dir, tp, p.tp.TopicID, *p.cfg)
 	if err == nil && !here && len(reg.Replicas) == 1 && (old || dir != assigned) {
-		m.opts.Logger.Warn("no data directory has the only replica of a partition; it begins again empty. "+
+		begins := "empty"
+		if tiered {
+			begins = "with what tiered storage has"
+		}
+		m.opts.Logger.Warn("no data directory has the only replica of a partition; it begins again "+begins+". "+
 			"If its disk is only missing from log.dirs, stop the broker, move the new log away, and add the disk",
 			"partition", tp.String(), "directory", l.Dir().Join(tp.String()))
 	}

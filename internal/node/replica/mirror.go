@@ -171,7 +171,7 @@ func (mi Mirror) Local() (mirror.Local, error) {
 	}, nil
 }
 
-// Tail reads what the answer to a question is compared with.
+// Tail reads what the answer to a question is compared with. The error may be ErrLoading.
 func (mi Mirror) Tail(q mirror.Question) (mirror.Tail, error) {
 	tail := mirror.Tail{LeaderEpoch: mi.epoch}
 	err := Led{mi.p, mi.epoch}.with(func(l *log.Log) (err error) {
@@ -179,7 +179,7 @@ func (mi Mirror) Tail(q mirror.Question) (mirror.Tail, error) {
 			tail.InTransaction = append(tail.InTransaction, e.ProducerID)
 		}
 		if q.Compares {
-			tail.Last, err = batchAt(l, q.Offset)
+			tail.Last, err = mi.p.batchAt(l, q.Offset)
 		}
 		return err
 	})
@@ -187,8 +187,8 @@ func (mi Mirror) Tail(q mirror.Question) (mirror.Tail, error) {
 }
 
 // batchAt returns the batch that holds offset, or nil if retention or compaction has removed it.
-func batchAt(l *log.Log, offset int64) (record.Batch, error) {
-	got, err := l.Read(log.ReadInput{StartOffset: offset, MaxBytes: 1, UpperBound: offset + 1, MinOneBatch: true})
+func (p *Partition) batchAt(l *log.Log, offset int64) (record.Batch, error) {
+	got, err := p.readRecords(l, log.ReadInput{StartOffset: offset, MaxBytes: 1, UpperBound: offset + 1, MinOneBatch: true})
 	defer got.Release()
 	if kerrors.CodeOf(err) == kerrors.OffsetOutOfRange || err == nil && got.SizeBytes == 0 {
 		return nil, nil

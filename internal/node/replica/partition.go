@@ -68,6 +68,7 @@ type Partition struct {
 	queued                       atomic.Bool // true while in the waker's queue
 	ticking, unreported, unsaved atomic.Bool // true while on the worklist of that name
 	awaitingLease                atomic.Bool // the same
+	awaitingLoad                 atomic.Bool // true while wakeReadersSoon has a timer
 
 	acksOneEnd atomic.Int64 // the offset after the newest append with acks=1 (see retire)
 	delivered  atomic.Pointer[delivery]

@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -20,6 +21,22 @@ import (
 func (m *Manager) isTiered(topic string) bool {
 	id, _ := m.image.Load().Configs.Value(image.ResourceTopic, topic, tiering.IDSetting)
 	return id != ""
+}
+
+// isSoleUploader reports whether the bucket can have nothing that l lacks, however this broker was stopped. A slice has
+// only fsynced records, so that holds for the only broker of a cluster as long as its disk has kept those.
+func (m *Manager) isSoleUploader(l *log.Log, reg *image.Partition) bool {
+	return len(reg.Replicas) == 1 && m.image.Load().Cluster.Len() == 1 && !l.DoubtsTiered()
+}
+
+// HurryTiering is for a data directory that is short of space. Its tiered logs upload what they have, so that their
+// segments can go.
+func (m *Manager) HurryTiering(dir *logdir.Dir) {
+	for _, tiered := range m.opts.Remote.Partitions() {
+		if l, ok := m.logs.Get(tiered.TopicPartition()); ok && l.Dir() == dir {
+			tiered.Changed()
+		}
+	}
 }
 
 // applyTiering follows the ids and roles of partitions. The caller holds m.applyMu.
@@ -126,9 +143,10 @@ func (p *Partition) leaveRecovery(leaderEpoch int32, from *tier.Local) error {
 		if err := v.log.ContinueFromBucket(*from); err != nil {
 			return err
 		}
-		if err := v.log.AssignLeaderEpoch(leaderEpoch); err != nil {
-			return err
-		}
+	}
+	// An earlier call may have changed the log before it failed.
+	if err := v.log.AssignLeaderEpoch(leaderEpoch); err != nil {
+		p.m.opts.Logger.Error("cannot record the leader epoch", "partition", p.tp.TopicPartition().String(), "epoch", leaderEpoch, "err", err)
 	}
 	p.step(func(c *partition.Core, now int64) partition.Effects { return c.BucketRead(now, logEnds(v.log)) })
 	return nil

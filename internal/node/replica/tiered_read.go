@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
@@ -13,8 +14,12 @@ import (
 )
 
 // ErrLoading means that the records are on their way from tiered storage. Whoever watches the partition is woken when
-// they have arrived. A load that fails is repeated when somebody asks again.
+// it is worth asking again.
 var ErrLoading = remote.ErrLoading
+
+// askAgainAfter is how long a reader waits for a load at most before it asks again. A load that has failed is repeated
+// only then.
+const askAgainAfter = 250 * time.Millisecond
 
 // readRecords is like Log.Read, and also serves what only the bucket has. It never waits for the store.
 func (p *Partition) readRecords(l *log.Log, in log.ReadInput) (log.ReadResult, error) {
@@ -22,17 +27,34 @@ func (p *Partition) readRecords(l *log.Log, in log.ReadInput) (log.ReadResult, e
 	if kerrors.CodeOf(err) != kerrors.OffsetMovedToTieredStorage {
 		return got, err
 	}
-	tiered := p.tiered.Load()
-	if tiered == nil { // the metadata is being applied
-		return log.ReadResult{}, ErrLoading
+	got = log.ReadResult{}
+	err = ErrLoading // while the metadata is being applied
+	if tiered := p.tiered.Load(); tiered != nil {
+		got, err = tiered.Read(in)
 	}
-	return tiered.Read(in)
+	if errors.Is(err, ErrLoading) {
+		p.wakeReadersSoon()
+	}
+	return got, err
 }
 
 // tieredReady reports whether a read of an offset below the local start has an answer now.
 func (p *Partition) tieredReady(offset int64) bool {
-	tiered := p.tiered.Load()
-	return tiered != nil && tiered.Ready(offset)
+	if tiered := p.tiered.Load(); tiered != nil && tiered.Ready(offset) {
+		return true
+	}
+	p.wakeReadersSoon()
+	return false
+}
+
+func (p *Partition) wakeReadersSoon() {
+	if p.awaitingLoad.Swap(true) {
+		return
+	}
+	time.AfterFunc(askAgainAfter, func() {
+		p.awaitingLoad.Store(false)
+		p.m.waker.wake(p)
+	})
 }
 
 // tieredSearch is the part of a search by time that needs the bucket. It runs without a lock.

@@ -39,6 +39,7 @@ func (b *brokerRole) startFreeingSpace() {
 			for _, d := range dirs {
 				if b.fs.Short(d.Path) {
 					b.logs.FreeSpace(d.ID)
+					b.replicas.HurryTiering(d)
 				}
 			}
 		}

@@ -299,7 +299,7 @@ func (c *Copy) Applied(nowMs int64, s Step, end int64, err error) {
 	}
 }
 
-// Missed notes that a step did not fit any more.
+// Missed notes that a step did not fit any more, or that an answer could not be compared yet.
 func (c *Copy) Missed(nowMs int64) {
 	c.Interrupted()
 	c.notBeforeMs = nowMs + minPauseMs

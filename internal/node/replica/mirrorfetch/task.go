@@ -79,7 +79,12 @@ func (t *task) fetched(q mirror.Question, a mirror.Answer) mirror.Action {
 	var tail mirror.Tail
 	if len(a.Records) > 0 {
 		var err error
-		if tail, err = t.Tail(q); err != nil {
+		tail, err = t.Tail(q)
+		if errors.Is(err, replica.ErrLoading) { // only the bucket has the last batch
+			t.with((*mirror.Copy).Missed)
+			return mirror.Nothing
+		}
+		if err != nil {
 			t.fail(mirroring.LinkBlocked, kerrors.MessageOf(err))
 			return mirror.Nothing
 		}

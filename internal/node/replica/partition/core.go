@@ -62,6 +62,8 @@ type State struct {
 	Recovering bool
 	// Tiered is set if the topic has a part in tiered storage.
 	Tiered bool
+	// SoleUploader is set if this log has all that the bucket has, unless it is empty.
+	SoleUploader bool
 	// Fsynced is a leader's promise, stored by the controller, that every committed record
 	// is fsynced on all replicas that may be elected. They are then complete after a crash
 	// too.

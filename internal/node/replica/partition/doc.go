@@ -22,6 +22,7 @@
 //     when it is known to lack committed ones (see noteAbsence).
 //   - A leader with other replicas acknowledges a record above the high watermark only while its
 //     broker has a lease, and not after Retire.
+//   - A leader that may lack records of tiered storage serves nobody and proposes nothing until BucketRead.
 //   - A state change with an older partition epoch changes nothing.
 //
 // A Core has no locks. The caller makes one call at a time.

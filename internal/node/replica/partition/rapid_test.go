@@ -92,6 +92,56 @@ func TestPropertyHighWatermark(t *testing.T) {
 	})
 }
 
+// TestPropertyLeaderThatAwaitsTheBucket checks that a leader which was elected uncleanly serves nobody and proposes
+// nothing, whatever else happens, until it has read the bucket. Then it reports that it has recovered.
+func TestPropertyLeaderThatAwaitsTheBucket(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := newModel(t)
+		awaits, recovering := false, false
+		state := func(leader int32) State {
+			m.le++
+			m.pe++
+			m.pending = nil
+			return State{Leader: leader, LeaderEpoch: m.le, PartitionEpoch: m.pe, Replicas: []int32{1, 2, 3}, ISR: m.isr, Tiered: true, Recovering: recovering}
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"unclean election": func(t *rapid.T) {
+				m.c.BecomeFollower(state(NoLeader), m.log)
+				m.isr = []int32{1}
+				awaits = true
+				recovering = true
+				m.take(m.c.BecomeLeader(m.now, state(1), m.log))
+			},
+			"next epoch": func(*rapid.T) { m.take(m.c.BecomeLeader(m.now, state(1), m.log)) },
+			"refusal":    func(*rapid.T) { m.take(m.c.AppendRefused(m.now)) },
+			"time": func(t *rapid.T) {
+				m.now += rapid.Int64Range(1, 3000).Draw(t, "ms")
+				m.take(m.c.Tick(m.now))
+			},
+			"bucket": func(t *rapid.T) {
+				if !awaits {
+					t.Skip("it serves")
+				}
+				end := rapid.Int64Range(1, 50).Draw(t, "end")
+				m.log = LogEnds{Local: end, End: end, Durable: end}
+				fx := m.c.BucketRead(m.now, m.log)
+				if fx.Alter == nil || !fx.Alter.Recovered || fx.HighWatermark != end || m.c.View().EpochStart != end {
+					t.Fatalf("at offset %d the effects are %+v, and the view is %+v", end, fx, m.c.View())
+				}
+				awaits = false
+				recovering = false
+			},
+			"": func(t *rapid.T) {
+				v := m.c.View()
+				refuses := v.Serve(-1, false) != kerrors.None && v.Admit(1) != kerrors.None
+				if v.AwaitsBucket != awaits || refuses != awaits || awaits && len(m.pending) > 0 {
+					t.Fatalf("it should wait: %t; the view is %+v, with the proposals %+v", awaits, v, m.pending)
+				}
+			},
+		})
+	})
+}
+
 // controller answers the oldest proposal.
 func (m *model) controller(t *rapid.T) {
 	if len(m.pending) == 0 {

@@ -16,7 +16,8 @@ import (
 //
 //	new [strict=true] [min-isr=1] [hw=0] [node=1] [stall=0] a replica of broker 1
 //	broker id=2 [epoch=20] [fenced] [stopping] [gone]   what the metadata says
-//	leader epoch=5 pe=1 replicas=1,2,3 isr=1,2,3 [end=] [durable=] [start=] [now=]
+//	leader epoch=5 pe=1 replicas=1,2,3 isr=1,2,3 [end=] [durable=] [start=] [local=] [now=] [recovering] [tiered] [sole]
+//	bucket-read [end=] [durable=] [local=] [now=]
 //	follower epoch=6 pe=2 leader=2 replicas=1,2,3 [end=]
 //	append end=10 [now=] | durable at=10 [now=] | fetch id=2 at=10 [durable=] [epoch=] [start=] [now=]
 //	fetched-log end= durable= leader-hw= | truncate end=
@@ -132,6 +133,7 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 func (h *harness) input(a args) (fx Effects, note string) {
 	h.log.End = a.int("end", h.log.End)
 	h.log.Start = a.int("start", h.log.Start)
+	h.log.Local = a.int("local", h.log.Local)
 	if a.d.Cmd != "fetch" { // there it is the follower's
 		h.log.Durable = a.int("durable", h.log.Durable)
 	}
@@ -140,6 +142,7 @@ func (h *harness) input(a args) (fx Effects, note string) {
 		st := State{
 			Leader: int32(a.int("leader", int64(h.cfg.NodeID))), LeaderEpoch: int32(a.int("epoch", 0)), PartitionEpoch: int32(a.int("pe", 0)),
 			Replicas: a.ids("replicas"), ISR: a.ids("isr"), Recovering: a.d.HasArg("recovering"), OthersEligible: a.d.HasArg("others-eligible"),
+			Tiered: a.d.HasArg("tiered"), SoleUploader: a.d.HasArg("sole"),
 		}
 		if a.d.Cmd == "leader" {
 			return h.c.BecomeLeader(h.now, st, h.log), ""
@@ -164,6 +167,8 @@ func (h *harness) input(a args) (fx Effects, note string) {
 	case "truncate":
 		h.log.Durable = min(h.log.Durable, h.log.End)
 		return h.c.Truncated(h.log), ""
+	case "bucket-read":
+		return h.c.BucketRead(h.now, h.log), ""
 	case "refused":
 		return h.c.AppendRefused(h.now), ""
 	case "tick":
@@ -222,6 +227,9 @@ func (h *harness) describe(fx Effects) string {
 	fmt.Fprintf(&b, "%s hw=%d isr=%v", h.c.role, h.c.HighWatermark(), h.c.committed)
 	if len(h.c.maximal) != len(h.c.committed) {
 		fmt.Fprintf(&b, " maximal=%v", h.c.maximal)
+	}
+	if h.c.View().AwaitsBucket {
+		b.WriteString(" awaits the bucket")
 	}
 	b.WriteByte('\n')
 	return b.String()

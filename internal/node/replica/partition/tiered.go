@@ -5,7 +5,7 @@ import "slices"
 // doubtsItsLog reports whether a new leader of a tiered partition may lack records that the bucket has: it was elected
 // uncleanly, or it has never had a record although there were leaders before it.
 func doubtsItsLog(st State, log LogEnds) bool {
-	return st.Recovering || log.End == 0 && st.LeaderEpoch > 0
+	return st.Recovering && !st.SoleUploader || log.End == 0 && st.LeaderEpoch > 0
 }
 
 // BucketRead lets a leader serve that has waited for the bucket. Its log may have begun again at another offset. The

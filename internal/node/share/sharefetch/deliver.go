@@ -1,6 +1,9 @@
 package sharefetch
 
 import (
+	"errors"
+
+	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
@@ -34,14 +37,11 @@ func (q *queue) available(r *request, limit int) int {
 	if !ok {
 		return 0
 	}
-	records, _, err := q.led.Read(from, limit, false)
+	sizeBytes, err := q.led.Available(from, limit)
 	if err != nil {
 		return limit // deliver tells the client
 	}
-	if records.File != nil {
-		records.File.Release()
-	}
-	return records.Len
+	return sizeBytes
 }
 
 // deliver acquires records for r, within what is left of its limits. The caller holds r.mu.
@@ -74,6 +74,9 @@ func (q *queue) deliver(r *request, to *Answer) error {
 // deliverFrom makes one read. last is the last offset of what it has sent, or else of what it has seen, or -1.
 func (q *queue) deliverFrom(r *request, to *Answer, from int64) (d sharepartition.Delivery, last int64, err error) {
 	records, aborted, err := q.led.Read(from, r.left.MaxBytes, r.settings.readCommitted)
+	if errors.Is(err, replica.ErrLoading) { // the load wakes the queue
+		return d, -1, nil
+	}
 	if records.File == nil {
 		return d, -1, err
 	}

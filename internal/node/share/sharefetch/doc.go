@@ -10,7 +10,8 @@
 //     reset needs an empty group, so no new member gets records from before one.
 //   - Nothing is acquired for a session that has ended.
 //   - Waiting fetches get records in the order of their arrival. They have no goroutine.
-//   - Records are sent as ranges of the log's files.
+//   - Records are sent as ranges of the log's files, or of a block from tiered storage. No fetch waits for the store
+//     under a lock. A record that cannot be loaded stays as it is, and its dead letter waits for the copy.
 //
 // Locks, in the order in which they are taken: request.mu, held while a fetch acquires; queue.reading, held
 // from reading headers until they are acquired, so that fetches do not read the same ones; Manager.mu for the

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
+	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -133,7 +135,7 @@ func (q *queue) copyInto(drafts []draft, room *int, maxRecordBytes int) (int, er
 
 // batchAt returns the first batch that ends at or after offset, or nil if retention has taken that offset.
 func (q *queue) batchAt(offset int64) (record.Batch, error) {
-	got, _, err := q.led.Read(offset, 0, false)
+	got, err := q.awaitBatch(offset)
 	if got.File == nil {
 		if kerrors.CodeOf(err) == kerrors.OffsetOutOfRange {
 			err = nil
@@ -146,6 +148,21 @@ func (q *queue) batchAt(offset int64) (record.Batch, error) {
 		return nil, kerrors.Wrap(kerrors.KafkaStorageError, err, "read the record")
 	}
 	return b, nil
+}
+
+// awaitBatch reads one batch, and waits if that has to come from tiered storage. The workers go on meanwhile.
+func (q *queue) awaitBatch(offset int64) (got wire.Range, err error) {
+	err = persist(q.life, func() (err error) {
+		got, _, err = q.led.Read(offset, 0, false)
+		return err
+	}, func(err error) bool {
+		loading := errors.Is(err, replica.ErrLoading)
+		if loading {
+			q.update(func(sharepartition.Now) { q.core.LettersDelayed() })
+		}
+		return loading
+	})
+	return got, err
 }
 
 // omit leaves the record out of a letter. The log tells of it when the reason changes.

@@ -1,6 +1,7 @@
 package sharefetch
 
 import (
+	"context"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
@@ -60,10 +61,10 @@ func arrivalAt(led replica.Led, wallMs int64) (arrival, error) {
 	return arrival{wallMs: wallMs, highWatermark: highWatermark, lastStableOffset: lastStableOffset}, err
 }
 
-// start returns where a group begins in a partition that it has never read.
-func (s *settings) start(led replica.Led, arrived arrival) (int64, error) {
+// start returns where a group begins in a partition that it has never read. It may wait for tiered storage.
+func (s *settings) start(ctx context.Context, led replica.Led, arrived arrival) (int64, error) {
 	if ageMs, ok := config.ResetAgeMs(s.reset); ok {
-		return led.OffsetAt(max(0, arrived.wallMs-ageMs))
+		return led.OffsetAt(ctx, max(0, arrived.wallMs-ageMs))
 	}
 	logStart, _, err := led.Bounds(s.readCommitted)
 	switch {

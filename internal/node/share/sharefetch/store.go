@@ -117,7 +117,7 @@ func (q *queue) begin() (*sharepartition.Queue, error) {
 		return nil, err
 	}
 	s := q.m.settingsOf(newest, q.key.Group)
-	start, err := s.start(q.led, arrived)
+	start, err := s.start(q.life, q.led, arrived)
 	return sharepartition.Begin(s.forTopic(q.topic), q.led.Epoch, start), err
 }
 
