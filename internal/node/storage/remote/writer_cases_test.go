@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -266,5 +268,55 @@ func TestALogThatWasOfflineSendsNoOtherBytesUnderTheSameName(t *testing.T) {
 	seen, err := n.p.bucket.newest(t.Context(), nil)
 	if err != nil || seen.End() != 20 {
 		t.Errorf("the late manifest has replaced one that counted: %+v, %v", seen.Manifest, err)
+	}
+}
+
+func TestALogWithADamagedNoteOfTheBucketGoesOnUploading(t *testing.T) {
+	topic := simTopic
+	topic.LocalRetentionBytes = 0
+	c := newSimCluster(t, 1, topic)
+	n := c.leader
+	c.tierAll(10)
+	if local := n.log.LocalStartOffset(); local != 10 {
+		t.Fatalf("the local start is %d", local)
+	}
+	disk := n.disk.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100})
+	c.must(checkpoint.WriteFile(disk, "/data/clicks-0/tiered", []byte("damaged")))
+	n.restart(disk)
+	c.elect(n)
+	c.tierAll(5)
+	if r := n.report(); r.Start != 0 || r.TieredEnd != 15 || r.Cause != "" {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestMetasHaveTheAbortsThatOverlapThemAndTheProducersOfEarlierLeaders(t *testing.T) {
+	c := newSimCluster(t, 2, simTopic)
+	c.leader.produce(record.BuilderOptions{HasProducer: true, ProducerID: 6}, 1)
+	c.leader.produce(record.BuilderOptions{HasProducer: true, ProducerID: 7, Transactional: true}, 1)
+	c.write(10)
+	marker, err := record.Marker{Producer: record.Producer{ID: 7}}.Batch(time.Now().UnixMilli())
+	c.must(err)
+	marker.SetBaseOffset(12)
+	marker.SetPartitionLeaderEpoch(0)
+	c.leader.lead(marker)
+	c.tierAll(0)
+	c.elect(c.nodes[1])
+	c.tierAll(10)
+	base := c.leader.p.writer.base
+	for _, s := range base.Slices {
+		meta, err := c.leader.p.bucket.meta(t.Context(), s)
+		c.must(err)
+		var want []tier.Aborted
+		if s.Base <= 12 {
+			want = []tier.Aborted{{ProducerID: 7, FirstOffset: 1, LastOffset: 12}}
+		}
+		producers, err := producerstate.DecodeSnapshot(meta.Producers)
+		if !slices.Equal(meta.Aborted, want) || len(producers) != 2 {
+			t.Errorf("the slice at %d has %+v and %+v: %v", s.Base, meta.Aborted, producers, err)
+		}
+	}
+	if len(base.Slices) < 5 {
+		t.Errorf("the manifest is %+v", base.Manifest)
 	}
 }

@@ -223,11 +223,16 @@ func (n *simNode) produce(o record.BuilderOptions, records int) {
 	o.LeaderEpoch = n.epoch
 	builder := record.NewBuilder(o)
 	for range records {
-		builder.Append(1_700_000_000_000, nil, fmt.Appendf(nil, "batch %d", len(n.c.batches)))
+		builder.Append(time.Now().UnixMilli(), nil, fmt.Appendf(nil, "batch %d", len(n.c.batches)))
 	}
 	built, err := builder.Build()
 	n.c.must(err)
-	b := &simBatch{Batch: record.Batch(built), before: n.history}
+	n.lead(built)
+}
+
+// lead appends a new batch, which has its offset and its epoch.
+func (n *simNode) lead(built record.Batch) {
+	b := &simBatch{Batch: built, before: n.history}
 	n.c.batches[tier.MarkOf(b.Batch)] = b
 	n.append(b)
 }

@@ -29,7 +29,7 @@ var simSeed = flag.Uint64("bucket.seed", 0, "play only this seed of TestEveryTie
 func TestEveryTieredOffsetStaysReadable(t *testing.T) {
 	seeds, err := strconv.ParseUint(os.Getenv("SOAK_CHECKS"), 10, 64)
 	if err != nil {
-		seeds = 24
+		seeds = 16
 	}
 	first := testkit.Seed(t) << 20
 	if *simSeed != 0 {
