@@ -58,7 +58,7 @@ var tieringSabotages = []sabotage{
 	},
 	{
 		name: "let the log win", file: "recover.go",
-		right: "if w.base.Wins(state) {", wrong: "if !BROKEN && w.base.Wins(state) {",
+		right: "if w.base.Wins(state)", wrong: "if !BROKEN && w.base.Wins(state)",
 		by: bucketSimulation, complaint: "serves without what the bucket has",
 	},
 }

@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
 
@@ -17,7 +18,7 @@ func (w *writer) recover(ctx context.Context, r Replica) error {
 		return err
 	}
 	var from *tier.Local
-	if w.base.Wins(state) {
+	if w.base.Wins(state) && !wentOnApart(r.Log, state, w.base.Manifest) {
 		last, err := w.lastMeta(ctx, r.Log)
 		if err != nil {
 			return err
@@ -32,6 +33,19 @@ func (w *writer) recover(ctx context.Context, r Replica) error {
 	w.base = nil // it has not been found to agree yet
 	w.p.Changed()
 	return nil
+}
+
+// wentOnApart reports whether a log lacks the last slice, although it has records of a later leader than the one that
+// uploaded it. Every leader has what the bucket had before it, so this cluster has come back from a backup. What it has
+// acknowledged since must stay, and rule 4 stops the tiering.
+//
+// The epoch of the slice's records would not do: a leader that was elected uncleanly commits old ones.
+func wentOnApart(l *log.Log, state tier.Log, m *tier.Manifest) bool {
+	if len(m.Slices) == 0 || state.LocalStart == state.End || m.Agrees(state) {
+		return false
+	}
+	epoch, found := l.EpochForOffset(state.End - 1)
+	return found && epoch > m.Slices[len(m.Slices)-1].Epoch
 }
 
 // takeOver commits the newest manifest again, under this epoch. It goes on where an earlier call has failed.

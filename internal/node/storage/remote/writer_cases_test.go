@@ -93,6 +93,26 @@ func TestALeaderFromABackupChangesNothingInTheBucket(t *testing.T) {
 	}
 }
 
+func TestAnUncleanElectionAfterABackupKeepsWhatWasAcknowledgedSince(t *testing.T) {
+	c := newSimCluster(t, 1, simTopic)
+	n := c.leader
+	c.tierAll(10)
+	comeBack := c.backUp()
+	c.tierAll(10)
+	slicesBefore := c.objectsLike(tier.LogSuffix)
+	comeBack()
+	c.write(30)
+	n.inSync = false
+	c.elect(n)
+	err := n.rest()
+	if !n.serves() || n.log.LogEndOffset() != 40 || causeOf(err) != tiering.Disagrees {
+		t.Errorf("the log ends at %d: %v", n.log.LogEndOffset(), err)
+	}
+	if got := c.objectsLike(tier.LogSuffix); !slices.Equal(got, slicesBefore) {
+		t.Errorf("the bucket has %v", got)
+	}
+}
+
 func TestALogStartFromAfterABackupDeletesNoNewRecords(t *testing.T) {
 	c := newSimCluster(t, 1, simTopic)
 	n := c.leader
