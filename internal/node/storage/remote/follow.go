@@ -40,10 +40,6 @@ func (p *Partition) follow(ctx context.Context, r Replica) error {
 func compare(l *log.Log, m *tier.Manifest) (tier.Log, error) {
 	has, err := l.HasBatch(m.Last)
 	state := tier.Log{LocalStart: l.LocalStartOffset(), Start: l.LogStartOffset(), End: l.LogEndOffset(), HasLast: has}
-	// A log whose note of the bucket was damaged has nothing to compare, if it has deleted just what the manifest covers.
-	if noted := l.Tiered(); noted.End() == 0 && state.Start < state.LocalStart && m.End() == state.LocalStart {
-		state.HasLast = true
-	}
 	return state, local(err)
 }
 

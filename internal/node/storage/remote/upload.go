@@ -183,9 +183,12 @@ func (s *sliceScan) readBatches(r *batchReader) error {
 		if err != nil {
 			return err
 		}
-		for b := range record.Batches(batches) { // they are whole
-			if err := b.Verify(); err != nil {
-				return fmt.Errorf("the local batch at offset %d is damaged: %w", b.BaseOffset(), err)
+		for b, err := range record.Batches(batches) {
+			if err == nil {
+				err = b.Verify()
+			}
+			if err != nil {
+				return fmt.Errorf("the local batch at offset %d is damaged: %w", max(s.Slice.Base, s.Slice.End), err)
 			}
 			if !s.Add(b) {
 				return nil
@@ -254,7 +257,7 @@ func (r *batchReader) nextBatches() ([]byte, error) {
 	}
 	r.buffer = slices.Grow(r.buffer[:0], got.SizeBytes)[:got.SizeBytes]
 	if n, err := got.Records.File.ReadAt(r.buffer, got.Records.Pos); n < len(r.buffer) {
-		return nil, local(fmt.Errorf("read the log at offset %d: %v", r.next, err)) //nolint:errorlint // io.EOF must not show
+		return nil, local(fmt.Errorf("read the log at offset %d: %v", r.next, err)) // io.EOF must not show
 	}
 	whole := 0
 	for b, err := range record.Batches(r.buffer) {
