@@ -40,6 +40,12 @@ func (p *Partition) follow(ctx context.Context, r Replica) error {
 func compare(l *log.Log, m *tier.Manifest) (tier.Log, error) {
 	has, err := l.HasBatch(m.Last)
 	state := tier.Log{LocalStart: l.LocalStartOffset(), Start: l.LogStartOffset(), End: l.LogEndOffset(), HasLast: has}
+	// A log whose note was damaged, and whose epochs a crash has taken, has nothing left to compare. It is enough then
+	// that it has deleted just what the manifest covers.
+	if l.DoubtsTiered() && state.Start < state.LocalStart && m.End() == state.LocalStart {
+		_, knowsEpoch := l.EpochForOffset(m.End() - 1)
+		state.HasLast = has || !knowsEpoch
+	}
 	return state, local(err)
 }
 
