@@ -23,7 +23,7 @@ func TestRemoteCommandsPassAHealthyBucketAndDeleteNothingOnAPartialView(t *testi
 	var args []string
 	for _, setting := range append([]string{
 		"advertised.listeners=PLAINTEXT://" + s.bootstrap, "remote.log.storage.url=" + url, "remote.log.upload.interval.ms=200",
-		"remote.log.manager.task.interval.ms=50", "remote.log.delete.delay.ms=0",
+		"remote.log.manager.task.interval.ms=50", "remote.log.delete.delay.ms=2000",
 	}, settings...) {
 		args = append(args, "--set", setting)
 	}

@@ -292,7 +292,7 @@ func (s rescueSite) wantStopAt(topic string, offset int64) {
 		}
 		next = after
 		if next < offset || answer.ErrorCode != kerr.KafkaStorageError.Code {
-			return fmt.Errorf("at offset %d: %w", next, got.Err)
+			return fmt.Errorf("the error code at offset %d is %d", next, answer.ErrorCode)
 		}
 		return nil
 	})
@@ -337,6 +337,7 @@ func TestARestoreFitsTheTopicToItsClusterAndNoticesAnotherBucket(t *testing.T) {
 }
 
 func TestTheExampleOutgrowsItsDiskAndOutlivesIt(t *testing.T) {
+	testkit.NeedSoak(t)
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(testkit.Root(), "examples/tiered/run.sh"))
 	cmd.Env = append(os.Environ(), "TIDEMARK="+testkit.Binary(t), fmt.Sprint("PORT=", testkit.FreePort(t)))

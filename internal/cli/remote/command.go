@@ -32,7 +32,7 @@ func withBucket(cmd *cobra.Command, run func(ctx context.Context, b *remote.Buck
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		b, err := remote.Open(args[0], role)
 		if err != nil {
-			return app.Usage("%w", err)
+			return app.Usage("%w", err).Fix("see \"%s --help\" and docs/tiered.md", cmd.CommandPath())
 		}
 		return run(cmd.Context(), b, args[1:])
 	}

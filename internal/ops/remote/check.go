@@ -83,6 +83,9 @@ func (b *Bucket) Check(ctx context.Context, of *Prefix, o CheckOptions) (cover.R
 	for _, p := range all {
 		c.partition(ctx, p)
 	}
+	if len(c.bare) > 0 {
+		c.NotProved = append(c.NotProved, "that nothing was ever uploaded of the partitions without a manifest: "+some(c.bare))
+	}
 	return cover.Of(c.Checked, c.gaps...), ctx.Err()
 }
 
@@ -92,6 +95,7 @@ type checker struct {
 	full  bool
 	meter *meter
 	gaps  cover.Gaps
+	bare  []string // the partitions of which the bucket has nothing
 }
 
 func (c *checker) partition(ctx context.Context, p *partition) {
@@ -107,6 +111,9 @@ func (c *checker) partition(ctx context.Context, p *partition) {
 		})
 	default:
 		c.Ranges = append(c.Ranges, p.extent())
+		if !p.found {
+			c.bare = append(c.bare, fmt.Sprint(p.number))
+		}
 		if err := c.slices(ctx, p); err != nil {
 			c.gaps = append(c.gaps, cluster.GapOf(what, err))
 		}

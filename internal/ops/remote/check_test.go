@@ -54,6 +54,13 @@ func TestCheckFindsEachKindOfDamage(t *testing.T) {
 	}
 }
 
+func TestCheckNamesThePartitionsThatItCannotVouchFor(t *testing.T) {
+	f := newFixture(t)
+	if checked, _ := f.check(f.Bucket, f.source, true); !strings.HasSuffix(strings.Join(checked.NotProved, ""), "without a manifest: 1") {
+		t.Error(checked.NotProved)
+	}
+}
+
 // atRequest returns a hook that acts once, before the request with some number, and whether it has.
 func atRequest(number int, act func()) (hook func(string, string) error, acted func() bool) {
 	var mu sync.Mutex
