@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
@@ -148,7 +149,7 @@ func (r *reader) loop(ctx context.Context, cl *kgo.Client) error {
 			case left == 0:
 				return nil
 			case time.Since(active) > max(idleLimit, r.a.Timeout):
-				return r.stuck(p)
+				return r.stuck(ctx, cl, p, max((*assigned)[p], r.next[p]))
 			case r.o.searches():
 				r.progress.Done(total - left)
 			}
@@ -266,7 +267,13 @@ func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 	return r.out.print(m)
 }
 
-func (r *reader) stuck(p partition) error {
+func (r *reader) stuck(ctx context.Context, cl *kgo.Client, p partition, next int64) error {
+	ctx, cancel := r.a.Request(ctx)
+	defer cancel()
+	if localStart, err := logread.LocalStart(ctx, cl, p.topic, p.id); err == nil && next < localStart {
+		return app.Inconclusive("%s-%d was not read to its end: %v", p.topic, p.id, logread.NotLoaded(next)).
+			Fix("see \"tidemark topic describe %s\", or wait longer with --timeout", p.topic)
+	}
 	return app.Inconclusive("%s-%d holds no more records that can be read, yet its end was %d", p.topic, p.id, r.spans[p].end).
 		Fix("its tail may be compacted, or belong to an open or aborted transaction; see \"tidemark offsets %s --read-committed\"", p.topic)
 }

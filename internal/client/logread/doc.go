@@ -7,5 +7,6 @@
 //
 // Invariants: Next returns every record that is still in the log once, in the order of
 // its partition. Offsets that retention has taken are noted in Removed, because they may have
-// been records. A Reader must be used by one goroutine at a time.
+// been records. An answer without records ends a span only above the local start: below it,
+// the broker is still loading from tiered storage. A Reader must be used by one goroutine at a time.
 package logread

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -73,8 +72,8 @@ type Client interface {
 type Reader struct {
 	Left  Spans
 	Bytes int32
-	// Patience is how long a partition may be without a leader that answers. After that it
-	// ends with a PartitionError. If Patience is 0, only the context ends the wait.
+	// Patience is how long a partition may be without a leader that answers, or wait for tiered
+	// storage. After that it ends with a PartitionError. If Patience is 0, only the context ends the wait.
 	Patience time.Duration
 	// Removed is the offsets that were passed because the log began above them.
 	Removed Spans
@@ -93,6 +92,7 @@ type Reader struct {
 	leaders   map[string]map[int32]int32 // nil: must be read again
 	cause     error                      // why they must be read again
 	stuck     map[partitionID]trouble
+	loading   map[partitionID]time.Time // since when its leader has been loading from tiered storage
 }
 
 type partitionID struct {
@@ -112,6 +112,7 @@ func New(cl Client, spans Spans, isolation kgo.IsolationLevel) *Reader {
 	return &Reader{
 		Left: spans, Bytes: partitionBytes, Removed: Spans{},
 		cl: cl, isolation: isolation, unpack: kgo.DefaultDecompressor(), stuck: map[partitionID]trouble{},
+		loading: map[partitionID]time.Time{},
 	}
 }
 
@@ -133,8 +134,11 @@ func (r *Reader) Next(ctx context.Context) ([]*kgo.Record, error) {
 	var out []*kgo.Record
 	for broker, req := range r.requests() {
 		began := time.Now()
-		answer, err := r.fetch(ctx, broker, req)
+		answer, localStarts, err := r.fetch(ctx, broker, req)
 		if err != nil {
+			if overdue := r.overdue(ctx, req); overdue != nil {
+				return out, overdue
+			}
 			for _, t := range req.Topics {
 				for _, p := range t.Partitions {
 					r.moved(t.Topic, p.Partition, began, fmt.Errorf("fetch from broker %d: %w", broker, err))
@@ -142,7 +146,7 @@ func (r *Reader) Next(ctx context.Context) ([]*kgo.Record, error) {
 			}
 			continue
 		}
-		records, err := r.takeAll(ctx, answer)
+		records, err := r.takeAll(ctx, answer, localStarts)
 		if out = append(out, records...); err != nil {
 			return out, err
 		}
@@ -165,14 +169,24 @@ func (r *Reader) patient(ctx context.Context) (context.Context, context.CancelFu
 	return context.WithTimeout(ctx, r.Patience+fetchMaxWaitMs*time.Millisecond)
 }
 
-func (r *Reader) fetch(ctx context.Context, broker int32, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+// fetch returns the answer of a broker, and the local starts of the partitions in which it seems to have no records.
+func (r *Reader) fetch(ctx context.Context, broker int32, req *kmsg.FetchRequest) (*kmsg.FetchResponse, map[partitionID]int64, error) {
 	ctx, cancel := r.patient(ctx)
 	defer cancel()
 	resp, err := req.RequestWith(ctx, r.cl.Broker(int(broker)))
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
-	return resp, kerr.ErrorForCode(resp.ErrorCode)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; t.Topic == "" { // since version 13 the answer has only the id
+			t.Topic = r.topics[t.TopicID]
+		}
+	}
+	localStarts, err := readLocalStarts(ctx, r.cl.Broker(int(broker)), r.seemEmpty(resp))
+	return resp, localStarts, err
 }
 
 // moved notes that a partition could not be read, and makes the next call of Next read the
@@ -197,19 +211,13 @@ func (r *Reader) giveUp() error {
 	return nil
 }
 
-func (r *Reader) takeAll(ctx context.Context, resp *kmsg.FetchResponse) ([]*kgo.Record, error) {
+func (r *Reader) takeAll(ctx context.Context, resp *kmsg.FetchResponse, localStarts map[partitionID]int64) ([]*kgo.Record, error) {
 	var out []*kgo.Record
-	empty := !slices.ContainsFunc(resp.Topics, func(t kmsg.FetchResponseTopic) bool {
-		return slices.ContainsFunc(t.Partitions, func(p kmsg.FetchResponseTopicPartition) bool { return len(p.RecordBatches) > 0 })
-	})
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.Topic == "" { // since version 13 the answer has only the id
-			t.Topic = r.topics[t.TopicID]
-		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			records, err := r.take(ctx, t.Topic, p, empty)
+			records, err := r.take(ctx, t.Topic, p, localStarts)
 			if err != nil {
 				r.Left.Drop(t.Topic, p.Partition)
 				return out, &PartitionError{t.Topic, p.Partition, err}
@@ -287,14 +295,14 @@ func (r *Reader) requests() map[int32]*kmsg.FetchRequest {
 	return out
 }
 
-// take returns the records of one partition and moves its span forward. empty means that
-// the answer contains no batch of any partition. A broker returns at least one batch if
-// there is any (KIP-74), so then no visible records are left in any span of this request.
-func (r *Reader) take(ctx context.Context, topic string, p *kmsg.FetchResponseTopicPartition, empty bool) ([]*kgo.Record, error) {
+// take returns the records of one partition and moves its span forward.
+func (r *Reader) take(ctx context.Context, topic string, p *kmsg.FetchResponseTopicPartition, localStarts map[partitionID]int64) ([]*kgo.Record, error) {
 	span, ok := r.Left[topic][p.Partition]
 	if !ok {
 		return nil, nil
 	}
+	id := partitionID{topic, p.Partition}
+	localStart, seemsEmpty := localStarts[id]
 	got, next := r.decode(topic, p, span.First)
 	switch {
 	case errors.Is(got.Err, kerr.OffsetOutOfRange):
@@ -307,13 +315,18 @@ func (r *Reader) take(ctx context.Context, topic string, p *kmsg.FetchResponseTo
 		return nil, nil
 	case got.Err != nil:
 		return nil, got.Err
-	case empty && r.visibleEnd(p) >= span.End:
+	case seemsEmpty && span.First < localStart:
+		return nil, r.awaitLoad(id, span.First)
+	case seemsEmpty:
 		next = span.End
+	}
+	if next > span.First {
+		delete(r.loading, id)
 	}
 	if r.Aborted != nil && len(p.AbortedTransactions) > 0 {
 		r.tellAborted(topic, p, Span{span.First, min(next, span.End)}, got.Records)
 	}
-	delete(r.stuck, partitionID{topic, p.Partition})
+	delete(r.stuck, id)
 	r.Left.Drop(topic, p.Partition)
 	r.Left.Put(topic, p.Partition, Span{next, span.End})
 	for i, record := range got.Records {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
@@ -19,7 +20,8 @@ import (
 
 // oldLog is a partition of the old cluster. Tests have one in memory.
 type oldLog interface {
-	// fetch returns batches from the one with an offset on, and the high watermark.
+	// fetch returns batches from the one with an offset on, and the high watermark. It returns none only if the log
+	// has none below that.
 	fetch(ctx context.Context, offset int64) (batches []byte, end int64, err error)
 	// produce returns when all in-sync replicas have the batch.
 	produce(ctx context.Context, b record.Batch) error
@@ -30,6 +32,9 @@ type oldLog interface {
 
 // fetchBytes bounds one fetch from the old cluster. A leader returns at least one batch (KIP-74).
 const fetchBytes = 1 << 20
+
+// loadWaitMs is how long one fetch waits for records that come from tiered storage.
+const loadWaitMs = 500
 
 // leader is an oldLog at the broker that led it in the last reading.
 type leader struct {
@@ -43,11 +48,29 @@ type leader struct {
 func (l leader) fetch(ctx context.Context, offset int64) ([]byte, int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
+	for waitMs := int32(0); ; waitMs = loadWaitMs {
+		batches, end, err := l.fetchOnce(ctx, offset, waitMs)
+		localStart := int64(0)
+		if err == nil && len(batches) == 0 && offset < end {
+			localStart, err = logread.LocalStart(ctx, l.cluster.Broker(int(l.broker)), l.at.Topic, l.at.Partition)
+		}
+		if waitMs > 0 && errors.Is(err, context.DeadlineExceeded) {
+			err = logread.NotLoaded(offset)
+		}
+		if err != nil || offset >= localStart {
+			return batches, end, err
+		}
+	}
+}
+
+func (l leader) fetchOnce(ctx context.Context, offset int64, waitMs int32) ([]byte, int64, error) {
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.Partition = l.at.Partition
 	partition.FetchOffset = offset
 	partition.PartitionMaxBytes = fetchBytes
 	req := kmsg.NewPtrFetchRequest()
+	req.MaxWaitMillis = waitMs
+	req.MinBytes = 1
 	req.UnknownTags.Set(readerreport.Tag, nil) // this is no consumer
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: l.at.Topic, TopicID: l.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}},
