@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -19,10 +20,12 @@ import (
 // requestTimeoutMs is how long a broker may take for one listing.
 const requestTimeoutMs = 15_000
 
-// Timestamps and isolation levels of ListOffsets (KIP-79, KIP-98).
+// Timestamps and isolation levels of ListOffsets (KIP-79, KIP-98, KIP-405, KIP-1005).
 const (
 	earliest        = -2
 	latest          = -1
+	earliestLocal   = -4
+	latestTiered    = -5
 	readUncommitted = 0
 	readCommitted   = 1
 	// wholeLog is no isolation level. It asks for the log end of the leader, as a debugging
@@ -54,6 +57,8 @@ type Bounds struct {
 	// Readers are the consumers that each leader sees, by topic and partition. Only
 	// Tidemark tells.
 	Readers map[string]map[int32][]readerreport.Reader
+	// Tiers has where the records of tiered partitions are. Only Tidemark tells by itself; see AskTiers.
+	Tiers map[string]map[int32]tiering.Report
 }
 
 // Read reads the bounds of topics. If it returns an error, no bounds are known. Errors of
@@ -69,14 +74,16 @@ func Read(ctx context.Context, cl Client, topics ...string) (*Bounds, error) {
 // Of reads the bounds of topics whose partitions are known.
 func Of(ctx context.Context, cl Client, found map[string]Topic) *Bounds {
 	b := &Bounds{Topics: found, Readers: map[string]map[int32][]readerreport.Reader{}}
-	b.LogStart = list(ctx, cl, found, earliest, readUncommitted, nil)
+	untiered := map[string]bool{}
+	b.LogStart = list(ctx, cl, found, earliest, readUncommitted, probeTiering(found, untiered))
 	// No single request returns both ends, so records may be written between the two
 	// readings. Read the high watermark first. If the last stable offset is then higher,
 	// the high watermark has reached it too, and raise corrects it. In the other order, a
 	// busy topic without transactions would seem to have an open one.
-	b.HighWatermark = list(ctx, cl, found, latest, readUncommitted, b.Readers)
-	b.LastStable = list(ctx, cl, found, latest, readCommitted, nil)
+	b.HighWatermark = list(ctx, cl, found, latest, readUncommitted, b.readersField(), b.tiersField(untiered))
+	b.LastStable = list(ctx, cl, found, latest, readCommitted)
 	b.raise()
+	b.nameAwaitedBuckets()
 	return b
 }
 
@@ -96,13 +103,13 @@ func (b *Bounds) raise() {
 // At returns for each partition the first offset whose record is at or after a time in
 // Unix milliseconds. The offset is -1, without an error, if there is no such record.
 func (b *Bounds) At(ctx context.Context, cl Client, ms int64) kadm.ListedOffsets {
-	return list(ctx, cl, b.Topics, ms, readUncommitted, nil)
+	return list(ctx, cl, b.Topics, ms, readUncommitted)
 }
 
 // LogEnds returns the ends of the leaders' logs. Records between the high watermark and the
 // log end are not on all in-sync replicas yet, and no consumer sees them until they are.
 func (b *Bounds) LogEnds(ctx context.Context, cl Client) kadm.ListedOffsets {
-	return list(ctx, cl, b.Topics, latest, wholeLog, nil)
+	return list(ctx, cl, b.Topics, latest, wholeLog)
 }
 
 // ErrNoPartition means that the topic has no such partition. ErrNoAnswer means that no
@@ -177,9 +184,30 @@ func Describe(ctx context.Context, cl Client, topics ...string) (map[string]Topi
 	return found, nil
 }
 
-// list reads one kind of offset for every partition. If readers is not nil, it also asks
-// who reads the partitions.
-func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int64, isolation int8, readers map[string]map[int32][]readerreport.Reader) kadm.ListedOffsets {
+// field is a question that a listing carries along as a tagged field. Only Tidemark answers.
+type field struct {
+	tag   uint32
+	asked func(topic string, partition int32) bool
+	take  func(topic string, partition int32, value []byte)
+}
+
+// readersField asks who reads the partitions.
+func (b *Bounds) readersField() field {
+	return field{
+		tag:   readerreport.Tag,
+		asked: func(string, int32) bool { return true },
+		take: func(topic string, partition int32, value []byte) {
+			if b.Readers[topic] == nil {
+				b.Readers[topic] = map[int32][]readerreport.Reader{}
+			}
+			// A value that cannot be parsed comes from another version, and is ignored.
+			b.Readers[topic][partition], _ = readerreport.Parse(value)
+		},
+	}
+}
+
+// list reads one kind of offset for every partition.
+func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int64, isolation int8, fields ...field) kadm.ListedOffsets {
 	out := kadm.ListedOffsets{}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.TimeoutMillis, req.IsolationLevel = requestTimeoutMs, isolation
@@ -196,8 +224,10 @@ func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int
 		for _, partition := range d.Partitions {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
 			p.Partition, p.Timestamp = partition, timestamp
-			if readers != nil {
-				p.UnknownTags.Set(readerreport.Tag, nil)
+			for _, f := range fields {
+				if f.asked(name, partition) {
+					p.UnknownTags.Set(f.tag, nil)
+				}
 			}
 			t.Partitions = append(t.Partitions, p)
 		}
@@ -207,13 +237,13 @@ func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int
 		return out
 	}
 	for _, shard := range cl.RequestSharded(ctx, req) {
-		take(out, readers, shard)
+		take(out, fields, shard)
 	}
 	return out
 }
 
 // take adds the answer of one broker, or its error, to the listing.
-func take(out kadm.ListedOffsets, readers map[string]map[int32][]readerreport.Reader, shard kgo.ResponseShard) {
+func take(out kadm.ListedOffsets, fields []field, shard kgo.ResponseShard) {
 	if shard.Err != nil {
 		for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
 			for _, p := range t.Partitions {
@@ -231,15 +261,11 @@ func take(out kadm.ListedOffsets, readers map[string]map[int32][]readerreport.Re
 				Topic: t.Topic, Partition: p.Partition, Timestamp: p.Timestamp, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
 				Err: kerr.ErrorForCode(p.ErrorCode),
 			}
-			value, told := apis.FindTag(&p.UnknownTags, readerreport.Tag)
-			if !told || readers == nil {
-				continue
+			for _, f := range fields {
+				if value, told := apis.FindTag(&p.UnknownTags, f.tag); told {
+					f.take(t.Topic, p.Partition, value)
+				}
 			}
-			if readers[t.Topic] == nil {
-				readers[t.Topic] = map[int32][]readerreport.Reader{}
-			}
-			// A value that cannot be parsed comes from another version, and is ignored.
-			readers[t.Topic][p.Partition], _ = readerreport.Parse(value)
 		}
 	}
 }

@@ -135,7 +135,7 @@ func (r *Reader) RequestSharded(ctx context.Context, request kmsg.Request) []kgo
 	whole := kmsg.NewPtrListOffsetsResponse()
 	shards := []kgo.ResponseShard{{Req: req, Resp: whole}}
 	for at, a := range answers {
-		if a.err != nil {
+		if a.err != nil && a.value.ErrorCode == 0 { // a leader's own error may come with tagged fields
 			shards = append(shards, kgo.ResponseShard{Req: part([]TopicPartition{at}), Err: a.err})
 			continue
 		}
