@@ -55,8 +55,15 @@ func (p partRow) Offsets() string {
 		}
 		return absent
 	}
-	return "committed " + say(p.Committed, "–") + ", end " + say(p.HighWatermark, "?")
+	text := "committed " + say(p.Committed, "–") + ", end " + say(p.HighWatermark, "?")
+	if p.Tier != nil && !p.Tier.AwaitsBucket {
+		text += ", local start " + strconv.FormatInt(p.Tier.LocalStart, 10)
+	}
+	return text
 }
+
+// Store returns what is wrong with the tiered storage of the partition, or "".
+func (p partRow) Store() string { return line.TroubleOf(p.Tier).Text }
 
 // fewPartitions is how many partitions of a consumer group are all listed, with their offsets, even if nothing waits.
 const fewPartitions = 12

@@ -27,12 +27,30 @@ func retentionOf(settings []cluster.Setting) string {
 	if !strings.Contains(policy, "delete") {
 		return text + "Retention does not apply."
 	}
+	text += "Retention: " + limitsOf(values["retention.ms"], values["retention.bytes"]) + "."
+	if !cluster.IsTiered(settings) {
+		return text
+	}
+	local := func(name string) string {
+		if value := values["local."+name]; value != likeRetention {
+			return value
+		}
+		return values[name]
+	}
+	return text + " It is tiered. Local retention: " + limitsOf(local("retention.ms"), local("retention.bytes")) + "."
+}
+
+// likeRetention is the value of a local limit that follows the limit of the whole log.
+const likeRetention = "-2"
+
+// limitsOf puts a limit in milliseconds and one in bytes into words.
+func limitsOf(ms, size string) string {
 	var limits []string
-	if ms := values["retention.ms"]; !strings.HasPrefix(ms, "-") {
+	if ms != "" && !strings.HasPrefix(ms, "-") {
 		limits = append(limits, cmp.Or(admin.InWords("retention.ms", ms), ms+" ms"))
 	}
-	if size := values["retention.bytes"]; size != "" && !strings.HasPrefix(size, "-") {
+	if size != "" && !strings.HasPrefix(size, "-") {
 		limits = append(limits, cmp.Or(admin.InWords("retention.bytes", size), size+" bytes")+" in each partition")
 	}
-	return text + "Retention: " + cmp.Or(strings.Join(limits, ", or "), "unlimited") + "."
+	return cmp.Or(strings.Join(limits, ", or "), "unlimited")
 }

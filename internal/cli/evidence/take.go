@@ -201,6 +201,8 @@ func trouble(p *evidence.Partition) string {
 		return "is under-replicated, in sync {" + app.Ints(p.ISR) + "}" + elr
 	case p.Mirror != nil && line.MirrorOf(*p.Mirror).Obstacle != "":
 		return "is a mirror that " + line.MirrorOf(*p.Mirror).Obstacle
+	case line.TroubleOf(p.Tier).Text != "":
+		return "is tiered, and " + line.TroubleOf(p.Tier).Text
 	}
 	return ""
 }

@@ -39,6 +39,7 @@ With --format json and in the metrics of "tidemark exporter", every partition ha
   COMMITTED        everything is committed; what is done is not reported
   UNCOMMITTED n    n offsets are not committed; what is done is not reported
   UNREAD n         n offsets are not read yet
+  REMOTE n         n offsets that are not committed are only in the bucket; "unreadable" if reads from it fail
   WORKING n        n records are in hand, all young, none failed
   EFFECT-BEHIND n  n offsets are read and not done
   COMMIT-BEHIND n  n offsets are done and would be delivered again
@@ -61,8 +62,8 @@ A share group counts what is finished as committed, and has three more words:
   GIVEN-UP n       n records were given up, the last of them within an hour
 
 With --once the exit code is 2 when a partition is BEYOND-END, REPLACED, COMMIT-AHEAD, EXPIRED, STALLED, DESERTED,
-TOO-SLOW, UNSTABLE with an age, or GIVEN-UP because a record used up its deliveries and has no dead letter. Otherwise it
-is 3 when something was not seen, and the message names it.`,
+TOO-SLOW, UNSTABLE with an age, REMOTE and unreadable, or GIVEN-UP because a record used up its deliveries and has no
+dead letter. Otherwise it is 3 when something was not seen, and the message names it.`,
 		Example: "  tidemark lines\n  tidemark lines billing --once --format json\n  tidemark lines billing --effects sqlite:billing.db\n" +
 			"  tidemark lines billing --effects postgres://db/app --effects-query \"SELECT topic, partition, max(done)+1 AS effect FROM progress GROUP BY 1, 2\"",
 		Args:              cobra.MaximumNArgs(1),

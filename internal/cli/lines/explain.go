@@ -32,6 +32,13 @@ func Explanation(ans survey.Answer) []string {
 		add("log start %s, committed %s, done %s, read %s, log end %s (last stable %s)",
 			read(l.LogStart), committed(l), reported(l.Effect), reported(l.Position), read(l.HighWatermark), read(l.LastStable))
 	}
+	if l.Tier != nil && !l.Tier.AwaitsBucket {
+		add("local start %d, tiered end %d", l.Tier.LocalStart, l.Tier.TieredEnd)
+	}
+	if ans.Store != "" {
+		add("tiered storage: %s", ans.Store)
+		add("what mends it: %s", ans.StoreFix)
+	}
 	if l.Owner != "" {
 		text := "read by " + l.Owner
 		if age := line.Age(l.FetchAgeMs); age != "" {

@@ -91,6 +91,7 @@ func Aim(ans *survey.Answer, connection string) {
 	for i := range ans.Moves {
 		ans.Moves[i] = aim(ans.Moves[i])
 	}
+	ans.StoreFix = aim(ans.StoreFix)
 	if ans.MoreMembers != nil {
 		ans.MoreMembers.Instead = aim(ans.MoreMembers.Instead)
 	}

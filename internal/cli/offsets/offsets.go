@@ -26,7 +26,8 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "offsets TOPIC",
 		Short: "Show the first and next offset of each partition, save a position, or judge a replay",
-		Long: "Shows the first and the next offset of each partition, and with --at the offset of a time.\n\n" +
+		Long: "Shows the first and the next offset of each partition, and with --at the offset of a time. For a tiered\n" +
+			"topic on Tidemark it adds where the leader's disk begins (LOCAL-START), and where the bucket ends (TIERED-END).\n\n" +
 			"--save stores a position together with a snapshot or a copy of a database. --from says whether everything\n" +
 			"since that position is still there:\n\n" +
 			"  WHOLE            every record is there\n" +
@@ -58,6 +59,8 @@ type row struct {
 	Start       *int64 `json:"start"`
 	End         *int64 `json:"end"`
 	LeaderEpoch *int32 `json:"leader_epoch"`
+	LocalStart  *int64 `json:"local_start,omitempty"` // only of a tiered topic
+	TieredEnd   *int64 `json:"tiered_end,omitempty"`
 	At          *int64 `json:"at,omitempty"`      // -1 if no record is that new
 	AtTime      *int64 `json:"at_time,omitempty"` // timestamp of that record in milliseconds
 	Error       string `json:"error,omitempty"`
@@ -127,6 +130,10 @@ func collect(ctx context.Context, reader *cluster.Reader, topic string, timed bo
 		if endErr == nil {
 			r.End, r.LeaderEpoch = &end.Offset, &end.LeaderEpoch
 		}
+		if tier := logs.Tier(topic, p); tier != nil && endErr == nil {
+			r.LocalStart = &tier.LocalStart
+			r.TieredEnd = &tier.TieredEnd
+		}
 		err := cmp.Or(startErr, endErr)
 		if timed {
 			at, atErr := logs.Find(times, topic, p)
@@ -161,6 +168,10 @@ func show(a *app.App, topic string, rows []row, timed bool) error {
 		return failed
 	}
 	titles := []string{">PARTITION", ">START", ">END", ">SPAN", ">EPOCH"}
+	tiered := slices.ContainsFunc(rows, func(r row) bool { return r.LocalStart != nil })
+	if tiered {
+		titles = append(titles, ">LOCAL-START", ">TIERED-END")
+	}
 	if timed {
 		titles = append(titles, ">AT", "TIME")
 	}
@@ -172,6 +183,9 @@ func show(a *app.App, topic string, rows []row, timed bool) error {
 			span = &n
 		}
 		cells := []any{r.Partition, cell(r.Start), cell(r.End), cell(span), cell(r.LeaderEpoch)}
+		if tiered {
+			cells = append(cells, cell(r.LocalStart), cell(r.TieredEnd))
+		}
 		if timed {
 			cells = append(cells, atCell(r), timeCell(r))
 		}

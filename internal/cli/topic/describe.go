@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +13,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -23,7 +26,7 @@ func listCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List topics",
-		Long: "List topics. RECORDS-AT-MOST counts offsets, and markers of transactions, aborted records and what compaction\nhas removed have offsets too. SIZE is that of one replica.\n\n" +
+		Long: "List topics. RECORDS-AT-MOST counts offsets, and markers of transactions, aborted records and what compaction\nhas removed have offsets too. SIZE is that of one replica on its disk, and IN-BUCKET what tiered\nstorage has, which only Tidemark tells.\n\n" +
 			"It lists what the user may see. The exit code is 3 if a broker did not answer for it.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return list(cmd, a, internal) },
@@ -43,6 +46,8 @@ type listed struct {
 	RecordsAtMost *int64 `json:"records_at_most"`
 	Records       *int64 `json:"records"`
 	SizeBytes     *int64 `json:"size_bytes"`
+	// RemoteBytes is nil unless the topic is tiered, and every leader has told it.
+	RemoteBytes *int64 `json:"remote_bytes,omitempty"`
 }
 
 func list(cmd *cobra.Command, a *app.App, internal bool) error {
@@ -58,7 +63,11 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 		return app.Explain(err, "", "list topics")
 	}
 	out := []listed{}
-	table := app.NewTable("TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS-AT-MOST", ">SIZE")
+	titles := []string{"TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS-AT-MOST", ">SIZE"}
+	if slices.ContainsFunc(all.Topics, func(t watch.Topic) bool { return t.Tiered }) {
+		titles = append(titles, ">IN-BUCKET")
+	}
+	table := app.NewTable(titles...)
 	for _, t := range all.Topics {
 		if t.Internal && !internal {
 			continue
@@ -77,8 +86,15 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 		if len(all.Gaps.Failures()) == 0 && (records == "not read" || size == "not read") {
 			all.Gaps = append(all.Gaps, cover.Gap{Cause: cover.NotRead, What: "the size of " + t.Name, Why: "a leader did not tell it; see \"tidemark cluster describe\""})
 		}
+		remote := "-"
+		if t.Tiered && t.RemoteSize >= 0 {
+			row.RemoteBytes = &t.RemoteSize
+			remote = words.Bytes(t.RemoteSize)
+		} else if t.Tiered {
+			remote = "not read"
+		}
 		out = append(out, row)
-		table.Row(row.Topic, row.Partitions, row.Replication, records, size)
+		table.Row([]any{row.Topic, row.Partitions, row.Replication, records, size, remote}[:len(titles)]...)
 	}
 	return a.End(app.Ending{
 		Verdict: cover.Judge(cover.Of(out, all.Gaps...), func([]listed) bool { return false }), // it lists, and finds no fault
@@ -125,6 +141,8 @@ type partition struct {
 	ISR         []int32 `json:"isr"`
 	Offline     []int32 `json:"offline"`
 	Error       string  `json:"error,omitempty"`
+	// Tier is nil unless the topic is tiered, and the leader has told where its records are.
+	Tier *tiering.Report `json:"tiered,omitempty"`
 }
 
 func describe(cmd *cobra.Command, a *app.App, names []string) error {
@@ -186,8 +204,12 @@ func askLeaders(ctx context.Context, a *app.App, from *cluster.Reader, names []s
 	defer cancel()
 	logs, _ := from.Bounds(ctx, names...).Seen()
 	for _, d := range topics {
+		if cluster.IsTrue(d.Settings[tiering.EnableSetting]) {
+			logs.AskTiers(ctx, from, d.Topic)
+		}
 		for i := range d.Partitions {
 			p := &d.Partitions[i]
+			p.Tier = logs.Tier(d.Topic, p.Partition)
 			_, err := logs.Find(logs.HighWatermark, d.Topic, p.Partition)
 			if err == nil || p.Error != "" || p.Leader < 0 {
 				continue
@@ -246,9 +268,20 @@ func printDescription(a *app.App, d description) {
 	for _, n := range d.Notes {
 		a.Printf("note: %s\n", n)
 	}
-	t := app.NewTable(">PARTITION", ">LEADER", ">EPOCH", "REPLICAS", "IN SYNC", "STATE")
+	titles := []string{">PARTITION", ">LEADER", ">EPOCH", "REPLICAS", "IN SYNC"}
+	tiered := slices.ContainsFunc(d.Partitions, func(p partition) bool { return p.Tier != nil })
+	if tiered {
+		titles = append(titles, ">LOCAL-START", ">TIERED-END")
+	}
+	t := app.NewTable(append(titles, "STATE")...)
 	for _, p := range d.Partitions {
-		t.Row(p.Partition, leader(p.Leader), p.LeaderEpoch, app.Ints(p.Replicas), app.Ints(p.ISR), state(p))
+		cells := []any{p.Partition, leader(p.Leader), p.LeaderEpoch, app.Ints(p.Replicas), app.Ints(p.ISR)}
+		if p.Tier != nil && !p.Tier.AwaitsBucket {
+			cells = append(cells, p.Tier.LocalStart, p.Tier.TieredEnd)
+		} else if tiered {
+			cells = append(cells, "?", "?")
+		}
+		t.Row(append(cells, state(p))...)
 	}
 	a.Print(t)
 }
@@ -272,7 +305,7 @@ func state(p partition) string {
 	case len(p.ISR) < len(p.Replicas):
 		return "under-replicated"
 	}
-	return "ok"
+	return cmp.Or(line.TroubleOf(p.Tier).Text, "ok")
 }
 
 func alterCommand(a *app.App) *cobra.Command {

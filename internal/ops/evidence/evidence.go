@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -111,6 +112,8 @@ type Partition struct {
 	Marks []boundary.Mark `json:"marks,omitempty"`
 	// Mirror is the leader's report on the copy. It is nil unless the topic is a mirror.
 	Mirror *mirroring.Report `json:"mirror,omitempty"`
+	// Tier has the local start and the tiered end. It is nil unless the topic is tiered, and the leader has told them.
+	Tier *tiering.Report `json:"tiered,omitempty"`
 }
 
 // Place returns the name of the partition.
@@ -195,6 +198,11 @@ func (e *Evidence) Topic(name string) Topic {
 		return e.Topics[i]
 	}
 	return Topic{Name: name}
+}
+
+// IsTiered reports whether a partition may have records that only a bucket has.
+func (e *Evidence) IsTiered(p *Partition) bool {
+	return p.Tier != nil || cluster.IsTrue(e.Topic(p.Topic).Settings[tiering.EnableSetting])
 }
 
 // Up reports whether the cluster names a broker, which it does only for those that run.

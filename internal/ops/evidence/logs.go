@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/client/logread"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -21,6 +22,7 @@ func (t taker) bounds(ctx context.Context) {
 		if report := reports[p.Place()]; report.State != "" {
 			p.Mirror = &report
 		}
+		p.Tier = logs.Tier(p.Topic, p.Partition)
 		if at, err := logs.Find(logs.LogStart, p.Topic, p.Partition); err == nil {
 			p.LogStart = boundary.At(at.Offset)
 		}
@@ -30,6 +32,27 @@ func (t taker) bounds(ctx context.Context) {
 		if at, err := logs.Find(logs.HighWatermark, p.Topic, p.Partition); err == nil {
 			// After an election since the partitions were read, the offset belongs to the newer epoch.
 			p.HighWatermark, p.LeaderEpoch = boundary.At(at.Offset), max(p.LeaderEpoch, at.LeaderEpoch)
+		}
+	}
+}
+
+// tiers reads the local starts and tiered ends that did not come with the bounds, as on Apache Kafka. It needs the
+// settings.
+func (t taker) tiers(ctx context.Context) {
+	var untold []string
+	for _, topic := range t.e.Topics {
+		if !cluster.IsTrue(topic.Settings[tiering.EnableSetting]) {
+			continue
+		}
+		if !slices.ContainsFunc(t.e.PartitionsOf(topic.Name), func(p *Partition) bool { return p.Tier != nil }) {
+			untold = append(untold, topic.Name)
+		}
+	}
+	logs, _ := t.r.Bounds(ctx, untold...).Seen() // no check rests on the result
+	logs.AskTiers(ctx, t.r, untold...)
+	for _, topic := range untold {
+		for _, p := range t.e.PartitionsOf(topic) {
+			p.Tier = logs.Tier(topic, p.Partition)
 		}
 	}
 }

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
 const (
@@ -24,6 +27,7 @@ var safety = map[string]func(was, is string) bool{
 	"flush.messages":                 func(was, is string) bool { return lower(is, was) },
 	"flush.ms":                       func(was, is string) bool { return lower(is, was) },
 	"unclean.leader.election.enable": func(_, is string) bool { return strings.EqualFold(is, "true") },
+	tiering.EnableSetting:            func(was, is string) bool { return cluster.IsTrue(was) && !cluster.IsTrue(is) },
 	cleanupPolicy: func(was, is string) bool {
 		gains := func(way string) bool { return strings.Contains(is, way) && !strings.Contains(was, way) }
 		return gains("delete") || gains("compact")

@@ -62,7 +62,7 @@ func Take(ctx context.Context, o Options) (*Evidence, error) {
 	limited(t.fenced, t.quorum)
 	scope := survey.Scope{Groups: o.Groups, Topics: o.Topics}
 	groups := o.Surveyor.Survey(ctx, scope, o.Lines) // the surveyor bounds each of its parts, and there may be thousands of groups
-	limited(t.bounds, t.ends, t.epochs, t.marks, t.producers, t.settings)
+	limited(t.bounds, t.ends, t.epochs, t.marks, t.producers, t.settings, t.tiers)
 	e.Manifest.ToMs = time.Now().UnixMilli()
 	if o.Waiting != nil {
 		groups = o.Surveyor.Confirm(ctx, groups, scope, o.Lines, o.Waiting)

@@ -47,6 +47,7 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		}
 		d := found[*at.committed]
 		r.UncommittedMs = d.ms
+		r.AgeAtLeast = d.notAfter
 		r.AgeFailed = d.failed()
 		r.Undated = d.undated
 		if at.unread != nil && r.Queue != nil {
@@ -67,7 +68,8 @@ func momentsOf(l *line.Line, r *line.Reading) moments {
 	place := func(at, gap boundary.Offset) *Place {
 		n, _ := gap.Get()
 		if v, ok := at.Get(); ok && n > 0 {
-			return &Place{l.Topic, l.Partition, max(v, start), stable, end, r.Log}
+			v = max(v, start)
+			return &Place{l.Topic, l.Partition, v, stable, end, r.Log, r.Tier != nil && v < r.Tier.LocalStart}
 		}
 		return nil
 	}
@@ -86,6 +88,9 @@ func momentsOf(l *line.Line, r *line.Reading) moments {
 	}
 	if r.CommittedSinceMs.Present() && !l.Verdict.Has(line.BeyondEnd) {
 		m.replaced = place(r.EpochEnd, l.Replaced)
+	}
+	if m.replaced != nil {
+		m.replaced.Remote = false // a bound could make an old record look like a new one
 	}
 	return m
 }

@@ -24,6 +24,8 @@ type Place struct {
 	Partition           int32
 	Offset, Stable, End int64
 	Log                 line.Log
+	// Remote is true if only the bucket has the offset.
+	Remote bool
 }
 
 // place is a Place without the ends, which move.
@@ -59,6 +61,8 @@ type date struct {
 	blank bool
 	// undated is true if its record has no timestamp.
 	undated bool
+	// notAfter is true if ms is only a time that the timestamp does not exceed.
+	notAfter bool
 }
 
 // failed reports whether the place could not be read.
@@ -74,10 +78,15 @@ type dates struct {
 	mu    sync.Mutex
 	known map[place]int64 // Unix ms
 	blank map[place]int64 // the offset up to which a place has no record
+	// notAfter has the bounds for places in the bucket, in Unix ms.
+	notAfter map[place]int64
 }
 
 func newDates(from *cluster.Reader, most int, timeout time.Duration) *dates {
-	return &dates{from: from, most: most, timeout: timeout, known: map[place]int64{}, blank: map[place]int64{}}
+	return &dates{
+		from: from, most: most, timeout: timeout,
+		known: map[place]int64{}, blank: map[place]int64{}, notAfter: map[place]int64{},
+	}
 }
 
 // round has at most one place of each partition, because a fetch can name it only once.
@@ -94,7 +103,12 @@ func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
 	defer cancel()
 	var work errgroup.Group
 	work.SetLimit(maxAtOnce)
-	for _, r := range d.plan(want) {
+	rounds, remote := d.plan(want)
+	work.Go(func() error {
+		d.bound(ctx, remote)
+		return nil
+	})
+	for _, r := range rounds {
 		work.Go(func() error {
 			d.fetch(ctx, r)
 			return nil
@@ -106,6 +120,7 @@ func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
 	found := make(map[Place]date, len(want))
 	for _, at := range want {
 		p, end := placeOf(at)
+		notAfterMs, bounded := d.notAfter[p]
 		switch ms, ok := d.known[p]; {
 		case ok && moment.Dated(ms):
 			found[at] = date{ms: boundary.At(ms)}
@@ -113,24 +128,33 @@ func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
 			found[at] = date{undated: true}
 		case d.blank[p] == end:
 			found[at] = date{blank: true}
+		case bounded:
+			found[at] = date{ms: boundary.At(notAfterMs), notAfter: true}
 		}
 	}
 	return found
 }
 
-// plan divides the places that are not known into rounds.
-func (d *dates) plan(want []Place) []*round {
+// plan divides the places that are not known into rounds, and those that the index of the bucket can date.
+func (d *dates) plan(want []Place) (all []*round, remote []place) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.known)+len(d.blank) > maxKnown {
+	if len(d.known)+len(d.blank)+len(d.notAfter) > maxKnown {
 		clear(d.known)
 		clear(d.blank)
+		clear(d.notAfter)
 	}
-	var all []*round
 	rounds, taken, planned := map[bool][]*round{}, map[place]int{}, map[place]bool{}
 	for _, at := range want {
 		p, end := placeOf(at)
 		if _, known := d.known[p]; known || d.blank[p] == end || planned[p] || len(planned) == d.most {
+			continue
+		}
+		if at.Remote && end-at.Offset > fewOffsets {
+			if _, bounded := d.notAfter[p]; !bounded {
+				planned[p] = true
+				remote = append(remote, p)
+			}
 			continue
 		}
 		planned[p] = true
@@ -144,7 +168,41 @@ func (d *dates) plan(want []Place) []*round {
 		r.places[p.TopicPartition] = p
 		taken[log]++
 	}
-	return all
+	return all, remote
+}
+
+// fewOffsets is how near to the end of its log a place in the bucket is read all the same, once. What is left may be
+// nothing but transaction markers and aborted records. An index does not tell, and the group would seem to be stalled.
+const fewOffsets = 20
+
+// bound asks the leaders how old some records in the bucket are at least. A request has one place of each partition.
+// A leader waits only a moment for an index, so each place has a second try.
+func (d *dates) bound(ctx context.Context, places []place) {
+	retried := map[place]bool{}
+	for len(places) > 0 && ctx.Err() == nil {
+		offsets := map[cluster.TopicPartition]int64{}
+		var asked, later []place
+		for _, p := range places {
+			if _, taken := offsets[p.TopicPartition]; taken {
+				later = append(later, p)
+				continue
+			}
+			offsets[p.TopicPartition] = p.offset
+			asked = append(asked, p)
+		}
+		times := d.from.NotAfter(ctx, offsets)
+		d.mu.Lock()
+		for _, p := range asked {
+			if ms, told := times[p.TopicPartition]; told && moment.Dated(ms) {
+				d.notAfter[p] = ms
+			} else if !retried[p] {
+				retried[p] = true
+				later = append(later, p)
+			}
+		}
+		d.mu.Unlock()
+		places = later
+	}
 }
 
 // fetch reads the first record of each span.

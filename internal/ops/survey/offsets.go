@@ -255,6 +255,7 @@ func (o *Offsets) readMirror(r *line.Reading) {
 // readBounds copies the log start, last stable offset and high watermark.
 func (o *Offsets) readBounds(r *line.Reading) {
 	end, _ := o.Logs.HighWatermark.Lookup(r.Topic, r.Partition)
+	r.Tier = o.Logs.Tier(r.Topic, r.Partition)
 	r.Log = line.Log{TopicID: o.Logs.Topics[r.Topic].ID, LeaderEpoch: end.LeaderEpoch}
 	for _, bound := range []struct {
 		name   string

@@ -26,6 +26,9 @@ type Answer struct {
 	Blocking *Blocking `json:"blocking,omitempty"`
 	// Account tells who holds what in a queue, and what it has given up.
 	Account []string `json:"account,omitempty"`
+	// Store says what is wrong with the tiered storage of the partition, and StoreFix what to do about it.
+	Store    string `json:"store,omitempty"`
+	StoreFix string `json:"store_fix,omitempty"`
 	// Moves tells for every word of the verdict what to do about it.
 	Moves []string `json:"moves"`
 	// Obstacle says that a streams group does not run, and why. Such a group may have no line.
@@ -116,6 +119,9 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 		v.Lines = v.Lines[i : i+1]
 	}
 	answer := Answer{Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
+	trouble := line.TroubleOf(l.Tier)
+	answer.Store = trouble.Text
+	answer.StoreFix = trouble.Fix
 	if obstacle != "" {
 		answer.Moves = movesOfObstacle(&l, obstacle)
 	}

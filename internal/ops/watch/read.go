@@ -56,6 +56,7 @@ func Once(ctx context.Context, from *cluster.Reader) (*Snapshot, error) {
 	s.Gaps = append(s.Gaps, gaps...)
 	for i := range s.Topics {
 		s.Topics[i].bound(logs)
+		s.Topics[i].tier(logs)
 	}
 	s.readDirs(ctx, from, layout.IDs())
 	return s, nil
@@ -124,6 +125,22 @@ func (t *Topic) bound(b *logbounds.Bounds) {
 		}
 		t.Records += max(0, p.End-p.Start)
 		t.ends += p.End
+	}
+}
+
+func (t *Topic) tier(b *logbounds.Bounds) {
+	t.Tiered = len(b.Tiers[t.Name]) > 0
+	if !t.Tiered {
+		return
+	}
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		p.Tier = b.Tier(t.Name, p.ID)
+		if _, known := logbounds.TieredSize(p.Tier); known && t.RemoteSize >= 0 {
+			t.RemoteSize += p.Tier.RemoteBytes
+		} else {
+			t.RemoteSize = -1
+		}
 	}
 }
 

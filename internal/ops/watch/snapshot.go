@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
@@ -97,8 +98,11 @@ type Topic struct {
 	Records int64
 	// Partial is true if the offsets of some partitions are missing from Records.
 	Partial bool
-	// Size is what the leaders' logs take in bytes, -1 if unknown.
+	// Size is what the leaders' logs take on their disks in bytes, -1 if unknown.
 	Size int64
+	// Tiered is true if a leader tells so. RemoteSize is then what the bucket has in bytes, -1 if unknown.
+	Tiered     bool
+	RemoteSize int64
 	// Rate is how many records are appended per second; Rates are earlier values, the
 	// oldest first.
 	Rate  float64
@@ -119,6 +123,8 @@ type Partition struct {
 	// Stable is the last stable offset. Consumers with read_committed can read up to it.
 	Stable int64
 	Size   int64 // of the leader's log, -1 if unknown
+	// Tier is nil unless the leader tells that the topic is tiered.
+	Tier *tiering.Report
 }
 
 // Healthy reports whether the partition has a leader and all replicas are in sync.

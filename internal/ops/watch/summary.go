@@ -47,13 +47,33 @@ func (t *Topic) Summary() line.Summary {
 			behind++
 		}
 	}
+	store := t.storeSummary()
 	switch {
 	case t.Err != "":
 		return line.Summary{Level: line.Warning, Text: "could not be read: " + t.Err}
 	case none > 0:
 		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("%d of %s without a leader: nobody can read or write there", none, words.Of(len(t.Partitions), "partition"))}
+	case store.Level == line.Bad, store.Level > line.Good && behind == 0:
+		return store
 	case behind > 0:
 		return line.Summary{Level: line.Warning, Text: fmt.Sprintf("%d of %s not fully replicated", behind, words.Of(len(t.Partitions), "partition"))}
 	}
 	return line.Summary{Level: line.Good, Text: "healthy"}
+}
+
+// storeSummary tells the worst trouble with tiered storage, and in how many partitions there is any.
+func (t *Topic) storeSummary() line.Summary {
+	var worst line.Trouble
+	troubled := 0
+	for i := range t.Partitions {
+		trouble := line.TroubleOf(t.Partitions[i].Tier)
+		if trouble.Level > line.Good {
+			troubled++
+		}
+		if trouble.Level > worst.Level {
+			worst = trouble
+		}
+	}
+	text := fmt.Sprintf("tiered storage has trouble in %d of %s: %s", troubled, words.Of(len(t.Partitions), "partition"), worst.Text)
+	return line.Summary{Level: worst.Level, Text: text}
 }

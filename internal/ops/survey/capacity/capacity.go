@@ -128,6 +128,8 @@ func regardless(l *line.Line, members []Member) (Help, string) {
 		return Unknown, "the members of the group were not read"
 	case l.Verdict.Has(line.Unstable):
 		return No, "an open transaction holds the partition, and every member with read_committed waits for it"
+	case slices.ContainsFunc(l.Verdict, func(f line.Finding) bool { return f.Unreadable }):
+		return No, "the leader cannot read the records from the bucket, and every member waits for them"
 	case len(members) == 0 && l.State == "":
 		return Unknown, "the offsets were committed without joining the group, so the cluster does not know who reads"
 	case len(members) == 0:

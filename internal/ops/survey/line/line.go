@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -70,6 +71,8 @@ type Reading struct {
 	// position, at the committed offset and at the last stable offset, in Unix
 	// milliseconds. They are absent if there is no such record or it was not read.
 	UnreadMs, UncommittedMs, UnstableMs Offset
+	// AgeAtLeast is true if UncommittedMs comes from the index of a bucket, and the record may be older.
+	AgeAtLeast bool
 	// AgeFailed is true if records wait, and UncommittedMs could not be read.
 	AgeFailed bool
 	// Undated is true if the first record that waits has no timestamp.
@@ -101,6 +104,8 @@ type Reading struct {
 	Queue *Queue
 	// Mirror is nil unless the topic is a mirror.
 	Mirror *Mirror
+	// Tier is nil unless the leader tells that the topic is tiered.
+	Tier *tiering.Report
 
 	// Problems describes what could not be read or understood. Gaps are those of them
 	// without which there is no verdict.
@@ -297,6 +302,9 @@ type Line struct {
 	Queue *Queue `json:"queue,omitempty"`
 	// Mirror is that of the reading.
 	Mirror *Mirror `json:"mirror,omitempty"`
+	// Tier and AgeAtLeast are those of the reading.
+	Tier       *tiering.Report `json:"tiered,omitempty"`
+	AgeAtLeast bool            `json:"age_at_least,omitempty"`
 
 	// InFlight is nil if it is not known which records the consumer holds.
 	InFlight    *InFlight `json:"in_flight,omitempty"`
@@ -378,7 +386,7 @@ func Judge(r Reading, o Options) Line {
 		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
 		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
 		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Pace: r.Pace, Unowned: r.Unowned, NotFetched: r.NotFetched,
-		Mirror: r.Mirror,
+		Mirror: r.Mirror, Tier: r.Tier, AgeAtLeast: r.AgeAtLeast,
 	}
 	if r.Queue != nil {
 		l.judgeQueue(r, o)

@@ -42,6 +42,9 @@ func (l *Line) Moves() []string {
 		if covered && (f.Word == Uncommitted || f.Word == Unread && l.Paused == "") {
 			continue // the advice for the worse word covers it
 		}
+		if f.Word == Remote && !f.Unreadable {
+			continue // the group needs nothing for that
+		}
 		if f.Word == Working && l.Queue != nil && len(out) > 0 {
 			continue // there is something to do
 		}
@@ -60,6 +63,9 @@ func (l *Line) Moves() []string {
 func (l *Line) move(f Finding) string {
 	if l.Mirror != nil && (f.Word == Upstream || f.Word == Unstable) {
 		return l.Mirror.move(f.Word)
+	}
+	if f.Word == Remote {
+		return "the group gets no record from the bucket, and skips none, until the leader can read it again"
 	}
 	if l.Queue != nil {
 		if text := l.moveInQueue(f); text != "" {

@@ -102,6 +102,7 @@ func (l *Line) judgeQueue(r Reading, o Options) {
 	} else if !l.failed(r) {
 		say(Uncommitted, l.Waiting())
 	}
+	l.judgeRemote()
 	l.concludeQueue(r)
 }
 

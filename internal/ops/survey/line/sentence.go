@@ -70,9 +70,9 @@ func Summarize(lines []Line) Summary {
 		return withQuarantine(summarizeUpstream(lines), worst, lines)
 	}
 	if lines[0].Queue != nil {
-		return t.summarizeQueue(worst, lines)
+		return withRemote(t.summarizeQueue(worst, lines), lines)
 	}
-	return withQuarantine(withOutage(t.summary(worst), worst, lines), worst, lines)
+	return withRemote(withQuarantine(withOutage(t.summary(worst), worst, lines), worst, lines), lines)
 }
 
 // topic returns the word of the verdict that a sentence about the line explains. All
@@ -142,6 +142,7 @@ type total struct {
 	unowned      int // partitions with records and without an owner
 	none         int // partitions with records and without a commit
 	oldestMs     int64
+	olderMaybe   bool // an age is only a bound
 	leftMs       int64
 	stillMs      int64  // since when no commit has moved in any partition where records wait
 	unchangedMs  Offset // since when no commit has moved in any partition
@@ -189,6 +190,7 @@ func (t *total) add(l *Line) {
 	}
 	age, _ := l.CommitAgeMs.Get()
 	t.oldestMs = max(t.oldestMs, age)
+	t.olderMaybe = t.olderMaybe || l.AgeAtLeast
 	left, ok := l.LeftMs.Get()
 	if !ok {
 		left = -1
@@ -347,7 +349,11 @@ func (t *total) rest() string {
 func (t *total) trend() string {
 	var parts []string
 	if t.oldestMs > 0 {
-		parts = append(parts, "the oldest "+words.Time(time.Duration(t.oldestMs)*time.Millisecond)+" old")
+		age := words.Time(time.Duration(t.oldestMs) * time.Millisecond)
+		if t.olderMaybe {
+			age = "at least " + age
+		}
+		parts = append(parts, "the oldest "+age+" old")
 	}
 	switch {
 	case t.gone, t.stillMs >= noticedMs:

@@ -61,6 +61,9 @@ const (
 	Uncommitted Word = "UNCOMMITTED"
 	// Unread n: n offsets are not read yet.
 	Unread Word = "UNREAD"
+	// Remote n: n offsets that the group has not committed are only in the bucket. That is no fault while the leader
+	// can read them.
+	Remote Word = "REMOTE"
 	// Quarantined n (age): n records were set aside and are not done, the last of them within an
 	// hour. With a source of effects, n are still in quarantine, and there is no age.
 	Quarantined Word = "QUARANTINED"
@@ -80,7 +83,7 @@ const (
 func Words() []Word {
 	return []Word{
 		BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Full, Retrying,
-		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Quarantined, Upstream, Unknown, Committed, Idle,
+		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Remote, Quarantined, Upstream, Unknown, Committed, Idle,
 	}
 }
 
@@ -96,6 +99,8 @@ type Finding struct {
 	Unlettered bool `json:"without_letter,omitempty"`
 	// Hanging marks an UNSTABLE whose transaction nobody is going to end.
 	Hanging bool `json:"hanging,omitempty"`
+	// Unreadable marks a REMOTE whose leader has lately failed to read from the bucket.
+	Unreadable bool `json:"unreadable,omitempty"`
 }
 
 // String returns the finding as text: "UNREAD 20", "STALLED at 175 (2m3s)", "UNSTABLE 30
@@ -105,6 +110,8 @@ func (f Finding) String() string {
 	case f.Word == Stalled:
 		age, _ := f.AgeMs.Get()
 		return fmt.Sprintf("%s at %v (%s)", f.Word, f.Offset, ageText(age))
+	case f.Unreadable:
+		return fmt.Sprintf("%s %v (unreadable)", f.Word, f.N)
 	case f.AgeMs.Present():
 		return fmt.Sprintf("%s %v (%s)", f.Word, f.N, Age(f.AgeMs))
 	case f.N.Present():
@@ -169,7 +176,11 @@ func (v Verdict) Damaged() bool {
 				return true
 			}
 		case Unstable:
-			return f.Hanging || f.AgeMs.Present() // without an age, it may have started just now
+			if f.Hanging || f.AgeMs.Present() { // without an age, it may have started just now
+				return true
+			}
+		case Remote:
+			return f.Unreadable // no word after it is a damage
 		}
 	}
 	return false
@@ -205,6 +216,7 @@ func (l *Line) judge(r Reading, o Options) {
 		l.unreported()
 	}
 	say(Unread, l.Unread)
+	l.judgeRemote()
 	if f, found := l.quarantine(); found {
 		l.Verdict = append(l.Verdict, f)
 	}
