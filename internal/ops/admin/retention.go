@@ -55,6 +55,10 @@ func (e edit) consequence() (text string, loses bool) {
 		return "From now on retention deletes old records, also the last one of a key and those that a group has not read yet.", true
 	case e.name == "unclean.leader.election.enable" && strings.EqualFold(e.after, "true") && !strings.EqualFold(e.before, "true"):
 		return "A replica that lacks acknowledged records may become the leader, at once where a partition has none.", true
+	case e.endsTiering():
+		return "This deletes the records that only the bucket has, also those that a group has not read yet.", true
+	case e.name == "local.retention.ms" || e.name == "local.retention.bytes":
+		return "It decides only what a tiered topic keeps on the disks of the brokers. No record is lost.", false
 	case e.name == "retention.ms" && less:
 		return "Records older than " + words.Time(milliseconds(after)) + " will be deleted, also those that a group has not read yet.", true
 	case e.name == "retention.bytes" && less:
@@ -69,21 +73,30 @@ func (e edit) consequence() (text string, loses bool) {
 	return "", false
 }
 
-// weighTopic counts what some edits cost a topic.
-func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.Duration, topic string, edits []edit) {
+// scope is the sorted topics that an edit applies to, with those of their settings that were read.
+type scope struct {
+	topics   []string
+	settings map[string][]cluster.Setting
+}
+
+// weighTopic counts what some edits cost the one topic of a scope.
+func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.Duration, of scope, edits []edit) {
+	topic := of.topics[0]
 	shorter := map[string]string{}
 	for _, e := range edits {
-		if p.weigh(ctx, r, e, []string{topic}) {
+		if p.weigh(ctx, r, e, of) {
 			p.Typed = topic
 		}
 		if before, after, ok := e.limits(); ok && after < before && (e.name == "retention.ms" || e.name == "retention.bytes") {
 			shorter[e.name] = e.after
 		}
 	}
+	if slices.ContainsFunc(edits, edit.endsTiering) {
+		p.weighEndOfTiering(ctx, r, topic)
+	} else if len(shorter) == 0 && p.Typed != "" {
+		p.tell(p.dependentsOf(ctx, r, topic).OfLoss())
+	}
 	if len(shorter) == 0 {
-		if p.Typed != "" {
-			p.tell(p.dependentsOf(ctx, r, topic).OfLoss())
-		}
 		return
 	}
 	reading, err := retention.Meter{Cluster: r, Timeout: cmp.Or(timeout, cluster.DefaultTimeout)}.Preview(ctx, topic, shorter)
@@ -104,7 +117,9 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 		p.Typed = topic
 		return
 	}
-	p.note("No group would lose a record.")
+	if !slices.ContainsFunc(edits, edit.endsTiering) {
+		p.note("No group would lose a record.")
+	}
 }
 
 // weighBrokers counts what some edits cost the topics that have no value of their own.
@@ -124,7 +139,7 @@ func (p *Plan) weighBrokers(ctx context.Context, r *cluster.Reader, whose string
 			}
 		}
 		p.note("It is the default of %s for %d of the %s that were seen.", e.name, len(heirs), words.Of(len(settings), "topic"))
-		if _, loses := e.consequence(); p.weigh(ctx, r, e, heirs) || loses && len(gaps) > 0 {
+		if _, loses := e.consequence(); p.weigh(ctx, r, e, scope{heirs, settings}) || loses && len(gaps) > 0 {
 			p.Typed = whose
 		}
 	}
@@ -149,7 +164,7 @@ func allTopicSettings(ctx context.Context, r *cluster.Reader) (map[string][]clus
 
 // weigh adds the consequence of an edit for some topics, and reports whether it may lose records
 // that they have now.
-func (p *Plan) weigh(ctx context.Context, r *cluster.Reader, e edit, topics []string) bool {
+func (p *Plan) weigh(ctx context.Context, r *cluster.Reader, e edit, of scope) bool {
 	text, loses := e.consequence()
 	_, limit, numeric := e.limits()
 	switch {
@@ -167,7 +182,7 @@ func (p *Plan) weigh(ctx context.Context, r *cluster.Reader, e edit, topics []st
 	if e.name == "retention.bytes" {
 		measure, name, amount = overSize, "bytes_over_limit", words.Bytes
 	}
-	over, gaps := measure(ctx, r, topics, limit)
+	over, gaps := measure(ctx, r, of, limit)
 	var sum int64
 	for _, n := range over {
 		sum += n
@@ -183,8 +198,8 @@ func (p *Plan) weigh(ctx context.Context, r *cluster.Reader, e edit, topics []st
 }
 
 // overAge counts the offsets before the first record that is younger than ms, for topics that have any.
-func overAge(ctx context.Context, r *cluster.Reader, topics []string, ms int64) (map[string]int64, cover.Gaps) {
-	logs, gaps := r.Bounds(ctx, topics...).Seen()
+func overAge(ctx context.Context, r *cluster.Reader, of scope, ms int64) (map[string]int64, cover.Gaps) {
+	logs, gaps := r.Bounds(ctx, of.topics...).Seen()
 	old, unread := olderThan(ctx, r, logs, time.Now().Add(-milliseconds(ms)))
 	over := map[string]int64{}
 	for topic, s := range old {
@@ -195,8 +210,8 @@ func overAge(ctx context.Context, r *cluster.Reader, topics []string, ms int64) 
 	return over, append(gaps, unread...)
 }
 
-// overSize counts the bytes by which the largest replica of each partition exceeds a limit.
-func overSize(ctx context.Context, r *cluster.Reader, topics []string, limit int64) (map[string]int64, cover.Gaps) {
+// overSize counts the bytes by which the largest replica of each partition exceeds a limit, with those in the bucket.
+func overSize(ctx context.Context, r *cluster.Reader, of scope, limit int64) (map[string]int64, cover.Gaps) {
 	nodes, err := r.Nodes(ctx)
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the brokers", err)}
@@ -208,8 +223,11 @@ func overSize(ctx context.Context, r *cluster.Reader, topics []string, limit int
 			largest[at] = max(largest[at], size)
 		}
 	}
+	tiered, untold := tieredSizes(ctx, r, of)
+	maps.Copy(largest, tiered)
+	gaps = append(gaps, untold...)
 	for at, size := range largest {
-		if _, asked := slices.BinarySearch(topics, at.Topic); asked && size > limit {
+		if _, asked := slices.BinarySearch(of.topics, at.Topic); asked && size > limit {
 			over[at.Topic] += size - limit
 		}
 	}

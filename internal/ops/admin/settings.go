@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -30,7 +31,11 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 		p.Title = "Change " + strings.Join(names, ", ") + " of all brokers"
 	}
 	p.apply = func(ctx context.Context) error { return r.Alter(ctx, of, c, false) }
-	now, err := p.present(ctx, r, of, withCoarser(of, names))
+	needed := withCoarser(of, names)
+	if of.Type == kmsg.ConfigResourceTypeTopic && !slices.Contains(names, tiering.EnableSetting) {
+		needed = append(needed, tiering.EnableSetting)
+	}
+	now, err := p.present(ctx, r, of, needed)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +66,7 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 	p.note("The cluster accepts this value.")
 	switch of.Type {
 	case kmsg.ConfigResourceTypeTopic:
-		p.weighTopic(ctx, r, timeout, of.Name, edits)
+		p.weighTopic(ctx, r, timeout, scope{[]string{of.Name}, map[string][]cluster.Setting{of.Name: now}}, edits)
 		if t, _, err := describe(ctx, r, "change "+of.String(), of.Name); err == nil {
 			p.stake("topic "+t.ID.String(), 1)
 		}

@@ -220,6 +220,9 @@ func PlanDelete(ctx context.Context, r *cluster.Reader, topic string) (*Plan, er
 		p.stake("records", unbounded)
 	}
 	p.stakeUncommitted(d, all, p.Stakes["records"] == unbounded)
+	if d.Tiered || len(logs.Tiers[topic]) > 0 {
+		p.countRemoteBytes(logs, topic)
+	}
 	p.stakeGaps()
 	if dirs, unread := r.LogDirs(ctx, nodes.IDs()).Seen(); len(unread) == 0 { // the size is no harm, so it leaves no gap
 		var size int64

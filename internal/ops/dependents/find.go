@@ -88,6 +88,7 @@ func (f *finder) readSettings(ctx context.Context) (takesLetters bool) {
 	topic := f.set.Topic
 	settings, gaps := f.r.TopicSettings(ctx, []string{topic}).Seen()
 	f.set.UnseenKeys = gaps
+	f.set.Tiered = cluster.IsTiered(settings[topic])
 	if strings.Contains(valueOf(settings[topic], "cleanup.policy"), "compact") {
 		logs, unread := f.r.Bounds(ctx, topic).Seen()
 		f.set.UnseenKeys = append(f.set.UnseenKeys, unread...)

@@ -21,6 +21,8 @@ type Set struct {
 	// KeepsKeys is true if the topic is compacted and has records. UnseenKeys tells why it may be all the same.
 	KeepsKeys  bool
 	UnseenKeys cover.Gaps
+	// Tiered is true if its settings were read, and turn tiered storage on.
+	Tiered bool
 	// Sources are the connectors that have used the topic and have no group, as a sink would. UnreadConnect is true
 	// if Kafka Connect runs, and did not show them. That is no gap: to a change, a source is a sender like any other.
 	Sources       []string

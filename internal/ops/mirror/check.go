@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -34,7 +36,7 @@ type Readiness struct {
 type CheckedTopic struct {
 	Name       string `json:"topic"`
 	Partitions int    `json:"partitions"`
-	// SizeBytes is that of one replica on the source's disks. It is absent if the source does not tell.
+	// SizeBytes is that of one replica at the source, with what only its bucket has. It is absent if the source does not tell.
 	SizeBytes boundary.Offset `json:"size_bytes"`
 	// Here is "new", "ordinary", "other mirror", or the state of its mirror.
 	Here string `json:"here"`
@@ -139,12 +141,17 @@ func (c *checker) checkRights(ctx context.Context, topics []string) bool {
 }
 
 func (c *checker) checkTopics(ctx context.Context, names []string, here []Topic, mayCreate bool) {
-	theirs, gaps := c.Source.TopicSettings(ctx, names, copiedSettings...).Seen()
+	theirs, gaps := c.Source.TopicSettings(ctx, names, comparedSettings...).Seen()
 	c.gaps = append(c.gaps, AtSource(gaps)...)
 	dirs, _ := c.Source.LogDirs(ctx, c.source.IDs()).Seen() // a size that is not told is absent
+	tiered := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !cluster.IsTiered(theirs[name]) })
+	logs, _ := c.Source.Bounds(ctx, tiered...).Seen()
 	for _, name := range names {
 		t := c.source.Topic(name)
 		row := CheckedTopic{Name: name, Partitions: len(t.Partitions), SizeBytes: sizeOf(t, dirs), Here: "new"}
+		if cluster.IsTiered(theirs[name]) {
+			row.SizeBytes = tieredSizeOf(t, logs)
+		}
 		if i := slices.IndexFunc(here, func(ours Topic) bool { return ours.Name == name }); i >= 0 {
 			row.Here = c.checkExisting(ctx, here[i], valuesOf(theirs[name]))
 		} else if mayCreate && theirs[name] != nil {
@@ -174,7 +181,23 @@ func sizeOf(t *cluster.Topic, dirs []cluster.Dir) boundary.Offset {
 	return size.total()
 }
 
+// tieredSizeOf returns the size of a tiered topic, of which the disks have only a part.
+func tieredSizeOf(t *cluster.Topic, logs *logbounds.Bounds) boundary.Offset {
+	var total int64
+	for _, p := range t.Partitions {
+		size, known := logbounds.TieredSize(logs.Tier(t.Name, p.ID))
+		if !known {
+			return boundary.Offset{}
+		}
+		total += size
+	}
+	return boundary.At(total)
+}
+
 func (c *checker) checkNew(ctx context.Context, t *cluster.Topic, source values) {
+	if source.tiered() {
+		c.remark("make room for them, or set "+tiering.EnableSetting+"=true on the mirror", "%s: %s", t.Name, untiered)
+	}
 	_, refused, err := c.planTopic(ctx, &c.source, t, source)
 	for _, text := range refused {
 		c.remark("", "%s: %s", t.Name, text)
@@ -204,7 +227,7 @@ func (c *checker) checkExisting(ctx context.Context, t Topic, source values) str
 		c.obstacle(fix, "%s: it is the mirror of another topic or cluster than %s has now", t.Name, c.Name)
 		return "other mirror"
 	}
-	ours, gaps := c.Here.TopicSettings(ctx, []string{t.Name}, copiedSettings...).Seen()
+	ours, gaps := c.Here.TopicSettings(ctx, []string{t.Name}, comparedSettings...).Seen()
 	c.gaps = append(c.gaps, gaps...)
 	if len(gaps) == 0 {
 		_, notFollowed := follow(source, valuesOf(ours[t.Name]))

@@ -115,7 +115,7 @@ func TestSettingsThatCouldRemoveRecordsAreOnlyReported(t *testing.T) {
 	if diff := cmp.Diff(values{"retention.bytes": "-1", "delete.retention.ms": "5", "max.message.bytes": "7"}, set); diff != "" {
 		t.Error(diff)
 	}
-	if got := strings.Join(notFollowed, "; "); len(notFollowed) != 2 || !strings.Contains(got, "retention.ms is 1000") {
+	if got := strings.Join(notFollowed, "; "); len(notFollowed) != 3 || !strings.Contains(got, untiered) || !strings.Contains(got, "retention.ms is 1000") {
 		t.Error(got)
 	}
 }

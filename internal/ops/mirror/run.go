@@ -124,8 +124,8 @@ func notOurs(t Topic) string {
 
 func (c *round) readSettings(ctx context.Context, mirrors, absent []string) {
 	var ours, theirs cover.Gaps
-	c.ours, ours = c.Here.TopicSettings(ctx, mirrors, copiedSettings...).Seen()
-	c.theirs, theirs = c.Source.TopicSettings(ctx, slices.Concat(mirrors, absent), copiedSettings...).Seen()
+	c.ours, ours = c.Here.TopicSettings(ctx, mirrors, comparedSettings...).Seen()
+	c.theirs, theirs = c.Source.TopicSettings(ctx, slices.Concat(mirrors, absent), comparedSettings...).Seen()
 	c.Gaps = slices.Concat(c.Gaps, ours, AtSource(theirs))
 }
 

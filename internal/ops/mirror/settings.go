@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
@@ -35,6 +36,12 @@ var copiedSettings = slices.Concat(limits, []string{
 	"segment.index.bytes", "segment.jitter.ms", "segment.ms",
 })
 
+// comparedSettings are those that are read on both sides.
+var comparedSettings = append(slices.Clone(copiedSettings), tiering.EnableSetting)
+
+// untiered is the remark on a tiered topic whose mirror is not tiered.
+const untiered = "it is tiered at the source, and here the disks get all its records, also those from the source's bucket"
+
 // values are the settings of a topic that are in force, by name.
 type values map[string]string
 
@@ -49,6 +56,8 @@ func valuesOf(settings []cluster.Setting) values {
 }
 
 func (v values) compacted() bool { return slices.Contains(v.policy(), "compact") }
+
+func (v values) tiered() bool { return cluster.IsTrue(v[tiering.EnableSetting]) }
 
 func (v values) policy() []string {
 	words := strings.FieldsFunc(v[cleanupPolicy], func(r rune) bool { return r == ',' || r == ' ' })
@@ -69,7 +78,7 @@ func decidesWhatStays(name string) bool {
 }
 
 // follow returns the settings that a mirror takes over from its source, and sentences on those that it does not,
-// because they could remove records.
+// because they could remove records or belong to a cluster.
 func follow(source, here values) (set values, notFollowed []string) {
 	set = values{}
 	for _, name := range copiedSettings {
@@ -82,6 +91,9 @@ func follow(source, here values) (set values, notFollowed []string) {
 		default:
 			set[name] = value
 		}
+	}
+	if source.tiered() && !here.tiered() {
+		notFollowed = append(notFollowed, untiered)
 	}
 	return set, notFollowed
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -17,7 +18,7 @@ import (
 // keptFrom returns, for each partition, an offset from which on its log certainly fits into the
 // new retention.bytes. No request tells it, and records differ in size. So it takes the best of
 // three bounds: the whole log fits, the newest batches fit however large they are, or they were
-// measured.
+// measured. A tiered partition has no result unless its leader tells how much the bucket has.
 func (m Meter) keptFrom(ctx context.Context, p *staged.Plan, r *staged.Reading) map[int32]int64 {
 	keepBytes, limited := p.Limits(r).Of("retention.bytes")
 	if !limited {
@@ -35,12 +36,20 @@ func (m Meter) keptFrom(ctx context.Context, p *staged.Plan, r *staged.Reading) 
 		if !started || !ended {
 			continue
 		}
-		if size, ok := sizes[at.Place()]; ok && size <= keepBytes {
+		size, sized := sizes[at.Place()]
+		localStart := start
+		if r.Now.IsTiered(at) {
+			if size, sized = logbounds.TieredSize(at.Tier); !sized {
+				continue
+			}
+			localStart = max(start, at.Tier.LocalStart) // a plan downloads nothing to measure it
+		}
+		if sized && size <= keepBytes {
 			from = start
 		} else if batchBytes > 0 {
 			from -= keepBytes / batchBytes
 		}
-		if needed := max(start, firstNeeded(r, at)); needed < from {
+		if needed := max(localStart, firstNeeded(r, at)); needed < from {
 			from = min(from, measure(ctx, m.Cluster, at, needed, keepBytes))
 		}
 		kept[at.Partition] = from

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
@@ -156,6 +158,10 @@ func (l Limits) atRisk(of *line.Line) (n int64, unknown string) {
 			return 0, "the age of the first record without a commit"
 		case ok && ageMs >= keepMs: // the others may be just as old
 			return end - first, ""
+		// A bound is the newest timestamp of some records in one slice, and a slice stays until its newest is too old.
+		// But the broker does not go by a timestamp in the future.
+		case of.AgeAtLeast && ageMs < 0:
+			return 0, "the age of the first record without a commit"
 		}
 	}
 	if !bySize {
@@ -198,7 +204,20 @@ func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
 	if len(gaps) == 0 { // otherwise the same groups would be named twice
 		gaps = unseen
 	}
-	return cover.Of(worstFirst(append(risks, others...)), slices.Concat(gaps, r.QuarantineGaps)...)
+	return cover.Of(worstFirst(append(risks, others...)), slices.Concat(gaps, r.QuarantineGaps, p.untoldSizes(limits, r))...)
+}
+
+// untoldSizes returns a gap if retention.bytes would count bytes in a bucket that nobody has told.
+func (p *Plan) untoldSizes(limits Limits, r *Reading) cover.Gaps {
+	if _, bySize := limits.Of("retention.bytes"); !bySize || !limits.Delete() {
+		return nil
+	}
+	for _, at := range r.Now.PartitionsOf(p.Topic) {
+		if _, known := logbounds.TieredSize(at.Tier); !known && r.Now.IsTiered(at) {
+			return cover.Gaps{cluster.UntoldSize(p.Topic)}
+		}
+	}
+	return nil
 }
 
 // expiring checks that a shorter retention deletes no more records than allowed before a
