@@ -36,6 +36,8 @@ var errNotInstalled = errors.New("SeaweedFS is not installed")
 var server struct {
 	rig.Process
 	dir string
+	// leavings are patterns for the sockets and logs that it puts into /tmp.
+	leavings []string
 }
 
 // started returns host:port of the S3 API.
@@ -46,6 +48,12 @@ func Stop() {
 	server.Kill()
 	if server.dir != "" {
 		_ = os.RemoveAll(server.dir) // it is in the directory for temporary files
+	}
+	for _, pattern := range server.leavings {
+		names, _ := filepath.Glob(pattern) // the patterns are well-formed
+		for _, name := range names {
+			_ = os.Remove(name) // as above
+		}
 	}
 }
 
@@ -71,21 +79,24 @@ func start() (string, error) {
 	if server.dir, err = os.MkdirTemp("", "seaweed-"); err != nil {
 		return "", err
 	}
-	in := func(name string) string { return filepath.Join(server.dir, name) }
-	if err := os.WriteFile(in("s3.json"), []byte(users), 0o600); err != nil {
+	usersFile := filepath.Join(server.dir, "s3.json")
+	if err := os.WriteFile(usersFile, []byte(users), 0o600); err != nil {
 		return "", err
 	}
 	command := []string{
-		"env", "-i", weed, "-logtostderr", "server", "-dir=" + server.dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1",
+		"env", "-i", weed, "server", "-dir=" + server.dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1",
 		"-master.telemetry=false", "-master.peers=none", "-master.volumeSizeLimitMB=1024", "-volume.max=64",
-		"-volume.minFreeSpace=0", "-s3", "-s3.port.iceberg=0", "-s3.config=" + in("s3.json"),
-		"-s3.localSocket=" + in("s3.sock"), "-filer.localSocket=" + in("filer.sock"),
+		"-s3", "-s3.port.iceberg=0", "-s3.config=" + usersFile,
 	}
 	for i, part := range parts {
 		command = append(command, fmt.Sprintf("-%s.port=%d", part, port+2*i), fmt.Sprintf("-%s.port.grpc=%d", part, port+2*i+1))
 	}
 	if err := server.Exec(command...); err != nil {
 		return "", err
+	}
+	server.leavings = []string{fmt.Sprintf("/tmp/weed.*.log.*.%d", server.Pid())}
+	for i := range 2 * len(parts) {
+		server.leavings = append(server.leavings, fmt.Sprintf("/tmp/seaweedfs-*-%d.sock", port+i))
 	}
 	addr := fmt.Sprintf("127.0.0.1:%d", port)
 	var last error
@@ -102,7 +113,7 @@ func start() (string, error) {
 }
 
 // firstWrite creates the bucket, which is a folder of the filer. The first large object makes the server create its
-// volumes, and may fail meanwhile.
+// volumes, and may fail meanwhile. Later writes may still wait until the server has run for 15 seconds.
 func firstWrite(addr string, filerPort int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
