@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -38,7 +39,7 @@ var noise = sync.OnceValue(func() []byte {
 	return b
 })
 
-// BenchmarkColdReaders takes the medians of three rounds for the rates.
+// BenchmarkColdReaders takes the medians of three rounds for consumer/gets.
 func BenchmarkColdReaders(b *testing.B) {
 	bucket := seaweed.NewBucket(b)
 	bucket.URL = bucket.DirectURL
@@ -51,8 +52,10 @@ func BenchmarkColdReaders(b *testing.B) {
 		began := time.Now()
 		sizeBytes := n.getAll(bucket.Store, "")
 		gets = append(gets, float64(sizeBytes)/(1<<20)/time.Since(began).Seconds())
-		consumer = append(consumer, n.consumeAll())
+		consumer = append(consumer, n.drain(coldRecords))
 	}
+	n.restart()
+	decoder := n.consumeAll()
 	n.restart()
 	began := time.Now()
 	growthMiB := n.crowd()
@@ -61,6 +64,7 @@ func BenchmarkColdReaders(b *testing.B) {
 	b.ReportMetric(quantile(gets, 0.5), "gets-MiB/s")
 	b.ReportMetric(quantile(consumer, 0.5), "consumer-MiB/s")
 	b.ReportMetric(quantile(consumer, 0.5)/quantile(gets, 0.5), "consumer/gets")
+	b.ReportMetric(decoder/quantile(gets, 0.5), "franz-go/gets")
 	b.ReportMetric(time.Since(began).Seconds(), "500-readers-s")
 	b.ReportMetric(growthMiB, "growth-MiB")
 	b.ReportMetric(growthMiB/cacheMiB, "growth/cache")
@@ -90,6 +94,17 @@ func (n node) getAll(store objstore.Store, folder string) (sizeBytes int64) {
 		}
 	}
 	return sizeBytes
+}
+
+// drain returns the MiB a second that one connection fetches, with the sizes of Kafka's consumer.
+func (n node) drain(end int64) float64 {
+	read, err := load.Drain(load.DrainOptions{
+		Addr: n.Bootstrap(), Topic: topic, Partitions: 1, Conns: 1, PartitionBytes: 1 << 20, MaxBytes: 50 << 20, Ends: []int64{end},
+	})
+	if err != nil || read.Bytes < end*recordBytes {
+		n.b.Fatalf("the consumer has %d bytes: %v", read.Bytes, err)
+	}
+	return float64(read.Bytes) / (1 << 20) / read.Took.Seconds()
 }
 
 // consumeAll returns the MiB of values a second that franz-go reads with its defaults.

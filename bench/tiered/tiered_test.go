@@ -5,6 +5,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -150,9 +152,18 @@ func BenchmarkIdleNode(b *testing.B) {
 	if *release == "" {
 		testkit.Missing(b, "the last release", "name its binary with -release")
 	}
+	// How many pages of a binary the kernel maps at a time depends on how the file was written. So both are copied.
+	var programs []string
+	for _, original := range []string{*release, testkit.Binary(b)} {
+		program := filepath.Join(b.TempDir(), "tidemark")
+		if out, err := exec.Command("cp", original, program).CombinedOutput(); err != nil {
+			b.Fatalf("%v: %s", err, out)
+		}
+		programs = append(programs, program)
+	}
 	var nodes [2][]*testkit.Server
 	for range 5 {
-		for i, program := range []string{*release, testkit.Binary(b)} {
+		for i, program := range programs {
 			nodes[i] = append(nodes[i], testkit.StartServerOf(b, program, ""))
 		}
 	}

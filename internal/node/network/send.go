@@ -122,9 +122,16 @@ func (s *sender) response(r *Request) error {
 	return nil
 }
 
+// memoryFile is a wire.RangeFile whose content is at hand until it is released, so it needs no copy. The blocks from
+// tiered storage are such files.
+type memoryFile interface{ Content() []byte }
+
 func (s *sender) chunk(c wire.Chunk) error {
 	if c.Range.File == nil {
 		return s.bytes(c.Bytes)
+	}
+	if f, ok := c.Range.File.(memoryFile); ok {
+		return s.bytes(f.Content()[c.Range.Pos:][:c.Range.Len])
 	}
 	how, fd := choosePath(s.c, c.Range)
 	if how == pathCopy {

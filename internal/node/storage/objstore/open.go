@@ -46,8 +46,8 @@ type location struct {
 }
 
 var (
-	bucketName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{1,61}[a-zA-Z0-9]$`)
-	regionName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$`)
+	bucketName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]+[a-zA-Z0-9]$`)
+	regionName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]*$`)
 
 	errNoURL = errors.New("the URL of a bucket is s3://BUCKET/PREFIX?region=REGION, with &endpoint=URL for another store " +
 		"than AWS, or file:///DIR")
@@ -74,7 +74,7 @@ func parseURL(text string) (location, error) {
 
 func parseS3(u *url.URL) (location, error) {
 	at := location{bucket: u.Host, secure: true}
-	if !bucketName.MatchString(at.bucket) {
+	if !bucketName.MatchString(at.bucket) || len(at.bucket) > 63 {
 		return location{}, errors.New("s3:// must be followed by the name of a bucket, which has 3 to 63 letters, digits, " +
 			"dots or hyphens; the address of a store goes into ?endpoint=URL")
 	}

@@ -23,6 +23,8 @@ const (
 //
 // Readers drive it. One that got ErrLoading is woken when its load has ended, and also asks again several times a
 // second. Only then is a load repeated after a failure, or started because the protection of a block is over.
+//
+// The size of a meta is known only when it has arrived. So metas may exceed the limit, by those in use.
 type cache struct {
 	s      *Service
 	memory memory
@@ -69,6 +71,9 @@ func (e *entry) inMemory() bool { return e.data != nil || e.meta != nil }
 
 // Fd implements wire.RangeFile.
 func (*entry) Fd() (uintptr, bool) { return 0, false }
+
+// Content lets a block be sent without a copy.
+func (e *entry) Content() []byte { return e.data }
 
 // ReadAt implements wire.RangeFile.
 func (e *entry) ReadAt(p []byte, position int64) (int, error) {
