@@ -100,15 +100,18 @@ func BenchmarkHangingStore(b *testing.B) {
 	tiered.fill(history, history/2)
 	plain := node{testkit.Start(b, rig.Spec{}), b}
 	plain.CreateTopic(topic, 1, fmt.Sprint("segment.bytes=", 1<<20))
-	plain.fill(history, 0)
+	plain.fill(2*history, 0)
 	bucket.SetFault(seaweed.Hang)
+	tiered.fill(history, 0)
+	testkit.Until(b, "an upload that hangs", func() bool { return bucket.Requests() > 0 })
 	for i := range int64(20) {
 		tiered.consumer(i * history / 40)
 	}
+	testkit.Until(b, "a read that hangs", func() bool { return bucket.Requests() > 1 })
 	nodes := []node{plain, tiered}
 	var trips []func() float64
 	for _, n := range nodes {
-		trips = append(trips, n.tripFrom(history))
+		trips = append(trips, n.tripFrom(2*history))
 	}
 	var ms [2][]float64
 	for turn := range 2 * (turns + 1) {
@@ -120,9 +123,6 @@ func BenchmarkHangingStore(b *testing.B) {
 			}
 		}
 		nodes[1-i].Nodes[0].Thaw()
-	}
-	if bucket.Requests() < 2 {
-		b.Fatal("uploads and readers do not wait for the store")
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(len(ms[1])), "records")
