@@ -21,9 +21,9 @@ var (
 // tieringSabotages share one build. In wrong, BROKEN is true only while that sabotage is tried.
 var tieringSabotages = []sabotage{
 	{
-		name: "rule 1, write no claim", file: "writer.go",
+		name: "rule 1, write no claim after the first manifest", file: "writer.go",
 		right: "b := w.p.bucket\n\tif err := b.store.Put(ctx, b.manifestKey(tier.Name{Epoch: w.epoch})",
-		wrong: "b := w.p.bucket\n\tif BROKEN {\n} else if err := b.store.Put(ctx, b.manifestKey(tier.Name{Epoch: w.epoch})",
+		wrong: "b := w.p.bucket\n\tif BROKEN && w.reached.Sequence > 0 {\n} else if err := b.store.Put(ctx, b.manifestKey(tier.Name{Epoch: w.epoch})",
 		by:    bucketSimulation, complaint: "is lost",
 	},
 	{

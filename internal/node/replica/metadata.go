@@ -182,8 +182,12 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 		m.missing.Add(1)
 		return
 	}
-	st.Tiered = m.isTiered(p.tp.Topic)
-	st.SoleUploader = st.Tiered && m.isSoleUploader(l, reg)
+	if m.isTiered(p.tp.Topic) {
+		st.Tiered = true
+		st.SoleUploader = m.isSoleUploader(reg)
+		st.DoubtsTiered = l.DoubtsTiered()
+		st.Crashed = v.log == nil && !l.Dir().CleanStart && !m.image.Load().Features.ELREnabled()
+	}
 	p.leadership.Lock()
 	defer p.leadership.Unlock()
 	// While a replica is out of sync, all others keep their tombstones. Any of them may be

@@ -23,10 +23,10 @@ func (m *Manager) isTiered(topic string) bool {
 	return id != ""
 }
 
-// isSoleUploader reports whether the bucket can have nothing that l lacks, however this broker was stopped. A slice has
-// only fsynced records, so that holds for the only broker of a cluster as long as its disk has kept those.
-func (m *Manager) isSoleUploader(l *log.Log, reg *image.Partition) bool {
-	return len(reg.Replicas) == 1 && m.image.Load().Cluster.Len() == 1 && !l.DoubtsTiered()
+// isSoleUploader reports whether the bucket can have nothing that the log lacks, however this broker was stopped. A
+// slice has only fsynced records, so that holds for the only broker of a cluster as long as its disk has kept those.
+func (m *Manager) isSoleUploader(reg *image.Partition) bool {
+	return len(reg.Replicas) == 1 && m.image.Load().Cluster.Len() == 1
 }
 
 // HurryTiering is for a data directory that is short of space. Its tiered logs upload what they have, so that their

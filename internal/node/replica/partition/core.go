@@ -64,6 +64,10 @@ type State struct {
 	Tiered bool
 	// SoleUploader is set if this log has all that the bucket has, unless it is empty.
 	SoleUploader bool
+	// DoubtsTiered is set if the log has had a tiered part, and no longer knows where that ends.
+	DoubtsTiered bool
+	// Crashed is set in the first registration after an unclean stop, if the controller takes no note of such stops.
+	Crashed bool
 	// Fsynced is a leader's promise, stored by the controller, that every committed record
 	// is fsynced on all replicas that may be elected. They are then complete after a crash
 	// too.
@@ -103,6 +107,7 @@ type Core struct {
 	epochStart     int64 // log end at which this leadership's epoch began; UnknownOffset unless leading
 	retiring       bool  // see Retire
 	awaitsBucket   bool  // see View.AwaitsBucket
+	mayLackTail    bool  // see noteCrash
 	replicas       []int32
 	adding         []int32
 	removing       []int32

@@ -26,6 +26,7 @@ func (c *Core) BecomeLeader(nowMs int64, st State, log LogEnds) Effects {
 	c.setLog(log)
 	c.clampHighWatermark()
 	c.setRegistration(st)
+	c.noteCrash(st, log)
 	c.mayMissDeletions = false
 	// One image can hold several elections. If an epoch is missing, another broker may have
 	// led it, and the followers may have truncated what they reported to this one.
@@ -33,7 +34,7 @@ func (c *Core) BecomeLeader(nowMs int64, st State, log LogEnds) Effects {
 	c.setRemotes(nowMs, st, interrupted, newEpoch)
 	if interrupted {
 		c.deleted = c.logStart
-		c.awaitsBucket = c.awaitsBucket || st.Tiered && doubtsItsLog(st, log)
+		c.awaitsBucket = c.awaitsBucket || st.Tiered && c.doubtsItsLog(st, log)
 	}
 	if !repeated {
 		c.commitISR(st.ISR, st.Recovering)
@@ -65,6 +66,7 @@ func (c *Core) BecomeFollower(st State, log LogEnds) Effects {
 	c.setLog(log)
 	c.clampHighWatermark()
 	c.noteAbsence(st)
+	c.noteCrash(st, log)
 	c.setRegistration(st)
 	c.role = RoleFollower
 	c.awaitsBucket = false

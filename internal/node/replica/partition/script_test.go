@@ -142,7 +142,8 @@ func (h *harness) input(a args) (fx Effects, note string) {
 		st := State{
 			Leader: int32(a.int("leader", int64(h.cfg.NodeID))), LeaderEpoch: int32(a.int("epoch", 0)), PartitionEpoch: int32(a.int("pe", 0)),
 			Replicas: a.ids("replicas"), ISR: a.ids("isr"), Recovering: a.d.HasArg("recovering"), OthersEligible: a.d.HasArg("others-eligible"),
-			Tiered: a.d.HasArg("tiered"), SoleUploader: a.d.HasArg("sole"),
+			Tiered: a.d.HasArg("tiered"), SoleUploader: a.d.HasArg("sole"), DoubtsTiered: a.d.HasArg("doubts"),
+			Crashed: a.d.HasArg("crashed"), Fsynced: a.d.HasArg("fsynced"),
 		}
 		if a.d.Cmd == "leader" {
 			return h.c.BecomeLeader(h.now, st, h.log), ""

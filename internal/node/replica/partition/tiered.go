@@ -3,9 +3,17 @@ package partition
 import "slices"
 
 // doubtsItsLog reports whether a new leader of a tiered partition may lack records that the bucket has: it was elected
-// uncleanly, or it has never had a record although there were leaders before it.
-func doubtsItsLog(st State, log LogEnds) bool {
-	return st.Recovering && !st.SoleUploader || log.End == 0 && st.LeaderEpoch > 0
+// uncleanly, its disk may have lost some, or it has never had a record although there were leaders before it.
+func (c *Core) doubtsItsLog(st State, log LogEnds) bool {
+	return (st.Recovering || c.mayLackTail) && !st.SoleUploader || st.DoubtsTiered || log.End == 0 && st.LeaderEpoch > 0
+}
+
+// noteCrash keeps track of a replica that has stayed in the ISR through a crash. Without ELR the last member does, and
+// its election counts as clean, although it may have lost what an earlier leader had fsynced and uploaded. One that has
+// left the ISR comes back only by catching up, or by an unclean election.
+func (c *Core) noteCrash(st State, log LogEnds) {
+	crashed := st.Crashed && !st.Fsynced && log.End > 0
+	c.mayLackTail = (c.mayLackTail || crashed) && slices.Contains(st.ISR, c.cfg.NodeID)
 }
 
 // BucketRead lets a leader serve that has waited for the bucket. Its log may have begun again at another offset. The
@@ -15,6 +23,7 @@ func (c *Core) BucketRead(nowMs int64, log LogEnds) Effects {
 		return c.effects()
 	}
 	c.awaitsBucket = false
+	c.mayLackTail = false
 	c.setLog(log)
 	c.epochStart = c.logEnd
 	c.markerEnd = min(c.markerEnd, c.logEnd)

@@ -9,7 +9,8 @@ import (
 
 // This file has what an upload asks of a log, beside Read.
 
-// HasBatch reports whether the log has that batch, or has noted it as the last one in the bucket.
+// HasBatch reports whether the log has that batch, or has noted it as the last one in the bucket. Replicas of a
+// topic that was once compacted have cleaned on their own, so the batch may have been changed or removed here.
 func (l *Log) HasBatch(m tier.Mark) (bool, error) {
 	if m.End > l.end.Load() || m.End <= 0 {
 		return false, nil
@@ -21,7 +22,7 @@ func (l *Log) HasBatch(m tier.Mark) (bool, error) {
 		epoch, known := l.EpochForOffset(local - 1) // that is all that is left of the batch
 		return known && epoch == m.Epoch, nil
 	}
-	got, err := l.Read(ReadInput{StartOffset: m.End - 1, MaxBytes: 1, UpperBound: m.End, MinOneBatch: true})
+	got, err := l.Read(ReadInput{StartOffset: m.End - 1, MaxBytes: 1, UpperBound: l.end.Load(), MinOneBatch: true})
 	defer got.Release()
 	if isBelowLocal(err) {
 		return false, nil
@@ -33,7 +34,11 @@ func (l *Log) HasBatch(m tier.Mark) (bool, error) {
 	if _, err := got.Records.File.ReadAt(header, got.Records.Pos); err != nil {
 		return false, kerrors.Wrap(kerrors.KafkaStorageError, err, "read the log of %s", l.tp)
 	}
-	return tier.MarkOf(header) == m, nil
+	if header.BaseOffset() >= m.End { // a follower that has copied the hole does not know which epochs began in it
+		before, known := l.EpochForOffset(m.End - 1)
+		return (!known || before <= m.Epoch) && m.Epoch <= header.PartitionLeaderEpoch(), nil
+	}
+	return tier.MarkOf(header).Matches(m), nil
 }
 
 // isBelowLocal reports whether a Read has failed because no segment has the offset.

@@ -24,16 +24,25 @@ func (p *Partition) follow(ctx context.Context, r Replica) error {
 	if err != nil || !counts {
 		return err
 	}
-	// A follower that is behind cannot compare yet. If the logs differ, its leader reports that.
-	state, err := compare(r.Log, seen.Manifest)
-	if err != nil || !seen.Agrees(state) {
-		return err
+	// A follower that is behind takes the slices that it has. Otherwise its disk could fill before it has caught up.
+	reached := *seen.Manifest
+	if durable := r.Log.DurableEndOffset(); durable < seen.End() {
+		n := len(seen.Slices) - len(seen.From(durable))
+		if n == 0 || seen.Slices[n-1].End <= tiered.End() {
+			return nil
+		}
+		reached.Slices = seen.Slices[:n]
 	}
-	last, err := p.bucket.lastMeta(ctx, seen.Manifest)
+	last, err := p.bucket.lastMeta(ctx, &reached)
 	if err != nil {
 		return err
 	}
-	return p.adopt(r.Log, seen.Manifest, last)
+	reached.Last = last.Last
+	state, err := compare(r.Log, &reached)
+	if err != nil || !reached.Agrees(state) { // if the logs differ, the leader reports that
+		return err
+	}
+	return p.adopt(r.Log, &reached, last)
 }
 
 // compare returns what it takes to compare a manifest with a log.

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -10,8 +11,8 @@ import (
 // recover is the round of a leader that may lack committed records. It first commits a manifest of its own epoch, so
 // that no earlier leader can add anything. Then the bucket wins, and only then does the leader serve.
 func (w *writer) recover(ctx context.Context, r Replica) error {
-	if err := w.takeOver(ctx); err != nil {
-		return err
+	if err := w.takeOver(ctx, r.Log); err != nil {
+		return fmt.Errorf("the partition is offline, because its leader must first read the bucket: %w", err)
 	}
 	state, err := compare(r.Log, w.base.Manifest)
 	if err != nil {
@@ -49,18 +50,18 @@ func wentOnApart(l *log.Log, state tier.Log, m *tier.Manifest) bool {
 }
 
 // takeOver commits the newest manifest again, under this epoch. It goes on where an earlier call has failed.
-func (w *writer) takeOver(ctx context.Context) error {
+func (w *writer) takeOver(ctx context.Context, l *log.Log) error {
 	if w.owns() {
 		return nil
 	}
 	if w.pending == nil {
-		if _, err := w.look(ctx); err != nil { // a leader that is fenced writes nothing
+		if _, err := w.look(ctx, l); err != nil { // a leader that is fenced writes nothing
 			return err
 		}
 		if err := w.claim(ctx); err != nil {
 			return err
 		}
-		seen, err := w.look(ctx)
+		seen, err := w.look(ctx, l)
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,8 @@ func disagrees(m *tier.Manifest) error {
 
 // isDamage reports whether another attempt will fail as well.
 func isDamage(err error) bool {
-	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) || errors.Is(err, tier.ErrDamaged)
+	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) || errors.Is(err, tier.ErrDamaged) ||
+		errors.Is(err, errLost)
 }
 
 // localError is an error of the log, and not of the store.

@@ -32,6 +32,8 @@ type writer struct {
 	last    *tier.Meta
 	counted bool // base counts
 	claimed bool // base was read after the claim of this epoch
+	// reached is the newest manifest that this leader has seen. A bucket that has only older ones has lost it.
+	reached tier.Name
 	// pending is the manifest that may have been written, and is not known to count.
 	pending *draft
 	// unsent is the slice whose upload has failed.
@@ -46,6 +48,7 @@ type writer struct {
 type draft struct {
 	*tier.Manifest
 	last *tier.Meta
+	sent bool // the store may have it
 }
 
 var (
@@ -130,8 +133,8 @@ func (w *writer) claim(ctx context.Context) error {
 	return nil
 }
 
-// look reads the newest manifest, and checks that no later leader has been there.
-func (w *writer) look(ctx context.Context) (*sighting, error) {
+// look reads the newest manifest, and checks that no later leader has been there, and that the bucket is not lost.
+func (w *writer) look(ctx context.Context, l *log.Log) (*sighting, error) {
 	seen, err := w.p.look(ctx)
 	if err != nil {
 		return nil, err
@@ -139,12 +142,16 @@ func (w *writer) look(ctx context.Context) (*sighting, error) {
 	if theirs, ok := seen.listing.Fences(w.epoch); ok {
 		return nil, fenced(theirs, w.epoch)
 	}
+	if err := w.checkSighting(ctx, l, seen); err != nil {
+		return nil, err
+	}
+	w.reached = seen.name
 	return seen, nil
 }
 
 // read makes the newest manifest the base, if rule 4 allows that.
 func (w *writer) read(ctx context.Context, l *log.Log) error {
-	seen, err := w.look(ctx)
+	seen, err := w.look(ctx, l)
 	if err != nil {
 		return err
 	}
@@ -279,6 +286,10 @@ func (w *writer) commit(ctx context.Context) error {
 		w.base = nil
 		return errTooManySlices
 	}
+	if err := w.checkBeforeCommit(ctx); err != nil {
+		return err
+	}
+	w.pending.sent = true
 	if err := b.store.Put(ctx, b.manifestKey(name), objstore.Bytes(data)); err != nil {
 		return err
 	}
@@ -289,6 +300,10 @@ func (w *writer) commit(ctx context.Context) error {
 	if !listing.Counts(name) {
 		return w.uncounted(name, listing)
 	}
+	if err := w.checkBase(listing); err != nil {
+		return err
+	}
+	w.reached = name
 	w.trash.addReplaced(b, w.base.Manifest, w.pending.Manifest, listing.Older(name))
 	w.base = &sighting{Manifest: w.pending.Manifest, name: name, listing: listing}
 	w.last = w.pending.last

@@ -85,12 +85,21 @@ func readBlob(r *kbin.Reader) []byte {
 type Mark struct {
 	End   int64 // the offset after the batch
 	Epoch int32
-	CRC   uint32
+	CRC   uint32 // 0 if compaction has changed the batch, which each replica does in its own way
 }
 
 // MarkOf needs only the header of b.
 func MarkOf(b record.Batch) Mark {
-	return Mark{End: b.NextOffset(), Epoch: b.PartitionLeaderEpoch(), CRC: b.CRC()}
+	m := Mark{End: b.NextOffset(), Epoch: b.PartitionLeaderEpoch()}
+	if cleaned := b.Count() <= b.LastOffsetDelta() || b.HasDeleteHorizon(); !cleaned {
+		m.CRC = b.CRC()
+	}
+	return m
+}
+
+// Matches reports whether both stand for the same batch, which compaction may have changed on either side.
+func (m Mark) Matches(other Mark) bool {
+	return m.End == other.End && m.Epoch == other.Epoch && (m.CRC == other.CRC || m.CRC == 0 || other.CRC == 0)
 }
 
 func (m Mark) appendTo(b []byte) []byte {
