@@ -48,12 +48,12 @@ func (t *acksOneTopic) offsets() (end, committed int64) {
 }
 
 // newAcksOneLoad creates topics whose names begin with prefix, and starts the clients.
-func (c *cluster) newAcksOneLoad(prefix string, replicas []int32) *acksOneLoad {
+func (c *cluster) newAcksOneLoad(prefix string, replicas []int32, settings ...string) *acksOneLoad {
 	l := &acksOneLoad{cluster: c}
 	for _, durability := range []string{"strict", "replicated", "relaxed"} {
 		t := &acksOneTopic{name: prefix + "-" + durability, acked: map[int64]string{}}
 		// Below min.insync.replicas a leader has nobody to wait for, and acks=1 promises less.
-		c.createPlaced(t.name, [][]int32{replicas}, "durability="+durability, "min.insync.replicas=1")
+		c.createPlaced(t.name, [][]int32{replicas}, append([]string{"durability=" + durability, "min.insync.replicas=1"}, settings...)...)
 		c.await("the id of "+t.name, func(ctx context.Context) error {
 			listed, err := c.admin.ListTopics(kadm.WithAuthorizedOps(ctx), t.name) // which is never cached
 			t.id = listed[t.name].ID

@@ -21,6 +21,12 @@ func (o *operator) check() {
 	o.t.Helper()
 	o.checkAccess() // first, so that a node which has just started has no time to catch up
 	o.awaitPlacement(o.nodes...)
+	o.atRest(o.compareWithModel)
+}
+
+// atRest calls do while the load rests, and the model knows the outcome of all that it has sent.
+func (o *operator) atRest(do func()) {
+	o.t.Helper()
 	o.quiet.Lock()
 	defer o.quiet.Unlock()
 	o.await("the end of the last transaction", o.transactor.resolve)
@@ -29,6 +35,11 @@ func (o *operator) check() {
 		// has lost records cannot pass for one that is behind.
 		o.writer.fill(p, 2)
 	}
+	do()
+}
+
+func (o *operator) compareWithModel() {
+	o.t.Helper()
 	for _, p := range o.model.allPartitions() {
 		start := o.checkLeader(p)
 		for _, id := range o.placement[p.topic.name][p.index] {
@@ -39,6 +50,7 @@ func (o *operator) check() {
 	o.checkInternalReplicas()
 	o.checkSettings()
 	o.checkSchemas()
+	o.checkBucket()
 	o.checks++
 }
 
@@ -93,12 +105,15 @@ func (o *operator) checkLeader(p *partitionModel) (start int64) {
 	return start
 }
 
-// checkReplica reads the files of a replica. It tries again after a bad verdict, because the
+// checkReplica reads the files of a replica, and the bucket. It tries again after a bad verdict, because the
 // cleaner and retention change them meanwhile. What a replica in sync lacks, it never gets.
 func (o *operator) checkReplica(p *partitionModel, n *node, leaderStart int64) {
 	o.t.Helper()
 	o.await(fmt.Sprintf("the files of %v on node %d to be right", p, n.id), func(context.Context) error {
 		r, err := n.readFiles(p.topic.name, p.index, leaderStart)
+		if err == nil {
+			r, err = o.withBucket(p, r, leaderStart)
+		}
 		if err != nil {
 			return err
 		}

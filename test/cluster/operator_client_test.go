@@ -229,6 +229,8 @@ func (c *plainClient) read(ctx context.Context, p *partitionModel) (r reading, e
 	}
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.IsolationLevel, fetch.MaxBytes = 1, 1<<20
+	fetch.MinBytes = 1
+	fetch.MaxWaitMillis = 5000 // for records from the bucket
 	wanted := kmsg.NewFetchRequestTopicPartition()
 	wanted.Partition, wanted.PartitionMaxBytes = p.index, 1<<20
 	for next := r.start; next < p.end; {

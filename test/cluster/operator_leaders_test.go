@@ -9,7 +9,12 @@ func withAcksOne(fault leaderFault) func(*operator) *node {
 		replicas := o.anyReplicas(3)
 		n := o.nodes[replicas[0]-1]
 		o.tell("write with acks=1 on %v, of which node %d suffers", replicas, n.id)
-		l := o.newAcksOneLoad(fmt.Sprint("acks-one-", o.checks), replicas)
+		var settings []string
+		if o.random.IntN(3) > 0 && o.tiers {
+			o.tell("the topics are tiered")
+			settings = soonTiered
+		}
+		l := o.newAcksOneLoad(fmt.Sprint("acks-one-", o.checks), replicas, settings...)
 		l.letLead(n)
 		fault(l, n, o.random)
 		l.letLead(n)

@@ -37,7 +37,9 @@ type partitionModel struct {
 	writes  map[int64]*write
 	end     int64 // the offset after the newest acknowledged record
 	trimmed int64 // DeleteRecords was asked to delete the offsets below
-	commits map[string]*commitModel
+	// abandoned is the end of the log when tiering was last turned off, which deletes what only the bucket has.
+	abandoned int64
+	commits   map[string]*commitModel
 	// added is set if the topic grew by this partition. Coordinators then commit its log start.
 	added bool
 	// sequence is the next one of the idempotent producer. unanswered is a batch that it has
@@ -218,7 +220,7 @@ func (p *partitionModel) needed() []*write {
 }
 
 func (p *partitionModel) mayBeDeleted(w *write, nowMs int64) bool {
-	return w.offset < p.trimmed || nowMs-w.timeMs > p.topic.retentionMs || (p.end-w.offset)*maxOffsetBytes > p.topic.retentionBytes
+	return w.offset < max(p.trimmed, p.abandoned) || nowMs-w.timeMs > p.topic.retentionMs || (p.end-w.offset)*maxOffsetBytes > p.topic.retentionBytes
 }
 
 // TestModelJudgesReadings shows that the operator's judge can tell each kind of harm from what

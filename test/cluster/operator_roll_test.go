@@ -11,8 +11,13 @@ import (
 // rollCluster changes tidemark.version and restarts all nodes, some by a kill. It accepts the outages of
 // partitions with few replicas.
 func rollCluster(o *operator) *node {
-	config, command := o.kit.ConfigOf(testkit.Superuser), pick(o.random, "upgrade", "upgrade", "downgrade")
+	config, command := o.kit.ConfigOf(testkit.Superuser), pick(o.random, "upgrade", "downgrade")
 	o.tell("cluster %s, and roll", command)
+	if command == "downgrade" {
+		o.endTiering()
+	} else {
+		o.resumeTiering()
+	}
 	o.changeLevel(command)
 	killed := o.anyNode()
 	testkit.StartRoll(o.t, "--command-config", config, "--accept").Finish(func(id int) {

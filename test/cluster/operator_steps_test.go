@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 )
 
 // step is something that an operator does. It begins on a cluster whose replicas are all in sync,
@@ -63,6 +65,10 @@ var steps = []step{
 	{"register and delete schemas through faults", 2, registerAndDeleteSchemas},
 	{"cut the link of mirrors", 1, cutTheLinkOfMirrors},
 	{"fail over to mirrors and reverse", 1, failOverAndReverse},
+	{"stop the store of tiered topics", 1, stopTheStore},
+	{"turn tiering off and on", 1, turnTieringOffAndOn},
+	{"fall behind the local start of a tiered topic", 1, fallBehindTheLocalStart},
+	{"restore a tiered topic from the bucket", 1, restoreFromTheBucket},
 }
 
 // topicKind is a topic of the load, and the values that its settings may take. It is created with
@@ -70,15 +76,26 @@ var steps = []step{
 type topicKind struct {
 	name     string
 	policy   string
+	tiered   bool
 	settings map[string][]string
 }
 
+// archive is the tiered topic that keeps its records.
+const archive = "archive"
+
 var topicKinds = []topicKind{
-	{"table", "compact", cleanerSettings},
-	{"recent-table", "compact,delete", merged(cleanerSettings, map[string][]string{"retention.ms": {"60000", "20000", "-1"}})},
-	{"events", "delete", map[string][]string{"retention.ms": {"20000", "5000", "-1"}, "retention.bytes": {"-1", "20000"}}},
-	{"ledger", "delete", map[string][]string{"retention.ms": {"-1"}}},
+	{name: "table", policy: "compact", settings: cleanerSettings},
+	{name: "recent-table", policy: "compact,delete", settings: merged(cleanerSettings, map[string][]string{"retention.ms": {"60000", "20000", "-1"}})},
+	{name: "events", policy: "delete", settings: shortRetention},
+	{name: "ledger", policy: "delete", settings: noRetention},
+	{name: archive, policy: "delete", tiered: true, settings: merged(localSettings, noRetention)},
+	{name: "recent-archive", policy: "delete", tiered: true, settings: merged(localSettings, shortRetention)},
 }
+
+var (
+	shortRetention = map[string][]string{"retention.ms": {"20000", "5000", "-1"}, "retention.bytes": {"-1", "20000"}}
+	noRetention    = map[string][]string{"retention.ms": {"-1"}}
+)
 
 var cleanerSettings = map[string][]string{
 	"min.cleanable.dirty.ratio": {"0.1", "0", "0.5"},
@@ -107,6 +124,10 @@ func (o *operator) create(kind topicKind) {
 	for key, values := range merged(commonSettings, kind.settings) {
 		topic.set(key, values[0])
 	}
+	tiered := kind.tiered && o.tiers
+	if tiered {
+		topic.set(tiering.EnableSetting, "true")
+	}
 	var settings []string
 	for key, value := range topic.settings {
 		settings = append(settings, key+"="+value)
@@ -120,9 +141,14 @@ func (o *operator) create(kind topicKind) {
 		topic.id = listed[kind.name].ID
 		return errors.Join(err, listed[kind.name].Err)
 	})
+	if tiered {
+		o.learnBucketID(topic)
+	}
 	for range o.placement[kind.name] {
 		if p := topic.addPartition(); topic.compacted {
 			o.writer.fill(p, 60)
+		} else if tiered {
+			o.writer.fill(p, 20)
 		}
 	}
 	o.model.Lock()

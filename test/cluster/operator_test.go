@@ -46,6 +46,10 @@ type operator struct {
 	access    access
 	registry  registryModel
 	site      secondSite
+	bucket    bucket
+	bucketIDs map[string]bool // all that topics have had
+	// tiers is set while the tiered kinds of topics are tiered, which keeps tidemark.version up.
+	tiers     bool
 	placement map[string][][]int32 // the replicas that were asked for, by topic and partition
 	copies    map[*node]string     // where old copies of their disks are
 	story     []string
@@ -95,7 +99,7 @@ func TestRandomOperator(t *testing.T) {
 }
 
 // operatorSettings let the cleaner and retention work within seconds, and keep the metadata log small.
-const operatorSettings = impatient + streamsSettings + `auto.leader.rebalance.enable=false
+const operatorSettings = impatient + streamsSettings + tieredSettings + `auto.leader.rebalance.enable=false
 auto.create.topics.enable=false
 log.cleaner.backoff.ms=500
 log.retention.check.interval.ms=3000
@@ -111,12 +115,17 @@ var internalTopics = []string{"__consumer_offsets", transactionLog}
 
 func newOperator(t *testing.T, seed uint64) *operator {
 	site := secondSite{dir: t.TempDir()}
-	settings := operatorSettings + "mirror.sources.dir=" + site.dir
+	bucket, err := newBucket(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings := operatorSettings + "mirror.sources.dir=" + site.dir + "\nremote.log.storage.url=" + bucket.url()
 	o := &operator{
 		cluster: newCluster(t, layout{network: true, disks: metadataApart, settings: settings, registry: true}),
 		site:    site,
-		random:  rand.New(rand.NewPCG(seed, 0)),
-		model:   model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
+		bucket:  bucket, bucketIDs: map[string]bool{}, tiers: true,
+		random: rand.New(rand.NewPCG(seed, 0)),
+		model:  model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
 	}
 	for _, n := range o.nodes {
 		n.LogLines = 300
@@ -126,7 +135,6 @@ func newOperator(t *testing.T, seed uint64) *operator {
 			o.report(seed)
 		}
 	})
-	o.changeLevel("downgrade") // to where a cluster without mirror.sources.dir begins
 	o.allowLoad()
 	o.beginAccess()
 	o.reader, o.writer, o.transactor = o.plainClient(testkit.Superuser), &idempotentWriter{worker: o.newWorker()}, o.newTransactor()
@@ -140,6 +148,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 	o.awaitVoters()
 	o.startLoad()
 	o.awaitHoles()
+	o.awaitLocalDeletion()
 	return o
 }
 
@@ -311,10 +320,13 @@ func (o *operator) tell(format string, args ...any) {
 }
 
 // report prints the seed and the steps; the ends of the nodes' logs follow. With -artifacts, the
-// whole logs and the disks are kept.
+// whole logs, the disks and the bucket are kept.
 func (o *operator) report(seed uint64) {
 	o.t.Logf("go test ./test/cluster -run TestRandomOperator -artifacts -operator.seed=%d -operator.for=%v -operator.steps=%q takes the same steps:\n%s",
 		seed, *operateFor, *operateSteps, strings.Join(o.story, "\n"))
+	if out, err := exec.Command("cp", "-a", filepath.Dir(o.bucket.dir), filepath.Join(o.t.ArtifactDir(), "bucket")).CombinedOutput(); err != nil {
+		o.t.Logf("the bucket is not kept: %v: %s", err, out)
+	}
 	for _, n := range o.nodes {
 		n.Kill()
 		kept := filepath.Join(o.t.ArtifactDir(), fmt.Sprint("node-", n.id))
