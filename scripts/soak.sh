@@ -116,6 +116,9 @@ if [ $# -eq 0 ]; then
   begin=$SECONDS status=0
   TESTKIT_SOAK=1 $GO test -count=1 -p 1 -timeout 30m ./internal/node/storage/objstore ./test/tiered >"$work/out" 2>&1 || status=1
   report "tiered storage, with Kafka's consumer and dump-log" "$status" $((SECONDS - begin))
+  begin=$SECONDS status=0
+  TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/diff -run '^TestTieredStorageAgainstKafka$' >"$work/out" 2>&1 || status=1
+  report "tiered storage, compared with Apache Kafka" "$status" $((SECONDS - begin))
   for version in 4.4.0 4.3.1; do
     begin=$SECONDS status=0
     TESTKIT_SOAK=1 KAFKA_VERSION=$version $GO test -count=1 -parallel 1 -timeout 60m ./test/mirror >"$work/out" 2>&1 || status=1

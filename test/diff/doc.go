@@ -9,5 +9,6 @@
 // are replaced by names before comparing. Intended differences are listed with their
 // reasons in intended_test.go.
 //
-// Share groups have scripts instead, and a list of their own (queues_test.go).
+// Share groups have scripts instead, and a list of their own (queues_test.go). So has tiered storage, which is
+// compared in a soak (tiered_test.go).
 package diff
