@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,12 +27,12 @@ import (
 // withBucket is a cluster whose store a test can take away.
 type withBucket struct {
 	side
-	bucket string
+	bucket string // a symbolic link
 }
 
 func startWithBucket(t *testing.T, id string, brokers int, settings ...string) withBucket {
 	bucket := filepath.Join(t.TempDir(), "bucket")
-	if err := os.Mkdir(bucket, 0o700); err != nil {
+	if err := errors.Join(os.Mkdir(bucket+".up", 0o700), os.WriteFile(bucket+".down", nil, 0o600), os.Symlink(bucket+".up", bucket)); err != nil {
 		t.Fatal(err)
 	}
 	settings = append([]string{
@@ -53,20 +54,14 @@ func (s withBucket) run(name string, test func(s withBucket, topic string)) {
 	})
 }
 
-// stopStore lets all requests fail, as on a share that is not mounted. A write that is under way may create the
-// directory again, so a file takes its place.
+// stopStore lets all requests fail, because the link leads to a file.
 func (s withBucket) stopStore() (resume func()) {
-	s.must(os.Rename(s.bucket, s.bucket+".away"))
-	testkit.Await(s.t, "the store to be gone", func(context.Context) error {
-		_ = os.RemoveAll(s.bucket)
-		return os.WriteFile(s.bucket, nil, 0o600)
-	})
-	resume = func() {
-		if _, err := os.Stat(s.bucket + ".away"); err == nil {
-			s.must(os.Remove(s.bucket))
-			s.must(os.Rename(s.bucket+".away", s.bucket))
-		}
+	linkTo := func(suffix string) {
+		s.must(os.Symlink(s.bucket+suffix, s.bucket+".next"))
+		s.must(os.Rename(s.bucket+".next", s.bucket))
 	}
+	linkTo(".down")
+	resume = func() { linkTo(".up") }
 	s.t.Cleanup(resume)
 	return resume
 }
