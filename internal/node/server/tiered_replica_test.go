@@ -273,12 +273,10 @@ func TestFullDiskSendsItsTieredRecordsToTheBucket(t *testing.T) {
 	t.Parallel()
 	const topic = "clicks"
 	s := startWithBucket(t, testClusterID, 1, "remote.log.manager.task.interval.ms=3600000", "remote.log.upload.interval.ms=3600000",
-		"remote.log.slice.bytes=1048576")
+		"remote.log.slice.bytes=1048576", fmt.Sprint("log.dir.min.free.bytes=", 1<<30))
 	s.create(topic, []int32{0}, onlyInBucket("local.retention.bytes", "-1"))
 	s.fill(topic, 6)
-	done, err := s.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.dir.min.free.bytes", Value: new(fmt.Sprint(1 << 41))}}, 0)
-	s.must(err)
-	s.must(done[0].Err)
+	s.disks[0].(*vfs.Mem).SetCapacity(1 << 30)
 	s.awaitOnlyInBucket(0, topic, 60)
 	s.wantOffsets(topic, 0, 60)
 }
