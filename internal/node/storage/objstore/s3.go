@@ -34,11 +34,13 @@ func openS3(at location, o Options, transport http.RoundTripper) (Store, error) 
 	}
 	// With a region the library does not ask for that of the bucket. It looks for no keys of its own.
 	core, err := minio.NewCore(at.host, &minio.Options{
-		Creds: credentials.New(signer{keys}), Secure: at.secure, Region: at.region, Transport: impatient{transport}, MaxRetries: 1,
+		Creds: credentials.New(signer{keys}), Secure: at.secure, Region: at.region, MaxRetries: 1,
+		Transport: confined{at: at, next: impatient{transport}},
 	})
 	if err != nil {
 		return nil, errors.New("the endpoint in the URL of a bucket names no host")
 	}
+	core.SetS3EnableDualstack(strings.Contains(at.host, ".dualstack.")) // the library would always choose those hosts
 	return &s3{location: at, core: core, keys: keys}, nil
 }
 

@@ -241,3 +241,44 @@ func TestAProfileCountsOnlyWithRole(t *testing.T) {
 		}
 	}
 }
+
+// hostNoter is a transport that dials nothing.
+type hostNoter struct{ host string }
+
+func (n *hostNoter) RoundTrip(req *http.Request) (*http.Response, error) {
+	n.host = req.URL.Host
+	return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody, Request: req}, nil
+}
+
+func TestRequestsGoOnlyToTheHostOfTheURL(t *testing.T) {
+	const west = "s3://logs?region=eu-west-1"
+	for text, want := range map[string]string{
+		west:                           "logs.s3.eu-west-1.amazonaws.com",
+		"s3://logs?region=us-east-1":   "logs.s3.us-east-1.amazonaws.com",
+		"s3://logs?region=cn-north-1":  "logs.s3.cn-north-1.amazonaws.com.cn",
+		"s3://a.logs?region=eu-west-1": "s3.eu-west-1.amazonaws.com",
+
+		west + "&endpoint=https://s3.eu-west-1.amazonaws.com":           "logs.s3.eu-west-1.amazonaws.com",
+		west + "&endpoint=https://s3.dualstack.eu-west-1.amazonaws.com": "logs.s3.dualstack.eu-west-1.amazonaws.com",
+		west + "&endpoint=https://store.example:443":                    "store.example",
+		west + "&endpoint=http://[::1]:9000":                            "[::1]:9000",
+
+		"s3://logs?region=eu-wset-1":                            "",
+		"s3://logs?endpoint=https://s3.eu-west-1.amazonaws.com": "",
+	} {
+		at, err := parseURL(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Test(t, func(t *testing.T) { // the library pauses after a failure
+			var sent hostNoter
+			s, err := openS3(at, Options{AccessKey: "id", SecretKey: testSecret}, &sent)
+			if err == nil {
+				err = s.Delete(t.Context(), "key")
+			}
+			if sent.host != want || (err == nil) != (want != "") || err != nil && !strings.Contains(err.Error(), "nothing was sent") {
+				t.Errorf("%s leads to %q and %v, want %q", text, sent.host, err, want)
+			}
+		})
+	}
+}

@@ -1,12 +1,14 @@
 package objstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 )
@@ -31,6 +33,36 @@ func newTransport() *http.Transport {
 		ExpectContinueTimeout: time.Second,
 		DisableCompression:    true,
 	}
+}
+
+// confined sends only to the host of the URL, with or without the bucket in front. For AWS the library takes the host
+// from its own table of regions, and that of us-east-1 for a region that it does not know.
+type confined struct {
+	at   location
+	next http.RoundTripper
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t confined) RoundTrip(req *http.Request) (*http.Response, error) {
+	got := address(req.URL)
+	want := address(&url.URL{Scheme: req.URL.Scheme, Host: t.at.host})
+	if strings.EqualFold(got, want) || strings.EqualFold(got, t.at.bucket+"."+want) {
+		return t.next.RoundTrip(req)
+	}
+	if req.Body != nil {
+		req.Body.Close()
+	}
+	return nil, fmt.Errorf("nothing was sent, because it would go to %s: the region in the URL is unknown, or not that of the endpoint",
+		req.URL.Host)
+}
+
+// address returns HOST:PORT.
+func address(u *url.URL) string {
+	port := "80"
+	if u.Scheme == "https" {
+		port = "443"
+	}
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))
 }
 
 // impatient ends a request that has waited for the store for stallTimeout: for a connection, to send, or to receive.
