@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -39,6 +40,7 @@ func TestRemoteCommandsPassAHealthyBucketAndDeleteNothingOnAPartialView(t *testi
 	unused := filepath.Dir(inUse) + "/q1Sh9_ISia2zwGINzRvyQw"
 	s.must(os.Mkdir(filepath.Join(bucket, unused), 0o700))
 	s.must(os.WriteFile(filepath.Join(bucket, unused, "topic.json"), []byte(`{"name": "forgotten", "partitions": 1}`), 0o600))
+	s.must(os.Chtimes(filepath.Join(bucket, unused, "topic.json"), time.Time{}, time.Now().Add(-24*time.Hour)))
 
 	s.flags = append(s.flags, "--timeout", "2m")
 	h := &healthySite{site: s, names: strings.NewReplacer("{bucket}", url, "{in use}", inUse, "{unused}", unused)}

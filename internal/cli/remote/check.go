@@ -20,8 +20,9 @@ func checkCommand(a *app.App) *cobra.Command {
 			"TOPIC it only reads: it compares the newest manifests with the size and the index of each slice. It needs no\n" +
 			"cluster.\n\n" +
 			"The exit code is 2 if a step fails or an object is missing or damaged, and 3 if a part could not be read.",
-		Example: "  tidemark remote check 's3://logs/kafka?region=eu-west-1'\n  tidemark remote check file:///mnt/bucket clicks --full",
-		Args:    cobra.RangeArgs(1, 2),
+		Example: "  tidemark remote check 's3://logs/kafka?region=eu-west-1'\n" +
+			"  tidemark remote check file:///mnt/share/tidemark clicks --full",
+		Args: cobra.RangeArgs(1, 2),
 	}
 	cmd.Flags().BoolVar(&full, "full", false, "also download every slice of TOPIC, and compare its checksums")
 	return withBucket(cmd, func(ctx context.Context, b *remote.Bucket, args []string) error {

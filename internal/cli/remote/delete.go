@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -15,8 +16,9 @@ func deleteCommand(a *app.App) *cobra.Command {
 		Use:   "delete URL CLUSTER/ID",
 		Short: "Remove a prefix that no topic has; shows the plan unless --yes is given",
 		Long: "Its records cannot be restored afterwards. The command asks the prefix's cluster, and refuses if a topic has it.\n" +
-			"Without that cluster, it removes only a prefix that is marked as deleted, unless you add --cluster-gone.",
-		Example: "  tidemark remote delete file:///mnt/bucket MkU3OEVBNTcwNTJENDM2Qg/q1Sh9_ISia2zwGINzRvyQw",
+			"It needs --cluster-gone without that cluster, and if another with the same id may use the prefix: one that was\n" +
+			"written within two hours, or that has the default cluster id of containers.",
+		Example: "  tidemark remote delete file:///mnt/share/tidemark MkU3OEVBNTcwNTJENDM2Qg/q1Sh9_ISia2zwGINzRvyQw",
 		Args:    cobra.ExactArgs(2),
 	}
 	app.BindYes(cmd, &yes, "remove the prefix")
@@ -47,8 +49,19 @@ func remove(ctx context.Context, a *app.App, b *remote.Bucket, wanted string, cl
 		showHoldings(a, []remote.Holding{holding})
 	}
 	if yes {
-		if err := b.Delete(ctx, prefix); err != nil {
+		gaps, err := b.Delete(ctx, prefix, clusterGone, func() remote.Owners {
+			if owners.ClusterID != prefix.Cluster { // asking again would tell nothing
+				return owners
+			}
+			return askOwners(ctx, a)
+		})
+		switch _, refused := errors.AsType[*remote.RefusedError](err); {
+		case refused:
+			return explain(err)
+		case err != nil:
 			return explain(err).Fix("a part of the prefix may be gone; the same command removes the rest")
+		case len(gaps) > 0:
+			return app.Undecided(gaps)
 		}
 	}
 	switch {

@@ -36,8 +36,9 @@ func restoreCommand(a *app.App) *cobra.Command {
 			"command goes on with it. It needs Create on the topic and Alter on the cluster.\n\n" +
 			"The exit code is 2 if the source is damaged or the brokers use another bucket, and 3 if a leader has not shown\n" +
 			"the offsets in time.",
-		Example: "  tidemark remote restore file:///mnt/bucket clicks\n  tidemark remote restore file:///mnt/bucket clicks --as clicks-old --yes",
-		Args:    cobra.ExactArgs(2),
+		Example: "  tidemark remote restore file:///mnt/share/tidemark clicks\n" +
+			"  tidemark remote restore file:///mnt/share/tidemark clicks --as clicks-old --yes",
+		Args: cobra.ExactArgs(2),
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.name, "as", "", "`NAME` of the new topic, if not the old one")

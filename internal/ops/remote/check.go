@@ -80,6 +80,9 @@ func (b *Bucket) Check(ctx context.Context, of *Prefix, o CheckOptions) (cover.R
 	if of.CopyOf != "" {
 		return cover.Of(c.Checked, cover.Gap{Cause: cover.NotRead, What: of.String(), Why: "a restore has not finished it"}), nil
 	}
+	if of.marked && len(all) == 0 {
+		c.gaps = append(c.gaps, cover.Gap{Cause: cover.NotRead, What: of.String(), Why: whyRemoved})
+	}
 	for _, p := range all {
 		c.partition(ctx, p)
 	}
@@ -88,6 +91,8 @@ func (b *Bucket) Check(ctx context.Context, of *Prefix, o CheckOptions) (cover.R
 	}
 	return cover.Of(c.Checked, c.gaps...), ctx.Err()
 }
+
+const whyRemoved = "it has no manifest, and is marked as deleted: nothing was uploaded, or it has been removed"
 
 type checker struct {
 	Checked
@@ -102,13 +107,13 @@ func (c *checker) partition(ctx context.Context, p *partition) {
 	what := fmt.Sprintf("partition %d", p.number)
 	switch {
 	case isDamage(p.err):
-		c.Damage = append(c.Damage, Damage{Partition: p.number, Start: -1, End: -1, Why: p.err.Error()})
+		c.Damage = append(c.Damage, p.lost(p.err.Error()))
 	case p.err != nil:
 		c.gaps = append(c.gaps, cluster.GapOf(what, p.err))
 	case p.unnamed:
-		c.gaps = append(c.gaps, cover.Gap{
-			Cause: cover.NotRead, What: what, Why: "it has slices and no manifest: its first upload has not ended, or the manifest is lost",
-		})
+		c.gaps = append(c.gaps, cover.Gap{Cause: cover.NotRead, What: what, Why: whyUnnamed})
+	case !p.found && c.Prefix.marked:
+		c.gaps = append(c.gaps, cover.Gap{Cause: cover.NotRead, What: what, Why: whyRemoved})
 	default:
 		c.Ranges = append(c.Ranges, p.extent())
 		if !p.found {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"strings"
 	"sync"
 	"testing"
@@ -199,6 +200,24 @@ func TestANameCountsOnlyWhereItIsTheOnlyMatch(t *testing.T) {
 	}
 }
 
+func TestAForeignFolderThatCannotBeReadIsOnlyCounted(t *testing.T) {
+	for folder, foreign := range map[string]bool{"lost+found/": true, idOf(7) + "/": false} {
+		f := newFixture(t)
+		f.put(folder+"x", nil)
+		b := f.with(func(_, key string) error {
+			if key == folder {
+				return fs.ErrPermission
+			}
+			return nil
+		})
+		reading, err := b.List(t.Context())
+		_, findErr := b.Find(t.Context(), "clicks")
+		if found, _ := reading.Seen(); (err == nil) != foreign || (findErr == nil) != foreign || (found.Foreign == 1) != foreign {
+			t.Errorf("beside %s: %+v, %v, %v", folder, found, err, findErr)
+		}
+	}
+}
+
 func TestAPrefixMayGoOnlyIfNoTopicCanHaveIt(t *testing.T) {
 	has := Owners{ClusterID: "old", Topics: map[string]string{"id": "clicks"}}
 	hides := Owners{ClusterID: "old", Gaps: cover.Gaps{{What: "other topics"}}}
@@ -210,7 +229,8 @@ func TestAPrefixMayGoOnlyIfNoTopicCanHaveIt(t *testing.T) {
 		{owners: hides}, {owners: hides, marked: true, gone: true},
 		{owners: Owners{ClusterID: "old"}, want: true},
 		{owners: Owners{ClusterID: "new"}}, {},
-		{marked: true, want: true}, {gone: true, want: true},
+		{marked: true}, {gone: true, want: true},
+		{owners: Owners{ClusterID: "old"}, marked: true, want: true},
 	} {
 		gaps, err := MayDelete(&Prefix{Cluster: "old", ID: "id", marked: c.marked}, c.owners, c.gone)
 		if got := err == nil && len(gaps) == 0; got != c.want {
@@ -223,7 +243,7 @@ func TestAnInterruptedDeletionLeavesNothingThatPassesForATopic(t *testing.T) {
 	for number := 1; ; number++ {
 		f := newFixture(t)
 		hook, failed := failingFrom(number)
-		err := f.with(hook).Delete(t.Context(), f.find(f.source))
+		_, err := f.with(hook).Delete(t.Context(), f.find(f.source), true, nobody)
 		if failed() != (err != nil) {
 			t.Fatalf("with a failure from request %d on: %v", number, err)
 		}
@@ -231,7 +251,11 @@ func TestAnInterruptedDeletionLeavesNothingThatPassesForATopic(t *testing.T) {
 		case errors.Is(findErr, ErrNoPrefix):
 		case findErr != nil || err == nil:
 			t.Fatalf("after the deletion: %v, %v", left, findErr)
-		case !left.marked:
+		case left.marked:
+			if checked, got := f.check(f.Bucket, f.source, true); got == cover.Pass && checked.Sound != 3 {
+				t.Fatalf("a failure at request %d leaves a part that passes: %+v", number, checked)
+			}
+		default:
 			if checked, got := f.check(f.Bucket, f.source, true); got != cover.Pass || checked.Sound != 3 {
 				t.Fatalf("a failure at request %d leaves a part without the mark: %+v", number, checked)
 			}

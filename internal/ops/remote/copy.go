@@ -55,6 +55,9 @@ func (r *Restore) copySlices(ctx context.Context, p *partition, m *meter) ([]Dam
 		}
 		meta, err := r.b.inspect(ctx, p, rows[i], sizes)
 		if err == nil {
+			err = r.dropMeta(ctx, twin.folder, rows[i], had)
+		}
+		if err == nil {
 			err = r.copySlice(ctx, p.folder, twin.folder, rows[i], meta)
 		}
 		if isDamage(err) {
@@ -75,16 +78,20 @@ func (r *Restore) copySlices(ctx context.Context, p *partition, m *meter) ([]Dam
 	return damage, err
 }
 
+// dropMeta deletes the meta of a faulty copy, because it would vouch for the next one. A meta that had does not list is
+// the work of another run of this restore, whose topic may be in use by now.
+func (r *Restore) dropMeta(ctx context.Context, folder string, s tier.Slice, had map[string]int64) error {
+	if _, listed := had[metaName(s)]; !listed {
+		return nil
+	}
+	return r.b.retry(ctx, func() error { return r.b.store.Delete(ctx, folder+metaName(s)) })
+}
+
 // copySlice returns damage only if the source has it. The producers stay behind, because their ids mean others in
 // another cluster.
 func (r *Restore) copySlice(ctx context.Context, from, to string, s tier.Slice, meta *tier.Meta) error {
 	b := r.b
-	if err := b.retry(ctx, func() error {
-		if err := b.store.Delete(ctx, to+metaName(s)); err != nil { // it would vouch for the copy
-			return err
-		}
-		return b.store.Copy(ctx, from+logName(s), to+logName(s))
-	}); err != nil {
+	if err := b.retry(ctx, func() error { return b.store.Copy(ctx, from+logName(s), to+logName(s)) }); err != nil {
 		return err
 	}
 	if err := b.verifyBlocks(ctx, to+logName(s), meta); isDamage(err) {
@@ -118,8 +125,8 @@ func (r *Restore) describeCopy(ctx context.Context) error {
 
 // checkStillOurs returns an error if another command has finished or deleted the copy meanwhile.
 func (r *Restore) checkStillOurs(ctx context.Context) error {
-	now := &Prefix{Cluster: r.target.Cluster, ID: r.target.ID}
-	if err := r.b.describe(ctx, now); err != nil {
+	now, err := r.b.reread(ctx, r.target)
+	if err != nil {
 		return err
 	}
 	if now.CopyOf != r.Source.String() || now.marked {

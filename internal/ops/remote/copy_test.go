@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -149,6 +150,73 @@ func TestALateRestoreWritesNoManifestIntoATopicsPrefix(t *testing.T) {
 		t.Error("the late restore goes on")
 	}
 	f.wantCopy(first, 0)
+}
+
+func TestALateRestoreDeletesNothingOfTheRestoredTopic(t *testing.T) {
+	f := newFixture(t)
+	first, err := f.plan(f.Bucket, nil)
+	f.must(err)
+	f.put(first.target.folder()+restoreObject, first.note().encode())
+	late, err := f.plan(f.Bucket, nil)
+	f.must(err)
+	finish, _ := atRequest(2, func() { // the first request lists what the copy has
+		if err := errors.Join(first.Copy(t.Context(), nil), first.release(t.Context())); err != nil {
+			t.Error(err)
+		}
+	})
+	late.b = f.with(func(request, key string) error {
+		if request == "delete" {
+			t.Errorf("the late restore deletes %s", key)
+		}
+		return finish(request, key)
+	})
+	if err := late.Copy(t.Context(), nil); err == nil {
+		t.Error("the late restore goes on")
+	}
+	f.wantCopy(first, 0)
+}
+
+func TestAPartitionThatHadRecordsBeginsEmptyOnlyByChoice(t *testing.T) {
+	for name, harm := range map[string]func(*fixture){
+		"only a claim": func(f *fixture) {
+			f.remove(f.manifestKey(3, 1))
+			f.put(f.manifestKey(3, 0), nil)
+		},
+		"removed after it was copied": func(f *fixture) {
+			r, err := f.copyWith(f.Bucket, nil)
+			f.must(err)
+			f.must(objstore.RemoveFolder(t.Context(), f.store, r.target.folder()+"0/"+tier.ManifestFolder, ""))
+			f.must(objstore.RemoveFolder(t.Context(), f.store, f.key(""), ""))
+		},
+	} {
+		f := newFixture(t)
+		harm(f)
+		_, err := f.plan(f.Bucket, nil)
+		if damaged, ok := errors.AsType[*DamageError](err); !ok || len(damaged.Damage) != 1 || damaged.Damage[0].Partition != 0 {
+			t.Errorf("%s: %v", name, err)
+		}
+		if _, err := f.plan(f.Bucket, map[int32]int64{0: 30}); err != nil {
+			t.Errorf("%s, with a chosen start: %v", name, err)
+		}
+	}
+}
+
+func TestAWholeCopyStandsInForItsSource(t *testing.T) {
+	f := newFixture(t)
+	first, err := f.copyWith(f.Bucket, nil)
+	f.must(err)
+	f.must(objstore.RemoveFolder(t.Context(), f.store, f.source+"/", ""))
+	f.source = first.Target()
+	second, err := f.copyWith(f.Bucket, nil)
+	f.must(err)
+	f.wantCopy(second, 0)
+	if second.Source.isPartCopy() {
+		t.Error("a whole copy is refused")
+	}
+	f.remove(f.source + "/" + tier.TopicObject)
+	if _, err := f.PlanRestore(t.Context(), nil, f.find(f.source), RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "unfinished") {
+		t.Errorf("a part of a copy gives %v", err)
+	}
 }
 
 func TestAPlanHasTheHighestEpochAndEveryPartitionOfTheBucket(t *testing.T) {

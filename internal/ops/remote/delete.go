@@ -10,33 +10,70 @@ import (
 )
 
 // MayDelete returns an error unless no topic needs a prefix, or the gaps if that cannot be told. clusterGone is the
-// user's word that the prefix's cluster no longer exists.
+// user's word that the prefix's cluster no longer exists. A mark does not stand for the cluster's answer, because a
+// backup may have brought the topic back.
 func MayDelete(p *Prefix, o Owners, clusterGone bool) (cover.Gaps, error) {
-	asked := p.Cluster == o.ClusterID
+	sameID := p.Cluster == o.ClusterID
 	switch {
 	case o.StateOf(p) == InUse:
 		return nil, &RefusedError{
 			Why: fmt.Sprintf("%s has the records of topic %s", p, o.Topics[p.ID]),
 			Fix: "delete the topic, or turn its tiering off; the brokers then remove the prefix a day later",
 		}
-	case asked:
+	case sameID && len(o.Gaps) > 0:
 		return o.Gaps, nil
-	case p.marked, clusterGone:
+	case clusterGone:
 		return nil, nil
-	}
-	return nil, &RefusedError{
-		Why: fmt.Sprintf("cluster %s was not asked whether one of its topics has %s", p.Cluster, p.ID),
-		Fix: "choose that cluster with --bootstrap-server or --context; if it no longer exists, add --cluster-gone",
-	}
-}
-
-// Delete removes a prefix with all its objects. The mark comes first and goes last, so that what an error leaves does
-// not pass for a whole topic. Then it can be called again.
-func (b *Bucket) Delete(ctx context.Context, p *Prefix) error {
-	if !p.marked {
-		if err := b.write(ctx, p.folder()+tier.DeletedObject, nil); err != nil {
-			return err
+	case !sameID:
+		return nil, &RefusedError{
+			Why: fmt.Sprintf("cluster %s was not asked whether one of its topics has %s", p.Cluster, p.ID),
+			Fix: "choose that cluster with --bootstrap-server or --context; if it no longer exists, add --cluster-gone",
+		}
+	case p.seemsLive():
+		return nil, &RefusedError{
+			Why: fmt.Sprintf("%s was written within the last two hours, so another cluster with the same id may use it", p),
+			Fix: "try again later; if the cluster that wrote it no longer exists, add --cluster-gone",
+		}
+	case p.Cluster == imageClusterID && !p.marked && p.CopyOf == "":
+		return nil, &RefusedError{
+			Why: fmt.Sprintf("%s is the id of every cluster in containers that was given none, so another may use %s", p.Cluster, p.ID),
+			Fix: "if no other cluster with this id uses the bucket, add --cluster-gone",
 		}
 	}
-	return b.retry(ctx, func() error { return objstore.RemoveFolder(ctx, b.store, p.folder(), tier.DeletedObject) })
+	return nil, nil
+}
+
+// Delete removes a prefix that MayDelete has allowed. The mark comes first and goes last, so that what an error leaves
+// does not pass for a whole topic. Then it can be called again.
+//
+// A restore may give the prefix to a topic meanwhile. So Delete decides once more after its mark, with the owners from
+// ask, and a restore looks for the mark after its last steps. One of the two sees the other.
+func (b *Bucket) Delete(ctx context.Context, p *Prefix, clusterGone bool, ask func() Owners) (cover.Gaps, error) {
+	mark := p.folder() + tier.DeletedObject
+	if !p.marked {
+		if err := b.write(ctx, mark, nil); err != nil {
+			return nil, err
+		}
+	}
+	if gaps, err := b.mayStillDelete(ctx, p, clusterGone, ask()); err != nil || len(gaps) > 0 {
+		if !p.marked {
+			if err := b.retry(ctx, func() error { return b.store.Delete(ctx, mark) }); err != nil {
+				return nil, fmt.Errorf("%s was not removed, and stays marked as deleted: %w", p, err)
+			}
+		}
+		return gaps, err
+	}
+	return nil, b.retry(ctx, func() error { return objstore.RemoveFolder(ctx, b.store, p.folder(), tier.DeletedObject) })
+}
+
+func (b *Bucket) mayStillDelete(ctx context.Context, p *Prefix, clusterGone bool, o Owners) (cover.Gaps, error) {
+	now, err := b.reread(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	if p.CopyOf != "" && now.CopyOf == "" { // a broker that lags would not know of the topic
+		return nil, &RefusedError{Why: "a restore has just finished " + p.String(), Fix: "see \"tidemark remote list\""}
+	}
+	now.marked = p.marked // the command's own mark proves nothing
+	return MayDelete(now, o, clusterGone)
 }

@@ -155,10 +155,7 @@ func (f *fixture) plan(b *Bucket, startAt map[int32]int64) (*Restore, error) {
 	r := &Restore{Source: f.find(f.source), Topic: "clicks", b: b}
 	err := r.readSource(f.t.Context(), startAt)
 	if err == nil {
-		r.target, err = b.target(f.t.Context(), "new", r.note())
-	}
-	if err == nil {
-		r.Resumes = r.target.exists
+		err = r.chooseTarget(f.t.Context(), "new", startAt)
 	}
 	return r, err
 }

@@ -10,6 +10,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
+// imageClusterID is the id of every cluster in containers that was given none, as in the image apache/kafka. That the
+// cluster which answers has it does not make a prefix its own.
+const imageClusterID = "5L6g3nShT-eMCtK--X86sw"
+
 // Owners is what a cluster says about the ids of its topics. The zero value is that of a cluster that was not reached.
 type Owners struct {
 	ClusterID string
@@ -63,21 +67,21 @@ const (
 	Unfinished State = "unfinished restore"
 	// Unused belongs to the cluster that was asked, and to none of its topics.
 	Unused State = "no topic"
-	// Unknown belongs to a cluster that was not asked, or that has not shown all topics.
+	// Unknown belongs to a cluster that was not asked, that has not shown all topics, or that may only share its id.
 	Unknown State = "unknown"
 )
 
 // StateOf returns the state of a prefix.
 func (o Owners) StateOf(p *Prefix) State {
-	asked := p.Cluster == o.ClusterID
+	sameID := p.Cluster == o.ClusterID
 	switch {
-	case asked && o.Topics[p.ID] != "":
+	case sameID && o.Topics[p.ID] != "":
 		return InUse
 	case p.marked:
 		return Deleted
 	case p.CopyOf != "":
 		return Unfinished
-	case asked && len(o.Gaps) == 0:
+	case sameID && p.Cluster != imageClusterID && len(o.Gaps) == 0 && !p.seemsLive():
 		return Unused
 	}
 	return Unknown

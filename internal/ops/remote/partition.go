@@ -30,6 +30,8 @@ type partition struct {
 	err error
 }
 
+const whyUnnamed = "it has slices and no manifest: its first upload has not ended, or the manifest is lost"
+
 // Range says what a bucket has of a partition: the offsets from Start to End, which is not among them.
 type Range struct {
 	Partition int32 `json:"partition"`

@@ -71,7 +71,7 @@ func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *
 		Source: source, Topic: cmp.Or(o.Name, source.Topic), Warnings: []string{}, b: b, here: here, timeout: o.Timeout,
 	}
 	switch {
-	case source.CopyOf != "":
+	case source.isPartCopy():
 		return nil, &RefusedError{Why: source.String() + " is an unfinished copy", Fix: "restore its source, " + source.CopyOf}
 	case source.Partitions == 0:
 		return nil, fmt.Errorf("%s has no partitions", source)
@@ -91,10 +91,9 @@ func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *
 		return nil, fmt.Errorf("the id of the cluster, %q, cannot name a folder", nodes.ID)
 	}
 	fenced, _ := here.Fenced(asking).Seen() // without them the plan shows fewer replicas
-	if r.target, err = b.target(ctx, nodes.ID, r.note()); err != nil {
+	if err := r.chooseTarget(ctx, nodes.ID, o.StartAt); err != nil {
 		return nil, err
 	}
-	r.Resumes = r.target.exists
 	if err := r.fit(ctx, o, len(nodes.Brokers)+len(fenced)); err != nil {
 		return nil, err
 	}
@@ -103,6 +102,41 @@ func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *
 		"A transaction at the end may be cut: some of its records are there and others are not.",
 		"The bucket has no commits, ACLs or schemas. \"tidemark group restore\" brings back commits that were saved.")
 	return r, nil
+}
+
+// chooseTarget does not let a partition begin empty of which an earlier restore has saved something. The new leader
+// would delete what may be the last copy.
+func (r *Restore) chooseTarget(ctx context.Context, clusterID string, startAt map[int32]int64) (err error) {
+	if r.target, err = r.b.target(ctx, clusterID, r.note()); err != nil {
+		return err
+	}
+	r.Resumes = r.target.exists
+	var damage []Damage
+	for _, p := range r.partitions {
+		if _, chosen := startAt[p.number]; chosen || p.found || !r.target.folders[p.number] {
+			continue
+		}
+		twin := &partition{folder: tier.PartitionFolder(r.target.folder(), p.number), manifest: &tier.Manifest{}}
+		if err := r.b.readNewest(ctx, twin); err != nil && !isDamage(err) {
+			return err
+		}
+		saved, err := r.b.hasSlices(ctx, twin.folder)
+		if err != nil {
+			return err
+		}
+		if saved || twin.manifest.Next() > 0 {
+			damage = append(damage, p.lost("the source has lost it, and an earlier restore has copied some of it to "+r.Target()))
+		}
+	}
+	if len(damage) > 0 {
+		return &DamageError{damage}
+	}
+	return nil
+}
+
+// lost is damage to a partition at offsets that are not known.
+func (p *partition) lost(why string) Damage {
+	return Damage{Partition: p.number, Start: -1, End: -1, Why: why}
 }
 
 func (r *Restore) note() restoreNote { return restoreNote{From: r.Source.String(), Name: r.Topic} }
@@ -128,7 +162,9 @@ func (r *Restore) readSource(ctx context.Context, startAt map[int32]int64) (err 
 		case p.err != nil && !isDamage(p.err):
 			return p.err
 		case p.err != nil && !chosen:
-			damage = append(damage, Damage{Partition: p.number, Start: -1, End: -1, Why: p.err.Error()})
+			damage = append(damage, p.lost(p.err.Error()))
+		case p.unnamed && !chosen:
+			damage = append(damage, p.lost(whyUnnamed))
 		case !p.found && !chosen:
 			empty = append(empty, strconv.Itoa(int(p.number)))
 		case start > p.manifest.LogStart || !p.found:

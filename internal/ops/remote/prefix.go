@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,8 @@ const (
 	maxPartitions = 100_000
 	// maxNamed bounds the prefixes or partitions that one sentence names.
 	maxNamed = 8
+	// liveFor is twice the time after which a leader writes the description of its topic again.
+	liveFor = 2 * time.Hour
 )
 
 // Prefix is the folder of one topic.
@@ -43,12 +46,21 @@ type Prefix struct {
 	folders   map[int32]bool // the partitions that have one
 	marked    bool           // it has tier.DeletedObject
 	exists    bool
+	written   time.Time // of tier.TopicObject; zero without one
 }
 
 // String returns CLUSTER/ID.
 func (p *Prefix) String() string { return p.Cluster + "/" + p.ID }
 
 func (p *Prefix) folder() string { return tier.TopicFolder(p.Cluster, p.ID) }
+
+// isPartCopy reports whether a restore has not copied everything. It writes the description last.
+func (p *Prefix) isPartCopy() bool { return p.CopyOf != "" && p.described.Name == "" }
+
+// seemsLive reports whether a leader may have described the topic lately, and after any mark.
+func (p *Prefix) seemsLive() bool {
+	return p.CopyOf == "" && time.Since(p.written) < liveFor && (!p.marked || p.written.After(p.Deleted))
+}
 
 // isFolderName reports whether text can be one part of a key.
 func isFolderName(text string) bool {
@@ -68,6 +80,10 @@ func (b *Bucket) scan(ctx context.Context) (all []*Prefix, foreign int, err erro
 			continue
 		}
 		some, others, err := b.prefixesOf(ctx, name)
+		if isClosedToUs(err) && tiering.CheckID(name) != nil { // such as lost+found; a cluster's id looks like a topic's
+			foreign++
+			continue
+		}
 		if err != nil {
 			return nil, 0, err
 		}
@@ -82,6 +98,10 @@ func (b *Bucket) scan(ctx context.Context) (all []*Prefix, foreign int, err erro
 	}
 	slices.SortStableFunc(all, func(a, b *Prefix) int { return cmp.Compare(a.Topic, b.Topic) })
 	return all, foreign, nil
+}
+
+func isClosedToUs(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, objstore.ErrRefused)
 }
 
 // prefixesOf returns the prefixes of a cluster, of which only the names are known.
@@ -103,6 +123,12 @@ func (b *Bucket) describeAll(ctx context.Context, all []*Prefix) ([]*Prefix, err
 	return slices.DeleteFunc(all, func(p *Prefix) bool { return !p.exists }), err
 }
 
+// reread returns a prefix as it is now.
+func (b *Bucket) reread(ctx context.Context, p *Prefix) (*Prefix, error) {
+	now := &Prefix{Cluster: p.Cluster, ID: p.ID}
+	return now, b.describe(ctx, now)
+}
+
 // describe fills in a prefix from the objects right within it.
 func (b *Bucket) describe(ctx context.Context, p *Prefix) error {
 	entries, err := b.list(ctx, p.folder())
@@ -118,6 +144,8 @@ func (b *Bucket) describe(ctx context.Context, p *Prefix) error {
 		case e.Name == tier.DeletedObject:
 			p.marked = true
 			p.Deleted = e.Modified.UTC()
+		case e.Name == tier.TopicObject:
+			p.written = e.Modified
 		case e.Name == restoreObject:
 			noted = true
 		case isPartition && number >= maxPartitions:
@@ -128,7 +156,7 @@ func (b *Bucket) describe(ctx context.Context, p *Prefix) error {
 		}
 	}
 	if noted {
-		if err := b.readNote(ctx, p); err != nil || p.CopyOf != "" {
+		if err := b.readNote(ctx, p); err != nil || p.CopyOf != "" && p.written.IsZero() {
 			return err
 		}
 	}
@@ -160,7 +188,7 @@ func (b *Bucket) readTopic(ctx context.Context, p *Prefix) error {
 		p.Damage = tier.TopicObject + " has a name or a number of partitions that no topic can have"
 	default:
 		p.described = t
-		p.Topic = t.Name
+		p.Topic = cmp.Or(p.Topic, t.Name) // that of a restore's note counts
 		p.Partitions = max(p.Partitions, t.Partitions)
 	}
 	return nil

@@ -22,17 +22,44 @@ func (r *Restore) Create(ctx context.Context) error {
 	if _, err := r.create(ctx, true); err != nil { // the copy has taken a while, and can still be resumed
 		return err
 	}
-	if err := r.b.retry(ctx, func() error { return r.b.store.Delete(ctx, r.target.folder()+restoreObject) }); err != nil {
+	if err := r.release(ctx); err != nil {
 		return err
 	}
 	_, err := r.create(ctx, false)
 	if err == nil || r.topicHasCopy(ctx) { // the answer may have been lost
+		if err := r.checkNotDeleted(ctx); err != nil {
+			return &cluster.Error{
+				What: "topic " + r.Topic + " was created, and may lack its records", Err: err, Message: err.Error(),
+				Fix: fmt.Sprintf("unless \"tidemark remote check\" passes %s, delete the topic, and restore %s again", r.target, r.Source),
+			}
+		}
 		return nil
 	}
 	return &cluster.Error{
 		What: "the copy is whole, and the topic may not exist", Err: err, Message: err.Error(),
-		Fix: fmt.Sprintf("if \"tidemark topic list\" lacks it, restore %s again, and remove %s with \"tidemark remote delete\"", r.Source, r.target),
+		Fix: fmt.Sprintf("if \"tidemark topic list\" lacks it, restore %s again; \"tidemark remote delete\" removes %s in two hours",
+			r.Source, r.target),
 	}
+}
+
+// release ends the time in which the copy counts as unfinished, and may be deleted.
+func (r *Restore) release(ctx context.Context) error {
+	if err := r.checkStillOurs(ctx); err != nil {
+		return err
+	}
+	if err := r.b.retry(ctx, func() error { return r.b.store.Delete(ctx, r.target.folder()+restoreObject) }); err != nil {
+		return err
+	}
+	return r.checkNotDeleted(ctx)
+}
+
+// checkNotDeleted also looks for the description, because the mark goes when the deletion ends.
+func (r *Restore) checkNotDeleted(ctx context.Context) error {
+	now, err := r.b.reread(ctx, r.target)
+	if err == nil && (now.marked || now.described.Name == "") {
+		return fmt.Errorf("another command has begun to delete the copy %s", r.target)
+	}
+	return err
 }
 
 func (r *Restore) topicHasCopy(ctx context.Context) bool {
