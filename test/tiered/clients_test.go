@@ -135,7 +135,7 @@ func (p *payments) readWithEachClient(when string) {
 			same(fmt.Sprint("Java with ", c), want, p.printed("env", "KAFKA_TOOL_OPTS="+testkit.ToolOpts, "bash", testkit.PeerScript(), "run",
 				"console-consumer", "--bootstrap-server", p.Bootstrap(), "--topic", paymentsTopic, "--partition", "0",
 				"--offset", fmt.Sprint(c.from), "--isolation-level", c.isolation, "--max-messages", fmt.Sprint(len(want)),
-				"--formatter-property", "print.offset=true", "--formatter-property", "key.separator= "))
+				"--timeout-ms", "120000", "--formatter-property", "print.offset=true", "--formatter-property", "key.separator= "))
 		}
 	}
 }
@@ -225,8 +225,10 @@ func (p *payments) checkSlices(report tiering.Report) {
 		return
 	}
 	out, err := testkit.KafkaTool(p.T, "dump-log", "--deep-iteration", "--files", strings.Join(files, ","))
+	// It also compares the first offset of each file with -1.
+	gaps := strings.Count(out, " is followed by ") - strings.Count(out, " -1 is followed by ")
 	if err != nil || int64(strings.Count(out, "\n| offset: ")) != manifest.End() || strings.Count(out, "endTxnMarker") != 4 ||
-		strings.Contains(out, "isvalid: false") || strings.Contains(out, "invalid bytes") || strings.Contains(out, "Non-consecutive") {
+		strings.Contains(out, "isvalid: false") || strings.Contains(out, "invalid bytes") || gaps > 0 {
 		p.T.Errorf("dump-log does not accept the %d offsets in %d slices: %v\n%s", manifest.End(), len(files), err, out)
 	}
 }

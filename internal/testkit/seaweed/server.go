@@ -126,7 +126,7 @@ func firstWrite(addr string, filerPort int) error {
 	if err != nil {
 		return err
 	}
-	resp.Body.Close() // it is refused if the folder exists
+	defer resp.Body.Close() // the status does not matter: it is an error if the folder exists
 	store, err := objstore.Open(options(urlOf(addr, "first")))
 	if err != nil {
 		return err
