@@ -80,8 +80,12 @@ func (o *operator) beginMirrors() (m *mirrored, stop func()) {
 	m.write(o.site.kit, m.topics)()
 	stop = m.keepRunning(ownSite, "run", otherSite)
 	m.awaitFollowing(o.kit)
+	tiered := o.random.IntN(2) == 0
 	for i, topic := range m.topics {
 		o.alter(topic, "durability", durabilities[i])
+		if tiered {
+			o.tierSoon(topic)
+		}
 		o.placement[topic] = [][]int32{o.anyReplicas(3)}
 	}
 	o.assign()

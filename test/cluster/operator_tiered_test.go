@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -40,6 +41,13 @@ var localSettings = map[string][]string{
 
 // soonTiered are the settings of a topic that is not in the model, and keeps next to nothing on the disk.
 var soonTiered = []string{"remote.storage.enable=true", "local.retention.bytes=1", "internal.segment.bytes=4096"}
+
+func (o *operator) tierSoon(topic string) {
+	for _, setting := range soonTiered {
+		key, value, _ := strings.Cut(setting, "=")
+		o.alter(topic, key, value)
+	}
+}
 
 // bucket is a directory that all nodes reach through a link. So they cannot create it while it is away.
 type bucket struct {
