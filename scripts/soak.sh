@@ -5,6 +5,8 @@
 #
 #   scripts/soak.sh [PACKAGE...]      all of that, or the property tests of these packages
 #   SOAK_CHECKS=20000 SOAK_ROUNDS=5   cases of each property, runs of the faults suite
+#   SOAK_PARTS="faults tiered"        only these parts; the end of this file lists all
+#   SOAK_SEEDS=3                      runs of the cluster suite
 #   SOAK_FUZZ=2m                      how long each fuzz target runs
 #   SOAK_OPERATOR=1h                  how long the random operator of test/cluster works
 #   SOAK_LIMIT=300                    seconds after which a dear property gets no more cases
@@ -15,7 +17,7 @@
 # it a script or a unit test in the commit that mends it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-GO=${GO:-go} checks=${SOAK_CHECKS:-20000} rounds=${SOAK_ROUNDS:-5} limit=${SOAK_LIMIT:-300}
+GO=${GO:-go} checks=${SOAK_CHECKS:-20000} rounds=${SOAK_ROUNDS:-5} seeds=${SOAK_SEEDS:-3} limit=${SOAK_LIMIT:-300}
 unset RAPID_SEED TESTKIT_SEED # new cases
 read -ra flags <<<"${SOAK_FLAGS:-}"
 read -ra build <<<"${SOAK_BUILD:-}"
@@ -51,81 +53,108 @@ soak() {
   report "$1 $2, $done cases" "$status" $((SECONDS - begin))
 }
 
-mapfile -t packages < <(grep -rl --include='*_test.go' 'pgregory.net/rapid"' "${@:-.}" | xargs -n1 dirname | sort -u)
-for pkg in "${packages[@]}"; do
-  pkg=./${pkg#./}
-  $GO test -c "${build[@]}" -o "$work/test" "$pkg"
-  for name in $(properties "$pkg"); do
-    soak "$pkg" "$name"
-  done
-done
-if [ $# -eq 0 ]; then
-  begin=$SECONDS status=0
-  SOAK_CHECKS=$((checks / 4)) $GO test -count=1 -timeout 0 ./internal/node/storage/log -run '^TestReplicasOnRealLogs$' >"$work/out" 2>&1 || status=1
-  report "replicas on real logs, $((checks / 4)) seeds" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  SOAK_CHECKS=$((checks / 4)) $GO test -count=1 -timeout 0 ./internal/node/storage/remote -run '^TestEveryTieredOffsetStaysReadable$' >"$work/out" 2>&1 || status=1
-  report "leaders on one bucket, $((checks / 4)) seeds" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 ./internal/node/storage/log -run '^TestTieredLogSurvives' >"$work/out" 2>&1 || status=1
-  report "power cuts and errors of tiered logs" "$status" $((SECONDS - begin))
-  FUZZ_LIBRARIES=1 FUZZ_TIME=${SOAK_FUZZ:-2m} scripts/fuzz.sh || failed=1
-  for ((i = 1; i <= rounds; i++)); do
-    begin=$SECONDS status=0
-    $GO test -count=1 -timeout 30m ./test/faults >"$work/out" 2>&1 || status=1
-    report "faults, round $i of $rounds" "$status" $((SECONDS - begin))
-  done
-  for i in 1 2 3; do
-    begin=$SECONDS status=0
-    $GO test -count=1 -v -timeout 60m ./test/cluster -soak >"$work/out" 2>&1 || status=1
-    report "cluster, seed $i of 3" "$status" $((SECONDS - begin))
-    grep -o 'checked: .*' "$work/out" || true
-  done
-  begin=$SECONDS status=0
-  $GO test -count=1 -v -timeout 0 ./test/cluster -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}" >"$work/out" 2>&1 || status=1
+# step WHAT COMMAND...: runs the command, and shows what it says that it has checked.
+step() {
+  local what=$1 begin=$SECONDS status=0
+  shift
+  "$@" >"$work/out" 2>&1 || status=1
+  report "$what" "$status" $((SECONDS - begin)) 5000000
   grep -o 'checked: .*' "$work/out" || true
-  report "the random operator" "$status" $((SECONDS - begin)) 5000000
-  begin=$SECONDS status=0
-  scripts/late.sh -p 3 -timeout 30m ./test/{access,cases,cluster,conformance,console,groups,incidents,logins,manual,nodes,permissions,push,users} >"$work/out" 2>&1 || status=1
-  report "the suites on nodes that are late" "$status" $((SECONDS - begin)) 5000000
-  for peer in "" "-kafka -duration=2m"; do
-    begin=$SECONDS status=0
-    # shellcheck disable=SC2086
-    $GO test -count=1 -v -timeout 90m ./test/frameworks -soak $peer >"$work/out" 2>&1 || status=1
-    report "frameworks${peer:+ on Apache Kafka}" "$status" $((SECONDS - begin))
-    grep -o 'checked: .*' "$work/out" || true
+}
+
+# slow ARGUMENT...: "go test" with the slow tests, and with Apache Kafka as a second peer.
+slow() { TESTKIT_SOAK=1 $GO test -count=1 "$@"; }
+
+part_properties() {
+  mapfile -t packages < <(grep -rl --include='*_test.go' 'pgregory.net/rapid"' "${@:-.}" | xargs -n1 dirname | sort -u)
+  for pkg in "${packages[@]}"; do
+    pkg=./${pkg#./}
+    $GO test -c "${build[@]}" -o "$work/test" "$pkg"
+    for name in $(properties "$pkg"); do
+      soak "$pkg" "$name"
+    done
   done
-  begin=$SECONDS status=0
-  $GO test -count=1 -p 1 -timeout 60m ./test/soak/... >"$work/out" 2>&1 || status=1
-  report "test/soak" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/manual >"$work/out" 2>&1 || status=1
-  report "the slow commands of the manual" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -parallel 1 -timeout 60m ./internal/cli/... ./internal/ops/... ./consumer/... ./examples/... >"$work/out" 2>&1 || status=1
-  report "the operator's tools and the library on Apache Kafka" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -parallel 2 -timeout 60m ./test/incidents >"$work/out" 2>&1 || status=1
-  report "incidents, on Apache Kafka too" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -parallel 2 -timeout 30m ./test/push >"$work/out" 2>&1 || status=1
-  report "push and the outbox, on Apache Kafka too" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/permissions >"$work/out" 2>&1 || status=1
-  report "permissions, compared with Apache Kafka" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -timeout 30m ./internal/node/storage/objstore ./test/tiered >"$work/out" 2>&1 || status=1
-  report "tiered storage, with Kafka's consumer and dump-log" "$status" $((SECONDS - begin))
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -timeout 30m ./test/diff -run '^TestTieredStorageAgainstKafka$' >"$work/out" 2>&1 || status=1
-  report "tiered storage, compared with Apache Kafka" "$status" $((SECONDS - begin))
+}
+
+part_logs() {
+  SOAK_CHECKS=$((checks / 4)) step "replicas on real logs, $((checks / 4)) seeds" \
+    $GO test -count=1 -timeout 0 ./internal/node/storage/log -run '^TestReplicasOnRealLogs$'
+  SOAK_CHECKS=$((checks / 4)) step "leaders on one bucket, $((checks / 4)) seeds" \
+    $GO test -count=1 -timeout 0 ./internal/node/storage/remote -run '^TestEveryTieredOffsetStaysReadable$'
+  step "tiered logs, at every crash point" slow -timeout 60m ./internal/node/storage/log -run '^TestTieredLogSurvives'
+}
+
+part_fuzz() {
+  FUZZ_LIBRARIES=1 FUZZ_TIME=${SOAK_FUZZ:-2m} scripts/fuzz.sh || failed=1
+}
+
+part_faults() {
+  for ((i = 1; i <= rounds; i++)); do
+    step "faults, round $i of $rounds" $GO test -count=1 -timeout 30m ./test/faults
+  done
+}
+
+part_cluster() {
+  for ((i = 1; i <= seeds; i++)); do
+    step "cluster, seed $i of $seeds" $GO test -count=1 -v -timeout 60m ./test/cluster -soak
+  done
+}
+
+part_operator() {
+  step "the random operator" $GO test -count=1 -v -timeout 0 ./test/cluster -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}"
+}
+
+part_late() {
+  step "the suites on nodes that are late" \
+    scripts/late.sh -p 3 -timeout 30m ./test/{access,cases,cluster,conformance,console,groups,incidents,logins,manual,nodes,permissions,push,tiered,users}
+}
+
+part_frameworks() {
+  step "frameworks" $GO test -count=1 -v -timeout 90m ./test/frameworks -soak
+  step "frameworks on Apache Kafka" $GO test -count=1 -v -timeout 90m ./test/frameworks -soak -kafka -duration=2m
+}
+
+part_long() {
+  step "test/soak" $GO test -count=1 -p 1 -timeout 60m ./test/soak/...
+  step "the slow commands of the manual" slow -timeout 30m ./test/manual
+}
+
+part_tools() {
+  step "the operator's tools and the library on Apache Kafka" \
+    slow -p 1 -parallel 1 -timeout 60m ./internal/cli/... ./internal/ops/... ./consumer/... ./examples/...
+  step "incidents, on Apache Kafka too" slow -parallel 2 -timeout 60m ./test/incidents
+  step "push and the outbox, on Apache Kafka too" slow -parallel 2 -timeout 30m ./test/push
+}
+
+part_mirrors() {
   for version in 4.4.0 4.3.1; do
-    begin=$SECONDS status=0
-    TESTKIT_SOAK=1 KAFKA_VERSION=$version $GO test -count=1 -parallel 1 -timeout 60m ./test/mirror >"$work/out" 2>&1 || status=1
-    report "mirrors of Apache Kafka $version" "$status" $((SECONDS - begin))
+    KAFKA_VERSION=$version step "mirrors of Apache Kafka $version" slow -parallel 1 -timeout 60m ./test/mirror
   done
-  begin=$SECONDS status=0
-  TESTKIT_SOAK=1 $GO test -count=1 -p 1 -timeout 60m ./internal/testkit ./test/conformance ./test/logins ./test/access ./test/console ./test/cases ./test/groups ./test/schemas >"$work/out" 2>&1 || status=1
-  report "clients, groups, Kafka's tools, logins, ACLs, the console and the field cases, on Apache Kafka too" "$status" $((SECONDS - begin))
+}
+
+part_tiered() {
+  step "tiered storage, with Kafka's clients and beside Apache Kafka" slow -parallel 2 -timeout 60m ./test/tiered
+}
+
+part_clients() {
+  step "permissions, compared with Apache Kafka" slow -timeout 30m ./test/permissions
+  step "clients, groups, Kafka's tools, logins, ACLs, the console and the field cases, on Apache Kafka too" \
+    slow -p 1 -timeout 60m ./internal/testkit ./test/{conformance,logins,access,console,cases,groups,schemas}
+}
+
+if [ $# -gt 0 ]; then
+  part_properties "$@"
+  exit "$failed"
 fi
+all="properties logs fuzz faults cluster operator late frameworks long tools mirrors tiered clients"
+read -ra parts <<<"${SOAK_PARTS:-$all}"
+for part in "${parts[@]}"; do
+  if ! declare -F "part_$part" >/dev/null; then
+    echo "soak.sh: there is no part \"$part\"; the parts are: $all" >&2
+    exit 2
+  fi
+done
+for part in "${parts[@]}"; do
+  "part_$part"
+done
 exit "$failed"
