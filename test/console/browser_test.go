@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -226,6 +227,14 @@ func (t *tab) visit(path string, text ...string) {
 // shows waits until the page shows all texts. The pages refresh by themselves.
 func (t *tab) shows(texts ...string) {
 	t.t.Helper()
+	t.showsThat(fmt.Sprintf("%q", texts), func(body string) bool {
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(body, text) })
+	})
+}
+
+// showsThat waits until the text of the page passes the check.
+func (t *tab) showsThat(what string, check func(body string) bool) {
+	t.t.Helper()
 	body := ""
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(30 * time.Millisecond) {
 		var out struct{ Result struct{ Value string } }
@@ -235,17 +244,11 @@ func (t *tab) shows(texts ...string) {
 			continue
 		}
 		body = out.Result.Value
-		missing := ""
-		for _, text := range texts {
-			if !strings.Contains(body, text) {
-				missing = text
-			}
-		}
-		if missing == "" {
+		if check(body) {
 			return
 		}
 	}
-	t.t.Fatalf("the page does not show %q:\n%s", texts, body)
+	t.t.Fatalf("the page does not show %s:\n%s", what, body)
 }
 
 // click clicks on what a selector finds.

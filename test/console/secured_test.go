@@ -271,7 +271,11 @@ func accessPages(c secured, tab *tab) {
 	if err := c.Client("ann").ProduceSync(tab.t.Context(), &kgo.Record{Topic: "payments"}).FirstErr(); err != nil {
 		tab.t.Error(err)
 	}
-	tab.visit("/", "Everything is all right", "2 brokers")
+	tab.visit("/", "2 brokers")
+	tab.showsThat("that all is well, but for the disk of the machine that runs the test", func(body string) bool {
+		onlyDisks := strings.Contains(body, "2 things are worth a look") && strings.Count(body, "The disk is nearly full") == 2
+		return onlyDisks || strings.Contains(body, "Everything is all right")
+	})
 	changeACLsAndUsers(tab)
 	deletedUser(c, tab)
 }

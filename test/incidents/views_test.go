@@ -125,9 +125,10 @@ func TestTheConsoleCallsALossALossWhenTheMembersHaveStopped(t *testing.T) {
 		s.send(topic, ids("a", 10))
 		s.consume(group, topic, 10)
 		console := s.serve("console")
-		console.shows("/", "Everything is all right", group+"</a> is up to date")
+		const ownDisk = `(?s:.*)disk is nearly full` // of the machine that runs the test, which is one more thing
+		console.shows("/", "Everything is all right|1 thing is worth a look"+ownDisk, group+"</a> is up to date")
 		s.commit(group, topic, 1, 30)
-		console.shows("/", "1 thing needs attention", "records were lost")
+		console.shows("/", "1 thing needs attention|2 things need attention"+ownDisk, "records were lost")
 	})
 }
 
