@@ -583,7 +583,8 @@ func (s *Segment) MarkDeleted() error {
 // Retired reports whether the files were marked as deleted, or removed.
 func (s *Segment) Retired() bool { return s.deleted.Load() }
 
-// Remove closes and deletes the files. A missing file is no error.
+// Remove closes and deletes the files. A missing file is no error. It may be called again, also when a new segment has
+// taken the names.
 func (s *Segment) Remove() error {
 	s.deleted.Store(true)
 	s.Close()
@@ -600,6 +601,9 @@ func (s *Segment) removeFiles() error {
 				errs = append(errs, err)
 			}
 		}
+	}
+	if len(errs) == 0 {
+		s.suffix, s.former = DeletedSuffix, nil // no segment of a log has such names
 	}
 	return errors.Join(errs...)
 }

@@ -89,10 +89,8 @@ func (l *List) finishReplace() error {
 	if l.swapped == nil {
 		return nil
 	}
-	for ; len(l.replaced) > 0; l.replaced = l.replaced[1:] { // never remove one twice: fresh gets its file names
-		if err := l.replaced[0].Remove(); err != nil {
-			return err
-		}
+	if err := l.removeReplaced(); err != nil {
+		return err
 	}
 	if err := l.fs.SyncDir(l.dir.Path()); err != nil {
 		return err
@@ -104,4 +102,15 @@ func (l *List) finishReplace() error {
 	}
 	l.swapped = nil
 	return l.fs.SyncDir(l.dir.Path())
+}
+
+// removeReplaced takes the third step of Replace, if a shortage has delayed it. It must come before the log end is
+// lowered, because new segments then get the names of the replaced ones.
+func (l *List) removeReplaced() error {
+	for ; len(l.replaced) > 0; l.replaced = l.replaced[1:] {
+		if err := l.replaced[0].Remove(); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -30,6 +30,9 @@ func (l *List) EndBelow(offset int64) (int64, error) {
 // list is changed in any other way. After another error, memory and files may disagree, and
 // only the next start of the broker can find out what is there.
 func (l *List) TruncateTo(offset int64) (end int64, gone []*segment.Segment, err error) {
+	if err := l.removeReplaced(); err != nil {
+		return offset, nil, err
+	}
 	l.generation++
 	l.newNames = true
 	for {
@@ -67,6 +70,9 @@ func (l *List) RestartAt(offset int64) (gone []*segment.Segment, err error) {
 		}
 		older, err := l.DropOldest(len(l.View()) - 1)
 		return append(gone, older...), err
+	}
+	if err := l.removeReplaced(); err != nil {
+		return nil, err
 	}
 	fresh, err := segment.Create(offset, l.options())
 	if err != nil {
