@@ -200,6 +200,30 @@ func TestHighWatermarkDuringTruncation(t *testing.T) {
 	}
 }
 
+// A follower that has reached the leader's log start may be in sync. If it were elected with a lower end, committed
+// offsets would be given out again.
+func TestRestartOnAFullDiskDoesNotFallBelowAnOffsetThatWasReached(t *testing.T) {
+	var full atomic.Bool
+	h := mustStart(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if full.Load() && op.MayCreate && strings.HasSuffix(op.Path, "2.log") {
+			return &errfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	}}), crashConfig())
+	h.quiet()
+	l := h.log(t)
+	_, err := appendValues(l, day0, "a", "b")
+	need(t, err)
+	full.Store(true)
+	if err := l.TruncateFullyAndStartAt(2); !vfs.IsFull(err) || l.LogEndOffset() != 2 {
+		t.Fatalf("the log ends at %d, want 2: %v", l.LogEndOffset(), err)
+	}
+	full.Store(false)
+	if err := l.TruncateFullyAndStartAt(2); err != nil || l.LogStartOffset() != 2 {
+		t.Errorf("the log starts at %d, want 2: %v", l.LogStartOffset(), err)
+	}
+}
+
 // TestFollowerStartsInsideABatch: DeleteRecords has moved the leader's log start into a
 // batch. A new follower starts its log there and gets the whole batch.
 func TestFollowerStartsInsideABatch(t *testing.T) {
