@@ -247,7 +247,11 @@ func (s *replicaSet) fetch(r *testReplica) error {
 	case partition.Truncate:
 		s.did["truncation"]++
 		r.cutting, r.compared, r.promised = true, false, min(r.promised, next.Offset, s.history.committed)
-		return l.TruncateTo(next.Offset)
+		err := l.TruncateTo(next.Offset)
+		if next.Offset == answer.LogStart { // DeleteRecords may have put that within a batch, which goes whole
+			r.promised = min(r.promised, l.LogEndOffset())
+		}
+		return err
 	case partition.Restart:
 		s.did["restart"]++
 		r.cutting, r.compared, r.promised = true, false, 0
