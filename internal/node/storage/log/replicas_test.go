@@ -206,7 +206,8 @@ func (s *replicaSet) endTransaction() error {
 	if len(open) == 0 {
 		return nil
 	}
-	id, commit := open[s.rng.IntN(len(open))], s.rng.IntN(2) == 0
+	id := open[s.rng.IntN(len(open))]
+	commit := id%2 == 0 // a coordinator has decided before it sends a marker, so one that is sent again is the same
 	batch, err := record.Marker{Producer: record.Producer{ID: id, Epoch: 1}, Commit: commit, Version: 2}.Batch(s.nowMs)
 	if err != nil {
 		return err
