@@ -103,11 +103,14 @@ func (s *Segment) recovered() error {
 // truncateTxns removes the entries of transactions that end in the part that was cut off.
 // The others stay. The log adds the missing ones when it replays the producers.
 //
-// The next fsync must cover this. Otherwise a second power cut could bring an entry back,
-// and by then there may be a commit marker at its offset.
+// It fsyncs the file, also if a process before has done the removal. Otherwise a second power cut
+// could bring an entry back, and by then there may be a commit marker at its offset.
 func (s *Segment) truncateTxns() error {
 	s.txnDirty = true
-	return s.txns.Recover(s.next)
+	if err := s.txns.Recover(s.next); err != nil {
+		return err
+	}
+	return s.txns.Sync()
 }
 
 // resume keeps the index entries that match the .log, and returns the position where the

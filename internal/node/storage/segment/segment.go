@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"math"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -228,59 +227,6 @@ func Open(base, sizeBytes int64, sealed bool, o Options) *Segment {
 	s.ahead.synced = sizeBytes
 	s.sealed.Store(sealed)
 	return s
-}
-
-// WithPath implements filecache.Namer.
-func (s *Segment) WithPath(kind uint8, use func(path string) error) error {
-	s.naming.RLock()
-	defer s.naming.RUnlock()
-	return use(s.path(kind, s.suffix))
-}
-
-// FilePath returns the current path of a file.
-func (s *Segment) FilePath(kind uint8) string {
-	s.naming.RLock()
-	defer s.naming.RUnlock()
-	return s.path(kind, s.suffix)
-}
-
-// LogPath returns the current path of the .log.
-func (s *Segment) LogPath() string { return s.FilePath(kindLog) }
-
-func (s *Segment) path(kind uint8, suffix string) string {
-	return filepath.Join(s.directory.Path(), FileName(s.base, suffixes[kind]+suffix))
-}
-
-// Rename gives the files another suffix: CleanedSuffix, SwapSuffix, DeletedSuffix or
-// none. Readers notice nothing. The .log is renamed first, and decides if there is an
-// error later.
-func (s *Segment) Rename(suffix string) error {
-	s.naming.Lock()
-	defer s.naming.Unlock()
-	from := s.suffixesLeft()
-	s.former = &from[0]
-	for kind := range uint8(len(suffixes)) {
-		for _, old := range from {
-			if old == suffix {
-				continue
-			}
-			if err := s.cache.FS().Rename(s.path(kind, old), s.path(kind, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-		s.suffix = suffix
-	}
-	s.former = nil
-	return nil
-}
-
-// suffixesLeft returns the suffixes that the files have: one, or two after a Rename that
-// failed. The caller holds s.naming.
-func (s *Segment) suffixesLeft() []string {
-	if s.former != nil {
-		return []string{*s.former, s.suffix}
-	}
-	return []string{s.suffix}
 }
 
 // BaseOffset returns the offset in the segment's file names.
@@ -563,49 +509,6 @@ func (s *Segment) syncIndexes() error {
 	s.indexDirty, s.txnDirty = false, false
 	s.mu.Unlock()
 	return nil
-}
-
-// MarkDeleted renames the files to .deleted. Readers can go on reading.
-func (s *Segment) MarkDeleted() error {
-	if s.deleted.Load() {
-		return nil
-	}
-	if err := s.Rename(DeletedSuffix); err != nil {
-		return err
-	}
-	s.deleted.Store(true)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unpin()
-	return nil
-}
-
-// Retired reports whether the files were marked as deleted, or removed.
-func (s *Segment) Retired() bool { return s.deleted.Load() }
-
-// Remove closes and deletes the files. A missing file is no error. It may be called again, also when a new segment has
-// taken the names.
-func (s *Segment) Remove() error {
-	s.deleted.Store(true)
-	s.Close()
-	return s.removeFiles()
-}
-
-func (s *Segment) removeFiles() error {
-	s.naming.Lock()
-	defer s.naming.Unlock()
-	var errs []error
-	for _, suffix := range s.suffixesLeft() {
-		for kind := range uint8(len(suffixes)) {
-			if err := s.cache.FS().Remove(s.path(kind, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				errs = append(errs, err)
-			}
-		}
-	}
-	if len(errs) == 0 {
-		s.suffix, s.former = DeletedSuffix, nil // no segment of a log has such names
-	}
-	return errors.Join(errs...)
 }
 
 // Close closes the files for good. It writes nothing; call Seal or Trim first.
