@@ -173,7 +173,23 @@ func commitsCopied(where string, s *State, r *Sides) (Order, bool) {
 	}
 	o := order(Waits, "the commits of %s are copied", words.Of(len(due), "group")).by(CopyCommits)
 	o.Groups = due
+	if still, changed := s.Handed.commitsWithout(due); changed {
+		o = o.noting(Handed{Commits: still})
+	}
 	return o, false
+}
+
+// commitsWithout returns Commits without those that the copy of some groups is about to replace. Otherwise a group
+// that is reset to them would count as handed over, and keep the later commits in the target.
+func (h *Handed) commitsWithout(due []Group) (still map[string]map[string]int64, changed bool) {
+	still = maps.Clone(h.Commits)
+	for _, g := range due {
+		if was := still[g.Name]; was != nil && !maps.Equal(was, g.offsets()) {
+			still[g.Name] = nil // the journal leaves out an empty map
+			changed = true
+		}
+	}
+	return still, changed
 }
 
 // handedOver is the decision that the target has all records and commits. It notes them.

@@ -183,6 +183,20 @@ func atStep(kind Kind, name Name) *twoClusters {
 	return w
 }
 
+func TestAGroupThatIsResetToItsCommitOfTheDrainGetsThatCommit(t *testing.T) {
+	w := atStep(Cutover, Switch)
+	drained := w.commit
+	w.commit += 2
+	w.advance(2)
+	if w.commits != w.commit {
+		t.Fatalf("the commit here is %d, want %d", w.commits, w.commit)
+	}
+	w.commit = drained
+	if o := w.settle(); w.commits != drained || !w.state.Over() {
+		t.Errorf("the commit here is %d, want %d: %s", w.commits, drained, o.Text)
+	}
+}
+
 func TestWhatHoldsUpAHandover(t *testing.T) {
 	further := func(r *Sides) { r.Groups[0].Commits[0].Has = boundary.At(8) }
 	for _, c := range []struct {
