@@ -53,7 +53,7 @@ func newHistory(t *rapid.T) *history {
 // or a transactional one (10 and up).
 func (h *history) write() {
 	t := h.t
-	o := record.BuilderOptions{BaseOffset: h.next, LeaderEpoch: 1, Codec: record.Codec(rapid.IntRange(0, 2).Draw(t, "codec"))}
+	o := record.BuilderOptions{BaseOffset: h.next, LeaderEpoch: h.leaderEpoch(), Codec: record.Codec(rapid.IntRange(0, 2).Draw(t, "codec"))}
 	id := rapid.SampledFrom([]int64{0, 0, 1, 2, 10, 11, 12}).Draw(t, "producer")
 	w := h.writers[id]
 	if w == nil {
@@ -99,7 +99,7 @@ func (h *history) end() {
 		w.epoch, w.seq = w.epoch+1, 0
 	}
 	b := record.NewBuilder(record.BuilderOptions{
-		BaseOffset: h.next, LeaderEpoch: 1, HasProducer: true, ProducerID: id, ProducerEpoch: w.epoch, BaseSequence: -1, Transactional: true, Control: true,
+		BaseOffset: h.next, LeaderEpoch: h.leaderEpoch(), HasProducer: true, ProducerID: id, ProducerEpoch: w.epoch, BaseSequence: -1, Transactional: true, Control: true,
 	})
 	key := []byte{0, 0, 0, byte(rapid.IntRange(0, 1).Draw(h.t, "commits"))}
 	b.Append(h.nowMs, key, binary.BigEndian.AppendUint32([]byte{0, 0}, uint32(h.next)))
@@ -348,4 +348,18 @@ func sameTable(t *rapid.T, want, got map[string]string, who string) {
 	if !maps.Equal(want, got) {
 		t.Fatalf("%s has %v, want %v", who, got, want)
 	}
+}
+
+// leaderEpoch is that of the next batch. The leader changes every few records.
+func (h *history) leaderEpoch() int32 { return 1 + int32(h.next/13) }
+
+// epochStarts returns where each leader epoch begins for a follower that copies the log now.
+func (h *history) epochStarts() map[int32]int64 {
+	starts := map[int32]int64{}
+	for _, seg := range slices.Backward(h.segs) {
+		for _, b := range slices.Backward(seg.batches) {
+			starts[b.PartitionLeaderEpoch()] = b.BaseOffset()
+		}
+	}
+	return starts
 }

@@ -38,6 +38,7 @@ type Round struct {
 	txns    *transactions
 	writer  record.Rewriter
 	dropped []byte // header of the last batch, if Rewrite left it out
+	epoch   int32  // the highest leader epoch that Rewrite has seen
 }
 
 // newest holds the base offsets of a producer's newest batch of records and of its newest
@@ -110,6 +111,10 @@ func (r *Round) Learned() (end int64) {
 
 // Rewrite appends to dst what is left of a batch. If b ends an aborted transaction, it
 // also returns the entry for the transaction index of the new segment.
+//
+// The first batch of a leader epoch stays, if only as an empty one. Followers and recovery learn
+// from it where the epoch before has ended. With a later end, a replica that was away would keep
+// records of that epoch which were never committed.
 func (r *Round) Rewrite(dst []byte, b record.Batch) ([]byte, *index.AbortedTxn, error) {
 	before := len(dst)
 	var aborted *index.AbortedTxn
@@ -122,6 +127,10 @@ func (r *Round) Rewrite(dst []byte, b record.Batch) ([]byte, *index.AbortedTxn, 
 	if err != nil {
 		return dst, nil, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 	}
+	if len(dst) == before && b.PartitionLeaderEpoch() > r.epoch {
+		dst = record.AppendEmpty(dst, b)
+	}
+	r.epoch = max(r.epoch, b.PartitionLeaderEpoch())
 	r.dropped = r.dropped[:0]
 	if len(dst) == before {
 		r.dropped = append(r.dropped, b[:record.HeaderSize]...)

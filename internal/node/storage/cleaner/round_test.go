@@ -1,6 +1,7 @@
 package cleaner
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 // cleans them again and again, with kills in between. A read_committed consumer must
 // always find the newest value of every key and no aborted one, whether it begins now or
 // has been reading for less than delete.retention.ms. A restart must find the same
-// producers and the same last stable offset.
+// producers, the same leader epochs and the same last stable offset.
 func TestCleaningChangesNothingForReaders(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory(t)
@@ -32,7 +33,11 @@ func TestCleaningChangesNothingForReaders(t *testing.T) {
 			"clean": func(t *rapid.T) {
 				h.t = t
 				before := h.committed()
+				starts := h.epochStarts()
 				h.clean(retentionMs)
+				if now := h.epochStarts(); !maps.Equal(now, starts) {
+					t.Fatalf("the leader epochs began at %v, and now at %v", starts, now)
+				}
 				after := h.committed()
 				sameTable(t, before.table, after.table, "a new consumer")
 				for _, offset := range after.seen {

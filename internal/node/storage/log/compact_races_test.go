@@ -204,10 +204,10 @@ func TestTombstonesAndMarkersWait(t *testing.T) {
 			t.Fatalf("offsets %v are left, want %v (%v)", got, want, err)
 		}
 	}
-	clean(0, 2, 3)
-	clean(h.cfg.DeleteRetentionMs-1, 2, 3)
-	clean(1, 2)
-	clean(h.cfg.DeleteRetentionMs)
+	clean(0, 0, 2, 3) // an empty batch at 0 shows where the leader epoch begins
+	clean(h.cfg.DeleteRetentionMs-1, 0, 2, 3)
+	clean(1, 0, 2)
+	clean(h.cfg.DeleteRetentionMs, 0)
 }
 
 // TestLogEndsInWhatWasCleaned: all records before the active segment are gone, and that
