@@ -30,7 +30,7 @@ type producers struct {
 	sinceSnap int64                   // bytes appended since the newest snapshot
 	strayOf   int64                   // offset of the newest snapshot within a segment, or none
 	atRoll    *producerstate.Snapshot // taken at a roll, to be written by the next checkpoint
-	partial   bool                    // the last reload has failed
+	partial   bool                    // the last reload has failed, or a truncation has not come as far as its reload
 }
 
 // openProducers finds the snapshots among names. The state stays empty until reload.

@@ -301,6 +301,10 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 		l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
 	}
 	if err != nil {
+		if !c.all { // the marker of any transaction may be among what goes
+			l.producers.partial = true
+			l.updateUnstable()
+		}
 		return err
 	}
 	if c.all {

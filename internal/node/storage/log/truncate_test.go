@@ -224,6 +224,37 @@ func TestRestartOnAFullDiskDoesNotFallBelowAnOffsetThatWasReached(t *testing.T) 
 	}
 }
 
+// A truncation takes the marker of an aborted transaction, and a shortage stops it halfway. The replica may be elected
+// before the work is finished, and must not take the transaction for ended.
+func TestTransactionIsOpenAgainWhileItsTruncationWaits(t *testing.T) {
+	var short atomic.Bool
+	h := mustStart(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if short.Load() && strings.HasSuffix(op.Path, ".txnindex") {
+			return &errfs.Fault{Err: syscall.EMFILE}
+		}
+		return nil
+	}}), crashConfig())
+	h.quiet()
+	l := h.log(t)
+	for _, b := range []record.Batch{keyed(0, 0, 0, false, "a=1"), keyed(1, 10, 0, true, "b=1"), marker(2, 10, false)} {
+		_, err := l.AppendAsFollower(b, 1)
+		need(t, err)
+	}
+	l.SetHighWatermark(3)
+	short.Store(true)
+	if err := l.TruncateTo(2); !vfs.IsShortage(err) || l.LogEndOffset() != 2 {
+		t.Fatalf("the log ends at %d, want 2 and a shortage: %v", l.LogEndOffset(), err)
+	}
+	l.SetHighWatermark(2)
+	if stable := l.LastStableOffset(); stable > 1 {
+		t.Errorf("the last stable offset is %d, above the open transaction at 1", stable)
+	}
+	short.Store(false)
+	if err := l.TruncateTo(2); err != nil || l.LastStableOffset() != 1 {
+		t.Errorf("afterwards the last stable offset is %d, want 1: %v", l.LastStableOffset(), err)
+	}
+}
+
 // TestFollowerStartsInsideABatch: DeleteRecords has moved the leader's log start into a
 // batch. A new follower starts its log there and gets the whole batch.
 func TestFollowerStartsInsideABatch(t *testing.T) {
