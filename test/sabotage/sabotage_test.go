@@ -104,7 +104,7 @@ var sabotages = []sabotage{
 	{
 		name: "roll at the first fetched offset", file: "node/storage/log/append.go",
 		right: "err = l.roll(l.end.Load())", wrong: "err = l.roll(set.First)",
-		by: guard{"node/storage/log", "TestReplicasOnRealLogs"}, complaint: "it was durable up to",
+		by: guard{"node/storage/log", "TestCopyOfACompactedLogOutlivesAKill"}, complaint: "records count as lost: true",
 	},
 	{
 		name: "write a late copy of a marker", file: "node/storage/producerstate/state.go",
