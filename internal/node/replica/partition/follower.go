@@ -127,15 +127,19 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 // noteAbsence notes whether tombstones or transaction markers may have been dropped that this log
 // never got. The others keep them for a replica that is out of sync. But they keep none for a
 // broker that is no replica for a while, nor for a copy of a disk that somebody restores later.
+// And each replica cleans in its own time. So a new copy can get a record from one leader, while
+// the next leader has long dropped that record and its tombstone.
 //
 // Nothing in a log from before the start shows whether that has happened. Neither does an image that
-// skips some changes: they may have removed the replica and added it again. So such a log goes on
-// only as long as the leader still has every record that it lacks. Otherwise it is copied anew.
+// skips some changes: they may have removed the replica and added it again. So after a start, such an
+// image or a change of the leader, a log that is out of sync goes on only as long as the leader still
+// has every record that it lacks. Otherwise it is copied anew.
 // That endangers no committed record: only those are compacted, so this log is not complete.
 func (c *Core) noteAbsence(st State) {
 	skipped := st.PartitionEpoch > c.partitionEpoch+1 && st.LeaderEpoch > c.leaderEpoch
+	otherLeader := st.Leader != c.leader
 	inSync := slices.Contains(st.ISR, c.cfg.NodeID)
-	c.mayMissDeletions = (c.mayMissDeletions || skipped) && !inSync && c.hasLocalRecords()
+	c.mayMissDeletions = (c.mayMissDeletions || skipped || otherLeader) && !inSync && c.hasLocalRecords()
 }
 
 // MayMissDeletions reports whether Fetched looks at FetchAnswer.Compacted.

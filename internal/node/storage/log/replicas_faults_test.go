@@ -27,6 +27,8 @@ type testReplica struct {
 	away     int   // fetches that it still misses
 	reported int64 // its durable end, as the leader knows it
 	compared bool  // the leader has accepted its position
+
+	mayMissDeletions bool // the leader has changed while it was out of sync
 }
 
 // crash says what a crash leaves. All unsynced data outlives a kill.

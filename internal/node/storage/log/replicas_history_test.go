@@ -21,8 +21,9 @@ type fullLog struct {
 	entries   []entry
 	ofEpoch   [][]entry // the entries before each epoch began
 	producers int64     // each transaction has its own
-	// committed is the highest high watermark, and deleted the highest log start that was asked for.
+	// committed is the highest high watermark, and deleted the highest log start of any replica.
 	committed, deleted int64
+	askedFor           int64 // the highest offset of a DeleteRecords
 }
 
 func (h *fullLog) add(offset int64, e entry) {
@@ -118,6 +119,19 @@ func (s *replicaSet) read(r *testReplica, in ReadInput) (data []byte, result Rea
 	return data, result
 }
 
+// leaderLacksRecords reports whether compaction has taken a record of the leader at or above offset.
+func (s *replicaSet) leaderLacksRecords(offset int64) bool {
+	for end := s.leader.l.LogEndOffset(); offset < end; {
+		data, _ := s.read(s.leader, ReadInput{StartOffset: offset, UpperBound: end})
+		b, err := record.Parse(data)
+		if err != nil || b.BaseOffset() > offset || b.Count() <= b.LastOffsetDelta() {
+			return true
+		}
+		offset = b.NextOffset()
+	}
+	return false
+}
+
 // consume returns the records of r in [from, upper) that a read_committed consumer gets, by offset.
 func (s *replicaSet) consume(r *testReplica, from, upper int64) map[int64]entry {
 	got := map[int64]entry{}
@@ -173,6 +187,8 @@ func (s *replicaSet) check(r *testReplica) {
 		want := h.entries[offset]
 		have, ok := got[offset]
 		replaced := s.cfg.CleanupCompact && (newest[want.key] > offset || want.value == "")
+		// A crash may undo DeleteRecords, but not what the cleaner has done to those records since.
+		replaced = replaced || s.cfg.CleanupCompact && offset < h.askedFor
 		switch {
 		case ok && (have != want || !visible(want)):
 			s.fail(r, "it serves %+v at %d; written was %+v, visible: %v", have, offset, want, visible(want))

@@ -177,6 +177,9 @@ func (s *replicaSet) changeLeader(r *testReplica) {
 
 func (s *replicaSet) elect(r *testReplica) {
 	r.disk.heal()
+	for _, other := range s.replicas {
+		other.mayMissDeletions = !other.inSync && (other.mayMissDeletions || r != s.leader)
+	}
 	s.leader = r
 	s.note("%d leads in epoch %d from offset %d", r.id, s.epoch, r.l.LogEndOffset())
 	if end := r.l.LogEndOffset(); end < s.history.committed {
@@ -242,6 +245,8 @@ func (s *replicaSet) fetch(r *testReplica) error {
 	if answer.Diverging == nil && (at.Offset < answer.LogStart || at.Offset > leader.LogEndOffset()) {
 		answer.Code = kerrors.OffsetOutOfRange
 	}
+	r.mayMissDeletions = r.mayMissDeletions && !r.inSync && ends.End > ends.Start
+	answer.Compacted = r.mayMissDeletions && answer.Code == kerrors.None && answer.Diverging == nil && s.leaderLacksRecords(at.Offset)
 	next := core.Fetched(at, answer, l)
 	s.note("  at %d after epoch %d: %s %d", at.Offset, at.LastEpoch, next.Action, next.Offset)
 	switch next.Action {
@@ -253,6 +258,9 @@ func (s *replicaSet) fetch(r *testReplica) error {
 			r.promised = min(r.promised, l.LogEndOffset())
 		}
 		return err
+	case partition.Recopy:
+		r.cutting, r.compared, r.promised = true, false, 0
+		return l.TruncateTo(next.Offset)
 	case partition.Restart:
 		s.did["restart"]++
 		r.cutting, r.compared, r.promised = true, false, 0
@@ -336,7 +344,7 @@ func (s *replicaSet) retain(r *testReplica) error {
 
 func (s *replicaSet) deleteRecords() error {
 	offset := s.rng.Int64N(s.leader.l.HighWatermark() + 1)
-	s.history.deleted = max(s.history.deleted, offset)
+	s.history.deleted, s.history.askedFor = max(s.history.deleted, offset), max(s.history.askedFor, offset)
 	return s.leader.l.IncrementLogStartOffset(offset)
 }
 
