@@ -144,7 +144,8 @@ func (r *replica) read(f *fetch) *fetched {
 	r.note("serves n%d from %d", int64(f.replicaID), f.Offset)
 	var fx partition.Effects
 	fx, got.Code = r.core.ReplicaFetched(r.w.nowMs, partition.ReplicaFetch{
-		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, FetchOffset: f.Offset, LogStart: f.LogStart, Durable: f.Durable, LeaderEnd: l.end(),
+		ReplicaID: f.replicaID, BrokerEpoch: f.brokerEpoch, FetchOffset: f.Offset, LogStart: f.LogStart, Durable: f.Durable,
+		LeaderStart: l.start, LeaderEnd: l.end(),
 	})
 	r.settle(fx)
 	return got

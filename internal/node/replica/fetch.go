@@ -217,7 +217,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 // the follower has caught up.
 func (p *Partition) readForFollower(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, end int64, maxBytes int, minOne bool) kerrors.Code {
 	if !in.waited { // by now, a newer fetch may have told more
-		if c := p.noteFollower(in, fp, res, end); c != kerrors.None {
+		if c := p.noteFollower(in, fp, res, l.LogStartOffset(), end); c != kerrors.None {
 			return c
 		}
 	}
@@ -324,13 +324,13 @@ func (p *Partition) checkFollower(in *FetchInput, fp *FetchPartition) kerrors.Co
 	return kerrors.NotLeaderOrFollower
 }
 
-func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, res *FetchResult, leaderEnd int64) kerrors.Code {
+func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, res *FetchResult, leaderStart, leaderEnd int64) kerrors.Code {
 	var code kerrors.Code
 	p.step(func(c *partition.Core, now int64) partition.Effects {
 		var fx partition.Effects
 		fx, code = c.ReplicaFetched(now, partition.ReplicaFetch{
 			ReplicaID: in.ReplicaID, BrokerEpoch: in.ReplicaEpoch, FetchOffset: fp.FetchOffset, LogStart: fp.LogStartOffset,
-			Durable: fp.DurableOffset, LeaderEnd: leaderEnd,
+			Durable: fp.DurableOffset, LeaderStart: leaderStart, LeaderEnd: leaderEnd,
 		})
 		res.settled = code == kerrors.None && c.Settled(in.ReplicaID)
 		return fx

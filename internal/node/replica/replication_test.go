@@ -159,6 +159,47 @@ func TestKIP497_ISRExpandAndShrink(t *testing.T) {
 	}
 }
 
+// Retention has deleted the leader's records, and has not told its core. The follower's log ends just there.
+func TestFollowerDoesNotJoinWithRecordsThatNobodyCanCompare(t *testing.T) {
+	r := newRig(t, vfs.NewMem())
+	ctl := &controller{asked: make(chan partition.AlterPartition, 10)}
+	r.opts.Controller = ctl
+	defer r.start().stop(true)
+	id := topicID(1)
+	r.apply(
+		&recordschema.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, LogDirs: []types.UUID{{9}}},
+		&recordschema.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 22, LogDirs: []types.UUID{{8}}},
+		&recordschema.TopicRecord{Name: "t", TopicID: id},
+		&recordschema.PartitionRecord{TopicID: id, Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1, LeaderEpoch: 5,
+			Directories: []types.UUID{types.UnassignedDir, types.UnassignedDir}})
+	tp := tpID("t", id, 0)
+	r.mustProduce(-1, tp, batchOf(t, 1, "x", "y"))
+	p := r.m.table.Load().get("t", 0)
+	if err := p.view.Load().log.IncrementLogStartOffset(2); err != nil {
+		t.Fatal(err)
+	}
+	joins := func(logStart int64, lastEpoch int32) bool {
+		in := consumerFetch(0, fetchPart(tp, 2))
+		in.ReplicaID, in.ReplicaEpoch = 2, 22
+		in.Partitions[0].LogStartOffset, in.Partitions[0].LastFetchedEpoch, in.Partitions[0].DurableOffset = logStart, lastEpoch, 2
+		if res := r.fetchAll(in)[0]; res.ErrorCode != 0 || res.DivergingEpoch != nil {
+			t.Fatalf("%+v", res.FetchPartition)
+		}
+		for len(ctl.asked) > 0 {
+			if a := <-ctl.asked; len(a.ISR) == 2 {
+				return true
+			}
+		}
+		return false
+	}
+	if joins(0, 4) {
+		t.Fatal("the follower joins with records of epoch 4, where the leader had those of epoch 5")
+	}
+	if !joins(2, -1) {
+		t.Error("the follower does not join with an empty log")
+	}
+}
+
 // A partition that was strict and had followers is now neither.
 func TestLoneLeaderTakesFsyncedBack(t *testing.T) {
 	r := newRig(t, vfs.NewMem())

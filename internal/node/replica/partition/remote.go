@@ -84,6 +84,16 @@ type ReplicaFetch struct {
 	LogStart    int64 // the follower's log start
 	Durable     int64 // the follower's durable end; UnknownOffset for Kafka's own followers
 	LeaderEnd   int64 // the leader's log end before the read
+	// LeaderStart is the leader's log start after it has compared the epochs. The core's own may be older,
+	// because retention does not report to it.
+	LeaderStart int64
+}
+
+// compared reports whether the check of epochs has vouched for the follower's records. It cannot if the
+// leader has deleted all their offsets, and the epochs with them. The follower drops such records when
+// it gets the answer (see Fetched).
+func (f ReplicaFetch) compared() bool {
+	return f.FetchOffset > f.LeaderStart || f.FetchOffset <= max(f.LogStart, 0)
 }
 
 // ReplicaFetched records a follower's fetch. It refuses a fetch from an earlier
@@ -103,6 +113,9 @@ func (c *Core) ReplicaFetched(nowMs int64, f ReplicaFetch) (Effects, kerrors.Cod
 		c.paces().Moved(r.disk(), nowMs)
 	}
 	fx := c.advance(nowMs)
+	if !f.compared() {
+		return fx, kerrors.None
+	}
 	if alter := c.expand(r); alter != nil {
 		fx.Alter = alter
 	}

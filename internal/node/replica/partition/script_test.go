@@ -19,7 +19,7 @@ import (
 //	leader epoch=5 pe=1 replicas=1,2,3 isr=1,2,3 [end=] [durable=] [start=] [local=] [now=] [recovering] [tiered] [sole]
 //	bucket-read [end=] [durable=] [local=] [now=]
 //	follower epoch=6 pe=2 leader=2 replicas=1,2,3 [end=]
-//	append end=10 [now=] | durable at=10 [now=] | fetch id=2 at=10 [durable=] [epoch=] [start=] [now=]
+//	append end=10 [now=] | durable at=10 [now=] | fetch id=2 at=10 [durable=] [epoch=] [start=] [leader-start=] [now=]
 //	fetched-log end= durable= leader-hw= | truncate end=
 //	next-fetch epochs=(1,1,3)   the epoch of each record | answer [code=] [start=] [diverging=(epoch,end)] [compacted]
 //	refused | tick now= | alter-result [token=] [code=] [epoch=] [pe=] [isr=] | configure [min-isr=] [strict|replicated]
@@ -158,6 +158,7 @@ func (h *harness) input(a args) (fx Effects, note string) {
 		fx, code := h.c.ReplicaFetched(h.now, ReplicaFetch{
 			ReplicaID: int32(a.int("id", 0)), FetchOffset: a.int("at", 0), Durable: a.int("durable", UnknownOffset),
 			BrokerEpoch: a.int("epoch", 10*a.int("id", 0)), LogStart: a.int("start", 0), LeaderEnd: h.log.End,
+			LeaderStart: a.int("leader-start", 0),
 		})
 		if code != kerrors.None {
 			note = code.Name() + "\n"
