@@ -69,6 +69,7 @@ func (e *queueEngine) loadQueue() {
 			e.fail(a.err)
 		case a.StartOffset == sharestate.NotBegun:
 			e.core = sharepartition.Begin(e.queue.config, e.epoch, 0)
+			e.core.NoteEpochs(e.epochs())
 			e.follow()
 		default:
 			e.takeOver(a.State)
@@ -80,6 +81,7 @@ func (e *queueEngine) takeOver(st sharestate.State) {
 	e.note("loads its queue of epoch %d at offset %d", int64(e.epoch), st.StartOffset)
 	notes, err := sharereport.ParseNotes(st.Notes)
 	e.core = sharepartition.Load(e.queue.config, e.epoch, sharepartition.Stored{Start: st.StartOffset, Batches: st.Batches, Notes: notes})
+	e.core.NoteEpochs(e.epochs())
 	if err != nil {
 		if !e.queue.stateLost() {
 			e.w.must(err)
@@ -87,13 +89,17 @@ func (e *queueEngine) takeOver(st sharestate.State) {
 		e.follow()
 		return
 	}
-	_, end := e.log.EndOffsetForEpoch(notes.LeaderEpoch)
-	if end < 0 {
-		end = e.log.end()
-	}
+	end := sharepartition.CommonEnd(notes, e.epochs(), e.log.end())
 	e.core.Rewind(end)
 	e.queue.loaded(e, notes, end)
 	e.follow()
+}
+
+func (e *queueEngine) epochs() (all []sharereport.Epoch) {
+	for _, entry := range e.log.epochs.Entries() {
+		all = append(all, sharereport.Epoch(entry))
+	}
+	return all
 }
 
 // follow starts the work that the core asks for, and confirms the acknowledgements that it calls stored.

@@ -11,6 +11,17 @@ func TestQueuesKeepTheirPromisesUnderFaults(t *testing.T) {
 	}
 }
 
+// A change to the simulator gives these seeds other events.
+func TestQueueSeedsThatOnceFailed(t *testing.T) {
+	for _, seed := range []uint64{
+		7226447015722354977, 7226447015722365081, // an unclean election brought an older record back to a finished offset
+	} {
+		if _, err := RunQueues(seed, nil); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // amidQueue repeats a fault until enough has happened, and then checks the queue of a topic.
 func amidQueue(t *testing.T, topic int, enough func(QueueCounts) bool, fault func(w *world, leader *node)) {
 	t.Helper()

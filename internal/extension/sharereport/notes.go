@@ -31,6 +31,15 @@ type Loss struct {
 	Lettered bool `json:"lettered"`
 }
 
+// MaxEpochs is how many leader epochs Notes remember.
+const MaxEpochs = 100
+
+// Epoch is a leader epoch, and the offset at which it begins in a log.
+type Epoch struct {
+	Epoch       int32
+	StartOffset int64
+}
+
 // Notes is what Tidemark stores about a queue beside Kafka's state. A reset of the group's offsets
 // begins it anew, and Apache Kafka drops it when it writes a snapshot.
 type Notes struct {
@@ -38,6 +47,9 @@ type Notes struct {
 	Serial int64 `json:"-"`
 	// LeaderEpoch is that of the last leader that has changed the state.
 	LeaderEpoch int32 `json:"-"`
+	// Epochs are the newest in that leader's log, oldest first. They say which records the offsets of the state
+	// mean. The notes of a reset or of an earlier release have none.
+	Epochs []Epoch `json:"-"`
 	// GivenUp and Expired count offsets.
 	GivenUp int64 `json:"given_up"`
 	Expired int64 `json:"expired"`
@@ -59,8 +71,16 @@ func (n *Notes) Append(dst []byte) []byte {
 		dst = kbin.AppendVarlong(kbin.AppendVarlong(kbin.AppendVarlong(dst, l.First), l.Last-l.First), l.AtMs)
 		dst = kbin.AppendBool(kbin.AppendInt16(kbin.AppendInt8(dst, int8(slices.Index(lossReasons, l.Reason))), l.Deliveries), l.Lettered)
 	}
-	if n.Inherited {
-		dst = kbin.AppendBool(dst, true)
+	if n.Inherited || len(n.Epochs) > 0 {
+		dst = kbin.AppendBool(dst, n.Inherited)
+	}
+	if len(n.Epochs) > 0 {
+		dst = kbin.AppendInt8(dst, int8(len(n.Epochs)))
+	}
+	var before Epoch
+	for _, e := range n.Epochs {
+		dst = kbin.AppendVarlong(kbin.AppendVarint(dst, e.Epoch-before.Epoch), e.StartOffset-before.StartOffset)
+		before = e
 	}
 	return dst
 }
@@ -81,7 +101,16 @@ func ParseNotes(b []byte) (*Notes, error) {
 		n.Losses = append(n.Losses, l)
 	}
 	n.Inherited = len(r.Src) > 0 && r.Bool()
-	if !r.Ok() || count < 0 || count > MaxRuns {
+	var epochs int8
+	if len(r.Src) > 0 {
+		epochs = r.Int8()
+	}
+	var e Epoch
+	for range min(epochs, MaxEpochs) {
+		e = Epoch{e.Epoch + r.Varint(), e.StartOffset + r.Varlong()}
+		n.Epochs = append(n.Epochs, e)
+	}
+	if !r.Ok() || count < 0 || count > MaxRuns || epochs < 0 || epochs > MaxEpochs {
 		return nil, errors.New("the notes of a queue are cut short or too long")
 	}
 	return n, nil

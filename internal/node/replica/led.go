@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/replica/purgatory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
@@ -118,15 +119,16 @@ func (l Led) OffsetAt(ctx context.Context, timeMs int64) (offset int64, err erro
 	return offset, err
 }
 
-// EpochEnd returns the offset at which the records of a leader epoch, and of those before it, end in this log.
-func (l Led) EpochEnd(epoch int32) (end int64, err error) {
+// Epochs returns the leader epochs of the log from its start on, and its end.
+func (l Led) Epochs() (epochs []sharereport.Epoch, end int64, err error) {
 	err = l.with(func(lg *log.Log) error {
-		if _, end = lg.EndOffsetForEpoch(epoch); end < 0 {
-			end = lg.LogEndOffset()
+		for _, e := range lg.Epochs() {
+			epochs = append(epochs, sharereport.Epoch(e))
 		}
+		end = lg.LogEndOffset()
 		return nil
 	})
-	return end, err
+	return epochs, end, err
 }
 
 // Watch calls changed whenever the offsets or the leader may have changed, until stop is called. If the

@@ -2,7 +2,9 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -42,6 +44,63 @@ func TestQueueTrap02_NewRecordsAtOffsetsThatAPowerCutHasFreed(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// restartWithLog restarts the node with the log of t that another disk has, as if that replica were elected. It
+// returns the disk as it was in between.
+func (q *queueNode) restartWithLog(other *vfs.Mem) *vfs.Mem {
+	const dir = "/d/t-0"
+	q.end(q.T)
+	before := q.disk.CrashClone(vfs.CrashOptions{})
+	if other == nil {
+		other = before
+	}
+	names, err := other.List(dir)
+	q.must(err)
+	q.must(q.disk.RemoveAll(dir))
+	q.must(q.disk.MkdirAll(dir))
+	for _, name := range names {
+		from, err := other.Open(dir + "/" + name)
+		q.must(err)
+		to, err := q.disk.Create(dir + "/" + name)
+		q.must(err)
+		_, err = io.Copy(io.NewOffsetWriter(to, 0), io.NewSectionReader(from, 0, 1<<30))
+		q.must(errors.Join(err, to.Sync(), to.Close(), from.Close()))
+	}
+	q.must(q.disk.SyncDir(dir))
+	q.start(q.disk)
+	return before
+}
+
+// One leader lacks b, and the group finishes c at its offset. The next has b, and nothing of that leader's epoch.
+func TestQueueTrap02_OlderRecordReturnsToAFinishedOffset(t *testing.T) {
+	for _, begun := range []bool{false, true} {
+		t.Run(fmt.Sprint("begun=", begun), func(t *testing.T) {
+			q := newQueueNode(t)
+			defer func() { q.end(t) }()
+			acceptA := func() {
+				w := q.worker("first")
+				w.wantFetch("0:a/1")
+				w.acknowledge(0, sharepartition.Accept)
+			}
+			if q.produce(q.cl, "a"); begun {
+				acceptA()
+			}
+			withoutB := q.restartWithLog(nil)
+			q.produce(q.cl, "b")
+			withB := q.restartWithLog(withoutB)
+			if !begun {
+				acceptA()
+			}
+			q.produce(q.cl, "c")
+			w := q.worker("w")
+			w.wantFetch("1:c/1")
+			w.acknowledge(1, sharepartition.Accept)
+			q.restartWithLog(withB)
+			q.produce(q.cl, "d")
+			q.worker("next").wantFetch("1:b/1", "2:d/1")
+		})
+	}
 }
 
 func TestQueueTrap06_HeldRecordsAreDeletedAndAcknowledged(t *testing.T) {

@@ -118,21 +118,29 @@ func (q *queue) begin() (*sharepartition.Queue, error) {
 	}
 	s := q.m.settingsOf(newest, q.key.Group)
 	start, err := s.start(q.life, q.led, arrived)
-	return sharepartition.Begin(s.forTopic(q.topic), q.led.Epoch, start), err
+	if err != nil {
+		return nil, err
+	}
+	epochs, _, err := q.led.Epochs()
+	core := sharepartition.Begin(s.forTopic(q.topic), q.led.Epoch, start)
+	core.NoteEpochs(epochs)
+	return core, err
 }
 
 // load builds a core from a stored state that has begun.
 func load(led replica.Led, s *settings, topic string, stored sharestate.State) (*sharepartition.Queue, error) {
+	epochs, end, err := led.Epochs()
+	if err != nil {
+		return nil, err
+	}
 	notes, _ := sharereport.ParseNotes(stored.Notes) // without notes, they begin anew and say so
 	core := sharepartition.Load(s.forTopic(topic), led.Epoch, sharepartition.Stored{Start: stored.StartOffset, Batches: stored.Batches, Notes: notes})
+	core.NoteEpochs(epochs)
 	if notes == nil || !stored.Served() && notes.LeaderEpoch >= led.Epoch { // a reset may be to an offset that is yet to come
 		return core, nil
 	}
-	end, err := led.EpochEnd(notes.LeaderEpoch)
-	if err == nil {
-		core.Rewind(end)
-	}
-	return core, err
+	core.Rewind(sharepartition.CommonEnd(notes, epochs, end))
+	return core, nil
 }
 
 // write stores a change, however long that takes.

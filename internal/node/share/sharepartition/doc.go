@@ -15,6 +15,8 @@
 //   - An offset is finished only if it was accepted, has no record to deliver, or is counted in the notes
 //     as given up or expired. With dead letters it is given up only after its letter is written. Its
 //     rejection is settled before that only if it is stored as archiving, so that the next leader writes the letter.
+//   - A finished offset stays finished for a new leader only if its log has the same record there. The leader epochs
+//     of the two logs tell that, except at offsets that one of them had deleted.
 //   - Only unfinished records count against the limit of locks, so one slow record stops nothing.
 //
 // The package has no clock, lock or I/O.

@@ -105,7 +105,7 @@ func Load(cfg Config, leaderEpoch int32, s Stored) *Queue {
 	q := &Queue{Config: cfg, leaderEpoch: leaderEpoch, start: s.Start, end: s.Start, notes: sharereport.Notes{CompleteFrom: s.Start}}
 	if s.Notes != nil {
 		q.notes = *s.Notes
-		q.notes.Losses = slices.Clone(s.Notes.Losses)
+		q.notes.Losses, q.notes.Epochs = slices.Clone(s.Notes.Losses), nil
 	}
 	q.writes.notes = s.Notes == nil || s.Notes.Serial == 0 || s.Notes.LeaderEpoch != leaderEpoch
 	for _, b := range s.Batches {
@@ -133,9 +133,9 @@ func Load(cfg Config, leaderEpoch int32, s Stored) *Queue {
 	return q
 }
 
-// Rewind forgets all from offset on. Call it right after Load, with the end of the leader epoch that the
-// notes name. That is below the end of the state only if records were lost, as in an unclean election:
-// then new records have the offsets of finished ones.
+// Rewind forgets all from offset on. Call it right after Load, with the result of CommonEnd. That is below the
+// end of the state only if records were lost, as in an unclean election: then other records have the offsets of
+// finished ones.
 func (q *Queue) Rewind(offset int64) {
 	if offset >= q.end {
 		return

@@ -1,0 +1,41 @@
+package sharepartition
+
+import (
+	"math"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
+)
+
+// NoteEpochs tells the queue the leader epochs of its log, oldest first. Call it right after Begin or Load. The notes
+// take them to the next leader, for CommonEnd.
+//
+// If there are too many, the oldest one that is kept takes the offsets of those before it. So a leader that has none
+// of the kept ones delivers everything again, and skips nothing.
+func (q *Queue) NoteEpochs(epochs []sharereport.Epoch) {
+	q.notes.Epochs = slices.Clone(epochs[max(0, len(epochs)-sharereport.MaxEpochs):])
+	if len(epochs) > 0 {
+		q.notes.Epochs[0].StartOffset = epochs[0].StartOffset
+	}
+}
+
+// CommonEnd returns the offset from which a log with these epochs may have other records than that of the leader
+// who wrote the notes.
+//
+// Two logs are the same as far as both have the newest epoch that they share (KIP-279). The end of the notes' own
+// epoch is not enough: a replica that never had it may have kept older records that its leader never had.
+func CommonEnd(notes *sharereport.Notes, epochs []sharereport.Epoch, logEnd int64) int64 {
+	noted := notes.Epochs
+	if len(noted) == 0 { // where its epoch began is not known
+		noted = []sharereport.Epoch{{Epoch: notes.LeaderEpoch, StartOffset: math.MaxInt64}}
+	}
+	end := logEnd
+	for i, j := len(noted)-1, len(epochs)-1; i >= 0 && j >= 0 && noted[i].Epoch != epochs[j].Epoch; {
+		if noted[i].Epoch > epochs[j].Epoch {
+			end, i = min(end, noted[i].StartOffset), i-1
+		} else {
+			end, j = min(end, epochs[j].StartOffset), j-1
+		}
+	}
+	return end
+}
