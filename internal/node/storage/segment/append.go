@@ -36,7 +36,7 @@ func (s *Segment) append(set []byte, mayHold bool) error {
 	}
 	defer h.Release()
 	if s.torn {
-		if err := s.cutTorn(h); err != nil {
+		if err := s.cutFailedWrite(h); err != nil {
 			return fmt.Errorf("%w: %w", ErrTorn, err)
 		}
 	}
@@ -68,7 +68,7 @@ func (s *Segment) write(h *filecache.Handle, set []byte, pos int64) error {
 		return nil
 	}
 	s.torn = true
-	if cut := s.cutTorn(h); cut != nil {
+	if cut := s.cutFailedWrite(h); cut != nil {
 		return fmt.Errorf("%w: %w: %w", ErrTorn, err, cut)
 	}
 	return err
@@ -96,7 +96,16 @@ func (s *Segment) keepOpen(h *filecache.Handle) {
 	}
 }
 
+func (s *Segment) cutFailedWrite(h *filecache.Handle) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cutTorn(h)
+}
+
+// cutTorn cuts the file back to Size. The next Sync covers that even if nothing is appended, or a power cut
+// could bring back bytes that recovery takes for damage. The caller holds s.mu.
 func (s *Segment) cutTorn(h *filecache.Handle) error {
+	s.keepOpen(h)
 	if err := h.Truncate(s.size.Load()); err != nil {
 		return err
 	}
@@ -206,5 +215,5 @@ func (s *Segment) Repair() error {
 		return err
 	}
 	defer h.Release()
-	return s.cutTorn(h)
+	return s.cutFailedWrite(h)
 }

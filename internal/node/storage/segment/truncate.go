@@ -82,7 +82,6 @@ func (s *Segment) TruncateTo(offset int64) (end int64, err error) {
 	last, _ := s.offsets.Last()
 	s.sinceEntry = s.size.Load() - last.Position
 	if s.torn {
-		s.keepOpen(h) // the next Sync must cover the new size
 		if err := s.cutTorn(h); err != nil {
 			return offset, err
 		}

@@ -55,6 +55,11 @@ func (l *List) Roll(base int64) (bool, error) {
 			return false, err
 		}
 	}
+	if old.Torn() {
+		if err := old.Repair(); err != nil {
+			return false, err
+		}
+	}
 	// A kill must not leave a hole before the next segment.
 	if err := old.Spill(); err != nil {
 		return false, err
