@@ -23,7 +23,8 @@
 //   - In a queue, which runs the cores of sharepartition and coordinator/sharestate, an offset
 //     has one holder in a leader epoch. Once an accept or a rejection is confirmed, the record
 //     is not delivered in that epoch or a later one. Every record ends as accepted, given up
-//     or expired (queue_check.go).
+//     or expired, unless it took a finished offset that was deleted before a leader could compare
+//     (queue_check.go).
 //   - A mirror copies nothing once its leader has read that it is stopped, continues its log only
 //     with the same history, and drops records only while it is starting (mirror.go).
 //

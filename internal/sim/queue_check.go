@@ -27,6 +27,12 @@ type fate struct {
 	empty bool
 	// lost is set if a leader came without it. It may return with another unclean election.
 	lost bool
+	// finishedIn is the highest leader epoch in which it was accepted or empty, and notedIn the highest whose
+	// leader had it in its log when it stored the notes. Both are -1 before that.
+	finishedIn, notedIn int32
+	// hidden is set if a leader had deleted its offset before it loaded a state that may have another record
+	// finished there. The epochs of that offset are deleted too, so no leader can tell the two apart.
+	hidden bool
 }
 
 // hold is a lock as its worker sees it.
@@ -41,7 +47,7 @@ func newOutcomes() outcomes {
 
 func (q *queue) fateOf(rec *record) *fate {
 	if q.fates[rec] == nil {
-		q.fates[rec] = &fate{deliveredIn: -1}
+		q.fates[rec] = &fate{deliveredIn: -1, finishedIn: -1, notedIn: -1}
 	}
 	return q.fates[rec]
 }
@@ -90,7 +96,9 @@ func (q *queue) checkAcknowledged(e *queueEngine, member string, got []delivered
 			e.holds[d.offset] = hold{member, q.w.nowMs + lockMs}
 		default:
 			delete(e.holds, d.offset)
-			q.fateOf(d.record).accepted = q.fateOf(d.record).accepted || d.answer == sharepartition.Accept
+			if f := q.fateOf(d.record); d.answer == sharepartition.Accept {
+				f.accepted, f.finishedIn = true, max(f.finishedIn, e.epoch)
+			}
 		}
 	}
 	if holdsAll && err != nil {
@@ -137,12 +145,16 @@ func (q *queue) lettered(letters []sharepartition.Letter) {
 }
 
 // stored follows a write that was answered.
-func (q *queue) stored(w sharepartition.Write) {
+func (q *queue) stored(e *queueEngine, w sharepartition.Write) {
 	if w.Replace {
 		q.w.result.Queues.Rewinds++
 	}
 	if w.Notes != nil {
 		q.checkNotes(w.Notes)
+		for _, rec := range e.log.records {
+			f := q.fateOf(rec)
+			f.notedIn = max(f.notedIn, e.epoch)
+		}
 	}
 }
 
@@ -169,6 +181,23 @@ func (q *queue) loaded(e *queueEngine, notes *sharereport.Notes, end int64) {
 	for _, rec := range q.written {
 		if rec.epoch < e.epoch && !holds(e.log, rec) {
 			q.fateOf(rec).lost = true
+		}
+	}
+	q.hideBelow(e.log.start)
+}
+
+// hideBelow marks the records below a new leader's log start at whose offset another one was finished. It leaves out
+// those that a leader has had since then, because that leader had to go back.
+func (q *queue) hideBelow(logStart int64) {
+	finishedIn := map[int64]int32{}
+	for rec, f := range q.fates {
+		if rec.offset < logStart && f.finishedIn >= finishedIn[rec.offset] {
+			finishedIn[rec.offset] = f.finishedIn
+		}
+	}
+	for _, rec := range q.written {
+		if epoch, finished := finishedIn[rec.offset]; finished && epoch > q.fateOf(rec).notedIn {
+			q.fateOf(rec).hidden = true
 		}
 	}
 }
@@ -200,7 +229,7 @@ func (q *queue) checkEnd(offset int64) {
 		q.w.result.Queues.GivenUp++
 	case rec == nil: // deleted before the last unclean election
 	default:
-		if f := q.fateOf(rec); !f.accepted && !f.empty && !f.lost {
+		if f := q.fateOf(rec); !f.accepted && !f.empty && !f.hidden {
 			q.violated("offset %d of epoch %d is neither accepted, given up nor expired: %+v", offset, rec.epoch, *f)
 		}
 	}

@@ -148,7 +148,7 @@ func (e *queueEngine) store(w sharepartition.Write) {
 			return
 		}
 		e.note("has stored its queue of epoch %d at offset %d", int64(e.epoch), w.Start)
-		e.queue.stored(w)
+		e.queue.stored(e, w)
 		e.core.Written()
 		e.follow()
 	})
@@ -213,7 +213,8 @@ func (e *queueEngine) batches(from int64) (all []sharepartition.Batch) {
 			break
 		}
 		if !visible || e.cleaned(rec) {
-			e.queue.fateOf(rec).empty = true
+			f := e.queue.fateOf(rec)
+			f.empty, f.finishedIn = true, max(f.finishedIn, e.epoch)
 		}
 		switch {
 		case e.cleaned(rec):
