@@ -7,11 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
@@ -60,6 +62,7 @@ func adoptCluster(t *testing.T, spec rig.Spec) {
 	takeOverAll(t, c, exchange)
 	c.Start()
 	testkit.AwaitLeaders(t, testkit.ClientOf(t, c.Bootstrap()), "orders", "payments", compactedTopic)
+	awaitLeadersOnEachBroker(t, c)
 	admin(t, first.Bootstrap(), func(ctx context.Context, cl *kadm.Client) error {
 		users, err := cl.DescribeUserSCRAMs(ctx, "late")
 		return errors.Join(err, users.Error())
@@ -78,6 +81,27 @@ func adoptCluster(t *testing.T, spec rig.Spec) {
 	// If the leader has cleaned its log meanwhile, this node copies all of it again, which fits into one segment.
 	awaitSmallLog(t, filepath.Join(first.Dir, compactedTopic+"-0"), 1)
 	wantTable(t, c.Bootstrap(), table, "the adopted cluster, later")
+}
+
+// awaitLeadersOnEachBroker waits until no broker is so late with its metadata that it knows a partition without a leader.
+func awaitLeadersOnEachBroker(t *testing.T, c *testkit.Cluster) {
+	t.Helper()
+	cl := testkit.ClientOf(t, c.Bootstrap())
+	defer cl.Close()
+	testkit.Await(t, "leaders in the metadata of each broker", func(ctx context.Context) error {
+		for _, broker := range cl.SeedBrokers() {
+			metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+			if err != nil {
+				return err
+			}
+			for _, topic := range metadata.Topics {
+				if slices.ContainsFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }) {
+					return fmt.Errorf("a partition of %s has no leader", *topic.Topic)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // stopBrokersFirst lets the nodes that are only controllers see the others off.
