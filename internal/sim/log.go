@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/epochcache"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -19,6 +21,11 @@ type record struct {
 	cleanedBy uint
 	// content is nil, a txnBatch, a coordinator.Record, a stateRecord or an *original.
 	content any
+}
+
+func (r *record) isMarker() bool {
+	b, ok := r.content.(txnBatch)
+	return ok && b.Control
 }
 
 // diskLog is the model of a partition's log on one node.
@@ -76,6 +83,11 @@ func (l *diskLog) fsync(end int64) {
 	for ; l.durable < end; l.durable++ {
 		l.at(l.durable).fsyncedBy |= 1 << l.node.id
 	}
+}
+
+// owesMarker reports whether the log has a transaction marker that is not fsynced.
+func (l *diskLog) owesMarker() bool {
+	return slices.ContainsFunc(l.records[l.durable-l.start:], (*record).isMarker)
 }
 
 // recover fsyncs what a crash has left, as a real start does.

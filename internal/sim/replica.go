@@ -31,12 +31,18 @@ type replica struct {
 	strict       bool
 	minISR       int
 
-	fsyncing bool
-	fetches  int // counts the fetches sent; only the answer to the last leads to another
+	fsyncing *pendingFsync // nil if there is none
+	fetches  int           // counts the fetches sent; only the answer to the last leads to another
 	appends  []waitingAppend
 	parked   []*fetch
 	leads    *leadership  // only with transactions or queues
 	copy     *mirror.Copy // of its last leader epoch, in a mirror
+}
+
+// pendingFsync covers the log up to end. A lazy one begins lazyFsyncMs late.
+type pendingFsync struct {
+	end  int64
+	lazy bool
 }
 
 type waitingAppend struct {
@@ -149,21 +155,28 @@ func (r *replica) settle(fx partition.Effects) {
 }
 
 // fsync begins one if there is something to write. It covers only what the log has now.
+//
+// A server fsyncs a transaction marker at once, whatever the durability. So the fsync of a marker
+// is never lazy, and replaces one that is.
 func (r *replica) fsync() {
 	l := r.log
-	if r.fsyncing || l.durable == l.end() {
+	if l.durable == l.end() || r.fsyncing != nil && (!r.fsyncing.lazy || !l.owesMarker()) {
 		return
 	}
+	f := &pendingFsync{end: l.end(), lazy: !r.strict && !r.registration.Fsynced && !l.owesMarker()}
 	tookMs := r.w.between(1, 30) + max(0, l.node.slowDiskUntilMs-r.w.nowMs)
-	if !r.strict && !r.registration.Fsynced {
+	if f.lazy {
 		tookMs += lazyFsyncMs
 	}
-	end, truncations := l.end(), l.truncations
-	r.fsyncing = true
+	truncations := l.truncations
+	r.fsyncing = f
 	r.after(tookMs, func() {
-		r.fsyncing = false
+		if r.fsyncing != f {
+			return
+		}
+		r.fsyncing = nil
 		if l.truncations == truncations {
-			l.fsync(end)
+			l.fsync(f.end)
 		}
 		r.note("has fsynced %d of %d", l.durable, l.end())
 		r.settle(r.core.LocalDurable(r.w.nowMs, l.durable))
@@ -189,7 +202,7 @@ func (r *replica) append(rec *record) {
 	r.note("appends offset %d of epoch %d", rec.offset, int64(rec.epoch))
 	r.topic.checkAppend(r.log, rec)
 	r.log.append(rec)
-	if b, ok := rec.content.(txnBatch); ok && b.Control {
+	if rec.isMarker() {
 		r.core.MarkerAppended(r.log.end())
 	}
 }
