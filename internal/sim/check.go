@@ -29,11 +29,16 @@ type history struct {
 	acked        int
 	wasAlone     bool // it has had only one replica
 
-	// At droppedMs, the replicas dropped their tombstones below droppedBelow.
-	droppedBelow, droppedMs int64
+	drops []tombstoneDrop // the oldest first
 	// oldCopy has got an old copy of its disk after oldCopyStarts starts, and has not been in sync since.
 	oldCopy       *node
 	oldCopyStarts uint64
+}
+
+// tombstoneDrop is a cleaning that has removed the tombstones below an offset.
+type tombstoneDrop struct {
+	below, atMs    int64
+	partitionEpoch int32 // in which all replicas were in sync
 }
 
 type position struct {
@@ -66,7 +71,7 @@ func (t *topic) checkMetadata(im *image.Image) {
 		t.w.result.Elections++
 		clean := slices.Contains(slices.Concat(before.ISR, before.ELR, before.Restarted), now.Leader)
 		if !clean && now.LeaderRecoveryState != 0 && (t.needsOperator(before) || t.mayLose(t.w.node(now.Leader))) {
-			t.lossEpoch, t.newest, t.droppedBelow = now.LeaderEpoch, nil, 0
+			t.lossEpoch, t.newest, t.drops = now.LeaderEpoch, nil, nil
 			clear(t.committed)
 		}
 	}
@@ -105,9 +110,9 @@ func (t *topic) checkAppend(l *diskLog, rec *record) {
 }
 
 // checkContinued makes sure that a follower does not add records to a log that may still have what
-// a dropped tombstone had deleted.
+// a dropped tombstone had deleted. A drop after the leader has read the answer takes nothing from it.
 func (t *topic) checkContinued(l *diskLog, got *fetched) {
-	if got.Compacted && len(l.records) > 0 && l.begunMs < t.droppedMs && l.end() < t.droppedBelow {
+	if got.Compacted && len(l.records) > 0 && l.begunMs < got.drop.atMs && l.end() < got.drop.below {
 		t.violated("n%d continues a log that has missed tombstones, at offset %d", l.node.id, l.end())
 	}
 }

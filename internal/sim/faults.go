@@ -132,7 +132,7 @@ func restoreOldCopy(w *world, n *node, durationMs int64) {
 func dropTombstones(w *world, _ *node, _ int64) {
 	if t := w.topics[strictTopic]; t.newest != nil && len(t.registration.ISR) == len(t.registration.Replicas) {
 		w.note("tombstones up to offset %d are dropped", t.newest.offset)
-		t.droppedBelow, t.droppedMs = t.newest.offset+1, w.nowMs
+		t.drops = append(t.drops, tombstoneDrop{below: t.newest.offset + 1, atMs: w.nowMs, partitionEpoch: t.registration.PartitionEpoch})
 	}
 }
 

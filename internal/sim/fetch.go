@@ -26,6 +26,8 @@ type fetched struct {
 	partition.FetchAnswer
 	highWatermark int64
 	records       []*record
+	// drop is the last one that the leader had made when it read the records. Only the checks know it.
+	drop tombstoneDrop
 }
 
 // fetch sends the follower's next request. Answers to earlier ones may still arrive, and
@@ -140,7 +142,8 @@ func (r *replica) read(f *fetch) *fetched {
 	for offset := f.Offset; offset < min(partition.VisibleEnd(r, f.replicaID, false), f.Offset+r.w.shape.fetchRecords); offset++ {
 		got.records = append(got.records, l.at(offset))
 	}
-	got.Compacted = len(got.records) > 0 && f.Offset < r.topic.droppedBelow
+	got.drop = r.lastDrop()
+	got.Compacted = len(got.records) > 0 && f.Offset < got.drop.below
 	r.note("serves n%d from %d", int64(f.replicaID), f.Offset)
 	var fx partition.Effects
 	fx, got.Code = r.core.ReplicaFetched(r.w.nowMs, partition.ReplicaFetch{
@@ -149,6 +152,17 @@ func (r *replica) read(f *fetch) *fetched {
 	})
 	r.settle(fx)
 	return got
+}
+
+// lastDrop returns the last drop of tombstones that this replica has made, or the zero value. A server
+// goes by its own metadata, so it takes part in a drop only once it has read that all replicas are in sync.
+func (r *replica) lastDrop() tombstoneDrop {
+	for _, d := range slices.Backward(r.topic.drops) {
+		if d.partitionEpoch <= r.registration.PartitionEpoch {
+			return d
+		}
+	}
+	return tombstoneDrop{}
 }
 
 // consume reads the newest record that a consumer may see here.

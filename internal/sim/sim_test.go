@@ -47,7 +47,8 @@ func TestOldCopyOfADiskLosesNothing(t *testing.T) {
 func TestSeedsThatOnceFailed(t *testing.T) {
 	for _, seed := range []uint64{
 		64, 158, // a follower kept diverged records below the leader's log start
-		1387, // an ISR proposal was applied after its repetition had been refused
+		1387,                // an ISR proposal was applied after its repetition had been refused
+		7226447015722355253, // a leader dropped tombstones before it had read that a lagging replica was removed
 	} {
 		if _, err := Run(seed, nil); err != nil {
 			t.Error(err)
@@ -192,9 +193,10 @@ func TestReplicaThatMissesItsRemovalMissesNoTombstone(t *testing.T) {
 	w.await("the move", func() bool { return len(strict.registration.Replicas) == 2 })
 	w.runFor(5000)
 	dropTombstones(w, nil, 0)
+	droppedMs := w.nowMs
 	strict.moveTo(1, 2, 3)
-	if w.awaitRecovery(); w.violation != nil || away.logs[strictTopic].begunMs <= strict.droppedMs {
-		t.Fatalf("the log was begun at %d ms and tombstones dropped at %d ms: %v", away.logs[strictTopic].begunMs, strict.droppedMs, w.violation)
+	if w.awaitRecovery(); w.violation != nil || away.logs[strictTopic].begunMs <= droppedMs {
+		t.Fatalf("the log was begun at %d ms and tombstones dropped at %d ms: %v", away.logs[strictTopic].begunMs, droppedMs, w.violation)
 	}
 }
 
