@@ -16,6 +16,7 @@ func TestQueueSeedsThatOnceFailed(t *testing.T) {
 	for _, seed := range []uint64{
 		7226447015722354977, 7226447015722365081, // an unclean election brought an older record back to a finished offset
 		7226447015722353657, 7226447015722356146, 7226447015722363330, // retention hid that a finished offset had a new record
+		7226447015722353553, // a follower joined the ISR with records that its leader could not compare
 	} {
 		if _, err := RunQueues(seed, nil); err != nil {
 			t.Error(err)
