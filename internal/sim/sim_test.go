@@ -200,6 +200,46 @@ func TestReplicaThatMissesItsRemovalMissesNoTombstone(t *testing.T) {
 	}
 }
 
+// A leader with late metadata still has a follower in its ISR, and counts its fetches after a restart,
+// although it is fenced. So a copy of the follower's disk from before that restart lacks acknowledged
+// records. When the leader loses its disk, only the third replica has them, and the copy must not lead.
+func TestCopyFromBeforeAFencedRunIsNotElected(t *testing.T) {
+	w := threeReplicas()
+	strict := w.topics[strictTopic]
+	leader := w.node(strict.registration.Leader)
+	copied := w.node(leader.id%3 + 1)
+	stallDisk(w, w.node(copied.id%3+1), 25_000)
+	w.await("the third replica to leave the ISR", func() bool { return len(strict.registration.ISR) == 2 })
+	w.runFor(500)
+	for _, v := range w.voters {
+		w.net.cutUntilMs[v.id][leader.id] = w.nowMs + 20_000
+	}
+	stopCleanly(w, copied, 700)
+	w.await("the clean stop", func() bool { return copied.process == nil })
+	marker, end := copied.cleanEpoch, copied.logs[strictTopic].end()
+
+	copied.start()
+	w.await("the registration", func() bool { return copied.process.broker.replicas[strictTopic] != nil })
+	for _, v := range w.voters {
+		w.net.cutUntilMs[copied.id][v.id] = w.nowMs + 5000
+	}
+	acked := strict.acked
+	w.runFor(3000)
+	if b, _ := w.quorum.image.Cluster.Broker(copied.id); !b.Fenced || strict.acked == acked {
+		t.Fatalf("want acknowledgements while the follower is fenced, got %d with fenced=%v", strict.acked-acked, b.Fenced)
+	}
+
+	copied.cutPower()
+	copied.logs[strictTopic].truncate(end)
+	copied.cleanEpoch, strict.oldCopy, strict.oldCopyStarts = marker, copied, copied.starts
+	leader.loseDisk()
+	copied.start()
+	leader.start()
+	if w.runFor(20_000); w.violation != nil || strict.registration.Leader >= 0 {
+		t.Fatalf("%s: %v", describe(strict.registration), w.violation)
+	}
+}
+
 func TestLeaderWithAFullDiskHandsOver(t *testing.T) {
 	w := threeReplicas()
 	strict := w.topics[strictTopic]

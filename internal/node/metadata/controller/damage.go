@@ -78,6 +78,8 @@ func lastStopOf(req *kmsg.BrokerRegistrationRequest, last *image.Broker) (stop l
 	// that it had not flushed.
 	stop.clean = req.Version >= 3 && last != nil && last.Epoch == previous
 	// A start removes the marker of a clean stop, so one from before the last incarnation is in a copy of the disk.
+	// That incarnation counts even if it was never unfenced: a leader with late metadata still has the broker in its
+	// ISR, and commits records on the strength of its fetches.
 	oldCopy := last != nil && previous >= 0 && previous < last.Epoch
 	if intact && !oldCopy {
 		stop.intactDirs = req.LogDirs
