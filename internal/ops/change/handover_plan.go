@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
@@ -51,9 +52,9 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 		for _, progress := range h.round(ctx, r, p.Handover.Topics, back.Look) {
 			r.Logs = append(r.Logs, staged.Log{At: progress.Place(), End: progress.End})
 		}
-		err = h.mayWrite(limited)
-	} else if notes, gaps, err = h.findUnit(limited); err == nil && len(gaps) == 0 {
-		h.readCopy(ctx, r, false)
+		gaps, err = h.mayWrite(limited)
+	} else if notes, gaps, err = h.findUnit(limited); err == nil && len(p.Handover.Topics) > 0 {
+		h.readCopy(ctx, r, false) // despite gaps: a topic that the source has deleted is one, and this says so
 	}
 	if err == nil && r.Broken != "" {
 		err = errors.New(r.Broken)
@@ -74,14 +75,14 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 	return notes, r.Gaps, nil
 }
 
-func (h *handover) mayWrite(ctx context.Context) error {
+func (h *handover) mayWrite(ctx context.Context) (cover.Gaps, error) {
 	rights, err := h.t.Source.RightsOn(ctx, h.plan.Handover.Names()...)
 	for _, r := range rights {
 		if r.Lacks(kmsg.ACLOperationWrite) {
-			return fmt.Errorf("your user in %s may not write to %s. If the fence denies that to all, use a super user", h.pair.Name, r.Topic)
+			return nil, fmt.Errorf("your user in %s may not write to %s. If the fence denies that to all, use a super user", h.pair.Name, r.Topic)
 		}
 	}
-	return err
+	return mirror.AtSource(cluster.UntoldRights(rights)), err
 }
 
 // findUnit puts the topics that the plan names into it, with the mirrors that must move together with them.

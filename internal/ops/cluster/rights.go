@@ -46,6 +46,17 @@ func (t TopicRights) Lacks(right kmsg.ACLOperation) bool {
 	return denied(t.Err) || t.Err == nil && t.operations != math.MinInt32 && t.operations&(1<<right) == 0
 }
 
+// UntoldRights returns a gap for each topic that has an error in place of its rights. A broker that is late with
+// metadata answers so about a topic that another has listed.
+func UntoldRights(rights []TopicRights) (gaps cover.Gaps) {
+	for _, t := range rights {
+		if t.Err != nil && !denied(t.Err) {
+			gaps = append(gaps, GapOf("the rights on topic "+t.Topic, t.Err))
+		}
+	}
+	return gaps
+}
+
 // RightsOn returns the rights of the user on some topics.
 func (r *Reader) RightsOn(ctx context.Context, topics ...string) ([]TopicRights, error) {
 	req := kmsg.NewPtrMetadataRequest()

@@ -117,6 +117,7 @@ func (c *checker) checkRights(ctx context.Context, topics []string) bool {
 	if err != nil {
 		c.gaps = append(c.gaps, cluster.GapOf("the rights at the source", err))
 	}
+	c.gaps = append(c.gaps, AtSource(cluster.UntoldRights(rights))...)
 	for _, right := range []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationDescribeConfigs} {
 		var lacking []string
 		for _, t := range rights {

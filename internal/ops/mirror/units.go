@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
@@ -57,6 +59,11 @@ func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cov
 		}
 		for _, partition := range t.Partitions {
 			*list = append(*list, cluster.TopicPartition{Topic: t.Name, Partition: partition.ID})
+		}
+	}
+	for _, name := range topics {
+		if layout.Topic(name) == nil { // the broker that has answered may be late with metadata
+			gaps = append(gaps, cluster.GapOf("the producers of topic "+name, kerr.UnknownTopicOrPartition))
 		}
 	}
 	groups, unread := dependents.AllGroups(ctx, p.Source)
