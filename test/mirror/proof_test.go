@@ -70,6 +70,7 @@ func newSecuredSite(t *testing.T, source rig.System, nodes int) *site {
 	s.old.Allow("mirror", kmsg.ACLResourceTypeCluster, "", kadm.OpDescribe)
 	s.old.CreateTopic("ledger", 3)
 	s.old.CreateTopic("state", 2, "cleanup.policy=compact", "segment.ms=500", "min.cleanable.dirty.ratio=0.01")
+	s.awaitKnown(s.old, "ledger", "state")
 	s.tm("mirror check old --topics .*").wants(2, "lacks Read on topic ledger and 1 more", "lacks DescribeConfigs")
 	s.old.Allow("mirror", kmsg.ACLResourceTypeTopic, "*", kadm.OpRead, kadm.OpDescribeConfigs)
 	s.tm("mirror check old --topics .*").wants(0, "lacks 5 ACLs", "lacks 2 users")
@@ -188,6 +189,7 @@ func (s *site) awaitInSync(c *testkit.Cluster) {
 func (s *site) hideABroker() {
 	_, err := s.old.Admin().CreateTopic(s.t.Context(), 1, 1, map[string]*string{"min.insync.replicas": new("1")}, "single")
 	s.must(err)
+	s.awaitKnown(s.old, "single")
 	s.send(s.old, "single", "only")
 	s.awaitFollowing("single")
 	s.untilCode(0, "mirror verify old")

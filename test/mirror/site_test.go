@@ -13,7 +13,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app/contexts"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -113,6 +115,24 @@ func (s *site) start(format string, args ...any) *rig.Process {
 func (s *site) run(pattern string) *rig.Process {
 	s.t.Helper()
 	return s.start("mirror run old --interval 300ms --topics %s", pattern)
+}
+
+// awaitKnown waits until every broker of a cluster knows some topics. Commands ask any of them.
+func (s *site) awaitKnown(c *testkit.Cluster, topics ...string) {
+	s.t.Helper()
+	req := kmsg.NewPtrMetadataRequest()
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	for _, broker := range c.Root().SeedBrokers() {
+		testkit.Await(s.t, fmt.Sprint(topics, " on each broker"), func(ctx context.Context) error {
+			resp, err := req.RequestWith(ctx, broker)
+			for i := 0; err == nil && i < len(resp.Topics); i++ {
+				err = kerr.ErrorForCode(resp.Topics[i].ErrorCode)
+			}
+			return err
+		})
+	}
 }
 
 // awaitFollowing waits until some topics have caught up once.
