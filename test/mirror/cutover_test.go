@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -42,6 +43,7 @@ func TestCutOverFromKafkaAtLeaderEpoch50AndGoBack(t *testing.T) {
 func (s *site) createShopTopics() {
 	s.old.CreateTopic("orders", 2)
 	s.old.CreateTopic("payments", 2)
+	s.awaitKnown(s.old, "orders", "payments")
 }
 
 // raiseLeaderEpochs lets the two old brokers take turns in leading, until all partitions have an epoch.
@@ -98,6 +100,7 @@ func (s *site) moveThereAndBack(readers []*reader) {
 	s.untilCode(0, "change plan cutover orders --mirror old --why test --loss none --quiet 200ms --watch 0s").wants(0, "payments moves too")
 	m.runAmidKills("change-cutover-orders", staged.Drain)
 	m.pause()
+	m.checkCommits(s.old)
 	m.awaitMore()
 	stop()
 	stop = m.open(s.fresh)
@@ -120,6 +123,7 @@ func (s *site) moveThereAndBack(readers []*reader) {
 	s.untilCode(0, "change plan rollback orders --why test --loss none --quiet 200ms --watch 0s")
 	m.runAmidKills("change-rollback-orders", staged.Drain)
 	m.pause()
+	m.checkCommits(s.fresh)
 	m.awaitMore()
 	stop()
 	m.runAmidKills("change-rollback-orders", staged.Reconcile)
@@ -156,6 +160,28 @@ func (m *move) consume(c *testkit.Cluster, name string) {
 func (m *move) pause() {
 	for _, r := range m.readers {
 		r.Terminate()
+	}
+}
+
+// checkCommits finds that no stopped consumer has committed past a record that it has not processed. The move would
+// hand that commit over, and be blamed for the loss. The cluster must have the records at their acknowledged offsets.
+func (m *move) checkCommits(c *testkit.Cluster) {
+	for _, r := range m.readers {
+		if r.share {
+			continue
+		}
+		var commits kadm.OffsetResponses
+		testkit.Await(m.t, "the commits of "+r.group, func(ctx context.Context) (err error) {
+			commits, err = c.Admin().FetchOffsets(ctx, r.group)
+			return cmp.Or(err, commits.Error())
+		})
+		counts := r.counts()
+		for _, d := range m.ledger(r.topics()...) {
+			if commit, _ := commits.Lookup(d.Topic, d.Partition); d.Offset < commit.At && counts[string(d.Value)] == 0 {
+				m.t.Fatalf("the client of group %s has committed %d, and has not processed %s at %d/%d",
+					r.group, commit.At, d.Value, d.Partition, d.Offset)
+			}
+		}
 	}
 }
 
