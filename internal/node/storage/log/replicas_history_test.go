@@ -54,6 +54,17 @@ func (h *fullLog) markers() map[int64]int64 {
 	return at
 }
 
+// replacedByDecided reports whether a later record with the key of offset is replicated, and its transaction had a
+// commit marker in an earlier epoch. A restarted replica may have compacted by that marker before it was truncated.
+// That is safe, because the coordinator sends it again.
+func (h *fullLog) replacedByDecided(offset int64) bool {
+	return slices.ContainsFunc(h.entries[offset+1:h.committed], func(later entry) bool {
+		marker := entry{producer: later.producer, marker: true, commit: true}
+		return later.key == h.entries[offset].key &&
+			slices.ContainsFunc(h.ofEpoch, func(old []entry) bool { return slices.Contains(old, marker) })
+	})
+}
+
 // open returns the producers whose transactions have no marker.
 func (h *fullLog) open() []int64 {
 	ended, open := h.markers(), map[int64]bool{}
@@ -192,7 +203,7 @@ func (s *replicaSet) check(r *testReplica) {
 		switch {
 		case ok && (have != want || !visible(want)):
 			s.fail(r, "it serves %+v at %d; written was %+v, visible: %v", have, offset, want, visible(want))
-		case !ok && visible(want) && !replaced:
+		case !ok && visible(want) && !replaced && (!s.cfg.CleanupCompact || !h.replacedByDecided(offset)):
 			s.fail(r, "%+v at %d is missing from %d to %d", want, offset, start, stable)
 		case ok:
 			served[want.key] = offset
