@@ -14,7 +14,7 @@
 //
 //   - Readers see whole batches only. An append publishes the new log end after its segment
 //     has the bytes, in its file or held in memory (Log.mayHold). The bytes of a failed write
-//     are cut off before the next one.
+//     are cut off, and that is fsynced, before the next one.
 //   - DurableEndOffset never exceeds what a successful fsync covered. The recovery point on
 //     disk never exceeds it either, and never passes a segment whose indexes were not
 //     fsynced. A failed fsync takes the data directory offline.

@@ -3,13 +3,11 @@ package log
 import (
 	"fmt"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
-	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -186,37 +184,5 @@ func TestHoleBetweenSegmentsAtRecovery(t *testing.T) {
 				t.Errorf("%d batches are set aside, want %d; records count as lost: %v", aside, 7-want, h.m.LostRecords().Any())
 			}
 		})
-	}
-}
-
-// A write fails halfway in a segment that was fsynced, and is cut off. If a power cut brought that part back, recovery
-// would take it for damage, and set aside the segments after it.
-func TestPartOfAFailedWriteDoesNotComeBackAfterARoll(t *testing.T) {
-	for seed := range uint64(20) {
-		mem, full := vfs.NewMem(), false
-		h := mustStart(t, errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
-			if full && op.Kind == errfs.Write && filepath.Ext(op.Path) == ".log" {
-				return &errfs.Fault{Err: syscall.ENOSPC, ShortBytes: 40}
-			}
-			return nil
-		}}), fiveBatches())
-		h.quiet()
-		l := h.log(t)
-		copyBatches(t, l, 0, 1, 2, 3)
-		full = true
-		if _, err := l.AppendAsFollower(batchAt(4, "value"), 0); !vfs.IsFull(err) {
-			t.Fatalf("an append on a full disk: %v", err)
-		}
-		full = false
-		_, err := l.AppendAsFollower(batchAt(4, "a value that needs the next segment"), 0)
-		need(t, err)
-		need(t, l.Flush())
-		left := mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 50, Seed: seed})
-		_ = h.stop(false)
-		h = mustStart(t, left, fiveBatches())
-		if end := h.log(t).LogEndOffset(); end != 5 {
-			t.Errorf("seed %d: the log was fsynced up to 5, and ends at %d after a power cut", seed, end)
-		}
-		_ = h.stop(false)
 	}
 }

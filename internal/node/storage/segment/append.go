@@ -10,7 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
-// ErrTorn means that part of a failed write is still in the file after Size, because
+// ErrTorn means that part of a failed write may still be on the disk after Size, because
 // truncating it failed too. Such a log must not be closed as clean.
 var ErrTorn = errors.New("a failed write could not be cut off")
 
@@ -96,14 +96,22 @@ func (s *Segment) keepOpen(h *filecache.Handle) {
 	}
 }
 
+// cutFailedWrite cuts the file back to Size, and fsyncs it. Otherwise a power cut could bring back part of
+// a batch, which recovery takes for damage, or whole batches in place of those that took their offsets.
 func (s *Segment) cutFailedWrite(h *filecache.Handle) error {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.cutTorn(h)
+	err := s.cutTorn(h)
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	err = s.syncLog(h)
+	s.torn = err != nil
+	return vfs.Final(err)
 }
 
-// cutTorn cuts the file back to Size. The next Sync covers that even if nothing is appended, or a power cut
-// could bring back bytes that recovery takes for damage. The caller holds s.mu.
+// cutTorn cuts the file back to Size. The next Sync covers that even if nothing is appended. The caller
+// holds s.mu.
 func (s *Segment) cutTorn(h *filecache.Handle) error {
 	s.keepOpen(h)
 	if err := h.Truncate(s.size.Load()); err != nil {

@@ -97,7 +97,7 @@ func (s *Segment) truncateAborted(log *filecache.Handle, offset int64) error {
 	if err != nil || last < offset {
 		return err
 	}
-	if err := log.Sync(); err != nil {
+	if err := s.syncLog(log); err != nil {
 		return vfs.Final(err)
 	}
 	s.txnDirty = true // see truncateTxns

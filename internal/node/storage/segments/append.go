@@ -80,13 +80,8 @@ func (l *List) Roll(base int64) (bool, error) {
 // Append writes s to the active segment. After an error nothing of it is visible. The
 // caller holds the owner's lock.
 func (l *List) Append(s *Set) error {
-	var err error
 	if s.Hold {
-		err = l.Active().Hold(s.Bytes)
-	} else {
-		err = l.Active().Append(s.Bytes)
+		return l.Active().Hold(s.Bytes)
 	}
-	// Only a full Sync keeps a power cut from bringing back the part that was written.
-	l.newNames = l.newNames || err != nil
-	return err
+	return l.Active().Append(s.Bytes)
 }
