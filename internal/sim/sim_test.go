@@ -49,6 +49,7 @@ func TestSeedsThatOnceFailed(t *testing.T) {
 		64, 158, // a follower kept diverged records below the leader's log start
 		1387,                // an ISR proposal was applied after its repetition had been refused
 		7226447015722355253, // a leader dropped tombstones before it had read that a lagging replica was removed
+		7226447015722361063, // the late registration of a dead process was taken for an old copy of the disk
 	} {
 		if _, err := Run(seed, nil); err != nil {
 			t.Error(err)

@@ -45,6 +45,7 @@ func (c *Core) RegisterBroker(in RegisterBrokerInput) Result[*kmsg.BrokerRegistr
 		stop := lastStopOf(in.Req, existing)
 		c.planShutdown(p, in, stop)
 		rec.BrokerEpoch = in.NextOffset
+		c.admittedMs[in.Req.BrokerID] = in.NowMs
 	}
 	// The registration comes last. If only the records before it were written, the broker
 	// would register again and complete the rest. So the records need not be atomic.
@@ -80,7 +81,7 @@ func (c *Core) checkRegistration(in RegisterBrokerInput, existing *image.Broker)
 		return kerrors.New(kerrors.InconsistentClusterID, "Expected cluster ID %s, but got cluster ID %s", c.opts.ClusterID, req.ClusterID)
 	}
 	if existing != nil && existing.IncarnationID != types.UUID(req.IncarnationID) &&
-		c.hasSession(existing.ID, existing.Epoch, in.NowMs) && !c.succeeds(req, existing) {
+		(c.hasSession(existing.ID, existing.Epoch, in.NowMs) && !c.succeeds(req, existing) || c.mayBeOvertaken(in, existing)) {
 		return kerrors.New(kerrors.DuplicateBrokerRegistration, "Another broker is registered with that broker id. If the broker "+
 			"was recently restarted this should self-resolve once the heartbeat manager expires the broker's session.")
 	}
@@ -267,6 +268,7 @@ func (c *Core) afterBroker(rec recordschema.MetadataRecord, offset int64, before
 		c.endPace(r.BrokerID)
 		c.endSweep(r.BrokerID)
 		delete(c.registeredAt, r.BrokerID)
+		delete(c.admittedMs, r.BrokerID)
 		delete(c.progress, r.BrokerID)
 		delete(c.contacts, brokerSession{r.BrokerID, r.BrokerEpoch})
 		c.moveDirs(r.BrokerID, before)

@@ -75,6 +75,7 @@ type Core struct {
 
 	// Soft state.
 	contacts      map[brokerSession]int64 // time of the last heartbeat
+	admittedMs    map[int32]int64         // when this core last registered a new incarnation of the broker
 	progress      map[int32]*brokerProgress
 	silence       silence
 	proof         quorumProof
@@ -117,7 +118,7 @@ func New(im *image.Image, opts Options, nowMs int64) *Core {
 	c := &Core{
 		opts: opts.withDefaults(), state: image.NewState(im), index: newPartitionIndex(),
 		collisions: map[string]map[string]struct{}{}, dirOwner: map[types.UUID]int32{},
-		registeredAt: map[int32]int64{}, contacts: map[brokerSession]int64{},
+		registeredAt: map[int32]int64{}, contacts: map[brokerSession]int64{}, admittedMs: map[int32]int64{},
 		progress: map[int32]*brokerProgress{}, leases: newStopLeases(im.Leases, nowMs),
 		silence: silence{unanswered: map[int32]int64{}}, sliceSize: partitionsPerSlice,
 	}

@@ -61,6 +61,8 @@ type lastStop struct {
 	// damage has the replicas that miss records. The other fields are about the others.
 	damage Damage
 	clean  bool
+	// oldCopy is set if the broker names a clean stop from before its last incarnation.
+	oldCopy bool
 	// intactDirs are the directories that still have all that was fsynced. A disk that was replaced has a new id,
 	// which no partition names.
 	intactDirs [][16]byte
@@ -80,11 +82,19 @@ func lastStopOf(req *kmsg.BrokerRegistrationRequest, last *image.Broker) (stop l
 	// A start removes the marker of a clean stop, so one from before the last incarnation is in a copy of the disk.
 	// That incarnation counts even if it was never unfenced: a leader with late metadata still has the broker in its
 	// ISR, and commits records on the strength of its fetches.
-	oldCopy := last != nil && previous >= 0 && previous < last.Epoch
-	if intact && !oldCopy {
+	stop.oldCopy = last != nil && previous >= 0 && previous < last.Epoch
+	if intact && !stop.oldCopy {
 		stop.intactDirs = req.LogDirs
 	}
 	return stop
+}
+
+// mayBeOvertaken reports whether a registration may be that of a dead process, and arrives just after its
+// successor's. It looks like an old copy of the disk, whose replicas are trusted no more. So it is refused for as long
+// as a session lasts. A process that lives asks again.
+func (c *Core) mayBeOvertaken(in RegisterBrokerInput, last *image.Broker) bool {
+	admittedMs, ok := c.admittedMs[last.ID]
+	return ok && in.NowMs <= c.expiresMs(admittedMs) && lastStopOf(in.Req, last).oldCopy
 }
 
 // replicasIn returns those partitions of a Damage of which a broker has a replica.
