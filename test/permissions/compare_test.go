@@ -24,6 +24,7 @@ var intended = []difference{
 	differs("the metadata log can be fetched by its name", `^Fetch of the metadata log: Fetch v([4-9]|1[0-2]) `, `^(kafka: +(INVALID_REQUEST|NONE|)$|tidemark: +NONE$|.*__cluster_metadata( |/Partitions: (NONE|FENCED_LEADER_EPOCH|INVALID_REQUEST))$)`),
 	differs("a denied topic comes without its id", `^AlterShareGroupOffsets: `, `^(tidemark: +/Topics:t-here|kafka: +/Topics:t-here#ours)( |/Partitions: TOPIC_AUTHORIZATION_FAILED Partition=0)$`),
 	differs("Kafka may leave out a partition that has no records", `^ShareFetch: `, `^tidemark: +/Topics:#ours( |/Partitions: NONE NONE)$`),
+	differs("Kafka may fail on a topic that does not exist", `^ShareFetch: .* about \[t-gone\]$`, `^(kafka: +UNKNOWN_SERVER_ERROR|tidemark: +(NONE|/Topics: |/Topics:/Partitions: UNKNOWN_TOPIC_ID NONE))$`),
 }
 
 // compare reports the first answer of each kind of request in which the systems differ.
