@@ -75,7 +75,8 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 	defer p.leadership.RUnlock()
 	l := p.view.Load().log
 	p.mu.Lock()
-	if p.core.MayMissDeletions() {
+	// A mirror has its source's gaps also above the high watermark. A follower that has come so far may be elected.
+	if p.core.MayMissDeletions() && (p.mirror.Load() == nil || asked.Offset < a.highWatermark) {
 		a.Compacted = lacksRecords(a.records, asked.Offset)
 	}
 	next := p.core.Fetched(asked, a.FetchAnswer, l)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -29,6 +30,36 @@ func TestRelaxedFollowerFsyncsForAStrictLeader(t *testing.T) {
 	record.Batch(second.RecordBatches).SetBaseOffset(1)
 	l.awaitDurable(1).answer(second)
 	l.awaitDurable(2)
+}
+
+// A mirror's leader gets batches that its source has compacted, before they are committed here. A follower that has
+// all committed records may be elected, so it must keep them.
+func TestFollowerOfAMirrorCopiesAnewOnlyIfItLacksCommittedRecords(t *testing.T) {
+	for _, tc := range []struct{ highWatermark, goesOnAt int64 }{{1, 6}, {6, 0}} {
+		l := newFakeLeader(t, vfs.NewMem())
+		cfg := config.DefaultTopicConfig()
+		cfg.MirrorSource = "old"
+		cfg.MirrorState = mirroring.Following
+		l.cfg["t"] = cfg
+		l.addPartition(0, 2)
+		l.next().answer(l.records(0))
+		l.awaitDurable(1)
+		away := recordschema.NewPartitionChange()
+		away.TopicID = topicID(1)
+		away.Leader = -1
+		away.ISR = []int32{2}
+		away.EligibleLeaderReplicas = []int32{self}
+		l.apply(away)
+		l.changeLeader(topicID(1), 0, 2)
+
+		afterAGap := l.records(0)
+		afterAGap.HighWatermark = tc.highWatermark
+		record.Batch(afterAGap.RecordBatches).SetBaseOffset(5)
+		l.next().answer(afterAGap)
+		if got := l.next().offset(); got != tc.goesOnAt {
+			t.Errorf("with the high watermark at %d, the follower goes on at %d, want %d", tc.highWatermark, got, tc.goesOnAt)
+		}
+	}
 }
 
 func TestLacksRecords(t *testing.T) {

@@ -40,7 +40,8 @@ type FetchAnswer struct {
 	// Diverging is set if the follower has records or epochs that the leader lacks.
 	Diverging *EpochEnd
 	// Compacted is true if an offset between the follower's log end and the end of the records has
-	// no record any more. It matters only while MayMissDeletions is true.
+	// no record any more. It matters only while MayMissDeletions is true, and must be false for a
+	// follower that has all committed records.
 	Compacted bool
 }
 
