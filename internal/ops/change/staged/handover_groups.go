@@ -180,14 +180,22 @@ func commitsCopied(where string, s *State, r *Sides) (Order, bool) {
 }
 
 // commitsWithout returns Commits without those that the copy of some groups is about to replace. Otherwise a group
-// that is reset to them would count as handed over, and keep the later commits in the target.
+// that is reset to them would count as handed over, and keep the later commits in the target. Where a share group
+// has fallen back the note stays: until the copy succeeds, only that shows that it has not read further in the target.
 func (h *Handed) commitsWithout(due []Group) (still map[string]map[string]int64, changed bool) {
 	still = maps.Clone(h.Commits)
 	for _, g := range due {
-		if was := still[g.Name]; was != nil && !maps.Equal(was, g.offsets()) {
-			still[g.Name] = nil // the journal leaves out an empty map
-			changed = true
+		was, now := still[g.Name], g.offsets()
+		if was == nil || maps.Equal(was, now) {
+			continue
 		}
+		kept := maps.Clone(was)
+		maps.DeleteFunc(kept, func(at string, noted int64) bool { return !g.Share || now[at] >= noted })
+		changed = changed || len(kept) < len(was)
+		if len(kept) == 0 {
+			kept = nil
+		}
+		still[g.Name] = kept // and no delete, because the journal leaves out an empty Commits
 	}
 	return still, changed
 }

@@ -197,6 +197,25 @@ func TestAGroupThatIsResetToItsCommitOfTheDrainGetsThatCommit(t *testing.T) {
 	}
 }
 
+// The group had finished everything at the drain. Then a record came, and the source tells its start, which trails.
+func TestTheCopyOfAShareGroupThatFellBackIsTriedAgain(t *testing.T) {
+	w := atStep(Cutover, Switch)
+	w.commit -= 2
+	w.topics[0].source++
+	w.topics[0].copy()
+	w.stillMs = w.plan.QuietMs
+	for try := range 2 { // the first copy fails, or the tool is killed before it
+		r := w.read()
+		r.Groups[0].Share = true
+		r.Groups[0].TargetUsed = true // as every share group that has a start
+		o := Cross(&w.plan, &w.state, r)
+		if o.Action != CopyCommits {
+			t.Fatalf("try %d: %s %q", try, o.Word, o.Text)
+		}
+		w.journal(Acting, o.Facts)
+	}
+}
+
 func TestWhatHoldsUpAHandover(t *testing.T) {
 	further := func(r *Sides) { r.Groups[0].Commits[0].Has = boundary.At(8) }
 	for _, c := range []struct {
