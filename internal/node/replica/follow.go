@@ -76,6 +76,8 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 	l := p.view.Load().log
 	p.mu.Lock()
 	// A mirror has its source's gaps also above the high watermark. A follower that has come so far may be elected.
+	// Failovers and cut-overs promote only a copy that is committed. Other topics must not go by the high watermark,
+	// because after a crash it can lie below what was compacted.
 	if p.core.MayMissDeletions() && (p.mirror.Load() == nil || asked.Offset < a.highWatermark) {
 		a.Compacted = lacksRecords(a.records, asked.Offset)
 	}
