@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
@@ -59,6 +60,30 @@ func TestFollowerOfAMirrorCopiesAnewOnlyIfItLacksCommittedRecords(t *testing.T) 
 		if got := l.next().offset(); got != tc.goesOnAt {
 			t.Errorf("with the high watermark at %d, the follower goes on at %d, want %d", tc.highWatermark, got, tc.goesOnAt)
 		}
+	}
+}
+
+// The leader's log starts within a batch, and its high watermark stays there while it lacks in-sync replicas. A new
+// follower moves back to take the whole batch. It joins the ISR only once it has the leader's log start again.
+func TestFollowerRegainsALogStartWithinItsFirstBatch(t *testing.T) {
+	l := newFakeLeader(t, vfs.NewMem())
+	l.addPartition(0, 2)
+	answer := l.records(0)
+	answer.LogStartOffset = 1
+	answer.RecordBatches = nil
+	answer.ErrorCode = int16(kerrors.OffsetOutOfRange)
+	l.next().answer(answer)
+
+	answer.ErrorCode = 0
+	answer.RecordBatches = batchOf(t, 1, "deleted", "a", "b")
+	record.Batch(answer.RecordBatches).SetPartitionLeaderEpoch(0)
+	l.next().answer(answer)
+	f := l.awaitDurable(3)
+	if hw := l.m.table.Load().get("t", 0).view.Load().log.HighWatermark(); hw != 1 {
+		t.Fatalf("the follower's high watermark is %d, so its log start cannot reach 1", hw)
+	}
+	for ; f.Topics[0].Partitions[0].LogStartOffset != 1; f = l.next() {
+		f.answer()
 	}
 }
 

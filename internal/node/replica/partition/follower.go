@@ -171,6 +171,9 @@ func (c *Core) outOfRange(leaderStart int64) Step {
 // FollowerAppended records the result of this follower's fetch: its new log end and the
 // leader's high watermark.
 func (c *Core) FollowerAppended(log LogEnds, leaderHighWatermark int64) Effects {
+	if log.Start < c.logStart { // an empty log has moved back to the start of a batch, and its high watermark with it
+		c.hw = min(c.hw, log.Start)
+	}
 	c.setLog(log)
 	c.leaderHW = leaderHighWatermark
 	return c.follow()
