@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -153,15 +154,15 @@ func TestEachCrashKeepsCommittedRecords(t *testing.T) {
 }
 
 // TestEachWriteErrorIsFatal makes every file operation of the log fail once, in turn. The
-// node must stop, acknowledge nothing more and fsync nothing more. A restart must find
-// everything that had committed.
+// node must stop, acknowledge nothing more, and fsync nothing but the cut of a failed
+// append. A restart must find everything that had committed.
 func TestEachWriteErrorIsFatal(t *testing.T) {
 	for i := int64(0); ; i++ {
 		mem := vfs.NewMem()
 		format(t, mem)
 		var fired atomic.Bool
 		failNth := errfs.FailNth(i, syscall.EIO, errfs.Kinds(errfs.Write, errfs.Sync, errfs.SyncDir, errfs.Rename, errfs.Truncate, errfs.Create))
-		var syncedAfter atomic.Int64
+		var syncedAfter, allowedSyncs atomic.Int64
 		fsys := errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
 			if fired.Load() && op.Kind == errfs.Sync {
 				syncedAfter.Add(1)
@@ -170,13 +171,16 @@ func TestEachWriteErrorIsFatal(t *testing.T) {
 			if f != nil {
 				fired.Store(true)
 			}
+			if f != nil && op.Kind == errfs.Write && strings.HasSuffix(op.Path, ".log") {
+				allowedSyncs.Store(1)
+			}
 			return f
 		}})
 		acked, opened := runUntilFailure(t, fsys, &fired)
 		if !fired.Load() {
 			return // every operation has failed once
 		}
-		if opened && syncedAfter.Load() > 0 {
+		if opened && syncedAfter.Load() > allowedSyncs.Load() {
 			t.Fatalf("operation %d: %d syncs after the failure", i, syncedAfter.Load())
 		}
 		checkCrash(t, mem.CrashClone(vfs.CrashOptions{}), acked, fmt.Sprintf("operation %d failed", i))
