@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -70,9 +71,14 @@ func (r release) source(t *testing.T) string {
 	return dir
 }
 
+// building is held while a release is built, because parallel tests may want the same one.
+var building sync.Mutex
+
 // binary builds the release, unless an earlier run has.
 func (r release) binary(t *testing.T) string {
 	t.Helper()
+	building.Lock()
+	defer building.Unlock()
 	cache, err := os.UserCacheDir()
 	must(t, err)
 	path := filepath.Join(cache, "tidemark-releases", r.commit)
