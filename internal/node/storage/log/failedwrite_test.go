@@ -45,8 +45,8 @@ func (d *fillingDisk) failWrite(t *testing.T, l *Log, batches []byte, roomBytes 
 	t.Helper()
 	d.roomBytes.Store(int64(roomBytes))
 	defer d.roomBytes.Store(0)
-	if _, err := l.AppendAsFollower(batches, 0); err == nil {
-		t.Fatal("an append on a full disk has succeeded")
+	if _, err := l.AppendAsFollower(batches, 0); !vfs.IsFull(err) {
+		t.Fatalf("an append on a full disk: %v", err)
 	}
 }
 
