@@ -135,7 +135,8 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 // skips some changes: they may have removed the replica and added it again. So after a start, such an
 // image or a change of the leader, a log that is out of sync goes on only as long as the leader still
 // has every record that it lacks. Otherwise it is copied anew.
-// That endangers no committed record: only those are compacted, so this log is not complete.
+// That endangers no committed record: only those are compacted, so this log is not complete. A mirror
+// is the exception, so the caller leaves out the gaps above its high watermark (see FetchAnswer.Compacted).
 func (c *Core) noteAbsence(st State) {
 	skipped := st.PartitionEpoch > c.partitionEpoch+1 && st.LeaderEpoch > c.leaderEpoch
 	otherLeader := st.Leader != c.leader

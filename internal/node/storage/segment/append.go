@@ -11,7 +11,7 @@ import (
 )
 
 // ErrTorn means that part of a failed write may still be on the disk after Size, because
-// truncating it failed too. Such a log must not be closed as clean.
+// truncating it, or the fsync of that, failed too. Such a log must not be closed as clean.
 var ErrTorn = errors.New("a failed write could not be cut off")
 
 // Append writes a set of whole batches with a single write and makes them visible. On
