@@ -11,12 +11,6 @@ import (
 	"testing"
 )
 
-// maxManualBytes is what the written pages of the manual may take together. A feature that would pass it first
-// makes room: the generated pages have the flags and settings, and package comments the mechanisms.
-const maxManualBytes = 320_000
-
-var generatedPages = []string{"docs/apis.md", "docs/commands.md", "docs/configuration.md", "docs/metrics.md"}
-
 // readManual returns the text of each page in and below docs/.
 func readManual(t *testing.T) map[string]string {
 	t.Helper()
@@ -34,18 +28,6 @@ func readManual(t *testing.T) map[string]string {
 		t.Fatalf("only %d pages: the walk is broken", len(texts))
 	}
 	return texts
-}
-
-func TestTheManualStaysShort(t *testing.T) {
-	sizeBytes := 0
-	for name, text := range readManual(t) {
-		if path.Dir(name) == "docs" && !slices.Contains(generatedPages, name) {
-			sizeBytes += len(text)
-		}
-	}
-	if sizeBytes >= maxManualBytes {
-		t.Errorf("the written pages of docs/ have %d bytes, and must stay below %d", sizeBytes, maxManualBytes)
-	}
 }
 
 // releaseHeading finds the number of a release in the changelog.

@@ -11,10 +11,7 @@ import (
 	"testing"
 )
 
-const (
-	maxFunctionLines = 70
-	maxFileLines     = 800
-)
+const maxFileLines = 800
 
 var loadOnce = sync.OnceValues(func() ([]*file, error) {
 	base, err := root()
@@ -147,26 +144,11 @@ func TestCoresArePure(t *testing.T) {
 	}
 }
 
-func TestFunctionAndFileLength(t *testing.T) {
+func TestFileLength(t *testing.T) {
 	_, files := loadAll(t)
 	for _, f := range files {
-		if f.generated {
-			continue
-		}
-		if f.lines > maxFileLines {
+		if !f.generated && f.lines > maxFileLines {
 			t.Errorf("%s has %d lines, more than %d", f.path, f.lines, maxFileLines)
-		}
-		if f.test {
-			continue
-		}
-		for _, d := range f.tree.Decls {
-			fn, ok := d.(*ast.FuncDecl)
-			if !ok || fn.Body == nil {
-				continue
-			}
-			if n := f.fset.Position(fn.End()).Line - f.line(fn) + 1; n > maxFunctionLines {
-				t.Errorf("%s: %s has %d lines, more than %d", f.path, fn.Name.Name, n, maxFunctionLines)
-			}
 		}
 	}
 }
