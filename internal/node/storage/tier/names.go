@@ -17,6 +17,18 @@ const (
 	MetaSuffix     = ".meta"
 )
 
+// bucketPrefix begins the name of a marker.
+const bucketPrefix = "bucket-"
+
+// BucketObject returns the name of a marker: the empty object in a cluster's folder by which its brokers know their
+// bucket. id is random.
+func BucketObject(id string) string { return bucketPrefix + id }
+
+// IsBucketObject reports whether a name in a cluster's folder is that of a marker.
+func IsBucketObject(name string) bool {
+	return strings.HasPrefix(name, bucketPrefix) && !strings.ContainsAny(name, "/.")
+}
+
 // TopicFolder returns the folder of the topic whose remote.log.id is id.
 func TopicFolder(clusterID, id string) string { return clusterID + "/" + id + "/" }
 
