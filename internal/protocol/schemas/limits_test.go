@@ -130,3 +130,57 @@ func TestTheValuesOfASchemaAndItsReferencesAreLimitedTogether(t *testing.T) {
 	commas := strings.Repeat(",", MaxValues)
 	mustParse(t, JSON, `{"title":"`+commas+`"} // `+commas)
 }
+
+// numbered repeats a text n times, with # replaced by the count, and @ by a field number.
+func numbered(n int, text string) string {
+	var all strings.Builder
+	for i := range n {
+		all.WriteString(strings.NewReplacer("#", fmt.Sprint(i), "@", fmt.Sprint(20_000+i)).Replace(text))
+	}
+	return all.String()
+}
+
+func TestProtobufWhoseLinkingTakesQuadraticTimeIsRefused(t *testing.T) {
+	const options = `import "google/protobuf/descriptor.proto";`
+	for what, textOf := range map[string]func(n int) string{
+		"oneofs": func(n int) string { return "message A {" + numbered(n, "oneof o# { int32 f# = @; }") + "}" },
+		"optional fields": func(n int) string {
+			return `syntax = "proto3"; message A {` + numbered(n, "optional int32 f# = @;") + "}"
+		},
+		"reserved names": func(n int) string { return "message A {" + numbered(n, `optional int32 f# = @; reserved "r#";`) + "}" },
+		"extensions": func(n int) string {
+			return "message A {" + numbered(n, "extensions @;") + "} extend A {" + numbered(n, "optional int32 e# = @;") + "}"
+		},
+		"defaults": func(n int) string {
+			return "enum E {" + numbered(n, "V# = #;") + "} message A {" + numbered(n, "optional E f# = @ [default = V#];") + "}"
+		},
+		"options": func(n int) string {
+			return options + "message A {" + numbered(n, "optional int32 f# = @;") +
+				"} extend google.protobuf.MessageOptions { optional A e = 5000; }" + numbered(n, "message M# { option (e).f# = 1; }")
+		},
+	} {
+		mustParse(t, Protobuf, textOf(300))
+		if _, err := Parse(Source{Type: Protobuf, Text: textOf(6000)}); !errors.Is(err, errTooCostly) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+}
+
+func TestTheCostOfProtobufCountsReferencesAndDescriptors(t *testing.T) {
+	half := func(name string) string {
+		return "message " + name + " {" + numbered(4000, "oneof o# { int32 f# = @; }") + "}"
+	}
+	_, err := Parse(Source{Type: Protobuf, Text: `import "b";` + half("A"), References: []Reference{{Name: "b", Text: half("B")}}})
+	if !errors.Is(err, errTooCostly) {
+		t.Errorf("with a reference: %v", err)
+	}
+	message := &descriptorpb.DescriptorProto{Name: new("A")}
+	for range 6000 {
+		message.Field = append(message.Field, &descriptorpb.FieldDescriptorProto{})
+		message.OneofDecl = append(message.OneofDecl, &descriptorpb.OneofDescriptorProto{})
+	}
+	descriptor, _ := proto.Marshal(&descriptorpb.FileDescriptorProto{MessageType: []*descriptorpb.DescriptorProto{message}})
+	if _, err := Parse(Source{Type: Protobuf, Text: base64.StdEncoding.EncodeToString(descriptor)}); !errors.Is(err, errTooCostly) {
+		t.Errorf("a descriptor: %v", err)
+	}
+}

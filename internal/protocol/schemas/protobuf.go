@@ -75,6 +75,7 @@ type protobufCompiler struct {
 	texts   map[string]string
 	files   map[string]linker.File // nil while a file's imports are compiled
 	symbols linker.Symbols
+	cost    protobufCost
 }
 
 // compile returns a file and its text, which is new if it came as a descriptor.
@@ -107,7 +108,8 @@ func (c *protobufCompiler) compileText(name, text string) (linker.Result, error)
 	if err != nil {
 		return nil, withLine(err)
 	}
-	parsed, err := parser.ResultFromAST(tree, true, handler)
+	// The validation is among the costly steps, so it comes after the estimate.
+	parsed, err := parser.ResultFromAST(tree, false, handler)
 	if err != nil {
 		return nil, withLine(err)
 	}
@@ -117,6 +119,13 @@ func (c *protobufCompiler) compileText(name, text string) (linker.Result, error)
 	imported, err := c.importAll(parsed.FileDescriptorProto().GetDependency())
 	if err != nil {
 		return nil, err
+	}
+	if err := c.cost.add(parsed.FileDescriptorProto()); err != nil {
+		return nil, err
+	}
+	parsed, err = parser.ResultFromAST(tree, true, handler)
+	if err != nil {
+		return nil, withLine(err)
 	}
 	file, err := linker.Link(parsed, imported, &c.symbols, handler)
 	if err == nil {

@@ -36,6 +36,10 @@ func (c *protobufCompiler) print(descriptor *descriptorpb.FileDescriptorProto) (
 	if _, err := c.importAll(descriptor.GetDependency()); err != nil {
 		return "", err
 	}
+	cost := c.cost // a copy, because the file is added when its text is compiled
+	if err := cost.add(descriptor); err != nil {
+		return "", err
+	}
 	known := new(protoregistry.Files)
 	for _, file := range c.files {
 		if file == nil {

@@ -28,8 +28,8 @@ const (
 	MaxValues = 200_000
 )
 
-// ErrTooLarge is wrapped by the error about a schema beyond MaxBytes, MaxTotalBytes or MaxValues. Every other error
-// of Parse means that the schema is invalid.
+// ErrTooLarge is wrapped by the error about a schema beyond MaxBytes, MaxTotalBytes or MaxValues, or one that
+// would take too long to link. Every other error of Parse means that the schema is invalid.
 var ErrTooLarge = errors.New("the schema is too large")
 
 // Source is the text of a schema, with all that it needs.
