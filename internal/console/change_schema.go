@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,6 +34,15 @@ func (v *viewer) schemaForm(r *http.Request) (page, error) {
 	return p, registryProblem(err)
 }
 
+// subjectOfForm returns the subject that the form names. A subject with characters that a browser would obey, such as
+// a direction mark, is shown with escapes, and comes back encoded as in a URL.
+func subjectOfForm(r *http.Request) string {
+	if subject, err := url.QueryUnescape(r.PostFormValue("encoded_subject")); err == nil && subject != "" {
+		return subject
+	}
+	return strings.TrimSpace(r.PostFormValue("subject"))
+}
+
 func (c *Console) registerSchema(v *viewer, r *http.Request, apply bool) (preview, error) {
 	if !v.decoder.HasRegistry() {
 		return preview{}, errNoRegistry
@@ -43,7 +53,7 @@ func (c *Console) registerSchema(v *viewer, r *http.Request, apply bool) (previe
 			return preview{}, err
 		}
 	}
-	s := admin.Subject{Registry: v.decoder.Client(), Name: strings.TrimSpace(r.PostFormValue("subject"))}
+	s := admin.Subject{Registry: v.decoder.Client(), Name: subjectOfForm(r)}
 	draft := subjects.Draft{Type: r.PostFormValue("type"), Text: r.PostFormValue("schema")}
 	for line := range strings.Lines(r.PostFormValue("references")) {
 		if strings.TrimSpace(line) != "" {
@@ -52,7 +62,7 @@ func (c *Console) registerSchema(v *viewer, r *http.Request, apply bool) (previe
 	}
 	return planned{
 		button: "Register it", back: "/schemas", next: link("/schema", "name", s.Name),
-		fields: []string{"subject", "type", "schema", "references"},
+		fields: []string{"subject", "encoded_subject", "type", "schema", "references"},
 		plan: func(ctx context.Context) (*admin.Plan, error) {
 			return admin.PlanRegister(ctx, v.reader, s, draft, v.masks)
 		},

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 func TestASchemaIsRegisteredAfterItsPreviewAndStaysText(t *testing.T) {
@@ -38,4 +40,16 @@ func TestASchemaIsRegisteredAfterItsPreviewAndStaysText(t *testing.T) {
 			t.Errorf("the documentation is not text in:\n%s", page)
 		}
 	}
+}
+
+func TestADirectionMarkInASubjectIsShownAsAnEscapeAndSurvivesTheForm(t *testing.T) {
+	root := newCompany(t, withMocks(t)).logIn("root")
+	const subject = "turned\u202eround"
+	draft := url.Values{"subject": {subject}, "type": {"avro"}, "schema": {`"int"`}}
+	has(t, root.confirm(root.post("/change/schema", draft)), http.StatusSeeOther)
+	form := root.get("/schemas/new?name=" + url.QueryEscape(subject))
+	has(t, form, http.StatusOK, `turned\u202eround`, "!"+subject)
+	has(t, root.post("/change/schema", formIn(form)), http.StatusOK, "already, as version 1")
+	testkit.Until(t, "the list of subjects", func() bool { return strings.Contains(content(root.get("/schemas")), "turned") })
+	has(t, root.get("/schemas"), http.StatusOK, `turned\u202eround`, "!"+subject)
 }
