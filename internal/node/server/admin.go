@@ -33,6 +33,7 @@ func (s *Server) serveHTTP() (err error) {
 		return err
 	}
 	o := telemetry.AdminOptions{Listener: listener, Registry: s.metrics, Ready: s.ready, InSync: s.inSync, Logger: s.log}
+	o.Names = s.ownNames()
 	if s.httpKeys != nil {
 		o.TLS = forHTTPS(s.httpKeys)
 	}
@@ -41,6 +42,7 @@ func (s *Server) serveHTTP() (err error) {
 	}
 	if s.cfg.Secured() {
 		o.Admit = s.admit
+		o.MetricsNeedLogin = s.metricsNeedLogin
 		if o.TLS == nil && !onLoopback(listener.Addr()) && (o.Pages != nil || s.cfg.Admin.MetricsLogin) {
 			s.log.Warn("other machines cannot log in to the admin listener, because it has no HTTPS; set admin.ssl.listener or admin.ssl.keystore.location")
 		}

@@ -34,8 +34,7 @@ var (
 
 // admit is the gate of a secured node's admin listener. It answers the requests that it does not let through.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request, need telemetry.Need) bool {
-	// During a transition, Prometheus gets its credentials at its own pace, like every other client.
-	if need == telemetry.NeedDescribe && (!s.cfg.Admin.MetricsLogin || s.inTransition()) {
+	if need == telemetry.NeedDescribe && !s.metricsNeedLogin() {
 		return true
 	}
 	who, no := s.identify(r, adminName)
@@ -55,6 +54,10 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request, need telemetry.Ne
 	http.Error(w, no.text, no.status)
 	return false
 }
+
+// metricsNeedLogin is false during a transition, so that Prometheus gets its credentials at its own pace, like every
+// other client.
+func (s *Server) metricsNeedLogin() bool { return s.cfg.Admin.MetricsLogin && !s.inTransition() }
 
 func (no *refusal) setHeaders(h http.Header) {
 	if no.status == http.StatusUnauthorized {

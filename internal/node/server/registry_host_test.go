@@ -7,10 +7,14 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
-func TestAWebsiteWhoseNameLeadsToLoopbackCannotReadTheRegistry(t *testing.T) {
-	n := startNodeOn(t, vfs.NewMem(), "/data", "schema.registry.listener=127.0.0.1:0")
+func TestAWebsiteWhoseNameLeadsToLoopbackCannotReadTheRegistryOrTheMetrics(t *testing.T) {
+	n := startNodeOn(t, vfs.NewMem(), "/data", "schema.registry.listener=127.0.0.1:0", "admin.listener=127.0.0.1:0")
 	t.Cleanup(n.stop)
-	url := n.out.find(t, `registry +(\S+)`) + "/schemas/types"
+	wantOnlyOwnNames(t, n.out.find(t, `registry +(\S+)`)+"/schemas/types")
+	wantOnlyOwnNames(t, n.out.find(t, `(http://\S+/metrics)`))
+}
+
+func wantOnlyOwnNames(t *testing.T, url string) {
 	for host, want := range map[string]int{
 		"127.0.0.1:8081": http.StatusOK, "[::1]:8081": http.StatusOK, "localhost:8081": http.StatusOK,
 		"website.invalid:8081": http.StatusForbidden, "localhost.website.invalid": http.StatusForbidden,
@@ -24,7 +28,7 @@ func TestAWebsiteWhoseNameLeadsToLoopbackCannotReadTheRegistry(t *testing.T) {
 		}
 		resp.Body.Close()
 		if resp.StatusCode != want {
-			t.Errorf("under the name %s the status is %d, want %d", host, resp.StatusCode, want)
+			t.Errorf("%s under the name %s has the status %d, want %d", url, host, resp.StatusCode, want)
 		}
 	}
 }

@@ -91,13 +91,19 @@ func (s *Server) host(admin net.Addr) *Host {
 		h.PagesURL = s.httpURL(admin.String()) + "/"
 		h.AllowChanges = changes
 	}
+	h.Names = s.ownNames()
+	return h
+}
+
+// ownNames returns the host names under which this node is known.
+func (s *Server) ownNames() (names []string) {
 	if s.httpKeys != nil {
-		h.Names = slices.Clone(s.httpKeys.Names())
+		names = slices.Clone(s.httpKeys.Names())
 	}
 	for _, e := range s.cfg.Advertised {
 		if e.Host != "" {
-			h.Names = append(h.Names, e.Host)
+			names = append(names, e.Host)
 		}
 	}
-	return h
+	return names
 }

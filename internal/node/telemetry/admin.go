@@ -47,6 +47,10 @@ type AdminOptions struct {
 	// Admit reports whether a request may have what needs a right, and answers it if not. It is nil
 	// on an open node. With it, the probes tell no details.
 	Admit func(http.ResponseWriter, *http.Request, Need) bool
+	// MetricsNeedLogin reports whether Admit asks for a login for NeedDescribe. It is nil on an open node.
+	MetricsNeedLogin func() bool
+	// Names are those under which the node is known, beside localhost and the name of the machine.
+	Names []string
 	// RemotePprof serves /debug/pprof to other machines too.
 	RemotePprof bool
 	Logger      *slog.Logger // nil: slog.Default()
@@ -175,7 +179,7 @@ func adminMux(o AdminOptions) http.Handler {
 	mux := http.NewServeMux()
 	for _, route := range adminRoutes(o) {
 		mux.HandleFunc(route.pattern, func(w http.ResponseWriter, r *http.Request) {
-			if o.Admit == nil || route.need == NeedNothing || o.Admit(w, r, route.need) {
+			if route.need == NeedNothing || o.admit(w, r, route.need) {
 				route.handler.ServeHTTP(w, r)
 			}
 		})
@@ -183,13 +187,31 @@ func adminMux(o AdminOptions) http.Handler {
 	return mux
 }
 
+// admit reports whether a request may have what needs a right, and answers it if not.
+func (o AdminOptions) admit(w http.ResponseWriter, r *http.Request, need Need) bool {
+	if o.mayBeWebsite(r) && need == NeedDescribe && (o.MetricsNeedLogin == nil || !o.MetricsNeedLogin()) {
+		http.Error(w, "a listener on loopback is not served under this name without a login; "+
+			"use an IP address, localhost or a host of advertised.listeners", http.StatusForbidden)
+		return false
+	}
+	return o.Admit == nil || o.Admit(w, r, need)
+}
+
+// mayBeWebsite reports whether a request may come from a website that has made its name lead to this machine (DNS
+// rebinding). Beyond loopback, clients use names that the node cannot know. With HTTPS, the browser checks the name.
+func (o AdminOptions) mayBeWebsite(r *http.Request) bool {
+	local := o.Listener != nil && onLoopback(o.Listener.Addr().String())
+	return local && r.TLS == nil && !weblogin.NamesThisMachine(r, o.Names...)
+}
+
 // readiness answers the probe. The reason names paths and nodes, so a secured node tells it only
 // to who may read the metrics, and asks for it with "?verbose".
 func readiness(w http.ResponseWriter, r *http.Request, p *prober, o AdminOptions) {
-	verbose := o.Admit == nil || r.URL.Query().Has("verbose")
-	if o.Admit != nil && verbose && !o.Admit(w, r, NeedDescribe) {
+	asked := r.URL.Query().Has("verbose")
+	if asked && !o.admit(w, r, NeedDescribe) {
 		return
 	}
+	verbose := asked || o.Admit == nil && !o.mayBeWebsite(r)
 	switch err := p.ready(); {
 	case err == nil:
 		fmt.Fprintln(w, "ready")
