@@ -133,6 +133,8 @@ func TestRegistry(t *testing.T) {
 	s := &registryScene{start(t, rig.Tidemark, node), map[string]*http.Client{}, audit}
 	t.Run("each route needs just what the table says", s.everyRoute)
 	t.Run("a reference lends the right to read, and needs it", s.references)
+	t.Run("a reference lends only the version that it names", s.onlyTheNamedVersion)
+	t.Run("configs and modes count for the share of a topic", s.settingsInMadeUpContexts)
 	t.Run("only an importer chooses ids", s.imports)
 	t.Run("the API of the brokers needs ClusterAction", s.schemaLog)
 	t.Run("observe mode lets a client use subjects, but not import", s.observed)
@@ -185,6 +187,62 @@ func (s *registryScene) references(t *testing.T) {
 	s.want(t, writer, "POST /subjects/shared/versions", otherSchema, "403")
 }
 
+// onlyTheNamedVersion follows references.
+func (s *registryScene) onlyTheNamedVersion(t *testing.T) {
+	const (
+		writer = "writer"
+		named  = `{"schema":"{\"type\":\"fixed\",\"name\":\"Shared\",\"size\":1}"}`
+		later  = `{"schema":"{\"type\":\"fixed\",\"name\":\"Shared\",\"size\":1,\"doc\":\"later\"}"}`
+		refers = `{"schema":"\"Shared\"","references":[{"name":"Shared","subject":"shared","version":%d}]}`
+	)
+	var second struct{ ID int }
+	if err := json.Unmarshal([]byte(s.furnish("POST /subjects/shared/versions", later)), &second); err != nil {
+		t.Fatal(err)
+	}
+	s.furnish("PUT /config/shared", `{"compatibility":"FULL"}`)
+	for _, c := range [][3]string{
+		{"GET /subjects/shared/versions/1", "", "200"},
+		{"GET /subjects/shared/versions", "", "200 [1]"},
+		{"POST /subjects/shared", named, "200"},
+		{"POST /subjects/shared/versions", named, "200"},
+		{"GET /subjects/shared/versions/2", "", "403"},
+		{"GET /subjects/shared/versions/2/schema", "", "403"},
+		{"GET /subjects/shared/versions/3", "", "403"},
+		{"GET /subjects/shared/versions/latest", "", "403"},
+		{"GET /subjects/shared/metadata", "", "403"},
+		{fmt.Sprint("GET /schemas/ids/", second.ID), "", "403"},
+		{"GET /config/shared", "", "403"},
+		{"GET /mode/shared", "", "403"},
+		{"POST /subjects/shared", later, "403"},
+		{"POST /subjects/shared", otherSchema, "403"},
+		{"POST /subjects/shared/versions", later, "403"},
+		{"POST /compatibility/subjects/shared/versions", named, "403"},
+		{"POST /subjects/t-more/versions", fmt.Sprintf(refers, 2), "403"},
+		{"POST /subjects/t-more/versions", fmt.Sprintf(refers, -1), "403"},
+	} {
+		s.want(t, writer, c[0], c[1], c[2])
+	}
+	if all := s.call(writer, "GET /schemas", ""); strings.Contains(all, "later") {
+		t.Errorf("the list of schemas has the later version: %s", all)
+	}
+	s.Grant(entry("owner", acl.Allow, acl.All, acl.Topic, "shared"))
+	for user, want := range map[string]string{"owner": "a super user finds", testkit.Superuser: `subject \"t-first\"`} {
+		if got := s.want(t, user, "DELETE /subjects/shared", "", "422"); !strings.Contains(got, want) || user == "owner" && strings.Contains(got, "t-first") {
+			t.Errorf("the refusal of the deletion tells %s: %s", user, got)
+		}
+	}
+}
+
+func (s *registryScene) settingsInMadeUpContexts(t *testing.T) {
+	s.Grant(entry("tenant", acl.Allow, acl.All, acl.Topic, "mine"))
+	for n := range 10 {
+		s.want(t, "tenant", fmt.Sprintf("PUT /config/:.c%d:mine-value", n), `{"compatibility":"NONE"}`, "200")
+	}
+	s.want(t, "tenant", "PUT /config/:.more:mine-value", `{"compatibility":"NONE"}`, "403")
+	s.want(t, "tenant", "PUT /mode/:.more:mine-value", `{"mode":"READONLY"}`, "403")
+	s.furnish("PUT /config/:.more:mine-value", `{"compatibility":"NONE"}`)
+}
+
 func (s *registryScene) imports(t *testing.T) {
 	s.Grant(entry("pusher", acl.Allow, acl.All, acl.Topic, "t-*"))
 	s.furnish("PUT /mode/t-imported", `{"mode":"IMPORT"}`)
@@ -215,7 +273,12 @@ func (s *registryScene) observed(t *testing.T) {
 }
 
 func (s *registryScene) audited(t *testing.T) {
+	// Both are refused, which only the audit log must show here.
+	_, _ = s.Admin().DeleteTopics(t.Context(), wire.SchemasTopic)
+	_, _ = s.Admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("delete")}}, wire.SchemasTopic)
 	for _, parts := range [][]string{
+		{`"event":"change","result":"POLICY_VIOLATION"`, `"api":"DeleteTopics"`, `"resource":"_schemas"`},
+		{`"event":"change","result":"POLICY_VIOLATION"`, `"resource":"_schemas"`, "cleanup.policy"},
 		{`"event":"change","result":"ok"`, "CN=writer", `"api":"RegisterSchema"`, `"resource":"t-new"`, "version 1 with id"},
 		{`"event":"denial","result":"denied"`, "CN=writer", `"listener":"schema.registry.listener"`, `"resource":"shared"`},
 		{`"event":"denial","result":"observed"`, "CN=newcomer", `"operation":"Write"`, `"resource":"observed"`},

@@ -20,6 +20,14 @@ func (c *RegistryClient) ask(check Check) bool {
 	return !c.Authorizer.Enforces() || c.Authorizer.decide(check, (*acl.Policy).Decide)
 }
 
+// User implements rest.Client.
+func (c *RegistryClient) User() string {
+	if c.Identity.Principal == principal.Anonymous {
+		return ""
+	}
+	return c.Identity.Principal.String()
+}
+
 // Holds implements rest.Client.
 func (c *RegistryClient) Holds(op acl.Operation, res acl.Resource) bool {
 	return c.ask(Check{Operation: op, Resource: res, Purpose: Shortcut})

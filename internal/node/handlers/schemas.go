@@ -66,35 +66,41 @@ func guardSchemas(key kmsg.Key, next handler[*Broker]) handler[*Broker] {
 	}
 }
 
-// refusing returns a handler that passes on what refuse leaves of a request. refuse gets a copy of the request. If it
-// takes something out, it returns a function that adds the error for that to a response.
+// refusing returns a handler that passes on what refuse leaves of a request. refuse gets two copies of the request, and
+// leaves the harmless entries in the first and the harmful ones in the second. If there are harmful ones, it returns a
+// function that adds their error to a response.
 func refusing[Q any, P requestOf[Q], R kmsg.Response](
-	next handler[*Broker], refuse func(*Broker, P) func(R),
+	next handler[*Broker], refuse func(b *Broker, rest, refused P) func(R),
 ) handler[*Broker] {
 	return func(b *Broker, ctx context.Context, r *network.Request, req any) kmsg.Response {
 		rest := *req.(P)
-		answer := refuse(b, &rest)
+		refused := rest
+		answer := refuse(b, &rest, &refused)
 		if answer == nil {
 			return next(b, ctx, r, req)
 		}
+		// The controller audits only what reaches it.
+		refusal := P(&refused).ResponseKind()
+		answer(refusal.(R))
+		b.dispatcher.auth.changed(r, P(&refused), refusal)
+
 		resp := next(b, ctx, r, P(&rest))
 		answer(resp.(R))
 		return resp
 	}
 }
 
-// takeOut removes some entries from a list without changing its array, and reports whether there were any.
-func takeOut[T any](list *[]T, harms func(T) bool) bool {
-	if !slices.ContainsFunc(*list, harms) {
-		return false
-	}
+// takeOut moves the harmful entries of a list to refused, and reports whether there were any. The list's array does
+// not change.
+func takeOut[T any](list, refused *[]T, harms func(T) bool) bool {
+	*refused = slices.DeleteFunc(slices.Clone(*list), func(entry T) bool { return !harms(entry) })
 	*list = slices.DeleteFunc(slices.Clone(*list), harms)
-	return true
+	return len(*refused) > 0
 }
 
 // refuseDeletion lets a topic with several partitions go, which no registry can have used. It also lets a mirror go,
 // which has to be copied again once it differs from its source.
-func (b *Broker) refuseDeletion(req *kmsg.DeleteTopicsRequest) func(*kmsg.DeleteTopicsResponse) {
+func (b *Broker) refuseDeletion(req, refused *kmsg.DeleteTopicsRequest) func(*kmsg.DeleteTopicsResponse) {
 	topic, ok := b.d.Image().Topics.ByName(wire.SchemasTopic)
 	if !ok || len(topic.Partitions) != 1 || b.d.Image().Configs.IsMirror(topic.Name) {
 		return nil
@@ -103,8 +109,8 @@ func (b *Broker) refuseDeletion(req *kmsg.DeleteTopicsRequest) func(*kmsg.Delete
 		Topic: &topic.Name, TopicID: topic.ID, ErrorCode: int16(kerrors.PolicyViolation),
 		ErrorMessage: new(protectedWords + "cannot be deleted while they run it"),
 	}
-	byName := takeOut(&req.TopicNames, b.protects)
-	byEither := takeOut(&req.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
+	byName := takeOut(&req.TopicNames, &refused.TopicNames, b.protects)
+	byEither := takeOut(&req.Topics, &refused.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
 		return b.protects(deref(t.Topic)) || t.TopicID == topic.ID
 	})
 	if !byName && !byEither {
@@ -113,8 +119,8 @@ func (b *Broker) refuseDeletion(req *kmsg.DeleteTopicsRequest) func(*kmsg.Delete
 	return func(resp *kmsg.DeleteTopicsResponse) { resp.Topics = append(resp.Topics, refusal) }
 }
 
-func (b *Broker) refuseGrowth(req *kmsg.CreatePartitionsRequest) func(*kmsg.CreatePartitionsResponse) {
-	if !takeOut(&req.Topics, func(t kmsg.CreatePartitionsRequestTopic) bool { return b.protects(t.Topic) }) {
+func (b *Broker) refuseGrowth(req, refused *kmsg.CreatePartitionsRequest) func(*kmsg.CreatePartitionsResponse) {
+	if !takeOut(&req.Topics, &refused.Topics, func(t kmsg.CreatePartitionsRequestTopic) bool { return b.protects(t.Topic) }) {
 		return nil
 	}
 	return func(resp *kmsg.CreatePartitionsResponse) {
@@ -141,7 +147,7 @@ func harmful(name string, value *string) bool {
 	return name == "errors.deadletterqueue.group.enable" && strings.EqualFold(text, "true")
 }
 
-func (b *Broker) refuseReplacement(req *kmsg.AlterConfigsRequest) func(*kmsg.AlterConfigsResponse) {
+func (b *Broker) refuseReplacement(req, refused *kmsg.AlterConfigsRequest) func(*kmsg.AlterConfigsResponse) {
 	harms := func(res kmsg.AlterConfigsRequestResource) bool {
 		if res.ResourceType != kmsg.ConfigResourceTypeTopic || !b.protects(res.ResourceName) {
 			return false
@@ -157,7 +163,7 @@ func (b *Broker) refuseReplacement(req *kmsg.AlterConfigsRequest) func(*kmsg.Alt
 		}
 		return len(kept) < len(neededSettings)
 	}
-	if !takeOut(&req.Resources, harms) {
+	if !takeOut(&req.Resources, &refused.Resources, harms) {
 		return nil
 	}
 	return func(resp *kmsg.AlterConfigsResponse) {
@@ -168,7 +174,7 @@ func (b *Broker) refuseReplacement(req *kmsg.AlterConfigsRequest) func(*kmsg.Alt
 	}
 }
 
-func (b *Broker) refuseSettings(req *kmsg.IncrementalAlterConfigsRequest) func(*kmsg.IncrementalAlterConfigsResponse) {
+func (b *Broker) refuseSettings(req, refused *kmsg.IncrementalAlterConfigsRequest) func(*kmsg.IncrementalAlterConfigsResponse) {
 	change := func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
 		if c.Op != kmsg.IncrementalAlterConfigOpSet {
 			return harmful(c.Name, nil)
@@ -179,7 +185,7 @@ func (b *Broker) refuseSettings(req *kmsg.IncrementalAlterConfigsRequest) func(*
 		return res.ResourceType == kmsg.ConfigResourceTypeTopic && b.protects(res.ResourceName) &&
 			slices.ContainsFunc(res.Configs, change)
 	}
-	if !takeOut(&req.Resources, harms) {
+	if !takeOut(&req.Resources, &refused.Resources, harms) {
 		return nil
 	}
 	return func(resp *kmsg.IncrementalAlterConfigsResponse) {

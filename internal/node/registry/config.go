@@ -143,7 +143,7 @@ func (s *State) DeleteConfig(scope string) (Config, []Record, error) {
 
 func (s *State) replayConfig(scope string, encoded []byte) *Trouble {
 	if _, had := s.configs.Delete(scope); had {
-		s.sizeBytes -= settingBytes(scope)
+		s.uncountSetting(configRecord, scope)
 	}
 	if len(encoded) == 0 {
 		return nil
@@ -161,7 +161,7 @@ func (s *State) replayConfig(scope string, encoded []byte) *Trouble {
 		c.Level = ""
 	}
 	s.configs.Set(scope, c)
-	s.sizeBytes += settingBytes(scope)
+	s.countSetting(configRecord, scope)
 	if len(ignored) > 0 {
 		return trouble(IgnoredSetting, "the config of %.200s has %.200q", describe(scope), strings.Join(ignored, ", "))
 	}

@@ -1,6 +1,9 @@
 package registry
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // DeleteVersion decides on the deletion of one version, and returns it. Only a soft-deleted version can be deleted
 // permanently.
@@ -73,8 +76,9 @@ func (s *State) beginDeletion(versions []*Version, permanent bool) ([]Record, er
 		for from := range s.Referrers(subject, v.Number) {
 			_, goesToo := slices.BinarySearchFunc(versions, from, compareVersions)
 			if !goesToo && (permanent || !from.Deleted) {
-				return nil, Refuse(ReferenceExists, "the schema with id %d refers to version %d of subject %q; "+
-					"delete that one first, in the same way", from.ID, v.Number, subject)
+				return nil, &Error{Code: ReferenceExists, Referrer: from, Message: fmt.Sprintf(
+					"the schema with id %d refers to version %d of subject %q, and must first be deleted in the same way",
+					from.ID, v.Number, subject)}
 			}
 		}
 	}
@@ -87,7 +91,7 @@ func (s *State) beginDeletion(versions []*Version, permanent bool) ([]Record, er
 	if !permanent {
 		return records, nil
 	}
-	records = append(records, s.highestRecord())
+	records = append(records, recordOf(key{Type: noopRecord}, s.historyWithout(versions)))
 	for _, v := range versions {
 		records = append(records, s.tombstones(versionKey(subject, v.Number))...)
 	}

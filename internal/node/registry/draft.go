@@ -106,6 +106,9 @@ func (c *candidate) parse() (err error) {
 	if c.parsed != nil {
 		return nil
 	}
+	if err := c.state.checkLimit(); err != nil {
+		return err
+	}
 	c.parsed, err = c.state.Parse(ContextOf(c.subject), &c.Schema)
 	switch {
 	case errors.Is(err, schemas.ErrTooLarge):
@@ -137,6 +140,21 @@ func (s *State) Parse(context string, schema *Schema) (*schemas.Schema, error) {
 		queue = append(queue, qualified(v.context, v.References)...)
 	}
 	return schemas.Parse(source)
+}
+
+// Serialized returns the schema of a version as the parameter format=serialized asks for it.
+func (s *State) Serialized(v *Version) (text string, err error) {
+	if err := s.checkLimit(); err != nil {
+		return "", err
+	}
+	parsed, err := s.Parse(v.context, v.Schema)
+	if err == nil {
+		text, err = parsed.Serialized()
+	}
+	if err != nil {
+		return "", Refuse(InvalidSchema, "the schema with id %d cannot be serialized: %v", v.ID, err)
+	}
+	return text, nil
 }
 
 // qualified returns references with the full names of their subjects.

@@ -57,6 +57,8 @@ func (c Code) Status() int {
 type Error struct {
 	Code    Code   `json:"error_code"`
 	Message string `json:"message"`
+	// Referrer is the version that prevents a deletion. Not every client may learn its subject.
+	Referrer *Version `json:"-"`
 }
 
 // Error returns the message.

@@ -90,3 +90,60 @@ func TestAFlatFieldOfAvroIsRefusedUnlessItIsStoredOrImported(t *testing.T) {
 	}
 	p.register("s", fmt.Sprintf(form, `{"type":"array","items":"long"}`))
 }
+
+func TestAContextThatATopicHasEmptiedStillCountsForItsShare(t *testing.T) {
+	p := newTopic(t)
+	for n := range shareContexts {
+		subject := fmt.Sprintf(":.c%d:t-key", n)
+		p.must(nil, p.asProducer(subject))
+		p.register(subject, `"int"`)
+		p.deleteSubject(subject, false)
+		p.deleteSubject(subject, true)
+	}
+	p.State = replayed(compacted(p.log, len(p.log), true))
+	wantCode(t, "one more context", p.asProducer(":.new:t-value"), Forbidden)
+	p.must(nil, p.asProducer(":.c0:t-value"))
+	p.must(nil, p.asProducer(":.new:other-value"))
+}
+
+func TestConfigsAndModesCountForTheShareOfTheirTopic(t *testing.T) {
+	p := newTopic(t)
+	for n := range shareContexts {
+		subject := fmt.Sprintf(":.c%d:t-value", n)
+		if excess := p.SettingBeyondShare(subject); excess != "" {
+			t.Fatal(excess)
+		}
+		if n%2 == 0 {
+			p.must(p.SetConfig(subject, ConfigUpdate{Level: "NONE"}))
+		} else {
+			p.must(p.SetMode(subject, ReadWrite, false))
+		}
+	}
+	for scope, refused := range map[string]bool{
+		":.new:t-value": true, ":.new:t-key": true, ":.c0:t-value": false, ":.c0:t-key": false, "t-value": false,
+		":.new:other-value": false,
+	} {
+		if excess := p.SettingBeyondShare(scope); (excess != "") != refused {
+			t.Errorf("a setting for %s: %q", scope, excess)
+		}
+	}
+	wantCode(t, "a schema in one more context", p.asProducer(":.new:t-value"), Forbidden)
+	_, records, err := p.DeleteConfig(":.c0:t-value")
+	p.must(records, err)
+	p.must(nil, p.asProducer(":.new:t-value"))
+}
+
+func TestADraftIsParsedOnlyWithinTheLimitOfItsRequest(t *testing.T) {
+	p := newTopic(t)
+	stored := p.register("s", `"int"`)
+	busy := errors.New("no place to parse")
+	limited := p.Limited(func() error { return busy })
+	_, test := limited.Obstacle("new", ByLevel, &Draft{Schema: Schema{Text: `"int"`}})
+	_, serialize := limited.Serialized(stored)
+	if !errors.Is(test, busy) || !errors.Is(serialize, busy) {
+		t.Errorf("a test ends with %v, and format=serialized with %v", test, serialize)
+	}
+	if v, _, err := limited.Register("s", &Draft{Schema: Schema{Text: `"int"`}}, anybody); err != nil || v.ID != stored.ID {
+		t.Errorf("a stored text needs no parser, and gets %v", err)
+	}
+}

@@ -109,11 +109,9 @@ func (s *State) checkSetting(scope string) error {
 	return s.checkRoom(settingBytes(scope))
 }
 
-func settingBytes(scope string) int { return len(scope) + entryBytes }
-
 func (s *State) replayMode(scope string, encoded []byte) (found *Trouble) {
 	if _, had := s.modes.Delete(scope); had {
-		s.sizeBytes -= settingBytes(scope)
+		s.uncountSetting(modeRecord, scope)
 	}
 	if len(encoded) == 0 {
 		return nil
@@ -130,6 +128,6 @@ func (s *State) replayMode(scope string, encoded []byte) (found *Trouble) {
 		value.Mode = ReadOnly
 	}
 	s.modes.Set(scope, value.Mode)
-	s.sizeBytes += settingBytes(scope)
+	s.countSetting(modeRecord, scope)
 	return found
 }

@@ -114,22 +114,21 @@ func (s *State) inScope(scope string) iter.Seq[*Version] {
 	}
 }
 
-// Readers yields the subjects whose readers may read one of the given ones: those themselves, then the subjects that
-// refer to them, and so on. Nobody can use a schema without the schemas that it refers to.
-func (s *State) Readers(subjects ...string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		seen := map[string]bool{}
-		for queue := slices.Clone(subjects); len(queue) > 0; queue = queue[1:] {
-			subject := queue[0]
-			if seen[subject] {
-				continue
-			}
-			seen[subject] = true
-			if !yield(subject) {
-				return
-			}
-			for v := range s.Referrers(subject, 0) {
-				queue = append(queue, v.Subject)
+// Dependents yields the versions that refer to one of the given ones, then those that refer to these, and so on.
+// Nobody can use a schema without the versions that it refers to, so the readers of a dependent may read them.
+func (s *State) Dependents(versions ...*Version) iter.Seq[*Version] {
+	return func(yield func(*Version) bool) {
+		seen := map[*Version]bool{}
+		for queue := slices.Clone(versions); len(queue) > 0; queue = queue[1:] {
+			for dependent := range s.Referrers(queue[0].Subject, queue[0].Number) {
+				if seen[dependent] {
+					continue
+				}
+				seen[dependent] = true
+				if !yield(dependent) {
+					return
+				}
+				queue = append(queue, dependent)
 			}
 		}
 	}

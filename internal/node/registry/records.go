@@ -85,7 +85,8 @@ type contextValue struct {
 
 // noopValue is the value of our NOOP records. Other registries do not read it.
 type noopValue struct {
-	HighestIDs map[string]int32 `json:"highestIds"` // by context
+	HighestIDs map[string]int32  `json:"highestIds"`          // by context
+	EmptiedBy  map[string]string `json:"emptiedBy,omitempty"` // as State.emptiedBy
 }
 
 func recordOf[V any](k key, value V) Record { return Record{Key: k.spelled(), Value: encode(value)} }

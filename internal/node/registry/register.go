@@ -38,7 +38,7 @@ func (s *State) Register(subject string, d *Draft, mayAdd func(affectsAll bool) 
 	if err != nil {
 		return nil, nil, err
 	}
-	if excess := s.beyondShare(v); excess != "" {
+	if excess := s.beyondShare(v.Subject, v.sizeBytes); excess != "" {
 		if err := mayAdd(true); err != nil {
 			return nil, nil, Refuse(Forbidden, "%s, so %v", excess, err)
 		}

@@ -122,7 +122,7 @@ func dump(s *State) string {
 	for context, id := range s.highest.Scan {
 		fmt.Fprintln(&b, "highest", context, id)
 	}
-	fmt.Fprintln(&b, s.Contexts(), s.sizeBytes)
+	fmt.Fprintln(&b, s.Contexts(), s.sizeBytes, s.history().EmptiedBy, s.settings.Items())
 	return b.String()
 }
 
@@ -175,7 +175,7 @@ func TestRecordsAreSpelledAsConfluentsAre(t *testing.T) {
 		`{"keytype":"CONFIG","subject":null,"magic":0} {"compatibilityLevel":"FULL"}`,
 		`{"keytype":"MODE","subject":"s","magic":0} {"subject":"s","mode":"READONLY"}`,
 		`{"keytype":"DELETE_SUBJECT","subject":":.c:a<b","magic":0} {"subject":":.c:a<b","version":1}`,
-		`{"keytype":"NOOP","magic":0} {"highestIds":{".c":1}}`,
+		`{"keytype":"NOOP","magic":0} {"highestIds":{".c":1},"emptiedBy":{".c":"a<b"}}`,
 		`{"keytype":"SCHEMA","subject":":.c:a<b","version":1,"magic":1} `,
 	}
 	if !slices.Equal(got, want) {
@@ -306,8 +306,8 @@ func TestReferencesKeepWhatTheyNeed(t *testing.T) {
 	wantCode(t, "a reference to nothing", err, InvalidSchema)
 	_, _, err = p.DeleteSubject("inner", false)
 	wantCode(t, "deleting what a live version needs", err, ReferenceExists)
-	if got := slices.Collect(p.Readers("inner")); !slices.Equal(got, []string{"inner", "outer"}) {
-		t.Errorf("its readers are those of %q", got)
+	if got := slices.Collect(p.Dependents(p.version("inner", 1))); !slices.Equal(got, []*Version{p.version("outer", 1)}) {
+		t.Errorf("its dependents are %v", got)
 	}
 	p.deleteSubject("outer", false)
 	p.deleteSubject("inner", false)

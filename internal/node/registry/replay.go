@@ -64,6 +64,10 @@ func (s *State) Replay(r Record) *Trouble {
 		for context, id := range value.HighestIDs {
 			s.sawID(context, id)
 		}
+		s.emptiedBy.Clear()
+		for context, topic := range value.EmptiedBy {
+			s.emptiedBy.Set(context, topic)
+		}
 	default:
 		if !tombstone {
 			return trouble(UnknownRecord, "its keytype is %.40q", k.Type)

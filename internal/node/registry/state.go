@@ -65,6 +65,10 @@ type State struct {
 	highest  *btree.Map[string, int32]  // the highest id that was ever seen, by context
 	// lost has the contexts whose highest id is in no record of the log.
 	lost *btree.Map[string, bool]
+	// emptiedBy has, for a context, the topic whose permanent deletion has first left it without versions.
+	emptiedBy *btree.Map[string, string]
+	// settings has the scope of each config and mode of a subject, ordered by the subject's topic.
+	settings *btree.BTreeG[setting]
 
 	// spellings has, by the usual spelling of a key, the others under which the log may have a value. Compaction
 	// takes them for different keys, so each needs its own tombstone.
@@ -99,6 +103,8 @@ func NewState() *State {
 		configs: new(btree.Map[string, Config]), modes: new(btree.Map[string, Mode]),
 		contexts: new(btree.Map[string, bool]), highest: new(btree.Map[string, int32]),
 		lost:      new(btree.Map[string, bool]),
+		emptiedBy: new(btree.Map[string, string]),
+		settings:  ordered(compareSettings),
 		spellings: new(btree.Map[string, []string]), hidden: new(btree.Map[string, *Version]),
 	}
 }
@@ -118,12 +124,12 @@ func (s *State) Snapshot() *State {
 		versions: s.versions.Copy(), byID: s.byID.Copy(), byGUID: s.byGUID.Copy(), byIdentity: s.byIdentity.Copy(),
 		links: s.links.Copy(), configs: s.configs.Copy(), modes: s.modes.Copy(), contexts: s.contexts.Copy(),
 		highest: s.highest.Copy(), spellings: s.spellings.Copy(), hidden: s.hidden.Copy(), sizeBytes: s.sizeBytes,
-		lost: s.lost.Copy(),
+		lost: s.lost.Copy(), emptiedBy: s.emptiedBy.Copy(), settings: s.settings.Copy(),
 	}
 }
 
-// Limited returns a view of a snapshot for one request. A decision on it calls mayGoOn before each stored version
-// that it parses and compares, and ends with its error.
+// Limited returns a view of a snapshot for one request. A decision on it calls mayGoOn before it parses the draft,
+// and before each stored version that it parses and compares. It ends with the error of mayGoOn.
 func (s *State) Limited(mayGoOn func() error) *State {
 	view := *s
 	view.mayGoOn = mayGoOn
@@ -220,11 +226,10 @@ func (s *State) WithGUID(guid GUID) iter.Seq[*Version] {
 	return run(s.byGUID, &Version{GUID: guid}, func(v *Version) bool { return v.GUID == guid })
 }
 
-// Referrers yields the versions that refer to one, also soft-deleted ones. With number 0, it yields those that
-// refer to any version of the subject, perhaps more than once.
+// Referrers yields the versions that refer to one, also soft-deleted ones.
 func (s *State) Referrers(subject string, number int32) iter.Seq[*Version] {
 	links := run(s.links, link{subject, number, &Version{}}, func(l link) bool {
-		return l.toSubject == subject && (number == 0 || l.toNumber == number)
+		return l.toSubject == subject && l.toNumber == number
 	})
 	return func(yield func(*Version) bool) {
 		for l := range links {
@@ -258,25 +263,31 @@ func (s *State) sawID(context string, id int32) {
 	}
 }
 
-// KeepIDsOf makes s give none of the ids that an earlier state has seen. It is for a log that has lost records.
-func (s *State) KeepIDsOf(earlier *State) {
-	for context, id := range earlier.highest.Scan {
+// HighestIDs returns the highest id that each context has ever had.
+func (s *State) HighestIDs() map[string]int32 { return maps.Collect(s.highest.Scan) }
+
+// KeepIDs makes s give none of the ids up to the given ones, by context. It is for a log that may have lost records.
+// It reports whether s lacked any of them.
+func (s *State) KeepIDs(highest map[string]int32) (changed bool) {
+	for context, id := range highest {
 		if id > s.HighestID(context) {
 			s.highest.Set(context, id)
 			s.lost.Set(context, true)
+			changed = true
 		}
 	}
+	return changed
 }
 
-// LostIDs returns the record that tells the log of the ids that only KeepIDsOf has kept, or nothing.
+// LostIDs returns the record that tells the log of the ids that only KeepIDs has kept, or nothing.
 func (s *State) LostIDs() []Record {
 	if s.lost.Len() == 0 {
 		return nil
 	}
-	return []Record{s.highestRecord()}
+	return []Record{recordOf(key{Type: noopRecord}, s.history())}
 }
 
-// highestRecord returns the record that keeps all ids taken, whatever becomes of their schemas.
-func (s *State) highestRecord() Record {
-	return recordOf(key{Type: noopRecord}, noopValue{maps.Collect(s.highest.Scan)})
+// history returns what the registry must remember when the records of deleted schemas are gone.
+func (s *State) history() noopValue {
+	return noopValue{HighestIDs: s.HighestIDs(), EmptiedBy: maps.Collect(s.emptiedBy.Scan)}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"log/slog"
 	"net"
@@ -13,15 +14,20 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/handlers"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/registry"
 	"github.com/tidemark-io/tidemark/internal/node/registry/registryservice"
 	"github.com/tidemark-io/tidemark/internal/node/registry/rest"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/security/httplimit"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 	"github.com/tidemark-io/tidemark/internal/security/weblogin"
@@ -46,7 +52,7 @@ type schemas struct {
 func (b *brokerRole) openSchemas() {
 	service := registryservice.New(registryservice.Options{
 		NodeID: b.cfg.NodeID, Replicas: b.replicas, Image: func() *image.Image { return b.loader.Image() },
-		NewestImage: b.newestImage, Send: b.brokers.Try, Logger: b.log,
+		NewestImage: b.newestImage, Send: b.brokers.Try, Logger: b.log, StoreIDs: b.storeSchemaIDs,
 		CreateTopic: func(ctx context.Context) { b.shares.ensureTopic(ctx, wire.SchemasTopic) },
 	})
 	b.schemas.service = service
@@ -63,6 +69,24 @@ func (b *brokerRole) openSchemas() {
 			return sample, ok
 		})
 	})
+}
+
+// storeSchemaIDs has the controller store the highest ids of the registry, by context.
+func (b *brokerRole) storeSchemaIDs(ctx context.Context, highest map[string]int32) error {
+	answer, err := b.channel.Send(ctx, controller.SchemaIDsRequest(b.cfg.NodeID, b.lifecycle.Epoch(), highest))
+	if err != nil {
+		return err
+	}
+	resp := answer.(*kmsg.AllocateProducerIDsResponse)
+	switch code := kerrors.Code(resp.ErrorCode); {
+	case code == kerrors.InvalidRequest:
+		return fmt.Errorf("%w: the registry has too many contexts", registryservice.ErrIDsNotKept)
+	case code != kerrors.None:
+		return code
+	case !apis.HasTag(&resp.UnknownTags, controller.SchemaIDsTag):
+		return fmt.Errorf("%w: it runs an older release", registryservice.ErrIDsNotKept)
+	}
+	return nil
 }
 
 // startRegistry starts the listener of the schema registry, and tells the services after it how to get there.

@@ -13,7 +13,8 @@ import (
 // (KIP-730).
 const ProducerIDBlockSize = 1000
 
-// AllocateProducerIDs assigns the next block of producer ids to a broker (KIP-730).
+// AllocateProducerIDs assigns the next block of producer ids to a broker (KIP-730), unless the request has
+// SchemaIDsTag.
 func (c *Core) AllocateProducerIDs(req *kmsg.AllocateProducerIDsRequest) Result[*kmsg.AllocateProducerIDsResponse] {
 	resp := kmsg.NewPtrAllocateProducerIDsResponse()
 	resp.Version = req.Version
@@ -21,6 +22,16 @@ func (c *Core) AllocateProducerIDs(req *kmsg.AllocateProducerIDsRequest) Result[
 	if err := c.checkBrokerEpoch(req.BrokerID, req.BrokerEpoch); err != nil {
 		resp.ErrorCode = errCode(err)
 		result.Refused = err.Message
+		return result
+	}
+	if encoded := schemaIDsIn(req); encoded != nil {
+		resp.UnknownTags.Set(SchemaIDsTag, nil)
+		records, err := c.schemaIDRecords(encoded)
+		if err != nil {
+			resp.ErrorCode = errCode(err)
+			result.Refused = err.Message
+		}
+		result.Records = records
 		return result
 	}
 	first := max(c.now().ProducerIDs.Next, 0)

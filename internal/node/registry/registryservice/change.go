@@ -28,12 +28,25 @@ type Change struct {
 	// Repeatable means that Decide may be called on a state which already has the records of its last call. That is
 	// not so for "delete the latest version".
 	Repeatable bool
+	// HighestIDs is nil unless the client will learn an id. It returns the id of the last decision, by its context.
+	HighestIDs func() map[string]int32
 }
 
 // Change returns when the records of the last decision are committed.
 func (s *Service) Change(ctx context.Context, c Change) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
+	if err := s.decideAndCommit(ctx, c); err != nil || c.HighestIDs == nil {
+		return err
+	}
+	if err := s.storeIDs(ctx, c.HighestIDs()); err != nil {
+		return registry.Refuse(registry.Unavailable, "the schema is stored, but no controller has confirmed its id: %s; "+
+			"send the request again", words(err))
+	}
+	return nil
+}
+
+func (s *Service) decideAndCommit(ctx context.Context, c Change) error {
 	at, err := s.catchUp(ctx)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@
 //   - The copy has only committed records, in their order and with none left out that compaction has not removed
 //     before the copy was begun. Otherwise the topic is read anew.
 //   - What Current returns has every change that any broker had confirmed before the call.
+//   - An id that a registration has returned is never given again, whatever the topic loses (highest_ids.go).
 //   - A broker that is never asked runs no goroutine and keeps no copy.
 //
 // Locks: one goroutine reads the topic, and publishes snapshots that need no lock. Service.mu guards the round that

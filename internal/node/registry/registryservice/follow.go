@@ -61,6 +61,7 @@ func (s *Service) run() {
 		if err == nil {
 			s.checkedMs.Store(began.UnixMilli())
 			s.current.Store(r.snapshot())
+			s.storeIDsSoon(r.snapshot().state)
 			interval = pollInterval
 		} else {
 			interval = min(2*interval, maxPollInterval)
@@ -132,11 +133,12 @@ func (s *Service) readOn(r *reader, certain bool) (*reader, error) {
 	case topic == nil:
 		return newReader(types.UUID{}, s.opts.Logger), nil
 	}
-	sameTopic := r != nil && r.position.TopicID == topic.ID
-	if sameTopic {
+	// These ids were committed before the reading begins, so the log has lost those that the reading does not find.
+	given := s.opts.Image().Configs.HighestSchemaIDs()
+	if r != nil && r.position.TopicID == topic.ID {
 		err = s.readToEnd(r, false)
 		if err == nil {
-			s.writeLostIDs(r)
+			s.keepIDs(r, given)
 		}
 		if kerrors.CodeOf(err) != kerrors.OffsetOutOfRange {
 			return r, err
@@ -147,16 +149,17 @@ func (s *Service) readOn(r *reader, certain bool) (*reader, error) {
 	if err := s.readToEnd(anew, true); err != nil {
 		return r, err
 	}
-	if sameTopic {
-		anew.state.KeepIDsOf(r.state)
-		s.writeLostIDs(anew)
+	if r != nil {
+		anew.keepIDs(r.state.HighestIDs())
 	}
+	s.keepIDs(anew, given)
 	return anew, nil
 }
 
-// writeLostIDs tells the log of ids that it has lost and this broker has seen. They then stay taken on all brokers,
-// and after a restart. Each round tries again until it reads such a record, so a failure need not stop the reading.
-func (s *Service) writeLostIDs(r *reader) {
+// keepIDs keeps the given ids taken, and tells the log of those that it has lost. Each round tries again until it
+// reads such a record, so a failure need not stop the reading.
+func (s *Service) keepIDs(r *reader, given map[string]int32) {
+	r.keepIDs(given)
 	records := r.state.LostIDs()
 	if len(records) == 0 {
 		return

@@ -75,6 +75,7 @@ func following(t *testing.T, leader *otherBroker) *Service {
 	im := d.Apply(0, 1)
 	return New(Options{
 		NodeID: 1, Image: func() *image.Image { return im }, Send: leader.send, Logger: slog.New(slog.DiscardHandler),
+		StoreIDs: func(context.Context, map[string]int32) error { return nil },
 	})
 }
 

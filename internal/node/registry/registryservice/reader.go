@@ -70,6 +70,13 @@ func (r *reader) note(t *registry.Trouble, offset int64) {
 	}
 }
 
+// keepIDs makes the state give none of the ids up to the given ones, by context.
+func (r *reader) keepIDs(highest map[string]int32) {
+	if r.state.KeepIDs(highest) {
+		r.last = nil
+	}
+}
+
 // snapshot returns what the reader has now, for other goroutines.
 func (r *reader) snapshot() *snapshot {
 	if r.last == nil || r.last.position != r.position {

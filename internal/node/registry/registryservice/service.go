@@ -31,7 +31,9 @@ type Options struct {
 	Send func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 	// CreateTopic creates the topic, and waits a moment until Image has it.
 	CreateTopic func(context.Context)
-	Logger      *slog.Logger
+	// StoreIDs returns when the metadata log has at least the given ids as the highest of their contexts.
+	StoreIDs func(ctx context.Context, highest map[string]int32) error
+	Logger   *slog.Logger
 }
 
 // Service is a broker's part of the schema registry. It is safe for concurrent use.
@@ -53,6 +55,12 @@ type Service struct {
 	turn chan struct{} // holds a value during a change
 	// refused is set while this broker, as the leader, has refused an append since the last that it took.
 	refused atomic.Bool
+
+	// storingIDs is set while background has the goroutine of storeIDsSoon.
+	storingIDs atomic.Bool
+	background sync.WaitGroup
+	// storeIDsAfterMs is the Unix time before which the controller is not asked to store ids.
+	storeIDsAfterMs atomic.Int64
 }
 
 // snapshot is the registry as of a position in its topic. The position has no topic id if there is no topic.
@@ -77,6 +85,7 @@ func (s *Service) Close() {
 	s.stop()
 	s.follow.Do(func() { close(s.done) })
 	<-s.done
+	s.background.Wait()
 }
 
 // Known returns the registry as far as this broker has read it, without waiting. It is nil before the first reading.

@@ -1,8 +1,10 @@
 package rest
 
 import (
+	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/registry"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
@@ -10,6 +12,8 @@ import (
 
 // Client is who has sent a request, with the questions about its rights.
 type Client interface {
+	// User returns the name of its principal, or "" if it has not logged in.
+	User() string
 	// Holds reports whether the ACLs give it a right. A no leaves no trace, because another question follows.
 	Holds(acl.Operation, acl.Resource) bool
 	// Sees reports whether it has a right without which something is left out of a list.
@@ -40,38 +44,65 @@ func (q *request) need(op acl.Operation, scope string) error {
 // needImport refuses a client that may not choose ids. It could use them up for everybody.
 func (q *request) needImport() error { return q.need(acl.Alter, "") }
 
-// firstReader returns a subject that lets the client read one of some others, by the given question.
-func firstReader(state *registry.State, ask func(acl.Operation, acl.Resource) bool, subjects ...string) (string, bool) {
-	for subject := range state.Readers(subjects...) {
-		if ask(acl.Describe, topicOf(subject)) {
-			return subject, true
-		}
-	}
-	return "", false
-}
+// holds reports whether the client may describe a subject. A no leaves no trace.
+func (q *request) holds(subject string) bool { return q.client.Holds(acl.Describe, topicOf(subject)) }
 
 // sees reports whether a list may have a subject.
-func (q *request) sees(state *registry.State, subject string) bool {
-	_, ok := firstReader(state, q.client.Sees, subject)
-	return ok
-}
+func (q *request) sees(subject string) bool { return q.client.Sees(acl.Describe, topicOf(subject)) }
 
-// needRead refuses a client that may describe neither a subject nor one that refers to it.
-func (q *request) needRead(state *registry.State, subject string) error {
-	reader, ok := firstReader(state, q.client.Holds, subject)
-	if !ok {
-		reader = subject
-	}
-	if q.client.May(acl.Describe, topicOf(reader), reader == subject) {
+// needRead refuses a client that may not describe a subject.
+func (q *request) needRead(subject string) error {
+	if q.client.May(acl.Describe, topicOf(subject), true) {
 		return nil
 	}
 	return registry.Refuse(registry.Forbidden, "this needs Describe on topic %.300q", registry.TopicOf(subject))
 }
 
+// referrerOf returns a subject that the client may describe, and that needs one of some versions. The client may then
+// read that version. It gets nothing else of the version's subject: no other version, no config, and no mode.
+func (q *request) referrerOf(state *registry.State, versions ...*registry.Version) (subject string, found bool) {
+	for dependent := range state.Dependents(versions...) {
+		if q.holds(dependent.Subject) {
+			return dependent.Subject, true
+		}
+	}
+	return "", false
+}
+
+// readsByReference reports whether the client may read one of some versions because of a reference to it.
+func (q *request) readsByReference(state *registry.State, versions ...*registry.Version) bool {
+	referrer, found := q.referrerOf(state, versions...)
+	return found && q.client.May(acl.Describe, topicOf(referrer), false)
+}
+
+// readsAnyOf reports whether the client may read at least one version of a subject.
+func (q *request) readsAnyOf(state *registry.State, subject string) bool {
+	if q.holds(subject) {
+		return true
+	}
+	versions, _ := state.Versions(subject, registry.WithDeleted) // nothing refers to a subject without versions
+	return q.readsByReference(state, versions...)
+}
+
+// needVersion refuses a client that may not read a version of a subject. v is nil if there is no such version, which
+// only a client that may describe the subject learns.
+func (q *request) needVersion(state *registry.State, subject string, v *registry.Version) error {
+	if v != nil && !q.holds(subject) && q.readsByReference(state, v) {
+		return nil
+	}
+	return q.needRead(subject)
+}
+
 // needReferences refuses a client that may not read what a draft refers to. It could read that through the draft.
 func (q *request) needReferences(state *registry.State, subject string, d *registry.Draft) error {
 	for _, r := range d.References {
-		if err := q.needRead(state, registry.Qualify(registry.ContextOf(subject), r.Subject)); err != nil {
+		target := registry.Qualify(registry.ContextOf(subject), r.Subject)
+		filter := registry.WithDeleted
+		if r.Version == registry.Latest {
+			filter = registry.Live
+		}
+		v, _ := state.Version(target, r.Version, filter) // the decision refuses a reference to nothing
+		if err := q.needVersion(state, target, v); err != nil {
 			return err
 		}
 	}
@@ -81,24 +112,48 @@ func (q *request) needReferences(state *registry.State, subject string, d *regis
 // readerOf returns the subject on which the right to read the schema of some versions depends: one that the client
 // may describe, or else the first.
 func (q *request) readerOf(state *registry.State, versions iter.Seq[*registry.Version]) string {
-	var subjects []string
 	for v := range versions {
-		if q.client.Holds(acl.Describe, topicOf(v.Subject)) {
+		if q.holds(v.Subject) {
 			return v.Subject
 		}
-		subjects = append(subjects, v.Subject)
 	}
-	if reader, ok := firstReader(state, q.client.Holds, subjects...); ok {
-		return reader
+	if referrer, found := q.referrerOf(state, slices.Collect(versions)...); found {
+		return referrer
 	}
-	return subjects[0]
+	return registry.First(versions).Subject
 }
 
-// readable catches up, and returns the state if the client may read the subject in the path.
+// readable catches up, and returns the state if the client may describe the subject in the path.
 func (q *request) readable() (*registry.State, error) {
 	state, err := q.Store.Current(q.ctx)
 	if err != nil {
 		return nil, err
 	}
-	return state, q.needRead(state, q.scope())
+	return state, q.needRead(q.scope())
+}
+
+// needRoomForSetting refuses a config or a mode beyond the share of its topic, unless the client may alter the cluster.
+func (q *request) needRoomForSetting(state *registry.State) error {
+	excess := state.SettingBeyondShare(q.scope())
+	if excess == "" {
+		return nil
+	}
+	if err := q.needImport(); err != nil {
+		return registry.Refuse(registry.Forbidden, "%s, so %v", excess, err)
+	}
+	return nil
+}
+
+// namingReferrer adds to the refusal of a deletion which version prevents it, or who can find that out.
+func (q *request) namingReferrer(err error) error {
+	refusal, ok := errors.AsType[*registry.Error](err)
+	if !ok || refusal.Referrer == nil {
+		return err
+	}
+	v := refusal.Referrer
+	if q.sees(v.Subject) {
+		return registry.Refuse(refusal.Code, "%s; it is version %d of subject %q", refusal.Message, v.Number, v.Subject)
+	}
+	return registry.Refuse(refusal.Code, "%s; you may not see its subject, which a super user finds with "+
+		"GET /schemas/ids/%d/versions?deleted=true", refusal.Message, v.ID)
 }

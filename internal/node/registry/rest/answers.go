@@ -31,15 +31,9 @@ func (q *request) schemaOf(state *registry.State, v *registry.Version) (schemaAn
 	if schemas.Type(v.Type) != schemas.Protobuf || q.query.Get("format") != "serialized" {
 		return answer, nil
 	}
-	err := q.parsing(state, func(state *registry.State) error {
-		parsed, err := state.Parse(v.Context(), v.Schema)
-		if err == nil {
-			answer.Text, err = parsed.Serialized()
-		}
-		if err != nil {
-			return registry.Refuse(registry.InvalidSchema, "the schema with id %d cannot be serialized: %v", v.ID, err)
-		}
-		return nil
+	err := q.parsing(state, func(state *registry.State) (err error) {
+		answer.Text, err = state.Serialized(v)
+		return err
 	})
 	return answer, err
 }

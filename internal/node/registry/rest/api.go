@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/registry"
 	"github.com/tidemark-io/tidemark/internal/node/registry/registryservice"
@@ -26,10 +25,6 @@ const (
 	// Only largeBodies requests with more than smallBodyBytes are served at once.
 	smallBodyBytes = 64 << 10
 	largeBodies    = 16
-	// parserPatience is how long a request waits until it may parse.
-	parserPatience = 10 * time.Second
-	// parserTurn is how long it may then go from one version to the next, while others wait.
-	parserTurn = 5 * time.Second
 )
 
 var bodyTypes = []string{
@@ -54,14 +49,14 @@ type Backend struct {
 // API is the handler of the registry's listener.
 type API struct {
 	backend  atomic.Pointer[Backend]
-	parsers  chan struct{} // holds a value for each request that parses
+	parsers  *parsers
 	bodies   *httplimit.Slots
 	answered [6]atomic.Int64 // by the first digit of the status
 }
 
 // New returns an API that answers 503 until Open is called.
 func New() *API {
-	return &API{parsers: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), bodies: httplimit.NewSlots(largeBodies)}
+	return &API{parsers: newParsers(max(2, runtime.GOMAXPROCS(0)/2)), bodies: httplimit.NewSlots(largeBodies)}
 }
 
 // Open lets the API serve.
@@ -77,6 +72,8 @@ type request struct {
 	api *API
 	*Backend
 	client Client
+	// holder is the user of the request, or its address if it has no login.
+	holder httplimit.Holder
 	ctx    context.Context
 	out    http.ResponseWriter
 	query  url.Values
@@ -115,6 +112,10 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	}
 	if q.client, err = q.Identify(w.Header(), r); err != nil {
 		return err
+	}
+	q.holder = httplimit.Address(r)
+	if user := q.client.User(); user != "" {
+		q.holder = httplimit.User(user)
 	}
 	route, err := q.find(r.Method, r.URL.EscapedPath())
 	if err != nil {
@@ -160,23 +161,4 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 func (q *request) busy() error {
 	q.out.Header().Set("Retry-After", "1")
 	return registry.Refuse(registry.TooManyRequests, "too many schemas are being parsed; try again")
-}
-
-var errTurnOver = registry.Refuse(registry.TooLarge, "comparing the schema with the versions of the subject takes "+
-	"more than %v; delete old versions permanently, or use another subject", parserTurn)
-
-// parsing calls do when a processor may be used for it. The decisions of the state that do gets end after parserTurn,
-// or when the client has gone.
-func (q *request) parsing(state *registry.State, do func(*registry.State) error) error {
-	ctx, cancel := context.WithTimeout(q.ctx, parserPatience)
-	defer cancel()
-	select {
-	case q.api.parsers <- struct{}{}:
-		defer func() { <-q.api.parsers }()
-		turn, end := context.WithTimeoutCause(q.ctx, parserTurn, errTurnOver)
-		defer end()
-		return do(state.Limited(func() error { return context.Cause(turn) }))
-	case <-ctx.Done():
-		return q.busy()
-	}
 }

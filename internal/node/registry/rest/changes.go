@@ -19,7 +19,10 @@ type change struct {
 }
 
 // commit carries a change out, and tells the audit log unless there was nothing to do.
-func (q *request) commit(c change) error {
+func (q *request) commit(c change) error { return q.commitWithID(c, nil) }
+
+// commitWithID is commit for a change whose answer has an id. highestIDs is as in registryservice.Change.
+func (q *request) commitWithID(c change, highestIDs func() map[string]int32) error {
 	detail := ""
 	writes := false
 	decide := func(state *registry.State) (records []registry.Record, err error) {
@@ -27,14 +30,14 @@ func (q *request) commit(c change) error {
 		writes = writes || len(records) > 0
 		return records, err
 	}
-	err := q.Store.Change(q.ctx, registryservice.Change{Decide: decide, Repeatable: c.repeatable})
+	err := q.Store.Change(q.ctx, registryservice.Change{Decide: decide, Repeatable: c.repeatable, HighestIDs: highestIDs})
 	switch {
 	case err == nil && writes:
 		q.client.Changed(c.action, q.scope(), "", detail)
 	case err != nil && asRefusal(err).Code != registry.Forbidden: // a denial has its own line
 		q.client.Changed(c.action, q.scope(), strconv.Itoa(int(asRefusal(err).Code)), detail)
 	}
-	return err
+	return q.namingReferrer(err)
 }
 
 func (q *request) register() error {
@@ -59,12 +62,16 @@ func (q *request) register() error {
 			})
 			return err
 		})
+		if err == nil && len(records) == 0 && !q.holds(subject) && !q.readsByReference(state, v) {
+			err = q.needOnSubject(acl.Write)
+		}
 		if err != nil {
 			return nil, "", err
 		}
 		return records, fmt.Sprintf("version %d with id %d", v.Number, v.ID), nil
 	}
-	if err := q.commit(change{"RegisterSchema", true, decide}); err != nil {
+	givenID := func() map[string]int32 { return map[string]int32{v.Context(): v.ID} }
+	if err := q.commitWithID(change{"RegisterSchema", true, decide}, givenID); err != nil {
 		return err
 	}
 	return q.replyVersion(decidedOn, v)
@@ -73,7 +80,7 @@ func (q *request) register() error {
 // needToPropose refuses a client that may not even find out whether a subject has a draft. One that cannot read the
 // subject is asked for Write, so that its denial names the right that producers need.
 func (q *request) needToPropose(state *registry.State, subject string, d *registry.Draft) error {
-	if _, reads := firstReader(state, q.client.Holds, subject); !reads {
+	if !q.readsAnyOf(state, subject) {
 		if err := q.needOnSubject(acl.Write); err != nil {
 			return err
 		}

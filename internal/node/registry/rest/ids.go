@@ -75,7 +75,7 @@ func (q *request) listed(of holders, f registry.Filter) ([]*registry.Version, er
 		return nil, err
 	}
 	return slices.DeleteFunc(slices.Collect(of(state)), func(v *registry.Version) bool {
-		return !f.Takes(v) || !q.sees(state, v.Subject)
+		return !f.Takes(v) || !q.sees(v.Subject) && !q.readsByReference(state, v)
 	}), nil
 }
 

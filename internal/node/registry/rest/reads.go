@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -26,7 +27,7 @@ func (q *request) clusterID() error {
 
 // visibleSubjects returns the subjects with a prefix that the client may read.
 func (q *request) visibleSubjects(state *registry.State, prefix string, f registry.Filter) []string {
-	return slices.DeleteFunc(state.Subjects(prefix, f), func(subject string) bool { return !q.sees(state, subject) })
+	return slices.DeleteFunc(state.Subjects(prefix, f), func(subject string) bool { return !q.sees(subject) })
 }
 
 func (q *request) subjects() error {
@@ -69,13 +70,22 @@ func (q *request) allSchemas() error {
 	return q.replyVersions(state, page(q, list))
 }
 
+// versions lists the versions of a subject. A client that may not describe the subject gets those that it needs.
 func (q *request) versions() error {
-	state, err := q.readable()
+	state, err := q.Store.Current(q.ctx)
 	if err != nil {
 		return err
 	}
 	versions, err := state.Versions(q.scope(), q.filter())
-	if err != nil {
+	if !q.holds(q.scope()) {
+		needed := slices.DeleteFunc(slices.Clone(versions), func(v *registry.Version) bool {
+			return !q.readsByReference(state, v)
+		})
+		if len(needed) > 0 {
+			return reply(q, page(q, numbersOf(needed)))
+		}
+	}
+	if err := cmp.Or(q.needRead(q.scope()), err); err != nil {
 		return err
 	}
 	return reply(q, page(q, numbersOf(versions)))
@@ -87,12 +97,12 @@ func (q *request) version(f registry.Filter) (*registry.State, *registry.Version
 	if err != nil {
 		return nil, nil, err
 	}
-	state, err := q.readable()
+	state, err := q.Store.Current(q.ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	v, err := state.Version(q.scope(), number, f)
-	return state, v, err
+	return state, v, cmp.Or(q.needVersion(state, q.scope(), v), err)
 }
 
 func (q *request) schemaByVersion() error {
@@ -123,7 +133,7 @@ func (q *request) referrers() error {
 	}
 	var ids []int32
 	for from := range state.Referrers(v.Subject, v.Number) {
-		if !from.Deleted && q.sees(state, from.Subject) {
+		if !from.Deleted && q.sees(from.Subject) {
 			ids = append(ids, from.ID)
 		}
 	}
@@ -152,15 +162,20 @@ func (q *request) latestWithMetadata() error {
 	return q.replyVersion(state, v)
 }
 
-// readableDraft returns the draft in the body, if the client may read the subject and the references.
+// readableDraft returns the draft in the body, if the client may read its references and a version of the subject.
 func (q *request) readableDraft() (*registry.State, *registry.Draft, error) {
 	d, err := registry.ParseDraft(q.body)
 	if err != nil {
 		return nil, nil, err
 	}
-	state, err := q.readable()
+	state, err := q.Store.Current(q.ctx)
 	if err != nil {
 		return nil, nil, err
+	}
+	if q.holds(q.scope()) || !q.readsAnyOf(state, q.scope()) {
+		if err := q.needRead(q.scope()); err != nil {
+			return nil, nil, err
+		}
 	}
 	return state, d, q.needReferences(state, q.scope(), d)
 }
@@ -175,7 +190,10 @@ func (q *request) lookUp() error {
 		v, err = state.Lookup(q.scope(), d, q.filter())
 		return err
 	})
-	if err != nil {
+	if err != nil && asRefusal(err).Code == registry.TooManyRequests {
+		return err
+	}
+	if err := cmp.Or(q.needVersion(state, q.scope(), v), err); err != nil {
 		return err
 	}
 	return q.replyVersion(state, v)
@@ -194,6 +212,9 @@ func (q *request) testCompatibility() (err error) {
 	}
 	state, d, err := q.readableDraft()
 	if err != nil {
+		return err
+	}
+	if err := q.needRead(q.scope()); err != nil { // the verdict tells of the other versions
 		return err
 	}
 	obstacle := ""

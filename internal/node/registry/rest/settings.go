@@ -44,6 +44,9 @@ func (q *request) setConfig() error {
 	}
 	detail, _ := json.Marshal(update)
 	err = q.commit(change{"SetSchemaConfig", true, func(state *registry.State) ([]registry.Record, string, error) {
+		if err := q.needRoomForSetting(state); err != nil {
+			return nil, "", err
+		}
 		records, err := state.SetConfig(q.scope(), update)
 		return records, string(detail), err
 	}})
@@ -96,6 +99,9 @@ func (q *request) setMode() error {
 		return err
 	}
 	err = q.commit(change{"SetSchemaMode", true, func(state *registry.State) ([]registry.Record, string, error) {
+		if err := q.needRoomForSetting(state); err != nil {
+			return nil, "", err
+		}
 		records, err := state.SetMode(q.scope(), mode, q.flag("force"))
 		return records, string(mode), err
 	}})
