@@ -42,6 +42,7 @@ var layers = map[string]layer{
 	"node/replica/fetchsession":       core,
 	"node/replica/mirror":             core,
 	"node/replica/partition":          core,
+	"node/storage/noderecord":         core,
 	"node/storage/tier":               core,
 	"node/share/sharepartition":       core,
 	"node/telemetry/clientmetrics":    core,

@@ -36,7 +36,8 @@ var table = []Format{
 	// Files of a data directory.
 	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "log.journalFiles"},
 	{Name: "TieredPart", Where: "file `tiered`, only in the logs of topics with `remote.log.id`", Constant: "log.tieredFile"},
-	{Name: "NodeRecord", Where: "file `node-record`", Constant: "noderecord.FileName"},
+	{Name: "NodeRecord", Where: "file `node-record`", Constant: "noderecord.File"},
+	{Name: "CheckpointStamp", Where: "a row `@ID.GENERATION 0 0` in three offset checkpoints"},
 	{Name: "LostRecords", Where: "file `lost-records`", Constant: "log.lostFile"},
 	{Name: "DamagedSegment", Where: "files `*.damaged` in a stray directory", Constant: "segments.damagedSuffix"},
 	{Name: "JournalAside", Where: "files `*.journal.log` in a stray directory", Constant: "segments.journalSuffix"},
@@ -72,6 +73,7 @@ var table = []Format{
 	{Name: "ReplicaEpochStart", Where: "tag 10007 of AssignReplicasToDirs", Constant: "controller.ReplicaEpochStartTag"},
 	{Name: "LogsIntact", Where: "tag 10001 of BrokerRegistration", Constant: "apis.FlagLogsIntact"},
 	{Name: "Damage", Where: "tag 10002 of BrokerRegistration", Constant: "controller.damageTag"},
+	{Name: "RecordedEpoch", Where: "tag 10003 of BrokerRegistration", Constant: "controller.RecordedEpochTag"},
 	{Name: "SchemaIDs", Where: "tag 10000 of AllocateProducerIds", Constant: "controller.SchemaIDsTag"},
 	{Name: "HeartbeatInterval", Where: "tag 10007 of BrokerHeartbeat", Constant: "apis.HeartbeatInterval"},
 	{Name: "HeartbeatLateness", Where: "tag 10008 of BrokerHeartbeat", Constant: "apis.HeartbeatLateness"},
