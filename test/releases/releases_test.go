@@ -29,6 +29,7 @@ var releases = []release{
 	{"0.1.0", "dfe1104b7ce5895875bd9d3a17c0210bb732168b"},
 	{"0.2.0", "993f0a43bec859f4e823a19f5b7544e696ffb3d6"},
 	{"0.3.0", "a3d2867c0d7c06b840f86bdccb5edddb91860b48"},
+	{"0.4.0", "4d972c589850f4f8f25da409cfc84b41954b3554"},
 }
 
 // patience is how long a condition may take. It is generous, for overloaded machines.
@@ -51,6 +52,9 @@ func TestUpdate(t *testing.T) {
 		}
 		if r.hasUsersAndQueues() {
 			r.storeUsersAndQueues(t)
+		}
+		if r.hasLevel2() {
+			r.storeLevel2(t)
 		}
 		offered := offeredBy(t, r.source(t), r.binary(t))
 		offered = append(offered, observe(t, r.binary(t), r)...)

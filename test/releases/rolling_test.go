@@ -34,9 +34,10 @@ type rolling struct {
 	topics        []string // that were created on the way
 }
 
-func startRolling(t *testing.T, program string) *rolling {
-	c := &rolling{t: t, nodes: testkit.StartNodesOf(t, program, 3, "min.insync.replicas=2", "offsets.topic.num.partitions=3",
-		"transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0", "initial.broker.registration.timeout.ms=180000")}
+func startRolling(t *testing.T, program string, settings ...string) *rolling {
+	settings = append(settings, "min.insync.replicas=2", "offsets.topic.num.partitions=3",
+		"transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0", "initial.broker.registration.timeout.ms=180000")
+	c := &rolling{t: t, nodes: testkit.StartNodesOf(t, program, 3, settings...)}
 	c.admin = kadm.NewClient(newClient(t, c.nodes.Bootstrap()))
 	c.create("source")
 	c.create("copy")
@@ -54,11 +55,31 @@ func (c *rolling) finish() {
 	}
 }
 
-// TestRollingUpgradeFromTheLastReleaseAndBack goes to the level of mirrors, which the last release lacks.
+// TestRollingUpgradeFromTheLastReleaseAndBack has a tiered topic, a mirror and schemas, which grow after each restart.
 func TestRollingUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	t.Parallel()
 	last := releases[len(releases)-1].binary(t)
-	c := startRolling(t, last)
+	l := newLevel2(t, last, t.TempDir())
+	c := startRolling(t, last, l.settings()...)
+	c.nodes[0].Args = append(c.nodes[0].Args, "--set", l.registrySetting())
+	c.replace(c.nodes[0], last)
+	l.bootstrap = c.nodes.Bootstrap()
+	l.createTopics(3)
+	l.addRound()
+	for _, program := range []string{testkit.Binary(t), last} {
+		for _, n := range c.nodes {
+			c.replace(n, program)
+			l.addRound()
+		}
+	}
+	c.finish()
+}
+
+// TestRollingUpgradeFromLevel1AndBack goes to the level of mirrors, which the third release lacks.
+func TestRollingUpgradeFromLevel1AndBack(t *testing.T) {
+	t.Parallel()
+	older := releases[2].binary(t)
+	c := startRolling(t, older)
 	c.expect(0, "tidemark.version", "upgrade")
 	c.roll(testkit.Binary(t))
 	c.expect(0, "from 1 to 2", "upgrade")
@@ -73,7 +94,7 @@ func TestRollingUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	}, "mirrored")
 	must(t, err)
 	c.expect(0, "a release with level 1 can return", "downgrade", "--to", "1", "--wait", patience.String())
-	c.roll(last)
+	c.roll(older)
 	c.finish()
 }
 

@@ -12,9 +12,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// TestATopicThatWasTieredGoesBackToTheLastRelease begins with a single node, which the URL puts at the level that
+// TestATopicThatWasTieredGoesBackToTheThirdRelease begins with a single node, which the URL puts at the level that
 // tiering needs.
-func TestATopicThatWasTieredGoesBackToTheLastRelease(t *testing.T) {
+func TestATopicThatWasTieredGoesBackToTheThirdRelease(t *testing.T) {
 	t.Parallel()
 	const topic, records = "clicks", 40
 	dir := t.TempDir()
@@ -47,11 +47,11 @@ func TestATopicThatWasTieredGoesBackToTheLastRelease(t *testing.T) {
 	}
 	s.server.Stop()
 
-	s = openSite(t, releases[len(releases)-1].binary(t), dir)
+	s = openSite(t, releases[2].binary(t), dir)
 	s.send(topic, fmt.Sprint(records), nil)
 	for i, r := range s.read(topic, records+1-int(start)) {
 		if want := start + int64(i); r.Offset != want || string(r.Key) != fmt.Sprint(want) {
-			t.Fatalf("the last release has record %s at offset %d, want %d", r.Key, r.Offset, want)
+			t.Fatalf("the third release has record %s at offset %d, want %d", r.Key, r.Offset, want)
 		}
 	}
 }
