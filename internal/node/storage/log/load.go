@@ -85,6 +85,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	l.local.Store(local)
 	l.savedStart.Store(src.logStart)
 	l.end.Store(opened.End)
+	l.loadedEnd = opened.End
 	l.durable.Store(opened.End)
 	l.synced.Store(opened.End)
 	l.hw.Store(local)

@@ -99,6 +99,10 @@ type Log struct {
 	savedStart atomic.Int64
 	// cleaned is the offset up to which compaction has cleaned the log.
 	cleaned atomic.Int64
+	// loadedEnd is the log end with which the log was opened. emptyEnd is the offset after the last batch without
+	// records that may have been written since then. See MayHaveEmptyBatches.
+	loadedEnd int64
+	emptyEnd  atomic.Int64
 
 	// tiered is the summary of the file "tiered", or nil without one. Changing it takes files.
 	tiered atomic.Pointer[tier.Local]
