@@ -38,6 +38,7 @@ var table = []Format{
 	{Name: "TieredPart", Where: "file `tiered`, only in the logs of topics with `remote.log.id`", Constant: "log.tieredFile"},
 	{Name: "NodeRecord", Where: "file `node-record`", Constant: "noderecord.File"},
 	{Name: "CheckpointStamp", Where: "a row `@ID.GENERATION 0 0` in three offset checkpoints"},
+	{Name: "SegmentSummary", Where: "file `09223372036854775807.summary.deleted` of a partition", Constant: "segments.summaryFile"},
 	{Name: "LostRecords", Where: "file `lost-records`", Constant: "log.lostFile"},
 	{Name: "DamagedSegment", Where: "files `*.damaged` in a stray directory", Constant: "segments.damagedSuffix"},
 	{Name: "JournalAside", Where: "files `*.journal.log` in a stray directory", Constant: "segments.journalSuffix"},
