@@ -85,7 +85,7 @@ func (o *outage) goThrough(fault seaweed.Fault) {
 	if fault != seaweed.Full && o.read[0] > 0 {
 		o.T.Fatalf("%s: the consumer has records that only the bucket has", fault)
 	}
-	says := map[seaweed.Fault]string{seaweed.Forbidden: "refuses the keys", seaweed.Down: "does not answer", seaweed.Full: "is full"}
+	says := map[seaweed.Fault]string{seaweed.Forbidden: "refuses the request", seaweed.Down: "does not answer", seaweed.Full: "is full"}
 	r := o.awaitReport(o.topic, 1, "the reason for the backlog", func(r tiering.Report) bool {
 		return r.OverdueMs > 0 && strings.Contains(r.Detail, says[fault])
 	})

@@ -2,9 +2,11 @@ package objstore
 
 import (
 	"errors"
+	"net"
 	"net/url"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -12,7 +14,7 @@ import (
 
 // Options say how a bucket is reached.
 type Options struct {
-	// URL is s3://BUCKET/PREFIX?region=R&endpoint=URL, or file:///DIR.
+	// URL is s3://BUCKET/PREFIX?region=R&endpoint=URL, or file:///DIR. The first also takes sse, kms-key-id and addressing.
 	URL string
 	// Without these two, the keys are those of the AWS variables.
 	AccessKey string
@@ -43,11 +45,30 @@ type location struct {
 	region string
 	host   string
 	secure bool
+
+	encryption string // "" leaves it to the bucket
+	kmsKeyID   string // "" is the account's default key
+	addressing string // "" is virtualHost for AWS, Google and Aliyun, and pathStyle for other stores
 }
+
+// The values of the parameter sse are those of the header x-amz-server-side-encryption, which bucket policies name.
+const (
+	sseS3  = "AES256"
+	sseKMS = "aws:kms"
+)
+
+// The values of the parameter addressing.
+const (
+	virtualHost = "virtual" // BUCKET.HOST/KEY
+	pathStyle   = "path"    // HOST/BUCKET/KEY
+)
+
+var parameters = []string{"region", "endpoint", "sse", "kms-key-id", "addressing"}
 
 var (
 	bucketName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]+[a-zA-Z0-9]$`)
 	regionName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]*$`)
+	kmsKeyName = regexp.MustCompile(`^[a-zA-Z0-9:/._-]{1,1000}$`)
 
 	errNoURL = errors.New("the URL of a bucket is s3://BUCKET/PREFIX?region=REGION, with &endpoint=URL for another store " +
 		"than AWS, or file:///DIR")
@@ -89,9 +110,13 @@ func parseS3(u *url.URL) (location, error) {
 		return location{}, errNoURL
 	}
 	for name, values := range query {
-		if name != "region" && name != "endpoint" || len(values) > 1 {
-			return location{}, errors.New("the URL of a bucket takes only the parameters region and endpoint, each once; " + whereKeysGo)
+		if !slices.Contains(parameters, name) || len(values) > 1 {
+			return location{}, errors.New("the URL of a bucket takes only the parameters " + strings.Join(parameters, ", ") +
+				", each once; " + whereKeysGo)
 		}
+	}
+	if at, err = at.withOptions(query); err != nil {
+		return location{}, err
 	}
 	at.region = query.Get("region")
 	switch {
@@ -109,6 +134,24 @@ func parseS3(u *url.URL) (location, error) {
 	return at, nil
 }
 
+// withOptions adds how objects are encrypted and addressed.
+func (at location) withOptions(query url.Values) (location, error) {
+	at.encryption = query.Get("sse")
+	at.kmsKeyID = query.Get("kms-key-id")
+	at.addressing = query.Get("addressing")
+	switch {
+	case query.Has("sse") && at.encryption != sseS3 && at.encryption != sseKMS:
+		return location{}, errors.New("sse in the URL of a bucket must be AES256 or aws:kms")
+	case query.Has("kms-key-id") && at.encryption != sseKMS:
+		return location{}, errors.New("kms-key-id in the URL of a bucket needs sse=aws:kms")
+	case query.Has("kms-key-id") && !kmsKeyName.MatchString(at.kmsKeyID):
+		return location{}, errors.New("kms-key-id in the URL of a bucket must be the id, alias or ARN of a key")
+	case query.Has("addressing") && at.addressing != virtualHost && at.addressing != pathStyle:
+		return location{}, errors.New("addressing in the URL of a bucket must be virtual or path")
+	}
+	return at, nil
+}
+
 func (at location) withEndpoint(text string) (location, error) {
 	u, err := url.Parse(text)
 	switch {
@@ -117,6 +160,8 @@ func (at location) withEndpoint(text string) (location, error) {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
 		!strings.EqualFold(strings.TrimSuffix(text, "/"), u.Scheme+"://"+u.Host):
 		return location{}, errors.New("the endpoint in the URL of a bucket is https://HOST or http://HOST, with or without :PORT")
+	case at.addressing == virtualHost && net.ParseIP(u.Hostname()) != nil:
+		return location{}, errors.New("addressing=virtual puts the bucket before the endpoint's host, which must be a name and not an IP address")
 	}
 	at.host = u.Host
 	at.secure = u.Scheme == "https"

@@ -11,6 +11,10 @@ var goodURLs = map[string]location{
 	"s3://logs/a/b/?region=cn-north-1":                               {bucket: "logs", prefix: "a/b/", region: "cn-north-1", host: "s3.cn-north-1.amazonaws.com.cn", secure: true},
 	"s3://logs/a?endpoint=http://[::1]:9000":                         {bucket: "logs", prefix: "a/", region: "us-east-1", host: "[::1]:9000"},
 	"s3://logs/?endpoint=https%3A%2F%2Fstore.example%2F&region=auto": {bucket: "logs", region: "auto", host: "store.example", secure: true},
+
+	"s3://logs?endpoint=http://h&sse=aws:kms&kms-key-id=alias/logs&addressing=virtual": {
+		bucket: "logs", region: "us-east-1", host: "h", encryption: sseKMS, kmsKeyID: "alias/logs", addressing: virtualHost,
+	},
 }
 
 // badURLs have the words that their error must have.
@@ -28,8 +32,8 @@ var badURLs = map[string]string{
 	"s3://id:HUSH/more@logs?region=a":      "must not hold keys",
 	"s3://logs?endpoint=http://id:HUSH@h":  "must not hold keys",
 	"s3://logs?endpoint=http://a:HUSH%40h": "must not hold keys",
-	"s3://logs?region=a&secret_key=HUSH":   "only the parameters region and endpoint",
-	"s3://logs?region=a&HUSH":              "only the parameters region and endpoint",
+	"s3://logs?region=a&secret_key=HUSH":   "only the parameters region, endpoint",
+	"s3://logs?region=a&HUSH":              "only the parameters region, endpoint",
 	"s3://logs?region=a&region=HUSH":       "each once",
 	"s3://logs?region=HUSH/":               "like eu-west-1",
 	"s3://logs/HUSH":                       "needs ?region=",
@@ -41,6 +45,13 @@ var badURLs = map[string]string{
 	"s3://logs?endpoint=http://h/HUSH":     "https://HOST",
 	"s3://logs?endpoint=http://h?HUSH":     "https://HOST",
 	"s3://logs?endpoint=http://-HUSH":      "names no host",
+
+	"s3://logs?region=a&sse=HUSH":                            "AES256 or aws:kms",
+	"s3://logs?region=a&sse=":                                "AES256 or aws:kms",
+	"s3://logs?region=a&kms-key-id=HUSH":                     "needs sse=aws:kms",
+	"s3://logs?region=a&sse=aws:kms&kms-key-id=HUSH%0A":      "id, alias or ARN",
+	"s3://logs?region=a&addressing=HUSH":                     "virtual or path",
+	"s3://logs?endpoint=http://127.0.0.1&addressing=virtual": "not an IP address",
 }
 
 func TestAURLIsUnderstoodOrRefusedWithoutBeingRepeated(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
 // maxListed limits the entries of one folder. A partition with the most slices that a manifest holds has 2.4 million.
@@ -35,13 +36,44 @@ func openS3(at location, o Options, transport http.RoundTripper) (Store, error) 
 	// With a region the library does not ask for that of the bucket. It looks for no keys of its own.
 	core, err := minio.NewCore(at.host, &minio.Options{
 		Creds: credentials.New(signer{keys}), Secure: at.secure, Region: at.region, MaxRetries: 1,
-		Transport: confined{at: at, next: impatient{transport}},
+		BucketLookup: bucketLookups[at.addressing],
+		Transport:    confined{at: at, next: impatient{transport}},
 	})
 	if err != nil {
 		return nil, errors.New("the endpoint in the URL of a bucket names no host")
 	}
 	core.SetS3EnableDualstack(strings.Contains(at.host, ".dualstack.")) // the library would always choose those hosts
 	return &s3{location: at, core: core, keys: keys}, nil
+}
+
+var bucketLookups = map[string]minio.BucketLookupType{
+	"": minio.BucketLookupAuto, virtualHost: minio.BucketLookupDNS, pathStyle: minio.BucketLookupPath,
+}
+
+// serverSide returns the encryption that each new object asks for, or nil.
+func (s *s3) serverSide() encrypt.ServerSide {
+	switch s.encryption {
+	case sseS3:
+		return encrypt.NewSSE()
+	case sseKMS:
+		kms, _ := encrypt.NewSSEKMS(s.kmsKeyID, nil) // only a context can be wrong
+		return kms
+	}
+	return nil
+}
+
+// copyHeaders asks for the encryption of a copy, which does not inherit that of its source. The library passes over the
+// encryption in the options of a copy.
+func (s *s3) copyHeaders() map[string]string {
+	header := http.Header{}
+	if sse := s.serverSide(); sse != nil {
+		sse.Marshal(header)
+	}
+	values := map[string]string{}
+	for name := range header {
+		values[name] = header.Get(name)
+	}
+	return values
 }
 
 // signer gives the library the current keys.
@@ -82,7 +114,7 @@ func (s *s3) Put(ctx context.Context, key string, content Content) error {
 	err := s.do(ctx, "write "+key, checkKey(key), func() error {
 		lent := &lentReader{reader: content.Reader, leftBytes: content.SizeBytes}
 		sum := base64.StdEncoding.EncodeToString(content.MD5[:])
-		opts := minio.PutObjectOptions{DisableContentSha256: true}
+		opts := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.serverSide()}
 		written, err := s.core.PutObject(ctx, s.bucket, s.prefix+key, lent, content.SizeBytes, sum, "", opts)
 		if err == nil && written.ETag == "" {
 			err = errNoETag
@@ -176,8 +208,8 @@ func (s *s3) Get(ctx context.Context, key string, position, sizeBytes int64) (bo
 
 func (s *s3) Copy(ctx context.Context, from, to string) error {
 	return s.do(ctx, "copy "+from, cmp.Or(checkKey(from), checkKey(to)), func() error {
-		copied, err := s.core.CopyObject(ctx, s.bucket, s.prefix+from, s.bucket, s.prefix+to, nil, minio.CopySrcOptions{},
-			minio.PutObjectOptions{})
+		copied, err := s.core.CopyObject(ctx, s.bucket, s.prefix+from, s.bucket, s.prefix+to, s.copyHeaders(),
+			minio.CopySrcOptions{}, minio.PutObjectOptions{})
 		if err == nil && copied.ETag == "" { // S3 sends the status 200 first, and an error of the copy after that
 			return errNoETag
 		}
@@ -240,6 +272,10 @@ func (s *s3) explain(err error) error {
 	}
 	status := answer.StatusCode
 	ofS3 := answer.XMLName.Local != "" // otherwise the library has guessed the code from the status
+	said := fmt.Sprintf("%.64q", answer.Code)
+	if ofS3 && answer.Message != "" { // AWS names the missing permission after two long ARNs
+		said += fmt.Sprintf(": %.400q", s.keys.hide(answer.Message))
+	}
 	switch {
 	case ofS3 && answer.Code == minio.NoSuchKey:
 		return ErrNotFound
@@ -250,12 +286,11 @@ func (s *s3) explain(err error) error {
 	case answer.Region != "" && answer.Region != s.region && status < http.StatusForbidden:
 		return fmt.Errorf("the bucket is in the region %.64q; put that into its URL", answer.Region)
 	case status == http.StatusInsufficientStorage || slices.Contains(fullness, answer.Code):
-		return fmt.Errorf("%w (%.64q)", ErrFull, answer.Code)
+		return fmt.Errorf("%w (%s)", ErrFull, said)
 	case status == http.StatusForbidden || status == http.StatusUnauthorized || slices.Contains(refusals, answer.Code):
-		// Only the code, because the message may repeat the request.
-		return fmt.Errorf("%w (%.64q); they must allow reading, writing, listing and deleting", ErrRefused, answer.Code)
+		return fmt.Errorf("%w (%s); check the keys, their permissions, and whether the bucket demands encryption", ErrRefused, said)
 	case !ofS3 && status >= http.StatusMultipleChoices:
 		return fmt.Errorf("%s answers %d %s, without an error of S3", s.host, status, http.StatusText(status))
 	}
-	return fmt.Errorf("the store answers %.64q: %.200q", answer.Code, s.keys.hide(answer.Message))
+	return fmt.Errorf("the store answers %s", said)
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -188,8 +189,10 @@ func TestOddAnswersAreErrors(t *testing.T) {
 	}{
 		{get, 404, "", "not found", "404 Not Found, without an error of S3"},
 		{get, 200, "", "all of it", "not sent the range"},
-		{get, 403, "", failure("SignatureDoesNotMatch", "<Message>"+testSecret+"</Message>"), "refuses the keys"},
-		{get, 400, "", failure("ExpiredToken", ""), "refuses the keys"},
+		{get, 403, "", failure("SignatureDoesNotMatch", "<Message>"+testSecret+"</Message>"), `"SignatureDoesNotMatch": "[hidden]"`},
+		{put, 403, "", failure("AccessDenied", "<Message>"+strings.Repeat("x", 300)+" kms:GenerateDataKey</Message>"), "kms:GenerateDataKey"},
+		{put, 403, "", failure("QuotaExceeded", "<Message>10 GiB</Message>"), "10 GiB"},
+		{get, 400, "", failure("ExpiredToken", ""), "refuses the request"},
 		{get, 403, "", failure("RequestTimeTooSkewed", ""), "clocks"},
 		{get, 301, "x-amz-bucket-region: eu-west-1\r\n", failure("PermanentRedirect", ""), `in the region "eu-west-1"`},
 		{get, 503, "", failure("SlowDown", "<Message>not "+testSecret+"</Message>"), `"SlowDown": "not [hidden]"`},
@@ -263,6 +266,9 @@ func TestRequestsGoOnlyToTheHostOfTheURL(t *testing.T) {
 		west + "&endpoint=https://store.example:443":                    "store.example",
 		west + "&endpoint=http://[::1]:9000":                            "[::1]:9000",
 
+		west + "&addressing=path":                                   "s3.eu-west-1.amazonaws.com",
+		west + "&endpoint=https://store.example&addressing=virtual": "logs.store.example",
+
 		"s3://logs?region=eu-wset-1":                            "",
 		"s3://logs?endpoint=https://s3.eu-west-1.amazonaws.com": "",
 	} {
@@ -280,5 +286,35 @@ func TestRequestsGoOnlyToTheHostOfTheURL(t *testing.T) {
 				t.Errorf("%s leads to %q and %v, want %q", text, sent.host, err, want)
 			}
 		})
+	}
+}
+
+func TestWritesAndCopiesAskForTheEncryptionOfTheURL(t *testing.T) {
+	const arn = "arn:aws:kms:eu-west-1:111122223333:key/1234abcd"
+	for options, want := range map[string]string{
+		"":                               " ",
+		"&sse=AES256":                    "AES256 ",
+		"&sse=aws:kms":                   "aws:kms ",
+		"&sse=aws:kms&kms-key-id=" + arn: "aws:kms " + arn,
+	} {
+		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			got := req.Header.Get("X-Amz-Server-Side-Encryption") + " " + req.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id")
+			signed := strings.Contains(req.Header.Get("Authorization"), "x-amz-server-side-encryption")
+			if req.Method == http.MethodPut && (got != want || signed != (options != "")) || req.Method != http.MethodPut && got != " " {
+				t.Errorf("with %q, %s %s has %q, signed: %v", options, req.Method, req.URL, got, signed)
+			}
+			w.Header().Set("ETag", `"1"`)
+			w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+			io.WriteString(w, "<CopyObjectResult><ETag>1</ETag></CopyObjectResult>")
+		}))
+		s, err := Open(Options{URL: "s3://logs?endpoint=" + store.URL + options, AccessKey: "id", SecretKey: testSecret})
+		if err == nil {
+			_, err = ReadAll(t.Context(), s, "key", 1000)
+			err = errors.Join(err, s.Put(t.Context(), "key", Bytes([]byte("text"))), s.Copy(t.Context(), "key", "other"))
+		}
+		store.Close()
+		if err != nil {
+			t.Errorf("with %q: %v", options, err)
+		}
 	}
 }

@@ -18,7 +18,7 @@ var ErrNotFound = errors.New("no such object")
 // The reasons for which a whole store fails.
 var (
 	ErrNoBucket = errors.New("the bucket does not exist")
-	ErrRefused  = errors.New("the store refuses the keys")
+	ErrRefused  = errors.New("the store refuses the request")
 	ErrFull     = errors.New("the store is full")
 	ErrNoAnswer = errors.New("the store does not answer")
 )
