@@ -120,7 +120,8 @@ func (d *Disk) update(change func()) {
 	d.mu.Unlock()
 	switch {
 	case is && !was:
-		d.log.Error("the disk is full: records are refused until there is space. Free some, delete a topic or records, or lower a retention", "error", reason)
+		d.log.Error("the disk is full: records are refused until there is space. Free some, delete a topic or records, or lower a retention. "+
+			"For a tiered topic lower local.retention.ms or local.retention.bytes, because its other limits delete from the bucket", "error", reason)
 	case was && !is:
 		d.log.Info("the disk has space again", "after", time.Since(since).Round(time.Second))
 	}
