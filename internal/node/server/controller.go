@@ -29,6 +29,7 @@ func (c *controllerRole) open(context.Context) error {
 	if err != nil {
 		return err
 	}
+	bootstrap = withOwnLevel(bootstrap, c.firstOwnLevel())
 	core := controller.Options{Node: c.cfg.Node, ClusterID: c.dirs.ClusterID, Config: c.cfg.Controller, IncarnationID: c.incarnation}
 	core.NewID = handlers.NewID
 	core.Voters, core.KRaftVersion = c.node.Voters()
