@@ -153,6 +153,7 @@ var rowsOfMirrors = []calmRow{
 var rowsOfBuckets = []calmRow{
 	{"remote/check.go", "remote check {bucket}; remote check {bucket} busy; remote check {bucket} busy --full"},
 	{"remote/restore.go", "remote restore {bucket} busy --as copy --yes; remote check {bucket} copy"},
+	{"remote/repair.go", "remote repair {bucket} busy --yes"},
 	{"remote/list.go", "remote list {bucket}"},
 	{"remote/delete.go", "remote delete {bucket} {unused} --yes; {refused} remote delete {bucket} {in use} --yes"},
 }

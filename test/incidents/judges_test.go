@@ -65,6 +65,7 @@ var judgedElsewhere = map[string]string{
 	"remote/check.go":      "TestAStoreThatFailsAtAnyMomentLeavesACheckUndecided in internal/ops/remote",
 	"remote/delete.go":     "TestRemoteCommandsPassAHealthyBucketAndDeleteNothingOnAPartialView in this package",
 	"remote/list.go":       "the same",
+	"remote/repair.go":     "the same",
 	"remote/restore.go":    "TestARestoreFitsTheTopicToItsClusterAndNoticesAnotherBucket in test/tiered",
 	"roll/features.go":     "TestNoNodeStopsOnAPartialView in internal/cli",
 	"roll/maystop.go":      "the same",

@@ -52,6 +52,7 @@ func TestRemoteCommandsPassAHealthyBucketAndDeleteNothingOnAPartialView(t *testi
 	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	for _, q := range []question{
 		{judge: "remote list", asks: asks, ask: s.asking("remote list %s", url), shows: `^busy +in use`, lists: true},
+		{judge: "remote repair", asks: asks, ask: s.asking("remote repair %s busy --yes", url), shows: "No manifest or meta"},
 		{judge: "remote delete", truth: 4, asks: asks, ask: s.asking("remote delete %s %s --yes", url, inUse), shows: "topic busy"},
 	} {
 		v.askHiding(t, random, q)

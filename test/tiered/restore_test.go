@@ -1,9 +1,11 @@
 package tiered
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -137,21 +139,17 @@ func (s rescueSite) destroy() {
 	}
 }
 
-// inBucket returns the prefix of a topic, and the end of each partition there.
-func (s rescueSite) inBucket(topic string) (prefix string, ends []int64) {
+// prefixOf returns the prefix of a topic.
+func (s rescueSite) prefixOf(topic string) string {
 	var found struct {
 		Prefix struct {
 			Cluster string `json:"cluster_id"`
 			ID      string
 		}
-		Ranges []struct{ End int64 }
 	}
 	out, _ := s.tm(0, "remote check URL %s --full --format json", topic)
 	s.must(json.Unmarshal([]byte(out), &found))
-	for _, r := range found.Ranges {
-		ends = append(ends, r.End)
-	}
-	return found.Prefix.Cluster + "/" + found.Prefix.ID, ends
+	return found.Prefix.Cluster + "/" + found.Prefix.ID
 }
 
 // wantInLog lets reconcile look for records at the offsets at which they were acknowledged.
@@ -204,7 +202,14 @@ func TestATopicComesBackFromTheBucketAfterAllDisksAreDestroyed(t *testing.T) {
 
 	site := startOnS3(t, bucket)
 	testkit.AwaitBrokers(t, site.Root(), 3)
-	source, ends := site.inBucket("clicks")
+	source := site.prefixOf("clicks")
+	var plan struct{ Ranges []struct{ End int64 } } // it also has the slices that no manifest has come to name
+	out, _ := site.tm(0, "remote restore URL clicks --format json")
+	site.must(json.Unmarshal([]byte(out), &plan))
+	var ends []int64
+	for _, r := range plan.Ranges {
+		ends = append(ends, r.End)
+	}
 	var kept []*kgo.Record
 	for _, r := range acked {
 		if r.Offset < ends[r.Partition] {
@@ -235,8 +240,8 @@ func TestATopicComesBackFromTheBucketAfterAllDisksAreDestroyed(t *testing.T) {
 	site.wantInLog("clicks", kept)
 	site.says(4, "may stand for .*"+source, "remote check URL clicks")
 	site.says(0, "no fault", "remote check URL %s --full", source)
-	site.says(0, "deleted", "remote delete URL %s --cluster-gone --yes", source)
-	site.says(0, "no fault", "remote check URL clicks --full")
+	site.says(4, "written within the last two hours", "remote delete URL %s --cluster-gone --yes", source)
+	site.says(0, "no fault", "remote check URL %s --full", source)
 }
 
 func TestARemovedSliceIsFoundAndNoConsumerSkipsIt(t *testing.T) {
@@ -247,7 +252,7 @@ func TestARemovedSliceIsFoundAndNoConsumerSkipsIt(t *testing.T) {
 	acked := s.send(s.producer(), "clicks", "a", 1, 12)
 	s.awaitUpload(acked)
 	s.tm(0, "remote restore URL clicks --as copy --yes") // whose records are only in the bucket, and in no cache
-	prefix, _ := s.inBucket("copy")
+	prefix := s.prefixOf("copy")
 	slices, err := filepath.Glob(filepath.Join(bucket, prefix, "0", "*.log"))
 	s.must(err)
 	var from, to int64
@@ -259,8 +264,10 @@ func TestARemovedSliceIsFoundAndNoConsumerSkipsIt(t *testing.T) {
 
 	s.says(2, fmt.Sprintf("DAMAGED: partition 0, offsets %d to %d", from, to-1), "remote check URL copy")
 	s.wantStopAt("copy", from)
-	s.says(2, "no topic was created", "remote restore URL copy --as rest --yes")
-	s.says(0, "An earlier restore.*restored topic rest", "remote restore URL copy --as rest --yes --start-at 0=%d", to)
+	s.says(2, "stays damaged", "remote repair URL copy --yes")
+	s.says(2, fmt.Sprintf("GAP: partition 0, offsets %d to %d", from, to-1), "remote restore URL copy --as around --yes")
+	s.wantInLog("around", append(acked[:from:from], acked[to:]...))
+	s.says(0, "restored topic rest", "remote restore URL copy --as rest --yes --start-at 0=%d", to)
 	s.wantInLog("rest", acked[to:])
 	s.says(0, "restored topic later", "remote restore URL copy --as later --yes --start-at 0=5000")
 	if next := s.send(s.producer(), "later", "b", 1, 1)[0].Offset; next != 5000 {
@@ -305,7 +312,7 @@ func TestARestoreFitsTheTopicToItsClusterAndNoticesAnotherBucket(t *testing.T) {
 	s.tm(0, "topic create clicks --partitions 2 --config remote.storage.enable=true --config min.insync.replicas=2")
 	acked := s.send(s.producer(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())), "clicks", "a", 1, 3)
 	s.awaitUpload(acked)
-	source, _ := s.inBucket("clicks")
+	source := s.prefixOf("clicks")
 
 	s.says(4, "exists in this cluster", "remote restore URL clicks --yes")
 	s.says(0, "WARNING: Retention deletes 15 of the 15 offsets", "remote restore URL clicks --as short --config retention.ms=0")
@@ -327,6 +334,10 @@ func TestARestoreFitsTheTopicToItsClusterAndNoticesAnotherBucket(t *testing.T) {
 	s.wantInLog("views", append(acked, s.send(s.producer(), "views", "b", 2, 1)...))
 
 	s.says(0, `clicks +in use.*views +unknown[^\n]*`+foreign, "remote list URL")
+	s.says(4, "written within the last two hours", "remote delete URL %s --cluster-gone --yes", foreign)
+	s.must(filepath.WalkDir(filepath.Join(bucket, foreign), func(path string, _ fs.DirEntry, err error) error {
+		return cmp.Or(err, os.Chtimes(path, time.Time{}, time.Now().Add(-3*time.Hour)))
+	}))
 	s.says(4, "was not asked", "remote delete URL %s --yes", foreign)
 	s.says(0, "nothing was changed", "remote delete URL %s --cluster-gone", foreign)
 	s.says(0, "deleted "+foreign, "remote delete URL %s --cluster-gone --yes", foreign)

@@ -88,7 +88,7 @@ func checkTopic(ctx context.Context, a *app.App, b *remote.Bucket, topic string,
 		}{app.JudgedBy(verdict), checked},
 		Text:    func() { showChecked(a, checked) },
 		Finding: prefix.String() + " is damaged in " + words.Of(len(checked.Damage), "place"),
-		Fix:     "see \"A damaged bucket\" in docs/tiered.md",
+		Fix:     "\"tidemark remote repair\" rebuilds manifests and metas; see \"A damaged bucket\" in docs/tiered.md",
 	})
 }
 
@@ -98,6 +98,7 @@ func showChecked(a *app.App, c remote.Checked) {
 	if c.Expired > 0 {
 		a.Printf("retention has deleted %s meanwhile\n", words.Of(c.Expired, "slice"))
 	}
+	showRestorable(a, c.Prefix, c.Restorable)
 	showDamage(a, c.Damage)
 	showNotProved(a, c.NotProved)
 }

@@ -1,12 +1,16 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -16,14 +20,14 @@ import (
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remote",
-		Short: "Check the bucket of tiered storage, and restore topics from it",
+		Short: "Check and repair the bucket of tiered storage, and restore topics from it",
 		Long: "URL is the brokers' remote.log.storage.url. These commands reach the bucket themselves, with the keys in\n" +
 			"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Each topic has a prefix CLUSTER/ID there. TOPIC is its name, or\n" +
 			"ID or CLUSTER/ID if several prefixes have that name. See docs/tiered.md.\n\n" +
 			"A directory should lie inside a share, as in file:///mnt/share/tidemark, because a mount point also exists\n" +
 			"while nothing is mounted.",
 	}
-	cmd.AddCommand(checkCommand(a), listCommand(a), restoreCommand(a), deleteCommand(a))
+	cmd.AddCommand(checkCommand(a), listCommand(a), repairCommand(a), restoreCommand(a), deleteCommand(a))
 	return cmd
 }
 
@@ -112,6 +116,38 @@ func showRanges(a *app.App, ranges []remote.Range) {
 
 func showDamage(a *app.App, damage []remote.Damage) {
 	showMore(a, showSome(damage, func(d remote.Damage) { a.Printf("DAMAGED: %s\n", d) }))
+}
+
+// showRestorable tells in one line what retention has dropped of a prefix, and the bucket still keeps.
+func showRestorable(a *app.App, of *remote.Prefix, all []remote.Expired) {
+	if len(all) == 0 {
+		return
+	}
+	var offsets int64
+	var until time.Time
+	for _, e := range all {
+		offsets += e.End - e.Start
+		if until.IsZero() || !e.KeptUntil.IsZero() && e.KeptUntil.Before(until) {
+			until = e.KeptUntil
+		}
+	}
+	deadline := ""
+	if !until.IsZero() {
+		deadline = "; with the default grace, the oldest stay until " + until.Format(time.RFC3339)
+	}
+	a.Printf("%s: retention has dropped %s that \"remote restore --expired\" brings back%s\n",
+		cmp.Or(of.Topic, of.String()), words.Of(offsets, "offset"), deadline)
+}
+
+// agreed reports whether to carry out a plan that has been printed. Without --yes it asks a person at a terminal. A
+// script gets only the plan and the exit code 0, as in the first release of these commands.
+func agreed(ctx context.Context, a *app.App, yes bool, what string, plan *admin.Plan) (bool, error) {
+	if yes || !a.Interactive || a.JSON() {
+		return yes, nil
+	}
+	// The command reads the bucket again as it acts, so the plan need not be made a second time.
+	_, err := preview.Review(ctx, a, nil, preview.Flags{}, what, func(context.Context, *cluster.Reader) (*admin.Plan, error) { return plan, nil })
+	return err == nil, err
 }
 
 func sum(ranges []remote.Range) (offsets, sizeBytes int64) {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 )
 
@@ -16,8 +17,8 @@ func deleteCommand(a *app.App) *cobra.Command {
 		Use:   "delete URL CLUSTER/ID",
 		Short: "Remove a prefix that no topic has; shows the plan unless --yes is given",
 		Long: "Its records cannot be restored afterwards. The command asks the prefix's cluster, and refuses if a topic has it.\n" +
-			"It needs --cluster-gone without that cluster, and if another with the same id may use the prefix: one that was\n" +
-			"written within two hours, or that has the default cluster id of containers.",
+			"It always refuses a prefix that a leader has written within two hours. It needs --cluster-gone without that\n" +
+			"cluster, and for the default cluster id of containers, which another cluster may have too.",
 		Example: "  tidemark remote delete file:///mnt/share/tidemark MkU3OEVBNTcwNTJENDM2Qg/q1Sh9_ISia2zwGINzRvyQw",
 		Args:    cobra.ExactArgs(2),
 	}
@@ -36,6 +37,9 @@ func remove(ctx context.Context, a *app.App, b *remote.Bucket, wanted string, cl
 	if wanted == prefix.Topic { // by the time of --yes, a name may stand for another prefix
 		return app.Refused("%s is the name of a topic", wanted).Fix("give its prefix, %s", prefix)
 	}
+	if err := b.NoteUploads(ctx, prefix); err != nil {
+		return explain(err)
+	}
 	holding, _ := b.Measure(ctx, prefix).Seen() // a damaged prefix can be deleted too
 	owners := askOwners(ctx, a)
 	holding.State = owners.StateOf(prefix)
@@ -47,6 +51,10 @@ func remove(ctx context.Context, a *app.App, b *remote.Bucket, wanted string, cl
 	}
 	if !a.JSON() {
 		showHoldings(a, []remote.Holding{holding})
+	}
+	question := &admin.Plan{Title: "Delete " + prefix.String(), Warnings: []string{"Its records cannot be restored afterwards."}, Typed: prefix.ID}
+	if yes, err = agreed(ctx, a, yes, "deleting "+prefix.String(), question); err != nil {
+		return err
 	}
 	if yes {
 		gaps, err := b.Delete(ctx, prefix, clusterGone, func() remote.Owners {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
@@ -23,7 +24,7 @@ type restoreFlags struct {
 	replicas            int16
 	set, unset, startAt []string
 	wait                time.Duration
-	yes                 bool
+	expired, yes        bool
 }
 
 func restoreCommand(a *app.App) *cobra.Command {
@@ -34,10 +35,12 @@ func restoreCommand(a *app.App) *cobra.Command {
 		Long: "Copies the topic's objects to a new prefix in the same bucket, downloads them to compare their checksums, and\n" +
 			"creates the topic. The source stays as it is, and may still be in use. If the copy is interrupted, the same\n" +
 			"command goes on with it. It needs Create on the topic and Alter on the cluster.\n\n" +
-			"The exit code is 2 if the source is damaged or the brokers use another bucket, and 3 if a leader has not shown\n" +
+			"From a damaged source it takes all that is whole, also without a manifest, and names each gap.\n\n" +
+			"The exit code is 2 if the new topic has a gap or the brokers use another bucket, and 3 if a leader has not shown\n" +
 			"the offsets in time.",
 		Example: "  tidemark remote restore file:///mnt/share/tidemark clicks\n" +
-			"  tidemark remote restore file:///mnt/share/tidemark clicks --as clicks-old --yes",
+			"  tidemark remote restore file:///mnt/share/tidemark clicks --as clicks-old --yes\n" +
+			"  tidemark remote restore file:///mnt/share/tidemark clicks --as clicks-all --expired --config retention.ms=-1",
 		Args: cobra.ExactArgs(2),
 	}
 	f := cmd.Flags()
@@ -45,7 +48,8 @@ func restoreCommand(a *app.App) *cobra.Command {
 	f.Int16Var(&o.replicas, "replication-factor", 0, "replicas of each partition; without it as many as before, if there are enough brokers")
 	f.StringArrayVar(&o.set, "config", nil, "`KEY=VALUE` in place of a setting that the topic had; may be repeated")
 	f.StringArrayVar(&o.unset, "unset", nil, "`KEY` of a setting that the new topic does not take over; may be repeated")
-	f.StringArrayVar(&o.startAt, "start-at", nil, "`PARTITION=OFFSET` below which records are left out, such as damaged ones; may be repeated")
+	f.StringArrayVar(&o.startAt, "start-at", nil, "`PARTITION=OFFSET` below which records are left out; may be repeated")
+	f.BoolVar(&o.expired, "expired", false, "also take the records that retention has dropped, while the bucket still has them")
 	f.DurationVar(&o.wait, "wait", 2*time.Minute, "how long the new leaders may take to show the offsets")
 	app.BindYes(cmd, &o.yes, "copy the records and create the topic")
 	return withBucket(cmd, func(ctx context.Context, b *remote.Bucket, args []string) error {
@@ -56,7 +60,7 @@ func restoreCommand(a *app.App) *cobra.Command {
 func (f restoreFlags) options(timeout time.Duration) (remote.RestoreOptions, error) {
 	o := remote.RestoreOptions{
 		Name: f.name, Replicas: f.replicas, Settings: cluster.Change{Set: map[string]string{}, Unset: f.unset},
-		StartAt: map[int32]int64{}, Timeout: timeout,
+		StartAt: map[int32]int64{}, Expired: f.expired, Timeout: timeout,
 	}
 	if f.replicas < 0 {
 		return o, app.Usage("--replication-factor is %d; it must be at least 1", f.replicas)
@@ -110,8 +114,11 @@ func restore(ctx context.Context, a *app.App, b *remote.Bucket, topic string, f 
 	if !a.JSON() {
 		showPlan(a, plan)
 	}
+	yes, err := agreed(ctx, a, f.yes, "restoring "+plan.Topic, &admin.Plan{Title: "Restore " + source.String() + " as topic " + plan.Topic})
 	switch {
-	case f.yes:
+	case err != nil:
+		return err
+	case yes:
 		return apply(ctx, a, plan, f.wait)
 	case a.JSON():
 		return a.Emit(restored{Restore: plan})
@@ -124,7 +131,7 @@ func restore(ctx context.Context, a *app.App, b *remote.Bucket, topic string, f 
 func explainRestore(err error, fix string) error {
 	if damaged, ok := errors.AsType[*remote.DamageError](err); ok {
 		return app.Finding("%s", damaged.Error()).
-			Fix("no topic was created; \"tidemark remote check --full\" lists the damage, and --start-at leaves it out")
+			Fix("no topic was created; restore a whole copy by its prefix, or give up the partition's records with --start-at")
 	}
 	e := explain(err)
 	if e.Hint == "" {
@@ -149,10 +156,14 @@ func showPlan(a *app.App, plan *remote.Restore) {
 	if plan.Resumes {
 		a.Printf("An earlier restore has copied a part to %s, which is used.\n", plan.Target())
 	}
+	showMore(a, showSome(plan.Expired, func(e remote.Expired) {
+		a.Printf("Partition %d gets back the offsets %d to %d, which retention has dropped.\n", e.Partition, e.Start, e.End-1)
+	}))
 	for _, note := range plan.Notes {
 		a.Printf("%s\n", note)
 	}
 	showWarnings(a, plan.Warnings)
+	showDamage(a, plan.Damage)
 }
 
 func showWarnings(a *app.App, warnings []string) {
@@ -174,18 +185,24 @@ func apply(ctx context.Context, a *app.App, plan *remote.Restore, wait time.Dura
 	}
 	reading := plan.Await(ctx, wait)
 	served, _ := reading.Seen()
-	verdict := remote.JudgeServed(reading)
-	return a.End(app.Ending{
+	verdict := plan.Judge(reading)
+	ending := app.Ending{
 		Verdict: verdict,
 		JSON:    restored{Restore: plan, Executed: true, Target: plan.Target(), Judged: new(app.JudgedBy(verdict)), Served: &served},
 		Text: func() {
 			showWarnings(a, plan.Warnings[shown:])
-			showOutcome(a, plan, served, verdict.Outcome())
+			showOutcome(a, plan, served, remote.JudgeServed(reading).Outcome())
+			showMore(a, showSome(plan.Damage, func(d remote.Damage) { a.Printf("GAP: %s\n", d) }))
 		},
-		Finding: "topic " + plan.Topic + " was created without the records of " + words.Of(len(served.Elsewhere), "partition") +
-			", whose leaders use another bucket",
-		Fix: "delete the topic, give all brokers this URL as remote.log.storage.url, and restore " + plan.Source.String() + " again",
-	})
+		Finding: "topic " + plan.Topic + " was created with " + words.Of(len(plan.Damage), "gap"),
+		Fix:     "it has all that was whole; if you can put the lost objects back, restore " + plan.Source.String() + " again",
+	}
+	if len(served.Elsewhere) > 0 {
+		ending.Finding = "topic " + plan.Topic + " was created without the records of " + words.Of(len(served.Elsewhere), "partition") +
+			", whose leaders use another bucket"
+		ending.Fix = "delete the topic, give all brokers this URL as remote.log.storage.url, and restore " + plan.Source.String() + " again"
+	}
+	return a.End(ending)
 }
 
 func showOutcome(a *app.App, plan *remote.Restore, served remote.Served, outcome cover.Outcome) {

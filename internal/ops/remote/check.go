@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,8 @@ type Checked struct {
 	Sound   int      `json:"sound_slices"`
 	Expired int      `json:"expired_slices"`
 	Damage  []Damage `json:"damage"`
+	// Restorable has what retention has dropped, and the bucket still keeps.
+	Restorable []Expired `json:"restorable,omitempty"`
 	// NotProved has what a pass does not mean.
 	NotProved []string `json:"not_proved"`
 }
@@ -121,7 +124,13 @@ func (c *checker) partition(ctx context.Context, p *partition) {
 		}
 		if err := c.slices(ctx, p); err != nil {
 			c.gaps = append(c.gaps, cluster.GapOf(what, err))
+			return
 		}
+		expired, err := c.b.expiredOf(ctx, p)
+		if err != nil {
+			c.gaps = append(c.gaps, cluster.GapOf(what, err))
+		}
+		c.Restorable = append(c.Restorable, expired...)
 	}
 }
 
@@ -155,34 +164,36 @@ func (c *checker) slices(ctx context.Context, p *partition) error {
 			c.Sound++
 		}
 	}
-	damage, expired, err := c.b.confirm(ctx, p, faults)
-	c.Damage = append(c.Damage, damage...)
-	c.Expired += len(expired)
-	if failure != nil {
-		return failure
+	expired, err := c.b.excuseExpired(ctx, p, faults)
+	if err != nil {
+		return cmp.Or(failure, err)
 	}
-	return err
+	c.Expired += len(expired)
+	for i, fault := range faults {
+		if fault != nil {
+			c.Damage = append(c.Damage, p.damageOf(rows[i], fault))
+		}
+	}
+	return failure
 }
 
-// confirm tells damage from the work of retention. faults has an entry for each slice of the manifest.
-func (b *Bucket) confirm(ctx context.Context, p *partition, faults []error) (damage []Damage, expired []tier.Slice, err error) {
-	if errors.Join(faults...) == nil {
-		return nil, nil, nil
+// excuseExpired tells damage from the work of retention. faults has an entry for each slice of the manifest. It clears
+// those of the slices that the newest manifest has dropped meanwhile, and returns these slices.
+func (b *Bucket) excuseExpired(ctx context.Context, p *partition, faults []error) (expired []tier.Slice, err error) {
+	if !p.found || errors.Join(faults...) == nil {
+		return nil, nil
 	}
 	start, err := b.startNow(ctx, p)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for i, s := range p.manifest.Slices {
-		switch {
-		case faults[i] == nil:
-		case s.End <= start:
+		if faults[i] != nil && s.End <= start {
 			expired = append(expired, s)
-		default:
-			damage = append(damage, p.damageOf(s, faults[i]))
+			faults[i] = nil
 		}
 	}
-	return damage, expired, nil
+	return expired, nil
 }
 
 // meter counts the slices that are done. Its lock lets only one goroutine at a time tell of them.

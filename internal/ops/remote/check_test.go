@@ -218,6 +218,15 @@ func TestAForeignFolderThatCannotBeReadIsOnlyCounted(t *testing.T) {
 	}
 }
 
+func TestTheMarkerOfABucketIsNotForeign(t *testing.T) {
+	f := newFixture(t)
+	f.put("old/bucket-"+idOf(5), nil)
+	reading, err := f.List(t.Context())
+	if found, _ := reading.Seen(); err != nil || found.Foreign != 0 || len(found.Prefixes) != 1 {
+		t.Errorf("%+v, %v", found, err)
+	}
+}
+
 func TestAPrefixMayGoOnlyIfNoTopicCanHaveIt(t *testing.T) {
 	has := Owners{ClusterID: "old", Topics: map[string]string{"id": "clicks"}}
 	hides := Owners{ClusterID: "old", Gaps: cover.Gaps{{What: "other topics"}}}

@@ -86,29 +86,6 @@ func TestACopyHoldsWhenRetentionRunsAtAnyMoment(t *testing.T) {
 	}
 }
 
-func TestDamageStopsACopyUnlessItStartsAfterIt(t *testing.T) {
-	for name, harm := range map[string]func(*fixture){
-		"missing": func(f *fixture) { f.remove(f.logKey(1)) },
-		"changed": func(f *fixture) { f.flip(f.logKey(1)) },
-		"no meta": func(f *fixture) { f.remove(f.metaKey(1)) },
-	} {
-		f := newFixture(t)
-		harm(f)
-		for range 2 {
-			r, err := f.copyWith(f.Bucket, nil)
-			if damaged, ok := errors.AsType[*DamageError](err); !ok || damaged.Damage[0].Start != 10 || damaged.Damage[0].End != 20 {
-				t.Fatalf("%s: %v", name, err)
-			}
-			if listing, err := f.listing(t.Context(), r.target.folder()+"0/"); err != nil || len(listing) > 0 {
-				t.Errorf("%s: the copy has the manifests %v, %v", name, listing, err)
-			}
-		}
-		r, err := f.copyWith(f.Bucket, map[int32]int64{0: 20})
-		f.must(err)
-		f.wantCopy(r, 20)
-	}
-}
-
 func TestAWrongCopyIsNoticedAndNotBlamedOnTheSource(t *testing.T) {
 	f := newFixture(t)
 	_, err := f.copyWith(&Bucket{store: sloppy{f.store, "copy"}}, nil)
@@ -178,9 +155,11 @@ func TestALateRestoreDeletesNothingOfTheRestoredTopic(t *testing.T) {
 
 func TestAPartitionThatHadRecordsBeginsEmptyOnlyByChoice(t *testing.T) {
 	for name, harm := range map[string]func(*fixture){
-		"only a claim": func(f *fixture) {
-			f.remove(f.manifestKey(3, 1))
-			f.put(f.manifestKey(3, 0), nil)
+		"half removed after it was copied": func(f *fixture) {
+			_, err := f.copyWith(f.Bucket, nil)
+			f.must(err)
+			f.put(f.source+"/"+tier.DeletedObject, nil)
+			f.remove(f.manifestKey(3, 1), f.logKey(0), f.metaKey(0))
 		},
 		"removed after it was copied": func(f *fixture) {
 			r, err := f.copyWith(f.Bucket, nil)

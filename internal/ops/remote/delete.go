@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -10,8 +11,8 @@ import (
 )
 
 // MayDelete returns an error unless no topic needs a prefix, or the gaps if that cannot be told. clusterGone is the
-// user's word that the prefix's cluster no longer exists. A mark does not stand for the cluster's answer, because a
-// backup may have brought the topic back.
+// user's word that the prefix's cluster no longer exists, which a recent write refutes. A mark does not stand for the
+// cluster's answer, because a backup may have brought the topic back.
 func MayDelete(p *Prefix, o Owners, clusterGone bool) (cover.Gaps, error) {
 	sameID := p.Cluster == o.ClusterID
 	switch {
@@ -22,17 +23,17 @@ func MayDelete(p *Prefix, o Owners, clusterGone bool) (cover.Gaps, error) {
 		}
 	case sameID && len(o.Gaps) > 0:
 		return o.Gaps, nil
+	case p.seemsLive():
+		return nil, &RefusedError{
+			Why: fmt.Sprintf("%s was written within the last two hours, so a cluster may still use it", p),
+			Fix: fmt.Sprintf("if the cluster that wrote it no longer exists, try again after %s", p.written.Add(liveFor).UTC().Format(time.RFC3339)),
+		}
 	case clusterGone:
 		return nil, nil
 	case !sameID:
 		return nil, &RefusedError{
 			Why: fmt.Sprintf("cluster %s was not asked whether one of its topics has %s", p.Cluster, p.ID),
 			Fix: "choose that cluster with --bootstrap-server or --context; if it no longer exists, add --cluster-gone",
-		}
-	case p.seemsLive():
-		return nil, &RefusedError{
-			Why: fmt.Sprintf("%s was written within the last two hours, so another cluster with the same id may use it", p),
-			Fix: "try again later; if the cluster that wrote it no longer exists, add --cluster-gone",
 		}
 	case p.Cluster == imageClusterID && !p.marked && p.CopyOf == "":
 		return nil, &RefusedError{
@@ -75,5 +76,29 @@ func (b *Bucket) mayStillDelete(ctx context.Context, p *Prefix, clusterGone bool
 		return nil, &RefusedError{Why: "a restore has just finished " + p.String(), Fix: "see \"tidemark remote list\""}
 	}
 	now.marked = p.marked // the command's own mark proves nothing
+	if err := b.NoteUploads(ctx, now); err != nil {
+		return nil, err
+	}
 	return MayDelete(now, o, clusterGone)
+}
+
+// NoteUploads lets the manifests of a prefix count as signs of a live leader. The description of the topic is the only
+// such sign otherwise, and it may be lost, or the partition whose leader writes it may be offline. The manifests of a
+// marked prefix do not count, since a leader may finish one just after the mark.
+func (b *Bucket) NoteUploads(ctx context.Context, p *Prefix) error {
+	if p.marked {
+		return nil
+	}
+	for number := range p.folders {
+		entries, err := b.list(ctx, tier.PartitionFolder(p.folder(), number)+tier.ManifestFolder)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			if e.Modified.After(p.written) {
+				p.written = e.Modified
+			}
+		}
+	}
+	return nil
 }

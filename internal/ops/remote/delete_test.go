@@ -35,9 +35,21 @@ func TestAClusterDoesNotSpeakForAnotherWithItsID(t *testing.T) {
 		if _, err := MayDelete(&c.Prefix, owners, false); (err == nil) != c.may || owners.StateOf(&c.Prefix) != c.state {
 			t.Errorf("%s: %s, %v", name, owners.StateOf(&c.Prefix), err)
 		}
-		if _, err := MayDelete(&c.Prefix, owners, true); err != nil {
-			t.Errorf("%s, when the cluster is gone: %v", name, err)
+		live := name == "written lately" || name == "written after a mark"
+		for _, asked := range []Owners{owners, {ClusterID: "new"}, {}} {
+			if _, err := MayDelete(&c.Prefix, asked, true); (err != nil) != live {
+				t.Errorf("%s, when the cluster is said to be gone: %v", name, err)
+			}
 		}
+	}
+}
+
+func TestARecentManifestKeepsAPrefixWithoutADescription(t *testing.T) {
+	f := &fixture{t: t, Bucket: &Bucket{store: objstore.Directory(vfs.OS(), t.TempDir())}, source: "old/" + idOf(1)}
+	f.put(f.manifestKey(3, 1), new(tier.Manifest).Encode())
+	_, err := f.Delete(t.Context(), f.find(f.source), true, nobody)
+	if _, refused := errors.AsType[*RefusedError](err); !refused || f.find(f.source).marked {
+		t.Errorf("the deletion ends with %v", err)
 	}
 }
 

@@ -1,5 +1,6 @@
 // Package remote reads and changes the bucket of tiered storage for "tidemark remote": it tries a store, lists and
-// checks what that holds, restores a topic from it, and deletes what no topic has (docs/tiered.md).
+// checks what that holds, repairs it, restores a topic from it, and deletes what no topic has
+// (docs/tiered.md).
 //
 // A Prefix is the folder CLUSTER/ID of one topic. Several may have the same topic name, so a name counts only where it
 // is the only match.
@@ -11,4 +12,7 @@
 //   - A restore writes only below a new id, and only while that has a restoreNote. It removes the note before it offers
 //     the id to the cluster, so it never writes to a prefix that a topic has or had.
 //   - In a copy, a meta is written when its slice was read back, and the manifests when all metas are there.
+//   - A restore takes every block that is whole, and names every offset that it leaves out.
+//   - A repair writes only metas and manifests, and only what the slices prove. It never deletes, and never names a
+//     later log start than the leader or the bucket has decided.
 package remote

@@ -62,6 +62,8 @@ type fixture struct {
 	*Bucket
 	source   string // CLUSTER/ID
 	manifest *tier.Manifest
+	// withExpired is the option of each restore.
+	withExpired bool
 }
 
 func idOf(n byte) string { return types.UUID{n, 1}.String() }
@@ -122,7 +124,7 @@ func (f *fixture) remove(keys ...string) {
 }
 
 func (f *fixture) get(key string) []byte {
-	data, err := f.read(f.t.Context(), key, 1<<20)
+	data, err := f.read(f.t.Context(), key, 4<<20)
 	f.must(err)
 	return data
 }
@@ -153,7 +155,7 @@ func (f *fixture) find(wanted string) *Prefix {
 // plan is PlanRestore without the part that needs a cluster.
 func (f *fixture) plan(b *Bucket, startAt map[int32]int64) (*Restore, error) {
 	r := &Restore{Source: f.find(f.source), Topic: "clicks", b: b}
-	err := r.readSource(f.t.Context(), startAt)
+	err := r.readSource(f.t.Context(), RestoreOptions{StartAt: startAt, Expired: f.withExpired})
 	if err == nil {
 		err = r.chooseTarget(f.t.Context(), "new", startAt)
 	}

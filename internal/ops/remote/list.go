@@ -96,6 +96,8 @@ type Holding struct {
 	SizeBytes int64 `json:"size_bytes"`
 	// LastUpload is zero without slices.
 	LastUpload time.Time `json:"last_upload,omitzero"`
+	// Restorable has what retention has dropped, and the bucket still keeps.
+	Restorable []Expired `json:"restorable,omitempty"`
 	// Partial is set if the sums lack a partition.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -140,6 +142,11 @@ func (b *Bucket) Measure(ctx context.Context, of *Prefix) cover.Reading[Holding]
 	}
 	var gaps cover.Gaps
 	for _, p := range all {
+		if p.err == nil {
+			var expired []Expired
+			expired, p.err = b.expiredOf(ctx, p)
+			h.Restorable = append(h.Restorable, expired...)
+		}
 		if p.err != nil && !h.Partial {
 			h.Partial = true
 			gaps = append(gaps, cluster.GapOf(fmt.Sprintf("partition %d of %s", p.number, of), p.err))

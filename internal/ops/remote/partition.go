@@ -28,6 +28,15 @@ type partition struct {
 	unnamed bool
 	// err tells why the manifest was not read.
 	err error
+
+	// A restore or a repair may change the manifest, and then sets the fields below.
+
+	// namedEnd is the offset below which the partition is known to have had records.
+	namedEnd int64
+	// lostEnd tells why records may be lost beyond the manifest's end.
+	lostEnd string
+	// lacksEpochs is set if the manifest has slices whose leader epochs it does not list.
+	lacksEpochs bool
 }
 
 const whyUnnamed = "it has slices and no manifest: its first upload has not ended, or the manifest is lost"
@@ -144,27 +153,27 @@ func logName(s tier.Slice) string { return s.SliceID.String() + tier.LogSuffix }
 
 func metaName(s tier.Slice) string { return s.SliceID.String() + tier.MetaSuffix }
 
-// inspect checks the size of a slice in a listing of its folder, and returns its meta.
-func (b *Bucket) inspect(ctx context.Context, p *partition, s tier.Slice, sizes map[string]int64) (*tier.Meta, error) {
+// checkSize compares a slice with a listing of its folder.
+func (p *partition) checkSize(s tier.Slice, sizes map[string]int64) error {
 	switch size, listed := sizes[logName(s)]; {
 	case !listed:
-		return nil, fmt.Errorf("%s: %w", p.folder+logName(s), objstore.ErrNotFound)
+		return fmt.Errorf("%s: %w", p.folder+logName(s), objstore.ErrNotFound)
 	case size != s.SizeBytes:
-		return nil, fmt.Errorf("%s: %w: it has %d bytes, and not %d", p.folder+logName(s), tier.ErrDamaged, size, s.SizeBytes)
+		return fmt.Errorf("%s: %w: it has %d bytes, and not %d", p.folder+logName(s), tier.ErrDamaged, size, s.SizeBytes)
 	}
-	key := p.folder + metaName(s)
-	data, err := b.read(ctx, key, tier.MaxObjectBytes)
-	if err != nil {
+	return nil
+}
+
+// inspect checks the size of a slice in a listing of its folder, and returns its meta.
+func (b *Bucket) inspect(ctx context.Context, p *partition, s tier.Slice, sizes map[string]int64) (*tier.Meta, error) {
+	if err := p.checkSize(s, sizes); err != nil {
 		return nil, err
 	}
-	meta, err := tier.DecodeMeta(data, s)
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("%s: %w", key, err)
-	case s.End == p.manifest.End() && meta.Last != p.manifest.Last:
-		return nil, fmt.Errorf("%s: %w: it ends with another batch than the manifest", key, tier.ErrDamaged)
+	meta, err := b.readMeta(ctx, p.folder, s)
+	if err == nil && s.End == p.manifest.End() && meta.Last != p.manifest.Last {
+		return nil, fmt.Errorf("%s: %w: it ends with another batch than the manifest", p.folder+metaName(s), tier.ErrDamaged)
 	}
-	return meta, nil
+	return meta, err
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -28,6 +28,8 @@ type RestoreOptions struct {
 	Settings cluster.Change
 	// StartAt has the offsets below which partitions leave their records out.
 	StartAt map[int32]int64
+	// Expired also takes the records that retention has dropped, as far as the bucket still has them.
+	Expired bool
 	// Timeout bounds one step at the cluster.
 	Timeout time.Duration
 }
@@ -41,19 +43,24 @@ type Restore struct {
 	Replicas int16             `json:"replication_factor"`
 	Settings map[string]string `json:"settings"`
 	Ranges   []Range           `json:"ranges"`
+	// Expired has the records among them that retention had dropped.
+	Expired []Expired `json:"expired,omitempty"`
+	// Damage has the gaps: those that the listings show, and after Copy all.
+	Damage []Damage `json:"damage,omitempty"`
 	// Notes and Warnings are sentences. A warning tells of harm.
 	Notes    []string `json:"notes"`
 	Warnings []string `json:"warnings"`
 
-	b          *Bucket
-	here       *cluster.Reader
-	timeout    time.Duration
-	partitions []*partition
-	target     *Prefix
-	epoch      int32 // the highest that the source has
+	b           *Bucket
+	here        *cluster.Reader
+	timeout     time.Duration
+	partitions  []*partition
+	target      *Prefix
+	epoch       int32 // the highest that the source has
+	withExpired bool
 }
 
-// DamageError means that a restore cannot bring back all that the manifests name.
+// DamageError means that a restore would drop what an earlier one has saved of a source that has lost it since.
 type DamageError struct{ Damage []Damage }
 
 // Error implements error.
@@ -78,7 +85,7 @@ func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *
 	case r.Topic == "":
 		return nil, &RefusedError{Why: source.String() + " does not tell the name of its topic", Fix: "give one with --as"}
 	}
-	if err := r.readSource(ctx, o.StartAt); err != nil {
+	if err := r.readSource(ctx, o); err != nil {
 		return nil, err
 	}
 	asking, cancel := context.WithTimeout(ctx, r.timeout)
@@ -99,7 +106,7 @@ func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *
 	}
 	r.Notes = append(r.Notes,
 		"Records that had not been uploaded are not restored, and new ones get their offsets.",
-		"A transaction at the end may be cut: some of its records are there and others are not.",
+		"A transaction at the end or at a gap may be cut: some of its records are there and others are not.",
 		"The bucket has no commits, ACLs or schemas. \"tidemark group restore\" brings back commits that were saved.")
 	return r, nil
 }
@@ -113,7 +120,7 @@ func (r *Restore) chooseTarget(ctx context.Context, clusterID string, startAt ma
 	r.Resumes = r.target.exists
 	var damage []Damage
 	for _, p := range r.partitions {
-		if _, chosen := startAt[p.number]; chosen || p.found || !r.target.folders[p.number] {
+		if _, chosen := startAt[p.number]; chosen || p.outlastsItsCopy(r.Source) || !r.target.folders[p.number] {
 			continue
 		}
 		twin := &partition{folder: tier.PartitionFolder(r.target.folder(), p.number), manifest: &tier.Manifest{}}
@@ -134,6 +141,12 @@ func (r *Restore) chooseTarget(ctx context.Context, clusterID string, startAt ma
 	return nil
 }
 
+// outlastsItsCopy reports whether a partition of the source still has what an earlier restore may have copied. The
+// removal of a marked prefix takes the manifests first, and then the slices.
+func (p *partition) outlastsItsCopy(source *Prefix) bool {
+	return p.found || len(p.manifest.Slices) > 0 && !source.marked
+}
+
 // lost is damage to a partition at offsets that are not known.
 func (p *partition) lost(why string) Damage {
 	return Damage{Partition: p.number, Start: -1, End: -1, Why: why}
@@ -143,63 +156,6 @@ func (r *Restore) note() restoreNote { return restoreNote{From: r.Source.String(
 
 func (r *Restore) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
-}
-
-func (r *Restore) readSource(ctx context.Context, startAt map[int32]int64) (err error) {
-	for _, number := range slices.Sorted(maps.Keys(startAt)) {
-		if number >= r.Source.Partitions {
-			return fmt.Errorf("%s has no partition %d", r.Source, number)
-		}
-	}
-	if r.partitions, err = r.b.partitions(ctx, r.Source); err != nil {
-		return err
-	}
-	var damage []Damage
-	var empty []string
-	for _, p := range r.partitions {
-		start, chosen := startAt[p.number]
-		switch {
-		case p.err != nil && !isDamage(p.err):
-			return p.err
-		case p.err != nil && !chosen:
-			damage = append(damage, p.lost(p.err.Error()))
-		case p.unnamed && !chosen:
-			damage = append(damage, p.lost(whyUnnamed))
-		case !p.found && !chosen:
-			empty = append(empty, strconv.Itoa(int(p.number)))
-		case start > p.manifest.LogStart || !p.found:
-			r.warn("Partition %d begins at offset %d, without the records below that.", p.number, start)
-		}
-		r.epoch = max(r.epoch, p.highestEpoch())
-		p.manifest = p.manifest.StartingAt(start)
-		r.Ranges = append(r.Ranges, p.extent())
-	}
-	if len(damage) > 0 {
-		return &DamageError{damage}
-	}
-	if len(empty) > 0 {
-		r.warn("These partitions have no manifest, and begin empty at offset 0: %s.", some(empty))
-	}
-	if r.Source.Damage != "" {
-		r.warn("The topic may lack settings or partitions, because %s.", r.Source.Damage)
-	}
-	if r.Source.marked {
-		r.warn("The source was deleted at %s. Its brokers remove it a day after that, also during a restore.",
-			r.Source.Deleted.Format(time.RFC3339))
-	}
-	return nil
-}
-
-func (p *partition) highestEpoch() int32 {
-	highest, _ := p.listing.Fences(0)
-	highest = max(highest, p.manifest.Last.Epoch)
-	for _, e := range p.manifest.Epochs {
-		highest = max(highest, e.Epoch)
-	}
-	for _, s := range p.manifest.Slices {
-		highest = max(highest, s.Epoch)
-	}
-	return highest
 }
 
 const minISR = "min.insync.replicas"

@@ -46,7 +46,7 @@ type Prefix struct {
 	folders   map[int32]bool // the partitions that have one
 	marked    bool           // it has tier.DeletedObject
 	exists    bool
-	written   time.Time // of tier.TopicObject; zero without one
+	written   time.Time // of tier.TopicObject, or after NoteUploads of a later manifest; zero without any
 }
 
 // String returns CLUSTER/ID.
@@ -110,7 +110,7 @@ func (b *Bucket) prefixesOf(ctx context.Context, clusterID string) (found []*Pre
 	for _, e := range entries {
 		if id := strings.TrimSuffix(e.Name, "/"); e.IsFolder() && tiering.CheckID(id) == nil {
 			found = append(found, &Prefix{Cluster: clusterID, ID: id})
-		} else {
+		} else if !tier.IsBucketObject(e.Name) {
 			foreign++
 		}
 	}

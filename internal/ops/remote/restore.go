@@ -89,6 +89,14 @@ func JudgeServed(r cover.Reading[Served]) cover.Verdict {
 	return cover.Judge(r, func(s Served) bool { return len(s.Elsewhere) > 0 })
 }
 
+// Judge passes if the copy has no gap, and every leader continues it.
+func (r *Restore) Judge(served cover.Reading[Served]) cover.Verdict {
+	if len(r.Damage) > 0 {
+		return cover.Judge(served, func(Served) bool { return true })
+	}
+	return JudgeServed(served)
+}
+
 // Await asks the leaders until each shows the offsets of the copy, or until wait is over.
 func (r *Restore) Await(ctx context.Context, wait time.Duration) cover.Reading[Served] {
 	deadline := time.Now().Add(wait)

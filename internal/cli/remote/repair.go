@@ -1,0 +1,87 @@
+package remote
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/remote"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+func repairCommand(a *app.App) *cobra.Command {
+	var flags preview.Flags
+	cmd := &cobra.Command{
+		Use:   "repair URL TOPIC",
+		Short: "Rebuild the damaged or missing manifests and metas of a topic in use",
+		Long: "Rebuilds a manifest from the metas, and a meta from its slice. The leaders tell where their logs begin, and take\n" +
+			"the new objects without a restart. It deletes nothing. It does not compare the checksums of all records, as\n" +
+			"\"tidemark remote check --full\" does.\n\n" +
+			"The exit code is 2 if damage stays, such as a missing slice, and 3 if a leader or a part could not be read.",
+		Example: "  tidemark remote repair file:///mnt/share/tidemark clicks",
+		Args:    cobra.ExactArgs(2),
+	}
+	flags.Bind(cmd)
+	return withBucket(cmd, func(ctx context.Context, b *remote.Bucket, args []string) error {
+		return repair(ctx, a, b, args[0], flags)
+	})
+}
+
+func repair(ctx context.Context, a *app.App, b *remote.Bucket, topic string, flags preview.Flags) error {
+	here, err := a.Reader(ctx)
+	if err != nil {
+		return err
+	}
+	defer here.Close()
+	var reading cover.Reading[*remote.Repair]
+	var stopped *app.Error // keeps its exit code, which Review would replace
+	plans, err := preview.Review(ctx, a, here, flags, "repairing "+topic, func(limited context.Context, r *cluster.Reader) (*admin.Plan, error) {
+		leaders, err := remote.ReadLeaders(limited, r, topic)
+		if err == nil && leaders.Topic == "" {
+			stopped = app.Undecided(leaders.Gaps)
+			return nil, stopped
+		}
+		if err == nil {
+			reading, err = b.PlanRepair(ctx, leaders) // a large topic takes longer than the cluster may
+		}
+		if err != nil {
+			stopped = explain(err)
+			return nil, stopped
+		}
+		planned, gaps := reading.Seen()
+		return planned.Describe(leaders.Topic, gaps), nil
+	})
+	if stopped != nil {
+		return stopped
+	}
+	if err != nil || flags.DryRun {
+		return err
+	}
+	planned, _ := reading.Seen()
+	if err := planned.Apply(ctx); err != nil {
+		return explain(err).Fix("the same command repairs what is left")
+	}
+	verdict := remote.JudgeRepair(reading)
+	executed := plans[0].Needless == ""
+	return a.End(app.Ending{
+		Verdict: verdict,
+		JSON: struct {
+			app.Judged
+			*remote.Repair
+			Executed bool `json:"executed"`
+		}{app.JudgedBy(verdict), planned, executed},
+		Text: func() {
+			if executed {
+				a.Printf("%s\n", plans[0].Done)
+			}
+			showDamage(a, planned.Damage)
+		},
+		Finding: planned.Prefix.String() + " stays damaged in " + words.Of(len(planned.Damage), "place"),
+		Fix:     "put the objects back, or save all that is whole with \"tidemark remote restore --as NAME\"",
+	})
+}
