@@ -79,7 +79,7 @@ func (b *Broker) shareFetch(_ context.Context, r *network.Request, req *kmsg.Sha
 		return
 	}
 	if kerrors.CodeOf(err) == kerrors.ShareSessionLimitReached { // or the client would ask again at once
-		r.Throttle(time.Duration(min(req.MaxWaitMillis, maxFetchWaitMs)) * time.Millisecond)
+		r.Throttle(time.Duration(fetchWaitMs(req.MaxWaitMillis, r.Conn.MaxIdle())) * time.Millisecond)
 	}
 	b.dispatcher.respond(r, &kmsg.ShareFetchResponse{ErrorCode: code(err), ErrorMessage: message(err)})
 }
@@ -114,7 +114,7 @@ func (b *Broker) readShareFetch(r *network.Request, req *kmsg.ShareFetchRequest,
 		maxBytes = min(maxBytes, b.d.Quotas.burst(r))
 	}
 	in.Fetch = &sharefetch.Limits{
-		MaxWait: time.Duration(min(req.MaxWaitMillis, maxFetchWaitMs)) * time.Millisecond, MinBytes: int(min(req.MinBytes, maxBytes)),
+		MaxWait: time.Duration(fetchWaitMs(req.MaxWaitMillis, r.Conn.MaxIdle())) * time.Millisecond, MinBytes: int(min(req.MinBytes, maxBytes)),
 		MaxBytes: int(max(maxBytes, 0)), MaxRecords: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode,
 	}
 	return nil

@@ -158,6 +158,10 @@ func (s *Server) start(nc net.Conn, b *boundListener) {
 	}
 	s.conns[c] = struct{}{}
 	s.wg.Add(1)
+	if !s.watched {
+		s.watched = true
+		s.wg.Go(s.watchPressure)
+	}
 	s.mu.Unlock()
 	s.opts.Observer.ConnOpened(b.Name)
 	c.expectLogin()

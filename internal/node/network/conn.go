@@ -42,13 +42,12 @@ type Conn struct {
 	send       sender
 	acceptedAt time.Time
 	lastActive atomic.Int64 // nanoseconds since srv.started
+	greeted    atomic.Bool  // the first request has begun to arrive
 
 	// Used by the reader goroutine only.
 	login     login
-	greetBy   time.Time     // when the first whole request must have arrived
-	greeted   bool          // one whole request has arrived
 	inFrame   bool          // part of a frame has arrived
-	frameDue  time.Time     // when more of it must have arrived
+	frameDue  time.Time     // when the frame is overdue, unless more of it arrives
 	frameGot  int           // how many of its bytes have arrived
 	frames    int           // counts the frames that arrived in parts
 	pending   *memoryGrant  // memory of the request being read
@@ -85,7 +84,8 @@ func newConn(s *Server, nc net.Conn, b *boundListener) *Conn {
 		srv: s, id: s.nextID.Add(1), gate: b, listener: listener, local: nc.LocalAddr(),
 		remote: addrPortOf(nc.RemoteAddr()), nc: nc, sock: nc, done: make(chan struct{}), acceptedAt: time.Now(), young: true,
 	}
-	c.greetBy = c.acceptedAt.Add(s.opts.Handshake)
+	c.touch(c.acceptedAt)
+	c.login.clientSince.Store(int64(c.acceptedAt.Sub(s.started)))
 	c.host = c.remote.Addr().String()
 	c.identity.Store(&principal.Identity{Principal: principal.Anonymous, Address: c.remote, Listener: listener, Encrypted: tlsConf != nil})
 	c.changed.L = &c.mu
@@ -127,6 +127,9 @@ func (c *Conn) RemoteAddr() netip.AddrPort { return c.remote }
 
 // RemoteHost returns the client's IP address as text, for ACLs and quotas.
 func (c *Conn) RemoteHost() string { return c.host }
+
+// MaxIdle returns connections.max.idle.ms.
+func (c *Conn) MaxIdle() time.Duration { return c.srv.opts.MaxIdle }
 
 // Done returns a channel that is closed when the connection has ended.
 func (c *Conn) Done() <-chan struct{} { return c.done }

@@ -1,8 +1,11 @@
 package network
 
 import (
+	"errors"
 	"math"
 	"net"
+	"os"
+	"syscall"
 
 	"github.com/tidemark-io/tidemark/internal/security/descriptors"
 )
@@ -27,3 +30,13 @@ func DescriptorLimit() uint64 { return descriptors.Limit() }
 
 // takesKept reports whether nc uses one of the descriptors kept for files.
 func takesKept(nc net.Conn, firstKept uint64) bool { return descriptors.Reaches(nc, firstKept) }
+
+// descriptorsShort reports whether a new client would be turned away. The system hands out the lowest free number.
+func (s *Server) descriptorsShort() bool {
+	probe, err := os.Open(os.DevNull)
+	if err != nil {
+		return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	}
+	defer probe.Close()
+	return uint64(probe.Fd()) >= clientDescriptors(s.opts.descriptors)
+}

@@ -20,9 +20,9 @@
 //   - When a connection ends, everything its answers wait for is abandoned (Wait).
 //   - Every connection ends for one Reason and is counted once. If the server stops
 //     before a connection's first answer, the connection is reset (young.go).
-//   - No client can hold a goroutine, buffer or descriptor forever. Connections are
-//     capped; handshake, frame, idle time and writes have deadlines; unread responses
-//     are bounded.
+//   - While nothing is short, a slow or silent client has the idle time, as in Kafka. But it
+//     cannot keep a connection, a descriptor or memory that others need: then the handshake,
+//     the login, frames and writes have deadlines (overdue.go), and unread responses are bounded.
 //   - On a listener with SASL, the Handler gets only ApiVersions until the client has logged in,
 //     and never the requests of SASL (login.go). What such clients may take is in unauthenticated.go.
 //   - A panic in a Handler or encoder ends only its own connection.

@@ -75,8 +75,7 @@ func TestC008ExactLimit(t *testing.T) {
 	if got := binary.BigEndian.Uint32(f); got != 104857600 {
 		t.Fatalf("the test's frame is %d bytes", got)
 	}
-	// With the race detector, one copy of so much can take longer than the default deadlines.
-	s, _ := startServer(t, Options{Handshake: testTimeout, Stall: testTimeout}, h)
+	s, _ := startServer(t, Options{}, h)
 	c := dial(t, s)
 	c.Write(f)
 	corr, body := c.receive()
@@ -145,24 +144,35 @@ func wantReason(t *testing.T, w *watcher, want Reason) {
 	}
 }
 
+// fullServer is a pipeServer with room for one connection. crowd makes another client wait for that room.
+func fullServer(t *testing.T, o Options) (s *Server, w *watcher, crowd func()) {
+	t.Helper()
+	o.Limits.MaxConnections = 1
+	s, w = pipeServer(t, o, echo)
+	return s, w, func() { go s.connect() }
+}
+
 func TestB1SilentConnectionHandshakeDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := pipeServer(t, Options{}, echo)
+		s, w, crowd := fullServer(t, Options{})
 		defer s.Close()
 		start := time.Now()
-		if d := closedAfter(t, s.connect(), start); d != DefaultHandshake {
+		c := s.connect()
+		crowd()
+		if d := closedAfter(t, c, start); d != DefaultHandshake {
 			t.Errorf("closed after %v", d)
 		}
 		wantReason(t, w, ReasonHandshakeTimeout)
 	})
 }
 
-// TestB1Slowloris sends a large first frame at one byte a second.
+// TestB1Slowloris sends a large first frame at one byte a second, while another client waits for room.
 func TestB1Slowloris(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := pipeServer(t, Options{}, echo)
+		s, w, crowd := fullServer(t, Options{})
 		defer s.Close()
 		c := s.connect()
+		crowd()
 		start := time.Now()
 		go func() {
 			for _, b := range frame(1, make([]byte, 1<<20)) {
@@ -172,21 +182,22 @@ func TestB1Slowloris(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 		}()
-		if d := closedAfter(t, c, start); d < DefaultHandshake || d > DefaultHandshake+time.Second {
-			t.Errorf("closed after %v", d)
+		if d := closedAfter(t, c, start); d < DefaultStall || d > 3*time.Second+DefaultStall+defaultPressureLook {
+			t.Errorf("closed after %v", d) // the frame begins with its fourth byte
 		}
-		wantReason(t, w, ReasonHandshakeTimeout)
+		wantReason(t, w, ReasonFrameTimeout)
 		time.Sleep(2 * time.Second) // the client's goroutine ends too
 	})
 }
 
-// TestStalledFrame: the server closes a client that stops in the middle of a frame, and
+// TestStalledFrame: a full server closes a client that stops in the middle of a frame, and
 // serves one that is slow but steady.
 func TestStalledFrame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := pipeServer(t, Options{}, echo)
+		s, w, crowd := fullServer(t, Options{})
 		defer s.Close()
 		c := s.connect()
+		crowd()
 		greet(t, c)
 		big := frame(2, make([]byte, 4<<20))
 		go func() {
@@ -203,7 +214,7 @@ func TestStalledFrame(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		c.Write(frame(3, make([]byte, 1000))[:500])
-		if d := closedAfter(t, c, time.Now()); d != DefaultStall {
+		if d := closedAfter(t, c, time.Now()); d < DefaultStall || d > DefaultStall+defaultPressureLook {
 			t.Errorf("stalled frame closed after %v", d)
 		}
 		wantReason(t, w, ReasonFrameTimeout)
@@ -211,12 +222,13 @@ func TestStalledFrame(t *testing.T) {
 }
 
 // TestTrickleAfterABurst: a client that sends much of a large request at once may not hold
-// its memory with a byte now and then.
+// its place on a full server with a byte now and then.
 func TestTrickleAfterABurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := pipeServer(t, Options{}, echo)
+		s, w, crowd := fullServer(t, Options{})
 		defer s.Close()
 		c := s.connect()
+		crowd()
 		greet(t, c)
 		big := frame(2, make([]byte, 8<<20))
 		c.Write(big[:4<<20])
@@ -330,11 +342,13 @@ func TestIdleDeadline(t *testing.T) {
 	})
 }
 
-// TestWriteDeadlineOnFakeTime: the server closes a client that never reads, and frees
-// the memory of its answers.
+func alwaysShort() bool { return true }
+
+// TestWriteDeadlineOnFakeTime: a server that is short of storage closes a client that never
+// reads, and frees the memory of its answers.
 func TestWriteDeadlineOnFakeTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := pipeServer(t, Options{}, echo)
+		s, w := pipeServer(t, Options{StorageShort: alwaysShort}, echo)
 		defer s.Close()
 		c := s.connect()
 		start := time.Now()
@@ -358,7 +372,9 @@ func TestWriteDeadlineOnFakeTime(t *testing.T) {
 func TestB6ClientNeverReads(t *testing.T) {
 	big := make([]byte, 64<<10)
 	h := handlerFunc(func(_ context.Context, r *Request) { r.RespondPayload(answer(r, big)) })
-	s, w := startServer(t, Options{WriteTimeout: 300 * time.Millisecond, SendBufferBytes: 64 << 10}, h)
+	s, w := startServer(t, Options{
+		WriteTimeout: 300 * time.Millisecond, SendBufferBytes: 64 << 10, StorageShort: alwaysShort, pressureLook: 50 * time.Millisecond,
+	}, h)
 	c := dial(t, s)
 	done := make(chan struct{})
 	go func() {
@@ -465,7 +481,10 @@ func TestB6UnreadAnswersAreBounded(t *testing.T) {
 		for now, old := r.Conn.srv.respBytes.Load(), most.Load(); now > old && !most.CompareAndSwap(old, now); old = most.Load() {
 		}
 	})
-	s, w := startServer(t, Options{ResponseMemoryBytes: limit, WriteTimeout: 300 * time.Millisecond, SendBufferBytes: 64 << 10}, h)
+	s, w := startServer(t, Options{
+		ResponseMemoryBytes: limit, WriteTimeout: 300 * time.Millisecond, SendBufferBytes: 64 << 10,
+		StorageShort: alwaysShort, pressureLook: 50 * time.Millisecond,
+	}, h)
 	for range clients {
 		c := dial(t, s)
 		c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
@@ -549,13 +568,14 @@ var decodeAndEcho = handlerFunc(func(_ context.Context, r *Request) {
 // TestFirstRequestWaitsForMemory: the wait for memory is no part of the handshake time.
 func TestFirstRequestWaitsForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := pipeServer(t, Options{RequestMemoryBytes: 8 << 20}, echo)
+		s, _, crowd := fullServer(t, Options{RequestMemoryBytes: 8 << 20})
 		defer s.Close()
 		var others memoryGrant
 		s.memory.tryTake(&others, 8<<20)
 		time.AfterFunc(3*DefaultHandshake, func() { s.memory.release(&others) })
 		c := s.connect()
 		defer c.Close()
+		crowd()
 		if _, err := c.Write(frame(1, make([]byte, 1<<20))); err != nil {
 			t.Fatal(err)
 		}

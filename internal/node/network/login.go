@@ -24,11 +24,12 @@ type Authenticator interface {
 	Begin(ctx context.Context, mechanism string, client netip.Addr) sasl.Exchange
 }
 
-// login is what a connection knows about its login. But for clientSince, only the reader goroutine uses it.
+// login is what a connection knows about its login. But for clientSince and due, only the reader goroutine uses it.
 type login struct {
 	session         *sasl.Session // nil on a listener without SASL
 	unauthenticated bool          // see unauthenticated.go
-	timer           *time.Timer   // ends a login that takes too long; nil if none is under way
+	// due is when the login that is under way becomes overdue, in nanoseconds since the server's start, or else 0.
+	due atomic.Int64
 	// open is true if the listener was Open when the client connected. unencrypted is true if the client
 	// then left out the listener's TLS.
 	open, unencrypted bool
@@ -43,10 +44,9 @@ type login struct {
 	frameBytes  int // charged by takeUnauthenticated
 }
 
-var (
-	errLoginTime = errors.New("the login took too long")
-	errNotOpen   = errors.New("the listener no longer accepts connections without TLS")
-)
+func (l *login) underWay() bool { return l.due.Load() != 0 }
+
+var errNotOpen = errors.New("the listener no longer accepts connections without TLS")
 
 // expectLogin prepares a new connection for what its listener demands.
 func (c *Conn) expectLogin() {
@@ -58,29 +58,20 @@ func (c *Conn) expectLogin() {
 	if l.open || auth == nil && c.gate.TLS == nil {
 		return
 	}
-	if auth != nil { // in a storm, clients are slow too; shed drops them if others need the room
-		c.greetBy = c.acceptedAt.Add(c.srv.opts.LoginTime)
-	}
 	l.unauthenticated = true
-	l.clientSince.Store(int64(c.acceptedAt.Sub(c.srv.started)))
 	c.reader.limit, c.reader.frugal = min(c.reader.limit, c.srv.opts.MaxLoginBytes), true
 	c.gate.pendingLogins.enter(c)
 	c.limitLoginTime()
 }
 
 func (c *Conn) limitLoginTime() {
-	if c.login.timer == nil {
-		c.login.timer = time.AfterFunc(c.srv.opts.LoginTime, func() { c.die(ReasonLoginTimeout, errLoginTime) })
-	}
+	c.login.due.CompareAndSwap(0, int64(time.Since(c.srv.started)+c.srv.opts.LoginTime))
 }
 
 // endLogin lifts the limits of a login.
 func (c *Conn) endLogin() {
 	l := &c.login
-	if l.timer != nil {
-		l.timer.Stop()
-		l.timer = nil
-	}
+	l.due.Store(0)
 	if l.unauthenticated {
 		l.unauthenticated = false
 		c.reader.limit, c.reader.frugal = c.srv.opts.MaxRequestBytes, false

@@ -128,7 +128,7 @@ func TestNothingButVersionsReachesTheHandlerBeforeALogin(t *testing.T) {
 }
 
 func TestALoginHasLimitsOfSizeAndTime(t *testing.T) {
-	guarded(t, Options{MaxLoginBytes: 1000, FailedLoginDelay: time.Second}, whoAmI, func(_ *Server, w *watcher, connect func(byte) net.Conn) {
+	guarded(t, Options{MaxLoginBytes: 1000, FailedLoginDelay: time.Second}, whoAmI, func(s *Server, w *watcher, connect func(byte) net.Conn) {
 		if got := ask(connect(1), binary.BigEndian.AppendUint32(nil, 1001)); got != "closed" || w.awaitClosed(t, 1)[0] != string(ReasonFrameSize) {
 			t.Errorf("a large frame: %q, %v", got, w.closed)
 		}
@@ -136,12 +136,13 @@ func TestALoginHasLimitsOfSizeAndTime(t *testing.T) {
 		if ask(connect(1), loginFrames(principal.Plain, "\x00ann\x00no")...); time.Since(start) != time.Second {
 			t.Errorf("a wrong password is answered after %v", time.Since(start))
 		}
+		s.unauthenticatedBytes.Add(unauthenticatedMemoryBytes) // the time is limited only under pressure
 		in, stalled := connect(1), connect(1)
 		start = time.Now()
 		<-time.After(2 * DefaultHandshake)
 		logInAs(in, "pw")
 		ask(stalled, loginFrames(principal.Plain, "")[0])
-		if took := closedAfter(t, stalled, start); took != DefaultLoginTime {
+		if took := closedAfter(t, stalled, start); took < DefaultLoginTime || took > DefaultLoginTime+defaultPressureLook {
 			t.Errorf("a login that stalls ends after %v", took)
 		}
 		if got := ask(in, frame(1, make([]byte, 2000))); got != "ann" {

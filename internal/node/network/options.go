@@ -30,20 +30,20 @@ const (
 	DefaultConnResponseBytes = 16 << 20
 	// DefaultMaxInFlight limits the unanswered requests of one connection.
 	DefaultMaxInFlight = 100
-	// DefaultHandshake is how long a connection may take to send its first whole
-	// request.
+	// DefaultHandshake is how long a connection may take to begin its first request. It and the next three apply
+	// only under pressure (overdue.go).
 	DefaultHandshake = 10 * time.Second
 	// DefaultStall is the longest pause in the middle of a frame.
 	DefaultStall = 10 * time.Second
 	// DefaultMinBytesPerSecond is the slowest average speed of a frame, after a first
 	// Stall.
 	DefaultMinBytesPerSecond = 32 << 10
-	// DefaultWriteTimeout is the longest time a client may read nothing of a response.
+	// DefaultWriteTimeout is the longest time a client may take to read one write of a response.
 	DefaultWriteTimeout = 30 * time.Second
 	// DefaultMaxLoginBytes is sasl.server.max.receive.size.
 	DefaultMaxLoginBytes = 512 << 10
-	// DefaultLoginTime is how long a login may take, with its TLS handshake. A client may have to fetch a token
-	// meanwhile, or share its processor with thousands that hash their passwords.
+	// DefaultLoginTime is how long a login may take under pressure, with its TLS handshake. A client may have to
+	// fetch a token meanwhile, or share its processor with thousands that hash their passwords.
 	DefaultLoginTime = time.Minute
 	// DefaultMaxUnauthenticated limits the connections of one listener that have not logged in.
 	DefaultMaxUnauthenticated = 16_384
@@ -108,6 +108,10 @@ type Options struct {
 	Stall             time.Duration
 	MinBytesPerSecond int
 	WriteTimeout      time.Duration
+	// StorageShort reports whether disk space or the cache of tiered storage is short. Unread responses keep deleted
+	// segments and cached blocks. It may be nil.
+	StorageShort func() bool
+	pressureLook time.Duration // tests shorten it
 
 	// SendBufferBytes and ReceiveBufferBytes are socket.{send,receive}.buffer.bytes.
 	// With 0 or less, the kernel chooses the size.

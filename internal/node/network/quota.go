@@ -17,6 +17,8 @@ type quota struct {
 	perIP       map[netip.Addr]int
 	perListener map[string]int
 	stopped     bool
+	// waiting has the listeners whose accept loops wait in enter.
+	waiting map[*Listener]bool
 	// perPrincipal counts those that have logged in and are no nodes (share.go).
 	perPrincipal map[principal.Principal]int
 
@@ -27,6 +29,7 @@ type quota struct {
 
 func newQuota(l Limits) *quota {
 	q := &quota{perIP: map[netip.Addr]int{}, perListener: map[string]int{}, perPrincipal: map[principal.Principal]int{}}
+	q.waiting = map[*Listener]bool{}
 	q.changed.L = &q.mu
 	q.setLimits(l)
 	return q
@@ -63,18 +66,37 @@ func (q *quota) enter(l *Listener, ip netip.Addr) bool {
 	}
 	q.perIP[ip]++
 	for !q.stopped && q.full(l) {
+		q.waiting[l] = true
 		q.changed.Wait()
 	}
+	delete(q.waiting, l)
 	q.total++
 	q.perListener[l.Name]++
 	return true
 }
 
 func (q *quota) full(l *Listener) bool {
-	if n, ok := q.limits.PerListener[l.Name]; ok && q.perListener[l.Name] >= n {
-		return true
+	return q.atOwnLimit(l) || !l.Protected && q.limits.MaxConnections > 0 && q.total >= q.limits.MaxConnections
+}
+
+func (q *quota) atOwnLimit(l *Listener) bool {
+	n, ok := q.limits.PerListener[l.Name]
+	return ok && q.perListener[l.Name] >= n
+}
+
+// contested reports whether a client waits because of MaxConnections, and at the limits of which listeners one waits.
+func (q *quota) contested() (all bool, listeners map[string]bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	listeners = map[string]bool{}
+	for l := range q.waiting {
+		if q.atOwnLimit(l) {
+			listeners[l.Name] = true
+		} else if q.full(l) {
+			all = true
+		}
 	}
-	return !l.Protected && q.limits.MaxConnections > 0 && q.total >= q.limits.MaxConnections
+	return all, listeners
 }
 
 // leave uncounts a connection that enter counted.

@@ -29,7 +29,7 @@ func (c *Conn) run() {
 	defer c.reader.close()
 	defer c.abandonLogin()
 	defer c.recoverPanic()
-	c.armRead(c.greetBy)
+	c.armRead(c.idleEnd(c.acceptedAt))
 	err := c.shakeHands()
 	var refused *handshakeError
 	if errors.As(err, &refused) {
@@ -53,6 +53,9 @@ func (c *Conn) readLoop() error {
 		n, err := c.reader.size()
 		if err != nil {
 			return c.stoppedOr(err)
+		}
+		if !c.greeted.Load() {
+			c.greeted.Store(true)
 		}
 		c.waited = 0
 		if err := c.waitForSlot(n); err != nil {
@@ -163,12 +166,11 @@ func (c *Conn) readRequest(r *Request, n int) error {
 	return nil
 }
 
-// frameDone replaces the read deadline of the handshake or the frame by that of an idle
-// connection.
+// frameDone replaces the read deadline of the frame by that of an idle connection.
 func (c *Conn) frameDone(now time.Time) {
 	c.touch(now)
-	if !c.greeted || c.inFrame {
-		c.greeted, c.inFrame = true, false
+	if c.inFrame {
+		c.inFrame = false
 		c.setArriving(arrival{})
 		c.armRead(c.idleEnd(now))
 	}
@@ -203,9 +205,6 @@ func (c *Conn) idleExpired(err error) error {
 	if stopping {
 		return err
 	}
-	if !c.greeted {
-		return &deadlineError{ReasonHandshakeTimeout, "no whole request within the handshake time"}
-	}
 	now := time.Now()
 	idleAt := c.srv.started.Add(time.Duration(c.lastActive.Load())).Add(o.MaxIdle)
 	if busy {
@@ -218,7 +217,7 @@ func (c *Conn) idleExpired(err error) error {
 		switch {
 		case token.After(now):
 			idleAt = token
-		case busy || c.login.timer != nil:
+		case busy || c.login.underWay():
 			idleAt = now.Add(time.Second) // it gets its answers, or ends the login that it has begun
 		default:
 			return &deadlineError{ReasonSessionExpired, "the client's token has expired"}
@@ -228,34 +227,30 @@ func (c *Conn) idleExpired(err error) error {
 	return nil
 }
 
-// frameProgress sets the read deadline in the middle of a frame, of which got bytes have
-// arrived. Each byte moves the deadline by the time that it may take at
-// MinBytesPerSecond, but never to more than Stall from now. Without that bound a client
+// frameProgress is called in the middle of a frame, of which got bytes have arrived. The next
+// byte has the idle time.
+//
+// A frame is overdue (overdue.go) after Stall. Each byte postpones that by the time that it may
+// take at MinBytesPerSecond, but never to more than Stall from now. Without that bound a client
 // could send much of a large request at once, and then hold its memory for minutes with a
 // byte now and then.
-//
-// A frame begins with a deadline of Stall, or with what is left of the handshake time if
-// the client has not sent a whole request yet.
 func (c *Conn) frameProgress(got int) {
 	o := &c.srv.opts
 	now := time.Now()
 	if !c.inFrame {
 		c.inFrame, c.frameGot, c.frameDue = true, 0, now.Add(o.Stall)
 		c.frames++
-		if !c.greeted {
-			c.frameDue = c.greetBy.Add(c.waited) // it may have waited for its first buffer
-		}
 	}
 	c.frameDue = c.frameDue.Add(time.Duration(got-c.frameGot) * time.Second / time.Duration(o.MinBytesPerSecond))
 	c.frameGot = got
 	if latest := now.Add(o.Stall); latest.Before(c.frameDue) {
 		c.frameDue = latest
 	}
-	c.setArriving(arrival{number: c.frames, size: c.reader.last, got: got})
-	c.armRead(c.frameDue)
+	c.setArriving(arrival{number: c.frames, size: c.reader.last, got: got, due: c.frameDue})
+	c.armRead(now.Add(o.MaxIdle))
 }
 
-// setArriving tells shedSlow how much of a frame has arrived.
+// setArriving tells shedSlow and watchPressure how much of a frame has arrived.
 func (c *Conn) setArriving(a arrival) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -399,7 +394,7 @@ func (c *Conn) reasonOf(err error) Reason {
 		return ReasonFrameSize
 	case errors.As(err, &bad):
 		return ReasonBadRequest
-	case isTimeout(err) && !c.greeted:
+	case isTimeout(err) && !c.greeted.Load():
 		return ReasonHandshakeTimeout
 	case isTimeout(err):
 		return ReasonFrameTimeout

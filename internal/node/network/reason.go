@@ -14,7 +14,7 @@ const (
 	ReasonClientClosed        Reason = "client_closed"
 	ReasonReadError           Reason = "read_error"
 	ReasonIdle                Reason = "idle"
-	ReasonHandshakeTimeout    Reason = "handshake_timeout" // no whole request in time
+	ReasonHandshakeTimeout    Reason = "handshake_timeout" // no TLS handshake or first request in time
 	ReasonTLSHandshake        Reason = "tls_handshake"     // failed, or the client does not speak TLS
 	ReasonFrameTimeout        Reason = "frame_timeout"     // a frame did not arrive in time
 	ReasonFrameSize           Reason = "frame_size"        // negative or too large

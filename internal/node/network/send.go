@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/wire"
@@ -78,6 +79,9 @@ type sender struct {
 	copies   []*buffer   // pooled buffers that vec points into
 	vecOut   net.Buffers // copy of vec, which WriteTo consumes
 	deadline time.Time   // deadline of the socket's writes
+	// due is when the write that is under way becomes overdue, in nanoseconds since the server's start, or else 0.
+	// watchPressure reads it.
+	due atomic.Int64
 
 	file fileSend
 	more moreSend
@@ -94,6 +98,7 @@ func (s *sender) init(c *Conn) {
 
 // responses writes the answers of batch in order and sets their bytesOut.
 func (s *sender) responses(batch []*Request) error {
+	defer s.due.Store(0)
 	defer s.forget()
 	for _, r := range batch {
 		if err := s.response(r); err != nil {
@@ -265,14 +270,18 @@ func (s *sender) forget() {
 	s.vec, s.copies, s.vecBytes = s.vec[:0], s.copies[:0], 0
 }
 
-// armWrite sets the deadline of the next write. It moves the deadline only after a
-// quarter of the time has passed, because setting a timer for each small answer costs
-// more than the answer.
+// armWrite sets the deadline of the next write. A write has the idle time. Kafka would begin
+// that again with each byte that the client reads, so a short idle time does not apply here.
+//
+// armWrite sets the deadline a minute later than that, and so moves it only once a minute.
+// Setting a timer for each small answer would cost more than the answer.
 func (s *sender) armWrite() {
-	limit := s.c.srv.opts.WriteTimeout
+	srv := s.c.srv
 	now := time.Now()
-	if s.deadline.Sub(now) < limit-limit/4 {
-		s.deadline = now.Add(limit)
+	s.due.Store(int64(now.Sub(srv.started) + srv.opts.WriteTimeout))
+	limit := max(srv.opts.MaxIdle, DefaultMaxIdle)
+	if s.deadline.Sub(now) < limit {
+		s.deadline = now.Add(limit + time.Minute)
 		s.c.nc.SetWriteDeadline(s.deadline)
 	}
 }

@@ -282,7 +282,7 @@ func TestSlowReaderOfFile(t *testing.T) {
 		p.AppendRange(seg.rng(0, len(data)))
 		r.RespondPayload(p)
 	})
-	s, _ := startServer(t, Options{WriteTimeout: 2 * time.Second, SendBufferBytes: 16 << 10}, h)
+	s, _ := startServer(t, Options{WriteTimeout: 2 * time.Second, SendBufferBytes: 16 << 10, StorageShort: alwaysShort}, h)
 	c := dial(t, s)
 	c.Conn.(*net.TCPConn).SetReadBuffer(16 << 10)
 	c.send(1, nil)

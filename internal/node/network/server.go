@@ -41,12 +41,13 @@ type Server struct {
 	cancel     context.CancelFunc
 	acceptCtx  context.Context
 	stopAccept context.CancelFunc
-	wg         sync.WaitGroup // accept loops, reader and writer goroutines, shedUnread, shedSlow
+	wg         sync.WaitGroup // accept loops, reader and writer goroutines, shedUnread, shedSlow, watchPressure
 
 	mu      sync.Mutex
 	bound   []*boundListener
 	conns   map[*Conn]struct{}
 	serving bool
+	watched bool          // watchPressure has been started
 	stopped bool          // no connection is added any more
 	empty   chan struct{} // closed when the server has stopped and conns is empty
 }
@@ -106,6 +107,7 @@ func (o *Options) complete() error {
 	for _, d := range []struct{ v, dflt *time.Duration }{
 		{&o.MaxIdle, new(DefaultMaxIdle)}, {&o.Handshake, new(DefaultHandshake)},
 		{&o.Stall, new(DefaultStall)}, {&o.WriteTimeout, new(DefaultWriteTimeout)}, {&o.LoginTime, new(DefaultLoginTime)},
+		{&o.pressureLook, new(defaultPressureLook)},
 	} {
 		if *d.v <= 0 {
 			*d.v = *d.dflt
@@ -131,6 +133,9 @@ func (o *Options) complete() error {
 
 // SetLimits changes the connection limits. Existing connections stay.
 func (s *Server) SetLimits(l Limits) { s.quota.setLimits(l) }
+
+// WatchStorage sets Options.StorageShort. Call it before Serve.
+func (s *Server) WatchStorage(short func() bool) { s.opts.StorageShort = short }
 
 // Drain stops accepting and reading, answers the requests in flight, and closes each
 // connection after its last response. If ctx ends first, Drain closes the remaining

@@ -10,9 +10,9 @@ import (
 // A request of 90 MiB that arrives at 32 KiB a second holds its memory for the better part
 // of an hour, and a few of them hold all memory for requests. That does no harm as long as
 // nobody else needs it. So while a request waits for memory, shedSlow looks every
-// slowLook how fast the others arrive. It closes the connections whose request would take
-// more than slowRest to arrive at this speed, the slowest first, until there is enough
-// memory for those that wait. A batch of the usual size passes on any link.
+// slowLook how fast the others arrive. It closes the connections whose request is overdue or
+// would take more than slowRest to arrive at this speed, the slowest first, until there is
+// enough memory for those that wait.
 const (
 	slowLook = 2 * time.Second
 	slowRest = 30 * time.Second
@@ -25,7 +25,11 @@ type arrival struct {
 	number    int // counts the partly read requests of the connection
 	size, got int
 	blocked   bool // it waits for memory, which is not the client's fault
+	due       time.Time
 }
+
+// overdue reports whether the request has stalled, or has arrived too slowly for a while. See frameProgress.
+func (a arrival) overdue(now time.Time) bool { return a.size > 0 && !a.blocked && !now.Before(a.due) }
 
 // rest returns how long the rest will take if it arrives as fast as since before, one
 // slowLook ago. ok is false if the client cannot be judged.
@@ -91,7 +95,7 @@ func (s *Server) shedSlowest(before map[*Conn]arrival) map[*Conn]arrival {
 	var all []slow
 	now := s.arriving()
 	for c, a := range now {
-		if rest, ok := a.rest(before[c]); ok && rest > slowRest {
+		if rest, ok := a.rest(before[c]); ok && rest > slowRest || a.overdue(time.Now()) {
 			all = append(all, slow{c, a.got, rest})
 		}
 	}

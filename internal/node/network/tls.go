@@ -9,10 +9,8 @@ import (
 	"time"
 )
 
-// shakeHands completes the TLS handshake. It must finish within the time a connection
-// has for its first whole request. A client that sends nothing, or does not speak TLS,
-// thus costs only its own goroutine for that time. The deadline covers writes too,
-// because such a client may not read either.
+// shakeHands completes the TLS handshake. The client has the idle time for each of its
+// steps. That deadline covers writes too, because a client may not read.
 func (c *Conn) shakeHands() error {
 	if err := c.tolerateUnencrypted(); err != nil {
 		return err
@@ -21,7 +19,6 @@ func (c *Conn) shakeHands() error {
 	if !ok {
 		return nil
 	}
-	c.nc.SetWriteDeadline(c.greetBy)
 	c.wrap.shaking = c
 	err := t.Handshake()
 	c.wrap.shaking = nil

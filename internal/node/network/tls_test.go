@@ -98,17 +98,18 @@ func (s *Server) connectTLS(conf *tls.Config) net.Conn {
 }
 
 // TestB1SilentHandshake: a client that sends nothing, half a hello, or a hello and then
-// reads nothing is closed after the handshake time.
+// reads nothing is closed after the handshake time on a full server.
 func TestB1SilentHandshake(t *testing.T) {
 	conf, _ := selfSigned(t)
 	hello := clientHello(t)
 	for name, sent := range map[string][]byte{"nothing": nil, "half": hello[:len(hello)/2], "whole": hello} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, w := pipeServer(t, Options{}, echo)
+				s, w, crowd := fullServer(t, Options{})
 				defer s.Close()
 				start := time.Now()
 				c := s.connectTLS(conf)
+				crowd()
 				if len(sent) > 0 {
 					c.Write(sent)
 				}

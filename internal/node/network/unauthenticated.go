@@ -15,7 +15,7 @@ import (
 // so what they take must not be what the others need:
 //
 //   - Their frames have a small limit, and a budget of their own (takeUnauthenticated).
-//   - They have Options.LoginTime in all.
+//   - Under pressure, they have Options.LoginTime in all (overdue.go).
 //   - Only some at a time may compute a TLS handshake (pendingLogins.turns), so that a processor is left for the
 //     clients that are connected.
 //   - A listener has room for a limited number, which is less than all its connections. To refuse new ones
@@ -119,26 +119,26 @@ func (s *Server) roomForUnauthenticated(b *boundListener) int {
 }
 
 // onOurTime runs something for which the client waits. That time does not count as dawdling.
-func (c *Conn) onOurTime(work func()) time.Duration {
+func (c *Conn) onOurTime(work func()) {
 	since, start := c.login.clientSince.Swap(math.MaxInt64), time.Now()
 	work()
-	took := time.Since(start)
-	c.login.clientSince.Store(since + int64(took))
-	return took
+	c.login.clientSince.Store(since + int64(time.Since(start)))
 }
 
-// takeTurn waits until the TLS handshake may compute, or the connection has ended. The handshake has as much
-// more time as it waited.
+// takeTurn waits until the TLS handshake may compute, or the connection has ended. The client has sent something, so
+// its idle time begins again.
 func (c *Conn) takeTurn() {
-	c.greetBy = c.greetBy.Add(c.onOurTime(func() {
+	c.onOurTime(func() {
 		select {
 		case c.gate.pendingLogins.turns <- struct{}{}:
 			c.login.hasTurn = true
 		case <-c.done:
 		}
-	}))
-	c.sock.SetWriteDeadline(c.greetBy)
-	c.armRead(c.greetBy)
+	})
+	now := time.Now()
+	c.touch(now)
+	c.sock.SetWriteDeadline(c.idleEnd(now))
+	c.armRead(c.idleEnd(now))
 }
 
 func (c *Conn) endTurn() {

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -20,6 +22,9 @@ func (s *Server) openListeners(context.Context) error {
 	var err error
 	if s.clients, err = s.newNetwork(s.cfg.Listeners, &s.brokerAPIs, false); err != nil {
 		return err
+	}
+	if s.broker != nil {
+		s.clients.WatchStorage(s.broker.storageShort)
 	}
 	s.onRelease(stopListeners, s.clients.Close)
 	if s.controllers, err = s.newNetwork(s.cfg.ControllerListeners, &s.controllerAPIs, true); err != nil {
@@ -37,6 +42,12 @@ func (s *Server) openListeners(context.Context) error {
 		return err
 	}
 	return s.serveHTTP()
+}
+
+// storageShort reports whether a disk or the cache of tiered storage needs what unread responses may hold. It is called
+// only once clients are served.
+func (b *brokerRole) storageShort() bool {
+	return slices.ContainsFunc(b.dataDirs(), func(d *logdir.Dir) bool { return b.fs.Short(d.Path) })
 }
 
 func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protected bool) (*network.Server, error) {
