@@ -226,7 +226,7 @@ func nodeRequests() []request {
 	node := needs(onC(acl.ClusterAction))
 	return []request{
 		{build: fetch(stranger), needs: node, denial: kerrors.TopicAuthorizationFailed, on: brokers, betweenBrokers: true, variant: "as a replica"},
-		{build: addPartitions, needs: node, versions: since(4), betweenBrokers: true, variant: "as a broker"},
+		{build: addPartitions, needs: node, versions: since(4), variant: "as a broker"},
 		{build: fetchMetadataLog, needs: node, on: controllers, variant: "of the metadata log"},
 		{build: fixed(&kmsg.FetchSnapshotRequest{ClusterID: new("another")}), needs: node},
 		{build: fixed(sealed(testkit.Superuser, describeQuorum())), needs: node},

@@ -20,7 +20,7 @@ func differs(why, asked, lines string) difference {
 }
 
 var intended = []difference{
-	differs("requests between brokers need the listener of brokers", `^(Fetch as a replica|AddPartitionsToTxn as a broker): .* on SSL `, ``),
+	differs("the fetch of a replica needs the listener of brokers", `^Fetch as a replica: .* on SSL `, ``),
 	differs("the metadata log can be fetched by its name", `^Fetch of the metadata log: Fetch v([4-9]|1[0-2]) `, `^(kafka: +(INVALID_REQUEST|NONE|)$|tidemark: +NONE$|.*__cluster_metadata( |/Partitions: (NONE|FENCED_LEADER_EPOCH|INVALID_REQUEST))$)`),
 	differs("a denied topic comes without its id", `^AlterShareGroupOffsets: `, `^(tidemark: +/Topics:t-here|kafka: +/Topics:t-here#ours)( |/Partitions: TOPIC_AUTHORIZATION_FAILED Partition=0)$`),
 	differs("Kafka may leave out a partition that has no records", `^ShareFetch: `, `^tidemark: +/Topics:#ours( |/Partitions: NONE NONE)$`),

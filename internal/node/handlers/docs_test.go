@@ -87,7 +87,7 @@ SECURITY_DISABLED, as in Kafka.
 - Each Fetch is checked for all partitions of its session. A session belongs to one principal.
 - A regular expression of a KIP-848 group matches the topics that one of the members with an expression may describe.
   It is matched again within about ten seconds of a change of ACLs. Give all members of a group the same rights.
-- A replica's Fetch, and AddPartitionsToTxn from version 4 on, are taken only on inter.broker.listener.name.
+- A replica's Fetch is taken only on inter.broker.listener.name.
 - Until a node has loaded the ACLs, it serves only super.users, and closes the connections of others. So the nodes'
   own principals belong in super.users.
 

@@ -59,13 +59,10 @@ func (b *Broker) initProducerID(ctx context.Context, r *network.Request, req *km
 }
 
 // addPartitionsToTxn answers AddPartitionsToTxn (24), versions 0 to 5. Clients send versions 0
-// to 3, for one transaction. Brokers send the later ones, and their requests wait side by side.
+// to 3, for one transaction. Brokers send the later ones, and their requests wait side by side. Those
+// need ClusterAction, on any listener, because some clients send the newest version that they are offered.
 func (b *Broker) addPartitionsToTxn(_ context.Context, r *network.Request, req *kmsg.AddPartitionsToTxnRequest) {
 	if r.Header.Version >= 4 {
-		if b.dispatcher.auth.Enforces() && r.Conn.Listener() != b.d.Config.InterBrokerListener {
-			b.dispatcher.respond(r, b.dispatcher.refuse(req, kerrors.ClusterAuthorizationFailed))
-			return
-		}
 		b.d.Transactions.AddPartitions(req, func(resp *kmsg.AddPartitionsToTxnResponse) { b.dispatcher.respond(r, resp) })
 		return
 	}
