@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 )
 
 func consume(ctx context.Context, a *app.App, o options) error {
@@ -43,26 +44,25 @@ func consume(ctx context.Context, a *app.App, o options) error {
 
 // limits returns the log start and the log end of each partition.
 func limits(ctx context.Context, a *app.App, o options) (from, to map[int32]int64, err error) {
-	adm, err := adminClient(ctx, a)
+	cl, err := a.Client(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer adm.Close()
+	defer cl.Close()
 	reqCtx, cancel := a.Request(ctx)
 	defer cancel()
-	starts, err := adm.ListStartOffsets(reqCtx, o.topic)
-	if err != nil {
-		return nil, nil, app.Explain(err, "", "offsets of %s", o.topic)
+	logs, err := logbounds.Await(reqCtx, cl, []string{o.topic})
+	if err == nil {
+		err = logs.Err()
 	}
-	ends, err := adm.ListEndOffsets(reqCtx, o.topic)
 	if err != nil {
 		return nil, nil, app.Explain(err, "", "offsets of %s", o.topic)
 	}
 	from, to = map[int32]int64{}, map[int32]int64{}
-	for p, l := range starts[o.topic] {
+	for p, l := range logs.LogStart[o.topic] {
 		from[p] = l.Offset
 	}
-	for p, l := range ends[o.topic] {
+	for p, l := range logs.HighWatermark[o.topic] {
 		to[p] = l.Offset
 	}
 	return from, to, nil

@@ -42,6 +42,9 @@ and --exit-at-end waits only for the command's own partitions.
 With --share, it is a worker of a share group, and accepts what it has printed.
 Into a pipe it takes one record at a time, and ends when the reader has gone.
 
+At its start, the command waits up to --timeout for a partition without a leader.
+Later it waits for as long as it runs, unless --exit-at-end is given.
+
 --from -N and --count count printed records, not offsets. --regex leaves out internal
 topics. A terminal gets control characters, direction marks and what is not UTF-8 as
 escapes; a pipe or a file gets the bytes as they are.

@@ -61,7 +61,7 @@ func matching(ctx context.Context, brokers *cluster.Reader, patterns []string) (
 	return out, nil
 }
 
-// spans finds the offsets to start at and the present log ends.
+// spans finds the offsets to start at and the present log ends. It waits for an election as long as ctx allows.
 func spans(ctx context.Context, brokers *cluster.Reader, topics []string, o options, from where) (out map[partition]span, err error) {
 	if o.regex {
 		if topics, err = matching(ctx, brokers, topics); err != nil {
@@ -69,7 +69,7 @@ func spans(ctx context.Context, brokers *cluster.Reader, topics []string, o opti
 		}
 	}
 	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
-	logs, err := logbounds.Read(ctx, brokers.Client(), topics...)
+	logs, err := logbounds.Await(ctx, brokers.Client(), topics, o.partitions...)
 	if err != nil {
 		return nil, app.Explain(err, "", "read %s", strings.Join(topics, ", "))
 	}

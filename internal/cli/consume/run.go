@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
@@ -270,7 +271,12 @@ func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 func (r *reader) stuck(ctx context.Context, cl *kgo.Client, p partition, next int64) error {
 	ctx, cancel := r.a.Request(ctx)
 	defer cancel()
-	if localStart, err := logread.LocalStart(ctx, cl, p.topic, p.id); err == nil && next < localStart {
+	localStart, err := logread.LocalStart(ctx, cl, p.topic, p.id)
+	if logbounds.LeaderMissing(err) {
+		return app.Inconclusive("%s-%d was not read to its end, because no leader answers: %v", p.topic, p.id, err).
+			Fix("see \"tidemark topic describe %s\", or wait longer with --timeout", p.topic)
+	}
+	if err == nil && next < localStart {
 		return app.Inconclusive("%s-%d was not read to its end: %v", p.topic, p.id, logread.NotLoaded(next)).
 			Fix("see \"tidemark topic describe %s\", or wait longer with --timeout", p.topic)
 	}

@@ -199,7 +199,7 @@ func awaitStable(parent context.Context, cl *kgo.Client, topic string, patience 
 	defer cancel()
 	ends := map[int32]int64{}
 	for {
-		logs, err := logbounds.Read(ctx, cl, topic)
+		logs, err := logbounds.Await(ctx, cl, []string{topic})
 		if err == nil {
 			err = logs.Err()
 		}
