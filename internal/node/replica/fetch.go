@@ -88,7 +88,7 @@ type fetchTarget struct {
 	p           *Partition
 	leaderEpoch int32
 	seenEnd     int64 // the read before the wait could see offsets below this one
-	held        bool  // by a throttle
+	held        bool  // by a throttle, or by a load from the bucket behind empty batches
 }
 
 func (in *FetchInput) fromFollower() bool { return in.ReplicaID >= 0 }
@@ -273,11 +273,22 @@ func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res 
 	if fp.FetchOffset >= upper || (maxBytes <= 0 && !minOne) {
 		return kerrors.None
 	}
-	got, err := p.readRecords(l, log.ReadInput{
+	want := log.ReadInput{
 		StartOffset: fp.FetchOffset, MaxBytes: max(maxBytes, 0), UpperBound: upper, MinOneBatch: minOne,
 		IncludeAborted: in.ReplicaID == -1 && in.ReadCommitted,
-	})
+	}
+	var got log.ReadResult
+	var empty wire.EmptyBatches
+	var err error
+	if in.skipsEmptyBatches() {
+		got, empty, err = p.readForConsumer(l, want)
+	} else {
+		got, err = p.readRecords(l, want)
+	}
 	if errors.Is(err, ErrLoading) {
+		if empty.Found { // the block at the fetch offset is loaded already, so it must not end the wait
+			res.holdMs = askAgainAfter.Milliseconds()
+		}
 		return kerrors.None
 	}
 	if err != nil {
@@ -294,8 +305,8 @@ func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res 
 		if res.throttled {
 			got.Records.Len = wholeBatches(got.Records)
 		}
-		res.Records.AppendRange(got.Records)
-		res.olderSegment = got.OlderSegment
+		res.Records.AppendWithoutEmpty(got.Records, &empty)
+		res.olderSegment = got.OlderSegment || empty.Found // what was left out must not make the fetch wait for MinBytes
 	} else {
 		got.Release()
 	}

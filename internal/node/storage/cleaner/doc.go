@@ -21,7 +21,7 @@
 //
 // A Round reads the log three times: the headers, the keys of the dirty part, then everything. The last batch of
 // each live producer stays, if only as an empty batch, because it holds the producer's sequence number. Unlike in
-// Kafka, so does the first batch of each leader epoch after 0. And tombstones also stay in the part of a log for which
-// the map of keys was too small, and in batches that another replica has cleaned already. What lies before a damaged
-// segment is cleaned as usual.
+// Kafka, so does the first batch of each leader epoch after 0; a consumer's fetch leaves empty batches out (package
+// replica). And tombstones also stay in the part of a log for which the map of keys was too small, and in batches that
+// another replica has cleaned already. What lies before a damaged segment is cleaned as usual.
 package cleaner

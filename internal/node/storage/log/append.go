@@ -125,6 +125,7 @@ func (l *Log) write(set segments.Set, update *producerstate.Update, nowMs int64)
 			return l.storage(err, "transaction index")
 		}
 	}
+	l.noteEmptyBatches(set.Bytes)
 	if err := l.segs.Append(&set); err != nil {
 		return l.storage(err, "append to the log")
 	}

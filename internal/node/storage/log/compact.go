@@ -156,6 +156,7 @@ func (c compacted) beforeReplace(v *cleaner.View, old []*segment.Segment, fresh 
 	if err != nil {
 		return false, err
 	}
+	l.noteEmptyBelow(end)
 	if s := l.producers.atRoll; s != nil && s.Offset < end { // taken, and not written yet
 		l.producers.atRoll, l.producers.sinceSnap = nil, snapshotBytes
 	}

@@ -205,6 +205,9 @@ func (l *Log) inherit(old *Log) {
 	old.mu.Lock()
 	defer old.mu.Unlock()
 	l.keepTombstones.Store(old.keepTombstones.Load())
+	if old.cleaned.Load() > 0 {
+		l.markCompacted()
+	}
 	if e, ok := old.epochs.Latest(); ok && e.Epoch > l.epochs.latest {
 		_ = l.epochs.assign(e.Epoch, e.StartOffset) // it writes nothing, or the next append does
 	}
