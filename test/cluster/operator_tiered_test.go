@@ -30,6 +30,7 @@ const tieredSettings = `remote.log.slice.bytes=4096
 remote.log.upload.interval.ms=700
 remote.log.manager.task.interval.ms=200
 remote.log.delete.delay.ms=3000
+remote.log.retention.grace.ms=2000
 `
 
 // localSettings keep less than any total retention of the tiered kinds.

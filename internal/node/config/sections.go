@@ -204,21 +204,24 @@ type QuotasConfig struct {
 
 // RemoteConfig is the type of ServerConfig.Remote.
 type RemoteConfig struct {
-	FollowFromTieredEnd  bool   // follower.fetch.last.tiered.offset.enable
-	ListOffsetsTimeoutMs int64  // remote.list.offsets.request.timeout.ms
-	CacheBytes           int64  // remote.log.cache.bytes
-	DeleteDelayMs        int64  // remote.log.delete.delay.ms
-	CopierThreads        int    // remote.log.manager.copier.thread.pool.size
-	CopyRate             int64  // remote.log.manager.copy.max.bytes.per.second
-	FetchRate            int64  // remote.log.manager.fetch.max.bytes.per.second
-	TaskIntervalMs       int64  // remote.log.manager.task.interval.ms
-	ReaderThreads        int    // remote.log.reader.threads
-	SliceBytes           int    // remote.log.slice.bytes
-	AccessKey            string // remote.log.storage.access.key
-	Role                 bool   // remote.log.storage.credentials
-	SecretKey            string // remote.log.storage.secret.key
-	URL                  string // remote.log.storage.url
-	UploadIntervalMs     int64  // remote.log.upload.interval.ms
+	FollowFromTieredEnd  bool     // follower.fetch.last.tiered.offset.enable
+	ListOffsetsTimeoutMs int64    // remote.list.offsets.request.timeout.ms
+	CacheBytes           int64    // remote.log.cache.bytes
+	Conflicts            []string // remote.log.conflicts
+	DeleteDelayMs        int64    // remote.log.delete.delay.ms
+	CopierThreads        int      // remote.log.manager.copier.thread.pool.size
+	CopyRate             int64    // remote.log.manager.copy.max.bytes.per.second
+	FetchRate            int64    // remote.log.manager.fetch.max.bytes.per.second
+	TaskIntervalMs       int64    // remote.log.manager.task.interval.ms
+	Marker               string   // remote.log.marker
+	ReaderThreads        int      // remote.log.reader.threads
+	RetentionGraceMs     int64    // remote.log.retention.grace.ms
+	SliceBytes           int      // remote.log.slice.bytes
+	AccessKey            string   // remote.log.storage.access.key
+	Role                 bool     // remote.log.storage.credentials
+	SecretKey            string   // remote.log.storage.secret.key
+	URL                  string   // remote.log.storage.url
+	UploadIntervalMs     int64    // remote.log.upload.interval.ms
 }
 
 // ReplicaConfig is the type of ServerConfig.Replica.

@@ -10,6 +10,14 @@ import (
 // BucketSetting names the bucket, and so turns tiered storage on.
 const BucketSetting = "remote.log.storage.url"
 
+// Settings of all brokers that the brokers set themselves.
+const (
+	// MarkerSetting has the key of the object by which a broker knows the bucket of its cluster.
+	MarkerSetting = "remote.log.marker"
+	// ConflictsSetting lists the folders in which a leader has met the records of another cluster.
+	ConflictsSetting = "remote.log.conflicts"
+)
+
 // The limits of the settings that Tidemark adds to a tiered topic.
 var (
 	remoteLogID      = orEmpty(limit{words: "an id", check: tiering.CheckID})

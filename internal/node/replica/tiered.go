@@ -76,6 +76,13 @@ func (p *Partition) applyTiering() {
 	}
 }
 
+// noteDeleted tells the tiered part of a DeleteRecords request that the leader of leaderEpoch has carried out.
+func (p *Partition) noteDeleted(leaderEpoch int32, offset int64) {
+	if tiered := p.tiered.Load(); tiered != nil {
+		tiered.NoteDeleted(leaderEpoch, offset)
+	}
+}
+
 // tieredHost is a Partition as package remote sees it.
 type tieredHost struct{ p *Partition }
 

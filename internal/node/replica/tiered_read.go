@@ -47,6 +47,16 @@ func (p *Partition) tieredReady(offset int64) bool {
 	return false
 }
 
+// tieredHasRecords is tieredReady for a fetch. A read that fails is answered only when the fetch has waited its time,
+// because consumers ask again without a pause.
+func (p *Partition) tieredHasRecords(offset int64) bool {
+	if tiered := p.tiered.Load(); tiered != nil && tiered.HasRecords(offset) {
+		return true
+	}
+	p.wakeReadersSoon()
+	return false
+}
+
 func (p *Partition) wakeReadersSoon() {
 	if p.awaitingLoad.Swap(true) {
 		return

@@ -26,10 +26,11 @@ func (b *brokerRole) openRemote() (err error) {
 			return fmt.Errorf("remote.log.storage.url: %w", err)
 		}
 	}
-	b.remote = remote.New(remote.Options{Store: store, ClusterID: b.dirs.ClusterID, Config: cfg, Logger: b.log})
+	b.remote = remote.New(remote.Options{Store: store, ClusterID: b.dirs.ClusterID, Config: cfg, Metadata: tieredMetadata{b}, Logger: b.log})
 	b.onRelease(stopBackgroundWork, infallible(b.remote.Cancel))
 	if cfg.URL != "" {
 		b.remover = b.remote.StartRemover(b.tieredCluster)
+		b.remote.WatchBucket()
 	}
 	b.collect(func(m *telemetry.Registry) {
 		m.CollectTieredPartitions(b.tieredSamples)

@@ -14,6 +14,9 @@ const (
 	arrivalSteps = 64
 	// maxArrivals is reached only while uploads are overdue. Later records then count as having come with the last.
 	maxArrivals = 4 * arrivalSteps
+	// floorRounds is for how many rounds a few records of the active segment wait, although local retention wants it
+	// gone. By default that is five minutes, which is how often Apache Kafka rolls such a segment.
+	floorRounds = 10
 )
 
 // backlog knows since when the records of a leader wait for the bucket. Their timestamps do not tell, because producers
@@ -23,6 +26,10 @@ type backlog struct {
 	arrivals []arrival // the oldest first
 	dueSince time.Time // zero while no upload is due
 	blocked  bool      // by an open transaction
+	// cutAt is when the last slice was cut. Later records must not take on the age of those in that slice.
+	cutAt time.Time
+	// batchSlices is how many full slices the writer waits for.
+	batchSlices int
 }
 
 // arrival stands for the records below end that no earlier one has.
@@ -35,18 +42,34 @@ type arrival struct {
 // transactions have ended, and no power cut takes them from this log.
 func stableEnd(l *log.Log) int64 { return min(l.LastStableOffset(), l.DurableEndOffset()) }
 
-// uploadIsDue reports whether a slice from offset from on should leave now, and can.
-func (w *writer) uploadIsDue(r Replica, from int64) (bool, error) {
+func (b *backlog) noteCut() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.cutAt = time.Now()
+}
+
+func (b *backlog) setBatch(slices int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.batchSlices = slices
+}
+
+// uploadIsDue reports whether a slice from offset from on should leave now, and can. Their size alone makes records due
+// when they fill batchSlices.
+func (w *writer) uploadIsDue(r Replica, from int64, batchSlices int) (bool, error) {
 	b := &w.p.backlog
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	due, err := b.isDue(w.p.scheduleOf(r), r, from)
+	due, err := b.isDue(w.p.scheduleOf(r, batchSlices), r, from)
 	return due && from < stableEnd(r.Log), err
 }
 
-func (p *Partition) scheduleOf(r Replica) tier.Schedule {
+func (p *Partition) scheduleOf(r Replica, batchSlices int) tier.Schedule {
 	cfg := p.s.Config()
-	schedule := tier.Schedule{SliceBytes: int64(cfg.SliceBytes), IntervalMs: cfg.UploadIntervalMs}
+	schedule := tier.Schedule{
+		SliceBytes: int64(cfg.SliceBytes), BatchSlices: batchSlices, IntervalMs: cfg.UploadIntervalMs,
+		FloorBytes: int64(min(cfg.SliceBytes, int(r.Config.SegmentBytes))), FloorMs: min(cfg.UploadIntervalMs, floorRounds*cfg.TaskIntervalMs),
+	}
 	schedule.LagBytes, schedule.LagMs = r.Config.RemoteCopyLag()
 	return schedule
 }
@@ -65,7 +88,7 @@ func (p *Partition) noteBacklog(r Replica) {
 		from := max(noted.End(), r.Log.LocalStartOffset())
 		b.arrivals = slices.DeleteFunc(b.arrivals, func(a arrival) bool { return a.end <= from })
 		var err error
-		due, err = b.isDue(p.scheduleOf(r), r, from)
+		due, err = b.isDue(p.scheduleOf(r, b.batchSlices), r, from)
 		b.blocked = due && from >= r.Log.LastStableOffset()
 		due = due || err != nil // the round reports the error
 	}
@@ -105,6 +128,7 @@ func (b *backlog) isDue(schedule tier.Schedule, r Replica, from int64) (bool, er
 	}
 	first := b.arrivals[slices.IndexFunc(b.arrivals, func(a arrival) bool { return a.end > from })]
 	waiting := tier.Backlog{SizeBytes: sizeBytes, AgeMs: time.Since(first.at).Milliseconds(), HoldsSegments: unwanted > from}
+	waiting.Growing = unwanted >= committed && !l.DiskIsFull()
 	return schedule.Due(waiting), nil
 }
 
@@ -112,7 +136,7 @@ func (b *backlog) isDue(schedule tier.Schedule, r Replica, from int64) (bool, er
 func (b *backlog) arrive(end, stepMs int64) {
 	if n := len(b.arrivals); n > 0 {
 		last := &b.arrivals[n-1]
-		if end <= last.end || n == maxArrivals || time.Since(last.at).Milliseconds() < stepMs {
+		if end <= last.end || n == maxArrivals || time.Since(last.at).Milliseconds() < stepMs && last.at.After(b.cutAt) {
 			last.end = max(last.end, end)
 			return
 		}

@@ -33,6 +33,14 @@ type sighting struct {
 	listing tier.Listing
 }
 
+// memoryBytes returns about what the manifest takes in memory. s may be nil.
+func (s *sighting) memoryBytes() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.EncodedBytes()
+}
+
 // maxSightings bounds the attempts to read a manifest that is deleted between the listing and the read.
 const maxSightings = 3
 
@@ -76,6 +84,9 @@ func (b bucket) manifest(ctx context.Context, n tier.Name) (*tier.Manifest, erro
 		return nil, err
 	}
 	m, err := tier.DecodeManifest(data)
+	if errors.Is(err, tier.ErrDamaged) {
+		return nil, fmt.Errorf("%s: %w. %s", b.manifestKey(n), err, repairAdvice)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", b.manifestKey(n), err)
 	}

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -28,6 +29,8 @@ const (
 type cache struct {
 	s      *Service
 	memory memory
+	// manifestBytes is the memory of the manifests that the partitions hold.
+	manifestBytes atomic.Int64
 
 	mu      sync.Mutex
 	entries map[cacheKey]*entry
@@ -92,6 +95,13 @@ func (e *entry) Release() {
 	e.holders--
 	e.usedAt = time.Now()
 	c.startQueued()
+}
+
+// limitBytes returns the room for blocks and metas. Manifests take theirs from the same setting, in whole blocks. A leader
+// cannot do without its manifest, so they may take more than half, but readers always keep the other half.
+func (c *cache) limitBytes() int64 {
+	total := c.s.Config().CacheBytes
+	return total - min(c.manifestBytes.Load()/tier.BlockBytes*tier.BlockBytes, total/2)
 }
 
 func (c *cache) size() int64 {
@@ -229,7 +239,7 @@ func (c *cache) dropSpent(sizeBytes, limitBytes int64) bool {
 
 // makeRoom is like dropSpent, for a reader that waits. It also drops entries whose protection is over.
 func (c *cache) makeRoom(sizeBytes int64) bool {
-	for !c.dropSpent(sizeBytes, c.s.Config().CacheBytes) {
+	for !c.dropSpent(sizeBytes, c.limitBytes()) {
 		e := firstUnheld(&c.present)
 		if e == nil || time.Since(e.since) < protectedFor {
 			return false

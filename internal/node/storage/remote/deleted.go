@@ -106,8 +106,8 @@ func (r *Remover) markWaiting(ctx context.Context) error {
 		return err
 	}
 	for _, id := range ids {
-		if !cluster.IDs[id] && tiering.CheckID(id) == nil {
-			if err := r.s.store.Put(ctx, r.folderOf(id)+tier.DeletedObject, objstore.Bytes(nil)); err != nil {
+		if !cluster.IDs[id] && r.mayChange(id) {
+			if err := r.mark(ctx, id); err != nil {
 				return err
 			}
 		}
@@ -116,6 +116,25 @@ func (r *Remover) markWaiting(ctx context.Context) error {
 		r.mu.Unlock()
 	}
 	return nil
+}
+
+// mayChange reports whether id is that of a folder which this cluster may mark and remove. After a conflict, the folder
+// may be in use by another cluster.
+func (r *Remover) mayChange(id string) bool {
+	return tiering.CheckID(id) == nil && r.s.listedConflict(id) == nil
+}
+
+// mark leaves a folder that has its mark or is gone. Every start replays the records since the last snapshot, and would
+// otherwise begin the day again, or bring back a folder that was removed.
+func (r *Remover) mark(ctx context.Context, id string) error {
+	if err := r.s.checkMarker(ctx); err != nil {
+		return err
+	}
+	names, err := objstore.Names(ctx, r.s.store, r.folderOf(id))
+	if err != nil || len(names) == 0 || slices.Contains(names, tier.DeletedObject) {
+		return err
+	}
+	return r.s.store.Put(ctx, r.folderOf(id)+tier.DeletedObject, objstore.Bytes(nil))
 }
 
 func (r *Remover) folderOf(id string) string { return tier.TopicFolder(r.s.clusterID, id) }
@@ -139,9 +158,12 @@ func (r *Remover) removeDue(ctx context.Context) error {
 	if cluster, err := r.newest(ctx); err != nil || !cluster.Removes {
 		return err
 	}
+	if err := r.s.checkMarker(ctx); err != nil {
+		return err
+	}
 	names, err := objstore.Names(ctx, r.s.store, r.s.clusterID+"/")
 	for _, name := range names {
-		if id, isFolder := strings.CutSuffix(name, "/"); isFolder && tiering.CheckID(id) == nil && ctx.Err() == nil {
+		if id, isFolder := strings.CutSuffix(name, "/"); isFolder && r.mayChange(id) && ctx.Err() == nil {
 			err = cmp.Or(err, r.removeIfDue(ctx, id))
 		}
 	}
@@ -165,6 +187,9 @@ func (r *Remover) removeIfDue(ctx context.Context, id string) error {
 		return r.s.store.Delete(ctx, folder+tier.DeletedObject)
 	case markedAt.IsZero() || time.Since(markedAt) < removeAfter:
 		return nil
+	}
+	if now, err := storeTime(ctx, r.s.store, folder); err != nil || now.Sub(markedAt) < removeAfter {
+		return err
 	}
 	r.s.logger.Info("removing a deleted topic from the bucket", "folder", folder, "deleted", markedAt)
 	return objstore.RemoveFolder(ctx, r.s.store, folder, tier.DeletedObject)

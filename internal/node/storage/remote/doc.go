@@ -5,6 +5,10 @@
 // retention to them, and deletes what no manifest names (writer). While it follows, it reads the manifest when local
 // retention waits for it. Readers share one cache. The Remover takes away the folders of deleted topics.
 //
+// Four guards keep one slip from costing records. Dropped slices stay for a while (grace.go). A leader writes a lost
+// manifest again (putback.go). A broker knows the bucket of its cluster (marker.go). A cluster stays away from a folder
+// in which it has met another history (conflict.go). The last two keep their state in the cluster's settings (Metadata).
+//
 // Invariants:
 //   - Only methods with a context wait for the store. The others return ErrLoading, and call Host.Wake later.
 //   - No read is answered with OFFSET_OUT_OF_RANGE, which would make a consumer skip records.

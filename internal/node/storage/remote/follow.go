@@ -11,6 +11,13 @@ import (
 
 // follow is the round of a follower. It asks the store only if local retention waits for it.
 func (p *Partition) follow(ctx context.Context, r Replica) error {
+	p.forgetIdleManifest()
+	if err := p.s.recheckMarker(ctx); err != nil {
+		return err
+	}
+	if p.s.listedConflict(p.id) != nil { // the leader reports it
+		return nil
+	}
 	unwanted, err := r.Log.UnwantedEnd(time.Now().UnixMilli())
 	tiered := r.Log.Tiered()
 	if err != nil || unwanted <= tiered.End() {
@@ -125,7 +132,20 @@ func (p *Partition) loadBoundary(ctx context.Context, from, upTo int64) (*tier.L
 	if !counts || !ok {
 		return nil, errNoBoundary
 	}
+	// Any later boundary will do as well, so a damaged meta does not keep a follower out.
 	meta, err := p.bucket.meta(ctx, slice)
+	for isDamage(err) {
+		next, ok := seen.Boundary(slice.End+1, upTo)
+		if !ok {
+			break
+		}
+		slice = next
+		meta, err = p.bucket.meta(ctx, slice)
+	}
+	if isDamage(err) && slice.End == seen.End() {
+		p.logger.Error("the last slice in the bucket cannot be read, and this replica begins after it without its producers", "error", err)
+		return seen.LocalAt(p.id, &tier.Meta{Last: seen.Last}), nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func (c *cache) start(ld *load) {
 func (c *cache) readAhead(p *Partition, slices []tier.Slice, offset, windowBytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	limitBytes := c.s.Config().CacheBytes / 4 * 3
+	limitBytes := c.limitBytes() / 4 * 3
 	windowBytes = min(windowBytes, limitBytes/3)
 	loadBytes := min(maxLoadBytes, windowBytes/2)
 	for _, s := range slices[:min(len(slices), maxSlicesAhead)] {

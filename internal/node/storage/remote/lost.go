@@ -17,9 +17,13 @@ import (
 
 var errLost = errors.New("the bucket has lost objects")
 
-func (b bucket) lost(what string) error {
+func (b bucket) lostSlices(what string) error {
 	return fmt.Errorf("%w: %s %s, so nothing is uploaded. Mount its directory or put the objects back; "+
 		"if they are gone for good, turn tiering off and on", errLost, b.folder, what)
+}
+
+func (b bucket) lostManifest(what string) error {
+	return fmt.Errorf("%w: %s %s, so nothing is uploaded. Is its directory mounted? %s", errLost, b.folder, what, repairAdvice)
 }
 
 // checkSighting returns errLost if the newest manifest, or the lack of any, is nothing to build on.
@@ -28,10 +32,10 @@ func (w *writer) checkSighting(ctx context.Context, l *log.Log, seen *sighting) 
 	start := l.LogStartOffset()
 	noted := l.Tiered()
 	switch end := max(noted.End(), l.LocalStartOffset()); {
-	case seen.name.Compare(w.reached) < 0:
-		err = b.lost("lacks the manifest " + w.reached.String())
+	case w.newest != nil && seen.name.Compare(w.newest.name) < 0:
+		err = b.lostManifest("lacks the manifest " + w.newest.name.String())
 	case seen.name.Sequence == 0 && end > start:
-		err = b.lost(fmt.Sprintf("has no manifest, although it had the records below offset %d", end))
+		err = b.lostManifest(fmt.Sprintf("has no manifest, although it had the records below offset %d", end))
 	case len(seen.listing) == 0:
 		err = b.checkUnused(ctx)
 	default:
@@ -54,7 +58,7 @@ func (b bucket) checkUnused(ctx context.Context) error {
 	if err != nil || len(listing) > 0 {
 		return err
 	}
-	return b.lost("has slices, but no manifest")
+	return b.lostManifest("has slices, but no manifest")
 }
 
 // checkAnyOf returns errLost if nothing is left of the slices of a manifest. That was written as the bucket vanished.
@@ -70,12 +74,18 @@ func (b bucket) checkAnyOf(ctx context.Context, named []tier.Slice) error {
 	if err != nil || slices.ContainsFunc(named, func(s tier.Slice) bool { return ids[s.SliceID] }) {
 		return err
 	}
-	return b.lost("has none of the slices that its manifest names")
+	return b.lostSlices("has none of the slices that its manifest names")
 }
 
 // checkBeforeCommit makes sure that the pending manifest goes where its base and its new slices are.
-func (w *writer) checkBeforeCommit(ctx context.Context) error {
+func (w *writer) checkBeforeCommit(ctx context.Context, name tier.Name) error {
 	listing, err := w.p.bucket.list(ctx)
+	if err == nil {
+		err = w.p.s.checkMarker(ctx)
+	}
+	if err == nil && !w.pending.sent && len(listing.Older(name)) < len(listing) {
+		return w.overtaken(name, listing)
+	}
 	if err == nil {
 		err = w.checkBase(listing)
 	}
@@ -93,6 +103,17 @@ func (w *writer) checkBeforeCommit(ctx context.Context) error {
 	return err
 }
 
+// overtaken gives up the pending manifest before it is sent, because the listing has its name or a later one. Within the
+// same epoch, a repair or a copy of the cluster has written that. The next round reads it, and finds out which.
+func (w *writer) overtaken(name tier.Name, listing tier.Listing) error {
+	w.pending = nil
+	w.base = nil
+	if theirs, ok := listing.Fences(w.epoch); ok {
+		return fenced(theirs, w.epoch)
+	}
+	return fmt.Errorf("somebody else has written %s; this leader reads it first", w.p.bucket.manifestKey(name))
+}
+
 // checkBase returns an error unless a listing has the base, or the claim that stands for it before the first manifest.
 // Those are deleted only when a newer manifest counts, and until the pending one does, only a later leader has such.
 func (w *writer) checkBase(listing tier.Listing) error {
@@ -106,7 +127,7 @@ func (w *writer) checkBase(listing tier.Listing) error {
 	if theirs, ok := listing.Fences(w.epoch); ok {
 		return fenced(theirs, w.epoch)
 	}
-	return w.p.bucket.lost("lacks " + tier.ManifestFolder + want.String())
+	return w.p.bucket.lostManifest("lacks " + tier.ManifestFolder + want.String())
 }
 
 // checkAllOf returns errLost if an object of these slices is missing.
@@ -115,7 +136,7 @@ func (b bucket) checkAllOf(ctx context.Context, uploaded []tier.Slice) error {
 		for _, key := range []string{b.logKey(s.SliceID), b.metaKey(s.SliceID)} {
 			err := b.probe(ctx, key)
 			if errors.Is(err, objstore.ErrNotFound) {
-				return b.lost("lacks the new slice " + s.SliceID.String())
+				return b.lostSlices("lacks the new slice " + s.SliceID.String())
 			}
 			if err != nil {
 				return err

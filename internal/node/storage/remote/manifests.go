@@ -14,6 +14,7 @@ import (
 // shownManifest is the manifest that readers use. Partition.mu guards it.
 type shownManifest struct {
 	seen       *sighting // nil until there is one
+	usedAt     time.Time // when a reader or a round has last asked for it
 	refreshing bool
 	// refreshedAt is when the last refresh began.
 	refreshedAt time.Time
@@ -24,6 +25,7 @@ type shownManifest struct {
 func (p *Partition) look(ctx context.Context) (*sighting, error) {
 	p.mu.Lock()
 	known := p.shown.seen
+	p.shown.usedAt = time.Now()
 	p.mu.Unlock()
 	seen, err := p.bucket.newest(ctx, known)
 	if err == nil {
@@ -37,8 +39,33 @@ func (p *Partition) show(seen *sighting) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if old := p.shown.seen; old == nil || seen.name.Compare(old.name) > 0 {
-		p.shown.seen = seen
+		p.setShown(seen)
 		p.shown.trouble = trouble{}
+	}
+}
+
+// setShown replaces the readers' manifest, and charges its memory to the cache. The caller holds p.mu.
+func (p *Partition) setShown(seen *sighting) {
+	if p.ctx.Err() != nil { // nobody would take the charge back
+		seen = nil
+	}
+	p.s.cache.manifestBytes.Add(seen.memoryBytes() - p.shown.seen.memoryBytes())
+	p.shown.seen = seen
+}
+
+// forgetManifest has the next reader load the manifest again.
+func (p *Partition) forgetManifest() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.setShown(nil)
+}
+
+// forgetIdleManifest gives back the memory of a manifest that a follower has not needed for a while.
+func (p *Partition) forgetIdleManifest() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.shown.usedAt) >= max(idleFor, 2*p.s.taskInterval()) {
+		p.setShown(nil)
 	}
 }
 
@@ -46,6 +73,7 @@ func (p *Partition) show(seen *sighting) {
 func (p *Partition) manifestOf(first, last int64) (*tier.Manifest, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.shown.usedAt = time.Now()
 	if seen := p.shown.seen; seen != nil && seen.Covers(first) && seen.Covers(last) {
 		return seen.Manifest, nil
 	}
@@ -84,7 +112,7 @@ func (p *Partition) refreshSoon(first, last int64) {
 		began := time.Now()
 		seen, err := p.look(p.ctx)
 		if err == nil && (!seen.Covers(first) || !seen.Covers(last)) {
-			err = fmt.Errorf("no manifest in %s has the offsets %d to %d: %w", p.bucket.folder, first, last, objstore.ErrNotFound)
+			err = fmt.Errorf("no manifest in %s has the offsets %d to %d: %w. %s", p.bucket.folder, first, last, objstore.ErrNotFound, repairAdvice)
 		}
 		p.mu.Lock()
 		p.shown.refreshing = false

@@ -69,6 +69,7 @@ type Partition struct {
 	shown          shownManifest
 	cursors        cursors
 	boundary       boundarySearch
+	deletion       deletion
 }
 
 // Open begins the work for a replica of a topic whose remote.log.id is id.
@@ -100,6 +101,7 @@ func (p *Partition) TopicPartition() types.TopicPartition { return p.tp }
 // Close ends the work, and does not wait for that.
 func (p *Partition) Close() {
 	p.close()
+	p.forgetManifest()
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	delete(p.s.partitions, p)
@@ -113,6 +115,10 @@ func (p *Partition) Changed() {
 		p.endRound()
 	}
 	p.mu.Unlock()
+	p.kickRound()
+}
+
+func (p *Partition) kickRound() {
 	select {
 	case p.kick <- struct{}{}:
 	default:
@@ -135,7 +141,7 @@ func (p *Partition) run() {
 
 // round does what is due, and returns the time until the next one.
 func (p *Partition) round() time.Duration {
-	interval := time.Duration(p.s.Config().TaskIntervalMs) * time.Millisecond
+	interval := p.s.taskInterval()
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	r := p.host.Replica()
@@ -172,10 +178,7 @@ func (p *Partition) playRole(ctx context.Context, r Replica) (more bool, err err
 	if p.writer == nil {
 		p.writer = &writer{p: p, epoch: r.LeaderEpoch}
 	}
-	if r.AwaitsBucket {
-		return false, p.writer.recover(ctx, r)
-	}
-	return p.writer.work(ctx, r)
+	return p.writer.round(ctx, r)
 }
 
 func (p *Partition) setRound(end context.CancelFunc, epoch int32) {

@@ -37,12 +37,17 @@ func (p *Partition) locate(offset int64) (located, error) {
 }
 
 // Ready reports whether a Read at offset would have an answer. Otherwise it has that loaded.
-func (p *Partition) Ready(offset int64) bool {
+func (p *Partition) Ready(offset int64) bool { return !errors.Is(p.tryRead(offset), ErrLoading) }
+
+// HasRecords is like Ready, but an error does not count as an answer.
+func (p *Partition) HasRecords(offset int64) bool { return p.tryRead(offset) == nil }
+
+func (p *Partition) tryRead(offset int64) error {
 	at, err := p.locate(offset)
 	if err == nil {
 		at.Release()
 	}
-	return !errors.Is(err, ErrLoading)
+	return err
 }
 
 // Read is like Log.Read, for an offset between the two starts. It returns whole batches of one block. Its errors are

@@ -2,7 +2,6 @@ package remote
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -12,7 +11,7 @@ import (
 // that no earlier leader can add anything. Then the bucket wins, and only then does the leader serve.
 func (w *writer) recover(ctx context.Context, r Replica) error {
 	if err := w.takeOver(ctx, r.Log); err != nil {
-		return fmt.Errorf("the partition is offline, because its leader must first read the bucket: %w", err)
+		return err
 	}
 	state, err := compare(r.Log, w.base.Manifest)
 	if err != nil {
@@ -49,13 +48,30 @@ func wentOnApart(l *log.Log, state tier.Log, m *tier.Manifest) bool {
 	return found && epoch > m.Slices[len(m.Slices)-1].Epoch
 }
 
+// checkBeforeClaim keeps a leader that is fenced, or that has another history, from fencing the leader of another cluster.
+// It also keeps an older manifest from being committed again, which would hide the right one when that is put back.
+func (w *writer) checkBeforeClaim(ctx context.Context, l *log.Log) error {
+	seen, err := w.look(ctx, l)
+	if err != nil {
+		return err
+	}
+	state, err := compare(l, seen.Manifest)
+	if err != nil || seen.Agrees(state) {
+		return err
+	}
+	if err := w.notAgreed(l, state, seen.Manifest); isDamage(err) || wentOnApart(l, state, seen.Manifest) {
+		return err
+	}
+	return nil // the bucket wins
+}
+
 // takeOver commits the newest manifest again, under this epoch. It goes on where an earlier call has failed.
 func (w *writer) takeOver(ctx context.Context, l *log.Log) error {
 	if w.owns() {
 		return nil
 	}
 	if w.pending == nil {
-		if _, err := w.look(ctx, l); err != nil { // a leader that is fenced writes nothing
+		if err := w.checkBeforeClaim(ctx, l); err != nil {
 			return err
 		}
 		if err := w.claim(ctx); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // ErrLoading means that the answer is on its way from the store.
@@ -23,25 +24,55 @@ const (
 	patience = 30 * time.Second
 	// closeTimeout bounds the wait for requests at a stop. One to a directory cannot be cancelled.
 	closeTimeout = 3 * time.Second
+	// roundsPerCheck is after how many rounds the marker and the manifest are read again: five minutes by default.
+	roundsPerCheck = 10
 )
+
+// Metadata is the cluster's metadata. Its methods ask the controller. When they return nil, the service has been
+// reconfigured with what they have changed.
+type Metadata interface {
+	// LeaderEpoch returns that of a partition after all changes that were committed before the call, or -1.
+	LeaderEpoch(ctx context.Context, tp types.TopicPartition) (int32, error)
+	// SetMarker sets remote.log.marker, unless another broker has just done that.
+	SetMarker(ctx context.Context, key string) error
+	// AddConflict appends to remote.log.conflicts.
+	AddConflict(ctx context.Context, entry string) error
+}
+
+// noMetadata is the Metadata of a service that has no controller.
+type noMetadata struct{}
+
+var errNoController = errors.New("there is no controller")
+
+func (noMetadata) LeaderEpoch(context.Context, types.TopicPartition) (int32, error) {
+	return -1, errNoController
+}
+
+func (noMetadata) SetMarker(context.Context, string) error { return errNoController }
+
+func (noMetadata) AddConflict(context.Context, string) error { return errNoController }
 
 // Options configure a Service.
 type Options struct {
 	Store     objstore.Store
 	ClusterID string
 	Config    config.RemoteConfig
+	Metadata  Metadata // may be nil
 	Logger    *slog.Logger
 }
 
-// Service is the tiered storage of a broker. It has no goroutine until a partition is opened, or its Remover started.
+// Service is the tiered storage of a broker. It has no goroutine until a partition is opened, its Remover started or
+// its bucket watched.
 type Service struct {
 	store     objstore.Store
 	clusterID string
+	metadata  Metadata
 	logger    *slog.Logger
 	cfg       atomic.Pointer[config.RemoteConfig]
 
 	copiers, readers limiter
 	cache            cache
+	marker           markerState
 
 	uploadedBytes, downloadedBytes atomic.Int64
 
@@ -55,10 +86,15 @@ type Service struct {
 
 // New returns a service without partitions.
 func New(o Options) *Service {
-	s := &Service{store: o.Store, clusterID: o.ClusterID, logger: o.Logger, partitions: map[*Partition]bool{}}
+	s := &Service{store: o.Store, clusterID: o.ClusterID, metadata: o.Metadata, logger: o.Logger, partitions: map[*Partition]bool{}}
 	if s.logger == nil {
 		s.logger = slog.New(slog.DiscardHandler)
 	}
+	if s.metadata == nil {
+		s.metadata = noMetadata{}
+	}
+	s.marker.marking = make(chan struct{}, 1)
+	s.marker.changed = make(chan struct{}, 1)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.cache.s = s
 	s.cache.entries = map[cacheKey]*entry{}
@@ -68,13 +104,26 @@ func New(o Options) *Service {
 
 // Reconfigure applies the settings that can change at run time.
 func (s *Service) Reconfigure(cfg config.RemoteConfig) {
-	s.cfg.Store(&cfg)
+	if old := s.cfg.Swap(&cfg); old != nil && old.Marker != cfg.Marker {
+		select {
+		case s.marker.changed <- struct{}{}:
+		default:
+		}
+	}
 	s.copiers.set(cfg.CopierThreads, cfg.CopyRate)
 	s.readers.set(cfg.ReaderThreads, cfg.FetchRate)
 }
 
 // Config returns the settings in force.
 func (s *Service) Config() *config.RemoteConfig { return s.cfg.Load() }
+
+// taskInterval is the time between two rounds of a partition.
+func (s *Service) taskInterval() time.Duration {
+	return time.Duration(s.Config().TaskIntervalMs) * time.Millisecond
+}
+
+// checkInterval is the time between two checks that the bucket still has what it had.
+func (s *Service) checkInterval() time.Duration { return roundsPerCheck * s.taskInterval() }
 
 // Partitions returns those that are open.
 func (s *Service) Partitions() (all []*Partition) {
@@ -96,6 +145,13 @@ type Stats struct {
 // Stats returns them.
 func (s *Service) Stats() Stats {
 	return Stats{UploadedBytes: s.uploadedBytes.Load(), DownloadedBytes: s.downloadedBytes.Load(), CacheBytes: s.cache.size()}
+}
+
+// CacheFull reports whether a load waits for room in the cache.
+func (s *Service) CacheFull() bool {
+	s.cache.mu.Lock()
+	defer s.cache.mu.Unlock()
+	return len(s.cache.queue) > 0
 }
 
 // spawn runs work on a goroutine of its own, unless the service is closed.

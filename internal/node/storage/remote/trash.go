@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
@@ -47,13 +48,11 @@ func (t *trash) add(keys ...string) {
 	}
 }
 
-// addReplaced adds the slices that a counted manifest has dropped from the one before, and the names older than its own.
-func (t *trash) addReplaced(b bucket, before, counted *tier.Manifest, older tier.Listing) {
-	for _, s := range before.Slices {
-		if s.End <= counted.LogStart {
-			t.add(b.logKey(s.SliceID), b.metaKey(s.SliceID))
-		}
-	}
+// hasRoom reports whether both objects of a slice can be added.
+func (t *trash) hasRoom() bool { return len(t.queue)+2 <= maxTrash }
+
+// addOlder adds the manifests and claims that a counted manifest has replaced.
+func (t *trash) addOlder(b bucket, older tier.Listing) {
 	for _, name := range older {
 		t.add(b.manifestKey(name))
 	}
@@ -63,16 +62,24 @@ func (t *trash) sweepIsDue() bool {
 	return !time.Now().Before(t.sweepAt) || t.overflowed && len(t.queue) < maxTrash/2
 }
 
-// sweep adds the orphans. counted is the last manifest of the leader of epoch, which has no upload under way.
-func (t *trash) sweep(ctx context.Context, b bucket, counted *tier.Manifest, epoch int32) error {
+// sweep looks for the objects that the base does not name. Those that a manifest may have dropped get their grace, and
+// the others go to the trash. The writer owns the base, and has no upload under way.
+func (w *writer) sweep(ctx context.Context) error {
+	b := w.p.bucket
+	t := &w.trash
 	names, err := objstore.Names(ctx, b.store, b.folder)
 	if err != nil {
 		return err
 	}
 	t.overflowed = false
-	for _, name := range counted.Orphans(names, epoch) {
+	dropped, remains := w.base.SplitOrphans(w.base.Orphans(names, w.epoch))
+	for _, name := range remains {
 		t.add(b.folder + name)
 	}
+	w.grace.slices = dropped
+	w.grace.logStart = w.base.LogStart
+	w.grace.swept = true
+	w.grace.mustRead = slices.Contains(names, tier.DroppedFolder) || len(dropped) > 0
 	t.sweepAt = time.Now().Add(sweepInterval)
 	return nil
 }

@@ -47,6 +47,7 @@ func (w *writer) upload(ctx context.Context, l *log.Log, after *draft) (*outgoin
 		w.discardUnsent()
 	}
 	if w.unsent == nil {
+		w.p.backlog.noteCut()
 		producers := after.last.Producers
 		if from > after.End() { // they may have written to the offsets between
 			producers = nil

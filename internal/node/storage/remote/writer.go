@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,14 +13,30 @@ import (
 )
 
 const (
-	// slicesAtOnce is how many slices one manifest adds at most. Local segments go only after it.
+	// slicesAtOnce is how many slices a small manifest adds at most. Local segments go only after it.
 	slicesAtOnce = 4
+	// rowsPerChange keeps the cost of a manifest, which is written whole, in proportion to what it changes. For every so
+	// many slices that it names, one more slice must be due or dropped before the next manifest is.
+	rowsPerChange = 4096
 	// maxSlices keeps a manifest below tier.MaxObjectBytes, with room for 390,000 leader epochs.
 	maxSlices = 1_200_000
 )
 
 // writer changes the bucket for the leader of one epoch. Only the goroutine of its Partition uses it. There is never a
 // second one for that epoch, which would send other bytes under the name of a manifest that is still on its way.
+//
+// It is in one of these states:
+//
+//	unread      base is nil. The next round reads the newest manifest, and compares it with the log.
+//	read        base agrees with the log, and claimed is not set. The writer applies retention to the log start, and
+//	            changes nothing in its folder.
+//	claimed     It has written its claim, and has read base again after that. No earlier leader's manifest can count now.
+//	committing  pending is set. Its slices are uploaded, and every round sends the same manifest until a listing decides.
+//	owner       base is a counted manifest of this epoch (owns). Only the owner sweeps.
+//	apart       conflict has an error. The writer makes no request but to read.
+//
+// A new leader reads, claims, commits a manifest with the same slices, and so becomes the owner. From then on it goes from
+// owner to committing and back for each change. Whenever the bucket is not as it expects, it begins again as unread.
 type writer struct {
 	p     *Partition
 	epoch int32
@@ -32,15 +47,25 @@ type writer struct {
 	last    *tier.Meta
 	counted bool // base counts
 	claimed bool // base was read after the claim of this epoch
-	// reached is the newest manifest that this leader has seen. A bucket that has only older ones has lost it.
-	reached tier.Name
+	// newest is the newest manifest that this leader has seen, as the bucket had it, or nil. A bucket that has only older
+	// ones has lost it.
+	newest *sighting
+	// checkedAt is when the bucket was last seen to have newest. After damageSeen, the next round looks again.
+	checkedAt  time.Time
+	damageSeen bool
+	// committedAt is when the last manifest of this leader began to count.
+	committedAt time.Time
+	// retainedStart is the highest log start that the retention of this leader has asked for.
+	retainedStart int64
 	// pending is the manifest that may have been written, and is not known to count.
 	pending *draft
 	// unsent is the slice whose upload has failed.
 	unsent *outgoing
 
-	described   []byte // the topic, as this leader has written it
-	describedAt time.Time
+	described   []byte    // the topic's object, as this leader has written or read it
+	describedAt time.Time // when it has written it
+	conflict    conflictState
+	grace       grace
 	trash       trash
 }
 
@@ -72,14 +97,55 @@ func (w *writer) owns() bool {
 	return w.base != nil && w.pending == nil && w.claimed && w.counted && w.base.name.Epoch == w.epoch
 }
 
-// work is the round of a leader that serves. It commits at most one manifest. more is set if the next round should
-// follow at once.
+// round is the round of a leader. more is set if the next round should follow at once.
+func (w *writer) round(ctx context.Context, r Replica) (more bool, err error) {
+	if err = w.knownConflict(); err == nil {
+		more, err = w.useBucket(ctx, r)
+	}
+	w.damageSeen = isDamage(err)
+	offline := r.AwaitsBucket
+	if isConflict(err) {
+		more = false
+		otherErr := w.recordConflict(ctx, err)
+		if offline && (w.conflict.listed || w.conflict.confirmed) {
+			serves, recoverErr := w.recoverApart(ctx, r)
+			offline = !serves
+			otherErr = cmp.Or(otherErr, recoverErr)
+		}
+		if otherErr != nil {
+			err = fmt.Errorf("%w (besides: %v)", err, otherErr) //nolint:errorlint // the conflict stays the cause
+		}
+	}
+	if offline && err != nil {
+		err = fmt.Errorf("the partition is offline, because its leader must first read the bucket: %w", err)
+	}
+	return more, err
+}
+
+// useBucket is the round of a leader that knows of no conflict.
+func (w *writer) useBucket(ctx context.Context, r Replica) (more bool, err error) {
+	if err := w.p.s.ensureMarker(ctx); err != nil {
+		return false, err
+	}
+	if err := w.p.s.recheckMarker(ctx); err != nil {
+		return false, err
+	}
+	if err := w.checkManifest(ctx, r.Log); err != nil {
+		return false, err
+	}
+	if r.AwaitsBucket {
+		return false, w.recover(ctx, r)
+	}
+	return w.work(ctx, r)
+}
+
+// work is the round of a leader that serves. It commits at most one manifest.
 func (w *writer) work(ctx context.Context, r Replica) (more bool, err error) {
 	changed, err := w.advance(ctx, r)
 	if changed {
 		err = cmp.Or(err, w.settle(ctx))
 	}
-	if w.base == nil { // rule 4 may have stopped it
+	if w.base == nil || isConflict(err) { // rule 4 may have stopped it
 		return false, err
 	}
 	// Also after an error, because a store that is full needs the deletions.
@@ -101,7 +167,8 @@ func (w *writer) advance(ctx context.Context, r Replica) (changed bool, err erro
 	if err := w.settle(ctx); err != nil {
 		return false, err
 	}
-	due, err := w.uploadIsDue(r, max(w.base.Next(), r.Log.LogStartOffset()))
+	w.p.backlog.setBatch(w.batchSlices())
+	due, err := w.uploadIsDue(r, max(w.base.Next(), r.Log.LogStartOffset()), w.batchSlices())
 	if !due {
 		w.discardUnsent()
 	}
@@ -122,9 +189,10 @@ func (w *writer) advance(ctx context.Context, r Replica) (changed bool, err erro
 // claim follows rule 1. Whatever was read before it is no ground for a change.
 func (w *writer) claim(ctx context.Context) error {
 	w.base = nil
-	if err := w.describe(ctx); err != nil {
+	if err := w.p.s.checkMarker(ctx); err != nil {
 		return err
 	}
+	_ = w.describe(ctx) // no partition waits for the topic's object; tidy tries again, and reports the error
 	b := w.p.bucket
 	if err := b.store.Put(ctx, b.manifestKey(tier.Name{Epoch: w.epoch}), objstore.Bytes(nil)); err != nil {
 		return err
@@ -145,8 +213,25 @@ func (w *writer) look(ctx context.Context, l *log.Log) (*sighting, error) {
 	if err := w.checkSighting(ctx, l, seen); err != nil {
 		return nil, err
 	}
-	w.reached = seen.name
+	w.noteNewest(seen)
 	return seen, nil
+}
+
+func (w *writer) noteNewest(seen *sighting) {
+	if w.newest == nil || w.newest.name != seen.name {
+		w.checkedAt = time.Now()
+	}
+	w.newest = seen
+}
+
+// notAgreed returns why a manifest does not agree with a log. A copy of the cluster only ever adds to the bucket, so a
+// manifest that ends below what the bucket has had is an older one of the same history.
+func (w *writer) notAgreed(l *log.Log, state tier.Log, m *tier.Manifest) error {
+	noted := l.Tiered()
+	if had := max(noted.End(), state.LocalStart); m.End() < had {
+		return w.p.bucket.lostManifest(fmt.Sprintf("has a manifest that ends at offset %d, although it had the records below %d", m.End(), had))
+	}
+	return disagrees(m)
 }
 
 // read makes the newest manifest the base, if rule 4 allows that.
@@ -160,7 +245,7 @@ func (w *writer) read(ctx context.Context, l *log.Log) error {
 		return err
 	}
 	if !seen.Agrees(state) {
-		return disagrees(seen.Manifest)
+		return w.notAgreed(l, state, seen.Manifest)
 	}
 	if w.counted, err = w.p.bucket.counts(ctx, seen); err != nil {
 		return err
@@ -202,6 +287,7 @@ func (w *writer) settle(ctx context.Context) error {
 		limits := tier.Retention{Bytes: r.Config.RetentionBytes, Ms: r.Config.RetentionMs}
 		start = w.base.RetainedStart(limits, waitingBytes, time.Now().UnixMilli())
 	}
+	w.retainedStart = max(w.retainedStart, start)
 	if start > l.LogStartOffset() {
 		if err := w.p.host.RaiseStart(w.epoch, start); err != nil {
 			return local(err)
@@ -224,8 +310,17 @@ func (w *writer) settle(ctx context.Context) error {
 // Otherwise the one before could go on removing slices that this one serves, and what it has left would never be swept.
 func (w *writer) owesManifest(l *log.Log) bool {
 	takesOver := len(w.base.listing) > 0 && !w.owns()
-	return takesOver || len(w.base.Slices) > 0 && l.SavedLogStartOffset() > w.base.LogStart
+	start := l.SavedLogStartOffset()
+	if takesOver || len(w.base.Slices) == 0 || start <= w.base.LogStart {
+		return takesOver
+	}
+	dropped := len(w.base.Slices) - len(w.base.From(start))
+	return dropped >= w.batchSlices()-1 || w.p.deletedBelow(w.epoch) > w.base.LogStart ||
+		time.Since(w.committedAt).Milliseconds() >= w.p.s.Config().UploadIntervalMs
 }
+
+// batchSlices returns how many slices are worth a manifest of the size of the base.
+func (w *writer) batchSlices() int { return 1 + len(w.base.Slices)/rowsPerChange }
 
 // change uploads what is due, and writes the next manifest. It commits the slices before one that fails.
 func (w *writer) change(ctx context.Context, r Replica) (changed bool, err error) {
@@ -256,8 +351,8 @@ func (w *writer) change(ctx context.Context, r Replica) (changed bool, err error
 
 // addSlices uploads slices while they are due, and adds them to next.
 func (w *writer) addSlices(ctx context.Context, r Replica, next *draft) error {
-	for range slicesAtOnce {
-		if due, err := w.uploadIsDue(r, next.Next()); err != nil || !due {
+	for range max(slicesAtOnce, w.batchSlices()) {
+		if due, err := w.uploadIsDue(r, next.Next(), 1); err != nil || !due {
 			return err
 		}
 		if len(next.Slices) >= maxSlices {
@@ -286,7 +381,7 @@ func (w *writer) commit(ctx context.Context) error {
 		w.base = nil
 		return errTooManySlices
 	}
-	if err := w.checkBeforeCommit(ctx); err != nil {
+	if err := w.checkBeforeCommit(ctx, name); err != nil {
 		return err
 	}
 	w.pending.sent = true
@@ -303,9 +398,12 @@ func (w *writer) commit(ctx context.Context) error {
 	if err := w.checkBase(listing); err != nil {
 		return err
 	}
-	w.reached = name
-	w.trash.addReplaced(b, w.base.Manifest, w.pending.Manifest, listing.Older(name))
+	w.warnOfUnexplainedDrop(w.base.Manifest, w.pending.Manifest)
+	w.grace.addDropped(w.base.Manifest, w.pending.Manifest)
+	w.trash.addOlder(b, listing.Older(name))
 	w.base = &sighting{Manifest: w.pending.Manifest, name: name, listing: listing}
+	w.noteNewest(w.base)
+	w.committedAt = time.Now()
 	w.last = w.pending.last
 	w.counted = true
 	w.pending = nil
@@ -331,35 +429,13 @@ func (w *writer) uncounted(name tier.Name, listing tier.Listing) error {
 // deletions are due.
 func (w *writer) tidy(ctx context.Context) (leftOver bool, err error) {
 	if w.owns() && w.unsent == nil && w.trash.sweepIsDue() {
-		err = w.trash.sweep(ctx, w.p.bucket, w.base.Manifest, w.epoch)
+		err = w.sweep(ctx)
 	}
-	if w.p.tp.Partition == 0 {
+	err = cmp.Or(err, w.keepGrace(ctx))
+	if w.p.tp.Partition == 0 || w.claimed {
 		err = cmp.Or(err, w.describe(ctx))
 	}
 	delay := time.Duration(w.p.s.Config().DeleteDelayMs) * time.Millisecond
 	leftOver, deleteErr := w.trash.empty(ctx, w.p.bucket, delay, w.p.noteProgress)
 	return leftOver, cmp.Or(err, deleteErr)
-}
-
-// describeInterval is how often the topic's object is written although it has not changed. The leader of another
-// partition, whose metadata was older, may have replaced it.
-const describeInterval = time.Hour
-
-// describe writes the topic's object, if that has changed.
-func (w *writer) describe(ctx context.Context) error {
-	topic, exists := w.p.host.Topic()
-	if !exists {
-		return errDeposed
-	}
-	data := topic.Encode()
-	if bytes.Equal(data, w.described) && time.Since(w.describedAt) < describeInterval {
-		return nil
-	}
-	key := tier.TopicFolder(w.p.s.clusterID, w.p.id) + tier.TopicObject
-	if err := w.p.bucket.store.Put(ctx, key, objstore.Bytes(data)); err != nil {
-		return err
-	}
-	w.described = data
-	w.describedAt = time.Now()
-	return nil
 }

@@ -84,6 +84,8 @@ type simCluster struct {
 	leader     *simNode
 	epoch      int32
 	recovering bool
+	// oldController is set for one that stores neither the marker nor a conflict.
+	oldController bool
 }
 
 // newSimCluster returns replicas of which the first leads. Slices are due at once, and objects are deleted at once.
@@ -92,6 +94,7 @@ func newSimCluster(t *testing.T, replicas int, topic config.TopicConfig) *simClu
 	c.remote.SliceBytes = 400
 	c.remote.UploadIntervalMs = 0
 	c.remote.DeleteDelayMs = 0
+	c.remote.RetentionGraceMs = 0
 	for id := range replicas {
 		n := &simNode{c: c, id: id, link: &simLink{bucket: c.bucket}, inSync: true}
 		n.start(vfs.NewMem())
@@ -187,7 +190,7 @@ func (n *simNode) start(disk *vfs.Mem) {
 	n.history = n.history.upTo(n.log.LogEndOffset())
 	n.leads = false
 	n.awaitsBucket = false
-	n.p = New(Options{Store: n.link, ClusterID: simClusterID, Config: c.remote}).register(tp, simID, n)
+	n.p = New(Options{Store: n.link, ClusterID: simClusterID, Config: c.remote, Metadata: c}).register(tp, simID, n)
 }
 
 func (n *simNode) crash() {

@@ -88,6 +88,41 @@ func TestAFolderGoesADayAfterItsMarkAndNeverWithoutOne(t *testing.T) {
 	})
 }
 
+func TestAStartNeitherRenewsAMarkNorBringsBackARemovedFolder(t *testing.T) {
+	withRemover(t, func(r *removerRig) {
+		r.Mark([]string{simID})
+		r.after(removeAfter-time.Minute, "marked")
+		r.Mark([]string{simID})
+		r.after(removeInterval+2*time.Minute, "removed")
+		r.Mark([]string{simID})
+		r.after(time.Minute, "removed")
+	})
+}
+
+func TestABrokerWhoseClockIsAheadRemovesNoFolderEarly(t *testing.T) {
+	withRemover(t, func(r *removerRig) {
+		r.bucket.clockLag = 1000 * time.Hour
+		r.Mark([]string{simID})
+		r.after(removeAfter-time.Minute, "marked")
+		r.after(removeInterval+2*time.Minute, "removed")
+	})
+}
+
+func TestAFolderIsNotMarkedAfterAConflictOrInAnotherBucket(t *testing.T) {
+	for _, change := range []func(*simSettings){
+		func(s *simSettings) { s.Conflicts = []string{simID + "/disagrees"} },
+		func(s *simSettings) { s.Marker = simClusterID + "/" + tier.BucketObject(simID) },
+	} {
+		withRemover(t, func(r *removerRig) {
+			cfg := simDefaults.Remote
+			change(&cfg)
+			r.s.Reconfigure(cfg)
+			r.Mark([]string{simID})
+			r.after(time.Hour, "kept")
+		})
+	}
+}
+
 func TestOnlyTheLowestBrokerRemovesAFolderAndOnlyWithNewMetadata(t *testing.T) {
 	withRemover(t, func(r *removerRig) {
 		r.set(removerWorld{})

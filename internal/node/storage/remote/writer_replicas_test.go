@@ -73,7 +73,7 @@ func TestAFencedLeaderThatAwaitsTheBucketSaysThatItIsOffline(t *testing.T) {
 	for range 3 {
 		c.elect(n)
 	}
-	c.tierAll(0)
+	c.tierAll(5)
 	n.inSync = false
 	comeBack()
 	_ = n.rest() // the report has the error

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +24,7 @@ var simSeed = flag.Uint64("bucket.seed", 0, "play only this seed of TestEveryTie
 
 // TestEveryTieredOffsetStaysReadable lets leaders that do not know of each other work on one bucket, whose requests
 // fail, go unanswered and arrive late, amid unclean elections, power cuts, lost disks, retention and sweeps.
+// A dropped slice must stay for its grace, and no leader may take another of its own cluster for a copy.
 //
 // SOAK_CHECKS is the number of seeds.
 func TestEveryTieredOffsetStaysReadable(t *testing.T) {
@@ -43,7 +44,7 @@ func TestEveryTieredOffsetStaysReadable(t *testing.T) {
 	t.Log(did)
 	for _, what := range []string{
 		"two leaders at work", "late request", "unclean election", "lost disk", "power cut", "deleted slice", "local deletion",
-		"new start from the bucket", "manifest that does not count",
+		"new start from the bucket", "manifest that does not count", "grace that has ended",
 	} {
 		if did[what] == 0 && seeds > 1 && !t.Failed() {
 			t.Errorf("no seed had a %s", what)
@@ -66,6 +67,17 @@ type simulation struct {
 	counted      *tier.Manifest
 	countedBytes []byte
 	tiered       map[*simBatch]bool
+
+	// elapsed is the time that has been let pass. dropped has the slices that counted manifests have dropped.
+	elapsed time.Duration
+	dropped map[tier.SliceID]simDrop
+	// deletedBelow is the highest offset of a DeleteRecords request.
+	deletedBelow int64
+}
+
+type simDrop struct {
+	end int64
+	at  time.Duration
 }
 
 func newSimulation(t *testing.T, seed uint64, did map[string]int) *simulation {
@@ -75,8 +87,11 @@ func newSimulation(t *testing.T, seed uint64, did map[string]int) *simulation {
 	topic.LocalRetentionBytes = []int64{1, 1, 600}[rng.IntN(3)]
 	s := &simulation{
 		simCluster: newSimCluster(t, 3, topic), rng: rng, did: did, failEvery: []int{4, 10, 40}[rng.IntN(3)],
-		stalled: map[*simNode]int{}, counted: &tier.Manifest{},
+		stalled: map[*simNode]int{}, counted: &tier.Manifest{}, dropped: map[tier.SliceID]simDrop{},
 	}
+	graceMs := []int64{0, simGrace.Milliseconds(), simGrace.Milliseconds()}[rng.IntN(3)]
+	s.configure(func(cfg *simSettings) { cfg.RetentionGraceMs = graceMs })
+	s.bucket.clockLag = time.Duration(rng.IntN(2)) * 1000 * time.Hour
 	s.bucket.onList = s.noteListing
 	s.bucket.onDelete = s.checkDeletion
 	return s
@@ -120,7 +135,7 @@ func (s *simulation) act(n *simNode) {
 		s.did["late request"]++
 		s.bucket.arrive(s.rng.IntN(len(s.bucket.late)))
 	case roll < 967:
-	case roll < 982:
+	case roll < 985:
 		s.tamper(n)
 	default:
 		s.disturb(n)
@@ -141,11 +156,22 @@ func (s *simulation) work(n *simNode) {
 
 // tamper does what an operator does, and lets time pass.
 func (s *simulation) tamper(n *simNode) {
-	switch s.rng.IntN(5) {
+	switch s.rng.IntN(9) {
 	case 0:
 		if n.serves() {
-			start := n.log.LogStartOffset()
-			s.must(n.log.IncrementLogStartOffset(min(n.log.HighWatermark(), start+s.rng.Int64N(30))))
+			offset := min(n.log.HighWatermark(), n.log.LogStartOffset()+s.rng.Int64N(30))
+			s.deletedBelow = max(s.deletedBelow, offset)
+			n.deleteRecords(offset)
+		}
+	case 3:
+		if n.serves() { // a log start that nothing explains
+			s.must(n.log.IncrementLogStartOffset(min(n.log.HighWatermark(), n.log.LogStartOffset()+s.rng.Int64N(30))))
+		}
+	case 4, 5:
+		s.letPass(time.Duration(s.rng.IntN(20)) * time.Hour)
+	case 6:
+		if marks := s.markNames(); len(marks) > 0 {
+			delete(s.bucket.objects, simFolder+tier.DroppedFolder+marks[s.rng.IntN(len(marks))])
 		}
 	case 1:
 		cfg := s.remote
@@ -163,6 +189,11 @@ func (s *simulation) tamper(n *simNode) {
 			n.p.writer.trash.sweepAt = time.Time{}
 		}
 	}
+}
+
+func (s *simulation) letPass(d time.Duration) {
+	s.elapsed += d
+	s.pass(d)
 }
 
 func (s *simulation) disturb(n *simNode) {
@@ -225,6 +256,11 @@ func (s *simulation) noteListing(folder string) {
 	if m.LogStart > s.highestStart {
 		s.t.Errorf("offset %d is lost: manifest %s starts at %d, and no log ever has", s.highestStart, name, m.LogStart)
 	}
+	for _, slice := range s.counted.Slices {
+		if slice.End <= m.LogStart {
+			s.dropped[slice.SliceID] = simDrop{end: slice.End, at: s.elapsed}
+		}
+	}
 	s.counted = m
 	s.countedBytes = data
 	s.tiered = tiered
@@ -267,10 +303,21 @@ func (s *simulation) checkDeletion(key string) {
 	if slices.ContainsFunc(s.counted.Slices, func(named tier.Slice) bool { return named.SliceID == id }) {
 		s.t.Errorf("offset %d is lost: its slice is deleted, and the manifest that counts names it", id.Base)
 	}
+	drop, wasNamed := s.dropped[id]
+	switch age := s.elapsed - drop.at; {
+	case !wasNamed || drop.end <= s.deletedBelow || s.remote.RetentionGraceMs == 0:
+	case age < simGrace:
+		s.t.Errorf("offset %d is lost: its slice is deleted %v after it was dropped", id.Base, age)
+	default:
+		s.did["grace that has ended"]++
+	}
 }
 
 // checkReplicas checks that the bucket has what a replica has deleted, and that the leader has what the bucket has.
 func (s *simulation) checkReplicas() {
+	if len(s.remote.Conflicts) > 0 {
+		s.t.Errorf("a leader has noted the conflict %v, although there is only one cluster", s.remote.Conflicts)
+	}
 	for _, n := range s.nodes {
 		start := n.log.LogStartOffset()
 		s.highestStart = max(s.highestStart, start)
@@ -312,6 +359,12 @@ func (s *simulation) heal() {
 	s.must(s.leader.rest())
 	s.leader.p.writer.trash.sweepAt = time.Time{}
 	s.must(s.leader.rest())
+	delete(s.bucket.objects, s.leader.p.bucket.manifestKey(s.leader.p.writer.base.name)) // the leader puts it back
+	for range 3 {                                                                        // for the next mark, for its grace, and for the marks themselves
+		s.letPass(simGrace)
+		s.must(s.leader.rest())
+		s.must(s.leader.rest())
+	}
 	s.commit(s.nodes...)
 	for _, n := range s.nodes {
 		s.must(n.rest())
@@ -335,7 +388,15 @@ func (s *simulation) checkEnd() {
 			s.t.Errorf("without faults, replica %d keeps %d bytes; in sync: %t", n.id, n.log.SizeBytes(), n.inSync)
 		}
 	}
-	if want := 2*len(s.counted.Slices) + 2; len(s.bucket.objects) != want { // with the manifest and the topic
-		s.t.Errorf("the bucket should have %d objects, and has %v", want, slices.Sorted(maps.Keys(s.bucket.objects)))
+	// Leaders that begin together may each write a marker, and the request that removes the clock may have failed.
+	left := slices.DeleteFunc(s.bucket.keys(), func(key string) bool {
+		return tier.IsBucketObject(path.Base(key)) || path.Base(key) == clockObject
+	})
+	want := 2*len(s.counted.Slices) + 2 // with the manifest and the topic
+	if tier.DeletedBelow(s.markNames()) > s.counted.FirstOffset() {
+		want++
+	}
+	if len(left) != want {
+		s.t.Errorf("the bucket should have %d objects, and has %v", want, left)
 	}
 }

@@ -19,6 +19,7 @@ type simBucket struct {
 	mu       sync.Mutex
 	objects  map[string][]byte
 	modified map[string]time.Time
+	clockLag time.Duration // by which the store's clock is behind that of the nodes
 	late     []func()
 	// These are called before the request takes effect, with mu held.
 	onList, onDelete func(key string)
@@ -109,7 +110,7 @@ func (l *simLink) Put(ctx context.Context, key string, content objstore.Content)
 	}
 	return l.request(ctx, "PUT", key, func() {
 		l.bucket.objects[key] = data
-		l.bucket.modified[key] = time.Now()
+		l.bucket.modified[key] = time.Now().Add(-l.bucket.clockLag)
 	})
 }
 

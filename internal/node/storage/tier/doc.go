@@ -14,7 +14,7 @@
 //  4. A leader that sees a higher epoch, or a manifest that does not agree with its log, stops and reports it
 //     (Listing.Fences, Manifest.Agrees).
 //  5. A leader deletes only older manifests, and objects up to its own epoch that a counted manifest does not name
-//     (Listing.Older, Manifest.Orphans).
+//     (Listing.Older, Manifest.Orphans). A slice that was dropped first gets its grace (GraceOver).
 //  6. A replica deletes a local segment only when it has itself seen a counted manifest that agrees and covers it.
 //
 // So every later manifest continues a counted one. A leader that may lack committed records reads the bucket before it

@@ -79,6 +79,12 @@ func (m *Manifest) With(s Slice, last Mark, epochs []Epoch) *Manifest {
 	}
 }
 
+// EncodedBytes returns the size of the result of Encode.
+func (m *Manifest) EncodedBytes() int64 {
+	const fixedBytes, epochBytes, sliceBytes = headerBytes + 32 + crcBytes, 12, 52
+	return int64(fixedBytes + len(m.Epochs)*epochBytes + len(m.Slices)*sliceBytes)
+}
+
 // Encode returns the object.
 func (m *Manifest) Encode() []byte {
 	b := kbin.AppendInt64(begin(manifestMagic), m.LogStart)

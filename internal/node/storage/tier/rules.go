@@ -78,12 +78,20 @@ type Backlog struct {
 	AgeMs int64
 	// HoldsSegments is set if local retention waits for a part of it.
 	HoldsSegments bool
+	// Growing is set if local retention waits for all of it, and more records can follow. That is so for every new record
+	// whose timestamp is older than local.retention.ms.
+	Growing bool
 }
 
 // Schedule says when slices leave.
 type Schedule struct {
 	SliceBytes int64
-	IntervalMs int64
+	// BatchSlices is how many full slices are uploaded together. 0 counts as 1.
+	BatchSlices int
+	IntervalMs  int64
+	// A backlog that is Growing waits for FloorBytes or FloorMs, so that not every record becomes a slice.
+	FloorBytes int64
+	FloorMs    int64
 	// A slice waits until it is LagMs old, or until LagBytes follow it. A negative one is never reached. If both are
 	// negative, only local retention makes a slice due.
 	LagMs    int64
@@ -97,6 +105,7 @@ func (s Schedule) Due(b Backlog) bool {
 	}
 	old := s.LagMs >= 0 && b.AgeMs >= s.LagMs
 	followed := s.LagBytes >= 0 && max(0, b.SizeBytes-s.SliceBytes) >= s.LagBytes
-	ripe := b.SizeBytes >= s.SliceBytes || b.AgeMs >= s.IntervalMs
-	return b.HoldsSegments || ripe && (old || followed)
+	ripe := b.SizeBytes >= s.SliceBytes*int64(max(1, s.BatchSlices)) || b.AgeMs >= s.IntervalMs
+	aboveFloor := !b.Growing || b.SizeBytes >= s.FloorBytes || b.AgeMs >= s.FloorMs
+	return b.HoldsSegments && aboveFloor || ripe && (old || followed)
 }

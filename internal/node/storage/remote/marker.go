@@ -1,0 +1,179 @@
+package remote
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// This file lets a broker know the bucket of its cluster. Another bucket, and a mount point on which nothing is mounted,
+// answer like a new one and take every write. So the first leader of a tiered partition writes an empty object with a
+// random name, the marker, and puts its key into the setting remote.log.marker. From then on, a broker that does not
+// find the marker writes and deletes nothing.
+
+const (
+	// markTimeout bounds the wait for the controller when the marker is set. Uploads must also work without one, because
+	// they may be the way to free the disk that it needs.
+	markTimeout = 5 * time.Second
+	// markAgainAfter is the pause after the controller has not stored the marker. One of release 0.4.0 never does.
+	markAgainAfter = time.Minute
+)
+
+// markerState is what a Service knows of the marker.
+type markerState struct {
+	// marking has an element while a leader sets the marker. It guards failedAt.
+	marking  chan struct{}
+	failedAt time.Time
+	// changed wakes the goroutine of WatchBucket.
+	changed chan struct{}
+
+	mu      sync.Mutex
+	missing string // the key that the last check has not found, or ""
+}
+
+// markerKey returns "" if the cluster has no marker. A setting that was copied from another cluster does not count.
+func (s *Service) markerKey() string {
+	key := s.Config().Marker
+	if name, ours := strings.CutPrefix(key, s.clusterID+"/"); !ours || !tier.IsBucketObject(name) {
+		return ""
+	}
+	return key
+}
+
+func wrongBucket(key string) error {
+	return fmt.Errorf("%w, or is not that of the other brokers: it lacks %s, so nothing is uploaded or deleted. Mount its "+
+		"directory, or correct %s on this broker. If this is the right bucket, run \"tidemark config unset --cluster %s\"",
+		errLost, key, config.BucketSetting, config.MarkerSetting)
+}
+
+// checkMarker asks the store for the marker, if the cluster has one.
+func (s *Service) checkMarker(ctx context.Context) error {
+	key := s.markerKey()
+	if key == "" {
+		return nil
+	}
+	_, err := objstore.ReadAll(ctx, s.store, key, tier.MaxTopicBytes)
+	missing := ""
+	switch {
+	case errors.Is(err, objstore.ErrNotFound):
+		missing = key
+	case err != nil && !errors.Is(err, objstore.ErrTooLarge):
+		return err
+	}
+	s.marker.mu.Lock()
+	before := s.marker.missing
+	s.marker.missing = missing
+	s.marker.mu.Unlock()
+	if missing == "" {
+		if before != "" {
+			s.logger.Info("this broker has found the bucket of its cluster")
+		}
+		return nil
+	}
+	if before != missing {
+		s.logger.Warn("this broker does not have the bucket of its cluster", "error", wrongBucket(key))
+	}
+	return wrongBucket(key)
+}
+
+// recheckMarker is checkMarker if the marker was missing the last time. Otherwise it makes no request.
+func (s *Service) recheckMarker(ctx context.Context) error {
+	s.marker.mu.Lock()
+	missing := s.marker.missing
+	s.marker.mu.Unlock()
+	if missing == "" {
+		return nil
+	}
+	return s.checkMarker(ctx)
+}
+
+// WatchBucket starts a goroutine that looks for the marker from time to time, and ends with the service. So a broker
+// that only follows also notices a wrong bucket, before its disk fills.
+func (s *Service) WatchBucket() {
+	s.spawn(func() {
+		for {
+			_ = s.checkMarker(s.ctx) // it logs a missing marker, and the partitions report a store that fails
+			select {
+			case <-s.ctx.Done():
+				return
+			case <-s.marker.changed:
+			case <-time.After(s.checkInterval()):
+			}
+		}
+	})
+}
+
+// ensureMarker gives the cluster a marker if it has none. It returns an error only if the store fails, or is seen to be
+// the wrong one.
+func (s *Service) ensureMarker(ctx context.Context) error {
+	if s.markerKey() != "" {
+		return nil
+	}
+	select {
+	case s.marker.marking <- struct{}{}:
+		defer func() { <-s.marker.marking }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if s.markerKey() != "" || time.Since(s.marker.failedAt) < markAgainAfter {
+		return nil
+	}
+	key, err := s.chooseMarker(ctx)
+	if err != nil {
+		return err
+	}
+	bounded, cancel := context.WithTimeout(ctx, markTimeout)
+	defer cancel()
+	if err := s.metadata.SetMarker(bounded, key); err != nil && ctx.Err() == nil {
+		s.marker.failedAt = time.Now()
+		s.logger.Debug("the controller has not stored the marker of the bucket", "error", err)
+	}
+	return ctx.Err()
+}
+
+// chooseMarker returns the key of a marker that the bucket has. It writes one if there is none, unless this broker's
+// logs show that the records of the cluster are in another bucket.
+func (s *Service) chooseMarker(ctx context.Context) (string, error) {
+	folder := s.clusterID + "/"
+	names, err := objstore.Names(ctx, s.store, folder)
+	if err != nil {
+		return "", err
+	}
+	if ids := s.uploadedIDs(); len(ids) > 0 && !slices.ContainsFunc(names, func(name string) bool { return ids[strings.TrimSuffix(name, "/")] }) {
+		return "", fmt.Errorf("%w, or is the wrong one: %s has no folder of this broker's tiered topics, so nothing is uploaded. "+
+			"Mount its directory, or correct %s; if the records are gone for good, turn the tiering of those topics off and on",
+			errLost, folder, config.BucketSetting)
+	}
+	if i := slices.IndexFunc(names, tier.IsBucketObject); i >= 0 {
+		return folder + names[i], nil
+	}
+	id, err := types.NewUUID(rand.Reader)
+	if err != nil {
+		return "", local(err)
+	}
+	key := folder + tier.BucketObject(id.String())
+	return key, s.store.Put(ctx, key, objstore.Bytes(nil))
+}
+
+// uploadedIDs returns the remote.log.id of each topic of which a log on this broker has seen records in the bucket.
+func (s *Service) uploadedIDs() map[string]bool {
+	ids := map[string]bool{}
+	for _, p := range s.Partitions() {
+		if l := p.host.Replica().Log; l != nil {
+			if noted := l.Tiered(); noted.ID == p.id && noted.End() > 0 {
+				ids[p.id] = true
+			}
+		}
+	}
+	return ids
+}
