@@ -23,7 +23,7 @@ var tieringSabotages = []sabotage{
 	{
 		name: "rule 1, write no claim after the first manifest", file: "writer.go",
 		right: "b := w.p.bucket\n\tif err := b.store.Put(ctx, b.manifestKey(tier.Name{Epoch: w.epoch})",
-		wrong: "b := w.p.bucket\n\tif BROKEN && w.reached.Sequence > 0 {\n} else if err := b.store.Put(ctx, b.manifestKey(tier.Name{Epoch: w.epoch})",
+		wrong: "b := w.p.bucket\n\tif BROKEN && w.newest != nil && w.newest.name.Sequence > 0 {\n} else if err := b.store.Put(ctx, b.manifestKey(tier.Name{Epoch: w.epoch})",
 		by:    bucketSimulation, complaint: "is lost",
 	},
 	{
@@ -48,7 +48,7 @@ var tieringSabotages = []sabotage{
 	},
 	{
 		name: "rule 5, sweep the objects of later epochs", file: "trash.go",
-		right: "t.overflowed = false", wrong: "t.overflowed = false\nif BROKEN { epoch += 1000 }",
+		right: "w.base.Orphans(names, w.epoch)", wrong: "w.base.Orphans(names, w.epoch+map[bool]int32{true: 1000}[BROKEN])",
 		by: bucketSimulation, complaint: "its slice (is deleted|cannot be read)",
 	},
 	{
@@ -60,6 +60,26 @@ var tieringSabotages = []sabotage{
 		name: "let the log win", file: "recover.go",
 		right: "if w.base.Wins(state)", wrong: "if !BROKEN && w.base.Wins(state)",
 		by: bucketSimulation, complaint: "serves without what the bucket has",
+	},
+	{
+		name: "give a dropped slice no grace", file: "grace.go",
+		right: "if lengthMs == 0 {", wrong: "if BROKEN || lengthMs == 0 {",
+		by: bucketSimulation, complaint: "after it was dropped",
+	},
+	{
+		name: "end a grace by the clock of the node", file: "grace.go",
+		right: "return entries[i].Modified,", wrong: "if BROKEN { entries[i].Modified = time.Now() }\nreturn entries[i].Modified,",
+		by: bucketSimulation, complaint: "after it was dropped",
+	},
+	{
+		name: "forget a conflict with its leader", file: "conflict.go",
+		right: "if listedID != id {", wrong: "if BROKEN || listedID != id {",
+		by: guard{remotePackage, "TestACopyStaysAwayFromTheBucketUntilAPersonActs"}, complaint: "the leader reports",
+	},
+	{
+		name: "take any bucket for that of the cluster", file: "marker.go",
+		right: "missing = key", wrong: "if !BROKEN { missing = key }",
+		by: guard{remotePackage, "TestABrokerWithAnotherBucketSaysSoAndWritesNothing"}, complaint: "has written",
 	},
 }
 

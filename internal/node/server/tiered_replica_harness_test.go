@@ -38,6 +38,7 @@ func startWithBucket(t *testing.T, id string, brokers int, settings ...string) w
 	settings = append([]string{
 		"remote.log.storage.url=file://" + bucket, "remote.log.slice.bytes=4096", "remote.log.upload.interval.ms=50",
 		"remote.log.manager.task.interval.ms=20", "remote.log.delete.delay.ms=0", "log.segment.delete.delay.ms=0",
+		"remote.log.retention.grace.ms=0",
 	}, settings...)
 	return withBucket{startSide(t, id, rig.Spec{Settings: settings}, brokers, nil), bucket}
 }
