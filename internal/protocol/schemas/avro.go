@@ -12,8 +12,9 @@ import (
 
 // avroSchema is a schema in which every name is a full name, and which has its references' types within it.
 type avroSchema struct {
-	root  any
-	named map[string]object // the records, enums and fixed types
+	// resolved is as it was written. root lacks the defaults and decimals that are not valid.
+	resolved, root any
+	named          map[string]object // the records, enums and fixed types
 	// compared is the schema for comparisons. The order of its unions is not that of the data.
 	compared *avro.Schema
 	flat     avroFlatFields // without those of the references
@@ -47,22 +48,42 @@ func parseAvro(text string, references []Reference) (*Schema, error) {
 		known.qualify(referred, "")
 	}
 	tree = known.qualify(tree, "")
-	normal := encodeJSON(tree)
+	normal := encodeJSON(normalAvro(tree))
 
 	a := &avroSchema{named: map[string]object{}, flat: flat}
-	in := avroInliner{known: known, own: own, done: a.named}
-	a.root = in.inline(tree, false, 0)
+	in := avroInliner{known: known, own: own, done: map[string]object{}}
+	a.resolved = in.inline(tree, false, 0)
 	if in.tooDeep {
 		return nil, errTooDeep
 	}
+	// The second pass finds no further reference. It makes the copy that the next steps change, and notes its names.
+	in = avroInliner{done: a.named}
+	a.root = in.inline(dropInvalidDecimals(a.resolved), false, 0)
 	if err := a.dropUnfitDefaults(); err != nil {
 		return nil, err
 	}
-	a.compared, err = compileAvro(nullLast(a.root))
+	a.compared, err = compileAvro(withoutPrecisions(nullLast(a.root)))
 	if err != nil {
 		return nil, err
 	}
 	return &Schema{kind: Avro, text: compact, normal: normal, avro: a}, nil
+}
+
+// Resolved returns the text of an Avro schema with the types of its references written out, as the library for Java
+// prints it. For the other types it returns the text.
+func (s *Schema) Resolved() string {
+	if s.avro == nil {
+		return s.text
+	}
+	return encodeJSON(s.avro.resolved)
+}
+
+// ResolvedNormal returns the normal form of Resolved.
+func (s *Schema) ResolvedNormal() string {
+	if s.avro == nil {
+		return s.normal
+	}
+	return encodeJSON(normalAvro(s.avro.resolved))
 }
 
 // AvroCodec compiles an Avro schema for encoding and decoding data.

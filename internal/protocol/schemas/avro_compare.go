@@ -40,6 +40,11 @@ func explainAvro(found *avro.CompatibilityError) *Refusal {
 		return avroOtherName(found.ReaderType, written)
 	case strings.Contains(detail, "enum symbol"):
 		return &Refusal{Reason: detail, Remedy: avroEnumRemedy}
+	case strings.Contains(detail, "decimal"):
+		return &Refusal{
+			Reason: "the reader's decimal has another scale than the writer's, and would shift the point of every value",
+			Remedy: "keep the scale, or add a new field",
+		}
 	case strings.Contains(detail, "collision"):
 		return &Refusal{Reason: detail}
 	}

@@ -12,7 +12,7 @@ type avroType struct {
 	kind       string
 	name       string
 	aliases    []string
-	decimal    string // its precision and scale, if it is one
+	decimal    string // its scale, if it is one
 	size       int
 	fields     []avroField
 	symbols    []string
@@ -48,9 +48,8 @@ func (a *avroSchema) typeOf(tree any, named map[string]*avroType) *avroType {
 		t.aliases = textsOf(definition, "aliases")
 	}
 	if textOf(definition, "logicalType") == "decimal" {
-		precision, _ := numberOf(definition["precision"])
 		scale, _ := numberOf(definition["scale"])
-		t.decimal = fmt.Sprintf("decimal(%v,%v)", precision, scale)
+		t.decimal = fmt.Sprintf("decimal with scale %v", scale)
 	}
 	switch kind {
 	case "union":

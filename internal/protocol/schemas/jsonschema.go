@@ -87,6 +87,7 @@ func (c *jsonCompiler) compile(place *jsonPlace) error {
 			return err
 		}
 	}
+	n.simplifyUnevaluated()
 	// In draft 4, exclusiveMinimum is a switch for minimum.
 	for bound, exclusive := range map[string]string{"minimum": "exclusiveMinimum", "maximum": "exclusiveMaximum"} {
 		if o[exclusive] == true && n.words[bound] != nil {
@@ -95,6 +96,20 @@ func (c *jsonCompiler) compile(place *jsonPlace) error {
 		}
 	}
 	return nil
+}
+
+// simplifyUnevaluated writes unevaluatedProperties as additionalProperties, and unevaluatedItems as items. They mean
+// the same in a schema that applies no other schema to its own value, and only these can be compared.
+func (n *jsonNode) simplifyUnevaluated() {
+	if slices.ContainsFunc([]string{"$ref", "allOf", "anyOf", "oneOf", "if", "dependentSchemas", "contains"}, n.has) {
+		return
+	}
+	for unevaluated, simple := range map[string]string{"unevaluatedProperties": "additionalProperties", "unevaluatedItems": "items"} {
+		if n.has(unevaluated) && !n.has(simple) {
+			n.one[simple] = n.one[unevaluated]
+		}
+		delete(n.one, unevaluated)
+	}
 }
 
 // put adds to a map that may not exist yet. Most nodes have few kinds of keywords.

@@ -164,7 +164,10 @@ func (c *jsonComparison) branches(reader *jsonNode, key string, written jsonCase
 func (c *jsonComparison) onlyBranch(branches []*jsonNode, fitting int, written jsonCase) *Refusal {
 	const levels = 2
 	for i := range branches {
-		if i != fitting && !c.disjoint([]jsonCase{written}, c.cases(branches[i:i+1]), levels) {
+		if i == fitting || c.excludedByWriter(branches[i], i, written) {
+			continue
+		}
+		if !c.disjoint([]jsonCase{written}, c.cases(branches[i:i+1]), levels) {
 			return &Refusal{
 				Reason:    fmt.Sprintf("a value may fit both branch %d and branch %d of the reader's oneOf", fitting+1, i+1),
 				Remedy:    "use anyOf, tell them apart by a required const, or set compatibilityPolicy=LENIENT",
@@ -173,6 +176,48 @@ func (c *jsonComparison) onlyBranch(branches []*jsonNode, fitting int, written j
 		}
 	}
 	return nil
+}
+
+// excludedByWriter reports whether the writer's own oneOf keeps the case out of a branch of the reader. It does so if
+// the case comes from another branch than that at the same index, and this branch has at most gained properties that
+// the case cannot have.
+func (c *jsonComparison) excludedByWriter(branch *jsonNode, index int, written jsonCase) bool {
+	return slices.ContainsFunc(written.nodes, func(w *jsonNode) bool {
+		own := w.lists["oneOf"]
+		return index < len(own) && !slices.Contains(written.nodes, own[index]) &&
+			c.sameForCase(branch.target(), own[index].target(), written)
+	})
+}
+
+// target follows a $ref that stands alone.
+func (n *jsonNode) target() *jsonNode {
+	if n.one["$ref"] != nil && len(n.one) == 1 && len(n.words)+len(n.lists)+len(n.named) == 0 {
+		return n.one["$ref"].target()
+	}
+	return n
+}
+
+// sameForCase reports whether a schema differs from an earlier one only by properties that the case cannot have.
+func (c *jsonComparison) sameForCase(now, before *jsonNode, written jsonCase) bool {
+	if now.never != before.never {
+		return false
+	}
+	for _, key := range slices.Concat(now.keywords(), before.keywords()) {
+		if key != "properties" && !c.sameKeyword(now, before, key) {
+			return false
+		}
+	}
+	for _, name := range slices.Concat(sortedKeys(now.named["properties"]), sortedKeys(before.named["properties"])) {
+		unchanged := c.same(now.named["properties"][name], before.named["properties"][name])
+		if !c.spend(1) || !unchanged && len(c.cases(c.property(written.nodes, name))) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func (n *jsonNode) keywords() []string {
+	return slices.Concat(sortedKeys(n.words), sortedKeys(n.one), sortedKeys(n.lists), sortedKeys(n.named))
 }
 
 func (w jsonCase) describe() string {
@@ -210,7 +255,7 @@ func (c *jsonComparison) same(a, b *jsonNode) bool {
 	c.depth++
 	defer func() { c.depth-- }()
 	mark := c.equal.assume(pair)
-	for _, key := range slices.Concat(sortedKeys(a.words), sortedKeys(a.one), sortedKeys(a.lists), sortedKeys(a.named)) {
+	for _, key := range a.keywords() {
 		if !c.sameKeyword(a, b, key) {
 			c.equal.takeBack(mark)
 			c.unequal[pair] = true

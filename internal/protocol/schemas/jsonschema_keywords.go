@@ -19,7 +19,7 @@ func (c *jsonComparison) ownKeywords(reader *jsonNode, written jsonCase) *Refusa
 			return &Refusal{Reason: "the reader's enum or const does not cover " + written.describe(), Remedy: "allow it"}
 		}
 	}
-	refusal := c.unchanged(reader, written, "not")
+	refusal := c.negation(reader, written)
 	if refusal == nil && reader.has("if") {
 		refusal = c.unchanged(reader, written, "if", "then", "else")
 	}
@@ -47,6 +47,17 @@ func (c *jsonComparison) unchanged(reader *jsonNode, written jsonCase, keys ...s
 		return nil
 	}
 	return changedKeyword(keys[0])
+}
+
+// negation lets the reader's "not" exclude only values that the writer's excludes too.
+func (c *jsonComparison) negation(reader *jsonNode, written jsonCase) *Refusal {
+	excludes := func(w *jsonNode) bool {
+		return w.has("not") && c.accepts(w.one["not"], []*jsonNode{reader.one["not"]}) == nil
+	}
+	if !reader.has("not") || slices.ContainsFunc(written.nodes, excludes) {
+		return nil
+	}
+	return changedKeyword("not")
 }
 
 func changedKeyword(key string) *Refusal {
@@ -195,8 +206,33 @@ func (c *jsonComparison) array(reader *jsonNode, written jsonCase) *Refusal {
 			return refusal.below(step)
 		}
 	}
-	return cmp.Or(compareSizes(reader, "Items", least, most),
-		c.unchanged(reader, written, "contains", "minContains", "maxContains"))
+	return cmp.Or(compareSizes(reader, "Items", least, most), c.contains(reader, written))
+}
+
+// contains lets the reader ask for the same items as the writer, in a number that is no tighter.
+func (c *jsonComparison) contains(reader *jsonNode, written jsonCase) *Refusal {
+	if !reader.has("contains") {
+		return nil
+	}
+	least, most := reader.containsRange()
+	for _, w := range written.nodes {
+		if writtenLeast, writtenMost := w.containsRange(); c.sameKeyword(reader, w, "contains") && least <= writtenLeast && writtenMost <= most {
+			return nil
+		}
+	}
+	return changedKeyword("contains")
+}
+
+func (n *jsonNode) containsRange() (least, most float64) {
+	least, hasLeast := numberOf(n.words["minContains"])
+	if !hasLeast {
+		least = 1
+	}
+	most, hasMost := numberOf(n.words["maxContains"])
+	if !hasMost {
+		most = math.Inf(1)
+	}
+	return least, most
 }
 
 // item returns the schema for a position in an array, or nil.
@@ -227,8 +263,41 @@ func (c *jsonComparison) object(reader *jsonNode, written jsonCase) *Refusal {
 	least, most := written.sizes("Properties", float64(len(required)), math.Inf(1))
 	return cmp.Or(c.otherProperties(reader, written), compareSizes(reader, "Properties", least, most),
 		c.unchanged(reader, written, "propertyNames"),
-		c.unchanged(reader, written, "dependentRequired"),
-		c.unchanged(reader, written, "dependentSchemas"))
+		c.dependentRequired(reader, written), c.dependentSchemas(reader, written))
+}
+
+// dependentRequired lets the reader demand beside a property only what the writer demands beside it.
+func (c *jsonComparison) dependentRequired(reader *jsonNode, written jsonCase) *Refusal {
+	demands, _ := reader.words["dependentRequired"].(object)
+	for _, name := range sortedKeys(demands) {
+		demanded := map[string]bool{}
+		for _, w := range written.nodes {
+			own, _ := w.words["dependentRequired"].(object)
+			for _, other := range textsOf(own, name) {
+				demanded[other] = true
+			}
+		}
+		isNew := func(other string) bool { return !demanded[other] }
+		if !c.spend(len(written.nodes)+len(demanded)) || slices.ContainsFunc(textsOf(demands, name), isNew) {
+			return changedKeyword("dependentRequired")
+		}
+	}
+	return nil
+}
+
+// dependentSchemas compares the schemas that apply to an object which has a property.
+func (c *jsonComparison) dependentSchemas(reader *jsonNode, written jsonCase) *Refusal {
+	schemas := reader.named["dependentSchemas"]
+	for _, name := range sortedKeys(schemas) {
+		covers := func(w *jsonNode) bool {
+			own := w.named["dependentSchemas"][name]
+			return own != nil && c.accepts(schemas[name], []*jsonNode{own}) == nil
+		}
+		if !c.spend(len(written.nodes)) || !slices.ContainsFunc(written.nodes, covers) {
+			return changedKeyword("dependentSchemas")
+		}
+	}
+	return nil
 }
 
 func (n *jsonNode) offersDefault() bool {

@@ -20,6 +20,10 @@ const (
 
 func TestJSONSchemaVerdicts(t *testing.T) {
 	const list = `"type":"object","properties":{"n":{"type":"%s"},"next":{"$ref":"#"}}`
+	const modern = `"$schema":"https://json-schema.org/draft/2020-12/schema",`
+	orC := func(properties string) string {
+		return `"type":"object","oneOf":[{` + properties + closed + `},{"properties":{"c":{}}` + closed + `}]`
+	}
 	tagged := func(tags ...string) string {
 		for i, tag := range tags {
 			tags[i] = `{"type":"object","required":["is"],"properties":{"is":{"const":"` + tag + `"}}}`
@@ -39,6 +43,16 @@ func TestJSONSchemaVerdicts(t *testing.T) {
 		{`"pattern":"^(?!a)"`, `"pattern":"^(?!a)","minLength":1`, ""},
 		{`"pattern":"a"`, `"pattern":"b"`, "cannot be decided"},
 		{`"not":{"type":"null"}`, ``, "cannot be decided"},
+		{`"not":{"type":"integer"}`, `"not":{"type":"number"}`, ""},
+		{`"not":{"type":"number"}`, `"not":{"type":"integer"}`, "cannot be decided"},
+		{`"contains":{"const":1}`, `"contains":{"const":1},"minContains":2`, ""},
+		{`"contains":{"const":1}`, `"contains":{"const":1},"minContains":0`, "cannot be decided"},
+		{`"dependencies":{"a":["b"],"c":{}}`, `"dependencies":{"a":["b","c"],"b":["a"],"c":{"minProperties":2}}`, ""},
+		{`"dependencies":{"a":["b","c"]}`, `"dependencies":{"a":["b"]}`, "cannot be decided"},
+		{modern + propertyAB + `,"unevaluatedProperties":false`, modern + propertyA + `,"unevaluatedProperties":false`, ""},
+		{modern + propertyA + `,"unevaluatedProperties":false`, modern + propertyAB + `,"unevaluatedProperties":false`, "LENIENT"},
+		{orC(propertyAB), orC(propertyA), ""},
+		{orC(`"properties":{"a":{},"c":{}}`), orC(propertyA), "both branch"},
 		{`"items":{"type":"number"}`, `"items":[{"type":"integer"}],"additionalItems":false`, ""},
 		{`"items":{"type":"number"}`, `"items":[{"type":"integer"}]`, "at items"},
 		{`"uniqueItems":true`, ``, "tighter"},
@@ -133,10 +147,16 @@ func drawKeyword(t *rapid.T, schema object, depth int) {
 	}
 	key := rapid.SampledFrom(strings.Fields(`type properties anyOf oneOf additionalProperties required enum items allOf
 		patternProperties prefixItems minimum maximum exclusiveMinimum exclusiveMaximum multipleOf minLength maxLength
-		minItems maxItems minProperties maxProperties uniqueItems pattern const not if then contains`)).Draw(t, "keyword")
+		minItems maxItems minProperties maxProperties uniqueItems pattern const not if then contains
+		minContains maxContains unevaluatedProperties unevaluatedItems dependentSchemas dependentRequired`)).Draw(t, "keyword")
 	switch key {
 	case "type":
 		schema[key] = rapid.SliceOfNDistinct(rapid.SampledFrom(typeNames), 1, 2, rapid.ID).Draw(t, key)
+	case "dependentRequired":
+		names := rapid.Permutation(propertyNames).Draw(t, key)
+		schema[key] = object{names[0]: names[1:2]}
+	case "dependentSchemas":
+		schema[key] = object{rapid.SampledFrom(propertyNames).Draw(t, key): drawJSONSchema(t, depth-1)}
 	case "properties", "patternProperties":
 		members := object{}
 		for _, name := range rapid.SliceOfN(rapid.SampledFrom(propertyNames), 1, 2).Draw(t, key) {
@@ -145,7 +165,7 @@ func drawKeyword(t *rapid.T, schema object, depth int) {
 		schema[key] = members
 	case "anyOf", "oneOf", "allOf", "prefixItems":
 		schema[key] = []any{drawJSONSchema(t, depth-1), drawJSONSchema(t, depth-1)}
-	case "additionalProperties", "items", "contains":
+	case "additionalProperties", "items", "contains", "unevaluatedProperties", "unevaluatedItems":
 		schema[key] = part()
 	case "not", "if", "then":
 		schema[key] = drawJSONSchema(t, depth-1)
@@ -192,7 +212,7 @@ func drawChange(t *rapid.T, tree any, isSchema bool) any {
 			case key == "const":
 				out[key] = tree[key]
 			default:
-				out[key] = drawChange(t, tree[key], !strings.HasSuffix(key, "roperties") || key == "additionalProperties")
+				out[key] = drawChange(t, tree[key], key != "properties" && key != "patternProperties" && !strings.HasPrefix(key, "dependent"))
 			}
 		}
 		if isSchema && rapid.IntRange(0, 3).Draw(t, "add") == 3 {

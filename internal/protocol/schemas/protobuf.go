@@ -2,7 +2,6 @@ package schemas
 
 import (
 	"cmp"
-	_ "embed"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -19,11 +18,6 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// imports has the Protobuf files for which serializers register no reference, each below a line "-- NAME --".
-//
-//go:embed imports.txt
-var imports string
-
 // mainFile is the name of the file that is the schema itself. No import has such a name.
 const mainFile = "the schema"
 
@@ -32,12 +26,18 @@ type protobufSchema struct {
 	descriptor *descriptorpb.FileDescriptorProto
 }
 
-func parseProtobuf(text string, references []Reference) (*Schema, error) {
-	c := protobufCompiler{texts: map[string]string{}, files: map[string]linker.File{}}
-	for _, ref := range references {
-		c.texts[ref.Name] = ref.Text
+func parseProtobuf(source string, references []Reference) (*Schema, error) {
+	c := newProtobufCompiler(references)
+	file, text, err := c.compile(mainFile, source)
+	if err != nil && !errors.Is(err, ErrTooLarge) {
+		strictErr := err
+		c = newProtobufCompiler(references)
+		c.readsDialect = true
+		file, text, err = c.compile(mainFile, source)
+		if err != nil && strings.HasSuffix(strictErr.Error(), err.Error()) {
+			err = strictErr // it is the same error, with its line
+		}
 	}
-	file, text, err := c.compile(mainFile, text)
 	if err != nil {
 		return nil, err
 	}
@@ -46,6 +46,7 @@ func parseProtobuf(text string, references []Reference) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
+	normal += strings.Join(slices.Sorted(slices.Values(c.unknownOptions)), "\n")
 	parsed := &protobufSchema{file: file, descriptor: descriptor}
 	return &Schema{kind: Protobuf, text: text, normal: normal, protobuf: parsed}, nil
 }
@@ -76,6 +77,21 @@ type protobufCompiler struct {
 	files   map[string]linker.File // nil while a file's imports are compiled
 	symbols linker.Symbols
 	cost    protobufCost
+
+	// readsDialect allows what Confluent's parser does (protobuf_dialect.go). Only then are the fields below it used.
+	readsDialect bool
+	// unknownOptions describes the options of the main file that nothing defines.
+	unknownOptions []string
+	// enumValues has the full names of the values of all enums so far.
+	enumValues map[string]bool
+}
+
+func newProtobufCompiler(references []Reference) *protobufCompiler {
+	c := &protobufCompiler{texts: map[string]string{}, files: map[string]linker.File{}, enumValues: map[string]bool{}}
+	for _, ref := range references {
+		c.texts[ref.Name] = ref.Text
+	}
+	return c
 }
 
 // compile returns a file and its text, which is new if it came as a descriptor.
@@ -123,6 +139,9 @@ func (c *protobufCompiler) compileText(name, text string) (linker.Result, error)
 	if err := c.cost.add(parsed.FileDescriptorProto()); err != nil {
 		return nil, err
 	}
+	if c.readsDialect {
+		return c.linkDialect(tree, parsed.FileDescriptorProto())
+	}
 	parsed, err = parser.ResultFromAST(tree, true, handler)
 	if err != nil {
 		return nil, withLine(err)
@@ -143,6 +162,9 @@ func (c *protobufCompiler) compileText(name, text string) (linker.Result, error)
 
 func withLine(err error) error {
 	if at, ok := errors.AsType[reporter.ErrorWithPos](err); ok {
+		if at.GetPosition().Line == 0 {
+			return errors.New(shorten(at.Unwrap().Error()))
+		}
 		return fmt.Errorf("line %d: %s", at.GetPosition().Line, shorten(at.Unwrap().Error()))
 	}
 	return err

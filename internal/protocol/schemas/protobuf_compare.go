@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -141,13 +142,20 @@ func oneofNames(message protoreflect.MessageDescriptor) map[protoreflect.Name]bo
 func compareRemoved(reader, writer protoreflect.MessageDescriptor) *Refusal {
 	readerFields := fieldsByNumber(reader)
 	readerOneofs := oneofNames(reader)
+	// A oneof that has got another name is still the same one.
+	for i := range writer.Fields().Len() {
+		written := writer.Fields().Get(i)
+		if oneofName(written) != "" && oneofName(readerFields[written.Number()]) != "" {
+			readerOneofs[oneofName(written)] = true
+		}
+	}
 	for i := range writer.Fields().Len() {
 		written := writer.Fields().Get(i)
 		read := readerFields[written.Number()]
 		if read == nil && isRequired(written) {
 			return atField(written, "the writer requires this field, and the reader lacks it", "keep the field")
 		}
-		if oneof := oneofName(written); readerOneofs[oneof] && oneofName(read) != oneof {
+		if oneof := oneofName(written); readerOneofs[oneof] && oneofName(read) == "" {
 			return atField(written, "the reader's oneof lacks this field, and would seem not to be set", "keep the field")
 		}
 	}
@@ -187,7 +195,7 @@ func compareFields(read, written protoreflect.FieldDescriptor) *Refusal {
 	group := wireGroup(read.Kind())
 	same := group == wireGroup(written.Kind())
 	if same && read.Message() != nil && !read.IsMap() && !written.IsMap() {
-		same = read.Message().FullName() == written.Message().FullName()
+		same = nameInPackage(read.Message()) == nameInPackage(written.Message())
 	}
 	if !same {
 		return atField(read, fmt.Sprintf("the reader's %s cannot hold the writer's %s", typeName(read), typeName(written)), remedy)
@@ -197,6 +205,11 @@ func compareFields(read, written protoreflect.FieldDescriptor) *Refusal {
 		return atField(read, "the number is repeated in only one of the schemas", remedy)
 	}
 	return nil
+}
+
+// nameInPackage leaves the package out, because an imported message may move to another one.
+func nameInPackage(message protoreflect.MessageDescriptor) string {
+	return strings.TrimPrefix(string(message.FullName()), string(message.ParentFile().Package())+".")
 }
 
 func typeName(field protoreflect.FieldDescriptor) string {

@@ -33,7 +33,7 @@ type protobufUses struct{ extensions, defaults, optionWords int }
 // add adds a file, and fails if the schema has become too costly.
 func (c *protobufCost) add(file *descriptorpb.FileDescriptorProto) error {
 	var uses protobufUses
-	c.walk(file.ProtoReflect(), &uses)
+	walkDescriptor(file.ProtoReflect(), "", func(part protoreflect.Message, _ string) { c.count(part, &uses) })
 	if uses.extensions > 0 {
 		c.extensions += uses.extensions
 		c.mostOptionFields = max(c.mostFields, c.extensions)
@@ -45,22 +45,6 @@ func (c *protobufCost) add(file *descriptorpb.FileDescriptorProto) error {
 		return errTooCostly
 	}
 	return nil
-}
-
-// walk counts a part of a descriptor and all parts within it.
-func (c *protobufCost) walk(part protoreflect.Message, uses *protobufUses) {
-	c.count(part, uses)
-	for field, value := range part.Range {
-		switch {
-		case field.Message() == nil || field.IsMap():
-		case field.IsList():
-			for i := range value.List().Len() {
-				c.walk(value.List().Get(i).Message(), uses)
-			}
-		default:
-			c.walk(value.Message(), uses)
-		}
-	}
 }
 
 func (c *protobufCost) count(part protoreflect.Message, uses *protobufUses) {

@@ -64,7 +64,24 @@ func (c *protobufCompiler) print(descriptor *descriptorpb.FileDescriptorProto) (
 	if err == nil && len(text) > MaxBytes {
 		err = fmt.Errorf("%w: as text it has %d bytes, and the limit is %d", ErrTooLarge, len(text), MaxBytes)
 	}
-	return text, err
+	return withoutDotsInLiterals(text), err
+}
+
+// withoutDotsInLiterals mends the printer's "{ [.a.b]: 1 }" for an extension within the value of an option. The
+// language allows no dot before such a name, and has "[." nowhere else.
+func withoutDotsInLiterals(text string) string {
+	var out strings.Builder
+	for i := 0; i < len(text); {
+		end := i + 1
+		if text[i] == '"' || text[i] == '\'' {
+			end = min(endOfString(text, i), len(text))
+		}
+		if text[i] != '.' || i == 0 || text[i-1] != '[' {
+			out.WriteString(text[i:end])
+		}
+		i = end
+	}
+	return out.String()
 }
 
 // The numbers of fields in descriptor.proto, which make up the path of a place in a file.

@@ -33,6 +33,7 @@ func TestProtobufVerdicts(t *testing.T) {
 		{`oneof o { int32 a = 1; int32 b = 2; }`, `oneof o { int32 a = 1; } int32 b = 2;`, "together"},
 		{`oneof o { int32 a = 1; int32 b = 2; }`, `int32 a = 1;`, ""},
 		{`oneof o { int32 a = 1; int32 b = 2; }`, `int32 a = 1; int32 b = 2;`, "together"},
+		{`oneof p { int32 a = 1; }`, `oneof o { int32 a = 1; int32 b = 2; }`, "oneof lacks"},
 		{`oneof p { int32 a = 1; int32 b = 2; }`, `oneof o { int32 a = 1; int32 b = 2; }`, ""},
 	})
 	checkVerdicts(t, Protobuf, Strict, asItIs, []verdict{
@@ -50,6 +51,11 @@ func TestProtobufComparesTheMessagesOfReferences(t *testing.T) {
 	}
 	if refusal := CanRead(with("string"), with("int32"), Strict); refusal == nil || refusal.Path != "B.n" {
 		t.Errorf("got %v", refusal)
+	}
+	moved := mustParse(t, Protobuf, `syntax = "proto3"; import "b.proto"; message A { other.B b = 1; }`,
+		Reference{"b.proto", `syntax = "proto3"; package other; message B { int32 n = 1; }`})
+	if refusal := CanRead(moved, with("int32"), Strict); refusal != nil {
+		t.Errorf("a message that has moved to another package: %v", refusal)
 	}
 }
 

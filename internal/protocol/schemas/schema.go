@@ -103,7 +103,8 @@ func (s *Schema) Type() Type { return s.kind }
 func (s *Schema) Text() string { return s.text }
 
 // Normal returns the normal form, which is equal for two schemas that differ only in layout, comments, the order of
-// JSON keys or of Protobuf's fields and imports, and in how names are qualified. It does not cover the references.
+// JSON keys or of Protobuf's fields and imports, in how names are qualified, and in what Avro's library for Java does
+// not print. It does not cover the references.
 // It is for comparing and hashing within one process: it need not be text, and may change with a release.
 func (s *Schema) Normal() string { return s.normal }
 
