@@ -25,6 +25,9 @@ var table = []Format{
 	},
 	{Name: Mirrors, Level: 2, Where: "the settings `mirror.*` of a topic"},
 	{Name: Tiering, Level: 2, Where: "the setting `remote.log.id` of a topic"},
+	{Name: "BucketMarker", Where: "the setting `remote.log.marker` of all brokers"},
+	{Name: "BucketConflicts", Where: "the setting `remote.log.conflicts` of all brokers"},
+	{Name: "HighestSchemaIDs", Where: "the settings `schema.registry.highest.id.*` of broker -1"},
 
 	// Internal topics.
 	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
