@@ -40,7 +40,8 @@ var (
 	describeT = needs(onT(acl.Describe))
 
 	registryCases = []registryCase{
-		{route: "GET /"}, {route: "GET /v1/metadata/id"}, {route: "GET /schemas/types"}, {route: "GET /config"}, {route: "GET /mode"},
+		{route: "GET /"}, {route: "GET /v1/metadata/id"}, {route: "GET /v1/metadata/version"},
+		{route: "GET /schemas/types"}, {route: "GET /config"}, {route: "GET /mode"},
 		{route: "GET /schemas", needs: describeT, shows: "t-here-value"},
 		{route: "GET /subjects", needs: describeT, shows: "t-here-value"},
 		{route: "GET /contexts", needs: needs(onT(acl.Describe).or(onC(acl.Describe))), shows: ".other"},

@@ -145,6 +145,11 @@ func (c copying) plan(ctx context.Context, before comparison) (*admin.Plan, erro
 		return p, nil
 	}
 	p.Notes = []string{"The target takes no other schemas during the copy, and is READWRITE afterwards."}
+	if unparsed := todo.Unparsed(); len(unparsed) > 0 {
+		p.Notes = append(p.Notes, fmt.Sprintf("Tidemark cannot parse %s. Its registry stores and serves them, but "+
+			"cannot check a new version against them: %s.", words.Of(len(unparsed), "version"),
+			strings.Join(unparsed[:min(len(unparsed), maxDifferences)], "; ")))
+	}
 	if len(todo.ToDelete) > 0 {
 		p.Notes = append(p.Notes, "It gets "+words.Of(len(todo.ToDelete), "soft deletion")+" that the source has.")
 	}

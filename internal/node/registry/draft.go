@@ -79,6 +79,8 @@ type candidate struct {
 	subject string
 	Schema
 	parsed *schemas.Schema // nil before parse
+	// doesNotParse is set if parse has refused a text of a known type.
+	doesNotParse bool
 }
 
 // candidateFor replaces the version Latest in the references of a draft by its number. With Live, a reference to a
@@ -110,6 +112,7 @@ func (c *candidate) parse() (err error) {
 		return err
 	}
 	c.parsed, err = c.state.Parse(ContextOf(c.subject), &c.Schema)
+	c.doesNotParse = err != nil && slices.Contains([]schemas.Type{"", schemas.Protobuf, schemas.JSON}, schemas.Type(c.Type))
 	switch {
 	case errors.Is(err, schemas.ErrTooLarge):
 		return Refuse(TooLarge, "%v", err)
@@ -143,16 +146,25 @@ func (s *State) Parse(context string, schema *Schema) (*schemas.Schema, error) {
 }
 
 // Serialized returns the schema of a version as the parameter format=serialized asks for it.
-func (s *State) Serialized(v *Version) (text string, err error) {
+func (s *State) Serialized(v *Version) (string, error) {
+	return s.formatted(v, "serialized", (*schemas.Schema).Serialized)
+}
+
+// Resolved returns the schema of a version as the parameter format=resolved asks for it.
+func (s *State) Resolved(v *Version) (string, error) {
+	return s.formatted(v, "resolved", func(parsed *schemas.Schema) (string, error) { return parsed.Resolved(), nil })
+}
+
+func (s *State) formatted(v *Version, name string, format func(*schemas.Schema) (string, error)) (text string, err error) {
 	if err := s.checkLimit(); err != nil {
 		return "", err
 	}
 	parsed, err := s.Parse(v.context, v.Schema)
 	if err == nil {
-		text, err = parsed.Serialized()
+		text, err = format(parsed)
 	}
 	if err != nil {
-		return "", Refuse(InvalidSchema, "the schema with id %d cannot be serialized: %v", v.ID, err)
+		return "", Refuse(InvalidSchema, "the schema with id %d cannot be %s: %v", v.ID, name, err)
 	}
 	return text, nil
 }
@@ -199,7 +211,11 @@ func (s *State) hasNormalForm(v *Version, wanted *schemas.Schema) bool {
 // fits reports whether all but the text of a version is as the candidate asks. Metadata and rules count only if the
 // candidate has them.
 func (c *candidate) fits(v *Version) bool {
-	return v.Type == c.Type && sameReferences(v.context, v.Schema, &c.Schema) &&
+	return sameReferences(v.context, v.Schema, &c.Schema) && c.fitsButForReferences(v)
+}
+
+func (c *candidate) fitsButForReferences(v *Version) bool {
+	return v.Type == c.Type &&
 		(c.Metadata == nil || bytes.Equal(encode(c.Metadata), encode(v.Metadata))) &&
 		(c.RuleSet == nil || bytes.Equal(encode(c.RuleSet), encode(v.RuleSet)))
 }
@@ -229,6 +245,27 @@ func (c *candidate) find(versions []*Version) (*Version, error) {
 	return nil, nil
 }
 
+// findAlsoResolved is like find. But an Avro schema without references also finds a version whose references, written
+// out, give that schema. Java's serializer sends only this form.
+func (c *candidate) findAlsoResolved(versions []*Version) (*Version, error) {
+	found, err := c.find(versions)
+	if found != nil || err != nil || c.Type != "" || len(c.References) > 0 {
+		return found, err
+	}
+	for _, v := range versions {
+		if len(v.References) == 0 || !c.fitsButForReferences(v) {
+			continue
+		}
+		if err := c.state.checkLimit(); err != nil {
+			return nil, err
+		}
+		if parsed, err := c.state.Parse(v.context, v.Schema); err == nil && parsed.ResolvedNormal() == c.parsed.Normal() {
+			return v, nil
+		}
+	}
+	return nil, nil
+}
+
 // Lookup returns the newest version of a subject that is the schema of a draft.
 func (s *State) Lookup(subject string, d *Draft, f Filter) (*Version, error) {
 	versions := slices.Collect(s.newestFirst(subject, f))
@@ -239,7 +276,7 @@ func (s *State) Lookup(subject string, d *Draft, f Filter) (*Version, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := c.find(versions)
+	v, err := c.findAlsoResolved(versions)
 	if err == nil && v == nil {
 		return nil, ErrNoSchema
 	}

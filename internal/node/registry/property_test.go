@@ -44,15 +44,19 @@ func (m *model) register(t *rapid.T) {
 		return
 	}
 	id := fmt.Sprint(v.context, v.ID)
+	normal := v.Text
 	parsed, err := m.Parse(v.context, v.Schema)
-	if err != nil {
-		t.Fatalf("%+v does not parse: %v", v, err)
+	switch {
+	case err == nil:
+		normal = parsed.Normal()
+	case !imports && First(before.WithID(v.context, v.ID)) == nil:
+		t.Fatalf("%+v is not imported, and does not parse: %v", v, err)
 	}
 	free := First(before.WithID(v.context, v.ID)) == nil
-	if was, ok := m.given[id]; ok && (free && !imports || !free && was != parsed.Normal()) {
+	if was, ok := m.given[id]; ok && (free && !imports || !free && was != normal) {
 		t.Fatalf("id %s is given twice: to %s, and to %+v", id, was, v)
 	}
-	m.given[id] = parsed.Normal()
+	m.given[id] = normal
 	if again, records, err := m.Register(subject, &d, anybody); d.References == nil && (err != nil || len(records) > 0 || again.ID != v.ID) {
 		t.Fatalf("the same request gives %+v after %+v: %v", again, v, err)
 	}

@@ -100,6 +100,34 @@ func (s *State) Contexts() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
+// InAnyContext returns a subject, and if it names no context, then the same name in each other context that has it.
+// Clients seldom know the context of a subject that was linked or copied, so a read tries these in their order.
+func (s *State) InAnyContext(subject string) []string {
+	subjects := []string{subject}
+	if ContextOf(subject) != DefaultContext || IsContext(subject) {
+		return subjects
+	}
+	for context := range s.highest.Scan {
+		if other := Qualify(context, subject); other != subject && First(s.ofSubject(other)) != nil {
+			subjects = append(subjects, other)
+		}
+	}
+	return subjects
+}
+
+// ContextOfID returns the context in which a subject has an id, by InAnyContext. If none has, it returns false and
+// the context that the subject names.
+func (s *State) ContextOfID(id int32, subject string) (context string, found bool) {
+	for _, candidate := range s.InAnyContext(subject) {
+		for v := range s.WithID(ContextOf(candidate), id) {
+			if v.Subject == candidate {
+				return v.context, true
+			}
+		}
+	}
+	return ContextOf(subject), false
+}
+
 // inScope yields the versions of a subject or of a whole context, also soft-deleted ones.
 func (s *State) inScope(scope string) iter.Seq[*Version] {
 	if !IsContext(scope) {

@@ -18,11 +18,13 @@ func (s *State) Register(subject string, d *Draft, mayAdd func(affectsAll bool) 
 	asked := slices.DeleteFunc(slices.Collect(s.newestFirst(subject, Live)), func(v *Version) bool {
 		return d.ID != 0 && d.ID != v.ID || d.Version != 0 && d.Version != v.Number
 	})
-	v, err := c.find(asked)
-	if err != nil || v != nil {
+	imports := s.Mode(subject) == Import
+	v, err := c.findAlsoResolved(asked)
+	// Records may name any id of the other registry, and one schema that only it can parse must not end the import.
+	storesUnparsed := imports && d.ID != 0 && c.doesNotParse
+	if v != nil || err != nil && !storesUnparsed {
 		return v, nil, err
 	}
-	imports := s.Mode(subject) == Import
 	if err := cmp.Or(mayAdd(imports && d.ID != 0), checkSubject(subject), s.checkWritable(subject)); err != nil {
 		return nil, nil, err
 	}

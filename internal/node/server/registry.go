@@ -103,7 +103,7 @@ func (s *Server) startRegistry(host *Host) (*Running, error) {
 	s.broker.schemas.serve = func() {
 		service := s.broker.schemas.service
 		service.Follow()
-		api.Open(rest.Backend{Store: service, ClusterID: s.dirs.ClusterID, Identify: logins.client})
+		api.Open(rest.Backend{Store: service, ClusterID: s.dirs.ClusterID, Version: s.opts.Version, Identify: logins.client})
 	}
 	s.collect(func(m *telemetry.Registry) { m.CollectSchemaRequests(api.Answered) })
 

@@ -54,6 +54,9 @@ func (b *brokerRole) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
 	return func(d *image.Delta, im *image.Image) {
 		warned := 0
 		for r := range d.ChangedConfigs() {
+			if r.IsHidden() {
+				continue
+			}
 			now := im.Configs.Get(r.Type, r.Name)
 			for _, key := range slices.Sorted(maps.Keys(now)) {
 				if before != nil {

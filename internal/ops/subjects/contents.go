@@ -186,6 +186,14 @@ func (c *Contents) referred(from Place) []Place {
 
 // normal returns the normal form of a schema, or its text if it does not parse.
 func (c *Contents) normal(at Place) string {
+	parsed, err := c.parse(at)
+	if err != nil {
+		return c.Versions[at].Schema
+	}
+	return parsed.Normal()
+}
+
+func (c *Contents) parse(at Place) (*schemas.Schema, error) {
 	v := c.Versions[at]
 	src := schemas.Source{Type: schemas.Type(v.Type), Text: v.Schema}
 	queue := []Place{at}
@@ -198,11 +206,7 @@ func (c *Contents) normal(at Place) string {
 			}
 		}
 	}
-	parsed, err := schemas.Parse(src)
-	if err != nil {
-		return v.Schema
-	}
-	return parsed.Normal()
+	return schemas.Parse(src)
 }
 
 // differs returns what is not the same in the schemas at two places, or "". A registry may store another layout than

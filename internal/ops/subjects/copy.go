@@ -146,6 +146,18 @@ func (c *Copy) Differences() []string {
 	return out
 }
 
+// Unparsed returns a sentence for each missing version that Tidemark cannot parse. It stores and serves such a
+// version, but cannot compare a new one with it, or decode its records.
+func (c *Copy) Unparsed() []string {
+	var out []string
+	for _, at := range c.Missing {
+		if _, err := c.source.parse(at); err != nil {
+			out = append(out, fmt.Sprintf("%s (%v)", at, err))
+		}
+	}
+	return out
+}
+
 // Contexts returns the contexts of the source that have subjects. The default one is "".
 func (c *Copy) Contexts() []string {
 	found := map[string]bool{}

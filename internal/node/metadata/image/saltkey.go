@@ -9,6 +9,9 @@ const (
 	saltKeySetting = "delegation.token.secret.key"
 )
 
+// IsHidden reports whether a resource is that broker. What it has are no settings of an operator.
+func (r Resource) IsHidden() bool { return r.Type == ResourceBroker && r.Name == saltKeyBroker }
+
 // SaltKey returns the key from which nodes make up the salts of unknown users, or "" if none is stored yet.
 func (c Configs) SaltKey() string {
 	key, _ := c.Value(ResourceBroker, saltKeyBroker, saltKeySetting)

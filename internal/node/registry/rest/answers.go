@@ -3,6 +3,7 @@ package rest
 import (
 	"encoding/json"
 	"io"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/registry"
 	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
@@ -28,11 +29,17 @@ func reply[T any](q *request, answer T) error {
 // schemaOf returns the schema of a version, in the format that the request asks for.
 func (q *request) schemaOf(state *registry.State, v *registry.Version) (schemaAnswer, error) {
 	answer := schemaAnswer{GUID: v.GUID.String(), Schema: *v.Schema}
-	if schemas.Type(v.Type) != schemas.Protobuf || q.query.Get("format") != "serialized" {
+	var format func(*registry.State, *registry.Version) (string, error)
+	switch asked := strings.ToLower(q.query.Get("format")); {
+	case asked == "serialized" && schemas.Type(v.Type) == schemas.Protobuf:
+		format = (*registry.State).Serialized
+	case asked == "resolved" && v.TypeName() == registry.Avro && len(v.References) > 0:
+		format = (*registry.State).Resolved
+	default:
 		return answer, nil
 	}
 	err := q.parsing(state, func(state *registry.State) (err error) {
-		answer.Text, err = state.Serialized(v)
+		answer.Text, err = format(state, v)
 		return err
 	})
 	return answer, err

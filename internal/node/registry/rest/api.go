@@ -42,6 +42,8 @@ type Store interface {
 type Backend struct {
 	Store     Store
 	ClusterID string
+	// Version is that of the broker.
+	Version string
 	// Identify returns who has sent a request. Its error is a *registry.Error, for which it may set headers.
 	Identify func(http.Header, *http.Request) (Client, error)
 }

@@ -16,14 +16,17 @@ func noHolders(*registry.State) iter.Seq[*registry.Version] {
 	return slices.Values([]*registry.Version(nil))
 }
 
-// withID is for the id in the path. Its context is that of the parameter subject, or of the path.
+// withID is for the id in the path. Its context is the one in which the parameter subject has that id, or else the one
+// that this parameter or the path names.
 func (q *request) withID() holders {
 	id, err := strconv.ParseInt(q.args[0], 10, 32)
 	if err != nil {
 		return noHolders
 	}
-	context := registry.ContextOf(q.qualify(q.query.Get("subject")))
-	return func(s *registry.State) iter.Seq[*registry.Version] { return s.WithID(context, int32(id)) }
+	return func(s *registry.State) iter.Seq[*registry.Version] {
+		context, _ := s.ContextOfID(int32(id), q.qualify(q.query.Get("subject")))
+		return s.WithID(context, int32(id))
+	}
 }
 
 func (q *request) withGUID() holders {
@@ -48,6 +51,14 @@ func (q *request) known(of holders) (*registry.State, *registry.Version, error) 
 	topic := topicOf(q.readerOf(state, of(state)))
 	if !q.client.Sees(acl.Describe, topic) || !q.client.May(acl.Describe, topic, false) {
 		return q.current(of) // the schema may have got another subject
+	}
+	subject := q.qualify(q.query.Get("subject"))
+	if _, found := state.ContextOfID(v.ID, subject); found || registry.IsContext(subject) {
+		return state, v, nil
+	}
+	// The subject may have got this id in another context a moment ago, and then it stands for another schema.
+	if newer, other, err := q.current(of); err == nil || asRefusal(err).Code != registry.Unavailable {
+		return newer, other, err
 	}
 	return state, v, nil
 }

@@ -85,8 +85,9 @@ func (p *parsers) leave(holder httplimit.Holder) {
 	}
 }
 
-var errTurnOver = registry.Refuse(registry.TooLarge, "comparing the schema with the versions of the subject takes "+
-	"more than %v; delete old versions permanently, or use another subject", parserTurn)
+// errTurnOver is an error after which clients try again, because the cause may be a machine that is busy for a while.
+var errTurnOver = registry.Refuse(registry.Unavailable, "comparing the schema with the versions of the subject has "+
+	"taken more than %v; try again, and if that stays so on an idle broker, use a new subject", parserTurn)
 
 // parserPlace is the place of one request. The request takes it only when it first has to parse, so the look-up of a
 // text that is stored as it was sent never waits.

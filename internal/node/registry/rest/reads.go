@@ -16,6 +16,11 @@ func (q *request) types() error {
 	return reply(q, []schemas.Type{schemas.JSON, schemas.Protobuf, schemas.Avro})
 }
 
+// serverVersion is for tools that show which registry they talk to.
+func (q *request) serverVersion() error {
+	return reply(q, map[string]string{"version": q.Version, "commitId": "tidemark"})
+}
+
 func (q *request) clusterID() error {
 	type scope struct {
 		Path     []string          `json:"path"`
@@ -91,6 +96,20 @@ func (q *request) versions() error {
 	return reply(q, page(q, numbersOf(versions)))
 }
 
+// inAnyContext returns what find gives for the first of registry.InAnyContext that has it, or else its first error.
+// All these subjects have the same ACLs.
+func inAnyContext(state *registry.State, subject string, find func(string) (*registry.Version, error)) (*registry.Version, error) {
+	var first error
+	for _, candidate := range state.InAnyContext(subject) {
+		v, err := find(candidate)
+		if err == nil || asRefusal(err).Code == registry.TooManyRequests || asRefusal(err).Code == registry.Unavailable {
+			return v, err
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, first
+}
+
 // version returns the version that the path names.
 func (q *request) version(f registry.Filter) (*registry.State, *registry.Version, error) {
 	number, err := q.number()
@@ -101,7 +120,9 @@ func (q *request) version(f registry.Filter) (*registry.State, *registry.Version
 	if err != nil {
 		return nil, nil, err
 	}
-	v, err := state.Version(q.scope(), number, f)
+	v, err := inAnyContext(state, q.scope(), func(subject string) (*registry.Version, error) {
+		return state.Version(subject, number, f)
+	})
 	return state, v, cmp.Or(q.needVersion(state, q.scope(), v), err)
 }
 
@@ -187,7 +208,9 @@ func (q *request) lookUp() error {
 	}
 	var v *registry.Version
 	err = q.parsing(state, func(state *registry.State) (err error) {
-		v, err = state.Lookup(q.scope(), d, q.filter())
+		v, err = inAnyContext(state, q.scope(), func(subject string) (*registry.Version, error) {
+			return state.Lookup(subject, d, q.filter())
+		})
 		return err
 	})
 	if err != nil && asRefusal(err).Code == registry.TooManyRequests {

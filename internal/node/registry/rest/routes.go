@@ -54,6 +54,7 @@ var routes = []route{
 	{"GET", "/contexts", (*request).contexts},
 	{"DELETE", "/contexts/CONTEXT", (*request).deleteContext},
 	{"GET", "/v1/metadata/id", (*request).clusterID},
+	{"GET", "/v1/metadata/version", (*request).serverVersion},
 	{"GET", "/", (*request).root},
 }
 
