@@ -52,7 +52,8 @@ func TestEveryClientReadsACompactedTopicWithManyEpochs(t *testing.T) {
 // writeKeys writes the numbered records from first to last, each with its number as the key.
 func writeKeys(t *testing.T, s *testkit.Server, topic string, first, last int) {
 	t.Helper()
-	cl := testkit.ClientOf(t, s.Bootstrap(), kgo.DefaultProduceTopic(topic), kgo.DisableIdempotentWrite())
+	cl := testkit.ClientOf(t, s.Bootstrap(), kgo.DefaultProduceTopic(topic), kgo.DisableIdempotentWrite(),
+		kgo.ProducerBatchCompression(kgo.NoCompression())) // the tests install no codec for kafka-python
 	defer cl.Close()
 	var all []*kgo.Record
 	for i := first; i <= last; i++ {

@@ -47,7 +47,8 @@ func (s *Server) openListeners(context.Context) error {
 // storageShort reports whether a disk or the cache of tiered storage needs what unread responses may hold. It is called
 // only once clients are served.
 func (b *brokerRole) storageShort() bool {
-	return slices.ContainsFunc(b.dataDirs(), func(d *logdir.Dir) bool { return b.fs.Short(d.Path) })
+	diskShort := slices.ContainsFunc(b.dataDirs(), func(d *logdir.Dir) bool { return b.fs.Short(d.Path) })
+	return diskShort || b.remote.CacheFull()
 }
 
 func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protected bool) (*network.Server, error) {
