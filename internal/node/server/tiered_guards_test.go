@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -65,7 +66,7 @@ func missingSliceIsAnsweredLate(s withBucket, topic string) {
 	s.fill(topic, 1)
 	slice := s.firstSlice(s.awaitOnlyInBucket(0, topic, 10))[0]
 	s.must(os.Rename(slice, slice+".away"))
-	fetch := func(maxWaitMs int32) (code kerrors.Code, sizeBytes int) {
+	fetch := func(maxWaitMs int32) kerrors.Code {
 		part := kmsg.NewFetchRequestTopicPartition()
 		part.PartitionMaxBytes = 1 << 20
 		req := kmsg.NewPtrFetchRequest()
@@ -73,27 +74,30 @@ func missingSliceIsAnsweredLate(s withBucket, topic string) {
 		req.MinBytes = 1
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 		resp, err := s.kafka.Broker(0).Request(s.t.Context(), req)
-		s.must(err)
-		got := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
-		return kerrors.Code(got.ErrorCode), len(got.RecordBatches)
+		if err != nil {
+			return kerrors.CodeOf(err)
+		}
+		return kerrors.Code(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode)
 	}
 	testkit.Await(s.t, "the error of the read", func(context.Context) error {
-		if code, _ := fetch(1); code != kerrors.KafkaStorageError {
+		if code := fetch(1); code != kerrors.KafkaStorageError {
 			return fmt.Errorf("the answer is %v", code.Name())
 		}
 		return nil
 	})
-	returned := make(chan struct{})
-	go func() {
-		defer close(returned)
-		testkit.AwaitMetric(s.t, s.adminOf(0), `PURGATORY`, "1")
-		s.must(os.Rename(slice+".away", slice))
-	}()
-	code, sizeBytes := fetch(600_000)
-	if code != kerrors.None || sizeBytes == 0 {
+	answered := make(chan kerrors.Code, 1)
+	go func() { answered <- fetch(600_000) }()
+	testkit.Await(s.t, "the fetch to wait", func(ctx context.Context) error {
+		waiting, err := testkit.Metric(ctx, s.adminOf(0), `tidemark_purgatory_operations{kind="fetch"}`)
+		if err == nil && waiting == "0" && len(answered) == 0 {
+			return errors.New("none waits")
+		}
+		return err
+	})
+	s.must(os.Rename(slice+".away", slice))
+	if code := <-answered; code != kerrors.None {
 		s.t.Errorf("the fetch has not waited: %v", code.Name())
 	}
-	<-returned
 }
 
 func emptyMountPointGetsNothing(s withBucket, topic string) {

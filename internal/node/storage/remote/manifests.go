@@ -127,7 +127,7 @@ func (p *Partition) loaded(err error) {
 	p.mu.Lock()
 	if err != nil && p.ctx.Err() == nil {
 		if time.Since(p.readErrAt) >= readTroubleLasts {
-			p.logger.Warn("cannot read from tiered storage; readers of old records wait", "error", err)
+			p.logger.Warn("cannot read from tiered storage; readers of old records wait"+remedyForReaders(err), "error", err)
 		}
 		p.readErr = err
 		p.readErrAt = time.Now()
@@ -138,6 +138,14 @@ func (p *Partition) loaded(err error) {
 	}
 	p.mu.Unlock()
 	p.host.Wake()
+}
+
+// remedyForReaders returns the end of the sentence that reports a failed read.
+func remedyForReaders(err error) string {
+	if !isDamage(err) {
+		return ""
+	}
+	return ". Put the object back, or run \"tidemark remote repair URL TOPIC\", which rebuilds what it can and names the rest"
 }
 
 // await calls try until it no longer returns ErrLoading.
