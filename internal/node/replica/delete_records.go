@@ -81,6 +81,7 @@ func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
 	if err := v.log.IncrementLogStartOffset(offset); err != nil {
 		return 0, kerrors.CodeOf(err)
 	}
+	p.noteDeleted(v.LeaderEpoch, offset)
 	start := v.log.LogStartOffset()
 	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(start) })
 	p.m.waker.wake(p) // the followers have to learn it

@@ -23,7 +23,8 @@ const noReplica int32 = -1
 // Fetch reads the requested partitions and calls done exactly once. It answers at once if
 //   - MaxWaitMs is not positive or no partition is requested,
 //   - MinBytes are available, or the reader is in an older segment,
-//   - any partition has an error or a diverging epoch, or sends the consumer to a follower.
+//   - any partition has a diverging epoch, sends the consumer to a follower, or has an error other than a failed read from
+//     the bucket.
 //
 // Otherwise it answers when enough bytes have arrived, when something else changed that
 // the reader must know, or after MaxWaitMs. The first partition with data returns at
@@ -117,7 +118,9 @@ func (m *Manager) read(in *FetchInput, results []FetchResult) (bytes int, urgent
 		n := res.Records.SizeBytes()
 		bytes += n
 		budget = max(0, budget-n)
-		if res.ErrorCode != 0 || res.DivergingEpoch != nil || res.olderSegment || res.PreferredReadReplica != noReplica ||
+		// A consumer repeats a failed read from the bucket without a pause. FetchOp.Ready ends the wait for a failed disk.
+		failed := res.ErrorCode != 0 && (in.ReplicaID != consumerReplica || res.ErrorCode != int16(kerrors.KafkaStorageError))
+		if failed || res.DivergingEpoch != nil || res.olderSegment || res.PreferredReadReplica != noReplica ||
 			res.throttled && n > 0 { // those bytes are paid for
 			urgent = true
 		}
@@ -432,7 +435,7 @@ func (op *FetchOp) readyAt(i int, have *int) bool {
 		return false
 	}
 	if fp.FetchOffset < v.log.LocalStartOffset() {
-		return op.in.fromFollower() || t.p.tieredReady(fp.FetchOffset)
+		return op.in.fromFollower() || t.p.tieredHasRecords(fp.FetchOffset)
 	}
 	*have += op.available(v.log, fp, t.seenEnd)
 	return *have >= int(op.in.MinBytes)
