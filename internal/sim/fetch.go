@@ -93,6 +93,10 @@ func (r *replica) follow(asked partition.FetchPosition, got *fetched) bool {
 		r.note("gives up its log that ends at %d, and begins at %d", r.log.end(), step.Offset)
 		r.log.restartAt(step.Offset)
 		r.settle(r.core.Truncated(r.log.ends()))
+	case partition.Keep:
+		// No leader here lacks a committed record after a clean election, or checkLeader would have said so.
+		r.topic.violated("n%d refuses to cut its log at offset %d", r.id(), step.Offset)
+		return false
 	case partition.BackOff, partition.Ignore:
 		return false
 	}

@@ -90,6 +90,7 @@ func (r *replica) apply(part *image.Partition) {
 			Leader: part.Leader, LeaderEpoch: part.LeaderEpoch, PartitionEpoch: part.PartitionEpoch,
 			Replicas: part.Replicas, ISR: part.ISR, Adding: part.AddingReplicas, Removing: part.RemovingReplicas,
 			Recovering: part.LeaderRecoveryState != 0, Fsynced: part.Fsynced, OthersEligible: part.OthersEligible(),
+			CleanSince: part.CleanSince, CleanIsComplete: true,
 		})
 	}
 	if strict, minISR := r.topic.strictIn(r.broker.image), r.topic.minISRIn(r.broker.image); strict != r.strict || minISR != r.minISR {

@@ -43,7 +43,7 @@ var sabotages = []sabotage{
 	},
 	{
 		name: "count the page cache as fsynced", file: "node/replica/partition/follower.go",
-		right: "Durable: min(c.durable, c.logEnd)", wrong: "Durable: c.logEnd",
+		right: "Durable: min(c.durable, offset)", wrong: "Durable: offset",
 		by: simulator, complaint: "has not fsynced committed offset",
 	},
 	{
@@ -78,7 +78,7 @@ var sabotages = []sabotage{
 	},
 	{
 		name: "truncate to the high watermark", file: "node/replica/partition/follower.go",
-		right: "Offset: min(leader.EndOffset, end)", wrong: "Offset: min(leader.EndOffset, end, c.hw)",
+		right: "from: min(leader.EndOffset, end)", wrong: "from: min(leader.EndOffset, end, c.hw)",
 		by: simulator, complaint: "lacks committed offset",
 	},
 	{

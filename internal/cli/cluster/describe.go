@@ -28,6 +28,8 @@ type description struct {
 	Partitions *partitions      `json:"partitions,omitempty"`
 	Moves      []cluster.Move   `json:"moves"`
 	Strays     []cluster.Strays `json:"strays"`
+	// Kept are committed records that followers have, and their leaders lack.
+	Kept []cluster.KeptRecords `json:"kept_records,omitempty"`
 	// Quorum is nil if the cluster does not tell.
 	Quorum *cluster.Quorum `json:"quorum,omitempty"`
 	// QuorumMs is how long its leader took to answer.
@@ -100,10 +102,11 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	// What the controller answers may take all the time that there is, so it is asked beside the rest.
 	var asking sync.WaitGroup
 	var quorumErr, unreached error
-	var ofMoves, ofStrays cover.Gaps
+	var ofMoves, ofStrays, ofKept cover.Gaps
 	asking.Go(func() { quorumErr = d.readQuorum(ctx, from) })
 	asking.Go(func() { d.Moves, ofMoves = readMoves(ctx, from).Seen() })
 	asking.Go(func() { d.Strays, ofStrays = from.Strays(ctx, nodes.IDs()).Seen() })
+	asking.Go(func() { d.Kept, ofKept = from.KeptRecords(ctx, nodes.IDs()).Seen() })
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
@@ -111,6 +114,9 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	asking.Wait()
 	if d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves); len(d.Health.gaps) == 0 { // else the same brokers are missing
 		d.Gaps = append(d.Gaps, ofStrays...)
+		if len(ofStrays) == 0 {
+			d.Gaps = append(d.Gaps, ofKept...)
+		}
 	}
 	if topics != nil {
 		d.Partitions = summarize(topics, minISR, d.Moves)

@@ -4,9 +4,13 @@ import (
 	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/strayreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
+
+// maxKeptShown is how many followers are named that keep records which their leaders lack.
+const maxKeptShown = 10
 
 // problems returns what is wrong with a cluster, the worst first.
 func (d *description) problems(nowMs int64) []string {
@@ -14,6 +18,12 @@ func (d *description) problems(nowMs int64) []string {
 	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	if d.outage != "" {
 		add("%s", d.outage)
+	}
+	for _, k := range d.Kept[:min(len(d.Kept), maxKeptShown)] {
+		add("%s/%d: leader %d lacks the committed offsets %d to %d, which its follower on broker %d keeps", k.Topic, k.Partition, k.Leader, k.From, k.End-1, k.Broker)
+	}
+	if more := len(d.Kept) - maxKeptShown; more > 0 {
+		add("%s with committed records that the leader lacks (the JSON output lists them)", words.Of(more, "other follower"))
 	}
 	if p := d.Partitions; p != nil {
 		if p.Leaderless > 0 {
@@ -81,6 +91,9 @@ func showHealth(a *app.App, d *description) {
 	}
 	for _, p := range d.Problems {
 		a.Printf("problem: %s\n", p)
+	}
+	if len(d.Kept) > 0 {
+		a.Printf("A follower that keeps committed records soon leads, unless its leader has committed others. Then choose: %s.\n", strayreport.KeptRemedy)
 	}
 	showLeaderless(a, d)
 }

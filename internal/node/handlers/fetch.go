@@ -20,11 +20,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
-// maxFetchWaitMs limits fetch.max.wait.ms. If a client has too many requests in flight, we
-// stop reading from its connection and cannot notice that the client is gone. After a
-// minute we therefore send an empty response. A client that is still there asks again.
-const maxFetchWaitMs = 60_000
-
 // maxWaitingBytes limits what the waiting Fetches of a connection keep together, if there are
 // several. A session lets a tiny request wait for thousands of partitions, which no budget counts,
 // and a connection may have a hundred requests in flight. A Fetch that would pass the limit does
@@ -122,7 +117,7 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 		replicaID, replicaEpoch = req.ReplicaState.ID, req.ReplicaState.Epoch
 	}
 	in := replica.FetchInput{
-		ReplicaID: replicaID, ReplicaEpoch: replicaEpoch, MaxWaitMs: min(req.MaxWaitMillis, maxFetchWaitMs),
+		ReplicaID: replicaID, ReplicaEpoch: replicaEpoch, MaxWaitMs: fetchWaitMs(req.MaxWaitMillis, r.Conn.MaxIdle()),
 		MinBytes: req.MinBytes, MaxBytes: req.MaxBytes, Version: r.Header.Version,
 		ReadCommitted: req.IsolationLevel == 1, RackID: req.Rack, Listener: r.Conn.Listener(),
 	}
@@ -206,6 +201,7 @@ func wantedPartition(tp types.TopicIDPartition, p *kmsg.FetchRequestTopicPartiti
 		LastFetchedEpoch:   max(p.LastFetchedEpoch, -1),
 		LogStartOffset:     p.LogStartOffset,
 		DurableOffset:      wire.DurableOffset(&p.UnknownTags),
+		KeepsCommitted:     wire.KeepsCommitted(&p.UnknownTags),
 		MaxBytes:           p.PartitionMaxBytes,
 	}
 	if withHighWatermark && p.HighWatermark != math.MaxInt64 {
@@ -218,7 +214,7 @@ func fetchPartition(im *image.Image, p fetchsession.Partition) replica.FetchPart
 	out := replica.FetchPartition{
 		TP: p.TP, CurrentLeaderEpoch: p.CurrentLeaderEpoch, FetchOffset: p.FetchOffset,
 		LastFetchedEpoch: p.LastFetchedEpoch, LogStartOffset: p.LogStartOffset, DurableOffset: p.DurableOffset, MaxBytes: p.MaxBytes,
-		AwaitsHighWatermark: p.AwaitsHighWatermark, HighWatermark: p.HighWatermark,
+		AwaitsHighWatermark: p.AwaitsHighWatermark, HighWatermark: p.HighWatermark, KeepsCommitted: p.KeepsCommitted,
 	}
 	if p.TP.Topic == "" && !p.TP.TopicID.IsZero() {
 		out.Code = kerrors.UnknownTopicID

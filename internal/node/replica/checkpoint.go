@@ -46,7 +46,11 @@ func (c *checkpoints) load(dirs []*logdir.Dir, logs *log.Manager, logger *slog.L
 		found[d], c.files[d] = offsets, checkpoint.TableOf(offsets)
 	}
 	for _, l := range logs.All() {
-		if hw, ok := found[l.Dir()][l.TopicPartition()]; ok {
+		hw, ok := found[l.Dir()][l.TopicPartition()]
+		for i := 0; !ok && i < len(dirs); i++ { // somebody may have moved the log by hand
+			hw, ok = found[dirs[i]][l.TopicPartition()]
+		}
+		if ok {
 			l.SetHighWatermark(hw)
 		}
 	}
@@ -71,6 +75,15 @@ func (m *Manager) CheckpointHighWatermarks() {
 		c.note(l)
 	}
 	m.writeHighWatermarks()
+}
+
+// forgetOldHighWatermarks is called before new replicas get records. The files may still have the high watermark of a
+// deleted log with the same name, or one that lies above what a power cut has left. After the next crash, a follower
+// would take the new records below it for committed ones, and refuse to cut them.
+func (m *Manager) forgetOldHighWatermarks() {
+	if m.checkpoints.recount.Load() {
+		m.CheckpointHighWatermarks()
+	}
 }
 
 // note puts the high watermark of l into its file's content. The caller holds c.mu.

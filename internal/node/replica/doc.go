@@ -23,6 +23,7 @@
 //     acks=-1 that is after the high watermark covers the append.
 //   - A leader that may have been replaced gives no final answer on its own word (lease.go), and one
 //     that is replaced while it runs first lets its successor fetch what it has acknowledged (succession.go).
+//   - Only a leader's retention raises a log start, and a follower compacts only what its leader would (retention.go).
 //   - When a data directory fails, its partitions answer KAFKA_STORAGE_ERROR. All other
 //     partitions continue.
 //   - Nothing waits for tiered storage under a lock. A read that needs it gets ErrLoading, and is woken later.

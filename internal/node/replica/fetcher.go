@@ -263,6 +263,9 @@ func (f *fetcher) answered(fp *followed, a leaderAnswer) {
 		fp.leaderStart = a.LogStart
 		f.pay(fp, &a)
 	}
+	if action == partition.Keep && a.Diverging == nil {
+		fp.leaderStart = a.LogStart // it is not above the records that both logs have
+	}
 	f.note(fp, err)
 }
 

@@ -103,7 +103,10 @@ func (f *fetcher) planPartition(pl *fetchPlan, fp *followed) (again bool) {
 		TP: fp.p.tp, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: at.Offset, LastFetchedEpoch: at.LastEpoch,
 		LogStartOffset: min(start, at.LogStart), DurableOffset: at.Durable, MaxBytes: int32(maxBytes),
 	}
-	if fp.p.consumed.Load() {
+	if at.KeepsCommitted {
+		want.KeepsCommitted = true
+		want.MaxBytes = 1 // it appends nothing
+	} else if fp.p.consumed.Load() {
 		want.AwaitsHighWatermark, want.HighWatermark = true, next.leaderHW
 	}
 	f.session.Set(want)

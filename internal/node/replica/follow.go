@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -13,9 +14,10 @@ import (
 type leaderAnswer struct {
 	partition.FetchAnswer
 	// With OFFSET_MOVED_TO_TIERED_STORAGE, the follower goes on at a boundary of slices between these two.
-	highWatermark int64
-	lastStable    int64
-	records       []byte
+	highWatermark  int64
+	lastStable     int64
+	records        []byte
+	leaderCompacts bool
 }
 
 // nextFetch is what a follower asks of its leader next.
@@ -74,11 +76,13 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	l := p.view.Load().log
+	hw := l.HighWatermark()
+	if a.Diverging != nil && a.Diverging.EndOffset < hw {
+		found, err := l.HasRecords(a.Diverging.EndOffset, hw)
+		a.OnlyGap = !found && err == nil
+	}
 	p.mu.Lock()
-	// A mirror has its source's gaps also above the high watermark. A follower that has come so far may be elected.
-	// Failovers and cut-overs promote only a copy that is committed. Other topics must not go by the high watermark,
-	// because after a crash it can lie below what was compacted.
-	if p.core.MayMissDeletions() && (p.mirror.Load() == nil || asked.Offset < a.highWatermark) {
+	if p.core.MayMissDeletions() && (p.mirror.Load() == nil || p.mirrorIsBehind(asked, a)) {
 		a.Compacted = lacksRecords(a.records, asked.Offset)
 	}
 	next := p.core.Fetched(asked, a.FetchAnswer, l)
@@ -88,7 +92,10 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 	case partition.Ignore:
 	case partition.BackOff:
 		err = kerrors.New(a.Code, "the leader cannot continue this log at offset %d after epoch %d", asked.Offset, asked.LastEpoch)
+	case partition.Keep:
+		err = p.keep(asked, a)
 	case partition.AppendRecords:
+		p.leaderCompacts.Store(a.leaderCompacts)
 		var info log.AppendInfo
 		if len(a.records) > 0 {
 			info, err = l.AppendAsFollower(a.records, asked.LeaderEpoch)
@@ -107,8 +114,23 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 		}
 		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(l)) })
 		p.m.checkpoints.unsaved.add(p)
+		if l.HighWatermark() < hw {
+			p.m.checkpointChanges() // after a crash, the old high watermark would vouch for the records that come now
+		}
 	}
 	return next.Action, err
+}
+
+// mirrorIsBehind reports whether the follower of a mirror can neither be elected nor join the ISR with what it has.
+// Only then may a gap in the answer make it copy the log again, because a mirror has its source's gaps also among
+// records that are not committed. The leader's high watermark alone does not tell: after a crash it can lie below
+// what the leader has compacted. But those records are from before its present epoch. The caller holds p.mu.
+func (p *Partition) mirrorIsBehind(asked partition.FetchPosition, a *leaderAnswer) bool {
+	if asked.Offset < a.highWatermark {
+		return true
+	}
+	first, err := record.Parse(a.records)
+	return err == nil && first.PartitionLeaderEpoch() < asked.LeaderEpoch && !p.core.MayBeElected()
 }
 
 // lacksRecords reports whether compaction has removed a record between offset next and the end of
@@ -132,12 +154,28 @@ func (p *Partition) cut(l *log.Log, asked partition.FetchPosition, to partition.
 		logger.Info("the leader does not have the records that come next; starting again at its log start")
 		return l.TruncateFullyAndStartAt(to.Offset)
 	}
+	if to.SetAside {
+		return l.SetAsideAndTruncateTo(to.Offset)
+	}
 	if to.Action == partition.Recopy {
 		logger.Info("the leader has compacted records that this replica lacks, and deletions may be among them; copying the whole log again")
 	} else if to.Offset < asked.Offset {
 		logger.Info("removing records that the leader does not have")
 	}
 	return l.TruncateTo(to.Offset)
+}
+
+// continueFromBucket replaces the log by what the bucket has. Records that the bucket lacks are set aside, unless they
+// are a follower's and it never saw them committed. The caller holds p.following and p.leadership.
+func (p *Partition) continueFromBucket(l *log.Log, from *tier.Local) error {
+	offset, unlike, err := l.FirstUnlike(from)
+	if unlike && (offset < l.HighWatermark() || p.view.Load().Role == partition.RoleLeader) {
+		err = l.SetAsideAndTruncateTo(offset)
+	}
+	if err != nil {
+		return err
+	}
+	return l.ContinueFromBucket(*from)
 }
 
 // followLogStart raises the log start to that of the leader of leaderEpoch, as far as the
@@ -149,7 +187,11 @@ func (p *Partition) followLogStart(leaderEpoch int32, leaderStart int64) error {
 	if v.readable(leaderEpoch, false) != kerrors.None {
 		return nil
 	}
+	before := v.log.LogStartOffset()
 	err := v.log.IncrementLogStartOffset(min(leaderStart, v.log.HighWatermark()))
+	if v.log.LogStartOffset() > before {
+		v.log.DeleteBelowStartSoon()
+	}
 	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(v.log.LogStartOffset()) })
 	return err
 }

@@ -34,9 +34,15 @@ func TestRelaxedFollowerFsyncsForAStrictLeader(t *testing.T) {
 }
 
 // A mirror's leader gets batches that its source has compacted, before they are committed here. A follower that has
-// all committed records may be elected, so it must keep them.
+// all committed records may be elected, so it must keep them. A leader that has crashed may show a high watermark below
+// what it has compacted, so a follower that cannot be elected goes by the epoch.
 func TestFollowerOfAMirrorCopiesAnewOnlyIfItLacksCommittedRecords(t *testing.T) {
-	for _, tc := range []struct{ highWatermark, goesOnAt int64 }{{1, 6}, {6, 0}} {
+	for _, tc := range []struct {
+		highWatermark int64
+		eligible      []int32
+		batchEpoch    int32
+		goesOnAt      int64
+	}{{1, []int32{self}, 0, 6}, {6, []int32{self}, 0, 0}, {0, nil, 0, 0}, {1, nil, 2, 6}} {
 		l := newFakeLeader(t, vfs.NewMem())
 		cfg := config.DefaultTopicConfig()
 		cfg.MirrorSource = "old"
@@ -49,16 +55,16 @@ func TestFollowerOfAMirrorCopiesAnewOnlyIfItLacksCommittedRecords(t *testing.T) 
 		away.TopicID = topicID(1)
 		away.Leader = -1
 		away.ISR = []int32{2}
-		away.EligibleLeaderReplicas = []int32{self}
+		away.EligibleLeaderReplicas = tc.eligible
 		l.apply(away)
 		l.changeLeader(topicID(1), 0, 2)
 
-		afterAGap := l.records(0)
+		afterAGap := l.records(tc.batchEpoch)
 		afterAGap.HighWatermark = tc.highWatermark
 		record.Batch(afterAGap.RecordBatches).SetBaseOffset(5)
 		l.next().answer(afterAGap)
 		if got := l.next().offset(); got != tc.goesOnAt {
-			t.Errorf("with the high watermark at %d, the follower goes on at %d, want %d", tc.highWatermark, got, tc.goesOnAt)
+			t.Errorf("%+v: the follower goes on at %d", tc, got)
 		}
 	}
 }

@@ -109,6 +109,9 @@ func (s *isrSender) request(batch []isrProposal) *kmsg.AlterPartitionRequest {
 		if a.HandOver {
 			apis.FlagHandOver.Set(&p.UnknownTags)
 		}
+		if a.LacksCommitted {
+			apis.FlagLacksCommitted.Set(&p.UnknownTags)
+		}
 		i, ok := topics[a.key.TopicID]
 		if !ok {
 			i, topics[a.key.TopicID] = len(req.Topics), len(req.Topics)

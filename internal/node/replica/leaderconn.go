@@ -207,6 +207,9 @@ func (c *leaderConn) request(s fetchsession.Request, maxWait time.Duration) *kms
 			p.HighWatermark = want.HighWatermark
 		}
 		wire.SetDurableOffset(&p.UnknownTags, want.DurableOffset)
+		if want.KeepsCommitted {
+			wire.SetKeepsCommitted(&p.UnknownTags)
+		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
@@ -223,6 +226,7 @@ func answersOf(resp *kmsg.FetchResponse) iter.Seq2[types.PartitionKey, leaderAns
 				p := &t.Partitions[i]
 				a := leaderAnswer{highWatermark: p.HighWatermark, lastStable: p.LastStableOffset, records: p.RecordBatches}
 				a.Code, a.LogStart = kerrors.Code(p.ErrorCode), p.LogStartOffset
+				a.leaderCompacts = wire.LeaderCompacts(&p.UnknownTags)
 				if d := p.DivergingEpoch; d.Epoch >= 0 {
 					a.Diverging = &partition.EpochEnd{Epoch: d.Epoch, EndOffset: d.EndOffset}
 				}

@@ -139,13 +139,18 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	edit := editTable(m.table.Load())
 	parts := make([]*Partition, len(locals))
 	configs := m.configsOf(im)
+	newReplicas := false
 	for i, lp := range locals {
 		if parts[i] = edit.get(lp.TP); parts[i] == nil {
 			parts[i] = newPartition(m, lp.TP, configs(lp.TP.Topic), 0)
 			edit.put(parts[i])
+			newReplicas = newReplicas || len(lp.After.Replicas) > 1
 		}
 	}
 	m.parallel(len(locals), func(i int) { m.become(parts[i], locals[i].After) })
+	if newReplicas {
+		m.forgetOldHighWatermarks()
+	}
 	m.table.Store(edit.table())
 	m.logs.SyncNames()
 	for _, p := range parts {
@@ -182,6 +187,8 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 		m.missing.Add(1)
 		return
 	}
+	// Without ELR, the last member stays in the ISR through a power cut, and its election counts as clean.
+	st.CleanIsComplete = st.Fsynced || m.image.Load().Features.ELREnabled()
 	if m.isTiered(p.tp.Topic) {
 		st.Tiered = true
 		st.SoleUploader = m.isSoleUploader(reg)
@@ -305,6 +312,7 @@ func StateOf(reg *image.Partition) partition.State {
 		Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch, PartitionEpoch: reg.PartitionEpoch,
 		Replicas: reg.Replicas, Directories: reg.Directories, ISR: reg.ISR, Adding: reg.AddingReplicas, Removing: reg.RemovingReplicas,
 		Recovering: reg.LeaderRecoveryState != 0, Fsynced: reg.Fsynced, OthersEligible: reg.OthersEligible(),
+		Eligible: slices.Concat(reg.ELR, reg.Restarted), CleanSince: reg.CleanSince,
 	}
 }
 

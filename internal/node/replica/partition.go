@@ -74,6 +74,8 @@ type Partition struct {
 	delivered  atomic.Pointer[delivery]
 	refused    atomic.Bool // the last fetch from its present leader has failed
 
+	leaderCompacts atomic.Bool // as the last answer of a leader said (see MayCompact)
+
 	// fed has the feeds of the followers. Replacing it takes feedsMu, the last lock that is taken.
 	fed     atomic.Pointer[[]*fed]
 	feedsMu sync.Mutex

@@ -98,6 +98,7 @@ type FetchPartition struct {
 	DurableOffset      int64 // how far a follower has fsynced; -1 if it does not say
 	LastFetchedEpoch   int32 // -1: no divergence check
 	MaxBytes           int32
+	KeepsCommitted     bool // see partition.FetchPosition
 	// With AwaitsHighWatermark, the wait ends when the high watermark is above HighWatermark.
 	AwaitsHighWatermark bool
 	HighWatermark       int64

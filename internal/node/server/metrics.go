@@ -87,6 +87,9 @@ func (b *brokerRole) partitionSample(tp types.TopicPartition, p *image.Partition
 	out.LogStartOffset, out.HighWatermark, out.LastStableOffset = l.LogStartOffset(), l.HighWatermark(), l.LastStableOffset()
 	out.LogEndOffset, out.DurableEndOffset, out.SizeBytes = l.LogEndOffset(), l.DurableEndOffset(), l.SizeBytes()
 	out.NotDurableBytes = l.AckedNotDurableBytes()
+	if len(p.Replicas) > 1 {
+		out.KeptOffsets = b.replicas.KeptOffsets(tp)
+	}
 	if r, ok := b.replicas.Replication(tp); ok {
 		out.UnderMinISR = r.UnderMinISR
 		for _, f := range r.Followers {

@@ -190,7 +190,7 @@ func (r *Registry) CollectPartitions(all func() iter.Seq[PartitionSample]) {
 	metrics := []*metric{
 		topicPartitions, currentOffset, oldestOffset, partitionLeader, replicas, inSync, preferred,
 		underReplicated, stableOffset, endOffset, durableOffset, partitionSize, notDurable,
-		leaderEpoch, eligible, underMinISR, followerLag,
+		leaderEpoch, eligible, underMinISR, followerLag, keptOffsets,
 	}
 	r.streamOnScrape(metrics, func(emit func(*metric, float64, ...string)) {
 		var unsafeBytes int64
@@ -230,6 +230,9 @@ func emitPartition(s PartitionSample, emit func(*metric, float64, ...string)) {
 	}
 	for _, f := range s.Followers {
 		emit(followerLag, float64(f.LagRecords), s.Topic, partition, strconv.Itoa(int(f.ID)))
+	}
+	if s.KeptOffsets > 0 {
+		emit(keptOffsets, float64(s.KeptOffsets), s.Topic, partition)
 	}
 	if !s.HasLog {
 		return

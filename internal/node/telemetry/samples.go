@@ -72,6 +72,7 @@ type PartitionSample struct {
 	DurableEndOffset int64
 	SizeBytes        int64
 	NotDurableBytes  int64 // acknowledged but not fsynced yet; 0 with strict durability
+	KeptOffsets      int64 // committed, and missing on the leader
 }
 
 // FollowerSample describes a follower as its leader sees it.

@@ -137,6 +137,7 @@ var (
 	underReplicated = define("kafka_topic_partition_under_replicated_partition", gauge, "1 if fewer replicas are in sync than assigned.", "topic", "partition")
 	leaderEpoch     = define("tidemark_partition_leader_epoch", gauge, "Leader epoch of a partition with several replicas. It rises with each election.", "topic", "partition")
 	eligible        = define("tidemark_partition_eligible_leader_replicas", gauge, "Replicas that are not in sync but have all committed records (ELR), of a partition with several.", "topic", "partition")
+	keptOffsets     = define("tidemark_partition_kept_offsets", gauge, "Committed offsets that this follower keeps although its leader lacks them. Reported only while there are any.", "topic", "partition")
 	underMinISR     = define("tidemark_partition_under_min_isr", gauge, "1 if too few replicas are in sync for acks=all. Reported by a leader that has followers.", "topic", "partition")
 	followerLag     = define("tidemark_partition_follower_missing_offsets", gauge,
 		"Offsets that a follower lacks, or in durability=strict has not fsynced; the whole log until it fetches. Reported by the leader.", "topic", "partition", "follower")

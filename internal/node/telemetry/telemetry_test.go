@@ -91,7 +91,7 @@ func filled() *Registry {
 			{
 				Topic: "orders", Partition: 0, Leader: 1, Replicas: []int32{1, 2}, InSync: 1, HasLog: true, LogStartOffset: 3,
 				HighWatermark: 10, LastStableOffset: 9, LogEndOffset: 11, DurableEndOffset: 11, SizeBytes: 1234, NotDurableBytes: 5,
-				LeaderEpoch: 4, Eligible: 1, UnderMinISR: true, Followers: []FollowerSample{{ID: 2, LagRecords: 1}},
+				KeptOffsets: 2, LeaderEpoch: 4, Eligible: 1, UnderMinISR: true, Followers: []FollowerSample{{ID: 2, LagRecords: 1}},
 			},
 			{Topic: "orders", Partition: 1, Leader: -1, Replicas: []int32{2}, InSync: 1},
 			{Topic: "payments", Partition: 0, Leader: 2, Replicas: []int32{2}, InSync: 1},

@@ -29,3 +29,18 @@ func DurableOffset(tags *kmsg.Tags) int64 {
 	}
 	return max(0, int64(binary.BigEndian.Uint64(content)))
 }
+
+// Empty tagged fields in a partition of a Fetch, which only a follower and its leader exchange.
+const (
+	keepsCommittedTag = 10_011 // in the request
+	compactsTag       = 10_012 // in the response
+)
+
+// SetKeepsCommitted says that a follower has committed records beyond its fetch offset, which the leader lacks.
+func SetKeepsCommitted(tags *kmsg.Tags) { tags.Set(keepsCommittedTag, nil) }
+
+// KeepsCommitted reports whether a follower has said so.
+func KeepsCommitted(tags *kmsg.Tags) bool { return apis.HasTag(tags, keepsCommittedTag) }
+
+// LeaderCompacts reports whether a response had FetchPartition.LeaderCompacts.
+func LeaderCompacts(tags *kmsg.Tags) bool { return apis.HasTag(tags, compactsTag) }

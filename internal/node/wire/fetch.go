@@ -23,6 +23,7 @@ type FetchTopic struct {
 type FetchPartition struct {
 	Partition            int32
 	ErrorCode            int16
+	LeaderCompacts       bool // tagged, for followers: the leader's cleanup.policy has "compact"
 	HighWatermark        int64
 	LastStableOffset     int64
 	LogStartOffset       int64 // -1 unknown; from version 5

@@ -96,7 +96,7 @@ func (e fetchEncoder) partitionHead(dst []byte, f *FetchPartition) []byte {
 // partitionTags appends the tag section after the records.
 func (e fetchEncoder) partitionTags(dst []byte, f *FetchPartition) []byte {
 	n := 0
-	for _, set := range []bool{f.DivergingEpoch != nil, f.CurrentLeader != nil, f.SnapshotID != nil} {
+	for _, set := range []bool{f.DivergingEpoch != nil, f.CurrentLeader != nil, f.SnapshotID != nil, f.LeaderCompacts} {
 		if set {
 			n++
 		}
@@ -119,6 +119,10 @@ func (e fetchEncoder) partitionTags(dst []byte, f *FetchPartition) []byte {
 		dst = append(dst, fetchSnapshotTag, 13)
 		dst = be.AppendUint64(dst, uint64(s.EndOffset))
 		dst = be.AppendUint32(dst, uint32(s.Epoch))
+		dst = append(dst, 0)
+	}
+	if f.LeaderCompacts {
+		dst = binary.AppendUvarint(dst, compactsTag)
 		dst = append(dst, 0)
 	}
 	return dst

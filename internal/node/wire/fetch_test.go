@@ -29,6 +29,7 @@ func drawFetchPartition(t *rapid.T, f *memFile) FetchPartition {
 	if rapid.Bool().Draw(t, "leader") {
 		p.CurrentLeader = &LeaderIDEpoch{rapid.Int32().Draw(t, "id"), rapid.Int32().Draw(t, "lepoch")}
 	}
+	p.LeaderCompacts = rapid.Bool().Draw(t, "compacts")
 	if rapid.Bool().Draw(t, "snapshot") {
 		p.SnapshotID = &EpochEnd{rapid.Int32().Draw(t, "epoch"), rapid.Int64().Draw(t, "end")}
 	}
@@ -97,6 +98,9 @@ func wantPartition(version int16, p *FetchPartition, f *memFile) kmsg.FetchRespo
 	}
 	if s := p.SnapshotID; s != nil && version >= 12 {
 		w.SnapshotID.Epoch, w.SnapshotID.EndOffset = s.Epoch, s.EndOffset
+	}
+	if p.LeaderCompacts && version >= 12 {
+		w.UnknownTags.Set(compactsTag, []byte{})
 	}
 	w.RecordBatches = []byte{}
 	for c := range p.Records.Chunks() {

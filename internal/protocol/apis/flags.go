@@ -30,6 +30,9 @@ const (
 	// FlagHandOver is set on a partition of an AlterPartition request. The leader cannot append,
 	// and asks that another in-sync replica leads.
 	FlagHandOver Flag = 10_006
+	// FlagLacksCommitted goes with FlagHandOver. The other member of the new ISR has committed records
+	// that the leader lacks, so it is to lead even if that leaves too few replicas in sync.
+	FlagLacksCommitted Flag = 10_008
 )
 
 // Set adds the flag to tags.

@@ -27,7 +27,7 @@ type TopicRecord struct {
 // for each of Replicas, in the same order. EligibleLeaderReplicas and LastKnownElr are
 // nil if absent.
 //
-// GrownTimeMs, Fsynced and Restarted are our own fields, in tags that Kafka ignores.
+// GrownTimeMs, Fsynced, Restarted and CleanEpochs are our own fields, in tags that Kafka ignores.
 // image.Partition explains them.
 type PartitionRecord struct {
 	PartitionID            int32
@@ -46,14 +46,16 @@ type PartitionRecord struct {
 	GrownTimeMs            int64
 	Fsynced                bool
 	Restarted              []int32
+	CleanEpochs            int32 // LeaderEpoch less image.Partition.CleanSince
 	UnknownTags            []RawTag
 }
 
 // Our own tags are far above those that Kafka uses.
 const (
-	grownTimeTag = 10_000
-	fsyncedTag   = 10_001
-	restartedTag = 10_002
+	grownTimeTag  = 10_000
+	fsyncedTag    = 10_001
+	restartedTag  = 10_002
+	cleanSinceTag = 10_003
 )
 
 // Values of PartitionChangeRecord.Fsynced.
@@ -129,7 +131,8 @@ func (r *PartitionRecord) walk(c *codec, version int16) {
 	known = append(known,
 		tag{grownTimeTag, r.GrownTimeMs != 0, func() { c.int64(&r.GrownTimeMs) }},
 		tag{fsyncedTag, r.Fsynced, func() { c.bool(&r.Fsynced) }},
-		tag{restartedTag, r.Restarted != nil, func() { c.int32s(&r.Restarted, true) }})
+		tag{restartedTag, r.Restarted != nil, func() { c.int32s(&r.Restarted, true) }},
+		tag{cleanSinceTag, r.CleanEpochs != 0, func() { c.int32(&r.CleanEpochs) }})
 	c.tags(&r.UnknownTags, known...)
 }
 

@@ -74,7 +74,7 @@ func (c *Core) alterPartition(
 	b.fsynced = apis.FlagFsynced.In(&rp.UnknownTags)
 	b.byLeader = true
 	if apis.FlagHandOver.In(&rp.UnknownTags) {
-		b.handOver()
+		b.handOver(apis.FlagLacksCommitted.In(&rp.UnknownTags))
 	}
 	next, rec := p.commit(b)
 	if rec != nil && rec.Leader != req.BrokerID && rec.Leader != recordschema.LeaderUnchanged {
@@ -95,10 +95,12 @@ func (c *Core) alterPartition(
 }
 
 // handOver takes a leader that cannot append out of the ISR, so that another member leads. That
-// helps only if the others are enough to acknowledge records without it.
-func (b *change) handOver() {
+// helps only if the others are enough to acknowledge records without it. A leader that lacks
+// committed records goes in any case.
+func (b *change) handOver(lacksCommitted bool) {
 	others := without(b.isr, b.part.Leader)
-	if len(others) >= min(b.minISR, len(b.replicas)) && slices.ContainsFunc(others, b.acceptable) {
+	enough := len(others) >= min(b.minISR, len(b.replicas))
+	if (enough || lacksCommitted) && slices.ContainsFunc(others, b.acceptable) {
 		b.isr = others
 	}
 }

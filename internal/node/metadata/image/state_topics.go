@@ -66,7 +66,7 @@ func partitionFromRecord(r *recordschema.PartitionRecord) *Partition {
 		AddingReplicas: r.AddingReplicas, RemovingReplicas: r.RemovingReplicas,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
 		LeaderRecoveryState: r.LeaderRecoveryState, GrownTimeMs: r.GrownTimeMs,
-		Fsynced: r.Fsynced, Restarted: r.Restarted,
+		Fsynced: r.Fsynced, Restarted: r.Restarted, CleanSince: r.LeaderEpoch - r.CleanEpochs,
 	}
 }
 
@@ -141,6 +141,10 @@ func (p *Partition) Merge(r *recordschema.PartitionChangeRecord) (*Partition, er
 	if r.Leader != recordschema.LeaderUnchanged {
 		next.Leader = r.Leader
 		next.LeaderEpoch++
+		// An unclean election that follows another one leaves the recovery state as it is.
+		if next.Leader != recordschema.NoLeader && next.LeaderRecoveryState == recordschema.Recovering {
+			next.CleanSince = next.LeaderEpoch
+		}
 	}
 	next.PartitionEpoch++
 	return &next, nil

@@ -38,6 +38,9 @@ type Partition struct {
 	// Restarted are replicas that left ISR or ELR because they crashed, but that still have
 	// all committed records, since those were fsynced.
 	Restarted []int32
+	// CleanSince is a leader epoch after which every election was clean. It follows from the records, and only
+	// snapshots store it. After a snapshot that lacks it, it is the leader epoch in that snapshot.
+	CleanSince int32
 }
 
 // HasReplica reports whether the partition is assigned to broker id.

@@ -130,7 +130,7 @@ func (p *Partition) Record(topic types.UUID, id int32) *recordschema.PartitionRe
 		RemovingReplicas: p.RemovingReplicas, AddingReplicas: p.AddingReplicas,
 		Leader: p.Leader, LeaderRecoveryState: p.LeaderRecoveryState,
 		LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Directories: p.Directories, GrownTimeMs: p.GrownTimeMs,
-		Fsynced: p.Fsynced,
+		Fsynced: p.Fsynced, CleanEpochs: p.LeaderEpoch - p.CleanSince,
 	}
 	if len(p.ELR) > 0 {
 		r.EligibleLeaderReplicas = p.ELR

@@ -75,6 +75,12 @@ type State struct {
 	// OthersEligible is true if the controller may elect replicas outside the ISR (see
 	// underMinISR).
 	OthersEligible bool
+	// Eligible are those replicas.
+	Eligible []int32
+	// CleanSince is a leader epoch after which every election was clean.
+	CleanSince int32
+	// CleanIsComplete is set if a clean election never chooses a replica that a crash has cost committed records.
+	CleanIsComplete bool
 }
 
 // Effects describes what one input changed. The caller must act on it.
@@ -134,6 +140,14 @@ type Core struct {
 
 	inISR     bool  // a follower is in the ISR
 	reachedMs int64 // when a follower last had all committed records (see OwnStanding)
+
+	// See committed.go.
+	cleanSince      int32     // State.CleanSince
+	cleanIsComplete bool      // State.CleanIsComplete
+	kept            *keptTail // nil unless this follower keeps committed records that its leader lacks
+	yielded         bool      // it has asked that such a follower leads, and has not followed anybody since
+
+	inELR bool // it is among State.Eligible
 
 	mayMissDeletions bool     // see noteAbsence
 	refusals         refusals // of appends, while leading

@@ -21,6 +21,7 @@
 //   - A follower joins the ISR only with records that were compared with the leader's, or with none.
 //   - A follower removes records only where its leader's epochs say so (see NextFetch), or
 //     when it is known to lack committed ones (see noteAbsence).
+//   - After clean elections, a follower removes no committed record that its leader lacks (committed.go).
 //   - A leader with other replicas acknowledges a record above the high watermark only while its
 //     broker has a lease, and not after Retire.
 //   - A leader that may lack records of tiered storage serves nobody and proposes nothing until BucketRead.

@@ -30,6 +30,8 @@ type FetchPosition struct {
 	Offset      int64 // the follower's log end, where it reads on
 	Durable     int64 // everything below is fsynced
 	LogStart    int64
+	// KeepsCommitted is set if the log goes on beyond Offset, with committed records that the leader lacks.
+	KeepsCommitted bool
 }
 
 // FetchAnswer is the leader's answer for one partition, without the records.
@@ -43,6 +45,9 @@ type FetchAnswer struct {
 	// no record any more. It matters only while MayMissDeletions is true, and must be false for a
 	// follower that has all committed records.
 	Compacted bool
+	// OnlyGap goes with Diverging. It is true if compaction has left the follower no record between the end of that
+	// epoch and its own high watermark, which is higher.
+	OnlyGap bool
 }
 
 // Action says what a follower does with an answer.
@@ -64,17 +69,21 @@ const (
 	Recopy
 	// Rebuild the log from tiered storage, which has the records that come next, and call Truncated.
 	Rebuild
+	// Keep the log as it is. From Step.Offset on it has committed records that the leader lacks (committed.go).
+	Keep
 )
 
 // String returns the action in lower case.
 func (a Action) String() string {
-	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy", "rebuild"}[a]
+	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy", "rebuild", "keep"}[a]
 }
 
 // Step is the next thing that a follower does to its log.
 type Step struct {
 	Action Action
-	Offset int64 // for Truncate, Restart and Recopy
+	Offset int64 // for Truncate, Restart, Recopy and Keep
+	// SetAside goes with Truncate. The records may have been acknowledged, so a copy of them must stay.
+	SetAside bool
 }
 
 // NextFetch returns what to ask of the leader, or false if there is nobody to follow or a
@@ -88,10 +97,23 @@ func (c *Core) NextFetch(log Epochs) (FetchPosition, bool) {
 	if c.role != RoleFollower || c.leader == NoLeader || !c.strict() && c.durable < c.markerEnd {
 		return FetchPosition{}, false
 	}
-	return FetchPosition{
+	offset := c.fetchOffset()
+	at := FetchPosition{
 		Leader: c.leader, LeaderEpoch: c.leaderEpoch, LastEpoch: log.LatestEpoch(),
-		Offset: c.logEnd, Durable: min(c.durable, c.logEnd), LogStart: c.logStart,
-	}, true
+		Offset: offset, Durable: min(c.durable, offset), LogStart: c.logStart,
+	}
+	if c.kept != nil {
+		at.LastEpoch = c.kept.lastEpoch
+		at.KeepsCommitted = true
+	}
+	return at, true
+}
+
+func (c *Core) fetchOffset() int64 {
+	if c.kept != nil {
+		return c.kept.from
+	}
+	return c.logEnd
 }
 
 // OwesDurable reports whether the leader waits for an fsync of this follower. If so, the
@@ -104,8 +126,10 @@ func (c *Core) OwesDurable() bool {
 // named. The role must not change until the step is carried out.
 func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 	switch {
-	case c.role != RoleFollower || asked.LeaderEpoch != c.leaderEpoch || asked.Offset != c.logEnd:
+	case c.role != RoleFollower || asked.LeaderEpoch != c.leaderEpoch || asked.Offset != c.fetchOffset():
 		return Step{Action: Ignore}
+	case c.kept != nil && a.Diverging == nil:
+		return c.fetchedWhileKeeping(a)
 	case a.Code == kerrors.OffsetOutOfRange:
 		return c.outOfRange(a.LogStart)
 	case a.Code == kerrors.OffsetMovedToTieredStorage:
@@ -113,7 +137,7 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 	case a.Code != kerrors.None:
 		return Step{Action: BackOff}
 	case a.Diverging != nil:
-		return c.diverged(*a.Diverging, log)
+		return c.diverged(a, log)
 	case c.leaderHW == UnknownOffset && c.hasLocalRecords() && c.logEnd == a.LogStart:
 		// The logs have not been compared yet, and cannot be: the leader has deleted all
 		// offsets of this one. Its records may never have been committed, so the high
@@ -147,15 +171,19 @@ func (c *Core) noteAbsence(st State) {
 // MayMissDeletions reports whether Fetched looks at FetchAnswer.Compacted.
 func (c *Core) MayMissDeletions() bool { return c.mayMissDeletions }
 
+// MayBeElected reports whether the metadata counts this follower among the replicas that have all committed records.
+func (c *Core) MayBeElected() bool { return c.inISR || c.inELR }
+
 // diverged finds where to truncate. The leader names an epoch, and the logs can agree only
 // up to the lower of their two end offsets for it. If this log lacks that epoch, they may
 // differ further down too, and the next fetch finds that out with an older epoch (KIP-279).
-func (c *Core) diverged(leader EpochEnd, log Epochs) Step {
-	_, end := log.EndOffsetForEpoch(leader.Epoch)
+func (c *Core) diverged(a FetchAnswer, log Epochs) Step {
+	leader := a.Diverging
+	epoch, end := log.EndOffsetForEpoch(leader.Epoch)
 	if end < 0 || leader.EndOffset < 0 {
 		return Step{Action: BackOff} // no answer to what was asked, so no reason to remove records
 	}
-	return Step{Action: Truncate, Offset: min(leader.EndOffset, end)}
+	return c.cutOrKeep(keptTail{from: min(leader.EndOffset, end), lastEpoch: epoch}, a, log)
 }
 
 // outOfRange starts again at the leader's log start if the leader has deleted the records
@@ -177,18 +205,19 @@ func (c *Core) FollowerAppended(log LogEnds, leaderHighWatermark int64) Effects 
 	}
 	c.setLog(log)
 	c.leaderHW = leaderHighWatermark
+	c.yielded = false
 	return c.follow()
 }
 
 // follow raises a follower's high watermark to the leader's, as far as it has the log.
 func (c *Core) follow() Effects { return c.raise(min(c.leaderHW, c.position())) }
 
-// Truncated records that the log was truncated. It goes below the high watermark only
-// after an unclean election.
+// Truncated records that the log was truncated. It may have gone below the high watermark.
 func (c *Core) Truncated(log LogEnds) Effects {
 	c.setLog(log)
 	c.durable, c.markerEnd = min(c.durable, c.logEnd), min(c.markerEnd, c.logEnd)
 	c.leaderHW = UnknownOffset
+	c.kept = nil
 	c.mayMissDeletions = c.mayMissDeletions && c.hasLocalRecords()
 	c.clampHighWatermark()
 	return c.effects()

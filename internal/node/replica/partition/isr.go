@@ -20,6 +20,8 @@ type AlterPartition struct {
 	Fsynced bool
 	// HandOver asks the controller to take the leader out of the ISR and to elect another member.
 	HandOver bool
+	// LacksCommitted goes with HandOver. The other member has committed records that the leader lacks.
+	LacksCommitted bool
 }
 
 // ISRMember is a replica in the proposed ISR. BrokerEpoch is the one that the replica
@@ -49,18 +51,26 @@ type pendingAlter struct {
 // watermark, because the controller may accept the proposal before this leader knows. If
 // the proposal fails, that was merely stricter than necessary.
 func (c *Core) expand(r *remote) *AlterPartition {
-	if c.pending != nil || slices.Contains(c.committed, r.id) || !c.eligible(r) {
+	if c.pending != nil || slices.Contains(c.committed, r.id) || !c.mayJoin(r) {
 		return nil
-	}
-	if r.position(c.strict()) < max(c.hw, c.epochStart) {
-		return nil
-	}
-	if c.strict() && max(r.logStart, 0) < c.deleted {
-		return nil // as leader it would serve records whose deletion was confirmed while it was away
 	}
 	isr := append(slices.Clone(c.committed), r.id)
 	c.maximal = isr
 	return c.propose(isr)
+}
+
+// mayJoin reports whether a follower could be elected without a loss.
+func (c *Core) mayJoin(r *remote) bool {
+	if !c.eligible(r) {
+		return false
+	}
+	if r.position(c.strict()) < max(c.hw, c.epochStart) {
+		return false
+	}
+	if c.strict() && max(r.logStart, 0) < c.deleted {
+		return false // as leader it would serve records whose deletion was confirmed while it was away
+	}
+	return true
 }
 
 // Tick proposes to remove followers that have been behind for longer than the lag limit,

@@ -87,6 +87,8 @@ type ReplicaFetch struct {
 	// LeaderStart is the leader's log start after it has compared the epochs. The core's own may be older,
 	// because retention does not report to it.
 	LeaderStart int64
+	// KeepsCommitted is FetchPosition.KeepsCommitted.
+	KeepsCommitted bool
 }
 
 // compared reports whether the check of epochs has vouched for the follower's records. It cannot if the
@@ -116,7 +118,9 @@ func (c *Core) ReplicaFetched(nowMs int64, f ReplicaFetch) (Effects, kerrors.Cod
 	if !f.compared() {
 		return fx, kerrors.None
 	}
-	if alter := c.expand(r); alter != nil {
+	if f.KeepsCommitted {
+		fx.Alter = c.yieldTo(nowMs, r)
+	} else if alter := c.expand(r); alter != nil {
 		fx.Alter = alter
 	}
 	return fx, kerrors.None

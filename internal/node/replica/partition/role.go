@@ -28,6 +28,7 @@ func (c *Core) BecomeLeader(nowMs int64, st State, log LogEnds) Effects {
 	c.setRegistration(st)
 	c.noteCrash(st, log)
 	c.mayMissDeletions = false
+	c.kept = nil
 	// One image can hold several elections. If an epoch is missing, another broker may have
 	// led it, and the followers may have truncated what they reported to this one.
 	interrupted := !wasLeader || st.LeaderEpoch > c.leaderEpoch+1
@@ -76,6 +77,7 @@ func (c *Core) BecomeFollower(st State, log LogEnds) Effects {
 	}
 	if fx.NewEpoch {
 		c.leaderHW = UnknownOffset
+		c.kept = nil // the next leader may have the records
 	}
 	c.remotes = nil
 	c.epochStart = UnknownOffset
@@ -112,6 +114,8 @@ func (c *Core) setRegistration(st State) {
 	c.retiring = false
 	c.leader, c.inISR = st.Leader, slices.Contains(st.ISR, c.cfg.NodeID)
 	c.fsynced, c.othersEligible = st.Fsynced, st.OthersEligible
+	c.inELR = slices.Contains(st.Eligible, c.cfg.NodeID)
+	c.cleanSince, c.cleanIsComplete = st.CleanSince, st.CleanIsComplete
 	c.partitionEpoch = st.PartitionEpoch
 	c.replicas = slices.Clone(st.Replicas)
 	c.adding = slices.Clone(st.Adding)

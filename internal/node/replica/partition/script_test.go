@@ -118,7 +118,11 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 		if end := a.ids("diverging"); end != nil {
 			answer.Diverging = &EpochEnd{Epoch: end[0], EndOffset: int64(end[1])}
 		}
-		return fmt.Sprintf("%v\n", h.c.Fetched(h.asked, answer, h.epochs))
+		step := h.c.Fetched(h.asked, answer, h.epochs)
+		if step.SetAside {
+			return fmt.Sprintf("{%v %d} and set aside\n", step.Action, step.Offset)
+		}
+		return fmt.Sprintf("{%v %d}\n", step.Action, step.Offset)
 	case "deleted":
 		h.c.DeletedBelow(a.int("below", 0))
 		return ""

@@ -23,7 +23,7 @@ func (d *dataDir) storage(err error, what string) error {
 		return err
 	case vfs.IsShortage(err):
 		d.short(what, err)
-		return kerrors.Wrap(kerrors.KafkaStorageError, err, "%s: nothing was lost; it works again when there is more", what)
+		return kerrors.Wrap(kerrors.KafkaStorageError, err, "%s: nothing was lost; it works again when %s", what, endOfShortage(err))
 	case errors.Is(err, filecache.ErrClosed):
 		return kerrors.Wrap(kerrors.KafkaStorageError, err, "%s: the log is closed", what)
 	case errors.Is(err, segment.ErrCorrupt):
@@ -32,6 +32,13 @@ func (d *dataDir) storage(err error, what string) error {
 	}
 	d.offline(err)
 	return kerrors.Wrap(kerrors.KafkaStorageError, err, "%s", what)
+}
+
+func endOfShortage(err error) string {
+	if vfs.IsFull(err) {
+		return "there is more space"
+	}
+	return "there are more descriptors or memory"
 }
 
 // synced is like storage, for an fsync. The kernel may have dropped what it could not

@@ -5,6 +5,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
@@ -24,6 +25,26 @@ func (l *Log) IncrementLogStartOffset(offset int64) error {
 	}
 	l.home.checkpointWithin(startDelayMs)
 	return nil
+}
+
+// DeleteBelowStartSoon deletes the segments below the log start when the checkpoint has that start, without waiting for
+// the next check of retention.
+func (l *Log) DeleteBelowStartSoon() {
+	v := l.segs.View()
+	firstEnd := l.end.Load()
+	if len(v) > 1 {
+		firstEnd = v[1].BaseOffset()
+	}
+	if l.start.Load() < firstEnd {
+		return
+	}
+	l.home.later(startDelayMs, func() error {
+		if l.usable() != nil {
+			return nil
+		}
+		_, err := l.deleteWhile(startRule, l.home.m.o.Now())
+		return l.storage(err, "retention")
+	})
 }
 
 // raiseStart does the work of IncrementLogStartOffset, and reports whether the log start
@@ -50,7 +71,8 @@ func (l *Log) raiseStart(offset int64) (bool, error) {
 // DeleteOldSegments deletes the segments that the topic's retention no longer keeps, and
 // returns how many. The rules apply in Kafka's order: segments below the log start, then
 // by size, then by time. Local retention comes last. A segment with records at or above the
-// high watermark always stays.
+// high watermark always stays. Size and time count only on the leader (ManagerOptions.DecidesRetention).
+// A follower takes over the leader's log start, and deletes what lies below.
 //
 // # Deciding without the lock
 //
@@ -74,7 +96,7 @@ func (l *Log) DeleteOldSegments(nowMs int64) (int, error) {
 		return 0, err
 	}
 	n := 0
-	for _, r := range retentionRules {
+	for _, r := range leaderRules {
 		gone, err := l.deleteWhile(r, nowMs)
 		n += gone
 		if err != nil {
@@ -138,18 +160,17 @@ type rule struct {
 	keepsStart bool
 }
 
-var retentionRules = []rule{
-	{reason: "log start offset", begin: belowStart, keepsStart: true},
-	{reason: "retention.bytes", begin: beyondSize},
-	{reason: "retention.ms", begin: expired},
-	localRule,
-}
+var (
+	startRule     = rule{reason: "log start offset", begin: belowStart, keepsStart: true}
+	leaderRules   = []rule{startRule, {reason: "retention.bytes", begin: beyondSize}, {reason: "retention.ms", begin: expired}, localRule}
+	followerRules = []rule{startRule, localRule}
+)
 
 func never(_, _ *segment.Segment) (bool, error) { return false, nil }
 
 func belowStart(r *retained) due {
 	return func(_, next *segment.Segment) (bool, error) {
-		return next != nil && next.BaseOffset() <= r.local, nil
+		return r.upperOf(next) <= r.local, nil
 	}
 }
 
@@ -215,11 +236,30 @@ func (l *Log) countDue(r *retained, isDue due) (int, error) {
 // deleteHead deletes the n oldest segments of r, as long as r describes the log.
 func (l *Log) deleteHead(r *retained, n int) (deleted int, err error) {
 	for ; deleted < n; deleted++ {
-		if ok, err := l.deleteOldest(r, deleted); !ok || err != nil {
+		ok, err := l.deleteOldest(r, deleted)
+		if vfs.IsFull(err) && deleted+1 == len(r.segs) && r.start == r.end {
+			return deleted, l.emptyWithoutRoom(r.end)
+		}
+		if !ok || err != nil {
 			return deleted, err
 		}
 	}
 	return deleted, nil
+}
+
+// emptyWithoutRoom deletes the active segment of a log that starts and ends at end, on a disk that has no room for the
+// next segment. The log keeps its epochs and producers.
+func (l *Log) emptyWithoutRoom(end int64) error {
+	return l.cut(func() error {
+		if l.start.Load() != end || l.end.Load() != end {
+			return nil
+		}
+		producers := l.producers.Producers()
+		epochs := l.Epochs()
+		l.beginCut(unfinishedCut{end: end, all: true, needsRoom: true, producers: producers.Entries()})
+		l.epochs.replace(epochs)
+		return nil
+	})
 }
 
 // deleteOldest deletes segment i of r, if that is the oldest one now.

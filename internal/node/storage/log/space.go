@@ -1,12 +1,17 @@
 package log
 
 import (
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // admit refuses batches while the data directory is short of space. Markers and the broker's own topics
 // go on: groups must commit and transactions must end, or nobody could read what is to be deleted.
+// It also refuses an append that has overtaken emptyWithoutRoom. The caller holds l.mu.
 func (l *Log) admit(batches []byte) error {
+	if l.cutting != nil {
+		return kerrors.Wrap(kerrors.KafkaStorageError, errCutting, "append to the log of %s", l.tp)
+	}
 	err := l.home.m.o.Admit(l.home.dir.Path)
 	if err == nil || types.IsInternalTopic(l.tp.Topic) || onlyMarkers(batches) {
 		return nil

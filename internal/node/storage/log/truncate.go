@@ -38,9 +38,6 @@ func (l *Log) TruncateTo(offset int64) error {
 		if start := l.start.Load(); start < l.local.Load() && offset < l.local.Load() {
 			return l.beginAnew(unfinishedCut{end: min(start, offset)})
 		}
-		if hw := l.hw.Load(); offset < hw {
-			l.home.logger.Warn("truncating below the high watermark", "partition", l.tp.String(), "offset", offset, "highWatermark", hw)
-		}
 		if l.segs.View()[0].BaseOffset() > offset {
 			return l.beginAnew(unfinishedCut{end: offset})
 		}
@@ -59,9 +56,9 @@ func (l *Log) TruncateTo(offset int64) error {
 // as for TruncateTo.
 //
 // On some file systems a new segment needs free space. If there is none, the old records go
-// first, and the log may stay empty at a lower offset. But a log that has reached offset keeps
-// them and waits for space. Its replica may be in sync, and as a leader with a lower end it
-// would give out committed offsets again.
+// first, and the log may stay empty at a lower offset. But a log that has reached offset stays
+// there, and finishes like a truncation. Its replica may be in sync, and as a leader with a lower
+// end it would give out committed offsets again.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error { return l.restartAt(offset, offset) }
 
 // restartAt is like TruncateFullyAndStartAt, with a log start that may lie below offset.
@@ -69,7 +66,16 @@ func (l *Log) restartAt(offset, start int64) error {
 	restart := func(c unfinishedCut) error { return l.cut(func() error { return l.beginAnew(c) }) }
 	whole := unfinishedCut{end: offset, tieredOffsets: offset - start}
 	err := restart(whole)
-	if base := l.segs.Active().BaseOffset(); vfs.IsFull(err) && base < offset && l.end.Load() < offset && l.SizeBytes() > 0 {
+	base := l.segs.Active().BaseOffset()
+	if !vfs.IsFull(err) || base >= offset || l.SizeBytes() == 0 {
+		return err
+	}
+	if l.end.Load() == offset {
+		whole.needsRoom = true
+		whole.forgets = true
+		return l.cut(func() error { l.beginRestart(whole); return nil })
+	}
+	if l.end.Load() < offset {
 		if err = restart(unfinishedCut{end: base, tieredOffsets: max(0, base-start), needsRoom: true}); err == nil || vfs.IsFull(err) {
 			err = restart(whole)
 		}
