@@ -250,7 +250,11 @@ func (w *writer) read(ctx context.Context, l *log.Log) error {
 	if w.counted, err = w.p.bucket.counts(ctx, seen); err != nil {
 		return err
 	}
-	// Beyond its last batch, the manifest's log start may be that of another history.
+	if w.counted && seen.name.Epoch == w.epoch { // a repair has written it, so no commit has discarded the older ones
+		w.trash.addOlder(w.p.bucket, seen.listing.Older(seen.name))
+	}
+	// A log start above the manifest's last batch may come from another history, in which DeleteRecords has gone further.
+	// Taking it on would delete records that this log has written at those offsets since.
 	compared := *seen.Manifest
 	compared.LogStart = min(seen.LogStart, seen.End())
 	w.base = &sighting{Manifest: &compared, name: seen.name, listing: seen.listing}
@@ -330,7 +334,8 @@ func (w *writer) change(ctx context.Context, r Replica) (changed bool, err error
 	}
 	next := &draft{Manifest: w.base.StartingAt(r.Log.SavedLogStartOffset()), last: last}
 	var failure error
-	// After a claim no manifest counts, and new followers need one. So that one does not wait for uploads.
+	// After a claim no manifest counts, and new followers need a manifest that does. So a leader's first manifest does not
+	// wait for uploads.
 	if w.owns() || len(w.base.Slices) == 0 {
 		failure = w.addSlices(ctx, r, next)
 	}
