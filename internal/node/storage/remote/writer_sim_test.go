@@ -256,6 +256,9 @@ func (s *simulation) noteListing(folder string) {
 	if m.LogStart > s.highestStart {
 		s.t.Errorf("offset %d is lost: manifest %s starts at %d, and no log ever has", s.highestStart, name, m.LogStart)
 	}
+	if before := min(s.counted.LogStart, s.counted.End()); m.LogStart < before {
+		s.t.Errorf("the log start %d is lost: manifest %s counts, and starts at %d", before, name, m.LogStart)
+	}
 	for _, slice := range s.counted.Slices {
 		if slice.End <= m.LogStart {
 			s.dropped[slice.SliceID] = simDrop{end: slice.End, at: s.elapsed}
