@@ -22,7 +22,9 @@ func RecoverCommand(a *app.App, node Member) *cobra.Command {
 			"gone for good: changes of the metadata that only they had are lost, and records can be lost with them.\n\n" +
 			"Stop all nodes. Run the command without --yes on each survivor; it shows how new the log is and what may be lost.\n" +
 			"Run it with --yes on the one with the highest epoch, and of those the highest offset, and on no other. Start that\n" +
-			"node, and replace the lost ones with \"tidemark cluster join --replace\". docs/voters.md has the details.",
+			"node, and replace the lost ones with \"tidemark cluster join --replace\". docs/voters.md has the details.\n\n" +
+			"It is also the way on for a single controller whose metadata log is damaged. It then keeps every whole batch, and\n" +
+			"turns retention and compaction off until you have checked them.",
 		Example: `  tidemark cluster recover --config server.properties
   tidemark cluster recover --config server.properties --yes`,
 		Args: cobra.NoArgs,
@@ -56,7 +58,10 @@ func printRecovery(a *app.App, r config.Recovery) {
 	at := r.WrittenAt.Format(time.RFC3339)
 	a.Printf("node %d of cluster %s has the metadata up to epoch %d, offset %d, written %s; topics: %d\n", r.NodeID, r.ClusterID, r.Epoch, r.EndOffset, at, r.Topics)
 	if r.Incomplete {
-		a.Printf("this log is incomplete: the node has lost its end, or had not caught up. Prefer another survivor\n")
+		a.Printf("this log is incomplete: the node has lost its end, or had not caught up. Prefer another survivor, or a copy of the damaged file\n")
+	}
+	if r.SalvagedBatches > 0 {
+		a.Printf("whole batches behind the damage count too, as far as they fit: %d\n", r.SalvagedBatches)
 	}
 	if len(r.Dropped) > 0 {
 		a.Printf("the voters %s lose their vote\n", app.Ints(r.Dropped))
@@ -64,9 +69,30 @@ func printRecovery(a *app.App, r config.Recovery) {
 	a.Printf("\nwhat may be lost:\n")
 	a.Printf("  - every change after %s that only other nodes have: new topics and partitions, settings, users, ACLs\n", at)
 	a.Printf("    Brokers set the records of such topics aside as -stray. Users and ACLs that were deleted since then are back.\n")
+	if !r.Incomplete {
+		a.Printf("  - records that retention or compaction removes, if a topic was told to keep them longer after that time\n")
+	}
 	a.Printf("  - acknowledged records, if a replica left the in-sync replicas after that time and now becomes the leader\n")
 	if len(r.Stranded) > 0 {
 		a.Printf("  - the records of %s, unless one of the nodes %s still has its data\n", partitionsInWords(len(r.Stranded), r.Stranded), app.Ints(r.Dropped))
+	}
+	a.Printf("\n")
+	printHeld(a, r.Held)
+}
+
+// printHeld shows the commands that turn retention and compaction on again.
+func printHeld(a *app.App, held []config.HeldSetting) {
+	if len(held) == 0 {
+		return
+	}
+	a.Printf("A lost change may have told a topic to keep its records longer, so the recovery turns retention and compaction off.\n")
+	a.Printf("Disks fill until you turn them on again. Keep these commands, and run each when you have checked its value:\n")
+	for _, h := range held {
+		if h.Inherited {
+			a.Printf("  tidemark config unset --topic %s %s   # the default is %s\n", h.Topic, h.Key, h.Was)
+		} else {
+			a.Printf("  tidemark config set --topic %s %s=%s\n", h.Topic, h.Key, h.Was)
+		}
 	}
 	a.Printf("\n")
 }
@@ -75,6 +101,8 @@ func reportRecovery(a *app.App, r config.Recovery) error {
 	switch {
 	case a.JSON():
 		return a.Emit(r)
+	case r.Done && r.Incomplete && len(r.Dropped) == 0:
+		a.Printf("node %d goes on with what is left of its metadata. Start it, and then any other nodes\n", r.NodeID)
 	case r.Done:
 		a.Printf("node %d is the only voter now. Start it, then the other survivors, and replace the lost nodes with \"tidemark cluster join --replace\"\n", r.NodeID)
 	case !r.Needed:

@@ -45,6 +45,10 @@ type Recovery struct {
 	WrittenAt time.Time `json:"written_at"`
 	// Incomplete means that the log is known to lack something that this node once had.
 	Incomplete bool `json:"incomplete"`
+	// SalvagedBatches counts the whole batches behind damage, which count too.
+	SalvagedBatches int `json:"salvaged_batches"`
+	// Held are the settings that a recovery from an incomplete log changes, so that no records are deleted.
+	Held []HeldSetting `json:"held_settings"`
 	// Dropped are the voters that lose their vote.
 	Dropped []int32 `json:"dropped_voters"`
 	Topics  int     `json:"topics"`
@@ -53,6 +57,15 @@ type Recovery struct {
 	// Needed is false if the node is the only voter already. Done means that it has been made so.
 	Needed bool `json:"needed"`
 	Done   bool `json:"done"`
+}
+
+// HeldSetting is a setting of a topic that a recovery turns off. Was is the value that the incomplete log has.
+type HeldSetting struct {
+	Topic string `json:"topic"`
+	Key   string `json:"key"`
+	Was   string `json:"was"`
+	// Inherited means that the topic had no value of its own.
+	Inherited bool `json:"inherited"`
 }
 
 // ListedController is an address in controller.quorum.bootstrap.servers or controller.quorum.voters.

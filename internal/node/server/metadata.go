@@ -15,6 +15,11 @@ import (
 
 // openQuorum opens the metadata log: with raft on a controller, otherwise as an observer.
 func (s *base) openQuorum(context.Context) (err error) {
+	if s.cfg.Alone {
+		if err := quorum.CheckPresent(s.quorumOptions()); err != nil {
+			return err
+		}
+	}
 	if err := s.ensureMetadataLog(); err != nil {
 		return err
 	}
@@ -35,9 +40,11 @@ func (s *base) openQuorum(context.Context) (err error) {
 		o.StaticVoters = []quorum.Voter{s.voter(s.cfg.Voters[0], types.UUID{})} // a log of Apache Kafka may record no voters
 	}
 	o.OnFatal, o.OnSync = s.die, s.metrics.Storage().MetadataSync
-	_, o.HasPartitions = s.readContents().withPartitions()
 	if !s.cfg.IsController {
 		o.Fetcher = s.voters
+	}
+	if _, err := quorum.ReadBootstrap(s.fs, dir.Path); err != nil && s.cfg.IsController { // before the log is changed
+		return err
 	}
 	if s.node, err = quorum.Open(o); err != nil {
 		return err
@@ -59,6 +66,8 @@ func (s *base) quorumOptions() quorum.Options {
 		FS: s.fs, Dir: dir.Path, NodeID: s.cfg.NodeID, DirectoryID: dir.ID, ClusterID: s.dirs.ClusterID,
 		BootstrapServers: s.cfg.BootstrapServers, Config: s.cfg.Quorum, Logger: s.log,
 	}
+	o.StoppedCleanly = dir.CleanStart
+	_, o.HasPartitions = s.readContents().withPartitions()
 	if !s.cfg.Alone {
 		for _, v := range s.cfg.Voters {
 			o.StaticVoters = append(o.StaticVoters, s.voter(v, types.UUID{}))

@@ -14,7 +14,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/handlers"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
@@ -48,19 +47,24 @@ func (s *base) recover(ctx context.Context, confirm func(config.Recovery) error)
 			return err
 		}
 		r, err = s.recoverFrom(ctx, log, confirm)
-		return errors.Join(err, log.Close())
+		return err
 	})
 	return r, err
 }
 
 func (s *base) recoverFrom(ctx context.Context, log *quorum.Stopped, confirm func(config.Recovery) error) (config.Recovery, error) {
-	im, err := replayStopped(ctx, log)
+	im, err := replayStopped(log)
 	if err != nil {
 		return config.Recovery{}, err
 	}
 	r := config.Recovery{
 		ClusterID: s.dirs.ClusterID, NodeID: s.cfg.NodeID, Epoch: log.Epoch, EndOffset: log.EndOffset, WrittenAt: time.UnixMilli(log.TimestampMs).UTC(),
-		Incomplete: log.Incomplete, Topics: im.Topics.Len(), Dropped: []int32{},
+		Incomplete: log.Incomplete, Topics: im.Topics.Len(), Dropped: []int32{}, SalvagedBatches: log.Salvaged, Held: []config.HeldSetting{},
+	}
+	if log.Incomplete {
+		if im, r.Held, err = holdCleanup(im, s.cfg.Node); err != nil {
+			return r, err
+		}
 	}
 	isVoter := false
 	for _, v := range log.Voters {
@@ -70,7 +74,7 @@ func (s *base) recoverFrom(ctx context.Context, log *quorum.Stopped, confirm fun
 		isVoter = isVoter || v.NodeID == s.cfg.NodeID && v.DirectoryID == s.metadataDir().ID
 	}
 	r.Stranded = append([]string{}, handlers.OnlyOn(im, r.Dropped)...)
-	if r.Needed = len(r.Dropped) > 0 || !isVoter || r.Incomplete; !r.Needed {
+	if r.Needed = len(r.Dropped) > 0 || !isVoter || r.Incomplete || log.Refusal != nil; !r.Needed {
 		return r, nil
 	}
 	if running := s.runningNodes(ctx, log.Voters, im); len(running) > 0 {
@@ -91,21 +95,15 @@ func (s *base) recoverFrom(ctx context.Context, log *quorum.Stopped, confirm fun
 }
 
 // replayStopped returns the metadata at the end of a log.
-func replayStopped(ctx context.Context, log *quorum.Stopped) (*image.Image, error) {
-	if log.EndOffset == 0 {
+func replayStopped(log *quorum.Stopped) (*image.Image, error) {
+	im, err := log.Image()
+	switch {
+	case err != nil || im.Features.Has(image.FeatureMetadataVersion):
+		return im, err
+	case log.EndOffset == 0:
 		return nil, fmt.Errorf("%w: the metadata log of this node is empty; run this on a node that has kept its disk", config.ErrRefused)
 	}
-	l := loader.New(loader.Options{OnError: func(error) {}}) // AwaitApplied returns it
-	l.Start()
-	defer l.Close()
-	if err := log.Replay(l); err != nil {
-		return nil, err
-	}
-	im, err := l.AwaitApplied(ctx, log.EndOffset-1)
-	if err == nil && !im.Features.Has(image.FeatureMetadataVersion) {
-		return nil, fmt.Errorf("%w: the metadata log of this node ends before the cluster's first records", config.ErrRefused)
-	}
-	return im, err
+	return nil, fmt.Errorf("%w: the metadata log of this node ends before the cluster's first records", config.ErrRefused)
 }
 
 // runningNodes returns the addresses of other nodes at which something listens.

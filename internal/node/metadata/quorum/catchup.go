@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"errors"
+	"io/fs"
 	"math"
 	"path/filepath"
 
@@ -95,18 +97,23 @@ func (c *catchUp) admits(m *raftpb.Message, voters int) bool {
 
 // openCatchUp decides during Open whether this voter must catch up. One without quorum-state has
 // never been a member. It may have a snapshot, if that arrived before lostFile was written.
-func (n *Node) openCatchUp() error {
-	lost, err := exists(n.fs, filepath.Join(n.dir, lostFile))
-	if err != nil {
-		return err
+func (n *Node) openCatchUp(e *evidence) error {
+	state, err := n.fs.Stat(filepath.Join(n.dir, quorumStateFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return errorf("%w", err)
 	}
-	member, err := exists(n.fs, filepath.Join(n.dir, quorumStateFile))
-	if lost || !member {
-		empty := n.meta.last().index == 0
+	member := err == nil && state.Size() > 0
+	behind := n.behindRecord.Load()
+	if behind {
+		n.log.Warn("the metadata log is shorter than this node has recorded; is its directory an old copy? This controller does not vote until it has caught up",
+			"path", n.dir, "endOffset", e.end(), "recordedEnd", n.opts.RecordedEnd)
+	}
+	if lost := e.marked || behind; lost || !member {
+		empty := e.end() == 0
 		n.catchUp = newCatchUp(!lost && empty && !n.opts.HasPartitions)
 		n.catchUp.orphaned = empty && n.opts.HasPartitions
 	}
-	return err
+	return nil
 }
 
 // screen decides whether raft may see a message from another voter. Only the loop calls it.
@@ -298,6 +305,7 @@ func (n *Node) finishCatchUp(w *write) error {
 		return errorf("%w", err)
 	}
 	n.setCatchUp(nil)
+	n.behindRecord.Store(false)
 	if n.Status().IsVoter {
 		n.log.Info("this controller has caught up, and votes", "offset", n.durableEnd.Load())
 	} else {

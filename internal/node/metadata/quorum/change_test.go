@@ -579,13 +579,8 @@ func TestRefoundSurvivesPowerCuts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			l := newTape()
-			err = s.Replay(l)
-			if err == nil {
-				err = s.Refound(slices.Values(append(bootstrapRecords(), topics(l.names...)...)))
-			}
-			if err = errors.Join(err, s.Close()); err != nil || !slices.Contains(l.names, "first") {
-				t.Fatal(err, l.names)
+			if names := refoundWithTopics(t, s); !slices.Contains(names, "first") {
+				t.Fatal(names)
 			}
 		}
 		disk := c.disks[2]

@@ -25,13 +25,13 @@
 //   - Record offsets have no gaps. Propose fixes a batch's base offset; the batch either
 //     commits there or is lost.
 //   - A start cuts the log at the first torn or corrupt batch. After a crash, that loses
-//     only bytes that were never acknowledged. A voter with peers refuses to start if
-//     fsynced batches are missing (see durableMark).
+//     only bytes that were never acknowledged. A voter refuses to start if more is missing,
+//     and has changed no file by then (see evidence.go).
 //   - A voter whose log is empty, or is known to be an old copy, gives no vote until it has
 //     caught up with a leader, unless all voters are empty (see catchup.go).
 //   - The voters change by one node at a time, and a snapshot has those of its own offset.
-//   - A voter stops rather than give up a batch that it knows to be committed (see
-//     committedEndFile).
+//   - A voter stops rather than give up a change of the metadata that it knows to be
+//     committed (see committedEndFile).
 //
 // Goroutines and locks: one goroutine (run) drives raft and calls the listeners, and
 // another (writeLoop) writes the log. An observer has no raft, so run both writes the log

@@ -2,10 +2,7 @@ package quorum
 
 import (
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"path/filepath"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
@@ -75,57 +72,37 @@ func (m *durableMark) close() {
 	}
 }
 
-// checkDurableEnd refuses a log that has lost something, and gives the store its mark.
-func (n *Node) checkDurableEnd(s *store) error {
+// openDurableEnd gives the store its mark.
+func (n *Node) openDurableEnd(s *store, found offsetFile) error {
 	path := filepath.Join(n.dir, durableEndFile)
-	data, err := checkpoint.ReadFile(n.fs, path, maxSmallFileBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		if s.EndOffset() > 0 {
-			return n.damaged("has no file %s. If Apache Kafka wrote it, run \"tidemark cluster adopt\" and nothing else (docs/moving.md). Otherwise files are missing", durableEndFile)
+	if !found.exists {
+		if err := writeDurableEnd(n.fs, n.dir, 0); err != nil {
+			return errorf("%w", err)
 		}
-		err = writeDurableEnd(n.fs, n.dir, 0)
-	}
-	if err != nil {
-		return errorf("%w", err)
-	}
-	had := decodeDurableEnd(data)
-	if s.EndOffset() < had {
-		return n.damaged("is whole up to offset %d only, and it was fsynced up to offset %d", s.EndOffset(), had)
 	}
 	f, err := n.fs.OpenReadWrite(path, false)
 	if err != nil {
 		return errorf("%w", err)
 	}
-	s.mark = &durableMark{f, had}
+	s.mark = &durableMark{f, found.offset}
 	s.mark.raise(s.EndOffset())
 	return f.Sync() // the last process may have been killed in the middle of lower
 }
 
-// openMarks creates durableEndFile and committedEndFile for a voter that has been alone so far. The writer calls
+// createDurableEnd creates durableEndFile for a voter that has been alone so far. The writer calls
 // it before it appends the batch that adds a second voter.
-func (n *Node) openMarks() error {
-	path, s := filepath.Join(n.dir, durableEndFile), n.meta.store
-	if s.mark == nil { // this may be a second attempt
-		end := n.durableEnd.Load()
-		if err := writeDurableEnd(n.fs, n.dir, end); err != nil {
-			return err
-		}
-		f, err := n.fs.OpenReadWrite(path, false)
-		if err != nil {
-			return err
-		}
-		s.mu.Lock()
-		s.mark = &durableMark{f, end}
-		s.mu.Unlock()
+func (n *Node) createDurableEnd() error {
+	end := n.durableEnd.Load()
+	if err := writeDurableEnd(n.fs, n.dir, end); err != nil {
+		return err
 	}
-	return n.keepCommittedEnd(0)
-}
-
-// ErrDamaged means that a voter has lost data that the others rely on.
-var ErrDamaged = errors.New("this controller must not vote, or metadata that was confirmed could be lost")
-
-func (n *Node) damaged(format string, args ...any) error {
-	return errorf("the metadata log in %s %s: %w. Move that directory away, run \"tidemark cluster join --replace\" and start the node; "+
-		"it then copies the metadata from the others (docs/voters.md)",
-		n.dir, fmt.Sprintf(format, args...), ErrDamaged)
+	f, err := n.fs.OpenReadWrite(filepath.Join(n.dir, durableEndFile), false)
+	if err != nil {
+		return err
+	}
+	s := n.meta.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mark = &durableMark{f, end}
+	return nil
 }

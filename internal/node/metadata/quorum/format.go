@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
@@ -50,9 +52,14 @@ func Format(fsys vfs.FS, dir string, o FormatOptions) error {
 	if len(o.Voters) > 0 || o.Joins {
 		set = &voterSet{voters: o.Voters, version: kraftVersion}
 	}
-	err = writeOnce(fsys, firstSnapshot(dir), o.NowMs, snapshotContent{lastTimestampMs: o.NowMs, voters: set})
+	names, err := fsys.List(logDir)
 	if err != nil {
-		return err
+		return errorf("format: %w", err)
+	}
+	if !slices.ContainsFunc(names, isBeyondStart) {
+		if err := writeOnce(fsys, firstSnapshot(dir), o.NowMs, snapshotContent{lastTimestampMs: o.NowMs, voters: set}); err != nil {
+			return err
+		}
 	}
 	if o.NewCluster {
 		if err := makeFounder(fsys, dir); err != nil {
@@ -82,6 +89,14 @@ func Format(fsys vfs.FS, dir string, o FormatOptions) error {
 		}
 	}
 	return nil
+}
+
+// isBeyondStart reports whether a file is a snapshot or a segment at an offset above 0. A log that has one may have
+// deleted its first snapshot.
+func isBeyondStart(name string) bool {
+	id, _ := parseSnapshotName(name)
+	base, _, isSegment := segment.ParseName(name)
+	return id.Offset > 0 || isSegment && base > 0
 }
 
 // makeFounder does what Node.markFounder does, unless dir was formatted before.
@@ -160,7 +175,12 @@ func ReadBootstrap(fsys vfs.FS, dir string) ([]recordschema.MetadataRecord, erro
 	if records, err := recordsOf(fsys, firstSnapshot(dir)); err == nil && len(records) > 0 {
 		return records, nil
 	}
-	return recordsOf(fsys, filepath.Join(dir, bootstrapFile))
+	path := filepath.Join(dir, bootstrapFile)
+	records, err := recordsOf(fsys, path)
+	if isDamage(err) {
+		return nil, fmt.Errorf("%w. Put %s back, or remove it if the cluster has run before: only the first start needs it", err, path)
+	}
+	return records, err
 }
 
 func firstSnapshot(dir string) string {

@@ -33,6 +33,7 @@ type entryMeta struct {
 	end   int64 // offset after the last record
 	epoch int32
 	size  int32
+	idle  bool // see isIdle
 }
 
 // metaLog implements raft's Storage with the batches on disk.
@@ -107,7 +108,7 @@ func openMetaLog(store *store, base point, onControl func(uint64, record.Batch) 
 }
 
 func metaOf(b record.Batch) entryMeta {
-	return entryMeta{end: b.NextOffset(), epoch: b.PartitionLeaderEpoch(), size: int32(len(b))}
+	return entryMeta{end: b.NextOffset(), epoch: b.PartitionLeaderEpoch(), size: int32(len(b)), idle: isIdle(b)}
 }
 
 // last returns the position after the newest batch.
@@ -137,6 +138,27 @@ func (l *metaLog) nearest(index uint64) point {
 }
 
 func (l *metaLog) endOf(index uint64) int64 { return l.nearest(index).end }
+
+// lastChange returns the last batch with an index from first to last that is not idle, if there is one.
+func (l *metaLog) lastChange(first, last uint64) (point, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := min(last, l.lastIndexLocked()); i >= first && i > l.base.index; i-- {
+		if !l.entries[i-l.base.index-1].idle {
+			return l.pointAt(i), true
+		}
+	}
+	return point{}, false
+}
+
+// changedEnd returns the end of the last of some entries that is not idle, or 0. They are in the log.
+func (l *metaLog) changedEnd(ents []*raftpb.Entry) int64 {
+	if len(ents) == 0 {
+		return 0
+	}
+	p, _ := l.lastChange(ents[0].GetIndex(), ents[len(ents)-1].GetIndex())
+	return p.end
+}
 
 // savedTerm returns the term that is on disk.
 func (l *metaLog) savedTerm() uint64 {

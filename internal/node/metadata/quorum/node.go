@@ -34,8 +34,8 @@ type Node struct {
 	id   uint64 // raft id
 	// description is added to each message; see describe.
 	description []byte
-	// stopped means that the log is open for Stopped.
-	stopped bool
+	// startIndex is that of the last batch that the log had when it was opened.
+	startIndex uint64
 
 	meta      *metaLog
 	snaps     *snapshots
@@ -87,12 +87,15 @@ type Node struct {
 	hw         atomic.Int64 // high watermark
 	starved    atomic.Bool  // see Starved
 	durableEnd atomic.Int64 // offset up to which the log is fsynced
+	changedEnd atomic.Int64 // see committedEndFile
+	// behindRecord is true from a start with a log that ends below Options.RecordedEnd, until it has caught up.
+	behindRecord atomic.Bool
 
 	// Only the loop uses these.
 	epochStart *raftpb.Entry // the LeaderChange batch of the last epoch that this node led
 	timers     electionTimers
 	offered    []recordschema.ControlRecord // the header of the last snapshot that raft was offered
-	shared     bool                         // the log has, or has had, other voters; see openMarks
+	shared     bool                         // the log has, or has had, other voters; see createDurableEnd
 	// Only the writer uses this.
 	savedLeader int32 // leader id in quorum-state
 
@@ -116,7 +119,7 @@ type inMessage struct {
 	gone      int32
 }
 
-// Open reads the metadata log, cuts a torn tail, and returns a node ready for Start.
+// Open reads the metadata log, cuts a torn tail, and returns a node ready for Start. It refuses a log that has lost more.
 func Open(o Options) (*Node, error) {
 	n, err := newNode(o)
 	if err != nil {

@@ -37,7 +37,7 @@ const complainEvery = 5 * time.Second
 // slowFailure is longer than a leader holds a fetch. One that fails after that has probably timed out.
 const slowFailure = time.Second
 
-func (n *Node) isObserver() bool { return n.opts.Fetcher != nil || n.stopped }
+func (n *Node) isObserver() bool { return n.opts.Fetcher != nil }
 
 // observe is the loop of an observer.
 func (n *Node) observe() error {
@@ -247,6 +247,9 @@ func (o *observer) publishCommitted() error {
 	upTo, ok := o.meta.boundary(min(o.leaderHW, o.meta.last().end))
 	if ok {
 		o.noteCommitted(upTo)
+	}
+	if ok && upTo.end == o.leaderHW {
+		o.behindRecord.Store(false)
 	}
 	for ok && o.delivered.index < upTo.index {
 		ents, err := o.meta.Entries(o.delivered.index+1, upTo.index+1, scanBytes)

@@ -36,7 +36,8 @@ func (o *observer) noteCommitted(p point) {
 		o.committed = p
 	}
 	o.mu.Unlock()
-	o.meta.store.committed.raise(p.end)
+	changed, _ := o.meta.lastChange(o.delivered.index+1, p.index)
+	o.raiseCommittedEnd(changed.end)
 }
 
 // noteLeaderEpoch sets Status.Doubt if a leader's epoch is older than what is committed here. That ends nothing,

@@ -63,6 +63,11 @@ type Options struct {
 	// HasPartitions is set if the node's data directories hold partitions. Then there has been a cluster, even if
 	// the metadata log is empty, and this voter helps to found no other.
 	HasPartitions bool
+	// RecordedEnd is what Node.RecordableEnd has returned in an earlier run, or 0. It is kept outside the log's
+	// directory, so it shows if all of that is an old copy.
+	RecordedEnd int64
+	// StoppedCleanly is set if the last run is known to have closed the log. Then no write was torn.
+	StoppedCleanly bool
 
 	Config config.QuorumConfig
 

@@ -73,9 +73,7 @@ func (n *Node) handleReady(rd raft.Ready, st raft.BasicStatus) error {
 	n.mu.Lock()
 	w.catchUp = n.catchUp
 	n.mu.Unlock()
-	if last := len(rd.CommittedEntries) - 1; last >= 0 && n.shared {
-		w.committed = n.meta.endOf(rd.CommittedEntries[last].GetIndex())
-	}
+	w.committed = n.meta.changedEnd(rd.CommittedEntries)
 	termSaved := st.GetTerm() <= n.meta.savedTerm()
 	var applied []*raftpb.Message
 	for _, m := range rd.Messages {
@@ -118,7 +116,7 @@ func (n *Node) followVoters(snapshot *raftpb.Snapshot, entries []*raftpb.Entry) 
 		return nil
 	}
 	n.shared = true
-	return n.enqueue(&write{mark: n.openMarks})
+	return n.enqueue(&write{mark: n.createDurableEnd})
 }
 
 // materialize replaces the empty entry with which raft starts a term by the LeaderChange

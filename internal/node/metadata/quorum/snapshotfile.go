@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"math"
 	"path/filepath"
@@ -74,27 +75,20 @@ func parseSnapshotID(b []byte) (SnapshotID, error) {
 	return SnapshotID{int64(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[8:]))}, nil
 }
 
-// listSnapshots returns the snapshots of a directory, oldest first. It removes the files
-// of interrupted writes and deletions.
-func listSnapshots(fsys vfs.FS, dir string) ([]SnapshotID, error) {
+// removeLeftovers removes the files of interrupted writes and deletions.
+func removeLeftovers(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if err != nil {
-		return nil, fmt.Errorf("quorum: list %s: %w", dir, err)
+		return fmt.Errorf("quorum: list %s: %w", dir, err)
 	}
-	var out []SnapshotID
 	for _, n := range names {
 		if strings.HasSuffix(n, partSuffix) || strings.HasSuffix(n, deletedSuffix) || strings.HasSuffix(n, checkpoint.TempSuffix) {
 			if err := fsys.Remove(filepath.Join(dir, n)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return nil, fmt.Errorf("quorum: remove leftover: %w", err)
+				return fmt.Errorf("quorum: remove leftover: %w", err)
 			}
-			continue
-		}
-		if id, ok := parseSnapshotName(n); ok {
-			out = append(out, id)
 		}
 	}
-	slices.SortFunc(out, SnapshotID.compare)
-	return out, nil
+	return nil
 }
 
 // readRaftIndexes reads raft-index-checkpoint. A missing file means no indexes.
@@ -118,7 +112,15 @@ func readRaftIndexes(fsys vfs.FS, dir string) (map[SnapshotID]uint64, error) {
 		if n, err := fmt.Sscanf(line, "%d %d %d", &id.Offset, &id.Epoch, &index); err != nil || n != 3 || id.Offset < 0 || id.Epoch < 0 {
 			return map[SnapshotID]uint64{}, bad
 		}
+		if line != raftIndexLine(id, index) {
+			return map[SnapshotID]uint64{}, bad
+		}
 		out[id] = index
+	}
+	checksum, checked := out[checksumID]
+	delete(out, checksumID)
+	if checked && checksum != checksumOf(lines[2:len(lines)-1]) {
+		return map[SnapshotID]uint64{}, bad
 	}
 	return out, nil
 }
@@ -129,10 +131,23 @@ func writeRaftIndexes(fsys vfs.FS, dir string, indexes map[SnapshotID]uint64) er
 		ids = append(ids, id)
 	}
 	slices.SortFunc(ids, SnapshotID.compare)
-	var b strings.Builder
-	fmt.Fprintf(&b, "0\n%d\n", len(ids))
+	var lines []string
 	for _, id := range ids {
-		fmt.Fprintf(&b, "%d %d %d\n", id.Offset, id.Epoch, indexes[id])
+		lines = append(lines, raftIndexLine(id, indexes[id]))
 	}
-	return checkpoint.WriteFile(fsys, filepath.Join(dir, raftIndexFile), []byte(b.String()))
+	lines = append(lines, raftIndexLine(checksumID, checksumOf(lines)))
+	text := fmt.Sprintf("0\n%d\n%s\n", len(lines), strings.Join(lines, "\n"))
+	return checkpoint.WriteFile(fsys, filepath.Join(dir, raftIndexFile), []byte(text))
+}
+
+func raftIndexLine(id SnapshotID, index uint64) string {
+	return fmt.Sprintf("%d %d %d", id.Offset, id.Epoch, index)
+}
+
+// checksumID begins the last line of raftIndexFile, which has a checksum in the place of an index. With a wrong index, a
+// voter would take its batches for other batches of its peers. Older releases write no such line, and pass over it.
+var checksumID = SnapshotID{Offset: math.MaxInt64}
+
+func checksumOf(lines []string) uint64 {
+	return uint64(crc32.Checksum([]byte(strings.Join(lines, "\n")), castagnoli))
 }

@@ -27,18 +27,21 @@ type snapshots struct {
 	mu      sync.Mutex
 	ids     []SnapshotID // oldest first, including the bootstrap snapshot
 	indexes map[SnapshotID]uint64
+	// damaged are the snapshots that the start has found, that are newer than ids and cannot be read. The newest is first.
+	damaged []SnapshotID
 }
 
-// openSnapshots lists the snapshots. It renames damaged ones and uses the newest that is
-// whole, because the log still reaches back to it.
-func openSnapshots(fsys vfs.FS, dir string, log *slog.Logger) (*snapshots, error) {
-	ids, err := listSnapshots(fsys, dir)
-	if err != nil {
-		return nil, err
+// readSnapshots finds the newest whole snapshot among the files of dir. It changes nothing.
+func readSnapshots(fsys vfs.FS, dir string, names []string, log *slog.Logger) (s *snapshots, err error) {
+	s = &snapshots{fs: fsys, dir: dir}
+	for _, name := range names {
+		if id, ok := parseSnapshotName(name); ok {
+			s.ids = append(s.ids, id)
+		}
 	}
-	s := &snapshots{fs: fsys, dir: dir, ids: ids}
+	slices.SortFunc(s.ids, SnapshotID.compare)
 	if s.indexes, err = readRaftIndexes(fsys, dir); err != nil {
-		log.Warn("rebuilding the raft index checkpoint", "file", filepath.Join(dir, raftIndexFile), "err", err)
+		log.Warn("the raft index checkpoint cannot be read", "file", filepath.Join(dir, raftIndexFile), "err", err)
 		s.indexes = map[SnapshotID]uint64{}
 	}
 	for len(s.ids) > 0 {
@@ -47,16 +50,30 @@ func openSnapshots(fsys vfs.FS, dir string, log *slog.Logger) (*snapshots, error
 		if err == nil {
 			break
 		}
-		if !errors.Is(err, record.ErrCorrupt) && !errors.Is(err, record.ErrShort) {
+		if !isDamage(err) {
 			return nil, err
 		}
-		log.Error("snapshot is damaged, using the one before", "snapshot", id.name(), "err", err)
-		if err := fsys.Rename(s.path(id), filepath.Join(dir, id.name()+corruptSuffix)); err != nil {
-			return nil, errorf("set a damaged snapshot aside: %w", err)
-		}
-		s.ids = s.ids[:len(s.ids)-1]
+		log.Error("a metadata snapshot is damaged", "snapshot", id.name(), "err", err)
+		s.ids, s.damaged = s.ids[:len(s.ids)-1], append(s.damaged, id)
 	}
 	return s, nil
+}
+
+// isDamage reports whether an error is about the bytes of a file, and not about reading them.
+func isDamage(err error) bool {
+	return errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrShort) || errors.Is(err, record.ErrMagic)
+}
+
+// tidy sets the damaged snapshots aside, and removes the files of interrupted writes and deletions.
+func (s *snapshots) tidy(log *slog.Logger) error {
+	for _, id := range s.damaged {
+		log.Warn("setting a damaged metadata snapshot aside", "snapshot", id.name())
+		if err := s.fs.Rename(s.path(id), filepath.Join(s.dir, id.name()+corruptSuffix)); err != nil {
+			return errorf("set a damaged snapshot aside: %w", err)
+		}
+	}
+	s.damaged = nil
+	return removeLeftovers(s.fs, s.dir)
 }
 
 func (s *snapshots) check(id SnapshotID) error {
@@ -265,6 +282,9 @@ func (n *Node) clean() error {
 	stamps := make([]int64, len(ids))
 	for i, id := range ids {
 		r, err := n.snaps.open(id)
+		if isDamage(err) { // it counts as very old
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -345,6 +365,7 @@ func (n *Node) resetTo(p point, r *SnapshotReader) error {
 	n.hw.Store(max(n.hw.Load(), p.end))
 	n.broadcastLocked()
 	n.mu.Unlock()
+	n.raiseCommittedEnd(p.end)
 	// The log no longer continues older snapshots, so nobody could use them.
 	return n.snaps.dropBefore(r.ID)
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -114,6 +115,21 @@ func (s *store) settle() error {
 		return err
 	}
 	return s.Sync()
+}
+
+// setEpochs makes the leader epoch checkpoint say what the batches say. The file has no checksum, and may be lost.
+func (s *store) setEpochs(epochs []epochcache.Entry) error {
+	if slices.Equal(s.epochs.Entries(), epochs) {
+		return nil
+	}
+	s.epochs.Clear()
+	for _, e := range epochs {
+		s.epochs.AssignNoFlush(e.Epoch, e.StartOffset)
+	}
+	if err := s.epochs.Flush(); err != nil && !vfs.IsFull(err) { // a full disk must not stop the start
+		return errorf("%w", err)
+	}
+	return nil
 }
 
 func writePartitionMetadata(fsys vfs.FS, dir string) error {

@@ -26,7 +26,7 @@ type write struct {
 	// The field then holds the messages that may be sent once this write and all before it
 	// are durable.
 	then []*raftpb.Message
-	// committed is the end of the batches that the listeners get, or 0.
+	// committed is the end of the last batch that the listeners get and that is not idle, or 0.
 	committed int64
 	// catchUp is what Node.catchUp was for this Ready.
 	catchUp *catchUp
@@ -57,7 +57,10 @@ func (n *Node) writeLoop() error {
 				return err
 			}
 			for _, w := range group {
-				n.meta.store.committed.raise(w.committed)
+				n.raiseCommittedEnd(w.committed)
+				if n.meta.store.mark == nil { // what the only voter has fsynced is committed, and about to be acknowledged
+					n.raiseCommittedEnd(n.meta.changedEnd(w.entries))
+				}
 				if err := n.finishCatchUp(w); err != nil {
 					return err
 				}
