@@ -74,7 +74,8 @@ func TestFetchOfTooManyPartitions(t *testing.T) {
 	conn.WantClosed(time.Minute)
 }
 
-func TestFetchWaitsAMinuteAtMost(t *testing.T) {
+// The connection of this test has no idle time, so a minute is the longer one.
+func TestFetchWaitsAMinuteAtMostIfTheIdleTimeIsShorter(t *testing.T) {
 	b := testBroker(t)
 	for _, tc := range []struct{ askedMs, wantMs int32 }{{500, 500}, {60_001, 60_000}, {math.MaxInt32, 60_000}} {
 		req := fetchOf(13, "", knownID, 0)

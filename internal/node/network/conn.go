@@ -26,6 +26,7 @@ type Conn struct {
 	local    net.Addr
 	remote   netip.AddrPort
 	host     string
+	maxIdle  time.Duration
 	software atomic.Pointer[clientSoftware]
 	client   atomic.Pointer[string] // see ClientID
 	identity atomic.Pointer[principal.Identity]
@@ -84,6 +85,7 @@ func newConn(s *Server, nc net.Conn, b *boundListener) *Conn {
 		srv: s, id: s.nextID.Add(1), gate: b, listener: listener, local: nc.LocalAddr(),
 		remote: addrPortOf(nc.RemoteAddr()), nc: nc, sock: nc, done: make(chan struct{}), acceptedAt: time.Now(), young: true,
 	}
+	c.maxIdle = s.opts.MaxIdle
 	c.touch(c.acceptedAt)
 	c.login.clientSince.Store(int64(c.acceptedAt.Sub(s.started)))
 	c.host = c.remote.Addr().String()
@@ -129,7 +131,7 @@ func (c *Conn) RemoteAddr() netip.AddrPort { return c.remote }
 func (c *Conn) RemoteHost() string { return c.host }
 
 // MaxIdle returns connections.max.idle.ms.
-func (c *Conn) MaxIdle() time.Duration { return c.srv.opts.MaxIdle }
+func (c *Conn) MaxIdle() time.Duration { return c.maxIdle }
 
 // Done returns a channel that is closed when the connection has ended.
 func (c *Conn) Done() <-chan struct{} { return c.done }
