@@ -82,6 +82,9 @@ func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
 		return 0, kerrors.CodeOf(err)
 	}
 	p.noteDeleted(v.LeaderEpoch, offset)
+	if deletes {
+		v.log.DeleteBelowStartSoon()
+	}
 	start := v.log.LogStartOffset()
 	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(start) })
 	p.m.waker.wake(p) // the followers have to learn it

@@ -147,7 +147,7 @@ func (p *Partition) leaveRecovery(leaderEpoch int32, from *tier.Local) error {
 		return nil
 	}
 	if from != nil {
-		if err := v.log.ContinueFromBucket(*from); err != nil {
+		if err := p.continueFromBucket(v.log, from); err != nil {
 			return err
 		}
 	}
@@ -194,5 +194,5 @@ func (p *Partition) rebuild(l *log.Log, asked partition.FetchPosition, a *leader
 	from.LogStart = max(from.LogStart, a.LogStart)
 	p.m.opts.Logger.Info("the records that come next are in tiered storage; going on after them",
 		"partition", p.tp.TopicPartition().String(), "leader", asked.Leader, "logEnd", asked.Offset, "offset", from.End())
-	return l.ContinueFromBucket(*from)
+	return p.continueFromBucket(l, from)
 }

@@ -153,6 +153,9 @@ func (w *writer) readMarks(ctx context.Context, lengthMs int64) error {
 	g := &w.grace
 	b := w.p.bucket
 	marks, err := b.marks(ctx)
+	if err == nil {
+		marks, err = w.removeStaleMarks(ctx, marks)
+	}
 	if err != nil {
 		return err
 	}
@@ -160,7 +163,7 @@ func (w *writer) readMarks(ctx context.Context, lengthMs int64) error {
 	for _, m := range marks {
 		g.noteMark(m.DropMark)
 	}
-	g.overBelow = max(g.overBelow, min(g.deletedBelow, g.logStart))
+	g.overBelow = max(g.overBelow, g.deletedBelow)
 	w.discardExpired()
 	nowMs := time.Now().UnixMilli()
 	over, waitMs := tier.GraceOver(marks, nowMs, lengthMs)
@@ -170,7 +173,7 @@ func (w *writer) readMarks(ctx context.Context, lengthMs int64) error {
 			return err
 		}
 		over, waitMs = tier.GraceOver(marks, min(nowMs, storeNow.UnixMilli()), lengthMs)
-		g.overBelow = max(g.overBelow, min(over, g.logStart))
+		g.overBelow = max(g.overBelow, over)
 		w.discardExpired()
 	}
 	for _, m := range marks {
@@ -184,13 +187,38 @@ func (w *writer) readMarks(ctx context.Context, lengthMs int64) error {
 	return nil
 }
 
+// removeStaleMarks returns the marks at or below the log start. A higher one is that of a later leader, or else it is stale:
+// a log start above the manifest's last batch can fall again, as after an unclean election. Then new records get those
+// offsets, and the mark would cost them their grace, or keep them out of a restore.
+func (w *writer) removeStaleMarks(ctx context.Context, marks []tier.TimedMark) ([]tier.TimedMark, error) {
+	b := w.p.bucket
+	isAbove := func(m tier.TimedMark) bool { return m.Offset > w.grace.logStart }
+	if !slices.ContainsFunc(marks, isAbove) {
+		return marks, nil
+	}
+	listing, err := b.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if theirs, ok := listing.Fences(w.epoch); ok {
+		return nil, fenced(theirs, w.epoch)
+	}
+	for _, m := range marks {
+		if !isAbove(m) {
+			continue
+		}
+		if err := b.store.Delete(ctx, b.markKey(m.DropMark)); err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(marks, isAbove), nil
+}
+
 // isSpent reports whether no slice needs a mark any more. The highest mark of DeleteRecords stays while a slice has
 // records below it, so that no restore brings those back.
 func (w *writer) isSpent(m tier.DropMark) bool {
 	g := &w.grace
 	switch {
-	case m.Offset > g.logStart: // a later leader has written it
-		return false
 	case m.Deleted && m.Offset < g.deletedBelow:
 		return true
 	case m.Deleted && len(g.slices) > 0:

@@ -131,6 +131,15 @@ func TestALostMarkBeginsTheGraceAgain(t *testing.T) {
 	}
 }
 
+func TestAMarkAboveTheLogStartCostsNoLaterSliceItsGrace(t *testing.T) {
+	c := newGraceCluster(t)
+	c.bucket.objects[c.leader.p.bucket.markKey(tier.DropMark{Offset: 15, Deleted: true})] = nil
+	c.elect(c.nodes[1])
+	c.wantSlicesAfter(0, 4)
+	c.dropByRetention()
+	c.wantSlicesAfter(time.Hour, 4)
+}
+
 func TestALeaderWhoseClockIsAheadEndsNoGrace(t *testing.T) {
 	c := newGraceCluster(t)
 	c.bucket.clockLag = 1000 * time.Hour
