@@ -344,7 +344,7 @@ func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, res *FetchR
 		var fx partition.Effects
 		fx, code = c.ReplicaFetched(now, partition.ReplicaFetch{
 			ReplicaID: in.ReplicaID, BrokerEpoch: in.ReplicaEpoch, FetchOffset: fp.FetchOffset, LogStart: fp.LogStartOffset,
-			Durable: fp.DurableOffset, LeaderStart: leaderStart, LeaderEnd: leaderEnd,
+			Durable: fp.DurableOffset, LeaderStart: leaderStart, LeaderEnd: leaderEnd, KeepsCommitted: fp.KeepsCommitted,
 		})
 		res.settled = code == kerrors.None && c.Settled(in.ReplicaID)
 		return fx

@@ -121,6 +121,10 @@ func (h tieredHost) Topic() (tier.Topic, bool) {
 
 // RaiseStart implements remote.Host.
 func (h tieredHost) RaiseStart(leaderEpoch int32, offset int64) error {
+	// A leader that was replaced would keep its higher log start as a follower, and pass it on when it leads again.
+	if l := h.Replica().Log; l == nil || !h.p.m.DecidesRetention(l) {
+		return nil
+	}
 	defer h.Wake() // the followers have to learn it
 	return h.p.followLogStart(leaderEpoch, offset)
 }

@@ -34,7 +34,7 @@ type Host interface {
 	Wake()
 	// Topic describes the topic, unless it is gone.
 	Topic() (tier.Topic, bool)
-	// RaiseStart raises the log start, as far as the high watermark allows, if the replica still leads in that epoch.
+	// RaiseStart raises the log start, as far as the high watermark allows, if the replica surely still leads in that epoch.
 	RaiseStart(leaderEpoch int32, offset int64) error
 	// Recovered lets the leader of that epoch serve. Unless from is nil, its log first begins again from the bucket.
 	Recovered(leaderEpoch int32, from *tier.Local) error
